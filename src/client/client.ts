@@ -191,7 +191,8 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
 
   /**
    * Closes the client and all its views: ends its watches, and waits for the commits that have begun, at most
-   * closeTimeoutMs; then pending operations throw. Before that, the jobs of its workers get as long to end.
+   * closeTimeoutMs; then pending operations throw. Before that, the jobs of its workers get as long to end, and
+   * those that are aborted then two seconds more to be handed back.
    */
   close(): Promise<void> {
     return this.#shared.queues.closeBefore(this.#shared.close);

@@ -9,6 +9,7 @@ import { type ScanCall, toBytes } from "./arguments.js";
 import { ClientError, type UserKey, userKeyOf } from "./errors.js";
 import { jsonText } from "./json_text.js";
 import type { KeyMode } from "./key_mode.js";
+import { readRecord } from "./records/recognize.js";
 import type { BytesLike, KvPair } from "./types.js";
 import { isUndefined } from "./values/layout.js";
 import { readValue } from "./values/read.js";
@@ -167,10 +168,39 @@ function isSameJson(stored: Uint8Array, given: Uint8Array): boolean {
   }
 }
 
+/**
+ * Returns how a view reads values with `parse`. Queues and locks lie among a program's keys, so every view reads
+ * their records too. A job of another view has its bytes as its value.
+ */
+function readerOf(
+  parse: (bytes: Uint8Array) => unknown,
+  expected: (cause: unknown) => string,
+): Coding<Form>["value"] {
+  const inRecord = (bytes: Uint8Array): unknown => {
+    try {
+      return parse(bytes);
+    } catch {
+      return new Uint8Array(bytes);
+    }
+  };
+  return (bytes, wireKey, mode) => {
+    try {
+      return parse(bytes);
+    } catch (cause) {
+      const key = mode.fromWire(wireKey);
+      const record = readRecord(key, bytes, inRecord);
+      if (record === undefined) throw undecodable(expected(cause), key, cause);
+      return record;
+    }
+  };
+}
+
 export const JSON_TEXT: Coding<JsonForm> = {
   key: textKey,
-  value: (bytes, key, mode) =>
-    read("JSON", key, mode, (): unknown => JSON.parse(decodeText(bytes))),
+  value: readerOf(
+    (bytes) => JSON.parse(decodeText(bytes)),
+    () => "JSON",
+  ),
   noValue: undefined,
   bytes: (what, given) => toBytes(what, jsonText(what, given)),
   isSame: isSameJson,
@@ -188,17 +218,7 @@ function isSameValue(stored: Uint8Array, given: Uint8Array): boolean {
 
 export const VALUES: Coding<ValuesForm> = {
   key: textKey,
-  value: (bytes, key, mode) => {
-    try {
-      return readValue(bytes);
-    } catch (cause) {
-      throw undecodable(
-        `CBOR of the view values (${errorMessage(cause)})`,
-        mode.fromWire(key),
-        cause,
-      );
-    }
-  },
+  value: readerOf(readValue, (cause) => `CBOR of the view values (${errorMessage(cause)})`),
   noValue: undefined,
   bytes: writeValue,
   isSame: isSameValue,

@@ -28,16 +28,8 @@ export type {
 } from "./pairs/types.js";
 export type { ClientPd, ClientTime, StoreRpc } from "./ports.js";
 export type { Queue } from "./queue/queue.js";
-export type {
-  AddOptions,
-  FailedJob,
-  FailedOptions,
-  Job,
-  JobHandler,
-  QueueCounts,
-  QueueWorker,
-  WorkOptions,
-} from "./queue/types.js";
+export type * from "./queue/types.js";
+export { UnrecoverableError } from "./queue/worker/failure.js";
 export { RawClient, type RawClientConfig } from "./raw/client.js";
 export { connect } from "./setup/open.js";
 export type { TlsOptions } from "./tls.js";
@@ -46,6 +38,7 @@ export type {
   ArrayKey,
   Bytes,
   BytesLike,
+  IncrementOptions,
   KeyLike,
   KeyRange,
   KvPair,

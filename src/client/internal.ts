@@ -1,17 +1,22 @@
 /** The face for sister folders, wider than what is published. */
 export { toKeyBytes } from "./arguments.js";
 export { connectLogFeed, type LogFeed, type LoggedChange, type LogWatch } from "./change_feed.js";
+export { VALUES } from "./coding.js";
 export { invalidArgument, WARNING_NAME } from "./errors.js";
 export { keyModeOf } from "./key_mode.js";
-export { isLockKey } from "./locks/layout.js";
+export { freeLock, type LockUser, lockUsers } from "./locks/catalog.js";
 export { CALL_KINDS } from "./option_kinds.js";
 export type { BackupOutcome, BackupSource, Backups, BackupTask } from "./options/backup.js";
 export { connectOptions } from "./options/connect.js";
 export { parseTarget } from "./options/target.js";
 export { ANY_KEYSPACE_STATE, CLIENT_DEFAULTS } from "./options.js";
 export { type CarriedJob, carried } from "./queue/carried.js";
+export { findQueues } from "./queue/catalog.js";
 export { stampOf } from "./queue/layout.js";
 export { connectTtlScanner, type PairWithTtl } from "./raw/ttl_scanner.js";
+export { BY_NAME, type Presence, processName } from "./records/presence.js";
+export { isLockKey } from "./records/recognize.js";
+export { recordText } from "./records/text.js";
 export { checkOneCluster } from "./region/one_cluster.js";
 export {
   checkedOptions,
@@ -27,4 +32,5 @@ export type { GcLocksResult } from "./txn/lock/gc_locks.js";
 export type { LockView } from "./txn/lock/view.js";
 export { type KeySpan, KeyTurns } from "./txn/order/key_turns.js";
 export { adoptWrite } from "./txn/transaction.js";
+export { counterIn } from "./values/read.js";
 export { valueText } from "./values/text.js";

@@ -26,6 +26,12 @@ const ABOVE_PARTS = Uint8Array.of(0xff);
 const FIRST_CODE = 0x01;
 const LAST_CODE = 0x27;
 
+/** Holds all arrays, and few other keys. */
+export const ARRAY_KEYS: KeyRange = {
+  start: Uint8Array.of(FIRST_CODE),
+  end: Uint8Array.of(LAST_CODE + 1),
+};
+
 const UTF8 = new TextDecoder("utf-8", { fatal: true });
 
 export function isPlainText(bytes: Uint8Array): boolean {

@@ -37,6 +37,7 @@ export {
   parseLock,
   SHORT_VALUE_MAX_BYTES,
 } from "./lock.js";
+export * from "./lock_keys.js";
 export * from "./memcomparable.js";
 export * from "./number.js";
 export {

@@ -3,10 +3,11 @@ import { realpathSync } from "node:fs";
 import { resolve } from "node:path";
 import { type Logger, TikvError } from "../base/index.js";
 import type { ConnectOptions } from "../client/index.js";
-import { type BackupSource, invalidArgument } from "../client/internal.js";
+import { type BackupSource, BY_NAME, invalidArgument, type Presence } from "../client/internal.js";
 import { readCard, unlessLocked } from "../door/index.js";
 import { Link } from "../link/index.js";
 import type { LeaseRequest } from "../node/internal.js";
+import { presenceIn } from "./presence.js";
 import { Guest, leaseAlone, visitOrLease } from "./shared.js";
 import { IN_MEMORY } from "./target.js";
 import { type Lease, leaseNode } from "./thread.js";
@@ -23,6 +24,7 @@ export interface Wanted {
 
 export interface Hold extends Pick<Lease, "failed" | "keyMode" | "release"> {
   readonly link: Link;
+  readonly presence: Presence;
   /** False for a guest, which outlives its store. */
   readonly stampsWrites: boolean;
   readonly backupSource: () => Promise<BackupSource>;
@@ -34,11 +36,12 @@ export async function holdStore(
   { connectTimeoutMs, signal }: ConnectOptions,
 ): Promise<Hold> {
   const { keys, log, path, shared } = wanted;
-  if (path === IN_MEMORY) return asOwner(await leaseNode(path, keys, log, { signal }));
+  if (path === IN_MEMORY) return asOwner(await leaseNode(path, keys, log, { signal }), BY_NAME);
   const dir = resolve(path);
   const patienceMs = connectTimeoutMs ?? PATIENCE_MS;
   const sharing = { dir, patienceMs, lease: () => leaseNode(dir, keys, log, { signal }) };
-  if (!shared) return asOwner(await leaseAlone(sharing, signal));
+  const owning = presenceIn(dir, () => true);
+  if (!shared) return asOwner(await leaseAlone(sharing, signal), owning);
   if (keys["engine.binding"] === "memory") {
     throw invalidArgument(
       'shared: the engine "memory" keeps nothing in the directory; choose another',
@@ -47,33 +50,33 @@ export async function holdStore(
   // Any other guest needs no thread. Wrong keys must show here, and not when this process takes over.
   if (Object.keys(keys).length > 0 || readCard(dir)?.pid === `${process.pid}`) {
     const leased = await unlessLocked(sharing.lease);
-    if (leased.ok) return asOwner(leased.value);
+    if (leased.ok) return asOwner(leased.value, owning);
   }
   const found = await visitOrLease(sharing, signal);
-  if ("release" in found) return asOwner(found);
+  if ("release" in found) return asOwner(found, owning);
   try {
     checkKeyMode(wanted, found.keyMode);
     // A symbolic link on the way may lead elsewhere by the time of a takeover.
     const real = realpathSync(dir);
     const lease = (): Promise<Lease> => leaseAtTakeover(real, wanted);
-    const { failed, link, release, store } = new Guest(
-      { dir: real, patienceMs, lease },
-      found.pipe,
-    );
+    const guest = new Guest({ dir: real, patienceMs, lease }, found.pipe);
+    const { failed, link, release, store } = guest;
+    const presence = presenceIn(real, () => guest.isOwner);
     const backupSource = async (): Promise<BackupSource> => {
       store.check();
       return { way: real };
     };
-    return { link, keyMode: found.keyMode, failed, release, stampsWrites: false, backupSource };
+    const { keyMode } = found;
+    return { link, keyMode, failed, release, stampsWrites: false, backupSource, presence };
   } catch (error) {
     found.pipe.close();
     throw error;
   }
 }
 
-function asOwner(lease: Lease): Hold {
+function asOwner(lease: Lease, presence: Presence): Hold {
   const backupSource = async (): Promise<BackupSource> => ({ way: await lease.pass() });
-  return { link: new Link(lease.pipe), stampsWrites: true, backupSource, ...lease };
+  return { link: new Link(lease.pipe), stampsWrites: true, backupSource, presence, ...lease };
 }
 
 /** Other keys may differ from the owner's, as during a rolling restart. */

@@ -93,6 +93,10 @@ export class Guest {
     this.next.connect(first);
   }
 
+  get isOwner(): boolean {
+    return this.lease !== undefined;
+  }
+
   /** Resolves when this client holds the directory no more. Idempotent. */
   readonly release = async (): Promise<void> => {
     this.closing.abort();

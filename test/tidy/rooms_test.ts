@@ -32,7 +32,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["errors.ts", "types.ts", "logger.ts", "tls.ts", "options.ts"],
     ["key_mode.ts", "json_text.ts", "spans.ts", "options", "rpc"],
     ["ports.ts", "published_pd.ts", "real_time.ts", "values"],
-    ["lease_time.ts"],
+    ["lease_time.ts", "records"],
     ["region"],
     ["option_kinds.ts", "option_rules.ts", "arguments.ts", "coding.ts", "scans.ts"],
     ["backup_status.ts", "connect.ts", "patient_pd.ts"],

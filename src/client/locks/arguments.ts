@@ -1,5 +1,5 @@
 /** Checks the arguments of lock(). */
-import { integerFrom, numberFrom, optionsProblem } from "../../base/index.js";
+import { numberFrom, optionsProblem } from "../../base/index.js";
 import { toKeyBytes } from "../arguments.js";
 import { invalidArgument } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
@@ -24,7 +24,7 @@ export function toLockLayout(mode: KeyMode, name: KeyLike): LockLayout {
 /** Throws InvalidArgument. */
 export function checkAcquireOptions(options: AcquireOptions): void {
   const problem = optionsProblem("options", options, {
-    ttlSeconds: integerFrom(1, TTL_MAX_SECONDS),
+    ttlSeconds: numberFrom(1, TTL_MAX_SECONDS),
     timeoutMs: numberFrom(0),
     signal: CALL_KINDS.signal,
   });

@@ -7,12 +7,14 @@ import type { KeyPart } from "../../codec/index.js";
 import { JSON_TEXT, type JsonForm } from "../coding.js";
 import { leaseTimeOf } from "../lease_time.js";
 import type { ClientTime } from "../ports.js";
+import { isGone, type Presence } from "../records/presence.js";
 import type { Transaction } from "../txn/transaction.js";
 import type { Transactions } from "../txn/transactions.js";
-import type { KeyLike } from "../types.js";
-import { type Lease, type LockLayout, readLease } from "./layout.js";
+import type { WatchOptions } from "../watch/arguments.js";
+import { type Lease, type LockLayout, placeValue, readLease } from "./layout.js";
+import { WaitingLine } from "./line.js";
 import type { Sightings } from "./sightings.js";
-import { LEAP_MAX_SECONDS, retryMs } from "./times.js";
+import { LEAP_MAX_SECONDS, retryMs, TURN_MS } from "./times.js";
 
 type Txn = Transaction<JsonForm>;
 
@@ -26,10 +28,15 @@ export interface Taken {
 /** What stands in the way: the holder's lease, or the place of the waiter just ahead. */
 export interface Obstacle {
   readonly kind: "holder" | "waiter";
-  readonly key: KeyLike;
+  /** The keys whose change may end the wait. */
+  readonly keys: WatchOptions;
   readonly seenTs: bigint;
-  /** From this time on it no longer counts, unless it has changed. */
+  /** When to look again, though nothing has changed. */
   readonly endMs: number;
+  /** Whether the own place is there, and owes no answer to a roll call. */
+  readonly isPlaced: boolean;
+  /** Returns whether the holder's process has ended. */
+  readonly isDead: () => boolean;
 }
 
 export class LockClaim {
@@ -37,42 +44,45 @@ export class LockClaim {
   readonly ttlSeconds: number;
   readonly time: ClientTime;
   readonly #transactions: Transactions;
+  readonly #presence: Presence;
   /** start_ts of the first transaction: it is unique, and orders the line. */
   #ticket = 0n;
   #mayWait = false;
   #mayHold = false;
 
-  constructor(transactions: Transactions, keys: LockLayout, ttlSeconds: number) {
+  constructor(
+    transactions: Transactions,
+    keys: LockLayout,
+    ttlSeconds: number,
+    presence: Presence,
+  ) {
     this.keys = keys;
     this.ttlSeconds = ttlSeconds;
     this.time = transactions.machinery.context.parts.time;
     this.#transactions = transactions;
+    this.#presence = presence;
   }
 
   /** Enters the line, or stays in it. A place that has expired comes back where it was. */
   enter(signal: AbortSignal): Promise<void> {
     return this.#run(signal, (txn) => {
       this.#mayWait = true;
-      return txn.put(this.#place, true, { ttlSeconds: this.ttlSeconds });
+      return txn.put(this.#place, placeValue(this.#presence.mark()), {
+        ttlSeconds: this.ttlSeconds,
+      });
     });
   }
 
   /** Takes the lock, unless another holds it or waits ahead. */
   take(sightings: Sightings, signal: AbortSignal): Promise<Taken | Obstacle> {
     return this.#run(signal, async (txn) => {
-      const { keys, time } = this;
-      const [lease, ahead] = await Promise.all([readLease(txn, keys.lease), this.#ahead(txn)]);
-      if (!this.#owns(lease)) {
-        const seenTs = txn.startTs;
-        const endMs = lease ? sightings.endMs(lease, time.nowMs()) : -Infinity;
-        if (ahead !== undefined) return { kind: "waiter", key: ahead, seenTs, endMs: Infinity };
-        if (time.nowMs() < endMs) return { kind: "holder", key: keys.lease, seenTs, endMs };
-      }
+      const obstacle = await this.#obstacle(txn, sightings);
+      if (obstacle !== undefined) return obstacle;
       this.#mayHold = true;
       if (this.#mayWait) await txn.delete(this.#place);
       // This write is a conflict unless start_ts is above the commit of the holder before.
       const token = txn.startTs;
-      await txn.put(keys.token, `${token}`);
+      await txn.put(this.keys.token, `${token}`);
       return { kind: "taken", token, sentMs: await this.#putLease(txn) };
     });
   }
@@ -111,15 +121,45 @@ export class LockClaim {
     return lease?.ticket === `${this.#ticket}`;
   }
 
-  async #ahead(txn: Txn): Promise<KeyPart[] | undefined> {
-    const range = { start: this.keys.place(0n), end: this.#place, limit: 1, keyOnly: true };
-    const [nearest] = await txn.reverseScan(range).toArray();
-    return nearest?.key;
+  async #obstacle(txn: Txn, sightings: Sightings): Promise<Obstacle | undefined> {
+    const { keys, time } = this;
+    const line = new WaitingLine(txn, keys, this.#ticket, this.#presence);
+    const [lease, { ahead, isPlaced }] = await Promise.all([
+      readLease(txn, keys.lease),
+      line.neighbours(),
+    ]);
+    if (this.#owns(lease)) return undefined;
+    const isDead = (): boolean => isGone(this.#presence, lease?.process);
+    const freeMs = lease && !isDead() ? sightings.endMs(lease, time.nowMs()) : -Infinity;
+    const isFree = time.nowMs() >= freeMs;
+    const seen = { seenTs: txn.startTs, isPlaced, isDead };
+    if (ahead === undefined)
+      return isFree
+        ? undefined
+        : { kind: "holder", keys: { key: keys.lease }, endMs: freeMs, ...seen };
+    const endMs = isFree ? await this.#hurry(line, sightings) : Infinity;
+    return {
+      kind: "waiter",
+      keys: { start: ahead, end: keys.place(this.#ticket + 1n) },
+      endMs,
+      ...seen,
+    };
+  }
+
+  /** Calls the roll if the first in line has let its turn pass. Returns when that will be so, if it is not yet. */
+  async #hurry(line: WaitingLine, sightings: Sightings): Promise<number> {
+    const front = await line.front();
+    const nowMs = this.time.nowMs();
+    const overMs = sightings.turnSinceMs(`${front[0]?.key.at(-1)}`, nowMs) + TURN_MS;
+    if (nowMs < overMs) return overMs;
+    await line.callRoll(front);
+    return Infinity;
   }
 
   async #putLease(txn: Txn): Promise<number> {
     const { ttlSeconds } = this;
-    const lease: Lease = { ticket: `${this.#ticket}`, ttlSeconds, renewed: `${txn.startTs}` };
+    const [ticket, renewed] = [`${this.#ticket}`, `${txn.startTs}`];
+    const lease: Lease = { ticket, ttlSeconds, renewed, process: this.#presence.mark() };
     await txn.put(this.keys.lease, lease, { ttlSeconds: ttlSeconds + LEAP_MAX_SECONDS });
     return leaseTimeOf(this.time);
   }

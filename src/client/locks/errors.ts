@@ -30,8 +30,15 @@ export function isPassing(error: unknown): boolean {
   return isRetryable(error) || (error instanceof ClientError && PASSING.includes(error.code));
 }
 
-/** Replaces the refusal of an expiry, whose advice a caller of lock() cannot follow. */
-export function forCaller(cause: unknown): unknown {
+/** Replaces refusals that speak of keys and expiries, of which a caller of lock() knows nothing. */
+export function forCaller(cause: unknown, lockName: string): unknown {
+  if (cause instanceof ClientError && cause.message.includes("permission denied")) {
+    const remedy = 'A lock needs the right "write" for its name, as a key of that name would.';
+    return new ClientError(cause.code, `the lock ${lockName}: ${cause.withoutRemedy}`, {
+      cause,
+      remedy,
+    });
+  }
   const isRefusal = cause instanceof ClientError && cause.code === "RUTILE:Client:Refused";
   if (!isRefusal || !cause.message.includes("a value that expires")) return cause;
   const text = "lock() needs keys that expire, which TiKV and Rutile before 0.3.0 do not have";

@@ -1,12 +1,5 @@
 /** PERSISTED: the keys and values of a lock, which docs/locks.md lists. Timestamps in JSON are decimal texts. */
-import { keyInRange } from "../../base/index.js";
-import {
-  arrayPrefixRange,
-  decodeArrayKey,
-  encodeArrayKey,
-  type KeyPart,
-  quoteKey,
-} from "../../codec/index.js";
+import { encodeArrayKey, type KeyPart, LOCK_PREFIX, quoteKey } from "../../codec/index.js";
 import { type JsonForm, UndecodableError } from "../coding.js";
 import type { Transaction } from "../txn/transaction.js";
 
@@ -16,15 +9,22 @@ export interface Lease {
   readonly ttlSeconds: number;
   /** start_ts of the transaction that wrote it, so no two leases are equal. */
   readonly renewed: string;
+  /** The holder's mark (../records/presence.ts). */
+  readonly process?: string | undefined;
 }
 
-const PREFIX = ["rutile", "lock"];
-const ALL_LOCKS = arrayPrefixRange(PREFIX);
+/** The value of a place whose waiter must answer a roll call. */
+export const CALLED = false;
 
-/** Returns whether a key belongs to a lock. Only its holder and its waiters may write such a key. */
-export function isLockKey(key: Uint8Array): boolean {
-  if (!keyInRange(key, ALL_LOCKS.start, ALL_LOCKS.end)) return false;
-  return decodeArrayKey(key)?.[PREFIX.length] instanceof Uint8Array;
+/** Returns the value of a place in the line. */
+export function placeValue(process: string | undefined): object | true {
+  return process === undefined ? true : { process };
+}
+
+/** Returns the mark in a lease or a place. Takes any value. */
+export function processIn(value: unknown): string | undefined {
+  const { process } = Object(value) as { readonly process?: unknown };
+  return typeof process === "string" ? process : undefined;
 }
 
 export class LockLayout {
@@ -37,7 +37,7 @@ export class LockLayout {
 
   /** The name is one part, so that the keys of no lock lie among those of another. */
   constructor(name: Uint8Array) {
-    const prefix = [...PREFIX, name];
+    const prefix = [...LOCK_PREFIX, name];
     this.shown = quoteKey(name);
     this.token = encodeArrayKey([...prefix, "token"]);
     this.lease = encodeArrayKey([...prefix, "lease"]);
@@ -50,16 +50,21 @@ export class LockLayout {
   }
 }
 
+/** Returns undefined for a value that is no lease. */
+export function leaseIn(value: unknown): Lease | undefined {
+  const { renewed, ticket, ttlSeconds } = Object(value) as Partial<Lease>;
+  if (typeof renewed !== "string" || typeof ticket !== "string") return undefined;
+  if (typeof ttlSeconds !== "number") return undefined;
+  return { renewed, ticket, ttlSeconds, process: processIn(value) };
+}
+
 /** Throws Undecodable if the key has a value that is no lease. */
 export async function readLease(
   txn: Transaction<JsonForm>,
   key: Uint8Array,
 ): Promise<Lease | undefined> {
-  const value = await txn.get<Partial<Lease> | null>(key);
-  if (value === undefined) return undefined;
-  const { renewed, ticket, ttlSeconds } = value ?? {};
-  if (typeof renewed === "string" && typeof ticket === "string" && typeof ttlSeconds === "number") {
-    return { renewed, ticket, ttlSeconds };
-  }
+  const value = await txn.get(key);
+  const lease = leaseIn(value);
+  if (value === undefined || lease !== undefined) return lease;
   throw new UndecodableError(`the value of ${quoteKey(key)} is no lease of a lock`, key, undefined);
 }

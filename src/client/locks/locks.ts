@@ -1,8 +1,10 @@
 /** The locks of one client: leads each from the wait to the release, and ends them with the client. */
 import { setMaxListeners } from "node:events";
+import { mapKey } from "../arguments.js";
 import { ClientError } from "../errors.js";
 import type { AcquireOptions, Lock } from "../options/lock.js";
 import { UNDO_WAIT_MS } from "../options/txn.js";
+import { NAMELESS, type Presence } from "../records/presence.js";
 import type { TxnClientContext } from "../txn/context.js";
 import type { Transactions } from "../txn/transactions.js";
 import type { KeyLike } from "../types.js";
@@ -20,14 +22,18 @@ export class Locks {
   readonly #context: TxnClientContext;
   /** Not those of the client, which follow raw pairs after connect(). */
   readonly #watches: Watches;
+  readonly #presence: Presence;
   readonly #sightings = new Sightings();
+  /** The claims that wait, by the lock's name and in the order of their calls. */
+  readonly #waiting = new Map<string, Set<LockClaim>>();
   /** The claims that wait, hold or leave, each with the way to end it. */
   readonly #open = new Map<LockClaim, ((reason: ClientError) => void) | undefined>();
   /** Fires when the client is closing and the last claim has left. */
   readonly #drained = new AbortController();
   #closedBy: ClientError | undefined;
 
-  constructor(transactions: Transactions) {
+  constructor(transactions: Transactions, presence = NAMELESS) {
+    this.#presence = presence;
     this.#transactions = transactions;
     this.#context = transactions.machinery.context;
     this.#watches = new Watches(transactions);
@@ -51,11 +57,10 @@ export class Locks {
     }
     const { signal, timeoutMs, ttlSeconds } = options;
     if (signal instanceof EventTarget) setMaxListeners(0, signal);
-    const claim = new LockClaim(this.#transactions, keys, ttlSeconds ?? TTL_DEFAULT_SECONDS);
-    const waiter = new Waiter(claim, this.#watches, this.#sightings);
-    this.#open.set(claim, (reason) => waiter.end(reason));
+    const seconds = ttlSeconds ?? TTL_DEFAULT_SECONDS;
+    const claim = new LockClaim(this.#transactions, keys, seconds, this.#presence);
     try {
-      const taken = await waiter.wait(timeoutMs ?? Infinity, signal);
+      const taken = await this.#wait(claim, timeoutMs ?? Infinity, signal);
       this.#checkOpen();
       return this.#hold(claim, taken);
     } catch (error) {
@@ -69,6 +74,21 @@ export class Locks {
     const { options, parts } = this.#context;
     this.#endAll();
     if (!this.isIdle) await parts.time.sleep(options.closeTimeoutMs, [this.#drained.signal]);
+  }
+
+  async #wait(claim: LockClaim, timeoutMs: number, signal?: AbortSignal): Promise<Taken> {
+    const name = mapKey(claim.keys.lease);
+    const others = this.#waiting.get(name) ?? new Set();
+    this.#waiting.set(name, others.add(claim));
+    const isFirst = (): boolean => others.values().next().value === claim;
+    const waiter = new Waiter(claim, this.#watches, this.#sightings, isFirst);
+    this.#open.set(claim, (reason) => waiter.end(reason));
+    try {
+      return await waiter.wait(timeoutMs, signal);
+    } finally {
+      others.delete(claim);
+      if (others.size === 0) this.#waiting.delete(name);
+    }
   }
 
   #checkOpen(): void {

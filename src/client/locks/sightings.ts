@@ -1,7 +1,7 @@
-/** Since when a client has seen the leases of others. It outlives calls, so that short waits add up. Pure. */
+/** Since when a client has seen what others have written. It outlives calls, so that short waits add up. Pure. */
 import type { Lease } from "./layout.js";
 
-/** Beyond it, the lease that was not seen for the longest time is forgotten. That only lengthens a wait. */
+/** Beyond it, what was not seen for the longest time is forgotten. That only lengthens a wait. */
 const SIGHTINGS_MAX = 16_384;
 
 export class Sightings {
@@ -9,12 +9,21 @@ export class Sightings {
 
   /** Returns the time from which the holder of a lease, which was read before `nowMs`, has given it up. */
   endMs({ renewed, ttlSeconds }: Lease, nowMs: number): number {
-    const sinceMs = this.#sinceMs.get(renewed) ?? nowMs;
-    this.#sinceMs.delete(renewed);
-    this.#sinceMs.set(renewed, sinceMs);
+    return this.#firstMs(renewed, nowMs) + ttlSeconds * 1000;
+  }
+
+  /** Returns since when the waiter of a ticket has been first in the line of a free lock. */
+  turnSinceMs(ticket: string, nowMs: number): number {
+    return this.#firstMs(`turn of ${ticket}`, nowMs);
+  }
+
+  #firstMs(what: string, nowMs: number): number {
+    const sinceMs = this.#sinceMs.get(what) ?? nowMs;
+    this.#sinceMs.delete(what);
+    this.#sinceMs.set(what, sinceMs);
     if (this.#sinceMs.size > SIGHTINGS_MAX) {
       this.#sinceMs.delete(this.#sinceMs.keys().next().value as string);
     }
-    return sinceMs + ttlSeconds * 1000;
+    return sinceMs;
   }
 }

@@ -3,25 +3,30 @@
 import { BYTES } from "../coding.js";
 import { ClientError } from "../errors.js";
 import { leaseTimeOf } from "../lease_time.js";
+import { parsed } from "../records/recognize.js";
 import { CommitUndeterminedError, isRetryable } from "../txn/errors.js";
 import { beginWatch } from "../watch/watch.js";
 import type { Watches } from "../watch/watches.js";
 import type { LockClaim, Obstacle, Taken } from "./claim.js";
 import { forCaller, isPassing } from "./errors.js";
+import { CALLED } from "./layout.js";
 import type { Sightings } from "./sightings.js";
-import { renewalMs, trustMs } from "./times.js";
+import { LOOK_MS, renewalMs, trustMs } from "./times.js";
 
 export class Waiter {
   readonly #claim: LockClaim;
   readonly #watches: Watches;
   readonly #sightings: Sightings;
+  readonly #isFirst: () => boolean;
   readonly #ended = new AbortController();
   /** When the place in the line must be written again. */
   #placeDueMs = -Infinity;
   /** Of the latest attempt, if that has failed. */
   #failure: unknown;
 
-  constructor(claim: LockClaim, watches: Watches, sightings: Sightings) {
+  /** `isFirst`: whether no earlier call of this client waits for the same lock. */
+  constructor(claim: LockClaim, watches: Watches, sightings: Sightings, isFirst: () => boolean) {
+    this.#isFirst = isFirst;
     this.#claim = claim;
     this.#watches = watches;
     this.#sightings = sightings;
@@ -64,7 +69,7 @@ export class Waiter {
       } catch (error) {
         signal.throwIfAborted();
         const isOpen = isRetryable(error) || error instanceof CommitUndeterminedError;
-        if (!(mayWait ? isPassing(error) : isOpen)) throw forCaller(error);
+        if (!(mayWait ? isPassing(error) : isOpen)) throw forCaller(error, this.#claim.keys.shown);
         this.#failure = error;
         await this.#claim.pause(failures++, signal);
       }
@@ -84,20 +89,31 @@ export class Waiter {
       // After a late answer the lease may be nearly over. The next attempt writes a new one.
       return leaseTimeOf(time) - found.sentMs < trustMs(ttlSeconds) / 2 ? found : undefined;
     }
-    if (isInLine) await this.#watch(found);
-    else if (!mayWait) this.#timeOut();
+    if (!mayWait) this.#timeOut();
+    else if (isInLine && found.isPlaced) await this.#watch(found);
+    else this.#placeDueMs = -Infinity;
     return undefined;
   }
 
-  /** Returns when the obstacle has gone or ended, a lease is renewed, or the own place is due. */
-  async #watch({ endMs, key, kind, seenTs }: Obstacle): Promise<void> {
+  /** Returns when the obstacle may have gone, a lease is renewed, the roll is called, or the own place is due. */
+  async #watch({ endMs, isDead, keys, kind, seenTs }: Obstacle): Promise<void> {
     const { time } = this.#claim;
     const options = { since: seenTs, signal: this.#ended.signal };
-    const watch = beginWatch(this.#watches, BYTES, [key, options]);
-    const leftMs = Math.min(endMs, this.#placeDueMs) - time.nowMs();
-    const cancel = time.after(Math.max(0, leftMs), () => void watch.return());
+    const watch = beginWatch(this.#watches, BYTES, [keys, options]);
+    const dueMs = Math.min(endMs, this.#placeDueMs);
+    const lookLater = (): (() => void) =>
+      time.after(Math.max(0, Math.min(dueMs - time.nowMs(), LOOK_MS)), () => {
+        // A dead waiter passes no release on, and a dead holder writes nothing.
+        const isWorthIt = kind === "waiter" ? this.#isFirst() : isDead();
+        if (isWorthIt || time.nowMs() >= dueMs) void watch.return();
+        else cancel = lookLater();
+      });
+    let cancel = lookLater();
     try {
-      for await (const { type } of watch) if (kind === "holder" || type === "delete") return;
+      for await (const { value } of watch) {
+        if (kind === "holder" || value === undefined || parsed(value as Uint8Array) === CALLED)
+          return;
+      }
     } finally {
       cancel();
     }

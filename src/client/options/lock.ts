@@ -3,7 +3,7 @@
 /** Options of lock(). */
 export interface AcquireOptions {
   /**
-   * Whole seconds without a renewal after which another may take the lock.
+   * Seconds without a renewal after which another may take the lock.
    * @default 90
    */
   readonly ttlSeconds?: number;

@@ -2,8 +2,9 @@
  * Carries the keys of queues into another time or store, for an undo or an import. A claim and a lease belong to a
  * worker that knows nothing of that. So a job that ran comes back as a waiting one, and leases stay behind.
  */
-import { type KeyRange, latin1 } from "../../base/index.js";
-import { arrayPrefixRange, decodeArrayKey } from "../../codec/index.js";
+import type { KeyRange } from "../../base/index.js";
+import { arrayPrefixRange } from "../../codec/index.js";
+import { queueRecordOf } from "../records/recognize.js";
 import { decodeJob, encodeJob, QueueLayout } from "./layout.js";
 
 /** A job that waits or runs. A failed one is a pair like any other. */
@@ -19,38 +20,22 @@ export interface CarriedJob {
   readonly bell: Uint8Array;
 }
 
-/** Keys of this shape may be a program's own, so the value must agree. Its first bytes rule out nearly all pairs. */
-const JOB = /^\{"id":"([0-9a-f]{24})","attempts":/;
-const LEASE = /^\{"untilMs":\d+,"firstClaim":\d+\}$/;
-const HEAD_BYTES = 64;
-const OPENING_BRACE = 0x7b;
-const WORKER = /^[0-9a-f]{16}$/;
-
 /** Returns what a pair is to a queue; undefined if it is neither a lease nor a job that waits or runs. */
 export function carried(key: Uint8Array, value: Uint8Array): CarriedJob | "lease" | undefined {
-  if (value[0] !== OPENING_BRACE) return undefined;
-  const head = latin1(value.subarray(0, HEAD_BYTES));
-  const id = JOB.exec(head)?.[1];
-  if (id === undefined && !LEASE.test(head)) return undefined;
-  const parts = decodeArrayKey(key) ?? [];
-  const [section, first, last] = parts.slice(-3);
-  if (id === undefined) return first === "lease" && WORKER.test(`${last}`) ? "lease" : undefined;
-  const name = parts.slice(0, -3);
-  if (name.length === 0) return undefined;
+  const { queue: name = [], rest: [first, last] = [], section } = queueRecordOf(key, value) ?? {};
+  if (section === "lease") return section;
+  if (section !== "waiting" && section !== "active") return undefined;
+  const job = decodeJob(value, () => "");
   const layout = new QueueLayout(name);
-  const waiting = (dueMs: number, place: string, job: Uint8Array): CarriedJob => ({
-    id,
+  const waiting = (dueMs: number, place: string, stored: Uint8Array): CarriedJob => ({
+    id: job.id,
     queue: arrayPrefixRange(name),
     key: layout.key("waiting", dueMs, place),
-    value: job,
+    value: stored,
     bell: layout.key("bell", dueMs, place),
   });
-  if (section === "waiting" && typeof first === "number" && typeof last === "string")
-    return waiting(first, last, value);
-  if (section !== "active" || !WORKER.test(`${first}`) || typeof last !== "number")
-    return undefined;
+  if (section === "waiting") return waiting(Number(first), `${last}`, value);
   // The claim has counted a run that no longer counts. Its place is the same each time, and that of no other job.
-  const job = decodeJob(value, () => id);
-  const place = `${first}r${last.toString(36).padStart(7, "0")}`;
+  const place = `${first}r${Number(last).toString(36).padStart(7, "0")}`;
   return waiting(0, place, encodeJob({ ...job, attempts: Math.max(0, job.attempts - 1) }));
 }

@@ -2,24 +2,48 @@
 import { invalidValueText } from "../../base/index.js";
 import { BYTES } from "../coding.js";
 import { ClientError, invalidArgument } from "../errors.js";
+import type { Presence } from "../records/presence.js";
 import { CLOCK_STEP_MS, type TxnClientContext } from "../txn/context.js";
+import type { OpenTransaction } from "../txn/open_transaction.js";
+import { KeyTurns } from "../txn/order/key_turns.js";
 import { bytesViewOf, innerOf, type Transaction } from "../txn/transaction.js";
 import type { Transactions } from "../txn/transactions.js";
-import type { OperationOptions } from "../types.js";
+import type { KvPair, OperationOptions } from "../types.js";
+import type { Bookmarks } from "./bookmarks.js";
 import {
   ABANDONED,
   addedMsOf,
   decodeJob,
   decodeLease,
+  decodePointer,
   encodeJob,
+  encodePointer,
   idOf,
   type Lease,
   msOf,
+  plainFailure,
   type QueueLayout,
   type StoredJob,
   stampOf,
 } from "./layout.js";
-import type { RoundWrites } from "./round_writes.js";
+import { RoundWrites } from "./round_writes.js";
+import { firstIn } from "./sections.js";
+
+/** What all queues of a client share. */
+export interface Common {
+  readonly transactions: Transactions;
+  readonly presence: Presence;
+  readonly bookmarks: Bookmarks;
+  /** Of the calls that have transactions of their own. */
+  readonly turns: KeyTurns;
+  readonly nextSerial: () => number;
+}
+
+/** The transaction of a call: the caller's, or else one of its own. */
+export interface Within {
+  readonly txn: Transaction | undefined;
+  readonly operation: OperationOptions;
+}
 
 /** A caller's transaction, or the writes of a round. */
 interface Writer {
@@ -31,8 +55,15 @@ interface Writer {
 /** The most jobs that one transaction takes, ends or puts back. The others wait for the next one. */
 export const BATCH_MAX = 64;
 
+/** The cluster's time moves in steps, so a job may not be due yet when the own clock says so. */
+export const LOOK_PAUSE_MIN_MS = 20;
+/** Each conflict means that another call on the key has succeeded, so a call may outlast many. */
+const KEYED_RETRIES = 256;
+
+const TURNS_OF_CALLERS = new WeakMap<OpenTransaction, KeyTurns>();
+
 /** Returns when a delay ends. The time of a timestamp may be one step behind, and no job should be early. */
-export function dueAfter({ startTs }: Writer, delayMs: number): number {
+export function dueAfter({ startTs }: Pick<Writer, "startTs">, delayMs: number): number {
   return msOf(startTs) + (delayMs > 0 ? Math.ceil(delayMs) + CLOCK_STEP_MS : 0);
 }
 
@@ -43,14 +74,16 @@ export function jobLost(id: string): ClientError {
 export class Jobs {
   readonly layout: QueueLayout;
   readonly context: TxnClientContext;
-  readonly #transactions: Transactions;
-  readonly #nextSerial: () => number;
+  readonly presence: Presence;
+  readonly bookmarks: Bookmarks;
+  readonly #common: Common;
 
-  constructor(layout: QueueLayout, transactions: Transactions, nextSerial: () => number) {
+  constructor(layout: QueueLayout, common: Common) {
     this.layout = layout;
-    this.context = transactions.machinery.context;
-    this.#transactions = transactions;
-    this.#nextSerial = nextSerial;
+    this.context = common.transactions.machinery.context;
+    this.presence = common.presence;
+    this.bookmarks = common.bookmarks;
+    this.#common = common;
   }
 
   /** The client's own isolation does not apply: a serializable look at the queue would lose to each add. */
@@ -58,11 +91,29 @@ export class Jobs {
     work: (txn: Transaction) => Promise<T>,
     options: OperationOptions & { readonly retry?: number },
   ): Promise<T> {
-    return this.#transactions.run(BYTES, work, {
+    return this.#common.transactions.run(BYTES, work, {
       isolation: "snapshot",
       assertions: "strict",
       ...options,
     });
+  }
+
+  /** Runs `work`, which reads `key` before it writes, after the earlier calls of this client or transaction on it. */
+  inTurn<T>(
+    key: Uint8Array,
+    { operation, txn }: Within,
+    work: (txn: Transaction) => Promise<T>,
+  ): Promise<T> {
+    if (txn === undefined) {
+      const op = this.context.newOp(operation);
+      const run = (): Promise<T> => this.transact(work, { retry: KEYED_RETRIES, ...operation });
+      return this.#common.turns.run([key], run, op.join.bind(op));
+    }
+    const open = innerOf(txn);
+    const turns = TURNS_OF_CALLERS.get(open) ?? new KeyTurns(this.context.options.pendingMax);
+    TURNS_OF_CALLERS.set(open, turns);
+    // As one change, so that a commit does not pass it unnoticed.
+    return open.change(() => turns.run([key], () => work(txn)));
   }
 
   /** Returns a caller's transaction with bytes as values. Throws InvalidArgument. */
@@ -75,32 +126,62 @@ export class Jobs {
   }
 
   newId({ startTs }: Writer): string {
-    return idOf(startTs, this.#nextSerial());
+    return idOf(startTs, this.#common.nextSerial());
   }
 
   decode(txn: Transaction, stored: Uint8Array): StoredJob {
     return decodeJob(stored, () => this.newId(txn));
   }
 
-  /** Lets a job wait, and tells the workers where. No other transaction writes either key meanwhile. */
+  /** Lets a job wait, and tells the workers where. If it has a key, that must be its own or free. */
   async enqueue(
     txn: Writer,
     job: StoredJob,
     dueMs: number,
+    place = this.newId(txn),
     options?: OperationOptions,
   ): Promise<void> {
+    const { layout } = this;
     await Promise.all([
-      txn.delete(this.layout.key("bell", dueMs, stampOf(txn.startTs)), options),
-      txn.put(this.layout.key("waiting", dueMs, this.newId(txn)), encodeJob(job), options),
+      txn.delete(layout.key("bell", dueMs, stampOf(txn.startTs)), options),
+      txn.put(layout.key("waiting", dueMs, place), encodeJob(job), options),
+      job.key !== undefined &&
+        txn.put(
+          layout.key("job-key", job.key),
+          encodePointer({ job: job.id, dueMs, place }),
+          options,
+        ),
     ]);
+  }
+
+  /** Lets a job that has not run to its end wait again, ahead of those that were added after it. */
+  putBack(writes: RoundWrites, job: StoredJob): Promise<void> {
+    return this.enqueue(writes, job, Math.min(addedMsOf(job.id), msOf(writes.startTs)));
+  }
+
+  /** Returns the jobs, without those of their keys that other jobs have taken over. */
+  async withOwnKeys(txn: Transaction, jobs: readonly StoredJob[]): Promise<readonly StoredJob[]> {
+    const keyed = jobs.filter(({ key }) => key !== undefined);
+    if (keyed.length === 0) return jobs;
+    const pointers = await txn.batchGet(
+      keyed.map(({ key = "" }) => this.layout.key("job-key", key)),
+    );
+    const lost = keyed.filter(({ id }, i) => decodePointer(pointers[i])?.job !== id);
+    return jobs.map((job) => (lost.includes(job) ? { ...job, key: undefined } : job));
+  }
+
+  /** For a job that ends, as withOwnKeys() has returned it. */
+  freeKey(txn: Writer, { key }: StoredJob): void | Promise<void> {
+    if (key !== undefined) return txn.delete(this.layout.key("job-key", key));
   }
 
   fail(writes: RoundWrites, job: StoredJob): void {
     writes.put(this.layout.key("failed", job.id), encodeJob(job));
+    void this.freeKey(writes, job);
   }
 
   async leases(txn: Transaction): Promise<Lease[]> {
-    const pairs = await txn.scan(this.layout.leases).toArray();
+    const pairs = await firstIn(txn, this.layout.leases, Infinity);
     return pairs.map(({ key, value }) => decodeLease(key, value));
   }
 
@@ -110,11 +191,11 @@ export class Jobs {
    */
   async sweep(signal: AbortSignal): Promise<void> {
     const head = { limit: 1, keyOnly: true };
-    for (const range of [this.layout.bells, this.layout.waiting])
-      await this.transact((txn) => txn.scan(range, head).toArray(), { signal });
+    for (const { end, start } of [this.layout.bells, this.layout.waiting])
+      await this.transact((txn) => txn.scan({ start, end }, head).toArray(), { signal });
   }
 
-  /** Puts the jobs of a lease that has ended back, ahead of those that were added after them. */
+  /** Puts the jobs of a lease that has ended back. */
   async recover(
     txn: Transaction,
     writes: RoundWrites,
@@ -122,23 +203,33 @@ export class Jobs {
     attemptsMax: number,
   ): Promise<void> {
     const claims = await txn.scan(this.layout.claimsOf(lease), { limit: BATCH_MAX }).toArray();
-    for (const { key, value } of claims) {
-      const job = { ...this.decode(txn, value), error: ABANDONED };
+    const found = claims.map(({ value }) => this.decode(txn, value));
+    for (const [i, left] of (await this.withOwnKeys(txn, found)).entries()) {
+      const job = { ...left, ...plainFailure(ABANDONED) };
       if (!writes.admits(job)) return;
-      writes.delete(key);
+      writes.delete((claims[i] as KvPair).key);
       if (job.attempts >= attemptsMax) this.fail(writes, job);
-      else await this.enqueue(writes, job, Math.min(addedMsOf(job.id), msOf(txn.startTs)));
+      else await this.putBack(writes, job);
     }
     if (claims.length < BATCH_MAX) writes.delete(this.layout.key("lease", lease.worker));
   }
 
   /** Ends a job in a caller's transaction. Whoever takes the job away deletes the same key, so only one commits. */
-  async finish(given: unknown, claim: Uint8Array, id: string): Promise<void> {
+  async finish(given: unknown, claim: Uint8Array, job: StoredJob): Promise<void> {
     const txn = this.join(given);
     // As one change, so that a commit waits for the check even if the handler does not.
     await innerOf(txn).change(async () => {
-      const [held] = await Promise.all([txn.getForUpdate(claim), txn.delete(claim)]);
-      if (held === undefined) throw jobLost(id);
+      const { key } = job;
+      const pointerKey = key === undefined ? undefined : this.layout.key("job-key", key);
+      const [held, pointer] = await Promise.all([
+        txn.getForUpdate(claim),
+        pointerKey && txn.getForUpdate(pointerKey),
+        txn.delete(claim),
+      ]);
+      if (held === undefined) throw jobLost(job.id);
+      // The commit may have begun, and then takes no further calls.
+      if (pointerKey && decodePointer(pointer)?.job === job.id)
+        new RoundWrites(txn, this.layout, this.context).delete(pointerKey);
     });
   }
 }

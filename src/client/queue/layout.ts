@@ -1,13 +1,35 @@
 /** PERSISTED: the keys and values of a queue. README.md has their table. */
-import { concatBytes, type KeyRange, utf8, utf8Decode } from "../../base/index.js";
-import { decodeArrayKey, encodeArrayKey, type KeyPart, tsPhysical } from "../../codec/index.js";
+import { concatBytes, type KeyRange, utf8 } from "../../base/index.js";
+import {
+  arrayPrefixRange,
+  decodeArrayKey,
+  encodeArrayKey,
+  type KeyPart,
+  tsPhysical,
+} from "../../codec/index.js";
+import { MARK_LENGTH_MAX } from "../records/presence.js";
+import { fieldsOf, JOB_ID, joinHeaded, type Section, splitHeaded } from "../records/recognize.js";
 
+/** Why a run has failed. */
+export interface Failure {
+  readonly error: string;
+  readonly errorName: string | undefined;
+  readonly stack: string | undefined;
+}
+
+/** Workers of older versions keep only `id`, `attempts`, `error` and the bytes when they move a job. */
 export interface StoredJob {
   readonly id: string;
   /** The runs that have begun. */
   readonly attempts: number;
-  /** Why the last run has failed. */
+  /** These three are the Failure of the last run. */
   readonly error?: string | undefined;
+  readonly errorName?: string | undefined;
+  readonly stack?: string | undefined;
+  readonly key?: string | undefined;
+  /** The schedule that has added it, and for which time. */
+  readonly schedule?: string | undefined;
+  readonly scheduledMs?: number | undefined;
   readonly bytes: Uint8Array;
 }
 
@@ -16,6 +38,27 @@ export interface Lease {
   readonly untilMs: number;
   /** The worker holds no claim with a lower number. */
   readonly firstClaim: number;
+  /** The worker's mark (../records/presence.ts). */
+  readonly process: string | undefined;
+}
+
+/** Names the job that has a key, and where that has last begun to wait. */
+export interface Pointer {
+  readonly job: string;
+  readonly dueMs: number;
+  readonly place: string;
+}
+
+export interface StoredSchedule {
+  readonly cron: string;
+  readonly timeZone: string;
+  /** The first time that has no job yet; undefined if none is left. */
+  readonly nextMs: number | undefined;
+  readonly bytes: Uint8Array;
+}
+
+export function plainFailure(error: string): Failure {
+  return { error, errorName: undefined, stack: undefined };
 }
 
 /** The error of a run whose lease has ended. */
@@ -23,16 +66,14 @@ export const ABANDONED = "its worker died or stalled";
 /** The error of a value among the jobs that no queue has written. */
 export const NO_JOB = "the stored value is no job";
 
-export const LEASE_BYTES_MAX = 64;
-/** The first line of a job without the text of its error, and a letter of that text in JSON. */
-const HEAD_BYTES_MAX = 80;
-const LETTER_BYTES_MAX = 6;
+export const LEASE_BYTES_MAX = 80 + MARK_LENGTH_MAX;
+/** The first line of a job that has only its id and attempts, and the value of a pointer. */
+const PLAIN_BYTES_MAX = 100;
 /** A place, and the prefix of a keyspace. */
 const KEY_REST_BYTES_MAX = 32;
-
-const LINE_END = 0x0a;
 const STAMP_DIGITS = 16;
-const ID = /^[0-9a-f]{24}$/;
+/** In a key: the bytes of a number, and the first byte of a text. */
+const [NUMBER_BYTES, TEXT_CODE] = [9, 0x02];
 
 /** Returns the cluster's time at a timestamp. No clock of a client is ever stored. */
 export function msOf(ts: bigint): number {
@@ -53,70 +94,130 @@ export function addedMsOf(id: string): number {
   return msOf(BigInt(`0x${id.slice(0, STAMP_DIGITS)}`));
 }
 
-export function encodeJob({ attempts, bytes, error, id }: StoredJob): Uint8Array {
-  return Buffer.concat([Buffer.from(`${JSON.stringify({ id, attempts, error })}\n`), bytes]);
+const textIn = (field: unknown): string | undefined =>
+  typeof field === "string" ? field : undefined;
+const numberIn = (field: unknown): number | undefined =>
+  typeof field === "number" ? field : undefined;
+
+function headOf(job: StoredJob): object {
+  const { attempts, error, errorName, id, key, schedule, scheduledMs, stack } = job;
+  return { id, attempts, error, errorName, key, schedule, scheduledMs, stack };
 }
 
-function fieldsOf(json: Uint8Array): Record<string, unknown> {
-  try {
-    return Object(JSON.parse(utf8Decode(json)));
-  } catch {
-    return {};
-  }
+export function encodeJob(job: StoredJob): Uint8Array {
+  return joinHeaded(headOf(job), job.bytes);
 }
 
 /** Takes any bytes: what is no job becomes one with the error NO_JOB, so that it cannot block the queue. */
 export function decodeJob(stored: Uint8Array, spareId: () => string): StoredJob {
-  const from = stored.indexOf(LINE_END) + 1;
-  const { attempts, error, id } = fieldsOf(stored.subarray(0, from));
-  if (typeof id !== "string" || !ID.test(id) || typeof attempts !== "number") {
+  const { bytes, head } = splitHeaded(stored);
+  const { attempts, id } = head;
+  if (typeof id !== "string" || !JOB_ID.test(id) || typeof attempts !== "number") {
     return { id: spareId(), attempts: 0, error: NO_JOB, bytes: stored };
   }
-  const bytes = stored.subarray(from);
-  return { id, attempts, error: typeof error === "string" ? error : undefined, bytes };
+  return {
+    id,
+    attempts,
+    error: textIn(head.error),
+    errorName: textIn(head.errorName),
+    stack: textIn(head.stack),
+    key: textIn(head.key)?.toWellFormed(),
+    schedule: textIn(head.schedule),
+    scheduledMs: numberIn(head.scheduledMs),
+    bytes,
+  };
 }
 
-export function encodeLease({ firstClaim, untilMs }: Lease): Uint8Array {
-  return utf8(JSON.stringify({ untilMs, firstClaim }));
+export function encodeLease({ firstClaim, process, untilMs }: Lease): Uint8Array {
+  return utf8(JSON.stringify({ untilMs, firstClaim, process }));
 }
 
 /** A lease that cannot be read has ended. */
 export function decodeLease(key: Uint8Array, stored: Uint8Array): Lease {
-  const { firstClaim, untilMs } = fieldsOf(stored);
-  const worker = lastPartOf(key);
-  return { worker, untilMs: Number(untilMs) || 0, firstClaim: Number(firstClaim) || 0 };
+  const fields = fieldsOf(stored);
+  const [untilMs, firstClaim] = [Number(fields.untilMs) || 0, Number(fields.firstClaim) || 0];
+  return { worker: lastPartOf(key), untilMs, firstClaim, process: textIn(fields.process) };
+}
+
+export function encodePointer({ dueMs, job, place }: Pointer): Uint8Array {
+  return utf8(JSON.stringify({ job, dueMs, place }));
+}
+
+/** A pointer that cannot be read leaves its key free. */
+export function decodePointer(stored: Uint8Array | undefined): Pointer | undefined {
+  const { dueMs, job, place } = stored === undefined ? {} : fieldsOf(stored);
+  if (typeof job !== "string" || !JOB_ID.test(job)) return undefined;
+  return { job, dueMs: numberIn(dueMs) ?? 0, place: textIn(place)?.toWellFormed() ?? "" };
+}
+
+export function encodeSchedule({ bytes, cron, nextMs, timeZone }: StoredSchedule): Uint8Array {
+  return joinHeaded({ cron, timeZone, nextMs }, bytes);
+}
+
+/** A schedule that cannot be read has no time left. */
+export function decodeSchedule(stored: Uint8Array): StoredSchedule {
+  const { bytes, head } = splitHeaded(stored);
+  const [cron = "", timeZone = ""] = [textIn(head.cron), textIn(head.timeZone)];
+  return { cron, timeZone, nextMs: numberIn(head.nextMs), bytes };
 }
 
 export function lastPartOf(key: Uint8Array): string {
   return String(decodeArrayKey(key)?.at(-1));
 }
 
-type Section = "active" | "bell" | "failed" | "lease" | "waiting";
+/** The keys of a section. Those of a queue with a longer name, such as ["mails", "failed"], lie among them. */
+export interface SectionRange extends KeyRange {
+  /** Where the last part of an own key begins, which is a text. */
+  readonly lastPartAt: number;
+}
+
+/** Returns whether a key of a section's range has no further parts. Hot path. */
+export function isOwnKey({ lastPartAt }: SectionRange, key: Uint8Array): boolean {
+  return key[lastPartAt] === TEXT_CODE && key.indexOf(0, lastPartAt) === key.length - 1;
+}
 
 export class QueueLayout {
   readonly bells: KeyRange;
-  readonly failed: KeyRange;
-  readonly leases: KeyRange;
-  readonly waiting: KeyRange;
+  readonly failed: SectionRange;
+  readonly leases: SectionRange;
+  readonly schedules: SectionRange;
+  readonly waiting: SectionRange;
   readonly keyBytesMax: number;
   readonly #name: readonly KeyPart[];
 
   constructor(name: readonly KeyPart[]) {
     this.#name = name;
+    const ofStamps = (section: Section): SectionRange => ({
+      start: this.key(section, "0"),
+      // Stamps begin with a digit, and the sections of a queue with a longer name with a letter.
+      end: this.key(section, "a"),
+      lastPartAt: this.key(section).length,
+    });
     this.bells = { start: this.key("bell", 0), end: this.key("bell", Infinity) };
-    this.failed = { start: this.key("failed", "0"), end: this.key("failed", "g") };
-    this.leases = { start: this.key("lease", "0"), end: this.key("lease", "g") };
-    this.waiting = { start: this.key("waiting", 0), end: this.key("waiting", Infinity) };
+    this.failed = ofStamps("failed");
+    this.leases = ofStamps("lease");
+    const schedules = arrayPrefixRange([...name, "job-schedule"]);
+    this.schedules = { ...schedules, lastPartAt: schedules.start.length };
+    this.waiting = this.dueBetween(0, Infinity);
     this.keyBytesMax = this.waiting.start.length + KEY_REST_BYTES_MAX;
   }
 
-  /** Returns the most bytes that a job, its key and its bell add to a transaction. */
-  bytesToStore({ bytes, error = "" }: Pick<StoredJob, "bytes" | "error">): number {
-    return 2 * this.keyBytesMax + HEAD_BYTES_MAX + LETTER_BYTES_MAX * error.length + bytes.length;
+  /** Returns the most bytes that a job, its key, its bell and its pointer add to a transaction. */
+  bytesToStore(job: StoredJob): number {
+    const plain = 2 * this.keyBytesMax + PLAIN_BYTES_MAX + job.bytes.length;
+    if ((job.error ?? job.key ?? job.schedule) === undefined) return plain;
+    const pointer = job.key === undefined ? 0 : this.keyBytesMax + Buffer.byteLength(job.key);
+    return plain + pointer + Buffer.byteLength(JSON.stringify(headOf(job)));
   }
 
-  key(section: Section, ...parts: KeyPart[]): Uint8Array {
+  key(section: Section | "bell", ...parts: KeyPart[]): Uint8Array {
     return encodeArrayKey([...this.#name, section, ...parts]);
+  }
+
+  /** Returns the waiting jobs that are due in `[fromMs, toMs)`. */
+  dueBetween(fromMs: number, toMs: number): SectionRange {
+    const lastPartAt = this.key("waiting").length + NUMBER_BYTES;
+    return { start: this.key("waiting", fromMs), end: this.key("waiting", toMs), lastPartAt };
   }
 
   claimsOf({ firstClaim, worker }: Lease): KeyRange {

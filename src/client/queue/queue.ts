@@ -1,122 +1,90 @@
 /** The published face of a queue: checks arguments, and gives values the form of a view. */
-import {
-  FUNCTION,
-  integerFrom,
-  KIB,
-  MIB,
-  numberFrom,
-  optionsProblem,
-  problemOf,
-  TEXT,
-  withDefaults,
-} from "../../base/index.js";
+import { FUNCTION, type OptionKinds, TEXT, withDefaults } from "../../base/index.js";
 import { type Coding, type Form, UndecodableError } from "../coding.js";
-import { invalidArgument } from "../errors.js";
-import { CALL_KINDS } from "../option_kinds.js";
 import { isGiven } from "../option_rules.js";
-import { innerOf, type Transaction } from "../txn/transaction.js";
+import { JOB_ID } from "../records/recognize.js";
+import type { Transaction } from "../txn/transaction.js";
 import type { BytesLike, KeyLike, OperationOptions } from "../types.js";
-import { AddGroups } from "./add_groups.js";
-import { dueAfter, type Jobs } from "./jobs.js";
-import { decodeJob, lastPartOf, msOf } from "./layout.js";
+import { JobChanges } from "./changes.js";
+import { JobFinder, type Located } from "./finder.js";
+import type { Jobs, Within } from "./jobs.js";
+import { Listing } from "./listing.js";
+import {
+  check,
+  checkedOperation,
+  checkSize,
+  KINDS,
+  NAME,
+  STATE,
+  toJobName,
+  toNewJob,
+  toTimes,
+  WORK_DEFAULTS,
+} from "./options.js";
 import type { Queues } from "./queues.js";
-import type { WorkPlan } from "./rounds.js";
+import { Schedules } from "./schedules.js";
 import type {
   AddOptions,
+  CancelOptions,
+  CountsOptions,
   FailedJob,
   FailedOptions,
   JobHandler,
+  JobRef,
+  JobState,
+  ListedJob,
+  ListOptions,
   QueueCounts,
   QueueWorker,
+  Schedule,
+  ScheduleTimes,
   WorkOptions,
 } from "./types.js";
+import { originOf } from "./worker/runs.js";
 
-/** A whole batch of such jobs still fits into a transaction. */
-const JOB_BYTES_MAX = MIB;
-/** A larger job has a transaction of its own, so that its size cannot fail the adds beside it. */
-const GROUPED_BYTES_MAX = 4 * KIB;
-const FAILED_LIMIT_DEFAULT = 100;
-const HOUR_MS = 3_600_000;
-const WORK_DEFAULTS: WorkPlan = {
-  concurrency: 1,
-  attempts: 5,
-  backoffMs: 1000,
-  backoffMaxMs: HOUR_MS,
-  leaseMs: 30_000,
-};
-
-const DELAY = numberFrom(0, Number.MAX_SAFE_INTEGER);
-const OPERATION_KINDS = { timeoutMs: CALL_KINDS.timeoutMs, signal: CALL_KINDS.signal };
-/** Jobs.join() checks the transaction. */
-const ADD_KINDS = { delayMs: DELAY, txn: CALL_KINDS.prefix, ...OPERATION_KINDS };
-const FAILED_KINDS = { limit: CALL_KINDS.limit, after: TEXT, ...OPERATION_KINDS };
-const WORK_KINDS = {
-  concurrency: integerFrom(1, 10_000),
-  attempts: numberFrom(1),
-  backoffMs: DELAY,
-  backoffMaxMs: DELAY,
-  leaseMs: numberFrom(100, 24 * HOUR_MS),
-  signal: CALL_KINDS.signal,
-};
+const PAGE_LIMIT_DEFAULT = 100;
 
 /** The coding of any view. */
 interface ValueCoding extends Pick<Coding<Form>, "value"> {
   bytes(what: string, given: unknown): Uint8Array;
 }
 
-function refuse(problem: string | undefined): void {
-  if (problem !== undefined) throw invalidArgument(problem);
-}
+type Given<V> = V extends Uint8Array ? BytesLike : V;
 
 /** Jobs with values of type `V`, each of which runs at least once. */
 export class Queue<V = Uint8Array> {
   readonly #queues: Queues;
   readonly #jobs: Jobs;
-  readonly #groups: AddGroups;
+  readonly #changes: JobChanges;
   readonly #coding: ValueCoding;
 
   /** Not for applications: queue() of a client returns queues. */
   constructor(queues: Queues, name: KeyLike, coding: ValueCoding) {
     this.#queues = queues;
     this.#jobs = queues.jobsOf(name);
-    this.#groups = new AddGroups(this.#jobs);
+    this.#changes = new JobChanges(this.#jobs);
     this.#coding = coding;
   }
 
-  /** Adds a job, and returns its id. After CommitUndetermined the job may or may not exist. */
-  async add(
-    value: V extends Uint8Array ? BytesLike : V,
-    options: AddOptions = {},
-  ): Promise<string> {
-    refuse(optionsProblem("options", options, ADD_KINDS));
-    const { delayMs, txn: given, ...operation } = options;
-    const jobs = this.#jobs;
-    const bytes = this.#coding.bytes("the job", value);
-    if (bytes.length > JOB_BYTES_MAX) {
-      refuse(
-        `the job has ${bytes.length} bytes, more than ${JOB_BYTES_MAX}; store the data under a key, and add that key`,
-      );
-    }
-    const add = async (txn: Transaction): Promise<string> => {
-      const id = jobs.newId(txn);
-      await jobs.enqueue(txn, { id, attempts: 0, bytes }, dueAfter(txn, delayMs ?? 0), operation);
-      return id;
-    };
-    if (isGiven(given)) return add(jobs.join(given));
-    if (bytes.length <= GROUPED_BYTES_MAX && !Object.values(options).some(isGiven))
-      return this.#groups.run(add, jobs.layout.bytesToStore({ bytes }));
-    this.#groups.seal();
-    return jobs.transact((txn) => {
-      innerOf(txn).followOnlyStart();
-      return add(txn);
-    }, operation);
+  /**
+   * Adds a job, and returns its id; or the id of the job that has its `key`, if it adds nothing. After
+   * CommitUndetermined the job may or may not exist.
+   */
+  async add(value: Given<V>, options: AddOptions = {}): Promise<string> {
+    const within = this.#within(options, KINDS.add);
+    return this.#changes.add(toNewJob(this.#bytesOf(value), options), within);
+  }
+
+  /** Deletes a job that waits or is delayed, and returns whether there was one. By its id, it searches them. */
+  async cancel(job: JobRef, options: CancelOptions = {}): Promise<boolean> {
+    const [name, within] = [toJobName(job), this.#within(options, KINDS.cancel)];
+    return ("key" in name || JOB_ID.test(name.id)) && this.#changes.cancel(name, within);
   }
 
   /** Starts a worker, which keeps the process alive until it is closed. A job whose handler throws runs again. */
   work(handler: JobHandler<V>, options: WorkOptions = {}): QueueWorker {
-    refuse(
-      problemOf("the handler", handler, FUNCTION) ?? optionsProblem("options", options, WORK_KINDS),
-    );
+    check("the handler", handler, FUNCTION);
+    checkedOperation(options, KINDS.work);
     const { signal, ...plan } = withDefaults(WORK_DEFAULTS, options);
     const setup = {
       jobs: this.#jobs,
@@ -127,72 +95,140 @@ export class Queue<V = Uint8Array> {
     return this.#queues.startWorker(setup, signal);
   }
 
+  /**
+   * Lets the queue's workers add a job with this value at each of the times. Any number of processes may declare a
+   * schedule at each of their starts. It stays until unschedule().
+   */
+  async schedule(
+    name: string,
+    times: ScheduleTimes,
+    value: Given<V>,
+    options: OperationOptions = {},
+  ): Promise<void> {
+    const [checked, bytes] = [toTimes(times), this.#bytesOf(value)];
+    return this.#changeSchedule(name, options, (schedules) =>
+      schedules.declare(name, checked, bytes),
+    );
+  }
+
+  /** Ends a schedule, and returns whether there was one. The jobs that it has added stay. */
+  async unschedule(name: string, options: OperationOptions = {}): Promise<boolean> {
+    return this.#changeSchedule(name, options, (schedules) => schedules.remove(name));
+  }
+
+  /** Returns all schedules, in the order of their names. */
+  async schedules(options: OperationOptions = {}): Promise<Schedule<V>[]> {
+    const all = await this.#read(options, KINDS.operation, (txn) =>
+      new Schedules(this.#jobs, txn).all(),
+    );
+    return all.map(({ nextMs, ...schedule }) => ({
+      ...schedule,
+      value: this.#valueOf(schedule.bytes),
+      nextAt: nextMs === undefined ? undefined : new Date(nextMs),
+    }));
+  }
+
   /** Counts the jobs at one moment, by reading their keys. */
-  async counts(options: OperationOptions = {}): Promise<QueueCounts> {
-    refuse(optionsProblem("options", options, OPERATION_KINDS));
-    const { layout } = this.#jobs;
-    return this.#jobs.transact(async (txn) => {
-      const future = layout.key("waiting", msOf(txn.startTs) + 1);
-      const waiting = await txn.count({ start: layout.waiting.start, end: future });
-      const delayed = await txn.count({ start: future, end: layout.waiting.end });
-      let active = 0;
-      for (const lease of await this.#jobs.leases(txn))
-        active += await txn.count(layout.claimsOf(lease));
-      return { waiting, delayed, active, failed: await txn.count(layout.failed) };
-    }, options);
+  async counts(options: CountsOptions = {}): Promise<QueueCounts> {
+    return this.#read(options, KINDS.counts, (txn) =>
+      new Listing(this.#jobs, txn).counts(Math.floor(options.limit ?? Infinity)),
+    );
+  }
+
+  /** Returns a page of the jobs in one state: waiting and delayed ones as they are due, others by their ids. */
+  async list(options: ListOptions): Promise<ListedJob<V>[]> {
+    const operation = checkedOperation(options, KINDS.list);
+    const { after, limit, state } = options;
+    check("state", state, STATE);
+    const most = Math.floor(limit ?? PAGE_LIMIT_DEFAULT);
+    const page = await this.#jobs.transact(
+      (txn) => new Listing(this.#jobs, txn).page(state, after ?? undefined, most),
+      operation,
+    );
+    return page.map((found) => this.#listed(found, state));
+  }
+
+  /** Returns a job in any state; by its key, one that has not failed. By its id, it searches those that wait. */
+  async get(job: JobRef, options: OperationOptions = {}): Promise<ListedJob<V> | undefined> {
+    const name = toJobName(job);
+    return this.#read(options, KINDS.operation, async (txn) => {
+      const found = await new JobFinder(this.#jobs, txn).any(name);
+      return found && this.#listed(found, new Listing(this.#jobs, txn).stateOf(found));
+    });
   }
 
   /** Returns jobs that have used up their attempts or could not be decoded, in the order of their ids. */
   async failed(options: FailedOptions = {}): Promise<FailedJob<V>[]> {
-    refuse(optionsProblem("options", options, FAILED_KINDS));
-    const { after, limit, ...operation } = options;
-    const { layout } = this.#jobs;
-    const page = { after: layout.key("failed", after ?? ""), limit: limit ?? FAILED_LIMIT_DEFAULT };
-    const pairs = await this.#jobs.transact(
-      (txn) => txn.scan(layout.failed, page).toArray(),
-      operation,
-    );
-    return pairs.map(({ key, value }) => {
-      const { attempts, bytes, error = "", id } = decodeJob(value, () => lastPartOf(key));
-      return { id, value: this.#valueOf(bytes, key), bytes, attempts, error };
-    });
+    checkedOperation(options, KINDS.failed);
+    const jobs = await this.list({ ...options, state: "failed" });
+    return jobs.map(({ error = "", state: _, ...job }) => ({ ...job, error }));
   }
 
   /** Lets a failed job run again, with all its attempts. Returns false if no failed job has this id. */
-  retry(id: string, options: OperationOptions = {}): Promise<boolean> {
-    return this.#takeFailed(id, options, (txn, stored) => {
-      const { bytes } = this.#jobs.decode(txn, stored);
-      return this.#jobs.enqueue(txn, { id, attempts: 0, bytes }, dueAfter(txn, 0));
-    });
+  async retry(id: string, options: OperationOptions = {}): Promise<boolean> {
+    check("the job's id", id, TEXT);
+    return this.#changes.retry(id, checkedOperation(options, KINDS.operation));
   }
 
   /** Deletes a failed job. Returns false if no failed job has this id. */
-  discard(id: string, options: OperationOptions = {}): Promise<boolean> {
-    return this.#takeFailed(id, options);
+  async discard(id: string, options: OperationOptions = {}): Promise<boolean> {
+    check("the job's id", id, TEXT);
+    return this.#changes.discard(id, checkedOperation(options, KINDS.operation));
   }
 
-  async #takeFailed(
-    id: string,
+  #within(options: CancelOptions, kinds: OptionKinds): Within {
+    const operation = checkedOperation(options, kinds);
+    return { txn: isGiven(options.txn) ? this.#jobs.join(options.txn) : undefined, operation };
+  }
+
+  #read<T>(
     options: OperationOptions,
-    use?: (txn: Transaction, stored: Uint8Array) => Promise<void>,
-  ): Promise<boolean> {
-    refuse(
-      problemOf("the job's id", id, TEXT) ?? optionsProblem("options", options, OPERATION_KINDS),
-    );
-    const key = this.#jobs.layout.key("failed", id);
-    return this.#jobs.transact(async (txn) => {
-      const stored = await txn.get(key);
-      if (stored === undefined) return false;
-      await txn.delete(key);
-      await use?.(txn, stored);
-      return true;
-    }, options);
+    kinds: OptionKinds,
+    read: (txn: Transaction) => Promise<T>,
+  ): Promise<T> {
+    return this.#jobs.transact(read, checkedOperation(options, kinds));
   }
 
-  #valueOf(bytes: Uint8Array, key: Uint8Array): V | undefined {
-    const { mode } = this.#jobs.context.parts;
+  #changeSchedule<T>(
+    name: string,
+    options: OperationOptions,
+    change: (schedules: Schedules) => Promise<T>,
+  ): Promise<T> {
+    check("the schedule's name", name, NAME);
+    const jobs = this.#jobs;
+    const within = this.#within(options, KINDS.operation);
+    return jobs.inTurn(jobs.layout.key("job-schedule", name), within, (txn) =>
+      change(new Schedules(jobs, txn)),
+    );
+  }
+
+  #bytesOf(value: unknown): Uint8Array {
+    const bytes = this.#coding.bytes("the job", value);
+    checkSize(bytes);
+    return bytes;
+  }
+
+  #listed({ job, key, section }: Located, state: JobState): ListedJob<V> {
+    const { attempts, bytes, error, errorName, id, stack } = job;
+    return {
+      id,
+      state,
+      value: this.#valueOf(bytes),
+      bytes,
+      attempts,
+      ...(section === "waiting" && { dueAt: new Date(this.#jobs.layout.dueMsOf(key)) }),
+      ...(error !== undefined && { error }),
+      ...(errorName !== undefined && { errorName }),
+      ...(stack !== undefined && { stack }),
+      ...originOf(job),
+    };
+  }
+
+  #valueOf(bytes: Uint8Array): V | undefined {
+    const { context, layout } = this.#jobs;
+    const { mode } = context.parts;
     try {
-      return this.#coding.value(bytes, mode.toWire(key), mode) as V;
+      return this.#coding.value(bytes, mode.toWire(layout.waiting.start), mode) as V;
     } catch (error) {
       if (error instanceof UndecodableError) return undefined;
       throw error;

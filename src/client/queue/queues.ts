@@ -3,27 +3,40 @@ import { decodeArrayKey, type KeyPart } from "../../codec/index.js";
 import { offAbort, onAbort } from "../../timers/index.js";
 import { isArrayKey, toKeyBytes, toWireKey } from "../arguments.js";
 import { ClientError, invalidArgument } from "../errors.js";
+import { NAMELESS } from "../records/presence.js";
+import { KeyTurns } from "../txn/order/key_turns.js";
 import type { Transactions } from "../txn/transactions.js";
 import type { KeyLike } from "../types.js";
 import { Watches } from "../watch/watches.js";
-import { Jobs } from "./jobs.js";
+import { Bookmarks } from "./bookmarks.js";
+import { type Common, Jobs } from "./jobs.js";
 import { QueueLayout } from "./layout.js";
 import type { QueueWorker } from "./types.js";
-import { OpenWorker, type WorkerSetup } from "./worker.js";
+import type { WorkerSetup } from "./worker/runs.js";
+import { OpenWorker } from "./worker/worker.js";
 
 /** Leaves room in a key for the parts that follow the name. */
 const NAME_BYTES_MAX = 1024;
 
 export class Queues {
   readonly #transactions: Transactions;
+  readonly #common: Common;
   readonly #workers = new Set<OpenWorker>();
   /** Not those of the client, which after connect() are on raw pairs. */
   #watches: Watches | undefined;
-  #serial = 0;
   #isClosed = false;
 
-  constructor(transactions: Transactions) {
+  constructor(transactions: Transactions, presence = NAMELESS) {
+    let serial = 0;
+    const turns = new KeyTurns(transactions.machinery.context.options.pendingMax);
     this.#transactions = transactions;
+    this.#common = {
+      transactions,
+      presence,
+      turns,
+      bookmarks: new Bookmarks(),
+      nextSerial: () => serial++,
+    };
   }
 
   /** Throws InvalidArgument. */
@@ -36,7 +49,7 @@ export class Queues {
     const parts = decodeArrayKey(
       toKeyBytes(mode, what, isArrayKey(name) ? name : [name as KeyPart]),
     );
-    return new Jobs(new QueueLayout(parts as KeyPart[]), this.#transactions, () => this.#serial++);
+    return new Jobs(new QueueLayout(parts as KeyPart[]), this.#common);
   }
 
   /** Throws Closed. */
@@ -64,13 +77,13 @@ export class Queues {
     this.#watches?.abort(reason);
   }
 
-  /** Gives the workers closeTimeoutMs to close, and then calls `closeRest`; without workers, at once. */
+  /** Gives the workers closeTimeoutMs, recalls their handlers, and calls `closeRest`; without workers, at once. */
   async closeBefore(closeRest: () => Promise<void>): Promise<void> {
     this.#isClosed = true;
     if (this.#workers.size > 0) {
       const { options, parts } = this.#transactions.machinery.context;
       const cancel = parts.time.after(options.closeTimeoutMs, () => {
-        for (const worker of this.#workers) worker.stop();
+        for (const worker of this.#workers) worker.recall();
       });
       for (const worker of this.#workers) worker.close();
       await Promise.allSettled([...this.#workers].map(({ closed }) => closed));

@@ -31,6 +31,11 @@ export class RoundWrites {
     return !this.isFull;
   }
 
+  /** Returns whether the transaction has put a key. */
+  has(key: Uint8Array): boolean {
+    return this.#own.get(this.#context.parts.mode.toWire(key))?.value !== undefined;
+  }
+
   put(key: Uint8Array, value: Uint8Array): void {
     this.#own.put(this.#context.parts.mode.toWire(key), value);
   }

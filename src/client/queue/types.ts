@@ -5,14 +5,48 @@ import type { OperationOptions } from "../types.js";
 /** A transaction in any view. */
 type AnyTransaction = Pick<Transaction, "commit" | "startTs">;
 
-export interface AddOptions extends OperationOptions {
-  /** A transaction of the same client, in any view. The job exists only if it commits. */
+export interface CancelOptions extends OperationOptions {
+  /** A transaction of the same client, in any view. The call has its effect only if that commits. */
   readonly txn?: AnyTransaction;
+}
+
+export interface AddOptions extends CancelOptions {
   /**
-   * How long the job waits before it may run, ms. With `txn`, this counts from the start of that transaction.
+   * How long the job waits before it may run, ms. With `txn`, this counts from the commit.
    * @default 0
    */
   readonly delayMs?: number;
+  /** In place of `delayMs`: when the job may run, by PD's clock. */
+  readonly at?: Date | number;
+  /** While a job with this key waits or runs, the call adds nothing. */
+  readonly key?: string;
+  /**
+   * Takes the key from the job that has it. If that waits, it is deleted; if it runs, it goes on.
+   * @default false
+   */
+  readonly replace?: boolean;
+}
+
+/** A job's id, or an object with its id or its key. */
+export type JobRef = string | { readonly id: string } | { readonly key: string };
+
+export interface ScheduleTimes {
+  /** Five fields such as "0 3 * * *", or six with the seconds first. */
+  readonly cron: string;
+  /**
+   * A name such as "Europe/Berlin".
+   * @default "UTC"
+   */
+  readonly timeZone?: string;
+}
+
+export interface Schedule<V = Uint8Array> extends Required<ScheduleTimes> {
+  readonly name: string;
+  /** Undefined if the view cannot decode `bytes`. */
+  readonly value: V | undefined;
+  readonly bytes: Uint8Array;
+  /** The first time that has no job yet. It lies in the past while the queue has no worker. */
+  readonly nextAt: Date | undefined;
 }
 
 export interface WorkOptions {
@@ -41,18 +75,31 @@ export interface WorkOptions {
    * @default 30000
    */
   readonly leaseMs?: number;
+  /**
+   * After so long, a run fails: its signal aborts, it counts as an attempt, and another job takes its slot.
+   * @default no limit
+   */
+  readonly jobTimeoutMs?: number;
   /** Closes the worker. */
   readonly signal?: AbortSignal;
 }
 
+/** How a job has come about. */
+export interface JobOrigin {
+  /** The option of add(). */
+  readonly key?: string;
+  /** The schedule that has added it, and for which time; after a pause, the first that was missed. */
+  readonly schedule?: { readonly name: string; readonly at: Date };
+}
+
 /** One run of a job. */
-export interface Job<V = Uint8Array> {
+export interface Job<V = Uint8Array> extends JobOrigin {
   /** What add() has returned; the same in each run. */
   readonly id: string;
   readonly value: V;
   /** 1 in the first run. */
   readonly attempt: number;
-  /** Fires when the worker could not renew its lease in time, or has stopped without waiting for this run. */
+  /** Fires at `jobTimeoutMs`, when the worker could not renew its lease in time, and when a close waits no longer. */
   readonly signal: AbortSignal;
   /**
    * Ends the job with the commit of `txn`, so that the writes of `txn` happen once however often the job runs.
@@ -67,18 +114,36 @@ export type JobHandler<V = Uint8Array> = (job: Job<V>) => unknown;
 export interface QueueWorker extends AsyncDisposable {
   /** Resolves when the worker has closed. Rejects if it cannot go on, as on stores that have no watches. */
   readonly closed: Promise<void>;
-  /** Takes no further jobs, and waits for those that run. */
+  /** Takes no further jobs, waits for those that run, and then at most closeTimeoutMs for the store. */
   close(): Promise<void>;
 }
 
-export interface FailedJob<V = Uint8Array> {
+/** What is stored of a job. */
+interface JobRecord<V> extends JobOrigin {
   readonly id: string;
   /** Undefined if the view cannot decode `bytes`. */
   readonly value: V | undefined;
   readonly bytes: Uint8Array;
+  /** The runs that have begun. */
   readonly attempts: number;
-  /** The message of the last error. */
+  /** The message of the last error, followed by those of its causes. */
+  readonly error?: string;
+  /** Such as "TypeError". Missing, as `stack` is, unless an Error was thrown. */
+  readonly errorName?: string;
+  /** Of the last error and of its causes. */
+  readonly stack?: string;
+}
+
+export interface FailedJob<V = Uint8Array> extends JobRecord<V> {
   readonly error: string;
+}
+
+export type JobState = keyof QueueCounts;
+
+export interface ListedJob<V = Uint8Array> extends JobRecord<V> {
+  readonly state: JobState;
+  /** Of a job that waits or is delayed. */
+  readonly dueAt?: Date;
 }
 
 export interface FailedOptions extends OperationOptions {
@@ -89,6 +154,18 @@ export interface FailedOptions extends OperationOptions {
   readonly limit?: number;
   /** Goes on behind the job with this id. */
   readonly after?: string | undefined;
+}
+
+export interface ListOptions extends FailedOptions {
+  readonly state: JobState;
+}
+
+export interface CountsOptions extends OperationOptions {
+  /**
+   * The most jobs to count in each state.
+   * @default all
+   */
+  readonly limit?: number;
 }
 
 export interface QueueCounts {

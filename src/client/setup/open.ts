@@ -31,6 +31,7 @@ import type { RawClient } from "../raw/client.js";
 import { RawPairs } from "../raw/pairs.js";
 import { RawRequests } from "../raw/requests.js";
 import { REAL_TIME } from "../real_time.js";
+import { BY_NAME, type Presence } from "../records/presence.js";
 import { Gate } from "../region/gate.js";
 import { Transactions } from "../txn/transactions.js";
 import { rawPairsUnwatchable, watchUnsupported } from "../watch/errors.js";
@@ -68,6 +69,7 @@ export async function connectTransactional(
 /** A store in this process, as one of its clients sees it. */
 export interface OwnStore {
   readonly backups?: Backups;
+  readonly presence?: Presence;
   /** Fires with the cause when the store has failed. */
   readonly failed: AbortSignal;
   /** Called when the client is closed. */
@@ -224,9 +226,9 @@ function clientOn(
         "Leave the option cf out.",
       );
   };
-  const queues = new Queues(transactions);
+  const queues = new Queues(transactions, BY_NAME);
   const watches = new Watches(transactions, { parts: rawParts, gate, admit: admitWatch });
-  const locks = new Locks(transactions);
+  const locks = new Locks(transactions, BY_NAME);
   const close = async (): Promise<void> => {
     watches.close();
     // Without locks, transactions are refused from this very turn on.
@@ -276,9 +278,10 @@ function transactionalOn(
   const ports = { ...connection, mode: modeOf(connection, "txn", "found") };
   const transactions = new Transactions(assembleParts(ports, txn, spans), txn);
   const pairs = transactions.newPairs();
-  const queues = new Queues(transactions);
+  const presence = store?.presence ?? BY_NAME;
+  const queues = new Queues(transactions, presence);
   const watches = new Watches(transactions);
-  const locks = new Locks(transactions);
+  const locks = new Locks(transactions, presence);
   const onFailure = (): void => {
     const failure = storeFailure(store?.failed.reason);
     watches.abort(failure);

@@ -2,9 +2,10 @@
  * lock() as a program uses it, in each place.
  *
  * @variants PLACE=memory,directory,librocksdb,cluster
- * @seconds 8
+ * @seconds 16
  */
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type Client, type JsonForm, LockLostError, open } from "../../../src/open/index.js";
@@ -17,6 +18,7 @@ const { each, name: place, options, target } = usePlace();
 const isDirectory = place === "directory" || place === "librocksdb";
 const shared = () => ({ ...options(), ...(isDirectory && { shared: true }) });
 const ALL = { prefix: ["rutile", "lock"] };
+const FOR_A_DAY = { ttlSeconds: 86_400 };
 type Db = Client<JsonForm>;
 
 function withDb(title: string, body: (db: Db) => Promise<void>): void {
@@ -126,6 +128,31 @@ if (place !== "memory") {
     assert.ok((await waiting).token > BigInt(holder.stdout.replace("token", "")));
   });
 
+  each(
+    "waiters that have died or stopped lose their turns, and the living keep their order",
+    async () => {
+      await using db = (await open(target(), shared())).json;
+      const held = await db.lock("t", FOR_A_DAY);
+      const served: number[] = [];
+      const turn = async (number: number): Promise<void> => {
+        await using _ = await db.lock("t", FOR_A_DAY);
+        served.push(number);
+      };
+      const [absent, turns]: [UserProgram[], Promise<void>[]] = [[], []];
+      for (const number of [0, 1, 2, 3, 4]) {
+        if (number % 2 === 0 && number < 4)
+          absent.push(start(`await db.lock("t", ${JSON.stringify(FOR_A_DAY)});`));
+        else turns.push(turn(number));
+        await untilWaiting(db, "t", number + 1);
+      }
+      absent[0]?.child.kill("SIGSTOP");
+      absent[1]?.child.kill("SIGKILL");
+      await Promise.all([held.release(), ...turns]);
+      absent[0]?.child.kill("SIGKILL");
+      assert.equal(served, [1, 3, 4]);
+    },
+  );
+
   each("a stopped process wakes without its lock, and cannot commit", async () => {
     await using db = await open(target(), shared());
     const holder = start(`
@@ -146,6 +173,61 @@ if (place !== "memory") {
     holder.child.stdin?.end("x");
     assert.match(await holder.output(), /LockLostError$/);
     assert.is(await db.get("stale"), undefined);
+  });
+}
+
+if (isDirectory) {
+  const holding = async (name: string): Promise<UserProgram> => {
+    const program = start(
+      `await db.lock("${name}", ${JSON.stringify(FOR_A_DAY)}); console.log("held");`,
+    );
+    await program.printed("held");
+    return program;
+  };
+
+  each("a restarted program has its lock at once", async () => {
+    for (const signal of ["SIGINT", "SIGKILL"] as const) {
+      const program = await holding("r");
+      program.child.kill(signal);
+      await program.ended;
+    }
+    await using db = await open(target(), options());
+    await db.lock("r", { timeoutMs: 0 });
+  });
+
+  each(
+    "a living guest keeps its lock through a takeover, and a waiter notices its end",
+    async () => {
+      const [owner, guest] = [await holding("owner"), await holding("guest")];
+      await using db = (await open(target(), shared())).json;
+      owner.child.kill("SIGKILL");
+      await owner.ended;
+      await db.lock("owner", { timeoutMs: 0 });
+      assert.match(await rejection(db.lock("guest", { timeoutMs: 0 })), "Timeout");
+      const waiting = db.lock("guest");
+      await untilWaiting(db, "guest", 1);
+      guest.child.kill("SIGKILL");
+      await waiting;
+    },
+  );
+
+  each("the fixture's holder and waiter have ended with their machine", async () => {
+    await using db = await open(target(), options());
+    const rows = readFileSync("test/fixtures/locks/layout_2.tsv", "utf8").trim().split("\n");
+    const pairs = rows
+      .map((row) => row.split("\t"))
+      .map(([key = "", value = ""]) => ({ key: Buffer.from(key, "hex"), value }));
+    // The last waiter has a moment to answer a roll call.
+    await db.batchPut(pairs.slice(0, -1));
+    await db.batchPut(pairs.slice(-1), { ttlSeconds: 0.5 });
+    await db.lock("leader");
+    const lease = await db.text.get(pairs[1]?.key as Buffer);
+    assert.match(
+      `${lease}`,
+      new RegExp(
+        `^{"ticket":"\\d+","ttlSeconds":90,"renewed":"\\d+","process":"${process.pid}@\\S*( \\S+){4}"}$`,
+      ),
+    );
   });
 }
 

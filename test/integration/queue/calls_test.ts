@@ -3,25 +3,15 @@
  *
  * @variants PLACE=directory,memory,librocksdb,cluster
  */
-import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { tsPhysical } from "../../../src/codec/index.js";
-import { type Client, type Job, type KeyPart, open } from "../../../src/open/index.js";
+import type { Job, KeyPart } from "../../../src/open/index.js";
 import { eventually } from "../../support/eventually.js";
-import { usePlace } from "../../support/open/places.js";
-import { HOUR_MS, NONE, reaches, refusalOf, upTo } from "./support.js";
+import { gate, HOUR_MS, inEachPlace, NONE, nowMsOf, reaches, refusalOf, upTo } from "./support.js";
 
-const place = usePlace();
+const { each, place } = inEachPlace();
 const LEASE = { leaseMs: HOUR_MS };
-
-function each(title: string, body: (db: Client) => Promise<void>, options = {}): void {
-  place.each(title, async () => {
-    const db = await open(place.target(), { ...place.options(), ...options });
-    await body(db).finally(() => db.close());
-  });
-}
 
 each(
   "jobs run in order, only if their transaction commits, and leave no key",
@@ -52,7 +42,7 @@ each(
     const text = "x".repeat(600);
     await Promise.all(upTo(12).map(() => queue.add(text)));
     // This one fits into a transaction, but not together with its claim and a lease.
-    await queue.add("x".repeat(3900));
+    await queue.add("x".repeat(3800));
     for (const i of upTo(8)) {
       const head = JSON.stringify({ id: `${i}`.padStart(24, "0"), attempts: 1 });
       await db.put(["small", "active", "0", i], `${head}\n${text}`);
@@ -61,7 +51,7 @@ each(
     const commitBytes = new Map<bigint, number>();
     const changes = db.watch({ prefix: ["small"] });
     await changes.ready;
-    const fail = ({ attempt }: Job<string>): void => assert.is(attempt, 3, "not yet");
+    const fail = ({ attempt }: Job<string>) => attempt === 3 || Promise.reject("not yet");
     queue.work(fail, { concurrency: 64, backoffMs: 0, ...LEASE });
     await reaches(queue);
     await db.put(["small", "end"], "");
@@ -93,7 +83,7 @@ each(
 
 each("a job waits for its delay and its back-off, fails, and can be tried again", async (db) => {
   const queue = db.text.queue("retries");
-  const nowMs = async () => Number(tsPhysical(await db.timestamp()));
+  const nowMs = () => nowMsOf(db);
   const times = [await nowMs()];
   const id = await queue.add("soon", { delayMs: 100 });
   await queue.add("next year", { delayMs: 9000 * HOUR_MS });
@@ -139,13 +129,12 @@ each("what cannot be decoded fails at once, and holds nothing up", async (db) =>
 each("workers share the jobs, and each stays within its concurrency", async (db) => {
   const queue = db.json.queue<number>("shared");
   await db.transaction((txn) => Promise.all(upTo(300).map((i) => queue.add(i, { txn }))));
-  const gate = new AbortController();
-  const opened = once(gate.signal, "abort");
+  const { open, opened } = gate();
   const seen: number[] = [];
   for (const concurrency of [1, 9, 70])
     queue.work(({ value }) => seen.push(value) && opened, { concurrency, ...LEASE });
   await reaches(queue, { active: 80, waiting: 220 });
-  gate.abort();
+  open();
   await reaches(queue);
   assert.equal(
     seen.sort((a, b) => a - b),
@@ -228,7 +217,7 @@ each("the stored layout is read, and written, as the fixture has it", async (db)
 
 each("wrong arguments are refused by name", async (db) => {
   const queue = db.json.queue("wrong");
-  const other = await open(place.target(), place.options());
+  const other = await place.open();
   const calls: Record<string, () => unknown> = {
     "the queue's name is empty": () => db.queue([]),
     "the queue's name: given undefined": () => db.queue(undefined as never),

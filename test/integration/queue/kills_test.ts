@@ -3,17 +3,21 @@
  *
  * @full
  * @timeout 600
- * @seconds 25
+ * @seconds 35
  */
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type Client, type OpenOptions, open } from "../../../src/open/index.js";
 import { Cluster } from "../../../src/testing/index.js";
 import { PATIENT } from "../../support/client/cluster.js";
+import { eventually } from "../../support/eventually.js";
 import { SMALL } from "../../support/open/owner.js";
 import { UserProgram } from "../../support/open/program.js";
+import { programOf } from "../../support/procedures/old_builds.js";
 import { tmpDirInMemory } from "../../support/tmp.js";
-import { upTo } from "./support.js";
+import { onStore, reaches, upTo } from "./support.js";
 
 const JOBS = 120;
 const OPEN = `const { json } = await open(args[0], JSON.parse(args[1])); const queue = json.queue("q");`;
@@ -104,6 +108,84 @@ test("a job that kills its process fails, and the jobs beside it do not", async 
     [[1, "its worker died or stalled"]],
   );
 });
+
+test("on a directory, the jobs of a dead process come back at once, and those of a living guest stay", async () => {
+  const { fill, start, use } = placeAt(tmpDirInMemory(), { config: SMALL, shared: true });
+  await fill(3);
+  const hang = `${OPEN}
+    queue.work(({ value }) => new Promise(() => console.log(String(value))), { leaseMs: 86_400_000 });`;
+  const programs: UserProgram[] = [];
+  for (const i of upTo(3)) {
+    programs.push(start(hang));
+    await programs[i]?.printed("\n");
+  }
+  const [owner, guest, other] = programs as [UserProgram, UserProgram, UserProgram];
+  await use(async ({ json }) => {
+    const seen: unknown[] = [];
+    json.queue("q").work(({ attempt, value }) => seen.push([value, attempt]));
+    for (const [killed, active] of [
+      [other, 2],
+      [owner, 1],
+      [guest, 0],
+    ] as const) {
+      killed.child.kill("SIGKILL");
+      await reaches(json.queue("q"), { active });
+    }
+    assert.equal(
+      seen,
+      [other, owner, guest].map(({ stdout }) => [Number(stdout), 2]),
+    );
+  });
+});
+
+const old = programOf("acddc42e");
+
+(old ? test : test.skip)(
+  "workers of acddc42e beside new ones lose no job, and hold no key for ever",
+  () =>
+    onStore({}, async ({ json }, cluster) => {
+      const entry = pathToFileURL(join(old?.main ?? "", "../../open/index.js"));
+      const handler = `async (job) => {
+      if (job.attempt === 1 && job.value % 3 === 0) throw new Error("once");
+      await json.transaction((txn) => txn.put(["effect", txn.startTs], job.value).then(() => job.finish(txn)));
+      console.log("ran", job.value);
+    }`;
+      const work = (module: string): UserProgram =>
+        new UserProgram(
+          `const { json } = await (await import("${module}")).open(args[0], JSON.parse(args[1]));
+        json.queue("q").work(${handler}, { concurrency: 4, backoffMs: 300, attempts: Infinity });`,
+          `${cluster.pdEndpoints[0]}`,
+          JSON.stringify(PATIENT),
+        );
+      const queue = json.queue<number>("q");
+      const addAll = (from: number) =>
+        Promise.all(upTo(30).map((i) => queue.add(from + i, { key: `${i}` })));
+      const workers = [work(entry.href)];
+      try {
+        await addAll(0);
+        await queue.schedule("s", { cron: "* * * * * *" }, -1);
+        await reaches(queue);
+        await addAll(30);
+        workers.push(work("rutile"));
+        await eventually("the schedule", () =>
+          workers.some(({ stdout }) => stdout.includes("ran -1")),
+        );
+        await queue.unschedule("s");
+        await reaches(queue);
+        await addAll(60);
+        await reaches(queue);
+      } finally {
+        for (const { child } of workers) child.kill("SIGKILL");
+      }
+      const effects = await json.transaction((txn) =>
+        txn.scan<number>({ prefix: ["effect"] }).toArray(),
+      );
+      assert.equal(
+        effects.flatMap(({ value }) => (value < 0 ? [] : [value])).sort((a, b) => a - b),
+        upTo(90),
+      );
+    }),
+);
 
 test("after unref(), a process lives as long as its worker", async () => {
   const code = `${OPEN} json.unref();

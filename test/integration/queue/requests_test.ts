@@ -15,7 +15,7 @@ import type { Cluster } from "../../../src/testing/index.js";
 import { NO_DEADLINES } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { Wire } from "../../support/txn/cluster.js";
-import { HOUR_MS, onStore, reaches, refusalOf, upTo } from "./support.js";
+import { gate, HOUR_MS, onStore, reaches, refusalOf, upTo } from "./support.js";
 
 async function onWire(
   { pdEndpoints }: Cluster,
@@ -209,6 +209,24 @@ test("a worker that is cut off aborts its run, and an idle one takes the job", (
       assert.equal(attempts, [2]);
     }),
   ));
+
+test("in an outage, close() waits for the store no longer than closeTimeoutMs", () =>
+  onStore({}, (_, cluster) => {
+    const body = async (queue: Queue<string>, wire: Wire): Promise<void> => {
+      await queue.add("");
+      const outage = gate();
+      let isCutOff = false;
+      const worker = queue.work(() => {
+        wire.before = () => outage.opened;
+        isCutOff = true;
+      });
+      await eventually("the run", () => isCutOff);
+      // No call of this client has a limit, so nothing else can end this.
+      await worker.close();
+      outage.open();
+    };
+    return onWire(cluster, true, body, { closeTimeoutMs: 100, timeoutMs: Infinity });
+  }));
 
 test("without a change feed a worker ends with the reason", () =>
   onStore({}, (_, cluster) =>

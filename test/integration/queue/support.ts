@@ -1,14 +1,18 @@
 /** What the tests of queues share. */
 import { isDeepStrictEqual } from "node:util";
+import { tsPhysical } from "../../../src/codec/index.js";
 import {
+  type Client,
   type ClientError,
   connect,
+  open,
   type Queue,
   type QueueCounts,
 } from "../../../src/open/index.js";
 import { Cluster } from "../../../src/testing/index.js";
 import { NO_DEADLINES, PATIENT } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
+import { usePlace } from "../../support/open/places.js";
 
 export const NONE: QueueCounts = { waiting: 0, delayed: 0, active: 0, failed: 0 };
 export const HOUR_MS = 3_600_000;
@@ -22,6 +26,36 @@ export async function onStore(
   await cluster.ready();
   const db = await connect(cluster.pdEndpoints, { ...PATIENT, ...NO_DEADLINES });
   await body(db, cluster).finally(() => db.close().then(() => cluster.stop()));
+}
+
+/** As usePlace(), for tests that each get a client of their own. */
+export function inEachPlace() {
+  const used = usePlace();
+  const place = {
+    ...used,
+    open: (options = {}) => open(used.target(), { ...used.options(), ...options }),
+  };
+  const each = (title: string, body: (db: Client) => Promise<void>, options = {}): void =>
+    used.each(title, async () => {
+      const db = await place.open(options);
+      await body(db).finally(() => db.close());
+    });
+  /** Returns a second client of the same store. One in memory has only one. */
+  const reopen = async (db: Client): Promise<Pick<Client, "json" | typeof Symbol.asyncDispose>> =>
+    used.name === "memory"
+      ? { json: db.json, [Symbol.asyncDispose]: async () => {} }
+      : place.open();
+  return { each, place, reopen };
+}
+
+export async function nowMsOf(db: Pick<Client, "timestamp">): Promise<number> {
+  return Number(tsPhysical(await db.timestamp()));
+}
+
+export function gate(): { readonly opened: Promise<void>; readonly open: () => void } {
+  let release = (): void => {};
+  const opened = new Promise<void>((resolve) => (release = resolve));
+  return { opened, open: release };
 }
 
 /** Waits until the queue has these jobs and no others. */

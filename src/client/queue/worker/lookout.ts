@@ -4,10 +4,11 @@
  * Invariant: a waiting job is at or above the floor, or its bell has yet to be heard. So no scan begins among the
  * jobs that are gone, and a job whose transaction commits late is still found.
  */
-import { compareBytes, KIB, nextKey } from "../../base/index.js";
-import type { Transaction } from "../txn/transaction.js";
-import { BATCH_MAX } from "./jobs.js";
-import type { QueueLayout } from "./layout.js";
+import { compareBytes, KIB, nextKey } from "../../../base/index.js";
+import type { Transaction } from "../../txn/transaction.js";
+import { BATCH_MAX } from "../jobs.js";
+import type { QueueLayout } from "../layout.js";
+import { firstIn } from "../sections.js";
 
 /** Busy workers swap their shares so often, so that the share of a slow or dead one does not fall behind. */
 const TURN_MS = 1000;
@@ -120,12 +121,12 @@ export class Lookout {
 
   /** Chooses keys. Returns when to look again if this round takes all of them. */
   async look(txn: Transaction, nowMs: number, share: Promise<Share>): Promise<number> {
-    const { end } = this.#layout.waiting;
     const limit = Math.min(LOOK_KEYS * this.#busy, LOOK_KEYS_MAX);
     const isAtHead = this.#onward === undefined;
     const start = this.#onward ?? this.#floor;
-    const scan = txn.scan({ start, end, limit, pageSize: limit, keyOnly: true });
-    const [pairs, { busy, rank }] = await Promise.all([scan.toArray(), share]);
+    const range = { ...this.#layout.waiting, start };
+    const scan = firstIn(txn, range, limit, { pageSize: limit, keyOnly: true });
+    const [pairs, { busy, rank }] = await Promise.all([scan, share]);
     this.#busy = busy;
     const keys = pairs.map(({ key }) => key);
     const [first] = keys;

@@ -6,27 +6,35 @@
  * lease, and once it has committed, no earlier round with an unknown outcome can still commit.
  */
 
-import { MIB } from "../../base/index.js";
-import { leaseTimeOf } from "../lease_time.js";
-import { CLIENT_DEFAULTS } from "../options.js";
-import { CommitUndeterminedError } from "../txn/errors.js";
-import { innerOf, type Transaction } from "../txn/transaction.js";
-import { BATCH_MAX, dueAfter, type Jobs } from "./jobs.js";
+import { MIB } from "../../../base/index.js";
+import { leaseTimeOf } from "../../lease_time.js";
+import { CLIENT_DEFAULTS } from "../../options.js";
+import { isGone } from "../../records/presence.js";
+import { CommitUndeterminedError } from "../../txn/errors.js";
+import { innerOf, type Transaction } from "../../txn/transaction.js";
+import { BATCH_MAX, dueAfter, type Jobs, LOOK_PAUSE_MIN_MS } from "../jobs.js";
 import {
   ABANDONED,
   encodeJob,
   encodeLease,
+  type Failure,
   type Lease,
   msOf,
   NO_JOB,
   type StoredJob,
   stampOf,
-} from "./layout.js";
+} from "../layout.js";
+import { RoundWrites } from "../round_writes.js";
+import type { WorkOptions } from "../types.js";
 import { Lookout } from "./lookout.js";
-import { RoundWrites } from "./round_writes.js";
-import type { WorkOptions } from "./types.js";
 
 export type WorkPlan = Required<Omit<WorkOptions, "signal">>;
+
+/** A job that is handed back has not run to its end, by no fault of its own. */
+export type Outcome =
+  | "done"
+  | "handedBack"
+  | { readonly failure: Failure; readonly isFinal: boolean };
 
 /** A job that this worker has taken. Its key is never used again. */
 export interface Claim {
@@ -34,14 +42,12 @@ export interface Claim {
   readonly key: Uint8Array;
   readonly job: StoredJob;
   /** Undefined until its run has ended. */
-  outcome: "done" | { readonly error: string; readonly isFinal: boolean } | undefined;
+  outcome: Outcome | undefined;
 }
 
 /** A round claims no further job once it has so many bytes. */
 const CLAIM_BYTES_MAX = 4 * MIB;
 const RENEWALS_PER_LEASE = 3;
-/** The cluster's time moves in steps, so a job may not be due yet when the own clock says so. */
-const LOOK_PAUSE_MIN_MS = 20;
 
 export class Rounds {
   readonly lookout: Lookout;
@@ -54,6 +60,8 @@ export class Rounds {
   readonly #plan: WorkPlan;
   #lookAtMs = 0;
   #worker = "";
+  /** The leases of the other workers at the last look. */
+  #others: readonly Lease[] = [];
   #nextClaim = 0;
   #hasLease = false;
   /** The claims of a round whose outcome is unknown. */
@@ -79,6 +87,16 @@ export class Rounds {
       : Infinity;
     if (this.#roomBeside(held) === 0) return renewAtMs;
     return this.lookout.hasRung ? 0 : Math.min(renewAtMs, this.#lookAtMs);
+  }
+
+  /** Whether this worker could tell the death of another before its lease ends. */
+  get hasNeighbours(): boolean {
+    return this.#others.length > 0 && this.#jobs.presence.hasEnded !== undefined;
+  }
+
+  /** Asks for a look if the process of another worker has ended. */
+  lookAtNeighbours(): void {
+    if (this.#lookAtMs > 0 && this.#others.some((lease) => this.#isDead(lease))) this.#lookAtMs = 0;
   }
 
   /** Runs a round, and returns the new claims. After an error, the next round makes up for it. */
@@ -130,6 +148,10 @@ export class Rounds {
     return leaseTimeOf(this.#jobs.context.parts.time);
   }
 
+  #isDead({ process }: Lease): boolean {
+    return isGone(this.#jobs.presence, process);
+  }
+
   #ended(): Claim[] {
     return this.held.filter(({ outcome }) => outcome !== undefined);
   }
@@ -156,24 +178,36 @@ export class Rounds {
     writes: RoundWrites,
     ended: readonly Claim[],
   ): Promise<Claim[]> {
-    const { attempts, backoffMaxMs, backoffMs } = this.#plan;
-    const thrown = ended.filter(({ outcome }) => outcome !== "done");
-    // A handler may throw after it has finished its job, or lost it.
-    const unfinished = await this.#stillHeld(txn, thrown);
+    // A handler may end after it has finished its job, or lost it. That matters unless its claim alone is to go.
+    const open = ended.filter(({ job, outcome }) => outcome !== "done" || job.key !== undefined);
+    const unfinished = await this.#stillHeld(txn, open);
+    const jobs = await this.#jobs.withOwnKeys(
+      txn,
+      unfinished.map(({ job }) => job),
+    );
     const kept = new Set(this.held);
     for (const claim of ended) {
-      if (unfinished.includes(claim)) {
-        const { error, isFinal } = claim.outcome as Extract<Claim["outcome"], object>;
-        const job = { ...claim.job, error };
-        if (!writes.admits(job)) break;
-        const waitMs = Math.min(backoffMs * 2 ** Math.min(job.attempts - 1, 64), backoffMaxMs);
-        if (isFinal || job.attempts >= attempts) this.#jobs.fail(writes, job);
-        else await this.#jobs.enqueue(writes, job, dueAfter(txn, waitMs));
-      } else if (!writes.admits()) break;
+      const job = jobs[unfinished.indexOf(claim)];
+      if (!(job ? await this.#conclude(writes, job, claim.outcome as Outcome) : writes.admits()))
+        break;
       writes.delete(claim.key);
       kept.delete(claim);
     }
     return [...kept];
+  }
+
+  /** Moves a job on from its claim. Returns false if the round has no room for that. */
+  async #conclude(writes: RoundWrites, ran: StoredJob, outcome: Outcome): Promise<boolean> {
+    const { attempts, backoffMaxMs, backoffMs } = this.#plan;
+    const job = typeof outcome === "object" ? { ...ran, ...outcome.failure } : ran;
+    if (!writes.admits(job)) return false;
+    const waitMs = Math.min(backoffMs * 2 ** Math.min(job.attempts - 1, 64), backoffMaxMs);
+    if (outcome === "done") await this.#jobs.freeKey(writes, job);
+    else if (outcome === "handedBack")
+      await this.#jobs.putBack(writes, { ...job, attempts: job.attempts - 1 });
+    else if (outcome.isFinal || job.attempts >= attempts) this.#jobs.fail(writes, job);
+    else await this.#jobs.enqueue(writes, job, dueAfter(writes, waitMs));
+    return true;
   }
 
   async #claim(txn: Transaction, writes: RoundWrites, room: number): Promise<Claim[]> {
@@ -225,8 +259,12 @@ export class Rounds {
       return { rank, busy: others.length + 1 };
     });
     const dueMs = await this.lookout.look(txn, nowMs, share);
-    const ended = others.find(({ untilMs }) => untilMs <= nowMs);
-    if (ended !== undefined) await this.#jobs.recover(txn, writes, ended, this.#plan.attempts);
+    const ended = others.find((lease) => lease.untilMs <= nowMs || this.#isDead(lease));
+    this.#others = others;
+    if (ended !== undefined) {
+      await this.#jobs.recover(txn, writes, ended, this.#plan.attempts);
+      return 0;
+    }
     const waitMs = Math.min(dueMs, ...others.map(({ untilMs }) => untilMs)) - nowMs;
     return waitMs > 0 ? this.#nowMs() + Math.max(waitMs, LOOK_PAUSE_MIN_MS) : 0;
   }
@@ -242,7 +280,8 @@ export class Rounds {
       if (held.length === 0 || (isFresh && !hasTaken)) return false;
     }
     const firstClaim = held[0]?.number ?? this.#nextClaim;
-    writes.put(key, encodeLease({ worker, untilMs: dueAfter(writes, leaseMs), firstClaim }));
+    const [untilMs, process] = [dueAfter(writes, leaseMs), this.#jobs.presence.mark()];
+    writes.put(key, encodeLease({ worker, untilMs, firstClaim, process }));
     return true;
   }
 }

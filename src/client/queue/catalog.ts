@@ -1,0 +1,87 @@
+/** Finds the queues of a store by their keys, for `rutile ctl` and the page. A queue without any leaves no trace. */
+import { compareBytes, equalBytes, type KeyRange, latin1 } from "../../base/index.js";
+import {
+  ARRAY_KEYS,
+  arrayPrefixRange,
+  decodeArrayKey,
+  encodeArrayKey,
+  type KeyPart,
+} from "../../codec/index.js";
+import { queuePlaceOf, queueRecordOf } from "../records/recognize.js";
+import type { Transaction } from "../txn/transaction.js";
+
+export interface QueueSearch {
+  /** Only queues whose names begin with these parts. */
+  readonly prefix: readonly KeyPart[];
+  readonly queuesMax: number;
+  /** After so many keys with one first part, it passes the others; after `keysMax` in all, it ends. */
+  readonly keysEach: number;
+  readonly keysMax: number;
+}
+
+export interface FoundQueues {
+  readonly names: KeyPart[][];
+  /** False if a limit has kept it from some keys. */
+  readonly isComplete: boolean;
+}
+
+const PAGE_KEYS = 1024;
+
+class KeyWalk {
+  readonly names = new Map<string, KeyPart[]>();
+  isComplete = true;
+  readonly #txn: Transaction;
+  readonly #limits: QueueSearch;
+  #keys = 0;
+  #first: { readonly range: KeyRange; keys: number } | undefined;
+
+  constructor(txn: Transaction, limits: QueueSearch) {
+    this.#txn = txn;
+    this.#limits = limits;
+  }
+
+  async run({ end, start }: KeyRange): Promise<void> {
+    for (let from: Uint8Array | undefined = start; from && compareBytes(from, end) < 0; )
+      from = await this.#readOn({ start: from, end });
+  }
+
+  /** Reads until it can leap. Returns where to go on. */
+  async #readOn(range: KeyRange): Promise<Uint8Array | undefined> {
+    const { keysMax, queuesMax } = this.#limits;
+    for await (const { key } of this.#txn.scan(range, { keyOnly: true, pageSize: PAGE_KEYS })) {
+      const parts = decodeArrayKey(key) ?? [];
+      const found = queuePlaceOf(parts) && queueRecordOf(key, (await this.#txn.get(key)) ?? key);
+      const name = found && latin1(encodeArrayKey(found.queue));
+      const isBeyond = name !== undefined && !this.names.has(name) && this.names.size === queuesMax;
+      if (isBeyond || this.#keys++ >= keysMax) {
+        this.isComplete = false;
+        return undefined;
+      }
+      if (found && name) this.names.set(name, found.queue);
+      const passed = found
+        ? arrayPrefixRange([...found.queue, found.section])
+        : this.#crowdOf(parts);
+      if (passed !== undefined) return passed.end;
+    }
+    return undefined;
+  }
+
+  /** Returns the keys with the same first part, once they have had their share. */
+  #crowdOf(parts: readonly KeyPart[]): KeyRange | undefined {
+    const { keysEach, prefix } = this.#limits;
+    if (parts.length <= prefix.length || keysEach === Infinity) return undefined;
+    const range = arrayPrefixRange(parts.slice(0, prefix.length + 1));
+    if (this.#first === undefined || !equalBytes(this.#first.range.start, range.start))
+      this.#first = { range, keys: 0 };
+    if (++this.#first.keys < keysEach) return undefined;
+    this.isComplete = false;
+    return range;
+  }
+}
+
+/** It reads the keys of all arrays, and leaps over the jobs. */
+export async function findQueues(txn: Transaction, limits: QueueSearch): Promise<FoundQueues> {
+  const search = new KeyWalk(txn, limits);
+  await search.run(limits.prefix.length > 0 ? arrayPrefixRange(limits.prefix) : ARRAY_KEYS);
+  return { names: [...search.names.values()], isComplete: search.isComplete };
+}

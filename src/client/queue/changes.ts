@@ -1,0 +1,133 @@
+/** What a program does to single jobs: it adds, cancels, retries and discards them. */
+import { innerOf, type Transaction } from "../txn/transaction.js";
+import type { OperationOptions } from "../types.js";
+import { AddGroups } from "./add_groups.js";
+import { JobFinder, type JobName, type Located } from "./finder.js";
+import { dueAfter, type Jobs, type Within } from "./jobs.js";
+import { msOf, type StoredJob } from "./layout.js";
+import { RoundWrites } from "./round_writes.js";
+
+/** A larger job has a transaction of its own, so that its size cannot fail the adds beside it. */
+const GROUPED_BYTES_MAX = 4096;
+
+export interface NewJob {
+  readonly bytes: Uint8Array;
+  readonly delayMs: number;
+  readonly atMs: number | undefined;
+  readonly key: string | undefined;
+  readonly replaces: boolean;
+}
+
+export class JobChanges {
+  readonly #jobs: Jobs;
+  readonly #groups: AddGroups;
+
+  constructor(jobs: Jobs) {
+    this.#jobs = jobs;
+    this.#groups = new AddGroups(jobs);
+  }
+
+  /** Returns the id of the new job, or of the one that has its key and stays. */
+  add(job: NewJob, within: Within): Promise<string> {
+    const { operation, txn: given } = within;
+    const { bytes, key } = job;
+    const add = (txn: Transaction): Promise<string> => this.#enqueue(txn, job, within);
+    if (given !== undefined && key === undefined) return add(given);
+    const isPlain = key === undefined && job.delayMs === 0 && Object.keys(operation).length === 0;
+    if (isPlain && bytes.length <= GROUPED_BYTES_MAX)
+      return this.#groups.run(add, this.#jobs.layout.bytesToStore({ id: "", attempts: 0, bytes }));
+    this.#groups.seal();
+    if (key === undefined) {
+      return this.#jobs.transact((txn) => {
+        innerOf(txn).followOnlyStart();
+        return add(txn);
+      }, operation);
+    }
+    return this.#jobs.inTurn(this.#jobs.layout.key("job-key", key), within, async (txn) => {
+      const holder = await new JobFinder(this.#jobs, txn).holderOf(key);
+      if (holder !== undefined && !job.replaces) return holder.job.id;
+      // A job that runs goes on, and only loses its key.
+      if (holder?.section === "waiting") await txn.delete(holder.key, operation);
+      return add(txn);
+    });
+  }
+
+  /** Deletes a job that waits, and returns whether there was one. */
+  cancel(name: JobName, within: Within): Promise<boolean> {
+    const jobs = this.#jobs;
+    const turn =
+      "key" in name ? jobs.layout.key("job-key", name.key) : jobs.layout.key("failed", name.id);
+    return jobs.inTurn(turn, within, async (txn) => {
+      const finder = new JobFinder(jobs, txn);
+      const found = await ("key" in name ? finder.holderOf(name.key) : finder.living(name.id));
+      // An older worker has ended that job.
+      if (found === undefined && "key" in name && (await txn.get(turn))) await txn.delete(turn);
+      if (found?.section !== "waiting") return false;
+      await txn.delete(found.key, within.operation);
+      const [job] = await jobs.withOwnKeys(txn, [
+        "key" in name ? { ...found.job, key: name.key } : found.job,
+      ]);
+      await jobs.freeKey(txn, job as StoredJob);
+      return true;
+    });
+  }
+
+  /** The job gets its key back, unless another has that meanwhile. */
+  retry(id: string, operation: OperationOptions): Promise<boolean> {
+    return this.#takeFailed(id, operation, async (txn, { job }) => {
+      const { bytes, key, schedule, scheduledMs } = job;
+      const isTaken = key !== undefined && (await new JobFinder(this.#jobs, txn).holderOf(key));
+      const again = {
+        id,
+        attempts: 0,
+        key: isTaken ? undefined : key,
+        schedule,
+        scheduledMs,
+        bytes,
+      };
+      await this.#jobs.enqueue(txn, again, dueAfter(txn, 0));
+    });
+  }
+
+  discard(id: string, operation: OperationOptions): Promise<boolean> {
+    return this.#takeFailed(id, operation);
+  }
+
+  #takeFailed(
+    id: string,
+    operation: OperationOptions,
+    use?: (txn: Transaction, found: Located) => Promise<void>,
+  ): Promise<boolean> {
+    return this.#jobs.transact(async (txn) => {
+      const found = await new JobFinder(this.#jobs, txn).failed(id);
+      if (found === undefined) return false;
+      await txn.delete(found.key);
+      await use?.(txn, found);
+      return true;
+    }, operation);
+  }
+
+  async #enqueue(txn: Transaction, given: NewJob, within: Within): Promise<string> {
+    const { atMs, bytes, delayMs, key } = given;
+    const job = { id: this.#jobs.newId(txn), attempts: 0, key, bytes };
+    const dueMs = Math.max(dueAfter(txn, delayMs), Math.ceil(atMs ?? 0));
+    const place = this.#jobs.newId(txn);
+    if (within.txn !== undefined && delayMs > 0) {
+      const key = this.#jobs.layout.key("waiting", dueMs, place);
+      this.#delayFromCommit(txn, job, delayMs, key);
+    }
+    await this.#jobs.enqueue(txn, job, dueMs, place, within.operation);
+    return job.id;
+  }
+
+  /** A caller's transaction may last long, and the delay counts from its end. The job waits under `key` till then. */
+  #delayFromCommit(txn: Transaction, job: StoredJob, delayMs: number, key: Uint8Array): void {
+    const { context, layout } = this.#jobs;
+    innerOf(txn).atCommit((nowTs) => {
+      const writes = new RoundWrites(txn, layout, context);
+      if (!writes.has(key) || msOf(nowTs) === msOf(txn.startTs)) return;
+      writes.delete(key);
+      void this.#jobs.enqueue(writes, job, dueAfter({ startTs: nowTs }, delayMs));
+    });
+  }
+}

@@ -1,0 +1,77 @@
+/** Counts and lists the jobs of a queue by their state. */
+import { JOB_ID } from "../records/recognize.js";
+import type { Transaction } from "../txn/transaction.js";
+import { JobFinder, type Located, located } from "./finder.js";
+import type { Jobs } from "./jobs.js";
+import { addedMsOf, lastPartOf, msOf, type SectionRange } from "./layout.js";
+import { countIn, firstIn } from "./sections.js";
+import type { JobState, QueueCounts } from "./types.js";
+
+export class Listing {
+  readonly #jobs: Jobs;
+  readonly #txn: Transaction;
+  /** Jobs that are due from then on are delayed. */
+  readonly #futureMs: number;
+
+  constructor(jobs: Jobs, txn: Transaction) {
+    this.#jobs = jobs;
+    this.#txn = txn;
+    this.#futureMs = msOf(txn.startTs) + 1;
+  }
+
+  stateOf({ key, section }: Located): JobState {
+    return section === "waiting" && this.#jobs.layout.dueMsOf(key) >= this.#futureMs
+      ? "delayed"
+      : section;
+  }
+
+  async counts(limit: number): Promise<QueueCounts> {
+    const [{ layout }, txn] = [this.#jobs, this.#txn];
+    const waiting = await countIn(txn, this.#rangeOf("waiting"), limit);
+    const delayed = await countIn(txn, this.#rangeOf("delayed"), limit);
+    let active = 0;
+    for (const lease of await this.#jobs.leases(txn))
+      active += await txn.count(layout.claimsOf(lease));
+    const failed = await countIn(txn, layout.failed, limit);
+    return { waiting, delayed, active: Math.min(active, limit), failed };
+  }
+
+  /** Returns the jobs behind the one with the id `after`: waiting and delayed ones as they are due, others by id. */
+  async page(state: JobState, after: string | undefined, limit: number): Promise<Located[]> {
+    const [{ bookmarks, layout }, txn] = [this.#jobs, this.#txn];
+    if (state === "active") {
+      const active = await new JobFinder(this.#jobs, txn).active();
+      const behind = active.filter(({ job }) => after === undefined || job.id > after);
+      return behind.sort((a, b) => (a.job.id < b.job.id ? -1 : 1)).slice(0, limit);
+    }
+    if (state === "failed") {
+      const pairs = await firstIn(txn, layout.failed, limit, {
+        after: layout.key("failed", after ?? ""),
+      });
+      return pairs.map(({ key, value }) => located("failed", key, value, lastPartOf(key)));
+    }
+    const pairs = await firstIn(txn, this.#rangeOf(state), limit, {
+      after: await this.#placeOf(after),
+    });
+    const page = pairs.map(({ key, value }) => located("waiting", key, value, lastPartOf(key)));
+    for (const last of page.slice(-1)) bookmarks.set(last.job.id, last.key);
+    return page;
+  }
+
+  #rangeOf(state: "waiting" | "delayed"): SectionRange {
+    const { layout } = this.#jobs;
+    return state === "waiting"
+      ? layout.dueBetween(0, this.#futureMs)
+      : layout.dueBetween(this.#futureMs, Infinity);
+  }
+
+  /** For a job that no longer waits it returns a place that is not behind its own, so no other job is left out. */
+  async #placeOf(id: string | undefined): Promise<Uint8Array | undefined> {
+    if (id === undefined) return undefined;
+    const { bookmarks, layout } = this.#jobs;
+    const marked = bookmarks.get(id);
+    if (marked !== undefined || !JOB_ID.test(id)) return marked;
+    const found = await new JobFinder(this.#jobs, this.#txn).living(id);
+    return found?.section === "waiting" ? found.key : layout.key("waiting", addedMsOf(id), id);
+  }
+}

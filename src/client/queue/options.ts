@@ -1,0 +1,127 @@
+/** Checks the arguments of a queue's calls. Each function throws InvalidArgument. */
+import { isDate } from "node:util/types";
+import {
+  BOOLEAN,
+  HOUR_MS,
+  integerFrom,
+  invalidValueText,
+  MIB,
+  numberFrom,
+  type OptionKind,
+  type OptionKinds,
+  oneOf,
+  optionsProblem,
+  problemOf,
+  TEXT,
+} from "../../base/index.js";
+import { invalidArgument } from "../errors.js";
+import { CALL_KINDS } from "../option_kinds.js";
+import { isGiven } from "../option_rules.js";
+import type { OperationOptions } from "../types.js";
+import type { NewJob } from "./changes.js";
+import type { Times } from "./cron.js";
+import type { JobName } from "./finder.js";
+import type { AddOptions, JobRef, ScheduleTimes } from "./types.js";
+import type { WorkPlan } from "./worker/rounds.js";
+
+/** A whole batch of such jobs still fits into a transaction. */
+const JOB_BYTES_MAX = MIB;
+const NAME_BYTES_MAX = 1024;
+/** The last time that a Date can hold. */
+const TIME_MAX_MS = 8.64e15;
+
+export const WORK_DEFAULTS: WorkPlan = {
+  concurrency: 1,
+  attempts: 5,
+  backoffMs: 1000,
+  backoffMaxMs: HOUR_MS,
+  leaseMs: 30_000,
+  jobTimeoutMs: Infinity,
+};
+
+const DELAY = numberFrom(0, Number.MAX_SAFE_INTEGER);
+const TIME: OptionKind = {
+  expected: "a valid Date, or milliseconds since 1970",
+  accepts: (given) =>
+    (isDate(given) || typeof given === "number") && Math.abs(+given) <= TIME_MAX_MS,
+};
+/** Of a job's key and of a schedule. A zero would end the part of a stored key. */
+export const NAME: OptionKind = {
+  expected: `a text of 1 to ${NAME_BYTES_MAX} bytes without \\0`,
+  accepts: (given) =>
+    typeof given === "string" &&
+    /^[^\0]+$/.test(given) &&
+    given.isWellFormed() &&
+    Buffer.byteLength(given) <= NAME_BYTES_MAX,
+};
+/** Jobs.join() checks it. */
+const TXN = CALL_KINDS.prefix;
+
+const OPERATION = { timeoutMs: CALL_KINDS.timeoutMs, signal: CALL_KINDS.signal };
+const PAGE = { limit: CALL_KINDS.limit, after: TEXT, ...OPERATION };
+export const STATE = oneOf("waiting", "delayed", "active", "failed");
+
+export const KINDS = {
+  operation: OPERATION,
+  add: { delayMs: DELAY, at: TIME, key: NAME, replace: BOOLEAN, txn: TXN, ...OPERATION },
+  cancel: { txn: TXN, ...OPERATION },
+  counts: { limit: CALL_KINDS.limit, ...OPERATION },
+  failed: PAGE,
+  list: { state: STATE, ...PAGE },
+  work: {
+    concurrency: integerFrom(1, 10_000),
+    attempts: numberFrom(1),
+    backoffMs: DELAY,
+    backoffMaxMs: DELAY,
+    leaseMs: numberFrom(100, 24 * HOUR_MS),
+    jobTimeoutMs: numberFrom(1),
+    signal: CALL_KINDS.signal,
+  },
+};
+
+function refuse(problem: string | undefined): void {
+  if (problem !== undefined) throw invalidArgument(problem);
+}
+
+export function check(what: string, given: unknown, kind: OptionKind): void {
+  refuse(problemOf(what, given, kind));
+}
+
+/** Returns those of a call's options that each operation takes. */
+export function checkedOperation(options: OperationOptions, kinds: OptionKinds): OperationOptions {
+  refuse(optionsProblem("options", options, kinds));
+  const { signal, timeoutMs } = options;
+  return { ...(isGiven(signal) && { signal }), ...(isGiven(timeoutMs) && { timeoutMs }) };
+}
+
+export function checkSize({ length }: Uint8Array): void {
+  const advice = "store the data under a key, and add that key";
+  if (length > JOB_BYTES_MAX)
+    refuse(`the job has ${length} bytes, more than ${JOB_BYTES_MAX}; ${advice}`);
+}
+
+export function toNewJob(bytes: Uint8Array, { at, delayMs, key, replace }: AddOptions): NewJob {
+  if (isGiven(at) && isGiven(delayMs))
+    refuse("at and delayMs both say when the job is due; give one of them");
+  if (replace && !isGiven(key))
+    refuse("replace: it needs the option key, which names the job to replace");
+  const atMs = isGiven(at) ? +at : undefined;
+  return { bytes, delayMs: delayMs ?? 0, atMs, key: key ?? undefined, replaces: replace ?? false };
+}
+
+export function toJobName(given: JobRef): JobName {
+  if (typeof given === "string") return { id: given };
+  const { id, key } = Object(given) as { readonly id?: unknown; readonly key?: unknown };
+  // A job of list() or of a handler may have both, and its id says more.
+  if (typeof id === "string") return { id };
+  if (isGiven(id) || !isGiven(key))
+    refuse(invalidValueText("the job", given, "its id, { id } or { key }"));
+  check("key", key, NAME);
+  return { key: key as string };
+}
+
+export function toTimes(given: ScheduleTimes): Times {
+  refuse(optionsProblem("the times", given, { cron: NAME, timeZone: NAME }));
+  check("cron", given.cron, NAME);
+  return { cron: given.cron.trim(), timeZone: given.timeZone ?? "UTC" };
+}

@@ -1,0 +1,77 @@
+/**
+ * The stored schedules of a queue. Each names its next time. The transaction that adds the job for that time also
+ * moves it on, so a time gets one job however many processes try.
+ */
+import { equalBytes } from "../../base/index.js";
+import { invalidArgument } from "../errors.js";
+import type { Transaction } from "../txn/transaction.js";
+import { nextTime, type Times } from "./cron.js";
+import type { Jobs } from "./jobs.js";
+import { decodeSchedule, encodeSchedule, lastPartOf, msOf, type StoredSchedule } from "./layout.js";
+import { countIn, firstIn } from "./sections.js";
+
+/** Of one queue. Each of its workers keeps their times in memory. */
+const SCHEDULES_MAX = 1000;
+
+export class Schedules {
+  readonly #jobs: Jobs;
+  readonly #txn: Transaction;
+  readonly #nowMs: number;
+
+  constructor(jobs: Jobs, txn: Transaction) {
+    this.#jobs = jobs;
+    this.#txn = txn;
+    this.#nowMs = msOf(txn.startTs);
+  }
+
+  /** A time that has come and has no job yet keeps its claim to one. Throws InvalidArgument. */
+  async declare(name: string, times: Times, bytes: Uint8Array): Promise<void> {
+    const comingMs = nextTime(times, this.#nowMs);
+    const key = this.#keyOf(name);
+    const stored = await this.#txn.get(key);
+    if (stored === undefined) await this.#checkNew(times, comingMs);
+    const owedMs = (stored && decodeSchedule(stored).nextMs) ?? Infinity;
+    const nextMs = owedMs <= this.#nowMs ? owedMs : comingMs;
+    const value = encodeSchedule({ ...times, nextMs, bytes });
+    if (stored === undefined || !equalBytes(stored, value)) await this.#txn.put(key, value);
+  }
+
+  async remove(name: string): Promise<boolean> {
+    const exists = (await this.#txn.get(this.#keyOf(name))) !== undefined;
+    if (exists) await this.#txn.delete(this.#keyOf(name));
+    return exists;
+  }
+
+  async all(): Promise<(StoredSchedule & { readonly name: string })[]> {
+    const pairs = await firstIn(this.#txn, this.#jobs.layout.schedules, Infinity);
+    return pairs.map(({ key, value }) => ({ name: lastPartOf(key), ...decodeSchedule(value) }));
+  }
+
+  /** Adds one job if times have come, however many they are. Returns the next time. Throws InvalidArgument. */
+  async fire(name: string): Promise<number | undefined> {
+    const stored = await this.#txn.get(this.#keyOf(name));
+    const schedule = stored && decodeSchedule(stored);
+    const scheduledMs = schedule?.nextMs;
+    if (schedule === undefined || scheduledMs === undefined || scheduledMs > this.#nowMs)
+      return scheduledMs;
+    const nextMs = nextTime(schedule, this.#nowMs);
+    const id = this.#jobs.newId(this.#txn);
+    const job = { id, attempts: 0, schedule: name, scheduledMs, bytes: schedule.bytes };
+    await this.#jobs.enqueue(this.#txn, job, this.#nowMs);
+    await this.#txn.put(this.#keyOf(name), encodeSchedule({ ...schedule, nextMs }));
+    return nextMs;
+  }
+
+  #keyOf(name: string): Uint8Array {
+    return this.#jobs.layout.key("job-schedule", name);
+  }
+
+  async #checkNew({ cron }: Times, comingMs: number | undefined): Promise<void> {
+    if (comingMs === undefined)
+      throw invalidArgument(`cron: ${JSON.stringify(cron)} names no time to come`);
+    if ((await countIn(this.#txn, this.#jobs.layout.schedules, SCHEDULES_MAX)) < SCHEDULES_MAX)
+      return;
+    const advice = "let one schedule add the jobs of many, or add each with the option at";
+    throw invalidArgument(`the queue has ${SCHEDULES_MAX} schedules already; ${advice}`);
+  }
+}

@@ -1,0 +1,52 @@
+/** Reads the sections of a queue, past the keys of queues that lie inside of them. */
+import { nextKey } from "../../base/index.js";
+import { SCAN_PAGE_DEFAULT, SCAN_PAGE_MAX } from "../options.js";
+import type { Transaction } from "../txn/transaction.js";
+import type { KvPair } from "../types.js";
+import { isOwnKey, type SectionRange } from "./layout.js";
+
+export interface SectionRead {
+  readonly after?: Uint8Array | undefined;
+  readonly keyOnly?: boolean;
+  readonly pageSize?: number;
+}
+
+export async function* pairsIn(
+  txn: Transaction,
+  section: SectionRange,
+  read: SectionRead = {},
+): AsyncGenerator<KvPair> {
+  const { end, start } = section;
+  for await (const pair of txn.scan({ start, end, ...read }))
+    if (isOwnKey(section, pair.key)) yield pair;
+}
+
+/** Returns the first `limit` pairs. It asks for no more than that while it meets only its own. */
+export async function firstIn(
+  txn: Transaction,
+  section: SectionRange,
+  limit: number,
+  read: SectionRead = {},
+): Promise<KvPair[]> {
+  const own: KvPair[] = [];
+  const range = { start: section.start, end: section.end, ...read };
+  for (let most = limit; own.length < limit; most = Math.max(limit, SCAN_PAGE_DEFAULT)) {
+    const pairs = await txn.scan({ ...range, limit: most }).toArray();
+    for (const pair of pairs) if (own.length < limit && isOwnKey(section, pair.key)) own.push(pair);
+    if (pairs.length < most) break;
+    range.start = nextKey((pairs.at(-1) as KvPair).key);
+  }
+  return own;
+}
+
+export async function countIn(
+  txn: Transaction,
+  section: SectionRange,
+  limit: number,
+): Promise<number> {
+  const pageSize = Math.max(1, Math.min(limit, SCAN_PAGE_MAX));
+  let count = 0;
+  for await (const _ of pairsIn(txn, section, { keyOnly: true, pageSize }))
+    if (++count >= limit) break;
+  return Math.min(count, limit);
+}

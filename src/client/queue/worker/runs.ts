@@ -1,0 +1,130 @@
+/** The runs of a worker's handler: their contexts, their signals and their time limit. */
+import { AsyncResource } from "node:async_hooks";
+import { types } from "node:util";
+import type { Coding, Form } from "../../coding.js";
+import { ClientError } from "../../errors.js";
+import { type Jobs, jobLost } from "../jobs.js";
+import type { StoredJob } from "../layout.js";
+import type { Job, JobHandler, JobOrigin } from "../types.js";
+import { failureOf, UnrecoverableError } from "./failure.js";
+import type { Claim, Outcome, WorkPlan } from "./rounds.js";
+
+export interface WorkerSetup {
+  readonly jobs: Jobs;
+  readonly plan: WorkPlan;
+  readonly decode: Coding<Form>["value"];
+  readonly handler: JobHandler<unknown>;
+}
+
+interface Run {
+  readonly controller: AbortController;
+  readonly cancelLimit: (() => void) | undefined;
+}
+
+const RESOURCE_TYPE = "RutileJob";
+
+export function originOf({ key, schedule, scheduledMs }: StoredJob): JobOrigin {
+  const at =
+    schedule === undefined ? undefined : { name: schedule, at: new Date(scheduledMs ?? 0) };
+  return { ...(key !== undefined && { key }), ...(at && { schedule: at }) };
+}
+
+export class Runs {
+  readonly #setup: WorkerSetup;
+  readonly #onEnd: () => void;
+  /** The stores of AsyncLocalStorage at the call of work(). */
+  readonly #origin = new AsyncResource(RESOURCE_TYPE);
+  readonly #open = new Map<Claim, Run>();
+  #isRecalled = false;
+
+  /** `onEnd` is called when a claim has got its outcome. */
+  constructor(setup: WorkerSetup, onEnd: () => void) {
+    this.#setup = setup;
+    this.#onEnd = onEnd;
+  }
+
+  get size(): number {
+    return this.#open.size;
+  }
+
+  begin(claim: Claim): void {
+    const { jobs, plan } = this.#setup;
+    const controller = new AbortController();
+    const onLimit = (): void => this.#timeOut(claim, controller);
+    const hasLimit = plan.jobTimeoutMs < Infinity;
+    const cancelLimit = hasLimit
+      ? jobs.context.parts.time.after(plan.jobTimeoutMs, onLimit, true)
+      : undefined;
+    this.#open.set(claim, { controller, cancelLimit });
+    // enterWith() changes the resource in which it is called, so each run needs its own.
+    this.#origin.runInAsyncScope(() =>
+      new AsyncResource(RESOURCE_TYPE).runInAsyncScope(() => void this.#run(claim, controller)),
+    );
+  }
+
+  /** Tells the handlers that others may run their jobs. */
+  abort(): void {
+    for (const [{ job }, { controller }] of this.#open) controller.abort(jobLost(job.id));
+  }
+
+  /** As abort(). However a handler ends then, its job is handed back: it may have returned half-way. */
+  recall(): void {
+    this.#isRecalled = true;
+    this.abort();
+  }
+
+  async #run(claim: Claim, controller: AbortController): Promise<void> {
+    const { decode, handler, jobs } = this.#setup;
+    const { mode } = jobs.context.parts;
+    const { attempts: attempt, bytes, id } = claim.job;
+    let isDecoded = false;
+    try {
+      const job: Job<unknown> = {
+        id,
+        value: decode(bytes, mode.toWire(claim.key), mode),
+        attempt,
+        // Node makes a signal only when it is asked for, and most handlers never ask.
+        get signal() {
+          return controller.signal;
+        },
+        finish: (txn) => jobs.finish(txn, claim.key, claim.job),
+      };
+      isDecoded = true;
+      await handler(Object.assign(job, originOf(claim.job)));
+      this.#end(claim, "done");
+    } catch (error) {
+      this.#fail(claim, error, !isDecoded || isUnrecoverable(error));
+    }
+  }
+
+  /** The handler may go on, but nothing waits for it. */
+  #timeOut(claim: Claim, controller: AbortController): void {
+    const text = `the job has run for longer than jobTimeoutMs (${this.#setup.plan.jobTimeoutMs})`;
+    const remedy = "Raise it, or make the job smaller.";
+    const error = new ClientError("RUTILE:Client:Timeout", text, { remedy });
+    this.#fail(claim, error, false);
+    controller.abort(error);
+  }
+
+  #fail(claim: Claim, thrown: unknown, isFinal: boolean): void {
+    const failure = failureOf(thrown);
+    this.#end(claim, { failure, isFinal });
+    if (typeof claim.outcome !== "object" || claim.outcome.failure !== failure) return;
+    const { attempts: attempt, id } = claim.job;
+    const { error: message, stack } = failure;
+    this.#setup.jobs.context.options.log.warn("a job has thrown", { id, attempt, message, stack });
+  }
+
+  /** The first outcome counts. */
+  #end(claim: Claim, outcome: Outcome): void {
+    this.#open.get(claim)?.cancelLimit?.();
+    if (!this.#open.delete(claim)) return;
+    claim.outcome = this.#isRecalled ? "handedBack" : outcome;
+    this.#onEnd();
+  }
+}
+
+/** `instanceof` throws at a revoked proxy. */
+function isUnrecoverable(thrown: unknown): boolean {
+  return types.isNativeError(thrown) && thrown instanceof UnrecoverableError;
+}

@@ -1,0 +1,104 @@
+/** Adds the jobs of a queue's schedules when their times come. Each worker has one, also while it is busy. */
+import { ClientError } from "../../errors.js";
+import { isRetryable } from "../../txn/errors.js";
+import { pauseAfter } from "../../watch/patience.js";
+import type { Change } from "../../watch/watch.js";
+import type { Watches } from "../../watch/watches.js";
+import { type Jobs, LOOK_PAUSE_MIN_MS } from "../jobs.js";
+import { decodeSchedule, isOwnKey, lastPartOf, msOf } from "../layout.js";
+import { Schedules } from "../schedules.js";
+import { Alarm } from "./alarm.js";
+import { listen } from "./listener.js";
+
+/** PD's clock decides. The own one drifts from it, and stands still with a suspended machine. */
+const SLEEP_MAX_MS = 60_000;
+
+export class Timetable {
+  readonly #jobs: Jobs;
+  readonly #alarm: Alarm;
+  readonly #signal: AbortSignal;
+  /** By name. They only say when to look: a transaction decides. */
+  readonly #nextMs = new Map<string, { readonly atMs: number }>();
+
+  constructor(jobs: Jobs, signal: AbortSignal) {
+    this.#jobs = jobs;
+    this.#alarm = new Alarm(jobs.context.parts.time);
+    this.#signal = signal;
+    signal.addEventListener("abort", this.#alarm.ring);
+  }
+
+  /** Resolves when the signal aborts. */
+  run(watches: Watches): Promise<unknown> {
+    const { context, layout } = this.#jobs;
+    const listener = {
+      range: layout.schedules,
+      initial: true,
+      onBegin: () => this.#nextMs.clear(),
+      onChange: (change: Change) => this.#onChange(change),
+    };
+    return Promise.all([listen(listener, watches, context, this.#signal), this.#keepTimes()]);
+  }
+
+  #onChange({ key, value }: Change): void {
+    if (!isOwnKey(this.#jobs.layout.schedules, key)) return;
+    this.#note(lastPartOf(key), value && decodeSchedule(value).nextMs);
+    this.#alarm.ring();
+  }
+
+  #note(name: string, atMs: number | undefined): void {
+    if (atMs === undefined) this.#nextMs.delete(name);
+    else this.#nextMs.set(name, { atMs });
+  }
+
+  async #keepTimes(): Promise<void> {
+    const { context } = this.#jobs;
+    const signal = this.#signal;
+    for (let failures = 0; !signal.aborted; ) {
+      try {
+        await (this.#nextMs.size === 0 ? this.#alarm.sleep(Infinity) : this.#look());
+        failures = 0;
+      } catch (error) {
+        if (signal.aborted) return;
+        if (!(error instanceof ClientError) || context.closing.aborted) throw error;
+        if (!isRetryable(error)) this.#warn(error);
+        await pauseAfter(failures++, context, signal);
+      }
+    }
+  }
+
+  async #look(): Promise<void> {
+    const { context } = this.#jobs;
+    const nowMs = msOf(await context.timestamp(context.newOp({ signal: this.#signal })));
+    let waitMs = SLEEP_MAX_MS;
+    for (const [name, { atMs }] of [...this.#nextMs]) {
+      waitMs = Math.min(waitMs, atMs - nowMs);
+      if (atMs <= nowMs) await this.#fire(name);
+    }
+    if (waitMs > 0 && !this.#signal.aborted)
+      await this.#alarm.sleep(Math.max(waitMs, LOOK_PAUSE_MIN_MS));
+  }
+
+  async #fire(name: string): Promise<void> {
+    const jobs = this.#jobs;
+    const known = this.#nextMs.get(name);
+    const nextMs = await jobs
+      .transact((txn) => new Schedules(jobs, txn).fire(name), { signal: this.#signal })
+      .catch((error: unknown) => {
+        // This process may lack the time zone, or have lower limits. The other schedules must go on.
+        const isLasting =
+          error instanceof ClientError && /:(InvalidArgument|TxnTooLarge)$/.test(error.code);
+        if (!isLasting) throw error;
+        this.#warn(error, name);
+        return undefined;
+      });
+    // What the watch has told meanwhile may be newer.
+    if (this.#nextMs.get(name) === known) this.#note(name, nextMs);
+  }
+
+  #warn({ message }: ClientError, schedule?: string): void {
+    this.#jobs.context.options.log.warn("a worker cannot add the job of a schedule", {
+      schedule,
+      message,
+    });
+  }
+}

@@ -1,0 +1,171 @@
+/** One worker: listens for bells, begins rounds when they are needed, and runs the handler on what they claim. */
+
+import { ClientError } from "../../errors.js";
+import { atLeaseTime, LEASE_LOOK_MS, leaseTimeOf } from "../../lease_time.js";
+import { AssertionFailedError, isRetryable } from "../../txn/errors.js";
+import { pauseAfter } from "../../watch/patience.js";
+import type { Change } from "../../watch/watch.js";
+import type { Watches } from "../../watch/watches.js";
+import { Alarm } from "./alarm.js";
+import { listen } from "./listener.js";
+import { type Claim, Rounds } from "./rounds.js";
+import { Runs, type WorkerSetup } from "./runs.js";
+import { Timetable } from "./timetable.js";
+
+/** A longer wait is cut into parts, since the own clock drifts from that of the cluster. */
+const SLEEP_MAX_MS = 3_600_000;
+/** A worker without jobs that has lost a race leaves the next ones to the winner for up to so long. */
+const GIVE_WAY_MS = 50;
+/** The jobs that a worker takes between two sweeps. */
+const SWEEP_JOBS = 1024;
+/** In this time, handlers that are recalled end, and their jobs are handed back. */
+const HAND_BACK_MS = 2000;
+
+export class OpenWorker {
+  readonly closed: Promise<void>;
+  readonly #setup: WorkerSetup;
+  readonly #rounds: Rounds;
+  readonly #runs: Runs;
+  readonly #alarm: Alarm;
+  readonly #closing = new AbortController();
+  readonly #stopped = new AbortController();
+  #isListening = false;
+  #isSweeping = false;
+  #unswept = 0;
+  #cancelLeaseEnd: (() => void) | undefined;
+  #cancelStop: (() => void) | undefined;
+
+  constructor(setup: WorkerSetup, watches: Watches) {
+    this.#setup = setup;
+    this.#rounds = new Rounds(setup.jobs, setup.plan);
+    this.#runs = new Runs(setup, () => this.#onChange());
+    this.#alarm = new Alarm(setup.jobs.context.parts.time);
+    const working = Promise.race([this.#listen(watches), this.#work()]);
+    const timetable = new Timetable(setup.jobs, this.#closing.signal).run(watches);
+    this.closed = Promise.race([working, timetable.then(() => working)]).finally(() =>
+      this.#stop(),
+    );
+  }
+
+  /** Lets the jobs that run end, and then gives the store closeTimeoutMs to take their outcomes. */
+  close(): void {
+    this.#rounds.isClosing = true;
+    this.#closing.abort();
+    this.#onChange();
+  }
+
+  /** Waits no longer for its handlers. The jobs of those that do not end soon come back when its lease ends. */
+  recall(): void {
+    this.#stopIn(this.#runs.size > 0 ? HAND_BACK_MS : 0);
+    this.#runs.recall();
+  }
+
+  #onChange(): void {
+    const awaitsOnlyStore = this.#rounds.isClosing && this.#runs.size === 0;
+    if (awaitsOnlyStore && this.#cancelStop === undefined)
+      this.#stopIn(this.#setup.jobs.context.options.closeTimeoutMs);
+    this.#alarm.ring();
+  }
+
+  #stopIn(ms: number): void {
+    const { options, parts } = this.#setup.jobs.context;
+    this.#cancelStop?.();
+    if (this.#stopped.signal.aborted) return;
+    this.#cancelStop = parts.time.after(ms, () => {
+      const jobs = this.#rounds.held.length;
+      if (jobs > 0) options.log.warn("a worker leaves jobs to the end of its lease", { jobs });
+      this.#stop();
+    });
+  }
+
+  #stop(): void {
+    this.#closing.abort();
+    this.#stopped.abort();
+    this.#cancelLeaseEnd?.();
+    this.#cancelStop?.();
+    this.#runs.abort();
+    this.#alarm.ring();
+  }
+
+  #listen(watches: Watches): Promise<void> {
+    const { context, layout } = this.#setup.jobs;
+    const ring = (place: Uint8Array): void => {
+      this.#rounds.lookout.ring(place);
+      this.#alarm.ring();
+    };
+    const onBegin = (): void => {
+      this.#isListening = true;
+      // Jobs may have come anywhere while nobody listened.
+      ring(layout.waiting.start);
+    };
+    const onChange = ({ key }: Change): void => ring(layout.placeOf(key));
+    const bells = { range: layout.bells, initial: false, onBegin, onChange };
+    return listen(bells, watches, context, this.#stopped.signal);
+  }
+
+  async #work(): Promise<void> {
+    const { time } = this.#setup.jobs.context.parts;
+    const { signal } = this.#stopped;
+    const rounds = this.#rounds;
+    for (let failures = 0; !signal.aborted; ) {
+      const waitMs = this.#isListening ? rounds.nextAtMs - leaseTimeOf(time) : Infinity;
+      if (waitMs === Infinity && rounds.isClosing) return;
+      if (waitMs > 0) {
+        await this.#sleep(waitMs);
+        continue;
+      }
+      try {
+        const taken = await rounds.run(signal);
+        if (!signal.aborted) this.#begin(taken);
+        failures = 0;
+      } catch (error) {
+        if (!signal.aborted) await this.#waitOut(error, failures++);
+      }
+    }
+  }
+
+  async #sleep(ms: number): Promise<void> {
+    const rounds = this.#rounds;
+    const mostMs = rounds.held.length > 0 || rounds.hasNeighbours ? LEASE_LOOK_MS : SLEEP_MAX_MS;
+    await this.#alarm.sleep(ms < Infinity ? Math.min(ms, mostMs) : ms);
+    if (ms > mostMs) rounds.lookAtNeighbours();
+  }
+
+  async #waitOut(error: unknown, failures: number): Promise<void> {
+    const { context } = this.#setup.jobs;
+    const { time } = context.parts;
+    const { signal } = this.#stopped;
+    if (!(error instanceof ClientError) || context.closing.aborted) throw error;
+    if (isRetryable(error) || error instanceof AssertionFailedError) {
+      if (this.#rounds.held.length === 0) await time.sleep(time.random() * GIVE_WAY_MS, [signal]);
+      return;
+    }
+    context.options.log.warn("a worker cannot update its queue", { message: error.message });
+    await pauseAfter(failures, context, signal);
+  }
+
+  #begin(taken: readonly Claim[]): void {
+    const { jobs, plan } = this.#setup;
+    const { time } = jobs.context.parts;
+    this.#cancelLeaseEnd?.();
+    if (this.#rounds.held.length === 0) return;
+    const endMs = this.#rounds.renewedAtMs + plan.leaseMs;
+    this.#cancelLeaseEnd = atLeaseTime(time, endMs, () => this.#runs.abort());
+    // A handler may close its own worker, and the jobs beside it are no longer to begin.
+    for (const claim of taken) {
+      if (this.#rounds.isClosing) claim.outcome = "handedBack";
+      else this.#runs.begin(claim);
+    }
+    this.#unswept += taken.length;
+    if (this.#unswept >= SWEEP_JOBS && !this.#isSweeping) void this.#sweep();
+  }
+
+  /** Runs beside the rounds, because it takes long on a store that has just become the leader. */
+  async #sweep(): Promise<void> {
+    this.#unswept = 0;
+    this.#isSweeping = true;
+    // It only saves work, and the rounds report an outage.
+    await this.#setup.jobs.sweep(this.#stopped.signal).catch(() => {});
+    this.#isSweeping = false;
+  }
+}

@@ -1,0 +1,122 @@
+/**
+ * Recognizes the pairs of queues and locks among a program's own, so that views and tools can read them. A program's
+ * keys may have the same shape, so the value must agree. Pure. The layouts are in
+ * src/client/queue/README.md and docs/locks.md.
+ */
+import { keyInRange, latin1, utf8Decode } from "../../base/index.js";
+import { arrayPrefixRange, decodeArrayKey, type KeyPart, LOCK_PREFIX } from "../../codec/index.js";
+
+export type Fields = Readonly<Record<string, unknown>>;
+
+/** A line of JSON, and behind it the bytes of a program's value. */
+export interface Headed {
+  readonly head: Fields;
+  readonly bytes: Uint8Array;
+}
+
+const LINE_END = 0x0a;
+const STAMP = /^[0-9a-f]{16}$/;
+export const JOB_ID = /^[0-9a-f]{24}$/;
+const JOB = /^\{"id":"[0-9a-f]{24}","attempts":/;
+/** Enough for the patterns of values. */
+const START_BYTES = 80;
+const OPENING_BRACE = 0x7b;
+
+const isText = (part: KeyPart | undefined): boolean => typeof part === "string";
+const isNumber = (part: KeyPart | undefined): boolean => typeof part === "number";
+const isStamp = (part: KeyPart | undefined): boolean => STAMP.test(`${part}`);
+
+/** For each section of a queue: the parts that follow it in a key, and how a value begins. */
+const SECTIONS = {
+  waiting: { rest: [isNumber, isText], start: JOB, isHeaded: true },
+  active: { rest: [isStamp, isNumber], start: JOB, isHeaded: true },
+  failed: { rest: [(part?: KeyPart) => JOB_ID.test(`${part}`)], start: JOB, isHeaded: true },
+  lease: { rest: [isStamp], start: /^\{"untilMs":\d+,"firstClaim":\d+[,}]/, isHeaded: false },
+  "job-key": { rest: [isText], start: /^\{"job":"[0-9a-f]{24}"/, isHeaded: false },
+  "job-schedule": { rest: [isText], start: /^\{"cron":"/, isHeaded: true },
+} as const;
+
+export type Section = keyof typeof SECTIONS;
+
+const SECTION_NAMES = Object.keys(SECTIONS) as Section[];
+
+export interface QueuePlace {
+  readonly queue: KeyPart[];
+  readonly section: Section;
+  readonly rest: KeyPart[];
+}
+
+/** Returns where an array would lie in a queue, by its shape alone. */
+export function queuePlaceOf(parts: readonly KeyPart[]): QueuePlace | undefined {
+  for (const section of SECTION_NAMES) {
+    const { rest: shape } = SECTIONS[section];
+    const at = parts.length - shape.length - 1;
+    if (at < 1 || parts[at] !== section) continue;
+    const rest = parts.slice(at + 1);
+    if (shape.every((fits, i) => fits(rest[i])))
+      return { queue: parts.slice(0, at), section, rest };
+  }
+  return undefined;
+}
+
+/** Returns the place of a pair that a queue has written. The first bytes of a value rule out nearly all others. */
+export function queueRecordOf(key: Uint8Array, value: Uint8Array): QueuePlace | undefined {
+  if (value[0] !== OPENING_BRACE) return undefined;
+  const start = latin1(value.subarray(0, START_BYTES));
+  if (!SECTION_NAMES.some((section) => SECTIONS[section].start.test(start))) return undefined;
+  const place = queuePlaceOf(decodeArrayKey(key) ?? []);
+  return place && SECTIONS[place.section].start.test(start) ? place : undefined;
+}
+
+const ALL_LOCKS = arrayPrefixRange(LOCK_PREFIX);
+
+/** Returns the name of the lock to which a key belongs. */
+export function lockNameOf(key: Uint8Array): Uint8Array | undefined {
+  if (!keyInRange(key, ALL_LOCKS.start, ALL_LOCKS.end)) return undefined;
+  const name = decodeArrayKey(key)?.[LOCK_PREFIX.length];
+  return name instanceof Uint8Array ? name : undefined;
+}
+
+/** Returns whether a key belongs to a lock. Only its holder and its waiters may write such a key. */
+export function isLockKey(key: Uint8Array): boolean {
+  return lockNameOf(key) !== undefined;
+}
+
+/** Returns undefined for bytes that are no JSON. */
+export function parsed(json: Uint8Array): unknown {
+  try {
+    return JSON.parse(utf8Decode(json));
+  } catch {
+    return undefined;
+  }
+}
+
+export function fieldsOf(json: Uint8Array): Fields {
+  return Object(parsed(json));
+}
+
+export function joinHeaded(head: object, bytes: Uint8Array): Uint8Array {
+  return Buffer.concat([Buffer.from(`${JSON.stringify(head)}\n`), bytes]);
+}
+
+/** Takes any bytes. */
+export function splitHeaded(stored: Uint8Array): Headed {
+  const from = stored.indexOf(LINE_END) + 1;
+  return { head: fieldsOf(stored.subarray(0, from)), bytes: stored.subarray(from) };
+}
+
+/**
+ * Returns the value of a pair that a queue or a lock has written; undefined for any other pair. A job or schedule is
+ * the fields of its head, with `read` of its bytes as `value`.
+ */
+export function readRecord(
+  key: Uint8Array,
+  stored: Uint8Array,
+  read: (bytes: Uint8Array) => unknown,
+): unknown {
+  const section = queueRecordOf(key, stored)?.section;
+  if (section === undefined) return isLockKey(key) ? parsed(stored) : undefined;
+  if (!SECTIONS[section].isHeaded) return parsed(stored);
+  const { bytes, head } = splitHeaded(stored);
+  return { ...head, value: read(bytes) };
+}
