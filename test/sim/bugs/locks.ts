@@ -46,7 +46,21 @@ export const LOCK_BUGS: readonly Bug[] = [
     name: "lock_line_ignored",
     what: "a waiter passes those ahead of it",
     file: "src/client/locks/claim.ts",
-    edits: [{ find: "ahead !== undefined", replace: "false" }],
+    edits: [{ find: "ahead === undefined", replace: "true" }],
+    workload: "locks",
+  },
+  {
+    name: "lock_roll_not_called",
+    what: "a dead waiter keeps its place for its whole time",
+    file: "src/client/locks/claim.ts",
+    edits: [{ find: "await line.callRoll(front);", replace: "" }],
+    workload: "locks",
+  },
+  {
+    name: "lock_outlives_its_process",
+    what: "a waiter awaits the lease of a process that it knows to have ended",
+    file: "src/client/locks/claim.ts",
+    edits: [{ find: "lease && !isDead()", replace: "lease" }],
     workload: "locks",
   },
   {

@@ -95,7 +95,7 @@ export const GATE_SEEDS = {
   queues: 3,
   single: 2,
   serializable: 2,
-  locks: 1,
+  locks: 2,
   once: 3,
   lose: 12,
 } as const;

@@ -3,7 +3,7 @@
  *
  * @full
  * @timeout 1200
- * @seconds 8
+ * @seconds 16
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -14,7 +14,7 @@ test("a lock has one holder, guards its transactions, and serves waiters in turn
   for (const line of await runRange(from, to, { args: ["--locks"] })) {
     const replay = `npm run sim -- --locks --seed ${line.seed}`;
     if (isFailure(line)) throw new Error(`${replay}: ${line.failure}`);
-    const missing = ["lost", "refused", "gaveUp"].filter((name) => !line.feed?.[name]);
+    const missing = ["lost", "refused", "gaveUp", "restarts"].filter((name) => !line.feed?.[name]);
     assert.equal([...line.poor, ...missing], [], replay);
   }
 });

@@ -3,7 +3,7 @@
  *
  * @full
  * @timeout 1200
- * @seconds 20
+ * @seconds 45
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -15,6 +15,7 @@ test("queues lose no job and finish none twice, while workers lose their leases"
     const replay = `npm run sim -- --queues --seed ${line.seed}`;
     assert.equal(isFailure(line) ? [line.failure] : line.poor, [], replay);
     assert.ok(!isFailure(line) && line.feed?.pauses && (line.feed.kills || line.feed.lost), replay);
+    assert.ok(line.feed.joined && line.feed.cancels && line.feed.ticks, replay);
     // Seed 0 is here for its planted bugs. Each of the others must also cost a living worker its lease.
     assert.ok(Number(line.seed) === 0 || line.feed.lost, replay);
   }

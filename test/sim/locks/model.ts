@@ -13,7 +13,7 @@ export interface Tenure {
 }
 
 export class LockModel {
-  readonly counts = { taken: 0, lost: 0, refused: 0, gaveUp: 0, commits: 0, open: 0 };
+  readonly counts = { taken: 0, lost: 0, refused: 0, gaveUp: 0, restarts: 0, commits: 0, open: 0 };
   /** The first thing that has gone wrong in a client. */
   problem: unknown;
   private readonly tenures = new Map<string, Tenure[]>();

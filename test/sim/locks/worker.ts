@@ -1,4 +1,4 @@
-/** A user of production's locks, whose process pauses and whose clock drifts or stands still. */
+/** A user of production's locks, whose process pauses and restarts, and whose clock drifts or stands still. */
 import type { Prng } from "../../../src/base/index.js";
 import { TEXT } from "../../../src/client/coding.js";
 import { partsOver } from "../../../src/client/connect.js";
@@ -19,6 +19,7 @@ import { withOpenFeed } from "../feed/watchers.js";
 import type { SimHost } from "../machine/host.js";
 import { clientConfig } from "../txn/client.js";
 import { LISTS } from "../txn/keys.js";
+import { KILLED, type Mortals } from "../txn/mortals.js";
 import { clientPorts } from "../txn/ports.js";
 import type { StepWorker } from "../workload/steps.js";
 import { NAMES } from "./keys.js";
@@ -38,9 +39,15 @@ const FATES = [
   "suspended",
 ] as const;
 
-export class LockWorker implements StepWorker {
+export interface LockProcess {
   readonly locks: Locks;
   readonly transactions: Transactions;
+  readonly kill: () => void;
+}
+
+export class LockWorker implements StepWorker {
+  process: LockProcess;
+  readonly spawn: () => LockProcess;
   readonly sleep: (ms: number) => Promise<void>;
   /** While it is set, the clock shows this time and nothing is renewed, as on a suspended machine. */
   private frozenMs: number | undefined;
@@ -50,6 +57,7 @@ export class LockWorker implements StepWorker {
     private readonly host: SimHost,
     private readonly prng: Prng,
     private readonly model: LockModel,
+    mortals: Mortals,
   ) {
     const ports = clientPorts(cluster, host, prng, "txn");
     const time: ClientTime = {
@@ -68,12 +76,19 @@ export class LockWorker implements StepWorker {
       retryBudgetMs: prng.pick([100, 15_000]),
     };
     const mode = { ...ports.mode, arrayKeys: "found" } as const;
-    const rpc = withOpenFeed(ports.rpc, cluster, host);
-    this.transactions = new Transactions(
-      partsOver({ ...ports, mode, rpc, time }, options),
-      options,
-    );
-    this.locks = new Locks(this.transactions);
+    this.spawn = () => {
+      const { kill, presence, rpc } = mortals.spawn(withOpenFeed(ports.rpc, cluster, host));
+      const transactions = new Transactions(
+        partsOver({ ...ports, mode, rpc, time }, options),
+        options,
+      );
+      const end = (): void => {
+        kill();
+        transactions.abort(KILLED);
+      };
+      return { transactions, locks: new Locks(transactions, presence), kill: end };
+    };
+    this.process = this.spawn();
     this.sleep = (ms) => time.sleep(ms, []);
   }
 
@@ -84,19 +99,24 @@ export class LockWorker implements StepWorker {
     const ttlSeconds = prng.pick([1, 2, 3]);
     const timeoutMs = prng.pick([0, prng.range(1, 100), 5_000, 20_000, 20_000]);
     if (prng.ratio(1, 8)) host.pauseAtRead(prng.below(100), ttlSeconds * 1_200_000);
+    const { process } = this;
+    const cancelKill = prng.ratio(1, 6)
+      ? host.after(prng.below(1500), () => this.restart())
+      : undefined;
     try {
-      const lock = await this.locks.acquire(name, { timeoutMs, ttlSeconds });
-      await this.hold(name, lock, ttlSeconds * 1000);
+      const lock = await process.locks.acquire(name, { timeoutMs, ttlSeconds });
+      await this.hold(process, name, lock, ttlSeconds * 1000);
       return true;
     } catch (error) {
       // A full disk needs an operator, so lock() reports it as every write does.
       const isExpected =
         error instanceof ClientError &&
-        (timeoutMs === 0 || /:(Timeout|DiskFull)$/.test(error.code));
+        (timeoutMs === 0 || process !== this.process || /:(Timeout|DiskFull)$/.test(error.code));
       if (isExpected) model.counts.gaveUp++;
       else model.problem ??= error;
       return false;
     } finally {
+      cancelKill?.();
       // An event that throws ends the run at once.
       host.afterUs(0, () => model.check());
     }
@@ -104,11 +124,17 @@ export class LockWorker implements StepWorker {
 
   /** Every lock can be had again, whatever its users have left behind. */
   async readAll(): Promise<boolean> {
-    for (const name of NAMES) await (await this.locks.acquire(name, {})).release();
+    for (const name of NAMES) await (await this.process.locks.acquire(name, {})).release();
     return true;
   }
 
-  private async hold(name: string, lock: Lock, ttlMs: number): Promise<void> {
+  private restart(): void {
+    this.model.counts.restarts++;
+    this.process.kill();
+    this.process = this.spawn();
+  }
+
+  private async hold(process: LockProcess, name: string, lock: Lock, ttlMs: number): Promise<void> {
     const { cluster, host, model, prng } = this;
     const fate = prng.pick(FATES);
     const believes = (): boolean => fate !== "suspended" && !host.peek(() => lock.signal.aborted);
@@ -120,19 +146,25 @@ export class LockWorker implements StepWorker {
     const untilUs = host.localUs + (fate === "brief" ? 0 : 1500 * ttlMs);
     const keepWriting = async (list: string): Promise<void> => {
       do {
-        await this.write(`${list}/${lock.token}`, lock, tenure);
+        await this.write(process, `${list}/${lock.token}`, lock, tenure);
         await this.sleep(prng.below(fate === "brief" ? 100 : 600));
       } while (host.localUs < untilUs && !lock.signal.aborted);
     };
     await Promise.all(LISTS.map(keepWriting));
     this.frozenMs = undefined;
+    if (process !== this.process) return;
     if (lock.signal.aborted) model.onLost(lock.signal.reason, fate !== "suspended");
     // Some that have lost the lock never release it, like a process that has died.
     if (!lock.signal.aborted || prng.ratio(1, 2)) await lock.release();
   }
 
   /** No other holder writes `key`, so only the guard can stop the commit. */
-  private async write(key: string, lock: Lock, { commits }: Tenure): Promise<void> {
+  private async write(
+    { transactions }: LockProcess,
+    key: string,
+    lock: Lock,
+    { commits }: Tenure,
+  ): Promise<void> {
     const { model, prng } = this;
     const isolation = prng.pick(["snapshot", "serializable", "readCommitted"] as const);
     const work = async (txn: Transaction<TextForm>): Promise<bigint | undefined> => {
@@ -141,7 +173,7 @@ export class LockWorker implements StepWorker {
     };
     try {
       const options = { lock, isolation, pessimistic: prng.ratio(1, 4), retry: 0 };
-      commits.push((await this.transactions.run(TEXT, work, options)) as bigint);
+      commits.push((await transactions.run(TEXT, work, options)) as bigint);
       model.counts.commits++;
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;

@@ -1,13 +1,14 @@
-/** Clients compete for a few locks under all faults. In the healed cluster they then queue for one. */
+/** Clients compete for a few locks under all faults. In the healed cluster they then queue for one, among dead ones. */
 import { type Prng, utf8 } from "../../../src/base/index.js";
 import { TEXT } from "../../../src/client/coding.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import { CheckFailed } from "../cluster/view.js";
 import type { SimHost } from "../machine/host.js";
+import { Mortals } from "../txn/mortals.js";
 import { StepWorkload } from "../workload/steps.js";
 import type { RunUntil, WorkloadCounts } from "../workload/workload.js";
 import { LockModel } from "./model.js";
-import { LockWorker } from "./worker.js";
+import { type LockProcess, LockWorker } from "./worker.js";
 
 const QUEUED = "queued";
 /** It is far below the time of that lock, so a release that is lost shows. */
@@ -17,10 +18,14 @@ const LONG = { ttlSeconds: 1000 };
 export class LockWorkload extends StepWorkload {
   protected readonly workers: readonly LockWorker[];
   private readonly model = new LockModel();
+  private readonly mortals: Mortals;
 
   constructor(cluster: SimCluster, hosts: readonly SimHost[], prng: Prng) {
     super(cluster, hosts, prng);
-    this.workers = hosts.map((host) => new LockWorker(cluster, host, prng, this.model));
+    this.mortals = new Mortals(cluster.deps.options.seed % 2n === 1n);
+    this.workers = hosts.map(
+      (host) => new LockWorker(cluster, host, prng, this.model, this.mortals),
+    );
   }
 
   override async readEverything(runUntil: RunUntil): Promise<void> {
@@ -45,22 +50,34 @@ export class LockWorkload extends StepWorkload {
     return { acknowledged, acknowledgedHottest: commits, open, staleReads: 0, feed };
   }
 
-  /** Each client asks once the one before it is in the line. */
+  /** Each client asks once the one before it is in the line. Every third has one ahead that dies. */
   private async queueUp(served: number[]): Promise<void> {
     const [first] = this.workers as [LockWorker];
     const prefix = ["rutile", "lock", utf8(QUEUED), "line"];
     const line = () =>
-      first.transactions.run(TEXT, (txn) => txn.scan({ prefix }).toArray(), {}).catch(() => []);
-    const held = await first.locks.acquire(QUEUED, LONG);
-    const turns: Promise<void>[] = [];
-    for (const [number, { locks }] of this.workers.entries()) {
-      const turn = locks.acquire(QUEUED, LONG).then((lock) => {
+      first.process.transactions
+        .run(TEXT, (txn) => txn.scan({ prefix }).toArray(), {})
+        .catch(() => []);
+    const holder = first.spawn();
+    const held = await holder.locks.acquire(QUEUED, LONG);
+    const [turns, doomed]: [Promise<unknown>[], LockProcess[]] = [[], []];
+    const enter = async (turn: Promise<unknown>): Promise<void> => {
+      turns.push(turn);
+      while ((await line()).length < turns.length) await first.sleep(100);
+    };
+    for (const [number, worker] of this.workers.entries()) {
+      if (number % 3 === 1) {
+        const ghost = worker.spawn();
+        doomed.push(ghost);
+        await enter(ghost.locks.acquire(QUEUED, LONG).catch(() => {}));
+      }
+      const turn = worker.process.locks.acquire(QUEUED, LONG).then((lock) => {
         served.push(number);
         return lock.release();
       });
-      turns.push(turn);
-      while ((await line()).length <= number) await first.sleep(100);
+      await enter(turn);
     }
-    await Promise.all([held.release(), ...turns]);
+    for (const { kill } of doomed) kill();
+    await Promise.all([this.mortals.seeDeaths ? holder.kill() : held.release(), ...turns]);
   }
 }

@@ -5,5 +5,5 @@ export const QUEUE = "q";
 
 export const QUEUE_SPLIT_KEYS: readonly Uint8Array[] = [
   ["effect"],
-  ...["active", "bell", "failed", "lease", "waiting"].map((section) => [QUEUE, section]),
+  ...["active", "bell", "failed", "job-key", "lease", "waiting"].map((section) => [QUEUE, section]),
 ].map(encodeArrayKey);

@@ -1,58 +1,61 @@
-/** The program of one machine: it adds jobs, and may run a worker that pauses, drifts, closes and dies. */
+/** The program of one machine: it changes jobs, and may run a worker that pauses, drifts, closes and dies. */
 import type { Prng } from "../../../src/base/index.js";
 import { JSON_TEXT } from "../../../src/client/coding.js";
 import { partsOver } from "../../../src/client/connect.js";
 import {
+  type AddOptions,
   ClientError,
   type Job,
   type JsonForm,
   type QueueWorker,
   type Transaction,
   type TransactionOptions,
+  UnrecoverableError,
 } from "../../../src/client/index.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
-import type { StoreRpc } from "../../../src/client/ports.js";
 import { Queue } from "../../../src/client/queue/queue.js";
 import { Queues } from "../../../src/client/queue/queues.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
 import { tsPhysical } from "../../../src/codec/index.js";
 import type { SimCluster } from "../cluster/cluster.js";
-import { openFeed } from "../feed/connection.js";
+import { withOpenFeed } from "../feed/watchers.js";
 import type { SimHost } from "../machine/host.js";
 import { clientConfig } from "../txn/client.js";
+import { KILLED, type Mortals } from "../txn/mortals.js";
 import { clientPorts } from "../txn/ports.js";
 import type { StepWorker } from "../workload/steps.js";
 import { QUEUE } from "./keys.js";
 import { ATTEMPTS, type QueueModel, type Task } from "./model.js";
 
 const LEASE_MS = 3000;
+const CLOSE_MS = 500;
 const DRIFT_PPM = 100_000;
-const KILLED = new ClientError("RUTILE:Client:Closed", "the process was killed");
+const KEYS = ["a", "b", "c"];
+const TICK: Task = { number: -1, kind: "tick" };
 
-/** Returns a client. After its kill() no request leaves it, not even a rollback. */
-function newProcess(cluster: SimCluster, host: SimHost, prng: Prng, timeoutMs: number) {
+function newProcess(
+  cluster: SimCluster,
+  host: SimHost,
+  prng: Prng,
+  mortals: Mortals,
+  timeoutMs: number,
+) {
   const ports = clientPorts(cluster, host, prng, "txn");
-  let isDead = false;
-  const rpc: StoreRpc = {
-    ...ports.rpc,
-    send: (...request) => (isDead ? new Promise(() => {}) : ports.rpc.send(...request)),
-    openFeed: (address, { onBroken, onMessage }) =>
-      openFeed(cluster, host, Number(address), "Watch", {
-        onMessage,
-        onBroken: () => onBroken({ kind: "interrupted", message: "the store is silent" }),
-      }),
-  };
+  const { isDead, presence, rpc, ...mortal } = mortals.spawn(
+    withOpenFeed(ports.rpc, cluster, host),
+  );
   const options = {
     ...TXN_CLIENT_DEFAULTS,
     ...clientConfig(cluster.deps.options),
     pdEndpoints: [],
     timeoutMs,
+    closeTimeoutMs: CLOSE_MS,
   };
   const mode = { arrayKeys: "found", ...ports.mode } as const;
   const transactions = new Transactions(partsOver({ ...ports, mode, rpc }, options), options);
-  const queues = new Queues(transactions);
+  const queues = new Queues(transactions, presence);
   const kill = (): void => {
-    isDead = true;
+    mortal.kill();
     queues.abort(KILLED);
     transactions.abort(KILLED);
   };
@@ -60,7 +63,10 @@ function newProcess(cluster: SimCluster, host: SimHost, prng: Prng, timeoutMs: n
     transactions,
     queue: new Queue<Task>(queues, QUEUE, JSON_TEXT),
     kill,
-    isDead: () => isDead,
+    isDead,
+    /** Set when a close of its client begins. */
+    isClosing: false,
+    queues,
   };
 }
 
@@ -75,19 +81,27 @@ export class QueueUser implements StepWorker {
     private readonly host: SimHost,
     private readonly prng: Prng,
     private readonly model: QueueModel,
+    private readonly mortals: Mortals,
   ) {
-    this.own = newProcess(cluster, host, prng, 15_000);
+    this.own = newProcess(cluster, host, prng, mortals, 15_000);
   }
 
   startWorker(): void {
     const { model, prng } = this;
     // A short time-out leaves many commits undetermined.
-    const process = newProcess(this.cluster, this.host, prng, prng.pick([700, 700, 5000]));
+    const process = newProcess(
+      this.cluster,
+      this.host,
+      prng,
+      this.mortals,
+      prng.pick([700, 700, 5000]),
+    );
     const options = {
       concurrency: prng.pick([4, 16, 80]),
       attempts: ATTEMPTS,
       backoffMs: 100,
       leaseMs: LEASE_MS,
+      jobTimeoutMs: prng.pick([Infinity, Infinity, LEASE_MS]),
     };
     const worker = process.queue.work((job) => this.handle(job, process), options);
     worker.closed.catch((error: unknown) => process.isDead() || model.problems.push(error));
@@ -96,6 +110,8 @@ export class QueueUser implements StepWorker {
 
   anything(): Promise<boolean> {
     if (this.working !== undefined && this.prng.ratio(1, 30)) this.disturb(this.working);
+    if (this.prng.ratio(1, 12)) return this.attempt(() => this.useKey());
+    if (this.prng.ratio(1, 40)) return this.attempt(() => this.look());
     return this.prng.ratio(1, 4) ? this.attempt(() => this.add()) : Promise.resolve(true);
   }
 
@@ -113,15 +129,22 @@ export class QueueUser implements StepWorker {
       await this.sleep(1000);
       // This read comes first, since it decides the commits that are still open.
       const added = new Set(await numbers("added"));
+      const [cancelled, replaced] = [
+        new Set(await numbers("cancelled")),
+        new Set(await numbers("replaced")),
+      ];
+      if (await queue.unschedule("tick")) return false;
       const counts = await queue.counts();
       // With a part of its keys lost, a queue need not come to rest.
       if (this.cluster.deps.options.disaster === "lossy") return true;
       if (counts.waiting + counts.delayed + counts.active > 0) return false;
-      const listed = await queue.failed({ limit: Infinity });
+      const all = await queue.failed({ limit: Infinity });
+      const listed = all.filter(({ schedule }) => schedule === undefined);
       const failed = new Map(
         listed.map(({ attempts, value }) => [(value as Task).number, attempts]),
       );
-      this.model.final = { added, counts, failed, effects: await numbers("effect") };
+      const [effects, failedTicks] = [await numbers("effect"), all.length - listed.length];
+      this.model.final = { added, cancelled, replaced, counts, failed, failedTicks, effects };
       return (await numbers("added")).length === added.size;
     });
   }
@@ -137,9 +160,13 @@ export class QueueUser implements StepWorker {
     if (prng.ratio(1, 2)) {
       this.model.seen.pauses++;
       host.pauseAtRead(prng.below(200), prng.below(2 * LEASE_MS) * 1000);
-    } else if (this.hasRestarts && prng.ratio(2, 3)) this.kill(process);
+    } else if (this.hasRestarts && prng.ratio(2, 4)) this.kill(process);
     else if (this.hasRestarts) {
-      void worker.close();
+      this.model.seen.closes++;
+      process.isClosing = prng.ratio(2, 3);
+      void (process.isClosing
+        ? process.queues.closeBefore(async () => process.kill())
+        : worker.close());
       this.startWorker();
     }
   }
@@ -150,27 +177,75 @@ export class QueueUser implements StepWorker {
     if (process === this.working?.process) this.startWorker();
   }
 
+  private get nowMs(): number {
+    return Number(tsPhysical(this.cluster.timestamps.newest));
+  }
+
+  /** Returns the new task, or the one that has its key. */
+  private async addOne(txn: Transaction<JsonForm>, options: AddOptions): Promise<Task> {
+    const { model, own, prng } = this;
+    const rare =
+      this.hasRestarts && prng.ratio(1, 8) ? "poison" : prng.pick(["bad", "fatal"] as const);
+    const kind = prng.ratio(1, 20) ? rare : prng.pick(["plain", "once", "flaky"] as const);
+    const task: Task = {
+      number: model.tasks.length,
+      kind,
+      ...(options.key && { key: options.key }),
+    };
+    model.tasks.push(task);
+    model.notBeforeMs.set(task.number, Number(options.at ?? 0));
+    const holder = model.onAdd(task, await own.queue.add(task, { txn, ...options }), txn.startTs);
+    if (holder === task) await txn.put(["added", task.number], task.number);
+    return holder;
+  }
+
   private async add(): Promise<boolean> {
     const { model, own, prng } = this;
     const work = async (txn: Transaction<JsonForm>): Promise<void> => {
-      for (let left = prng.pick([1, 1, 1, 3]); left > 0; left--) {
-        const delayMs = prng.pick([0, 0, 0, 2000]);
-        const rare = this.hasRestarts && prng.ratio(1, 8) ? "poison" : "bad";
-        const kind = prng.ratio(1, 20) ? rare : prng.pick(["plain", "once", "flaky"] as const);
-        const task: Task = {
-          number: model.tasks.length,
-          kind,
-          notBeforeMs: Number(tsPhysical(txn.startTs)) + delayMs,
-        };
-        model.tasks.push(task);
-        await txn.put(["added", task.number], task.number);
-        await own.queue.add(task, { txn, delayMs });
-      }
+      const delayMs = prng.pick([0, 0, 0, 2000]);
+      const tasks: Task[] = [];
+      for (let left = prng.pick([1, 1, 1, 3]); left > 0; left--)
+        tasks.push(await this.addOne(txn, { delayMs }));
       if (prng.ratio(1, 6)) await this.sleep(prng.below(4000));
       if (prng.ratio(1, 10)) await txn.rollback();
+      for (const { number } of tasks)
+        model.notBeforeMs.set(number, delayMs && this.nowMs + delayMs);
     };
     await own.transactions.run(JSON_TEXT, work, this.someMode());
     model.seen.adds++;
+    return true;
+  }
+
+  private async useKey(): Promise<boolean> {
+    const { model, own, prng } = this;
+    const key = prng.pick(KEYS);
+    const work = async (txn: Transaction<JsonForm>): Promise<number | undefined> => {
+      const at = this.nowMs + prng.pick([0, 1000, 4000]);
+      const { number } = await this.addOne(txn, { key, at });
+      if (prng.ratio(1, 4)) {
+        await this.addOne(txn, { key, at, replace: true });
+        await txn.put(["replaced", number], number);
+      } else if (prng.ratio(1, 3) && (await own.queue.cancel({ key }, { txn }))) {
+        await txn.put(["cancelled", number], number);
+        return number;
+      }
+      return undefined;
+    };
+    const cancelled = await own.transactions.run(JSON_TEXT, work, this.someMode());
+    if (cancelled === undefined) return true;
+    model.onEnd(cancelled, this.cluster.timestamps.newest);
+    model.seen.cancels++;
+    return true;
+  }
+
+  private async look(): Promise<boolean> {
+    const { queue } = this.own;
+    await queue.schedule(
+      "tick",
+      { cron: this.prng.pick(["*/2 * * * * *", "*/3 * * * * *"]) },
+      TICK,
+    );
+    this.model.onListed((await queue.list({ state: "delayed" })).map(({ key }) => key));
     return true;
   }
 
@@ -180,11 +255,15 @@ export class QueueUser implements StepWorker {
       attempt,
       value: { kind, number },
     } = job;
-    model.runs.push({ number, attempt, atMs: Number(tsPhysical(this.cluster.timestamps.newest)) });
+    if (job.schedule !== undefined)
+      return model.onTick(job.id, job.schedule.at.getTime(), this.nowMs);
+    const isRecalled = (): boolean => process.isClosing && job.signal.aborted;
+    model.runs.push({ number, attempt, atMs: this.nowMs, isRecalled });
     await this.sleep(prng.ratio(1, 20) ? 1.5 * LEASE_MS : prng.below(100));
     if (kind === "poison") this.kill(process);
     if (process.isDead()) return;
     if (job.signal.aborted) model.seen.lost++;
+    if (kind === "fatal") throw new UnrecoverableError("as planned");
     if (kind === "bad" || (kind === "flaky" && attempt === 1)) throw new Error("as planned");
     if (kind === "once") {
       const work = async (txn: Transaction<JsonForm>): Promise<void> => {
@@ -192,6 +271,7 @@ export class QueueUser implements StepWorker {
         await job.finish(txn);
       };
       await process.transactions.run(JSON_TEXT, work, this.someMode());
+      model.onEnd(number, this.cluster.timestamps.newest);
       if (prng.ratio(1, 10)) throw new Error("after its commit");
     }
     model.succeeded.add(number);

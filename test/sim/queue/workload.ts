@@ -2,6 +2,7 @@
 import type { Prng } from "../../../src/base/index.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import type { SimHost } from "../machine/host.js";
+import { Mortals } from "../txn/mortals.js";
 import { StepWorkload } from "../workload/steps.js";
 import type { WorkloadCounts } from "../workload/workload.js";
 import { QueueModel } from "./model.js";
@@ -15,7 +16,8 @@ export class QueueWorkload extends StepWorkload {
 
   constructor(cluster: SimCluster, hosts: readonly SimHost[], prng: Prng) {
     super(cluster, hosts, prng);
-    this.workers = hosts.map((host) => new QueueUser(cluster, host, prng, this.model));
+    const mortals = new Mortals(cluster.deps.options.seed % 4n >= 2n);
+    this.workers = hosts.map((host) => new QueueUser(cluster, host, prng, this.model, mortals));
   }
 
   /** The workers stay to the end of the run: idle ones must not keep a region from hibernating. */
