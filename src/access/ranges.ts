@@ -4,7 +4,9 @@ import {
   API_VERSION,
   arrayPrefixRange,
   DEFAULT_KEYSPACE_ID,
+  inKeyspace,
   keyModeOf,
+  keysOfLocks,
   keyspacePrefix,
   parseArrayKey,
   prefixedRange,
@@ -16,7 +18,10 @@ function within(keyspaceId: number, { end, start }: KeyRange): KeyRange[] {
   return kinds.map((kind) => prefixedRange(keyspacePrefix(kind, keyspaceId), start, end));
 }
 
-/** A prefix that spells an array covers the arrays that begin with its parts, beside the texts. */
+/**
+ * A prefix that spells an array covers the arrays that begin with its parts, beside the texts.
+ * A rule also covers the locks whose names it covers.
+ */
 export function rangesOf(
   { keyspaceId, prefix, spelling = "" }: AccessRule,
   isV2: boolean,
@@ -24,10 +29,15 @@ export function rangesOf(
   const parts = parseArrayKey(spelling);
   const ranges = [{ start: prefix, end: prefixNext(prefix) }];
   if (parts !== undefined) ranges.push(arrayPrefixRange(parts));
-  if (!isV2) return keyspaceId === undefined ? ranges : [];
+  const withLocks = [...ranges, ...ranges.map(keysOfLocks)];
+  if (!isV2) return keyspaceId === undefined ? withLocks : [];
   // Bytes can name their keyspace themselves; an array cannot.
   const id = keyspaceId ?? (parts && DEFAULT_KEYSPACE_ID);
-  return id === undefined ? ranges : ranges.flatMap((range) => within(id, range));
+  if (id !== undefined) return withLocks.flatMap((range) => within(id, range));
+  const own = inKeyspace(prefix)?.key;
+  if (own === undefined) return ranges;
+  const { end, start } = keysOfLocks({ start: own, end: prefixNext(own) });
+  return [...ranges, prefixedRange(prefix.subarray(0, prefix.length - own.length), start, end)];
 }
 
 /** Returns what to do about a rule that covers no key of a store; undefined if it covers some. */

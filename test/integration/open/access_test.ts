@@ -1,5 +1,5 @@
 /**
- * Access rules cover the keys that programs write: text, bytes and arrays, in each key mode.
+ * Access rules cover the keys that programs write: text, bytes, arrays and the names of locks, in each key mode.
  * @full
  * @seconds 8
  */
@@ -37,6 +37,20 @@ for (const [mode, keys] of Object.entries(KEY_MODES)) {
         assert.is(await db.count({ prefix: ["user"] }), 2);
         for (const key of [["users"], ["user\0"], "user", "apq", Uint8Array.of(0xff)])
           assert.match(await rejection(db.get(key)), "permission denied");
+        if (mode !== "V1TTL") {
+          for (const name of [["user"], ["user", "leader"], "app/leader"]) {
+            const held = await db.lock(name);
+            const waiting = db.lock(name);
+            assert.match(await rejection(db.lock(name, { timeoutMs: 200 })), "Timeout");
+            await held.release();
+            await (await waiting).release();
+          }
+          for (const name of [["users"], ["user\0"], "user", "app", "apq"])
+            assert.match(
+              await rejection(db.lock(name)),
+              /the lock .*permission denied.*"write" for its name/,
+            );
+        }
       } finally {
         await db.close();
       }
