@@ -10,6 +10,8 @@ import { addPageCommand } from "../directory/page.js";
 import { CTL_DESCRIPTION } from "../flags.js";
 import { addHostCommands } from "../host/command.js";
 import { addRecoverCommand } from "../recover/command.js";
+import { addLockCommands } from "../work/lock.js";
+import { addQueueCommands } from "../work/queue.js";
 import { endpointsOf, secondsOf } from "./arguments.js";
 import { addClusterCommands } from "./cluster.js";
 import { addCompactCommand } from "./compact.js";
@@ -40,6 +42,7 @@ Examples:
   rutile ctl get hello                                   its value; beside raw pairs it needs --txn too
   rutile ctl --data-dir ./data scan                      the keys of open("./data"), also while it runs
   rutile ctl watch hello                                 its changes while they happen
+  rutile ctl queue && rutile ctl lock                    the queues and named locks of programs
   rutile ctl export pairs.jsonl                          pairs into a file, and from there by ctl import
   rutile ctl undo --prefix '["user"]' --at 5m            what would bring these keys back to five minutes ago
   rutile ctl mvcc account/alice                          versions of a transactional key, and its lock
@@ -98,6 +101,8 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
   addStatusCommand(ctl, context);
   addRawCommands(ctl, context);
   addWatchCommand(ctl, context);
+  addQueueCommands(ctl, context);
+  addLockCommands(ctl, context);
   addDataCommands(ctl, context);
   addBackupCommands(ctl, context);
   addPageCommand(ctl, context);

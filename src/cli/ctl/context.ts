@@ -11,7 +11,7 @@ import {
   utf8Decode,
   withoutSecrets,
 } from "../../base/index.js";
-import type { ApiVersionOption } from "../../client/index.js";
+import type { ApiVersionOption, Client } from "../../client/index.js";
 import type { TxnAdmin } from "../../client/internal.js";
 import { printWireKey } from "../../codec/index.js";
 import type { PdClient } from "../../pd_client/index.js";
@@ -161,6 +161,20 @@ export class CtlContext {
     });
   }
 
+  /** Runs `work` with a client such as open() returns. */
+  async useClient<T>(work: (client: Client) => Promise<T>): Promise<T> {
+    const { connectTransactional } = await import("../../client/internal.js");
+    const { pdEndpoints, ...options } = await this.clientOptions();
+    const limits = { connectTimeoutMs: options.timeoutMs, ...options };
+    const client = await connectTransactional(pdEndpoints, limits);
+    return work(client).finally(() => client.close());
+  }
+
+  /** As useClient(), for the whole of a command. */
+  withClient(work: (client: Client) => Promise<void>): Promise<void> {
+    return this.guard(() => this.useClient(work));
+  }
+
   /** Returns how to connect: by TLS with one of its flags, or if an endpoint is "https://…". */
   async tls(): Promise<ClientTls | undefined> {
     const { cacert: ca, cert, certs, key: keys = [], pdEndpoints } = this.options;
@@ -203,10 +217,10 @@ export class CtlContext {
   }
 
   /** Returns a value as text, or as hex with --hex. A property, so that it can be passed on. */
-  readonly show = (bytes: Uint8Array): string => {
+  readonly show = (bytes: Uint8Array, key?: Uint8Array): string => {
     const { hex, json: isJson } = this.options;
     // Programs that read JSON get the bytes, which they can write back.
-    return (isJson === true ? undefined : decodedText(bytes, hex)) ?? bytesText(bytes, hex);
+    return (isJson === true ? undefined : decodedText(bytes, hex, key)) ?? bytesText(bytes, hex);
   };
 
   /** As `show`, for a key, which may be an array. */

@@ -1,6 +1,6 @@
 /** How `rutile ctl` prints: aligned columns for people, one JSON document with --json. */
 import { escapeControls, toHex } from "../../base/index.js";
-import { valueText } from "../../client/internal.js";
+import { recordText, valueText } from "../../client/internal.js";
 import { printKey, textOrHex } from "../../codec/index.js";
 
 /** Where output goes and how the process will exit; tests bring their own. */
@@ -150,9 +150,12 @@ export function bytesText(bytes: Uint8Array, hex = false): string {
   return textUnless(escapeControls, bytes, hex);
 }
 
-/** Returns a value of the view `values` on one line; undefined for other bytes, and with `hex`. */
-export function decodedText(bytes: Uint8Array, hex = false): string | undefined {
-  const text = hex ? undefined : valueText(bytes);
+/**
+ * Returns a value of the view `values` on one line, and with its `key` also one of a queue or a lock; undefined for
+ * other bytes, and with `hex`.
+ */
+export function decodedText(bytes: Uint8Array, hex = false, key?: Uint8Array): string | undefined {
+  const text = hex ? undefined : (valueText(bytes) ?? (key && recordText(key, bytes)));
   return text && escapeControls(text);
 }
 

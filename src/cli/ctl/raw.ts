@@ -1,5 +1,5 @@
 /** `rutile ctl` get, put, delete, scan: raw keys and values, or with --txn transactional ones. */
-import { type Command, InvalidArgumentError } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { EMPTY_BYTES, TikvError, ToolError } from "../../base/index.js";
 import type {
   KeyRange,
@@ -18,6 +18,7 @@ import {
   withRawClient,
   withTxnClient,
 } from "../../transfer/index.js";
+import { checkView, storedIn, VIEWS, type ViewName } from "../work/views.js";
 import {
   bytesOf,
   countFrom,
@@ -54,6 +55,7 @@ interface GetFlags extends ReadFlags {
 
 interface PutFlags extends SideFlags {
   readonly ttl: number;
+  readonly view?: ViewName;
   readonly raw?: boolean;
 }
 
@@ -68,6 +70,7 @@ const PUT_HELP = `
 Examples:
   rutile ctl put hello world
   rutile ctl put --txn --array '["user",10]' '{"name":"Ada"}'
+  rutile ctl put --txn --array --view values '["user",10]' '{"name":"Ada"}'
   rutile ctl put picture --raw < picture.png && rutile ctl get picture --raw > copy.png`;
 
 const TXN_HELP = "a transactional key, as those of open() are";
@@ -243,7 +246,7 @@ function get(context: CtlContext, given: Uint8Array, flags: GetFlags): Promise<v
     }
     if (flags.raw === true) return context.printBytes(value);
     const { hex } = context.options;
-    const decoded = decodedText(value, hex);
+    const decoded = decodedText(value, hex, key);
     context.printOne(decoded ?? linesText(value, hex), {
       found: true,
       key: name,
@@ -327,6 +330,12 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .argument("[value]", "text; 0x… for hex", bytesOf)
     .option("--ttl <seconds>", "time to live; a raw key needs stores with TTLs", countFrom(0), 0)
     .option("--raw", "reads the value from standard input, byte for byte")
+    .addOption(
+      new Option(
+        "--view <view>",
+        "values: store JSON as the view values does; bytes: as it is",
+      ).choices(VIEWS),
+    )
     .option("--txn", TXN_HELP)
     .option("--no-txn", NO_TXN_HELP)
     .option("--array", ARRAY_HELP)
@@ -337,11 +346,13 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
           new InvalidArgumentError("give a value, or --raw and the value as input"),
         );
       }
-      let value = given;
+      let value: Uint8Array | undefined;
       return write(context, flags, key, async (to, named) => {
         // A transaction may run twice, but the input can be read only once.
-        value ??= await context.input();
+        value ??= await storedIn(flags.view, given ?? (await context.input()));
+        const note = flags.view === undefined ? await checkView(to, named, value) : undefined;
         await to.put(named, value, { ttlSeconds: flags.ttl });
+        if (note !== undefined) context.note(note);
       });
     });
   ctl
@@ -377,6 +388,10 @@ function pairRow(pair: KvPair, keyOnly: boolean, { options, show }: CtlContext):
   const { hex, json } = options;
   const key = shownKey(pair.key, hex, json === true ? wholeText : bytesText);
   if (keyOnly) return { key };
-  if (json !== true) return { key, value: show(pair.value) };
-  return { key, value: wholeText(pair.value, hex), decoded: decodedText(pair.value, hex) };
+  if (json !== true) return { key, value: show(pair.value, pair.key) };
+  return {
+    key,
+    value: wholeText(pair.value, hex),
+    decoded: decodedText(pair.value, hex, pair.key),
+  };
 }

@@ -5,6 +5,7 @@ import type { LockView, TxnAdmin } from "../../client/internal.js";
 import { kvrpcpb, toBigInt } from "../../pb/index.js";
 import type { ClientTls } from "../../tls/index.js";
 import { ClusterKinds, mustPd, timeOf } from "../../transfer/index.js";
+import { noteNamedLocks } from "../work/lock.js";
 import { bytesOf, countFrom, keyOf, rangeOfKey, timestampOf } from "./arguments.js";
 import { ARRAY_HELP, type ArrayFlags, type Bounds, keyNamed, rangeNamed } from "./array_keys.js";
 import type { CtlContext } from "./context.js";
@@ -19,6 +20,7 @@ leader's memory: see ctl locks.`;
 const LOCKS_HELP = `
 A lock exists from the prewrite of its transaction to the commit, a pessimistic lock from its request
 on. left_ms below 0: its client no longer keeps it alive, and any other client may end its transaction.
+The named locks of db.lock(): see ctl lock.
 
 Examples:
   rutile ctl locks                                   all that began before now
@@ -79,6 +81,7 @@ export function addTxnCommands(ctl: Command, context: CtlContext): void {
           for await (const lock of locksIn(range)) yield lockRow(lock, now, context.showKey);
         };
         await context.printUpTo(flags.limit, rows());
+        await noteNamedLocks(context);
       }),
     );
   ctl

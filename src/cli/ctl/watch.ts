@@ -49,8 +49,7 @@ export function addWatchCommand(ctl: Command, context: CtlContext): void {
     .action((key: Uint8Array | undefined, flags: WatchFlags) =>
       context.guard(async () => {
         const target = await targetOf(key, flags);
-        const client = await reach(context, flags);
-        await follow(context, client, target, flags).finally(() => client.close());
+        await use(context, flags, (client) => follow(context, client, target, flags));
       }),
     );
 }
@@ -68,11 +67,15 @@ async function targetOf(key: Uint8Array | undefined, flags: WatchFlags): Promise
   throw new InvalidArgumentError("give a key, or a range by --prefix, --start and --end");
 }
 
-async function reach(context: CtlContext, { txn = true }: WatchFlags): Promise<Client> {
-  const { connectLikeRaw, connectTransactional } = await import("../../client/internal.js");
-  if (!txn) return connectLikeRaw(await context.rawOptions());
-  const { pdEndpoints, ...options } = await context.clientOptions();
-  return connectTransactional(pdEndpoints, { connectTimeoutMs: options.timeoutMs, ...options });
+async function use(
+  context: CtlContext,
+  { txn = true }: WatchFlags,
+  work: (client: Client) => Promise<void>,
+): Promise<void> {
+  if (txn) return context.useClient(work);
+  const { connectLikeRaw } = await import("../../client/internal.js");
+  const client = await connectLikeRaw(await context.rawOptions());
+  return work(client).finally(() => client.close());
 }
 
 /** A time before the creation of a store means all its changes; only a timestamp can stem from another store. */
@@ -112,9 +115,9 @@ function lineOf(change: Change, checkpoint: bigint | undefined, hex: boolean): s
     type,
     key: shownKey(key, hex, wholeText),
     value: value && wholeText(value, hex),
-    decoded: value && decodedText(value, hex),
+    decoded: value && decodedText(value, hex, key),
     previous: previous && wholeText(previous, hex),
-    previous_decoded: previous && decodedText(previous, hex),
+    previous_decoded: previous && decodedText(previous, hex, key),
     timestamp: timestamp.toString(),
     checkpoint: checkpoint?.toString(),
   });

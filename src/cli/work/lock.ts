@@ -1,0 +1,122 @@
+/** `rutile ctl lock`: the named locks of `db.lock()`. */
+import { type Command, InvalidArgumentError } from "commander";
+import { ToolError } from "../../base/index.js";
+import type { Client, Transaction } from "../../client/index.js";
+import type { LockUser } from "../../client/internal.js";
+import { quoteKey } from "../../codec/index.js";
+import { countFrom, keyOf } from "../ctl/arguments.js";
+import { keyNamed } from "../ctl/array_keys.js";
+import type { CtlContext } from "../ctl/context.js";
+import type { Row } from "../ctl/output.js";
+
+const HELP = `
+A holder renews its lock at least every 10 s. The locks that transactions put on keys: see ctl locks.
+
+Examples:
+  rutile ctl lock                                    all holders and waiters
+  rutile ctl lock free '["leader"]'                  takes a lock from its holder`;
+
+const FREE_HELP = `
+The next waiter gets the lock at once. Transactions that the holder guards with it fail from then on, but
+a living holder hears of the loss only at its next renewal, up to 10 s later. So stop it first if you can.`;
+
+const NAME_HELP = `the lock's name: text, 0x… for hex, or an array such as '["leader"]'`;
+
+/** Adds the commands to `ctl`. */
+export function addLockCommands(ctl: Command, context: CtlContext): void {
+  const group = ctl
+    .command("lock")
+    .description("named locks of db.lock(): their holders and waiters; frees one")
+    .addHelpText("after", HELP);
+  group
+    .command("list", { isDefault: true })
+    .description("each lock's holder, and its waiters in their order")
+    .argument("[name]", `${NAME_HELP}; none: all`, keyOf)
+    .option("--limit <count>", "most lines", countFrom(1), 100)
+    .action((name: Uint8Array | undefined, { limit }: { limit: number }) =>
+      context.withClient((client) => client.transaction((txn) => list(context, txn, name, limit))),
+    );
+  group
+    .command("free")
+    .description("takes a lock from its holder")
+    .argument("<name>", NAME_HELP, keyOf)
+    .option("--token <token>", "only if the holder still has this token", tokenOf)
+    .addHelpText("after", FREE_HELP)
+    .action((name: Uint8Array, { token }: { token?: string }) =>
+      context.withClient((client) => free(context, client, name, token)),
+    );
+}
+
+function tokenOf(text: string): string {
+  if (/^\d{1,20}$/.test(text)) return text;
+  throw new InvalidArgumentError("Expected a token, as ctl lock prints it.");
+}
+
+async function firstUser(txn: Transaction, name?: Uint8Array): Promise<LockUser | undefined> {
+  const { lockUsers } = await import("../../client/internal.js");
+  for await (const user of lockUsers(txn, name)) return user;
+  return undefined;
+}
+
+/** Tells who has asked `ctl locks` that there are locks of the other kind. */
+export async function noteNamedLocks(context: CtlContext): Promise<void> {
+  // It is only a hint, and the command's rights may not reach there.
+  const user = await context
+    .useClient((client) => client.transaction((txn) => firstUser(txn)))
+    .catch(() => undefined);
+  if (user !== undefined)
+    context.note("programs hold or wait for named locks, which rutile ctl lock shows");
+}
+
+function nameIn(txn: Transaction, given: Uint8Array): Promise<Uint8Array> {
+  return keyNamed(given, {}, async (name) => (await firstUser(txn, name)) !== undefined);
+}
+
+const timeOf = (ms: number | undefined): string | undefined =>
+  ms === undefined ? ms : new Date(ms).toJSON();
+
+function rowOf({ showKey }: CtlContext, user: LockUser): Row {
+  const { name, process, renewedMs, role, sinceMs, token, ttlSeconds } = user;
+  const times = { since: timeOf(sinceMs), renewed: timeOf(renewedMs), ttl_s: ttlSeconds };
+  return { lock: showKey(name), role, process, ...times, token };
+}
+
+async function list(
+  context: CtlContext,
+  txn: Transaction,
+  given: Uint8Array | undefined,
+  limit: number,
+): Promise<void> {
+  const { lockUsers } = await import("../../client/internal.js");
+  const name = given && (await nameIn(txn, given));
+  const rows = async function* (): AsyncGenerator<Row> {
+    for await (const user of lockUsers(txn, name)) yield rowOf(context, user);
+  };
+  await context.printUpTo(limit, rows());
+}
+
+async function free(
+  context: CtlContext,
+  client: Client,
+  given: Uint8Array,
+  token: string | undefined,
+): Promise<void> {
+  const { freeLock } = await import("../../client/internal.js");
+  // After a conflict, the lock may have passed on to one that the operator has not meant.
+  let meant = token;
+  const holder = await client.transaction(async (txn) => {
+    const name = await nameIn(txn, given);
+    const user = await firstUser(txn, name);
+    if (user?.role !== "holder")
+      throw new ToolError(`nobody holds the lock ${quoteKey(name)}; see rutile ctl lock`);
+    meant ??= user.token;
+    if (user.token !== meant)
+      throw new ToolError(
+        `the holder of ${quoteKey(name)} has the token ${user.token}, not ${meant}, and keeps the lock`,
+      );
+    await freeLock(txn, name);
+    return user;
+  });
+  context.print([{ ...rowOf(context, holder), role: "former holder" }]);
+  context.note("if that holder lives, it hears of the loss within 10 s");
+}

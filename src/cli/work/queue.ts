@@ -1,0 +1,218 @@
+/** `rutile ctl queue`: the queues of `db.queue()`, and their jobs. */
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { ToolError } from "../../base/index.js";
+import type { Client, JobState, KeyPart, ListedJob, Queue } from "../../client/index.js";
+import { encodeArrayKey, parseArrayKey } from "../../codec/index.js";
+import { countFrom } from "../ctl/arguments.js";
+import type { CtlContext } from "../ctl/context.js";
+import { decodedText, linesText, type Row, shownKey, wholeText } from "../ctl/output.js";
+
+const HELP = `
+A queue's name is a text, or an array such as '["mails","eu"]'. A queue without jobs and schedules has no
+keys, and is not listed. To find the queues, list reads all keys that are arrays; --prefix shortens that.
+
+Examples:
+  rutile ctl queue                                   all queues, with their counts
+  rutile ctl queue jobs mails --state failed         the jobs in one state
+  rutile ctl queue show mails 0680c3f0a4c0000100000000
+  rutile ctl queue retry mails --all                 run all failed jobs again`;
+
+const STATES: readonly JobState[] = ["failed", "active", "waiting", "delayed"];
+const NAME_HELP = `the queue's name: a text, or an array such as '["mails"]'`;
+/** A job can have 1 MiB. */
+const PAGE_JOBS = 32;
+/** Of a value or an error in a table. */
+const CELL_LENGTH_MAX = 100;
+
+interface JobsFlags {
+  readonly state?: JobState;
+  readonly limit: number;
+}
+
+function nameOf(text: string): KeyPart[] {
+  if (text === "") throw new InvalidArgumentError("A name has at least one letter.");
+  return parseArrayKey(text) ?? [text];
+}
+
+const shownName = (name: readonly KeyPart[]): string => shownKey(encodeArrayKey(name));
+
+/** Adds the commands to `ctl`. */
+export function addQueueCommands(ctl: Command, context: CtlContext): void {
+  const group = ctl
+    .command("queue")
+    .description("queues of db.queue(): counts, shows, retries and discards jobs")
+    .addHelpText("after", HELP);
+  const named = (name: string, description: string): Command =>
+    group.command(name).description(description).argument("<queue>", NAME_HELP, nameOf);
+  const on = (name: KeyPart[], work: (queue: Queue) => Promise<void>): Promise<void> =>
+    context.withClient((client) => work(client.queue(name)));
+  group
+    .command("list", { isDefault: true })
+    .description("all queues, with their counts")
+    .option("--prefix <name>", "only those whose names begin with these parts", nameOf)
+    .option("--limit <count>", "most queues", countFrom(1), 100)
+    .action((flags: { prefix?: KeyPart[]; limit: number }) =>
+      context.withClient((client) => listQueues(context, client, flags.prefix ?? [], flags.limit)),
+    );
+  named("counts", "the numbers of its jobs by state").action((name: KeyPart[]) =>
+    on(name, async (queue) => context.print([await countsRow(name, queue)])),
+  );
+  named("jobs", "its jobs, the failed ones first")
+    .addOption(new Option("--state <state>", "only those in this state").choices(STATES))
+    .option("--limit <count>", "most jobs", countFrom(1), 100)
+    .action((name: KeyPart[], flags: JobsFlags) =>
+      on(name, (queue) => listJobs(context, queue, flags)),
+    );
+  named("show", "one job, with its whole value and the stack of its error")
+    .argument("<job>", "its id, or the key that it was added with")
+    .action((name: KeyPart[], job: string) => on(name, (queue) => showJob(context, queue, job)));
+  named("schedules", "its schedules").action((name: KeyPart[]) =>
+    on(name, (queue) => listSchedules(context, queue)),
+  );
+  for (const [verb, change] of Object.entries(CHANGES)) {
+    named(verb, change.description)
+      .argument("[ids...]", "the jobs")
+      .option("--all", "all failed jobs")
+      .action((name: KeyPart[], ids: string[], { all = false }: { all?: boolean }) =>
+        all === ids.length > 0
+          ? context.fail(new InvalidArgumentError("give the ids of jobs, or --all"))
+          : on(name, (queue) => changeJobs(context, queue, change, all ? undefined : ids)),
+      );
+  }
+}
+
+async function countsRow(name: readonly KeyPart[], queue: Queue): Promise<Row> {
+  const [counts, schedules] = await Promise.all([queue.counts(), queue.schedules()]);
+  return { queue: shownName(name), ...counts, schedules: schedules.length };
+}
+
+async function listQueues(
+  context: CtlContext,
+  client: Client,
+  prefix: KeyPart[],
+  limit: number,
+): Promise<void> {
+  const { findQueues } = await import("../../client/internal.js");
+  const search = { prefix, queuesMax: limit, keysEach: Infinity, keysMax: Infinity };
+  const { isComplete, names } = await client.transaction((txn) => findQueues(txn, search));
+  const rows: Row[] = [];
+  for (const name of names) rows.push(await countsRow(name, client.queue(name)));
+  context.print(rows);
+  if (!isComplete) context.stoppedAt(limit);
+}
+
+async function* jobsIn(queue: Queue, state: JobState): AsyncGenerator<ListedJob> {
+  for (let after: string | undefined; ; ) {
+    const page = await queue.list({ state, after, limit: PAGE_JOBS });
+    yield* page;
+    if (page.length < PAGE_JOBS) return;
+    after = page.at(-1)?.id;
+  }
+}
+
+function cut(text: string | undefined): string | undefined {
+  return text !== undefined && text.length > CELL_LENGTH_MAX
+    ? `${text.slice(0, CELL_LENGTH_MAX).toWellFormed()} …`
+    : text;
+}
+
+/** JSON carries a value whole, and as `ctl get` does. */
+function valueCells({ options, show }: CtlContext, bytes: Uint8Array): Row {
+  if (options.json !== true) return { value: cut(show(bytes)) };
+  return { value: wholeText(bytes, options.hex), decoded: decodedText(bytes, options.hex) };
+}
+
+function factsOf({ attempts, dueAt, id, key, schedule, state }: ListedJob): Row {
+  return { id, state, attempts, due: dueAt?.toJSON(), key, schedule: schedule?.name };
+}
+
+async function listJobs(
+  context: CtlContext,
+  queue: Queue,
+  { limit, state }: JobsFlags,
+): Promise<void> {
+  const rows = async function* (): AsyncGenerator<Row> {
+    for (const each of state === undefined ? STATES : [state]) {
+      for await (const job of jobsIn(queue, each)) {
+        const error = context.options.json === true ? job.error : cut(job.error);
+        yield { ...factsOf(job), ...valueCells(context, job.bytes), error };
+      }
+    }
+  };
+  await context.printUpTo(limit, rows());
+}
+
+async function showJob(context: CtlContext, queue: Queue, given: string): Promise<void> {
+  const job = (await queue.get(given)) ?? (await queue.get({ key: given }));
+  if (job === undefined)
+    return context.missing("no job has this id or key; finished jobs are deleted", {
+      found: false,
+    });
+  const { bytes, error, errorName, stack } = job;
+  const { hex } = context.options;
+  const facts = { ...factsOf(job), error, error_name: errorName, stack };
+  const lines = Object.entries({
+    ...facts,
+    value: decodedText(bytes, hex) ?? linesText(bytes, hex),
+  })
+    .filter(([, value]) => value !== undefined)
+    // Further lines are indented, so that a job's text cannot pass for a field.
+    .map(([name, value]) => `${name}: ${`${value}`.replace(/\r?\n/g, "\n  ")}`);
+  context.printOne(lines.join("\n"), { found: true, ...facts, ...valueCells(context, bytes) });
+}
+
+async function listSchedules(context: CtlContext, queue: Queue): Promise<void> {
+  const rows = (await queue.schedules()).map(({ bytes, cron, name, nextAt, timeZone }) => ({
+    name,
+    cron,
+    time_zone: timeZone,
+    next: nextAt?.toJSON(),
+    ...valueCells(context, bytes),
+  }));
+  context.print(rows);
+}
+
+interface Change {
+  readonly description: string;
+  readonly done: string;
+  /** Is followed by "the id …" for a job to which it does not apply. */
+  readonly needs: string;
+  apply(queue: Queue, id: string): Promise<boolean>;
+}
+
+const CHANGES: Readonly<Record<string, Change>> = {
+  retry: {
+    description: "lets failed jobs run again, with all their attempts",
+    done: "retried",
+    needs: "no failed job has",
+    apply: (queue, id) => queue.retry(id),
+  },
+  discard: {
+    description: "deletes jobs that have failed, wait or are delayed",
+    done: "discarded",
+    needs: "no job that has failed, waits or is delayed has",
+    apply: async (queue, id) => (await queue.discard(id)) || queue.cancel(id),
+  },
+};
+
+/** Without `ids` it takes all failed jobs, each once: one that fails again keeps its id. */
+async function changeJobs(
+  context: CtlContext,
+  queue: Queue,
+  change: Change,
+  ids: readonly string[] | undefined,
+): Promise<void> {
+  let count = 0;
+  const missed: string[] = [];
+  if (ids === undefined) {
+    for await (const { id } of jobsIn(queue, "failed"))
+      count += Number(await change.apply(queue, id));
+  }
+  for (const id of new Set(ids)) {
+    if (await change.apply(queue, id)) count++;
+    else missed.push(id);
+  }
+  context.print([{ [change.done]: count }]);
+  if (missed.length > 0)
+    throw new ToolError(`${change.needs} the id ${missed.join(" or ")}; see rutile ctl queue jobs`);
+}

@@ -1,0 +1,54 @@
+/** Keeps `ctl put` from storing what a program's view `values` cannot read. That would fail each scan over the key. */
+import { InvalidArgumentError } from "commander";
+import { ToolError, utf8Decode } from "../../base/index.js";
+import type { RawClient, Transaction } from "../../client/index.js";
+import { arrayPrefixRange, decodeArrayKey, quoteKey } from "../../codec/index.js";
+import { decodedText } from "../ctl/output.js";
+
+export const VIEWS = ["bytes", "values"] as const;
+export type ViewName = (typeof VIEWS)[number];
+
+const ADVICE =
+  "give --view values to store JSON as such a record, or --view bytes to store the value as it is";
+
+const isRecord = (value: Uint8Array | undefined): boolean =>
+  value !== undefined && decodedText(value) !== undefined;
+
+/** Returns the bytes that a view stores for a value of the command line. */
+export async function storedIn(view: ViewName | undefined, given: Uint8Array): Promise<Uint8Array> {
+  if (view !== "values") return given;
+  const { VALUES } = await import("../../client/internal.js");
+  let value: unknown;
+  try {
+    value = JSON.parse(utf8Decode(given).replace(/^\uFEFF/, ""));
+  } catch {
+    throw new InvalidArgumentError(
+      `--view values: the value is no JSON; a text needs its quotes, as in '"Ada"'`,
+    );
+  }
+  return VALUES.bytes("the value", value);
+}
+
+/** Throws ToolError if `value` would replace a record. Returns a note if it would only lie beside some. */
+export async function checkView(
+  store: RawClient | Transaction,
+  key: Uint8Array,
+  value: Uint8Array,
+): Promise<string | undefined> {
+  const { counterIn } = await import("../../client/internal.js");
+  if (isRecord(value) || counterIn(value) !== undefined) return undefined;
+  const present = await store.get(key);
+  if (isRecord(present)) {
+    const what = `${quoteKey(key)} holds a record of the view values, which could not read this value`;
+    throw new ToolError(`${what}; ${ADVICE}`);
+  }
+  const parent = decodeArrayKey(key)?.slice(0, -1) ?? [];
+  if (present !== undefined || parent.length === 0) return undefined;
+  // A client's rights may end at the key.
+  const [first] = await store
+    .scan({ ...arrayPrefixRange(parent), limit: 1 })
+    .toArray()
+    .catch(() => []);
+  if (!isRecord(first?.value)) return undefined;
+  return `the keys beside it hold records of the view values, whose scans fail at this value; ${ADVICE}`;
+}
