@@ -1,6 +1,7 @@
 /** GET /dashboard/api/NAME: what the page shows, as JSON. Its types are web/types.ts. */
 import { fromHex } from "../base/index.js";
-import type { KeyKind } from "../codec/index.js";
+import type { Client } from "../client/index.js";
+import { type KeyKind, parseArrayKey } from "../codec/index.js";
 import { FLOW_KINDS, type Json, type PdView } from "../pd/index.js";
 import { DIVIDED_ROWS, dividedHeat, regionHeat } from "./heat.js";
 import { withKeyNames } from "./key_names.js";
@@ -13,6 +14,7 @@ import type {
   ChangedJson,
   ConfigJson,
   HeatJson,
+  JobsJson,
   KeyLoadJson,
   KeyspacesJson,
   LoadJson,
@@ -20,6 +22,7 @@ import type {
   Settings,
   ToleranceJson,
 } from "./web/types.js";
+import { jobsOf, locksOf, queuesOf } from "./work.js";
 
 export interface ApiDeps {
   readonly view: PdView;
@@ -119,6 +122,26 @@ async function changed(deps: ApiDeps, query: URLSearchParams): Promise<ChangedJs
   return (await keys.changed?.(placeIn(query), range, BigInt(since))) ?? { hasChanged: false };
 }
 
+function reading<T>(
+  deps: ApiDeps,
+  query: URLSearchParams,
+  read: (client: Client) => Promise<T>,
+): Promise<T> {
+  return keyReader(deps).withClient(placeIn(query).keyspace, read);
+}
+
+function jobs(deps: ApiDeps, query: URLSearchParams): Promise<JobsJson> {
+  const name = query.get("queue");
+  if (!name) throw new BadRequest("queue: expected a name");
+  const state = oneOf(query, "state", ["waiting", "delayed", "active", "failed"] as const);
+  const wanted = {
+    name: parseArrayKey(name) ?? [name],
+    state,
+    after: query.get("after") ?? undefined,
+  };
+  return reading(deps, query, (client) => jobsOf(client, wanted));
+}
+
 async function load({ http, nowMs, view }: ApiDeps): Promise<LoadJson> {
   const { stores } = await http.all(view.stores(), LOAD_PATH, loadOf);
   const shown = stores.map(({ id, problem, value }) => {
@@ -174,5 +197,8 @@ export const API: Readonly<Record<string, Ask>> = {
       limit: Math.max(1, numberIn(query, "count", KEYS_DEFAULT, PAGE_MAX)),
     }),
   changed,
+  queues: (deps, query) => reading(deps, query, queuesOf),
+  jobs,
+  locks: (deps, query) => reading(deps, query, locksOf),
   value: (deps, query) => keyReader(deps).value(placeIn(query), bytesIn(query, "key")),
 };

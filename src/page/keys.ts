@@ -58,6 +58,8 @@ export interface KeyReader {
   value(place: KeyPlace, key: Uint8Array): Promise<ValueJson>;
   /** Waits a while for a change of transactional keys after `since`. Without it, the page only polls. */
   changed?(place: KeyPlace, range: KeyRange<Uint8Array>, since: bigint): Promise<ChangedJson>;
+  /** Runs `read` with a client of a keyspace. */
+  withClient<T>(keyspace: string | undefined, read: (client: Client) => Promise<T>): Promise<T>;
 }
 
 /** A list ends after this many bytes of values. */
@@ -209,13 +211,13 @@ export class ClientKeyReader implements KeyReader {
   private async versions(keyspace: string | undefined, key: Uint8Array): Promise<ValueJson> {
     const admin = await connectTxnAdmin(this.config(keyspace));
     try {
-      return { valueBytes: 0, versions: versionsOf(await admin.mvcc(key)) };
+      return { valueBytes: 0, versions: versionsOf(await admin.mvcc(key), key) };
     } finally {
       admin.close();
     }
   }
 
-  private async withClient<T>(
+  async withClient<T>(
     keyspace: string | undefined,
     read: (client: Client) => Promise<T>,
   ): Promise<T> {
@@ -307,13 +309,13 @@ export async function pageOf(
     examinedBytes += key.length + value.length;
     if (!includes(key, contains) && !includes(value, contains)) continue;
     bytes += value.length;
-    page.push({ key: toHex(key), ...arrayOf(key), ...previewOf(value, limit) });
+    page.push({ key: toHex(key), ...arrayOf(key), ...previewOf(value, limit, key) });
   }
   return { pairs: page, examined };
 }
 
 /** Returns the lock of a key, then its versions, the newest first. */
-function versionsOf(info: kvrpcpb.IMvccInfo): VersionJson[] {
+function versionsOf(info: kvrpcpb.IMvccInfo, key: Uint8Array): VersionJson[] {
   const { lock, values = [], writes = [] } = kvrpcpb.MvccInfo.create(info);
   const long = new Map(
     values.map((item) => {
@@ -324,7 +326,7 @@ function versionsOf(info: kvrpcpb.IMvccInfo): VersionJson[] {
   const count = Math.min(writes.length, VERSIONS_MAX) + (lock == null ? 0 : 1);
   const valueIn = (type: kvrpcpb.Op, short: Uint8Array, startTs: bigint) =>
     type === kvrpcpb.Op.Put
-      ? shownAlone(short.length > 0 ? short : (long.get(startTs) ?? short), count)
+      ? shownAlone(short.length > 0 ? short : (long.get(startTs) ?? short), count, key)
       : { valueBytes: 0 };
   const expiryIn = (expiresTs: bigint) => (expiresTs === 0n ? {} : { expiresTs: `${expiresTs}` });
   const shownLock = lock == null ? [] : [kvrpcpb.MvccLock.create(lock)];

@@ -4,7 +4,7 @@ import { learnKeyNames, learnNames, storeName } from "./names.js";
 import { outageNotice, outageTitle } from "./outage.js";
 import type { Page, Query, View } from "./page.js";
 import { badge, withAddresses } from "./parts.js";
-import { isTroubled, toleranceBadge, toleranceNotice } from "./tolerance.js";
+import { isTroubled, toleranceBadge, toleranceNotice, verdictFor } from "./tolerance.js";
 import type { ErrorJson, KeyNames, LoadJson, OverviewJson, ToleranceJson } from "./types.js";
 
 /** How often the page checks what is due. */
@@ -124,7 +124,7 @@ export class App implements Page {
   draw(): void {
     const { title } = this.view;
     const unavailable = this.overview?.regions.unavailable;
-    const { verdict } = this;
+    const verdict = this.overview && this.verdict && verdictFor(this.overview, this.verdict);
     const isExplained = verdict !== undefined && (isTroubled(verdict) || this.name === "overview");
     // Notices come and go inside of boxes that stay, so that the view keeps its elements.
     update(this.content, [

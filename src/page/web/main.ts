@@ -2,8 +2,10 @@
 import { App } from "./app.js";
 import { HEAT } from "./views/heat.js";
 import { KEYS } from "./views/keys.js";
+import { LOCKS } from "./views/locks.js";
 import { OPERATORS } from "./views/operators.js";
 import { OVERVIEW } from "./views/overview.js";
+import { QUEUES } from "./views/queues.js";
 import { REGIONS } from "./views/regions.js";
 import { SETTINGS } from "./views/settings.js";
 import { SLOW } from "./views/slow.js";
@@ -19,6 +21,8 @@ const VIEWS = {
   transactions: TRANSACTIONS,
   slow: SLOW,
   keys: KEYS,
+  queues: QUEUES,
+  locks: LOCKS,
   settings: SETTINGS,
 };
 

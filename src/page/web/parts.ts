@@ -46,9 +46,14 @@ export function textLines(lines: readonly string[]): Child {
 /** host:port, with its scheme if it has one. */
 const ADDRESS = /((?:https?:\/\/)?(?:\[[\da-f:.]+\]|[\w.-]+):\d+)/i;
 
+/** What a store inside a program has in place of an address (src/tls/portless.ts). */
+export const PORTLESS = /(?:https?:\/\/)?[\w-]+\.in-process\.invalid(?::\d+)?/;
+
 /** Returns text in which no line ends in the middle of an address. */
 export function withAddresses(text: string): Child {
   return text
+    .split(PORTLESS)
+    .join("(no port)")
     .split(ADDRESS)
     .map((part, at) => (at % 2 === 0 ? part : h("span", { class: "address", title: part }, part)));
 }

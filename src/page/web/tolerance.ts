@@ -1,11 +1,21 @@
 /** Says whether any one host may fail now, and if not, why and what to do. */
 import { type Child, h } from "./dom.js";
-import { badge } from "./parts.js";
-import type { ToleranceJson } from "./types.js";
+import { badge, PORTLESS, withAddresses } from "./parts.js";
+import type { OverviewJson, ToleranceJson } from "./types.js";
 
 /** Having few hosts is a choice, and no reason for alarm. */
 export function isTroubled({ findings }: ToleranceJson): boolean {
   return findings.some(({ kind }) => kind !== "layout");
+}
+
+/** A program's directory cannot have further hosts, so of its verdict only troubles are told. */
+export function verdictFor(
+  { pd }: OverviewJson,
+  verdict: ToleranceJson,
+): ToleranceJson | undefined {
+  if (!pd.urls.some((url) => PORTLESS.test(url))) return verdict;
+  const findings = verdict.findings.filter(({ kind }) => kind !== "layout");
+  return findings.length === 0 ? undefined : { ...verdict, findings };
 }
 
 function titleOf({ may_fail }: ToleranceJson): string {
@@ -25,7 +35,7 @@ function withCommands(advice: string): Child {
 export function toleranceNotice(verdict: ToleranceJson): Child {
   if (verdict.findings.length === 0) return undefined;
   const items = verdict.findings.map(({ advice, text }) =>
-    h("li", {}, text, " ", withCommands(advice)),
+    h("li", {}, withAddresses(text), " ", withCommands(advice)),
   );
   return h(
     "section",

@@ -248,15 +248,18 @@ export interface ConfigJson extends FromStores<Settings> {
   readonly pd: Settings;
 }
 
-export interface PairJson {
+export interface ShownValue {
+  /** The first bytes of the value. */
+  readonly value: string;
+  /** The value as text, not hex, if the view `values`, a queue or a lock has written it. */
+  readonly decoded?: string;
+  readonly valueBytes: number;
+}
+
+export interface PairJson extends ShownValue {
   readonly key: string;
   /** The key as text, not hex, if it is an array: `["user",10]`. */
   readonly array?: string;
-  /** The first bytes of the value. */
-  readonly value: string;
-  /** The value as text, not hex, if the view `values` has written it. */
-  readonly decoded?: string;
-  readonly valueBytes: number;
   /** Until it expires; 0 = never. Missing where keys cannot expire, or no transactional one of a list does. */
   readonly ttlSeconds?: number;
 }
@@ -309,6 +312,63 @@ export interface ValueJson {
   readonly ttlSeconds?: number;
   /** Of a transactional key, the newest first. */
   readonly versions: readonly VersionJson[];
+}
+
+export type JobStateJson = "waiting" | "delayed" | "active" | "failed";
+
+/** Names, keys and errors of jobs and locks are texts, not hex. */
+export interface QueuesJson {
+  readonly queues: readonly {
+    readonly name: string;
+    readonly counts: Readonly<Record<JobStateJson, number>>;
+  }[];
+  /** A count stops there. */
+  readonly countedMax: number;
+  /** False if the search has passed over some keys. */
+  readonly isComplete: boolean;
+  readonly hasKeyspaces: boolean;
+}
+
+export interface JobJson extends ShownValue {
+  readonly id: string;
+  readonly attempts: number;
+  readonly dueMs: number | undefined;
+  readonly key: string | undefined;
+  readonly schedule: string | undefined;
+  readonly error: string | undefined;
+  readonly stack: string | undefined;
+}
+
+export interface ScheduleJson extends ShownValue {
+  readonly name: string;
+  readonly cron: string;
+  readonly timeZone: string;
+  readonly nextMs: number | undefined;
+}
+
+export interface JobsJson {
+  readonly counts: Readonly<Record<JobStateJson, number>>;
+  readonly countedMax: number;
+  readonly jobs: readonly JobJson[];
+  /** The id behind which the next page begins. */
+  readonly next: string | undefined;
+  readonly schedules: readonly ScheduleJson[];
+}
+
+export interface LockJson {
+  readonly name: string;
+  readonly role: "holder" | "waiter";
+  readonly process: string | undefined;
+  readonly sinceMs: number | undefined;
+  readonly renewedMs?: number | undefined;
+  readonly ttlSeconds?: number | undefined;
+}
+
+export interface LocksJson {
+  /** For each lock its holder, and then its waiters in their order. */
+  readonly users: readonly LockJson[];
+  readonly isComplete: boolean;
+  readonly hasKeyspaces: boolean;
 }
 
 export interface ErrorJson {

@@ -4,20 +4,25 @@
  * @full
  */
 
-import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Browser, chromium, type Page } from "playwright-core";
+import type { Browser, Page } from "playwright-core";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, toHex, utf8 } from "../../../src/base/index.js";
 import { connect, RawClient } from "../../../src/client/index.js";
 import { encodeArrayKey, keyFromRaw } from "../../../src/codec/index.js";
 import { eventually } from "../../support/eventually.js";
+import {
+  browserPresent,
+  launchBrowser,
+  newPage,
+  PHONE,
+  shows,
+} from "../../support/page/browser.js";
 import { regionOf, regionsOf } from "../../support/page/regions.js";
 import { viewOf, withPage } from "../../support/page/served.js";
 import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
-import { hasProgram, requires } from "../../support/requires.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const VIEWS = [
@@ -29,6 +34,8 @@ const VIEWS = [
   ["transactions", "Who waits for whom"],
   ["slow", "slow-log-threshold"],
   ["keys", "<img src=x onerror=alert(1)>"],
+  ["queues", "No queue has jobs"],
+  ["locks", "No program holds a lock"],
   ["settings", "tso-save-interval"],
 ] as const;
 
@@ -41,16 +48,6 @@ const HOSTILE = [
 ] as const;
 
 const WIDE = { width: 1200, height: 800 };
-const PHONE = { width: 390, height: 844 };
-/** Without the last three, Chromium looks for its maker's servers. */
-const FLAGS = [
-  "--disable-gpu",
-  "--disable-quic",
-  "--no-first-run",
-  "--disable-background-networking",
-  "--disable-component-update",
-  "--disable-sync",
-];
 
 interface Context {
   readonly browser: Browser;
@@ -62,31 +59,12 @@ interface Context {
   problems: string[];
 }
 
-const PROGRAMS = ["chromium", "chromium-browser", "google-chrome"];
-const program = PROGRAMS.find(hasProgram);
-const present = requires("Chromium", () => program !== undefined);
 const inBrowser = suite<Context>("page");
-const test = present ? inBrowser : inBrowser.skip;
-
-async function newPage(browser: Browser, problems: string[]): Promise<Page> {
-  const page = await browser.newPage({ viewport: PHONE });
-  page.setDefaultTimeout(60_000);
-  page.on("pageerror", (error) => problems.push(error.message));
-  page.on("console", (line) => problems.push(line.text()));
-  page.on("dialog", (dialog) => {
-    problems.push("a dialog");
-    void dialog.dismiss();
-  });
-  page.on("request", (request) => {
-    if (!request.url().startsWith("http://127.0.0.1:")) problems.push(`asks ${request.url()}`);
-  });
-  return page;
-}
+const test = browserPresent() ? inBrowser : inBrowser.skip;
 
 async function start(context: Context): Promise<void> {
   const pd = new Rutile(["pd", "--memory", "--client-urls", "http://127.0.0.1:0"]);
-  const executablePath = execFileSync("sh", ["-c", `command -v ${program}`], { encoding: "utf8" });
-  const launching = chromium.launch({ executablePath: executablePath.trim(), args: FLAGS });
+  const launching = launchBrowser();
   const address = (await pd.ready()).pd as string;
   const ports = ["--addr", "127.0.0.1:0", "--status-addr", "127.0.0.1:0"];
   // PD says Up for 20 s after a heartbeat; the default interval would use up half of that.
@@ -122,11 +100,6 @@ async function start(context: Context): Promise<void> {
 async function open({ page, ...context }: Context, view: string, address = context.address) {
   await page.goto(`http://${address}/dashboard/#/${view}`);
   return page;
-}
-
-/** Waits until the page shows a text. */
-async function shows(page: Page, text: string): Promise<void> {
-  await page.locator("main", { hasText: text }).waitFor();
 }
 
 test("every view shows its part of a live cluster, and fits a phone", async (context) => {
@@ -361,7 +334,7 @@ test("a boundary that is an array is shown and found as one", (context) => {
   });
 });
 
-if (present) inBrowser.before(start);
+if (browserPresent()) inBrowser.before(start);
 inBrowser.after(async ({ browser, pd, store }) => {
   await browser?.close();
   await store?.kill();

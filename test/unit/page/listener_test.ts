@@ -89,6 +89,7 @@ test("keys are hex; bad hex is refused before the reader sees it", () => {
       return { pairs: [] };
     },
     value: () => Promise.reject(new Error("a region has no leader")),
+    withClient: () => Promise.reject(new Error("not asked")),
   };
   const use = async (address: string): Promise<void> => {
     await api(address, "keys?kind=txn&keyspace=a&start=00ff&prefix=00&contains=61&count=3");
@@ -159,6 +160,7 @@ test("64 requests run at a time; the next is refused until one has ended", () =>
   const keys: KeyReader = {
     list: () => new Promise((resolve) => waiting.push(() => resolve({ pairs: [] }))),
     value: () => Promise.reject(new Error("not asked")),
+    withClient: () => Promise.reject(new Error("not asked")),
   };
   const use = async (address: string): Promise<void> => {
     const running = Array.from({ length: 64 }, () => api(address, "keys"));

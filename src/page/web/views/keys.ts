@@ -1,4 +1,5 @@
 /** A browser of keys and values: raw ones, and transactional ones with their versions. It only reads. */
+import { type Answered, answerTo, ask, DEFAULT_KEYSPACE, withheld } from "../answers.js";
 import { type Child, h } from "../dom.js";
 import { jsonLines } from "../json.js";
 import { hrefOf, type Page, type Query, type View } from "../page.js";
@@ -19,17 +20,10 @@ const KINDS = [
 ] as const;
 /** Bytes of a value that is shown alone. */
 const VALUE_BYTES = 65_536;
-const DEFAULT_KEYSPACE = "DEFAULT";
 /** Raw keys are polled: most modes have no feed of them, and in V2 it makes stores keep their history. */
 const RAW_EVERY_MS = 2000;
 /** Keys that change all the time are listed no more often than this allows. */
 const PAUSE_MS = 250;
-
-/** An answer with its question: the answer to another one must not be shown in its place. */
-interface Answered<T> {
-  readonly to: string;
-  readonly answer: T;
-}
 
 let found: Answered<KeysJson> | undefined;
 let chosen: Answered<ValueJson> | undefined;
@@ -49,14 +43,6 @@ function listQuery({ query }: Page): Query {
 function valueQuery({ query }: Page): Query {
   const { key, keyspace, kind } = Object.fromEntries(query);
   return { kind, keyspace, key };
-}
-
-async function ask<T>(page: Page, name: string, query: Query): Promise<Answered<T>> {
-  return { to: JSON.stringify(query), answer: await page.get<T>(name, query) };
-}
-
-function answerTo<T>(query: Query, known: Answered<T> | undefined): T | undefined {
-  return known?.to === JSON.stringify(query) ? known.answer : undefined;
 }
 
 /** Returns the kind of keys that is shown: without a choice of the reader, that of the server. */
@@ -278,10 +264,7 @@ export const KEYS: View = {
     follow(page, pairs.answer);
   },
   draw(page) {
-    if (page.overview?.keyBrowser === false) {
-      const setting = h("code", {}, "dashboard.enable-key-browser");
-      return h("p", { class: "empty" }, "Keys are not shown: ", setting, " of PD is false.");
-    }
+    if (page.overview?.keyBrowser === false) return withheld(page, "Keys");
     const kinds = KINDS.map(({ kind, text }) => ({
       text,
       href: hrefOf("keys", given(page, { kind, start: undefined, key: undefined })),

@@ -1,0 +1,49 @@
+/** What the views of users' data share: answers that know their questions, and the choice of a keyspace. */
+import { type Child, h } from "./dom.js";
+import { hrefOf, type Page, type Query } from "./page.js";
+import { choice } from "./parts.js";
+import type { KeyspacesJson } from "./types.js";
+
+export const DEFAULT_KEYSPACE = "DEFAULT";
+
+/** An answer with its question: the answer to another one must not be shown in its place. */
+export interface Answered<T> {
+  readonly to: string;
+  readonly answer: T;
+}
+
+export async function ask<T>(page: Page, name: string, query: Query): Promise<Answered<T>> {
+  return { to: JSON.stringify(query), answer: await page.get<T>(name, query) };
+}
+
+export function answerTo<T>(query: Query, known: Answered<T> | undefined): T | undefined {
+  return known?.to === JSON.stringify(query) ? known.answer : undefined;
+}
+
+/** Returns what stands in place of `things` where PD shows no data. */
+export function withheld(page: Page, things: string): Child {
+  if (page.overview?.keyBrowser !== false) return undefined;
+  const setting = h("code", {}, "dashboard.enable-key-browser");
+  return h("p", { class: "empty" }, `${things} are not shown: `, setting, " of PD is false.");
+}
+
+export function keyspaceIn({ query }: Page): Query {
+  return { keyspace: query.get("keyspace") ?? undefined };
+}
+
+export async function keyspaceNames(
+  page: Page,
+  { hasKeyspaces }: { readonly hasKeyspaces: boolean },
+): Promise<readonly string[]> {
+  return hasKeyspaces ? (await page.get<KeyspacesJson>("keyspaces")).names : [];
+}
+
+export function keyspaceChoice(page: Page, view: string, names: readonly string[]): Child {
+  const chosen = page.query.get("keyspace") ?? DEFAULT_KEYSPACE;
+  const links = names.map((text) => ({
+    text,
+    href: hrefOf(view, { keyspace: text }),
+    isChosen: text === chosen,
+  }));
+  return names.length > 1 && h("div", { class: "controls" }, choice("Keyspace", links));
+}

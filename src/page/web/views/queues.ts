@@ -1,0 +1,194 @@
+/** The queues of programs, and the jobs and schedules of one. It only reads. */
+import {
+  type Answered,
+  answerTo,
+  ask,
+  keyspaceChoice,
+  keyspaceIn,
+  keyspaceNames,
+  withheld,
+} from "../answers.js";
+import { type Child, h } from "../dom.js";
+import { hrefOf, type Page, type Query, type View } from "../page.js";
+import { bytes, type Column, choice, table, textLines } from "../parts.js";
+import { dateTime, whole } from "../text.js";
+import type {
+  JobJson,
+  JobStateJson,
+  JobsJson,
+  QueuesJson,
+  ScheduleJson,
+  ShownValue,
+} from "../types.js";
+
+type QueueJson = QueuesJson["queues"][number];
+
+const STATES: Readonly<Record<JobStateJson, string>> = {
+  waiting: "Waiting",
+  delayed: "Delayed",
+  active: "Active",
+  failed: "Failed",
+};
+const STATE_NAMES = Object.keys(STATES) as JobStateJson[];
+const VALUE_BYTES = 2000;
+
+let found: Answered<QueuesJson> | undefined;
+let chosen: Answered<JobsJson> | undefined;
+let keyspaces: readonly string[] = [];
+
+function jobsQuery(page: Page): Query {
+  const { after, queue, state = "waiting" } = Object.fromEntries(page.query);
+  return { ...keyspaceIn(page), queue, state, after };
+}
+
+function hrefTo(page: Page, query: Query): string {
+  return hrefOf("queues", { ...keyspaceIn(page), ...query });
+}
+
+const counted = (count: number, most: number): string =>
+  `${whole(count)}${count >= most ? "+" : ""}`;
+const text = (given: string | undefined): Child =>
+  given === undefined ? "–" : textLines(given.split("\n"));
+const time = (ms: number | undefined): string => (ms === undefined ? "–" : dateTime(ms));
+
+function valueCell({ decoded, value, valueBytes }: ShownValue): Child {
+  return h(
+    "div",
+    { class: "value" },
+    decoded === undefined ? bytes(value, VALUE_BYTES, valueBytes) : text(decoded),
+  );
+}
+
+function errorCell({ error, stack }: JobJson): Child {
+  return [
+    text(error),
+    stack !== undefined &&
+      h("details", {}, h("summary", {}, "Stack"), h("div", { class: "value" }, text(stack))),
+  ];
+}
+
+const JOB_COLUMNS: readonly Column<JobJson>[] = [
+  {
+    title: "Job",
+    cell: ({ id, key, schedule }) => [
+      text(id),
+      key !== undefined && h("small", { class: "label" }, "key ", text(key)),
+      schedule !== undefined && h("small", { class: "label" }, "schedule ", text(schedule)),
+    ],
+  },
+  { title: "Value", cell: valueCell },
+  { title: "Due", cell: ({ dueMs }) => time(dueMs) },
+  { title: "Attempts", isNumber: true, cell: ({ attempts }) => whole(attempts) },
+  { title: "Last error", cell: errorCell },
+];
+
+const SCHEDULE_COLUMNS: readonly Column<ScheduleJson>[] = [
+  { title: "Schedule", cell: ({ name }) => text(name) },
+  { title: "Times", cell: ({ cron, timeZone }) => text(`${cron} in ${timeZone}`) },
+  { title: "Next", cell: ({ nextMs }) => time(nextMs) },
+  { title: "Value", cell: valueCell },
+];
+
+function form(page: Page): Child {
+  const onsubmit = (event: SubmitEvent): void => {
+    event.preventDefault();
+    const data = new FormData(event.currentTarget as HTMLFormElement);
+    location.hash = hrefTo(page, { queue: String(data.get("queue") ?? "") });
+  };
+  const input = h("input", {
+    name: "queue",
+    placeholder: 'mails or ["mails","eu"]',
+    autocomplete: "off",
+  });
+  return h(
+    "form",
+    { class: "controls", onsubmit, role: "search" },
+    h("label", {}, "Queue", input),
+    h("button", {}, "Show"),
+  );
+}
+
+function drawQueues(page: Page, { countedMax, isComplete, queues }: QueuesJson): Child {
+  const columns: Column<QueueJson>[] = [
+    {
+      title: "Queue",
+      cell: ({ name }) => h("a", { class: "key", href: hrefTo(page, { queue: name }) }, text(name)),
+    },
+    ...STATE_NAMES.map((state) => ({
+      title: STATES[state],
+      isNumber: true,
+      cell: ({ counts, name }: QueueJson) =>
+        h("a", { href: hrefTo(page, { queue: name, state }) }, counted(counts[state], countedMax)),
+    })),
+  ];
+  const none = isComplete ? "No queue has jobs or schedules." : "No queue was found.";
+  return [
+    keyspaceChoice(page, "queues", keyspaces),
+    table("Queues", columns, queues, ({ name }) => name, none),
+    !isComplete &&
+      h(
+        "p",
+        { class: "muted small" },
+        "The search has passed over some keys. Name a queue that is missing, or run ",
+        h("code", {}, "rutile ctl queue"),
+        ".",
+      ),
+    form(page),
+  ];
+}
+
+function drawJobs(page: Page, { countedMax, counts, jobs, next, schedules }: JobsJson): Child {
+  const { after, queue, state } = jobsQuery(page);
+  const states = STATE_NAMES.map((each) => ({
+    text: `${STATES[each]} ${counted(counts[each], countedMax)}`,
+    href: hrefTo(page, { queue, state: each }),
+    isChosen: each === state,
+  }));
+  return [
+    h(
+      "h2",
+      {},
+      text(`${queue}`),
+      " ",
+      h("small", {}, h("a", { href: hrefTo(page, {}) }, "All queues")),
+    ),
+    h("div", { class: "controls" }, choice("State", states)),
+    table("Jobs", JOB_COLUMNS, jobs, ({ id }) => id, "No job is in this state."),
+    h(
+      "nav",
+      { class: "pager", "aria-label": "Pages" },
+      after !== undefined && h("a", { href: hrefTo(page, { queue, state }) }, "First jobs"),
+      next !== undefined && h("a", { href: hrefTo(page, { queue, state, after: next }) }, "Next"),
+    ),
+    h(
+      "p",
+      { class: "muted small" },
+      h("code", {}, "rutile ctl queue"),
+      " retries and discards jobs.",
+    ),
+    schedules.length > 0 && [
+      h("h2", {}, "Schedules"),
+      table("Schedules", SCHEDULE_COLUMNS, schedules, ({ name }) => name),
+    ],
+  ];
+}
+
+export const QUEUES: View = {
+  title: "Queues",
+  everyMs: 3000,
+  async load(page) {
+    if (page.overview?.keyBrowser === false) return;
+    if (page.query.get("queue")) {
+      chosen = await ask<JobsJson>(page, "jobs", jobsQuery(page));
+      return;
+    }
+    found = await ask<QueuesJson>(page, "queues", keyspaceIn(page));
+    keyspaces = await keyspaceNames(page, found.answer);
+  },
+  draw(page) {
+    const isOne = Boolean(page.query.get("queue"));
+    const [jobs, queues] = [answerTo(jobsQuery(page), chosen), answerTo(keyspaceIn(page), found)];
+    const shown = isOne ? jobs && drawJobs(page, jobs) : queues && drawQueues(page, queues);
+    return withheld(page, "Queues") ?? shown ?? h("p", { class: "empty" }, "Asking the stores …");
+  },
+};
