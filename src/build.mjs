@@ -28,6 +28,7 @@ const ENTRIES = [
   "open/index.js",
   "open/keyv.js",
   "open/level.js",
+  "open/unstorage.js",
   "storage/threads/thread.js",
   "testing/index.js",
 ];
@@ -48,7 +49,8 @@ export function appUrl() {
   throw new TikvError(
     "RUTILE:Engine:Unavailable",
     'a store needs the files of its package, so "rutile" must stay external in a bundled program ' +
-      '(esbuild: --external:rutile; Next.js: serverExternalPackages: ["rutile"])',
+      '(esbuild: --external:rutile; Next.js: serverExternalPackages: ["rutile"]; ' +
+      "Nitro: externals: { trace: false })",
   );
 }`;
 

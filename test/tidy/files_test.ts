@@ -17,6 +17,7 @@ const ENTRY_POINTS = [
   "src/open/index.ts",
   "src/open/keyv.ts",
   "src/open/level.ts",
+  "src/open/unstorage.ts",
   "src/page/web/main.ts",
   "src/testing/index.ts",
 ];

@@ -13,6 +13,7 @@ const PUBLISHED = new Set([
   "src/open/index.ts",
   "src/open/keyv.ts",
   "src/open/level.ts",
+  "src/open/unstorage.ts",
   "src/testing/index.ts",
 ]);
 

@@ -1,0 +1,169 @@
+/** `rutile/unstorage`: a driver for unstorage, and so for Nitro and Nuxt. */
+import type { Driver, StorageMeta, TransactionOptions, WatchCallback } from "unstorage";
+import { errorMessage, invalidValueText } from "../base/index.js";
+import type { ArrayKey, BytesLike, Client, KeyRange } from "../client/index.js";
+import { invalidArgument } from "../client/internal.js";
+import { warnProgram } from "./last_words.js";
+import { AdapterClient, isClient, type Source } from "./source.js";
+import type { OpenOptions } from "./target.js";
+
+export interface RutileDriverOptions extends OpenOptions {
+  /** What open() takes, or a client that it has returned. The driver does not close such a client. */
+  readonly target: Source;
+  /**
+   * Keeps the keys of this mount apart from those of others.
+   * @default ""
+   */
+  readonly base?: string;
+  /**
+   * Seconds until an item expires, unless its call has a `ttl`.
+   * @default never
+   */
+  readonly ttl?: number;
+  /**
+   * As for open(). A framework runs several processes, and the old one beside the new while it reloads.
+   * @default true
+   */
+  readonly shared?: boolean;
+  /** Nitro passes on the name under which it has found the driver. */
+  readonly driver?: string;
+}
+
+/** PERSISTED: an item lies under `[ROOT, base, key]`. */
+const ROOT = "unstorage";
+const SEPARATOR = ":";
+const AFTER_SEPARATOR = ";";
+
+const bufferOver = ({ buffer, byteOffset, length }: Uint8Array): Buffer =>
+  Buffer.from(buffer, byteOffset, length);
+const textOf = (bytes: Uint8Array | undefined): string | null =>
+  bytes === undefined ? null : bufferOver(bytes).toString();
+
+class Items {
+  private readonly client: AdapterClient;
+  private readonly prefix: ArrayKey;
+  private readonly isLent: boolean;
+  private readonly ttl: number | undefined;
+  private readonly watches = new Set<AbortController>();
+
+  constructor({ base, driver: _, target, ttl, ...options }: RutileDriverOptions) {
+    if (typeof (base ?? "") !== "string")
+      throw invalidArgument(invalidValueText("base", base, "a text"));
+    this.client = new AdapterClient(target, { shared: true, ...options });
+    this.isLent = isClient(target);
+    this.prefix = [ROOT, base ?? ""];
+    this.ttl = ttl;
+  }
+
+  /** Nitro disposes of no driver after it has prerendered pages, so an idle one must let the process end. */
+  async db(): Promise<Client> {
+    const client = await this.client.get();
+    return this.isLent ? client : client.unref();
+  }
+
+  keyOf(key: string): ArrayKey {
+    return [...this.prefix, key];
+  }
+
+  /** Returns the keys below a path such as "cache:pages:". */
+  below(path = ""): KeyRange<ArrayKey> & { readonly prefix: ArrayKey } {
+    if (path === "") return { prefix: this.prefix };
+    const stem = path.endsWith(SEPARATOR) ? path.slice(0, -1) : path;
+    const [start, end] = [this.keyOf(stem + SEPARATOR), this.keyOf(stem + AFTER_SEPARATOR)];
+    return { prefix: this.prefix, start, end };
+  }
+
+  expiryOf(options: TransactionOptions | undefined): { readonly ttlSeconds: number } {
+    const seconds = options?.ttl ?? this.ttl ?? 0;
+    // A time that is over already must not turn into 0, which means never.
+    return { ttlSeconds: seconds < 0 ? Number.MIN_VALUE : seconds };
+  }
+
+  async put(key: string, value: BytesLike, options: TransactionOptions | undefined): Promise<void> {
+    await (await this.db()).put(this.keyOf(key), value, this.expiryOf(options));
+  }
+
+  async keys(path: string | undefined): Promise<string[]> {
+    const pairs = await (await this.db()).scan(this.below(path), { keyOnly: true }).toArray();
+    return pairs.map(({ key }) => `${key.at(-1)}`);
+  }
+
+  /** Resolves once it hears all changes, also those of other processes. */
+  async watch(callback: WatchCallback): Promise<() => void> {
+    const ending = new AbortController();
+    this.watches.add(ending);
+    const changes = (await this.db()).watch({ prefix: this.prefix, signal: ending.signal });
+    await changes.ready;
+    const follow = async (): Promise<void> => {
+      for await (const { key, type } of changes) {
+        // What a listener throws is its program's affair, and must not end the watch.
+        queueMicrotask(() => callback(type === "put" ? "update" : "remove", `${key.at(-1)}`));
+      }
+    };
+    void follow()
+      .catch((error: unknown) =>
+        warnProgram("a watch of unstorage has ended", { reason: errorMessage(error) }),
+      )
+      .finally(() => this.watches.delete(ending));
+    return () => ending.abort();
+  }
+
+  async close(): Promise<void> {
+    for (const ending of this.watches) ending.abort();
+    await this.client.close();
+  }
+}
+
+/** `createStorage({ driver: rutileDriver({ target: "./data" }) })`. It opens its target at the first call. */
+export function rutileDriver(
+  options: RutileDriverOptions,
+): Driver<RutileDriverOptions, Promise<Client>> {
+  if (options?.target === undefined) {
+    throw invalidArgument(
+      'the driver needs the option target, such as "./data" or "rutile://host:2379"',
+    );
+  }
+  const items = new Items(options);
+  const read = async (key: string): Promise<Uint8Array | undefined> =>
+    (await items.db()).get(items.keyOf(key));
+  const ttlOf = async (key: string): Promise<number | undefined> =>
+    (await items.db()).ttl(items.keyOf(key));
+  return {
+    name: "rutile",
+    options,
+    flags: { ttl: true },
+    getInstance: () => items.db(),
+    hasItem: async (key) => (await ttlOf(key)) !== undefined,
+    getItem: async (key) => textOf(await read(key)),
+    getItemRaw: async (key) => {
+      const bytes = await read(key);
+      return bytes === undefined ? null : bufferOver(bytes);
+    },
+    getItems: async (wanted) => {
+      const values = await (await items.db()).batchGet(wanted.map(({ key }) => items.keyOf(key)));
+      return wanted.map(({ key }, i) => ({ key, value: textOf(values[i]) }));
+    },
+    getMeta: async (key): Promise<StorageMeta | null> => {
+      const ttl = await ttlOf(key);
+      return ttl ? { ttl } : null;
+    },
+    setItem: (key, value, given) => items.put(key, value, given),
+    setItemRaw: (key, value, given) => items.put(key, value, given),
+    setItems: async (given, common) => {
+      const pairs = given.map(({ key, options: own, value }) => ({
+        key: items.keyOf(key),
+        value,
+        ...items.expiryOf(own ?? common),
+      }));
+      await (await items.db()).batchPut(pairs);
+    },
+    removeItem: async (key) => (await items.db()).delete(items.keyOf(key)),
+    getKeys: (path) => items.keys(path),
+    clear: async (path) => (await items.db()).deleteRange(items.below(path)),
+    watch: (callback) => items.watch(callback),
+    dispose: () => items.close(),
+  };
+}
+
+// biome-ignore lint/style/noDefaultExport: Nitro imports a driver this way.
+export default rutileDriver;
