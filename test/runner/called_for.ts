@@ -59,6 +59,7 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
     /^docs\/operations\.md/,
     [...MANUAL, ...within("procedures", "growth", "hosts"), ...within("hosts", "pd_flags")],
   ],
+  [/^docs\/example\.md/, [...MANUAL, ...within("docs", "example")]],
   [/^(README\.md|docs\/(?!deploy\/))/, MANUAL],
   [/^docs\/deploy\//, within("docs", "unit")],
   // Tidy tests read these.
@@ -89,7 +90,12 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^src\/storage\/threads\//, [...BR, ...within("server", "long_reads")]],
   [/^src\/sst\//, [...BR, "integration/engine/"]],
 
+  [
+    /^src\/membership\/meetings\./,
+    [...within("hosts", "meetings", "network"), "integration/failover/"],
+  ],
   [/^src\/(membership|cli\/host)\//, [...HOSTS, "integration/failover/", ...sim("hosts_lives")]],
+  [/^src\/cli\/work\//, within("cli", "ctl_work")],
   [/^src\/cli\/recover\//, within("cli", "repair", "unsafe")],
   [/^src\/cli\/directory\//, [...within("open", "keys", "shared/ctl", "tools"), ...TRANSFER]],
   [/^src\/cli\/ctl\/(status\/|outage)/, within("cli", "status")],
@@ -101,6 +107,11 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^src\/cli\/(up|ready_block)\./, within("cli", "up")],
   [/^src\/cli\//, [...STARTS, ...within("cli", "demands"), ...within("node", "roles"), ...MANUAL]],
 
+  [/^src\/(client\/records|open)\/presence\./, [...LOCKS, ...QUEUES, ...within("docs", "example")]],
+  [
+    /^src\/client\/records\//,
+    [...QUEUES, ...within("cli", "ctl_work"), ...within("archive", "undo")],
+  ],
   [/^src\/client\/locks\//, LOCKS],
   [/^src\/client\/queue\//, QUEUES],
   [/^src\/client\/watch\//, [...within("watch", ""), ...sim("watch"), ...LOCKS, ...QUEUES]],
@@ -124,7 +135,7 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   ],
   [/^src\/client\//, [...CLIENT_CALLS, ...MANUAL]],
   [/^src\/pd_client\//, [...within("client", "connect", "cut_off", "stall"), ...PD_GC]],
-  [/^src\/open\/(keyv|level)/, within("open", "keyv", "level")],
+  [/^src\/open\/(keyv|level|unstorage)/, ["integration/adapters/"]],
   [/^src\/(open|door|node\/thread)\/|^src\/node\/(door|embedded)\./, [...EMBEDDING, ...MANUAL]],
   [/^src\/link\//, [...within("open", "overlap_test", "shared/", "way"), ...within("watch", "")]],
   [/^src\/host\//, [...EMBEDDING, ...within("node", "failure", "online/diagnostics")]],

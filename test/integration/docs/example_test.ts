@@ -1,0 +1,142 @@
+/**
+ * The functions of the manual's example, in processes that compete and are killed; its store under the real
+ * express-session; and its types.
+ * @full
+ * @seconds 40
+ * @timeout 600
+ */
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { open } from "../../../src/open/index.js";
+import { PATIENT } from "../../support/client/cluster.js";
+import { blocksOf } from "../../support/docs/pages.js";
+import { SMALL } from "../../support/open/owner.js";
+import { UserProgram } from "../../support/open/program.js";
+import { tmpDirInMemory } from "../../support/tmp.js";
+import { ROOT } from "../../tidy/sources.js";
+import { reaches, upTo } from "../queue/support.js";
+
+const PAGE = "docs/example.md";
+const TEXT = blocksOf(PAGE, "js")
+  .map(({ text }) => text)
+  .join("\n");
+const FUNCTIONS = TEXT.match(/^(?:const emailKey .*|(?:async )?function [\s\S]*?^})$/gm)?.join(
+  "\n",
+);
+const KILLS = 20;
+
+function shop(dir: string, shared: boolean, code: string): UserProgram {
+  const head = `import { randomUUID } from "node:crypto";
+    import { KeyExistsError } from "rutile";
+    const db = (await open(args[0], JSON.parse(args[1]))).values;
+    const bookings = db.queue(["bookings"]);`;
+  return new UserProgram(
+    `${head}\n${FUNCTIONS}\n${code}`,
+    dir,
+    JSON.stringify({ shared, config: SMALL }),
+  );
+}
+
+test("sign-ups of four processes all get an answer, and each address one user", async () => {
+  const dir = tmpDirInMemory();
+  await using db = await open(dir, { ...PATIENT, config: SMALL, shared: true });
+  const code = `const ids = await Promise.all(Array.from({ length: 200 }, (_, i) => signUp("Ada", i + "@example.com")));
+    console.log(ids.filter((id) => id !== undefined).length);
+    await db.close();`;
+  const counts = await Promise.all(upTo(4).map(() => shop(dir, true, code).output()));
+  assert.equal(
+    [counts.reduce((sum, count) => sum + Number(count), 0), await db.count({ prefix: ["user"] })],
+    [200, 200],
+  );
+});
+
+test(`after each of ${KILLS} kills it goes on without waiting for a lease, and books each order once`, async () => {
+  const dir = tmpDirInMemory();
+  // Each start is killed with the lock and a job in its hands, whose leases would outlast the test.
+  const code = `await writeReport();
+    await db.lock(["reporter"], { ttlSeconds: 86_400 });
+    const order = (await bookings.counts()).active;
+    await addToCart(1, [{ name: "tea", cents: 1n }]);
+    await checkOut(1);
+    const own = (await bookings.list({ state: "waiting" })).at(-1).id;
+    let booked = 0;
+    const tell = () => booked++ === order && console.log("at work");
+    bookings.work((job) => (job.id === own ? new Promise(tell) : book(job).then(tell)),
+      { concurrency: 2, leaseMs: 86_400_000 });`;
+  const timesMs: number[] = [];
+  for (const kill of upTo(KILLS)) {
+    const beganMs = performance.now();
+    const program = shop(dir, kill % 4 > 1, code);
+    await program.printed("at work");
+    timesMs.push(Math.round(performance.now() - beganMs));
+    program.child.kill(kill % 2 ? "SIGINT" : "SIGKILL");
+    await program.ended;
+  }
+  console.log(`back at work after ${timesMs.join(", ")} ms`);
+  const last = shop(
+    dir,
+    true,
+    'const worker = bookings.work(book); process.once("SIGTERM", shutDown); console.log("up");',
+  );
+  await last.printed("up");
+  await using db = await open(dir, { ...PATIENT, config: SMALL, shared: true });
+  await reaches(db.queue(["bookings"]));
+  last.child.kill("SIGTERM");
+  assert.equal([await last.output(), await db.values.get(["revenue"])], ["up", BigInt(KILLS)]);
+});
+
+test("the store keeps, prolongs and ends the sessions of express-session", async () => {
+  const [store = ""] = /^const db = .*json;\n[\s\S]*?^const store = .*$/m.exec(TEXT) ?? [];
+  const code = `import session from "express-session";
+    import { createServer } from "node:http";
+    ${store}
+    const sessions = session({ store, secret: "s", resave: false, saveUninitialized: false,
+      cookie: { maxAge: 600_000 } });
+    const server = createServer((request, response) => sessions(request, response, () => {
+      if (request.url === "/add") request.session.count = (request.session.count ?? 0) + 1;
+      if (request.url === "/out") request.session.destroy(() => response.end("out"));
+      else response.end(String(request.session.count));
+    }));
+    await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
+    let cookie = "";
+    for (const path of ["add", "add", "look", "out", "look"]) {
+      const answer = await fetch("http://127.0.0.1:" + server.address().port + "/" + path, { headers: { cookie } });
+      cookie ||= answer.headers.get("set-cookie").split(";")[0];
+      const text = await answer.text();
+      const ttls = await Promise.all((await db.scan().toArray()).map(({ key }) => db.ttl(key)));
+      console.log(text, ttls.map((ttl) => ttl > 0 && ttl <= 601).join());
+    }
+    server.close();
+    server.closeAllConnections();
+    await db.close();`;
+  assert.is(await new UserProgram(code).output(), "1 true\n2 true\n2 true\nout \nundefined");
+});
+
+test("the types pass a strict check", () => {
+  const folder = mkdtempSync(join(ROOT, "build/example-"));
+  try {
+    writeFileSync(join(folder, "shop.ts"), blocksOf(PAGE, "ts")[0]?.text ?? "none");
+    const flags = [
+      "--ignoreConfig",
+      "--noEmit",
+      "--strict",
+      "--target",
+      "es2023",
+      "--module",
+      "nodenext",
+      "--types",
+      "node",
+    ];
+    execFileSync(join(ROOT, "node_modules/.bin/tsc"), [...flags, "shop.ts"], {
+      cwd: folder,
+      stdio: "inherit",
+    });
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+});
+
+test.run();
