@@ -176,7 +176,7 @@ function suiteOf(mode: "V1" | "V2") {
       const client = await connect(config);
       await client.transaction((txn) => txn.put("both", "1"));
       const txn = await client.begin();
-      for (const wrong of [-1, 1.5, "5", undefined, Number.NaN]) {
+      for (const wrong of [-1, Infinity, "5", undefined, Number.NaN]) {
         const { message } = await failure(txn.expire("both", wrong as number));
         assert.match(message, /^seconds\b.*or null to remove the expiry/);
       }
