@@ -237,6 +237,7 @@ const PUBLISHED = [
   "TxnNotFoundError",
   "TxnTooLargeError",
   "UndecodableError",
+  "UnrecoverableError",
   "WatchTooOldError",
   "WriteConflictError",
   "connect",
