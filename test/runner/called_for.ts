@@ -167,6 +167,8 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
     /^src\/(status|node\/(diagnostics|log|metrics|online))\//,
     within("node", "online/", "txn_metrics", "start"),
   ],
+  // It holds only texts.
+  [/^src\/base\/error_codes\./, ["unit/base/error_codes", ...MANUAL]],
   [
     /^src\/(base|config|node)\//,
     [...STARTS, ...within("node", "roles"), ...within("procedures", "routine")],
