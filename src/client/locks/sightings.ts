@@ -1,11 +1,12 @@
 /** Since when a client has seen what others have written. It outlives calls, so that short waits add up. Pure. */
+import { RecentMap } from "../../base/index.js";
 import type { Lease } from "./layout.js";
 
 /** Beyond it, what was not seen for the longest time is forgotten. That only lengthens a wait. */
 const SIGHTINGS_MAX = 16_384;
 
 export class Sightings {
-  readonly #sinceMs = new Map<string, number>();
+  readonly #sinceMs = new RecentMap<string, number>(SIGHTINGS_MAX);
 
   /** Returns the time from which the holder of a lease, which was read before `nowMs`, has given it up. */
   endMs({ renewed, ttlSeconds }: Lease, nowMs: number): number {
@@ -19,11 +20,7 @@ export class Sightings {
 
   #firstMs(what: string, nowMs: number): number {
     const sinceMs = this.#sinceMs.get(what) ?? nowMs;
-    this.#sinceMs.delete(what);
     this.#sinceMs.set(what, sinceMs);
-    if (this.#sinceMs.size > SIGHTINGS_MAX) {
-      this.#sinceMs.delete(this.#sinceMs.keys().next().value as string);
-    }
     return sinceMs;
   }
 }

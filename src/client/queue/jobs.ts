@@ -1,5 +1,5 @@
 /** The stored jobs of one queue: the steps from which its calls and its workers make their transactions. */
-import { invalidValueText } from "../../base/index.js";
+import { invalidValueText, type RecentMap } from "../../base/index.js";
 import { BYTES } from "../coding.js";
 import { ClientError, invalidArgument } from "../errors.js";
 import type { Presence } from "../records/presence.js";
@@ -9,7 +9,6 @@ import { KeyTurns } from "../txn/order/key_turns.js";
 import { bytesViewOf, innerOf, type Transaction } from "../txn/transaction.js";
 import type { Transactions } from "../txn/transactions.js";
 import type { KvPair, OperationOptions } from "../types.js";
-import type { Bookmarks } from "./bookmarks.js";
 import {
   ABANDONED,
   addedMsOf,
@@ -28,6 +27,9 @@ import {
 } from "./layout.js";
 import { RoundWrites } from "./round_writes.js";
 import { firstIn } from "./sections.js";
+
+/** By its id, the key of the last job of a page. With it the next page needs no search, also if that job has gone. */
+type Bookmarks = RecentMap<string, Uint8Array>;
 
 /** What all queues of a client share. */
 export interface Common {

@@ -1,4 +1,5 @@
 /** What the queues of one client share. It ends their workers with the client. */
+import { RecentMap } from "../../base/index.js";
 import { decodeArrayKey, type KeyPart } from "../../codec/index.js";
 import { offAbort, onAbort } from "../../timers/index.js";
 import { isArrayKey, toKeyBytes, toWireKey } from "../arguments.js";
@@ -8,7 +9,6 @@ import { KeyTurns } from "../txn/order/key_turns.js";
 import type { Transactions } from "../txn/transactions.js";
 import type { KeyLike } from "../types.js";
 import { Watches } from "../watch/watches.js";
-import { Bookmarks } from "./bookmarks.js";
 import { type Common, Jobs } from "./jobs.js";
 import { QueueLayout } from "./layout.js";
 import type { QueueWorker } from "./types.js";
@@ -17,6 +17,7 @@ import { OpenWorker } from "./worker/worker.js";
 
 /** Leaves room in a key for the parts that follow the name. */
 const NAME_BYTES_MAX = 1024;
+const BOOKMARKS_MAX = 256;
 
 export class Queues {
   readonly #transactions: Transactions;
@@ -34,7 +35,7 @@ export class Queues {
       transactions,
       presence,
       turns,
-      bookmarks: new Bookmarks(),
+      bookmarks: new RecentMap(BOOKMARKS_MAX),
       nextSerial: () => serial++,
     };
   }
