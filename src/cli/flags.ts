@@ -83,6 +83,7 @@ const STORE_FLAGS: readonly KeyFlag[] = [
 const ETCD_FLAG: KeyFlag = {
   flags: "--etcd-endpoints <urls>",
   key: "etcd.endpoints",
+  parse: moreEtcds,
   help: "keep PD's data in this external etcd, so that several PDs can stand in for each other",
 };
 
@@ -205,6 +206,11 @@ function numberOf(text: string): bigint | string {
 function moreHosts(text: string, before: readonly string[] = []): readonly string[] {
   if (text.trim() !== "") return [...before, text];
   throw new InvalidArgumentError("It is empty. Name hosts of the cluster, or leave the flag out.");
+}
+
+/** An empty flag keeps its meaning, which is that PD needs no external etcd. */
+function moreEtcds(text: string, before: readonly string[] = []): readonly string[] {
+  return text.trim() === "" ? before : [...before, ...text.split(",")];
 }
 
 function pathOf(text: string): string {

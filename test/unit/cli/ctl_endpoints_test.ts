@@ -35,19 +35,33 @@ test("a second --pd adds to the first, and neither to the default", () => {
   assert.equal(ctl.opts().pdEndpoints, ["a:2379", "b:2379"]);
 });
 
+function configured(
+  role: "pd" | "start" | "store",
+  flag: string,
+  key: string,
+  texts: readonly string[],
+): unknown {
+  const command = new Command().exitOverride().configureOutput({ writeErr: () => {} });
+  addFlags(command, role);
+  command.parseOptions(texts.flatMap((text) => [flag, text]));
+  const loaded = loadConfig(role, undefined, keyFlagValues(command, role));
+  return loaded.ok && Reflect.get(loaded.config.values, key);
+}
+
+test("a second --etcd-endpoints adds to the first, and an empty one names no etcd", () => {
+  const read = (...texts: string[]) =>
+    configured("pd", "--etcd-endpoints", "etcd.endpoints", texts);
+  assert.equal(read("a:1", "b:1,c:1"), ["a:1", "b:1", "c:1"]);
+  assert.equal(read(""), []);
+});
+
 for (const [role, flag, key] of [
   ["start", "--join", "join"],
   ["pd", "--join", "join"],
   ["store", "--pd-endpoints", "pd.endpoints"],
 ] as const) {
   test(`${role} ${flag} adds up, and is refused if it is empty`, () => {
-    const read = (...texts: string[]): unknown => {
-      const command = new Command().exitOverride().configureOutput({ writeErr: () => {} });
-      addFlags(command, role);
-      command.parseOptions(texts.flatMap((text) => [flag, text]));
-      const loaded = loadConfig(role, undefined, keyFlagValues(command, role));
-      return loaded.ok && Reflect.get(loaded.config.values, key);
-    };
+    const read = (...texts: string[]) => configured(role, flag, key, texts);
     assert.equal(read("a", "b:1,a"), ["a:2379", "b:1"]);
     for (const empty of ["", " \r"]) assert.throws(() => read(empty), /It is empty/);
     // The second is what a shell makes of an empty variable without quotes.
