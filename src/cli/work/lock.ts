@@ -18,7 +18,8 @@ Examples:
 
 const FREE_HELP = `
 The next waiter gets the lock at once. Transactions that the holder guards with it fail from then on, but
-a living holder hears of the loss only at its next renewal, up to 10 s later. So stop it first if you can.`;
+a living holder hears of the loss only at its next renewal, up to 10 s later, and one that cannot reach
+the store only when its lease ends. So stop it first if you can.`;
 
 const NAME_HELP = `the lock's name: text, 0x… for hex, or an array such as '["leader"]'`;
 
@@ -118,5 +119,5 @@ async function free(
     return user;
   });
   context.print([{ ...rowOf(context, holder), role: "former holder" }]);
-  context.note("if that holder lives, it hears of the loss within 10 s");
+  context.note("if that holder lives and reaches the store, it hears of the loss within 10 s");
 }
