@@ -13,7 +13,7 @@ import {
 } from "../pd/index.js";
 import { OWN_PREFIX } from "./etcd/member.js";
 import { ROSTER_KEY } from "./keeper.js";
-import type { Mind } from "./mind.js";
+import { errorOf, type Mind } from "./mind.js";
 import type { Front, HostDeps, HostPorts, Member, PdFronts } from "./ports.js";
 import { NO_COPY } from "./rules/loss.js";
 import { type HostFile, memberKey } from "./rules/memory.js";
@@ -80,7 +80,7 @@ export class HostRoles {
     this.giveUpMember("is gone");
   }
 
-  /** Tells the machine what its member knows of the hosts, if that has a copy. */
+  /** Tells the machine what its member knows of the hosts, if that has a copy. Throws if it was removed. */
   readStoredRoster(): void {
     const { file } = this.mind;
     if (file?.seat === undefined || !this.ports.disk.hasMember(file.roster.epoch)) return;
@@ -88,14 +88,15 @@ export class HostRoles {
     if (stored === undefined) return;
     const roster = rosterFromPb(rutilepb.Roster.decode(stored));
     this.mind.tell((machine) => machine.onStoredRoster(roster));
+    this.throwIfEnded();
   }
 
   /** Commits to a new etcd without `lost`, if the copy of this host can fill it. Rejects with RUTILE:Host:Recover. */
   refound(lost: readonly HostRecord[]): Promise<void> {
     const { epoch } = this.mind.machine.roster;
     return this.inTurn(async () => {
-      const { phase, roster } = this.mind.machine;
-      if (roster.epoch > epoch || phase.kind === "ended") return;
+      this.throwIfEnded();
+      if (this.mind.machine.roster.epoch > epoch) return;
       // The front must stay for the answer, and with it the member. Without a majority that writes nothing.
       if (!this.ports.disk.readCopy(epoch).has(ROSTER_KEY))
         throw new TikvError("RUTILE:Host:Recover", NO_COPY);
@@ -109,6 +110,11 @@ export class HostRoles {
       await this.closeFront();
       await this.member?.stop();
     });
+  }
+
+  private throwIfEnded(): void {
+    const { phase } = this.mind.machine;
+    if (phase.kind === "ended") throw errorOf(phase.ending);
   }
 
   private inTurn<T>(work: () => Promise<T>): Promise<T> {
