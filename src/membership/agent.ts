@@ -151,17 +151,17 @@ export class HostAgent {
   }
 
   /** Answers another host. */
-  async receive({ isJoining, isProbing, report }: Call): Promise<Meeting> {
+  async receive({ isJoining, isProbing, probeMs, report }: Call): Promise<Meeting> {
     const answer = this.mind.tell((machine, scene) => machine.onCall(report, isJoining, scene));
     const admission = answer ?? (await this.leading?.admit(report)) ?? { isAdmitted: false };
-    const links = isProbing ? await this.survey.links() : undefined;
+    const links = isProbing ? await this.survey.links(probeMs) : undefined;
     return { report: this.report(), admission, links };
   }
 
   /** Asks the hosts how they are. It is empty unless this one leads several. */
-  async facts(): Promise<HostFacts[]> {
+  async facts(patience: number): Promise<HostFacts[]> {
     const keeper = this.leading;
-    return keeper === undefined ? [] : this.survey.facts(keeper.revision);
+    return keeper === undefined ? [] : this.survey.facts(keeper.revision, patience);
   }
 
   /** Returns how far the wall clock is ahead of the voters', or behind if negative; 0 if it is near. Hot path. */

@@ -99,13 +99,14 @@ export interface Call {
   readonly report: HostReport;
   readonly isJoining: boolean;
   readonly isProbing: boolean;
+  /** How long each probe may take, if longer than PROBE_TIMEOUT_MS. */
+  readonly probeMs?: number;
 }
 
 /** None of these rejects. */
 export interface HostNetwork {
   meet(address: string, call: Call, timeoutMs: number): Promise<Result<Meeting, Obstacle>>;
-  /** Waits for PROBE_TIMEOUT_MS at most. */
-  reaches(role: "etcd" | "store", address: string): Promise<boolean>;
+  reaches(role: "etcd" | "store", address: string, timeoutMs: number): Promise<boolean>;
   /** Sets `replication.avoid-two-voters` in the PD of this host. Returns why that has failed. */
   avoidTwoVoters(pd: Pd): Promise<string | undefined>;
   /** Closes the idle connections to all others. */

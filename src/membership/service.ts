@@ -51,8 +51,8 @@ export function hostHooks(
             const text = `only a certificate named "${memberName}" may join; give all hosts the same --certs`;
             throw statusError(status.PERMISSION_DENIED, text);
           }
-          const { isJoining, isProbing, report } = request;
-          const call = { report: reportFromPb(report), isJoining, isProbing };
+          const { isJoining, isProbing, probeMs, report } = request;
+          const call = { report: reportFromPb(report), isJoining, isProbing, probeMs };
           return meetingToPb(await agent.receive(call));
         }, deps),
       Remove: ({ ids, isCheck, verdict }) =>
@@ -85,7 +85,7 @@ export function hostHooks(
         }, deps),
     },
     mayLead: () => agent.mayLead(),
-    facts: () => agent.facts(),
+    facts: (patience) => agent.facts(patience),
     clockGapMs: (wallMs) => agent.clockGapMs(wallMs),
     removeMember: async (name) => {
       const keeper = await keeperOf(agent, deps);

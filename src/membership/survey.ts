@@ -9,6 +9,9 @@ import { type HostRecord, type Links, type Meeting, present } from "./rules/rost
 
 /** A host tries its links to so many others, and the leader asks so many to. Voters come first. */
 const PROBED_MAX = 16;
+/** The most that another host can ask for. */
+const PROBE_TIMEOUT_MAX_MS = 10_000;
+/** For a question to a host that probes its links before it answers. */
 const SURVEY_TIMEOUT_MS = PROBE_TIMEOUT_MS + 1000;
 const ROLES = ["PD", "etcd", "store"] as const;
 
@@ -30,17 +33,17 @@ export class HostSurvey {
   ) {}
 
   /** Tries the ways that this host's PD, member and store take to the others. */
-  async links(): Promise<Links> {
+  async links(askedMs = 0): Promise<Links> {
+    const timeoutMs = Math.max(PROBE_TIMEOUT_MS, Math.min(askedMs, PROBE_TIMEOUT_MAX_MS));
     const { machine, scene } = this.mind;
     const own = machine.report(scene()).host;
     const reachedIds: string[] = [];
     const unreached: string[] = [];
     const probe = async (role: "etcd" | "store", address: string): Promise<void> => {
-      if (!(await this.network.reaches(role, address))) unreached.push(address);
+      if (!(await this.network.reaches(role, address, timeoutMs))) unreached.push(address);
     };
     const meet = async (host: HostRecord): Promise<void> => {
-      if ((await this.ask(host, false, PROBE_TIMEOUT_MS)) === undefined)
-        unreached.push(host.address);
+      if ((await this.ask(host, 0, timeoutMs)) === undefined) unreached.push(host.address);
       else reachedIds.push(host.id);
     };
     const hosts = votersFirst(machine.others(scene())).slice(0, PROBED_MAX);
@@ -55,8 +58,8 @@ export class HostSurvey {
   }
 
   /** For the verdict whether a host may fail. A copy of PD's data has got at least to `revision`. */
-  async facts(revision: number): Promise<HostFacts[]> {
-    const all = await this.askAll(PROBED_MAX);
+  async facts(revision: number, patience: number): Promise<HostFacts[]> {
+    const all = await this.askAll(PROBED_MAX, patience);
     const { machine, scene } = this.mind;
     const hosts = present(machine.report(scene()).roster);
     const clockOf = ({ atMs, report }: Surveyed): number[] =>
@@ -89,7 +92,7 @@ export class HostSurvey {
 
   /** Rejects with RUTILE:Host:Recover if this host cannot go on for those that are lost. */
   async loss(): Promise<Loss> {
-    const all = await this.askAll(Number.POSITIVE_INFINITY);
+    const all = await this.askAll(Number.POSITIVE_INFINITY, 1);
     const own = this.mind.machine.report(this.mind.scene());
     const witnesses = new Map(
       all.flatMap(({ links, report }) =>
@@ -104,13 +107,15 @@ export class HostSurvey {
     return loss.value;
   }
 
-  /** Returns the answers of this host and of at most `most` others. */
-  private async askAll(most: number): Promise<Surveyed[]> {
+  /** Returns the answers of this host and of at most `most` others, who have `patience` times the usual time. */
+  private async askAll(most: number, patience: number): Promise<Surveyed[]> {
+    const probeMs = Math.ceil(PROBE_TIMEOUT_MS * patience);
+    const surveyMs = Math.ceil(SURVEY_TIMEOUT_MS * patience);
     const { machine, scene } = this.mind;
     const hosts = votersFirst(machine.others(scene())).slice(0, most);
     const [links, ...answers] = await Promise.all([
-      this.links(),
-      ...hosts.map((host, at) => this.ask(host, at < PROBED_MAX, SURVEY_TIMEOUT_MS)),
+      this.links(probeMs),
+      ...hosts.map((host, at) => this.ask(host, at < PROBED_MAX ? probeMs : 0, surveyMs)),
     ]);
     const now = scene();
     const admission = { isAdmitted: false } as const;
@@ -118,17 +123,20 @@ export class HostSurvey {
     return [own, ...answers.filter((answer) => answer !== undefined)];
   }
 
-  /** Returns undefined unless that very host answers. A failure tells the machine nothing, since the time is short. */
+  /**
+   * Returns undefined unless that very host answers. With a `probeMs` above 0 it tries its links first.
+   * A failure tells the machine nothing, since the time is short.
+   */
   private async ask(
     { address, id }: HostRecord,
-    isProbing: boolean,
+    probeMs: number,
     timeoutMs: number,
   ): Promise<Surveyed | undefined> {
     const { mind } = this;
     const report = mind.machine.report(mind.scene());
     const met = await this.network.meet(
       address,
-      { report, isJoining: false, isProbing },
+      { report, isJoining: false, isProbing: probeMs > 0, probeMs },
       timeoutMs,
     );
     if (!met.ok || met.value.report.host.id !== id) return undefined;

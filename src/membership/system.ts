@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { errorMessage } from "../base/index.js";
 import { advertisedAddressOf, writeClusterNote } from "../pd/index.js";
-import { sleep } from "../timers/index.js";
+import { sleep, withDeadline } from "../timers/index.js";
 import { askHttp, type ClientTls, socketAddress } from "../tls/index.js";
 import { readDatabase, readMembers } from "./etcd/database.js";
 import { EtcdLauncher } from "./etcd/launcher.js";
@@ -21,7 +21,6 @@ import type {
   HostSettings,
   PdFronts,
 } from "./ports.js";
-import { PROBE_TIMEOUT_MS } from "./ports.js";
 
 const CONFIG_TIMEOUT_MS = 3000;
 
@@ -41,12 +40,9 @@ function diskOf(dir: string): HostDisk {
   };
 }
 
-function connects(address: string): Promise<boolean> {
+function connects(address: string, signal: AbortSignal): Promise<boolean> {
   return new Promise<boolean>((resolve) => {
-    const socket = connect({
-      ...socketAddress(address),
-      signal: AbortSignal.timeout(PROBE_TIMEOUT_MS),
-    });
+    const socket = connect({ ...socketAddress(address), signal });
     socket.on("error", () => resolve(false));
     socket.on("connect", () => {
       socket.destroy();
@@ -61,10 +57,10 @@ function networkOf(tls: ClientTls | undefined): HostNetwork {
     meet: (...call) => meetings.meet(...call),
     keepOnly: (addresses) => meetings.keepOnly(addresses),
     close: () => meetings.close(),
-    reaches: (role, address) =>
+    reaches: (role, address, timeoutMs) =>
       (role === "store"
-        ? connects(address)
-        : askPeer(address, tls).then((answer) => answer !== undefined)
+        ? withDeadline(timeoutMs, (signal) => connects(address, signal))
+        : askPeer(address, tls, timeoutMs).then((answer) => answer !== undefined)
       ).catch(() => false),
     avoidTwoVoters: (pd) => {
       const body = { "replication.avoid-two-voters": true };

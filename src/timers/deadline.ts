@@ -48,3 +48,17 @@ class Deadline implements Timer {
 export function startDeadline(callback: () => void, delayMs: number): Timer {
   return new Deadline(callback, delayMs);
 }
+
+/** Returns what `work` does, whose signal fires at such a deadline. */
+export async function withDeadline<T>(
+  delayMs: number,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const late = new AbortController();
+  const deadline = startDeadline(() => late.abort(), delayMs);
+  try {
+    return await work(late.signal);
+  } finally {
+    deadline.stop();
+  }
+}

@@ -1,6 +1,7 @@
 /** Asks another host's member of etcd at the port of its peers, the way that this host's member takes. */
 import { request } from "node:https";
 import { text } from "node:stream/consumers";
+import { withDeadline } from "../../timers/index.js";
 import { type ClientTls, identityOptions } from "../../tls/index.js";
 import { PROBE_TIMEOUT_MS } from "../ports.js";
 import { minorOf } from "./program.js";
@@ -13,18 +14,20 @@ export interface PeerAnswer {
 export function askPeer(
   address: string,
   tls: ClientTls | undefined,
+  timeoutMs = PROBE_TIMEOUT_MS,
 ): Promise<PeerAnswer | undefined> {
   // Without certificates each member signs its own, and none is checked.
   const identity =
     tls === undefined ? { rejectUnauthorized: false } : identityOptions(address, tls);
-  const options = { ...identity, agent: false, signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) };
-  return new Promise<string>((resolve, reject) => {
-    request(`https://${address}/version`, options, (response) => {
-      text(response).then(resolve, reject);
-    })
-      .on("error", reject)
-      .end();
-  })
+  const read = (signal: AbortSignal): Promise<string> =>
+    new Promise((resolve, reject) => {
+      request(`https://${address}/version`, { ...identity, agent: false, signal }, (response) => {
+        text(response).then(resolve, reject);
+      })
+        .on("error", reject)
+        .end();
+    });
+  return withDeadline(timeoutMs, read)
     .then((body) => ({ clusterMinor: minorOf(JSON.parse(body).etcdcluster) }))
     .catch(() => undefined);
 }

@@ -25,7 +25,7 @@ export interface HostHooks {
   /** False while the clock of this host is wrong, or not compared yet. */
   mayLead(): boolean;
   /** Asks the hosts how they are. Never rejects. */
-  facts(): Promise<readonly HostFacts[]>;
+  facts(patience: number): Promise<readonly HostFacts[]>;
   /** Returns how far `wallMs` of this host's clock is ahead of the others', or behind; 0 if it is near. */
   clockGapMs(wallMs: number): number;
 }
@@ -50,7 +50,9 @@ export interface PdDeps {
   /** The handlers of diagnosticspb.Diagnostics, which tell of this process and its host. */
   readonly diagnostics?: UntypedServiceImplementation;
   /** Asks the etcd that holds the data how it is. `startElectedPd` provides it. */
-  readonly etcdFacts?: () => Promise<EtcdFacts>;
+  readonly etcdFacts?: (patience: number) => Promise<EtcdFacts>;
+  /** Returns a factor of at least 1 for the time in which members must answer: a slow cluster is not a dead one. */
+  readonly patience?: () => number;
   readonly hosts?: HostHooks;
   /** Present if this PD runs the continuous backup while it leads. */
   readonly backup?: BackupRunner | undefined;

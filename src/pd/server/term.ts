@@ -231,7 +231,7 @@ export async function startTerm(
     tso,
     monotonicMs: () => clock.monotonicMs(),
   });
-  const stores = new StoreSurvey(() => clock.monotonicMs(), deps.tls?.client);
+  const stores = new StoreSurvey(() => clock.monotonicMs(), deps.tls?.client, deps.patience);
   const survey: PdView["survey"] = () => stores.run(storeViews({ clock, cluster, store }));
   const inspector = new Inspector(parts, survey, deps);
   const services = {

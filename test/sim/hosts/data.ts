@@ -122,7 +122,7 @@ export class Leader {
 
   async verdict(): Promise<Verdict> {
     const { box, node, world } = this.process;
-    const hosts = await this.process.hooks.facts();
+    const hosts = await this.process.hooks.facts(1);
     const { live } = this;
     // PD remembers a Region of which no replica reports.
     const away = this.stores.filter(

@@ -18,7 +18,6 @@ import type {
   HostSettings,
   PdFronts,
 } from "../../../src/membership/ports.js";
-import { PROBE_TIMEOUT_MS } from "../../../src/membership/ports.js";
 import type { ElectedPd, HostHooks, Pd, StandbyPd } from "../../../src/pd/index.js";
 import { Scope } from "../backup/time.js";
 import { Leader, type PdData, type StoreRecord } from "./data.js";
@@ -242,11 +241,11 @@ export class HostProcess {
             resolve(ok(meeting));
           }, fail);
         }),
-      reaches: async (role, address) => {
+      reaches: async (role, address, timeoutMs) => {
         const other = reached(address);
         if (role === "store" ? other?.storeAddress : other?.node?.etcd.nodes.has(other.node))
           return true;
-        await scope.sleep(PROBE_TIMEOUT_MS);
+        await scope.sleep(timeoutMs);
         return false;
       },
       avoidTwoVoters: async () => undefined,

@@ -8,7 +8,7 @@ import { startTimer, type Timer } from "../../../timers/index.js";
 import { isSignedBy } from "../../../tls/index.js";
 import type { EtcdFacts, EtcdMemberFacts, MemberFacts } from "../../tolerance/index.js";
 import type { PdDeps } from "../deps.js";
-import { ask, hostOf, QUESTION_MS } from "../tolerance/ask.js";
+import { ask, hostOf, questionMs } from "../tolerance/ask.js";
 import { type EtcdLink, STATUS } from "./etcd_link.js";
 import { EtcdSpace } from "./etcd_space.js";
 
@@ -59,11 +59,14 @@ export class EtcdHealth {
   }
 
   /** Asks all members now. Of PD's own etcd it only lists them: other hosts cannot reach them. */
-  async facts(): Promise<EtcdFacts> {
+  async facts(patience = 1): Promise<EtcdFacts> {
+    const limitMs = questionMs(patience);
     const { endpoints, isOwn = false } = this.link.options;
     const { isNearQuota } = this.space;
-    const lists = endpoints.map((address) => this.list(address));
-    const visiting = isOwn ? [] : endpoints.map((address, at) => this.visit(address, lists[at]));
+    const lists = endpoints.map((address) => this.list(address, limitMs));
+    const visiting = isOwn
+      ? []
+      : endpoints.map((address, at) => this.visit(address, limitMs, lists[at]));
     // The first list is enough to go on, so that a frozen member is waited for only once.
     const named = lists.map(async (list) => (await list)?.members ?? Promise.reject());
     this.members = await Promise.any(named).catch(() => this.members);
@@ -71,7 +74,10 @@ export class EtcdHealth {
     const further = isOwn
       ? []
       : listed.flatMap(clientAddresses).filter((address) => !endpoints.includes(address));
-    const visits = await Promise.all([...visiting, ...further.map((each) => this.visit(each))]);
+    const visits = await Promise.all([
+      ...visiting,
+      ...further.map((each) => this.visit(each, limitMs)),
+    ]);
     const members = listed.map((member) => this.memberFacts(member, visits));
     return { isOwn, members, endpoints: visits.slice(0, visiting.length), isNearQuota };
   }
@@ -93,17 +99,24 @@ export class EtcdHealth {
     };
   }
 
-  private async list(address: string): Promise<etcdserverpb.MemberListResponse | undefined> {
-    const reply = await this.link.callAt(address, MEMBER_LIST, {}, QUESTION_MS);
+  private async list(
+    address: string,
+    limitMs: number,
+  ): Promise<etcdserverpb.MemberListResponse | undefined> {
+    const reply = await this.link.callAt(address, MEMBER_LIST, {}, limitMs);
     return reply.ok ? reply.value : undefined;
   }
 
-  private async visit(address: string, listing = this.list(address)): Promise<Visit> {
+  private async visit(
+    address: string,
+    limitMs: number,
+    listing = this.list(address, limitMs),
+  ): Promise<Visit> {
     const { tls } = this.link.options;
     const [list, status, shown] = await Promise.all([
       listing,
-      this.link.callAt(address, STATUS, {}, QUESTION_MS),
-      tls && ask(address, "/version", tls),
+      this.link.callAt(address, STATUS, {}, limitMs),
+      tls && ask(address, "/version", tls, limitMs),
     ]);
     // Some releases answer Status only to root; then the list has to do as a sign of life.
     const header = list?.header ?? (status.ok ? status.value.header : undefined);

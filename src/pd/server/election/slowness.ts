@@ -7,6 +7,8 @@
 const DELAYS_PER_LEASE = 4;
 /** No lease is stretched beyond this, so a slow cluster still replaces a dead leader. */
 const STRETCHED_MAX_MS = 30_000;
+/** With it, a verdict about a frozen host still comes within the 10 s that `rutile ctl` waits. */
+const PATIENCE_MAX = 3;
 const MEMORY_MS = 60_000;
 
 interface Delay {
@@ -35,6 +37,11 @@ export class Slowness {
   neededMs(nowMs: number): number {
     const [, second] = this.recent(nowMs).sort((a, b) => b.ms - a.ms);
     return second === undefined ? 0 : this.leaseFor(second.ms);
+  }
+
+  /** Returns by which factor other members may take longer than usual to give a sign of life. */
+  patience(nowMs: number): number {
+    return Math.max(1, Math.min(PATIENCE_MAX, this.neededMs(nowMs) / this.configuredMs));
   }
 
   /** Returns the lease that outlasts such delays, and at least the configured one. */

@@ -57,7 +57,11 @@ export async function startElectedPd(
   const link = new EtcdLink(etcd);
   const urls = new OwnUrls(options, deps.tls !== undefined);
   const watch = new EtcdHealth(link, deps);
-  const candidate = new Candidate(urls, link, options, { etcdFacts: () => watch.facts(), ...deps });
+  const candidate = new Candidate(urls, link, options, {
+    etcdFacts: (patience) => watch.facts(patience),
+    patience: () => link.slowness.patience(deps.clock.monotonicMs()),
+    ...deps,
+  });
   const health = new PdHealth();
   let stopPort = async (): Promise<void> => {};
   const stop = async (): Promise<void> => {

@@ -1,6 +1,7 @@
 /** Short questions to other members over HTTP, and the hosts that they are on. */
 import { once } from "node:events";
 import { MIB } from "../../../base/index.js";
+import { withDeadline } from "../../../timers/index.js";
 import {
   askHttp,
   type ClientTls,
@@ -9,9 +10,7 @@ import {
   socketAddress,
 } from "../../../tls/index.js";
 
-/** A member that is silent for this long counts as dead. */
-export const QUESTION_MS = 2000;
-const HALF_MS = 1000;
+const QUESTION_MS = 2000;
 const ANSWER_BYTES_MAX = 8 * MIB;
 const THIS_MACHINE = /^(localhost|::1?|0\.0\.0\.0)$/;
 
@@ -20,6 +19,11 @@ export function hostOf(url: string): string {
   const address = url.replace(/^\w+:\/\/|\/$/g, "");
   const host = socketAddress(address).host.toLowerCase();
   return isPortless(address) || THIS_MACHINE.test(host) ? "127.0.0.1" : host || "unknown";
+}
+
+/** Returns the silence after which a member counts as dead. `patience` is that of PdDeps. */
+export function questionMs(patience: number): number {
+  return Math.ceil(QUESTION_MS * patience);
 }
 
 export interface Heard {
@@ -33,18 +37,19 @@ export async function ask(
   address: string,
   path: string,
   tls: ClientTls | undefined,
-  signal = AbortSignal.timeout(QUESTION_MS),
+  limitMs: number,
 ): Promise<Heard> {
   let certificateEndMs: number | undefined;
   const request = {
-    signal,
     bytesMax: ANSWER_BYTES_MAX,
     onCertificateEnd: (endMs: number) => {
       certificateEndMs = endMs;
     },
   };
 
-  const answer = await askHttp(address, path, request, tls).catch(() => undefined);
+  const answer = await withDeadline(limitMs, (signal) =>
+    askHttp(address, path, { ...request, signal }, tls),
+  ).catch(() => undefined);
   return { answer, certificateEndMs };
 }
 
@@ -56,12 +61,15 @@ export async function askTwice(
   address: string,
   path: string,
   tls: ClientTls | undefined,
+  limitMs: number,
 ): Promise<Heard> {
-  const first = ask(address, path, tls);
-  const halfway = once(AbortSignal.timeout(HALF_MS), "abort").then(() => undefined);
-  const early = await Promise.race([first, halfway]);
+  const halfMs = Math.ceil(limitMs / 2);
+  const first = ask(address, path, tls, limitMs);
+  const early = await withDeadline(halfMs, (halfway) =>
+    Promise.race([first, once(halfway, "abort").then(() => undefined)]),
+  );
   if (early?.answer !== undefined) return early;
-  const second = ask(address, path, tls, AbortSignal.timeout(HALF_MS));
+  const second = ask(address, path, tls, halfMs);
   const heard = await first;
   return heard.answer === undefined ? second : heard;
 }

@@ -19,7 +19,7 @@ import type { PdDeps } from "../deps.js";
 import { addressOfMember } from "../election/forward.js";
 import { allRegions } from "../http/regions.js";
 import type { Member, Membership } from "../member.js";
-import { askTwice, hostOf } from "./ask.js";
+import { askTwice, hostOf, questionMs } from "./ask.js";
 import type { StoreRecord, Surveyed } from "./store_survey.js";
 
 /** A scrape that does not wait for a verdict starts the next one if the last is older. */
@@ -56,7 +56,7 @@ export class Inspector {
     private readonly survey: () => Promise<readonly Surveyed<StoreRecord>[]>,
     private readonly deps: Pick<
       PdDeps,
-      "backup" | "clock" | "etcdFacts" | "hosts" | "logger" | "metrics" | "tls"
+      "backup" | "clock" | "etcdFacts" | "hosts" | "logger" | "metrics" | "patience" | "tls"
     >,
   ) {
     const mayFail = deps.metrics.gauge({
@@ -100,11 +100,14 @@ export class Inspector {
   private async inspect(): Promise<Verdict> {
     const { deps } = this;
     const { cluster } = this.parts;
+    const patience = deps.patience?.() ?? 1;
     const [surveyed, pds, etcd, hosts = []] = await Promise.all([
       this.survey(),
-      Promise.all(this.parts.membership.all().map((member) => this.pdFacts(member))),
-      deps.etcdFacts?.(),
-      deps.hosts?.facts(),
+      Promise.all(
+        this.parts.membership.all().map((member) => this.pdFacts(member, questionMs(patience))),
+      ),
+      deps.etcdFacts?.(patience),
+      deps.hosts?.facts(patience),
     ]);
     const verdict = verdictOf({
       nowMs: deps.clock.nowMs(),
@@ -149,7 +152,7 @@ export class Inspector {
     };
   }
 
-  private async pdFacts(member: Member): Promise<PdFacts> {
+  private async pdFacts(member: Member, limitMs: number): Promise<PdFacts> {
     const { name } = member;
     const address = addressOfMember(member);
     const tls = this.deps.tls?.client;
@@ -158,7 +161,7 @@ export class Inspector {
       const certificateEndMs = tls?.certificates.current().texts.until?.date.getTime();
       return { isLeader: true, isDown: false, certificateEndMs, ...known };
     }
-    const { answer, certificateEndMs } = await askTwice(address, "/pd/api/v2/ready", tls);
+    const { answer, certificateEndMs } = await askTwice(address, "/pd/api/v2/ready", tls, limitMs);
     const obstacle = answer?.ok === false ? answer.text : undefined;
     return { isLeader: false, isDown: answer === undefined, obstacle, certificateEndMs, ...known };
   }

@@ -2,7 +2,7 @@
 import type { ClientTls } from "../../../tls/index.js";
 import { STORE_DISCONNECT_MS } from "../../core/index.js";
 import type { DiskTrouble } from "../../tolerance/index.js";
-import { ask, askTwice } from "./ask.js";
+import { ask, askTwice, questionMs } from "./ask.js";
 
 /** Several open pages ask a store once. */
 const FRESH_MS = 500;
@@ -68,9 +68,10 @@ export class StoreSurvey {
   constructor(
     private readonly monotonicMs: () => number,
     private readonly tls: ClientTls | undefined,
+    private readonly patience = (): number => 1,
   ) {}
 
-  /** Asks all stores at once, so frozen ones cost two seconds together. */
+  /** Asks all stores at once, so frozen ones cost the time of one question together. */
   async run<Store extends StoreRecord>(all: readonly Store[]): Promise<Surveyed<Store>[]> {
     const askedMs = this.monotonicMs();
     const probed = await Promise.all(
@@ -108,11 +109,12 @@ export class StoreSurvey {
   }
 
   private async probeAt(address: string): Promise<Probe> {
+    const limitMs = questionMs(this.patience());
     const [{ answer, certificateEndMs }, { answer: ready }, leaderless, disk] = await Promise.all([
-      askTwice(address, "/status", this.tls),
-      ask(address, "/ready", this.tls),
-      this.read(address, "/leaderless", (ids: number[]) => new Set(ids)),
-      this.read(address, "/disk", troubleOf),
+      askTwice(address, "/status", this.tls, limitMs),
+      ask(address, "/ready", this.tls, limitMs),
+      this.read(address, "/leaderless", limitMs, (ids: number[]) => new Set(ids)),
+      this.read(address, "/disk", limitMs, troubleOf),
     ]);
     return {
       health: answer?.ok ? "answers" : "silent",
@@ -126,9 +128,10 @@ export class StoreSurvey {
   private async read<Json, T>(
     address: string,
     path: string,
+    limitMs: number,
     convert: (json: Json) => T,
   ): Promise<T | undefined> {
-    const { answer } = await ask(address, path, this.tls);
+    const { answer } = await ask(address, path, this.tls, limitMs);
     try {
       return answer?.ok ? convert(JSON.parse(answer.text)) : undefined;
     } catch {
