@@ -94,11 +94,8 @@ async function killAt(step: string, machine: Machine, isDue: () => unknown): Pro
 
       const removal = "rutile ctl --pd 10.0.0.1,10.0.0.2 host remove 10.0.0.3";
       const interrupted = async (step: string, isDue: (said: string) => unknown): Promise<void> => {
-        let command = machines.launch(removal);
+        const command = machines.launch(removal);
         await eventually(step, () => {
-          // Until the leader has heard from a host that was just killed, it must refuse.
-          if (command.child.exitCode === 1 && /no majority without it/.test(command.stderr))
-            command = machines.launch(removal);
           assert.ok([null, 0].includes(command.child.exitCode), command.stderr);
           return Boolean(isDue(command.stderr));
         });
@@ -106,6 +103,7 @@ async function killAt(step: string, machine: Machine, isDue: () => unknown): Pro
       };
       await interrupted("the store leaves", (said) => said.includes("Waiting until"));
       await killAt("now", first, () => true);
+      await first.process.ready();
       await interrupted("the host leaves", () => (stateOf(third, second)?.state ?? "up") !== "up");
       await killAt("the fourth has a seat", fourth, () => fourth.file?.seat);
       await machines.must(removal);

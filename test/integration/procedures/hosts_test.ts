@@ -10,7 +10,6 @@
 import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import * as assert from "uvu/assert";
 import { open } from "../../../src/open/index.js";
@@ -45,8 +44,6 @@ const REMOVE = lineOf(OPERATIONS, /host remove/);
 const URL = /open\("(rutile:.*?)"\)/.exec(OPERATIONS)?.[1] as string;
 const SEED = seedOf(Date.now() % 1e6);
 const THINK_MS = 200;
-/** TiDB asks for the list of PDs once a minute, and tells nobody. */
-const TIDB_LEARNS_MS = 65_000;
 
 const old = etcdPresent() && tidbPresent() ? programOf("b517c8b1") : undefined;
 const story = new Story("hosts", old !== undefined);
@@ -113,7 +110,7 @@ procedure(["Three hosts"], async () => {
   const { ca, cert, key } = filesOf("tidb");
   const endpoints = [first, second, third].map(({ address }) => `${address}:2379`);
   const config = `security = { cluster-ssl-ca = "${ca}", cluster-ssl-cert = "${cert}", cluster-ssl-key = "${key}" }`;
-  tidb = await Tidb.start({ pd: endpoints.join(), config });
+  tidb = await Tidb.start({ pd: endpoints.join(), config, logLevel: "info" });
   orders = new OrderLoad(tidb, SEED, THINK_MS);
   await orders.start();
   history.start(await buildGo("current", "history"), endpoints, SEED, { cacert: ca, cert, key });
@@ -122,7 +119,7 @@ procedure(["Three hosts"], async () => {
 
   await Promise.all([second.start(STARTS[1]), third.start(STARTS[2])]);
   await isWhole();
-  await sleep(TIDB_LEARNS_MS);
+  await tidb.learnsOf(endpoints);
   assert.is(await application.db.get("app/old"), "kept");
   assert.match(await application.db.put("other", "1").then(String, String), /may not|denied/i);
 
@@ -182,9 +179,8 @@ procedure(["Remove or replace a host"], async () => {
   );
   await Promise.all(more.map((line) => machines.of(line).start(line)));
   await machines.voters(1, 2, 3);
-  // While two hosts start on the same processors, a PD may miss the time in which it has to answer.
   assert.match(
-    await machines.tolerant(STATUS.replace(/--pd \S+/, "--pd 10.0.0.5")),
+    await machines.must(STATUS.replace(/--pd \S+/, "--pd 10.0.0.5")),
     /10\.0\.0\.4 .*\n10\.0\.0\.5 /,
   );
   await machines.must(REMOVE);
@@ -224,7 +220,6 @@ procedure(["Two hosts are lost"], async () => {
     tls: filesOf("app"),
     timeoutMs: LIMIT_MS,
     retryBudgetMs: LIMIT_MS,
-    connectTimeoutMs: LIMIT_MS,
   });
   assert.is(await db.text.get("app/old").finally(() => db.close()), "kept");
 });

@@ -3,6 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { createWriteStream, readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { eventually } from "../eventually.js";
 import { buildTidb } from "../interop.js";
 import { hasProgram, requires } from "../requires.js";
@@ -10,11 +11,13 @@ import { tmpDir } from "../tmp.js";
 import { SqlClient } from "./client.js";
 
 const LOG_SHOWN_BYTES = 3000;
+const LOG_POLL_MS = 500;
 
 /** The built server: to learn that it is up to date takes a second. */
 let program: Promise<string> | undefined;
 
 export interface TidbOptions {
+  readonly logLevel?: "info" | "warn";
   /** Where PD listens; without it, TiDB keeps its data in `dataDir` by itself. */
   readonly pd?: string;
   readonly dataDir?: string;
@@ -85,7 +88,7 @@ export class Tidb {
       "enable-telemetry = false",
       `new_collations_enabled_on_first_bootstrap = ${newCollations}`,
       `tmp-storage-path = "${join(folder, "tmp")}"`,
-      `log = { level = "warn", slow-query-file = "${join(folder, "slow")}" }`,
+      `log = { level = "${options.logLevel ?? "warn"}", slow-query-file = "${join(folder, "slow")}" }`,
       `status = { report-status = ${ports !== undefined}, ${statusAddress} }`,
       `performance = { ${["run-auto-analyze = false", ...performance].join(", ")} }`,
     ];
@@ -119,6 +122,18 @@ export class Tidb {
   /** Returns the end of its log. */
   log(): string {
     return readFileSync(this.logFile, "utf8").slice(-LOG_SHOWN_BYTES);
+  }
+
+  /** Waits until it knows all these PDs. It asks for the list once a minute, and logs a change as "info". */
+  async learnsOf(pds: readonly string[]): Promise<void> {
+    const lastChange = (): string =>
+      readFileSync(this.logFile, "utf8")
+        .match(/\[pd\] update member urls.*/g)
+        ?.at(-1) ?? "";
+    await eventually("TiDB knows all PDs", () => {
+      const [, known = ""] = lastChange().split("new-urls");
+      return pds.every((pd) => known.includes(pd)) || sleep(LOG_POLL_MS, false);
+    });
   }
 
   /**
