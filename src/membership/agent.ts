@@ -215,6 +215,7 @@ export class HostAgent {
       etcdMinor: this.ports.etcd.minor,
       soleClusterId: sole && `${sole.clusterId}`,
       votersLeader: voter && (voter.leaderAddress() ?? ""),
+      stretchedMs: voter?.stretchedMs() || undefined,
       keptRoster: this.leading?.roster,
       hasMember: member !== undefined,
       member: member === undefined ? NO_MEMBER : this.member,
@@ -278,8 +279,9 @@ export class HostAgent {
     this.calling.add(address);
     const isJoining = isTarget && this.machine.isJoining;
     const call = { report: this.report(), isJoining, isProbing: false };
+    const stretchedMs = address === call.report.leader ? this.machine.stretchedMs : 0;
     this.ports.network
-      .meet(address, call, MEET_TIMEOUT_MS)
+      .meet(address, call, Math.max(MEET_TIMEOUT_MS, stretchedMs))
       .then((met) => {
         this.calling.delete(address);
         if (this.deps.signal.aborted) return;
@@ -319,6 +321,7 @@ export class HostAgent {
       voters: votersOf(machine.roster),
       leaderAddress: machine.leaderAddress(this.scene()),
       obstacle: machine.obstacle,
+      stretchedMs: machine.stretchedMs,
     });
   }
 

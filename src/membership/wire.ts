@@ -1,5 +1,7 @@
 /** The messages of rutilepb.Hosts as plain values. Those values encode as they are. */
+
 import { MalformedWire, type rutilepb } from "../pb/index.js";
+import { STRETCHED_MAX_MS } from "../pd/index.js";
 import {
   type Admission,
   HOST_STATES,
@@ -79,6 +81,7 @@ export function reportFromPb(report: rutilepb.HostReport | null): HostReport {
     roster: rosterFromPb(report.roster),
     wallMs: wallMs || undefined,
     revision: revision || undefined,
+    stretchedMs: Math.min(report.stretchedMs, STRETCHED_MAX_MS) || undefined,
     foundingList: listOrNone(report.foundingList),
     seen: listOrNone(report.seen),
   };

@@ -6,6 +6,7 @@ export { writeClusterNote } from "./server/election/cluster_note.js";
 export { isElectionKey } from "./server/election/election_state.js";
 export type { EtcdOptions } from "./server/election/etcd_link.js";
 export { moveToEtcd } from "./server/election/move.js";
+export { STRETCHED_MAX_MS } from "./server/election/slowness.js";
 export { type StandbyPd, startStandbyPd } from "./server/election/standby.js";
 export { type ElectedPd, startElectedPd } from "./server/election/start.js";
 export { boltEntries } from "./server/etcd/bolt_file.js";

@@ -61,7 +61,9 @@ export class HostMachine {
   /** The time of the first tick, since which its port is open. */
   private openMs: number | undefined;
   /** The last answer of a leader. */
-  private leader: { readonly address: string; readonly heardMs: number } | undefined;
+  private leader:
+    | { readonly address: string; readonly heardMs: number; readonly stretchedMs: number }
+    | undefined;
   /** The last host that knew the cluster. */
   private informant: HostReport | undefined;
   /** The last host of another cluster that it has met. */
@@ -92,6 +94,11 @@ export class HostMachine {
     return this.leader !== undefined;
   }
 
+  /** For how long the other PDs bear with its leader while the cluster is slow, and so does this host; else 0. */
+  get stretchedMs(): number {
+    return this.leader?.stretchedMs ?? 0;
+  }
+
   /** Whether it waits for `onEquipped`. What is missing for a join shows before anybody is asked. */
   get needsEquipment(): boolean {
     const { kind } = this.phase;
@@ -107,7 +114,8 @@ export class HostMachine {
   /** A voter knows it from etcd, and others from its last answer. Empty if it knows none. */
   leaderAddress({ monotonicMs, votersLeader }: Scene): string {
     const { leader } = this;
-    const isFresh = leader !== undefined && monotonicMs - leader.heardMs < SILENT_MS;
+    const isFresh =
+      leader !== undefined && monotonicMs - leader.heardMs < SILENT_MS + leader.stretchedMs;
     return votersLeader ?? (isFresh ? leader.address : "");
   }
 
@@ -146,6 +154,7 @@ export class HostMachine {
       seen: leader === "" ? this.heardAddresses(scene).slice(0, SEEN_MAX) : undefined,
       revision: scene.member.revision,
       isMisplaced: scene.member.isMisplaced,
+      stretchedMs: scene.stretchedMs,
     };
   }
 
@@ -475,7 +484,8 @@ export class HostMachine {
     if (file === undefined || !hasSay) return true;
     if (admission.isAdmitted) {
       this.file = withSeat({ ...file, roster }, admission.seat, scene.hasMember);
-      this.leader = { address: host.address, heardMs: scene.monotonicMs };
+      const { stretchedMs = 0 } = report;
+      this.leader = { address: host.address, heardMs: scene.monotonicMs, stretchedMs };
       if (phase.kind !== "running") this.phase = { kind: "running" };
     } else if (phase.kind === "joining") this.judgeCluster(roster);
     return true;

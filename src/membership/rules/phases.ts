@@ -48,6 +48,8 @@ export interface Scene {
   readonly soleClusterId: string | undefined;
   /** Set while its PD can lead: the address of the leader, or empty. */
   readonly votersLeader: string | undefined;
+  /** The lease that its PD needs while the cluster is slow. */
+  readonly stretchedMs: number | undefined;
   /** Set while its PD leads. */
   readonly keptRoster: Roster | undefined;
   readonly hasMember: boolean;

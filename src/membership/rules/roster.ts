@@ -96,6 +96,8 @@ export interface HostReport {
   readonly revision?: number | undefined;
   /** Whether etcd knows its member under an address that it no longer has. */
   readonly isMisplaced?: boolean | undefined;
+  /** The lease that its PD needs while the cluster is slow. */
+  readonly stretchedMs?: number | undefined;
 }
 
 export interface Obstacle {

@@ -180,7 +180,7 @@ procedure(["Remove or replace a host"], async () => {
   await Promise.all(more.map((line) => machines.of(line).start(line)));
   await machines.voters(1, 2, 3);
   assert.match(
-    await machines.must(STATUS.replace(/--pd \S+/, "--pd 10.0.0.5")),
+    await machines.must(STATUS.replace(/--pd \S+/, `--pd 10.0.0.5 --timeout ${LIMIT_MS / 1000}`)),
     /10\.0\.0\.4 .*\n10\.0\.0\.5 /,
   );
   await machines.must(REMOVE);

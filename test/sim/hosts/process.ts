@@ -298,6 +298,7 @@ export class HostProcess {
             clusterId,
             leads: () => this.leads,
             leaderAddress,
+            stretchedMs: () => 0,
             memberNames: () => [],
             resign,
           };

@@ -7,6 +7,9 @@ import { hasStoreAt } from "../../../src/cli/host/calls.js";
 import { readConflict, readHostFile, writeHostFile } from "../../../src/membership/host_file.js";
 import { admit, HOSTS_MAX } from "../../../src/membership/rules/admission.js";
 import { assessLoss } from "../../../src/membership/rules/loss.js";
+import { HostMachine } from "../../../src/membership/rules/machine.js";
+import { withoutSeat } from "../../../src/membership/rules/memory.js";
+import type { HostSetup, Scene } from "../../../src/membership/rules/phases.js";
 import {
   type HostRecord,
   type HostReport,
@@ -17,7 +20,7 @@ import {
   withState,
 } from "../../../src/membership/rules/roster.js";
 import { judgeCaller } from "../../../src/membership/rules/sole.js";
-import { rosterFromPb } from "../../../src/membership/wire.js";
+import { reportFromPb, reportToPb, rosterFromPb } from "../../../src/membership/wire.js";
 import { rutilepb } from "../../../src/pb/index.js";
 import { tmpDir } from "../../support/tmp.js";
 import { ROOT } from "../../tidy/sources.js";
@@ -175,6 +178,32 @@ test("a roster as etcd holds it reads whole", () => {
   const folder = join(ROOT, "test/fixtures/host_1");
   const stored = rutilepb.Roster.decode(readFileSync(join(folder, "roster.bin")));
   assert.equal(rosterFromPb(stored), readHostFile(folder)?.roster);
+});
+
+test("a host without a vote bears with a slow leader for as long as its lease, within a bound", () => {
+  const roster = { ...THREE, hosts: [...THREE.hosts, host(4, { seat: "none" })] };
+  const setup = {
+    id: "id4",
+    name: "pd4",
+    join: [],
+    founders: new Map(),
+    peerAddress: () => "h4:2380",
+  };
+  const at = (monotonicMs: number) => ({ monotonicMs, address: "h4:2379", member: {} }) as Scene;
+  const keptMs = (stretchedMs: number): number => {
+    const file = withoutSeat({ id: "id4", peerPort: 0 }, roster);
+    const machine = new HostMachine(setup as unknown as HostSetup, file);
+    const sent = reportToPb({ ...report(host(1), roster, "h1:2379"), stretchedMs });
+    const heard = reportFromPb(
+      rutilepb.HostReport.decode(rutilepb.HostReport.encode(sent).finish()),
+    );
+    const meeting = { report: heard, admission: { isAdmitted: true, seat: undefined } } as const;
+    machine.onAnswer("h1:2379", { ok: true, value: meeting }, at(0));
+    let ms = 0;
+    while (machine.leaderAddress(at(ms)) === "h1:2379") ms += 1000;
+    return ms;
+  };
+  assert.equal([0, 8000, 2 ** 32 - 1].map(keptMs), [3000, 11_000, 33_000]);
 });
 
 test.run();

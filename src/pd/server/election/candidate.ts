@@ -47,7 +47,9 @@ export class Candidate implements Membership, MemberCondition {
   ) {
     this.election = new ElectionState(link, deps.clock);
     this.known = new KnownCluster(options.dataDir, link.options.prefix, deps.logger);
-    this.forwarder = new Forwarder(deps.tls?.client, link.options.leaseMs);
+    this.forwarder = new Forwarder(deps.tls?.client, () =>
+      this.election.stretched(link.options.leaseMs),
+    );
     const role = deps.metrics.gauge({
       name: "service_member_role",
       help: "1 while this PD leads, else 0.",

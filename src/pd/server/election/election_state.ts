@@ -152,7 +152,7 @@ export class ElectionState {
   }
 
   /** Where this PD finds things slow, a holder may be slow too, and may not have been able to say so yet. */
-  private stretched(leaseMs: number): number {
+  stretched(leaseMs: number): number {
     return Math.max(leaseMs, this.link.slowness.neededMs(this.clock.monotonicMs()));
   }
 

@@ -60,7 +60,7 @@ export class Forwarder {
   /** Requests end when the leader has been silent for `silenceMs`. */
   constructor(
     private readonly tls: ClientTls | undefined,
-    private readonly silenceMs: number,
+    private readonly silenceMs: () => number,
   ) {}
 
   /** Sets the leader. Requests to the one before end: a frozen process would hold them forever. */
@@ -128,7 +128,7 @@ export class Forwarder {
       const cancel = (): void => void onward.destroy();
       // The answer to a resignation leaves when the leader is one no longer.
       if (url.startsWith("/pd/api/v1/leader/")) {
-        const timer = startTimer(cancel, RESIGN_MS + this.silenceMs);
+        const timer = startTimer(cancel, RESIGN_MS + this.silenceMs());
         response.once("close", () => timer.stop());
       } else this.running.add(cancel);
       this.checkSoon();
@@ -153,7 +153,7 @@ export class Forwarder {
   private async check(): Promise<void> {
     const { leader } = this;
     if (leader !== undefined && this.running.size > 0) {
-      const reply = await askHealth(leader.channel, this.silenceMs);
+      const reply = await askHealth(leader.channel, this.silenceMs());
       const isSilent = !reply.ok && reply.error.status === status.DEADLINE_EXCEEDED;
       if (isSilent && this.leader === leader) this.follow(undefined);
     }

@@ -6,7 +6,7 @@
 /** A lease outlasts so many delays: the wait for a renewal, its way through etcd, and one that is slower still. */
 const DELAYS_PER_LEASE = 4;
 /** No lease is stretched beyond this, so a slow cluster still replaces a dead leader. */
-const STRETCHED_MAX_MS = 30_000;
+export const STRETCHED_MAX_MS = 30_000;
 /** With it, a verdict about a frozen host still comes within the 10 s that `rutile ctl` waits. */
 const PATIENCE_MAX = 3;
 const MEMORY_MS = 60_000;

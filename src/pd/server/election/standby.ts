@@ -20,6 +20,8 @@ export interface StandbyView {
   /** Empty if none is known; `obstacle` then says why. */
   readonly leaderAddress: string;
   readonly obstacle: string;
+  /** The lease of the leader while the cluster is slow; else 0. */
+  readonly stretchedMs: number;
 }
 
 export interface StandbyPd extends Pd {
@@ -40,6 +42,7 @@ class Standby implements Dispatcher {
   readonly leadership = undefined;
   clusterId = 0n;
   obstacle = "this host has just started";
+  stretchedMs = 0;
   private members: readonly Member[] = [];
   private leading: Member | undefined;
 
@@ -48,9 +51,10 @@ class Standby implements Dispatcher {
     private readonly scheme: string,
   ) {}
 
-  follow({ clusterId, leaderAddress, obstacle, voters }: StandbyView): void {
+  follow({ clusterId, leaderAddress, obstacle, stretchedMs, voters }: StandbyView): void {
     this.clusterId = clusterId;
     this.obstacle = obstacle;
+    this.stretchedMs = stretchedMs;
     this.members = voters.map((it) =>
       memberOf(clusterId, it.name, [`${this.scheme}://${it.address}`]),
     );
@@ -79,15 +83,15 @@ class Standby implements Dispatcher {
   }
 }
 
-/** `silenceMs` is how long a request waits for a silent leader. Rejects with RUTILE:Net:*. */
+/** `silenceMs` is how long a request waits for a silent leader of a quick cluster. Rejects with RUTILE:Net:*. */
 export async function startStandbyPd(
   options: PdOptions,
   silenceMs: number,
   deps: PdDeps,
 ): Promise<StandbyPd> {
   const urls = new OwnUrls(options, deps.tls !== undefined);
-  const standby = new Standby(
-    new Forwarder(deps.tls?.client, silenceMs),
+  const standby: Standby = new Standby(
+    new Forwarder(deps.tls?.client, () => Math.max(silenceMs, standby.stretchedMs)),
     deps.tls ? "https" : "http",
   );
   const health = new PdHealth();

@@ -15,6 +15,8 @@ import { addressOfMember } from "./forward.js";
 export interface ElectedPd extends Pd {
   leads(): boolean;
   leaderAddress(): string | undefined;
+  /** Returns the lease that it needs while etcd or its process is slow; else 0. */
+  stretchedMs(): number;
   memberNames(): string[];
   resign(successor: string): Promise<void>;
   /** Takes a PD off the list of members. */
@@ -95,6 +97,7 @@ export async function startElectedPd(
       const leader = candidate.leader();
       return leader && addressOfMember(leader);
     },
+    stretchedMs: () => Math.ceil(link.slowness.neededMs(deps.clock.monotonicMs())),
     memberNames: () => candidate.all().map(({ name }) => name),
     resign: (successor) => candidate.resign(successor),
     forget: (name) => candidate.forget(name),

@@ -74,7 +74,7 @@ test("a login at a frozen member does not hold up calls to another", async () =>
 });
 
 test("a request that is passed on leaves a silent leader, whatever etcd says", async () => {
-  const forwarder = new Forwarder(undefined, 50);
+  const forwarder = new Forwarder(undefined, () => 50);
   forwarder.follow(memberOf(1n, "frozen", [`http://${FROZEN}`]));
   const follower = createHttpServer((request, response) => forwarder.http(request, response));
   const answer = await fetch(`http://${await listen(follower)}/pd/api/v1/stores`);
