@@ -164,6 +164,12 @@ export class HostAgent {
     return keeper === undefined ? [] : this.survey.facts(keeper.revision, patience);
   }
 
+  /** Calls all other hosts, and returns whether this one goes on. */
+  async meetAll(): Promise<boolean> {
+    await this.survey.meetAll().catch((error: unknown) => this.onFailure(error));
+    return this.machine.phase.kind !== "ended" && !this.deps.signal.aborted;
+  }
+
   /** Returns how far the wall clock is ahead of the voters', or behind if negative; 0 if it is near. Hot path. */
   clockGapMs(wallMs: number): number {
     if (this.mind.file === undefined) return 0;

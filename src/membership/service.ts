@@ -86,6 +86,7 @@ export function hostHooks(
     },
     mayLead: () => agent.mayLead(),
     facts: (patience) => agent.facts(patience),
+    meetAll: () => agent.meetAll(),
     clockGapMs: (wallMs) => agent.clockGapMs(wallMs),
     removeMember: async (name) => {
       const keeper = await keeperOf(agent, deps);

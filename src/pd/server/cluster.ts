@@ -117,6 +117,8 @@ export interface ClusterDeps {
   readonly sendOrder: OrderSink;
   /** Called with the error of a failed write; PD must stop. */
   readonly onFatal: (error: Error) => void;
+  /** See HostHooks.meetAll. */
+  readonly meetHosts?: (() => Promise<boolean>) | undefined;
 }
 
 export type BootstrapOutcome =

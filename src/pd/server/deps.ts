@@ -26,6 +26,8 @@ export interface HostHooks {
   mayLead(): boolean;
   /** Asks the hosts how they are. Never rejects. */
   facts(patience: number): Promise<readonly HostFacts[]>;
+  /** Calls all other hosts. Returns false if this one stops, as when they have gone on without it. Never rejects. */
+  readonly meetAll: () => Promise<boolean>;
   /** Returns how far `wallMs` of this host's clock is ahead of the others', or behind; 0 if it is near. */
   clockGapMs(wallMs: number): number;
 }

@@ -99,17 +99,15 @@ export class StoreRegistry {
   async exchangeMarks({ address, memory, storeId }: MarksReport): Promise<MarksAnswer | Refusal> {
     this.cluster.marks.hear(storeId, memory);
     const known = this.cluster.basic.getStore(storeId);
+    // The marks name it as removed. If it has served in a fork, it would take them to the PD of its side.
+    const removal = known && isRemoved(known.meta) && checkPutStore(known.meta, [known]);
+    if (removal) return this.refused({ ...known.meta, address }, removal);
     if (known === undefined && memory.generation > 0) await this.freeAddress(address);
     const answer = await this.cluster.marks.answer(storeId, memory.generation);
     if (known === undefined || answer.generation === memory.generation) return answer;
-    // An old copy may also be that of a removed store, or of one that runs elsewhere; then the way out
-    // is another.
+    // An old copy may also be that of a store that runs elsewhere; then the way out is another.
     const store = { ...known.meta, address };
-    const wrong = isRemoved(known.meta)
-      ? checkPutStore(store, [known])
-      : isMove(store, known)
-        ? await this.askOldAddress(store, known)
-        : undefined;
+    const wrong = isMove(store, known) ? await this.askOldAddress(store, known) : undefined;
     if (wrong !== undefined) return this.refused(store, wrong);
     const fields = { store_id: storeId, generation: memory.generation, seen: answer.generation };
     this.deps.logger.warn("a store reports from an old copy of its directory", fields);

@@ -205,6 +205,7 @@ export async function startTerm(
       probe: deps.probe ?? storeProbe(deps.tls?.client),
       prng: new Prng(seed),
       sendOrder: deps.sendOrder ?? ((order) => heartbeats.send(order)),
+      meetHosts: deps.hosts?.meetAll,
     },
   );
   const tso = new TsoService(

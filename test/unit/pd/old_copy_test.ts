@@ -1,4 +1,5 @@
 /** A PD on an old copy of its data: which ids and timestamps it hands out, and what it makes of stores. */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, Prng, toHex } from "../../../src/base/index.js";
@@ -44,6 +45,7 @@ class World {
   monotonicMs = 0;
   pd!: RaftCluster;
   readonly stores = new Map<number, StoreMemory>();
+  meetHosts: (() => Promise<boolean>) | undefined;
   private ids!: IdService;
 
   static async open(storeCount: number): Promise<World> {
@@ -76,6 +78,7 @@ class World {
         probe: async () => "gone",
         onFatal: (error) => assert.unreachable(error.message),
         sendOrder: () => {},
+        meetHosts: this.meetHosts,
       },
     );
     await this.ids.reserve();
@@ -88,7 +91,8 @@ class World {
   async report(storeId: number, address = scheduleStore(storeId, {}).meta.address) {
     const memory = this.stores.get(storeId) ?? NO_MEMORY;
     const answer = (await this.pd.exchangeMarks({ storeId, address, memory })) as MarksAnswer;
-    this.stores.set(storeId, { ...memory, marks: mergeMarks(memory.marks, answer.marks) });
+    if ("marks" in answer)
+      this.stores.set(storeId, { ...memory, marks: mergeMarks(memory.marks, answer.marks) });
     return answer;
   }
 
@@ -211,6 +215,64 @@ test("a store that became a tombstone after the copy was made stays out", async 
   await world.report(1);
   await world.start();
   assert.is(await world.register(removed), "store is tombstone");
+});
+
+/** Returns a world whose PD has given up the second store, and PD's data as that store's side has it. */
+async function forked() {
+  const world = await World.open(2);
+  const lost = [...world.stores.keys()][1] as number;
+  const ofLost = await copyOf(world.kv);
+  await world.start();
+  await world.pd.removeStore(lost, { physicallyDestroyed: true });
+  world.pd.tick();
+  await world.report(1);
+  const isBuried = (id: number) => isRemoved((world.pd.basic.getStore(id) as StoreInfo).meta);
+  return { isBuried, lost, ofLost, world };
+}
+
+test("a store that was given up and reports once more still serves the PD of its own side", async () => {
+  const { lost, ofLost, world } = await forked();
+  const answer = await world.report(lost);
+  await world.start(ofLost);
+  assert.is(await world.register(lost), undefined);
+  assert.equal(answer, { kind: "tombstone", message: "store is tombstone" });
+});
+
+test("a store that was given up brings neither the removals nor the numbers of its side", async () => {
+  const { isBuried, lost, world } = await forked();
+  const marks = { ...NO_MEMORY.marks, idEnd: 5_000_000_000, removedStoreIds: [1] };
+  await world.start();
+  world.stores.set(lost, { ...NO_MEMORY, marks });
+  await world.report(lost);
+  assert.equal([isBuried(1), world.pd.marks.rollCall.isOldCopy], [false, false]);
+});
+
+for (const goesOn of [true, false]) {
+  test(`on a store's word a host's PD buries ${goesOn ? "once it has met the others" : "nothing if the host stops"}`, async () => {
+    const { isBuried, lost, ofLost, world } = await forked();
+    let answer = (_goesOn: boolean) => {};
+    world.meetHosts = () => new Promise((resolve) => (answer = resolve));
+    await world.start(ofLost);
+    await world.report(1);
+    assert.not.ok(isBuried(lost));
+    answer(goesOn);
+    await nextTurn();
+    await world.start();
+    assert.is(isBuried(lost), goesOn);
+  });
+}
+
+test("a burial that a restart has cut off is made up for", async () => {
+  const { isBuried, lost, ofLost, world } = await forked();
+  world.meetHosts = () => new Promise(() => {});
+  await world.start(ofLost);
+  await world.report(1);
+  await world.id();
+  world.meetHosts = async () => true;
+  await world.start();
+  await world.report(1);
+  await nextTurn();
+  assert.ok(isBuried(lost));
 });
 
 test("a copy from before the first store does not let a new store found the cluster again", async () => {

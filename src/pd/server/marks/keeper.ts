@@ -11,7 +11,7 @@ import {
   type Region,
   type StoreMemory,
 } from "../../../region/index.js";
-import { type BasicCluster, buriedStore, isRemoved } from "../../core/index.js";
+import { type BasicCluster, buriedStore, isRemoved, type StoreInfo } from "../../core/index.js";
 import { type MarkCounters, RollCall } from "../../id/index.js";
 import {
   generationChange,
@@ -44,6 +44,8 @@ export interface MarkKeeperDeps {
   readonly basic: BasicCluster;
   readonly capabilities: Pick<ClusterCapabilities, "adopt">;
   readonly save: (changes: readonly KvChange[]) => Promise<void>;
+  /** See HostHooks.meetAll. */
+  readonly meetHosts?: (() => Promise<boolean>) | undefined;
 }
 
 export class MarkKeeper {
@@ -95,26 +97,30 @@ export class MarkKeeper {
     return this.rollCall.isOldCopy && this.rollCall.silentStores.some(mayReport);
   }
 
-  /** Takes what a store remembers, and moves PD's numbers beyond it. */
+  /** Takes what a store remembers, and moves PD's numbers beyond it. A removed store has no say. */
   hear(
     storeId: number,
     { highestId, marks, usedCapabilities = [], rawLostTs = 0n }: StoreMemory,
   ): void {
     const { basic, ids, logger } = this.deps;
     const { rollCall } = this;
+    const store = basic.getStore(storeId);
+    if (store !== undefined && isRemoved(store.meta)) return;
     const wasKnown = rollCall.isOldCopy;
     const counters = rollCall.judge(storeId, marks);
     if (counters !== undefined) {
       ids.skipPast(counters.idEnd);
       this.state?.leap(counters);
-      this.buryAll(marks.removedStoreIds);
       const fields = { store_id: storeId, ids_from: ids.lastGiven + 1 };
       if (!wasKnown) logger.warn("pd runs on an old copy of its data; its numbers leap", fields);
     }
-    if (!rollCall.hasHeard(storeId)) this.state?.adopt(marks);
+    if (!rollCall.hasHeard(storeId)) {
+      this.state?.adopt(marks);
+      this.adoptRemovals(marks.removedStoreIds);
+    }
     this.deps.capabilities.adopt(usedCapabilities, rawLostTs);
     this.passId(highestId);
-    if (basic.getStore(storeId) !== undefined) rollCall.noteHeard(storeId);
+    if (store !== undefined) rollCall.noteHeard(storeId);
   }
 
   /** Returns the answer to a store that `hear` has heard, once all that it says is on disk. */
@@ -160,15 +166,29 @@ export class MarkKeeper {
     return generationChange(this.clusterId, storeId, undefined);
   }
 
-  /** A removed store must stay out: after an unsafe recovery it has replicas that others have replaced. */
+  /**
+   * A removed store must stay out: after an unsafe recovery it has replicas that others have replaced.
+   * But that recovery may have given up this PD's host too. Then the host must stop, and these stores must
+   * stay as they are, because only they have the last writes of its side.
+   */
+  private adoptRemovals(storeIds: readonly number[]): void {
+    const { meetHosts } = this.deps;
+    if (meetHosts === undefined) this.buryAll(storeIds);
+    else if (this.presentAmong(storeIds).length > 0)
+      void meetHosts().then((goesOn) => goesOn && this.buryAll(storeIds));
+  }
+
+  private presentAmong(storeIds: readonly number[]): StoreInfo[] {
+    const known = storeIds.flatMap((id) => this.deps.basic.getStore(id) ?? []);
+    return known.filter(({ meta }) => !isRemoved(meta));
+  }
+
   private buryAll(storeIds: readonly number[]): void {
     const { basic, logger, save } = this.deps;
-    for (const id of storeIds) {
-      const store = basic.getStore(id);
-      if (store === undefined || isRemoved(store.meta)) continue;
+    for (const store of this.presentAmong(storeIds)) {
       const buried = buriedStore(store);
       basic.putStore(buried);
-      logger.warn("store was removed after pd's data was copied", { store_id: id });
+      logger.warn("store was removed after pd's data was copied", { store_id: store.meta.id });
       // A failed write ends PD; nothing waits for this one.
       save([storeChange(this.clusterId, buried.meta)]).catch(() => {});
     }
