@@ -28,8 +28,13 @@ async function withServer(
   mode: KeyModeName,
   target: string,
   work: (node: RutileProcess) => Promise<void>,
-): Promise<void> {
-  const keys = { ...KEY_MODES[mode], "backup.continuous": target, "backup.interval": "200ms" };
+  // A stop ends once the backup has all, however slow the machine is.
+  grace = "10m",
+): Promise<string> {
+  const keys = {
+    ...{ ...KEY_MODES[mode], "server.graceful-shutdown-timeout": grace },
+    ...{ "backup.continuous": target, "backup.interval": "200ms" },
+  };
   const config = Object.entries(keys).map(([key, value]) => `${key} = ${JSON.stringify(value)}\n`);
   const node = await startRutile({ config: config.join("") });
   try {
@@ -38,6 +43,7 @@ async function withServer(
   } finally {
     assert.is(await node.stop(), 0, node.output());
   }
+  return node.output();
 }
 
 /** Returns the pairs of a restored directory, as `scan` with these flags shows them. */
@@ -162,6 +168,18 @@ for (const mode of ["V1", "V1TTL"] as const) {
       await raw.close();
     });
     assert.equal(await scanned(await restoredAt(target), "scan", "--no-txn"), ["a=last"]);
+  });
+
+  test(`${mode}: a stop that has no time for the base of the last raw keys warns`, async () => {
+    const target = newDir();
+    const write = async ({ ready: { pd } }: RutileProcess) => {
+      const raw = await connect(pd);
+      await raw.put("a", "last");
+      await raw.close();
+    };
+    const output = await withServer(mode, target, write, "4s");
+    const isKept = (await scanned(await restoredAt(target), "scan", "--no-txn")).length > 0;
+    assert.ok(isKept || output.includes("backup lacks the last changes"), output);
   });
 }
 
