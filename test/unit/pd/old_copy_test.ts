@@ -248,7 +248,8 @@ test("a store that was given up brings neither the removals nor the numbers of i
 });
 
 for (const goesOn of [true, false]) {
-  test(`on a store's word a host's PD buries ${goesOn ? "once it has met the others" : "nothing if the host stops"}`, async () => {
+  const what = goesOn ? "once it has met the others" : "nothing if the host stops";
+  test(`on a store's word a host's PD buries ${what}`, async () => {
     const { isBuried, lost, ofLost, world } = await forked();
     let answer = (_goesOn: boolean) => {};
     world.meetHosts = () => new Promise((resolve) => (answer = resolve));
