@@ -179,10 +179,13 @@ procedure(["Remove or replace a host"], async () => {
   );
   await Promise.all(more.map((line) => machines.of(line).start(line)));
   await machines.voters(1, 2, 3);
+  // One try must do. Its verdict may be no, because replicas are on their way to the new hosts.
+  const throughFifth = STATUS.replace(/--pd \S+/, `--pd 10.0.0.5 --timeout ${LIMIT_MS / 1000}`);
   assert.match(
-    await machines.must(STATUS.replace(/--pd \S+/, `--pd 10.0.0.5 --timeout ${LIMIT_MS / 1000}`)),
-    /10\.0\.0\.4 .*\n10\.0\.0\.5 /,
+    (await machines.run(throughFifth)).out,
+    /May any one host fail now\? .*10\.0\.0\.4 +up [^\n]*\n10\.0\.0\.5 +up /s,
   );
+  await machines.tolerant(STATUS);
   await machines.must(REMOVE);
   assert.is((await third.ended()).code, 0);
   await allGoOn();
