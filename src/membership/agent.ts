@@ -164,10 +164,13 @@ export class HostAgent {
     return keeper === undefined ? [] : this.survey.facts(keeper.revision, patience);
   }
 
-  /** Calls all other hosts, and returns whether this one goes on. */
-  async meetAll(): Promise<boolean> {
-    await this.survey.meetAll().catch((error: unknown) => this.onFailure(error));
-    return this.machine.phase.kind !== "ended" && !this.deps.signal.aborted;
+  /** Calls all other hosts. Returns those that do not answer, or undefined if this one stops. */
+  async meetAll(): Promise<HostRecord[] | undefined> {
+    const silent = await this.survey.meetAll().catch((error: unknown) => {
+      this.onFailure(error);
+      return undefined;
+    });
+    return this.machine.phase.kind === "ended" || this.deps.signal.aborted ? undefined : silent;
   }
 
   /** Returns how far the wall clock is ahead of the voters', or behind if negative; 0 if it is near. Hot path. */

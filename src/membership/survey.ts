@@ -13,7 +13,6 @@ const PROBED_MAX = 16;
 const PROBE_TIMEOUT_MAX_MS = 10_000;
 /** For a question to a host that probes its links before it answers. */
 const SURVEY_TIMEOUT_MS = PROBE_TIMEOUT_MS + 1000;
-/** Long, because a host that is only slow may be the one that knows of a fork. */
 const MEET_ALL_MS = 5000;
 const ROLES = ["PD", "etcd", "store"] as const;
 
@@ -59,10 +58,12 @@ export class HostSurvey {
     return { reachedIds, unreached };
   }
 
-  /** Lets the machine hear every other host that answers. */
-  async meetAll(): Promise<void> {
+  /** Lets the machine hear every other host that answers, and returns the rest. */
+  async meetAll(): Promise<HostRecord[]> {
     const { machine, scene } = this.mind;
-    await Promise.all(machine.others(scene()).map((host) => this.ask(host, 0, MEET_ALL_MS)));
+    const hosts = machine.others(scene());
+    const answers = await Promise.all(hosts.map((host) => this.ask(host, 0, MEET_ALL_MS)));
+    return hosts.filter((_, at) => answers[at] === undefined);
   }
 
   /** For the verdict whether a host may fail. A copy of PD's data has got at least to `revision`. */

@@ -35,6 +35,8 @@ export interface Refusal {
   readonly message: string;
 }
 
+export const TOMBSTONE: Refusal = { kind: "tombstone", message: "store is tombstone" };
+
 const VERSION = /^v?\d+\.\d+\.\d+(?:[-+][0-9A-Za-z.+-]*)?$/;
 
 /** How a store is removed when no other one takes its place. */
@@ -54,9 +56,7 @@ export function checkPutStore(
   known: readonly StoreInfo[],
 ): Refusal | undefined {
   const same = known.find((other) => other.meta.id === store.id);
-  if (same !== undefined && isRemoved(same.meta)) {
-    return { kind: "tombstone", message: "store is tombstone" };
-  }
+  if (same !== undefined && isRemoved(same.meta)) return TOMBSTONE;
   if (store.id === 0) {
     return { kind: "invalid", message: `invalid put store ${storeText(store)}` };
   }
@@ -181,7 +181,7 @@ export function storeAfterHeartbeat(
   seenMs: number,
 ): StoreInfo | Refusal {
   if (known === undefined) return { kind: "unknown", message: `store ${id} not found` };
-  if (isRemoved(known.meta)) return { kind: "tombstone", message: "store is tombstone" };
+  if (isRemoved(known.meta)) return TOMBSTONE;
   // The record was rebuilt from the store's data; the refusal makes the store register.
   if (!hasRegistered(known.meta))
     return { kind: "unknown", message: `store ${id} must register again` };

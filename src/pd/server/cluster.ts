@@ -65,6 +65,7 @@ import {
   storeRemoval,
 } from "../storage/index.js";
 import { ClusterCapabilities } from "./capabilities.js";
+import type { HostHooks } from "./deps.js";
 import type { StoreProbe } from "./grpc/store_probe.js";
 import type { IdService } from "./id.js";
 import { MarkKeeper } from "./marks/keeper.js";
@@ -117,8 +118,7 @@ export interface ClusterDeps {
   readonly sendOrder: OrderSink;
   /** Called with the error of a failed write; PD must stop. */
   readonly onFatal: (error: Error) => void;
-  /** See HostHooks.meetAll. */
-  readonly meetHosts?: (() => Promise<boolean>) | undefined;
+  readonly meetHosts?: HostHooks["meetAll"] | undefined;
 }
 
 export type BootstrapOutcome =

@@ -19,6 +19,7 @@ import {
   registeredStore,
   type StoreDescriptor,
   type StoreInfo,
+  TOMBSTONE,
 } from "../core/index.js";
 import type { Coordinator, ScheduleConfig } from "../schedule/index.js";
 import { type KvChange, storeChange } from "../storage/index.js";
@@ -97,11 +98,13 @@ export class StoreRegistry {
 
   /** Answers the report by which a store begins its registration, and repeats later. */
   async exchangeMarks({ address, memory, storeId }: MarksReport): Promise<MarksAnswer | Refusal> {
-    this.cluster.marks.hear(storeId, memory);
     const known = this.cluster.basic.getStore(storeId);
     // The marks name it as removed. If it has served in a fork, it would take them to the PD of its side.
-    const removal = known && isRemoved(known.meta) && checkPutStore(known.meta, [known]);
-    if (removal) return this.refused({ ...known.meta, address }, removal);
+    if (known !== undefined && isRemoved(known.meta)) {
+      this.deps.logger.warn("a removed store reports", { store_id: storeId, address });
+      return TOMBSTONE;
+    }
+    this.cluster.marks.hear(storeId, memory);
     if (known === undefined && memory.generation > 0) await this.freeAddress(address);
     const answer = await this.cluster.marks.answer(storeId, memory.generation);
     if (known === undefined || answer.generation === memory.generation) return answer;

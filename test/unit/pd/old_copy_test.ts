@@ -8,6 +8,7 @@ import { afterCollected, NO_GC_STATE } from "../../../src/pd/gc/index.js";
 import { ID_ALLOC_STEP } from "../../../src/pd/id/index.js";
 import { SCHEDULE_DEFAULTS } from "../../../src/pd/schedule/index.js";
 import { RaftCluster } from "../../../src/pd/server/cluster.js";
+import type { HostHooks, SilentHost } from "../../../src/pd/server/deps.js";
 import { IdService } from "../../../src/pd/server/id.js";
 import type { Kv, KvChange } from "../../../src/pd/storage/index.js";
 import { TsoAllocator } from "../../../src/pd/tso/index.js";
@@ -45,7 +46,7 @@ class World {
   monotonicMs = 0;
   pd!: RaftCluster;
   readonly stores = new Map<number, StoreMemory>();
-  meetHosts: (() => Promise<boolean>) | undefined;
+  meetHosts: HostHooks["meetAll"] | undefined;
   private ids!: IdService;
 
   static async open(storeCount: number): Promise<World> {
@@ -247,21 +248,55 @@ test("a store that was given up brings neither the removals nor the numbers of i
   assert.equal([isBuried(1), world.pd.marks.rollCall.isOldCopy], [false, false]);
 });
 
-for (const goesOn of [true, false]) {
-  const what = goesOn ? "once it has met the others" : "nothing if the host stops";
-  test(`on a store's word a host's PD buries ${what}`, async () => {
+test("a store that remembers itself as removed, by the word of an older PD, buries nobody", async () => {
+  const { isBuried, lost, ofLost, world } = await forked();
+  const marks = { ...NO_MEMORY.marks, removedStoreIds: [1, lost] };
+  world.stores.set(lost, { ...NO_MEMORY, marks });
+  await world.start(ofLost);
+  assert.is(await world.register(lost), undefined);
+  assert.equal([isBuried(1), isBuried(lost)], [false, false]);
+});
+
+const hostOf = (storeId: number) => ({
+  address: `host-${storeId}:2379`,
+  storeAddress: scheduleStore(storeId, {}).meta.address,
+});
+
+for (const [when, silentOf, buries] of [
+  ["all hosts answer", () => [], true],
+  ["only the host of that store is silent", (lost: number) => [hostOf(lost)], true],
+  ["another host is silent", (lost: number) => [hostOf(1), hostOf(lost)], false],
+  ["a host without a store is silent", () => [{ ...hostOf(9), storeAddress: "" }], false],
+  ["its host stops", () => undefined, false],
+] as const) {
+  test(`on a store's word a host's PD buries ${buries ? "a store" : "nothing"} if ${when}`, async () => {
     const { isBuried, lost, ofLost, world } = await forked();
-    let answer = (_goesOn: boolean) => {};
-    world.meetHosts = () => new Promise((resolve) => (answer = resolve));
+    let answer = () => {};
+    world.meetHosts = () => new Promise((resolve) => (answer = () => resolve(silentOf(lost))));
     await world.start(ofLost);
     await world.report(1);
     assert.not.ok(isBuried(lost));
-    answer(goesOn);
+    answer();
     await nextTurn();
     await world.start();
-    assert.is(isBuried(lost), goesOn);
+    assert.is(isBuried(lost), buries);
   });
 }
+
+test("later reports ask a silent host again, one meeting at a time, until it answers", async () => {
+  const { isBuried, lost, ofLost, world } = await forked();
+  const meetings: ((silent: SilentHost[]) => void)[] = [];
+  world.meetHosts = () => new Promise((resolve) => meetings.push(resolve));
+  await world.start(ofLost);
+  for (const [at, silent] of [[hostOf(1)], [hostOf(1)], []].entries()) {
+    await world.reportAll();
+    assert.equal([meetings.length, isBuried(lost)], [at + 1, false]);
+    meetings[at]?.(silent);
+    await nextTurn();
+  }
+  await world.report(1);
+  assert.equal([meetings.length, isBuried(lost)], [3, true]);
+});
 
 test("a burial that a restart has cut off is made up for", async () => {
   const { isBuried, lost, ofLost, world } = await forked();
@@ -269,7 +304,7 @@ test("a burial that a restart has cut off is made up for", async () => {
   await world.start(ofLost);
   await world.report(1);
   await world.id();
-  world.meetHosts = async () => true;
+  world.meetHosts = async () => [];
   await world.start();
   await world.report(1);
   await nextTurn();

@@ -2,7 +2,7 @@
  * Exchanges marks with the stores (region/marks.ts): applies the rules of ../../id/roll_call.ts to
  * PD's numbers, and keeps the generation of each store. Not here: calls to stores (messenger.ts).
  */
-import { assert, type Clock, type Logger, NANOS_PER_MS } from "../../../base/index.js";
+import { assert, type Clock, NANOS_PER_MS } from "../../../base/index.js";
 import {
   highestIdOf,
   type Marks,
@@ -11,7 +11,7 @@ import {
   type Region,
   type StoreMemory,
 } from "../../../region/index.js";
-import { type BasicCluster, buriedStore, isRemoved, type StoreInfo } from "../../core/index.js";
+import { isRemoved } from "../../core/index.js";
 import { type MarkCounters, RollCall } from "../../id/index.js";
 import {
   generationChange,
@@ -21,10 +21,10 @@ import {
   loadEtcdRevision,
   loadGenerations,
   loadTimestamp,
-  storeChange,
 } from "../../storage/index.js";
 import type { ClusterCapabilities } from "../capabilities.js";
 import type { IdService } from "../id.js";
+import { RememberedRemovals, type RemovalDeps } from "./removals.js";
 
 /** What PD has besides ids that an old copy turns back. */
 export interface MarkedState {
@@ -36,20 +36,16 @@ export interface MarkedState {
   adopt(marks: Marks): void;
 }
 
-export interface MarkKeeperDeps {
+export interface MarkKeeperDeps extends RemovalDeps {
   readonly kv: Kv;
   readonly clock: Clock;
-  readonly logger: Logger;
   readonly ids: IdService;
-  readonly basic: BasicCluster;
   readonly capabilities: Pick<ClusterCapabilities, "adopt">;
-  readonly save: (changes: readonly KvChange[]) => Promise<void>;
-  /** See HostHooks.meetAll. */
-  readonly meetHosts?: (() => Promise<boolean>) | undefined;
 }
 
 export class MarkKeeper {
   readonly rollCall: RollCall;
+  private readonly removals: RememberedRemovals;
   private state: MarkedState | undefined;
   /** Invariant: a generation only grows. */
   private readonly generations: Map<number, number>;
@@ -74,6 +70,7 @@ export class MarkKeeper {
       ageMs,
     );
     this.generations = loadGenerations(kv, clusterId);
+    this.removals = new RememberedRemovals(clusterId, deps);
     ids.beforeEach(() => this.leapIfSilent());
   }
 
@@ -116,8 +113,9 @@ export class MarkKeeper {
     }
     if (!rollCall.hasHeard(storeId)) {
       this.state?.adopt(marks);
-      this.adoptRemovals(marks.removedStoreIds);
+      this.removals.note(storeId, marks.removedStoreIds);
     }
+    this.removals.settle();
     this.deps.capabilities.adopt(usedCapabilities, rawLostTs);
     this.passId(highestId);
     if (store !== undefined) rollCall.noteHeard(storeId);
@@ -164,34 +162,6 @@ export class MarkKeeper {
   forget(storeId: number): KvChange {
     this.generations.delete(storeId);
     return generationChange(this.clusterId, storeId, undefined);
-  }
-
-  /**
-   * A removed store must stay out: after an unsafe recovery it has replicas that others have replaced.
-   * But that recovery may have given up this PD's host too. Then the host must stop, and these stores must
-   * stay as they are, because only they have the last writes of its side.
-   */
-  private adoptRemovals(storeIds: readonly number[]): void {
-    const { meetHosts } = this.deps;
-    if (meetHosts === undefined) this.buryAll(storeIds);
-    else if (this.presentAmong(storeIds).length > 0)
-      void meetHosts().then((goesOn) => goesOn && this.buryAll(storeIds));
-  }
-
-  private presentAmong(storeIds: readonly number[]): StoreInfo[] {
-    const known = storeIds.flatMap((id) => this.deps.basic.getStore(id) ?? []);
-    return known.filter(({ meta }) => !isRemoved(meta));
-  }
-
-  private buryAll(storeIds: readonly number[]): void {
-    const { basic, logger, save } = this.deps;
-    for (const store of this.presentAmong(storeIds)) {
-      const buried = buriedStore(store);
-      basic.putStore(buried);
-      logger.warn("store was removed after pd's data was copied", { store_id: store.meta.id });
-      // A failed write ends PD; nothing waits for this one.
-      save([storeChange(this.clusterId, buried.meta)]).catch(() => {});
-    }
   }
 
   private passId(id: number): void {
