@@ -2,10 +2,10 @@
  * The calls of a client on raw pairs, over any number of regions, against any server that speaks TiKV's
  * protocol. What follows when a write gets no answer is decided in region/request.ts.
  */
-import { EMPTY_BYTES } from "../../base/index.js";
+import { EMPTY_BYTES, equalBytes } from "../../base/index.js";
 import { toNumberSaturating } from "../../pb/index.js";
 import { mapKey } from "../arguments.js";
-import { refusal } from "../errors.js";
+import { ClientError, refusal } from "../errors.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
 import { NO_SNAPSHOT } from "../option_rules.js";
 import { BATCH_KEYS_MAX } from "../options.js";
@@ -128,17 +128,38 @@ export class RawPairs implements PairAccess {
       const again = { ...swap, expected: result.previous };
       result = await this.#swapBytes(again, { ...options, timeoutMs: op.leftMs() });
     }
+    const { previous, swapped } = result;
+    if (swapped && swap.value === undefined && previous !== undefined)
+      await this.#confirmDeleted(swap.key, previous, { ...options, timeoutMs: op.leftMs() });
     return result;
+  }
+
+  /** A TiKV that does not know the field `delete` reports success too, and writes the value again. */
+  async #confirmDeleted(key: Uint8Array, value: Uint8Array, options: PutOptions): Promise<void> {
+    if (!this.#requests.parts.sender.hasForeignStore) return;
+    const left = await this.get(key, options);
+    if (left === undefined || !equalBytes(left, value)) return;
+    throw new ClientError(
+      "RUTILE:Client:Undetermined",
+      "the key still has its value after a swap that deletes: either the store cannot delete by a " +
+        "swap, and has kept the value without its expiry, or somebody has written it again",
+      { remedy: "On such a store, use delete()." },
+    );
   }
 
   async #swapBytes(
     { expected, key, value }: Omit<Swap, "matches">,
     options: PutOptions,
   ): Promise<CasResult> {
+    // A store that does not know the field `delete` writes this, so a deletion sends the old value.
+    const sent = value ?? expected;
+    if (sent === undefined) {
+      const previous = await this.get(key, options);
+      return { swapped: previous === undefined, previous };
+    }
     const body = {
       key,
-      // A store that does not know the field `delete` then leaves the value as it is.
-      value: value ?? expected ?? EMPTY_BYTES,
+      value: sent,
       previousNotExist: expected === undefined,
       previousValue: expected ?? EMPTY_BYTES,
       cf: this.#requests.options.cf,

@@ -105,6 +105,11 @@ export class RegionSender {
     this.#searches = new LeaderSearches({ ...deps, ask: this.#sendProbe.bind(this) });
   }
 
+  /** Whether requests may have gone to a store that is not Rutile's. */
+  get hasForeignStore(): boolean {
+    return this.#deps.stores.hasForeign;
+  }
+
   /**
    * Returns the store's answer or RELOAD. The answer has no region error and, for raw commands, no
    * other error; the caller handles the key errors of transactional commands. Throws ClientError.

@@ -74,6 +74,11 @@ export class StoreCache {
     return false;
   }
 
+  /** Whether a store that was asked for is not known to be Rutile's. */
+  get hasForeign(): boolean {
+    return [...this.#withoutIds.values()].includes(Infinity);
+  }
+
   /** Removes a store's address: the next resolve() asks PD. */
   forget(storeId: number): void {
     this.#addresses.delete(storeId);

@@ -362,4 +362,25 @@ test("calls of client.pd are repeated while PD is unavailable, but not when it r
       assert.is(reply.ok || reply.error.kind, "unavailable");
   }));
 
+test("a store that cannot delete by a swap gives an error, and gets no key that was absent", () =>
+  withCluster(async ({ client, cluster }) => {
+    await client.put("a", "1");
+    const kept = /^RUTILE:Client:Undetermined: .*cannot delete by a swap.*use delete\(\)/;
+    assert.match(await rejection(client.compareAndDelete("a", "1")), kept);
+    assert.match(await rejection(client.getAndDelete("a")), kept);
+    assert.is((await client.compareAndDelete("a", "2")).deleted, false);
+    assert.is(await client.getAndDelete("absent"), undefined);
+    assert.is(cluster.get(Buffer.from("absent")), undefined);
+  }));
+
+test("a TiKV that can delete by a swap is believed", () =>
+  withCluster(async ({ client, cluster, stores }) => {
+    await client.put("a", "1");
+    (stores[0] as Store).script = (command) => {
+      if (command === "RawGet") cluster.delete(Buffer.from("a"));
+      return undefined;
+    };
+    assert.is((await client.compareAndDelete("a", "1")).deleted, true);
+  }));
+
 test.run();
