@@ -106,7 +106,7 @@ export class Forwarder {
     else onward.once("data", (answer: object) => reply?.(null, answer));
   }
 
-  /** Browsers are sent to the leader's page; requests of the API are passed on. */
+  /** Passes on the page too, because a browser may not be able to reach the leader's address. */
   http(
     request: IncomingMessage,
     response: ServerResponse,
@@ -119,10 +119,7 @@ export class Forwarder {
       else sendJson(response, 503, `${NO_LEADER_HTTP}: ${obstacle}`);
     };
     if (leader === undefined || FORWARDED in request.headers) fail();
-    else if (!url.startsWith("/pd/")) {
-      const location = `${tls === undefined ? "http" : "https"}://${leader.address}/`;
-      response.writeHead(307, { location }).end();
-    } else {
+    else {
       const headers = { [FORWARDED]: "1", "transfer-encoding": "chunked" };
       const onward = openHttp(leader.address, url, { method, headers }, tls);
       const cancel = (): void => void onward.destroy();

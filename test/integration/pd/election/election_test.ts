@@ -79,8 +79,8 @@ test("a follower names the leader, refuses its work, and passes on etcd's API", 
   assert.ok(snapshot.error === undefined && snapshot.messages.length > 0);
 });
 
-test("a follower passes on HTTP, sends browsers to the leader, and shows its own metrics", async () => {
-  const [leader, follower] = await roles();
+test("a follower passes on HTTP and the page, and shows its own metrics", async () => {
+  const [, follower] = await roles();
   const ask = (path: string, init?: RequestInit) =>
     fetch(`http://${follower.address}${path}`, init);
   const change = { method: "POST", body: '{"leader-schedule-limit": 7}' };
@@ -94,10 +94,14 @@ test("a follower passes on HTTP, sends browsers to the leader, and shows its own
       .status,
     403,
   );
-  assert.is(
-    (await ask("/", { redirect: "manual" })).headers.get("location"),
-    `http://${leader.address}/`,
-  );
+  const page = await ask("/");
+  assert.is(page.url, `http://${follower.address}/dashboard/`);
+  assert.match(await page.text(), "<title>Rutile</title>");
+  assert.match(page.headers.get("content-security-policy") ?? "", "default-src 'none'");
+  assert.is((await ask("/dashboard/", { method: "HEAD" })).status, 200);
+  assert.is((await ask("/dashboard/api/overview")).status, 200);
+  const foreign = { headers: { origin: "http://other.test" } };
+  assert.is((await ask("/dashboard/api/overview", foreign)).status, 403);
   assert.match(await (await ask("/metrics")).text(), 'service_member_role{service="PD"} 0');
 });
 
