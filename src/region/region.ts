@@ -124,7 +124,10 @@ export function equalRegions(a: Region, b: Region): boolean {
  * Returns whether the voters on the `live` stores can elect a leader and commit. In a joint state,
  * both the old and the new voters need their majority.
  */
-export function hasMajority({ peers }: Region, live: Pick<ReadonlySet<number>, "has">): boolean {
+export function hasMajority(
+  { peers }: Pick<Region, "peers">,
+  live: Pick<ReadonlySet<number>, "has">,
+): boolean {
   const isMajority = (joint: PeerRole): boolean => {
     const voters = peers.filter(({ role }) => role === PEER_ROLE.voter || role === joint);
     return 2 * voters.filter(({ storeId }) => live.has(storeId)).length > voters.length;

@@ -5,6 +5,7 @@
 import type { Command } from "commander";
 import { ToolError } from "../../base/index.js";
 import type { PdClient } from "../../pd_client/index.js";
+import { hasMajority, PEER_ROLE, type PeerRole } from "../../region/index.js";
 import { sleep } from "../../timers/index.js";
 import { askPd } from "../../transfer/index.js";
 import { countFrom, idOf } from "./arguments.js";
@@ -22,7 +23,8 @@ interface StoreStatus {
 interface Peer {
   readonly id: number;
   readonly store_id: number;
-  readonly is_learner?: boolean;
+  /** Missing for a voter. */
+  readonly role?: PeerRole;
 }
 
 interface RegionStatus {
@@ -43,16 +45,15 @@ async function regionsAt(pd: PdClient, path: string): Promise<readonly RegionSta
 }
 
 /** Returns whether the voters on other stores that keep up are a majority. */
-function survives(region: RegionStatus, without: ReadonlySet<number>): boolean {
-  const voters = (region.peers ?? []).filter(({ is_learner }) => is_learner !== true);
+export function survives(region: RegionStatus, without: ReadonlySet<number>): boolean {
   const lagging = [
     ...(region.pending_peers ?? []),
     ...(region.down_peers ?? []).map(({ peer }) => peer),
-  ];
-  const well = voters.filter(
-    ({ id, store_id }) => !without.has(store_id) && !lagging.some((peer) => peer.id === id),
-  );
-  return well.length > voters.length / 2;
+  ].map(({ store_id }) => store_id);
+  const peers = (region.peers ?? []).map(({ id, role = PEER_ROLE.voter, store_id }) => {
+    return { id, role, storeId: store_id };
+  });
+  return hasMajority({ peers }, { has: (id) => !without.has(id) && !lagging.includes(id) });
 }
 
 /** Checks a store that is being drained for what keeps it from stopping. */
