@@ -5,7 +5,8 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { DATA_DIR_DEFAULT, DATA_DIR_VARIABLE, type FlagValue } from "../config/index.js";
 
 /** The description of `rutile ctl`, for help that does not load it. */
-export const CTL_DESCRIPTION = "inspect a cluster: raw pairs, transactions, stores, regions, GC";
+export const CTL_DESCRIPTION =
+  "work with the keys of a cluster or a directory, back it up, and run it";
 
 /** Where `up` keeps its data. */
 export const UP_DIR_DEFAULT = `${DATA_DIR_DEFAULT}/up`;

@@ -1,6 +1,5 @@
 /**
- * `rutile ctl`: shows the state of a cluster, reads and writes raw pairs, and resolves locks that
- * dead transactions left. It uses only the wire protocols, so it works with any TiKV and PD. An
+ * `rutile ctl`: its flags and its commands. Most use only the wire protocols, so they work with any TiKV and PD. An
  * error is one line on stderr and exit code 1, wrong usage 2.
  */
 import { type Command, Option } from "commander";
@@ -53,6 +52,28 @@ Examples:
   rutile ctl drain 1                                     empty store 1 of leaders before it is restarted
   rutile ctl raft 2                                      the log of region 2 on each of its stores`;
 
+const COMMANDS_BY_TASK = {
+  "Read and write keys:": [addRawCommands, addWatchCommand],
+  "Look after jobs and locks of programs:": [addQueueCommands, addLockCommands],
+  "Copy, back up and undo:": [addDataCommands, addBackupCommands],
+  "See how the cluster is:": [addStatusCommand, addPageCommand, addClusterCommands],
+  "Change hosts, stores and settings:": [
+    addHostCommands,
+    addMemberCommands,
+    addStoreCommands,
+    addDrainCommands,
+    addConfigCommands,
+  ],
+  "Balance Regions and free space:": [
+    addOperatorCommands,
+    addSchedulerCommands,
+    addGcCommands,
+    addCompactCommand,
+  ],
+  "Look into transactions and replicas:": [addTxnCommands, addRaftCommand, addReplicaCommands],
+  "Recover from a loss:": [addRecoverCommand, addUnsafeCommands],
+};
+
 const PD_DEFAULT: readonly string[] = ["127.0.0.1:2379"];
 
 /** `region` has a flag of the same name, whose value arrives here too: see CtlContext.takeKey. */
@@ -98,27 +119,9 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
     .addHelpText("after", HELP);
   const context = new CtlContext(ctl, io);
   ctl.hook("postAction", () => context.close());
-  addStatusCommand(ctl, context);
-  addRawCommands(ctl, context);
-  addWatchCommand(ctl, context);
-  addQueueCommands(ctl, context);
-  addLockCommands(ctl, context);
-  addDataCommands(ctl, context);
-  addBackupCommands(ctl, context);
-  addPageCommand(ctl, context);
-  addTxnCommands(ctl, context);
-  addHostCommands(ctl, context);
-  addMemberCommands(ctl, context);
-  addClusterCommands(ctl, context);
-  addStoreCommands(ctl, context);
-  addDrainCommands(ctl, context);
-  addOperatorCommands(ctl, context);
-  addSchedulerCommands(ctl, context);
-  addConfigCommands(ctl, context);
-  addGcCommands(ctl, context);
-  addRaftCommand(ctl, context);
-  addReplicaCommands(ctl, context);
-  addCompactCommand(ctl, context);
-  addRecoverCommand(ctl, context);
-  addUnsafeCommands(ctl, context);
+  for (const [task, adders] of Object.entries(COMMANDS_BY_TASK)) {
+    ctl.commandsGroup(task);
+    for (const add of adders) add(ctl, context);
+  }
+  ctl.commandsGroup("Help:").helpCommand(true);
 }

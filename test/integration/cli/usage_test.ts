@@ -24,6 +24,13 @@ test("--version and --help answer on stdout and exit 0", async () => {
   assert.ok(startHelp.stdout.includes("--pd-endpoints"));
 });
 
+test("the help of ctl has each command under a task", async () => {
+  const { stdout } = await runRutile(["ctl", "--help"]);
+  assert.match(stdout, /^Read and write keys:\n {2}get /m);
+  assert.match(stdout, /^Recover from a loss:\n {2}pd .*\n {2}unsafe /m);
+  assert.not.match(stdout, /^Commands:/m);
+});
+
 /** Arguments → exit code and all of stderr. */
 const WRONG: readonly (readonly [readonly string[], number, string])[] = [
   [["strat"], 2, "rutile: unknown command 'strat' (Did you mean start?); see rutile --help\n"],
