@@ -13,7 +13,7 @@ const MINOR_MIN = 4;
 const VERSION_TIMEOUT_MS = 30_000;
 const INSTALL =
   "install etcd 3.4 or newer (Debian and Ubuntu: `systemctl mask etcd && apt-get install etcd-server`; " +
-  "others: https://etcd.io/docs/latest/install), or name the program in etcd.program";
+  "macOS: `brew install etcd`; others: https://etcd.io/docs/latest/install), or name the program in etcd.program";
 
 /**
  * etcd refuses to start if a variable sets what a flag sets, and other variables would change it unseen. It would
