@@ -58,10 +58,13 @@ test("openssl accepts the chain by its strict rules", () => {
   writeFileSync(caPath, authority.cert);
   writeFileSync(certPath, server.cert);
   const run = (...args: string[]): string => execFileSync("openssl", args, { encoding: "utf8" });
-  const strict = ["-x509_strict", "-purpose", "sslserver", "-verify_hostname", "localhost"];
+  const strict = ["-x509_strict", "-purpose", "sslserver"];
   const answer = run("verify", ...strict, "-CAfile", caPath, certPath);
   assert.match(answer, /server\.pem: OK/);
-  assert.match(run("x509", "-in", certPath, "-noout", "-text"), /prime256v1/);
+  const described = run("x509", "-in", certPath, "-noout", "-text");
+  assert.match(described, /prime256v1/);
+  // The LibreSSL of macOS has no -verify_hostname.
+  assert.match(described, /DNS:localhost\b/);
 });
 
 test.run();
