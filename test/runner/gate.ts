@@ -4,10 +4,12 @@
  *
  *   node gate.js always | overlapping | portable
  *   node gate.js portable-for | called-for     for the changed paths on standard input, one on each line
+ *   node gate.js differing BASE                those of these paths that work differently from that commit
  */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { calledFor } from "./called_for.js";
+import { workingDifferently } from "./changes.js";
 import { jobsFor } from "./jobs.js";
 
 export const SETS = {
@@ -91,8 +93,9 @@ export function runsCalledFor(paths: readonly string[]): string[] {
   );
 }
 
-function filtersOf(what: string | undefined): readonly string[] {
+function filtersOf([what, base = "HEAD"]: readonly string[]): readonly string[] {
   const paths = (): string[] => readFileSync(0, "utf8").split("\n");
+  if (what === "differing") return workingDifferently(process.cwd(), base, paths());
   if (what === "called-for") return runsCalledFor(paths());
   if (what === "portable-for") return portableFor(paths());
   if (what === "always" || what === "overlapping" || what === "portable") return SETS[what];
@@ -100,5 +103,5 @@ function filtersOf(what: string | undefined): readonly string[] {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  for (const filter of filtersOf(process.argv[2])) console.log(filter);
+  for (const filter of filtersOf(process.argv.slice(2))) console.log(filter);
 }

@@ -7,12 +7,14 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { workingDifferently } from "../runner/changes.js";
 import { tmpDir } from "../support/tmp.js";
 import { textOf } from "../tidy/sources.js";
 
 /** Each changed path calls for a test of its name. The run of those ends as CALLED says. */
 const NODE = `case "$*" in
   *gate.js\\ called-for) sed '/^$/d; s/^/for-/'; exit "\${CHOICE:-0}" ;;
+  *gate.js\\ differing*) grep -v reworded; exit 0 ;;
   *gate.js\\ portable-for) grep portable; exit 0 ;;
   *gate.js*) echo "$2" ;;
   *--list*) ;;
@@ -24,7 +26,7 @@ const IDLE = ["apt-get", "ldconfig", "micromamba", "rclone", "sudo", "weed"];
 const HOUR_SECONDS = 3600;
 
 class Repository {
-  private readonly root = tmpDir("gate");
+  readonly root = tmpDir("gate");
   private readonly env = { PATH: `${this.root}/build/bin:${process.env.PATH}`, HOME: this.root };
 
   constructor() {
@@ -104,9 +106,39 @@ test("RUTILE_BASE and origin/main come first; new files count, and both names of
   assert.equal(repository.gate({ RUTILE_BASE: "HEAD" }).end, [0, "13 passed, 0 failed"]);
   repository.git(["mv", "old", "moved"]);
   repository.write("portable");
+  repository.write("reworded");
   const { called, stdout } = repository.gate({ RUTILE_BASE: "HEAD" });
   assert.is(called, "for-moved for-old for-portable");
   assert.match(stdout, "portable, on Node 22");
+});
+
+test("a file counts unless only its place, its paths, its comments or its types have changed", () => {
+  const filler = Array.from({ length: 20 }, (_, at) => `export const n${at} = ${at};\n`).join("");
+  const program = (head: string, body: string) => `${head}\n${filler}export ${body}\n`;
+  const imports = 'import { a } from "./a.js";\nimport { b } from "./b.js";';
+  const moved = 'import { b } from "../b.js";\n// Why.\nimport { a } from "./x/a.js";';
+  const files: Record<string, readonly [old: string, text: string]> = {
+    "src/reassigned.ts": [program(imports, "const c = a + b;"), program(moved, "let c = a + b;")],
+    "src/typed.ts": [program(imports, "let c = a + b;"), program(moved, "let c: 1 = a+b;")],
+    "src/swapped.ts": [program(imports, "let c = a - b;"), program(moved, "let c = b - a;")],
+    "test/tag_test.ts": ["/**\n * @variants A=1\n */", "/**\n * @variants A=1,2\n */"],
+    "assembly/wider.ts": ["let a: u32;", "let a: u64;"],
+    "docs/linked.md": ["[a](docs/a.md)", "[a](docs/guide/a.md)"],
+  };
+  const repository = new Repository();
+  for (const [path, [old]] of Object.entries(files)) repository.write(path, old);
+  repository.write("src/from.ts", program("", "let same;"));
+  repository.commit("src/gone.ts", 0);
+  for (const [path, [, text]] of Object.entries(files)) repository.write(path, text);
+  const paths = [...Object.keys(files), "src/from.ts", "src/to.ts", "src/gone.ts", "src/new.ts"];
+  const differing = () => workingDifferently(repository.root, "HEAD", paths);
+  assert.equal(differing(), paths, "without a move, another path is another file");
+  repository.git(["mv", "src/from.ts", "src/to.ts"]);
+  repository.git(["rm", "-q", "src/gone.ts"]);
+  assert.equal(differing(), [
+    ...["src/reassigned.ts", "src/swapped.ts", "test/tag_test.ts", "assembly/wider.ts"],
+    ...["src/gone.ts", "src/new.ts"],
+  ]);
 });
 
 test("resume keeps what has passed only while the files are the same", () => {

@@ -1,0 +1,57 @@
+/**
+ * Tells a file that works differently from one that only reads differently, so that moving a folder or
+ * rewording its comments does not call for all its tests. The compiler and the tidy tests check such a change.
+ */
+import { execFileSync } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { transformSync } from "esbuild";
+
+const OUTPUT_BYTES_MAX = 64 << 20;
+/** Types of AssemblyScript are part of its programs, so its files compare as text. */
+const TYPESCRIPT = /^(src|test|bench)\/.*\.ts$/;
+/** What the runner reads in the head comment of a test. */
+const TAGS = /^ \* @\w+.*|^\/\*\*.* @\w+.*/gm;
+const FOLDERS_OF_A_PATH = /(?:\.\.?|\b(?:assembly|docs|src|test))\/(?:[\w.-]+\/)*/g;
+const IMPORT = /^(import|export)\b.*from"[^"]*"$/s;
+
+/** Returns the JavaScript of a file without comments, and its imports in one order. */
+function programOf(text: string, withPaths: (code: string) => string): string {
+  const { code } = transformSync(text, {
+    loader: "ts",
+    minifyWhitespace: true,
+    legalComments: "none",
+    tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
+  });
+  const statements = withPaths(code).trimEnd().split(";");
+  const imports = statements.filter((statement) => IMPORT.test(statement)).sort();
+  const rest = statements.filter((statement) => !IMPORT.test(statement));
+  return [...(text.match(TAGS) ?? []), ...imports, ...rest].join(";");
+}
+
+/** Where files have moved, paths compare by their last part. */
+export function worksAlike(path: string, old: string, text: string, haveMoved: boolean): boolean {
+  const withPaths = (code: string) => (haveMoved ? code.replace(FOLDERS_OF_A_PATH, "") : code);
+  // Bytes that are no text cannot be compared as text.
+  if (text.includes("\ufffd")) return false;
+  if (withPaths(old) === withPaths(text)) return true;
+  return TYPESCRIPT.test(path) && programOf(old, withPaths) === programOf(text, withPaths);
+}
+
+/** Returns the `paths` of the repository at `root` but those that work as they did in the commit `base`. */
+export function workingDifferently(root: string, base: string, paths: readonly string[]): string[] {
+  const git = (...args: string[]): string =>
+    execFileSync("git", args, { cwd: root, encoding: "utf8", maxBuffer: OUTPUT_BYTES_MAX });
+  const pairs = git("diff", "--name-status", "--find-renames", "-l0", "--diff-filter=MR", base)
+    .split("\n")
+    .map((line) => line.split("\t"))
+    .map(([, from = "", to = from]) => ({ from, to }))
+    // Git quotes an unusual name, and that file then counts as changed.
+    .filter(({ to }) => to !== "" && existsSync(join(root, to)));
+  const haveMoved = pairs.some(({ from, to }) => from !== to);
+  const alike = pairs.filter(({ from, to }) =>
+    worksAlike(to, git("show", `${base}:${from}`), readFileSync(join(root, to), "utf8"), haveMoved),
+  );
+  const unchanged = new Set(alike.flatMap(({ from, to }) => [from, to]));
+  return paths.filter((path) => !unchanged.has(path));
+}
