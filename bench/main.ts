@@ -70,7 +70,7 @@ Without arguments all benches but ${ON_REQUEST.join(", ")} run, which takes over
 --smoke runs each for a moment, to show that it works; its figures are meaningless.
 The two sides of a ratio alternate in one run, so a busy machine matters less.
 With RUTILE_BENCH_PROFILE=DIR the store processes of the server benches write CPU
-profiles into DIR. The published figures are in docs/performance.md.
+profiles into DIR. The published figures are in docs/reference/performance.md.
 
 Flags of the areas client, sql and steady:
   --quick              fewer and shorter rounds, and no series with 128 connections

@@ -67,7 +67,7 @@ export function registerUp(program: Command): void {
     .option("--tls", "encrypt all connections, with certificates that up makes")
     .option(
       "--test-api <port>",
-      "control server for faults, on loopback (see docs/testing.md); 0 = any free port",
+      "control server for faults, on loopback (see docs/guide/testing.md); 0 = any free port",
       wholeNumber(0, PORT_MAX),
     )
     .addHelpText("after", HELP)

@@ -21,7 +21,7 @@ import { tmpDir } from "../support/tmp.js";
 import { ROOT } from "../tidy/sources.js";
 
 export const HOSTS = join(ROOT, "build/hosts");
-export const MANUAL = "docs/testing.md";
+export const MANUAL = "docs/guide/testing.md";
 
 /** No host reports to its makers, asks for its updates or fetches a package. */
 const OFFLINE = {

@@ -1,4 +1,4 @@
-/** `npm run soak`: the simulator and a cluster of processes, side by side. See docs/contributing.md. */
+/** `npm run soak`: the simulator and a cluster of processes, side by side. See docs/internals/contributing.md. */
 import { parseArgs } from "node:util";
 import { headCommit } from "../support/commit.js";
 import { librocksdbLoads } from "../support/engine/librocksdb.js";

@@ -103,10 +103,10 @@ test("the README has every page in its table, and takes its figures from the pag
   const lost = filesBelow("docs", ".md").filter((page) => !readme.includes(`](${page}) |`));
   assert.is(lost.join("\n"), "");
   const speed = readme.split("\n## ").find((part) => part.startsWith("Speed\n")) ?? "";
-  assert.match(speed, "](docs/performance.md)");
+  assert.match(speed, "](docs/reference/performance.md)");
   const figures = speed.match(/(?<=\| )\d[^|]*(?= \|)/g) ?? [];
   assert.ok(figures.length > 0, "the README has headline figures");
-  const measured = textOf("docs/performance.md");
+  const measured = textOf("docs/reference/performance.md");
   assert.is(figures.filter((figure) => !measured.includes(`| ${figure} |`)).join("\n"), "");
 });
 

@@ -45,7 +45,7 @@ test("the rule notices a kernel without a caller, and one that only dead code ca
 
 test("the table of kernels lists those that run", () => {
   const section =
-    textOf("docs/architecture.md").split("\n## Kernels\n")[1]?.split("\n## ")[0] ?? "";
+    textOf("docs/internals/architecture.md").split("\n## Kernels\n")[1]?.split("\n## ")[0] ?? "";
   const listed = [...section.matchAll(/^\|[^|]*\|([^|]*)\|/gm)].flatMap(([, cell = ""]) =>
     [...cell.matchAll(/`(\w+)`/g)].map(([, name]) => name),
   );

@@ -1,5 +1,5 @@
 /**
- * One file of the log: all changes of a stretch of time. PERSISTED; docs/backup.md has the bytes. A change that
+ * One file of the log: all changes of a stretch of time. PERSISTED; docs/operate/backup.md has the bytes. A change that
  * an older program would misread needs a new number.
  */
 import { promisify } from "node:util";

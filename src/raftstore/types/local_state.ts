@@ -4,7 +4,7 @@
  * Not here: when they are written (raftstore/bootstrap.ts).
  *
  * RaftLocalState is in CF raft like the others, because raft log and data share one engine here
- * (docs/architecture.md#storage-engine). TiKV keeps it in its raft engine under the same key.
+ * (docs/internals/architecture.md#storage-engine). TiKV keeps it in its raft engine under the same key.
  */
 import { assert, TikvError, toHex } from "../../base/index.js";
 import {

@@ -1,5 +1,5 @@
 /**
- * The table of methods in docs/compatibility.md against a running node: a method is listed as served if and only
+ * The table of methods in docs/reference/compatibility.md against a running node: a method is listed as served if and only
  * if the node does not answer UNIMPLEMENTED. Every method of every listed service is asked.
  * @full
  * @seconds 25
@@ -26,7 +26,7 @@ interface Row {
 
 /** "| `service` | store or PD | methods |" rows of the page. */
 function documented(): readonly Row[] {
-  const rows = readFileSync(join(ROOT, "docs/compatibility.md"), "utf8").matchAll(
+  const rows = readFileSync(join(ROOT, "docs/reference/compatibility.md"), "utf8").matchAll(
     /^\| `([\w.]+)` \| (store|PD|both) \| ([\w ,]+) \|/gm,
   );
   const found: Row[] = [];

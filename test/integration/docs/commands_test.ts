@@ -96,7 +96,7 @@ async function assertAnswers(page: string, pd: string): Promise<void> {
 test("getting started: a new server answers as the page says", async () => {
   const node = await startRutile();
   try {
-    await assertAnswers("docs/getting-started.md", node.ready.pd);
+    await assertAnswers("docs/guide/getting-started.md", node.ready.pd);
   } finally {
     await node.stop();
   }
@@ -115,7 +115,7 @@ test("operations: transactions and a lock look as the page says", async () => {
     });
     const holder = await client.begin({ pessimistic: true });
     await holder.lockKeys(["account/bob"]);
-    await assertAnswers("docs/operations.md", node.ready.pd);
+    await assertAnswers("docs/operate/cluster.md", node.ready.pd);
     await holder.rollback();
   } finally {
     await client.close();

@@ -19,7 +19,7 @@ import { tmpDirInMemory } from "../../support/tmp.js";
 import { ROOT } from "../../tidy/sources.js";
 import { reaches, upTo } from "../queue/support.js";
 
-const PAGE = "docs/example.md";
+const PAGE = "docs/guide/example.md";
 const TEXT = blocksOf(PAGE, "js")
   .map(({ text }) => text)
   .join("\n");

@@ -35,7 +35,7 @@ test("the units run the commands with the files that are shown", () => {
   const { bin } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as {
     bin: { rutile: string };
   };
-  const files = blocksOf("docs/operations.md", "toml").map(({ text }) => text);
+  const files = blocksOf("docs/operate/cluster.md", "toml").map(({ text }) => text);
   for (const [name, role, member] of [
     ["rutile-pd", "pd", "pd"],
     ["rutile-store@", "store", "store-%i"],

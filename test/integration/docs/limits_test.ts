@@ -7,7 +7,7 @@ import { sectionOf } from "../../support/docs/pages.js";
 
 for (const [page, apiVersion, keyspaceBytes] of [
   ["README.md", "V1", 0],
-  ["docs/client.md", "V2", 4],
+  ["docs/guide/client.md", "V2", 4],
 ] as const) {
   test(`${page}: the longest key and the largest pair, in ${apiVersion}`, async () => {
     const limits = sectionOf(page, "Limits");

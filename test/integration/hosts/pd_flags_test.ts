@@ -29,7 +29,7 @@ async function hasMembers(machines: Machines, at: number, ...names: string[]): P
 
 withEtcd("the manual's PDs join, and a host takes the key mode of stores that run apart", () =>
   Machines.during(async (machines) => {
-    const block = blocksOf("docs/operations.md", "sh").find(({ text }) =>
+    const block = blocksOf("docs/operate/cluster.md", "sh").find(({ text }) =>
       /^rutile pd .*--join/m.test(text),
     );
     await Promise.all(

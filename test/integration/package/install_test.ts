@@ -104,7 +104,7 @@ function assertBundles(project: string): void {
   const folder = join(project, "bundled");
   mkdirSync(folder);
   writeFileSync(join(folder, "app.mjs"), blocksOf("README.md", "js")[0]?.text ?? "");
-  const command = blocksOf("docs/testing.md", "sh").find(({ text }) =>
+  const command = blocksOf("docs/guide/testing.md", "sh").find(({ text }) =>
     text.startsWith("npx esbuild "),
   );
   assert.ok(command, "the manual shows how to bundle");
@@ -309,7 +309,7 @@ if (registry && etcdPresent()) {
       });
       await Promise.all(starts);
       const shown = [
-        ...textOf("docs/deploy/README.md").matchAll(/^docker compose exec \S+ (.*)/gm),
+        ...textOf("docs/operate/deploy.md").matchAll(/^docker compose exec \S+ (.*)/gm),
       ];
       assert.match(shown.at(-1)?.[1] ?? "", / status$/);
       for (const [, line = ""] of shown) {

@@ -37,7 +37,7 @@ function testedIn(source: string): string[] {
   );
 }
 
-const written = proceduresIn(textOf("docs/operations.md"));
+const written = proceduresIn(textOf("docs/operate/cluster.md"));
 const tested = filesBelow("test/integration/procedures", "_test.ts")
   .filter((path) => !path.endsWith("coverage_test.ts"))
   .flatMap((path) => testedIn(textOf(path)));

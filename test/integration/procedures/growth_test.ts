@@ -1,5 +1,5 @@
 /**
- * The procedure of docs/operations.md that makes a cluster of a program's directory.
+ * The procedure of docs/operate/cluster.md that makes a cluster of a program's directory.
  * @full
  * @timeout 600
  * @seconds 20
@@ -30,7 +30,7 @@ procedure(["Roles as processes of their own"], async () => {
   await embedded.text.batchPut(USERS, { ttlSeconds: 86_400 });
   await embedded.close();
 
-  const section = sectionOf("docs/operations.md", "Roles as processes of their own");
+  const section = sectionOf("docs/operate/cluster.md", "Roles as processes of their own");
   const [, pdDir = "", pdAddress] = PD_LINE.exec(section) ?? [];
   site.pds.push(new Host("pd", "pd", join(site.dir, pdDir), THIS_PROGRAM, {}));
   await site.pd.start();

@@ -30,8 +30,8 @@ import { seedOf } from "../../support/seeds.js";
 import { OrderLoad } from "../../support/tidb/order_load.js";
 import { Tidb, tidbPresent } from "../../support/tidb/server.js";
 
-const OPERATIONS = sectionOf("docs/operations.md", "Three hosts");
-const SECURITY = sectionOf("docs/security.md", "Three hosts");
+const OPERATIONS = sectionOf("docs/operate/cluster.md", "Three hosts");
+const SECURITY = sectionOf("docs/operate/security.md", "Three hosts");
 const linesOf = (section: string, pattern: RegExp): string[] =>
   section.split("\n").filter((line) => line.startsWith("rutile ") && pattern.test(line));
 const lineOf = (section: string, pattern: RegExp): string => linesOf(section, pattern)[0] as string;

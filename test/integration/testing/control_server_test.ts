@@ -137,13 +137,13 @@ test("what is wrong is answered with its words", async () => {
 });
 
 test("the manual has every verb in its table, and takes what its examples give", async () => {
-  const rows = sectionOf("docs/testing.md", "Verbs and methods").split("\n");
+  const rows = sectionOf("docs/guide/testing.md", "Verbs and methods").split("\n");
   for (const [verb, { takes }] of Object.entries(VERBS)) {
     const row = rows.find((line) => line.startsWith(`| \`${verb}\``));
     assert.ok(row !== undefined, verb);
     for (const name of takes) assert.ok(row?.includes(`\`${name}\``), `${verb} ${name}`);
   }
-  const examples = blocksOf("docs/testing.md", "sh").flatMap(({ text }) => [
+  const examples = blocksOf("docs/guide/testing.md", "sh").flatMap(({ text }) => [
     ...text.matchAll(/curl -s -d '([^']*)' localhost:\d+\/([\w-]+)/g),
   ]);
   assert.ok(examples.length >= 4, `${examples.length} examples`);

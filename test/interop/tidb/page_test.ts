@@ -12,7 +12,7 @@ import { underLaws } from "../../support/tidb/relay/checked.js";
 import { tidbPresent } from "../../support/tidb/server.js";
 
 (tidbPresent() ? test : test.skip)(
-  "docs/tidb.md: each query answers as the page says",
+  "docs/guide/tidb.md: each query answers as the page says",
   async () => {
     const node = await startRutile();
     try {
@@ -20,7 +20,7 @@ import { tidbPresent } from "../../support/tidb/server.js";
         const tidb = await relay.startTidb(node.ready.pd);
         const client = await tidb.connect("root", "", "test");
         let promised = 0;
-        for (const { text } of blocksOf("docs/tidb.md", "sql")) {
+        for (const { text } of blocksOf("docs/guide/tidb.md", "sql")) {
           for (const [, sql = "", answer = ""] of text.matchAll(/([^;]+);(?: -- → (.*))?$/gm)) {
             const rows = (await client.rows(sql)).map((row) => row.join(" "));
             assert.is(rows.join(" → "), answer, sql);

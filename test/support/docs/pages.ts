@@ -8,7 +8,7 @@ import { filesBelow, ROOT } from "../../tidy/sources.js";
 export const PAGES: readonly string[] = ["README.md", ...filesBelow("docs", ".md")];
 
 /** A new user's way, which a project that has installed the package goes as a whole. */
-export const TOUR = "docs/getting-started.md";
+export const TOUR = "docs/guide/getting-started.md";
 
 export interface CodeBlock {
   readonly page: string;

@@ -1,5 +1,5 @@
 /**
- * What docs/transactions.md promises for the calls of one transaction on one key, while another commits
+ * What docs/guide/transactions.md promises for the calls of one transaction on one key, while another commits
  * to that key. It knows values, and nothing of timestamps, requests or read sets.
  */
 export const BASIC_CALLS = [

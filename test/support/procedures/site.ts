@@ -36,7 +36,7 @@ const QUICK: Settings = {
 
 /** Returns the keys of a configuration file in "Install PD and stores". Flags replace its addresses and paths. */
 function installed(file: string): Settings {
-  const block = blocksOf("docs/operations.md", "toml").find(({ text }) => text.includes(file));
+  const block = blocksOf("docs/operate/cluster.md", "toml").find(({ text }) => text.includes(file));
   const lines = [...(block?.text ?? "").matchAll(/^(\S+) = (.+)$/gm)];
   assert.ok(lines.length > 0, `the manual shows ${file}`);
   return Object.fromEntries(lines.map(([, key, value]) => [key, value]));

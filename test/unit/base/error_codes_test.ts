@@ -7,7 +7,7 @@ test("the manual has every code, with its cause", () => {
   const codes = Object.entries(ERROR_CODES).sort(([a], [b]) => (a < b ? -1 : 1));
   const rows = codes.map(([code, { cause }]) => `| \`${code}\` | ${cause} |`);
   const table = ["| code | cause |", "|---|---|", ...rows].join("\n");
-  assertSection("docs/errors.md", "All codes", table);
+  assertSection("docs/reference/errors.md", "All codes", table);
 });
 
 test.run();

@@ -42,11 +42,11 @@ function ownOf(defaults: object): object {
 
 test("raw clients", () => {
   const connectTimeoutMs = CONNECT_TIMEOUT_MS;
-  assertRows("docs/client.md", { ...RAW_CLIENT_DEFAULTS, apiVersion: "auto", connectTimeoutMs });
+  assertRows("docs/guide/client.md", { ...RAW_CLIENT_DEFAULTS, apiVersion: "auto", connectTimeoutMs });
 });
 
 test("transactional clients", () => {
-  assertRows("docs/transactions.md", ownOf(TXN_CLIENT_DEFAULTS));
+  assertRows("docs/guide/transactions.md", ownOf(TXN_CLIENT_DEFAULTS));
 });
 
 /** Returns what `@default` says of each option in a file: the text up to a semicolon. */

@@ -27,7 +27,7 @@ test("the manual has every key, with its default and its own words", () => {
     const rows = keys.filter((key) => ownerOf(key) === owner).map(rowOf);
     return `### ${owner}\n\n${HEAD}\n${rows.join("\n")}`;
   });
-  assertSection("docs/configuration.md", "All keys", parts.join("\n\n"));
+  assertSection("docs/reference/configuration.md", "All keys", parts.join("\n\n"));
 });
 
 test.run();

@@ -167,7 +167,7 @@ export class EtcdHealth {
       risk: "unless etcd's users keep it out, an application's certificate can write PD's records",
       advice:
         "give etcd an authority of its own, and set etcd.ca-path, etcd.cert-path and " +
-        "etcd.key-path (docs/security.md, An external etcd)",
+        "etcd.key-path (docs/operate/security.md, An external etcd)",
     });
   }
 }
