@@ -11,7 +11,7 @@ export interface ErrorCodeInfo {
 const KEEP = "Keep this directory: it may hold the last copy of its data.";
 const DAMAGED =
   `${KEEP} If it is PD's, rebuild PD from the stores with rutile ctl pd recover. If it is a ` +
-  'store\'s, follow "A damaged directory" in docs/operate/cluster.md.';
+  'store\'s, follow "A damaged directory" in docs/operate/recovery.md.';
 const DAMAGED_OR_NEWER = `The data is damaged or from another version. ${DAMAGED}`;
 
 export const ERROR_CODES = {
@@ -204,7 +204,7 @@ export const ERROR_CODES = {
       `${KEEP} Start the store on its newest directory. If that is lost and other stores hold its ` +
       "Regions, run rutile ctl store delete ID --force and start it on another, empty directory. If " +
       'this copy is the newest data left, use rutile ctl pd recover. See "An old copy of a store" in ' +
-      "docs/operate/cluster.md.",
+      "docs/operate/recovery.md.",
   },
   "RUTILE:Store:Refused": {
     cause: "PD refused to register this store.",
@@ -212,7 +212,7 @@ export const ERROR_CODES = {
   },
   "RUTILE:Snapshot:Damaged": {
     cause: "The file of a received snapshot, which a region needs, is damaged or missing.",
-    remedy: `The disk loses data. ${KEEP} Follow "A damaged directory" in docs/operate/cluster.md.`,
+    remedy: `The disk loses data. ${KEEP} Follow "A damaged directory" in docs/operate/recovery.md.`,
   },
   "KV:Raftstore:EntryTooLarge": {
     cause: "One write is larger than a raft entry may be.",

@@ -56,12 +56,12 @@ const CLIENT_CALLS = within("client", "call_options", "connect", "key_modes", "v
  */
 export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   [
-    /^docs\/operations\.md/,
+    /^docs\/operate\/(cluster|recovery)\.md/,
     [...MANUAL, ...within("procedures", "growth", "hosts"), ...within("hosts", "pd_flags")],
   ],
-  [/^docs\/example\.md/, [...MANUAL, ...within("docs", "example")]],
-  [/^(README\.md|docs\/(?!deploy\/))/, MANUAL],
-  [/^docs\/deploy\//, within("docs", "unit")],
+  [/^docs\/guide\/example\.md/, [...MANUAL, ...within("docs", "example")]],
+  [/^docs\/(deploy\/|operate\/deploy\.md)/, [...MANUAL, ...within("docs", "unit")]],
+  [/^(README\.md|docs\/)/, MANUAL],
   // Tidy tests read these.
   [/\/README\.md$/, []],
   [

@@ -233,5 +233,5 @@ export const UNKNOWN_ETCD: Finding = {
 export const ETCD_QUOTA: Finding = {
   kind: "disk",
   text: "etcd nears its quota, at which PD stops serving.",
-  advice: 'Compact and defragment it: see "When etcd fills up" in docs/operate/cluster.md.',
+  advice: 'Compact and defragment it: see "When etcd fills up" in docs/operate/recovery.md.',
 };

@@ -165,7 +165,7 @@ test("wrong flags are refused before anything is opened", async () => {
 
 /** Runs the commands of a recipe, with this test's places and moment for those of the manual. */
 async function follow(heading: string, words: Record<string, string>): Promise<void> {
-  const recipes = sectionOf("docs/operate/data.md", "After a mistake").split("\n### ");
+  const recipes = sectionOf("docs/operate/backup.md", "After a mistake").split("\n### ");
   const recipe = recipes.find((text) => text.startsWith(heading)) ?? "";
   const lines = recipe.split("\n").filter((line) => line.startsWith("rutile ctl "));
   assert.ok(lines.length > 0, heading);

@@ -102,7 +102,7 @@ test("getting started: a new server answers as the page says", async () => {
   }
 });
 
-test("operations: transactions and a lock look as the page says", async () => {
+test("monitoring: transactions and a lock look as the page says", async () => {
   const node = await startRutile({ config: 'resolved-ts.advance-ts-interval = "100ms"\n' });
   const client = await TxnClient.connect({ pdEndpoints: [node.ready.pd] });
   try {
@@ -115,7 +115,7 @@ test("operations: transactions and a lock look as the page says", async () => {
     });
     const holder = await client.begin({ pessimistic: true });
     await holder.lockKeys(["account/bob"]);
-    await assertAnswers("docs/operate/cluster.md", node.ready.pd);
+    await assertAnswers("docs/operate/monitoring.md", node.ready.pd);
     await holder.rollback();
   } finally {
     await client.close();

@@ -1,5 +1,5 @@
 /**
- * Every procedure of the operator's page has a test in this folder. A procedure is a section, or a row
+ * Every procedure of the operator's pages has a test in this folder. A procedure is a section, or a row
  * of a table whose first column is "to".
  */
 import { test } from "uvu";
@@ -9,6 +9,10 @@ import { filesBelow, textOf } from "../../tidy/sources.js";
 /** What needs no test here, and why. */
 const EXEMPT: Readonly<Record<string, string>> = {
   Tasks: "each of its rows is a procedure",
+  Capabilities: "the procedure Upgrade tries them",
+  "Stores of 0.1.0": "it names faults of that version",
+  "What older versions lack": "it names limits of those versions",
+  "Backups and exports": "it names limits of older versions",
   "open it from elsewhere while PD listens on loopback": "ssh does the work",
 };
 
@@ -16,6 +20,7 @@ const EXEMPT: Readonly<Record<string, string>> = {
 const ELSEWHERE: Readonly<Record<string, readonly [file: string, title: string]>> = {
   "A lost host": ["failover/frozen_host_test.ts", "no call fails when the leading host freezes"],
   Conflicts: ["hosts/operator_test.ts", "hosts that meet a fork fail"],
+  etcd: ["../unit/membership/versions_test.ts", "a member has the cluster's minor version"],
   "May a host fail?": ["cli/status_test.ts", "one host may not fail, and one of three may"],
   "Several PDs": ["hosts/pd_flags_test.ts", "the manual's PDs join"],
   "reach etcd by TLS": ["pd/election/etcd_test.ts", "PD shows its certificate to an etcd with TLS"],
@@ -37,7 +42,9 @@ function testedIn(source: string): string[] {
   );
 }
 
-const written = proceduresIn(textOf("docs/operate/cluster.md"));
+const written = ["cluster", "monitoring", "recovery", "upgrades"].flatMap((page) =>
+  proceduresIn(textOf(`docs/operate/${page}.md`)),
+);
 const tested = filesBelow("test/integration/procedures", "_test.ts")
   .filter((path) => !path.endsWith("coverage_test.ts"))
   .flatMap((path) => testedIn(textOf(path)));

@@ -30,18 +30,19 @@ import { seedOf } from "../../support/seeds.js";
 import { OrderLoad } from "../../support/tidb/order_load.js";
 import { Tidb, tidbPresent } from "../../support/tidb/server.js";
 
-const OPERATIONS = sectionOf("docs/operate/cluster.md", "Three hosts");
+const SET_UP = sectionOf("docs/operate/cluster.md", "Three hosts");
+const RECOVERY = sectionOf("docs/operate/recovery.md", "Two hosts are lost");
 const SECURITY = sectionOf("docs/operate/security.md", "Three hosts");
 const linesOf = (section: string, pattern: RegExp): string[] =>
   section.split("\n").filter((line) => line.startsWith("rutile ") && pattern.test(line));
 const lineOf = (section: string, pattern: RegExp): string => linesOf(section, pattern)[0] as string;
 
-const PLAIN_STARTS = linesOf(OPERATIONS, /^rutile start/);
+const PLAIN_STARTS = linesOf(SET_UP, /^rutile start/);
 const TLS_FLAGS = lineOf(SECURITY, /^rutile start/).replace(PLAIN_STARTS[0] as string, "");
 const STARTS = PLAIN_STARTS.map((line) => line + TLS_FLAGS);
-const STATUS = lineOf(OPERATIONS, / status$/);
-const REMOVE = lineOf(OPERATIONS, /host remove/);
-const URL = /open\("(rutile:.*?)"\)/.exec(OPERATIONS)?.[1] as string;
+const STATUS = lineOf(SET_UP, / status$/);
+const REMOVE = lineOf(SET_UP, /host remove/);
+const URL = /open\("(rutile:.*?)"\)/.exec(SET_UP)?.[1] as string;
 const SEED = seedOf(Date.now() % 1e6);
 const THINK_MS = 200;
 
@@ -200,7 +201,7 @@ procedure(["Remove or replace a host"], async () => {
 });
 
 procedure(["Two hosts are lost"], async () => {
-  const [asking, confirming] = linesOf(OPERATIONS, /host recover/) as [string, string];
+  const [asking, confirming] = linesOf(RECOVERY, /host recover/) as [string, string];
   assert.match(await machines.must(asking), "nothing to recover");
   await Promise.all([second.kill(), machines.at(5).kill()]);
   const warning = await eventually("the leader has lost its majority", async () => {

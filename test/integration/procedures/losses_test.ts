@@ -1,5 +1,5 @@
 /**
- * The procedures of docs/operate/cluster.md for transactions and for stores that are lost, on transactional
+ * The procedures of docs/operate for transactions and for stores that are lost, on transactional
  * keys. Most of the time goes by until PD calls a store Disconnected.
  * @full
  * @timeout 1800

@@ -1,5 +1,5 @@
 /**
- * The procedures of docs/operate/cluster.md around PD, on raw and transactional keys of API V2, which
+ * The procedures of docs/operate around PD, on raw and transactional keys of API V2, which
  * both need PD's timestamps.
  * @full
  * @timeout 1800

@@ -1,5 +1,5 @@
 /**
- * The everyday procedures of docs/operate/cluster.md, on raw keys with expiry times.
+ * The everyday procedures of docs/operate, on raw keys with expiry times.
  * @full
  * @timeout 1800
  * @seconds 35

@@ -1,5 +1,5 @@
 /**
- * The procedures of docs/operate/cluster.md by which a cluster of few stores grows, shrinks and changes its
+ * The procedures of docs/operate by which a cluster of few stores grows, shrinks and changes its
  * addresses, under writes.
  * @full
  * @timeout 900

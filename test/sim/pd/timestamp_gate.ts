@@ -1,6 +1,6 @@
 /**
  * What the operator must see to, so that timestamps only grow when PD loses its data. PD learns from the
- * stores how far it had got (docs/operate/cluster.md, An old copy of PD): so a store must know that, and nobody may
+ * stores how far it had got (docs/operate/recovery.md, An old copy of PD): so a store must know that, and nobody may
  * take timestamps until PD has heard the stores.
  */
 import { tsPhysical } from "../../../src/codec/index.js";

@@ -39,7 +39,7 @@ export function placeOf({ endpoints, isOwn, prefix }: EtcdOptions): string {
 
 export const MAKE_ROOM =
   "make room with `etcdctl compaction`, `defrag` and `alarm disarm`, and start etcd with " +
-  "--auto-compaction-retention=1h (docs/operate/cluster.md, When etcd fills up)";
+  "--auto-compaction-retention=1h (docs/operate/recovery.md, When etcd fills up)";
 
 /** What to do about the refusals of etcd that waiting does not cure. */
 const ADVICE: readonly (readonly [refusal: RegExp, advice: string])[] = [
