@@ -24,7 +24,9 @@ function compile(target) {
   return new Promise((resolve, reject) => child.on("error", reject).on("close", resolve));
 }
 
-const sources = readdirSync(ASSEMBLY).filter((name) => /\.(ts|mjs)$/.test(name));
+const sources = readdirSync(ASSEMBLY, { recursive: true }).filter((name) =>
+  /\.(ts|mjs)$/.test(name),
+);
 const inputs = [
   ...sources.sort().map((name) => join(ASSEMBLY, name)),
   join(ROOT, "asconfig.json"),

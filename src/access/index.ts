@@ -1,4 +1,5 @@
 export type { StoreFacts } from "./admit.js";
 export { accessInterceptor, guardedListener } from "./interceptor.js";
+export { observedRange } from "./observed_range.js";
 export { remedyForIdle } from "./ranges.js";
 export { AccessRules } from "./rules.js";

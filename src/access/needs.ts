@@ -5,9 +5,9 @@
  * BroadcastTxnStatus, and AcquireTokenBuckets uses up the tokens of any resource group.
  */
 import { compareBytes, EMPTY_BYTES, type KeyRange } from "../base/index.js";
-import { observedRange } from "../cdc/index.js";
 import { toBigInt, type Wire64 } from "../pb/index.js";
 import { GC_WORKER_SERVICE_ID, GLOBAL_SERVICE_ID } from "../region/index.js";
+import { observedRange } from "./observed_range.js";
 import { type Need, onEverything, single } from "./rules.js";
 
 /** The fields of requests that decide a need. Those of a method that lacks one are empty. */

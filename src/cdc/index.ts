@@ -1,7 +1,7 @@
 export { FeedChannel, FeedQuota } from "./channel.js";
 export { FeedDelegate } from "./delegate.js";
 export type { EntryRows, RowsBySubscription } from "./entry_rows.js";
-export { observedRange, textSpanOf } from "./key_span.js";
+export { textSpanOf } from "./key_span.js";
 export { Resolution } from "./resolution.js";
 export { type FeedScan, IncrementalScan, LockLoad, type ScanStep } from "./scan.js";
 export { Subscription } from "./subscription.js";

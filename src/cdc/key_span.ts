@@ -2,8 +2,8 @@
  * Encoded keys as strings with one character for each byte. They sort as the bytes do, compare
  * faster, and can be the keys of a Map.
  */
-import { compareBytes, EMPTY_BYTES, type KeyRange, latin1 } from "../base/index.js";
-import { keyFromRaw, keyToRaw } from "../codec/index.js";
+import { compareBytes, type KeyRange, latin1 } from "../base/index.js";
+import { keyFromRaw } from "../codec/index.js";
 import type { Region } from "../region/index.js";
 
 /** The keys `[start, end)` as strings. */
@@ -14,7 +14,6 @@ export interface TextSpan {
 
 /** Sorts after every key, because no byte has this value. */
 const AFTER_ALL_KEYS = "\u0100";
-const ALL_KEYS: KeyRange = { start: EMPTY_BYTES, end: EMPTY_BYTES };
 
 export function textSpanOf({ start, end }: KeyRange): TextSpan {
   return { start: latin1(start), end: end.length === 0 ? AFTER_ALL_KEYS : latin1(end) };
@@ -33,16 +32,4 @@ export function encodedPartIn({ start, end }: KeyRange, { startKey, endKey }: Re
     start: compareBytes(lower, startKey) > 0 ? lower : startKey,
     end: endsInside ? upper : endKey,
   };
-}
-
-/**
- * Returns the user keys that the two encoded bounds of a ChangeDataRequest select. If either does not
- * decode, they select all keys: client-java sends user keys, and relies on that.
- */
-export function observedRange(startKey: Uint8Array, endKey: Uint8Array): KeyRange {
-  try {
-    return { start: keyToRaw(startKey), end: keyToRaw(endKey) };
-  } catch {
-    return ALL_KEYS;
-  }
 }

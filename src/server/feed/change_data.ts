@@ -3,8 +3,10 @@
  * understands follows from the version in its first request.
  * Source: tikv components/cdc/src/{service,errors,txn_source}.rs.
  */
+
+import { observedRange } from "../../access/index.js";
 import { unreachable } from "../../base/index.js";
-import { type FeedEnd, type FeedEvent, type FeedRow, observedRange } from "../../cdc/index.js";
+import type { FeedEnd, FeedEvent, FeedRow } from "../../cdc/index.js";
 import { tsPhysical } from "../../codec/index.js";
 import { cdcpb, fromBigInt, omitZero, toBigInt, toNearestNumber } from "../../pb/index.js";
 import type { FeedStream } from "../../storage/index.js";
