@@ -27,6 +27,6 @@ async function start(command: Command): Promise<void> {
   const config = prepare(command, "start");
   if (config === undefined) return;
   const flags: GeneralFlags = command.opts();
-  const { runPlayground } = await import("../node/index.js");
-  await runPlayground(config, startDirs(config, flags.dataDir), runOptions(command));
+  const { runStart } = await import("../node/index.js");
+  await runStart(config, startDirs(config, flags.dataDir), runOptions(command));
 }

@@ -12,7 +12,7 @@ export * from "./local/index.js";
 export type { RootLogger } from "./log/logger.js";
 export { movePdToEtcd } from "./pd_move.js";
 export { startPdNode } from "./pd_node.js";
-export { runPlayground } from "./playground.js";
+export { runStart } from "./playground.js";
 export { type Environment, memberEnvironment, type RunOptions } from "./process/environment.js";
 export type { ReadyInfo } from "./process/ready_file.js";
 export { realTimers } from "./process/real_timers.js";

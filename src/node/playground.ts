@@ -42,7 +42,7 @@ function quietLog(config: Loaded<"start">): LogOptions {
 }
 
 /** Runs PD and a store until a signal. Throws TikvError when it cannot start. */
-export async function runPlayground(
+export async function runStart(
   config: Loaded<"start">,
   wanted: NodeDirs,
   run: RunOptions,
