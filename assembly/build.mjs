@@ -9,7 +9,7 @@ import { cpSync, existsSync, readdirSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { buildIfChanged } from "../src/build_stamp.mjs";
+import { buildIfChanged } from "../src/packaging/stamp.mjs";
 
 const ASSEMBLY = dirname(fileURLToPath(import.meta.url));
 const ROOT = dirname(ASSEMBLY);

@@ -13,7 +13,7 @@ import { createRequire } from "node:module";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { transformSync } from "esbuild";
-import { buildIfChanged } from "../src/build_stamp.mjs";
+import { buildIfChanged } from "../src/packaging/stamp.mjs";
 import { messageTypings, serviceModule, serviceTypings } from "./typings.mjs";
 
 const require = createRequire(import.meta.url);

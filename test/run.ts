@@ -227,7 +227,7 @@ function choiceOf(
 /** Joins the modules again if only `tsc` ran after a change. */
 function renewApp(): void {
   if (existsSync(APP) && statSync(APP).mtimeMs >= statSync(MODULES_BUILT).mtimeMs) return;
-  const { status } = spawnSync(process.execPath, [join(ROOT, "../../../src/build.mjs")], {
+  const { status } = spawnSync(process.execPath, [join(ROOT, "../../../src/packaging/app.mjs")], {
     stdio: "inherit",
   });
   if (status !== 0) process.exit(1);

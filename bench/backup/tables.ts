@@ -4,6 +4,8 @@
  * store's memory rose meanwhile. Each step gets a store that has just started and is idle. `--records` sets the rows.
  */
 import { join } from "node:path";
+import { sleep } from "../../src/base/timers/index.js";
+import { librocksdbPresent } from "../../src/engine/index.js";
 import {
   composeTs,
   dataKey,
@@ -12,9 +14,7 @@ import {
   keyFromRaw,
   newWrite,
   WRITE_TYPE,
-} from "../../src/codec/index.js";
-import { librocksdbPresent } from "../../src/engine/index.js";
-import { sleep } from "../../src/timers/index.js";
+} from "../../src/format/codec/index.js";
 import { encodeI64 } from "../../test/support/copr/i64.js";
 import { openDiskEngine } from "../../test/support/engine/harness.js";
 import { runAsync } from "../../test/support/process/run_async.js";

@@ -3,7 +3,7 @@
  * flight, everything on the same two cores. Puts of 100 bytes with 64 and 512 in flight,
  * linearizable gets. The rounds of both alternate, so that disturbances of the machine affect both.
  */
-import { etcdserverpb } from "../../src/pb/index.js";
+import { etcdserverpb } from "../../src/format/pb/index.js";
 import type { BenchContext, Report } from "../harness.js";
 import { keyAt, valueAt } from "../server/support/data.js";
 import { type Etcd, h2load, hasPeers, startEtcd } from "../server/support/etcd.js";

@@ -5,7 +5,7 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { equalBytes, utf8 } from "../../src/base/index.js";
-import { methodInfo } from "../../src/pb/index.js";
+import { methodInfo } from "../../src/format/pb/index.js";
 import { callUnary, type LocatedRegion, openChannel, PdClient } from "../../src/pd_client/index.js";
 import type { Ready } from "../../test/support/process/rutile.js";
 import { startRutile } from "../../test/support/process/rutile_process.js";

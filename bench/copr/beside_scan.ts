@@ -4,9 +4,9 @@
  * scan is meant for a second one. COPR_ROWS sets the size.
  */
 import { Client, credentials } from "@grpc/grpc-js";
-import { readDecimal } from "../../src/copr/datum/decimal.js";
-import { TYPE } from "../../src/copr/field_type.js";
-import { tipb } from "../../src/pb/tipb/index.js";
+import { tipb } from "../../src/format/pb/tipb/index.js";
+import { readDecimal } from "../../src/store/copr/datum/decimal.js";
+import { TYPE } from "../../src/store/copr/field_type.js";
 import { rowKey } from "../../test/support/copr/plans.js";
 import { unary } from "../../test/support/store/tikv_server.js";
 import { type BenchContext, type Report, sizeOf } from "../harness.js";

@@ -1,7 +1,7 @@
 /** Parts of the plans that the benches of this folder send. */
 
-import { TYPE } from "../../src/copr/field_type.js";
-import { tipb } from "../../src/pb/tipb/index.js";
+import { tipb } from "../../src/format/pb/tipb/index.js";
+import { TYPE } from "../../src/store/copr/field_type.js";
 import {
   columnExpr,
   constantExpr,

@@ -4,22 +4,27 @@
  * integers, a decimal, a text and a moment; the third integer has an index.
  */
 import { EMPTY_BYTES, type KeyRange, utf8 } from "../../src/base/index.js";
-import { encodeDecimal, parseDecimal } from "../../src/copr/datum/decimal.js";
-import { TYPE } from "../../src/copr/field_type.js";
-import { type AnalyzeRun, DagRun, type OpenPairs, openAnalyze } from "../../src/copr/index.js";
+import { type Kernels, loadKernels } from "../../src/base/kernel/index.js";
 import type { Engine } from "../../src/engine/index.js";
-import { type Kernels, loadKernels } from "../../src/kernel/index.js";
+import { tipb } from "../../src/format/pb/tipb/index.js";
+import { encodeDecimal, parseDecimal } from "../../src/store/copr/datum/decimal.js";
+import { TYPE } from "../../src/store/copr/field_type.js";
+import {
+  type AnalyzeRun,
+  DagRun,
+  type OpenPairs,
+  openAnalyze,
+} from "../../src/store/copr/index.js";
 import {
   openKernelScan,
   openVersionScan,
   type ReadPoint,
   Statistics,
-} from "../../src/mvcc/index.js";
-import { tipb } from "../../src/pb/tipb/index.js";
-import type { ReadDelegate } from "../../src/raftstore/index.js";
-import { RangePairs } from "../../src/storage/read/ranges.js";
-import { BoundedSnapshot } from "../../src/storage/region/kv_engine.js";
-import { TxnSnapshot } from "../../src/storage/txn/snapshot.js";
+} from "../../src/store/mvcc/index.js";
+import type { ReadDelegate } from "../../src/store/raftstore/index.js";
+import { RangePairs } from "../../src/store/storage/read/ranges.js";
+import { BoundedSnapshot } from "../../src/store/storage/region/kv_engine.js";
+import { TxnSnapshot } from "../../src/store/storage/txn/snapshot.js";
 import { TWINS } from "../../test/diff/twins/index.js";
 import { indexEntry, type KvPair, rowKey, WHOLE_INDEX } from "../../test/support/copr/plans.js";
 import { intCell, newRow } from "../../test/support/copr/rows.js";

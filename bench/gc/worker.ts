@@ -7,17 +7,17 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { NULL_LOGGER, NULL_METRICS, ok, type Timers, utf8 } from "../../src/base/index.js";
+import { REAL_CLOCK } from "../../src/base/timers/real_clock.js";
 import {
   type Engine,
   type EngineBinding,
   librocksdbPresent,
   openEngine,
 } from "../../src/engine/index.js";
-import { GcMetrics } from "../../src/storage/gc/metrics.js";
-import { GcWorker } from "../../src/storage/gc/worker.js";
-import { BoundedSnapshot } from "../../src/storage/region/kv_engine.js";
-import { TxnSnapshot } from "../../src/storage/txn/snapshot.js";
-import { REAL_CLOCK } from "../../src/timers/real_clock.js";
+import { GcMetrics } from "../../src/store/storage/gc/metrics.js";
+import { GcWorker } from "../../src/store/storage/gc/worker.js";
+import { BoundedSnapshot } from "../../src/store/storage/region/kv_engine.js";
+import { TxnSnapshot } from "../../src/store/storage/txn/snapshot.js";
 import { FakeRegions } from "../../test/support/raft/fake_regions.js";
 import { testScheduler } from "../../test/support/time/scheduler.js";
 import type { BenchContext, Report } from "../harness.js";

@@ -13,13 +13,13 @@ import {
   keyFromRaw,
   newLock,
   newWrite,
-} from "../../src/codec/index.js";
-import { PointGetter, type ReadPoint, Statistics } from "../../src/mvcc/index.js";
-import { fromBigInt } from "../../src/pb/index.js";
-import type { ReadDelegate } from "../../src/raftstore/index.js";
-import { BoundedSnapshot } from "../../src/storage/region/kv_engine.js";
-import { TxnSnapshot } from "../../src/storage/txn/snapshot.js";
-import { ConcurrencyManager, commandOf, type RequestOf } from "../../src/txn/index.js";
+} from "../../src/format/codec/index.js";
+import { fromBigInt } from "../../src/format/pb/index.js";
+import { PointGetter, type ReadPoint, Statistics } from "../../src/store/mvcc/index.js";
+import type { ReadDelegate } from "../../src/store/raftstore/index.js";
+import { BoundedSnapshot } from "../../src/store/storage/region/kv_engine.js";
+import { TxnSnapshot } from "../../src/store/storage/txn/snapshot.js";
+import { ConcurrencyManager, commandOf, type RequestOf } from "../../src/store/txn/index.js";
 import { type BenchContext, type Report, randomBytes, seededU32 } from "../harness.js";
 import { measureRounds, type RoundCase } from "./rounds.js";
 import { frameOf, newDetails, openStack, type Stack } from "./stack.js";

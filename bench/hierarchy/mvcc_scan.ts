@@ -6,6 +6,8 @@
  * kernel.
  */
 import { concatBytes, EMPTY_BYTES, utf8 } from "../../src/base/index.js";
+import { loadKernels } from "../../src/base/kernel/index.js";
+import type { Engine, Snapshot } from "../../src/engine/index.js";
 import {
   dataKey,
   encodeU64,
@@ -13,9 +15,7 @@ import {
   keyAppendTs,
   keyFromRaw,
   newWrite,
-} from "../../src/codec/index.js";
-import type { Engine, Snapshot } from "../../src/engine/index.js";
-import { loadKernels } from "../../src/kernel/index.js";
+} from "../../src/format/codec/index.js";
 import {
   type OpenVersionScan,
   openKernelScan,
@@ -23,10 +23,10 @@ import {
   type ReadPoint,
   Scanner,
   Statistics,
-} from "../../src/mvcc/index.js";
-import type { ReadDelegate } from "../../src/raftstore/index.js";
-import { BoundedSnapshot } from "../../src/storage/region/kv_engine.js";
-import { TxnSnapshot } from "../../src/storage/txn/snapshot.js";
+} from "../../src/store/mvcc/index.js";
+import type { ReadDelegate } from "../../src/store/raftstore/index.js";
+import { BoundedSnapshot } from "../../src/store/storage/region/kv_engine.js";
+import { TxnSnapshot } from "../../src/store/storage/txn/snapshot.js";
 import { TWINS } from "../../test/diff/twins/index.js";
 import { type BenchContext, type Report, randomBytes, seededU32 } from "../harness.js";
 import { withDiskEngine } from "./disk_engine.js";

@@ -7,19 +7,19 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client, type ClientDuplexStream, credentials } from "@grpc/grpc-js";
 import { MIB, NULL_LOGGER, NULL_METRICS } from "../../src/base/index.js";
+import { loadKernels } from "../../src/base/kernel/index.js";
 import { type Engine, librocksdbPresent, openEngine } from "../../src/engine/index.js";
-import { loadKernels } from "../../src/kernel/index.js";
-import { Statistics } from "../../src/mvcc/index.js";
-import { fromBigInt, type kvrpcpb, tikvpb } from "../../src/pb/index.js";
-import { RAFTSTORE_DEFAULTS } from "../../src/raftstore/index.js";
-import { SERVER_DEFAULTS } from "../../src/server/index.js";
+import { fromBigInt, type kvrpcpb, tikvpb } from "../../src/format/pb/index.js";
+import { Statistics } from "../../src/store/mvcc/index.js";
+import { RAFTSTORE_DEFAULTS } from "../../src/store/raftstore/index.js";
+import { SERVER_DEFAULTS } from "../../src/store/server/index.js";
 import {
   type ExecDetails,
   STORAGE_DEFAULTS,
   startStore,
   type TxnContext,
   type TxnStorage,
-} from "../../src/storage/index.js";
+} from "../../src/store/storage/index.js";
 import { FakePd } from "../../test/support/pd/fake_pd.js";
 import { startTikvServer } from "../../test/support/server/start.js";
 import { loneParts } from "../../test/support/store/parts.js";

@@ -30,9 +30,9 @@ import {
   batchCommandsPlan,
   type Kernels,
   SLICE_BYTES,
-} from "../../src/kernel/index.js";
-import { fromBigInt, kvrpcpb, tikvpb, toBigInt } from "../../src/pb/index.js";
-import { fillParams, layOut, turnSizes } from "../../src/server/batch/layout.js";
+} from "../../src/base/kernel/index.js";
+import { fromBigInt, kvrpcpb, tikvpb, toBigInt } from "../../src/format/pb/index.js";
+import { fillParams, layOut, turnSizes } from "../../src/store/server/batch/layout.js";
 import { type BenchContext, type Report, randomBytes, seededU32 } from "../harness.js";
 import { benchKernel, type KernelWork } from "./support.js";
 

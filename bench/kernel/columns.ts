@@ -3,7 +3,6 @@
  * call; one integer, or all and the handle. All series process the same rows in linear memory; ns a row.
  */
 import { utf8 } from "../../src/base/index.js";
-import { keyFromRaw } from "../../src/codec/index.js";
 import {
   COLUMN_BYTES,
   COLUMN_FROM_ROW,
@@ -11,7 +10,8 @@ import {
   COLUMN_IS_BYTES,
   COLUMN_IS_SIGNED,
   columnsDecode,
-} from "../../src/kernel/index.js";
+} from "../../src/base/kernel/index.js";
+import { keyFromRaw } from "../../src/format/codec/index.js";
 import { rowKey } from "../../test/support/copr/plans.js";
 import { newRow } from "../../test/support/copr/rows.js";
 import { placeRows, type StoredPair } from "../../test/support/scan_rows.js";

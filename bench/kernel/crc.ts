@@ -1,5 +1,5 @@
 /** crc: RawChecksum over pairs of 16-byte keys and 100-byte values. */
-import { encodeU64 } from "../../src/codec/index.js";
+
 import {
   CRC_RESULT_BYTES,
   crc64,
@@ -7,7 +7,8 @@ import {
   type Kernels,
   SLICE_BYTES,
   writeSlices,
-} from "../../src/kernel/index.js";
+} from "../../src/base/kernel/index.js";
+import { encodeU64 } from "../../src/format/codec/index.js";
 import { type BenchContext, type Report, randomBytes, seededU32 } from "../harness.js";
 import { benchKernel, type KernelWork } from "./support.js";
 

@@ -6,7 +6,7 @@ import {
   memcomparableLength,
   SLICE_BYTES,
   writeSlices,
-} from "../../src/kernel/index.js";
+} from "../../src/base/kernel/index.js";
 import { readSlices } from "../../test/support/kernel_tables.js";
 import { type BenchContext, type Report, randomBytes, seededU32 } from "../harness.js";
 import { benchKernel, type KernelWork } from "./support.js";

@@ -4,7 +4,7 @@
  * every eighth key; a single key with 8 versions; point reads of 1 to 128 keys. All series process
  * the same block in linear memory; ns per entry (range) or per key (points).
  */
-import { encodeLock, encodeWrite, keyFromRaw, newLock, newWrite } from "../../src/codec/index.js";
+
 import {
   type Kernels,
   MVCC_FLAG_LOCKS_END,
@@ -23,7 +23,14 @@ import {
   MVCC_WRITES_COUNT,
   mvccPoint,
   mvccScan,
-} from "../../src/kernel/index.js";
+} from "../../src/base/kernel/index.js";
+import {
+  encodeLock,
+  encodeWrite,
+  keyFromRaw,
+  newLock,
+  newWrite,
+} from "../../src/format/codec/index.js";
 import {
   type BlockEntry,
   lockEntry,

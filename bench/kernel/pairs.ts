@@ -1,7 +1,8 @@
 /** pairs: rows of a scan, with keys of 16 bytes and values of 100, become a response. */
-import { keyFromRaw } from "../../src/codec/index.js";
-import { type Kernels, pairsEncode } from "../../src/kernel/index.js";
-import { encodePairs } from "../../src/server/pairs_wire.js";
+
+import { type Kernels, pairsEncode } from "../../src/base/kernel/index.js";
+import { keyFromRaw } from "../../src/format/codec/index.js";
+import { encodePairs } from "../../src/store/server/pairs_wire.js";
 import { placeRows } from "../../test/support/scan_rows.js";
 import { type BenchContext, type Report, randomBytes, seededU32 } from "../harness.js";
 import { benchKernel, type KernelWork } from "./support.js";

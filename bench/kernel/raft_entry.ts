@@ -9,8 +9,8 @@ import {
   raftEntryDecode,
   raftEntryEncode,
   SLICE_BYTES,
-} from "../../src/kernel/index.js";
-import { eraftpb } from "../../src/pb/index.js";
+} from "../../src/base/kernel/index.js";
+import { eraftpb } from "../../src/format/pb/index.js";
 import {
   entryBytes,
   entryField,

@@ -3,10 +3,11 @@
  * one WriteBatch, and groups their messages (two each) by target store, for 1, 16, 256 and 1,024
  * peers. `items`: protobufjs, the key codec, the builder for single changes, a Map.
  */
-import { raftLogKey, raftStateKey } from "../../src/codec/index.js";
+
+import { type Kernels, readyBatch, readyGroup } from "../../src/base/kernel/index.js";
 import { WriteBatchBuilder } from "../../src/engine/index.js";
-import { type Kernels, readyBatch, readyGroup } from "../../src/kernel/index.js";
-import { fromBigInt, raft_serverpb } from "../../src/pb/index.js";
+import { raftLogKey, raftStateKey } from "../../src/format/codec/index.js";
+import { fromBigInt, raft_serverpb } from "../../src/format/pb/index.js";
 import { entryBytes, type PlainReady, placeReadies } from "../../test/support/raft/tables.js";
 import { type BenchContext, type Report, randomBytes, seededU32 } from "../harness.js";
 import { benchKernel, type KernelWork } from "./support.js";

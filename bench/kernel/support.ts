@@ -6,7 +6,7 @@
  *   items   every item is a JavaScript array before and after; js is plain code for single items
  */
 import { concatBytes } from "../../src/base/index.js";
-import { type Kernels, loadKernels } from "../../src/kernel/index.js";
+import { type Kernels, loadKernels } from "../../src/base/kernel/index.js";
 import { TWINS } from "../../test/diff/twins/index.js";
 import { type BenchContext, measureSync, type Report, type SyncCase } from "../harness.js";
 

@@ -1,8 +1,8 @@
-/** txn: the message of a prewrite or commit becomes a write batch. The series js is the rules of src/txn. */
+/** txn: the message of a prewrite or commit becomes a write batch. The series js is the rules of src/store/txn. */
 import { utf8 } from "../../src/base/index.js";
+import { loadKernels } from "../../src/base/kernel/index.js";
 import { openMemoryEngine, type Snapshot } from "../../src/engine/index.js";
-import { loadKernels } from "../../src/kernel/index.js";
-import { kvrpcpb } from "../../src/pb/index.js";
+import { kvrpcpb } from "../../src/format/pb/index.js";
 import {
   batchOf,
   byKernels,

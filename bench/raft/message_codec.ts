@@ -6,9 +6,13 @@
  * protobufjs' static code and the mapping to a store's values.
  */
 import { concatBytes, utf8 } from "../../src/base/index.js";
-import { loadKernels } from "../../src/kernel/index.js";
-import { tikvpb } from "../../src/pb/index.js";
-import { type DecodedFrame, MessageCodec, type RaftMessage } from "../../src/raftstore/index.js";
+import { loadKernels } from "../../src/base/kernel/index.js";
+import { tikvpb } from "../../src/format/pb/index.js";
+import {
+  type DecodedFrame,
+  MessageCodec,
+  type RaftMessage,
+} from "../../src/store/raftstore/index.js";
 import { appendTo, showMessage } from "../../test/support/raft/messages.js";
 import { decodeFramePlain, raftMessageToWire } from "../../test/support/raft/wire.js";
 import { type BenchContext, measureSync, type Report, type SyncCase } from "../harness.js";

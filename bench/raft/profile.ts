@@ -3,12 +3,15 @@ import { type Profiler, Session } from "node:inspector";
 
 /** Parts and the files that belong to them; the first pattern that matches decides. */
 const PARTS: readonly (readonly [part: string, pattern: RegExp])[] = [
-  ["codec", /\/src\/raftstore\/(wire\/|log\/cmd_)|\/src\/pb\/|\/build\/pb\/|protobufjs/],
-  ["kernel", /^wasm:|\/src\/kernel\//],
-  ["raft", /\/src\/raft\//],
+  [
+    "codec",
+    /\/src\/store\/raftstore\/(wire\/|log\/cmd_)|\/src\/format\/pb\/|\/build\/pb\/|protobufjs/,
+  ],
+  ["kernel", /^wasm:|\/src\/base\/kernel\//],
+  ["raft", /\/src\/store\/raft\//],
   ["engine", /\/src\/engine\/|koffi/],
-  ["batch", /\/src\/batch\//],
-  ["raftstore", /\/src\/raftstore\//],
+  ["batch", /\/src\/store\/batch\//],
+  ["raftstore", /\/src\/store\/raftstore\//],
 ];
 /**
  * V8's names for time outside of functions; "(program)" is native code called by the event loop.

@@ -6,9 +6,15 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EMPTY_BYTES, NULL_LOGGER, NULL_METRICS, Prng, utf8 } from "../../src/base/index.js";
-import { applyStateKey, dataKey, raftStateKey, regionStateKey } from "../../src/codec/index.js";
+import { type Kernels, loadKernels } from "../../src/base/kernel/index.js";
 import { type Engine, openEngine, WriteBatchBuilder } from "../../src/engine/index.js";
-import { type Kernels, loadKernels } from "../../src/kernel/index.js";
+import {
+  applyStateKey,
+  dataKey,
+  raftStateKey,
+  regionStateKey,
+} from "../../src/format/codec/index.js";
+import type { Region } from "../../src/format/region/index.js";
 import { realTimers } from "../../src/node/process/real_timers.js";
 import {
   enginePort,
@@ -22,7 +28,7 @@ import {
   Store,
   type Transport,
   type TransportHooks,
-} from "../../src/raftstore/index.js";
+} from "../../src/store/raftstore/index.js";
 import {
   encodeRaftApplyState,
   encodeRaftLocalState,
@@ -30,8 +36,7 @@ import {
   initialApplyState,
   initialRaftState,
   PEER_STATE,
-} from "../../src/raftstore/types/local_state.js";
-import type { Region } from "../../src/region/index.js";
+} from "../../src/store/raftstore/types/local_state.js";
 import { eventually } from "../../test/support/eventually.js";
 import { FakePd } from "../../test/support/pd/fake_pd.js";
 import { REAL_CLOCK } from "../../test/support/time/clocks.js";

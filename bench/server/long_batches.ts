@@ -2,7 +2,7 @@
  * One request with many keys: its duration, and the longest time for which it blocks the store's
  * event loop. That time must not grow with the number of keys.
  */
-import { fromBigInt, kvrpcpb, type MethodName } from "../../src/pb/index.js";
+import { fromBigInt, kvrpcpb, type MethodName } from "../../src/format/pb/index.js";
 import { type BenchContext, hashOf, type Report } from "../harness.js";
 import { keyAt, VERSION_TS, valueAt } from "./support/data.js";
 import { callOnce } from "./support/etcd.js";

@@ -1,7 +1,7 @@
 /** A checksum and a scan of all keys: how long they take, and how much of it the event loop is busy. */
 import { join } from "node:path";
 import { EMPTY_BYTES, utf8 } from "../../src/base/index.js";
-import { STORAGE_DEFAULTS } from "../../src/storage/index.js";
+import { STORAGE_DEFAULTS } from "../../src/store/storage/index.js";
 import { openDiskEngine } from "../../test/support/engine/harness.js";
 import { startFixture } from "../../test/support/store/fixture.js";
 import { REAL_CLOCK } from "../../test/support/time/clocks.js";

@@ -2,7 +2,7 @@
  * RawPut over BatchCommands, answered after the sync, with 64 and 512 requests in flight. If etcd
  * and h2load are installed, compared with etcd's Put (one key, the same number in flight).
  */
-import { etcdserverpb } from "../../src/pb/index.js";
+import { etcdserverpb } from "../../src/format/pb/index.js";
 import type { BenchContext, Report } from "../harness.js";
 import { keyAt, valueAt } from "./support/data.js";
 import { countsOf, h2load, hasPeers, startEtcd } from "./support/etcd.js";

@@ -6,7 +6,7 @@
  */
 import { utf8Decode } from "../../src/base/index.js";
 import { type Transaction, TxnClient } from "../../src/client/index.js";
-import { encodeBytes } from "../../src/codec/index.js";
+import { encodeBytes } from "../../src/format/codec/index.js";
 import { Cluster } from "../../src/testing/index.js";
 import { type BenchContext, hashOf, type Report, seededU32 } from "../harness.js";
 import { figure } from "./support/loads.js";

@@ -2,7 +2,7 @@
  * Reads of one key by unary calls, with as many in flight as the RawGet bench has commands: RawGet
  * compared with etcd's serializable Range. h2load sends one fixed request.
  */
-import { etcdserverpb, kvrpcpb } from "../../src/pb/index.js";
+import { etcdserverpb, kvrpcpb } from "../../src/format/pb/index.js";
 import { type BenchContext, hashOf, type Report } from "../harness.js";
 import { keyAt, valueAt } from "./support/data.js";
 import {

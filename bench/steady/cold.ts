@@ -4,8 +4,8 @@
  * cache of its own.
  */
 import { utf8 } from "../../src/base/index.js";
+import { methodInfo } from "../../src/format/pb/index.js";
 import { open } from "../../src/open/index.js";
-import { methodInfo } from "../../src/pb/index.js";
 import { callUnary, openChannel } from "../../src/pd_client/index.js";
 import { ANY_PORTS } from "../../test/support/process/rutile.js";
 import type { GoalOptions } from "../goals/options.js";

@@ -2,11 +2,11 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { EMPTY_BYTES, MIB, utf8 } from "../../src/base/index.js";
-import { keyFromRaw } from "../../src/codec/index.js";
+import { keyFromRaw } from "../../src/format/codec/index.js";
+import { fromBigInt } from "../../src/format/pb/index.js";
 import { open } from "../../src/open/index.js";
-import { fromBigInt } from "../../src/pb/index.js";
 import { openChannel, PdClient } from "../../src/pd_client/index.js";
-import { mustPd } from "../../src/transfer/patience.js";
+import { mustPd } from "../../src/tools/import_export/patience.js";
 import { ANY_PORTS, type Ready } from "../../test/support/process/rutile.js";
 import { unary } from "../../test/support/store/tikv_server.js";
 import { growRegions, keyOf } from "../cluster/pd_delay.js";

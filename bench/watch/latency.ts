@@ -5,8 +5,8 @@
  */
 import { Metadata } from "@grpc/grpc-js";
 import { utf8 } from "../../src/base/index.js";
+import { deserializer, methodInfo, serializer } from "../../src/format/pb/index.js";
 import { open } from "../../src/open/index.js";
-import { deserializer, methodInfo, serializer } from "../../src/pb/index.js";
 import { callUnary, openChannel } from "../../src/pd_client/index.js";
 import { PATIENT } from "../../test/support/client/cluster.js";
 import { hasProgram } from "../../test/support/requires.js";

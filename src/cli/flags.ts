@@ -2,7 +2,7 @@
  * The flags of `start`, `store` and `pd`, with TiKV's and PD's names: what they set and their help.
  */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { DATA_DIR_DEFAULT, DATA_DIR_VARIABLE, type FlagValue } from "../config/index.js";
+import { DATA_DIR_DEFAULT, DATA_DIR_VARIABLE, type FlagValue } from "../base/config/index.js";
 
 /** The description of `rutile ctl`, for help that does not load it. */
 export const CTL_DESCRIPTION =

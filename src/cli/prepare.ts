@@ -3,7 +3,6 @@
  * its problems.
  */
 import type { Command } from "commander";
-import { errorMessage } from "../base/index.js";
 import {
   DATA_DIR_VARIABLE,
   defaultsOf,
@@ -15,8 +14,9 @@ import {
   printConfig,
   ROLE_FIELDS,
   type Role,
-} from "../config/index.js";
-import { backupPlace, readBackupKey } from "../external_storage/index.js";
+} from "../base/config/index.js";
+import { errorMessage } from "../base/index.js";
+import { backupPlace, readBackupKey } from "../engine/external_storage/index.js";
 import type { RunOptions } from "../node/index.js";
 import { EXIT, exitFailed, exitRemoved } from "./exit.js";
 import { type FlagSet, type GeneralFlags, keyFlagValues } from "./flags.js";

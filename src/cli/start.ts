@@ -1,6 +1,6 @@
 /** `rutile start`: PD and a store in one process. */
 import type { Command } from "commander";
-import { startDirs } from "../config/index.js";
+import { startDirs } from "../base/config/index.js";
 import { addFlags, type GeneralFlags } from "./flags.js";
 import { prepare, runOptions } from "./prepare.js";
 

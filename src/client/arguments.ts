@@ -16,7 +16,7 @@ import {
   encodeArrayKey,
   KEY_BIGINT_BOUND,
   type KeyPart,
-} from "../codec/index.js";
+} from "../format/codec/index.js";
 import { invalidArgument, WARNING_NAME } from "./errors.js";
 import type { KeyMode, WireRange } from "./key_mode.js";
 import { type CallOptions, TTL_SECONDS } from "./option_kinds.js";

@@ -1,5 +1,5 @@
 /** `backupStatus()`: asks the leading PD how the continuous backup fares. */
-import { tsPhysical } from "../codec/index.js";
+import { tsPhysical } from "../format/codec/index.js";
 import type { PdClient } from "../pd_client/index.js";
 import { ClientError } from "./errors.js";
 import type { BackupStatus } from "./options/backup.js";

@@ -3,7 +3,7 @@
  * with keys and values as bytes, text or JSON. The single calls of connect() work on raw pairs, those of
  * open() on the pairs of transactions.
  */
-import type { KeyPart } from "../codec/index.js";
+import type { KeyPart } from "../format/codec/index.js";
 import type { PdClient } from "../pd_client/index.js";
 import { backupStatusOf } from "./backup_status.js";
 import {

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { EMPTY_BYTES, equalBytes, errorMessage } from "../base/index.js";
-import { decodeArrayKey, type KeyPart, quoteKey } from "../codec/index.js";
+import { decodeArrayKey, type KeyPart, quoteKey } from "../format/codec/index.js";
 import { type ScanCall, toBytes } from "./arguments.js";
 import { ClientError, type UserKey, userKeyOf } from "./errors.js";
 import { jsonText } from "./json_text.js";

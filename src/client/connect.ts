@@ -1,9 +1,9 @@
 /** Connects a client and builds its parts: first PD, then the keyspace, then everything else. */
 
 import { setMaxListeners } from "node:events";
-import type { Link } from "../link/index.js";
+import type { PdReply } from "../format/region/index.js";
 import { PdClient, type PdClientConfig } from "../pd_client/index.js";
-import type { PdReply } from "../region/index.js";
+import type { Link } from "../rpc/link/index.js";
 import { ClientError, invalidArgument } from "./errors.js";
 import { type KeyMode, keyModeOf } from "./key_mode.js";
 import { checkEndpoints } from "./option_kinds.js";

@@ -4,7 +4,7 @@
  */
 import { isUtf8 } from "node:buffer";
 import { ERROR_CODES, type ErrorCode, TikvError } from "../base/index.js";
-import { decodeArrayKey, type KeyPart } from "../codec/index.js";
+import { decodeArrayKey, type KeyPart } from "../format/codec/index.js";
 
 /** The name of the process warnings of this package. */
 export const WARNING_NAME = "RutileWarning";

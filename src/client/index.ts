@@ -1,4 +1,4 @@
-export type { KeyPart } from "../codec/index.js";
+export type { KeyPart } from "../format/codec/index.js";
 export type { Client } from "./client.js";
 export {
   type BytesForm,

@@ -13,7 +13,7 @@ import {
   keyspacePrefix,
   prefixedRange,
   suitsBothKinds,
-} from "../codec/index.js";
+} from "../format/codec/index.js";
 import { ClientError } from "./errors.js";
 import type { ApiVersionName } from "./options.js";
 

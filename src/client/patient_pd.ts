@@ -2,8 +2,8 @@
 
 import { setMaxListeners } from "node:events";
 import { err } from "../base/index.js";
+import type { PdReply } from "../format/region/index.js";
 import type { CallOptions, PdClient } from "../pd_client/index.js";
-import type { PdReply } from "../region/index.js";
 import { newBackoffer } from "./connect.js";
 import { ClientError } from "./errors.js";
 import type { ClientOptions } from "./options.js";

@@ -4,6 +4,7 @@
  */
 
 import type { Timers } from "../base/index.js";
+import type { PdReply } from "../format/region/index.js";
 import type {
   CallOptions,
   LocatedRegion,
@@ -11,7 +12,6 @@ import type {
   StoreRecord,
   WithIds,
 } from "../pd_client/index.js";
-import type { PdReply } from "../region/index.js";
 import type { HasMoved, SendReply } from "./rpc/batch_conn.js";
 import type { CommandName } from "./rpc/commands.js";
 import type { DirectPort } from "./rpc/direct_port.js";

@@ -1,5 +1,13 @@
 /** PD as programs see it, with bigints as ids and epochs, and as the client uses it, with Numbers. */
 import { ok } from "../base/index.js";
+import type {
+  PdReply,
+  Region,
+  RegionOrder,
+  RegionReport,
+  StoreInfo,
+  StoreStats,
+} from "../format/region/index.js";
 import {
   type CallOptions,
   converted,
@@ -10,14 +18,6 @@ import {
   withBigints,
   withNumbers,
 } from "../pd_client/index.js";
-import type {
-  PdReply,
-  Region,
-  RegionOrder,
-  RegionReport,
-  StoreInfo,
-  StoreStats,
-} from "../region/index.js";
 import type { ClientPd, PdPort } from "./ports.js";
 
 type Published<T> = WithIds<T, bigint>;

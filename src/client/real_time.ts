@@ -1,6 +1,6 @@
 /** The machine's clock, timers and random numbers. */
 import { randomBytes } from "node:crypto";
-import { monotonicMs, offAbort, onAbort, startTimer, suspendedMs } from "../timers/index.js";
+import { monotonicMs, offAbort, onAbort, startTimer, suspendedMs } from "../base/timers/index.js";
 import type { ClientTime } from "./ports.js";
 
 export const REAL_TIME: ClientTime = {

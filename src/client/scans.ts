@@ -1,5 +1,5 @@
 /** The public scans, which clients, transactions and snapshots share. */
-import type { KeyPart } from "../codec/index.js";
+import type { KeyPart } from "../format/codec/index.js";
 import { type ScanArguments, type ScanCall, scanCaller } from "./arguments.js";
 import type { Form } from "./coding.js";
 import type { KeyMode } from "./key_mode.js";

@@ -1,6 +1,6 @@
 /** The `tls` option of clients. */
 import { errorMessage, invalidValueText, optionsProblem, TEXT, TikvError } from "../base/index.js";
-import { Certificates, type ClientTls } from "../tls/index.js";
+import { Certificates, type ClientTls } from "../rpc/tls/index.js";
 import { invalidArgument } from "./errors.js";
 
 /** Secures all connections of a client. `{}` accepts what the authorities of Node.js have signed. */

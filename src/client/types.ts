@@ -1,5 +1,5 @@
 /** Arguments and results that all clients share. */
-import type { KeyPart } from "../codec/index.js";
+import type { KeyPart } from "../format/codec/index.js";
 
 /** Text is taken as UTF-8. */
 export type Bytes = Uint8Array | string;

@@ -10,7 +10,7 @@ import {
   WRITE_BATCH_DELETE_RANGE,
   WRITE_BATCH_HEADER,
   WRITE_BATCH_PUT,
-} from "../kernel/index.js";
+} from "../base/kernel/index.js";
 import { CF_PREFIX } from "./cf.js";
 
 /** Receives records as offsets into their representation; keys carry the CF prefix byte. */

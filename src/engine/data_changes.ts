@@ -1,5 +1,5 @@
 /** Counts what write batches add and delete. Hot path. */
-import { WRITE_TYPE } from "../codec/index.js";
+import { WRITE_TYPE } from "../format/codec/index.js";
 import type { BatchRecords } from "./batch_records.js";
 import { CF_PREFIX } from "./cf.js";
 

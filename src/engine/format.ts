@@ -11,7 +11,7 @@
 import { accessSync, constants, existsSync, mkdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { TikvError, VERSION } from "../base/index.js";
-import { replaceFileSync, syncParents } from "../host/index.js";
+import { replaceFileSync, syncParents } from "../base/os/index.js";
 
 const FORMAT_FILE = "RUTILE_FORMAT";
 /** CF prefixes in one RocksDB column family; CRC32c, table format 4, Snappy. */

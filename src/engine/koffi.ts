@@ -1,7 +1,7 @@
 /** Loads koffi, the optional package through which the engine calls C. */
 import { createRequire } from "node:module";
 import type KoffiModule from "koffi";
-import { throughExitGate } from "../host/index.js";
+import { throughExitGate } from "../base/os/index.js";
 
 export type Koffi = typeof KoffiModule;
 

@@ -6,7 +6,7 @@
  * work, so the call could free its memory. A thread that ends then keeps its directory locked.
  */
 import { isMainThread } from "node:worker_threads";
-import { IS_NODE } from "../host/index.js";
+import { IS_NODE } from "../base/os/index.js";
 import { LIBC_NAME, loadLibrary } from "./koffi.js";
 
 const WORD = "uintptr_t";

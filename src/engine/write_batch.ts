@@ -10,7 +10,7 @@ import {
   WRITE_BATCH_DELETE_RANGE,
   WRITE_BATCH_HEADER,
   WRITE_BATCH_PUT,
-} from "../kernel/index.js";
+} from "../base/kernel/index.js";
 import { BatchIndex, representationCount } from "./batch_index.js";
 import { CF_PREFIX, cfUpperBound } from "./cf.js";
 import type { CfName, WriteBatch } from "./types.js";

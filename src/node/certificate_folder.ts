@@ -7,8 +7,8 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { DAY_MS, errorMessage, TikvError } from "../base/index.js";
-import { replaceFileSync } from "../host/index.js";
-import { type Issued, issueAuthority, issueCertificate, readPemTexts } from "../tls/index.js";
+import { replaceFileSync } from "../base/os/index.js";
+import { type Issued, issueAuthority, issueCertificate, readPemTexts } from "../rpc/tls/index.js";
 import { makeDir } from "./process/make_dir.js";
 
 export interface FolderOptions {

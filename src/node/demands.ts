@@ -1,9 +1,10 @@
 /**
- * What a start does about demands that Rutile cannot meet (src/config/unused/demands.ts). It makes no new
+ * What a start does about demands that Rutile cannot meet (src/base/config/unused/demands.ts). It makes no new
  * member under a false promise. One that has data starts: an upgrade must not take a cluster down.
  */
+
+import { formatProblem, type Member, type UnmetDemand } from "../base/config/index.js";
 import { type Logger, TikvError } from "../base/index.js";
-import { formatProblem, type Member, type UnmetDemand } from "../config/index.js";
 import type { DataState } from "./layout.js";
 
 /** Throws RUTILE:Start:Unsupported if a demand is on a new member, and else logs each as an error. */

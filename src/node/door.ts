@@ -1,4 +1,4 @@
-/** What other processes find at the door of a node's directory (src/door). */
+/** What other processes find at the door of a node's directory (src/rpc/ipc). */
 import { errorMessage, TikvError } from "../base/index.js";
 import {
   Door,
@@ -7,9 +7,9 @@ import {
   type Serve,
   SocketPipe,
   Visitor,
-} from "../door/index.js";
-import type { Pipe } from "../link/index.js";
-import { acceptPortless, type PortlessAddresses, routePortless } from "../tls/index.js";
+} from "../rpc/ipc/index.js";
+import type { Pipe } from "../rpc/link/index.js";
+import { acceptPortless, type PortlessAddresses, routePortless } from "../rpc/tls/index.js";
 import type { Environment } from "./process/environment.js";
 import { giveBackAfterVisit } from "./process/free_memory.js";
 import { refuseUnfinished } from "./restore/mark.js";

@@ -3,7 +3,7 @@
  * follow the machine, the binding that opened. Keys and notation are those of the configuration
  * file.
  */
-import { withoutSecrets } from "../base/index.js";
+
 import {
   blockCacheBytes,
   configToJson,
@@ -11,7 +11,8 @@ import {
   type PdConfig,
   TIKV_FIELDS,
   type TikvConfig,
-} from "../config/index.js";
+} from "../base/config/index.js";
+import { withoutSecrets } from "../base/index.js";
 
 export interface StoreFacts {
   /** Empty in memory. */

@@ -16,9 +16,9 @@
  */
 import { setMaxListeners } from "node:events";
 import { errorMessage, LOGICAL_BITS, type Logger } from "../base/index.js";
+import { startTimer, type Timer } from "../base/timers/index.js";
+import { READ_PAUSE_MAX_MS } from "../format/region/index.js";
 import type { PdGc } from "../pd/index.js";
-import { READ_PAUSE_MAX_MS } from "../region/index.js";
-import { startTimer, type Timer } from "../timers/index.js";
 
 export interface GcLeaderOptions {
   /** Milliseconds from the end of a round to the start of the next. */

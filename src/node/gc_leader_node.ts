@@ -1,4 +1,6 @@
 /** Runs PD's own GC leader in a process, with a client of the cluster that this PD serves. */
+
+import type { PdConfig } from "../base/config/index.js";
 import { type ErrorCode, errorMessage, TikvError } from "../base/index.js";
 import {
   connectTxnAdmin,
@@ -6,10 +8,9 @@ import {
   type TxnAdmin,
   tlsOptionOf,
 } from "../client/internal.js";
-import type { PdConfig } from "../config/index.js";
-import type { Link } from "../link/index.js";
 import type { PdGc } from "../pd/index.js";
-import type { ClientTls } from "../tls/index.js";
+import type { Link } from "../rpc/link/index.js";
+import type { ClientTls } from "../rpc/tls/index.js";
 import { GcLeader } from "./gc_leader.js";
 import type { Environment } from "./process/environment.js";
 

@@ -1,15 +1,9 @@
-/** The PD of `start` and `pd`: alone at first, and one of several hosts once others join (src/membership). */
+/** The PD of `start` and `pd`: alone at first, and one of several hosts once others join (src/pd/membership). */
 
+import type { Loaded, PdConfig } from "../base/config/index.js";
 import { assert } from "../base/index.js";
+import { sleep } from "../base/timers/index.js";
 import { tlsOptionOf } from "../client/internal.js";
-import type { Loaded, PdConfig } from "../config/index.js";
-import {
-  type Front,
-  HostAgent,
-  hostHooks,
-  type PdFronts,
-  systemPorts,
-} from "../membership/index.js";
 import {
   type HostHooks,
   type Pd,
@@ -19,8 +13,14 @@ import {
   startPd,
   startStandbyPd,
 } from "../pd/index.js";
+import {
+  type Front,
+  HostAgent,
+  hostHooks,
+  type PdFronts,
+  systemPorts,
+} from "../pd/membership/index.js";
 import { addressOf } from "../pd_client/index.js";
-import { sleep } from "../timers/index.js";
 import { continuousBackupOf } from "./continuous_backup/start.js";
 import type { ContinuousBackup } from "./continuous_backup/supervisor.js";
 import { type HostRole, hostSettings } from "./host_options.js";

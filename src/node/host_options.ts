@@ -1,5 +1,5 @@
 /** Maps the configuration to the settings of a host, and refuses what cannot join. */
-import { type Logger, NULL_LOGGER, PD_PORT, TikvError } from "../base/index.js";
+
 import {
   formatAddress,
   foundersOf,
@@ -11,9 +11,10 @@ import {
   parseAddress,
   tlsPaths,
   withoutScheme,
-} from "../config/index.js";
-import type { HostSettings } from "../membership/index.js";
-import { commonNames } from "../tls/index.js";
+} from "../base/config/index.js";
+import { type Logger, NULL_LOGGER, PD_PORT, TikvError } from "../base/index.js";
+import type { HostSettings } from "../pd/membership/index.js";
+import { commonNames } from "../rpc/tls/index.js";
 import { type DataState, dataState, hasHostFile } from "./layout.js";
 import { isLoopback, openTls } from "./tls.js";
 

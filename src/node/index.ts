@@ -1,4 +1,4 @@
-export { REAL_CLOCK } from "../timers/index.js";
+export { REAL_CLOCK } from "../base/timers/index.js";
 export {
   type CertificatePaths,
   pathsIn,
@@ -12,9 +12,9 @@ export * from "./local/index.js";
 export type { RootLogger } from "./log/logger.js";
 export { movePdToEtcd } from "./pd_move.js";
 export { startPdNode } from "./pd_node.js";
-export { runStart } from "./playground.js";
 export { type Environment, memberEnvironment, type RunOptions } from "./process/environment.js";
 export type { ReadyInfo } from "./process/ready_file.js";
 export { realTimers } from "./process/real_timers.js";
 export { runPd, runStore } from "./process/run.js";
+export { runStart } from "./start.js";
 export { ENGINE_DIR, startTikvNode, type TikvNodeOptions } from "./tikv_node.js";

@@ -1,11 +1,12 @@
 /** The key mode in which a store starts: that of its directory, unless the operator asks for another. */
+
+import type { StartConfig, TikvConfig } from "../base/config/index.js";
 import { keyModeIn, type Logger, TikvError } from "../base/index.js";
-import { API_VERSION } from "../codec/index.js";
-import type { StartConfig, TikvConfig } from "../config/index.js";
 import type { Engine } from "../engine/index.js";
+import { API_VERSION } from "../format/codec/index.js";
 import { PdClient } from "../pd_client/index.js";
-import { checkKeyModeSwitch, describeKeyMode, readStoreIdent } from "../raftstore/index.js";
-import { apiVersionOf } from "../storage/index.js";
+import { checkKeyModeSwitch, describeKeyMode, readStoreIdent } from "../store/raftstore/index.js";
+import { apiVersionOf } from "../store/storage/index.js";
 import type { PdNode } from "./pd_node.js";
 
 const VERSION = "storage.api-version";

@@ -3,9 +3,9 @@
  * that is refused stays as it was.
  *
  * PERSISTED:
- *   rutile pd      RocksDB's files; among several hosts also HOST and etcd-N (src/membership)
+ *   rutile pd      RocksDB's files; among several hosts also HOST and etcd-N (src/pd/membership)
  *   rutile store   db, snap
- *   open, start    pd, store; while it is open, OWNER (src/door); until a restore has finished, RESTORING
+ *   open, start    pd, store; while it is open, OWNER (src/rpc/ipc); until a restore has finished, RESTORING
  *   rutile up      pd (or etcd, pd-1, …), store-1, store-2, …
  *
  * `up` grows a directory of `open` without moving anything, so a crash leaves no step half done: `store`
@@ -23,7 +23,7 @@ export const ETCD_NAME = "etcd";
 const SOLE_STORE = "store";
 /** All that a PD beside an etcd keeps in its directory. */
 const PD_NOTE_FILE = "CLUSTER_IN_ETCD";
-/** In the directory of a PD that is one of several hosts. `open` must not load src/membership to learn that. */
+/** In the directory of a PD that is one of several hosts. `open` must not load src/pd/membership to learn that. */
 const HOST_FILE = "HOST";
 const GROWN_FILE = "GROWN_BY_UP";
 

@@ -3,10 +3,11 @@
  * and watches until they expire, which takes up to 20 s. Each ends as its primary key says, so a client that
  * lives after all loses no commit: at worst it gets TxnAborted.
  */
+
+import { startTimer } from "../base/timers/index.js";
 import { connectTxnAdmin } from "../client/internal.js";
-import { framesOf, LINK_ENDPOINTS, type LinkServer, type Pipe } from "../link/index.js";
-import { kvrpcpb, toBigInt } from "../pb/index.js";
-import { startTimer } from "../timers/index.js";
+import { kvrpcpb, toBigInt } from "../format/pb/index.js";
+import { framesOf, LINK_ENDPOINTS, type LinkServer, type Pipe } from "../rpc/link/index.js";
 import type { Environment } from "./process/environment.js";
 import type { TikvNode } from "./tikv_node.js";
 

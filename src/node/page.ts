@@ -1,9 +1,9 @@
 /** The page of the cluster that PD's port serves: its parts and their configuration. */
 import type { RequestListener } from "node:http";
-import type { PdConfig } from "../config/index.js";
-import { ClientKeyReader, pageListener, StoreHttp } from "../page/index.js";
+import type { PdConfig } from "../base/config/index.js";
+import { ClientKeyReader, pageListener, StoreHttp } from "../pd/dashboard/index.js";
 import type { PdView } from "../pd/index.js";
-import type { ClientTls } from "../tls/index.js";
+import type { ClientTls } from "../rpc/tls/index.js";
 import type { Environment } from "./process/environment.js";
 
 /** Returns the listener; `endpoint` returns where PD serves clients, once it does. */

@@ -1,10 +1,10 @@
 /** `rutile pd --move-to-etcd`. */
 import { existsSync } from "node:fs";
+import type { PdConfig } from "../base/config/index.js";
 import { NULL_LOGGER, TikvError } from "../base/index.js";
-import type { PdConfig } from "../config/index.js";
+import { REAL_CLOCK } from "../base/timers/index.js";
 import { openEngine } from "../engine/index.js";
 import { type EtcdOptions, moveToEtcd, withPdDirectory } from "../pd/index.js";
-import { REAL_CLOCK } from "../timers/index.js";
 import { checkPdDir, refuseHost } from "./layout.js";
 import { etcdOptions } from "./pd_options.js";
 

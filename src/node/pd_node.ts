@@ -1,11 +1,11 @@
 /** The placement driver of a process: its start, its port, its stop. */
 import { randomBytes } from "node:crypto";
-import { type Host, type PdConfig, parseAddress } from "../config/index.js";
+import { type Host, type PdConfig, parseAddress } from "../base/config/index.js";
 import { type Engine, openEngine } from "../engine/index.js";
-import type { Link } from "../link/index.js";
 import { type PdDeps, startElectedPd, startPd } from "../pd/index.js";
 import { addressOf } from "../pd_client/index.js";
-import type { ClientTls } from "../tls/index.js";
+import type { Link } from "../rpc/link/index.js";
+import type { ClientTls } from "../rpc/tls/index.js";
 import { diagnosticsHandlers } from "./diagnostics/service.js";
 import { pdConfigJson } from "./effective_config.js";
 import { startGcLeader } from "./gc_leader_node.js";

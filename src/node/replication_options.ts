@@ -1,6 +1,6 @@
 /** Maps the configuration keys of replication to raftstore's options. Mapping only. */
-import type { TikvConfig } from "../config/index.js";
-import { REPLICATION_DEFAULTS, type ReplicationOptions } from "../raftstore/index.js";
+import type { TikvConfig } from "../base/config/index.js";
+import { REPLICATION_DEFAULTS, type ReplicationOptions } from "../store/raftstore/index.js";
 
 /** Options of Raft, splits and logs. */
 function raftOptions(config: TikvConfig): Partial<ReplicationOptions> {

@@ -3,9 +3,9 @@
  * where all replicas answer stale reads.
  */
 import { EMPTY_BYTES } from "../base/index.js";
+import { startInterval } from "../base/timers/index.js";
 import type { PdClient } from "../pd_client/index.js";
-import type { RunningStore } from "../storage/index.js";
-import { startInterval } from "../timers/index.js";
+import type { RunningStore } from "../store/storage/index.js";
 
 /** TiKV's server.report-min-resolved-ts-interval. */
 const CHECK_MS = 1000;

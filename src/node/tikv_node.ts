@@ -5,8 +5,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
-import { assert, formatSize, Prng } from "../base/index.js";
-import type { Host } from "../config/index.js";
+import type { Host } from "../base/config/index.js";
 import {
   blockCacheBytes,
   cpuCoresQuota,
@@ -16,18 +15,20 @@ import {
   parseAddress,
   type TikvConfig,
   usableMemoryBytes,
-} from "../config/index.js";
+} from "../base/config/index.js";
+import { assert, formatSize, Prng } from "../base/index.js";
+import { type Kernels, loadKernels } from "../base/kernel/index.js";
 import { type Engine, markExpiryFormat, openEngine } from "../engine/index.js";
-import { type Kernels, loadKernels } from "../kernel/index.js";
-import { lowerPriorityOf } from "../pace/index.js";
 import { PdClient, type PdClientConfig } from "../pd_client/index.js";
+import type { ClientTls } from "../rpc/tls/index.js";
+import { lowerPriorityOf } from "../store/jobs/index.js";
 import {
   MemorySnapDisk,
   MemorySnapFiles,
   NodeSnapFiles,
   type SnapFiles,
   type TransportHooks,
-} from "../raftstore/index.js";
+} from "../store/raftstore/index.js";
 import {
   DeadlockClient,
   type ListenDeps,
@@ -37,15 +38,14 @@ import {
   ReadBudget,
   startRaftTransport,
   type TikvListener,
-} from "../server/index.js";
-import { listenStatus, type StatusSources } from "../status/index.js";
+} from "../store/server/index.js";
+import { listenStatus, type StatusSources } from "../store/status/index.js";
 import {
   KeyLoad,
   type OpenDeadlockTransport,
   type RunningStore,
   startStore,
-} from "../storage/index.js";
-import type { ClientTls } from "../tls/index.js";
+} from "../store/storage/index.js";
 import { diagnosticsHandlers } from "./diagnostics/service.js";
 import { type StoreFacts, storeConfigJson } from "./effective_config.js";
 import { inKeyModeOf } from "./key_mode.js";

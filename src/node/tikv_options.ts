@@ -1,15 +1,16 @@
 /** Maps a store's configuration keys to the options of the folders below. Mapping only. */
+
+import { blockCacheBytes, type TikvConfig } from "../base/config/index.js";
 import { buildIdIn } from "../base/index.js";
-import { blockCacheBytes, type TikvConfig } from "../config/index.js";
 import { type EngineOptions, rangeCacheLimits } from "../engine/index.js";
-import { RAFTSTORE_DEFAULTS, type RaftstoreOptions } from "../raftstore/index.js";
+import { RAFTSTORE_DEFAULTS, type RaftstoreOptions } from "../store/raftstore/index.js";
 import {
   RAFT_TRANSPORT_DEFAULTS,
   type RaftTransportOptions,
   SERVER_DEFAULTS,
   type ServerOptions,
-} from "../server/index.js";
-import { apiVersionOf, STORAGE_DEFAULTS, type StorageOptions } from "../storage/index.js";
+} from "../store/server/index.js";
+import { apiVersionOf, STORAGE_DEFAULTS, type StorageOptions } from "../store/storage/index.js";
 import { fileShares } from "./process/open_files.js";
 import { replicationOptions } from "./replication_options.js";
 import { isLoopback } from "./tls.js";

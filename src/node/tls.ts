@@ -1,10 +1,10 @@
 /** TLS of a process: its certificates by the configuration, and a warning where there are none. */
 import { isIPv4 } from "node:net";
-import { AccessRules, remedyForIdle } from "../access/index.js";
+import { type PdConfig, parseAddress, type TikvConfig, tlsPaths } from "../base/config/index.js";
 import type { Logger } from "../base/index.js";
-import { type PdConfig, parseAddress, type TikvConfig, tlsPaths } from "../config/index.js";
-import type { ServerTls } from "../net/index.js";
-import { Certificates, type ClientTls, commonNames } from "../tls/index.js";
+import { AccessRules, remedyForIdle } from "../rpc/access/index.js";
+import type { ServerTls } from "../rpc/net/index.js";
+import { Certificates, type ClientTls, commonNames } from "../rpc/tls/index.js";
 import type { ReadyInfo } from "./process/ready_file.js";
 
 export interface NodeTls {

@@ -7,6 +7,8 @@ import {
   TEXT,
   withoutSecrets,
 } from "../base/index.js";
+import { startWorker } from "../base/os/index.js";
+import { startTimer, type Timer } from "../base/timers/index.js";
 import { type BackupOptions, type BackupResult, ClientError } from "../client/index.js";
 import {
   type BackupOutcome,
@@ -16,8 +18,6 @@ import {
   CALL_KINDS,
   invalidArgument,
 } from "../client/internal.js";
-import { startWorker } from "../host/index.js";
-import { startTimer, type Timer } from "../timers/index.js";
 import { type OpenOptions, pathOf } from "./target.js";
 
 /** How long an interrupted backup has to close its files, ms. */
@@ -92,7 +92,7 @@ function targetOf(given: unknown): string {
 /** The thread gets an absolute path, which no longer shows that "~/b" or "host:b" was meant as another place. */
 async function checkName(given: string | URL): Promise<void> {
   // Most programs take no backup, and should not wait for this module at their start.
-  const { parseLocation } = await import("../external_storage/index.js");
+  const { parseLocation } = await import("../engine/external_storage/index.js");
   try {
     parseLocation(`${given}`);
   } catch (error) {
@@ -103,7 +103,7 @@ async function checkName(given: string | URL): Promise<void> {
 
 async function inThread(task: BackupTask, end: AbortSignal): Promise<BackupResult> {
   end.throwIfAborted();
-  const worker = startWorker(new URL("../archive/thread/main.js", import.meta.url), {
+  const worker = startWorker(new URL("../tools/backup/thread/main.js", import.meta.url), {
     workerData: task,
   });
   let grace: Timer | undefined;

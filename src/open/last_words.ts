@@ -3,8 +3,8 @@
  * close().
  */
 import { type LogFields, type Logger, NULL_LOGGER } from "../base/index.js";
+import { startInterval } from "../base/timers/index.js";
 import { WARNING_NAME } from "../client/internal.js";
-import { startInterval } from "../timers/index.js";
 
 const HOLD_MS = 60_000;
 

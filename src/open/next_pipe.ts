@@ -1,6 +1,6 @@
 /** The pipe to the next owner of a directory. Calls wait in it until there is one, and spend no retries. */
 import { MIB } from "../base/index.js";
-import type { Pipe, PipeListener } from "../link/index.js";
+import type { Pipe, PipeListener } from "../rpc/link/index.js";
 
 /** A batch that finds more than this waiting ends the pipe; the client then repeats its calls. */
 const WAITING_BYTES_MAX = 64 * MIB;

@@ -6,7 +6,7 @@
  */
 import { readFileSync, readlinkSync } from "node:fs";
 import { type Presence, processName } from "../client/internal.js";
-import { readCard } from "../door/index.js";
+import { readCard } from "../rpc/ipc/index.js";
 
 export interface ProcessMark {
   readonly name: string;

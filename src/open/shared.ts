@@ -12,8 +12,8 @@ import {
   unlessLocked,
   Visitor,
   visitOrOwn,
-} from "../door/index.js";
-import { Link, type Pipe } from "../link/index.js";
+} from "../rpc/ipc/index.js";
+import { Link, type Pipe } from "../rpc/link/index.js";
 import { NextPipe } from "./next_pipe.js";
 import type { Lease } from "./thread.js";
 

@@ -6,12 +6,12 @@
 import { resolve } from "node:path";
 import { MessageChannel, Worker } from "node:worker_threads";
 import { errorMessage, type Logger, NULL_LOGGER, TikvError, VERSION } from "../base/index.js";
+import { guardExit, startWorker } from "../base/os/index.js";
+import { offAbort, onAbort } from "../base/timers/index.js";
 import { invalidArgument } from "../client/internal.js";
-import type { Pass } from "../door/index.js";
-import { guardExit, startWorker } from "../host/index.js";
-import { type Pipe, PortPipe } from "../link/index.js";
 import type { FromNode, LeaseRequest, SentError, ToNode } from "../node/internal.js";
-import { offAbort, onAbort } from "../timers/index.js";
+import type { Pass } from "../rpc/ipc/index.js";
+import { type Pipe, PortPipe } from "../rpc/link/index.js";
 import { catchUpAtExit, warnProgram } from "./last_words.js";
 import { IN_MEMORY } from "./target.js";
 

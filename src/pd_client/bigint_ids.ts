@@ -2,7 +2,7 @@
  * Ids and epochs are Numbers inside, but bigints in what programs got before: rutile/client and
  * rutile/testing convert where they meet programs.
  */
-import { MalformedWire } from "../pb/index.js";
+import { MalformedWire } from "../format/pb/index.js";
 
 const ID_FIELDS = [
   "id",

@@ -5,9 +5,9 @@
 
 import { status } from "@grpc/grpc-js";
 import { err, ok } from "../base/index.js";
-import { fromBigInt, type MethodInfo, type pdpb, toBigInt } from "../pb/index.js";
-import type { PdReply } from "../region/index.js";
-import { monotonicMs } from "../timers/index.js";
+import { monotonicMs } from "../base/timers/index.js";
+import { fromBigInt, type MethodInfo, type pdpb, toBigInt } from "../format/pb/index.js";
+import type { PdReply } from "../format/region/index.js";
 import { callUnary } from "./channel.js";
 import { callFailure, headerFailure, isLeaderChange, unavailable } from "./failure.js";
 import type { Leader, PdMembers } from "./members.js";

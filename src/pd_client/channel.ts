@@ -4,10 +4,10 @@
  */
 import { type CallOptions, Client, type ClientUnaryCall, Metadata, status } from "@grpc/grpc-js";
 import { err, errorMessage, ok, type Result } from "../base/index.js";
-import { allowDirectCalls, closeQuietly, onSession, widenAnswers } from "../grpc/index.js";
-import { Link } from "../link/index.js";
-import { deserializer, type MethodInfo, serializer } from "../pb/index.js";
-import { startDeadline, TIMER_MAX_MS } from "../timers/index.js";
+import { startDeadline, TIMER_MAX_MS } from "../base/timers/index.js";
+import { deserializer, type MethodInfo, serializer } from "../format/pb/index.js";
+import { allowDirectCalls, closeQuietly, onSession, widenAnswers } from "../rpc/grpc/index.js";
+import { Link } from "../rpc/link/index.js";
 import {
   type ClientTls,
   channelCredentials,
@@ -16,7 +16,7 @@ import {
   isPortless,
   type OnSocket,
   PORTLESS_TARGET,
-} from "../tls/index.js";
+} from "../rpc/tls/index.js";
 
 /** A call that did not get an answer. `status` is gRPC's number. */
 export interface CallFailure {

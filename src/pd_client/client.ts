@@ -6,7 +6,7 @@
  * decides how long to retry. Not here: region caches, the store's heartbeat schedule.
  */
 import { err, ok } from "../base/index.js";
-import { fromBigInt, methodInfo, toBigInt } from "../pb/index.js";
+import { fromBigInt, methodInfo, toBigInt } from "../format/pb/index.js";
 import {
   type CapabilityState,
   idFromPb,
@@ -21,8 +21,8 @@ import {
   type StoreAddress,
   type StoreInfo,
   type StoreStats,
-} from "../region/index.js";
-import type { ClientTls } from "../tls/index.js";
+} from "../format/region/index.js";
+import type { ClientTls } from "../rpc/tls/index.js";
 import { PdCaller } from "./caller.js";
 import { converted, keyspaceInfo, storeMessage } from "./convert.js";
 import { unavailable } from "./failure.js";

@@ -3,9 +3,9 @@
  * answer, and the first may well come from a replaced host that has founded an empty cluster of its own.
  */
 import type { Client } from "@grpc/grpc-js";
-import type { Link } from "../link/index.js";
-import { methodInfo, type pdpb, toBigInt } from "../pb/index.js";
-import { startAwakeTimer, startTimer, type Timer } from "../timers/index.js";
+import { startAwakeTimer, startTimer, type Timer } from "../base/timers/index.js";
+import { methodInfo, type pdpb, toBigInt } from "../format/pb/index.js";
+import type { Link } from "../rpc/link/index.js";
 import { callUnary } from "./channel.js";
 import { isLeaderless } from "./failure.js";
 import { addressOf } from "./options.js";

@@ -8,7 +8,7 @@ import {
   type pdpb,
   toBigInt,
   toNumberSaturating,
-} from "../pb/index.js";
+} from "../format/pb/index.js";
 import {
   idFromPb,
   type PdReply,
@@ -22,7 +22,7 @@ import {
   regionWithPeers,
   type StoreInfo,
   type StoreStats,
-} from "../region/index.js";
+} from "../format/region/index.js";
 import type {
   KeyspaceInfo,
   LocatedRegion,

@@ -1,8 +1,8 @@
 /** Turns PD's header errors and gRPC statuses into PdFailure. */
 
 import { status } from "@grpc/grpc-js";
-import { pdpb } from "../pb/index.js";
-import type { PdFailure } from "../region/index.js";
+import { pdpb } from "../format/pb/index.js";
+import type { PdFailure } from "../format/region/index.js";
 import type { CallFailure } from "./channel.js";
 
 /** Texts by which PD says that another member leads. Source: pd client/errs/errno.go. */

@@ -2,8 +2,14 @@
 
 import { status } from "@grpc/grpc-js";
 import { err, ok, utf8 } from "../base/index.js";
-import { fromBigInt, fromSignedBigInt, methodInfo, type pdpb, toBigInt } from "../pb/index.js";
-import type { PdReply } from "../region/index.js";
+import {
+  fromBigInt,
+  fromSignedBigInt,
+  methodInfo,
+  type pdpb,
+  toBigInt,
+} from "../format/pb/index.js";
+import type { PdReply } from "../format/region/index.js";
 import type { PdCaller } from "./caller.js";
 
 const GET_GC_SAFE_POINT = methodInfo("pdpb.PD", "GetGCSafePoint");

@@ -9,9 +9,9 @@
 
 import { status } from "@grpc/grpc-js";
 import { err, ok } from "../base/index.js";
-import { fromBigInt, methodInfo, pdpb } from "../pb/index.js";
-import type { PdReply, RegionOrder, RegionReport, StoreStats } from "../region/index.js";
-import { startTimer } from "../timers/index.js";
+import { startTimer } from "../base/timers/index.js";
+import { fromBigInt, methodInfo, pdpb } from "../format/pb/index.js";
+import type { PdReply, RegionOrder, RegionReport, StoreStats } from "../format/region/index.js";
 import { type PdCaller, requestHeader } from "./caller.js";
 import type { CallFailure } from "./channel.js";
 import { converted, regionHeartbeatMessage, storeStatsMessage } from "./convert.js";

@@ -4,9 +4,9 @@
  */
 import { connect, type NetConnectOpts, type Socket } from "node:net";
 import { type Client, connectivityState } from "@grpc/grpc-js";
-import { connectBy, onSession } from "../grpc/index.js";
-import { monotonicMs, startAwakeTimer } from "../timers/index.js";
-import { isPortless } from "../tls/index.js";
+import { monotonicMs, startAwakeTimer } from "../base/timers/index.js";
+import { connectBy, onSession } from "../rpc/grpc/index.js";
+import { isPortless } from "../rpc/tls/index.js";
 
 /** The least time between two channels, however many calls fail. */
 const REDIAL_MS = 200;

@@ -1,7 +1,7 @@
 /** A store's exchange of marks with PD; region/marks.ts explains them. */
 import { status } from "@grpc/grpc-js";
 import { ok } from "../base/index.js";
-import { methodInfo } from "../pb/index.js";
+import { methodInfo } from "../format/pb/index.js";
 import {
   idFromPb,
   type MarksAnswer,
@@ -10,7 +10,7 @@ import {
   NO_MARKS,
   type PdReply,
   storeMemoryToPb,
-} from "../region/index.js";
+} from "../format/region/index.js";
 import type { PdCaller } from "./caller.js";
 import { converted } from "./convert.js";
 

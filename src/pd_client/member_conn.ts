@@ -1,6 +1,6 @@
 /** The connection to one PD, and who waits for it. */
 import type { Client } from "@grpc/grpc-js";
-import type { Link } from "../link/index.js";
+import type { Link } from "../rpc/link/index.js";
 import { openChannel } from "./channel.js";
 import { Line } from "./line.js";
 import type { PdClientOptions } from "./options.js";

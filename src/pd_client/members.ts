@@ -5,9 +5,9 @@
  */
 
 import { err, ok, withPortHint } from "../base/index.js";
-import { type pdpb, toBigInt } from "../pb/index.js";
-import type { PdFailure, PdReply } from "../region/index.js";
-import { monotonicMs, sleep, startTimer, type Timer } from "../timers/index.js";
+import { monotonicMs, sleep, startTimer, type Timer } from "../base/timers/index.js";
+import { type pdpb, toBigInt } from "../format/pb/index.js";
+import type { PdFailure, PdReply } from "../format/region/index.js";
 import { callUnary } from "./channel.js";
 import { ClusterIds, GET_MEMBERS } from "./cluster_ids.js";
 import { memberInfo } from "./convert.js";

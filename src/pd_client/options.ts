@@ -1,7 +1,7 @@
 /** Options of a PdClient, with defaults. Source of the defaults: pd client/opt/option.go. */
 import { type Logger, NULL_LOGGER } from "../base/index.js";
-import type { Link } from "../link/index.js";
-import type { ClientTls } from "../tls/index.js";
+import type { Link } from "../rpc/link/index.js";
+import type { ClientTls } from "../rpc/tls/index.js";
 
 export interface PdClientOptions {
   /** "host:port", or a URL of it; at least one. `tls` decides whether there is TLS. */

@@ -1,12 +1,12 @@
 /** PD's orders to region leaders as plain values. */
-import type { metapb, pdpb } from "../pb/index.js";
+import type { metapb, pdpb } from "../format/pb/index.js";
 import {
   epochFromPb,
   idFromPb,
   type PeerInfo,
   type RegionOrder,
   regionFromPb,
-} from "../region/index.js";
+} from "../format/region/index.js";
 import { peerInfo } from "./convert.js";
 
 /**

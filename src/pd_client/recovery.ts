@@ -1,12 +1,12 @@
 /** A store's calls in an unsafe recovery. */
-import { methodInfo } from "../pb/index.js";
+import { methodInfo } from "../format/pb/index.js";
 import {
   type PdReply,
   type RecoveryPlan,
   type RecoveryReport,
   recoveryPlanFromPb,
   recoveryReportToPb,
-} from "../region/index.js";
+} from "../format/region/index.js";
 import type { PdCaller } from "./caller.js";
 import { converted } from "./convert.js";
 

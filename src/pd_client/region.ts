@@ -1,8 +1,8 @@
 /** Queries about regions and stores. Results are copies; an unknown region is undefined. */
 
 import { ok } from "../base/index.js";
-import { type MethodInfo, methodInfo, type pdpb } from "../pb/index.js";
-import type { PdReply } from "../region/index.js";
+import { type MethodInfo, methodInfo, type pdpb } from "../format/pb/index.js";
+import type { PdReply } from "../format/region/index.js";
 import type { PdCaller } from "./caller.js";
 import { converted, locatedRegion, storeRecord } from "./convert.js";
 import type { CallOptions, LocatedRegion, StoreRecord } from "./types.js";

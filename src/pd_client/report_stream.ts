@@ -1,8 +1,8 @@
 /** A stream of reports to PD. It has a connection of its own, so that thousands of them delay no timestamp. */
 import { Metadata } from "@grpc/grpc-js";
 import { KIB } from "../base/index.js";
-import { allowDirectCalls, DirectCall } from "../grpc/index.js";
-import type { ClientTls } from "../tls/index.js";
+import { allowDirectCalls, DirectCall } from "../rpc/grpc/index.js";
+import type { ClientTls } from "../rpc/tls/index.js";
 import { type CallFailure, openUploadChannel } from "./channel.js";
 import { Line } from "./line.js";
 

@@ -7,8 +7,8 @@
  * counts as one step.
  */
 import { status } from "@grpc/grpc-js";
-import { methodInfo } from "../pb/index.js";
-import { startTimer, type Timer } from "../timers/index.js";
+import { startTimer, type Timer } from "../base/timers/index.js";
+import { methodInfo } from "../format/pb/index.js";
 import { callUnary } from "./channel.js";
 import type { Line } from "./line.js";
 

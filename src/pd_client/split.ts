@@ -1,7 +1,13 @@
 /** Splits: ids for new regions, and the report afterwards. */
 import { err, ok } from "../base/index.js";
-import { methodInfo } from "../pb/index.js";
-import { idFromPb, type PdReply, type Region, regionToPb, type SplitIds } from "../region/index.js";
+import { methodInfo } from "../format/pb/index.js";
+import {
+  idFromPb,
+  type PdReply,
+  type Region,
+  regionToPb,
+  type SplitIds,
+} from "../format/region/index.js";
 import type { PdCaller } from "./caller.js";
 import { converted } from "./convert.js";
 

@@ -7,12 +7,12 @@
 
 import { Metadata, status } from "@grpc/grpc-js";
 import { assert, err, errorMessage, ok } from "../base/index.js";
-import { composeTsUnchecked } from "../codec/index.js";
-import { DirectCall } from "../grpc/index.js";
-import { Link, leadingU64, TIMESTAMPS_PATH, u64Bytes } from "../link/index.js";
-import { methodInfo, type pdpb, toBigInt } from "../pb/index.js";
-import type { PdFailure, PdReply } from "../region/index.js";
-import { monotonicMs, setImmediate, startDeadline, type Timer } from "../timers/index.js";
+import { monotonicMs, setImmediate, startDeadline, type Timer } from "../base/timers/index.js";
+import { composeTsUnchecked } from "../format/codec/index.js";
+import { methodInfo, type pdpb, toBigInt } from "../format/pb/index.js";
+import type { PdFailure, PdReply } from "../format/region/index.js";
+import { DirectCall } from "../rpc/grpc/index.js";
+import { Link, leadingU64, TIMESTAMPS_PATH, u64Bytes } from "../rpc/link/index.js";
 import { requestHeader } from "./caller.js";
 import { callFailure, headerFailure, isLeaderChange, unavailable } from "./failure.js";
 import type { Leader, PdMembers } from "./members.js";

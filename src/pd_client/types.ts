@@ -1,5 +1,5 @@
 /** PD's answers as values, apart from those that it shares with the stores (region/pd_messages.ts). */
-import type { PeerInfo, Region, StoreInfo } from "../region/index.js";
+import type { PeerInfo, Region, StoreInfo } from "../format/region/index.js";
 
 /** A region with what PD knows about its leader; undefined while there is none. */
 export interface LocatedRegion extends Region {

@@ -1,8 +1,9 @@
 /** A Cluster's requests to PD and stores: regions, splits, leader transfers, removal of stores. */
 
 import { compareBytes, EMPTY_BYTES } from "../base/index.js";
-import { type KeyKind, kindOfBoundaries } from "../codec/index.js";
-import { type MethodInfo, methodInfo } from "../pb/index.js";
+import { type KeyKind, kindOfBoundaries } from "../format/codec/index.js";
+import { type MethodInfo, methodInfo } from "../format/pb/index.js";
+import type { PdReply } from "../format/region/index.js";
 import {
   callUnary,
   type LocatedRegion,
@@ -10,8 +11,7 @@ import {
   PdClient,
   type StoreRecord,
 } from "../pd_client/index.js";
-import type { PdReply } from "../region/index.js";
-import { askHttp, type ClientTls } from "../tls/index.js";
+import { askHttp, type ClientTls } from "../rpc/tls/index.js";
 import { ClusterError } from "./options.js";
 import { POLL_MS, until } from "./poll.js";
 import type { SplitKey } from "./split_key.js";

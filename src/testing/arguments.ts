@@ -2,6 +2,8 @@
  * Checks the arguments of Cluster. Because of a typing error, a fault could affect no request, or
  * all of them, and a test could pass without testing anything. So unknown names are refused.
  */
+
+import { TIKV_FIELDS } from "../base/config/index.js";
 import {
   BOOLEAN,
   errorMessage,
@@ -18,7 +20,6 @@ import {
 } from "../base/index.js";
 import type { KeyLike } from "../client/index.js";
 import { keyModeOf, toKeyBytes } from "../client/internal.js";
-import { TIKV_FIELDS } from "../config/index.js";
 import { ClusterError, type ClusterOptions } from "./options.js";
 import { REGION_ERROR_KINDS } from "./region_errors.js";
 import type { KeyOptions, LinkFilter, RequestFilter, SplitOptions } from "./types.js";

@@ -6,6 +6,7 @@ import { randomUUID } from "node:crypto";
 import { mkdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { keyModeName, type Loaded, type TlsPaths, tlsPaths } from "../base/config/index.js";
 import { Prng } from "../base/index.js";
 import type {
   ApiVersionName,
@@ -15,12 +16,11 @@ import type {
   RawClient,
 } from "../client/index.js";
 import { connectLikeRaw } from "../client/internal.js";
-import { kindOfBoundaries } from "../codec/index.js";
-import { keyModeName, type Loaded, type TlsPaths, tlsPaths } from "../config/index.js";
+import { kindOfBoundaries } from "../format/codec/index.js";
 import { writeCertificates } from "../node/index.js";
 import type { CertificatePaths } from "../node/local/index.js";
 import { withBigints } from "../pd_client/index.js";
-import { Certificates, type ClientTls } from "../tls/index.js";
+import { Certificates, type ClientTls } from "../rpc/tls/index.js";
 import { Admin } from "./admin.js";
 import {
   CLUSTER_OPTIONS,

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { errorMessage, nearestName } from "../base/index.js";
-import { LOOPBACK, webGuard } from "../net/index.js";
+import { LOOPBACK, webGuard } from "../rpc/net/index.js";
 import { ClusterError } from "./options.js";
 import { type Body, type ClusterControls, clusterJson, regionsJson, VERBS } from "./verbs.js";
 

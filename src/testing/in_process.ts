@@ -3,8 +3,8 @@
  * one event loop: killing a store just stops it, and a store cannot be paused.
  */
 import { join } from "node:path";
+import { type Loaded, type StartConfig, TIKV_FIELDS } from "../base/config/index.js";
 import type { LogFields, Logger } from "../base/index.js";
-import { type Loaded, type StartConfig, TIKV_FIELDS } from "../config/index.js";
 import {
   claimUpStoreDir,
   type Environment,

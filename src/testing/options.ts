@@ -1,5 +1,5 @@
 /** The options of a Cluster, and their conversion to a configuration. */
-import { type Loaded, loadProgramKeys } from "../config/index.js";
+import { type Loaded, loadProgramKeys } from "../base/config/index.js";
 import { type CertificatePaths, pathsIn, SERVER_NAME } from "../node/index.js";
 
 export interface ClusterOptions {

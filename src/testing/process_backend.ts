@@ -1,5 +1,5 @@
 /** Runs PD and the stores as child processes. */
-import type { Loaded } from "../config/index.js";
+import type { Loaded } from "../base/config/index.js";
 import { type ChildServer, exitText, LocalCluster, type LocalStore } from "../node/index.js";
 import type { Backend, BackendHooks, RunningStore } from "./backend.js";
 

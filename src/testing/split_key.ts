@@ -9,7 +9,7 @@ import {
   keyspacePrefix,
   keyToRaw,
   kindInDoubt,
-} from "../codec/index.js";
+} from "../format/codec/index.js";
 import { keyBytes } from "./arguments.js";
 import { ClusterError } from "./options.js";
 import type { KeyOptions } from "./types.js";

@@ -1,7 +1,7 @@
 /** `rutile up --test-api`: a Cluster with its control server, until a signal. */
 
 import { resolve } from "node:path";
-import type { Loaded } from "../config/index.js";
+import type { Loaded } from "../base/config/index.js";
 import { announceUp, openUp, settleUp, type UpInfo, upStoreDir } from "../node/index.js";
 import type { RunOptions, UpOptions, UpOutput } from "../node/local/index.js";
 import { Cluster } from "./cluster.js";

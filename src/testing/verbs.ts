@@ -1,7 +1,13 @@
 /** The verbs of the control server: their parameters, and the methods of Cluster that they call. */
 import { HOUR_MS, parseBytes } from "../base/index.js";
 import type { KeyLike } from "../client/index.js";
-import { type KeyKind, parseArrayKey, printWireKey, textOrHex, wireKeyOf } from "../codec/index.js";
+import {
+  type KeyKind,
+  parseArrayKey,
+  printWireKey,
+  textOrHex,
+  wireKeyOf,
+} from "../format/codec/index.js";
 import type { Party } from "./network.js";
 import { ClusterError } from "./options.js";
 import { REGION_ERROR_KINDS, type RegionErrorKind } from "./region_errors.js";

@@ -4,7 +4,7 @@
  */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import * as assert from "uvu/assert";
-import { keyFromRaw } from "../../src/codec/index.js";
+import { keyFromRaw } from "../../src/format/codec/index.js";
 import { Cluster } from "../../src/testing/index.js";
 import { QUICK } from "../support/cluster_load.js";
 import { eventually } from "../support/eventually.js";

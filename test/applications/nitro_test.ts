@@ -17,7 +17,9 @@ import { ROOT } from "../support/interop.js";
 import { tmpDir } from "../support/tmp.js";
 
 const NITRO = "nitropack@2.14.0";
-const SETTINGS = /```json\n(.*?)```/s.exec(sectionOf("docs/guide/client.md", "Nuxt and Nitro"))?.[1];
+const SETTINGS = /```json\n(.*?)```/s.exec(
+  sectionOf("docs/guide/client.md", "Nuxt and Nitro"),
+)?.[1];
 
 const FILES = {
   "package.json": '{ "name": "site", "type": "module" }',

@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { concatBytes, fromHex, toHex, utf8 } from "../../src/base/index.js";
+import { crc64 } from "../../src/base/kernel/index.js";
 import {
   API_VERSION,
   applyStateKey,
@@ -34,13 +35,12 @@ import {
   tsLogical,
   tsPhysical,
   WRITE_TYPE,
-} from "../../src/codec/index.js";
-import { RecordWriter } from "../../src/codec/record_writer.js";
-import { readInt, writeVarint } from "../../src/copr/datum/datum.js";
-import { intOf } from "../../src/copr/datum/integer.js";
-import { encodeReal, readReal } from "../../src/copr/datum/real.js";
-import { ByteWriter } from "../../src/copr/datum/writer.js";
-import { crc64 } from "../../src/kernel/index.js";
+} from "../../src/format/codec/index.js";
+import { RecordWriter } from "../../src/format/codec/record_writer.js";
+import { readInt, writeVarint } from "../../src/store/copr/datum/datum.js";
+import { intOf } from "../../src/store/copr/datum/integer.js";
+import { encodeReal, readReal } from "../../src/store/copr/datum/real.js";
+import { ByteWriter } from "../../src/store/copr/datum/writer.js";
 import { decodeI64, encodeI64 } from "../support/copr/i64.js";
 
 const FILE = new URL("../../../../test/compat/codec.tsv", import.meta.url);

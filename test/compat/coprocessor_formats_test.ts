@@ -3,32 +3,32 @@ import { readFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { fromHex, toHex, utf8 } from "../../src/base/index.js";
-import { collatorOf } from "../../src/copr/collation/index.js";
-import { writeChunkColumn } from "../../src/copr/datum/chunk.js";
-import { StoredColumn, ValueColumn } from "../../src/copr/datum/column.js";
-import { datumEnd, readDatum, writeDatum } from "../../src/copr/datum/datum.js";
+import { collatorOf } from "../../src/store/copr/collation/index.js";
+import { writeChunkColumn } from "../../src/store/copr/datum/chunk.js";
+import { StoredColumn, ValueColumn } from "../../src/store/copr/datum/column.js";
+import { datumEnd, readDatum, writeDatum } from "../../src/store/copr/datum/datum.js";
 import {
   encodeDecimal,
   parseDecimal,
   readDecimal,
   writeDecimalChunk,
-} from "../../src/copr/datum/decimal.js";
-import { RowReader } from "../../src/copr/datum/row.js";
-import { checkRowKey, handleOf, tableIdOf } from "../../src/copr/datum/table_key.js";
+} from "../../src/store/copr/datum/decimal.js";
+import { RowReader } from "../../src/store/copr/datum/row.js";
+import { checkRowKey, handleOf, tableIdOf } from "../../src/store/copr/datum/table_key.js";
 import {
   packTime,
   type Time,
   timeBits,
   timeOfBits,
   unpackTime,
-} from "../../src/copr/datum/time.js";
-import { ByteWriter } from "../../src/copr/datum/writer.js";
-import { TimeZone } from "../../src/copr/datum/zone.js";
-import { IndexScan } from "../../src/copr/executors/index_scan.js";
-import { type FieldType, fspOf, TYPE, timeKindOf } from "../../src/copr/field_type.js";
-import { decodeJson, encodeJson } from "../../src/copr/json/binary.js";
-import type { JsonNode } from "../../src/copr/json/node.js";
-import { jsonText, parseJson } from "../../src/copr/json/text.js";
+} from "../../src/store/copr/datum/time.js";
+import { ByteWriter } from "../../src/store/copr/datum/writer.js";
+import { TimeZone } from "../../src/store/copr/datum/zone.js";
+import { IndexScan } from "../../src/store/copr/executors/index_scan.js";
+import { type FieldType, fspOf, TYPE, timeKindOf } from "../../src/store/copr/field_type.js";
+import { decodeJson, encodeJson } from "../../src/store/copr/json/binary.js";
+import type { JsonNode } from "../../src/store/copr/json/node.js";
+import { jsonText, parseJson } from "../../src/store/copr/json/text.js";
 import { COLLATIONS, printValue } from "../support/copr/expressions.js";
 import { arraySource } from "../support/copr/plans.js";
 import {

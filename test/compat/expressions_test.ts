@@ -5,12 +5,12 @@
 import { readFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { ValueColumn } from "../../src/copr/datum/column.js";
-import type { Value } from "../../src/copr/datum/value.js";
-import { TimeZone } from "../../src/copr/datum/zone.js";
-import { EvaluationError } from "../../src/copr/errors.js";
-import { buildExpr } from "../../src/copr/expr/build.js";
-import type { tipb } from "../../src/pb/tipb/index.js";
+import type { tipb } from "../../src/format/pb/tipb/index.js";
+import { ValueColumn } from "../../src/store/copr/datum/column.js";
+import type { Value } from "../../src/store/copr/datum/value.js";
+import { TimeZone } from "../../src/store/copr/datum/zone.js";
+import { EvaluationError } from "../../src/store/copr/errors.js";
+import { buildExpr } from "../../src/store/copr/expr/build.js";
 import {
   columnExpr,
   constantExpr,

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import protobuf from "protobufjs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { methodsOf } from "../../src/pb/index.js";
+import { methodsOf } from "../../src/format/pb/index.js";
 import { serviceNames } from "../support/pb.js";
 
 const ROOT = process.cwd();

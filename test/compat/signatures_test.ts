@@ -1,8 +1,8 @@
 /** Every function that TiKV has is here, under its number. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import "../../src/copr/expr/build.js";
-import { signatureOf } from "../../src/copr/expr/signature.js";
+import "../../src/store/copr/expr/build.js";
+import { signatureOf } from "../../src/store/copr/expr/signature.js";
 import { TIKV_FUNCTIONS } from "../support/copr/signatures.js";
 
 const COUNT = 507;

@@ -7,13 +7,6 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { concatBytes, toHex, utf8 } from "../../src/base/index.js";
 import {
-  API_VERSION,
-  type ApiVersion,
-  encodeRawValue,
-  expireTsOf,
-  rawValueSuffix,
-} from "../../src/codec/index.js";
-import {
   type Arena,
   BATCH_CONTEXT_BYTES,
   BATCH_CONTEXT_VERDICT,
@@ -52,10 +45,23 @@ import {
   SLICE_ABSENT,
   SLICE_BYTES,
   WRITE_ROW_BYTES,
-} from "../../src/kernel/index.js";
-import { fromBigInt, type kvrpcpb, tikvpb, toBigInt, type Wire64 } from "../../src/pb/index.js";
-import { rawFormat } from "../../src/raw/index.js";
-import { splitFrame } from "../../src/server/batch/oversize.js";
+} from "../../src/base/kernel/index.js";
+import {
+  API_VERSION,
+  type ApiVersion,
+  encodeRawValue,
+  expireTsOf,
+  rawValueSuffix,
+} from "../../src/format/codec/index.js";
+import {
+  fromBigInt,
+  type kvrpcpb,
+  tikvpb,
+  toBigInt,
+  type Wire64,
+} from "../../src/format/pb/index.js";
+import { rawFormat } from "../../src/store/raw/index.js";
+import { splitFrame } from "../../src/store/server/batch/oversize.js";
 import {
   BatchTables,
   type DecodedCommand,

@@ -3,7 +3,6 @@ import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { concatBytes, fromHex, toHex } from "../../src/base/index.js";
-import { keyFromRaw, keyToRaw } from "../../src/codec/index.js";
 import {
   COLUMN_BYTES,
   COLUMN_DATA,
@@ -24,7 +23,8 @@ import {
   MVCC_ROW_KEY_PTR,
   MVCC_ROW_VALUE_PTR,
   OUT_FULL,
-} from "../../src/kernel/index.js";
+} from "../../src/base/kernel/index.js";
+import { keyFromRaw, keyToRaw } from "../../src/format/codec/index.js";
 import { encodeI64 } from "../support/copr/i64.js";
 import { newRow, type RowCells } from "../support/copr/rows.js";
 import { agree, assertUntouched, forAll } from "./support.js";

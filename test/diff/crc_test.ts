@@ -3,7 +3,7 @@ import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { concatBytes, utf8 } from "../../src/base/index.js";
-import { crc64, crc64Pairs, loadKernels, PAGE_BYTES } from "../../src/kernel/index.js";
+import { crc64, crc64Pairs, loadKernels, PAGE_BYTES } from "../../src/base/kernel/index.js";
 import { agree, bytesArbitrary, forAll, place } from "./support.js";
 import { TWINS } from "./twins/index.js";
 

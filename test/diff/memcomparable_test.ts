@@ -3,8 +3,8 @@ import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex } from "../../src/base/index.js";
-import { decodeBytes } from "../../src/codec/index.js";
-import { memcomparableLength, SLICE_BYTES } from "../../src/kernel/index.js";
+import { memcomparableLength, SLICE_BYTES } from "../../src/base/kernel/index.js";
+import { decodeBytes } from "../../src/format/codec/index.js";
 import {
   agree,
   bytesArbitrary,

@@ -6,7 +6,6 @@ import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { compareBytes, toHex } from "../../src/base/index.js";
-import { encodeLock, encodeWrite, parseLock, parseWrite } from "../../src/codec/index.js";
 import {
   type Arena,
   CORRUPT,
@@ -49,7 +48,8 @@ import {
   MVCC_WRITES_DONE,
   OUT_FULL,
   SLICE_ABSENT,
-} from "../../src/kernel/index.js";
+} from "../../src/base/kernel/index.js";
+import { encodeLock, encodeWrite, parseLock, parseWrite } from "../../src/format/codec/index.js";
 import {
   type BlockEntry,
   param,

@@ -3,9 +3,9 @@ import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex } from "../../src/base/index.js";
-import { keyFromRaw } from "../../src/codec/index.js";
-import { CORRUPT, OUT_FULL, PAIR_SPARE_BYTES } from "../../src/kernel/index.js";
-import { kvrpcpb } from "../../src/pb/index.js";
+import { CORRUPT, OUT_FULL, PAIR_SPARE_BYTES } from "../../src/base/kernel/index.js";
+import { keyFromRaw } from "../../src/format/codec/index.js";
+import { kvrpcpb } from "../../src/format/pb/index.js";
 import { placeRows, type StoredPair } from "../support/scan_rows.js";
 import { agree, assertUntouched, bytesArbitrary, forAll, placementArbitrary } from "./support.js";
 

@@ -3,8 +3,8 @@ import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex } from "../../src/base/index.js";
-import { CORRUPT, ENTRY_BYTES, SLICE_BYTES } from "../../src/kernel/index.js";
-import { eraftpb, toBigInt } from "../../src/pb/index.js";
+import { CORRUPT, ENTRY_BYTES, SLICE_BYTES } from "../../src/base/kernel/index.js";
+import { eraftpb, toBigInt } from "../../src/format/pb/index.js";
 import {
   entryBytes,
   entryField,

@@ -8,14 +8,6 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { concatBytes, toHex } from "../../src/base/index.js";
 import {
-  applyStateKey,
-  raftLogKey,
-  raftStateKey,
-  regionStateKey,
-  snapshotRaftStateKey,
-} from "../../src/codec/index.js";
-import { mergeRepresentations, WriteBatchBuilder } from "../../src/engine/index.js";
-import {
   type Arena,
   CORRUPT,
   type KernelFunctions,
@@ -24,8 +16,16 @@ import {
   READY_RAFT_STATE,
   READY_SNAPSHOT,
   WRITE_BATCH_HEADER,
-} from "../../src/kernel/index.js";
-import { fromBigInt, raft_serverpb } from "../../src/pb/index.js";
+} from "../../src/base/kernel/index.js";
+import { mergeRepresentations, WriteBatchBuilder } from "../../src/engine/index.js";
+import {
+  applyStateKey,
+  raftLogKey,
+  raftStateKey,
+  regionStateKey,
+  snapshotRaftStateKey,
+} from "../../src/format/codec/index.js";
+import { fromBigInt, raft_serverpb } from "../../src/format/pb/index.js";
 import { checkRepresentation } from "../support/engine/records.js";
 import {
   entryBytes,

@@ -12,7 +12,7 @@ import {
   loadKernels,
   PAGE_BYTES,
   SLICE_BYTES,
-} from "../../src/kernel/index.js";
+} from "../../src/base/kernel/index.js";
 import { seedOf } from "../support/seeds.js";
 import { TWINS } from "./twins/index.js";
 

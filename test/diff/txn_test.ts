@@ -1,23 +1,23 @@
 /**
- * The txn kernels against the rules of src/txn. Whenever a kernel does not decline, batch, answer, locks in
+ * The txn kernels against the rules of src/store/txn. Whenever a kernel does not decline, batch, answer, locks in
  * memory and counts are those of the rules; when it declines, it leaves no trace.
  */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, MIB, type Prng, toHex, utf8 } from "../../src/base/index.js";
-import { encodeLock, LAST_CHANGE_UNKNOWN, type Lock } from "../../src/codec/index.js";
+import { type Kernels, loadKernels } from "../../src/base/kernel/index.js";
 import { type Engine, Miss, openMemoryEngine } from "../../src/engine/index.js";
-import { type Kernels, loadKernels } from "../../src/kernel/index.js";
-import { kvrpcpb } from "../../src/pb/index.js";
-import { capabilityFor } from "../../src/storage/txn/capabilities.js";
-import { requestBytes } from "../../src/storage/txn/check.js";
+import { encodeLock, LAST_CHANGE_UNKNOWN, type Lock } from "../../src/format/codec/index.js";
+import { kvrpcpb } from "../../src/format/pb/index.js";
+import { capabilityFor } from "../../src/store/storage/txn/capabilities.js";
+import { requestBytes } from "../../src/store/storage/txn/check.js";
 import {
   commandOf,
   type ProcessContext,
   raisedMaxTs,
   type WriteOutcome,
-} from "../../src/txn/index.js";
+} from "../../src/store/txn/index.js";
 import { CachedEngine } from "../support/engine/cached_engine.js";
 import { testPrng } from "../support/seeds.js";
 import {

@@ -7,7 +7,6 @@ import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { compareBytes, concatBytes, toHex } from "../../src/base/index.js";
-import { mergeRepresentations, WriteBatchBuilder } from "../../src/engine/index.js";
 import {
   type Arena,
   CORRUPT,
@@ -20,7 +19,8 @@ import {
   WRITE_ROW_BYTES,
   WRITE_ROW_SUFFIX,
   WRITE_ROW_SUFFIX_LENGTH,
-} from "../../src/kernel/index.js";
+} from "../../src/base/kernel/index.js";
+import { mergeRepresentations, WriteBatchBuilder } from "../../src/engine/index.js";
 import { checkRepresentation, writeRecords } from "../support/engine/records.js";
 import { setWriteRow } from "../support/kernel_tables.js";
 import {

@@ -13,7 +13,7 @@ import { createInterface } from "node:readline";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../src/base/index.js";
-import { keyFromRaw } from "../../src/codec/index.js";
+import { keyFromRaw } from "../../src/format/codec/index.js";
 import { NO_DEADLINES } from "../support/client/cluster.js";
 import { eventually } from "../support/eventually.js";
 import { fetchJavaClient, hasJava, ROOT } from "../support/interop.js";

@@ -8,8 +8,8 @@ import { spawnSync } from "node:child_process";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Prng } from "../../src/base/index.js";
-import { type Signature, signatureOf } from "../../src/copr/expr/signature.js";
-import { FLAG, TYPE } from "../../src/copr/field_type.js";
+import { type Signature, signatureOf } from "../../src/store/copr/expr/signature.js";
+import { FLAG, TYPE } from "../../src/store/copr/field_type.js";
 import {
   describe,
   evaluateBatch,

@@ -5,15 +5,19 @@ const within = (folder: string, ...names: string[]): string[] =>
   names.map((name) => `integration/${folder}/${name}`);
 const sim = (...names: string[]): string[] => names.map((name) => `sim/gates/${name}`);
 
-const TRANSACTIONS = ["integration/client/txn", "integration/server/txn", "interop/client_go_txn"];
+const TRANSACTIONS = [
+  "integration/client/txn",
+  "integration/store/server/txn",
+  "interop/client_go_txn",
+];
 const HISTORIES = ["integration/cluster/", "interop/porcupine", "interop/three_stores"];
 const FEEDS = ["feed_test", "integration/watch/", ...sim("watch"), "interop/client_java"];
 const PLANTED_BUGS = sim("teeth", "catchers");
-const RULES_OF_KEYS = ["unit/mvcc/", "unit/txn/", ...TRANSACTIONS, ...PLANTED_BUGS];
+const RULES_OF_KEYS = ["unit/store/mvcc/", "unit/store/txn/", ...TRANSACTIONS, ...PLANTED_BUGS];
 /** Backups in TiKV's format, and ours. */
-const BR = ["integration/backup/", "interop/tidb/backup", "interop/tidb/br"];
+const BR = ["integration/store/br/", "interop/tidb/backup", "interop/tidb/br"];
 const ARCHIVE = [
-  "integration/archive/",
+  "integration/tools/backup/",
   ...within("cli", "backup_", "ctl_backup"),
   ...within("open", "shared/backup"),
 ];
@@ -65,36 +69,45 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   // Tidy tests read these.
   [/\/README\.md$/, []],
   [
-    /^(assembly|src\/kernel)\//,
-    ["integration/server/", "unit/mvcc/", "unit/raftstore/log/", "bench_smoke"],
+    /^(assembly|src\/base\/kernel)\//,
+    ["integration/store/server/", "unit/store/mvcc/", "unit/store/raftstore/log/", "bench_smoke"],
   ],
   [/^bench\/failover\//, ["bench_smoke", "integration/failover/"]],
   [/^bench\//, ["bench_smoke"]],
   [/^proto\/(pdpb|rutilepb)\./, ["integration/compatibility/", ...PD_CALLS]],
-  [/^(proto|src\/pb)\//, ["integration/compatibility/", "interop/client_", "interop/pd_client"]],
+  [
+    /^(proto|src\/format\/pb)\//,
+    ["integration/compatibility/", "interop/client_", "interop/pd_client"],
+  ],
 
   [
-    /^src\/(archive\/(continuous|log|restore)|node\/continuous_backup|pd\/server\/backup)\//,
+    /^src\/(tools\/backup\/(continuous|log|restore)|node\/continuous_backup|pd\/server\/backup)\//,
     [...ARCHIVE, ...sim("backup_lives")],
   ],
   [
-    /^src\/(archive|cli\/backup)\/|^src\/(config\/backup|open\/backup|client\/backup_status)/,
+    /^src\/(tools|cli)\/backup\/|^src\/(base\/config\/backup|open\/backup|client\/backup_status)/,
     ARCHIVE,
   ],
   [/^src\/node\/restore\//, ARCHIVE],
-  [/^src\/open\/last_words/, [...within("archive", "silence"), ...EMBEDDING]],
-  [/^src\/transfer\/sides\./, [...TRANSFER, ...within("archive", "round_trip", "server", "undo")]],
-  [/^src\/(transfer|cli\/data)\//, [...TRANSFER, ...ARCHIVE]],
-  [/^src\/external_storage\//, ["integration/backup/", ...ARCHIVE]],
-  [/^src\/(backup|server\/backup|storage\/(backup|import))\//, BR],
-  [/^src\/storage\/threads\//, [...BR, ...within("server", "long_reads")]],
-  [/^src\/sst\//, [...BR, "integration/engine/"]],
+  [/^src\/open\/last_words/, [...within("tools/backup", "silence"), ...EMBEDDING]],
+  [
+    /^src\/tools\/import_export\/sides\./,
+    [...TRANSFER, ...within("tools/backup", "round_trip", "server", "undo")],
+  ],
+  [/^src\/(tools\/import_export|cli\/data)\//, [...TRANSFER, ...ARCHIVE]],
+  [/^src\/engine\/external_storage\//, ["integration/store/br/", ...ARCHIVE]],
+  [/^src\/store\/(br|server\/br|storage\/(br|import))\//, BR],
+  [/^src\/store\/storage\/threads\//, [...BR, ...within("store/server", "long_reads")]],
+  [/^src\/format\/sst\//, [...BR, "integration/engine/"]],
 
   [
-    /^src\/membership\/meetings\./,
+    /^src\/pd\/membership\/meetings\./,
     [...within("hosts", "meetings", "network"), "integration/failover/"],
   ],
-  [/^src\/(membership|cli\/host)\//, [...HOSTS, "integration/failover/", ...sim("hosts_lives")]],
+  [
+    /^src\/(pd\/membership|cli\/host)\//,
+    [...HOSTS, "integration/failover/", ...sim("hosts_lives")],
+  ],
   [/^src\/cli\/work\//, within("cli", "ctl_work")],
   [/^src\/cli\/recover\//, within("cli", "repair", "unsafe")],
   [/^src\/cli\/directory\//, [...within("open", "keys", "shared/ctl", "tools"), ...TRANSFER]],
@@ -110,7 +123,7 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^src\/(client\/records|open)\/presence\./, [...LOCKS, ...QUEUES, ...within("docs", "example")]],
   [
     /^src\/client\/records\//,
-    [...QUEUES, ...within("cli", "ctl_work"), ...within("archive", "undo")],
+    [...QUEUES, ...within("cli", "ctl_work"), ...within("tools/backup", "undo")],
   ],
   [/^src\/client\/locks\//, LOCKS],
   [/^src\/client\/queue\//, QUEUES],
@@ -136,21 +149,29 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^src\/client\//, [...CLIENT_CALLS, ...MANUAL]],
   [/^src\/pd_client\//, [...within("client", "connect", "cut_off", "stall"), ...PD_GC]],
   [/^src\/open\/(keyv|level|unstorage)/, ["integration/adapters/"]],
-  [/^src\/(open|door|node\/thread)\/|^src\/node\/(door|embedded)\./, [...EMBEDDING, ...MANUAL]],
-  [/^src\/link\//, [...within("open", "overlap_test", "shared/", "way"), ...within("watch", "")]],
-  [/^src\/host\//, [...EMBEDDING, ...within("node", "failure", "online/diagnostics")]],
+  [/^src\/(open|rpc\/ipc|node\/thread)\/|^src\/node\/(door|embedded)\./, [...EMBEDDING, ...MANUAL]],
+  [
+    /^src\/rpc\/link\//,
+    [...within("open", "overlap_test", "shared/", "way"), ...within("watch", "")],
+  ],
+  [/^src\/base\/os\//, [...EMBEDDING, ...within("node", "failure", "online/diagnostics")]],
 
   [
-    /^src\/(access|tls)\/|^src\/(config|node)\/(access|certificate|tls)/,
+    /^src\/rpc\/(access|tls)\/|^src\/(base\/config|node)\/(access|certificate|tls)/,
     ["integration/node/access", "tls_test"],
   ],
   [
-    /^src\/grpc\//,
-    ["integration/client/", "integration/server/guard/", "integration/node/access", "tls_test"],
+    /^src\/rpc\/grpc\//,
+    [
+      "integration/client/",
+      "integration/store/server/guard/",
+      "integration/node/access",
+      "tls_test",
+    ],
   ],
   [
-    /^src\/(net|timers)\//,
-    [...within("server", "guard/"), ...within("client", "slow_link", "stall")],
+    /^src\/(rpc\/net|base\/timers)\//,
+    [...within("store/server", "guard/"), ...within("client", "slow_link", "stall")],
   ],
   [/^src\/node\/pd_move/, HOSTS],
   [/^src\/node\/host_/, [...within("hosts", "pd_flags"), ...within("node", "roles")]],
@@ -164,16 +185,16 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
     [...within("procedures", "upgrade"), "expiry_upgrade"],
   ],
   [
-    /^src\/(status|node\/(diagnostics|log|metrics|online))\//,
+    /^src\/(store\/status|node\/(diagnostics|log|metrics|online))\//,
     within("node", "online/", "txn_metrics", "start"),
   ],
   // It holds only texts.
   [/^src\/base\/error_codes\./, ["unit/base/error_codes", ...MANUAL]],
   [
-    /^src\/(base|config|node)\//,
+    /^src\/(base|node)\//,
     [...STARTS, ...within("node", "roles"), ...within("procedures", "routine")],
   ],
-  [/^src\/page\//, ["integration/page/", "interop/tidb/page"]],
+  [/^src\/pd\/dashboard\//, ["integration/pd/dashboard/", "interop/tidb/page"]],
   [/^src\/testing\//, ["integration/testing/"]],
 
   [/^src\/pd\/(gc\/|.*\/gc(_\w+)?\.ts$)/, PD_GC],
@@ -203,35 +224,47 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   ],
 
   [
-    /^src\/(batch|raft|raftstore|region)\//,
-    ["unit/raft", "integration/store/", "integration/failover/", ...HISTORIES, ...PLANTED_BUGS],
-  ],
-  [/^src\/codec\/timestamp\./, ["integration/client/txn", ...PD_GC]],
-  [/^src\/(codec|mvcc|txn)\//, RULES_OF_KEYS],
-  [/^src\/(cdc|storage\/feed|server\/feed)\//, [...FEEDS, ...within("server", "feed/")]],
-  [
-    /^src\/(copr|server\/copr|storage\/query)\//,
-    ["integration/server/copr", "interop/expressions", "interop/tidb/"],
-  ],
-  [/^src\/storage\/dead\//, ["unit/storage/dead/", ...within("store", "space"), ...QUEUES]],
-  [
-    /^src\/(pace|raw|storage)\//,
+    /^src\/(store\/(batch|raft|raftstore)|format\/region)\//,
     [
-      "unit/storage/",
-      "integration/server/",
-      "integration/store/",
+      "unit/store/raft",
+      "integration/store/raftstore/",
+      "integration/failover/",
+      ...HISTORIES,
+      ...PLANTED_BUGS,
+    ],
+  ],
+  [/^src\/format\/codec\/timestamp\./, ["integration/client/txn", ...PD_GC]],
+  [/^src\/(format\/codec|store\/(mvcc|txn))\//, RULES_OF_KEYS],
+  [
+    /^src\/store\/(cdc|storage\/feed|server\/feed)\//,
+    [...FEEDS, ...within("store/server", "feed/")],
+  ],
+  [
+    /^src\/store\/(copr|server\/copr|storage\/query)\//,
+    ["integration/store/server/copr", "interop/expressions", "interop/tidb/"],
+  ],
+  [
+    /^src\/store\/storage\/dead\//,
+    ["unit/store/storage/dead/", ...within("store/raftstore", "space"), ...QUEUES],
+  ],
+  [
+    /^src\/store\/(jobs|raw|storage)\//,
+    [
+      "unit/store/storage/",
+      "integration/store/server/",
+      "integration/store/raftstore/",
       ...TRANSACTIONS,
       ...HISTORIES,
       ...PLANTED_BUGS,
     ],
   ],
   [
-    /^src\/server\/raw_handlers\./,
-    [...within("server", "raw/"), ...within("cluster", "raw_once"), "interop/client_go_test"],
+    /^src\/store\/server\/raw_handlers\./,
+    [...within("store/server", "raw/"), ...within("cluster", "raw_once"), "interop/client_go_test"],
   ],
   [
-    /^src\/server\//,
-    ["integration/server/", "integration/compatibility/", "interop/client_", "interop/tidb/"],
+    /^src\/store\/server\//,
+    ["integration/store/server/", "integration/compatibility/", "interop/client_", "interop/tidb/"],
   ],
   [
     /^src\/engine\/check\//,
@@ -240,7 +273,12 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^src\/engine\/index\./, ["conformance/engine_suite"]],
   [
     /^src\/engine\//,
-    ["conformance/", "integration/engine/", "integration/store/", "unit/raftstore/snapshot/"],
+    [
+      "conformance/",
+      "integration/engine/",
+      "integration/store/raftstore/",
+      "unit/store/raftstore/snapshot/",
+    ],
   ],
 
   [/^test\/interop\/(go|rust)\//, ["interop/"]],
@@ -249,11 +287,11 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^test\/sim\/hosts\//, sim("hosts_lives")],
   [/^test\/sim\/(bugs|checkers|draw|machine|txn)\//, PLANTED_BUGS],
   [/^test\/sim\/(?!.*_test\.ts$)/, sim("feed", "locks", "queue", "watch")],
-  [/^test\/support\/backup\//, ["integration/backup/", ...ARCHIVE]],
+  [/^test\/support\/backup\//, ["integration/store/br/", ...ARCHIVE]],
   [/^test\/support\/docs\//, ["integration/docs/"]],
   [/^test\/support\/engine\//, ["integration/engine/"]],
   [/^test\/support\/hosts\//, HOSTS],
-  [/^test\/support\/page\//, ["integration/page/"]],
+  [/^test\/support\/page\//, ["integration/pd/dashboard/"]],
   [/^test\/support\/procedures\//, ["integration/procedures/"]],
   [/^test\/support\/tidb\/server\./, ["interop/tidb/config", "interop/tidb/kill"]],
   [/^test\/support\/tidb\//, ["interop/tidb/"]],

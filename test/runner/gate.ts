@@ -22,9 +22,9 @@ export const SETS = {
       (name) => `sim/gates/${name}_test`,
     ),
     "unit/engine/range_cache_teeth",
-    "integration/backup/faults_test [librocksdb]",
-    "integration/backup/raw_test [librocksdb]",
-    "integration/backup/txn_test [rocksdb]",
+    "integration/store/br/faults_test [librocksdb]",
+    "integration/store/br/raw_test [librocksdb]",
+    "integration/store/br/txn_test [rocksdb]",
     "integration/client/silent_test",
     "integration/client/txn/lost_store_test",
     "integration/cluster/feed_test [rocksdb]",
@@ -60,26 +60,29 @@ export const SETS = {
    */
   portable: [
     "diff/",
-    "unit/host/thread_files",
-    "unit/kernel",
-    "unit/net",
-    "unit/timers",
+    "unit/base/os/thread_files",
+    "unit/base/kernel",
+    "unit/rpc/net",
+    "unit/base/timers",
     "integration/client/rawkv",
     "integration/engine/rocksdb_bridge",
-    "integration/net",
+    "integration/rpc/net",
     "integration/node/start",
-    "integration/server/batch/commands",
-    "integration/server/guard/http2_attack",
-    "integration/server/guard/wire",
-    "integration/server/raft/",
+    "integration/store/server/batch/commands",
+    "integration/store/server/guard/http2_attack",
+    "integration/store/server/guard/wire",
+    "integration/store/server/raft/",
   ],
 } as const;
 
-const PORTABLE_PATHS =
-  /^(assembly\/|package(-lock)?\.json|src\/(engine|grpc|host|kernel|net|node|server|timers|tls)\/)/;
+const PORTABLE_PATHS = [
+  /^(assembly\/|package(-lock)?\.json)/,
+  /^src\/(base\/(kernel|os|timers)|engine(?!\/external)|node|rpc\/(grpc|net|tls)|store\/server)\//,
+];
 
 function portableFor(paths: readonly string[]): readonly string[] {
-  return paths.some((path) => PORTABLE_PATHS.test(path)) ? SETS.portable : [];
+  const isPortable = (path: string): boolean => PORTABLE_PATHS.some((each) => each.test(path));
+  return paths.some(isPortable) ? SETS.portable : [];
 }
 
 /** Returns the names of the runs that `paths` call for, and that no other step of the gate has. */

@@ -25,30 +25,30 @@ const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const SOURCES = join(ROOT, "../../../test");
 const TOGETHER = join(ROOT, "runner/together.js");
 const SHARING =
-  /^(unit|compat|golden|diff|tidy|integration\/(cli|client|net|pd|pd_client|server))\//;
+  /^(unit|compat|golden|diff|tidy|integration\/(cli|client|rpc|pd(?!\/dashboard)|pd_client|store\/server))\//;
 /** A newcomer should not wait for these, so --quick leaves them to --slow, which every gate runs. */
 const SLOW = [
   "integration/",
   "interop/",
   ...[
     "cli/data_",
-    "door/",
+    "rpc/ipc/",
     "engine/lock_values",
     "engine/range_cache",
-    "external_storage/",
+    "engine/external_storage/",
     "pd/schedule/shrink",
     "sim/",
   ].map((name) => `unit/${name}`),
 ];
 /** Those of them that show that a server, open(), locks, queues and backups work on this machine. */
 const FIRST_STEPS = [
-  "archive/round_trip",
+  "tools/backup/round_trip",
   "client/rawkv",
   "locks/calls",
   "node/npm_start",
   "open/calls",
   "queue/calls",
-  "server/batch/commands",
+  "store/server/batch/commands",
 ].map((name) => `integration/${name}_test`);
 /** Files that share a process. */
 const TOGETHER_MAX = 16;

@@ -7,7 +7,7 @@
 
 import { Prng } from "../../src/base/index.js";
 import type { RangeCacheLimits } from "../../src/engine/cache/limits.js";
-import type { FeedOptions } from "../../src/storage/options/feed.js";
+import type { FeedOptions } from "../../src/store/storage/options/feed.js";
 import type { Drawn } from "./draw/draw.js";
 
 export const FAULT_KINDS = [

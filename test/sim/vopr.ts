@@ -5,7 +5,7 @@
  */
 
 import { assert, type Prng } from "../../src/base/index.js";
-import { MessageCodec } from "../../src/raftstore/wire/codec.js";
+import { MessageCodec } from "../../src/store/raftstore/wire/codec.js";
 import { CallsWorkload } from "./calls/workload.js";
 import { newCheckers, OneLeader, stuckReasons, zombieReasons } from "./checkers/index.js";
 import { SimCluster, type StoreKind } from "./cluster/cluster.js";

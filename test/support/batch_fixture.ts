@@ -12,7 +12,7 @@ import {
   type Runner,
   type Slot,
   stopAt,
-} from "../../src/batch/index.js";
+} from "../../src/store/batch/index.js";
 
 export type TestSlot = Slot<TestFsm, number>;
 

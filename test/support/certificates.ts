@@ -8,7 +8,7 @@ import {
   issueAuthority,
   issueCertificate,
   type TlsFiles,
-} from "../../src/tls/index.js";
+} from "../../src/rpc/tls/index.js";
 import { tmpDir } from "./tmp.js";
 
 const DAY_MS = 86_400_000;

@@ -7,7 +7,7 @@ import {
   WRITE_ROW_KEY_PTR,
   WRITE_ROW_VALUE_LENGTH,
   WRITE_ROW_VALUE_PTR,
-} from "../../src/kernel/index.js";
+} from "../../src/base/kernel/index.js";
 
 /** Returns copies of the `count` slices of a table. */
 export function readSlices(memory: LinearMemory, table: number, count: number): Uint8Array[] {

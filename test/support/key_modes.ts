@@ -1,6 +1,6 @@
 /** The three key modes, for tests that run in each of them. */
 import { concatBytes, utf8 } from "../../src/base/index.js";
-import { keyFromRaw, keyspacePrefix } from "../../src/codec/index.js";
+import { keyFromRaw, keyspacePrefix } from "../../src/format/codec/index.js";
 
 /** The configuration of each mode. */
 export const KEY_MODES = {

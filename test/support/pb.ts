@@ -1,6 +1,6 @@
 /** Looks into the generated protocol. */
 import { SERVICES } from "#pb/services.js";
-import type { ServiceName } from "../../src/pb/index.js";
+import type { ServiceName } from "../../src/format/pb/index.js";
 
 const MAP_KEY_DIGITS = /^(?:0|[1-9][0-9]*)$/;
 

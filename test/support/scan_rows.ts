@@ -4,7 +4,7 @@ import {
   MVCC_ROW_BYTES,
   MVCC_ROW_KEY_PTR,
   MVCC_ROW_VALUE_PTR,
-} from "../../src/kernel/index.js";
+} from "../../src/base/kernel/index.js";
 
 export interface StoredPair {
   readonly key: Uint8Array;

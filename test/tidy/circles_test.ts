@@ -4,7 +4,7 @@ import * as assert from "uvu/assert";
 import { filesBelow, importsOf } from "./sources.js";
 
 /** One class whose methods are spread over the files beside it, by the role that runs them. */
-const ONE_CLASS = "src/raft/raft.ts";
+const ONE_CLASS = "src/store/raft/raft.ts";
 
 /** Returns the files that are left when those without imports are removed again and again. */
 function circular(imports: ReadonlyMap<string, readonly string[]>): string[] {

@@ -18,7 +18,7 @@ const ENTRY_POINTS = [
   "src/open/keyv.ts",
   "src/open/level.ts",
   "src/open/unstorage.ts",
-  "src/page/web/main.ts",
+  "src/pd/dashboard/web/main.ts",
   "src/testing/index.ts",
 ];
 const KERNEL_HELPERS = new Set(["abi", "arena"]);
@@ -27,7 +27,7 @@ const COLUMNS_MAX = 120;
 /** About 20 files can be read at a glance; a folder that passes this gets rooms. */
 const FOLDER_FILES_MAX = 24;
 /** Flat like their models in etcd and PD; a file for each kernel. */
-const FLAT_FOLDERS = new Set(["src/raft", "src/pd/schedule", "assembly"]);
+const FLAT_FOLDERS = new Set(["src/store/raft", "src/pd/schedule", "assembly"]);
 /** Users print and compare the objects of these folders, so their private members are `#name`. */
 const PUBLISHED = /^src\/(client|testing)\//;
 
@@ -72,7 +72,7 @@ test("every kernel has its façade, twin, differential test and bench", () => {
   assert.ok(kernels.length >= 4, "the scan found no kernel");
   const missing = kernels.flatMap((name) =>
     [
-      `src/kernel/${name}.ts`,
+      `src/base/kernel/${name}.ts`,
       `test/diff/twins/${name}.ts`,
       `test/diff/${name}_test.ts`,
       `bench/kernel/${name}.ts`,

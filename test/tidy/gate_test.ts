@@ -70,7 +70,7 @@ test("every change tries hosts and a failover; `npm test` a lock, a queue, a res
   for (const folder of [
     "integration/locks/",
     "integration/queue/",
-    "integration/archive/",
+    "integration/tools/backup/",
     "sim/gates/",
   ])
     assert.ok(finds(QUICK, folder), folder);

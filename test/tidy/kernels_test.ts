@@ -13,7 +13,7 @@ function kernelsOf(code: string): string[] {
 }
 
 /**
- * Returns the kernels that no product path calls. `callers` is the code outside src/kernel, which must
+ * Returns the kernels that no product path calls. `callers` is the code outside src/base/kernel, which must
  * call the kernel's façade. `bundle` is the built program. The bundler drops functions that no entry
  * point reaches, so a façade that only dead code calls is missing from it.
  */
@@ -29,7 +29,7 @@ const KERNELS = kernelsOf(INDEX);
 test("the product calls every kernel", () => {
   assert.ok(KERNELS.includes("readyBatch"), "the scan finds kernels");
   assert.not.match(INDEX, /export \*/, "every export has its name in assembly/index.ts");
-  const callers = filesBelow("src", ".ts").filter((path) => !path.startsWith("src/kernel/"));
+  const callers = filesBelow("src", ".ts").filter((path) => !path.startsWith("src/base/kernel/"));
   const bundle = filesBelow("build/app", ".js");
   assert.equal(
     uncalled(KERNELS, callers.map(codeOf).join("\n"), bundle.map(textOf).join("\n")),

@@ -5,18 +5,18 @@ import { codeOf, filesBelow, importsOf } from "./sources.js";
 
 const PURE = [
   "src/base/",
-  "src/pb/",
-  "src/kernel/",
-  "src/codec/",
-  "src/raft/",
-  "src/mvcc/",
-  "src/txn/",
-  "src/raw/",
-  "src/cdc/",
-  "src/archive/continuous/rules/",
+  "src/format/pb/",
+  "src/base/kernel/",
+  "src/format/codec/",
+  "src/store/raft/",
+  "src/store/mvcc/",
+  "src/store/txn/",
+  "src/store/raw/",
+  "src/store/cdc/",
+  "src/tools/backup/continuous/rules/",
   "src/node/continuous_backup/alarm.ts",
   "src/client/watch/timeline.ts",
-  "src/membership/rules/",
+  "src/pd/membership/rules/",
   "src/pd/core/",
   "src/pd/schedule/",
   "src/pd/tso/",
@@ -26,24 +26,24 @@ const PURE = [
   "src/pd/placement/",
   "src/pd/keyspace/",
   "src/pd/resource_group/",
-  "src/raftstore/apply/",
-  "src/raftstore/fsm/",
-  "src/raftstore/hibernate/",
-  "src/raftstore/log/",
-  "src/raftstore/peer/",
-  "src/raftstore/region/",
-  "src/raftstore/shared/",
-  "src/raftstore/split/",
-  "src/raftstore/store/",
-  "src/raftstore/wire/",
+  "src/store/raftstore/apply/",
+  "src/store/raftstore/fsm/",
+  "src/store/raftstore/hibernate/",
+  "src/store/raftstore/log/",
+  "src/store/raftstore/peer/",
+  "src/store/raftstore/region/",
+  "src/store/raftstore/shared/",
+  "src/store/raftstore/split/",
+  "src/store/raftstore/store/",
+  "src/store/raftstore/wire/",
 ];
 /** Pure but for functions of Node that depend on nothing else: hashes, compression, calendars. */
-const NEARLY_PURE = "src/copr/";
+const NEARLY_PURE = "src/store/copr/";
 const BANNED_THERE =
   /\b(async|await|Promise|performance|setTimeout|setInterval|setImmediate|process|console|randomBytes|randomUUID)\b|Math\.random|Date\.now|new Date\(\)/;
 
 /** Compiles and instantiates the modules: the one place that touches the environment. */
-const EXEMPT = new Set(["src/kernel/loader.ts"]);
+const EXEMPT = new Set(["src/base/kernel/loader.ts"]);
 const BANNED =
   /\b(async|await|Promise|Date|performance|setTimeout|setInterval|setImmediate|queueMicrotask|process|console)\b|Math\.random/;
 

@@ -3,7 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { filesBelow, textOf } from "./sources.js";
 
-const HOME = "src/region/errors.ts";
+const HOME = "src/format/region/errors.ts";
 /** Kinds that other unions have too: nothing can be said of these by their name. */
 const SHARED = new Set(["maxTimestampNotSynced", "other"]);
 

@@ -1,5 +1,5 @@
 /**
- * Node's timers fire at once when they are given more than 24.8 days. So only src/timers gives them
+ * Node's timers fire at once when they are given more than 24.8 days. So only src/base/timers gives them
  * anything but a constant.
  */
 import { test } from "uvu";
@@ -39,8 +39,8 @@ function problemsOf(path: string, code: string): string[] {
   return problems;
 }
 
-test("code that waits for a variable time uses src/timers", () => {
-  const files = filesBelow("src", ".ts").filter((path) => !path.startsWith("src/timers/"));
+test("code that waits for a variable time uses src/base/timers", () => {
+  const files = filesBelow("src", ".ts").filter((path) => !path.startsWith("src/base/timers/"));
   assert.is(files.flatMap((path) => problemsOf(path, codeOf(path))).join("\n"), "");
   const promised = files.filter((path) => PROMISED.test(textOf(path)));
   assert.equal(promised, []);
@@ -49,7 +49,7 @@ test("code that waits for a variable time uses src/timers", () => {
 test("the rule sees variables, also after a function of several lines", () => {
   const calls = "setTimeout(() => {\n  go(1, 2);\n}, this.options.ms,\n);setTimeout(go, POLL_MS)";
   assert.equal(problemsOf("x.ts", calls), ["x.ts:1: waits for this.options.ms"]);
-  assert.ok(problemsOf("timer.ts", codeOf("src/timers/timer.ts")).length > 0);
+  assert.ok(problemsOf("timer.ts", codeOf("src/base/timers/timer.ts")).length > 0);
 });
 
 test.run();

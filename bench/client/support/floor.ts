@@ -6,7 +6,7 @@
 import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { LOGICAL_BITS } from "../../../src/base/index.js";
-import { fromBigInt, tikvpb, WireReader } from "../../../src/pb/index.js";
+import { fromBigInt, tikvpb, WireReader } from "../../../src/format/pb/index.js";
 
 const HEAD_BYTES = 5;
 const REQUESTS_TAG = 0x0a;

@@ -2,9 +2,9 @@
 import { connect } from "node:net";
 import { join } from "node:path";
 import { EMPTY_BYTES } from "../../../src/base/index.js";
-import { keyFromRaw } from "../../../src/codec/index.js";
+import { keyFromRaw } from "../../../src/format/codec/index.js";
+import { PEER_ROLE } from "../../../src/format/region/index.js";
 import { type LocatedRegion, PdClient } from "../../../src/pd_client/index.js";
-import { PEER_ROLE } from "../../../src/region/index.js";
 import { runCtl } from "../../../test/support/client/ctl.js";
 import { scrape } from "../../../test/support/metrics/page.js";
 import { callersAmong } from "../../../test/support/net/callers.js";

@@ -1,7 +1,7 @@
 /** Hosts of `rutile start --host --join`: each is one process with a store and a PD, and runs its own etcd. */
 import { join } from "node:path";
-import { Meetings } from "../../../src/membership/meetings.js";
-import { type HostReport, NO_ROSTER } from "../../../src/membership/rules/roster.js";
+import { Meetings } from "../../../src/pd/membership/meetings.js";
+import { type HostReport, NO_ROSTER } from "../../../src/pd/membership/rules/roster.js";
 import { etcdPidOf, randomNetwork } from "../../../test/support/hosts/machines.js";
 import { Host, type Program, THIS_PROGRAM } from "../../../test/support/procedures/host.js";
 import { until } from "../../../test/support/procedures/site.js";

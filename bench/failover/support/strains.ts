@@ -1,9 +1,9 @@
 /** What `failover/calm` does to a cluster. Each strain lasts while `goesOn`, and returns counts of its own. */
 import { rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
+import { PEER_ROLE } from "../../../src/format/region/index.js";
 import { open } from "../../../src/open/index.js";
 import type { LocatedRegion } from "../../../src/pd_client/index.js";
-import { PEER_ROLE } from "../../../src/region/index.js";
 import type { Host } from "../../../test/support/procedures/host.js";
 import { until } from "../../../test/support/procedures/site.js";
 import { runRutile } from "../../../test/support/process/rutile.js";

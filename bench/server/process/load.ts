@@ -5,7 +5,7 @@
  */
 import { createHash } from "node:crypto";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
-import { fromBigInt, tikvpb, toBigInt } from "../../../src/pb/index.js";
+import { fromBigInt, tikvpb, toBigInt } from "../../../src/format/pb/index.js";
 import { HASH_KEYS, keyAt, randomIndices, SCAN_LIMIT, valueAt } from "../support/data.js";
 import type { LoadJob, LoadResult } from "../support/job.js";
 import {

@@ -8,16 +8,16 @@ import { createHash } from "node:crypto";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { createInterface } from "node:readline";
 import { NULL_LOGGER, NULL_METRICS } from "../../../src/base/index.js";
-import { type Engine, openEngine } from "../../../src/engine/index.js";
 import {
   type ArenaSegment,
   type Kernels,
   loadKernels,
   SLICE_BYTES,
-} from "../../../src/kernel/index.js";
-import { RAFTSTORE_DEFAULTS } from "../../../src/raftstore/index.js";
-import { SERVER_DEFAULTS } from "../../../src/server/index.js";
-import { STORAGE_DEFAULTS, startStore } from "../../../src/storage/index.js";
+} from "../../../src/base/kernel/index.js";
+import { type Engine, openEngine } from "../../../src/engine/index.js";
+import { RAFTSTORE_DEFAULTS } from "../../../src/store/raftstore/index.js";
+import { SERVER_DEFAULTS } from "../../../src/store/server/index.js";
+import { STORAGE_DEFAULTS, startStore } from "../../../src/store/storage/index.js";
 import { FakePd } from "../../../test/support/pd/fake_pd.js";
 import { startTikvServer } from "../../../test/support/server/start.js";
 import { loneParts } from "../../../test/support/store/parts.js";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { type EngineBinding, librocksdbPresent } from "../../../src/engine/index.js";
-import { fromBigInt, type kvrpcpb } from "../../../src/pb/index.js";
+import { fromBigInt, type kvrpcpb } from "../../../src/format/pb/index.js";
 import { ANY_PORTS, Rutile, type SpawnOptions } from "../../../test/support/process/rutile.js";
 import { tmpDir } from "../../../test/support/tmp.js";
 import { VALUE_BYTES } from "./data.js";

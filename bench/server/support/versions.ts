@@ -1,4 +1,6 @@
 /** Committed versions written straight into an engine: far quicker than transactions. */
+
+import type { Engine, WriteBatch } from "../../../src/engine/index.js";
 import {
   dataKey,
   encodeWrite,
@@ -6,8 +8,7 @@ import {
   keyFromRaw,
   newWrite,
   WRITE_TYPE,
-} from "../../../src/codec/index.js";
-import type { Engine, WriteBatch } from "../../../src/engine/index.js";
+} from "../../../src/format/codec/index.js";
 import type { KvPair } from "../../../test/support/copr/plans.js";
 import { KEYS_PER_BATCH, VERSION_TS } from "./data.js";
 

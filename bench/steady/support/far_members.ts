@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "@grpc/grpc-js";
 import { EMPTY_BYTES } from "../../../src/base/index.js";
-import { methodInfo } from "../../../src/pb/index.js";
+import { methodInfo } from "../../../src/format/pb/index.js";
 import {
   callUnary,
   type LocatedRegion,

@@ -2,9 +2,9 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { EMPTY_BYTES } from "../../../src/base/index.js";
-import { fromBigInt } from "../../../src/pb/index.js";
+import { fromBigInt } from "../../../src/format/pb/index.js";
 import { type LocatedRegion, openChannel, PdClient } from "../../../src/pd_client/index.js";
-import { mustPd } from "../../../src/transfer/patience.js";
+import { mustPd } from "../../../src/tools/import_export/patience.js";
 import { backupCall, filesOf, responsesOf } from "../../../test/support/backup/rig.js";
 import { runCtl } from "../../../test/support/client/ctl.js";
 import { freePort } from "../../../test/support/free_ports.js";

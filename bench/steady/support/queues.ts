@@ -1,8 +1,8 @@
 /** One node of Rutile or etcd, with the calls that queues need. */
 import { utf8 } from "../../../src/base/index.js";
 import { connect } from "../../../src/client/index.js";
+import { methodInfo } from "../../../src/format/pb/index.js";
 import { open } from "../../../src/open/index.js";
-import { methodInfo } from "../../../src/pb/index.js";
 import { callUnary, openChannel } from "../../../src/pd_client/index.js";
 import { ANY_PORTS } from "../../../test/support/process/rutile.js";
 import { startEtcd } from "../../server/support/etcd.js";

@@ -2,7 +2,12 @@
 import { readFileSync } from "node:fs";
 import type { Client } from "@grpc/grpc-js";
 import { EMPTY_BYTES } from "../../../src/base/index.js";
-import { methodDefinition, methodInfo, type tikvpb, toNumber } from "../../../src/pb/index.js";
+import {
+  methodDefinition,
+  methodInfo,
+  type tikvpb,
+  toNumber,
+} from "../../../src/format/pb/index.js";
 import { callUnary, openChannel, PdClient } from "../../../src/pd_client/index.js";
 import { eventually } from "../../../test/support/eventually.js";
 import { ANY_PORTS } from "../../../test/support/process/rutile.js";

@@ -1,6 +1,6 @@
 /** `rutile ctl backup`: makes a backup, and tells what one holds. */
 import type { Command } from "commander";
-import { backUp } from "../../archive/index.js";
+import { backUp } from "../../tools/backup/index.js";
 import type { CtlContext } from "../ctl/context.js";
 import { addRestoreCommand } from "./restore.js";
 import {

@@ -2,19 +2,10 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
-import {
-  continuousAt,
-  holdsEtcdKeys,
-  overviewOf,
-  type RestorePoint,
-  restore,
-  restorePoint,
-  type Session,
-} from "../../archive/index.js";
 import { errorMessage, TikvError, ToolError } from "../../base/index.js";
-import { composeTs } from "../../codec/index.js";
-import type { BackupPlace } from "../../external_storage/index.js";
-import { isClutter, NEW_SUFFIX } from "../../host/index.js";
+import { isClutter, NEW_SUFFIX } from "../../base/os/index.js";
+import type { BackupPlace } from "../../engine/external_storage/index.js";
+import { composeTs } from "../../format/codec/index.js";
 import {
   hasMark,
   MARK_FILE,
@@ -24,7 +15,16 @@ import {
   sourceOf,
   unfinishedText,
 } from "../../node/restore/internal.js";
-import { momentText, timeOf } from "../../transfer/index.js";
+import {
+  continuousAt,
+  holdsEtcdKeys,
+  overviewOf,
+  type RestorePoint,
+  restore,
+  restorePoint,
+  type Session,
+} from "../../tools/backup/index.js";
+import { momentText, timeOf } from "../../tools/import_export/index.js";
 import { MOMENT_HELP, type Moment, parseMoment, timestampAt } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 import {

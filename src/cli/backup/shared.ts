@@ -1,10 +1,14 @@
 /** What the commands of backups share: flags, the session with the cluster, and the list of files. */
 import { type Command, InvalidArgumentError } from "commander";
-import { filesByPart, type Manifest, type Session } from "../../archive/index.js";
 import { compareBytes, EMPTY_BYTES, type KeyRange, prefixNext } from "../../base/index.js";
-import { arrayPrefixRange, parseArrayKey } from "../../codec/index.js";
-import { type BackupPlace, backupPlace, readBackupKey } from "../../external_storage/index.js";
-import { ProgressLine, summedTotals } from "../../transfer/index.js";
+import {
+  type BackupPlace,
+  backupPlace,
+  readBackupKey,
+} from "../../engine/external_storage/index.js";
+import { arrayPrefixRange, parseArrayKey } from "../../format/codec/index.js";
+import { filesByPart, type Manifest, type Session } from "../../tools/backup/index.js";
+import { ProgressLine, summedTotals } from "../../tools/import_export/index.js";
 import { bytesOf, countFrom, spelledKeyOf } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 

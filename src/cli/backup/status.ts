@@ -1,9 +1,14 @@
 /** `rutile ctl backup status` and `verify`: what a backup can restore, and whether its files are sound. */
 import { type Command, InvalidArgumentError } from "commander";
-import { continuousAt, overviewOf, readManifest, verifiedBackup } from "../../archive/index.js";
 import { parseDuration, ToolError } from "../../base/index.js";
-import { tsPhysical } from "../../codec/index.js";
-import { timeOf } from "../../transfer/index.js";
+import { tsPhysical } from "../../format/codec/index.js";
+import {
+  continuousAt,
+  overviewOf,
+  readManifest,
+  verifiedBackup,
+} from "../../tools/backup/index.js";
+import { timeOf } from "../../tools/import_export/index.js";
 import type { CtlContext } from "../ctl/context.js";
 import { KEY_FLAG, type KeyFlags, placeOfFlags, reportFiles } from "./shared.js";
 

@@ -1,9 +1,9 @@
 /** `rutile ctl undo`: its flags and its report. */
 import { type Command, InvalidArgumentError } from "commander";
-import { restorePoint, type Undone, undo } from "../../archive/index.js";
 import { EMPTY_BYTES } from "../../base/index.js";
 import { HIGHEST_LIMITS } from "../../node/restore/internal.js";
-import { momentText, timeOf } from "../../transfer/index.js";
+import { restorePoint, type Undone, undo } from "../../tools/backup/index.js";
+import { momentText, timeOf } from "../../tools/import_export/index.js";
 import { MOMENT_HELP, type Moment, parseMoment } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 import { timestampIn } from "../ctl/moment.js";

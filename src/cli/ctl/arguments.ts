@@ -11,7 +11,7 @@ import {
   parseBytes,
   parseDuration,
 } from "../../base/index.js";
-import { composeTs, FIRST_REAL_TS, parseKey } from "../../codec/index.js";
+import { composeTs, FIRST_REAL_TS, parseKey } from "../../format/codec/index.js";
 
 /** Returns a reader of whole numbers from `least` on. */
 export function countFrom(least: number): (text: string) => number {

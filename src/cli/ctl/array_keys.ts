@@ -9,7 +9,7 @@ import {
   encodeArrayKey,
   type KeyPart,
   parseArrayKey,
-} from "../../codec/index.js";
+} from "../../format/codec/index.js";
 import { bytesText } from "./output.js";
 
 export const ARRAY_HELP = `keys are arrays such as '["user",10,7n,true,0x00ff]' (default: if only those exist)`;

@@ -9,9 +9,14 @@ import {
   kindInDoubt,
   kindOfBoundaries,
   parseArrayKey,
-} from "../../codec/index.js";
+} from "../../format/codec/index.js";
 import type { PdClient } from "../../pd_client/index.js";
-import { ClusterKinds, checkTransactional, mustPd, storeMode } from "../../transfer/index.js";
+import {
+  ClusterKinds,
+  checkTransactional,
+  mustPd,
+  storeMode,
+} from "../../tools/import_export/index.js";
 import { spelledKeyOf } from "./arguments.js";
 import type { CtlContext } from "./context.js";
 

@@ -1,10 +1,10 @@
 /** `rutile ctl` stores, regions, region, tso: questions to PD. */
 import { type Command, InvalidArgumentError } from "commander";
 import { EMPTY_BYTES, errorMessage, LOGICAL_BITS, ToolError } from "../../base/index.js";
-import { printWireKey, wireKeyOf } from "../../codec/index.js";
+import { printWireKey, wireKeyOf } from "../../format/codec/index.js";
+import { hasMajority } from "../../format/region/index.js";
 import type { LocatedRegion, PdClient } from "../../pd_client/index.js";
-import { hasMajority } from "../../region/index.js";
-import { askPd, mustPd, timeOf } from "../../transfer/index.js";
+import { askPd, mustPd, timeOf } from "../../tools/import_export/index.js";
 import { countFrom, idOf, spelledKeyOf, timestampOf } from "./arguments.js";
 import { boundariesAt, type KindFlags, splitKind, TXN_KEYS_HELP } from "./boundaries.js";
 import type { CtlContext } from "./context.js";

@@ -1,10 +1,10 @@
 /** `rutile ctl compact`: makes stores rewrite their files, which frees the space of deleted data. */
 import type { Command } from "commander";
 import { EMPTY_BYTES, errorMessage, type KeyRange, ToolError } from "../../base/index.js";
-import { dataRange } from "../../codec/index.js";
-import { debugpb, methodInfo } from "../../pb/index.js";
+import { dataRange } from "../../format/codec/index.js";
+import { debugpb, methodInfo } from "../../format/pb/index.js";
 import type { PdClient } from "../../pd_client/index.js";
-import { askPd } from "../../transfer/index.js";
+import { askPd } from "../../tools/import_export/index.js";
 import { idOf } from "./arguments.js";
 import type { CtlContext } from "./context.js";
 import { type DebugClient, mustLocate, NO_TIMEOUT, withDebug } from "./debug_client.js";

@@ -13,10 +13,10 @@ import {
 } from "../../base/index.js";
 import type { ApiVersionOption, Client } from "../../client/index.js";
 import type { TxnAdmin } from "../../client/internal.js";
-import { printWireKey } from "../../codec/index.js";
+import { printWireKey } from "../../format/codec/index.js";
 import type { PdClient } from "../../pd_client/index.js";
-import type { ClientTls } from "../../tls/index.js";
-import { PATIENCE_MS } from "../../transfer/index.js";
+import type { ClientTls } from "../../rpc/tls/index.js";
+import { PATIENCE_MS } from "../../tools/import_export/index.js";
 import type { ConfigKeys, DataDir } from "../directory/data_dir.js";
 import { EXIT } from "../exit.js";
 import { withFlags } from "./flags/advice.js";
@@ -181,7 +181,7 @@ export class CtlContext {
     const [key] = keys;
     const isSecure = pdEndpoints.some((endpoint) => endpoint.startsWith("https:"));
     if ((certs ?? ca ?? cert ?? key) === undefined && !isSecure) return undefined;
-    const { Certificates, isPortless } = await import("../../tls/index.js");
+    const { Certificates, isPortless } = await import("../../rpc/tls/index.js");
     // The flags are for the times when a server has the directory.
     if ((await this.endpoints()).some(isPortless)) return undefined;
     const given = { files: { ca, cert, key }, names: TLS_FLAGS };

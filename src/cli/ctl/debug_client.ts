@@ -1,7 +1,7 @@
 /** The Debug service of stores, for `rutile ctl`. */
 import { type Client, status } from "@grpc/grpc-js";
 import { ToolError } from "../../base/index.js";
-import { deserializer, type MethodInfo, serializer } from "../../pb/index.js";
+import { deserializer, type MethodInfo, serializer } from "../../format/pb/index.js";
 import {
   callUnary,
   deadlineAfter,
@@ -9,7 +9,7 @@ import {
   openChannel,
   type PdClient,
 } from "../../pd_client/index.js";
-import { mustPd } from "../../transfer/index.js";
+import { mustPd } from "../../tools/import_export/index.js";
 import type { CtlContext } from "./context.js";
 import type { Row } from "./output.js";
 

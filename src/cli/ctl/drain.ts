@@ -4,10 +4,10 @@
  */
 import type { Command } from "commander";
 import { ToolError } from "../../base/index.js";
+import { sleep } from "../../base/timers/index.js";
+import { hasMajority, PEER_ROLE, type PeerRole } from "../../format/region/index.js";
 import type { PdClient } from "../../pd_client/index.js";
-import { hasMajority, PEER_ROLE, type PeerRole } from "../../region/index.js";
-import { sleep } from "../../timers/index.js";
-import { askPd } from "../../transfer/index.js";
+import { askPd } from "../../tools/import_export/index.js";
 import { countFrom, idOf } from "./arguments.js";
 import type { CtlContext } from "./context.js";
 

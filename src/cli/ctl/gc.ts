@@ -1,7 +1,7 @@
 /** `rutile ctl gc`: safe points, barriers, and the GC leader. */
 import type { Command } from "commander";
 import { ToolError } from "../../base/index.js";
-import { askPd, mustPd, timeOf } from "../../transfer/index.js";
+import { askPd, mustPd, timeOf } from "../../tools/import_export/index.js";
 import { countFrom, timestampOf } from "./arguments.js";
 import type { CtlContext } from "./context.js";
 import { sendToPd } from "./http.js";

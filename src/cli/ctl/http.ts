@@ -1,6 +1,6 @@
 /** The commands of `rutile ctl` that are one request to PD's HTTP API. */
 import type { PdClient } from "../../pd_client/index.js";
-import { askPd, type Method } from "../../transfer/index.js";
+import { askPd, type Method } from "../../tools/import_export/index.js";
 import type { CtlContext } from "./context.js";
 
 interface PdCommand {

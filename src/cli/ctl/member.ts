@@ -1,7 +1,7 @@
 /** `rutile ctl members` and `member`: the PDs of a cluster and their leader, under pd-ctl's names. */
 import type { Command } from "commander";
 import type { PdClient } from "../../pd_client/index.js";
-import { askPd, type Method, mustPd } from "../../transfer/index.js";
+import { askPd, type Method, mustPd } from "../../tools/import_export/index.js";
 import type { CtlContext } from "./context.js";
 import { sendToPd } from "./http.js";
 import type { Row } from "./output.js";

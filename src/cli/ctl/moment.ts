@@ -1,7 +1,7 @@
 /** Turns the moment of a flag into a timestamp of the cluster, whose time may differ from this machine's. */
-import { tsPhysical } from "../../codec/index.js";
+import { tsPhysical } from "../../format/codec/index.js";
 import type { PdClient } from "../../pd_client/index.js";
-import { checkInHistory, mustPd, timeOf } from "../../transfer/index.js";
+import { checkInHistory, mustPd, timeOf } from "../../tools/import_export/index.js";
 import { type Moment, timestampAt } from "./arguments.js";
 import type { CtlContext } from "./context.js";
 

@@ -1,7 +1,7 @@
 /** `rutile ctl operator`: what PD does to Regions, why, and operators on request. */
 import { type Command, InvalidArgumentError } from "commander";
 import { toHex } from "../../base/index.js";
-import { askPd } from "../../transfer/index.js";
+import { askPd } from "../../tools/import_export/index.js";
 import { idOf, spelledKeyOf } from "./arguments.js";
 import { boundariesAt, type KindFlags, TXN_KEYS_HELP } from "./boundaries.js";
 import type { CtlContext } from "./context.js";

@@ -3,9 +3,9 @@
  * no other is elected, so it asks the page of the cluster, which asks the stores.
  */
 import { fromHex } from "../../base/index.js";
-import { printWireKey } from "../../codec/index.js";
+import { printWireKey } from "../../format/codec/index.js";
 import type { PdClient } from "../../pd_client/index.js";
-import { askPd } from "../../transfer/index.js";
+import { askPd } from "../../tools/import_export/index.js";
 import type { CtlContext } from "./context.js";
 
 /** A part of GET /dashboard/api/overview. An older PD sends neither `isLost` nor `unavailable`. */

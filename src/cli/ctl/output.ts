@@ -1,7 +1,7 @@
 /** How `rutile ctl` prints: aligned columns for people, one JSON document with --json. */
 import { escapeControls, toHex } from "../../base/index.js";
 import { recordText, valueText } from "../../client/internal.js";
-import { printKey, textOrHex } from "../../codec/index.js";
+import { printKey, textOrHex } from "../../format/codec/index.js";
 
 /** Where output goes and how the process will exit; tests bring their own. */
 export interface CtlIo {

@@ -1,7 +1,7 @@
 /** `rutile ctl raft`: what each store that has a peer of a Region keeps about its log. */
 import type { Command } from "commander";
 import { errorMessage } from "../../base/index.js";
-import { eraftpb, methodInfo, raft_serverpb, toBigInt } from "../../pb/index.js";
+import { eraftpb, methodInfo, raft_serverpb, toBigInt } from "../../format/pb/index.js";
 import { countFrom, idOf } from "./arguments.js";
 import type { CtlContext } from "./context.js";
 import { type DebugClient, mustLocate, withDebug } from "./debug_client.js";

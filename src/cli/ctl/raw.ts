@@ -9,7 +9,7 @@ import type {
   Snapshot,
   Transaction,
 } from "../../client/index.js";
-import { quoteKey } from "../../codec/index.js";
+import { quoteKey } from "../../format/codec/index.js";
 import {
   ClusterKinds,
   checkTransactional,
@@ -17,7 +17,7 @@ import {
   snapshotAt,
   withRawClient,
   withTxnClient,
-} from "../../transfer/index.js";
+} from "../../tools/import_export/index.js";
 import { checkView, storedIn, VIEWS, type ViewName } from "../work/views.js";
 import {
   bytesOf,

@@ -1,10 +1,10 @@
 /** `rutile ctl` region-properties, consistency-check, mvcc-scan: the data of single replicas. */
 import type { Command } from "commander";
 import { errorMessage, ToolError } from "../../base/index.js";
-import { dataRange, keyFromRaw, keyToRaw, originKey } from "../../codec/index.js";
-import { methodInfo } from "../../pb/index.js";
+import { sleep } from "../../base/timers/index.js";
+import { dataRange, keyFromRaw, keyToRaw, originKey } from "../../format/codec/index.js";
+import { methodInfo } from "../../format/pb/index.js";
 import type { LocatedRegion } from "../../pd_client/index.js";
-import { sleep } from "../../timers/index.js";
 import { countFrom, idOf } from "./arguments.js";
 import { wireKeyNamed } from "./boundaries.js";
 import { allRegions } from "./cluster.js";

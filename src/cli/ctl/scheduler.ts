@@ -1,7 +1,7 @@
 /** `rutile ctl scheduler`: what balances the cluster, and what empties or fills stores. */
 import type { Command } from "commander";
 import type { PdClient } from "../../pd_client/index.js";
-import { askPd } from "../../transfer/index.js";
+import { askPd } from "../../tools/import_export/index.js";
 import { countFrom, idOf, type Pairs, pairsOf } from "./arguments.js";
 import { temporaryValues } from "./config/command.js";
 import type { CtlContext } from "./context.js";

@@ -1,6 +1,6 @@
 /** `rutile ctl` store and config: what stores hold, and commands to PD about them. */
 import type { Command } from "commander";
-import { askPd } from "../../transfer/index.js";
+import { askPd } from "../../tools/import_export/index.js";
 import { countFrom, idOf, type Pairs, pairsOf } from "./arguments.js";
 import type { CtlContext } from "./context.js";
 import { sendToPd } from "./http.js";

@@ -2,9 +2,9 @@
 import type { Command } from "commander";
 import { EMPTY_BYTES, errorMessage, LOGICAL_BITS, startsWith } from "../../base/index.js";
 import type { LockView, TxnAdmin } from "../../client/internal.js";
-import { kvrpcpb, toBigInt } from "../../pb/index.js";
-import type { ClientTls } from "../../tls/index.js";
-import { ClusterKinds, mustPd, timeOf } from "../../transfer/index.js";
+import { kvrpcpb, toBigInt } from "../../format/pb/index.js";
+import type { ClientTls } from "../../rpc/tls/index.js";
+import { ClusterKinds, mustPd, timeOf } from "../../tools/import_export/index.js";
 import { noteNamedLocks } from "../work/lock.js";
 import { bytesOf, countFrom, keyOf, rangeOfKey, timestampOf } from "./arguments.js";
 import { ARRAY_HELP, type ArrayFlags, type Bounds, keyNamed, rangeNamed } from "./array_keys.js";
@@ -205,7 +205,7 @@ async function storeRow(
   });
   if (statusAddress === "") return row(undefined, "no status address");
   try {
-    const { askHttp } = await import("../../tls/index.js");
+    const { askHttp } = await import("../../rpc/tls/index.js");
     const answer = await askHttp(statusAddress, "/txn", {}, tls);
     if (!answer.ok) return row(undefined, `${answer.status} ${answer.text}`);
     return row(JSON.parse(answer.text) as TxnPage);

@@ -1,9 +1,9 @@
 /** `rutile ctl unsafe`: recovery of Regions whose majority is lost for good, under pd-ctl's names. */
 import type { Command } from "commander";
 import { errorMessage, ToolError } from "../../base/index.js";
+import { sleep } from "../../base/timers/index.js";
 import type { PdClient } from "../../pd_client/index.js";
-import { sleep } from "../../timers/index.js";
-import { askPd } from "../../transfer/index.js";
+import { askPd } from "../../tools/import_export/index.js";
 import { countFrom, idOf } from "./arguments.js";
 import type { CtlContext } from "./context.js";
 import type { Row } from "./output.js";

@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError } from "commander";
 import { EMPTY_BYTES } from "../../base/index.js";
 import type { Change, Client } from "../../client/index.js";
 import type { PdClient } from "../../pd_client/index.js";
-import { mustPd } from "../../transfer/index.js";
+import { mustPd } from "../../tools/import_export/index.js";
 import { bytesOf, countFrom, keyOf, MOMENT_HELP, type Moment, parseMoment } from "./arguments.js";
 import { type Bounds, isSpelledAsArray, keyNamed, rangeNamed } from "./array_keys.js";
 import type { CtlContext } from "./context.js";

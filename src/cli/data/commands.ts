@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { EMPTY_BYTES, toHex } from "../../base/index.js";
 import type { KeyRange } from "../../client/index.js";
 import type { PdClient } from "../../pd_client/index.js";
-import type { Exported } from "../../transfer/index.js";
+import type { Exported } from "../../tools/import_export/index.js";
 import {
   ClusterKinds,
   FORMAT_NAMES,
@@ -13,7 +13,7 @@ import {
   patiently,
   savedTotals,
   totalsText,
-} from "../../transfer/index.js";
+} from "../../tools/import_export/index.js";
 import { bytesOf, MOMENT_HELP, type Moment, parseMoment } from "../ctl/arguments.js";
 import { ARRAY_HELP, type ArrayFlags, rangeNamed } from "../ctl/array_keys.js";
 import type { CtlContext } from "../ctl/context.js";

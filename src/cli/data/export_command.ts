@@ -1,9 +1,9 @@
 /** What `rutile ctl export` does with its flags: which kind of keys it reads, and through what. */
 import { EMPTY_BYTES, prefixNext } from "../../base/index.js";
 import type { KeyRange, RawClientConfig } from "../../client/index.js";
-import { SAVE_MS } from "../../external_storage/index.js";
+import { SAVE_MS } from "../../engine/external_storage/index.js";
 import type { PdClient } from "../../pd_client/index.js";
-import type { FormatName, ProgressLine } from "../../transfer/index.js";
+import type { FormatName, ProgressLine } from "../../tools/import_export/index.js";
 import {
   ClusterKinds,
   checkTransactional,
@@ -20,7 +20,7 @@ import {
   withRawOnly,
   withTtlReader,
   withTxnClient,
-} from "../../transfer/index.js";
+} from "../../tools/import_export/index.js";
 import type { CtlContext } from "../ctl/context.js";
 
 export interface ExportOrder {

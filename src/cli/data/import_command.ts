@@ -2,7 +2,7 @@
 import { type Command, Option } from "commander";
 import { formatSize, TikvError } from "../../base/index.js";
 import type { RawClientConfig } from "../../client/index.js";
-import { SAVE_MS } from "../../external_storage/index.js";
+import { SAVE_MS } from "../../engine/external_storage/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import {
   type ColumnChoice,
@@ -16,7 +16,7 @@ import {
   type Totals,
   totalsText,
   withRawClient,
-} from "../../transfer/index.js";
+} from "../../tools/import_export/index.js";
 import type { CtlContext } from "../ctl/context.js";
 import { ImportKindCheck } from "./import_kind.js";
 import { ImportSide } from "./import_side.js";

@@ -1,8 +1,8 @@
 /** Compares the kind of keys that an import writes with those that the cluster has. */
 import { nextKey } from "../../base/index.js";
 import type { RawClientConfig } from "../../client/index.js";
-import type { DataPair } from "../../transfer/index.js";
-import { ClusterKinds } from "../../transfer/index.js";
+import type { DataPair } from "../../tools/import_export/index.js";
+import { ClusterKinds } from "../../tools/import_export/index.js";
 import type { ImportSide } from "./import_side.js";
 
 const WRITTEN_RAW = "the pairs are written as raw keys, which transactions do not see";

@@ -9,7 +9,7 @@ import {
   type Writer,
   withRawClient,
   withTxnClient,
-} from "../../transfer/index.js";
+} from "../../tools/import_export/index.js";
 
 const MIXED =
   "the file has both raw and transactional pairs; import each kind from a file of its own, " +

@@ -10,11 +10,11 @@ import {
   TikvError,
   varintSize,
 } from "../../base/index.js";
+import { memcomparableLength } from "../../base/kernel/index.js";
+import { startDeadline } from "../../base/timers/index.js";
 import type { ApiVersionName, RawClientConfig } from "../../client/index.js";
-import { memcomparableLength } from "../../kernel/index.js";
 import type { PdClient } from "../../pd_client/index.js";
-import { startDeadline } from "../../timers/index.js";
-import { DataError, type DataPair, quoted, storeMode } from "../../transfer/index.js";
+import { DataError, type DataPair, quoted, storeMode } from "../../tools/import_export/index.js";
 
 export interface Sizes {
   /** storage.max-key-size */
@@ -51,7 +51,7 @@ export async function askLimits(
 }
 
 async function askSizes(pd: PdClient, waitMs: number): Promise<Sizes | undefined> {
-  const { askHttp } = await import("../../tls/index.js");
+  const { askHttp } = await import("../../rpc/tls/index.js");
   const stores = await pd.getAllStores();
   if (!stores.ok) return undefined;
   const asked = stores.value

@@ -5,6 +5,8 @@
 import { existsSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { NULL_LOGGER, TikvError } from "../../base/index.js";
+import { refuseUnfinished } from "../../node/restore/internal.js";
+import { type Lease, leaseNode } from "../../open/internal.js";
 import {
   type Entry,
   KnownStore,
@@ -12,9 +14,7 @@ import {
   type Service,
   Visitor,
   visitOrOwn,
-} from "../../door/index.js";
-import { refuseUnfinished } from "../../node/restore/internal.js";
-import { type Lease, leaseNode } from "../../open/internal.js";
+} from "../../rpc/ipc/index.js";
 
 /** Keys of the configuration file. */
 export type ConfigKeys = Readonly<Record<string, string | number | boolean>>;

@@ -1,7 +1,7 @@
 /** The PD whose page `rutile ctl page` passes on: only the leader serves it. */
 import { setMaxListeners } from "node:events";
 import { addressOf, type PdClient } from "../../pd_client/index.js";
-import { leaderUrl } from "../../transfer/index.js";
+import { leaderUrl } from "../../tools/import_export/index.js";
 
 export interface PageSource {
   /** host:port. */

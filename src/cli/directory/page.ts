@@ -1,7 +1,7 @@
 /** `rutile ctl page`: the address of the page. Where a browser could not open PD's, it serves the page. */
 import { type Command, InvalidArgumentError } from "commander";
 import { PORT_MAX } from "../../base/index.js";
-import { leaderUrl } from "../../transfer/index.js";
+import { leaderUrl } from "../../tools/import_export/index.js";
 import type { CtlContext } from "../ctl/context.js";
 
 const HELP = `
@@ -28,7 +28,7 @@ export function addPageCommand(ctl: Command, context: CtlContext): void {
 }
 
 async function showPage(context: CtlContext, port: number | undefined): Promise<void> {
-  const { isPortless } = await import("../../tls/index.js");
+  const { isPortless } = await import("../../rpc/tls/index.js");
   const { followLeader } = await import("./leader.js");
   const { PAGE_PATH, servePage } = await import("./relay.js");
   const show = (url: string): void => context.printOne(url, { url });

@@ -5,9 +5,9 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import type { AddressInfo } from "node:net";
 import { pipeline } from "node:stream";
 import { errorMessage, ToolError } from "../../base/index.js";
-import { webGuard } from "../../net/index.js";
-import { startInterval } from "../../timers/index.js";
-import { type ClientTls, openHttp } from "../../tls/index.js";
+import { startInterval } from "../../base/timers/index.js";
+import { webGuard } from "../../rpc/net/index.js";
+import { type ClientTls, openHttp } from "../../rpc/tls/index.js";
 import type { PageSource } from "./leader.js";
 
 export const PAGE_PATH = "/dashboard/";

@@ -1,8 +1,9 @@
 /** What `ctl host` asks of a cluster whose leader may change meanwhile. */
 import { status } from "@grpc/grpc-js";
+import { parseAddress } from "../../base/config/index.js";
 import { errorMessage, type Result, ToolError } from "../../base/index.js";
-import { parseAddress } from "../../config/index.js";
-import { type MethodInfo, methodInfo, type rutilepb } from "../../pb/index.js";
+import { monotonicMs, sleep } from "../../base/timers/index.js";
+import { type MethodInfo, methodInfo, type rutilepb } from "../../format/pb/index.js";
 import {
   addressOf,
   type CallFailure,
@@ -10,8 +11,7 @@ import {
   openChannel,
   type PdClient,
 } from "../../pd_client/index.js";
-import { monotonicMs, sleep } from "../../timers/index.js";
-import { askPd, mustPd, PdRefusal } from "../../transfer/index.js";
+import { askPd, mustPd, PdRefusal } from "../../tools/import_export/index.js";
 
 const POLL_MS = 250;
 /** A host may have to wait for the others, and stop its etcd. */

@@ -1,9 +1,9 @@
 /** `ctl host recover`: the calls by which the steps of recovery.ts reach a cluster. */
 import { status } from "@grpc/grpc-js";
 import { ToolError } from "../../base/index.js";
-import { methodInfo } from "../../pb/index.js";
+import { methodInfo } from "../../format/pb/index.js";
 import { addressOf, type PdClient } from "../../pd_client/index.js";
-import { askHttp } from "../../tls/index.js";
+import { askHttp } from "../../rpc/tls/index.js";
 import type { CtlContext } from "../ctl/context.js";
 import { removeFailedStores } from "../ctl/unsafe.js";
 import {

@@ -1,6 +1,6 @@
 /** The steps of `ctl host recover`: all hosts are asked; then PD, the Regions and the roster go on without the lost. */
 import { aliveText, ToolError } from "../../base/index.js";
-import type { rutilepb } from "../../pb/index.js";
+import type { rutilepb } from "../../format/pb/index.js";
 import { hasStoreAt, hostPartOf, type StoreState } from "./calls.js";
 
 type Loss = rutilepb.RecoverHostsResponse;

@@ -3,10 +3,10 @@
  * left the roster, and the store on that disk needs its address too.
  */
 
+import { parseAddress } from "../../base/config/index.js";
 import { ToolError } from "../../base/index.js";
-import { parseAddress } from "../../config/index.js";
 import { addressOf, type PdClient } from "../../pd_client/index.js";
-import { askPd, mustPd } from "../../transfer/index.js";
+import { askPd, mustPd } from "../../tools/import_export/index.js";
 import type { CtlContext } from "../ctl/context.js";
 import type { Row } from "../ctl/output.js";
 import {

@@ -2,21 +2,21 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type Clock, MIB, NULL_LOGGER, NULL_METRICS, ToolError } from "../../base/index.js";
-import { DATA_MAX_KEY, DATA_MIN_KEY } from "../../codec/index.js";
 import { type Engine, openEngine } from "../../engine/index.js";
-import { ENGINE_DIR, REAL_CLOCK, realTimers } from "../../node/index.js";
-import { JobScheduler } from "../../pace/index.js";
-import { methodInfo, toBigInt } from "../../pb/index.js";
-import { addressOf } from "../../pd_client/index.js";
-import { loadRegions, readStoreIdent, readStoreMemory } from "../../raftstore/index.js";
+import { DATA_MAX_KEY, DATA_MIN_KEY } from "../../format/codec/index.js";
+import { methodInfo, toBigInt } from "../../format/pb/index.js";
 import {
   idFromPb,
   type Region,
   regionFromPb,
   type StoreMemory,
   storeMemoryFromPb,
-} from "../../region/index.js";
-import { type Properties, propertiesOf } from "../../storage/index.js";
+} from "../../format/region/index.js";
+import { ENGINE_DIR, REAL_CLOCK, realTimers } from "../../node/index.js";
+import { addressOf } from "../../pd_client/index.js";
+import { JobScheduler } from "../../store/jobs/index.js";
+import { loadRegions, readStoreIdent, readStoreMemory } from "../../store/raftstore/index.js";
+import { type Properties, propertiesOf } from "../../store/storage/index.js";
 import { type DebugClient, NO_TIMEOUT } from "../ctl/debug_client.js";
 
 export interface StoreFacts {

@@ -1,14 +1,21 @@
 /** Puts together what the stores know, and writes it as the directory of a PD. */
 
 import { NANOS_PER_MS, ToolError } from "../../base/index.js";
-import { printWireKey, tsPhysical, wireKeyOf } from "../../codec/index.js";
+import { printWireKey, tsPhysical, wireKeyOf } from "../../format/codec/index.js";
+import { metapb } from "../../format/pb/index.js";
+import {
+  highestIdOf,
+  mergeMarks,
+  NO_MARKS,
+  NO_MEMORY,
+  type Region,
+} from "../../format/region/index.js";
 import {
   type MoreRecords,
   type PdPlace,
   type Predecessor,
   prepareNewPd,
 } from "../../node/restore/index.js";
-import { metapb } from "../../pb/index.js";
 import {
   BasicCluster,
   NODE_STATE,
@@ -30,8 +37,7 @@ import {
   regionChange,
   storeChange,
 } from "../../pd/storage/index.js";
-import { gapsBetween } from "../../raftstore/index.js";
-import { highestIdOf, mergeMarks, NO_MARKS, NO_MEMORY, type Region } from "../../region/index.js";
+import { gapsBetween } from "../../store/raftstore/index.js";
 import type { Row } from "../ctl/output.js";
 import type { StoreFacts } from "./facts.js";
 

@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError } from "commander";
 import { ToolError } from "../../base/index.js";
 import type { Client, Transaction } from "../../client/index.js";
 import type { LockUser } from "../../client/internal.js";
-import { quoteKey } from "../../codec/index.js";
+import { quoteKey } from "../../format/codec/index.js";
 import { countFrom, keyOf } from "../ctl/arguments.js";
 import { keyNamed } from "../ctl/array_keys.js";
 import type { CtlContext } from "../ctl/context.js";

@@ -2,7 +2,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { ToolError } from "../../base/index.js";
 import type { Client, JobState, KeyPart, ListedJob, Queue } from "../../client/index.js";
-import { encodeArrayKey, parseArrayKey } from "../../codec/index.js";
+import { encodeArrayKey, parseArrayKey } from "../../format/codec/index.js";
 import { countFrom } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 import { decodedText, linesText, type Row, shownKey, wholeText } from "../ctl/output.js";

@@ -2,7 +2,7 @@
 import { InvalidArgumentError } from "commander";
 import { ToolError, utf8Decode } from "../../base/index.js";
 import type { RawClient, Transaction } from "../../client/index.js";
-import { arrayPrefixRange, decodeArrayKey, quoteKey } from "../../codec/index.js";
+import { arrayPrefixRange, decodeArrayKey, quoteKey } from "../../format/codec/index.js";
 import { decodedText } from "../ctl/output.js";
 
 export const VIEWS = ["bytes", "values"] as const;

@@ -1,6 +1,6 @@
 /** The locks of a store, for `rutile ctl` and the page. */
 import { EMPTY_BYTES, equalBytes } from "../../base/index.js";
-import { decodeArrayKey, keysOfLock, keysOfLocks, tsPhysical } from "../../codec/index.js";
+import { decodeArrayKey, keysOfLock, keysOfLocks, tsPhysical } from "../../format/codec/index.js";
 import { nameIn } from "../records/presence.js";
 import { lockNameOf, parsed } from "../records/recognize.js";
 import type { Transaction } from "../txn/transaction.js";

@@ -3,7 +3,7 @@
  * be repeated after an unknown outcome, because the ticket tells what this call has written.
  */
 
-import type { KeyPart } from "../../codec/index.js";
+import type { KeyPart } from "../../format/codec/index.js";
 import { JSON_TEXT, type JsonForm } from "../coding.js";
 import { leaseTimeOf } from "../lease_time.js";
 import type { ClientTime } from "../ports.js";

@@ -3,7 +3,7 @@
  * not take a free lock, a later one calls the roll: it lets the places ahead expire soon. Living waiters see that,
  * and write theirs again, so they keep their order.
  */
-import type { KeyPart } from "../../codec/index.js";
+import type { KeyPart } from "../../format/codec/index.js";
 import type { JsonForm } from "../coding.js";
 import { isGone, type Presence } from "../records/presence.js";
 import type { Transaction } from "../txn/transaction.js";

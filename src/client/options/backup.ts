@@ -1,6 +1,6 @@
 /** What `backup()` takes and returns, and what it tells the thread that does the work. */
 import type { ErrorCode } from "../../base/index.js";
-import type { Way } from "../../door/index.js";
+import type { Way } from "../../rpc/ipc/index.js";
 import type { TlsOptions } from "../tls.js";
 
 export interface BackupOptions {

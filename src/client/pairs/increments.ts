@@ -2,7 +2,7 @@
  * Increments of one key that share their writes, while each keeps its own time-out. A write may take as long
  * as the most patient of them allows, and the others leave when their time is over. One timer serves all.
  */
-import { graceMs } from "../../timers/index.js";
+import { graceMs } from "../../base/timers/index.js";
 import type { ClientTime } from "../ports.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { Addend } from "./sums.js";

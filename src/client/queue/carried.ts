@@ -3,7 +3,7 @@
  * worker that knows nothing of that. So a job that ran comes back as a waiting one, and leases stay behind.
  */
 import type { KeyRange } from "../../base/index.js";
-import { arrayPrefixRange } from "../../codec/index.js";
+import { arrayPrefixRange } from "../../format/codec/index.js";
 import { queueRecordOf } from "../records/recognize.js";
 import { decodeJob, encodeJob, QueueLayout } from "./layout.js";
 

@@ -6,7 +6,7 @@ import {
   decodeArrayKey,
   encodeArrayKey,
   type KeyPart,
-} from "../../codec/index.js";
+} from "../../format/codec/index.js";
 import { queuePlaceOf, queueRecordOf } from "../records/recognize.js";
 import type { Transaction } from "../txn/transaction.js";
 

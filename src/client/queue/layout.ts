@@ -6,7 +6,7 @@ import {
   encodeArrayKey,
   type KeyPart,
   tsPhysical,
-} from "../../codec/index.js";
+} from "../../format/codec/index.js";
 import { MARK_LENGTH_MAX } from "../records/presence.js";
 import { fieldsOf, JOB_ID, joinHeaded, type Section, splitHeaded } from "../records/recognize.js";
 

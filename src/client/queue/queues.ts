@@ -1,7 +1,7 @@
 /** What the queues of one client share. It ends their workers with the client. */
 import { RecentMap } from "../../base/index.js";
-import { decodeArrayKey, type KeyPart } from "../../codec/index.js";
-import { offAbort, onAbort } from "../../timers/index.js";
+import { offAbort, onAbort } from "../../base/timers/index.js";
+import { decodeArrayKey, type KeyPart } from "../../format/codec/index.js";
 import { isArrayKey, toKeyBytes, toWireKey } from "../arguments.js";
 import { ClientError, invalidArgument } from "../errors.js";
 import { NAMELESS } from "../records/presence.js";

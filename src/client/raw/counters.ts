@@ -3,7 +3,7 @@
  * same time share a compare-and-swap, so a hot key costs one request a round trip.
  */
 import { assert, EMPTY_BYTES } from "../../base/index.js";
-import { encodeCounter } from "../../codec/index.js";
+import { encodeCounter } from "../../format/codec/index.js";
 import { mapKey } from "../arguments.js";
 import { ClientError } from "../errors.js";
 import { type Increment, Increments } from "../pairs/increments.js";

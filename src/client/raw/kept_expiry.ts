@@ -3,8 +3,8 @@
  * request asks for that. Other stores take only a TTL from now on, so the request also carries the
  * seconds that were left just before; there the expiry may move by a second with each swap.
  */
-import { API_VERSION } from "../../codec/index.js";
-import { KEEP_TTL_SOURCE, toNumberSaturating } from "../../pb/index.js";
+import { API_VERSION } from "../../format/codec/index.js";
+import { KEEP_TTL_SOURCE, toNumberSaturating } from "../../format/pb/index.js";
 import { ClientError } from "../errors.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { Attempts } from "../region/request.js";

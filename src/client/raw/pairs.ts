@@ -3,7 +3,7 @@
  * protocol. What follows when a write gets no answer is decided in region/request.ts.
  */
 import { EMPTY_BYTES, equalBytes } from "../../base/index.js";
-import { toNumberSaturating } from "../../pb/index.js";
+import { toNumberSaturating } from "../../format/pb/index.js";
 import { mapKey } from "../arguments.js";
 import { ClientError, refusal } from "../errors.js";
 import type { KeyMode, WireRange } from "../key_mode.js";

@@ -3,7 +3,7 @@
  * call with one scans the keys first.
  */
 import { nextKey } from "../../base/index.js";
-import { kvrpcpb, toBigInt } from "../../pb/index.js";
+import { kvrpcpb, toBigInt } from "../../format/pb/index.js";
 import { invalidArgument } from "../errors.js";
 import type { WireRange } from "../key_mode.js";
 import { isDefaultCf } from "../option_rules.js";

@@ -4,7 +4,7 @@
  * wish; the caller then asks them for the TTL of each key.
  */
 import { setMaxListeners } from "node:events";
-import { toNumberSaturating, WITH_TTL_SOURCE } from "../../pb/index.js";
+import { toNumberSaturating, WITH_TTL_SOURCE } from "../../format/pb/index.js";
 import { toWireRange } from "../arguments.js";
 import { connectParts } from "../connect.js";
 import { clientOptions } from "../option_kinds.js";

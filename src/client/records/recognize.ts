@@ -4,7 +4,12 @@
  * src/client/queue/README.md and docs/guide/locks.md.
  */
 import { keyInRange, latin1, utf8Decode } from "../../base/index.js";
-import { arrayPrefixRange, decodeArrayKey, type KeyPart, LOCK_PREFIX } from "../../codec/index.js";
+import {
+  arrayPrefixRange,
+  decodeArrayKey,
+  type KeyPart,
+  LOCK_PREFIX,
+} from "../../format/codec/index.js";
 
 export type Fields = Readonly<Record<string, unknown>>;
 

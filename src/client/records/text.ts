@@ -1,7 +1,7 @@
 /** Prints the pairs of queues and locks for people: in `rutile ctl` and on the page. */
 import type { InspectOptions } from "node:util";
 import { utf8Decode } from "../../base/index.js";
-import { quoteKey, textOrHex } from "../../codec/index.js";
+import { quoteKey, textOrHex } from "../../format/codec/index.js";
 import { valueText } from "../values/text.js";
 import { lockNameOf, queueRecordOf, splitHeaded } from "./recognize.js";
 

@@ -5,7 +5,7 @@
  */
 
 import type { ErrorCode } from "../../base/index.js";
-import { graceMs } from "../../timers/index.js";
+import { graceMs } from "../../base/timers/index.js";
 import { ClientError } from "../errors.js";
 import type { BackoffDeps } from "../ports.js";
 

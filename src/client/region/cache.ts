@@ -6,7 +6,7 @@
  * (then confVer) stays: a newer region evicts all older ones that it overlaps.
  */
 import { compareBytes, keyInRange, lowerBound } from "../../base/index.js";
-import type { PeerInfo } from "../../region/index.js";
+import type { PeerInfo } from "../../format/region/index.js";
 
 export interface CachedRegion {
   readonly id: number;

@@ -2,9 +2,9 @@
  * Maps a region error to the action that client-go takes (internal/locate/region_request.go). Pure;
  * request.ts performs the action.
  */
-import type { errorpb } from "../../pb/index.js";
-import { toNumberSaturating } from "../../pb/index.js";
-import { NO_TIMESTAMP } from "../../region/index.js";
+import type { errorpb } from "../../format/pb/index.js";
+import { toNumberSaturating } from "../../format/pb/index.js";
+import { NO_TIMESTAMP } from "../../format/region/index.js";
 import type { BackoffName } from "./backoff.js";
 
 export type RegionErrorAction =

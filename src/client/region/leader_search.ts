@@ -3,8 +3,8 @@
  * share one search. It asks each peer for a scan of no pairs, so only a peer that serves counts, and no
  * follower's hint. It needs PD only if the peers have changed.
  */
-import { toSafeNumber } from "../../pb/index.js";
-import type { PeerInfo } from "../../region/index.js";
+import { toSafeNumber } from "../../format/pb/index.js";
+import type { PeerInfo } from "../../format/region/index.js";
 import type { ClientTime } from "../ports.js";
 import type { HasMoved, SendReply } from "../rpc/batch_conn.js";
 import type { CachedRegion } from "./cache.js";

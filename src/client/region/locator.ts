@@ -4,9 +4,9 @@
  * often includes its key.
  */
 import { compareBytes } from "../../base/index.js";
-import type { errorpb } from "../../pb/index.js";
+import type { errorpb } from "../../format/pb/index.js";
+import type { PdFailure, PdReply, Region } from "../../format/region/index.js";
 import { type LocatedRegion, regionInfo } from "../../pd_client/index.js";
-import type { PdFailure, PdReply, Region } from "../../region/index.js";
 import type { KeyMode } from "../key_mode.js";
 import { ABOVE_ALL_KEYS } from "../options.js";
 import type { PdPort } from "../ports.js";

@@ -3,7 +3,7 @@
  * cached leader, then the leader that stores name, then the other peers, each once. A peer that a
  * store names as leader may be asked again, a bounded number of times.
  */
-import type { PeerInfo } from "../../region/index.js";
+import type { PeerInfo } from "../../format/region/index.js";
 import type { CachedRegion } from "./cache.js";
 
 /** Most leader hints that one request follows: stores may name each other in turn. */

@@ -4,8 +4,14 @@
  * returns RELOAD, and the caller locates its keys again.
  */
 
-import { CLIENT_SOURCE, fromBigInt, kvrpcpb, type metapb, toSafeNumber } from "../../pb/index.js";
-import type { PeerInfo } from "../../region/index.js";
+import {
+  CLIENT_SOURCE,
+  fromBigInt,
+  kvrpcpb,
+  type metapb,
+  toSafeNumber,
+} from "../../format/pb/index.js";
+import type { PeerInfo } from "../../format/region/index.js";
 import { ClientError, refusal } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
 import { leaseTimeOf } from "../lease_time.js";

@@ -1,6 +1,6 @@
 /** Scans over any number of regions, one page at a time, as async generators. */
 import { compareBytes, nextKey } from "../../base/index.js";
-import type { kvrpcpb } from "../../pb/index.js";
+import type { kvrpcpb } from "../../format/pb/index.js";
 import type { WireRange } from "../key_mode.js";
 import { ABOVE_ALL_KEYS } from "../options.js";
 import type { AnswerSizes } from "./answer_sizes.js";

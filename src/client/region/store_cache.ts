@@ -4,8 +4,8 @@
  */
 
 import { understands } from "../../base/index.js";
+import type { PdReply } from "../../format/region/index.js";
 import type { StoreRecord } from "../../pd_client/index.js";
-import type { PdReply } from "../../region/index.js";
 import type { PdPort } from "../ports.js";
 import type { Backoffer } from "./backoff.js";
 import { onPdFailure } from "./locator.js";

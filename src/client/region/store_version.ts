@@ -3,8 +3,8 @@
  * request before everything else, and names its own when it refuses one; TiKV does the same.
  */
 import { utf8 } from "../../base/index.js";
-import { API_VERSION, keyspacePrefix } from "../../codec/index.js";
-import { fromBigInt, type kvrpcpb } from "../../pb/index.js";
+import { API_VERSION, keyspacePrefix } from "../../format/codec/index.js";
+import { fromBigInt, type kvrpcpb } from "../../format/pb/index.js";
 import type { PdClient, StoreRecord } from "../../pd_client/index.js";
 import type { ApiVersionName } from "../options.js";
 import type { StoreRpc } from "../ports.js";

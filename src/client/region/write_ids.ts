@@ -1,12 +1,12 @@
 /** Ids for the attempts at raw writes, and what a store's word on such an attempt means. */
-import { type kvrpcpb, toNumberSaturating } from "../../pb/index.js";
+import { type kvrpcpb, toNumberSaturating } from "../../format/pb/index.js";
 import {
   epochFromPb,
   type RegionEpoch,
   WRITE_ID_BYTES,
   WRITE_SERIES_BYTES,
   WRITE_SERIES_IDS,
-} from "../../region/index.js";
+} from "../../format/region/index.js";
 import type { ClientTime } from "../ports.js";
 import type { CommandName } from "../rpc/commands.js";
 

@@ -6,7 +6,6 @@
  */
 import { type Client, type ClientDuplexStream, Metadata, status } from "@grpc/grpc-js";
 import { assert, type ErrorCode, err, ok, type Result } from "../../base/index.js";
-import { deserializer, methodInfo, serializer, type tikvpb, toSafeNumber } from "../../pb/index.js";
 import {
   monotonicMs,
   offAbort,
@@ -14,7 +13,14 @@ import {
   setImmediate,
   startDeadline,
   type Timer,
-} from "../../timers/index.js";
+} from "../../base/timers/index.js";
+import {
+  deserializer,
+  methodInfo,
+  serializer,
+  type tikvpb,
+  toSafeNumber,
+} from "../../format/pb/index.js";
 import { LATE_CHECK_MS, MESSAGE_BYTES_MAX } from "../options.js";
 import type { Arrivals } from "./arrivals.js";
 import type { AnyResponse, CommandName } from "./commands.js";

@@ -1,5 +1,5 @@
 /** The requests that clients send to stores, and which of them BatchCommands carries. */
-import { type errorpb, type kvrpcpb, type MethodInfo, methodInfo } from "../../pb/index.js";
+import { type errorpb, type kvrpcpb, type MethodInfo, methodInfo } from "../../format/pb/index.js";
 
 /** Command name → [request without its context, response]. */
 export interface CommandTypes {

@@ -1,7 +1,7 @@
 /** One call of rutilepb.ChangeFeed/Watch: a stream of encoded messages in each direction. */
 import { type Client, Metadata, type StatusObject, status } from "@grpc/grpc-js";
-import type { Link } from "../../link/index.js";
-import { methodInfo } from "../../pb/index.js";
+import { methodInfo } from "../../format/pb/index.js";
+import type { Link } from "../../rpc/link/index.js";
 
 const WATCH = methodInfo("rutilepb.ChangeFeed", "Watch");
 

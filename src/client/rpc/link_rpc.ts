@@ -1,7 +1,7 @@
 /** Requests to the one store that a link leads to, whatever address PD names for it. */
 import { status } from "@grpc/grpc-js";
 import { ERROR_CODES, type ErrorCode, err, ok } from "../../base/index.js";
-import type { Link } from "../../link/index.js";
+import type { Link } from "../../rpc/link/index.js";
 import { pendingLimitText, type SendFailure, type SendReply, type Waiting } from "./batch_conn.js";
 import { type CommandName, unaryMethod } from "./commands.js";
 import type { DirectPort, DirectReply } from "./direct_port.js";

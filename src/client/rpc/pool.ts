@@ -1,6 +1,6 @@
 /** Holds the connections to each store, by its address. */
 import { assert, err } from "../../base/index.js";
-import { type ClientTls, isPortless } from "../../tls/index.js";
+import { type ClientTls, isPortless } from "../../rpc/tls/index.js";
 import type { HasMoved, SendReply } from "./batch_conn.js";
 import type { CommandName } from "./commands.js";
 import type { FeedCall, FeedListener } from "./feed_call.js";

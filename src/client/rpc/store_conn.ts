@@ -7,7 +7,7 @@
  */
 import { type Client, status } from "@grpc/grpc-js";
 import { err, MIB } from "../../base/index.js";
-import { HTTP2_WINDOW_BYTES } from "../../grpc/index.js";
+import { monotonicMs, onAbort } from "../../base/timers/index.js";
 import {
   type CallFailure,
   callUnary,
@@ -17,8 +17,8 @@ import {
   openUploadChannel,
   Silence,
 } from "../../pd_client/index.js";
-import { monotonicMs, onAbort } from "../../timers/index.js";
-import { type ClientTls, isPortless } from "../../tls/index.js";
+import { HTTP2_WINDOW_BYTES } from "../../rpc/grpc/index.js";
+import { type ClientTls, isPortless } from "../../rpc/tls/index.js";
 import { Arrivals } from "./arrivals.js";
 import {
   BatchConn,

@@ -1,9 +1,9 @@
 /** The first contact with PD: whether waiting is worth it, what was learnt meanwhile, and the error about it. */
 
+import { monotonicMs, startAwakeTimer, type Timer } from "../../base/timers/index.js";
+import type { PdReply } from "../../format/region/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import { addressOf } from "../../pd_client/index.js";
-import type { PdReply } from "../../region/index.js";
-import { monotonicMs, startAwakeTimer, type Timer } from "../../timers/index.js";
 import { ClientError } from "../errors.js";
 import { type Diagnosis, diagnose, type Outlook } from "./diagnosis.js";
 

@@ -6,10 +6,10 @@ import { connect as connectTcp, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { status } from "@grpc/grpc-js";
 import { PD_PORT, withPortHint } from "../../base/index.js";
-import { methodInfo } from "../../pb/index.js";
+import { startAwakeTimer } from "../../base/timers/index.js";
+import { methodInfo } from "../../format/pb/index.js";
 import { callUnary, isLeaderless, openChannel } from "../../pd_client/index.js";
-import { startAwakeTimer } from "../../timers/index.js";
-import { type ClientTls, isPortless, socketAddress } from "../../tls/index.js";
+import { type ClientTls, isPortless, socketAddress } from "../../rpc/tls/index.js";
 
 /**
  * What waiting is worth. "pd": a PD answers. "busy": the host takes the connection, and may be a PD without

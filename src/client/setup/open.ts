@@ -1,7 +1,7 @@
 /** Makes the clients of connect() and open(): finds the cluster, or says soon why there is none. */
 import { setMaxListeners } from "node:events";
 import { type ErrorCode, errorMessage, TikvError } from "../../base/index.js";
-import { LINK_ENDPOINTS, type Link } from "../../link/index.js";
+import { LINK_ENDPOINTS, type Link } from "../../rpc/link/index.js";
 import { Client } from "../client.js";
 import { BYTES } from "../coding.js";
 import { assembleParts, type Connection, newBackoffer, openConnection } from "../connect.js";

@@ -1,6 +1,6 @@
 /** Whether a client keeps its process alive while it has no call and no watch. */
 import { HOUR_MS } from "../../base/index.js";
-import { startInterval, type Timer } from "../../timers/index.js";
+import { startInterval, type Timer } from "../../base/timers/index.js";
 import type { Connection } from "../connect.js";
 
 /** How often a client that holds nothing ends its idle streams, ms. */

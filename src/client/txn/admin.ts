@@ -2,7 +2,7 @@
  * A client for administration: lists locks, resolves those of ended transactions, shows all
  * versions of a key. Used by PD's GC leader and `rutile ctl`; not a part of the published client.
  */
-import type { kvrpcpb } from "../../pb/index.js";
+import type { kvrpcpb } from "../../format/pb/index.js";
 import {
   type ClientParts,
   type ClientPorts,

@@ -5,7 +5,7 @@
  * Invariant: a call that throws has written nothing, though it may keep locks.
  */
 import { compareBytes } from "../../base/index.js";
-import { encodeCounter } from "../../codec/index.js";
+import { encodeCounter } from "../../format/codec/index.js";
 import type { WireRange } from "../key_mode.js";
 import type { LockOptions } from "../options/txn.js";
 import { type Lifetimes, sumOf, ttlAfter } from "../pairs/sums.js";

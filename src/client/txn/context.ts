@@ -1,6 +1,6 @@
 /** What all transactions of one client share. */
 
-import { tsPhysical } from "../../codec/index.js";
+import { tsPhysical } from "../../format/codec/index.js";
 import { PD_CLIENT_DEFAULTS } from "../../pd_client/index.js";
 import { type ClientParts, newBackoffer, untilAnswered } from "../connect.js";
 import { invalidArgument } from "../errors.js";

@@ -16,7 +16,7 @@ import {
   type WriteAnswer,
   type WriteRequest,
   writeAnswerOf,
-} from "../../link/index.js";
+} from "../../rpc/link/index.js";
 import { TXN_BATCH_GET_KEYS_MAX } from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { DirectReply } from "../rpc/direct_port.js";

@@ -3,7 +3,7 @@
  * keys, timestamps come from the TSO.
  */
 import { type ErrorCode, errorMessage } from "../../base/index.js";
-import { quoteKey, tsPhysical } from "../../codec/index.js";
+import { quoteKey, tsPhysical } from "../../format/codec/index.js";
 import { ClientError, type UserKey, userKeyOf } from "../errors.js";
 
 /** An error about a key of a transaction. */

@@ -2,7 +2,7 @@
  * When the values of a transaction expire. The cluster's timestamps are the only clock: an expiry is a
  * timestamp, and a read at that timestamp or later does not see the value. Pure.
  */
-import { expiresTsAfter, tsPhysical } from "../../codec/index.js";
+import { expiresTsAfter, tsPhysical } from "../../format/codec/index.js";
 
 /** When a value expires; undefined: never. */
 export type Expiry =

@@ -1,6 +1,6 @@
 /** Scans transactional pairs together with their expiries, for exports, backups and the page. */
 import { assert } from "../../base/index.js";
-import { toBigInt } from "../../pb/index.js";
+import { toBigInt } from "../../format/pb/index.js";
 import { toWireRange } from "../arguments.js";
 import { scanForward } from "../region/scan.js";
 import type { KeyRange } from "../types.js";

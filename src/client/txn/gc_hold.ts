@@ -10,7 +10,7 @@
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import type { Logger } from "../../base/index.js";
-import { TS_MAX, tsPhysical } from "../../codec/index.js";
+import { TS_MAX, tsPhysical } from "../../format/codec/index.js";
 import type { ClientTime, PdPort } from "../ports.js";
 import { GcTooEarlyError } from "./errors.js";
 

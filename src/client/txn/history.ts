@@ -2,9 +2,9 @@
  * Refuses the moments of another life of the data. A restore writes each key anew, so at an earlier timestamp a
  * store would show no keys, and from there a watch would miss deletions and report puts that nobody made.
  */
-import { FIRST_REAL_TS } from "../../codec/index.js";
+import { FIRST_REAL_TS } from "../../format/codec/index.js";
+import type { PdReply } from "../../format/region/index.js";
 import type { History } from "../../pd_client/index.js";
-import type { PdReply } from "../../region/index.js";
 import { untilAnswered } from "../connect.js";
 import type { PdPort } from "../ports.js";
 import type { Backoffer } from "../region/backoff.js";

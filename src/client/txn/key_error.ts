@@ -1,6 +1,6 @@
 /** Converts a kvrpcpb.KeyError to the error that a transaction throws, or to a lock. */
 
-import { kvrpcpb, toBigInt } from "../../pb/index.js";
+import { kvrpcpb, toBigInt } from "../../format/pb/index.js";
 import { ClientError, refusal } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
 import { expiryUnsupported, refusesExpiry } from "./commit/expiry_support.js";

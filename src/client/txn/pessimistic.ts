@@ -4,8 +4,8 @@
  * txnkv/transaction/pessimistic.go.
  */
 import { assert } from "../../base/index.js";
-import { TS_MAX } from "../../codec/index.js";
-import { fromBigInt, fromMs, kvrpcpb, toBigInt } from "../../pb/index.js";
+import { TS_MAX } from "../../format/codec/index.js";
+import { fromBigInt, fromMs, kvrpcpb, toBigInt } from "../../format/pb/index.js";
 import { mapKey } from "../arguments.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";

@@ -5,9 +5,9 @@
  */
 
 import { EMPTY_BYTES } from "../../base/index.js";
-import { TS_MAX } from "../../codec/index.js";
-import type { Part, ReadAnswer } from "../../link/index.js";
-import { fromBigInt, type kvrpcpb, toBigInt } from "../../pb/index.js";
+import { TS_MAX } from "../../format/codec/index.js";
+import { fromBigInt, type kvrpcpb, toBigInt } from "../../format/pb/index.js";
+import type { Part, ReadAnswer } from "../../rpc/link/index.js";
 import { mapKey } from "../arguments.js";
 import type { WireRange } from "../key_mode.js";
 import { TXN_BATCH_GET_KEYS_MAX } from "../options/txn.js";

@@ -3,7 +3,7 @@
 import { setMaxListeners } from "node:events";
 import { isDate } from "node:util/types";
 import { equalBytes, FUNCTION, invalidValueText, problemOf } from "../../base/index.js";
-import { composeTs, TS_MAX } from "../../codec/index.js";
+import { composeTs, TS_MAX } from "../../format/codec/index.js";
 import type { Coding, Form } from "../coding.js";
 import type { ClientParts } from "../connect.js";
 import { ClientError, invalidArgument } from "../errors.js";

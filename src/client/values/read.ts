@@ -4,7 +4,7 @@
  */
 import { type Token, Tokenizer } from "cborg";
 import { toHex } from "../../base/index.js";
-import { COUNTER_BYTES_MAX, decodeCounter } from "../../codec/index.js";
+import { COUNTER_BYTES_MAX, decodeCounter } from "../../format/codec/index.js";
 import { BIGINT_BYTES_MAX, DEPTH_MAX, ITEMS_MAX, isMarked, TAG } from "./layout.js";
 
 const PARSING = { allowBigInt: true, rejectInvalidUtf8: true };

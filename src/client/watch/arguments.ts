@@ -9,7 +9,7 @@ import {
   type OptionKind,
   optionsProblem,
 } from "../../base/index.js";
-import { TS_MAX } from "../../codec/index.js";
+import { TS_MAX } from "../../format/codec/index.js";
 import { givesArrays, isArrayKey, isBytes, toWireKey, toWireRange } from "../arguments.js";
 import { invalidArgument } from "../errors.js";
 import type { KeyMode, WireRange } from "../key_mode.js";

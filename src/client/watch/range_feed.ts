@@ -7,7 +7,7 @@
  */
 import { setMaxListeners } from "node:events";
 import { compareBytes } from "../../base/index.js";
-import { TS_MAX } from "../../codec/index.js";
+import { TS_MAX } from "../../format/codec/index.js";
 import type { ClientParts } from "../connect.js";
 import { refusal } from "../errors.js";
 import type { WireRange } from "../key_mode.js";

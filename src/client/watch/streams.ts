@@ -6,8 +6,8 @@
  * holds up neither the store nor other watches.
  */
 import { errorMessage } from "../../base/index.js";
-import { TS_MAX } from "../../codec/index.js";
-import { fromBigInt, rutilepb, toBigInt, toNearestNumber } from "../../pb/index.js";
+import { TS_MAX } from "../../format/codec/index.js";
+import { fromBigInt, rutilepb, toBigInt, toNearestNumber } from "../../format/pb/index.js";
 import { mapKey } from "../arguments.js";
 import type { WireRange } from "../key_mode.js";
 import type { StoreRpc } from "../ports.js";

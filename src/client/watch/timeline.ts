@@ -11,7 +11,7 @@
  * timestamp up to `horizon` has been forgotten. The timeline never releases beyond its horizon.
  */
 import { assert, keyInRange, MinHeap } from "../../base/index.js";
-import { composeTs, TS_MAX } from "../../codec/index.js";
+import { composeTs, TS_MAX } from "../../format/codec/index.js";
 import type { WireRange } from "../key_mode.js";
 import { changeBytes, type FeedChange, type WireChange } from "./types.js";
 

@@ -6,8 +6,8 @@
 
 import { existsSync, readdirSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
-import { syncPath } from "../../host/index.js";
-import { damaged } from "../../sst/index.js";
+import { syncPath } from "../../base/os/index.js";
+import { damaged } from "../../format/sst/index.js";
 import { tablePath } from "../tables/files.js";
 import { currentManifest, type Manifest, readManifest } from "./manifest_check.js";
 import { checkSeen, recordSeen, SEEN_FILE } from "./manifest_seen.js";

@@ -11,7 +11,7 @@
  * The callers decide what is damage. Source: RocksDB wiki, "Write Ahead Log File Format".
  */
 import { equalBytes } from "../../base/index.js";
-import { crc32c, maskedCrc } from "../../sst/index.js";
+import { crc32c, maskedCrc } from "../../format/sst/index.js";
 
 export const LOG_BLOCK = 32 * 1024;
 /** The least that a disk writes or loses at once. */

@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { utf8Decode } from "../../base/index.js";
-import { ByteEnd, ByteReader, damaged } from "../../sst/index.js";
+import { ByteEnd, ByteReader, damaged } from "../../format/sst/index.js";
 import { readLog, type TornEnd } from "./log_reader.js";
 
 export interface Manifest {

@@ -11,8 +11,8 @@ import { existsSync, readFileSync, statSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { MIB, utf8, utf8Decode } from "../../base/index.js";
-import { replaceFile, replaceFileSync, syncPathLater } from "../../host/index.js";
-import { crc32c, damaged } from "../../sst/index.js";
+import { replaceFile, replaceFileSync, syncPathLater } from "../../base/os/index.js";
+import { crc32c, damaged } from "../../format/sst/index.js";
 import { endOfRecords, LOG_BLOCK } from "./log_reader.js";
 
 /** PERSISTED. */

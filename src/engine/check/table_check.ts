@@ -4,7 +4,7 @@
  * returns "not found". The corrected one and librocksdb verify each block that they read.
  */
 import { readFileSync } from "node:fs";
-import { ENGINE_TABLES, type Span, TableReader } from "../../sst/index.js";
+import { ENGINE_TABLES, type Span, TableReader } from "../../format/sst/index.js";
 
 /** Checks a table file. Throws RUTILE:Engine:Corruption with the offset. */
 export function checkTable(file: string): void {

@@ -12,7 +12,7 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { damaged } from "../../sst/index.js";
+import { damaged } from "../../format/sst/index.js";
 import { type LogRecord, readLog, type TornEnd } from "./log_reader.js";
 import { unsyncedBefore } from "./unsynced.js";
 

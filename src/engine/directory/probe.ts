@@ -4,7 +4,7 @@
  */
 import { type FileHandle, open, unlink } from "node:fs/promises";
 import { join } from "node:path";
-import { syncFileData } from "../../host/index.js";
+import { syncFileData } from "../../base/os/index.js";
 
 /** The file loses its name at once, so that copies of the directory do not meet it. */
 const PROBE_FILE = "RUTILE_PROBE";

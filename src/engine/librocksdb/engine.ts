@@ -7,7 +7,7 @@
  */
 
 import { compareBytes, type KeyRange, KIB } from "../../base/index.js";
-import { guardExit } from "../../host/index.js";
+import { guardExit } from "../../base/os/index.js";
 import { representationCount } from "../batch_index.js";
 import { RangeCache } from "../cache/range_cache.js";
 import { cfKey, cfUpperBound } from "../cf.js";

@@ -3,7 +3,7 @@
  * none free, and end after a while without one.
  */
 import { TikvError } from "../../base/index.js";
-import { startWorker } from "../../host/index.js";
+import { startWorker } from "../../base/os/index.js";
 import type { Asked, DiskPort } from "../cold/fetcher.js";
 import { decodeAnswers, encodeNeeds, type JobAnswers } from "../cold/need.js";
 import { ThreadPool } from "../thread_pool.js";

@@ -5,7 +5,7 @@
  */
 
 import { isMainThread } from "node:worker_threads";
-import { IS_NODE } from "../../host/index.js";
+import { IS_NODE } from "../../base/os/index.js";
 import { LIBC_NAME, loadLibrary } from "../koffi.js";
 import { atThreadExit, HAS_THREAD_EXIT } from "../thread_exit.js";
 

@@ -7,7 +7,7 @@
  */
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { crc32c } from "../../sst/index.js";
+import { crc32c } from "../../format/sst/index.js";
 import { currentManifest } from "../check/manifest_check.js";
 
 /** PERSISTED. */

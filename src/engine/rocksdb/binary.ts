@@ -15,7 +15,7 @@ import { createRequire } from "node:module";
 import { homedir, tmpdir } from "node:os";
 import { dirname, join, toNamespacedPath } from "node:path";
 import { errorMessage, TikvError } from "../../base/index.js";
-import { replaceFileSync } from "../../host/index.js";
+import { replaceFileSync } from "../../base/os/index.js";
 import { installCommand } from "../install_hint.js";
 import { correctIterators } from "./edits.js";
 import { damagedBinary, hideSymbols, renameImport } from "./elf.js";

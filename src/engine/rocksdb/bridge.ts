@@ -11,8 +11,8 @@
 import { randomBytes } from "node:crypto";
 import type { Worker } from "node:worker_threads";
 import { assert, errorMessage, TikvError, utf8, utf8Decode } from "../../base/index.js";
-import { startWorker } from "../../host/index.js";
-import { AwakeTimeouts } from "../../timers/index.js";
+import { startWorker } from "../../base/os/index.js";
+import { AwakeTimeouts } from "../../base/timers/index.js";
 import type { BatchRecords } from "../batch_records.js";
 import { knownCode } from "../cold/need.js";
 import { FrameWriter } from "../frame.js";

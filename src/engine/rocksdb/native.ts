@@ -17,7 +17,7 @@
  */
 
 import { workerData } from "node:worker_threads";
-import { syncDirectory } from "../../host/index.js";
+import { syncDirectory } from "../../base/os/index.js";
 import type { Need } from "../cold/need.js";
 import { loadBinding, makesLatin1 } from "./binary.js";
 import type { NativeOpenOptions, WorkerStart } from "./protocol.js";

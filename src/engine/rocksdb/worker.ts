@@ -13,7 +13,7 @@ import {
   utf8,
   utf8Decode,
 } from "../../base/index.js";
-import { sleep } from "../../timers/index.js";
+import { sleep } from "../../base/timers/index.js";
 import { BatchIndex } from "../batch_index.js";
 import { DamageWatch } from "../check/damage_watch.js";
 import { recoverDirectory } from "../check/directory_check.js";

@@ -12,7 +12,7 @@ import {
   KIND_PUT,
   type Span,
   TableReader,
-} from "../../sst/index.js";
+} from "../../format/sst/index.js";
 import { cfOfPrefix } from "../cf.js";
 import type { TableSample } from "../types.js";
 

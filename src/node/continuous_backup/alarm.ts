@@ -4,10 +4,11 @@
  * Ages go by PD's time, in which the moments are measured. Waits go by the monotonic clock, so that neither a
  * start after a long rest nor a leap of the clock counts as a fault before the writer has had its chance.
  */
-import type { ContinuousNews } from "../../archive/index.js";
+
 import { withoutSecrets } from "../../base/index.js";
-import { tsPhysical } from "../../codec/index.js";
+import { tsPhysical } from "../../format/codec/index.js";
 import type { BackupHealth } from "../../pd/index.js";
+import type { ContinuousNews } from "../../tools/backup/index.js";
 
 /** A backup lags when it is so many intervals behind, and so many ms. */
 const LAG_INTERVALS = 6;

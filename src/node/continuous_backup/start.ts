@@ -1,12 +1,12 @@
 /** Makes the supervisor of a node's continuous backup from the configuration, with a real thread for its writer. */
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
-import type { ContinuousNews, ContinuousPlan } from "../../archive/index.js";
+import type { PdConfig } from "../../base/config/index.js";
 import { errorMessage } from "../../base/index.js";
+import { startWorker } from "../../base/os/index.js";
 import type { BackupSource } from "../../client/internal.js";
-import type { PdConfig } from "../../config/index.js";
-import { backupPlace, parseLocation, readBackupKey } from "../../external_storage/index.js";
-import { startWorker } from "../../host/index.js";
+import { backupPlace, parseLocation, readBackupKey } from "../../engine/external_storage/index.js";
+import type { ContinuousNews, ContinuousPlan } from "../../tools/backup/index.js";
 import type { Environment } from "../process/environment.js";
 import { realTimers } from "../process/real_timers.js";
 import { ContinuousBackup, type WriterThread } from "./supervisor.js";
@@ -15,7 +15,7 @@ function startThread(
   workerData: { readonly source: BackupSource; readonly plan: ContinuousPlan },
   tell: (news: ContinuousNews) => void,
 ): WriterThread {
-  const thread = startWorker(new URL("../../archive/thread/main.js", import.meta.url), {
+  const thread = startWorker(new URL("../../tools/backup/thread/main.js", import.meta.url), {
     workerData,
   });
   const onEnd = (cause: unknown): void =>

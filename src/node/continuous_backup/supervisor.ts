@@ -1,11 +1,12 @@
 /**
- * Keeps the writer of the continuous backup (src/archive) running while this process's PD leads, and tells the
+ * Keeps the writer of the continuous backup (src/tools/backup) running while this process's PD leads, and tells the
  * log and PD how the backup fares. alarm.ts decides what to say.
  */
-import type { ContinuousNews, ContinuousPlan, WriterOrder } from "../../archive/index.js";
+
 import { errorMessage, type Logger, type Timers, withoutSecrets } from "../../base/index.js";
 import type { BackupSource } from "../../client/internal.js";
 import type { BackupHealth, BackupRunner, BackupTerm } from "../../pd/index.js";
+import type { ContinuousNews, ContinuousPlan, WriterOrder } from "../../tools/backup/index.js";
 import { BackupAlarm, type Times } from "./alarm.js";
 
 const LOOK_MS = 250;

@@ -6,9 +6,14 @@
 import { readdirSync, realpathSync, statfsSync, statSync } from "node:fs";
 import { arch, cpus, freemem, loadavg, networkInterfaces, totalmem } from "node:os";
 import { basename, join } from "node:path";
+import {
+  cpuCoresQuota,
+  systemText,
+  unescapedPath,
+  usableMemoryBytes,
+} from "../../base/config/index.js";
 import { KIB } from "../../base/index.js";
-import { cpuCoresQuota, systemText, unescapedPath, usableMemoryBytes } from "../../config/index.js";
-import { sleep } from "../../timers/index.js";
+import { sleep } from "../../base/timers/index.js";
 import type { InfoItem, InfoQuestion } from "./tasks.js";
 
 /** Rates are measured over this time, as in TiKV. */

@@ -15,9 +15,9 @@ import {
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import { errorMessage } from "../../base/index.js";
-import { startWorker } from "../../host/index.js";
-import { pacedWrite } from "../../net/index.js";
-import { diagnosticspb, toBigInt, type Wire64 } from "../../pb/index.js";
+import { startWorker } from "../../base/os/index.js";
+import { diagnosticspb, toBigInt, type Wire64 } from "../../format/pb/index.js";
+import { pacedWrite } from "../../rpc/net/index.js";
 import type {
   DiagnosticsTask,
   FoundLine,

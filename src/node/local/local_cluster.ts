@@ -5,7 +5,6 @@
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { extname, join } from "node:path";
-import { assert, TikvError } from "../../base/index.js";
 import {
   type Loaded,
   MEMBERSHIP_FIELDS,
@@ -13,8 +12,9 @@ import {
   printGiven,
   TIKV_FIELDS,
   tlsPaths,
-} from "../../config/index.js";
-import { LOOPBACK } from "../../net/index.js";
+} from "../../base/config/index.js";
+import { assert, TikvError } from "../../base/index.js";
+import { LOOPBACK } from "../../rpc/net/index.js";
 import { claimUpStoreDir, ETCD_NAME, soleStoreIndex, storeName } from "../layout.js";
 import type { ReadyInfo } from "../process/ready_file.js";
 import { isRemoval } from "../process/removal.js";

@@ -1,7 +1,7 @@
 /** Whether the stores that run can serve every key, for a `start` that other stores have joined. */
-import { methodInfo } from "../../pb/index.js";
+import { methodInfo } from "../../format/pb/index.js";
 import { callUnary, openChannel, PdClient } from "../../pd_client/index.js";
-import type { ClientTls } from "../../tls/index.js";
+import type { ClientTls } from "../../rpc/tls/index.js";
 import { majorityLack } from "./replicas.js";
 import { everyRegion } from "./settle.js";
 

@@ -1,6 +1,7 @@
 /** Judges whether every Region of a local cluster has its leader and its voters. PURE. */
+
+import { gapsBetween, hasMajority, PEER_ROLE } from "../../format/region/index.js";
 import type { LocatedRegion } from "../../pd_client/index.js";
-import { gapsBetween, hasMajority, PEER_ROLE } from "../../region/index.js";
 
 /** What is missing. A change of `text` is progress. */
 export interface Lack {

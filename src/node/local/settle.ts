@@ -1,10 +1,10 @@
 /** What `up` does between the start of its last store and saying that the cluster is ready. */
 import { EMPTY_BYTES, isJsonObject, utf8 } from "../../base/index.js";
-import { methodInfo } from "../../pb/index.js";
+import { sleep } from "../../base/timers/index.js";
+import { methodInfo } from "../../format/pb/index.js";
+import { type PdReply, storeNameKey } from "../../format/region/index.js";
 import { callUnary, type LocatedRegion, openChannel, PdClient } from "../../pd_client/index.js";
-import { type PdReply, storeNameKey } from "../../region/index.js";
-import { sleep } from "../../timers/index.js";
-import { askHttp, type ClientTls } from "../../tls/index.js";
+import { askHttp, type ClientTls } from "../../rpc/tls/index.js";
 import { type Lack, replicaLack } from "./replicas.js";
 import type { UpInfo, UpStore } from "./up_info.js";
 

@@ -1,7 +1,7 @@
 /** `rutile up`: PD and stores as child processes, until a signal. */
 import { resolve } from "node:path";
+import { type Loaded, logOptions } from "../../base/config/index.js";
 import { TikvError } from "../../base/index.js";
-import { type Loaded, logOptions } from "../../config/index.js";
 import { ETCD_NAME } from "../layout.js";
 import { type Environment, openEnvironment, type RunOptions } from "../process/environment.js";
 import { clearReadyFile, writeReadyFile } from "../process/ready_file.js";

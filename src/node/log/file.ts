@@ -6,8 +6,8 @@
 import { closeSync, openSync, readdirSync, renameSync, statSync, unlinkSync } from "node:fs";
 import { basename, dirname, extname, join } from "node:path";
 import { destination } from "pino";
+import type { LogOptions } from "../../base/config/index.js";
 import { type Clock, DAY_MS, errorMessage, TikvError } from "../../base/index.js";
-import type { LogOptions } from "../../config/index.js";
 import { makeDir } from "../process/make_dir.js";
 
 export interface LogSink {

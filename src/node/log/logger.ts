@@ -3,8 +3,8 @@
  * limit per message so that one fault cannot fill the disk.
  */
 import { type Logger as Pino, pino } from "pino";
+import type { LogLevel, LogOptions } from "../../base/config/index.js";
 import { type Clock, errorMessage, type LogFields, type Logger, toHex } from "../../base/index.js";
-import type { LogLevel, LogOptions } from "../../config/index.js";
 import { openLogSink } from "./file.js";
 import { formatTime, textLine } from "./format.js";
 

@@ -11,7 +11,7 @@ import type {
   MetricOptions,
   MetricsRegistry,
 } from "../../base/index.js";
-import { runningTimers } from "../../timers/index.js";
+import { runningTimers } from "../../base/timers/index.js";
 import { CountedHistogram } from "./histogram.js";
 
 /** Milliseconds between samples of the event-loop delay; finer ones cost idle CPU. */

@@ -2,7 +2,7 @@
  * Checks changes of a running store's configuration, with the parsers and relations that a start uses.
  * It has no state and does no I/O.
  */
-import { err, type JsonObject, nearestName, ok, type Result } from "../../base/index.js";
+
 import {
   checkTikv,
   type Field,
@@ -12,7 +12,8 @@ import {
   TIKV_FIELDS,
   type TikvConfig,
   type TomlValue,
-} from "../../config/index.js";
+} from "../../base/config/index.js";
+import { err, type JsonObject, nearestName, ok, type Result } from "../../base/index.js";
 
 const FIELDS: Fields = TIKV_FIELDS;
 

@@ -2,6 +2,8 @@
  * The configuration of a running store: what it was started with, and on top what POST /config has changed.
  * Source of the behaviour: tikv src/config/mod.rs ConfigController.
  */
+
+import type { TikvConfig } from "../../base/config/index.js";
 import {
   assert,
   errorMessage,
@@ -9,8 +11,7 @@ import {
   type JsonObject,
   type Logger,
 } from "../../base/index.js";
-import type { TikvConfig } from "../../config/index.js";
-import type { OnlineKey } from "../../status/index.js";
+import type { OnlineKey } from "../../store/status/index.js";
 import {
   type Changes,
   type Configured,

@@ -9,7 +9,7 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { errorMessage, isJsonObject, type JsonObject, type Logger } from "../../base/index.js";
-import { replaceFile } from "../../host/index.js";
+import { replaceFile } from "../../base/os/index.js";
 import {
   type Changes,
   type Configured,

@@ -2,10 +2,11 @@
  * What all roles of a process share: log, metrics, clock, the ordered stop, and the ways in which
  * the process ends. Created once, before any role.
  */
+
+import type { LogOptions } from "../../base/config/index.js";
 import { type Clock, setKeyRedaction } from "../../base/index.js";
-import type { LogOptions } from "../../config/index.js";
-import { REAL_CLOCK } from "../../timers/index.js";
-import { addOwnAddress } from "../../tls/index.js";
+import { REAL_CLOCK } from "../../base/timers/index.js";
+import { addOwnAddress } from "../../rpc/tls/index.js";
 import type { OwnLog } from "../diagnostics/tasks.js";
 import { createLogger, type ProcessLogger, type RootLogger } from "../log/logger.js";
 import { PromMetrics } from "../metrics/registry.js";

@@ -6,9 +6,9 @@
  */
 import { promisify } from "node:util";
 import { MIB } from "../../base/index.js";
+import { IS_NODE } from "../../base/os/index.js";
+import { startTimer, type Timer } from "../../base/timers/index.js";
 import { loadLibrary } from "../../engine/index.js";
-import { IS_NODE } from "../../host/index.js";
-import { startTimer, type Timer } from "../../timers/index.js";
 
 /** A busy store soon needs again what it has given back, and pays a page fault for each 4 KiB. */
 const CHECK_MS = 10_000;

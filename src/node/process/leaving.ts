@@ -1,7 +1,7 @@
 /** The first steps of a store's stop: it hands its regions over, then lets running requests finish. */
 import type { Logger } from "../../base/index.js";
-import type { RaftTransport, TikvServer } from "../../server/index.js";
-import type { RunningStore } from "../../storage/index.js";
+import type { RaftTransport, TikvServer } from "../../store/server/index.js";
+import type { RunningStore } from "../../store/storage/index.js";
 import type { Environment } from "./environment.js";
 
 /** The shares of the grace period after which each step ends. The rest is for storage and the engine. */

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { type Logger, TikvError } from "../../base/index.js";
 import { OPEN_TABLES_MAX } from "../../engine/index.js";
-import { PROCESS_CONNECTIONS } from "../../net/index.js";
+import { PROCESS_CONNECTIONS } from "../../rpc/net/index.js";
 
 /** Below this limit a store serves few clients, and opens table files more often. */
 const OPEN_FILES_WANTED = 4096;

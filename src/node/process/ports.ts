@@ -1,6 +1,7 @@
 /** Listens on a port that may be taken: --port-retry, and an error that names the port's owner. */
+
+import { formatAddress, type Host } from "../../base/config/index.js";
 import { PORT_MAX, TikvError } from "../../base/index.js";
-import { formatAddress, type Host } from "../../config/index.js";
 import { portOwner } from "./port_owner.js";
 
 /** Ports that --port-retry tries, including the wanted one. */

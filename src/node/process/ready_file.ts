@@ -5,7 +5,7 @@
 
 import { rmSync } from "node:fs";
 import { errorMessage, TikvError } from "../../base/index.js";
-import { replaceFileSync } from "../../host/index.js";
+import { replaceFileSync } from "../../base/os/index.js";
 import type { CertificatePaths } from "../certificate_folder.js";
 
 /** Addresses as clients use them; null if the role has no such address. */

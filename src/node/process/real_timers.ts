@@ -1,6 +1,6 @@
 /** Timers of a process. They do not keep it running: servers do. */
 import type { Timers } from "../../base/index.js";
-import { startTimer } from "../../timers/index.js";
+import { startTimer } from "../../base/timers/index.js";
 
 export const realTimers: Timers = {
   after(delayMs, callback) {

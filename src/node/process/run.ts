@@ -3,7 +3,7 @@
  * shares with them.
  */
 import { resolve } from "node:path";
-import { type Loaded, type LogOptions, logOptions } from "../../config/index.js";
+import { type Loaded, type LogOptions, logOptions } from "../../base/config/index.js";
 import { speedHint } from "../../engine/index.js";
 import { checkDemands } from "../demands.js";
 import { PD_GRACE_MS, startHostNode } from "../host_node.js";

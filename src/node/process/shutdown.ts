@@ -6,7 +6,7 @@
  * that is still running then leaves nothing open.
  */
 import type { Logger } from "../../base/index.js";
-import { startTimer, type Timer } from "../../timers/index.js";
+import { startTimer, type Timer } from "../../base/timers/index.js";
 
 interface Step {
   readonly name: string;

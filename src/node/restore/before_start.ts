@@ -2,10 +2,11 @@
  * What stands between a data directory and its start: a restore that runs is waited for, one that has ended half-way
  * is refused, and backup.restore-if-empty runs one. That has a thread of its own, so that no other start loads it.
  */
+
+import type { Loaded, PdConfig } from "../../base/config/index.js";
 import { errorMessage, type Logger, TikvError } from "../../base/index.js";
-import type { Loaded, PdConfig } from "../../config/index.js";
-import { holderIn } from "../../door/index.js";
-import { guardExit, startWorker } from "../../host/index.js";
+import { guardExit, startWorker } from "../../base/os/index.js";
+import { holderIn } from "../../rpc/ipc/index.js";
 import { isNew, type NodeDirs } from "../layout.js";
 import { checkDataDir } from "../process/startup_checks.js";
 import { RESTORE_IF_EMPTY } from "./keys.js";

@@ -1,8 +1,8 @@
 /** The command that repeats a restore, from any working directory and at any later time. It holds no secret. */
 import { resolve } from "node:path";
-import type { RestorePoint } from "../../archive/index.js";
 import { type KeyRange, withoutSecrets } from "../../base/index.js";
-import { parseLocation } from "../../external_storage/index.js";
+import { parseLocation } from "../../engine/external_storage/index.js";
+import type { RestorePoint } from "../../tools/backup/index.js";
 import { type RestoreMark, shellWord } from "./mark.js";
 
 export interface RestoreRequest {

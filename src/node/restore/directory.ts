@@ -6,10 +6,10 @@
  */
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import type { Manifest } from "../../archive/index.js";
 import { TikvError } from "../../base/index.js";
-import { tsPhysical } from "../../codec/index.js";
 import { lockDirectory } from "../../engine/index.js";
+import { tsPhysical } from "../../format/codec/index.js";
+import type { Manifest } from "../../tools/backup/index.js";
 import { keysOfMode } from "../key_mode.js";
 import { dataState, isNew, type NodeDirs } from "../layout.js";
 import { ENGINE_DIR, SNAP_DIR } from "../tikv_node.js";

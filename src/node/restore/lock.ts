@@ -2,9 +2,10 @@
  * Whoever restores a data directory holds the lock of the directory itself; its engines lock only their own folders.
  * So a mark whose lock is free is that of a restore that has ended.
  */
-import { isLocked } from "../../door/index.js";
+
+import { sleep } from "../../base/timers/index.js";
 import { type DirectoryLock, lockDirectory } from "../../engine/index.js";
-import { sleep } from "../../timers/index.js";
+import { isLocked } from "../../rpc/ipc/index.js";
 
 const PAUSE_MS = 200;
 

@@ -7,7 +7,7 @@
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { isJsonObject, TikvError } from "../../base/index.js";
-import { replaceFileSync, syncDirectory, syncParents } from "../../host/index.js";
+import { replaceFileSync, syncDirectory, syncParents } from "../../base/os/index.js";
 
 export const MARK_FILE = "RESTORING";
 

@@ -1,5 +1,5 @@
 /**
- * Runs a script of src/build_threads.mjs with the code that V8 has compiled for it in an earlier process.
+ * Runs a script of src/packaging/threads.mjs with the code that V8 has compiled for it in an earlier process.
  * Compiling is half of a start. A cache that is missing, stale or damaged, or cannot be written, only costs time.
  *
  *     hash of the script | u32 CRC-32 of the rest, which V8 does not check | V8's data
@@ -9,7 +9,7 @@ import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { runInThisContext, Script } from "node:vm";
 import { crc32 } from "node:zlib";
-import { IS_NODE, replaceFileSync } from "../../host/index.js";
+import { IS_NODE, replaceFileSync } from "../../base/os/index.js";
 
 export interface CachedScript {
   readonly name: string;

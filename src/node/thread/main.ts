@@ -1,7 +1,7 @@
 /** The program of the thread in which open() runs its stores. src/open/thread.ts is the other side. */
 import { parentPort } from "node:worker_threads";
-import { PortPipe } from "../../link/index.js";
-import { sleep } from "../../timers/index.js";
+import { sleep } from "../../base/timers/index.js";
+import { PortPipe } from "../../rpc/link/index.js";
 import { failNodes, joinNode } from "./nodes.js";
 import type { FromNode, LeaseRequest, ToNode } from "./protocol.js";
 import { sentError } from "./sent_log.js";

@@ -4,7 +4,7 @@
  */
 import type { MessagePort } from "node:worker_threads";
 import type { ErrorCode, LogFields } from "../../base/index.js";
-import type { Pass } from "../../door/index.js";
+import type { Pass } from "../../rpc/ipc/index.js";
 import type { EmbeddedNode, ProgramKeys } from "../embedded.js";
 
 export interface LeaseRequest {

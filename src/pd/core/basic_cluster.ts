@@ -4,7 +4,7 @@
  * Source: pd pkg/core/region.go check, pkg/core/region.go GenerateRegionGuideFunc.
  */
 import { assert, compareBytes, type Prng } from "../../base/index.js";
-import { coversRange, equalPeers, equalRange, type Region } from "../../region/index.js";
+import { coversRange, equalPeers, equalRange, type Region } from "../../format/region/index.js";
 import { type RegionInfo, regionText } from "./region_info.js";
 import { RegionTree } from "./region_tree.js";
 import { EQUAL_WEIGHT, type StoreWeight } from "./score.js";

@@ -3,7 +3,7 @@
  * is in. PURE. Roles are those of the conf-change protocol; a region in a joint state has incoming
  * and demoting voters. Source: pd pkg/core/peer.go, pkg/core/region.go.
  */
-import { PEER_ROLE, type PeerInfo, type Region } from "../../region/index.js";
+import { PEER_ROLE, type PeerInfo, type Region } from "../../format/region/index.js";
 import type { RegionInfo } from "./region_info.js";
 
 export function isLearner(peer: PeerInfo): boolean {

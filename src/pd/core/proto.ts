@@ -3,8 +3,14 @@
  * Used by the gRPC service and by storage, whose records are PD's protobuf messages. Byte fields of
  * decoded messages are views into the frame; what is kept is copied here.
  */
-import { fromBigInt, fromSignedBigInt, type metapb, type pdpb, toBigInt } from "../../pb/index.js";
-import { idFromPb, peerFromPb, peerToPb, regionFromPb } from "../../region/index.js";
+import {
+  fromBigInt,
+  fromSignedBigInt,
+  type metapb,
+  type pdpb,
+  toBigInt,
+} from "../../format/pb/index.js";
+import { idFromPb, peerFromPb, peerToPb, regionFromPb } from "../../format/region/index.js";
 import type { DownPeer, RegionInfo } from "./region_info.js";
 import type { StoreDescriptor, StoreFlow, StoreStatus } from "./store_info.js";
 

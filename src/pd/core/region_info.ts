@@ -3,7 +3,7 @@
  * a heartbeat makes a new one. Not here: where it lies among others (region_tree.ts), storage.
  */
 import { toHex } from "../../base/index.js";
-import type { PeerInfo, Region } from "../../region/index.js";
+import type { PeerInfo, Region } from "../../format/region/index.js";
 
 /** A peer that its leader has not heard from for `seconds`. */
 export interface DownPeer {

@@ -7,7 +7,7 @@
  * regions). Lookups serve GetRegion and QueryRegion: no allocation but the result.
  */
 import { assert, compareBytes, lowerBound } from "../../base/index.js";
-import { regionContains } from "../../region/index.js";
+import { regionContains } from "../../format/region/index.js";
 import type { RegionInfo } from "./region_info.js";
 
 const LEAF_MAX = 512;

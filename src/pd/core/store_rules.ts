@@ -9,7 +9,7 @@
  * later: of two processes with different start times that send heartbeats for one id, the one that
  * started earlier is refused.
  */
-import type { Region } from "../../region/index.js";
+import type { Region } from "../../format/region/index.js";
 import {
   hasRegistered,
   isRemoved,

@@ -5,7 +5,7 @@
  * Source: pd pkg/gc/gc_state_manager.go.
  */
 import { assert, err, ok, type Result, utf8 } from "../../base/index.js";
-import { GC_WORKER_SERVICE_ID, isClientBarrierId } from "../../region/index.js";
+import { GC_WORKER_SERVICE_ID, isClientBarrierId } from "../../format/region/index.js";
 import {
   barrierText,
   GC_BARRIER_ID_MAX_BYTES,

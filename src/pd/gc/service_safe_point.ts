@@ -4,7 +4,7 @@
  * Source: pd pkg/gc/gc_state_manager.go CompatibleUpdateServiceGCSafePoint.
  */
 import { err, ok, type Result } from "../../base/index.js";
-import { GC_WORKER_SERVICE_ID, GLOBAL_SERVICE_ID } from "../../region/index.js";
+import { GC_WORKER_SERVICE_ID, GLOBAL_SERVICE_ID } from "../../format/region/index.js";
 import { type GcState, TTL_NEVER } from "./gc_state.js";
 import {
   advanceTxnSafePoint,

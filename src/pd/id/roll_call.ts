@@ -13,7 +13,7 @@
  * earlier PDs, and those have saved a mark before they told it.
  */
 import { assert } from "../../base/index.js";
-import type { Marks } from "../../region/index.js";
+import type { Marks } from "../../format/region/index.js";
 
 /** Stores hear of each new window of ids within moments; this is a thousand windows. */
 const ID_LEAP = 1_000_000;

@@ -3,7 +3,7 @@
  * gives the next value or why it is refused, in PD's words. Source: pd pkg/keyspace/{keyspace,util}.go.
  */
 import { compareBytes, err, ok, type Result } from "../../base/index.js";
-import { encodeBytes, KEYSPACE_ID_MAX, keyspacePrefix } from "../../codec/index.js";
+import { encodeBytes, KEYSPACE_ID_MAX, keyspacePrefix } from "../../format/codec/index.js";
 
 /** PERSISTED (keyspacepb.KeyspaceState): do not renumber. */
 export const KEYSPACE_STATES = ["ENABLED", "DISABLED", "ARCHIVED", "TOMBSTONE"] as const;

@@ -12,7 +12,7 @@ import {
   ok,
   type Result,
 } from "../../base/index.js";
-import type { KeySpan } from "../../region/index.js";
+import type { KeySpan } from "../../format/region/index.js";
 import { badHexText, keyOfHex } from "./rule.js";
 import { type Segment, segmentsOf } from "./segments.js";
 

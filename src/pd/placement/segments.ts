@@ -1,7 +1,7 @@
 /** Cuts the key space where ranges begin and end, and finds what covers a key. PURE. */
 
 import { compareBytes } from "../../base/index.js";
-import type { KeySpan } from "../../region/index.js";
+import type { KeySpan } from "../../format/region/index.js";
 
 /** The keys from `startKey` to the start of the next segment, and the ranges that cover them. */
 export interface Segment<T> {

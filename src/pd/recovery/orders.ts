@@ -6,7 +6,7 @@ import {
   PEER_ROLE,
   type RecoveryPlan,
   type Region,
-} from "../../region/index.js";
+} from "../../format/region/index.js";
 import { homeOf, type Step } from "./plan.js";
 import type { Survey } from "./survey.js";
 

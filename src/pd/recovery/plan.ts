@@ -1,6 +1,6 @@
 /** Decides the next step of a recovery from a survey; README.md lists the steps. PURE. */
 import { assert } from "../../base/index.js";
-import { type KeySpan, spansOverlap, takeSpans } from "../../region/index.js";
+import { type KeySpan, spansOverlap, takeSpans } from "../../format/region/index.js";
 import { furthest, type Group, isNeeded, type Replica, type Survey } from "./survey.js";
 
 /** Where keys that no healthy region has come back from. */

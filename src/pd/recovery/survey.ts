@@ -7,7 +7,7 @@ import {
   type Region,
   type ReplicaReport,
   spansWithin,
-} from "../../region/index.js";
+} from "../../format/region/index.js";
 
 /**
  * How long a region that could help itself may stand still before it is judged as it is. Three of the

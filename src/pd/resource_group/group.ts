@@ -4,7 +4,12 @@
  * Source: pd pkg/mcs/resourcemanager/server/{keyspace_manager,resource_group}.go.
  */
 import { err, ok, type Result } from "../../base/index.js";
-import { fromBigInt, fromSignedBigInt, resource_manager as rm, toBigInt } from "../../pb/index.js";
+import {
+  fromBigInt,
+  fromSignedBigInt,
+  resource_manager as rm,
+  toBigInt,
+} from "../../format/pb/index.js";
 import { UNLIMITED } from "./token_bucket.js";
 
 type Group = rm.IResourceGroup;

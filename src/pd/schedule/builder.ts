@@ -6,7 +6,7 @@
  * Source: pd pkg/schedule/operator/builder.go; joint consensus: raft dissertation 4.3.
  */
 import { assert, err, ok, type Result } from "../../base/index.js";
-import { PEER_ROLE } from "../../region/index.js";
+import { PEER_ROLE } from "../../format/region/index.js";
 import { inJointState, isLearner, type RegionInfo } from "../core/index.js";
 import { type PeersDiff, peersDiff, type TargetPeer } from "./builder_diff.js";
 import { canLead, lastThatStays, pickLeader } from "./builder_leader.js";

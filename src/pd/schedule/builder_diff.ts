@@ -1,6 +1,6 @@
 /** The difference between the peers of a region and its target peers. PURE. */
 import { err, ok, type Result } from "../../base/index.js";
-import { PEER_ROLE, type PeerInfo } from "../../region/index.js";
+import { PEER_ROLE, type PeerInfo } from "../../format/region/index.js";
 import { isLearner, type RegionInfo, storePeer } from "../core/index.js";
 import type { ScheduleCluster } from "./cluster.js";
 import { checkStore } from "./steps.js";

@@ -1,6 +1,6 @@
 /** Builds the operators that checkers, schedulers and people ask for. PURE. */
 import { err, ok } from "../../base/index.js";
-import { PEER_ROLE, type PeerInfo } from "../../region/index.js";
+import { PEER_ROLE, type PeerInfo } from "../../format/region/index.js";
 import { inJointState, isLearner, type RegionInfo, storePeer } from "../core/index.js";
 import { type BuildOptions, type Built, buildOperator } from "./builder.js";
 import type { TargetPeer } from "./builder_diff.js";

@@ -3,7 +3,7 @@
  * other peer is between configurations, and the leader is not voted out. PURE.
  * Source: pd pkg/schedule/operator/step.go ChangePeerV2Enter/Leave CheckInProgress.
  */
-import { PEER_ROLE } from "../../region/index.js";
+import { PEER_ROLE } from "../../format/region/index.js";
 import { inJointState, type RegionInfo, storePeer } from "../core/index.js";
 
 /** A peer of a step by its place. */

@@ -2,7 +2,7 @@
  * Orders to leaders of regions, as values; the gRPC service makes RegionHeartbeatResponses of them.
  * PURE.
  */
-import type { PeerInfo, RegionOrder } from "../../region/index.js";
+import type { PeerInfo, RegionOrder } from "../../format/region/index.js";
 import type { RegionInfo } from "../core/index.js";
 
 /** eraftpb.ConfChangeType. PERSISTED: do not renumber. */

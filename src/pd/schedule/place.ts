@@ -1,5 +1,5 @@
 /** Where replicas and leaders may be, by placement rules or by `replication.*`. PURE. */
-import type { PeerInfo } from "../../region/index.js";
+import type { PeerInfo } from "../../format/region/index.js";
 import {
   distinctScore,
   type Id,

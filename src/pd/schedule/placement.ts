@@ -2,7 +2,7 @@
  * What placement rules and region labels say about regions, as the driver provides it, and how a
  * region's replicas fit its rules. PURE. Source: pd pkg/schedule/placement/fit.go.
  */
-import type { PeerInfo, Region } from "../../region/index.js";
+import type { PeerInfo, Region } from "../../format/region/index.js";
 import {
   type BasicCluster,
   differsAt,

@@ -4,7 +4,7 @@
  * Source: pd pkg/schedule/operator/step.go; conf_ver by the conf-change rules of raftstore.
  */
 import { equalBytes } from "../../base/index.js";
-import { PEER_ROLE, type PeerInfo } from "../../region/index.js";
+import { PEER_ROLE, type PeerInfo } from "../../format/region/index.js";
 import {
   inJointState,
   isDisconnected,

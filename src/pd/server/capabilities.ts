@@ -16,7 +16,7 @@ import {
   OWN_CAPABILITIES,
   understands,
 } from "../../base/index.js";
-import type { CapabilityState } from "../../region/index.js";
+import type { CapabilityState } from "../../format/region/index.js";
 import {
   type BasicCluster,
   checkCapabilities,

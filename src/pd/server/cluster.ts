@@ -15,7 +15,7 @@ import {
   type Prng,
   type Result,
 } from "../../base/index.js";
-import type { MarksAnswer, MarksReport, Region } from "../../region/index.js";
+import type { MarksAnswer, MarksReport, Region } from "../../format/region/index.js";
 import {
   BasicCluster,
   buriedStore,

@@ -1,13 +1,13 @@
 /** What a PD needs from its process, and what the process gets. */
 import type { RequestListener } from "node:http";
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
-import type { AccessRules } from "../../access/index.js";
+import type { LogLevel } from "../../base/config/index.js";
 import type { Clock, Logger, MetricsRegistry } from "../../base/index.js";
-import type { LogLevel } from "../../config/index.js";
 import type { Engine, EngineOptions } from "../../engine/index.js";
-import type { ServerTls } from "../../net/index.js";
 import { addressOf } from "../../pd_client/index.js";
-import type { ClientTls } from "../../tls/index.js";
+import type { AccessRules } from "../../rpc/access/index.js";
+import type { ServerTls } from "../../rpc/net/index.js";
+import type { ClientTls } from "../../rpc/tls/index.js";
 import type { OrderSink } from "../schedule/index.js";
 import type { EtcdFacts, HostFacts } from "../tolerance/index.js";
 import type { BackupRunner } from "./backup/ledger.js";

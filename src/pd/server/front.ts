@@ -4,8 +4,9 @@
  */
 import type { RequestListener } from "node:http";
 import { Server, type ServerInterceptor, type UntypedServiceImplementation } from "@grpc/grpc-js";
-import { accessInterceptor, guardedListener } from "../../access/index.js";
-import { directRead } from "../../grpc/index.js";
+import { type ServiceName, serviceDefinition } from "../../format/pb/index.js";
+import { accessInterceptor, guardedListener } from "../../rpc/access/index.js";
+import { directRead } from "../../rpc/grpc/index.js";
 import {
   admitUrlAuthority,
   type FrontDeps,
@@ -13,8 +14,7 @@ import {
   HTTP1_DEFAULTS,
   http1Injector,
   listenFront,
-} from "../../net/index.js";
-import { type ServiceName, serviceDefinition } from "../../pb/index.js";
+} from "../../rpc/net/index.js";
 import type { PdDeps } from "./deps.js";
 import { unaryService } from "./grpc/unary.js";
 import { withLogLevel } from "./http/log_level.js";

@@ -18,7 +18,7 @@ import {
   utf8,
   utf8Decode,
 } from "../../base/index.js";
-import { GC_WORKER_SERVICE_ID } from "../../region/index.js";
+import { GC_WORKER_SERVICE_ID } from "../../format/region/index.js";
 import {
   advanceGcSafePoint,
   advanceTxnSafePoint,

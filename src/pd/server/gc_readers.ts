@@ -8,8 +8,8 @@
  */
 
 import type { Clock } from "../../base/index.js";
-import { methodInfo, rutilepb, toBigInt, toNumberSaturating } from "../../pb/index.js";
-import type { ClientTls } from "../../tls/index.js";
+import { methodInfo, rutilepb, toBigInt, toNumberSaturating } from "../../format/pb/index.js";
+import type { ClientTls } from "../../rpc/tls/index.js";
 import { type BasicCluster, isDisconnected, isRemoved, type StoreInfo } from "../core/index.js";
 import { callStore } from "./grpc/store_call.js";
 

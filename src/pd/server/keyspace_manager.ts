@@ -3,7 +3,7 @@
  * waits until what is in it is on disk.
  */
 import { assert, type Clock, err, ok, type Result } from "../../base/index.js";
-import { KEYSPACE_MARKS_MAX, type KeyspaceMark } from "../../region/index.js";
+import { KEYSPACE_MARKS_MAX, type KeyspaceMark } from "../../format/region/index.js";
 import {
   type ConfigPatch,
   type ConfigRefusal,

@@ -1,6 +1,11 @@
 /** What a PD serves over links, to the store and the clients of open(). */
 import { status } from "@grpc/grpc-js";
-import { type Routes, routesOf, type TimestampSource, timestampRoutes } from "../../link/index.js";
+import {
+  type Routes,
+  routesOf,
+  type TimestampSource,
+  timestampRoutes,
+} from "../../rpc/link/index.js";
 import { timestampToU64 } from "../tso/index.js";
 import type { Term } from "./term.js";
 import type { TsoService } from "./tso.js";

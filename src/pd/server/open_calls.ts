@@ -1,6 +1,6 @@
 /** Calls that PD ends itself, with a status after which their clients try again. */
 import { type ServerInterceptor, status } from "@grpc/grpc-js";
-import { forwardCall } from "../../grpc/index.js";
+import { forwardCall } from "../../rpc/grpc/index.js";
 
 type Call = Parameters<ServerInterceptor>[1];
 

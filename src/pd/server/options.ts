@@ -4,7 +4,7 @@
  */
 import { MIB } from "../../base/index.js";
 import type { EngineOptions } from "../../engine/index.js";
-import { FRONT_DEFAULTS, LOOPBACK } from "../../net/index.js";
+import { FRONT_DEFAULTS, LOOPBACK } from "../../rpc/net/index.js";
 import { SCHEDULE_DEFAULTS, type ScheduleConfig } from "../schedule/index.js";
 import { TSO_SAVE_INTERVAL_MS, TSO_UPDATE_INTERVAL_MS } from "../tso/index.js";
 

@@ -4,7 +4,7 @@
  */
 import { MIB, TikvError, utf8Decode } from "../../base/index.js";
 import type { Engine, EngineOptions } from "../../engine/index.js";
-import type { LinkServer, TimestampSource } from "../../link/index.js";
+import type { LinkServer, TimestampSource } from "../../rpc/link/index.js";
 import { engineKv, type Kv, loadClusterId, MOVED_PATH } from "../storage/index.js";
 import type { Pd, PdDeps } from "./deps.js";
 import { readClusterNote } from "./election/cluster_note.js";

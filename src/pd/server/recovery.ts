@@ -3,7 +3,7 @@
  * for people. It saves nothing but the end of the failed stores. Not here: the rules (../recovery).
  */
 import { type Clock, EMPTY_BYTES, type Logger, toHex } from "../../base/index.js";
-import type { RecoveryPlan, RecoveryReport } from "../../region/index.js";
+import type { RecoveryPlan, RecoveryReport } from "../../format/region/index.js";
 import { type BasicCluster, isDisconnected, isRemoved } from "../core/index.js";
 import {
   idsFor,

@@ -3,7 +3,7 @@
  * there. Not here: the rules (../core/store_rules.ts); heartbeats and removals (cluster.ts).
  */
 import { assert, type Clock, type Logger } from "../../base/index.js";
-import type { MarksAnswer, MarksReport } from "../../region/index.js";
+import type { MarksAnswer, MarksReport } from "../../format/region/index.js";
 import {
   type BasicCluster,
   checkLocation,

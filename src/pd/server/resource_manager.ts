@@ -11,7 +11,7 @@ import {
   type Result,
   utf8,
 } from "../../base/index.js";
-import { resource_manager as rm, toBigInt, type Wire64 } from "../../pb/index.js";
+import { resource_manager as rm, toBigInt, type Wire64 } from "../../format/pb/index.js";
 import { NULL_KEYSPACE_ID } from "../gc/index.js";
 import {
   addedConsumption,

@@ -5,8 +5,8 @@
 
 import type { RequestListener } from "node:http";
 import { type Clock, Prng } from "../../base/index.js";
-import type { ServiceName } from "../../pb/index.js";
-import { startTimer } from "../../timers/index.js";
+import { startTimer } from "../../base/timers/index.js";
+import type { ServiceName } from "../../format/pb/index.js";
 import { EtcdStore, type Kv, loadClusterId, saveClusterId } from "../storage/index.js";
 import { BackupLedger } from "./backup/ledger.js";
 import { backupHandlers } from "./backup/status.js";

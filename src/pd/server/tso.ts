@@ -2,7 +2,7 @@
  * Drives the timestamp allocator: physical time, the tick, saving windows. The rules are in ../tso.
  */
 import type { Clock, Logger } from "../../base/index.js";
-import { startTimer, type Timer } from "../../timers/index.js";
+import { startTimer, type Timer } from "../../base/timers/index.js";
 import {
   type Kv,
   loadAheadUntil,

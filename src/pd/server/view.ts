@@ -1,9 +1,9 @@
 /**
- * What PD knows, for the page: read-only, with ids as numbers. The page itself is `src/page`, because
+ * What PD knows, for the page: read-only, with ids as numbers. The page itself is `src/pd/dashboard`, because
  * it is also a client of the stores.
  */
 import { type Clock, EMPTY_BYTES, utf8Decode } from "../../base/index.js";
-import { storeNameKey } from "../../region/index.js";
+import { storeNameKey } from "../../format/region/index.js";
 import {
   type FlowKind,
   type HeatMap,

@@ -1,5 +1,5 @@
 /** One key of the etcd API with its revisions, and its protobuf form. */
-import { fromBigInt, fromSignedBigInt, type mvccpb, toBigInt } from "../../pb/index.js";
+import { fromBigInt, fromSignedBigInt, type mvccpb, toBigInt } from "../../format/pb/index.js";
 
 export interface EtcdEntry {
   readonly key: Uint8Array;

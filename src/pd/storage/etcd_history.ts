@@ -3,7 +3,7 @@
  * revisions are compacted, as clients may do themselves.
  */
 import { assert, compareBytes, EMPTY_BYTES, lowerBound, MIB } from "../../base/index.js";
-import { etcdserverpb, fromBigInt, mvccpb } from "../../pb/index.js";
+import { etcdserverpb, fromBigInt, mvccpb } from "../../format/pb/index.js";
 import { decodeValue, loadU64, u64Bytes } from "./endpoint/value.js";
 import { type EtcdEntry, entryOf, pairOf } from "./etcd_entry.js";
 import type { Kv, KvChange } from "./kv.js";

@@ -1,5 +1,5 @@
 /** Which leases exist, and for how long each lives after its last sign of life. */
-import { etcdserverpb, fromSignedBigInt, toBigInt } from "../../pb/index.js";
+import { etcdserverpb, fromSignedBigInt, toBigInt } from "../../format/pb/index.js";
 import { decodeValue } from "./endpoint/value.js";
 import type { Kv, KvChange } from "./kv.js";
 

@@ -15,7 +15,7 @@ import {
   MIB,
   toHex,
 } from "../../base/index.js";
-import { mvccpb } from "../../pb/index.js";
+import { mvccpb } from "../../format/pb/index.js";
 import { decodeValue, loadU64, u64Bytes } from "./endpoint/value.js";
 import { type EtcdEntry, entryOf, pairOf } from "./etcd_entry.js";
 import { type EtcdEvent, EtcdHistory, HISTORY_LIMITS, type HistoryLimits } from "./etcd_history.js";

@@ -1,5 +1,5 @@
 /** Which hosts the Regions cannot do without. Regions that are alike are judged once. */
-import { hasMajority, PEER_ROLE, type PeerInfo, type PeerRole } from "../../region/index.js";
+import { hasMajority, PEER_ROLE, type PeerInfo, type PeerRole } from "../../format/region/index.js";
 import { inJointState, isDown, isPending } from "../core/index.js";
 import { type Facts, hostsOf, isWell, type StoreFacts } from "./facts.js";
 

@@ -11,7 +11,7 @@
  */
 
 import { assert, LIMITS } from "../../base/index.js";
-import { composeTsUnchecked } from "../../codec/index.js";
+import { composeTsUnchecked } from "../../format/codec/index.js";
 import { PACE_AHEAD } from "./physical_clock.js";
 
 /** Default milliseconds of physical time that one save makes available (tso-save-interval). */

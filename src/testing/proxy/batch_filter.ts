@@ -1,7 +1,8 @@
 /** Applies faults to single commands inside a BatchCommands message. */
-import { frameOf, messageOf } from "../../grpc/index.js";
-import { kvrpcpb, tikvpb } from "../../pb/index.js";
-import { startTimer } from "../../timers/index.js";
+
+import { startTimer } from "../../base/timers/index.js";
+import { kvrpcpb, tikvpb } from "../../format/pb/index.js";
+import { frameOf, messageOf } from "../../rpc/grpc/index.js";
 import { regionError } from "../region_errors.js";
 import type { RpcFault } from "../rpc_faults.js";
 

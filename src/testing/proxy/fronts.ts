@@ -2,7 +2,7 @@
  * The fronts of PD and the stores: each has a TCP proxy whose address it advertises; for a store,
  * the proxy leads to a gRPC relay. This class also decides from which party a connection comes.
  */
-import type { ClientTls } from "../../tls/index.js";
+import type { ClientTls } from "../../rpc/tls/index.js";
 import type { Network, Party } from "../network.js";
 import type { RpcFaults } from "../rpc_faults.js";
 import { RpcRelay } from "./rpc_relay.js";

@@ -6,7 +6,7 @@
 
 import type { Socket } from "node:net";
 import { assert, MIB } from "../../base/index.js";
-import { startTimer, type Timer } from "../../timers/index.js";
+import { startTimer, type Timer } from "../../base/timers/index.js";
 import type { NetworkLink } from "../network.js";
 
 /** Most bytes held for one direction; above it the proxy stops reading, so the sender must wait. */

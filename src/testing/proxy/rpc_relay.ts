@@ -20,10 +20,10 @@ import {
 } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { MIB } from "../../base/index.js";
-import { FrameSplitter, frameOf, mayWidenRequests, messageOf } from "../../grpc/index.js";
-import { LOOPBACK } from "../../net/index.js";
-import { sleep } from "../../timers/index.js";
-import { type ClientTls, connectSession } from "../../tls/index.js";
+import { sleep } from "../../base/timers/index.js";
+import { FrameSplitter, frameOf, mayWidenRequests, messageOf } from "../../rpc/grpc/index.js";
+import { LOOPBACK } from "../../rpc/net/index.js";
+import { type ClientTls, connectSession } from "../../rpc/tls/index.js";
 import type { Network, Party } from "../network.js";
 import { contextOf, errorResponse, regionError } from "../region_errors.js";
 import type { RpcFaults } from "../rpc_faults.js";

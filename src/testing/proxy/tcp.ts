@@ -5,7 +5,7 @@
  */
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
-import { LOOPBACK } from "../../net/index.js";
+import { LOOPBACK } from "../../rpc/net/index.js";
 import type { Network, Party } from "../network.js";
 import { ProxyPipe, resetSocket } from "./pipe.js";
 

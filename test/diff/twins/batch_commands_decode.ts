@@ -1,5 +1,5 @@
 /**
- * Twin of assembly/batch_commands_decode.ts and its specification: decodes BatchCommandsRequest
+ * Twin of assembly/rpc/batch_commands_decode.ts and its specification: decodes BatchCommandsRequest
  * messages to tables of contexts, commands and sub rows.
  */
 
@@ -73,8 +73,8 @@ import {
   CMD_RAW_DELETE,
   CMD_RAW_GET,
   CMD_RAW_PUT,
-} from "../../../src/kernel/abi.js";
-import type { LinearMemory } from "../../../src/kernel/arena.js";
+} from "../../../src/base/kernel/abi.js";
+import type { LinearMemory } from "../../../src/base/kernel/arena.js";
 import { byteAt, fill, put, use, word } from "./linear.js";
 import { high, low, pos, readLength, readTag, readVarint, seek, skipField } from "./protobuf.js";
 
@@ -89,7 +89,7 @@ const CONTEXTS_SEARCHED: number = 16;
 const VARINTS = ["number", "small", "unset"] as const;
 type Kind = (typeof VARINTS)[number] | "context" | "bytes" | "cf" | "keys" | "pairs" | undefined;
 
-/** A line of assembly/batch_commands_table.ts: the group, then what each field is. */
+/** A line of assembly/rpc/batch_commands_table.ts: the group, then what each field is. */
 type Entry = readonly [group: number, ...fields: Kind[]];
 
 /** By group: need_expiry and write_id change places with an unknown field. */

@@ -1,5 +1,5 @@
 /**
- * Twin of assembly/batch_commands_encode.ts and its specification: encodes response rows as
+ * Twin of assembly/rpc/batch_commands_encode.ts and its specification: encodes response rows as
  * BatchCommandsResponse messages, grouped by stream.
  */
 import {
@@ -37,8 +37,8 @@ import {
   HEADER_NEEDED,
   SLICE_ABSENT,
   SLICE_BYTES,
-} from "../../../src/kernel/abi.js";
-import type { LinearMemory } from "../../../src/kernel/arena.js";
+} from "../../../src/base/kernel/abi.js";
+import type { LinearMemory } from "../../../src/base/kernel/arena.js";
 import { copyBytes, fill, put, putByte, use, word } from "./linear.js";
 import { varintSize, writeVarint, writeVarint64 } from "./protobuf.js";
 

@@ -1,5 +1,5 @@
 /**
- * Twin of assembly/batch_commands_plan.ts and its specification: sorts the commands of a turn into
+ * Twin of assembly/rpc/batch_commands_plan.ts and its specification: sorts the commands of a turn into
  * gets, writes and the rest, and turns values into response rows.
  */
 import { U64_MAX, u64FromParts, u64High, u64Low } from "../../../src/base/index.js";
@@ -82,13 +82,13 @@ import {
   WRITE_ROW_SUFFIX_LENGTH,
   WRITE_ROW_VALUE_LENGTH,
   WRITE_ROW_VALUE_PTR,
-} from "../../../src/kernel/abi.js";
-import type { LinearMemory } from "../../../src/kernel/arena.js";
+} from "../../../src/base/kernel/abi.js";
+import type { LinearMemory } from "../../../src/base/kernel/arena.js";
 import { byteAt, copyBytes, put, putByte, putU32Be, u32Be, use, word } from "./linear.js";
 
 /** Length of the expiry time after a value. */
 const TTL_BYTES: number = 8;
-/** The byte that ends a value of API V2. PERSISTED: see src/codec/raw_value.ts. */
+/** The byte that ends a value of API V2. PERSISTED: see src/format/codec/raw_value.ts. */
 const V2_EXPIRES: number = 1;
 const V2_DELETED: number = 2;
 

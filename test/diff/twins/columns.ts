@@ -1,5 +1,5 @@
 /**
- * Twin of assembly/columns.ts: rows that a version scan found become columns. Numbers of 64 bits are
+ * Twin of assembly/store/columns.ts: rows that a version scan found become columns. Numbers of 64 bits are
  * pairs of u32.
  */
 import {
@@ -36,8 +36,8 @@ import {
   MVCC_ROW_VALUE_LENGTH,
   MVCC_ROW_VALUE_PTR,
   OUT_FULL,
-} from "../../../src/kernel/abi.js";
-import { alignUp, type LinearMemory } from "../../../src/kernel/arena.js";
+} from "../../../src/base/kernel/abi.js";
+import { alignUp, type LinearMemory } from "../../../src/base/kernel/arena.js";
 import { byteAt, copyBytes, put, putByte, u32Be, use, word } from "./linear.js";
 
 const TWO_32 = 2 ** 32;

@@ -1,7 +1,7 @@
-/** Twin of assembly/crc.ts. */
-import { CRC_RESULT_BYTES_OFFSET } from "../../../src/kernel/abi.js";
-import type { LinearMemory } from "../../../src/kernel/arena.js";
-import { type RunningCrc, updateCrc } from "../../../src/kernel/crc_single.js";
+/** Twin of assembly/format/crc.ts. */
+import { CRC_RESULT_BYTES_OFFSET } from "../../../src/base/kernel/abi.js";
+import type { LinearMemory } from "../../../src/base/kernel/arena.js";
+import { type RunningCrc, updateCrc } from "../../../src/base/kernel/crc_single.js";
 
 /** Twin of the kernel of this name. */
 export function crc64Pairs(

@@ -8,7 +8,7 @@ import {
   type KernelFunctions,
   type LinearMemory,
   linearMemory,
-} from "../../../src/kernel/index.js";
+} from "../../../src/base/kernel/index.js";
 import {
   batchCommandsCollect,
   batchCommandsDecode,

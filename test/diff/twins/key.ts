@@ -1,5 +1,5 @@
 /**
- * Twin of assembly/key.ts: prefix · memcomparable(user key) · big-endian NOT(ts).
+ * Twin of assembly/format/key.ts: prefix · memcomparable(user key) · big-endian NOT(ts).
  * Source: tikv txn_types/src/types.rs (append_ts).
  */
 import {
@@ -8,12 +8,12 @@ import {
   HEADER_OUT_END,
   OUT_FULL,
   TS_BYTES,
-} from "../../../src/kernel/abi.js";
-import type { LinearMemory } from "../../../src/kernel/arena.js";
+} from "../../../src/base/kernel/abi.js";
+import type { LinearMemory } from "../../../src/base/kernel/arena.js";
 import {
   memcomparableEncodeInto,
   memcomparableLength,
-} from "../../../src/kernel/memcomparable_single.js";
+} from "../../../src/base/kernel/memcomparable_single.js";
 
 /** Twin of the kernel of this name. */
 export function keyAppendTs(

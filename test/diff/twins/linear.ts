@@ -2,7 +2,7 @@
  * Linear memory for the twins whose code follows the assembly line by line: a module variable holds
  * the memory of the current call. It carries nothing between calls.
  */
-import type { LinearMemory } from "../../../src/kernel/arena.js";
+import type { LinearMemory } from "../../../src/base/kernel/arena.js";
 
 let u8: Uint8Array = new Uint8Array(0);
 let u32: Uint32Array = new Uint32Array(0);

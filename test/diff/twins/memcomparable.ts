@@ -1,15 +1,15 @@
-/** Twin of assembly/memcomparable.ts: the functions for single strings, applied to a table. */
+/** Twin of assembly/format/memcomparable.ts: the functions for single strings, applied to a table. */
 import {
   HEADER_ERR_ITEM,
   HEADER_NEEDED,
   HEADER_OUT_END,
   OUT_FULL,
-} from "../../../src/kernel/abi.js";
-import type { LinearMemory } from "../../../src/kernel/arena.js";
+} from "../../../src/base/kernel/abi.js";
+import type { LinearMemory } from "../../../src/base/kernel/arena.js";
 import {
   memcomparableEncodeInto,
   memcomparableLength,
-} from "../../../src/kernel/memcomparable_single.js";
+} from "../../../src/base/kernel/memcomparable_single.js";
 
 /** Twin of the kernel of this name. */
 export function memcomparableEncode(

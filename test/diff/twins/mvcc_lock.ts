@@ -1,5 +1,5 @@
 /**
- * Twin of assembly/mvcc_lock.ts: lock records, and whether one blocks a reader.
+ * Twin of assembly/store/mvcc_lock.ts: lock records, and whether one blocks a reader.
  * Source: tikv txn_types/src/lock.rs check_ts_conflict.
  */
 import { U32_MAX } from "../../../src/base/index.js";
@@ -12,8 +12,8 @@ import {
   MVCC_FLAGS,
   MVCC_ISOLATION_MASK,
   MVCC_SI,
-} from "../../../src/kernel/abi.js";
-import { memcomparableLength } from "../../../src/kernel/memcomparable_single.js";
+} from "../../../src/base/kernel/abi.js";
+import { memcomparableLength } from "../../../src/base/kernel/memcomparable_single.js";
 import { byteAt, word } from "./linear.js";
 import {
   found,

@@ -1,5 +1,5 @@
 /**
- * Twin of assembly/mvcc_scan.ts and its specification: which version of each key a reader sees,
+ * Twin of assembly/store/mvcc_scan.ts and its specification: which version of each key a reader sees,
  * over blocks of raw engine entries. Source: tikv src/storage/mvcc/reader (the rules).
  */
 import {
@@ -78,8 +78,8 @@ import {
   SLICE_ABSENT,
   SLICE_BYTES,
   TS_BYTES,
-} from "../../../src/kernel/abi.js";
-import type { LinearMemory } from "../../../src/kernel/arena.js";
+} from "../../../src/base/kernel/abi.js";
+import type { LinearMemory } from "../../../src/base/kernel/arena.js";
 import { byteAt, copyBytes, put, putByte, putU32Be, use, word } from "./linear.js";
 import {
   judgeLock,

@@ -1,8 +1,8 @@
 /**
- * Twin of assembly/mvcc_write.ts: write records, parsed into registers. Numbers of 64 bits are pairs
- * of u32. Not here: records as objects (src/codec/write.ts).
+ * Twin of assembly/store/mvcc_write.ts: write records, parsed into registers. Numbers of 64 bits are pairs
+ * of u32. Not here: records as objects (src/format/codec/write.ts).
  */
-import { MVCC_EXPIRING_PUT } from "../../../src/kernel/abi.js";
+import { MVCC_EXPIRING_PUT } from "../../../src/base/kernel/abi.js";
 import { byteAt, u32Be } from "./linear.js";
 
 export const WRITE_PUT = 0x50;

@@ -1,4 +1,4 @@
-/** Twin of assembly/pairs.ts. */
+/** Twin of assembly/store/pairs.ts. */
 import {
   CORRUPT,
   HEADER_ERR_ITEM,
@@ -13,13 +13,13 @@ import {
   PAIR_TAG,
   PAIR_TAG_KEY,
   PAIR_TAG_VALUE,
-} from "../../../src/kernel/abi.js";
-import type { LinearMemory } from "../../../src/kernel/arena.js";
+} from "../../../src/base/kernel/abi.js";
+import type { LinearMemory } from "../../../src/base/kernel/arena.js";
 import {
   memcomparableDecodedLength,
   memcomparableDecodeInto,
   memcomparableScan,
-} from "../../../src/kernel/memcomparable_single.js";
+} from "../../../src/base/kernel/memcomparable_single.js";
 import { copyBytes, put, putByte, use, word } from "./linear.js";
 import { varintSize, writeVarint } from "./protobuf.js";
 

@@ -1,8 +1,8 @@
 /**
- * Twin of assembly/protobuf.ts: varints, tags, lengths, skipping. A reader is three registers that
+ * Twin of assembly/rpc/protobuf.ts: varints, tags, lengths, skipping. A reader is three registers that
  * carry nothing from one call to the next.
  */
-import { PROTOBUF_DEPTH_MAX } from "../../../src/kernel/abi.js";
+import { PROTOBUF_DEPTH_MAX } from "../../../src/base/kernel/abi.js";
 import { byteAt, putByte } from "./linear.js";
 
 /** Read position. */

@@ -1,4 +1,4 @@
-/** Twin of assembly/raft_entry.ts and its specification: encodes and decodes eraftpb.Entry. */
+/** Twin of assembly/store/raft_entry.ts and its specification: encodes and decodes eraftpb.Entry. */
 import {
   CORRUPT,
   ENTRY_BYTES,
@@ -17,8 +17,8 @@ import {
   MESSAGE_ENTRIES_TAG,
   OUT_FULL,
   SLICE_BYTES,
-} from "../../../src/kernel/abi.js";
-import type { LinearMemory } from "../../../src/kernel/arena.js";
+} from "../../../src/base/kernel/abi.js";
+import type { LinearMemory } from "../../../src/base/kernel/arena.js";
 import { copyBytes, fill, put, putByte, use, word } from "./linear.js";
 import {
   high,

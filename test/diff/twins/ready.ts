@@ -1,5 +1,5 @@
 /**
- * Twin of assembly/ready.ts and its specification: builds one WriteBatch from Readies, and groups
+ * Twin of assembly/store/ready.ts and its specification: builds one WriteBatch from Readies, and groups
  * messages by target store.
  */
 import { TWO_32 } from "../../../src/base/index.js";
@@ -37,8 +37,8 @@ import {
   WRITE_BATCH_DELETE_RANGE,
   WRITE_BATCH_HEADER,
   WRITE_BATCH_PUT,
-} from "../../../src/kernel/abi.js";
-import type { LinearMemory } from "../../../src/kernel/arena.js";
+} from "../../../src/base/kernel/abi.js";
+import type { LinearMemory } from "../../../src/base/kernel/arena.js";
 import { copyBytes, fill, put, putByte, putU32Be, use, word } from "./linear.js";
 import { varintSize, writeVarint } from "./protobuf.js";
 import { entrySize, u64Size, writeEntry, writeU64 } from "./raft_entry.js";

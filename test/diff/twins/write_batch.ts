@@ -1,4 +1,4 @@
-/** Twin of assembly/write_batch.ts: a WriteBatch representation from a table of changes. */
+/** Twin of assembly/engine/write_batch.ts: a WriteBatch representation from a table of changes. */
 import { compareBytes } from "../../../src/base/index.js";
 import {
   CORRUPT,
@@ -19,8 +19,8 @@ import {
   WRITE_ROW_SUFFIX_MAX,
   WRITE_ROW_VALUE_LENGTH,
   WRITE_ROW_VALUE_PTR,
-} from "../../../src/kernel/abi.js";
-import type { LinearMemory } from "../../../src/kernel/arena.js";
+} from "../../../src/base/kernel/abi.js";
+import type { LinearMemory } from "../../../src/base/kernel/arena.js";
 
 /** Bytes of `value` as a varint. */
 function varintLength(value: number): number {

@@ -13,7 +13,7 @@ import {
   type ReadState,
   ROLE_NAMES,
   type TraceEvent,
-} from "../../../src/raft/index.js";
+} from "../../../src/store/raft/index.js";
 import type { DataCase } from "../../support/datadriven.js";
 import { MemoryStorage } from "../../support/raft/memory_storage.js";
 import { TestPeer } from "../../support/raft/peer.js";

@@ -6,9 +6,9 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { backUp } from "../../../src/archive/snapshot/backup.js";
 import { Cluster } from "../../../src/testing/index.js";
-import { ProgressLine } from "../../../src/transfer/progress.js";
+import { backUp } from "../../../src/tools/backup/snapshot/backup.js";
+import { ProgressLine } from "../../../src/tools/import_export/progress.js";
 import { patientPd } from "../../support/pd/patient.js";
 import { tmpDir } from "../../support/tmp.js";
 

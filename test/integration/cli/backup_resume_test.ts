@@ -6,10 +6,10 @@ import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "n
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { backUp } from "../../../src/archive/snapshot/backup.js";
-import { type Manifest, verifiedBackup } from "../../../src/archive/snapshot/manifest.js";
 import { connect, TxnClient } from "../../../src/client/index.js";
-import { ProgressLine } from "../../../src/transfer/progress.js";
+import { backUp } from "../../../src/tools/backup/snapshot/backup.js";
+import { type Manifest, verifiedBackup } from "../../../src/tools/backup/snapshot/manifest.js";
+import { ProgressLine } from "../../../src/tools/import_export/progress.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { patientPd } from "../../support/pd/patient.js";
 import { tmpDir } from "../../support/tmp.js";

@@ -7,12 +7,12 @@
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { openEtcd } from "../../../src/archive/snapshot/etcd.js";
-import { verifiedBackup } from "../../../src/archive/snapshot/manifest.js";
 import { toHex, utf8 } from "../../../src/base/index.js";
 import { RawClient, TxnClient } from "../../../src/client/index.js";
-import { keyAppendTs, keyFromRaw } from "../../../src/codec/index.js";
+import { keyAppendTs, keyFromRaw } from "../../../src/format/codec/index.js";
 import type { Cluster } from "../../../src/testing/index.js";
+import { openEtcd } from "../../../src/tools/backup/snapshot/etcd.js";
+import { verifiedBackup } from "../../../src/tools/backup/snapshot/manifest.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { patientPd } from "../../support/pd/patient.js";
 import { startRutile } from "../../support/process/rutile_process.js";

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { readPemTexts } from "../../../src/tls/index.js";
+import { readPemTexts } from "../../../src/rpc/tls/index.js";
 import { Rutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
 

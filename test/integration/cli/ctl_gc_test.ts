@@ -2,7 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { LOGICAL_BITS } from "../../../src/base/index.js";
-import { fromBigInt } from "../../../src/pb/index.js";
+import { fromBigInt } from "../../../src/format/pb/index.js";
 import { type Ran, runCtl } from "../../support/client/ctl.js";
 import { startTestPd, type TestPd, testRegion, testStore } from "../../support/pd/embedded.js";
 

@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8 } from "../../../src/base/index.js";
+import { openEngine } from "../../../src/engine/index.js";
 import {
   composeTs,
   dataKey,
@@ -18,8 +19,7 @@ import {
   keyFromRaw,
   newWrite,
   WRITE_TYPE,
-} from "../../../src/codec/index.js";
-import { openEngine } from "../../../src/engine/index.js";
+} from "../../../src/format/codec/index.js";
 import { Cluster } from "../../../src/testing/index.js";
 import { QUICK } from "../../support/cluster_load.js";
 import { eventually } from "../../support/eventually.js";

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import type { Verdict } from "../../../src/pd/index.js";
-import { askHttp } from "../../../src/tls/index.js";
+import { askHttp } from "../../../src/rpc/tls/index.js";
 import { clientTls, TestAuthority } from "../../support/certificates.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { eventually } from "../../support/eventually.js";

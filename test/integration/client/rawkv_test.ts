@@ -1,7 +1,7 @@
 /** RawClient's operations against scripted stores: results, batching, regions, arguments. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { encodeBytes } from "../../../src/codec/index.js";
+import { encodeBytes } from "../../../src/format/codec/index.js";
 import { type ClientCluster, rejection, withCluster } from "../../support/client/cluster.js";
 
 const text = (bytes: Uint8Array | undefined): string | undefined =>

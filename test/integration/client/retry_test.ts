@@ -2,7 +2,7 @@
 import * as grpc from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { errorpb } from "../../../src/pb/index.js";
+import type { errorpb } from "../../../src/format/pb/index.js";
 import { type ClientCluster, rejection, withCluster } from "../../support/client/cluster.js";
 import { ScriptedStore } from "../../support/client/scripted_store.js";
 import { eventually } from "../../support/eventually.js";

@@ -8,9 +8,9 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { sleep } from "../../../src/base/timers/index.js";
 import { RawClient, type RawClientConfig } from "../../../src/client/index.js";
 import { PdClient } from "../../../src/pd_client/index.js";
-import { sleep } from "../../../src/timers/index.js";
 import { Cable } from "../../support/client/cable.js";
 import {
   type ClientCluster,

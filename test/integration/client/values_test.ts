@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import { toHex, utf8 } from "../../../src/base/index.js";
 import { type Client, connect, open } from "../../../src/open/index.js";
-import type { KeysJson, ValueJson } from "../../../src/page/web/types.js";
+import type { KeysJson, ValueJson } from "../../../src/pd/dashboard/web/types.js";
 import { PATIENT } from "../../support/client/cluster.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { STORED_VALUES } from "../../support/client/values.js";

@@ -9,7 +9,7 @@ import { Client, credentials } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { librocksdbPresent } from "../../../src/engine/index.js";
-import { fromBigInt, toBigInt } from "../../../src/pb/index.js";
+import { fromBigInt, toBigInt } from "../../../src/format/pb/index.js";
 import { NO_DEADLINES } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { EventFeedCall } from "../../support/feed/calls.js";

@@ -6,7 +6,7 @@
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { KERNEL_NAMES, type KernelName } from "../../../src/kernel/index.js";
+import { KERNEL_NAMES, type KernelName } from "../../../src/base/kernel/index.js";
 import { Cluster } from "../../../src/testing/index.js";
 import { NO_DEADLINES } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";

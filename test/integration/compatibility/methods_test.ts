@@ -1,6 +1,6 @@
 /**
- * The table of methods in docs/reference/compatibility.md against a running node: a method is listed as served if and only
- * if the node does not answer UNIMPLEMENTED. Every method of every listed service is asked.
+ * The table of methods in docs/reference/compatibility.md against a running node: a method is listed as served if
+ * and only if the node does not answer UNIMPLEMENTED. Every method of every listed service is asked.
  * @full
  * @seconds 25
  * @waits
@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { Client, credentials, Metadata, status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { methodsOf, type ServiceName } from "../../../src/pb/index.js";
+import { methodsOf, type ServiceName } from "../../../src/format/pb/index.js";
 import { ROOT } from "../../support/interop.js";
 import { startRutile } from "../../support/process/rutile_process.js";
 

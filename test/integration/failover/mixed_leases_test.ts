@@ -11,7 +11,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Cluster } from "../../../bench/failover/support/cluster.js";
 import { utf8 } from "../../../src/base/index.js";
-import { type kvrpcpb, methodInfo } from "../../../src/pb/index.js";
+import { type kvrpcpb, methodInfo } from "../../../src/format/pb/index.js";
 import { callUnary, type LocatedRegion, openChannel } from "../../../src/pd_client/index.js";
 import { type Host, LIMIT_MS, type Program, THIS_PROGRAM } from "../../support/procedures/host.js";
 import { programOf } from "../../support/procedures/old_builds.js";

@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Meetings } from "../../../src/membership/meetings.js";
-import type { Call } from "../../../src/membership/ports.js";
+import { Meetings } from "../../../src/pd/membership/meetings.js";
+import type { Call } from "../../../src/pd/membership/ports.js";
 
 import { eventually } from "../../support/eventually.js";
 

@@ -8,12 +8,17 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, NULL_LOGGER, utf8 } from "../../../src/base/index.js";
-import { readDatabase, readMembers } from "../../../src/membership/etcd/database.js";
-import { databaseIn, freeAddress, OwnMember, tend } from "../../../src/membership/etcd/member.js";
-import { askPeer } from "../../../src/membership/etcd/peer.js";
-import { findEtcd } from "../../../src/membership/etcd/program.js";
+import { etcdserverpb, type MethodInfo, methodInfo } from "../../../src/format/pb/index.js";
 import { REAL_CLOCK } from "../../../src/node/index.js";
-import { etcdserverpb, type MethodInfo, methodInfo } from "../../../src/pb/index.js";
+import { readDatabase, readMembers } from "../../../src/pd/membership/etcd/database.js";
+import {
+  databaseIn,
+  freeAddress,
+  OwnMember,
+  tend,
+} from "../../../src/pd/membership/etcd/member.js";
+import { askPeer } from "../../../src/pd/membership/etcd/peer.js";
+import { findEtcd } from "../../../src/pd/membership/etcd/program.js";
 import { callUnary, openChannel } from "../../../src/pd_client/index.js";
 import { eventually } from "../../support/eventually.js";
 import { etcdPresent } from "../../support/hosts/machines.js";

@@ -10,7 +10,7 @@ import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { DAY_MS } from "../../../src/base/index.js";
-import { tsPhysical } from "../../../src/codec/index.js";
+import { tsPhysical } from "../../../src/format/codec/index.js";
 import { eventually } from "../../support/eventually.js";
 import { etcdPresent, type Machine, sameLine } from "../../support/hosts/machines.js";
 import { Story } from "../../support/hosts/story.js";

@@ -12,7 +12,7 @@ import { Locks } from "../../../src/client/locks/locks.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
 import { WINDOW_CALLS } from "../../../src/client/txn/order/window.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
-import { tsPhysical } from "../../../src/codec/index.js";
+import { tsPhysical } from "../../../src/format/codec/index.js";
 import { type Client, connect, open } from "../../../src/open/index.js";
 import { NO_DEADLINES, PATIENT, rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";

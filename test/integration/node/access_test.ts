@@ -8,7 +8,7 @@ import { createHash } from "node:crypto";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { RawClient, type TlsOptions, TxnClient } from "../../../src/client/index.js";
-import { askHttp } from "../../../src/tls/index.js";
+import { askHttp } from "../../../src/rpc/tls/index.js";
 import { clientTls, TestAuthority } from "../../support/certificates.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { eventually } from "../../support/eventually.js";

@@ -7,10 +7,10 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { concatBytes, EMPTY_BYTES, utf8, utf8Decode } from "../../../src/base/index.js";
 import { TxnClient } from "../../../src/client/index.js";
-import { composeTs, keyFromRaw, TS_MAX } from "../../../src/codec/index.js";
-import { fromBigInt, kvrpcpb, type MethodInfo, methodInfo } from "../../../src/pb/index.js";
+import { composeTs, keyFromRaw, TS_MAX } from "../../../src/format/codec/index.js";
+import { fromBigInt, kvrpcpb, type MethodInfo, methodInfo } from "../../../src/format/pb/index.js";
 import { callUnary, openChannel } from "../../../src/pd_client/index.js";
-import { askHttp } from "../../../src/tls/index.js";
+import { askHttp } from "../../../src/rpc/tls/index.js";
 import { clientTls, TestAuthority } from "../../support/certificates.js";
 import { startRutile } from "../../support/process/rutile_process.js";
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../../src/client/index.js";
-import { askHttp, commonNames } from "../../../src/tls/index.js";
+import { askHttp, commonNames } from "../../../src/rpc/tls/index.js";
 import { clientTls, type IssuedFiles } from "../../support/certificates.js";
 import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
 import { hasProgram, requires } from "../../support/requires.js";

@@ -9,7 +9,7 @@ import { type AddressInfo, connect as connectTcp, createServer } from "node:net"
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../../src/client/index.js";
-import { askHttp, socketAddress } from "../../../src/tls/index.js";
+import { askHttp, socketAddress } from "../../../src/rpc/tls/index.js";
 import { clientTls, TestAuthority } from "../../support/certificates.js";
 import { eventually } from "../../support/eventually.js";
 import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";

@@ -4,7 +4,7 @@ import * as assert from "uvu/assert";
 import { UserProgram } from "../../support/open/program.js";
 
 test("the gate closes after the load that is under way", async () => {
-  const source = new URL("../../../src/host/index.js", import.meta.url);
+  const source = new URL("../../../src/base/os/index.js", import.meta.url);
   const thread = `
     const { parentPort, workerData: words } = require("node:worker_threads");
     import("${source}").then(({ throughExitGate }) => {

@@ -12,7 +12,11 @@ import * as assert from "uvu/assert";
 import { toHex, utf8Decode } from "../../../src/base/index.js";
 import { connect } from "../../../src/client/index.js";
 import { librocksdbPresent } from "../../../src/engine/index.js";
-import { FORMATS, type FormatName, formatOf } from "../../../src/transfer/format/index.js";
+import {
+  FORMATS,
+  type FormatName,
+  formatOf,
+} from "../../../src/tools/import_export/format/index.js";
 import { startRutile } from "../../support/process/rutile_process.js";
 import { requires } from "../../support/requires.js";
 import { tmpDir } from "../../support/tmp.js";

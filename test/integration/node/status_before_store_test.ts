@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { loadConfig } from "../../../src/base/config/index.js";
 import { NULL_LOGGER } from "../../../src/base/index.js";
-import { loadConfig } from "../../../src/config/index.js";
 import { memberEnvironment, type RootLogger, startTikvNode } from "../../../src/node/index.js";
 
 /** Returns a server on a free port that hangs up on everybody, and its address. */

@@ -6,7 +6,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8, utf8Decode } from "../../../src/base/index.js";
-import { fromBigInt, kvrpcpb, toBigInt } from "../../../src/pb/index.js";
+import { fromBigInt, kvrpcpb, toBigInt } from "../../../src/format/pb/index.js";
 import { eventually } from "../../support/eventually.js";
 import type { MetricsPage } from "../../support/metrics/page.js";
 import { BatchClient, unary } from "../../support/store/tikv_server.js";

@@ -13,10 +13,10 @@ import {
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { directoryIdentity, readCard, socketPath } from "../../../src/door/card.js";
 import { lockOnWindows } from "../../../src/engine/directory/windows.js";
 import { isNotedUnlocked } from "../../../src/engine/locks/unlocked_note.js";
 import { open } from "../../../src/open/index.js";
+import { directoryIdentity, readCard, socketPath } from "../../../src/rpc/ipc/card.js";
 import { rejection } from "../../support/client/cluster.js";
 import { tmpDir } from "../../support/tmp.js";
 import { ROOT } from "../../tidy/sources.js";

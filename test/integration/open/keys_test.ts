@@ -9,7 +9,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { fromHex, toHex, utf8 } from "../../../src/base/index.js";
 import type { KeyLike } from "../../../src/client/index.js";
-import { textOrHex } from "../../../src/codec/index.js";
+import { textOrHex } from "../../../src/format/codec/index.js";
 import { type Client, connect, open } from "../../../src/open/index.js";
 import type {
   FromStores,
@@ -19,7 +19,7 @@ import type {
   RegionsJson,
   SlowJson,
   TxnJson,
-} from "../../../src/page/web/types.js";
+} from "../../../src/pd/dashboard/web/types.js";
 import type { Cluster } from "../../../src/testing/index.js";
 import { VERBS } from "../../../src/testing/verbs.js";
 import { PATIENT } from "../../support/client/cluster.js";

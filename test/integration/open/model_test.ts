@@ -10,7 +10,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
 import { connectTxnAdmin, keyModeOf } from "../../../src/client/internal.js";
-import { encodeArrayKey } from "../../../src/codec/index.js";
+import { encodeArrayKey } from "../../../src/format/codec/index.js";
 import { type Client, open } from "../../../src/open/index.js";
 import { PATIENT } from "../../support/client/cluster.js";
 import { librocksdbLoads } from "../../support/engine/librocksdb.js";

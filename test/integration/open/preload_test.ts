@@ -47,7 +47,7 @@ test("all threads start in one place", () => {
   const starting = readdirSync(join(ROOT, "src"), { recursive: true, encoding: "utf8" }).filter(
     (name) => name.endsWith(".ts") && readFileSync(join(ROOT, "src", name)).includes("new Worker("),
   );
-  assert.equal(starting, ["host/worker.ts"]);
+  assert.equal(starting, ["base/os/worker.ts"]);
 });
 
 test.run();

@@ -138,22 +138,23 @@ once("a program that opens only URLs loads no server code", async () => {
     // The joined files name each module that they hold in a comment.
     const folders = urls
       .filter((url) => url.includes("/app/"))
-      .flatMap((url) => [...readFileSync(new URL(url), "utf8").matchAll(/^\/\/ \S*src\/(\w+)/gm)])
+      .flatMap((url) => [
+        ...readFileSync(new URL(url), "utf8").matchAll(
+          /^\/\/ \S*src\/((?:(?:format|rpc)\/)?\w+)/gm,
+        ),
+      ])
       .map(([, folder]) => folder);
     assert.equal([...new Set(folders)].sort(), [
       "base",
       "client",
-      "codec",
-      "grpc",
-      "host",
-      "kernel",
-      "link",
+      "format/codec",
+      "format/pb",
+      "format/region",
       "open",
-      "pb",
       "pd_client",
-      "region",
-      "timers",
-      "tls",
+      "rpc/grpc",
+      "rpc/link",
+      "rpc/tls",
     ]);
     assert.equal(
       urls.filter((url) => /node_modules\/(koffi|pino|prom-client|rocksdb)\//.test(url)),

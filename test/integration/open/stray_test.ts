@@ -11,7 +11,7 @@ import * as assert from "uvu/assert";
 import { EMPTY_BYTES } from "../../../src/base/index.js";
 import { DataDir } from "../../../src/cli/directory/data_dir.js";
 import { type Client, open } from "../../../src/open/index.js";
-import { ClientKeyReader } from "../../../src/page/keys.js";
+import { ClientKeyReader } from "../../../src/pd/dashboard/keys.js";
 import { PATIENT } from "../../support/client/cluster.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { eventually } from "../../support/eventually.js";

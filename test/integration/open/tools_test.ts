@@ -8,7 +8,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex, utf8 } from "../../../src/base/index.js";
 import { type Client, connect, open } from "../../../src/open/index.js";
-import type { KeysJson, ValueJson } from "../../../src/page/web/types.js";
+import type { KeysJson, ValueJson } from "../../../src/pd/dashboard/web/types.js";
 import { PATIENT, rejection } from "../../support/client/cluster.js";
 import { type Ran, runCtl } from "../../support/client/ctl.js";
 import { eventually } from "../../support/eventually.js";

@@ -2,7 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { BUILD_ID, understands, utf8 } from "../../../src/base/index.js";
-import { toSafeNumber } from "../../../src/pb/index.js";
+import { toSafeNumber } from "../../../src/format/pb/index.js";
 import { keyPath } from "../../../src/pd/storage/index.js";
 import { eventually } from "../../support/eventually.js";
 import { type TestPd, testStore, withPdOnDisk } from "../../support/pd/embedded.js";

@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
-import { toBigInt } from "../../../src/pb/index.js";
+import { toBigInt } from "../../../src/format/pb/index.js";
 import { TTL_NEVER } from "../../../src/pd/gc/index.js";
 import { engineKv, loadClusterId, restoredTsChange } from "../../../src/pd/storage/index.js";
 import { openDiskEngine } from "../../support/engine/harness.js";

@@ -7,7 +7,7 @@ import { type ServiceError, status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
-import { fromBigInt, fromSignedBigInt, type pdpb, toBigInt } from "../../../src/pb/index.js";
+import { fromBigInt, fromSignedBigInt, type pdpb, toBigInt } from "../../../src/format/pb/index.js";
 import {
   type PdTestClient,
   startTestPd,

@@ -11,7 +11,7 @@ import {
   methodsOf,
   pdpb,
   toBigInt,
-} from "../../../src/pb/index.js";
+} from "../../../src/format/pb/index.js";
 import { u64MapEntries } from "../../support/pb.js";
 import {
   collect,

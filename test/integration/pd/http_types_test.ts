@@ -1,7 +1,7 @@
 /** Every answer of the HTTP API has the form that PD's own Go types give it. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { defaultsOf, PD_FIELDS } from "../../../src/config/index.js";
+import { defaultsOf, PD_FIELDS } from "../../../src/base/config/index.js";
 import { pdConfigJson } from "../../../src/node/effective_config.js";
 import { V1_ROUTES } from "../../../src/pd/server/http/api.js";
 import { KEYSPACE_ROUTES } from "../../../src/pd/server/http/keyspaces.js";

@@ -2,7 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
-import { keyspacepb, pdpb } from "../../../src/pb/index.js";
+import { keyspacepb, pdpb } from "../../../src/format/pb/index.js";
 import { type TestPd, withPdOnDisk } from "../../support/pd/embedded.js";
 import { type AnyJson, ask, mustAsk } from "../../support/pd/http.js";
 

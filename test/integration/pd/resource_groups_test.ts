@@ -6,7 +6,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
-import { fromBigInt, resource_manager as rm, toBigInt } from "../../../src/pb/index.js";
+import { fromBigInt, resource_manager as rm, toBigInt } from "../../../src/format/pb/index.js";
 import { eventually } from "../../support/eventually.js";
 import {
   collect,

@@ -9,7 +9,7 @@ import { once } from "node:events";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { HOUR_MS } from "../../../src/base/index.js";
-import { toBigInt } from "../../../src/pb/index.js";
+import { toBigInt } from "../../../src/format/pb/index.js";
 import { eventually } from "../../support/eventually.js";
 import { startTestPd, testRegion, testStore, tsOf } from "../../support/pd/embedded.js";
 import { type PdProcess, spawnPd } from "../../support/pd/process.js";

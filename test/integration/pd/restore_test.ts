@@ -1,9 +1,9 @@
 /** What BR and Lightning ask of PD's HTTP API during a restore, and what a failed one leaves behind. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { httpNeed } from "../../../src/access/needs.js";
-import { onEverything } from "../../../src/access/rules.js";
 import { LOGICAL_BITS } from "../../../src/base/index.js";
+import { httpNeed } from "../../../src/rpc/access/needs.js";
+import { onEverything } from "../../../src/rpc/access/rules.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { eventually } from "../../support/eventually.js";
 import { ElectedPds } from "../../support/pd/elected.js";

@@ -2,8 +2,8 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { pdpb } from "../../../src/format/pb/index.js";
 import { PromMetrics } from "../../../src/node/metrics/registry.js";
-import { pdpb } from "../../../src/pb/index.js";
 import { eventually } from "../../support/eventually.js";
 import {
   PdTestClient,

@@ -1,7 +1,7 @@
 /** A store that left the cluster for good: what it and others are told. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { metapb, pdpb, toBigInt } from "../../../src/pb/index.js";
+import { metapb, pdpb, toBigInt } from "../../../src/format/pb/index.js";
 import { engineKv, keyPath } from "../../../src/pd/storage/index.js";
 import { openDiskEngine } from "../../support/engine/harness.js";
 import { startBootstrapped, startTestPd, testStore } from "../../support/pd/embedded.js";

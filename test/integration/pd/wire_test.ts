@@ -6,7 +6,7 @@
 import { connect } from "node:net";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { pdpb, toBigInt } from "../../../src/pb/index.js";
+import { pdpb, toBigInt } from "../../../src/format/pb/index.js";
 import {
   FLAG,
   FRAME,

@@ -11,8 +11,8 @@ import { gzipSync } from "node:zlib";
 import { Metadata, status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { DirectCall, frameOf } from "../../../src/grpc/index.js";
 import { openChannel } from "../../../src/pd_client/index.js";
+import { DirectCall, frameOf } from "../../../src/rpc/grpc/index.js";
 
 type Serve = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;
 

@@ -3,10 +3,10 @@
 import * as grpc from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { fromBigInt, pdpb, toBigInt, toNumber } from "../../../src/pb/index.js";
+import { fromBigInt, pdpb, toBigInt, toNumber } from "../../../src/format/pb/index.js";
+import type { PdReply, RegionReport } from "../../../src/format/region/index.js";
 import { PdClient, type PdClientConfig } from "../../../src/pd_client/index.js";
-import type { PdPort, SchedulePort } from "../../../src/raftstore/index.js";
-import type { PdReply, RegionReport } from "../../../src/region/index.js";
+import type { PdPort, SchedulePort } from "../../../src/store/raftstore/index.js";
 import { Cable } from "../../support/client/cable.js";
 import { FakeCluster } from "../../support/client/fake_cluster.js";
 import { ScriptedPd } from "../../support/client/scripted_pd.js";

@@ -8,8 +8,8 @@
  */
 import * as assert from "uvu/assert";
 import { removeFailedStores } from "../../../src/cli/ctl/unsafe.js";
-import { PEER_ROLE } from "../../../src/region/index.js";
-import { askPd } from "../../../src/transfer/pd_http.js";
+import { PEER_ROLE } from "../../../src/format/region/index.js";
+import { askPd } from "../../../src/tools/import_export/pd_http.js";
 import type { Host } from "../../support/procedures/host.js";
 import { proceduresOn } from "../../support/procedures/procedure.js";
 import { Site, until } from "../../support/procedures/site.js";

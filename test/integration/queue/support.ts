@@ -1,6 +1,6 @@
 /** What the tests of queues share. */
 import { isDeepStrictEqual } from "node:util";
-import { tsPhysical } from "../../../src/codec/index.js";
+import { tsPhysical } from "../../../src/format/codec/index.js";
 import {
   type Client,
   type ClientError,

@@ -10,7 +10,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { LOGICAL_BITS } from "../../../src/base/index.js";
 import { connect, open, WatchTooOldError } from "../../../src/open/index.js";
-import { CheckLeaderClient } from "../../../src/server/check_leader.js";
+import { CheckLeaderClient } from "../../../src/store/server/check_leader.js";
 import { NO_DEADLINES, PATIENT, rejection, withCluster } from "../../support/client/cluster.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { eventually } from "../../support/eventually.js";

@@ -6,10 +6,10 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { nextKey } from "../../../src/base/index.js";
-import { handleOf } from "../../../src/copr/datum/table_key.js";
-import { coprocessor } from "../../../src/pb/index.js";
-import { tipb } from "../../../src/pb/tipb/index.js";
-import { REQUEST } from "../../../src/storage/index.js";
+import { coprocessor } from "../../../src/format/pb/index.js";
+import { tipb } from "../../../src/format/pb/tipb/index.js";
+import { handleOf } from "../../../src/store/copr/datum/table_key.js";
+import { REQUEST } from "../../../src/store/storage/index.js";
 import { encodeI64 } from "../../support/copr/i64.js";
 import { INT, rowKey, tableOf, tableScan } from "../../support/copr/plans.js";
 import { type Served, startServed } from "../../support/store/tikv_server.js";

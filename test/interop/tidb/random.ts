@@ -1,6 +1,6 @@
 /**
- * Runs any number of random tables and queries under the laws of the relay; see docs/internals/contributing.md. Each block of
- * seeds gets a line in a ledger. The same command goes on where it has stopped.
+ * Runs any number of random tables and queries under the laws of the relay; see docs/internals/contributing.md. Each
+ * block of seeds gets a line in a ledger. The same command goes on where it has stopped.
  */
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";

@@ -1,7 +1,7 @@
 /** A target in memory, which lists like S3 or like a folder, and whose rights can be taken away. */
-import { storageFailure } from "../../../src/external_storage/errors.js";
-import type { BackupPlace } from "../../../src/external_storage/index.js";
-import { sealed } from "../../../src/external_storage/sealed.js";
+import { storageFailure } from "../../../src/engine/external_storage/errors.js";
+import type { BackupPlace } from "../../../src/engine/external_storage/index.js";
+import { sealed } from "../../../src/engine/external_storage/sealed.js";
 
 export type Rights = "all" | "no deletes" | "reads" | "none";
 type Verb = "read" | "write" | "remove";

@@ -1,14 +1,15 @@
 /** Faults to put into production's code, which the laws must find. Each returns what takes it out again. */
-import { BaseKeeper } from "../../../src/archive/continuous/bases.js";
-import { BaseState } from "../../../src/archive/continuous/rules/base_state.js";
-import { LogState } from "../../../src/archive/continuous/rules/log_state.js";
-import { LogWriter } from "../../../src/archive/continuous/writer.js";
-import { SegmentBuilder } from "../../../src/archive/log/segment.js";
-import { LogTarget } from "../../../src/archive/log/target.js";
+
 import { NULL_LOGGER } from "../../../src/base/index.js";
 import { BackupAlarm } from "../../../src/node/continuous_backup/alarm.js";
 import { ContinuousBackup } from "../../../src/node/continuous_backup/supervisor.js";
 import { BackupLedger } from "../../../src/pd/server/backup/ledger.js";
+import { BaseKeeper } from "../../../src/tools/backup/continuous/bases.js";
+import { BaseState } from "../../../src/tools/backup/continuous/rules/base_state.js";
+import { LogState } from "../../../src/tools/backup/continuous/rules/log_state.js";
+import { LogWriter } from "../../../src/tools/backup/continuous/writer.js";
+import { SegmentBuilder } from "../../../src/tools/backup/log/segment.js";
+import { LogTarget } from "../../../src/tools/backup/log/target.js";
 import { type Method, plant, withArgs } from "../plant.js";
 
 const nothing = (): Method => async () => undefined;

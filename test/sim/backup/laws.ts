@@ -7,10 +7,10 @@
  * 4. No writer takes away a moment that is within the retention.
  */
 import { isDeepStrictEqual } from "node:util";
-import { foldersOf } from "../../../src/archive/log/generations.js";
-import type { GenerationSpan } from "../../../src/archive/restore/overview.js";
 import { ToolError } from "../../../src/base/index.js";
-import { composeTs } from "../../../src/codec/index.js";
+import { composeTs } from "../../../src/format/codec/index.js";
+import { foldersOf } from "../../../src/tools/backup/log/generations.js";
+import type { GenerationSpan } from "../../../src/tools/backup/restore/overview.js";
 import type { Bucket } from "./bucket.js";
 import { type Restored, restoredFrom, statusOf } from "./reader.js";
 import type { Run, World } from "./run.js";

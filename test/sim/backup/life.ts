@@ -1,8 +1,9 @@
 /** The life of a continuous backup: what people and machines do to it, drawn from a seed. laws.ts judges each step. */
-import { msBetween } from "../../../src/archive/continuous/rules/base_times.js";
-import { filesOf } from "../../../src/archive/log/generations.js";
-import { recordText } from "../../../src/archive/log/record.js";
+
 import { HOUR_MS, NULL_LOGGER, Prng, ToolError } from "../../../src/base/index.js";
+import { msBetween } from "../../../src/tools/backup/continuous/rules/base_times.js";
+import { filesOf } from "../../../src/tools/backup/log/generations.js";
+import { recordText } from "../../../src/tools/backup/log/record.js";
 import { Bucket } from "./bucket.js";
 import { checkToldOrSafe, must, Witness } from "./laws.js";
 import { restoredFrom } from "./reader.js";

@@ -1,14 +1,15 @@
 /** Reads a target as `backup status` and `restore` do. */
+
+import { ToolError, utf8Decode } from "../../../src/base/index.js";
+import { type BackupPlace, textIn } from "../../../src/engine/external_storage/index.js";
 import {
   continuousAt,
   type Overview,
   overviewOf,
   type RestorePoint,
   restorePoint,
-} from "../../../src/archive/index.js";
-import { eachLogged } from "../../../src/archive/restore/point.js";
-import { ToolError, utf8Decode } from "../../../src/base/index.js";
-import { type BackupPlace, textIn } from "../../../src/external_storage/index.js";
+} from "../../../src/tools/backup/index.js";
+import { eachLogged } from "../../../src/tools/backup/restore/point.js";
 import { apply, type Pairs } from "./store.js";
 
 export interface Restored {

@@ -1,13 +1,14 @@
 /** One run of a program: production's supervisor, writer and ledger, on a model store and a target in memory. */
-import type { ContinuousPlan } from "../../../src/archive/continuous/plan.js";
-import { SourceAway } from "../../../src/archive/continuous/source.js";
-import { LogWriter } from "../../../src/archive/continuous/writer.js";
+
 import { type Logger, NULL_LOGGER, type Prng } from "../../../src/base/index.js";
 import {
   ContinuousBackup,
   type SupervisorDeps,
 } from "../../../src/node/continuous_backup/supervisor.js";
 import type { BackupLedger } from "../../../src/pd/server/backup/ledger.js";
+import type { ContinuousPlan } from "../../../src/tools/backup/continuous/plan.js";
+import { SourceAway } from "../../../src/tools/backup/continuous/source.js";
+import { LogWriter } from "../../../src/tools/backup/continuous/writer.js";
 import type { Bucket } from "./bucket.js";
 import { modelSource } from "./source.js";
 import type { Store } from "./store.js";

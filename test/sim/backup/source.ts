@@ -1,7 +1,11 @@
 /** A model store as the writer sees it. A base is written in pieces, and goes on after an interruption. */
-import type { Source, Tail } from "../../../src/archive/continuous/source.js";
-import { recordText } from "../../../src/archive/log/record.js";
-import { packChanges } from "../../../src/archive/log/segment.js";
+
+import { assert, ToolError, utf8 } from "../../../src/base/index.js";
+import { type BackupPlace, textIn } from "../../../src/engine/external_storage/index.js";
+import type { BackupLedger } from "../../../src/pd/server/backup/ledger.js";
+import type { Source, Tail } from "../../../src/tools/backup/continuous/source.js";
+import { recordText } from "../../../src/tools/backup/log/record.js";
+import { packChanges } from "../../../src/tools/backup/log/segment.js";
 import {
   type BackupFile,
   MANIFEST_NAME,
@@ -9,11 +13,8 @@ import {
   readManifest,
   sha256Of,
   writeManifest,
-} from "../../../src/archive/snapshot/manifest.js";
-import type { PdState } from "../../../src/archive/snapshot/pd_state.js";
-import { assert, ToolError, utf8 } from "../../../src/base/index.js";
-import { type BackupPlace, textIn } from "../../../src/external_storage/index.js";
-import type { BackupLedger } from "../../../src/pd/server/backup/ledger.js";
+} from "../../../src/tools/backup/snapshot/manifest.js";
+import type { PdState } from "../../../src/tools/backup/snapshot/pd_state.js";
 import type { Store } from "./store.js";
 
 const PART = { kind: "txn", cf: "", keyspace: "" } as const;

@@ -1,6 +1,7 @@
 /** A model of a store's directory: all versions of its keys, its GC, its clock, and the records of its PD. */
 import { HOUR_MS, type Logger } from "../../../src/base/index.js";
-import { composeTs, tsPhysical } from "../../../src/codec/index.js";
+import { composeTs, tsPhysical } from "../../../src/format/codec/index.js";
+import { BACKUP_SERVICE_ID } from "../../../src/format/region/index.js";
 import {
   BackupLedger,
   type BackupRunner,
@@ -8,7 +9,6 @@ import {
 } from "../../../src/pd/server/backup/ledger.js";
 import type { KvChange } from "../../../src/pd/storage/index.js";
 import { PACE_AHEAD } from "../../../src/pd/tso/physical_clock.js";
-import { BACKUP_SERVICE_ID } from "../../../src/region/index.js";
 import type { Time } from "./time.js";
 
 const EPOCH_MS = Date.UTC(2026, 0);

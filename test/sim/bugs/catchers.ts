@@ -47,13 +47,13 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
   ...inFile("integration/pd/election/lost_data", {
     empty_etcd_founds_cluster: "no PD founds a cluster in an emptied etcd",
   }),
-  ...inFile("integration/server/feed/raw", {
+  ...inFile("integration/store/server/feed/raw", {
     ttl_pass_takes_history: "from the first subscription on",
   }),
-  ...inFile("integration/server/feed/watch", {
+  ...inFile("integration/store/server/feed/watch", {
     watch_ignores_gc: "a checkpoint that GC has passed",
   }),
-  ...inFile("unit/raftstore/log/sole", {
+  ...inFile("unit/store/raftstore/log/sole", {
     unapplied_entry_omitted: "an entry that is not applied in its round",
   }),
   ...inFile("unit/pd/old_copy", {
@@ -64,7 +64,7 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
   ...inFile("unit/pd/schedule/checkers", {
     joint_state_for_ever: "a joint state that demotes the leader, while",
   }),
-  ...inFile("unit/raft/paper", {
+  ...inFile("unit/store/raft/paper", {
     commit_old_term: "§5.4.2 only entries of the own term are committed by counting",
     read_before_commit_in_term: "§8 a new leader appends an empty entry",
     read_index_without_quorum: "§8 a read waits for a commit of the term",
@@ -72,20 +72,20 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     truncate_on_append: "§5.3 conflicting entries are removed",
     two_changes_in_flight: "change of members: one at a time",
   }),
-  ...inFile("unit/raftstore/apply/delegate", {
+  ...inFile("unit/store/raftstore/apply/delegate", {
     lost_proposal_acknowledged: "callbacks: another term at the index",
     stale_epoch_applied: "a write for another version is refused",
   }),
-  ...inFile("unit/raftstore/apply/exec_conf_change", {
+  ...inFile("unit/store/raftstore/apply/exec_conf_change", {
     stale_admin_applied: "a refused change answers, changes nothing",
   }),
-  ...inFile("unit/raftstore/bootstrap", {
+  ...inFile("unit/store/raftstore/bootstrap", {
     old_store_registers: "a directory of an earlier generation",
   }),
-  ...inFile("unit/raftstore/capabilities", {
+  ...inFile("unit/store/raftstore/capabilities", {
     merge_beside_old_store: "no merge or flashback enters a log beside an old store",
   }),
-  ...inFile("unit/raftstore/liveness/failover", {
+  ...inFile("unit/store/raftstore/liveness/failover", {
     all_stalled_are_gone: "a leader whose disk hangs",
     stalled_store_is_alive: "a leader whose disk hangs",
     cut_off_leader_stays: "a leader that is cut off answers its writes",
@@ -98,15 +98,19 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     rivals_split_vote: "a leader whose store dies",
     transfer_waits_for_gone_store: "a transfer to a store that goes",
   }),
-  ...inFile("unit/raftstore/liveness/neighbour", {
+  ...inFile("unit/store/raftstore/liveness/neighbour", {
     late_beat_is_a_restart: "no lease from before a lapse",
     shorter_timeout_holds: "no lease from before a lapse",
     support_counts_from_answer: "no lease from before a lapse",
     support_ends_a_tick_early: "no lease from before a lapse",
     support_without_margin: "no lease from before a lapse",
   }),
-  ...inFile("unit/raftstore/watchdog/watchdog", { pause_is_a_stall: "pauses of the process" }),
-  ...inFile("unit/storage/handover", { leaving_store_takes_leaders: "leaders refuse to transfer" }),
+  ...inFile("unit/store/raftstore/watchdog/watchdog", {
+    pause_is_a_stall: "pauses of the process",
+  }),
+  ...inFile("unit/store/storage/handover", {
+    leaving_store_takes_leaders: "leaders refuse to transfer",
+  }),
   ...inFile("unit/pd/election/gap", {
     deaf_pd_renews: "a leader that hears nothing does not renew",
   }),
@@ -117,24 +121,24 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     late_renewal_counts: "copies of what takes and renews the lease",
     renewal_dated_too_early: "a renewal that shows late",
   }),
-  ...inFile("unit/raftstore/marks", {
+  ...inFile("unit/store/raftstore/marks", {
     lost_log_unnoticed: "a replica that has forgotten entries ends its store",
     split_takes_any_id: "a split is refused for the id of a region",
   }),
-  ...inFile("unit/raftstore/merge/merge", {
+  ...inFile("unit/store/raftstore/merge/merge", {
     merge_without_catch_up: "a source replica that lags gets the rest of its log",
   }),
-  ...inFile("unit/raftstore/peer/txn_hooks", {
+  ...inFile("unit/store/raftstore/peer/txn_hooks", {
     kept_locks_behind_prewrites: "split: writes of the same turn stand in the log",
   }),
-  ...inFile("unit/raftstore/recovery", {
+  ...inFile("unit/store/raftstore/recovery", {
     recovery_drops_the_tail: "a survivor offers and applies an acknowledged write",
   }),
-  ...inFile("unit/raftstore/replication", {
+  ...inFile("unit/store/raftstore/replication", {
     lease_of_old_term: "a new leader serves no read by its lease",
     vote_not_persisted: "a store that lost power after its vote",
   }),
-  ...inFile("unit/raftstore/snapshot/cluster", {
+  ...inFile("unit/store/raftstore/snapshot/cluster", {
     unowned_data_deleted: "a crash in a snapshot does not delete data",
     snapshot_overlaps: "a snapshot from before a split does not replace",
   }),
@@ -142,27 +146,27 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     made_up_absence: "reads show their snapshot, with caches of 0 bytes",
     page_lacks_later_writes: "reads show their snapshot, with caches of 1048576 bytes",
   }),
-  ...inFile("unit/storage/cold_reads", {
+  ...inFile("unit/store/storage/cold_reads", {
     max_ts_after_fetch: "a read that has waited shows the data",
     rules_rerun_after_handover: "a command that has waited sees the locks",
     rules_rerun_in_another_term: "a command that has waited through a change of leader",
     swap_takes_term_after_fetch: "a swap that has waited is refused",
   }),
-  ...inFile("unit/storage/raw/versions", {
+  ...inFile("unit/store/storage/raw/versions", {
     swap_reads_across_terms: "a swap is refused if the term changed",
     timestamps_outlive_the_second: "a write gets a timestamp of its own second",
     ttl_pass_takes_transactions: "the TTL pass leaves the long values",
     versions_overtake: "a delete does not overtake a long batch",
     version_without_term: "a write is refused if another store has led",
   }),
-  ...inFile("unit/storage/txn/scheduler", {
+  ...inFile("unit/store/storage/txn/scheduler", {
     latches_not_held: "commands that share a key run one after the other",
     max_ts_of_leader_not_synced: "async commit and 1PC wait until max_ts covers",
   }),
-  ...inFile("unit/txn/check_secondary_locks", {
+  ...inFile("unit/store/txn/check_secondary_locks", {
     missing_secondary_not_rolled_back: "no lock, none: protected rollback",
   }),
-  ...inFile("unit/txn/prewrite_check", {
+  ...inFile("unit/store/txn/prewrite_check", {
     rolled_back_commits: "commit_ts == start_ts and Rollback or flag R",
   }),
 ]);

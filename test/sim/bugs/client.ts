@@ -24,7 +24,7 @@ export const CLIENT_BUGS: readonly Bug[] = [
   {
     name: "closed_write_proposed",
     what: "a leader proposes an attempt at a raw write that was closed",
-    file: "src/raftstore/fsm/propose.ts",
+    file: "src/store/raftstore/fsm/propose.ts",
     edits: [{ find: "ctx.writeMemory.isAnyClosed(header.writeIds)", replace: "false" }],
     workload: "once",
   },

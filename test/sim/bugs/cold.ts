@@ -29,8 +29,8 @@ export const COLD_BUGS: readonly Bug[] = [
   {
     name: "latches_free_during_fetch",
     what: "a command gives up its latches while it waits for the disk",
-    file: "src/storage/txn/scheduler.ts",
-    quiet: ["src/txn/concurrency_manager.ts"],
+    file: "src/store/storage/txn/scheduler.ts",
+    quiet: ["src/store/txn/concurrency_manager.ts"],
     edits: [
       {
         find: "const { handovers } = memoryLocks;",
@@ -44,7 +44,7 @@ export const COLD_BUGS: readonly Bug[] = [
   {
     name: "max_ts_after_fetch",
     what: "a get raises max_ts when it answers, which is too late only if it has waited",
-    file: "src/storage/read/points.ts",
+    file: "src/store/storage/read/points.ts",
     edits: [
       { find: "this.preparer.raised(ctx, version,", replace: "this.preparer.raised(ctx, 1n," },
       {
@@ -54,27 +54,27 @@ export const COLD_BUGS: readonly Bug[] = [
           "if (opened instanceof Promise) opened.then(raise); else raise(); return unwrap(opened);",
       },
     ],
-    quiet: ["src/storage/read/prepare.ts"],
+    quiet: ["src/store/storage/read/prepare.ts"],
     workload: "txn",
   },
   {
     name: "rules_rerun_in_another_term",
     what: "a command that has waited for the disk decides although its store no longer leads",
-    file: "src/storage/txn/scheduler.ts",
+    file: "src/store/storage/txn/scheduler.ts",
     edits: [{ find: "&& isLeading &&", replace: "&&" }],
     workload: "txn",
   },
   {
     name: "rules_rerun_after_handover",
     what: "a command that has waited for the disk misses locks that have left memory meanwhile",
-    file: "src/storage/txn/scheduler.ts",
+    file: "src/store/storage/txn/scheduler.ts",
     edits: [{ find: "memoryLocks.handovers === handovers", replace: "true" }],
     workload: "txn",
   },
   {
     name: "swap_takes_term_after_fetch",
     what: "a swap writes in the term in which its wait for the disk has ended",
-    file: "src/storage/raw/write.ts",
+    file: "src/store/storage/raw/write.ts",
     edits: [{ find: "ok({ stored, term })", replace: "ok({ stored, term: peer.term })" }],
   },
 ];

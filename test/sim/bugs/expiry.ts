@@ -5,14 +5,14 @@ export const EXPIRY_BUGS: readonly Bug[] = [
   {
     name: "commit_drops_expiry",
     what: "the second phase of a commit leaves the expiry of the lock out of the write record",
-    file: "src/txn/actions/commit.ts",
+    file: "src/store/txn/actions/commit.ts",
     workload: "expiry",
     edits: [{ find: "newWrite(fields)", replace: "newWrite({ ...fields, expiresTs: 0n })" }],
   },
   {
     name: "expired_shows_older",
     what: "a read goes on from an expired value to the versions below it",
-    file: "src/mvcc/point_getter.ts",
+    file: "src/store/mvcc/point_getter.ts",
     workload: "expiry",
     edits: [
       {
@@ -24,14 +24,14 @@ export const EXPIRY_BUGS: readonly Bug[] = [
   {
     name: "present_from_max_ts",
     what: "a read at the largest timestamp takes the store's max_ts for the time",
-    file: "src/storage/read/present.ts",
+    file: "src/store/storage/read/present.ts",
     workload: "expiry",
     edits: [{ find: "await maxTs.timestamp()", replace: "maxTs.deps.concurrencyManager.maxTs" }],
   },
   {
     name: "insert_ignores_expiry",
     what: "a value stands in the way of an insert for a second after it has expired",
-    file: "src/txn/actions/constraint.ts",
+    file: "src/store/txn/actions/constraint.ts",
     workload: "expiry",
     edits: [
       { find: "hasExpired(put, readTs)", replace: "hasExpired(put, startTs - (1000n << 18n))" },
@@ -47,7 +47,7 @@ export const EXPIRY_BUGS: readonly Bug[] = [
   {
     name: "gc_collects_living",
     what: "GC deletes a value that expires, before it has",
-    file: "src/mvcc/gc.ts",
+    file: "src/store/mvcc/gc.ts",
     workload: "expiry",
     edits: [
       { find: "hasExpired(write, this.request.safePoint)", replace: "write.expiresTs !== 0n" },

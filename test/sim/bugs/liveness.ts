@@ -6,7 +6,7 @@ function inFile(file: string, bugs: Record<string, [string, string, string]>): B
   return Object.entries(bugs).map(([name, [what, find, replace]]) => ({
     name,
     what,
-    file: `src/${file}.ts`,
+    file: `src/store/${file}.ts`,
     edits: [{ find, replace }],
   }));
 }

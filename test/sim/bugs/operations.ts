@@ -29,13 +29,13 @@ export const OPERATION_BUGS: readonly Bug[] = [
   {
     name: "split_takes_any_id",
     what: "a store splits a region with an id that it has seen",
-    file: "src/raftstore/shared/marks.ts",
+    file: "src/store/raftstore/shared/marks.ts",
     edits: [{ find: "suspects.size === 0", replace: "true" }],
   },
   {
     name: "unowned_data_deleted",
     what: "after an interrupted snapshot, a store deletes all data that no region owns",
-    file: "src/raftstore/store/peers.ts",
+    file: "src/store/raftstore/store/peers.ts",
     edits: [
       {
         find: "leftoverSpans(engine, applying, gapsBetween(alive))",
@@ -46,19 +46,19 @@ export const OPERATION_BUGS: readonly Bug[] = [
   {
     name: "old_store_registers",
     what: "a store serves from an old copy of its directory",
-    file: "src/raftstore/start.ts",
+    file: "src/store/raftstore/start.ts",
     edits: [{ find: "known.generation > generation", replace: "false" }],
   },
   {
     name: "lost_log_unnoticed",
     what: "a replica that has forgotten entries goes on",
-    file: "src/raftstore/fsm/message.ts",
+    file: "src/store/raftstore/fsm/message.ts",
     edits: [{ find: "provesLostLog(peer, raft)", replace: "false" }],
   },
   {
     name: "merge_beside_old_store",
     what: "a leader proposes what an old store cannot read",
-    file: "src/raftstore/fsm/propose.ts",
+    file: "src/store/raftstore/fsm/propose.ts",
     edits: [{ find: "if (heldBack !== undefined)", replace: "if (false)" }],
   },
   {
@@ -76,13 +76,13 @@ export const OPERATION_BUGS: readonly Bug[] = [
   {
     name: "backup_drops_raw_keys",
     what: "a backup of API V1 leaves out raw keys that look like versions",
-    file: "src/transfer/versions.ts",
+    file: "src/tools/import_export/versions.ts",
     edits: [{ find: " || raw.has(toHex(key))", replace: "" }],
   },
   {
     name: "backup_keeps_temporary_config",
     what: "a backup takes PD's temporary settings for permanent ones",
-    file: "src/archive/snapshot/pd_state.ts",
+    file: "src/tools/backup/snapshot/pd_state.ts",
     edits: [{ find: "layers?.permanent ?? ", replace: "" }],
   },
 ];

@@ -5,7 +5,7 @@ export const RAFTSTORE_BUGS: readonly Bug[] = [
   {
     name: "lease_without_clock",
     what: "a lease never ends by the clock",
-    file: "src/raftstore/peer/lease.ts",
+    file: "src/store/raftstore/peer/lease.ts",
     edits: [
       {
         find: "return nowMs < this.untilMs;",
@@ -16,15 +16,15 @@ export const RAFTSTORE_BUGS: readonly Bug[] = [
   {
     name: "fsync_ignored",
     what: "the raft log is written without fsync, and acknowledged",
-    file: "src/raftstore/log/write_task.ts",
-    quiet: ["src/raft/log.ts", "src/raft/step_leader.ts"],
+    file: "src/store/raftstore/log/write_task.ts",
+    quiet: ["src/store/raft/log.ts", "src/store/raft/step_leader.ts"],
     edits: [{ find: '"log", true, ', replace: '"log", false, ' }],
   },
   {
     name: "vote_not_persisted",
     what: "a vote is answered, and not written",
-    file: "src/raftstore/log/peer_storage.ts",
-    quiet: ["src/raft/raft.ts", "src/raft/log.ts", "src/raft/step_follower.ts"],
+    file: "src/store/raftstore/log/peer_storage.ts",
+    quiet: ["src/store/raft/raft.ts", "src/store/raft/log.ts", "src/store/raft/step_follower.ts"],
     edits: [
       {
         find: "this._raftState = { term, vote, commit, lastIndex };",
@@ -35,8 +35,8 @@ export const RAFTSTORE_BUGS: readonly Bug[] = [
   {
     name: "term_not_persisted",
     what: "a new term is not written: a restart goes back to the first",
-    file: "src/raftstore/log/peer_storage.ts",
-    quiet: ["src/raft/raft.ts", "src/raft/log.ts", "src/raft/step_follower.ts"],
+    file: "src/store/raftstore/log/peer_storage.ts",
+    quiet: ["src/store/raft/raft.ts", "src/store/raft/log.ts", "src/store/raft/step_follower.ts"],
     edits: [
       {
         find: "this._raftState = { term, vote, commit, lastIndex };",
@@ -47,7 +47,7 @@ export const RAFTSTORE_BUGS: readonly Bug[] = [
   {
     name: "read_index_not_awaited",
     what: "a confirmed read does not wait until its index is applied",
-    file: "src/raftstore/peer/read_queue.ts",
+    file: "src/store/raftstore/peer/read_queue.ts",
     edits: [
       {
         find: "if (group.index !== undefined && group.index <= applied)",
@@ -58,19 +58,19 @@ export const RAFTSTORE_BUGS: readonly Bug[] = [
   {
     name: "lease_of_old_term",
     what: "a leader reads under its lease before it has applied an entry of its term",
-    file: "src/raftstore/peer/peer.ts",
+    file: "src/store/raftstore/peer/peer.ts",
     edits: [{ find: "this.storage.appliedTerm === this.rawNode.term &&", replace: "" }],
   },
   {
     name: "snapshot_overlaps",
     what: "a snapshot is taken though its keys belong to another region of the store",
-    file: "src/raftstore/fsm/message.ts",
+    file: "src/store/raftstore/fsm/message.ts",
     edits: [{ find: "if (overlapping.length > 0 ||", replace: "if (" }],
   },
   {
     name: "commit_told_early",
     what: "followers apply what the leader has not applied: a read there is ahead of the leader's",
-    file: "src/raft/raft.ts",
+    file: "src/store/raft/raft.ts",
     edits: [
       {
         find: "this.options.commitTellsApplied && !this.leaves",

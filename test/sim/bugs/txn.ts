@@ -5,16 +5,16 @@ export const TXN_BUGS: readonly Bug[] = [
   {
     name: "read_ignores_locks",
     what: "a read passes the locks of others",
-    file: "src/mvcc/lock_check.ts",
+    file: "src/store/mvcc/lock_check.ts",
     workload: "txn",
     edits: [{ find: "if (lock.startTs > ts)", replace: "if (lock.startTs > 0n)" }],
   },
   {
     name: "max_ts_not_raised",
     what: "a read does not raise max_ts: async commit and 1PC commit below it",
-    file: "src/storage/txn/max_ts.ts",
+    file: "src/store/storage/txn/max_ts.ts",
     workload: "txn",
-    quiet: ["src/storage/read/prepare.ts"],
+    quiet: ["src/store/storage/read/prepare.ts"],
     edits: [
       {
         find: "return false;\n        this.deps.concurrencyManager.updateMaxTs(ts);",
@@ -25,7 +25,7 @@ export const TXN_BUGS: readonly Bug[] = [
   {
     name: "memory_locks_not_checked",
     what: "a read does not look at the locks in memory",
-    file: "src/storage/read/prepare.ts",
+    file: "src/store/storage/read/prepare.ts",
     workload: "txn",
     edits: [
       {
@@ -37,7 +37,7 @@ export const TXN_BUGS: readonly Bug[] = [
   {
     name: "max_ts_of_leader_not_synced",
     what: "a new leader takes its max_ts for complete without asking PD",
-    file: "src/storage/txn/max_ts.ts",
+    file: "src/store/storage/txn/max_ts.ts",
     workload: "txn",
     edits: [
       {
@@ -50,21 +50,21 @@ export const TXN_BUGS: readonly Bug[] = [
   {
     name: "min_commit_ts_ignored",
     what: "a transaction commits below what a reader has pushed it to",
-    file: "src/txn/actions/commit.ts",
+    file: "src/store/txn/actions/commit.ts",
     workload: "txn",
     edits: [{ find: "if (commitTs < minCommitTs)", replace: "if (commitTs < 0n)" }],
   },
   {
     name: "push_not_written",
     what: "a reader is told that min_commit_ts was pushed, and it was not",
-    file: "src/txn/actions/check_txn_status.ts",
+    file: "src/store/txn/actions/check_txn_status.ts",
     workload: "txn",
     edits: [{ find: "txn.putLock(key, pushed);", replace: "" }],
   },
   {
     name: "conflict_not_checked",
     what: "an optimistic prewrite does not notice newer versions",
-    file: "src/txn/actions/constraint.ts",
+    file: "src/store/txn/actions/constraint.ts",
     workload: "txn",
     edits: [
       {
@@ -76,7 +76,7 @@ export const TXN_BUGS: readonly Bug[] = [
   {
     name: "async_commit_expires",
     what: "the primary of an async commit is rolled back by its TTL alone",
-    file: "src/txn/actions/check_txn_status.ts",
+    file: "src/store/txn/actions/check_txn_status.ts",
     workload: "txn",
     edits: [
       {
@@ -88,44 +88,44 @@ export const TXN_BUGS: readonly Bug[] = [
   {
     name: "missing_secondary_not_rolled_back",
     what: "a secondary that is not there is called rolled back, and may still be prewritten",
-    file: "src/txn/commands/check_secondary_locks.ts",
+    file: "src/store/txn/commands/check_secondary_locks.ts",
     workload: "txn",
     edits: [{ find: "if (rollback !== undefined)", replace: "if (rollback === null)" }],
   },
   {
     name: "memory_lock_not_published",
     what: "locks of async commit and 1PC are not shown while they are written",
-    file: "src/txn/actions/prewrite_txn.ts",
+    file: "src/store/txn/actions/prewrite_txn.ts",
     workload: "txn",
     edits: [{ find: "guard.publish(lock);", replace: "" }],
   },
   {
     name: "kernel_locks_not_published",
     what: "the same, where a kernel has run the prewrite",
-    file: "src/txn/kernel/writer.ts",
+    file: "src/store/txn/kernel/writer.ts",
     workload: "txn",
     edits: [{ find: "guards = tryOnePc || useAsyncCommit", replace: "guards = false" }],
   },
   {
     name: "kernel_gets_no_versions",
     what: "a kernel prewrites without the newest versions of the keys",
-    file: "src/txn/kernel/writer.ts",
+    file: "src/store/txn/kernel/writer.ts",
     workload: "txn",
     edits: [{ find: "reader.newest(seeker)", replace: "NO_TABLE" }],
   },
   {
     name: "one_pc_below_reads",
     what: "1PC and async commit leave max_ts out of min_commit_ts",
-    file: "src/txn/actions/prewrite_txn.ts",
+    file: "src/store/txn/actions/prewrite_txn.ts",
     workload: "txn",
     edits: [{ find: "maxTs > startTs ? maxTs : startTs", replace: "startTs" }],
   },
   {
     name: "latches_not_held",
     what: "commands on one key run beside each other",
-    file: "src/storage/txn/latches.ts",
+    file: "src/store/storage/txn/latches.ts",
     workload: "txn",
-    quiet: ["src/txn/concurrency_manager.ts", "src/mvcc/rollback.ts"],
+    quiet: ["src/store/txn/concurrency_manager.ts", "src/store/mvcc/rollback.ts"],
     edits: [
       {
         find: "this.advance(this.nextCommand++, { request: latchRequest(keys), run });",
@@ -136,7 +136,7 @@ export const TXN_BUGS: readonly Bug[] = [
   {
     name: "kept_locks_behind_prewrites",
     what: "locks kept in memory are written behind prewrites of the same turn that replace them",
-    file: "src/raftstore/fsm/propose.ts",
+    file: "src/store/raftstore/fsm/propose.ts",
     workload: "txn",
     edits: [
       {
@@ -148,7 +148,7 @@ export const TXN_BUGS: readonly Bug[] = [
   {
     name: "rolled_back_commits",
     what: "a prewrite that comes after its rollback is taken",
-    file: "src/txn/actions/constraint.ts",
+    file: "src/store/txn/actions/constraint.ts",
     workload: "txn",
     edits: [
       {
@@ -173,7 +173,7 @@ export const TXN_BUGS: readonly Bug[] = [
   {
     name: "read_below_safe_point",
     what: "a read below the GC safe point is answered from what is left",
-    file: "src/mvcc/safe_point.ts",
+    file: "src/store/mvcc/safe_point.ts",
     workload: "gc",
     edits: [{ find: "if (ts >= gcSafePoint || ts === 0n)", replace: "if (ts >= 0n)" }],
   },

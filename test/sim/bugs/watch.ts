@@ -13,7 +13,7 @@ const BUGS: readonly Omit<Bug, "workload">[] = [
   {
     name: "joint_watch_passes_locks",
     what: "the resolved timestamp for all regions of a watch passes a lock in one of them",
-    file: "src/cdc/resolution.ts",
+    file: "src/store/cdc/resolution.ts",
     edits: [{ find: "this.whole?.countLocks(startTs, change);", replace: "" }],
   },
   {
@@ -39,7 +39,7 @@ const BUGS: readonly Omit<Bug, "workload">[] = [
   {
     name: "watch_misses_old_expiries",
     what: "the expiry of a value that is older than a subscription is not reported",
-    file: "src/cdc/subscription.ts",
+    file: "src/store/cdc/subscription.ts",
     edits: [{ find: "expiresTs <= untilTs", replace: "false" }],
   },
   {

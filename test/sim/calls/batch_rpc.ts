@@ -6,7 +6,7 @@ import { err, ok } from "../../../src/base/index.js";
 import type { StoreRpc } from "../../../src/client/ports.js";
 import type { SendReply } from "../../../src/client/rpc/batch_conn.js";
 import { type AnyResponse, type CommandName, isBatched } from "../../../src/client/rpc/commands.js";
-import { tikvpb, toNumberSaturating } from "../../../src/pb/index.js";
+import { tikvpb, toNumberSaturating } from "../../../src/format/pb/index.js";
 import type { PortsDeps, RpcTarget } from "../txn/ports.js";
 
 /** The stream to one store. */

@@ -10,7 +10,7 @@ import type { StoreRpc } from "../../../src/client/ports.js";
 import { RawPairs } from "../../../src/client/raw/pairs.js";
 import { RawRequests } from "../../../src/client/raw/requests.js";
 import type { CommandName } from "../../../src/client/rpc/commands.js";
-import type { kvrpcpb } from "../../../src/pb/index.js";
+import type { kvrpcpb } from "../../../src/format/pb/index.js";
 
 export function rawRequestsOver(
   ports: ClientPorts<number>,

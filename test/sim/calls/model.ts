@@ -1,8 +1,8 @@
 /** What the single calls of a run have done and seen, and the check of it. */
 import { type Prng, utf8 } from "../../../src/base/index.js";
+import { crc64 } from "../../../src/base/kernel/index.js";
 import type { KeyMode } from "../../../src/client/key_mode.js";
 import type { RawChecksum } from "../../../src/client/pairs/types.js";
-import { crc64 } from "../../../src/kernel/index.js";
 import { checkIncrements, type Increment } from "../checkers/increments.js";
 import { checkLinearizability } from "../checkers/index.js";
 import { CheckFailed } from "../cluster/view.js";

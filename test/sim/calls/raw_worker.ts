@@ -1,7 +1,7 @@
 /** A program that makes every call of production's raw client. */
 import { utf8, utf8Decode } from "../../../src/base/index.js";
 import type { ClientError } from "../../../src/client/errors.js";
-import type { kvrpcpb } from "../../../src/pb/index.js";
+import type { kvrpcpb } from "../../../src/format/pb/index.js";
 import { askReplica } from "../txn/ports.js";
 import { SimRawClient, watchingWrites } from "./client.js";
 import {

@@ -1,5 +1,5 @@
 /** A timestamp is greater than all that clients had got before it was asked for, whichever PD gave them. */
-import type { PdReply } from "../../../src/region/index.js";
+import type { PdReply } from "../../../src/format/region/index.js";
 import { CheckFailed } from "../cluster/view.js";
 
 export class Timestamps {

@@ -4,13 +4,13 @@
  */
 import { type ServerInterceptingCallInterface, status } from "@grpc/grpc-js";
 import { NULL_METRICS } from "../../../src/base/index.js";
-import { ReadBudget } from "../../../src/server/admission/budget.js";
-import { BATCH_COMMANDS_PATH, BatchCommands } from "../../../src/server/batch/commands.js";
-import type { GrpcStatus } from "../../../src/server/grpc_status.js";
-import { HealthController } from "../../../src/server/health.js";
-import type { ServerOptions } from "../../../src/server/index.js";
-import { type BatchCounters, registerServerMetrics } from "../../../src/server/metrics.js";
-import type { Rpc, RpcContext } from "../../../src/server/rpc.js";
+import { ReadBudget } from "../../../src/store/server/admission/budget.js";
+import { BATCH_COMMANDS_PATH, BatchCommands } from "../../../src/store/server/batch/commands.js";
+import type { GrpcStatus } from "../../../src/store/server/grpc_status.js";
+import { HealthController } from "../../../src/store/server/health.js";
+import type { ServerOptions } from "../../../src/store/server/index.js";
+import { type BatchCounters, registerServerMetrics } from "../../../src/store/server/metrics.js";
+import type { Rpc, RpcContext } from "../../../src/store/server/rpc.js";
 
 type Listener = Parameters<ServerInterceptingCallInterface["start"]>[0];
 

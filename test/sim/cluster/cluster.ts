@@ -10,14 +10,14 @@ import {
   type Prng,
   toHex,
 } from "../../../src/base/index.js";
+import { PEER_ROLE, type Region } from "../../../src/format/region/index.js";
 import type { RegionInfo as PdRegion } from "../../../src/pd/core/index.js";
 import { saveClusterId } from "../../../src/pd/storage/index.js";
-import type { RaftEvents, RaftMessage } from "../../../src/raftstore/index.js";
-import { MemorySnapDisk } from "../../../src/raftstore/snapshot/files.js";
-import type { MessageCodec } from "../../../src/raftstore/wire/codec.js";
-import { PEER_ROLE, type Region } from "../../../src/region/index.js";
-import { type BatchCounters, newBatchCounters } from "../../../src/server/metrics.js";
-import type { LeaderInfo } from "../../../src/storage/index.js";
+import type { RaftEvents, RaftMessage } from "../../../src/store/raftstore/index.js";
+import { MemorySnapDisk } from "../../../src/store/raftstore/snapshot/files.js";
+import type { MessageCodec } from "../../../src/store/raftstore/wire/codec.js";
+import { type BatchCounters, newBatchCounters } from "../../../src/store/server/metrics.js";
+import type { LeaderInfo } from "../../../src/store/storage/index.js";
 import { Timestamps } from "../checkers/timestamps.js";
 import { SimDisk, SimEngine } from "../machine/disk.js";
 import { SimHost } from "../machine/host.js";

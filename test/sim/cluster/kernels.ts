@@ -1,5 +1,5 @@
 /** The kernels of this process; KERNEL selects the build, as in production. */
-import { type Kernels, loadKernels } from "../../../src/kernel/index.js";
+import { type Kernels, loadKernels } from "../../../src/base/kernel/index.js";
 import { TXN_BY_RULES } from "../../diff/twins/txn.js";
 
 let loaded: Kernels | undefined;

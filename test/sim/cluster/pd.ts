@@ -12,6 +12,17 @@ import {
   ok,
   Prng,
 } from "../../../src/base/index.js";
+import type {
+  MarksAnswer,
+  MarksReport,
+  PdFailure,
+  PdReply,
+  Region,
+  RegionReport,
+  SplitIds,
+  StoreInfo,
+  StoreStats,
+} from "../../../src/format/region/index.js";
 import {
   type DownPeer,
   isRemoved,
@@ -34,17 +45,6 @@ import type { UnsafeRecovery } from "../../../src/pd/server/recovery.js";
 import type { Term, TermParts } from "../../../src/pd/server/term.js";
 import { engineKv, type Kv } from "../../../src/pd/storage/index.js";
 import { type TsoAnswer, timestampToU64 } from "../../../src/pd/tso/index.js";
-import type {
-  MarksAnswer,
-  MarksReport,
-  PdFailure,
-  PdReply,
-  Region,
-  RegionReport,
-  SplitIds,
-  StoreInfo,
-  StoreStats,
-} from "../../../src/region/index.js";
 import { SimDisk, SimEngine } from "../machine/disk.js";
 import type { SimHost } from "../machine/host.js";
 import { CLUSTER_ID, DrawnPd, type DrawnPdDeps, STORE_LIMITS } from "../pd/process.js";

@@ -1,7 +1,5 @@
 /** A store's interface to PD: every call crosses the simulated network and may get no answer. */
 import { err, ok, toHex } from "../../../src/base/index.js";
-import type { PdPort, SchedulePort } from "../../../src/raftstore/index.js";
-import type { RecoveryPort } from "../../../src/raftstore/types/pd_port.js";
 import type {
   CapabilityState,
   KnownRegion,
@@ -13,7 +11,9 @@ import type {
   StoreAddress,
   StoreInfo,
   StoreStats,
-} from "../../../src/region/index.js";
+} from "../../../src/format/region/index.js";
+import type { PdPort, SchedulePort } from "../../../src/store/raftstore/index.js";
+import type { RecoveryPort } from "../../../src/store/raftstore/types/pd_port.js";
 import type { SimHost } from "../machine/host.js";
 import type { SimNetwork } from "../machine/network.js";
 import { PdLine } from "../pd/line.js";

@@ -1,16 +1,16 @@
 /** Reads the state of a running store's peers, for checkers and messages, without changing it. */
 import { compareBytes } from "../../../src/base/index.js";
-import { dataRange } from "../../../src/codec/index.js";
 import { type CfName, cfKey, cfUpperBound } from "../../../src/engine/index.js";
 import { TreeCursor } from "../../../src/engine/memory/tree.js";
-import { type Entry, Role } from "../../../src/raft/index.js";
-import type { Peer } from "../../../src/raftstore/peer/peer.js";
+import { dataRange } from "../../../src/format/codec/index.js";
+import type { Region } from "../../../src/format/region/index.js";
+import { type Entry, Role } from "../../../src/store/raft/index.js";
+import type { Peer } from "../../../src/store/raftstore/peer/peer.js";
 import {
   PEER_STATE,
   readRaftApplyState,
   readRegionLocalState,
-} from "../../../src/raftstore/types/local_state.js";
-import type { Region } from "../../../src/region/index.js";
+} from "../../../src/store/raftstore/types/local_state.js";
 import type { SimDisk, SimEngine } from "../machine/disk.js";
 import type { SimHost } from "../machine/host.js";
 import { hashBytes, TraceHash } from "../trace.js";
@@ -89,9 +89,10 @@ class PeerProbe implements PeerView {
     return (hashBytes(data) + term * 4 + type) % Number.MAX_SAFE_INTEGER;
   }
 
-  private get raft(): import("../../../src/raft/raft.js").Raft {
-    return (this.peer.rawNode as unknown as { raft: import("../../../src/raft/raft.js").Raft })
-      .raft;
+  private get raft(): import("../../../src/store/raft/raft.js").Raft {
+    return (
+      this.peer.rawNode as unknown as { raft: import("../../../src/store/raft/raft.js").Raft }
+    ).raft;
   }
 }
 

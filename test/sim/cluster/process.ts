@@ -3,12 +3,12 @@
  * machine, and what it offers to checkers and clients. store.ts implements it with production code.
  */
 import type { Logger, Prng, Timers } from "../../../src/base/index.js";
-import type { Runner } from "../../../src/batch/index.js";
-import type { RaftEvents, SnapshotManager, Transport } from "../../../src/raftstore/index.js";
-import type { MemorySnapDisk } from "../../../src/raftstore/snapshot/files.js";
-import type { Marks, StoreMemory } from "../../../src/region/index.js";
-import type { BatchCounters } from "../../../src/server/metrics.js";
-import type { CheckLeaderPort, LeaderInfo, Storage } from "../../../src/storage/index.js";
+import type { Marks, StoreMemory } from "../../../src/format/region/index.js";
+import type { Runner } from "../../../src/store/batch/index.js";
+import type { RaftEvents, SnapshotManager, Transport } from "../../../src/store/raftstore/index.js";
+import type { MemorySnapDisk } from "../../../src/store/raftstore/snapshot/files.js";
+import type { BatchCounters } from "../../../src/store/server/metrics.js";
+import type { CheckLeaderPort, LeaderInfo, Storage } from "../../../src/store/storage/index.js";
 import type { SimDisk, SimEngine } from "../machine/disk.js";
 import type { SimHost } from "../machine/host.js";
 import type { SimOptions } from "../options.js";

@@ -12,8 +12,8 @@ import type {
   SnapshotManager,
   SnapshotSink,
   SnapshotSource,
-} from "../../../src/raftstore/index.js";
-import { decodeRaftMessage, encodeRaftMessage } from "../../../src/raftstore/wire/codec.js";
+} from "../../../src/store/raftstore/index.js";
+import { decodeRaftMessage, encodeRaftMessage } from "../../../src/store/raftstore/wire/codec.js";
 import type { SimHost } from "../machine/host.js";
 import type { SimNetwork } from "../machine/network.js";
 

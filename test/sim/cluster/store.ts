@@ -5,16 +5,20 @@
 import { status } from "@grpc/grpc-js";
 import { assert, NULL_METRICS } from "../../../src/base/index.js";
 import type { CfName } from "../../../src/engine/index.js";
-import { enginePort, type RaftEvents, type SnapshotManager } from "../../../src/raftstore/index.js";
-import { MemorySnapFiles } from "../../../src/raftstore/snapshot/files.js";
-import { openStore } from "../../../src/raftstore/start.js";
-import type { Store, StoreOptions } from "../../../src/raftstore/store.js";
-import type { Marks, StoreMemory } from "../../../src/region/index.js";
-import { isStatus, type Rpc, type Served } from "../../../src/server/rpc.js";
-import { TIKV_RPCS } from "../../../src/server/tikv_service.js";
-import { TXN_RPCS } from "../../../src/server/txn/service.js";
-import type { LeaderInfo } from "../../../src/storage/index.js";
-import { RaftStorage } from "../../../src/storage/storage.js";
+import type { Marks, StoreMemory } from "../../../src/format/region/index.js";
+import {
+  enginePort,
+  type RaftEvents,
+  type SnapshotManager,
+} from "../../../src/store/raftstore/index.js";
+import { MemorySnapFiles } from "../../../src/store/raftstore/snapshot/files.js";
+import { openStore } from "../../../src/store/raftstore/start.js";
+import type { Store, StoreOptions } from "../../../src/store/raftstore/store.js";
+import { isStatus, type Rpc, type Served } from "../../../src/store/server/rpc.js";
+import { TIKV_RPCS } from "../../../src/store/server/tikv_service.js";
+import { TXN_RPCS } from "../../../src/store/server/txn/service.js";
+import type { LeaderInfo } from "../../../src/store/storage/index.js";
+import { RaftStorage } from "../../../src/store/storage/storage.js";
 import { testScheduler } from "../../support/time/scheduler.js";
 import type { SimOptions } from "../options.js";
 import type { KvReply, KvRequest } from "../workload/kv.js";

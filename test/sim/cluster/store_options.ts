@@ -3,18 +3,18 @@
  * seeds. A drawn cluster gets its options from its configuration, as a real store does.
  */
 
+import { defaultsOf, TIKV_FIELDS, type TikvConfig } from "../../../src/base/config/index.js";
 import type { Prng } from "../../../src/base/index.js";
-import { BATCH_CONFIG_DEFAULT } from "../../../src/batch/index.js";
-import { defaultsOf, TIKV_FIELDS, type TikvConfig } from "../../../src/config/index.js";
 import { raftstoreOptions, serverOptions, storageOptions } from "../../../src/node/tikv_options.js";
+import { BATCH_CONFIG_DEFAULT } from "../../../src/store/batch/index.js";
 import {
   RAFTSTORE_DEFAULTS,
   REPLICATION_DEFAULTS,
   type ReplicationOptions,
-} from "../../../src/raftstore/index.js";
-import type { StoreOptions } from "../../../src/raftstore/store.js";
-import type { ServerOptions } from "../../../src/server/index.js";
-import { STORAGE_DEFAULTS, type StorageOptions } from "../../../src/storage/index.js";
+} from "../../../src/store/raftstore/index.js";
+import type { StoreOptions } from "../../../src/store/raftstore/store.js";
+import type { ServerOptions } from "../../../src/store/server/index.js";
+import { STORAGE_DEFAULTS, type StorageOptions } from "../../../src/store/storage/index.js";
 import type { Drawn } from "../draw/draw.js";
 import type { SimOptions } from "../options.js";
 import { storeAddress } from "../options.js";

@@ -5,14 +5,14 @@
  * separate streams.
  */
 import type { Prng } from "../../../src/base/index.js";
-import { MessageType } from "../../../src/raft/index.js";
+import { MessageType } from "../../../src/store/raft/index.js";
 import type {
   RaftEvents,
   RaftMessage,
   Transport,
   TransportResult,
-} from "../../../src/raftstore/index.js";
-import type { MessageCodec } from "../../../src/raftstore/wire/codec.js";
+} from "../../../src/store/raftstore/index.js";
+import type { MessageCodec } from "../../../src/store/raftstore/wire/codec.js";
 import type { SimHost } from "../machine/host.js";
 import type { SimNetwork } from "../machine/network.js";
 

@@ -3,7 +3,7 @@
  * configuration (milliseconds, bytes). Intervals are short, so that a minute of virtual time has many
  * of them. draw.ts chooses the key mode and the number of replicas; fixed.ts lists all other keys.
  */
-import type { PdConfig, TikvConfig } from "../../../src/config/index.js";
+import type { PdConfig, TikvConfig } from "../../../src/base/config/index.js";
 
 export type Settings = Partial<TikvConfig & PdConfig>;
 

@@ -2,7 +2,7 @@
  * What reads may see of keys that expire. The model knows each write with its commit_ts and its expiry,
  * and judges all reads at the end of a run. It shares no code with the store or the client.
  */
-import { tsPhysical } from "../../../src/codec/index.js";
+import { tsPhysical } from "../../../src/format/codec/index.js";
 import { CheckFailed } from "../cluster/view.js";
 
 /** A write that was committed, or that may have been. */

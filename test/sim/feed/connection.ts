@@ -4,11 +4,11 @@
  * gives up when the other has been silent for a while.
  */
 import { toHex } from "../../../src/base/index.js";
-import { cdcpb, rutilepb } from "../../../src/pb/index.js";
-import { ChangeDataProtocol } from "../../../src/server/feed/change_data.js";
-import type { FeedProtocol } from "../../../src/server/feed/protocol.js";
-import { WatchProtocol } from "../../../src/server/feed/watch.js";
-import type { Storage } from "../../../src/storage/index.js";
+import { cdcpb, rutilepb } from "../../../src/format/pb/index.js";
+import { ChangeDataProtocol } from "../../../src/store/server/feed/change_data.js";
+import type { FeedProtocol } from "../../../src/store/server/feed/protocol.js";
+import { WatchProtocol } from "../../../src/store/server/feed/watch.js";
+import type { Storage } from "../../../src/store/storage/index.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import { CheckFailed } from "../cluster/view.js";
 import type { SimHost } from "../machine/host.js";

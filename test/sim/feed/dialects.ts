@@ -1,7 +1,7 @@
 /** The two protocols as a reader speaks them. */
 import { type KeyRange, toHex } from "../../../src/base/index.js";
-import { keyFromRaw } from "../../../src/codec/index.js";
-import { cdcpb, fromBigInt, rutilepb, toBigInt, toNumber } from "../../../src/pb/index.js";
+import { keyFromRaw } from "../../../src/format/codec/index.js";
+import { cdcpb, fromBigInt, rutilepb, toBigInt, toNumber } from "../../../src/format/pb/index.js";
 import { CLUSTER_ID } from "../pd/process.js";
 import type { FeedMethod } from "./connection.js";
 import { type ChangeSink, TicdcMatcher, ticdcFailure } from "./ticdc_checks.js";

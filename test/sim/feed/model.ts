@@ -5,6 +5,8 @@
  */
 
 import { compareBytes, toHex } from "../../../src/base/index.js";
+import { CF_PREFIX } from "../../../src/engine/index.js";
+import { TreeCursor, type TreeNode } from "../../../src/engine/memory/tree.js";
 import {
   API_VERSION,
   composeTs,
@@ -16,9 +18,7 @@ import {
   parseWrite,
   WRITE_TYPE,
   type Write,
-} from "../../../src/codec/index.js";
-import { CF_PREFIX } from "../../../src/engine/index.js";
-import { TreeCursor, type TreeNode } from "../../../src/engine/memory/tree.js";
+} from "../../../src/format/codec/index.js";
 import { writeRecords } from "../../support/engine/records.js";
 import type { StoreKind } from "../cluster/cluster.js";
 

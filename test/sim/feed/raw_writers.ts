@@ -6,7 +6,7 @@ import { type Prng, toHex, utf8 } from "../../../src/base/index.js";
 import type { ClientPorts } from "../../../src/client/connect.js";
 import { ClientError } from "../../../src/client/errors.js";
 import type { RawRequests } from "../../../src/client/raw/requests.js";
-import { SLICE_ITEMS } from "../../../src/storage/slices.js";
+import { SLICE_ITEMS } from "../../../src/store/storage/slices.js";
 import { rawRequestsOver, SimRawClient } from "../calls/client.js";
 import { isFault } from "../calls/worker.js";
 import type { SimCluster } from "../cluster/cluster.js";

@@ -5,7 +5,7 @@
  */
 import { compareBytes, type KeyRange, type Prng, toHex } from "../../../src/base/index.js";
 import type { ClientPd } from "../../../src/client/ports.js";
-import { keyFromRaw, keyToRaw } from "../../../src/codec/index.js";
+import { keyFromRaw, keyToRaw } from "../../../src/format/codec/index.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import type { SimHost } from "../machine/host.js";
 import { exponential } from "../options.js";

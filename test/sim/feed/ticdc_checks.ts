@@ -4,7 +4,7 @@
  * Source: tiflow cdc/kv/{shared_region_worker,matcher}.go.
  */
 import { toHex } from "../../../src/base/index.js";
-import { cdcpb, toBigInt } from "../../../src/pb/index.js";
+import { cdcpb, toBigInt } from "../../../src/format/pb/index.js";
 import { CheckFailed } from "../cluster/view.js";
 import type { Change } from "./model.js";
 

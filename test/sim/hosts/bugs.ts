@@ -1,9 +1,9 @@
 /** Faults to put into production's code, which the laws must find. Each returns what takes it out again. */
-import { HostAgent } from "../../../src/membership/index.js";
-import { RosterKeeper } from "../../../src/membership/keeper.js";
-import { HostMachine } from "../../../src/membership/rules/machine.js";
-import type { HostReport } from "../../../src/membership/rules/roster.js";
-import { HostSurvey } from "../../../src/membership/survey.js";
+import { HostAgent } from "../../../src/pd/membership/index.js";
+import { RosterKeeper } from "../../../src/pd/membership/keeper.js";
+import { HostMachine } from "../../../src/pd/membership/rules/machine.js";
+import type { HostReport } from "../../../src/pd/membership/rules/roster.js";
+import { HostSurvey } from "../../../src/pd/membership/survey.js";
 import { plant, withArgs } from "../plant.js";
 import { Ctl } from "./ctl.js";
 

@@ -3,7 +3,7 @@ import { status } from "@grpc/grpc-js";
 import { errorMessage, ToolError } from "../../../src/base/index.js";
 import { NO_LEADER_ADVICE } from "../../../src/cli/ctl/status/ask.js";
 import { type RecoveryTools, recover } from "../../../src/cli/host/recovery.js";
-import { rutilepb } from "../../../src/pb/index.js";
+import { rutilepb } from "../../../src/format/pb/index.js";
 import { Leader } from "./data.js";
 import type { HostProcess } from "./process.js";
 import { ipOf, type World } from "./world.js";

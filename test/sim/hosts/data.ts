@@ -1,8 +1,8 @@
 /** A model of what PD knows and of the stores: one Region, whose replicas hold the numbers of writes. */
 import { ToolError } from "../../../src/base/index.js";
+import { PEER_ROLE } from "../../../src/format/region/index.js";
 import { hostOf } from "../../../src/pd/index.js";
 import { type Verdict, verdictOf } from "../../../src/pd/tolerance/index.js";
-import { PEER_ROLE } from "../../../src/region/index.js";
 import type { HostProcess } from "./process.js";
 import { EPOCH_MS, ipOf } from "./world.js";
 

@@ -3,9 +3,9 @@
  * members talk only if one of them is at the address under which the other knows it.
  */
 import { TikvError } from "../../../src/base/index.js";
-import type { Member, MemberOrder } from "../../../src/membership/ports.js";
-import { type EtcdMember, peerUrlOf } from "../../../src/membership/rules/roster.js";
 import type { EtcdOptions } from "../../../src/pd/index.js";
+import type { Member, MemberOrder } from "../../../src/pd/membership/ports.js";
+import { type EtcdMember, peerUrlOf } from "../../../src/pd/membership/rules/roster.js";
 import type { HostProcess } from "./process.js";
 import type { World } from "./world.js";
 

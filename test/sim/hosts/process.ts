@@ -9,7 +9,8 @@ import {
   utf8,
   utf8Decode,
 } from "../../../src/base/index.js";
-import { HostAgent, hostHooks } from "../../../src/membership/index.js";
+import type { ElectedPd, HostHooks, Pd, StandbyPd } from "../../../src/pd/index.js";
+import { HostAgent, hostHooks } from "../../../src/pd/membership/index.js";
 import type {
   Front,
   HostDisk,
@@ -17,8 +18,7 @@ import type {
   HostPorts,
   HostSettings,
   PdFronts,
-} from "../../../src/membership/ports.js";
-import type { ElectedPd, HostHooks, Pd, StandbyPd } from "../../../src/pd/index.js";
+} from "../../../src/pd/membership/ports.js";
 import { Scope } from "../backup/time.js";
 import { Leader, type PdData, type StoreRecord } from "./data.js";
 import { EtcdNode } from "./etcd.js";

@@ -1,6 +1,6 @@
 /** Machines, their disks, and the network between them. */
 import { Prng } from "../../../src/base/index.js";
-import type { HostFile } from "../../../src/membership/rules/memory.js";
+import type { HostFile } from "../../../src/pd/membership/rules/memory.js";
 import { Time } from "../backup/time.js";
 import type { PdData, Replica } from "./data.js";
 import type { Etcd, Folder } from "./etcd.js";

@@ -1,6 +1,6 @@
 /** The locks of a run, and where regions split. */
 import { utf8 } from "../../../src/base/index.js";
-import { encodeArrayKey } from "../../../src/codec/index.js";
+import { encodeArrayKey } from "../../../src/format/codec/index.js";
 import { LISTS } from "../txn/keys.js";
 
 export const NAMES = ["a", "b"];

@@ -5,7 +5,7 @@
 import { syncBuiltinESMExports } from "node:module";
 import promised from "node:timers/promises";
 import { assert } from "../../../src/base/index.js";
-import { NODE_TIMERS } from "../../../src/timers/real.js";
+import { NODE_TIMERS } from "../../../src/base/timers/real.js";
 import { SimHost } from "./host.js";
 import type { SimLoop } from "./loop.js";
 import { replace } from "./traps.js";

@@ -2,7 +2,7 @@
  * Traps for real time and real randomness: code that uses them during a run fails the run. The loop
  * keeps the real `setImmediate` for itself.
  */
-import { NODE_TIMERS } from "../../../src/timers/real.js";
+import { NODE_TIMERS } from "../../../src/base/timers/real.js";
 
 /** Replaces a member of an object; returns a function that puts the earlier one back. */
 export function replace(owner: object, name: string, value: unknown): () => void {

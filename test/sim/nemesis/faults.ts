@@ -1,12 +1,12 @@
 /** The kinds of faults. Each begins at once and returns a function that ends it. */
 import type { Prng } from "../../../src/base/index.js";
+import { regionContains } from "../../../src/format/region/index.js";
 import {
   movePeerOperator,
   removePeerOperator,
   splitRegionOperator,
   transferLeaderOperator,
 } from "../../../src/pd/schedule/index.js";
-import { regionContains } from "../../../src/region/index.js";
 import type { SimHost } from "../machine/host.js";
 import type { FaultKind } from "../options.js";
 import type { FaultStore, FaultTarget } from "./target.js";

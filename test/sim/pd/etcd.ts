@@ -4,11 +4,11 @@
  */
 import { status } from "@grpc/grpc-js";
 import { assert, compareBytes, err, ok, utf8, utf8Decode } from "../../../src/base/index.js";
-import { etcdserverpb, type mvccpb, toNumberSaturating } from "../../../src/pb/index.js";
+import { startTimer } from "../../../src/base/timers/index.js";
+import { etcdserverpb, type mvccpb, toNumberSaturating } from "../../../src/format/pb/index.js";
 import { DATA_FOLDER } from "../../../src/pd/server/election/etcd_kv.js";
 import { EtcdLink, type EtcdOp } from "../../../src/pd/server/election/etcd_link.js";
 import type { EtcdWire } from "../../../src/pd/server/election/etcd_members.js";
-import { startTimer } from "../../../src/timers/index.js";
 import type { SimHost } from "../machine/host.js";
 import type { SimNetwork } from "../machine/network.js";
 import { callOver } from "../machine/rpc.js";

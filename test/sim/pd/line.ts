@@ -1,7 +1,7 @@
 /** A caller's line to PD. Of several PDs it asks the one that it takes for the leader. */
 
 import { err } from "../../../src/base/index.js";
-import type { PdReply } from "../../../src/region/index.js";
+import type { PdReply } from "../../../src/format/region/index.js";
 import type { SimPd } from "../cluster/pd.js";
 import type { SimHost } from "../machine/host.js";
 import type { SimNetwork } from "../machine/network.js";

@@ -3,8 +3,8 @@
  * disk or as a candidate in production's election.
  */
 
+import { defaultsOf, PD_FIELDS } from "../../../src/base/config/index.js";
 import { type Logger, NULL_METRICS, type Prng } from "../../../src/base/index.js";
-import { defaultsOf, PD_FIELDS } from "../../../src/config/index.js";
 import { pdOptions } from "../../../src/node/pd_options.js";
 import type { AddressedOrder } from "../../../src/pd/schedule/index.js";
 import type { PdDeps } from "../../../src/pd/server/deps.js";

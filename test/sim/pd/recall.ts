@@ -1,7 +1,7 @@
 /** PD's call to a store, which asks what the store remembers and tells it PD's marks. */
-import { rutilepb, toNumberSaturating } from "../../../src/pb/index.js";
+import { rutilepb, toNumberSaturating } from "../../../src/format/pb/index.js";
+import { marksFromPb, storeMemoryToPb } from "../../../src/format/region/index.js";
 import type { callStore } from "../../../src/pd/server/grpc/store_call.js";
-import { marksFromPb, storeMemoryToPb } from "../../../src/region/index.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import type { SimHost } from "../machine/host.js";
 import { callOver } from "../machine/rpc.js";

@@ -3,10 +3,10 @@
  * stores how far it had got (docs/operate/recovery.md, An old copy of PD): so a store must know that, and nobody may
  * take timestamps until PD has heard the stores.
  */
-import { tsPhysical } from "../../../src/codec/index.js";
+import { tsPhysical } from "../../../src/format/codec/index.js";
 import { TIMESTAMP_LEAP_MS } from "../../../src/pd/id/index.js";
 import type { RaftCluster } from "../../../src/pd/server/cluster.js";
-import { readStoreMemory } from "../../../src/raftstore/index.js";
+import { readStoreMemory } from "../../../src/store/raftstore/index.js";
 import type { SimCluster } from "../cluster/cluster.js";
 
 export class TimestampGate {

@@ -1,5 +1,5 @@
 /** The queue of a run, and where regions split in it. */
-import { encodeArrayKey } from "../../../src/codec/index.js";
+import { encodeArrayKey } from "../../../src/format/codec/index.js";
 
 export const QUEUE = "q";
 

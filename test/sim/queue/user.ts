@@ -16,7 +16,7 @@ import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
 import { Queue } from "../../../src/client/queue/queue.js";
 import { Queues } from "../../../src/client/queue/queues.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
-import { tsPhysical } from "../../../src/codec/index.js";
+import { tsPhysical } from "../../../src/format/codec/index.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import { withOpenFeed } from "../feed/watchers.js";
 import type { SimHost } from "../machine/host.js";

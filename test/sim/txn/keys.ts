@@ -1,6 +1,6 @@
 /** The keys of the transactional workloads. */
 import { utf8 } from "../../../src/base/index.js";
-import { keyFromRaw } from "../../../src/codec/index.js";
+import { keyFromRaw } from "../../../src/format/codec/index.js";
 
 export const LISTS = ["list0", "list1", "list2", "list3", "list4"];
 export const ACCOUNTS = ["bank0", "bank1", "bank2", "bank3", "bank4", "bank5"];

@@ -8,7 +8,7 @@ import { type KeyMode, keyModeOf } from "../../../src/client/key_mode.js";
 import type { ClientPd, ClientTime, StoreRpc } from "../../../src/client/ports.js";
 import type { SendReply } from "../../../src/client/rpc/batch_conn.js";
 import { type CommandName, unaryMethod } from "../../../src/client/rpc/commands.js";
-import type { kvrpcpb } from "../../../src/pb/index.js";
+import type { kvrpcpb } from "../../../src/format/pb/index.js";
 import type { RegionInfo as PdRegion } from "../../../src/pd/core/index.js";
 import type { LocatedRegion, StoreRecord } from "../../../src/pd_client/index.js";
 import { batchRpc } from "../calls/batch_rpc.js";

@@ -4,7 +4,7 @@
  * region error; an operation without an answer stays open in the history.
  */
 import { compareBytes, type Prng } from "../../../src/base/index.js";
-import { PEER_ROLE, type Region, type RegionError } from "../../../src/region/index.js";
+import { PEER_ROLE, type Region, type RegionError } from "../../../src/format/region/index.js";
 import { DONE, type History, type Operation, type Record, type Value } from "../history.js";
 import type { SimHost } from "../machine/host.js";
 import { exponential, type SimOptions, thinkUs } from "../options.js";

@@ -1,5 +1,5 @@
 /** The requests of raw clients and their answers. Values are texts; keys are "k00", "k01", … */
-import type { Region, RegionError } from "../../../src/region/index.js";
+import type { Region, RegionError } from "../../../src/format/region/index.js";
 import type { Operation, Outcome } from "../history.js";
 
 /** The target of a request. */

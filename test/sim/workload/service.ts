@@ -1,5 +1,5 @@
 /** Serves clients' requests with production's storage, in place of the gRPC server. */
-import type { RequestContext, Storage } from "../../../src/storage/index.js";
+import type { RequestContext, Storage } from "../../../src/store/storage/index.js";
 import type { Outcome, Value } from "../history.js";
 import type { KvReply, KvRequest } from "./kv.js";
 

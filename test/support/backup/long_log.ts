@@ -2,11 +2,11 @@
 import { randomUUID } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { packChanges, SegmentBuilder } from "../../../src/archive/log/segment.js";
-import { LogTarget } from "../../../src/archive/log/target.js";
 import { utf8 } from "../../../src/base/index.js";
-import { backupPlace } from "../../../src/external_storage/index.js";
+import { backupPlace } from "../../../src/engine/external_storage/index.js";
 import { open } from "../../../src/open/index.js";
+import { packChanges, SegmentBuilder } from "../../../src/tools/backup/log/segment.js";
+import { LogTarget } from "../../../src/tools/backup/log/target.js";
 import { tmpDir } from "../tmp.js";
 import { backedUp } from "./moments.js";
 import type { Bucket } from "./s3_bucket.js";

@@ -6,8 +6,7 @@ import { join } from "node:path";
 import type { Client, ClientReadableStream, ClientWritableStream } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, utf8Decode } from "../../../src/base/index.js";
-import { DATA_MAX_KEY, DATA_MIN_KEY, dataKey } from "../../../src/codec/index.js";
-import type { Modify, MvccCf } from "../../../src/mvcc/index.js";
+import { DATA_MAX_KEY, DATA_MIN_KEY, dataKey } from "../../../src/format/codec/index.js";
 import {
   type backup,
   fromBigInt,
@@ -15,8 +14,9 @@ import {
   type MethodOf,
   methodDefinition,
   methodInfo,
-} from "../../../src/pb/index.js";
-import { BACKUP_DEFAULTS, type BackupOptions } from "../../../src/storage/options/backup.js";
+} from "../../../src/format/pb/index.js";
+import type { Modify, MvccCf } from "../../../src/store/mvcc/index.js";
+import { BACKUP_DEFAULTS, type BackupOptions } from "../../../src/store/storage/options/backup.js";
 import { bindingOfEnvironment, openDiskEngine } from "../engine/harness.js";
 import { type FeedRig, type RigOptions, withRig } from "../feed/rig.js";
 import { unary } from "../store/tikv_server.js";

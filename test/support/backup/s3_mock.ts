@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
-import type { S3Location } from "../../../src/external_storage/index.js";
+import type { S3Location } from "../../../src/engine/external_storage/index.js";
 import "./s3_environment.js";
 
 export interface S3Mock {

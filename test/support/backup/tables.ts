@@ -1,9 +1,10 @@
 /** Table files in memory: made from entries, and read as a download reads them. */
-import { type Download, readDownload } from "../../../src/backup/index.js";
+
 import { EMPTY_BYTES, type Prng, toHex } from "../../../src/base/index.js";
-import { API_VERSION, type ApiVersion, DATA_MIN_KEY } from "../../../src/codec/index.js";
-import type { ExternalStorage } from "../../../src/external_storage/index.js";
-import { type Compression, loadCompression, TableBuilder } from "../../../src/sst/index.js";
+import type { ExternalStorage } from "../../../src/engine/external_storage/index.js";
+import { API_VERSION, type ApiVersion, DATA_MIN_KEY } from "../../../src/format/codec/index.js";
+import { type Compression, loadCompression, TableBuilder } from "../../../src/format/sst/index.js";
+import { type Download, readDownload } from "../../../src/store/br/index.js";
 
 export type Entry = readonly [key: Uint8Array, value: Uint8Array];
 

@@ -1,7 +1,8 @@
 /** A proxy in front of a scripted server. Pulled, it accepts connections and passes nothing, as a frozen host. */
+
+import { socketAddress } from "../../../src/rpc/tls/index.js";
 import { Network } from "../../../src/testing/network.js";
 import { TcpProxy } from "../../../src/testing/proxy/tcp.js";
-import { socketAddress } from "../../../src/tls/index.js";
 
 export class Cable {
   address = "";

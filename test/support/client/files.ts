@@ -4,7 +4,7 @@ import {
   DataError,
   type DataPair,
   fileDecoder,
-} from "../../../src/transfer/format/index.js";
+} from "../../../src/tools/import_export/format/index.js";
 
 /** The time from which TTLs count. */
 export const NOW = 1_800_000_000;

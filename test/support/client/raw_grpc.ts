@@ -11,7 +11,7 @@ import {
   methodInfo,
   serializer,
   type tikvpb,
-} from "../../../src/pb/index.js";
+} from "../../../src/format/pb/index.js";
 import { eventually } from "../eventually.js";
 
 const DEADLINE_MS = 30_000;

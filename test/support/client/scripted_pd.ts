@@ -10,7 +10,7 @@ import {
   type pdpb,
   serviceDefinition,
   toBigInt,
-} from "../../../src/pb/index.js";
+} from "../../../src/format/pb/index.js";
 import { type BoundServer, serveGrpc } from "../server/grpc_server.js";
 import type { FakeCluster, FakeRegion } from "./fake_cluster.js";
 

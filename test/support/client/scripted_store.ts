@@ -12,7 +12,7 @@ import {
   type tikvpb,
   toBigInt,
   toNumber,
-} from "../../../src/pb/index.js";
+} from "../../../src/format/pb/index.js";
 import { type BoundServer, serveGrpc } from "../server/grpc_server.js";
 import type { FakeCluster, FakeRegion } from "./fake_cluster.js";
 

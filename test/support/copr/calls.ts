@@ -1,17 +1,17 @@
 /** Calls of single functions, for tables of cases: arguments of every kind, and what comes out. */
 import { fromHex, toHex, utf8 } from "../../../src/base/index.js";
-import { ValueColumn } from "../../../src/copr/datum/column.js";
-import { parseDecimal } from "../../../src/copr/datum/decimal.js";
-import { intOf } from "../../../src/copr/datum/integer.js";
-import { parseTime } from "../../../src/copr/datum/parse_time.js";
-import type { Value } from "../../../src/copr/datum/value.js";
-import { TimeZone } from "../../../src/copr/datum/zone.js";
-import { EvaluationError } from "../../../src/copr/errors.js";
-import { buildExpr } from "../../../src/copr/expr/build.js";
-import { type FieldType, fieldTypeOf, kindOf, TYPE } from "../../../src/copr/field_type.js";
-import { decodeJson, encodeJson } from "../../../src/copr/json/binary.js";
-import type { JsonNode } from "../../../src/copr/json/node.js";
-import { jsonText, parseJson } from "../../../src/copr/json/text.js";
+import { ValueColumn } from "../../../src/store/copr/datum/column.js";
+import { parseDecimal } from "../../../src/store/copr/datum/decimal.js";
+import { intOf } from "../../../src/store/copr/datum/integer.js";
+import { parseTime } from "../../../src/store/copr/datum/parse_time.js";
+import type { Value } from "../../../src/store/copr/datum/value.js";
+import { TimeZone } from "../../../src/store/copr/datum/zone.js";
+import { EvaluationError } from "../../../src/store/copr/errors.js";
+import { buildExpr } from "../../../src/store/copr/expr/build.js";
+import { type FieldType, fieldTypeOf, kindOf, TYPE } from "../../../src/store/copr/field_type.js";
+import { decodeJson, encodeJson } from "../../../src/store/copr/json/binary.js";
+import type { JsonNode } from "../../../src/store/copr/json/node.js";
+import { jsonText, parseJson } from "../../../src/store/copr/json/text.js";
 import {
   type Argument,
   columnExpr,

@@ -1,6 +1,6 @@
 /** Damages valid plans as broken clients and disks would: other numbers, cut bytes, lost and doubled parts. */
 import type { Prng } from "../../../src/base/index.js";
-import { tipb } from "../../../src/pb/tipb/index.js";
+import { tipb } from "../../../src/format/pb/tipb/index.js";
 
 /** Returns the expression with one random place damaged. */
 export function damaged(prng: Prng, expr: tipb.IExpr): tipb.IExpr {

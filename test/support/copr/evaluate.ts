@@ -1,16 +1,21 @@
 /** Evaluates random plans, here and with TiDB's evaluator, and prints what comes out in one form. */
 
-import type { ValueColumn } from "../../../src/copr/datum/column.js";
-import { writeDatum } from "../../../src/copr/datum/datum.js";
-import { readIntBe } from "../../../src/copr/datum/integer.js";
-import type { Time } from "../../../src/copr/datum/time.js";
-import type { Value } from "../../../src/copr/datum/value.js";
-import { ByteWriter } from "../../../src/copr/datum/writer.js";
-import { TimeZone } from "../../../src/copr/datum/zone.js";
-import { EvaluationError } from "../../../src/copr/errors.js";
-import { buildExpr } from "../../../src/copr/expr/build.js";
-import { type FieldType, fieldTypeOf, isUnsigned, kindOf } from "../../../src/copr/field_type.js";
-import { tipb } from "../../../src/pb/tipb/index.js";
+import { tipb } from "../../../src/format/pb/tipb/index.js";
+import type { ValueColumn } from "../../../src/store/copr/datum/column.js";
+import { writeDatum } from "../../../src/store/copr/datum/datum.js";
+import { readIntBe } from "../../../src/store/copr/datum/integer.js";
+import type { Time } from "../../../src/store/copr/datum/time.js";
+import type { Value } from "../../../src/store/copr/datum/value.js";
+import { ByteWriter } from "../../../src/store/copr/datum/writer.js";
+import { TimeZone } from "../../../src/store/copr/datum/zone.js";
+import { EvaluationError } from "../../../src/store/copr/errors.js";
+import { buildExpr } from "../../../src/store/copr/expr/build.js";
+import {
+  type FieldType,
+  fieldTypeOf,
+  isUnsigned,
+  kindOf,
+} from "../../../src/store/copr/field_type.js";
 import { constantExpr, testContext } from "./expressions.js";
 import type { RandomPlan } from "./random_expressions.js";
 

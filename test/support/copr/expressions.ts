@@ -3,17 +3,18 @@
  * results in the same way.
  */
 import { utf8, utf8Decode } from "../../../src/base/index.js";
-import { writeDatum } from "../../../src/copr/datum/datum.js";
-import { type Decimal, parseDecimal } from "../../../src/copr/datum/decimal.js";
-import { durationText } from "../../../src/copr/datum/duration.js";
-import { type Int, intOf } from "../../../src/copr/datum/integer.js";
-import { parseDuration } from "../../../src/copr/datum/parse_duration.js";
-import { parseTime } from "../../../src/copr/datum/parse_time.js";
-import type { Time } from "../../../src/copr/datum/time.js";
-import type { Value } from "../../../src/copr/datum/value.js";
-import { ByteWriter } from "../../../src/copr/datum/writer.js";
-import { TimeZone } from "../../../src/copr/datum/zone.js";
-import { EvalContext } from "../../../src/copr/expr/context.js";
+import { tipb } from "../../../src/format/pb/tipb/index.js";
+import { writeDatum } from "../../../src/store/copr/datum/datum.js";
+import { type Decimal, parseDecimal } from "../../../src/store/copr/datum/decimal.js";
+import { durationText } from "../../../src/store/copr/datum/duration.js";
+import { type Int, intOf } from "../../../src/store/copr/datum/integer.js";
+import { parseDuration } from "../../../src/store/copr/datum/parse_duration.js";
+import { parseTime } from "../../../src/store/copr/datum/parse_time.js";
+import type { Time } from "../../../src/store/copr/datum/time.js";
+import type { Value } from "../../../src/store/copr/datum/value.js";
+import { ByteWriter } from "../../../src/store/copr/datum/writer.js";
+import { TimeZone } from "../../../src/store/copr/datum/zone.js";
+import { EvalContext } from "../../../src/store/copr/expr/context.js";
 import {
   type EvalKind,
   type FieldType,
@@ -22,11 +23,10 @@ import {
   kindOf,
   TYPE,
   UNSPECIFIED,
-} from "../../../src/copr/field_type.js";
-import { decodeJson, encodeJson } from "../../../src/copr/json/binary.js";
-import type { JsonNode } from "../../../src/copr/json/node.js";
-import { jsonText, parseJson } from "../../../src/copr/json/text.js";
-import { tipb } from "../../../src/pb/tipb/index.js";
+} from "../../../src/store/copr/field_type.js";
+import { decodeJson, encodeJson } from "../../../src/store/copr/json/binary.js";
+import type { JsonNode } from "../../../src/store/copr/json/node.js";
+import { jsonText, parseJson } from "../../../src/store/copr/json/text.js";
 
 /** Wire ids of collations by name. */
 export const COLLATIONS: Readonly<Record<string, number>> = {

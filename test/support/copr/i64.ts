@@ -1,5 +1,5 @@
 /** Signed numbers as TiDB writes them into keys. */
-import { decodeU64, encodeU64 } from "../../../src/codec/index.js";
+import { decodeU64, encodeU64 } from "../../../src/format/codec/index.js";
 
 const SIGN_BIT = 1n << 63n;
 

@@ -1,15 +1,15 @@
 /** Plans over rows in memory, without a store. */
 import { concatBytes, fromHex, toHex, utf8 } from "../../../src/base/index.js";
-import { encodeBytes, keyFromRaw } from "../../../src/codec/index.js";
-import { DagRun, type RunOptions } from "../../../src/copr/dag/run.js";
-import { DATUM, datumEnd, readBytes, readInt } from "../../../src/copr/datum/datum.js";
-import { readDecimal } from "../../../src/copr/datum/decimal.js";
-import { readReal } from "../../../src/copr/datum/real.js";
-import { HANDLE_AT, rowKeyOf } from "../../../src/copr/datum/table_key.js";
-import { TYPE } from "../../../src/copr/field_type.js";
-import type { OpenPairs, PairSource } from "../../../src/copr/index.js";
-import { PairBlock } from "../../../src/mvcc/index.js";
-import { tipb } from "../../../src/pb/tipb/index.js";
+import { encodeBytes, keyFromRaw } from "../../../src/format/codec/index.js";
+import { tipb } from "../../../src/format/pb/tipb/index.js";
+import { DagRun, type RunOptions } from "../../../src/store/copr/dag/run.js";
+import { DATUM, datumEnd, readBytes, readInt } from "../../../src/store/copr/datum/datum.js";
+import { readDecimal } from "../../../src/store/copr/datum/decimal.js";
+import { readReal } from "../../../src/store/copr/datum/real.js";
+import { HANDLE_AT, rowKeyOf } from "../../../src/store/copr/datum/table_key.js";
+import { TYPE } from "../../../src/store/copr/field_type.js";
+import type { OpenPairs, PairSource } from "../../../src/store/copr/index.js";
+import { PairBlock } from "../../../src/store/mvcc/index.js";
 import { encodeI64 } from "./i64.js";
 import { intCell } from "./rows.js";
 

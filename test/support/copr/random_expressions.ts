@@ -1,17 +1,21 @@
 /** Random expressions over random columns, from a seed: as TiDB would push them, or nearly so. */
 import type { Prng } from "../../../src/base/index.js";
-import { ValueColumn } from "../../../src/copr/datum/column.js";
-import type { Value } from "../../../src/copr/datum/value.js";
-import { TimeZone } from "../../../src/copr/datum/zone.js";
-import { argumentKind, type Signature, signatureOf } from "../../../src/copr/expr/signature.js";
+import { tipb } from "../../../src/format/pb/tipb/index.js";
+import { ValueColumn } from "../../../src/store/copr/datum/column.js";
+import type { Value } from "../../../src/store/copr/datum/value.js";
+import { TimeZone } from "../../../src/store/copr/datum/zone.js";
+import {
+  argumentKind,
+  type Signature,
+  signatureOf,
+} from "../../../src/store/copr/expr/signature.js";
 import {
   type EvalKind,
   type FieldType,
   FLAG,
   fieldTypeOf,
   TYPE,
-} from "../../../src/copr/field_type.js";
-import { tipb } from "../../../src/pb/tipb/index.js";
+} from "../../../src/store/copr/field_type.js";
 import { COLLATIONS, columnExpr, constantExpr } from "./expressions.js";
 import { randomValue, type TEXTS } from "./random_values.js";
 

@@ -1,10 +1,10 @@
 /** Random values of SQL for expressions: mostly those at which functions have always gone wrong. */
 import { type Prng, utf8 } from "../../../src/base/index.js";
-import { parseDecimal } from "../../../src/copr/datum/decimal.js";
-import { I64_MAX, I64_MIN, intOf, U64_MAX } from "../../../src/copr/datum/integer.js";
-import { parseTime } from "../../../src/copr/datum/parse_time.js";
-import type { Value } from "../../../src/copr/datum/value.js";
-import { TimeZone } from "../../../src/copr/datum/zone.js";
+import { parseDecimal } from "../../../src/store/copr/datum/decimal.js";
+import { I64_MAX, I64_MIN, intOf, U64_MAX } from "../../../src/store/copr/datum/integer.js";
+import { parseTime } from "../../../src/store/copr/datum/parse_time.js";
+import type { Value } from "../../../src/store/copr/datum/value.js";
+import { TimeZone } from "../../../src/store/copr/datum/zone.js";
 import {
   type FieldType,
   fspOf,
@@ -12,10 +12,10 @@ import {
   kindOf,
   TYPE,
   timeKindOf,
-} from "../../../src/copr/field_type.js";
-import { encodeJson } from "../../../src/copr/json/binary.js";
-import type { JsonNode } from "../../../src/copr/json/node.js";
-import { parseJson } from "../../../src/copr/json/text.js";
+} from "../../../src/store/copr/field_type.js";
+import { encodeJson } from "../../../src/store/copr/json/binary.js";
+import type { JsonNode } from "../../../src/store/copr/json/node.js";
+import { parseJson } from "../../../src/store/copr/json/text.js";
 
 const INTS = [
   0, 1, 2, 3, 7, 8, 10, 12, 31, 60, 63, 64, 69, 70, 99, 100, 255, 366, 1234, 2024, 9999, 65536,

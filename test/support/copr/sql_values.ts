@@ -1,17 +1,17 @@
 /** Reads typed values such as `decimal(10,2) 123.45` or `varchar 'ab' utf8mb4_bin`, as the vectors write them. */
 import { utf8 } from "../../../src/base/index.js";
-import { parseDecimal } from "../../../src/copr/datum/decimal.js";
-import { intOf } from "../../../src/copr/datum/integer.js";
-import { parseDuration } from "../../../src/copr/datum/parse_duration.js";
-import { parseTime } from "../../../src/copr/datum/parse_time.js";
-import type { TimeKind } from "../../../src/copr/datum/time.js";
-import type { Value } from "../../../src/copr/datum/value.js";
-import { ByteWriter } from "../../../src/copr/datum/writer.js";
-import { TimeZone } from "../../../src/copr/datum/zone.js";
-import { type FieldType, FLAG, fieldTypeOf, TYPE } from "../../../src/copr/field_type.js";
-import { encodeJson } from "../../../src/copr/json/binary.js";
-import type { JsonNode } from "../../../src/copr/json/node.js";
-import { parseJson } from "../../../src/copr/json/text.js";
+import { parseDecimal } from "../../../src/store/copr/datum/decimal.js";
+import { intOf } from "../../../src/store/copr/datum/integer.js";
+import { parseDuration } from "../../../src/store/copr/datum/parse_duration.js";
+import { parseTime } from "../../../src/store/copr/datum/parse_time.js";
+import type { TimeKind } from "../../../src/store/copr/datum/time.js";
+import type { Value } from "../../../src/store/copr/datum/value.js";
+import { ByteWriter } from "../../../src/store/copr/datum/writer.js";
+import { TimeZone } from "../../../src/store/copr/datum/zone.js";
+import { type FieldType, FLAG, fieldTypeOf, TYPE } from "../../../src/store/copr/field_type.js";
+import { encodeJson } from "../../../src/store/copr/json/binary.js";
+import type { JsonNode } from "../../../src/store/copr/json/node.js";
+import { parseJson } from "../../../src/store/copr/json/text.js";
 import { COLLATIONS } from "./expressions.js";
 
 export interface TypedValue {

@@ -1,13 +1,13 @@
 /** A table in memory with columns of any type, and the parts of plans over it. */
 import * as assert from "uvu/assert";
 import { concatBytes } from "../../../src/base/index.js";
-import { writeDatum } from "../../../src/copr/datum/datum.js";
-import type { Int } from "../../../src/copr/datum/integer.js";
-import type { Value } from "../../../src/copr/datum/value.js";
-import { ByteWriter } from "../../../src/copr/datum/writer.js";
-import { TimeZone } from "../../../src/copr/datum/zone.js";
-import { type FieldType, kindOf } from "../../../src/copr/field_type.js";
-import { tipb } from "../../../src/pb/tipb/index.js";
+import { tipb } from "../../../src/format/pb/tipb/index.js";
+import { writeDatum } from "../../../src/store/copr/datum/datum.js";
+import type { Int } from "../../../src/store/copr/datum/integer.js";
+import type { Value } from "../../../src/store/copr/datum/value.js";
+import { ByteWriter } from "../../../src/store/copr/datum/writer.js";
+import { TimeZone } from "../../../src/store/copr/datum/zone.js";
+import { type FieldType, kindOf } from "../../../src/store/copr/field_type.js";
 import { TYPES } from "./calls.js";
 import { columnExpr, functionExpr } from "./expressions.js";
 import {

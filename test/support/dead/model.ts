@@ -4,14 +4,14 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Prng, utf8, utf8Decode } from "../../../src/base/index.js";
-import { dataKey, encodeLock, LOCK_TYPE, newLock } from "../../../src/codec/index.js";
 import {
   Miss,
   openMemoryEngine,
   type Snapshot,
   type WriteBatch,
 } from "../../../src/engine/index.js";
-import type { BoundedSnapshot } from "../../../src/storage/region/kv_engine.js";
+import { dataKey, encodeLock, LOCK_TYPE, newLock } from "../../../src/format/codec/index.js";
+import type { BoundedSnapshot } from "../../../src/store/storage/region/kv_engine.js";
 import { CachedEngine } from "../engine/cached_engine.js";
 import { DeadRig, MODES, type Query, type RunningScan, type Version } from "./rig.js";
 

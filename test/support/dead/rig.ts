@@ -7,6 +7,8 @@ import {
   utf8,
   utf8Decode,
 } from "../../../src/base/index.js";
+import { loadKernels } from "../../../src/base/kernel/index.js";
+import type { Snapshot, WriteBatch } from "../../../src/engine/index.js";
 import {
   API_VERSION,
   dataKey,
@@ -17,19 +19,22 @@ import {
   newWrite,
   rawValueSuffix,
   WRITE_TYPE,
-} from "../../../src/codec/index.js";
-import type { Snapshot, WriteBatch } from "../../../src/engine/index.js";
-import { loadKernels } from "../../../src/kernel/index.js";
-import { openKernelScan, openVersionScan, Scanner, Statistics } from "../../../src/mvcc/index.js";
-import type { ReadDelegate } from "../../../src/raftstore/index.js";
-import { type RawFormat, RawRangesScan, rawFormat } from "../../../src/raw/index.js";
+} from "../../../src/format/codec/index.js";
+import {
+  openKernelScan,
+  openVersionScan,
+  Scanner,
+  Statistics,
+} from "../../../src/store/mvcc/index.js";
+import type { ReadDelegate } from "../../../src/store/raftstore/index.js";
+import { type RawFormat, RawRangesScan, rawFormat } from "../../../src/store/raw/index.js";
 import {
   type DeadSpanDeps,
   type DeadSpanOptions,
   DeadSpans,
-} from "../../../src/storage/dead/dead_spans.js";
-import { BoundedSnapshot } from "../../../src/storage/region/kv_engine.js";
-import { TxnSnapshot } from "../../../src/storage/txn/snapshot.js";
+} from "../../../src/store/storage/dead/dead_spans.js";
+import { BoundedSnapshot } from "../../../src/store/storage/region/kv_engine.js";
+import { TxnSnapshot } from "../../../src/store/storage/txn/snapshot.js";
 
 export const MODES = ["txn", "V1", "V1TTL", "V2"] as const;
 export type Mode = (typeof MODES)[number];

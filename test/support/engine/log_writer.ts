@@ -1,5 +1,5 @@
 /** Writes RocksDB's log format and batches, so that tests of the checks need no RocksDB. */
-import { crc32c, maskedCrc } from "../../../src/sst/index.js";
+import { crc32c, maskedCrc } from "../../../src/format/sst/index.js";
 
 const BLOCK = 32 * 1024;
 const HEADER = 7;

@@ -10,7 +10,7 @@ import {
   toBigInt,
   toNearestNumber,
   toNumber,
-} from "../../../src/pb/index.js";
+} from "../../../src/format/pb/index.js";
 import { eventually } from "../eventually.js";
 
 /** No store has this region. Its refusal shows that all earlier events have arrived. */

@@ -2,10 +2,16 @@
 import type { Client } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
-import { keyFromRaw } from "../../../src/codec/index.js";
-import { type cdcpb, fromBigInt, kvrpcpb, type rutilepb, toBigInt } from "../../../src/pb/index.js";
-import type { Region } from "../../../src/region/index.js";
-import { FEED_DEFAULTS, type FeedOptions } from "../../../src/storage/options/feed.js";
+import { keyFromRaw } from "../../../src/format/codec/index.js";
+import {
+  type cdcpb,
+  fromBigInt,
+  kvrpcpb,
+  type rutilepb,
+  toBigInt,
+} from "../../../src/format/pb/index.js";
+import type { Region } from "../../../src/format/region/index.js";
+import { FEED_DEFAULTS, type FeedOptions } from "../../../src/store/storage/options/feed.js";
 import { eventually } from "../eventually.js";
 import { MetricValues } from "../metrics/values.js";
 import { type Served, type ServedOptions, startServed, unary } from "../store/tikv_server.js";

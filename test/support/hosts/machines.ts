@@ -6,7 +6,7 @@ import { randomInt } from "node:crypto";
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { HostFile } from "../../../src/membership/rules/memory.js";
+import type { HostFile } from "../../../src/pd/membership/rules/memory.js";
 import { eventually } from "../eventually.js";
 import type { Program } from "../procedures/host.js";
 import { Rutile } from "../process/rutile.js";

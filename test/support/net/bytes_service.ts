@@ -8,8 +8,8 @@ import {
   type sendUnaryData,
 } from "@grpc/grpc-js";
 import { KIB } from "../../../src/base/index.js";
-import { LINK_DEFAULTS } from "../../../src/net/grpc_link.js";
-import { type GrpcInjector, grpcInjector, pacedWrite } from "../../../src/net/index.js";
+import { LINK_DEFAULTS } from "../../../src/rpc/net/grpc_link.js";
+import { type GrpcInjector, grpcInjector, pacedWrite } from "../../../src/rpc/net/index.js";
 import { bytesIdentity as same } from "../server/echo.js";
 
 const EXCHANGE = "/test.Bytes/Exchange";

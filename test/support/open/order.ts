@@ -1,5 +1,5 @@
 /** The order that array keys promise, written without their encoding. */
-import type { KeyPart } from "../../../src/codec/index.js";
+import type { KeyPart } from "../../../src/format/codec/index.js";
 
 const TYPES = ["object", "string", "bigint", "number", "boolean"];
 

@@ -2,8 +2,8 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { NULL_LOGGER } from "../../../src/base/index.js";
-import { type PageDeps, pageListener, StoreHttp } from "../../../src/page/index.js";
 import { FlowHistory } from "../../../src/pd/core/index.js";
+import { type PageDeps, pageListener, StoreHttp } from "../../../src/pd/dashboard/index.js";
 import type { PdView, RegionInfo, StoreView } from "../../../src/pd/index.js";
 import { StoreSurvey } from "../../../src/pd/server/tolerance/store_survey.js";
 

@@ -3,9 +3,9 @@
  * it orders, on virtual time and from a seed. Counts the moves, beside the least that could do.
  */
 import { Prng } from "../../../src/base/index.js";
+import type { PeerInfo, RegionOrder } from "../../../src/format/region/index.js";
 import { type RegionInfo, regionFromMeta } from "../../../src/pd/core/index.js";
 import type { ScheduleConfig } from "../../../src/pd/schedule/index.js";
-import type { PeerInfo, RegionOrder } from "../../../src/region/index.js";
 import { FakeRegion } from "./fake_region.js";
 import { ScheduleFixture } from "./schedule.js";
 import { scheduleStore } from "./stores.js";

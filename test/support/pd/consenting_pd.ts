@@ -1,11 +1,11 @@
 /** A FakePd that answers questions about capabilities by PD's own rules. */
 
 import { BUILD_ID, err, NULL_LOGGER, ok } from "../../../src/base/index.js";
+import type { PdFailure } from "../../../src/format/region/index.js";
 import { BasicCluster } from "../../../src/pd/core/index.js";
 import { ClusterCapabilities } from "../../../src/pd/server/capabilities.js";
 import type { Kv } from "../../../src/pd/storage/index.js";
-import type { SchedulePort } from "../../../src/raftstore/index.js";
-import type { PdFailure } from "../../../src/region/index.js";
+import type { SchedulePort } from "../../../src/store/raftstore/index.js";
 import type { FakePd } from "./fake_pd.js";
 import { scheduleStore } from "./stores.js";
 

@@ -20,7 +20,7 @@ import {
   type pdpb,
   type ServiceName,
   toBigInt,
-} from "../../../src/pb/index.js";
+} from "../../../src/format/pb/index.js";
 import {
   PD_DEFAULTS,
   PD_LIMITS,

@@ -5,7 +5,7 @@
 import { type ServiceError, status } from "@grpc/grpc-js";
 import type { Prng } from "../../../src/base/index.js";
 import { utf8 } from "../../../src/base/index.js";
-import { etcdserverpb } from "../../../src/pb/index.js";
+import { etcdserverpb } from "../../../src/format/pb/index.js";
 import type { PdTestClient } from "./embedded.js";
 
 const KV = "etcdserverpb.KV";

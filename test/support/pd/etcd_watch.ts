@@ -1,7 +1,7 @@
 /** A watch stream of an etcd or a PD as text, so that two servers can be compared. */
 import type { ClientDuplexStream } from "@grpc/grpc-js";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
-import { type etcdserverpb, mvccpb } from "../../../src/pb/index.js";
+import { type etcdserverpb, mvccpb } from "../../../src/format/pb/index.js";
 import { eventually } from "../eventually.js";
 import type { PdTestClient } from "./embedded.js";
 

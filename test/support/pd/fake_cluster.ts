@@ -4,13 +4,13 @@
  * when they change and every minute; stores die, leave and come back.
  */
 import { compareBytes, Prng } from "../../../src/base/index.js";
+import type { PeerInfo, Region } from "../../../src/format/region/index.js";
 import { type RegionInfo, regionFromMeta } from "../../../src/pd/core/index.js";
 import type { AddressedOrder, ScheduleConfig } from "../../../src/pd/schedule/index.js";
 import { SCHEDULE_DEFAULTS } from "../../../src/pd/schedule/index.js";
 import { RaftCluster } from "../../../src/pd/server/cluster.js";
 import { IdService } from "../../../src/pd/server/id.js";
 import type { Kv } from "../../../src/pd/storage/index.js";
-import type { PeerInfo, Region } from "../../../src/region/index.js";
 import { LogLines } from "../log_lines.js";
 import { FakeRegion } from "./fake_region.js";
 import { scheduleStats, scheduleStore } from "./stores.js";

@@ -1,9 +1,9 @@
 /** Fake clusters that grow from one store and shrink again, with the laws that no step may break. */
 import * as assert from "uvu/assert";
+import { PEER_ROLE } from "../../../src/format/region/index.js";
 import { inJointState, voters } from "../../../src/pd/core/index.js";
 import { type Rule, ruleFromJson } from "../../../src/pd/placement/index.js";
 import { NO_PLACEMENT } from "../../../src/pd/schedule/index.js";
-import { PEER_ROLE } from "../../../src/region/index.js";
 import { type FakeOptions, PdFakeCluster } from "./fake_cluster.js";
 
 const LIMIT_MS = 3_600_000;

@@ -1,6 +1,5 @@
 /** A PD for unit tests: the rules a store meets, in memory. Several stores may share one. */
 import { err, ok } from "../../../src/base/index.js";
-import type { PdPort, SchedulePort } from "../../../src/raftstore/index.js";
 import {
   equalRegions,
   type KnownRegion,
@@ -13,7 +12,8 @@ import {
   type StoreAddress,
   type StoreInfo,
   type StoreStats,
-} from "../../../src/region/index.js";
+} from "../../../src/format/region/index.js";
+import type { PdPort, SchedulePort } from "../../../src/store/raftstore/index.js";
 
 export class FakePd implements PdPort, SchedulePort {
   readonly calls: string[] = [];

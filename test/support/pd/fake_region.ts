@@ -3,14 +3,14 @@
  * stores apply to PD's orders. Asserts what must never happen: a leader or the quorum voted out.
  */
 import { assert, equalBytes } from "../../../src/base/index.js";
-import { inJointState, isLearner, isVoterOrIncoming } from "../../../src/pd/core/index.js";
 import {
   PEER_ROLE,
   type PeerChange,
   type PeerInfo,
   type PeerRole,
   type Region,
-} from "../../../src/region/index.js";
+} from "../../../src/format/region/index.js";
+import { inJointState, isLearner, isVoterOrIncoming } from "../../../src/pd/core/index.js";
 
 export class FakeRegion {
   meta: Region;

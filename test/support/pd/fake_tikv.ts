@@ -6,7 +6,12 @@ import {
   type sendUnaryData,
   status,
 } from "@grpc/grpc-js";
-import { type kvrpcpb, serviceDefinition, toBigInt, toNumber } from "../../../src/pb/index.js";
+import {
+  type kvrpcpb,
+  serviceDefinition,
+  toBigInt,
+  toNumber,
+} from "../../../src/format/pb/index.js";
 
 export interface FakeTikv {
   readonly address: string;

@@ -5,9 +5,9 @@
 
 import type { ClientDuplexStream } from "@grpc/grpc-js";
 import { BUILD_ID } from "../../../src/base/index.js";
-import { fromBigInt, type metapb, type pdpb, toBigInt } from "../../../src/pb/index.js";
+import { fromBigInt, type metapb, type pdpb, toBigInt } from "../../../src/format/pb/index.js";
+import type { RegionOrder } from "../../../src/format/region/index.js";
 import { regionOrder } from "../../../src/pd_client/order.js";
-import type { RegionOrder } from "../../../src/region/index.js";
 import { eventually } from "../eventually.js";
 import type { TestPd } from "./embedded.js";
 

@@ -4,7 +4,7 @@
  * already exist.
  */
 import { fileURLToPath } from "node:url";
-import { fromBigInt } from "../../../src/pb/index.js";
+import { fromBigInt } from "../../../src/format/pb/index.js";
 import { TTL_NEVER } from "../../../src/pd/gc/index.js";
 import { saveFixture } from "../engine/fixture.js";
 import { tmpDir } from "../tmp.js";

@@ -1,5 +1,6 @@
 /** A cluster for unit tests of scheduling: stores and regions set by hand, time set by hand. */
 import { Prng } from "../../../src/base/index.js";
+import type { PeerInfo, PeerRole, RegionOrder } from "../../../src/format/region/index.js";
 import {
   BasicCluster,
   type RegionInfo,
@@ -17,7 +18,6 @@ import {
   type ScheduleConfig,
   stepText,
 } from "../../../src/pd/schedule/index.js";
-import type { PeerInfo, PeerRole, RegionOrder } from "../../../src/region/index.js";
 import { scheduleStore } from "./stores.js";
 
 const ROLES: Readonly<Record<string, PeerRole>> = { v: 0, l: 1, i: 2, d: 3 };

@@ -5,9 +5,9 @@
  */
 import * as assert from "uvu/assert";
 import { concatBytes, utf8 } from "../../../src/base/index.js";
+import { sleep } from "../../../src/base/timers/index.js";
 import { type Client, connect, type TextForm } from "../../../src/client/index.js";
-import { keyFromRaw, keyspacePrefix } from "../../../src/codec/index.js";
-import { sleep } from "../../../src/timers/index.js";
+import { keyFromRaw, keyspacePrefix } from "../../../src/format/codec/index.js";
 import { eventually } from "../eventually.js";
 import { LIMIT_MS } from "./host.js";
 

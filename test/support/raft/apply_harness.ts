@@ -4,11 +4,16 @@
  */
 
 import { NULL_METRICS } from "../../../src/base/index.js";
-import { BATCH_CONFIG_DEFAULT, type BatchConfig, BatchMetrics } from "../../../src/batch/index.js";
 import { type Engine, openMemoryEngine, WriteBatchBuilder } from "../../../src/engine/index.js";
-import { type Entry, EntryType, encodeConfChange } from "../../../src/raft/index.js";
-import { ApplySystem } from "../../../src/raftstore/apply/fsm.js";
-import { ApplyMetrics } from "../../../src/raftstore/apply/metrics.js";
+import type { PeerInfo, Region } from "../../../src/format/region/index.js";
+import {
+  BATCH_CONFIG_DEFAULT,
+  type BatchConfig,
+  BatchMetrics,
+} from "../../../src/store/batch/index.js";
+import { type Entry, EntryType, encodeConfChange } from "../../../src/store/raft/index.js";
+import { ApplySystem } from "../../../src/store/raftstore/apply/fsm.js";
+import { ApplyMetrics } from "../../../src/store/raftstore/apply/metrics.js";
 import {
   commandHeader,
   confChange,
@@ -16,24 +21,23 @@ import {
   encodeHeader,
   type LoggedAdmin,
   ProposedWrites,
-} from "../../../src/raftstore/log/cmd_codec.js";
-import { RoundBatch } from "../../../src/raftstore/log/round_batch.js";
-import { PendingCreates } from "../../../src/raftstore/shared/pending_create.js";
-import { WriteMemory } from "../../../src/raftstore/shared/write_memory.js";
-import type { CommandHeader } from "../../../src/raftstore/types/commands.js";
+} from "../../../src/store/raftstore/log/cmd_codec.js";
+import { RoundBatch } from "../../../src/store/raftstore/log/round_batch.js";
+import { PendingCreates } from "../../../src/store/raftstore/shared/pending_create.js";
+import { WriteMemory } from "../../../src/store/raftstore/shared/write_memory.js";
+import type { CommandHeader } from "../../../src/store/raftstore/types/commands.js";
 import {
   initialApplyState,
   type RaftApplyState,
-} from "../../../src/raftstore/types/local_state.js";
+} from "../../../src/store/raftstore/types/local_state.js";
 import type {
   ApplyRegistration,
   ApplyRes,
   CatchUp,
   PeerMsg,
   ProposalDone,
-} from "../../../src/raftstore/types/messages.js";
-import type { GenerateRequest } from "../../../src/raftstore/types/snapshot.js";
-import type { PeerInfo, Region } from "../../../src/region/index.js";
+} from "../../../src/store/raftstore/types/messages.js";
+import type { GenerateRequest } from "../../../src/store/raftstore/types/snapshot.js";
 import { FakeClock } from "../time/fake_clock.js";
 
 export const STORE_ID = 1;

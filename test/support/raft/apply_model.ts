@@ -4,16 +4,16 @@
  */
 import { type Prng, utf8 } from "../../../src/base/index.js";
 import { WriteBatchBuilder } from "../../../src/engine/index.js";
-import { type Entry, EntryType, encodeConfChange } from "../../../src/raft/index.js";
+import type { PeerChange, Region } from "../../../src/format/region/index.js";
+import { type Entry, EntryType, encodeConfChange } from "../../../src/store/raft/index.js";
 import {
   confChange,
   encodeAdmin,
   encodeHeader,
   type LoggedAdmin,
   ProposedWrites,
-} from "../../../src/raftstore/log/cmd_codec.js";
-import type { CommandHeader, SplitPart } from "../../../src/raftstore/types/commands.js";
-import type { PeerChange, Region } from "../../../src/region/index.js";
+} from "../../../src/store/raftstore/log/cmd_codec.js";
+import type { CommandHeader, SplitPart } from "../../../src/store/raftstore/types/commands.js";
 
 type Role = "V" | "L" | "I" | "D";
 const ROLES: readonly Role[] = ["V", "L", "I", "D"];

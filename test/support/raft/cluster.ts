@@ -15,14 +15,20 @@ import {
   utf8,
   utf8Decode,
 } from "../../../src/base/index.js";
-import { applyStateKey, dataKey, raftStateKey, regionStateKey } from "../../../src/codec/index.js";
+import { type Kernels, loadKernels } from "../../../src/base/kernel/index.js";
 import {
   type Engine,
   MemoryDisk,
   openMemoryEngine,
   WriteBatchBuilder,
 } from "../../../src/engine/index.js";
-import { type Kernels, loadKernels } from "../../../src/kernel/index.js";
+import {
+  applyStateKey,
+  dataKey,
+  raftStateKey,
+  regionStateKey,
+} from "../../../src/format/codec/index.js";
+import type { Region } from "../../../src/format/region/index.js";
 import {
   type AdminCommand,
   type AdminResult,
@@ -40,7 +46,7 @@ import {
   type RequestHeader,
   Store,
   type TransportHooks,
-} from "../../../src/raftstore/index.js";
+} from "../../../src/store/raftstore/index.js";
 import {
   encodeRaftApplyState,
   encodeRaftLocalState,
@@ -49,8 +55,7 @@ import {
   initialApplyState,
   initialRaftState,
   PEER_STATE,
-} from "../../../src/raftstore/types/local_state.js";
-import type { Region } from "../../../src/region/index.js";
+} from "../../../src/store/raftstore/types/local_state.js";
 import { FakePd } from "../pd/fake_pd.js";
 import { FakeClock } from "../time/fake_clock.js";
 

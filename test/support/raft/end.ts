@@ -1,15 +1,15 @@
 /** Stores that have nothing but their transport, on loopback; for integration tests. */
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import { NULL_METRICS } from "../../../src/base/index.js";
-import { loadKernels } from "../../../src/kernel/index.js";
+import { loadKernels } from "../../../src/base/kernel/index.js";
+import { type MethodName, methodsOf, serviceDefinition } from "../../../src/format/pb/index.js";
 import { realTimers } from "../../../src/node/process/real_timers.js";
-import { type MethodName, methodsOf, serviceDefinition } from "../../../src/pb/index.js";
 import {
   RAFT_TRANSPORT_DEFAULTS,
   type RaftTransport,
   type RaftTransportOptions,
   startRaftTransport,
-} from "../../../src/server/index.js";
+} from "../../../src/store/server/index.js";
 import { type BoundServer, serveGrpc } from "../server/grpc_server.js";
 import { FakeTimers } from "../time/fake_timers.js";
 import { type FakeDirectory, QUIET_LOGGER, RecordedEvents } from "./fake_raft_net.js";

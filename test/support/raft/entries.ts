@@ -1,6 +1,6 @@
 /** Log entries as bytes, by the static protobuf code. */
-import { eraftpb } from "../../../src/pb/index.js";
-import { type Entry, EntryType, entryToWire } from "../../../src/raft/index.js";
+import { eraftpb } from "../../../src/format/pb/index.js";
+import { type Entry, EntryType, entryToWire } from "../../../src/store/raft/index.js";
 
 export { type Entry, EntryType };
 

@@ -1,15 +1,15 @@
 /** Timers, streams and a PD for the Raft transport, all driven by the test. */
 
 import type { Timers } from "../../../src/base/index.js";
-import type { RaftEvents, RaftMessage, SchedulePort } from "../../../src/raftstore/index.js";
-import type { StoreAddress } from "../../../src/region/index.js";
+import type { StoreAddress } from "../../../src/format/region/index.js";
+import type { RaftEvents, RaftMessage, SchedulePort } from "../../../src/store/raftstore/index.js";
 import type {
   OpenRaftChannel,
   OutStream,
   RaftMethod,
   StreamEnd,
   StreamListener,
-} from "../../../src/server/raft/channel.js";
+} from "../../../src/store/server/raft/channel.js";
 
 interface Waiting {
   readonly atMs: number;

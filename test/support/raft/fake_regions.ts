@@ -6,6 +6,7 @@
 
 import { EMPTY_BYTES, err, ok } from "../../../src/base/index.js";
 import type { Engine } from "../../../src/engine/index.js";
+import type { PeerInfo, Region, RegionError } from "../../../src/format/region/index.js";
 import {
   checkRequest,
   enginePort,
@@ -14,11 +15,10 @@ import {
   type ReadDelegate,
   type RegionRouter,
   type WriteCommand,
-} from "../../../src/raftstore/index.js";
-import { FlowCounter } from "../../../src/raftstore/peer/flow.js";
-import { WriteMemory } from "../../../src/raftstore/shared/write_memory.js";
-import type { PeerInfo, Region, RegionError } from "../../../src/region/index.js";
-import type { RequestContext } from "../../../src/storage/index.js";
+} from "../../../src/store/raftstore/index.js";
+import { FlowCounter } from "../../../src/store/raftstore/peer/flow.js";
+import { WriteMemory } from "../../../src/store/raftstore/shared/write_memory.js";
+import type { RequestContext } from "../../../src/store/storage/index.js";
 
 export class FakePeer implements ReadDelegate {
   readonly regionFlow = new FlowCounter();

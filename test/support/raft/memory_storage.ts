@@ -8,7 +8,7 @@ import type {
   FetchContext,
   InitialState,
   Storage,
-} from "../../../src/raft/storage.js";
+} from "../../../src/store/raft/storage.js";
 import {
   type ConfState,
   EMPTY_CONF_STATE,
@@ -16,7 +16,7 @@ import {
   type HardState,
   limitEntries,
   type Snapshot,
-} from "../../../src/raft/types.js";
+} from "../../../src/store/raft/types.js";
 
 /** Invariant: entries are consecutive and start right after the snapshot or the compacted part. */
 export class MemoryStorage implements Storage {

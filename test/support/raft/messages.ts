@@ -1,10 +1,10 @@
 /** Raft messages as fast-check values, and as text for comparisons. */
 import * as fc from "fast-check";
 import { EMPTY_BYTES, toHex } from "../../../src/base/index.js";
-import type { ConfState, Entry, Message, Snapshot } from "../../../src/raft/index.js";
-import { newMessage } from "../../../src/raft/index.js";
-import type { RaftMessage } from "../../../src/raftstore/index.js";
-import type { PeerInfo } from "../../../src/region/index.js";
+import type { PeerInfo } from "../../../src/format/region/index.js";
+import type { ConfState, Entry, Message, Snapshot } from "../../../src/store/raft/index.js";
+import { newMessage } from "../../../src/store/raft/index.js";
+import type { RaftMessage } from "../../../src/store/raftstore/index.js";
 
 const number = fc.oneof(
   fc.constantFrom(0, 1, 127, 128, 16_383, 16_384, 2 ** 21, 2 ** 28, 2 ** 31, 2 ** 32, 2 ** 35),

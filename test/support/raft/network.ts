@@ -9,7 +9,7 @@
  */
 import { createHash } from "node:crypto";
 import { assert, Prng } from "../../../src/base/index.js";
-import { eraftpb } from "../../../src/pb/index.js";
+import { eraftpb } from "../../../src/format/pb/index.js";
 import {
   type ConfChangeSingle,
   type ConfState,
@@ -20,7 +20,7 @@ import {
   type ReadState,
   Role,
   type TraceEvent,
-} from "../../../src/raft/index.js";
+} from "../../../src/store/raft/index.js";
 import { FreshStorage, TestPeer } from "./peer.js";
 import { messageToWire } from "./wire.js";
 

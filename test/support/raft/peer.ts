@@ -17,7 +17,7 @@ import {
   type Ready,
   type Snapshot,
   type TraceEvent,
-} from "../../../src/raft/index.js";
+} from "../../../src/store/raft/index.js";
 import { MemoryStorage } from "./memory_storage.js";
 
 /** State of the state machine after one index. */

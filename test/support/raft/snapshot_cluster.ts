@@ -4,16 +4,17 @@
  * two stores can be dropped. No PD: members and splits are proposed by the test.
  */
 import { MIB, NULL_LOGGER, NULL_METRICS, Prng, utf8, utf8Decode } from "../../../src/base/index.js";
+import { type Kernels, loadKernels } from "../../../src/base/kernel/index.js";
+import { MemoryDisk, openMemoryEngine } from "../../../src/engine/index.js";
 import {
   applyStateKey,
   dataKey,
   raftStateKey,
   regionStateKey,
   STORE_IDENT_KEY,
-} from "../../../src/codec/index.js";
-import { MemoryDisk, openMemoryEngine } from "../../../src/engine/index.js";
-import { type Kernels, loadKernels } from "../../../src/kernel/index.js";
-import { MessageType } from "../../../src/raft/index.js";
+} from "../../../src/format/codec/index.js";
+import type { PeerInfo, Region, RegionError, StoreInfo } from "../../../src/format/region/index.js";
+import { MessageType } from "../../../src/store/raft/index.js";
 import {
   type AdminCommand,
   enginePort,
@@ -28,8 +29,8 @@ import {
   Store,
   type StoreOptions,
   type Transport,
-} from "../../../src/raftstore/index.js";
-import type { Peer } from "../../../src/raftstore/peer/peer.js";
+} from "../../../src/store/raftstore/index.js";
+import type { Peer } from "../../../src/store/raftstore/peer/peer.js";
 import {
   encodeRaftApplyState,
   encodeRaftLocalState,
@@ -39,8 +40,7 @@ import {
   initialRaftState,
   PEER_STATE,
   readRegionLocalState,
-} from "../../../src/raftstore/types/local_state.js";
-import type { PeerInfo, Region, RegionError, StoreInfo } from "../../../src/region/index.js";
+} from "../../../src/store/raftstore/types/local_state.js";
 import { SimLoop } from "../../sim/machine/loop.js";
 import { FakePd } from "../pd/fake_pd.js";
 import { dataOf } from "./snapshot_store.js";

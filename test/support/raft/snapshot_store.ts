@@ -12,10 +12,11 @@ import {
   utf8,
   utf8Decode,
 } from "../../../src/base/index.js";
-import { dataKey } from "../../../src/codec/index.js";
 import { type Engine, MemoryDisk, openMemoryEngine } from "../../../src/engine/index.js";
-import type { JobScheduler } from "../../../src/pace/index.js";
-import { MessageType } from "../../../src/raft/index.js";
+import { dataKey } from "../../../src/format/codec/index.js";
+import type { Region } from "../../../src/format/region/index.js";
+import type { JobScheduler } from "../../../src/store/jobs/index.js";
+import { MessageType } from "../../../src/store/raft/index.js";
 import {
   enginePort,
   GcSafePoint,
@@ -26,10 +27,9 @@ import {
   type SnapFiles,
   type SnapKey,
   type SnapshotOptions,
-} from "../../../src/raftstore/index.js";
-import { WriteMemory } from "../../../src/raftstore/shared/write_memory.js";
-import { DATA_CFS, type DataCf } from "../../../src/raftstore/types/snapshot.js";
-import type { Region } from "../../../src/region/index.js";
+} from "../../../src/store/raftstore/index.js";
+import { WriteMemory } from "../../../src/store/raftstore/shared/write_memory.js";
+import { DATA_CFS, type DataCf } from "../../../src/store/raftstore/types/snapshot.js";
 import { SimLoop } from "../../sim/machine/loop.js";
 import { testScheduler } from "../time/scheduler.js";
 

@@ -7,8 +7,8 @@ import {
   READY_RAFT_STATE,
   READY_SNAPSHOT,
   SLICE_BYTES,
-} from "../../../src/kernel/index.js";
-import { eraftpb, fromBigInt } from "../../../src/pb/index.js";
+} from "../../../src/base/kernel/index.js";
+import { eraftpb, fromBigInt } from "../../../src/format/pb/index.js";
 
 export interface PlainEntry {
   readonly entryType: number;

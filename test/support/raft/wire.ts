@@ -14,16 +14,7 @@ import {
   tikvpb,
   toSafeNumber,
   type Wire64,
-} from "../../../src/pb/index.js";
-import {
-  entryFromWire,
-  entryToWire,
-  type Message,
-  MessageType,
-  snapshotFromWire,
-  snapshotToWire,
-} from "../../../src/raft/index.js";
-import type { DecodedFrame, RaftMessage } from "../../../src/raftstore/index.js";
+} from "../../../src/format/pb/index.js";
 import {
   PEER_ROLE,
   type PeerInfo,
@@ -31,7 +22,16 @@ import {
   type Region,
   regionFromPb,
   regionToPb,
-} from "../../../src/region/index.js";
+} from "../../../src/format/region/index.js";
+import {
+  entryFromWire,
+  entryToWire,
+  type Message,
+  MessageType,
+  snapshotFromWire,
+  snapshotToWire,
+} from "../../../src/store/raft/index.js";
+import type { DecodedFrame, RaftMessage } from "../../../src/store/raftstore/index.js";
 
 /** raft_serverpb.ExtraMessageType of the kinds that are spoken. */
 const EXTRA_TYPES = {

@@ -31,14 +31,14 @@ import {
   CMD_RAW_DELETE,
   CMD_RAW_GET,
   CMD_RAW_PUT,
-} from "../../../src/kernel/index.js";
+} from "../../../src/base/kernel/index.js";
 import {
   fillParams,
   layOut,
   type TurnLayout,
   type TurnSizes,
   turnSizes,
-} from "../../../src/server/batch/layout.js";
+} from "../../../src/store/server/batch/layout.js";
 
 const CONTEXT_NAMES = ["region", "confVer", "version", "peer", "store", "term", "cluster"] as const;
 

@@ -4,7 +4,7 @@
  * empty context before the real one.
  */
 import { concatBytes, type Prng } from "../../../src/base/index.js";
-import { WireReader } from "../../../src/pb/index.js";
+import { WireReader } from "../../../src/format/pb/index.js";
 
 /** `content` is that of a field with a length; otherwise all that follows the tag. */
 interface Field {

@@ -5,7 +5,7 @@
  * and reads that may see several keys come without writes.
  */
 import type { Prng } from "../../../src/base/index.js";
-import { fromBigInt, kvrpcpb, type tikvpb } from "../../../src/pb/index.js";
+import { fromBigInt, kvrpcpb, type tikvpb } from "../../../src/format/pb/index.js";
 
 type Request = tikvpb.BatchCommandsRequest.IRequest;
 type Context = kvrpcpb.IContext;

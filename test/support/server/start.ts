@@ -4,7 +4,7 @@ import {
   type ServerDeps,
   type ServerOptions,
   type TikvServer,
-} from "../../../src/server/index.js";
+} from "../../../src/store/server/index.js";
 
 /** Binds the port and serves at once. Rejects as `listenTikvServer` does. */
 export async function startTikvServer(

@@ -2,10 +2,10 @@
 
 import type { Clock, Logger } from "../../../src/base/index.js";
 import { EMPTY_BYTES, MIB, NULL_LOGGER, NULL_METRICS, toHex } from "../../../src/base/index.js";
+import { loadKernels } from "../../../src/base/kernel/index.js";
 import { CF_NAMES, type Engine, openEngine } from "../../../src/engine/index.js";
-import { loadKernels } from "../../../src/kernel/index.js";
-import { RAFTSTORE_DEFAULTS, type RaftstoreOptions } from "../../../src/raftstore/index.js";
-import type { Region } from "../../../src/region/index.js";
+import type { Region } from "../../../src/format/region/index.js";
+import { RAFTSTORE_DEFAULTS, type RaftstoreOptions } from "../../../src/store/raftstore/index.js";
 import {
   type RequestContext,
   type RunningStore,
@@ -13,7 +13,7 @@ import {
   type StartDeps,
   type StorageOptions,
   startStore,
-} from "../../../src/storage/index.js";
+} from "../../../src/store/storage/index.js";
 import { coldEngine } from "../engine/cached_engine.js";
 import { FakePd } from "../pd/fake_pd.js";
 import { FakeClock } from "../time/fake_clock.js";

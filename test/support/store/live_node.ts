@@ -1,14 +1,14 @@
 /** PD and a store in this process, with their real ports, for tests of what changes while they run. */
 import { join } from "node:path";
+import { loadProgramKeys } from "../../../src/base/config/index.js";
 import type { Logger } from "../../../src/base/index.js";
-import { loadProgramKeys } from "../../../src/config/index.js";
+import { type kvrpcpb, toBigInt } from "../../../src/format/pb/index.js";
 import {
   memberEnvironment,
   type RootLogger,
   startPdNode,
   startTikvNode,
 } from "../../../src/node/index.js";
-import { type kvrpcpb, toBigInt } from "../../../src/pb/index.js";
 import { eventually } from "../eventually.js";
 import { LogLines } from "../log_lines.js";
 import { PdTestClient } from "../pd/embedded.js";

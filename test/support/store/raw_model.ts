@@ -2,8 +2,8 @@
 import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { compareBytes, toHex, utf8, utf8Decode } from "../../../src/base/index.js";
-import { crc64 } from "../../../src/kernel/index.js";
-import { API_VERSION, type ApiVersion, type Reply } from "../../../src/storage/index.js";
+import { crc64 } from "../../../src/base/kernel/index.js";
+import { API_VERSION, type ApiVersion, type Reply } from "../../../src/store/storage/index.js";
 import type { FakeClock } from "../time/fake_clock.js";
 import type { Fixture } from "./fixture.js";
 

@@ -8,7 +8,7 @@ import {
   type ServiceError,
 } from "@grpc/grpc-js";
 import { NULL_METRICS } from "../../../src/base/index.js";
-import { type KernelOptions, type Kernels, loadKernels } from "../../../src/kernel/index.js";
+import { type KernelOptions, type Kernels, loadKernels } from "../../../src/base/kernel/index.js";
 import {
   fromBigInt,
   type kvrpcpb,
@@ -18,15 +18,15 @@ import {
   methodInfo,
   tikvpb,
   toBigInt,
-} from "../../../src/pb/index.js";
+} from "../../../src/format/pb/index.js";
 import {
   SERVER_DEFAULTS,
   type ServerDeps,
   type ServerOptions,
   type TikvServer,
-} from "../../../src/server/index.js";
-import type { Storage, TxnStorage } from "../../../src/storage/index.js";
-import type { ConcurrencyManager } from "../../../src/txn/index.js";
+} from "../../../src/store/server/index.js";
+import type { Storage, TxnStorage } from "../../../src/store/storage/index.js";
+import type { ConcurrencyManager } from "../../../src/store/txn/index.js";
 import { ENABLE_REQUEST_BATCH } from "../server/request_batch.js";
 import { startTikvServer } from "../server/start.js";
 import { type Fixture, type FixtureOptions, startFixture } from "./fixture.js";

@@ -1,5 +1,5 @@
 /** Lets time pass at once for a cluster on a held clock. */
-import { tsPhysical } from "../../../src/codec/index.js";
+import { tsPhysical } from "../../../src/format/codec/index.js";
 import { eventually } from "../eventually.js";
 import type { HeldClock } from "./held_clock.js";
 

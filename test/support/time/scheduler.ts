@@ -1,7 +1,7 @@
 /** A scheduler for parts that are tested without their store. */
 import { type Clock, NULL_LOGGER, NULL_METRICS, type Timers } from "../../../src/base/index.js";
 import { realTimers } from "../../../src/node/process/real_timers.js";
-import { JobScheduler } from "../../../src/pace/index.js";
+import { JobScheduler } from "../../../src/store/jobs/index.js";
 import { FakeClock } from "./fake_clock.js";
 
 /** Its turns are those of `timers`; without them, those of the event loop. */

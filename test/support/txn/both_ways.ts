@@ -1,22 +1,22 @@
 /** Runs the message of a prewrite or commit by the rules or by the kernels, on a snapshot of an engine. */
 import { EMPTY_BYTES } from "../../../src/base/index.js";
+import { type Kernels, loadKernels, TXN_CONTEXT } from "../../../src/base/kernel/index.js";
 import { Miss, type Snapshot, WriteBatchBuilder } from "../../../src/engine/index.js";
-import { type Kernels, loadKernels, TXN_CONTEXT } from "../../../src/kernel/index.js";
-import { type MemoryLocks, type Modify, Statistics } from "../../../src/mvcc/index.js";
-import { kvrpcpb, StrictReader } from "../../../src/pb/index.js";
-import { PackedPrewrite, packedCommit } from "../../../src/server/txn/packed.js";
-import { commitRequest, prewriteRequest } from "../../../src/server/txn/requests.js";
-import { BoundedSnapshot } from "../../../src/storage/region/kv_engine.js";
-import { addModifies } from "../../../src/storage/region/modifies.js";
-import { Prefetch } from "../../../src/storage/txn/prefetch.js";
-import { TxnSnapshot } from "../../../src/storage/txn/snapshot.js";
+import { kvrpcpb, StrictReader } from "../../../src/format/pb/index.js";
+import { type MemoryLocks, type Modify, Statistics } from "../../../src/store/mvcc/index.js";
+import { PackedPrewrite, packedCommit } from "../../../src/store/server/txn/packed.js";
+import { commitRequest, prewriteRequest } from "../../../src/store/server/txn/requests.js";
+import { BoundedSnapshot } from "../../../src/store/storage/region/kv_engine.js";
+import { addModifies } from "../../../src/store/storage/region/modifies.js";
+import { Prefetch } from "../../../src/store/storage/txn/prefetch.js";
+import { TxnSnapshot } from "../../../src/store/storage/txn/snapshot.js";
 import {
   ConcurrencyManager,
   commandOf,
   KernelWriter,
   type ProcessContext,
   TxnBlock,
-} from "../../../src/txn/index.js";
+} from "../../../src/store/txn/index.js";
 
 export interface Message {
   readonly bytes: Uint8Array;

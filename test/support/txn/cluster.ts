@@ -12,7 +12,7 @@ import type { SendReply } from "../../../src/client/rpc/batch_conn.js";
 import type { CommandName, RequestOf, ResponseOf } from "../../../src/client/rpc/commands.js";
 import type { TxnPairs } from "../../../src/client/txn/single/pairs.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
-import { encodeBytes } from "../../../src/codec/index.js";
+import { encodeBytes } from "../../../src/format/codec/index.js";
 import { Cluster, type ClusterOptions } from "../../../src/testing/index.js";
 import { NO_DEADLINES } from "../client/cluster.js";
 import { ENABLE_REQUEST_BATCH } from "../server/request_batch.js";

@@ -9,8 +9,8 @@ import type {
   TxnStatusReport,
   TxnStorage,
   TxnStorageError,
-} from "../../../src/storage/index.js";
-import type { DeadlockRequest } from "../../../src/txn/index.js";
+} from "../../../src/store/storage/index.js";
+import type { DeadlockRequest } from "../../../src/store/txn/index.js";
 import { testScheduler } from "../time/scheduler.js";
 
 /** One call: the method, or the kind of command for `run`, and its arguments after the context. */

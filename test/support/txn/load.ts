@@ -6,7 +6,7 @@
 import * as assert from "uvu/assert";
 import { Prng } from "../../../src/base/index.js";
 import { CommitUndeterminedError, type Transaction, TxnClient } from "../../../src/client/index.js";
-import { keyFromRaw } from "../../../src/codec/index.js";
+import { keyFromRaw } from "../../../src/format/codec/index.js";
 import { Cluster } from "../../../src/testing/index.js";
 import { exponential } from "../../sim/options.js";
 import type { TxnAccess } from "../../sim/txn/access.js";

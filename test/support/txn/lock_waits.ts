@@ -1,6 +1,6 @@
 /** Short forms of requests that wait for locks, and a detector that records its calls. */
 import { utf8 } from "../../../src/base/index.js";
-import { LOCK_TYPE, type Lock, newLock } from "../../../src/codec/index.js";
+import { LOCK_TYPE, type Lock, newLock } from "../../../src/format/codec/index.js";
 import type {
   AcquirePessimisticLockRequest,
   DeadlockDetector,
@@ -9,7 +9,7 @@ import type {
   LockWaitEffect,
   ReleasedLock,
   WaitForEntry,
-} from "../../../src/txn/index.js";
+} from "../../../src/store/txn/index.js";
 import { acquireRequest, encode } from "./requests.js";
 
 export function pessimisticLock(key: string, startTs: number): Lock {

@@ -11,7 +11,7 @@ import {
   TS_MAX,
   WRITE_TYPE,
   type Write,
-} from "../../../src/codec/index.js";
+} from "../../../src/format/codec/index.js";
 import {
   lockConflict,
   MvccReader,
@@ -21,7 +21,7 @@ import {
   type ReadPoint,
   Scanner,
   Statistics,
-} from "../../../src/mvcc/index.js";
+} from "../../../src/store/mvcc/index.js";
 import {
   type CommandState,
   ConcurrencyManager,
@@ -32,7 +32,7 @@ import {
   type TxnCommandKind,
   type TxnError,
   type WriteOutcome,
-} from "../../../src/txn/index.js";
+} from "../../../src/store/txn/index.js";
 import { MvccEngine } from "./mvcc_engine.js";
 import type { ModelAnswer, ModelCommand } from "./percolator_commands.js";
 import { MAX, type ModelError, type ModelLock, type ReadFrom } from "./percolator_model.js";

@@ -19,7 +19,7 @@ import {
   parseWrite,
   WRITE_TYPE,
   type Write,
-} from "../../../src/codec/index.js";
+} from "../../../src/format/codec/index.js";
 import {
   lockConflict,
   type Modify,
@@ -28,7 +28,7 @@ import {
   type ReadError,
   type ReadPoint,
   Statistics,
-} from "../../../src/mvcc/index.js";
+} from "../../../src/store/mvcc/index.js";
 import {
   type AcquirePessimisticLockRequest,
   type CheckTxnStatusRequest,
@@ -49,7 +49,7 @@ import {
   type TxnErrorOf,
   type TxnStatus,
   type WaitOutcome,
-} from "../../../src/txn/index.js";
+} from "../../../src/store/txn/index.js";
 import { MvccEngine } from "./mvcc_engine.js";
 import {
   acquireRequest,

@@ -1,9 +1,8 @@
 /**
  * Blocks and parameters of the MVCC kernels for tests and benches: entries into linear memory, rows
- * out of it. Layouts: assembly/mvcc_abi.ts.
+ * out of it. Layouts: assembly/store/mvcc_abi.ts.
  */
 import { concatBytes, toHex, U64_MAX } from "../../../src/base/index.js";
-import { encodeU64 } from "../../../src/codec/index.js";
 import {
   type Arena,
   ENTRY_ROW_BYTES,
@@ -29,7 +28,8 @@ import {
   MVCC_ROWS,
   MVCC_ROWS_CAPACITY,
   SLICE_BYTES,
-} from "../../../src/kernel/index.js";
+} from "../../../src/base/kernel/index.js";
+import { encodeU64 } from "../../../src/format/codec/index.js";
 
 /** One raw entry, its key with all prefixes. */
 export interface BlockEntry {

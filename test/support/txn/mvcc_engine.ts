@@ -10,7 +10,7 @@ import type {
   MvccCf,
   MvccCursor,
   MvccSnapshot,
-} from "../../../src/mvcc/index.js";
+} from "../../../src/store/mvcc/index.js";
 
 export interface RegionRange {
   readonly start: Uint8Array;

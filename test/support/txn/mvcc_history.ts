@@ -1,10 +1,18 @@
 /**
  * Random contents of the write and lock CF over a tiny key space, and a naive reader of them that
- * knows the rules of src/txn/rules.md#reads over plain objects. It shares no code with kernels or
- * src/mvcc.
+ * knows the rules of src/store/txn/rules.md#reads over plain objects. It shares no code with kernels or
+ * src/store/mvcc.
  */
 import * as fc from "fast-check";
 import { compareBytes, toHex, U64_MAX } from "../../../src/base/index.js";
+import {
+  MVCC_CONFLICT_LOCK,
+  MVCC_CONFLICT_WRITE,
+  MVCC_DEFAULT,
+  MVCC_EXPIRING,
+  MVCC_LOCKED,
+  MVCC_VALUE,
+} from "../../../src/base/kernel/index.js";
 import {
   encodeLock,
   encodeU64,
@@ -19,15 +27,7 @@ import {
   WRITE_TYPE,
   type Write,
   type WriteType,
-} from "../../../src/codec/index.js";
-import {
-  MVCC_CONFLICT_LOCK,
-  MVCC_CONFLICT_WRITE,
-  MVCC_DEFAULT,
-  MVCC_EXPIRING,
-  MVCC_LOCKED,
-  MVCC_VALUE,
-} from "../../../src/kernel/index.js";
+} from "../../../src/format/codec/index.js";
 import { type BlockEntry, lockEntry, writeEntry } from "./mvcc_blocks.js";
 
 export const TS_MAX = (1n << 64n) - 1n;

@@ -16,8 +16,8 @@ import {
   newWrite,
   WRITE_TYPE,
   type Write,
-} from "../../../src/codec/index.js";
-import type { Modify, ReadPoint } from "../../../src/mvcc/index.js";
+} from "../../../src/format/codec/index.js";
+import type { Modify, ReadPoint } from "../../../src/store/mvcc/index.js";
 
 /** User keys, ascending; some are prefixes of others, also across a group of 8 bytes. */
 export const HISTORY_KEYS = ["a", "a\0", "aaaaaaaa", "aaaaaaaa\0", "b", "zz"].map(utf8);

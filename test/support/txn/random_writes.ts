@@ -10,9 +10,9 @@ import {
   newLock,
   newWrite,
   WRITE_TYPE,
-} from "../../../src/codec/index.js";
-import { MvccTxn } from "../../../src/mvcc/index.js";
-import { fromBigInt, kvrpcpb } from "../../../src/pb/index.js";
+} from "../../../src/format/codec/index.js";
+import { fromBigInt, kvrpcpb } from "../../../src/format/pb/index.js";
+import { MvccTxn } from "../../../src/store/mvcc/index.js";
 import type { LeaderState, Message } from "./both_ways.js";
 
 const { Op } = kvrpcpb;

@@ -8,25 +8,25 @@ import {
   NULL_LOGGER,
   NULL_METRICS,
 } from "../../../src/base/index.js";
+import { loadKernels } from "../../../src/base/kernel/index.js";
 import type { Engine } from "../../../src/engine/index.js";
-import { loadKernels } from "../../../src/kernel/index.js";
-import { Statistics } from "../../../src/mvcc/index.js";
-import type { RegionError } from "../../../src/region/index.js";
+import type { RegionError } from "../../../src/format/region/index.js";
+import { Statistics } from "../../../src/store/mvcc/index.js";
 import {
   type ExecDetails,
   STORAGE_DEFAULTS,
   type StorageOptions,
   type TxnContext,
   type TxnReply,
-} from "../../../src/storage/index.js";
-import { RaftStorage } from "../../../src/storage/storage.js";
+} from "../../../src/store/storage/index.js";
+import { RaftStorage } from "../../../src/store/storage/storage.js";
 import type {
   AcquirePessimisticLockRequest,
   CommitRequest,
   Mutation,
   PrewriteRequest,
   TxnError,
-} from "../../../src/txn/index.js";
+} from "../../../src/store/txn/index.js";
 import { FakePd } from "../pd/fake_pd.js";
 import { type FakePeer, FakeRegions } from "../raft/fake_regions.js";
 import { memoryEngine } from "../store/fixture.js";

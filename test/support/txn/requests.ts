@@ -1,6 +1,6 @@
 /** Requests of transactional commands with all fields, from the few that a test cares about. */
 import { EMPTY_BYTES, utf8 } from "../../../src/base/index.js";
-import { keyFromRaw } from "../../../src/codec/index.js";
+import { keyFromRaw } from "../../../src/format/codec/index.js";
 import type {
   AcquirePessimisticLockRequest,
   CheckTxnStatusRequest,
@@ -8,7 +8,7 @@ import type {
   Mutation,
   MutationOp,
   PrewriteRequest,
-} from "../../../src/txn/index.js";
+} from "../../../src/store/txn/index.js";
 
 export type Ts = bigint | number;
 

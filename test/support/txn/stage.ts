@@ -3,9 +3,9 @@
 import { Client, credentials } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
-import { fromBigInt, kvrpcpb } from "../../../src/pb/index.js";
+import { fromBigInt, kvrpcpb } from "../../../src/format/pb/index.js";
+import type { PdReply } from "../../../src/format/region/index.js";
 import type { PdClient } from "../../../src/pd_client/index.js";
-import type { PdReply } from "../../../src/region/index.js";
 import { type MetricsPage, scrape } from "../metrics/page.js";
 import { patientPd } from "../pd/patient.js";
 import { type RutileProcess, startRutile } from "../process/rutile_process.js";

@@ -3,7 +3,7 @@ import protobuf from "protobufjs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { fromHex, U64_MAX, varintEnd, varintNumber, varintU64 } from "../../../src/base/index.js";
-import { RecordReader } from "../../../src/codec/record_reader.js";
+import { RecordReader } from "../../../src/format/codec/record_reader.js";
 
 test("numbers of every length are read exactly, and no cut one is", () => {
   for (let shift = 0n; shift <= 64n; shift++) {

@@ -10,7 +10,7 @@ import { filesBelow } from "../../tidy/sources.js";
 test("each phrase is still one of the client", () => {
   const paths = [
     "src/base/error_codes.ts",
-    "src/tls/explain.ts",
+    "src/rpc/tls/explain.ts",
     ...filesBelow("src/client", ".ts"),
   ];
   const source = paths.map((path) => readFileSync(join(ROOT, path), "utf8")).join("");

@@ -2,11 +2,11 @@
 import { Command } from "commander";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { loadConfig } from "../../../src/base/config/index.js";
 import { endpointsOf } from "../../../src/cli/ctl/arguments.js";
 import { registerCtl } from "../../../src/cli/ctl/command.js";
 import { addFlags, keyFlagValues } from "../../../src/cli/flags.js";
 import { parseTarget } from "../../../src/client/options/target.js";
-import { loadConfig } from "../../../src/config/index.js";
 
 test("--pd adds the port where it is missing", () => {
   assert.equal(endpointsOf("10.0.0.1, http://pd/,https://pd.example.com,[::1],pd:1"), [

@@ -2,8 +2,8 @@
 import { gzipSync } from "node:zlib";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { ColumnChoice } from "../../../src/transfer/format/index.js";
-import { HEAD_BYTES } from "../../../src/transfer/format/text.js";
+import type { ColumnChoice } from "../../../src/tools/import_export/format/index.js";
+import { HEAD_BYTES } from "../../../src/tools/import_export/format/text.js";
 import { chunksOf, NOW, type Read, readFileAs } from "../../support/client/files.js";
 import { testPrng } from "../../support/seeds.js";
 

@@ -9,7 +9,7 @@ import {
   FORMAT_NAMES,
   FORMATS,
   type FormatName,
-} from "../../../src/transfer/format/index.js";
+} from "../../../src/tools/import_export/format/index.js";
 import { testPrng } from "../../support/seeds.js";
 
 const NOW = 1_800_000_000;

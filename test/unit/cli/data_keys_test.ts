@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { fromHex, toHex, utf8, utf8Decode } from "../../../src/base/index.js";
-import { FORMATS } from "../../../src/transfer/format/index.js";
+import { FORMATS } from "../../../src/tools/import_export/format/index.js";
 import { ROOT } from "../../support/interop.js";
 
 async function keysIn(format: "jsonl" | "csv", text: string, array = false): Promise<string[]> {

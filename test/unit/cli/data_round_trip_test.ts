@@ -12,7 +12,7 @@ import {
   FORMAT_NAMES,
   FORMATS,
   type FormatName,
-} from "../../../src/transfer/format/index.js";
+} from "../../../src/tools/import_export/format/index.js";
 import { chunksOf, NOW, readFileAs } from "../../support/client/files.js";
 import { testPrng } from "../../support/seeds.js";
 

@@ -2,7 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { survives } from "../../../src/cli/ctl/drain.js";
-import { PEER_ROLE, type PeerRole } from "../../../src/region/index.js";
+import { PEER_ROLE, type PeerRole } from "../../../src/format/region/index.js";
 
 const { demotingVoter, incomingVoter, learner } = PEER_ROLE;
 /** As PD's JSON has it, which leaves out the role of a voter. */

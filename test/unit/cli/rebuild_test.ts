@@ -2,10 +2,10 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { rebuildWith } from "../../../src/cli/recover/rebuild.js";
+import { rutilepb } from "../../../src/format/pb/index.js";
+import { NO_MEMORY, storeMemoryFromPb, storeMemoryToPb } from "../../../src/format/region/index.js";
 import { writeNewPd } from "../../../src/node/restore/new_pd.js";
-import { rutilepb } from "../../../src/pb/index.js";
 import { loadRawLostTs } from "../../../src/pd/storage/index.js";
-import { NO_MEMORY, storeMemoryFromPb, storeMemoryToPb } from "../../../src/region/index.js";
 import { memoryKv } from "../../support/pd/fake_cluster.js";
 
 test("a rebuilt PD knows the latest loss of raw history that any store has on its disk", async () => {

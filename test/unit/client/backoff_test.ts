@@ -12,7 +12,7 @@ import {
 import { cutChunks } from "../../../src/client/region/chunks.js";
 import { onRegionError, regionErrorText } from "../../../src/client/region/error.js";
 import { ReplicaSelector } from "../../../src/client/region/replica_selector.js";
-import { errorpb } from "../../../src/pb/index.js";
+import { errorpb } from "../../../src/format/pb/index.js";
 
 /** A clock that only sleeping moves. */
 function fakeTime(random = 0.5): BackoffDeps & { now: number; readonly slept: number[] } {

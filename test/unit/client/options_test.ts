@@ -42,7 +42,11 @@ function ownOf(defaults: object): object {
 
 test("raw clients", () => {
   const connectTimeoutMs = CONNECT_TIMEOUT_MS;
-  assertRows("docs/guide/client.md", { ...RAW_CLIENT_DEFAULTS, apiVersion: "auto", connectTimeoutMs });
+  assertRows("docs/guide/client.md", {
+    ...RAW_CLIENT_DEFAULTS,
+    apiVersion: "auto",
+    connectTimeoutMs,
+  });
 });
 
 test("transactional clients", () => {

@@ -9,7 +9,7 @@ import { Backoffer } from "../../../src/client/region/backoff.js";
 import { RegionLocator } from "../../../src/client/region/locator.js";
 import { RegionSender } from "../../../src/client/region/request.js";
 import { StoreCache } from "../../../src/client/region/store_cache.js";
-import { kvrpcpb } from "../../../src/pb/index.js";
+import { kvrpcpb } from "../../../src/format/pb/index.js";
 
 const KEY = utf8("key");
 

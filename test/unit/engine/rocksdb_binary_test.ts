@@ -16,7 +16,7 @@ import { correctIterators } from "../../../src/engine/rocksdb/edits.js";
 import { hideSymbols, renameImport } from "../../../src/engine/rocksdb/elf.js";
 import { hasCrcInstruction, useCrcInstruction } from "../../../src/engine/rocksdb/fast_crc.js";
 import { PREBUILDS, packedLibrary, prebuildFor } from "../../../src/engine/rocksdb/packed.js";
-import { crc32c } from "../../../src/sst/crc32c.js";
+import { crc32c } from "../../../src/format/sst/crc32c.js";
 
 const require = createRequire(import.meta.url);
 const REGEX = /regex|St8__detail/;

@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { defaultsOf, PD_FIELDS } from "../../../src/base/config/index.js";
 import { err, NULL_LOGGER } from "../../../src/base/index.js";
-import { defaultsOf, PD_FIELDS } from "../../../src/config/index.js";
 import { startGcLeader } from "../../../src/node/gc_leader_node.js";
 import { memberEnvironment } from "../../../src/node/index.js";
 

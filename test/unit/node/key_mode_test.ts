@@ -1,12 +1,12 @@
 /** The key mode in which a directory with data starts, for every combination of the two keys. */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { keyModeName, loadConfig } from "../../../src/base/config/index.js";
 import { NULL_LOGGER, utf8 } from "../../../src/base/index.js";
-import { API_VERSION } from "../../../src/codec/index.js";
-import { keyModeName, loadConfig } from "../../../src/config/index.js";
 import { openMemoryEngine } from "../../../src/engine/index.js";
+import { API_VERSION } from "../../../src/format/codec/index.js";
 import { inKeyModeOf } from "../../../src/node/key_mode.js";
-import { bootstrapStore } from "../../../src/raftstore/bootstrap.js";
+import { bootstrapStore } from "../../../src/store/raftstore/bootstrap.js";
 
 const test = suite("key mode");
 

@@ -3,8 +3,8 @@ import { readdirSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import type { LogOptions } from "../../../src/base/config/index.js";
 import type { Clock } from "../../../src/base/index.js";
-import type { LogOptions } from "../../../src/config/index.js";
 import { createLogger, LINES_PER_SECOND_MAX } from "../../../src/node/log/logger.js";
 import { tmpDir } from "../../support/tmp.js";
 

@@ -2,9 +2,9 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
+import { PEER_ROLE } from "../../../src/format/region/index.js";
 import { replicaLack } from "../../../src/node/local/replicas.js";
 import type { LocatedRegion } from "../../../src/pd_client/index.js";
-import { PEER_ROLE } from "../../../src/region/index.js";
 
 /** Peers have the ids of their stores; a negative one is a learner. */
 function region(stores: readonly number[], more: Partial<LocatedRegion> = {}): LocatedRegion {

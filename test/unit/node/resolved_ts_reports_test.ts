@@ -3,8 +3,8 @@ import { mock } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { NODE_TIMERS } from "../../../src/base/timers/real.js";
 import { startResolvedTsReports } from "../../../src/node/resolved_ts_reports.js";
-import { NODE_TIMERS } from "../../../src/timers/real.js";
 
 const test = suite("reports of the resolved timestamp");
 let stop = () => {};

@@ -3,10 +3,10 @@ import { appendFileSync, mkdirSync, readdirSync, renameSync, writeFileSync } fro
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { diagnosticspb } from "../../../src/format/pb/index.js";
 import { LINE_MAX_BYTES, searchLog } from "../../../src/node/diagnostics/search_log.js";
 import { InvalidTask, type LogSearch } from "../../../src/node/diagnostics/tasks.js";
 import { createLogger } from "../../../src/node/log/logger.js";
-import { diagnosticspb } from "../../../src/pb/index.js";
 import { FakeClock } from "../../support/time/fake_clock.js";
 import { tmpDir } from "../../support/tmp.js";
 

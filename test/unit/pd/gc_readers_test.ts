@@ -1,7 +1,7 @@
 /** What PD makes of the stores' answers about their readers, and of missing ones. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { rutilepb } from "../../../src/pb/index.js";
+import { rutilepb } from "../../../src/format/pb/index.js";
 import { GcReaders } from "../../../src/pd/server/gc_readers.js";
 import type { StoreCallOutcome } from "../../../src/pd/server/grpc/store_call.js";
 import { scheduleStore } from "../../support/pd/stores.js";

@@ -1,7 +1,7 @@
 /** Where orders go: the newest stream of the leader's store, if it reads. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { pdpb } from "../../../src/pb/index.js";
+import type { pdpb } from "../../../src/format/pb/index.js";
 import { HeartbeatStreams, type OrderEvent } from "../../../src/pd/server/grpc/hb_streams.js";
 
 class FakeStream {

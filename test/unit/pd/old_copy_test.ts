@@ -3,6 +3,13 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, Prng, toHex } from "../../../src/base/index.js";
+import {
+  type MarksAnswer,
+  mergeMarks,
+  NO_MEMORY,
+  type Region,
+  type StoreMemory,
+} from "../../../src/format/region/index.js";
 import { isRemoved, regionFromMeta, type StoreInfo } from "../../../src/pd/core/index.js";
 import { afterCollected, NO_GC_STATE } from "../../../src/pd/gc/index.js";
 import { ID_ALLOC_STEP } from "../../../src/pd/id/index.js";
@@ -12,13 +19,6 @@ import type { HostHooks, SilentHost } from "../../../src/pd/server/deps.js";
 import { IdService } from "../../../src/pd/server/id.js";
 import type { Kv, KvChange } from "../../../src/pd/storage/index.js";
 import { TsoAllocator } from "../../../src/pd/tso/index.js";
-import {
-  type MarksAnswer,
-  mergeMarks,
-  NO_MEMORY,
-  type Region,
-  type StoreMemory,
-} from "../../../src/region/index.js";
 import { LogLines } from "../../support/log_lines.js";
 import { memoryKv } from "../../support/pd/fake_cluster.js";
 import { scheduleStore } from "../../support/pd/stores.js";

@@ -2,9 +2,9 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
+import { PEER_ROLE, type Region } from "../../../src/format/region/index.js";
 import { nextStep, ordersOf, Surveyor } from "../../../src/pd/recovery/index.js";
 import { PATIENCE_MS, type Replica } from "../../../src/pd/recovery/survey.js";
-import { PEER_ROLE, type Region } from "../../../src/region/index.js";
 
 const LIVE = [1, 2, 3];
 const SERVING = { isServing: true, isFrozen: false };

@@ -9,7 +9,7 @@ import {
   Prng,
   understands,
 } from "../../../src/base/index.js";
-import { API_VERSION } from "../../../src/codec/index.js";
+import { API_VERSION } from "../../../src/format/codec/index.js";
 import type { ProbeAnswer } from "../../../src/pd/core/index.js";
 import { SCHEDULE_DEFAULTS } from "../../../src/pd/schedule/index.js";
 import { RaftCluster } from "../../../src/pd/server/cluster.js";

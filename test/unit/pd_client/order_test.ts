@@ -2,11 +2,11 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { pdpb } from "../../../src/pb/index.js";
+import { pdpb } from "../../../src/format/pb/index.js";
+import { type RegionOrder, regionToPb } from "../../../src/format/region/index.js";
 import type { AddressedOrder } from "../../../src/pd/schedule/index.js";
 import { orderToPb } from "../../../src/pd/server/grpc/hb_streams.js";
 import { regionOrder } from "../../../src/pd_client/order.js";
-import { type RegionOrder, regionToPb } from "../../../src/region/index.js";
 
 const PEER = { id: 3, storeId: 1, role: 0 } as const;
 const BASE = { regionId: 2, confVer: 5, version: 7, targetPeer: PEER };

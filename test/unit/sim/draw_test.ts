@@ -8,7 +8,7 @@ import {
   type Fields,
   PD_FIELDS,
   TIKV_FIELDS,
-} from "../../../src/config/index.js";
+} from "../../../src/base/config/index.js";
 import { CHOICES, type Settings } from "../../sim/draw/choices.js";
 import { type Drawn, type RunKind, runOptions } from "../../sim/draw/draw.js";
 import { NOT_DRAWN } from "../../sim/draw/fixed.js";

@@ -10,7 +10,7 @@ import {
   type RegionReport,
   type StoreInfo,
   type StoreStats,
-} from "../../../src/region/index.js";
+} from "../../../src/format/region/index.js";
 import { SimPd } from "../../sim/cluster/pd.js";
 import { SimPdPort } from "../../sim/cluster/pd_port.js";
 import { SimHost } from "../../sim/machine/host.js";

@@ -11,8 +11,8 @@ import {
   MemorySnapFiles,
   type RaftMessage,
   RegionSnapshots,
-} from "../../../src/raftstore/index.js";
-import { WriteMemory } from "../../../src/raftstore/shared/write_memory.js";
+} from "../../../src/store/raftstore/index.js";
+import { WriteMemory } from "../../../src/store/raftstore/shared/write_memory.js";
 import { type SnapshotEnd, SnapshotStream } from "../../sim/cluster/snapshot_stream.js";
 import { SimHost } from "../../sim/machine/host.js";
 import { SimLoop } from "../../sim/machine/loop.js";

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, Prng } from "../../../src/base/index.js";
-import { frameOf } from "../../../src/grpc/index.js";
+import { frameOf } from "../../../src/rpc/grpc/index.js";
 import { Network } from "../../../src/testing/network.js";
 import { RpcRelay } from "../../../src/testing/proxy/rpc_relay.js";
 import { RpcFaults } from "../../../src/testing/rpc_faults.js";

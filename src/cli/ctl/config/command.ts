@@ -1,8 +1,8 @@
 /** `rutile ctl config`: PD's configuration, for good or for a time, and that of running stores. */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { PD_FIELDS, TIKV_FIELDS } from "../../../config/index.js";
+import { PD_FIELDS, TIKV_FIELDS } from "../../../base/config/index.js";
 import type { PdClient } from "../../../pd_client/index.js";
-import { askPd, unlessMissing } from "../../../transfer/index.js";
+import { askPd, unlessMissing } from "../../../tools/import_export/index.js";
 import { countFrom, type Pairs, pairsOf } from "../arguments.js";
 import type { CtlContext } from "../context.js";
 import { sendToPd } from "../http.js";

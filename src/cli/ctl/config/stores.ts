@@ -1,10 +1,10 @@
 /** `rutile ctl config --store`: asks and changes running stores on their status ports. */
 import { err, errorMessage, ok, type Result, ToolError } from "../../../base/index.js";
+import { startTimer } from "../../../base/timers/index.js";
 import type { PdClient } from "../../../pd_client/index.js";
-import type { OnlineKey } from "../../../status/index.js";
-import { startTimer } from "../../../timers/index.js";
-import type { HttpRequest } from "../../../tls/index.js";
-import { mustPd } from "../../../transfer/index.js";
+import type { HttpRequest } from "../../../rpc/tls/index.js";
+import type { OnlineKey } from "../../../store/status/index.js";
+import { mustPd } from "../../../tools/import_export/index.js";
 import { idOf } from "../arguments.js";
 import type { CtlContext } from "../context.js";
 import type { Row } from "../output.js";
@@ -24,7 +24,7 @@ async function ask(
   request: HttpRequest,
 ): Promise<Result<string, string>> {
   if (address === "") return err("it has no status address (server.status-addr)");
-  const { askHttp } = await import("../../../tls/index.js");
+  const { askHttp } = await import("../../../rpc/tls/index.js");
   const late = new AbortController();
   const { timeout } = context.options;
   const timer = startTimer(() => late.abort(), timeout * 1000);

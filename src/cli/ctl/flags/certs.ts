@@ -2,7 +2,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { errorMessage, TikvError } from "../../../base/index.js";
 import { type CertificatePaths, pathsIn, SERVER_NAME } from "../../../node/index.js";
-import type { TlsFiles, TlsNames } from "../../../tls/index.js";
+import type { TlsFiles, TlsNames } from "../../../rpc/tls/index.js";
 
 /** Files, and the flags by which errors name them. */
 interface Choice {

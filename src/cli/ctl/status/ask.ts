@@ -1,9 +1,9 @@
 /** Gets the verdict from the leading PD, and says no itself if there is none. */
 
 import { ToolError, withPortHint } from "../../../base/index.js";
+import { sleep, startDeadline } from "../../../base/timers/index.js";
 import type { Finding, Verdict } from "../../../pd/index.js";
-import { sleep, startDeadline } from "../../../timers/index.js";
-import { plain } from "../../../transfer/index.js";
+import { plain } from "../../../tools/import_export/index.js";
 import type { CtlContext } from "../context.js";
 
 const PATH = "/pd/api/v1/tolerance";
@@ -56,7 +56,7 @@ function withoutLeader(misses: ReadonlyMap<string, Miss>): Verdict {
 
 /** Asks all PDs at once, since any may be frozen; each passes the question on. Waits for an election. */
 export async function askVerdict(context: CtlContext): Promise<Verdict> {
-  const { askHttp } = await import("../../../tls/index.js");
+  const { askHttp } = await import("../../../rpc/tls/index.js");
   const addresses = (await context.endpoints()).map((each) => each.replace(/^https:\/\//, ""));
   const tls = await context.tls();
   const over = new AbortController();

@@ -3,7 +3,7 @@
  * stores refuse the ops that carry one. TiKV would take them for plain puts, so the client asks a store
  * before it sends the first one. One answer holds for the cluster: TiKV and Rutile do not share one.
  */
-import { fromBigInt, kvrpcpb } from "../../../pb/index.js";
+import { fromBigInt, kvrpcpb } from "../../../format/pb/index.js";
 import type { ClientParts } from "../../connect.js";
 import { ClientError } from "../../errors.js";
 import type { Backoffer } from "../../region/backoff.js";

@@ -2,8 +2,9 @@
  * Keeps the primary lock of a long transaction alive. The TTL of a lock counts from start_ts, so
  * each heartbeat requests the elapsed time plus managedTtlMs.
  */
-import { fromBigInt, fromMs } from "../../../pb/index.js";
-import { offAbort, onAbort } from "../../../timers/index.js";
+
+import { offAbort, onAbort } from "../../../base/timers/index.js";
+import { fromBigInt, fromMs } from "../../../format/pb/index.js";
 import type { TxnClientContext } from "../context.js";
 
 export class Heartbeat {

@@ -4,8 +4,8 @@
  */
 
 import { assert, EMPTY_BYTES, MIB } from "../../../base/index.js";
-import { composeTs, tsPhysical } from "../../../codec/index.js";
-import { kvrpcpb } from "../../../pb/index.js";
+import { composeTs, tsPhysical } from "../../../format/codec/index.js";
+import { kvrpcpb } from "../../../format/pb/index.js";
 import { mapKey } from "../../arguments.js";
 import {
   ASYNC_COMMIT_KEY_BYTES_MAX,

@@ -4,7 +4,7 @@
  */
 
 import { keyInRange, TikvError } from "../../../base/index.js";
-import { fromBigInt, fromMs, kvrpcpb, toBigInt } from "../../../pb/index.js";
+import { fromBigInt, fromMs, kvrpcpb, toBigInt } from "../../../format/pb/index.js";
 import {
   type AssertionLevelName,
   PESSIMISTIC_PATIENCE_MS,

@@ -3,7 +3,7 @@
  * follow in the background. Source: client-go txnkv/transaction/commit.go.
  */
 import { assert, keyInRange } from "../../../base/index.js";
-import { fromBigInt, kvrpcpb, toBigInt } from "../../../pb/index.js";
+import { fromBigInt, kvrpcpb, toBigInt } from "../../../format/pb/index.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { CachedRegion } from "../../region/cache.js";
 import { cutChunks, sendChunks } from "../../region/chunks.js";

@@ -3,8 +3,8 @@
  * the requests in prewrite.ts and second_phase.ts. Source: Percolator §2.2.
  */
 
-import { TS_MAX } from "../../../codec/index.js";
-import { fromBigInt } from "../../../pb/index.js";
+import { TS_MAX } from "../../../format/codec/index.js";
+import { fromBigInt } from "../../../format/pb/index.js";
 import { UNDO_WAIT_MS } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { sendChunks } from "../../region/chunks.js";

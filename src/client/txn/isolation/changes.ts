@@ -1,6 +1,6 @@
 /** Finds what has changed between two timestamps, by reading at both. */
 import { compareBytes, equalBytes } from "../../../base/index.js";
-import { toBigInt } from "../../../pb/index.js";
+import { toBigInt } from "../../../format/pb/index.js";
 import type { KeyMode, WireRange } from "../../key_mode.js";
 import { SCAN_PAGE_DEFAULT } from "../../options.js";
 import type { Backoffer } from "../../region/backoff.js";

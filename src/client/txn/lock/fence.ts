@@ -3,7 +3,7 @@
  * is also a fence: a store that finds neither a lock nor a commit writes a rollback record, on which a
  * prewrite fails that arrives later.
  */
-import { fromBigInt, toBigInt } from "../../../pb/index.js";
+import { fromBigInt, toBigInt } from "../../../format/pb/index.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { RELOAD } from "../../region/request.js";
 import type { TxnClientContext } from "../context.js";

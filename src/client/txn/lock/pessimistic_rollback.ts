@@ -1,5 +1,5 @@
 /** Removes pessimistic locks, of this client's transactions or of others. */
-import { fromBigInt } from "../../../pb/index.js";
+import { fromBigInt } from "../../../format/pb/index.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { RELOAD } from "../../region/request.js";
 import type { TxnClientContext } from "../context.js";

@@ -4,8 +4,8 @@
  * txnkv/txnlock/lock_resolver.go; Percolator §2.2.
  */
 import { assert } from "../../../base/index.js";
-import { TS_MAX } from "../../../codec/index.js";
-import { fromBigInt } from "../../../pb/index.js";
+import { TS_MAX } from "../../../format/codec/index.js";
+import { fromBigInt } from "../../../format/pb/index.js";
 import { mapKey } from "../../arguments.js";
 import { BIG_TXN_KEYS } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";

@@ -1,6 +1,6 @@
 /** Reads the locks of a range page by page, in key order, through all of its regions. */
 import { compareBytes, nextKey } from "../../../base/index.js";
-import { fromBigInt } from "../../../pb/index.js";
+import { fromBigInt } from "../../../format/pb/index.js";
 import type { WireRange } from "../../key_mode.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { CachedRegion } from "../../region/cache.js";

@@ -1,5 +1,5 @@
 /** The status of a transaction, and a cache of those that have ended. Pure. */
-import { kvrpcpb, toBigInt } from "../../../pb/index.js";
+import { kvrpcpb, toBigInt } from "../../../format/pb/index.js";
 import { type LockView, lockView, remainingMs } from "./view.js";
 
 export type TxnStatus =

@@ -1,6 +1,6 @@
 /** Locks of transactions, decoded from protobuf. Pure. */
-import { tsPhysical } from "../../../codec/index.js";
-import { kvrpcpb, toBigInt } from "../../../pb/index.js";
+import { tsPhysical } from "../../../format/codec/index.js";
+import { kvrpcpb, toBigInt } from "../../../format/pb/index.js";
 
 /** A kvrpcpb.LockInfo with plain values; keys are copies, in the form of requests. */
 export interface LockView {

@@ -6,7 +6,7 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { type ErrorCode, equalBytes, keyInRange } from "../../../base/index.js";
-import { quoteKey } from "../../../codec/index.js";
+import { quoteKey } from "../../../format/codec/index.js";
 import { ClientError, replaceRemedy } from "../../errors.js";
 import type { KeyMode } from "../../key_mode.js";
 import { LockTimeoutError, WriteConflictError } from "../errors.js";

@@ -2,7 +2,7 @@
  * Increments of transactional keys. Those of one key that wait at the same time share a transaction, so a
  * hot key costs one commit for all of them.
  */
-import { encodeCounter } from "../../../codec/index.js";
+import { encodeCounter } from "../../../format/codec/index.js";
 import { mapKey } from "../../arguments.js";
 import { Increments } from "../../pairs/increments.js";
 import { addUp, lifetimesOf } from "../../pairs/sums.js";

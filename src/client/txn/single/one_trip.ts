@@ -2,7 +2,7 @@
  * Single writes as direct calls. Each method returns undefined if it has had no effect, and the complete path
  * must do the work. Each throws CommitUndetermined if nobody can tell. Hot path.
  */
-import { COUNTER_BYTES_MAX, encodeCounter } from "../../../codec/index.js";
+import { COUNTER_BYTES_MAX, encodeCounter } from "../../../format/codec/index.js";
 import {
   ADDEND_LIMIT,
   type Part,
@@ -10,7 +10,7 @@ import {
   type UpdateRequest,
   type WriteAnswer,
   type WriteRequest,
-} from "../../../link/index.js";
+} from "../../../rpc/link/index.js";
 import type { Swap } from "../../pairs/access.js";
 import { type Addend, addUp, sumOf } from "../../pairs/sums.js";
 import type { CasResult } from "../../pairs/types.js";

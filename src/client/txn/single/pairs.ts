@@ -4,7 +4,7 @@
  */
 
 import { nextKey } from "../../../base/index.js";
-import { crc64 } from "../../../kernel/index.js";
+import { crc64 } from "../../../base/kernel/index.js";
 import { mapKey } from "../../arguments.js";
 import type { KeyMode, WireRange } from "../../key_mode.js";
 import type { OptionRule } from "../../option_rules.js";

@@ -1,6 +1,6 @@
 /** The PrewriteRequest of a direct write (link/direct.ts), written without an object for each field. Pure. Hot path. */
 import { compareBytes, EMPTY_BYTES } from "../../../base/index.js";
-import { bytesSize, fieldSize, fromBigInt, kvrpcpb, WireWriter } from "../../../pb/index.js";
+import { bytesSize, fieldSize, fromBigInt, kvrpcpb, WireWriter } from "../../../format/pb/index.js";
 import { LOCK_TTL_MS } from "../../options/txn.js";
 import type { WirePair } from "../../pairs/arguments.js";
 import type { CommitMutation } from "../commit/plan.js";

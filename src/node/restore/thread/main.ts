@@ -4,9 +4,9 @@
  */
 import { join } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
-import { newestPoint, type RestorePoint, restoreAt } from "../../../archive/index.js";
 import { errorMessage, NULL_LOGGER, ToolError, withoutSecrets } from "../../../base/index.js";
-import { backupPlace, readBackupKey } from "../../../external_storage/index.js";
+import { backupPlace, readBackupKey } from "../../../engine/external_storage/index.js";
+import { newestPoint, type RestorePoint, restoreAt } from "../../../tools/backup/index.js";
 import { embeddedConfig, startEmbedded } from "../../embedded.js";
 import { contradictedModeKey } from "../../key_mode.js";
 import { restoreCommand } from "../command.js";

@@ -1,5 +1,5 @@
 /** What a start and the thread of backup.restore-if-empty tell each other. */
-import type { Loaded } from "../../../config/index.js";
+import type { Loaded } from "../../../base/config/index.js";
 import type { NodeDirs } from "../../layout.js";
 
 export interface RestoreTask extends Pick<Loaded<"start">, "given" | "values"> {

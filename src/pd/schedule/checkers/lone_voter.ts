@@ -4,7 +4,7 @@
  * until two of them have caught up. It takes the place of the other checkers of replicas, and never
  * moves the voter. PURE.
  */
-import type { PeerInfo } from "../../../region/index.js";
+import type { PeerInfo } from "../../../format/region/index.js";
 import { type Id, isCaughtUp, isLeaving, learners, type RegionInfo } from "../../core/index.js";
 import { addPeerOperator, changeVotersOperator, removePeerOperator } from "../create_operator.js";
 import type { Operator } from "../operator.js";

@@ -6,7 +6,7 @@
  * over, so that the other one gets a chance.
  */
 import { MINUTE_MS, toHex } from "../../../base/index.js";
-import { decodeBytesAt } from "../../../codec/index.js";
+import { decodeBytesAt } from "../../../format/codec/index.js";
 import { isHealthy, isRemoving, type RegionInfo, storePeer } from "../../core/index.js";
 import type { ScheduleConfig } from "../config.js";
 import { regionTarget } from "../filters.js";

@@ -2,7 +2,7 @@
  * The replicas that a region should have, by placement rules or by `replication.*`, whatever roles its
  * replicas have now. For the checkers that let learners stand in for voters. PURE.
  */
-import { PEER_ROLE, type PeerInfo } from "../../../region/index.js";
+import { PEER_ROLE, type PeerInfo } from "../../../format/region/index.js";
 import { type Id, isLearner, type RegionInfo } from "../../core/index.js";
 import type { FilterContext } from "../filters.js";
 import { commonPlace, type Place, placeOfRule } from "../place.js";

@@ -3,7 +3,7 @@
  * stores that stay, as far apart as the rules' labels allow. PURE. Source: pd
  * pkg/schedule/checker/rule_checker.go, without witnesses.
  */
-import type { PeerInfo } from "../../../region/index.js";
+import type { PeerInfo } from "../../../format/region/index.js";
 import {
   type Id,
   isDisconnected,

@@ -4,7 +4,7 @@
  * may leave in this way. PURE.
  */
 import { EMPTY_BYTES } from "../../../base/index.js";
-import { hasMajority, type PeerInfo } from "../../../region/index.js";
+import { hasMajority, type PeerInfo } from "../../../format/region/index.js";
 import {
   type Id,
   isCaughtUp,

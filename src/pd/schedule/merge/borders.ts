@@ -1,5 +1,5 @@
 /** Which neighbours can be one region at all, whoever asks for it. PURE. */
-import { areSiblings, isNextRange, type Region } from "../../../region/index.js";
+import { areSiblings, isNextRange, type Region } from "../../../format/region/index.js";
 import type { RegionInfo } from "../../core/index.js";
 import type { ScheduleCluster } from "../cluster.js";
 

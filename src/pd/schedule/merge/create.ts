@@ -4,7 +4,7 @@
  * Source: pd pkg/schedule/operator/create_operator.go CreateMergeRegionOperator.
  */
 import { err, heldBackText, ok } from "../../../base/index.js";
-import { onSameStores } from "../../../region/index.js";
+import { onSameStores } from "../../../format/region/index.js";
 import { inJointState, learners, type RegionInfo, storesLacking } from "../../core/index.js";
 import type { Built } from "../builder.js";
 import { moveRegionOperator } from "../create_operator.js";

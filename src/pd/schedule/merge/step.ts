@@ -3,7 +3,7 @@
  * else changes them meanwhile; the order goes to the source alone, and the heartbeat of the target
  * shows the end. PURE. Source: pd pkg/schedule/operator/step.go MergeRegion.
  */
-import { coversRange, equalRange, type Region } from "../../../region/index.js";
+import { coversRange, equalRange, type Region } from "../../../format/region/index.js";
 import type { RegionInfo } from "../../core/index.js";
 
 export interface MergeStep {

@@ -1,6 +1,6 @@
 /** Moves leaders off a store, wherever they can go. PURE. Source: pd schedulers/evict_leader.go. */
 
-import { PEER_ROLE } from "../../../region/index.js";
+import { PEER_ROLE } from "../../../format/region/index.js";
 import { type Id, inJointState, isDown, isPending, type RegionInfo } from "../../core/index.js";
 import { transferLeaderOperator } from "../create_operator.js";
 import { leaderTarget } from "../filters.js";

@@ -3,7 +3,7 @@
  * else the stores hold; for regions that were just split and will be loaded. PURE.
  * Source: pd pkg/schedule/scatter/region_scatterer.go.
  */
-import type { PeerInfo } from "../../../region/index.js";
+import type { PeerInfo } from "../../../format/region/index.js";
 import {
   distinctScore,
   isHealthy,

@@ -1,5 +1,5 @@
 /**
- * What a cluster remembers of its continuous backup (src/archive): which segments of the log are its own, and
+ * What a cluster remembers of its continuous backup (src/tools/backup): which segments of the log are its own, and
  * when stores have made writes that the change feed does not show (storage/region/unlogged.ts).
  *
  * Invariants:
@@ -9,7 +9,7 @@
  *   backup. That ends when GC has passed the log.
  */
 import { type Clock, LOGICAL_BITS, type Logger } from "../../../base/index.js";
-import { BACKUP_SERVICE_ID } from "../../../region/index.js";
+import { BACKUP_SERVICE_ID } from "../../../format/region/index.js";
 import { storesLacking } from "../../core/index.js";
 import { isExpired } from "../../gc/index.js";
 import { type Kv, keyPath, loadRecords, recordChange } from "../../storage/index.js";

@@ -1,5 +1,5 @@
 /** rutilepb.Backups: how the continuous backup fares, for `db.backupStatus()`. */
-import { fromBigInt } from "../../../pb/index.js";
+import { fromBigInt } from "../../../format/pb/index.js";
 import type { RaftCluster } from "../cluster.js";
 import { okHeader } from "../grpc/header.js";
 import type { Handlers } from "../grpc/unary.js";

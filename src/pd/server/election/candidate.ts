@@ -1,7 +1,7 @@
 /** This PD among several: it watches the lease, takes it when it is free, and leads until it is lost. */
 import { TikvError } from "../../../base/index.js";
+import { sleep } from "../../../base/timers/index.js";
 import { openChannel } from "../../../pd_client/index.js";
-import { sleep } from "../../../timers/index.js";
 import type { PdDeps } from "../deps.js";
 import type { MemberCondition } from "../http/probes.js";
 import { type Member, type Membership, memberOf, type OwnUrls } from "../member.js";

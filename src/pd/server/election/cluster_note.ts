@@ -5,7 +5,7 @@
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { replaceFileSync } from "../../../host/index.js";
+import { replaceFileSync } from "../../../base/os/index.js";
 
 /** PERSISTED: one line with the id of the cluster, a space, and `etcd.prefix`. */
 const NOTE_FILE = "CLUSTER_IN_ETCD";

@@ -4,7 +4,7 @@
  */
 import type { RequestListener } from "node:http";
 import { type ServerInterceptor, status, type UntypedServiceImplementation } from "@grpc/grpc-js";
-import { methodsOf, type ServiceName } from "../../../pb/index.js";
+import { methodsOf, type ServiceName } from "../../../format/pb/index.js";
 import type { PdDeps } from "../deps.js";
 import type { ClientPortServices } from "../front.js";
 import type { PdHealth } from "../grpc/health.js";

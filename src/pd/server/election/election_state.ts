@@ -1,6 +1,6 @@
 /** What a PD knows from etcd about all PDs of its cluster: who they are and who holds the lease. */
 import { type Clock, getU64Be, utf8, utf8Decode } from "../../../base/index.js";
-import { type mvccpb, toBigInt } from "../../../pb/index.js";
+import { type mvccpb, toBigInt } from "../../../format/pb/index.js";
 import { CLUSTER_ID_PATH, decodeValue, keyPath } from "../../storage/index.js";
 import { type Member, memberOf } from "../member.js";
 import { DATA_FOLDER } from "./etcd_kv.js";

@@ -2,10 +2,11 @@
  * Watches the members of etcd. PD's own requests go on undisturbed while a minority of them is dead, so
  * without this nobody would know that the next loss stops the cluster.
  */
-import { type etcdserverpb, methodInfo, toBigInt } from "../../../pb/index.js";
+
+import { startTimer, type Timer } from "../../../base/timers/index.js";
+import { type etcdserverpb, methodInfo, toBigInt } from "../../../format/pb/index.js";
 import { addressOf } from "../../../pd_client/index.js";
-import { startTimer, type Timer } from "../../../timers/index.js";
-import { isSignedBy } from "../../../tls/index.js";
+import { isSignedBy } from "../../../rpc/tls/index.js";
 import type { EtcdFacts, EtcdMemberFacts, MemberFacts } from "../../tolerance/index.js";
 import type { PdDeps } from "../deps.js";
 import { ask, hostOf, questionMs } from "../tolerance/ask.js";

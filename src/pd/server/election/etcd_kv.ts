@@ -5,7 +5,7 @@
  */
 import { createHash } from "node:crypto";
 import { EMPTY_BYTES, errorMessage, TikvError, utf8, utf8Decode } from "../../../base/index.js";
-import { etcdserverpb, mvccpb } from "../../../pb/index.js";
+import { etcdserverpb, mvccpb } from "../../../format/pb/index.js";
 import { decodeValue, type Kv, type KvChange } from "../../storage/index.js";
 import type { EtcdOp } from "./etcd_link.js";
 import type { LeaderLease } from "./leader_lease.js";

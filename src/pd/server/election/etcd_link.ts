@@ -8,10 +8,15 @@ import {
   utf8,
   utf8Decode,
 } from "../../../base/index.js";
-import { etcdserverpb, type MethodInfo, methodInfo, type mvccpb } from "../../../pb/index.js";
+import { monotonicMs, startDeadline } from "../../../base/timers/index.js";
+import {
+  etcdserverpb,
+  type MethodInfo,
+  methodInfo,
+  type mvccpb,
+} from "../../../format/pb/index.js";
 import { type CallFailure, callUnary, openChannel } from "../../../pd_client/index.js";
-import { monotonicMs, startDeadline } from "../../../timers/index.js";
-import type { ClientTls } from "../../../tls/index.js";
+import type { ClientTls } from "../../../rpc/tls/index.js";
 import { EtcdLogin, type EtcdUser } from "./etcd_login.js";
 import { EtcdMembers, type EtcdWire } from "./etcd_members.js";
 import { Slowness } from "./slowness.js";

@@ -1,7 +1,7 @@
 /** The token with which PD calls an etcd that has users. Source: etcd client/v3, retry_interceptor.go. */
 import { type Client, status } from "@grpc/grpc-js";
 import { ok, type Result } from "../../../base/index.js";
-import { methodInfo } from "../../../pb/index.js";
+import { methodInfo } from "../../../format/pb/index.js";
 import { type CallFailure, callUnary } from "../../../pd_client/index.js";
 
 export interface EtcdUser {

@@ -6,9 +6,9 @@
 import { setMaxListeners } from "node:events";
 import { status } from "@grpc/grpc-js";
 import { err, type Result } from "../../../base/index.js";
-import { type etcdserverpb, toBigInt } from "../../../pb/index.js";
+import { sleep, startTimer, type Timer } from "../../../base/timers/index.js";
+import { type etcdserverpb, toBigInt } from "../../../format/pb/index.js";
 import type { CallFailure } from "../../../pd_client/index.js";
-import { sleep, startTimer, type Timer } from "../../../timers/index.js";
 
 type TxnReply = Result<etcdserverpb.TxnResponse, CallFailure>;
 

@@ -4,9 +4,9 @@
  * the history of all users of that etcd.
  */
 import type { Gauge, LogFields } from "../../../base/index.js";
-import { toBigInt } from "../../../pb/index.js";
-import { startTimer, type Timer } from "../../../timers/index.js";
-import { askHttp } from "../../../tls/index.js";
+import { startTimer, type Timer } from "../../../base/timers/index.js";
+import { toBigInt } from "../../../format/pb/index.js";
+import { askHttp } from "../../../rpc/tls/index.js";
 import type { PdDeps } from "../deps.js";
 import { type EtcdLink, MAKE_ROOM } from "./etcd_link.js";
 import { isSilence } from "./etcd_members.js";

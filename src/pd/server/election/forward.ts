@@ -14,10 +14,10 @@ import {
   status,
 } from "@grpc/grpc-js";
 import type { Result } from "../../../base/index.js";
-import { deserializer, type MethodInfo, methodInfo, serializer } from "../../../pb/index.js";
+import { startTimer } from "../../../base/timers/index.js";
+import { deserializer, type MethodInfo, methodInfo, serializer } from "../../../format/pb/index.js";
 import { addressOf, type CallFailure, callUnary, openChannel } from "../../../pd_client/index.js";
-import { startTimer } from "../../../timers/index.js";
-import { type ClientTls, openHttp } from "../../../tls/index.js";
+import { type ClientTls, openHttp } from "../../../rpc/tls/index.js";
 import { sendJson } from "../http/api.js";
 import type { Member } from "../member.js";
 

@@ -17,8 +17,8 @@ import {
   utf8,
   utf8Decode,
 } from "../../../base/index.js";
-import type { etcdserverpb, mvccpb } from "../../../pb/index.js";
-import { sleep, startTimer, type Timer } from "../../../timers/index.js";
+import { sleep, startTimer, type Timer } from "../../../base/timers/index.js";
+import type { etcdserverpb, mvccpb } from "../../../format/pb/index.js";
 import type { EtcdLink, EtcdOp } from "./etcd_link.js";
 import { TOO_MANY_BYTES, TOO_MANY_OPS } from "./txn_limits.js";
 

@@ -1,6 +1,6 @@
 /** Moves the data of a PD from its directory into etcd. */
 import { type Clock, EMPTY_BYTES, TikvError, utf8, utf8Decode } from "../../../base/index.js";
-import { sleep } from "../../../timers/index.js";
+import { sleep } from "../../../base/timers/index.js";
 import { type Kv, type KvChange, loadClusterId, MOVED_PATH } from "../../storage/index.js";
 import { ElectionState } from "./election_state.js";
 import { EtcdKv } from "./etcd_kv.js";

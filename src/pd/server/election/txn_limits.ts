@@ -3,7 +3,7 @@
  * --max-request-bytes, so PD begins below their defaults and learns from refusals. PURE.
  */
 import { MIB } from "../../../base/index.js";
-import type { etcdserverpb } from "../../../pb/index.js";
+import type { etcdserverpb } from "../../../format/pb/index.js";
 
 type Op = etcdserverpb.IRequestOp;
 

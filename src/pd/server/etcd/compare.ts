@@ -1,6 +1,6 @@
 /** The comparisons of an etcd transaction. PURE. Source: etcd server/etcdserver/apply.go. */
 import { compareBytes, EMPTY_BYTES } from "../../../base/index.js";
-import { etcdserverpb, toBigInt, type Wire64 } from "../../../pb/index.js";
+import { etcdserverpb, toBigInt, type Wire64 } from "../../../format/pb/index.js";
 import type { EtcdEntry } from "../../storage/index.js";
 
 const { CompareResult, CompareTarget } = etcdserverpb.Compare;

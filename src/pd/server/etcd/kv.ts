@@ -13,7 +13,7 @@ import {
   type mvccpb,
   toBigInt,
   toNumberSaturating,
-} from "../../../pb/index.js";
+} from "../../../format/pb/index.js";
 import { type EtcdEntry, type EtcdStore, type KvChange, pairOf } from "../../storage/index.js";
 import { holds } from "./compare.js";
 import { REFUSAL } from "./refusals.js";

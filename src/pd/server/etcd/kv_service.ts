@@ -2,7 +2,7 @@
  * etcdserverpb.KV on PD's port: where SQL nodes and GC leaders keep keys of their own. Changes and
  * answers are made in one synchronous step; answers leave when they are on disk (services.ts).
  */
-import type { etcdserverpb } from "../../../pb/index.js";
+import type { etcdserverpb } from "../../../format/pb/index.js";
 import type { EtcdStore } from "../../storage/index.js";
 import type { GcManager } from "../gc_manager.js";
 import type { Handlers } from "../grpc/unary.js";

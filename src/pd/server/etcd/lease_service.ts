@@ -1,5 +1,5 @@
 /** The unary methods of etcdserverpb.Lease. */
-import { type etcdserverpb, fromSignedBigInt, toBigInt } from "../../../pb/index.js";
+import { type etcdserverpb, fromSignedBigInt, toBigInt } from "../../../format/pb/index.js";
 import type { EtcdStore } from "../../storage/index.js";
 import type { Handlers } from "../grpc/unary.js";
 import type { Lessor } from "./lessor.js";

@@ -15,7 +15,7 @@ import {
   toBigInt,
   type v3electionpb,
   type v3lockpb,
-} from "../../../pb/index.js";
+} from "../../../format/pb/index.js";
 import { type EtcdEntry, pairOf } from "../../storage/index.js";
 import { statusError } from "../grpc/header.js";
 import { failureOf } from "../grpc/unary.js";

@@ -1,6 +1,6 @@
 /** etcdserverpb.Cluster and Maintenance: the members are the PDs, which look after themselves. */
 import { createHash } from "node:crypto";
-import { etcdserverpb, fromBigInt, fromSignedBigInt, toBigInt } from "../../../pb/index.js";
+import { etcdserverpb, fromBigInt, fromSignedBigInt, toBigInt } from "../../../format/pb/index.js";
 import { ALL_KEYS, type EtcdStore, pairOf } from "../../storage/index.js";
 import type { Handlers } from "../grpc/unary.js";
 import type { Membership } from "../member.js";

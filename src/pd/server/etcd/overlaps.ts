@@ -9,7 +9,7 @@
  * Source: etcd server/etcdserver/api/v3rpc/key.go checkIntervals.
  */
 import { latin1, lowerBound } from "../../../base/index.js";
-import type { etcdserverpb } from "../../../pb/index.js";
+import type { etcdserverpb } from "../../../format/pb/index.js";
 import { REFUSAL } from "./refusals.js";
 
 /** Bytes as a string of the same order. */

@@ -3,8 +3,8 @@
  * operations, operations of one transaction that overlap. PURE.
  * Source: etcd server/etcdserver/api/v3rpc/key.go.
  */
-import type { etcdserverpb } from "../../../pb/index.js";
-import { isZero } from "../../../pb/index.js";
+import type { etcdserverpb } from "../../../format/pb/index.js";
+import { isZero } from "../../../format/pb/index.js";
 import { checkOverlaps } from "./overlaps.js";
 import { REFUSAL } from "./refusals.js";
 

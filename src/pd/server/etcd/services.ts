@@ -1,6 +1,6 @@
 /** All services that show the keys of the etcd API, put together so that nobody sees what is not on disk. */
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
-import { fromBigInt, fromSignedBigInt, type ServiceName } from "../../../pb/index.js";
+import { fromBigInt, fromSignedBigInt, type ServiceName } from "../../../format/pb/index.js";
 import type { EtcdStore } from "../../storage/index.js";
 import type { GcManager } from "../gc_manager.js";
 import { metaStorageHandlers, metaStorageWatch } from "../grpc/meta_storage.js";

@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto";
 import type { ServerWritableStream } from "@grpc/grpc-js";
 import { compareBytes, putU64Be, U64_BYTES, utf8 } from "../../../base/index.js";
-import { etcdserverpb, fromSignedBigInt, mvccpb } from "../../../pb/index.js";
+import { etcdserverpb, fromSignedBigInt, mvccpb } from "../../../format/pb/index.js";
 import { ALL_KEYS, type EtcdLease, type EtcdStore, pairOf } from "../../storage/index.js";
 import type { KvWriter } from "../kv_writer.js";
 import { type BoltEntry, boltFile } from "./bolt_file.js";

@@ -1,6 +1,6 @@
 /** etcdserverpb.Watch and the stream of etcdserverpb.Lease. PD stops reading from a client that does not read. */
 import type { ServerDuplexStream } from "@grpc/grpc-js";
-import { type etcdserverpb, fromSignedBigInt, toBigInt } from "../../../pb/index.js";
+import { type etcdserverpb, fromSignedBigInt, toBigInt } from "../../../format/pb/index.js";
 import type { EtcdStore } from "../../storage/index.js";
 import type { KvWriter } from "../kv_writer.js";
 import type { EtcdChanges } from "./changes.js";

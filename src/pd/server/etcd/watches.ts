@@ -4,7 +4,7 @@
  * Source: etcd server/etcdserver/api/v3rpc/watch.go, server/mvcc/watchable_store.go.
  */
 import { compareBytes, MIB } from "../../../base/index.js";
-import { etcdserverpb, fromSignedBigInt, type mvccpb, toBigInt } from "../../../pb/index.js";
+import { etcdserverpb, fromSignedBigInt, type mvccpb, toBigInt } from "../../../format/pb/index.js";
 import {
   type EtcdEvent,
   type EtcdRevision,

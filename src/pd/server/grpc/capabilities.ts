@@ -1,6 +1,6 @@
 /** rutilepb.Capabilities: a store or a client asks what all members understand. */
 
-import { fromBigInt, type rutilepb, toBigInt } from "../../../pb/index.js";
+import { fromBigInt, type rutilepb, toBigInt } from "../../../format/pb/index.js";
 import type { BackupLedger } from "../backup/ledger.js";
 import type { RaftCluster } from "../cluster.js";
 import { bootstrapped } from "./guards.js";

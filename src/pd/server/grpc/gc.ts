@@ -5,7 +5,13 @@
 import { status } from "@grpc/grpc-js";
 import type { Result } from "../../../base/index.js";
 import { LOGICAL_BITS, utf8, utf8Decode } from "../../../base/index.js";
-import { fromBigInt, fromSignedBigInt, pdpb, toBigInt, type Wire64 } from "../../../pb/index.js";
+import {
+  fromBigInt,
+  fromSignedBigInt,
+  pdpb,
+  toBigInt,
+  type Wire64,
+} from "../../../format/pb/index.js";
 import {
   type BarrierKind,
   type GcBarrier,

@@ -4,7 +4,7 @@
  */
 import { status } from "@grpc/grpc-js";
 import { EMPTY_BYTES, prefixNext, utf8, utf8Decode } from "../../../base/index.js";
-import { fromSignedBigInt, pdpb } from "../../../pb/index.js";
+import { fromSignedBigInt, pdpb } from "../../../format/pb/index.js";
 import type { EtcdStore } from "../../storage/index.js";
 import { REFUSAL } from "../etcd/refusals.js";
 import type { KvWriter } from "../kv_writer.js";

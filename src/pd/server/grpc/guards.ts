@@ -1,7 +1,7 @@
 /**
  * Checks that run before the handlers of pdpb.PD: the cluster id, and whether it is bootstrapped.
  */
-import type { Wire64 } from "../../../pb/index.js";
+import type { Wire64 } from "../../../format/pb/index.js";
 import type { RaftCluster } from "../cluster.js";
 import { mismatch, notBootstrapped } from "./header.js";
 

@@ -5,8 +5,8 @@
  * Source: pd pkg/schedule/hbstream/heartbeat_streams.go.
  */
 
-import type { pdpb } from "../../../pb/index.js";
-import { peerToPb, regionToPb } from "../../../region/index.js";
+import type { pdpb } from "../../../format/pb/index.js";
+import { peerToPb, regionToPb } from "../../../format/region/index.js";
 import type { AddressedOrder } from "../../schedule/index.js";
 import { okHeader } from "./header.js";
 

@@ -1,6 +1,6 @@
 /** Headers and statuses of pdpb answers, with the texts that clients match. Source: pd errs. */
 import { type ServiceError, status } from "@grpc/grpc-js";
-import { fromBigInt, pdpb, toBigInt, type Wire64 } from "../../../pb/index.js";
+import { fromBigInt, pdpb, toBigInt, type Wire64 } from "../../../format/pb/index.js";
 import type { Refusal } from "../../core/index.js";
 
 /** Returns the header of a good answer. */

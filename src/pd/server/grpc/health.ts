@@ -4,7 +4,7 @@ import {
   status,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
-import { grpc, type ServiceName } from "../../../pb/index.js";
+import { grpc, type ServiceName } from "../../../format/pb/index.js";
 import { statusError } from "./header.js";
 import { type Handlers, type UnaryDeps, unaryService } from "./unary.js";
 

@@ -1,7 +1,7 @@
 /** keyspacepb.Keyspace. Source: pd server/keyspace_service.go. */
 import { type ServerWritableStream, status } from "@grpc/grpc-js";
 import type { Result } from "../../../base/index.js";
-import { type keyspacepb, pdpb } from "../../../pb/index.js";
+import { type keyspacepb, pdpb } from "../../../format/pb/index.js";
 import {
   KEYSPACE_EXISTS,
   KEYSPACE_NOT_FOUND,

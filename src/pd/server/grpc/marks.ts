@@ -1,6 +1,6 @@
 /** rutilepb.PdMarks: a store reports what it remembers, and gets PD's marks. */
-import type { rutilepb } from "../../../pb/index.js";
-import { idFromPb, marksToPb, storeMemoryFromPb } from "../../../region/index.js";
+import type { rutilepb } from "../../../format/pb/index.js";
+import { idFromPb, marksToPb, storeMemoryFromPb } from "../../../format/region/index.js";
 import type { RaftCluster } from "../cluster.js";
 import type { MarkMessenger } from "../marks/messenger.js";
 import { checked } from "./guards.js";

@@ -12,7 +12,7 @@ import {
   type mvccpb,
   toBigInt,
   type Wire64,
-} from "../../../pb/index.js";
+} from "../../../format/pb/index.js";
 import type { EtcdStore } from "../../storage/index.js";
 import type { EtcdChanges } from "../etcd/changes.js";
 import type { EtcdKvHandlers } from "../etcd/kv_service.js";

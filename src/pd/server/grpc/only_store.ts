@@ -3,7 +3,7 @@
  * address. If a store answers there, this directory is a copy and that store serves the original: it
  * must neither count as a duplicate nor be told this PD's marks.
  */
-import type { Link } from "../../../link/index.js";
+import type { Link } from "../../../rpc/link/index.js";
 import type { PdDeps } from "../deps.js";
 
 /** `link` leads to the store whose address is `own`. */

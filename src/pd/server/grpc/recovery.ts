@@ -1,6 +1,6 @@
 /** rutilepb.Recovery: the reports of stores in an unsafe recovery. */
-import type { rutilepb } from "../../../pb/index.js";
-import { recoveryPlanToPb, recoveryReportFromPb } from "../../../region/index.js";
+import type { rutilepb } from "../../../format/pb/index.js";
+import { recoveryPlanToPb, recoveryReportFromPb } from "../../../format/region/index.js";
 import type { RaftCluster } from "../cluster.js";
 import { checked } from "./guards.js";
 import { okHeader } from "./header.js";

@@ -1,6 +1,6 @@
 /** Regions in the answers of pdpb.PD. */
-import { type pdpb, toSafeNumber } from "../../../pb/index.js";
-import { peerToPb, regionToPb } from "../../../region/index.js";
+import { type pdpb, toSafeNumber } from "../../../format/pb/index.js";
+import { peerToPb, regionToPb } from "../../../format/region/index.js";
 import { type BasicCluster, bucketsToPb, downPeerToPb, type RegionInfo } from "../../core/index.js";
 
 /** pdpb.RegionResponse and pdpb.Region, which have the same fields. */

@@ -4,7 +4,7 @@
  */
 import { type ServerDuplexStream, status } from "@grpc/grpc-js";
 import type { Result } from "../../../base/index.js";
-import type { resource_manager as rm } from "../../../pb/index.js";
+import type { resource_manager as rm } from "../../../format/pb/index.js";
 import { keyspaceIdOf, type ResourceManager } from "../resource_manager.js";
 import { statusError } from "./header.js";
 import { type StreamMetrics, serveStream } from "./serve_stream.js";

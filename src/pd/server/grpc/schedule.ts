@@ -3,8 +3,8 @@
  * request, operators. Source: pd server/grpc_service.go, server/forward.go.
  */
 import { utf8 } from "../../../base/index.js";
-import { pdpb, toBigInt } from "../../../pb/index.js";
-import { idFromPb, regionFromPb } from "../../../region/index.js";
+import { pdpb, toBigInt } from "../../../format/pb/index.js";
+import { idFromPb, regionFromPb } from "../../../format/region/index.js";
 import { regionFromHeartbeat } from "../../core/index.js";
 import type { Operator, OperatorStatus } from "../../schedule/index.js";
 import type { RaftCluster } from "../cluster.js";

@@ -4,7 +4,7 @@
  * client that does not read, so no stream buffers without bound.
  */
 import { type ServerDuplexStream, type ServiceError, status } from "@grpc/grpc-js";
-import { setImmediate } from "../../../timers/index.js";
+import { setImmediate } from "../../../base/timers/index.js";
 import type { PdMetrics } from "../metrics.js";
 
 export interface StreamMetrics {

@@ -13,8 +13,8 @@ import {
   pdpb,
   toBigInt,
   toSafeNumber,
-} from "../../../pb/index.js";
-import { idFromPb, regionFromPb } from "../../../region/index.js";
+} from "../../../format/pb/index.js";
+import { idFromPb, regionFromPb } from "../../../format/region/index.js";
 import { isRemoved, statsFromPb, statsToPb, storeFromPb, storeToPb } from "../../core/index.js";
 import type { EtcdStore } from "../../storage/index.js";
 import type { Timestamp, TsoAnswer } from "../../tso/index.js";

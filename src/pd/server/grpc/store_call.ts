@@ -6,9 +6,9 @@
  */
 import { type ClientHttp2Session, constants } from "node:http2";
 import { status } from "@grpc/grpc-js";
-import { FrameSplitter, frameOf, messageOf } from "../../../grpc/index.js";
-import { startTimer } from "../../../timers/index.js";
-import { type ClientTls, connectSession } from "../../../tls/index.js";
+import { startTimer } from "../../../base/timers/index.js";
+import { FrameSplitter, frameOf, messageOf } from "../../../rpc/grpc/index.js";
+import { type ClientTls, connectSession } from "../../../rpc/tls/index.js";
 import type { ProbeAnswer } from "../../core/index.js";
 
 /** The message of the answer, or why there is none. */

@@ -3,8 +3,8 @@
  * store's own gRPC service, with that cluster and store in the context, which every store checks
  * first. Why: ../core/store_rules.ts.
  */
-import { fromBigInt, kvrpcpb, methodInfo } from "../../../pb/index.js";
-import type { ClientTls } from "../../../tls/index.js";
+import { fromBigInt, kvrpcpb, methodInfo } from "../../../format/pb/index.js";
+import type { ClientTls } from "../../../rpc/tls/index.js";
 import type { ProbeAnswer } from "../../core/index.js";
 import { callStore } from "./store_call.js";
 

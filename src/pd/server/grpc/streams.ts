@@ -1,7 +1,7 @@
 /** pdpb.PD: the streams other than Tso. A request for another cluster ends its stream with a status. */
 import { type ServerDuplexStream, status } from "@grpc/grpc-js";
 import type { Logger } from "../../../base/index.js";
-import { MalformedWire, pdpb, toBigInt } from "../../../pb/index.js";
+import { MalformedWire, pdpb, toBigInt } from "../../../format/pb/index.js";
 import type { FlowHistory } from "../../core/index.js";
 import { isRemoved, type RegionInfo, regionFromHeartbeat } from "../../core/index.js";
 import type { HeartbeatStreams, OrderStream } from "./hb_streams.js";

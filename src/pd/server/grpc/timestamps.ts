@@ -1,7 +1,7 @@
 /** pdpb.PD: timestamps that SQL nodes and stores share through PD. */
 import { status } from "@grpc/grpc-js";
-import { fromBigInt, pdpb, toBigInt } from "../../../pb/index.js";
-import { idFromPb } from "../../../region/index.js";
+import { fromBigInt, pdpb, toBigInt } from "../../../format/pb/index.js";
+import { idFromPb } from "../../../format/region/index.js";
 import { type TsoAnswer, timestampToU64 } from "../../tso/index.js";
 import type { RaftCluster } from "../cluster.js";
 import type { ExternalTimestamp, MinResolvedTs } from "../timestamps.js";

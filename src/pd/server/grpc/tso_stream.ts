@@ -10,8 +10,8 @@ import {
   type ServerInterceptor,
   status,
 } from "@grpc/grpc-js";
-import { forwardCall } from "../../../grpc/index.js";
-import type { pdpb } from "../../../pb/index.js";
+import type { pdpb } from "../../../format/pb/index.js";
+import { forwardCall } from "../../../rpc/grpc/index.js";
 import type { TsoService } from "../tso.js";
 import { mismatch, okHeader } from "./header.js";
 import { countHandled, type StreamMetrics } from "./serve_stream.js";

@@ -12,15 +12,15 @@ import {
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import { type Clock, errorMessage, type Logger } from "../../../base/index.js";
-import { sessionOf } from "../../../grpc/index.js";
-import { peerName } from "../../../net/index.js";
 import {
   MalformedWire,
   type MethodInfo,
   type MethodName,
   type MethodOf,
   type ServiceName,
-} from "../../../pb/index.js";
+} from "../../../format/pb/index.js";
+import { sessionOf } from "../../../rpc/grpc/index.js";
+import { peerName } from "../../../rpc/net/index.js";
 import type { PdMetrics } from "../metrics.js";
 import { statusError } from "./header.js";
 

@@ -2,7 +2,7 @@
  * PD's HTTP API: moving timestamps forward. Restored versions keep their timestamps, and no reader sees
  * them while PD's are lower. Source: pd pkg/tso/admin.go, tso.go resetUserTimestamp.
  */
-import { tsPhysical } from "../../../codec/index.js";
+import { tsPhysical } from "../../../format/codec/index.js";
 import { timeText } from "./answers.js";
 import { type Answer, fail, type HttpDeps, ok, type Routes } from "./route.js";
 

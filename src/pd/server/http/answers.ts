@@ -3,7 +3,7 @@
  * the Go client parse them. PURE. Source: pd pkg/response/{store,region}.go.
  */
 import { keyModeIn, toHex } from "../../../base/index.js";
-import { PEER_ROLE_NAMES, type PeerInfo } from "../../../region/index.js";
+import { PEER_ROLE_NAMES, type PeerInfo } from "../../../format/region/index.js";
 import {
   isLearner,
   leaderScore,

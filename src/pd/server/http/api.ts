@@ -5,7 +5,7 @@
 
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { errorMessage, isJsonObject, type JsonObject, MIB } from "../../../base/index.js";
-import { readBody } from "../../../net/index.js";
+import { readBody } from "../../../rpc/net/index.js";
 import { BACKUP_ROUTES } from "../backup/routes.js";
 import { ADMIN_ROUTES } from "./admin.js";
 import { CONFIG_ROUTES } from "./config.js";

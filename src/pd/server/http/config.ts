@@ -1,7 +1,7 @@
 /** PD's HTTP API: the configuration. */
 
+import { type LogLevel, PD_FIELDS } from "../../../base/config/index.js";
 import { err, type Result } from "../../../base/index.js";
-import { type LogLevel, PD_FIELDS } from "../../../config/index.js";
 import {
   type ConfigChanges,
   type ConfigSection,

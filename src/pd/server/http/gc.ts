@@ -3,7 +3,7 @@
  * leads GC until a client does, and knows where history begins. Source: pd server/api/service_gc_safepoint.go.
  */
 
-import { GC_WORKER_SERVICE_ID } from "../../../region/index.js";
+import { GC_WORKER_SERVICE_ID } from "../../../format/region/index.js";
 import { type GcBarrier, TTL_NEVER } from "../../gc/index.js";
 import type { Json } from "./json.js";
 import { bootstrapped, fail, ok, type Routes } from "./route.js";

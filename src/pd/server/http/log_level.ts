@@ -3,7 +3,7 @@
  * `POST admin/log` for itself, and a change ends with the process. Source: pd server/api/log.go.
  */
 import type { RequestListener } from "node:http";
-import { readBody } from "../../../net/index.js";
+import { readBody } from "../../../rpc/net/index.js";
 import type { PdDeps } from "../deps.js";
 import { parsed, sendJson } from "./api.js";
 import { logLevelOf } from "./config.js";

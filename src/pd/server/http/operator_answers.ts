@@ -1,5 +1,5 @@
 /** Operators as the HTTP API and the page show them. Source: pd pkg/schedule/operator. */
-import { pdpb } from "../../../pb/index.js";
+import { pdpb } from "../../../format/pb/index.js";
 import {
   type Operator,
   type OperatorKind,

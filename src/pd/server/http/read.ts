@@ -1,5 +1,5 @@
 /** PD's HTTP API: cluster, stores and regions as they are. */
-import type { PeerInfo } from "../../../region/index.js";
+import type { PeerInfo } from "../../../format/region/index.js";
 import {
   isRemoved,
   learners,

@@ -4,8 +4,8 @@
  */
 
 import type { RequestListener } from "node:http";
+import type { LogLevel } from "../../../base/config/index.js";
 import { fromHex, type JsonObject, type Logger, utf8 } from "../../../base/index.js";
-import type { LogLevel } from "../../../config/index.js";
 import { parseId, type Refusal, type StoreInfo } from "../../core/index.js";
 import type { Verdict } from "../../tolerance/index.js";
 import type { BackupLedger } from "../backup/ledger.js";

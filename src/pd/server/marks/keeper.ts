@@ -10,7 +10,7 @@ import {
   NO_MARKS,
   type Region,
   type StoreMemory,
-} from "../../../region/index.js";
+} from "../../../format/region/index.js";
 import { isRemoved } from "../../core/index.js";
 import { type MarkCounters, RollCall } from "../../id/index.js";
 import {

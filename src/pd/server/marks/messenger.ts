@@ -4,15 +4,15 @@
  * A call that fails is not repeated, because the store's own report follows.
  */
 import { setMaxListeners } from "node:events";
-import { fromBigInt, methodInfo, rutilepb } from "../../../pb/index.js";
+import { startTimer, type Timer } from "../../../base/timers/index.js";
+import { fromBigInt, methodInfo, rutilepb } from "../../../format/pb/index.js";
 import {
   type Marks,
   marksToPb,
   type StoreMemory,
   storeMemoryFromPb,
-} from "../../../region/index.js";
-import { startTimer, type Timer } from "../../../timers/index.js";
-import type { ClientTls } from "../../../tls/index.js";
+} from "../../../format/region/index.js";
+import type { ClientTls } from "../../../rpc/tls/index.js";
 import { type BasicCluster, isRemoved, type StoreDescriptor } from "../../core/index.js";
 import { callStore } from "../grpc/store_call.js";
 import type { MarkKeeper } from "./keeper.js";

@@ -1,6 +1,6 @@
 /** Keeps the rules that label regions: checks requests, saves them, forgets labels whose time is over. */
 import { err, ok, parseDuration, type Result } from "../../../base/index.js";
-import type { Region } from "../../../region/index.js";
+import type { Region } from "../../../format/region/index.js";
 import {
   aliveRule,
   LABEL_RULES_MAX,

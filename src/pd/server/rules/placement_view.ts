@@ -1,6 +1,6 @@
 /** Placement rules and region labels as scheduling sees them. */
 import type { Clock } from "../../../base/index.js";
-import type { Region } from "../../../region/index.js";
+import type { Region } from "../../../format/region/index.js";
 import {
   bordersWithin,
   DEFAULT_RULE,

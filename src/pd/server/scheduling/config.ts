@@ -4,8 +4,8 @@
  * ("schedule.low-space-ratio") or not.
  */
 
+import { PD_FIELDS } from "../../../base/config/index.js";
 import { err, formatDuration, ok, parseDuration, type Result } from "../../../base/index.js";
-import { PD_FIELDS } from "../../../config/index.js";
 import type { ScheduleConfig } from "../../schedule/index.js";
 import { durationText } from "../http/answers.js";
 import type { Json } from "../http/json.js";

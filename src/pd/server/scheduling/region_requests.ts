@@ -2,7 +2,7 @@
  * Splits and scatters regions for clients: starts operators and waits until heartbeats show the
  * splits.
  */
-import { sleep } from "../../../timers/index.js";
+import { sleep } from "../../../base/timers/index.js";
 import type { RaftCluster } from "../cluster.js";
 
 /**

@@ -5,7 +5,7 @@
  * Source: pd server/cluster/cluster_worker.go HandleAskBatchSplit, ValidRegion.
  */
 import { assert, EMPTY_BYTES, equalBytes } from "../../../base/index.js";
-import type { PeerInfo, Region } from "../../../region/index.js";
+import type { PeerInfo, Region } from "../../../format/region/index.js";
 import {
   type BasicCluster,
   type RegionInfo,

@@ -1,14 +1,14 @@
 /** Short questions to other members over HTTP, and the hosts that they are on. */
 import { once } from "node:events";
 import { MIB } from "../../../base/index.js";
-import { withDeadline } from "../../../timers/index.js";
+import { withDeadline } from "../../../base/timers/index.js";
 import {
   askHttp,
   type ClientTls,
   type HttpAnswer,
   isPortless,
   socketAddress,
-} from "../../../tls/index.js";
+} from "../../../rpc/tls/index.js";
 
 const QUESTION_MS = 2000;
 const ANSWER_BYTES_MAX = 8 * MIB;

@@ -1,5 +1,5 @@
 /** Asks the stores how they are now, whatever PD knows: PD hears from a store every 10 s. */
-import type { ClientTls } from "../../../tls/index.js";
+import type { ClientTls } from "../../../rpc/tls/index.js";
 import { STORE_DISCONNECT_MS } from "../../core/index.js";
 import type { DiskTrouble } from "../../tolerance/index.js";
 import { ask, askTwice, questionMs } from "./ask.js";

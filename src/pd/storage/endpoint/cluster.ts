@@ -1,6 +1,6 @@
 /** The cluster's id, whether it is bootstrapped, its stores and regions. */
-import { fromBigInt, metapb } from "../../../pb/index.js";
-import { type Region, regionFromPb, regionToPb } from "../../../region/index.js";
+import { fromBigInt, metapb } from "../../../format/pb/index.js";
+import { type Region, regionFromPb, regionToPb } from "../../../format/region/index.js";
 import { type StoreDescriptor, storeFromPb, storeToPb } from "../../core/index.js";
 import type { Kv, KvChange } from "../kv.js";
 import { CLUSTER_ID_PATH, keyPath } from "./key_path.js";

@@ -1,5 +1,5 @@
 /** Keyspaces on disk, and in messages: PD writes the same one. */
-import { fromSignedBigInt, keyspacepb, toBigInt } from "../../../pb/index.js";
+import { fromSignedBigInt, keyspacepb, toBigInt } from "../../../format/pb/index.js";
 import { KEYSPACE_STATES, type Keyspace } from "../../keyspace/index.js";
 import type { Kv, KvChange } from "../kv.js";
 import { keyPath } from "./key_path.js";

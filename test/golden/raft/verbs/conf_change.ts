@@ -1,5 +1,5 @@
 /** `conf-change 1 v4 l5 r2 [transition=implicit|explicit]`: without changes it leaves joint. */
-import type { ConfChangeSingle } from "../../../../src/raft/index.js";
+import type { ConfChangeSingle } from "../../../../src/store/raft/index.js";
 import type { DataCase } from "../../../support/datadriven.js";
 import { type Env, target } from "../env.js";
 

@@ -1,5 +1,5 @@
 /** `deliver [from=1] [to=2] [count=1]`: delivers messages that are under way now; `drop`: loses them. */
-import type { Message } from "../../../../src/raft/index.js";
+import type { Message } from "../../../../src/store/raft/index.js";
 import type { DataCase } from "../../../support/datadriven.js";
 import { describeMessage, type Env, numbers } from "../env.js";
 

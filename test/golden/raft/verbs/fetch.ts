@@ -1,5 +1,5 @@
 /** `unavailable 1 kind=append`: such reads of the log need a fetch. `fetched 1`: all are done. */
-import type { FetchContext } from "../../../../src/raft/index.js";
+import type { FetchContext } from "../../../../src/store/raft/index.js";
 import type { DataCase } from "../../../support/datadriven.js";
 import { type Env, target } from "../env.js";
 

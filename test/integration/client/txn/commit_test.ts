@@ -10,7 +10,7 @@ import * as assert from "uvu/assert";
 import { LOGICAL_BITS } from "../../../../src/base/index.js";
 import { CommitUndeterminedError, type TxnClient } from "../../../../src/client/index.js";
 import type { StoreRpc } from "../../../../src/client/ports.js";
-import { errorpb, fromBigInt, toBigInt } from "../../../../src/pb/index.js";
+import { errorpb, fromBigInt, toBigInt } from "../../../../src/format/pb/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
 import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../../support/txn/cluster.js";

@@ -10,8 +10,8 @@ import {
   type TxnClient,
   WriteConflictError,
 } from "../../../../src/client/index.js";
-import { TS_MAX } from "../../../../src/codec/index.js";
-import { kvrpcpb, toBigInt } from "../../../../src/pb/index.js";
+import { TS_MAX } from "../../../../src/format/codec/index.js";
+import { kvrpcpb, toBigInt } from "../../../../src/format/pb/index.js";
 import { boundaryAt, KEY_MODES } from "../../../support/key_modes.js";
 import { passSeconds } from "../../../support/time/cluster_time.js";
 import { HeldClock } from "../../../support/time/held_clock.js";

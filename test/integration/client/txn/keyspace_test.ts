@@ -14,8 +14,8 @@ import {
   WriteConflictError,
 } from "../../../../src/client/index.js";
 import { connectTxnAdmin } from "../../../../src/client/internal.js";
-import { API_VERSION, keyFromRaw, keyspacePrefix } from "../../../../src/codec/index.js";
-import { fromBigInt, kvrpcpb, methodInfo } from "../../../../src/pb/index.js";
+import { API_VERSION, keyFromRaw, keyspacePrefix } from "../../../../src/format/codec/index.js";
+import { fromBigInt, kvrpcpb, methodInfo } from "../../../../src/format/pb/index.js";
 import { callUnary, openChannel } from "../../../../src/pd_client/index.js";
 import type { Cluster, ClusterRegion } from "../../../../src/testing/index.js";
 import { eventually } from "../../../support/eventually.js";

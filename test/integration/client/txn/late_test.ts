@@ -6,7 +6,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { CommitUndeterminedError, type TxnClient } from "../../../../src/client/index.js";
 import type { CommandName } from "../../../../src/client/rpc/commands.js";
-import { kvrpcpb } from "../../../../src/pb/index.js";
+import { kvrpcpb } from "../../../../src/format/pb/index.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
 import { failure, onTxnCluster, splitAt, Wire } from "../../../support/txn/cluster.js";
 

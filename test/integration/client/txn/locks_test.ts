@@ -16,8 +16,8 @@ import {
   type TxnClient,
   WriteConflictError,
 } from "../../../../src/client/index.js";
-import { tsPhysical } from "../../../../src/codec/index.js";
-import { toBigInt } from "../../../../src/pb/index.js";
+import { tsPhysical } from "../../../../src/format/codec/index.js";
+import { toBigInt } from "../../../../src/format/pb/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
 import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../../support/txn/cluster.js";

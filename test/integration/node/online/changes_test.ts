@@ -3,13 +3,17 @@ import { mkdirSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { httpNeed, needOf } from "../../../../src/access/needs.js";
-import { onEverything } from "../../../../src/access/rules.js";
+import { loadProgramKeys } from "../../../../src/base/config/index.js";
 import { NULL_LOGGER, NULL_METRICS } from "../../../../src/base/index.js";
-import { loadProgramKeys } from "../../../../src/config/index.js";
 import { openTls } from "../../../../src/node/tls.js";
-import { listenStatus, type OnlineKey, type StatusSources } from "../../../../src/status/index.js";
-import { askHttp, type TlsFiles } from "../../../../src/tls/index.js";
+import { httpNeed, needOf } from "../../../../src/rpc/access/needs.js";
+import { onEverything } from "../../../../src/rpc/access/rules.js";
+import { askHttp, type TlsFiles } from "../../../../src/rpc/tls/index.js";
+import {
+  listenStatus,
+  type OnlineKey,
+  type StatusSources,
+} from "../../../../src/store/status/index.js";
 import { clientTls, TestAuthority } from "../../../support/certificates.js";
 import { runCtl } from "../../../support/client/ctl.js";
 import { type LiveNode, withLiveNode } from "../../../support/store/live_node.js";

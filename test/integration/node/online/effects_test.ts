@@ -9,7 +9,7 @@ import { GIB, KIB, LOGICAL_BITS, utf8 } from "../../../../src/base/index.js";
 import { RawClient } from "../../../../src/client/index.js";
 import { type EnginePressure, NO_PRESSURE } from "../../../../src/engine/index.js";
 import { MemoryEngine } from "../../../../src/engine/memory/engine.js";
-import { fromBigInt, kvrpcpb } from "../../../../src/pb/index.js";
+import { fromBigInt, kvrpcpb } from "../../../../src/format/pb/index.js";
 import { backupCall, importCall, responsesOf } from "../../../support/backup/rig.js";
 import { withS3Mock } from "../../../support/backup/s3_mock.js";
 import { NO_DEADLINES } from "../../../support/client/cluster.js";

@@ -10,7 +10,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../../../src/client/index.js";
-import { toBigInt } from "../../../../src/pb/index.js";
+import { toBigInt } from "../../../../src/format/pb/index.js";
 import { PdClient } from "../../../../src/pd_client/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { type ElectedPd, ElectedPds } from "../../../support/pd/elected.js";

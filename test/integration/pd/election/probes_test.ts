@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { toBigInt } from "../../../../src/pb/index.js";
+import { toBigInt } from "../../../../src/format/pb/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { type ElectedPd, ElectedPds } from "../../../support/pd/elected.js";
 import { PdTestClient, startTestPd, testRegion, testStore } from "../../../support/pd/embedded.js";

@@ -6,14 +6,14 @@ import { Server, ServerCredentials, type sendUnaryData } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ok } from "../../../../src/base/index.js";
-import { etcdserverpb, serviceDefinition } from "../../../../src/pb/index.js";
+import { monotonicMs, sleep, startDeadline } from "../../../../src/base/timers/index.js";
+import { etcdserverpb, serviceDefinition } from "../../../../src/format/pb/index.js";
 import { EtcdLink } from "../../../../src/pd/server/election/etcd_link.js";
 import { EtcdLogin } from "../../../../src/pd/server/election/etcd_login.js";
 import { EtcdMembers } from "../../../../src/pd/server/election/etcd_members.js";
 import { Forwarder } from "../../../../src/pd/server/election/forward.js";
 import { memberOf } from "../../../../src/pd/server/member.js";
 import { openChannel } from "../../../../src/pd_client/index.js";
-import { monotonicMs, sleep, startDeadline } from "../../../../src/timers/index.js";
 import { startTestPd } from "../../../support/pd/embedded.js";
 
 const FOR_EVER_MS = 3_600_000;

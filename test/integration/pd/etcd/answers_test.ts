@@ -8,7 +8,7 @@ import { createHash } from "node:crypto";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, Prng, utf8 } from "../../../../src/base/index.js";
-import { etcdserverpb } from "../../../../src/pb/index.js";
+import { etcdserverpb } from "../../../../src/format/pb/index.js";
 import { type PdTestClient, startTestPd } from "../../../support/pd/embedded.js";
 import { type EtcdProcess, spawnEtcd } from "../../../support/pd/etcd_process.js";
 import {

@@ -7,7 +7,11 @@ import { type ServiceError, status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8, utf8Decode } from "../../../../src/base/index.js";
-import { etcdserverpb, type MethodName, type ServiceName } from "../../../../src/pb/index.js";
+import {
+  etcdserverpb,
+  type MethodName,
+  type ServiceName,
+} from "../../../../src/format/pb/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { type PdTestClient, startTestPd } from "../../../support/pd/embedded.js";
 import { spawnEtcd } from "../../../support/pd/etcd_process.js";

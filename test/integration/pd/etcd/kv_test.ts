@@ -1,7 +1,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8, utf8Decode } from "../../../../src/base/index.js";
-import { etcdserverpb, type mvccpb, toBigInt } from "../../../../src/pb/index.js";
+import { etcdserverpb, type mvccpb, toBigInt } from "../../../../src/format/pb/index.js";
 import {
   type PdTestClient,
   startTestPd,

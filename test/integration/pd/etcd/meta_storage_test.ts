@@ -4,7 +4,7 @@ import { type ServiceError, status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../../src/base/index.js";
-import { fromBigInt, type MethodName, meta_storagepb } from "../../../../src/pb/index.js";
+import { fromBigInt, type MethodName, meta_storagepb } from "../../../../src/format/pb/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { collect, type PdTestClient, startTestPd } from "../../../support/pd/embedded.js";
 import { PATIENT_MS } from "../../../support/pd/patient.js";

@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../../src/base/index.js";
-import { toBigInt } from "../../../../src/pb/index.js";
+import { toBigInt } from "../../../../src/format/pb/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { type PdTestClient, startTestPd } from "../../../support/pd/embedded.js";
 import { EtcdWatch } from "../../../support/pd/etcd_watch.js";

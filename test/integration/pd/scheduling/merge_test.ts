@@ -5,7 +5,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex } from "../../../../src/base/index.js";
-import { encodeBytes, keyspacePrefix } from "../../../../src/codec/index.js";
+import { encodeBytes, keyspacePrefix } from "../../../../src/format/codec/index.js";
 import { PromMetrics } from "../../../../src/node/metrics/registry.js";
 import { eventually } from "../../../support/eventually.js";
 import { startTestPd, type TestPd } from "../../../support/pd/embedded.js";

@@ -7,8 +7,8 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../../src/base/index.js";
+import { pdpb, toBigInt } from "../../../../src/format/pb/index.js";
 import { PromMetrics } from "../../../../src/node/metrics/registry.js";
-import { pdpb, toBigInt } from "../../../../src/pb/index.js";
 import { PD_DEFAULTS } from "../../../../src/pd/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { startTestPd, type TestPd } from "../../../support/pd/embedded.js";

@@ -21,8 +21,8 @@ import {
   toHex,
 } from "../../../../src/base/index.js";
 import { librocksdbPresent } from "../../../../src/engine/librocksdb/api.js";
-import type { coprocessor } from "../../../../src/pb/index.js";
-import { spareThreads } from "../../../../src/storage/index.js";
+import type { coprocessor } from "../../../../src/format/pb/index.js";
+import { spareThreads } from "../../../../src/store/storage/index.js";
 import { openDiskEngine } from "../../engine/harness.js";
 import { memoryEngine } from "../../store/fixture.js";
 import { tmpDirInMemory } from "../../tmp.js";

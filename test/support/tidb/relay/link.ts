@@ -1,13 +1,13 @@
 /** The relay's own connection to a store. One stream carries its requests, which costs less than calls. */
 import type { ClientHttp2Session, ClientHttp2Stream } from "node:http2";
-import { frameOf } from "../../../../src/grpc/index.js";
 import {
   type coprocessor,
   kvrpcpb,
   type metapb,
   tikvpb,
   toNumber,
-} from "../../../../src/pb/index.js";
+} from "../../../../src/format/pb/index.js";
+import { frameOf } from "../../../../src/rpc/grpc/index.js";
 import { onMessages, openSession } from "./proxy.js";
 import { Interrupted, type LawStore } from "./question.js";
 

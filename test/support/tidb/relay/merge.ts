@@ -1,9 +1,16 @@
 /** Merges the parts of an answer as TiDB does, and says how two merged answers differ. */
-import { addDecimals, type Decimal } from "../../../../src/copr/datum/decimal.js";
-import { type Int, intOf } from "../../../../src/copr/datum/integer.js";
-import type { Value } from "../../../../src/copr/datum/value.js";
-import { TimeZone } from "../../../../src/copr/datum/zone.js";
-import { comparisonOf, identityOf, KIND_NAMES } from "../../../../src/copr/expr/functions/kinds.js";
+
+import { toNumber, toNumberSaturating } from "../../../../src/format/pb/index.js";
+import { tipb } from "../../../../src/format/pb/tipb/index.js";
+import { addDecimals, type Decimal } from "../../../../src/store/copr/datum/decimal.js";
+import { type Int, intOf } from "../../../../src/store/copr/datum/integer.js";
+import type { Value } from "../../../../src/store/copr/datum/value.js";
+import { TimeZone } from "../../../../src/store/copr/datum/zone.js";
+import {
+  comparisonOf,
+  identityOf,
+  KIND_NAMES,
+} from "../../../../src/store/copr/expr/functions/kinds.js";
 import {
   columnTypeOf,
   defaultFieldType,
@@ -12,9 +19,7 @@ import {
   fieldTypeOf,
   kindOf,
   TYPE,
-} from "../../../../src/copr/field_type.js";
-import { toNumber, toNumberSaturating } from "../../../../src/pb/index.js";
-import { tipb } from "../../../../src/pb/tipb/index.js";
+} from "../../../../src/store/copr/field_type.js";
 import { type Row, rowsOf, textOf } from "./rows.js";
 import type { Part } from "./ways.js";
 

@@ -11,6 +11,8 @@ import {
   NULL_LOGGER,
   NULL_METRICS,
 } from "../../../../src/base/index.js";
+import { loadKernels } from "../../../../src/base/kernel/index.js";
+import type { Engine } from "../../../../src/engine/index.js";
 import {
   API_VERSION,
   dataKey,
@@ -21,13 +23,11 @@ import {
   newWrite,
   SHORT_VALUE_MAX_BYTES,
   WRITE_TYPE,
-} from "../../../../src/codec/index.js";
-import type { Engine } from "../../../../src/engine/index.js";
-import { loadKernels } from "../../../../src/kernel/index.js";
-import { coprocessor } from "../../../../src/pb/index.js";
-import { coprMetrics } from "../../../../src/server/copr/metrics.js";
-import { coprRpcs } from "../../../../src/server/copr/service.js";
-import { isStatus, type Rpc } from "../../../../src/server/rpc.js";
+} from "../../../../src/format/codec/index.js";
+import { coprocessor } from "../../../../src/format/pb/index.js";
+import { coprMetrics } from "../../../../src/store/server/copr/metrics.js";
+import { coprRpcs } from "../../../../src/store/server/copr/service.js";
+import { isStatus, type Rpc } from "../../../../src/store/server/rpc.js";
 import { type Fixture, startFixture } from "../../store/fixture.js";
 
 const START_TS = 5n;

@@ -14,7 +14,7 @@ import {
 import { type AddressInfo, createConnection, Server, type Socket } from "node:net";
 import type { Readable } from "node:stream";
 import { assert, MIB } from "../../../../src/base/index.js";
-import { FrameSplitter, frameOf, messageOf } from "../../../../src/grpc/index.js";
+import { FrameSplitter, frameOf, messageOf } from "../../../../src/rpc/grpc/index.js";
 
 /** Sees the messages of one stream. */
 export interface Tap {
@@ -29,7 +29,7 @@ const SESSION = { maxSessionMemory: 512, settings: { initialWindowSize: WINDOW_B
 
 /** Opens a connection to host:port. When it fails, its streams close. */
 export function openSession(address: string): ClientHttp2Session {
-  // The connection keeps its small window, or both ends could block (src/grpc/flow/one_way.ts).
+  // The connection keeps its small window, or both ends could block (src/rpc/grpc/flow/one_way.ts).
   const session = connect(`http://${address}`, SESSION);
   session.on("error", () => session.destroy());
   return session;

@@ -1,9 +1,14 @@
 /** One request of TiDB with its answer: how to ask it again in another way, and what then differs. */
 import { createHash } from "node:crypto";
 import { concatBytes, EMPTY_BYTES, type KeyRange, type Prng } from "../../../../src/base/index.js";
-import { type coprocessor, type kvrpcpb, type metapb, toNumber } from "../../../../src/pb/index.js";
-import { decodePlan, tipb } from "../../../../src/pb/tipb/index.js";
-import { REQUEST } from "../../../../src/storage/index.js";
+import {
+  type coprocessor,
+  type kvrpcpb,
+  type metapb,
+  toNumber,
+} from "../../../../src/format/pb/index.js";
+import { decodePlan, tipb } from "../../../../src/format/pb/tipb/index.js";
+import { REQUEST } from "../../../../src/store/storage/index.js";
 import { PlanAnswer } from "./merge.js";
 import type { Content } from "./mirror.js";
 import { analyzeTotals, checksumTotals } from "./totals.js";

@@ -3,7 +3,7 @@
  * in place of those of PD and the stores. It gets each answer of the coprocessor unchanged, but only
  * after the laws have been checked for that request.
  */
-import { type coprocessor, pdpb, tikvpb, toNumber } from "../../../../src/pb/index.js";
+import { type coprocessor, pdpb, tikvpb, toNumber } from "../../../../src/format/pb/index.js";
 import { Tidb, type TidbOptions } from "../server.js";
 import { Laws } from "./laws.js";
 import { StoreLink } from "./link.js";

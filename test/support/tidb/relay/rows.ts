@@ -1,12 +1,13 @@
 /** Reads the rows of a response in either encoding, as TiDB does. Source: tidb pkg/util/chunk/codec.go. */
-import { datumEnd, readDatum } from "../../../../src/copr/datum/datum.js";
-import { DECIMAL_CHUNK_BYTES, Decimal } from "../../../../src/copr/datum/decimal.js";
-import { intOf, readIntLe } from "../../../../src/copr/datum/integer.js";
-import { Time, timeOfBits } from "../../../../src/copr/datum/time.js";
-import type { Value } from "../../../../src/copr/datum/value.js";
-import type { TimeZone } from "../../../../src/copr/datum/zone.js";
-import { type FieldType, isUnsigned, kindOf, TYPE } from "../../../../src/copr/field_type.js";
-import { tipb } from "../../../../src/pb/tipb/index.js";
+
+import { tipb } from "../../../../src/format/pb/tipb/index.js";
+import { datumEnd, readDatum } from "../../../../src/store/copr/datum/datum.js";
+import { DECIMAL_CHUNK_BYTES, Decimal } from "../../../../src/store/copr/datum/decimal.js";
+import { intOf, readIntLe } from "../../../../src/store/copr/datum/integer.js";
+import { Time, timeOfBits } from "../../../../src/store/copr/datum/time.js";
+import type { Value } from "../../../../src/store/copr/datum/value.js";
+import type { TimeZone } from "../../../../src/store/copr/datum/zone.js";
+import { type FieldType, isUnsigned, kindOf, TYPE } from "../../../../src/store/copr/field_type.js";
 
 export type Row = Value[];
 

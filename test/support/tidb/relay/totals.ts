@@ -1,6 +1,6 @@
 /** What the parts of a checksum or of statistics add up to. Samples are random, so counts are compared. */
-import { toBigInt, toNumber } from "../../../../src/pb/index.js";
-import { tipb } from "../../../../src/pb/tipb/index.js";
+import { toBigInt, toNumber } from "../../../../src/format/pb/index.js";
+import { tipb } from "../../../../src/format/pb/tipb/index.js";
 import { errorOf } from "./merge.js";
 import type { Part } from "./ways.js";
 

@@ -3,7 +3,7 @@
  * in one request. Source: tidb pkg/store/copr/coprocessor.go.
  */
 import { compareBytes, EMPTY_BYTES, type KeyRange } from "../../../../src/base/index.js";
-import type { coprocessor, kvrpcpb } from "../../../../src/pb/index.js";
+import type { coprocessor, kvrpcpb } from "../../../../src/format/pb/index.js";
 
 export type Ask = (request: coprocessor.IRequest) => Promise<coprocessor.IResponse>;
 

@@ -12,8 +12,8 @@ import {
   toMutations,
 } from "../../../../src/client/txn/commit/plan.js";
 import { UnionStore } from "../../../../src/client/txn/union_store.js";
-import { composeTs } from "../../../../src/codec/index.js";
-import { kvrpcpb } from "../../../../src/pb/index.js";
+import { composeTs } from "../../../../src/format/codec/index.js";
+import { kvrpcpb } from "../../../../src/format/pb/index.js";
 
 const b = utf8;
 const [A, B, C] = [b("a"), b("b"), b("c")];

@@ -8,8 +8,8 @@ import { err, LOGICAL_BITS, NULL_LOGGER, ok } from "../../../../src/base/index.j
 import type { ClientTime, PdPort } from "../../../../src/client/ports.js";
 import { GcTooEarlyError } from "../../../../src/client/txn/errors.js";
 import { GcHold, HOLD_AFTER_MS } from "../../../../src/client/txn/gc_hold.js";
-import { TS_MAX } from "../../../../src/codec/index.js";
-import type { PdReply } from "../../../../src/region/index.js";
+import { TS_MAX } from "../../../../src/format/codec/index.js";
+import type { PdReply } from "../../../../src/format/region/index.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
 import { FakeTimers } from "../../../support/time/fake_timers.js";
 

@@ -7,7 +7,7 @@ import { type CommitInput, PrewritePhase } from "../../../../src/client/txn/comm
 import type { TxnClientContext } from "../../../../src/client/txn/context.js";
 import { WriteConflictError } from "../../../../src/client/txn/errors.js";
 import type { LockResolver } from "../../../../src/client/txn/lock/resolver.js";
-import { kvrpcpb } from "../../../../src/pb/index.js";
+import { kvrpcpb } from "../../../../src/format/pb/index.js";
 
 const KEY = Uint8Array.of(1);
 const [OLDER, OWN, YOUNGER] = [10, 20, 30];

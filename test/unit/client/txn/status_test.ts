@@ -20,8 +20,13 @@ import {
   type TxnStatus,
 } from "../../../../src/client/txn/lock/txn_status.js";
 import { remainingMs } from "../../../../src/client/txn/lock/view.js";
-import { composeTs, encodeBytes, keyspacePrefix, TS_MAX } from "../../../../src/codec/index.js";
-import { kvrpcpb } from "../../../../src/pb/index.js";
+import {
+  composeTs,
+  encodeBytes,
+  keyspacePrefix,
+  TS_MAX,
+} from "../../../../src/format/codec/index.js";
+import { kvrpcpb } from "../../../../src/format/pb/index.js";
 
 const V1 = keyModeOf("V1", "txn", 0);
 const { Action } = kvrpcpb;

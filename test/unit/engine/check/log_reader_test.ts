@@ -2,7 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { readLog } from "../../../../src/engine/check/log_reader.js";
-import { crc32c, maskedCrc } from "../../../../src/sst/index.js";
+import { crc32c, maskedCrc } from "../../../../src/format/sst/index.js";
 import { logOf } from "../../../support/engine/log_writer.js";
 
 const BLOCK = 32 * 1024;

@@ -3,13 +3,13 @@ import fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { compareBytes, EMPTY_BYTES } from "../../../../src/base/index.js";
+import { equalRange, type Region, regionContains } from "../../../../src/format/region/index.js";
 import {
   BasicCluster,
   type RegionInfo,
   RegionTree,
   regionFromMeta,
 } from "../../../../src/pd/core/index.js";
-import { equalRange, type Region, regionContains } from "../../../../src/region/index.js";
 
 /** Key number n as two bytes; 0 is the empty start, and as an end `KEYS` is +inf. */
 const KEYS = 40;

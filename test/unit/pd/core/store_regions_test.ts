@@ -2,6 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, Prng } from "../../../../src/base/index.js";
+import { PEER_ROLE, type PeerInfo } from "../../../../src/format/region/index.js";
 import { IdSet } from "../../../../src/pd/core/id_set.js";
 import {
   BasicCluster,
@@ -13,7 +14,6 @@ import {
   regionScore,
   type StoreInfo,
 } from "../../../../src/pd/core/index.js";
-import { PEER_ROLE, type PeerInfo } from "../../../../src/region/index.js";
 import { scheduleStats, scheduleStore } from "../../../support/pd/stores.js";
 import { testPrng } from "../../../support/seeds.js";
 

@@ -1,6 +1,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { HOUR_MS, MINUTE_MS } from "../../../../src/base/index.js";
+import type { PeerInfo } from "../../../../src/format/region/index.js";
 import {
   buriedStore,
   checkBootstrap,
@@ -19,7 +20,6 @@ import {
   storeAfterHeartbeat,
   storeStateName,
 } from "../../../../src/pd/core/index.js";
-import type { PeerInfo } from "../../../../src/region/index.js";
 
 const NOW_MS = 1_700_000_000_000;
 

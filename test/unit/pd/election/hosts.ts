@@ -1,14 +1,14 @@
 /** Three hosts on virtual time, each with a PD of default settings and a member of one etcd. */
 import { status } from "@grpc/grpc-js";
+import { defaultsOf, PD_FIELDS } from "../../../../src/base/config/index.js";
 import { assert, err, NULL_METRICS, ok, Prng } from "../../../../src/base/index.js";
-import { defaultsOf, PD_FIELDS } from "../../../../src/config/index.js";
-import { etcdserverpb } from "../../../../src/pb/index.js";
+import { startTimer } from "../../../../src/base/timers/index.js";
+import { etcdserverpb } from "../../../../src/format/pb/index.js";
 import { Candidate } from "../../../../src/pd/server/election/candidate.js";
 import { EtcdLink } from "../../../../src/pd/server/election/etcd_link.js";
 import type { EtcdWire } from "../../../../src/pd/server/election/etcd_members.js";
 import { OwnUrls } from "../../../../src/pd/server/member.js";
 import { PD_DEFAULTS } from "../../../../src/pd/server/options.js";
-import { startTimer } from "../../../../src/timers/index.js";
 import { SimHost } from "../../../sim/machine/host.js";
 import { SimLoop } from "../../../sim/machine/loop.js";
 import { useVirtualTimers } from "../../../sim/machine/timers.js";

@@ -2,7 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../../src/base/index.js";
-import { etcdserverpb, toBigInt } from "../../../../src/pb/index.js";
+import { etcdserverpb, toBigInt } from "../../../../src/format/pb/index.js";
 import { StreamWatches, WATCHES_MAX } from "../../../../src/pd/server/etcd/watches.js";
 import { EtcdParts } from "../../../support/pd/etcd_parts.js";
 

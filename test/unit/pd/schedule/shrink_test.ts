@@ -1,10 +1,10 @@
 /** Stores that leave without a replacement, in whole clusters on virtual time. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { PEER_ROLE } from "../../../../src/format/region/index.js";
 import { isRemoved, isRemoving, type StoreInfo } from "../../../../src/pd/core/index.js";
 import type { Rule } from "../../../../src/pd/placement/index.js";
 import type { ScheduleConfig } from "../../../../src/pd/schedule/index.js";
-import { PEER_ROLE } from "../../../../src/region/index.js";
 import { GrowingCluster, zoneRule } from "../../../support/pd/fake_growth.js";
 import { seedOf } from "../../../support/seeds.js";
 

@@ -2,6 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { DAY_MS, EMPTY_BYTES, Prng } from "../../../../src/base/index.js";
+import { PEER_ROLE, type PeerRole } from "../../../../src/format/region/index.js";
 import {
   type EtcdMemberFacts,
   type Facts,
@@ -10,7 +11,6 @@ import {
   type StoreFacts,
   verdictOf,
 } from "../../../../src/pd/tolerance/index.js";
-import { PEER_ROLE, type PeerRole } from "../../../../src/region/index.js";
 import { IS_REPLAY, seedsFrom } from "../../../support/seeds.js";
 
 type RegionFacts = Facts["regions"][number];

@@ -1,0 +1,97 @@
+/** `[backup]` and `[import]`: PD's continuous backup; backups and restores by BR, and where a store may put them. */
+import { err, ok, type Result } from "../index.js";
+import {
+  bool,
+  duration,
+  type Field,
+  filePath,
+  int,
+  online,
+  size,
+  type TomlValue,
+  text,
+  texts,
+} from "./schema.js";
+
+/** The entry that stands for what suits one machine; see external_storage/allowed.ts. */
+const AUTO = "auto";
+const ENDPOINT = /^https?:\/\/(\*\.)?[^\s/@?#*]+\/?$/i;
+
+/** A list whose default is "auto". `problemOf` returns what was expected in place of a wrong entry. */
+function places(
+  doc: string,
+  problemOf: (entry: string) => string | undefined,
+): Field<readonly string[]> {
+  const list = texts(doc);
+  const parse = (value: TomlValue): Result<readonly string[], string> => {
+    const parsed = list.parse(value);
+    if (!parsed.ok) return parsed;
+    const entries = parsed.value.map((entry) => entry.trim());
+    const problem = entries
+      .map((entry) => (entry === AUTO ? undefined : problemOf(entry)))
+      .find(Boolean);
+    return problem === undefined ? ok(entries) : err(problem);
+  };
+  return { ...list, parse, defaultValue: [AUTO] };
+}
+
+export const BACKUP_FIELDS = {
+  "backup.allowed-folders": places(
+    'Folders in which BR may have this store write and read files. While server.addr is a loopback address, "auto" ' +
+      "stands for the working directory, the home directory and that of temporary files.",
+    (entry) =>
+      entry === "" || entry.includes("://") ? 'folders, such as ["/mnt/backups"]' : undefined,
+  ),
+  "backup.allowed-endpoints": places(
+    'Endpoints of S3 that BR may have this store call, such as "https://*.amazonaws.com". While server.addr is a ' +
+      'loopback address, "auto" stands for all loopback addresses.',
+    (entry) =>
+      ENDPOINT.test(entry) && URL.canParse(entry.replace("*.", ""))
+        ? undefined
+        : 'endpoints, such as ["http://minio:9000", "https://*.amazonaws.com"]',
+  ),
+  "backup.num-threads": online(
+    int(2, 1, 1024, "Regions that are backed up at a time, each by a thread."),
+  ),
+  "backup.sst-max-size": size(
+    "144MiB",
+    "1B",
+    "1PiB",
+    "Bytes of pairs after which a backup begins new files.",
+  ),
+  "import.num-threads": online(
+    int(2, 1, 1024, "Files of a restore that are read at a time, each by a thread."),
+  ),
+} as const;
+
+export const CONTINUOUS_FIELDS = {
+  "backup.continuous": text(
+    "",
+    "A folder or s3://BUCKET/PREFIX that gets every change, so that any moment can be restored.",
+  ),
+  "backup.retention": duration(
+    "7d",
+    "1s",
+    "3650d",
+    "How far back the continuous backup keeps its moments.",
+  ),
+  "backup.interval": duration(
+    "5s",
+    "100ms",
+    "1h",
+    "How often the continuous backup uploads what has changed.",
+  ),
+  "backup.gc-hold-time": duration(
+    "24h",
+    "1s",
+    "365d",
+    "How long GC waits for a continuous backup that makes no progress; after that it needs a new base.",
+  ),
+  "backup.key-path": filePath(
+    "File with the key that encrypts the continuous backup and those of db.backup().",
+  ),
+  "backup.restore-if-empty": bool(
+    false,
+    "Whether a lone store on an empty directory restores the newest moment of backup.continuous before it serves.",
+  ),
+} as const;

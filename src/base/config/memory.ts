@@ -1,0 +1,80 @@
+/**
+ * The memory that this process may use, and the sizes that follow it. In a container or under
+ * systemd's MemoryMax that is the limit of a cgroup: the kernel kills a process that sizes its caches
+ * by the machine. Source: the kernel's admin guide, cgroup-v1/memory and cgroup-v2.
+ */
+import { totalmem } from "node:os";
+import { GIB, MIB } from "../index.js";
+import { cgroupFiles } from "./cgroup.js";
+
+/** Above memory.high the process is not killed, but it is slowed down to a crawl. */
+const V2_LIMIT_FILES = ["memory.max", "memory.high"];
+const V1_LIMIT_FILES = ["memory.limit_in_bytes", "memory.stat"];
+
+/** A number alone, or the line of memory.stat that includes groups which a container cannot see. */
+const LIMIT = /^(?:hierarchical_memory_limit )?([1-9]\d*)$/m;
+
+/**
+ * Returns the lowest memory limit of the process's cgroup and of those above it, in bytes; Infinity
+ * without one. `root` is the directory that holds /proc and /sys.
+ */
+export function cgroupMemoryLimit(root = "/"): number {
+  const texts = cgroupFiles("memory", { v1: V1_LIMIT_FILES, v2: V2_LIMIT_FILES }, root).flat();
+  return Math.min(...texts.map((text) => Number(LIMIT.exec(text)?.[1] ?? Infinity)));
+}
+
+let usableBytes: number | undefined;
+
+/** Returns the bytes of memory that this process may use: the machine's, or a lower limit. */
+export function usableMemoryBytes(): number {
+  // Node's own figure needs no mountinfo, but it leaves out the groups above. It is 0 without a limit.
+  usableBytes ??= Math.min(
+    totalmem(),
+    cgroupMemoryLimit(),
+    process.constrainedMemory() || Infinity,
+  );
+  return usableBytes;
+}
+
+/** Returns the block cache in bytes; 0B in the configuration stands for a share of the memory. */
+export function blockCacheBytes(
+  config: { readonly "storage.block-cache.capacity": number },
+  memoryBytes = usableMemoryBytes(),
+): number {
+  const given = config["storage.block-cache.capacity"];
+  return given > 0 ? given : Math.min(GIB, Math.floor(memoryBytes / 8));
+}
+
+/**
+ * The greatest share of the memory for each default that is too large for a small container. RocksDB
+ * keeps up to four memtables. With 4 GiB or more, no default changes.
+ */
+const MEMORY_SHARES = {
+  "rocksdb.defaultcf.write-buffer-size": 1 / 32,
+  "in-memory-engine.capacity": 1 / 16,
+  "storage.memory-quota": 1 / 8,
+  "storage.scheduler-pending-write-threshold": 1 / 16,
+  "pessimistic-txn.in-memory-instance-size-limit": 1 / 16,
+  "limits.read-budget-size": 1 / 8,
+  "limits.connection-buffered-size": 1 / 8,
+  "cdc.sink-memory-quota": 1 / 8,
+} as const;
+
+type FollowingKey = keyof typeof MEMORY_SHARES;
+
+/** The largest write of the default configuration fits into each of these sizes. */
+const FOLLOWING_MIN_BYTES = 8 * MIB;
+
+/** Returns `values` with the defaults lowered to fit `memoryBytes`. A given value is never changed. */
+export function followMemory<V extends Readonly<Record<FollowingKey, number>>>(
+  values: V,
+  given: ReadonlySet<string>,
+  memoryBytes = usableMemoryBytes(),
+): V {
+  const lowered: Partial<Record<FollowingKey, number>> = {};
+  for (const [key, share] of Object.entries(MEMORY_SHARES) as [FollowingKey, number][]) {
+    const shareBytes = Math.max(FOLLOWING_MIN_BYTES, Math.floor((memoryBytes * share) / MIB) * MIB);
+    if (!given.has(key)) lowered[key] = Math.min(values[key], shareBytes);
+  }
+  return { ...values, ...lowered };
+}

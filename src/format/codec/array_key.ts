@@ -1,0 +1,100 @@
+/**
+ * Keys that are arrays, in FoundationDB's tuple encoding: their bytes sort as their parts do. Source:
+ * FoundationDB's design document on tuple type codes.
+ *
+ * A number is always the encoding's double and a bigint its integer, as in Deno KV. If whole numbers
+ * were integers, 10 would sort before 1.5, and 10n would come back as 10.
+ *
+ * Invariant: no array has the bytes of a plain text, which is UTF-8 without control characters other
+ * than tabs and line ends. The few tuples that would, such as (true) and the text "'", get a null as
+ * their last element. A null sorts before all else and is no part, so the order stays as it is.
+ */
+import { pack, type TupleItem, unpack } from "fdb-tuple";
+import { concatBytes, equalBytes, type KeyRange } from "../../base/index.js";
+
+/** Parts of different types sort in this order: bytes, texts, bigints, numbers, booleans. */
+export type KeyPart = Uint8Array | string | bigint | number | boolean;
+
+/** The encoding has one byte for the length of an integer. */
+export const KEY_BIGINT_BOUND = 1n << (255n * 8n);
+
+/** PERSISTED: the encoding's null. */
+const NULL = Uint8Array.of(0x00);
+/** Above the first byte of every part. After a text or bytes it would continue them with a zero. */
+const ABOVE_PARTS = Uint8Array.of(0xff);
+/** The first bytes of the parts that there are, from that of bytes to that of true. */
+const FIRST_CODE = 0x01;
+const LAST_CODE = 0x27;
+
+/** Holds all arrays, and few other keys. */
+export const ARRAY_KEYS: KeyRange = {
+  start: Uint8Array.of(FIRST_CODE),
+  end: Uint8Array.of(LAST_CODE + 1),
+};
+
+const UTF8 = new TextDecoder("utf-8", { fatal: true });
+
+export function isPlainText(bytes: Uint8Array): boolean {
+  if (bytes.some((byte) => byte < 0x20 && byte !== 0x09 && byte !== 0x0a && byte !== 0x0d)) {
+    return false;
+  }
+  try {
+    UTF8.decode(bytes);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function bufferOver({ buffer, byteLength, byteOffset }: Uint8Array): Buffer {
+  return Buffer.from(buffer, byteOffset, byteLength);
+}
+
+function itemOf(part: KeyPart): TupleItem {
+  // Adding 0 makes one key of -0 and 0.
+  if (typeof part === "number") return { type: "double", value: part + 0 };
+  return typeof part === "object" ? bufferOver(part) : part;
+}
+
+function tupleOf(parts: readonly KeyPart[]): Uint8Array {
+  return new Uint8Array(pack(parts.map(itemOf)));
+}
+
+/**
+ * Returns the bytes of an array; none for the empty one. Texts must be well-formed, numbers not NaN,
+ * and bigints between -KEY_BIGINT_BOUND and KEY_BIGINT_BOUND.
+ */
+export function encodeArrayKey(parts: readonly KeyPart[]): Uint8Array {
+  const tuple = tupleOf(parts);
+  return tuple.length > 0 && isPlainText(tuple) ? concatBytes(tuple, NULL) : tuple;
+}
+
+/** Returns the range of an array that is not empty, and of all arrays that begin with its parts. */
+export function arrayPrefixRange(parts: readonly KeyPart[]): KeyRange {
+  const start = tupleOf(parts);
+  return { start, end: concatBytes(start, ABOVE_PARTS) };
+}
+
+function partOf(item: TupleItem): KeyPart | undefined {
+  if (typeof item === "string" || typeof item === "boolean") return item;
+  if (typeof item === "number" || typeof item === "bigint") return BigInt(item);
+  if (item instanceof Uint8Array) return new Uint8Array(item);
+  if (item === null || !("type" in item) || item.type !== "double") return undefined;
+  return Number.isNaN(item.value) ? undefined : item.value;
+}
+
+/** Returns the array whose bytes these are; undefined if there is none. Takes any bytes. */
+export function decodeArrayKey(key: Uint8Array): KeyPart[] | undefined {
+  const [code = 0] = key;
+  if (code < FIRST_CODE || code > LAST_CODE) return undefined;
+  try {
+    const items = unpack(bufferOver(key), true);
+    if (items.at(-1) === null) items.pop();
+    const parts = items.map(partOf);
+    if (!parts.every((part) => part !== undefined)) return undefined;
+    // The library also reads what is cut off or padded. Such an array would name another key.
+    return equalBytes(encodeArrayKey(parts), key) ? parts : undefined;
+  } catch {
+    return undefined;
+  }
+}

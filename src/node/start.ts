@@ -1,0 +1,141 @@
+/**
+ * All in one: PD and a store in one process. They talk over loopback gRPC, as separate processes
+ * would, and share only the environment (log, metrics, stop). Start reading here.
+ */
+import { resolve } from "node:path";
+import { type Loaded, type LogOptions, logOptions } from "../base/config/index.js";
+import { requireWebAssembly } from "../base/kernel/index.js";
+import { sleep } from "../base/timers/index.js";
+import { checkDemands } from "./demands.js";
+import { openServerDoor } from "./door.js";
+import { startHostNode } from "./host_node.js";
+import { wantsOthers } from "./host_options.js";
+import { joinedKeyMode, whyNotKeyMode } from "./key_mode.js";
+import { dataState, hasHostFile, IN_MEMORY, type NodeDirs, nodeDirs } from "./layout.js";
+import { missingMajority } from "./local/majority.js";
+import type { Environment, RunOptions } from "./process/environment.js";
+import type { ReadyInfo } from "./process/ready_file.js";
+import { startBesidePd } from "./process/removal.js";
+import {
+  announce,
+  noStoreInfo,
+  openRun,
+  pdInfo,
+  startAndAnnounce,
+  storeInfo,
+} from "./process/run.js";
+import { awaitRestore, restoreBeforeStart, warnOfNoRestore } from "./restore/before_start.js";
+import { refuseUnfinished } from "./restore/mark.js";
+import { startTikvNode } from "./tikv_node.js";
+import { shownTls, warnOfOpenPorts } from "./tls.js";
+
+const MAJORITY_POLL_MS = 1000;
+
+/**
+ * Returns the log options of `start`. Without a log file, log and result share the terminal, so
+ * only warnings are logged.
+ */
+function quietLog(config: Loaded<"start">): LogOptions {
+  const log = logOptions(config.values);
+  const isQuiet = log.filename === "" && !config.given.has("log.level");
+  return isQuiet ? { ...log, level: "warn" } : log;
+}
+
+/** Runs PD and a store until a signal. Throws TikvError when it cannot start. */
+export async function runStart(
+  config: Loaded<"start">,
+  wanted: NodeDirs,
+  run: RunOptions,
+): Promise<void> {
+  const log = quietLog(config);
+  const values = { ...config.values, "log.level": log.level };
+  const graceMs = values["server.graceful-shutdown-timeout"];
+  const env = openRun(config, log, graceMs, run);
+  // As in processes of their own, each role has its level of the log and finds only its lines in it.
+  const roleEnv = (part: "pd" | "store"): Environment => {
+    return { ...env, logger: env.logger.fork(), log: { ...env.log, part } };
+  };
+  const inMemory = run.memory || values["engine.binding"] === "memory";
+  const dirs = inMemory ? IN_MEMORY : nodeDirs(wanted);
+  const states = { pd: dataState("pd", dirs.pd), store: dataState("store", dirs.store) };
+  checkDemands(config.unmet, states, env.logger);
+  await startAndAnnounce(env, async () => {
+    // While PD opens its directory, Node 22 would fail by itself, with a message that names no remedy.
+    requireWebAssembly();
+    await restoreIfLone(dirs, config, env);
+    const { given } = config;
+    const role = {
+      ...{ dir: dirs.pd, flag: "--pd-addr", joinsByFlag: run.joinsByFlag === true },
+      whyNotKeyMode: (mode: string) => whyNotKeyMode(mode, values, given),
+    };
+    const { agent, pd, startBackup } = await startHostNode(
+      { ...config, values },
+      role,
+      roleEnv("pd"),
+    );
+    refuseUnfinished(dirs.base);
+    const pdEndpoints = [pd.advertisedAddress, ...(agent?.voterAddresses ?? [])];
+    const inherited =
+      dataState("store", dirs.store) === "new"
+        ? await joinedKeyMode(values, given, agent?.keyMode, pd)
+        : {};
+    const options = {
+      config: { ...values, ...inherited },
+      given,
+      dataDir: dirs.store,
+      pdEndpoints,
+    };
+    const store = await startBesidePd(
+      roleEnv("store"),
+      graceMs,
+      (own) => startTikvNode(options, own),
+      () => env.logger.warn(removalText(dirs)),
+    );
+    if (store !== undefined) agent?.setStore(store.address, store.keyMode);
+    // The lock of PD stands for the whole directory only if PD lies in it.
+    const isWhole = dirs.base !== "" && resolve(dirs.pd) === resolve(dirs.base, "pd");
+    if (isWhole) await openServerDoor(dirs.base, pd.advertisedAddress, env);
+    startBackup(graceMs);
+    warnOfOpenPorts(values, env.logger);
+    const storePart =
+      store === undefined
+        ? { ...noStoreInfo(pd, dirs.base), warning: removalText(dirs) }
+        : storeInfo(store, dirs.base);
+    const info = { ...pdInfo(pd), ...storePart, ...shownTls(values) };
+    const findLack = () => missingMajority(pd.advertisedAddress, info.store, pd.clientTls);
+    const lack = await findLack();
+    if (lack === undefined) return info;
+    // The announcement does not wait for the other stores: whoever starts them may be waiting for it.
+    void announceLater(info, findLack, env);
+    return { ...info, not_ready: lack };
+  });
+}
+
+/** A host of a cluster gets its data from the others, and never from a backup. */
+async function restoreIfLone(
+  dirs: NodeDirs,
+  config: Loaded<"start">,
+  env: Environment,
+): Promise<void> {
+  const { values } = config;
+  if (wantsOthers(values) || values["etcd.endpoints"].length > 0 || hasHostFile(dirs.pd)) {
+    warnOfNoRestore(values, "this host is one of a cluster", env.logger);
+    await awaitRestore(dirs.base, env);
+  } else await restoreBeforeStart(dirs, config, env);
+}
+
+function removalText({ pd }: NodeDirs): string {
+  const text = "the store of this process was removed from the cluster, and PD goes on alone";
+  return pd === "" ? text : `${text}; rutile pd --data-dir ${pd} runs it too`;
+}
+
+/** Announces `info` once nothing lacks. */
+async function announceLater(
+  info: ReadyInfo,
+  findLack: () => Promise<string | undefined>,
+  env: Environment,
+): Promise<void> {
+  do await sleep(MAJORITY_POLL_MS);
+  while (!env.shutdown.isRunning && (await findLack()) !== undefined);
+  if (!env.shutdown.isRunning) announce(info, env);
+}

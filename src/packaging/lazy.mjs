@@ -1,0 +1,92 @@
+/**
+ * Lets build/app load some dependencies when they are first used. A store inside a program uses none of
+ * them until a tool visits it, and loading them would be a third of its start.
+ *
+ * The sources import them as usual. Here each imported name becomes a stand-in, which takes the real
+ * value from a CommonJS file: only `require` loads on demand without a promise, and bundlers follow it.
+ */
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { build } from "esbuild";
+
+/** Functions, classes and objects by package. The build fails at a name that is missing here. */
+const LAZY = {
+  "@grpc/grpc-js": ["Client", "Metadata", "Server", "ServerCredentials", "ServerInterceptingCall", "credentials"],
+  "@rgrove/parse-xml": ["parseXml", "XmlElement"],
+  cborg: ["encode", "Token", "Tokenizer", "Type"],
+  croner: ["Cron"],
+  "node:child_process": ["execFile", "spawn", "spawnSync"],
+  "node:http": ["createServer", "request"],
+  "node:http2": ["connect", "constants", "createSecureServer", "createServer"],
+  "node:https": ["request"],
+  "node:tls": ["checkServerIdentity", "connect", "createSecureContext", "createServer"],
+  pino: ["destination", "pino"],
+  "prom-client": ["collectDefaultMetrics"],
+  re2js: ["RE2JS", "RE2JSException"],
+  "smol-toml": ["parse", "TomlError"],
+};
+/** Plain data, which is copied. */
+const COPIED = { "@grpc/grpc-js": ["status", "connectivityState", "compressionAlgorithms"] };
+/** Classes that every store uses, from their own files: the index of the package loads ten times as much. */
+const PARTS = { "prom-client": ["Counter", "Gauge", "Histogram", "Registry"] };
+/** The package that `require` cannot load, as it has only ES modules. It gets a copy in CommonJS. */
+const CONVERTED = "cborg";
+
+const STAND_IN = `
+import { loaders } from "#lazy";
+export function standIn(from, name) {
+  let value;
+  const real = () => (value ??= loaders[from]()[name]);
+  const proxy = new Proxy(function () {}, {
+    get: (_, key) => real()[key],
+    apply: (_, self, args) => Reflect.apply(real(), self, args),
+    construct: (_, args, heir) => Reflect.construct(real(), args, heir === proxy ? real() : heir),
+  });
+  return proxy;
+}`;
+
+function moduleOf(from) {
+  const copy = (name) => JSON.stringify(createRequire(import.meta.url)(from)[name]);
+  return [
+    'import { standIn } from "stand-in";',
+    ...LAZY[from].map((name) => `export const ${name} = /* @__PURE__ */ standIn("${from}", "${name}");`),
+    ...(COPIED[from] ?? []).map((name) => `export const ${name} = ${copy(name)};`),
+    ...(PARTS[from] ?? []).map((name) => `export { default as ${name} } from "${from}/lib/${name.toLowerCase()}.js";`),
+  ].join("\n");
+}
+
+/** The plugin for esbuild. */
+export const LAZY_IMPORTS = {
+  name: "lazy",
+  setup({ onLoad, onResolve }) {
+    const filter = new RegExp(`^(stand-in|${Object.keys(LAZY).join("|")})$`);
+    onResolve({ filter }, ({ path }) => ({ path, namespace: "lazy" }));
+    onResolve({ filter: /^#lazy$/ }, ({ path }) => ({ path, external: true }));
+    onLoad({ filter: /^/, namespace: "lazy" }, ({ path }) => ({
+      contents: path in LAZY ? moduleOf(path) : STAND_IN,
+      resolveDir: import.meta.dirname,
+    }));
+  },
+};
+
+const license = readFileSync(new URL(`../../node_modules/${CONVERTED}/LICENSE`, import.meta.url), "utf8");
+const converted = await build({
+  write: false,
+  stdin: { contents: `export { ${LAZY[CONVERTED]} } from "${CONVERTED}";`, resolveDir: import.meta.dirname },
+  bundle: true,
+  format: "cjs",
+  target: "node20",
+  minifyWhitespace: true,
+  lineLimit: 200,
+  banner: { js: `/*! ${CONVERTED}\n${license}*/"use strict";` },
+});
+
+const pathOf = (from) => (from === CONVERTED ? `./${from}.js` : from);
+const loaders = Object.keys(LAZY).map((from) => `  "${from}": () => require("${pathOf(from)}"),\n`);
+
+/** The texts of the files behind "#lazy", by their paths in build/app. */
+export const LAZY_FILES = {
+  "lazy/index.js": `exports.loaders = {\n${loaders.join("")}};\n`,
+  [`lazy/${CONVERTED}.js`]: converted.outputFiles[0].text,
+  "lazy/package.json": '{ "type": "commonjs" }\n',
+};

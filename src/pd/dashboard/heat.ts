@@ -1,0 +1,120 @@
+/**
+ * The heat map. PD knows the load of whole Regions; where these are few, their rows are divided by the
+ * keys that the stores have sampled. Keys are hex here, which sorts as they do. PURE.
+ */
+import { fromHex, lowerBound, prefixNext, toHex } from "../../base/index.js";
+import { wireKeyOf } from "../../format/codec/index.js";
+import type { FlowKind, HeatMap } from "../index.js";
+import { rowPrinter, withKeyNames } from "./key_names.js";
+import type { HeatJson, KeyLoadJson } from "./web/types.js";
+
+/** A map with so many Regions is not divided, and a divided one has about as many rows. */
+export const DIVIDED_ROWS = 32;
+/** Fewer samples show chance rather than load. */
+const SAMPLES_MIN = 8;
+/** The present column may have just begun; a rate over a shorter time would be a spike. */
+const COLUMN_MS_MIN = 5000;
+const SAMPLED_MS = 3_600_000;
+
+const rounded = (value: number): number => Number(value.toPrecision(4));
+
+/** Returns the map with a row for each Region, or for neighbours that are quiet together. */
+export function regionHeat({ columns, keys }: HeatMap): HeatJson {
+  const shown = columns.map(({ values, ...times }) => ({ ...times, values: values.map(rounded) }));
+  const starts = keys.map((key) => toHex(wireKeyOf(key)));
+  return withKeyNames({ keys: starts, columns: shown }, starts);
+}
+
+/** Returns what all of some sorted keys begin with. */
+function commonPrefix(keys: readonly string[]): string {
+  const [first = "", last = ""] = [keys[0], keys.at(-1)];
+  let length = 0;
+  while (length < first.length && first[length] === last[length]) length++;
+  return first.slice(0, length - (length % 2));
+}
+
+/** Divides sorted keys by the first byte in which they differ, into at most `most` parts. */
+function branchesOf(keys: readonly string[], most: number): string[][] {
+  const length = commonPrefix(keys).length + 2;
+  const starts = keys.flatMap((key, at) =>
+    key.slice(0, length) === keys[at - 1]?.slice(0, length) ? [] : [at],
+  );
+  const step = Math.ceil(starts.length / most);
+  const kept = starts.filter((_, at) => at % step === 0);
+  return kept.map((start, at) => keys.slice(start, kept[at + 1]));
+}
+
+/**
+ * Returns where at most `most` rows begin, and where the last of them ends. Keys are divided where they
+ * branch, level by level, so "order/…" and "user/…" get rows of their own whatever their load is. Rows
+ * with equal shares of the samples would all have the same color.
+ */
+export function boundariesOf(sampled: readonly string[], most: number): string[] {
+  let groups = [[...new Set(sampled)].sort()];
+  for (let before = 0; groups.length > before; ) {
+    before = groups.length;
+    let room = most - groups.length;
+    let waiting = groups.filter((group) => group.length > 1).length;
+    groups = groups.flatMap((group) => {
+      if (group.length < 2) return [group];
+      const parts = branchesOf(group, 1 + Math.ceil(room / waiting--));
+      room -= parts.length - 1;
+      return parts;
+    });
+  }
+  const starts = groups.map((group, at) => {
+    const prefix = commonPrefix(group);
+    // Branches that were kept together have a prefix in common with their neighbours.
+    const below = groups[at - 1]?.at(-1) ?? "";
+    const first = group[0] as string;
+    let length = prefix.length;
+    while (length < first.length && first.slice(0, length) <= below) length += 2;
+    return first.slice(0, length);
+  });
+  return [...starts, toHex(prefixNext(fromHex(commonPrefix(groups.at(-1) as string[]))))];
+}
+
+function rowOf(starts: readonly string[], key: string): number {
+  return Math.max(0, lowerBound(starts, (start) => start <= key) - 1);
+}
+
+/**
+ * Returns the last hour of `heat` with its Regions divided; `heat` itself if the samples are too few.
+ * `loads` has the answer of each store, or undefined where it gave none.
+ */
+export function dividedHeat(
+  heat: HeatJson,
+  kind: FlowKind,
+  loads: readonly (KeyLoadJson | undefined)[],
+): HeatJson {
+  const nowMs = heat.columns.at(-1)?.endMs ?? 0;
+  const samples = loads.flatMap((load) => load?.samples ?? []).filter(([age]) => age < SAMPLED_MS);
+  if (samples.length < SAMPLES_MIN) return heat;
+  const regions = [...heat.keys].sort();
+  const sampled = samples.map(([, key]) => key);
+  const added = boundariesOf(sampled, DIVIDED_ROWS - regions.length);
+  const keys = [...new Set([...regions, ...added])].sort();
+  const owners = keys.map((key) => heat.keys.indexOf(regions[rowOf(regions, key)] as string));
+  const columns = heat.columns.filter(({ endMs }) => endMs > nowMs - SAMPLED_MS);
+  const sums = columns.map(() => keys.map(() => 0));
+  for (const [ageMs, key, keysCount, bytes] of samples) {
+    const sum = sums[lowerBound(columns, ({ endMs }) => endMs < nowMs - ageMs)] as number[];
+    const row = rowOf(keys, key);
+    sum[row] = (sum[row] as number) + (kind.endsWith("Bytes") ? bytes : keysCount);
+  }
+  const sampledFromMs = nowMs - Math.min(...loads.map((load) => load?.uptime_ms ?? 0));
+  const divided = columns.map(({ endMs, startMs, values }, at) => {
+    const sum = sums[at] as number[];
+    const seconds = Math.max(COLUMN_MS_MIN, endMs - startMs) / 1000;
+    const rates = owners.map((owner, row) => {
+      const siblings = sum.filter((_, other) => owners[other] === owner);
+      if (startMs >= sampledFromMs || siblings.some((each) => each > 0)) {
+        return (sum[row] as number) / seconds;
+      }
+      // The samples of that time went with a store; PD still knows the load of the whole Region.
+      return (values[owner] ?? 0) / siblings.length;
+    });
+    return { startMs, endMs, values: rates.map(rounded) };
+  });
+  return withKeyNames({ keys, columns: divided, isSampled: true }, keys, rowPrinter(sampled));
+}

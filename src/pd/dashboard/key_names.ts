@@ -1,0 +1,47 @@
+/** Names for the keys of an answer whose bytes say little: arrays, and keys of keyspaces. PURE. */
+import { fromHex } from "../../base/index.js";
+import {
+  cutArrayText,
+  decodeArrayKey,
+  inKeyspace,
+  printWireKey,
+  textOrHex,
+  wireKeyOf,
+} from "../../format/codec/index.js";
+import type { KeyNames } from "./web/types.js";
+
+/** The first byte of an array that begins with a text. */
+const TEXT_CODE = 0x02;
+
+/**
+ * Returns how to print the rows of a divided heat map, which begin in the middle of keys. A few bytes of a
+ * hash can look like the start of an array, so the sampled keys decide; long ones are cut too.
+ */
+export function rowPrinter(sampled: readonly string[]): (key: Uint8Array) => string {
+  /** One sample speaks for all keys with its first byte. */
+  const isArray = new Map<number | undefined, boolean>();
+  for (const hex of new Set(sampled)) {
+    const wireKey = fromHex(hex);
+    const key = inKeyspace(wireKey)?.key ?? wireKey;
+    if (isArray.has(key[0])) continue;
+    const array = key[0] === TEXT_CODE ? cutArrayText(key) : decodeArrayKey(key);
+    isArray.set(key[0], array !== undefined);
+  }
+  return (key) => (isArray.get(key[0]) ? cutArrayText(key) : undefined) ?? textOrHex(key);
+}
+
+/** Returns `answer` with the names of `keys`. What is no hex, as a key that a store hides, gets none. */
+export function withKeyNames<T extends object>(
+  answer: T,
+  keys: readonly unknown[],
+  show?: (key: Uint8Array) => string,
+): T & KeyNames {
+  const names = keys.flatMap((hex) => {
+    if (typeof hex !== "string" || hex.length % 2 !== 0 || /[^0-9a-f]/i.test(hex)) return [];
+    const bytes = fromHex(hex);
+    // Stores report the keys of transactions in their encoding.
+    const name = printWireKey(wireKeyOf(bytes), show);
+    return name === textOrHex(bytes) ? [] : [[hex, name] as const];
+  });
+  return { ...answer, ...(names.length > 0 && { keyNames: Object.fromEntries(names) }) };
+}

@@ -1,0 +1,103 @@
+/** Reads the queues and named locks of programs for the page, as any client does. */
+import {
+  type Client,
+  ClientError,
+  type JobState,
+  type KeyPart,
+  type ListedJob,
+  type Transaction,
+} from "../../client/index.js";
+import { findQueues, lockUsers } from "../../client/internal.js";
+import { encodeArrayKey, printKey } from "../../format/codec/index.js";
+import { previewOf, shownAlone } from "./values.js";
+import type { JobJson, JobsJson, LockJson, LocksJson, QueuesJson } from "./web/types.js";
+
+/** PD's event loop does this work, so each answer has these bounds. */
+const SEARCH = { prefix: [], queuesMax: 50, keysEach: 1000, keysMax: 20_000 };
+const COUNTED_IN_LIST = 1000;
+const COUNTED_ALONE = 10_000;
+const JOBS_MAX = 20;
+const LOCK_USERS_MAX = 200;
+
+export interface JobsQuery {
+  readonly name: KeyPart[];
+  readonly state: JobState;
+  readonly after: string | undefined;
+}
+
+/** Returns undefined for a cluster that holds only raw keys: it has neither queues nor locks. */
+async function inTransaction<T>(
+  client: Client,
+  read: (txn: Transaction) => Promise<T>,
+): Promise<T | undefined> {
+  if (client.apiVersion === "V1TTL") return undefined;
+  try {
+    return await client.transaction(read);
+  } catch (error) {
+    // Its Regions are split at raw keys.
+    if (error instanceof ClientError && error.code === "RUTILE:Client:Protocol") return undefined;
+    throw error;
+  }
+}
+
+export async function queuesOf(client: Client): Promise<QueuesJson> {
+  const found = await inTransaction(client, (txn) => findQueues(txn, SEARCH));
+  const { isComplete = true, names = [] } = found ?? {};
+  const queues = [];
+  for (const name of names) {
+    const counts = await client.queue(name).counts({ limit: COUNTED_IN_LIST });
+    queues.push({ name: printKey(encodeArrayKey(name)), counts });
+  }
+  return {
+    queues,
+    isComplete,
+    countedMax: COUNTED_IN_LIST,
+    hasKeyspaces: client.apiVersion === "V2",
+  };
+}
+
+function jobJson({ attempts, bytes, dueAt, error, id, key, schedule, stack }: ListedJob): JobJson {
+  const facts = {
+    id,
+    attempts,
+    dueMs: dueAt?.getTime(),
+    key,
+    schedule: schedule?.name,
+    error,
+    stack,
+  };
+  return { ...facts, ...shownAlone(bytes, JOBS_MAX) };
+}
+
+export async function jobsOf(client: Client, { after, name, state }: JobsQuery): Promise<JobsJson> {
+  const queue = client.queue(name);
+  const [counts, jobs, all] = await Promise.all([
+    queue.counts({ limit: COUNTED_ALONE }),
+    queue.list({ state, after, limit: JOBS_MAX + 1 }),
+    queue.schedules(),
+  ]);
+  const schedules = all.map(({ bytes, cron, name: own, nextAt, timeZone }) => ({
+    ...{ name: own, cron, timeZone, nextMs: nextAt?.getTime() },
+    ...previewOf(bytes, all.length),
+  }));
+  const next = jobs.length > JOBS_MAX ? jobs[JOBS_MAX - 1]?.id : undefined;
+  return {
+    counts,
+    countedMax: COUNTED_ALONE,
+    jobs: jobs.slice(0, JOBS_MAX).map(jobJson),
+    next,
+    schedules,
+  };
+}
+
+export async function locksOf(client: Client): Promise<LocksJson> {
+  const users: LockJson[] = [];
+  const isCut = await inTransaction(client, async (txn) => {
+    for await (const user of lockUsers(txn)) {
+      if (users.length === LOCK_USERS_MAX) return true;
+      users.push({ ...user, name: printKey(user.name) });
+    }
+    return false;
+  });
+  return { users, isComplete: isCut !== true, hasKeyspaces: client.apiVersion === "V2" };
+}

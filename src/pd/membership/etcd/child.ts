@@ -1,0 +1,174 @@
+/** Keeps the program etcd running as a child, and passes its warnings on. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { createInterface } from "node:readline";
+import type { Readable, Writable } from "node:stream";
+import { type Clock, errorMessage, isJsonObject, type Logger } from "../../../base/index.js";
+import { startTimer, type Timer } from "../../../base/timers/index.js";
+import { etcdVariables } from "./program.js";
+
+/**
+ * Node cannot ask the kernel to end a child with its parent. So a shell leaves a reader on a pipe from
+ * this process, and then becomes etcd. The pipe ends without a line only if this process has died.
+ * On Windows, children end with their parent anyway.
+ */
+const TIED = '(read -r line <&3 || kill -KILL $$) >/dev/null 2>&1 & exec "$@" 3<&-';
+const IS_WINDOWS = process.platform === "win32";
+
+const RESTART_MIN_MS = 100;
+const RESTART_MAX_MS = 5000;
+/** A child that has run so long did not fail at its start. */
+const STARTED_MS = 10_000;
+/** Enough to hand the lead over, which is all that a stop is good for. */
+const STOP_MS = 2000;
+/** etcd repeats a warning about a lost member every few seconds. */
+const REPEAT_MS = 60_000;
+const TOPICS_MAX = 256;
+/** What etcd says about features that PD does not use, or about the choices of program.ts. */
+const HARMLESS = new RegExp(
+  [
+    "simple token",
+    "established TCP",
+    "invalid file under",
+    "on single port",
+    "generate certificates",
+    "schema version",
+    "storage version",
+    "deprecated",
+    "backend quota",
+  ].join("|"),
+  "i",
+);
+
+export interface ChildDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Gets the last words of a child that has ended by itself, and how many in a row have failed to start. */
+  readonly onExit: (reason: string, failedStarts: number) => void;
+}
+
+export type Command = readonly [program: string, ...flags: string[]];
+
+export class EtcdChild {
+  private child: ChildProcess | undefined;
+  private ended: Promise<void> = Promise.resolve();
+  private restart: Timer | undefined;
+  private isStopped = false;
+  private isRenewing = false;
+  private failedStarts = 0;
+  private lastWords = "";
+  private readonly warnedMs = new Map<string, number>();
+
+  /** `again` gives the command for each later start, or rejects if the program has changed and must not start. */
+  constructor(
+    command: Command,
+    private readonly again: () => Promise<Command>,
+    private readonly deps: ChildDeps,
+  ) {
+    this.launch(command);
+  }
+
+  async stop(): Promise<void> {
+    this.isStopped = true;
+    this.restart?.stop();
+    await this.end();
+  }
+
+  /** Ends the program, which then starts again. */
+  async renew(): Promise<void> {
+    this.isRenewing = this.child !== undefined;
+    await this.end();
+  }
+
+  private async end(): Promise<void> {
+    const { child } = this;
+    child?.kill("SIGTERM");
+    const timer = startTimer(() => child?.kill("SIGKILL"), STOP_MS);
+    await this.ended;
+    timer.stop();
+  }
+
+  private launchAfter(waitMs: number): void {
+    const launch = (command: Command): void => {
+      if (!this.isStopped) this.launch(command);
+    };
+    const refuse = (error: unknown): void => {
+      if (this.isStopped) return;
+      this.deps.logger.error("etcd does not start", { reason: errorMessage(error) });
+      this.launchAfter(RESTART_MAX_MS);
+    };
+    this.restart = startTimer(() => void this.again().then(launch, refuse), waitMs);
+  }
+
+  private launch(command: Command): void {
+    const { clock, logger } = this.deps;
+    const [program, ...args] = IS_WINDOWS ? command : ["/bin/sh", "-c", TIED, "etcd", ...command];
+    const child = spawn(program as string, args, {
+      env: etcdVariables(),
+      stdio: ["ignore", "ignore", "pipe", "pipe"],
+      // In a group of its own, Ctrl-C does not end it ahead of the store and PD.
+      detached: !IS_WINDOWS,
+    });
+    this.child = child;
+    this.lastWords = "";
+    const startMs = clock.monotonicMs();
+    const tie = child.stdio?.[3] as Writable | undefined;
+    tie?.on("error", () => {});
+    if (child.stderr)
+      createInterface({ input: child.stderr as Readable }).on("line", (line) => this.pass(line));
+    child.on("error", (error) => {
+      this.lastWords = errorMessage(error);
+    });
+    child.on("exit", () => tie?.end("\n"));
+    this.ended = new Promise((resolve) => {
+      child.on("close", (code, signal) => {
+        this.child = undefined;
+        resolve();
+        if (this.isStopped) return;
+        if (this.isRenewing) {
+          this.isRenewing = false;
+          return this.launchAfter(0);
+        }
+        const hasStarted = clock.monotonicMs() - startMs > STARTED_MS;
+        this.failedStarts = hasStarted ? 0 : this.failedStarts + 1;
+        const reason = signal ?? (this.lastWords || `exit code ${code}`);
+        logger.warn("etcd has ended, and starts again", { reason });
+        this.launchAfter(Math.min(RESTART_MAX_MS, RESTART_MIN_MS * 2 ** this.failedStarts));
+        this.deps.onExit(reason, this.failedStarts);
+      });
+    });
+  }
+
+  private pass(line: string): void {
+    const entry = entryOf(line);
+    // A panic or a wrong flag is plain text, whose first line says the most.
+    if (entry === undefined) this.lastWords ||= line.trim();
+    if (entry === undefined || HARMLESS.test(entry.text) || this.isStopped) return;
+    const { detail, isFatal, text } = entry;
+    if (isFatal) this.lastWords = `${text}: ${detail}`;
+    const nowMs = this.deps.clock.monotonicMs();
+    if (nowMs - (this.warnedMs.get(text) ?? Number.NEGATIVE_INFINITY) < REPEAT_MS) return;
+    if (this.warnedMs.size >= TOPICS_MAX) this.warnedMs.clear();
+    this.warnedMs.set(text, nowMs);
+    this.deps.logger.warn("etcd warns", { warning: text, detail });
+  }
+}
+
+interface Entry {
+  readonly text: string;
+  readonly detail: string;
+  readonly isFatal: boolean;
+}
+
+/** Reads a line of etcd's log, which is JSON. */
+function entryOf(line: string): Entry | undefined {
+  let json: unknown;
+  try {
+    json = JSON.parse(line);
+  } catch {
+    return undefined;
+  }
+  if (!isJsonObject(json)) return undefined;
+  const { caller, level, msg, stacktrace, ts, ...fields } = json;
+  const detail = typeof fields.error === "string" ? fields.error : JSON.stringify(fields);
+  return { text: String(msg), detail, isFatal: level === "fatal" || level === "panic" };
+}

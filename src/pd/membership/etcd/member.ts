@@ -1,0 +1,184 @@
+/**
+ * A host's member of etcd. Only this process can use it: it serves on loopback, and trusts an authority
+ * that is made for this start and has signed one certificate. So it needs no port beside the peers' port.
+ */
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
+import { join, resolve } from "node:path";
+import { formatAddress, type Host } from "../../../base/config/index.js";
+import { DAY_MS, errorMessage, MIB, TikvError } from "../../../base/index.js";
+import { sleep, startInterval, type Timer } from "../../../base/timers/index.js";
+import { LOOPBACK } from "../../../rpc/net/index.js";
+import {
+  Certificates,
+  type ClientTls,
+  issueAuthority,
+  issueCertificate,
+  type TlsFiles,
+} from "../../../rpc/tls/index.js";
+import type { EtcdOptions } from "../../index.js";
+import type { Member } from "../ports.js";
+import { EtcdApi } from "./api.js";
+import { type ChildDeps, type Command, EtcdChild } from "./child.js";
+import { type EtcdProgram, etcdFlags, type MemberPlan } from "./program.js";
+
+/** PERSISTED: all keys of PD begin with it. */
+export const OWN_PREFIX = "/rutile";
+/** PERSISTED: the folder that is etcd's alone. */
+const DATA = "data";
+const UPKEEP_MS = 60_000;
+/** A smaller file is not worth the pause of rewriting it. */
+const DEFRAGMENT_MIN_BYTES = 64 * MIB;
+const POLL_MS = 50;
+const AUTHORITY_POLL_MS = 1000;
+
+export interface MemberSettings
+  extends Pick<MemberPlan, "initialCluster" | "name" | "peerTls" | "peerUrl" | "token"> {
+  readonly program: EtcdProgram;
+  /** Has etcd's data and certificates, and nothing else. */
+  readonly dir: string;
+  readonly peerListen: Host;
+  readonly leaseMs: number;
+  /** Looks at the program again for a restart. Rejects if it has changed, and must not start. */
+  readonly findAgain?: () => Promise<EtcdProgram>;
+  /** The authority of the peers as it is today, and how long to wait after a change so that members take turns. */
+  readonly authority?: { text(): string | undefined; turnMs(): number } | undefined;
+}
+
+/** Returns the file in which the member of `dir` has its keys. */
+export function databaseIn(dir: string): string {
+  return join(dir, DATA, "member", "snap", "db");
+}
+
+export function hasMemberData(dir: string): boolean {
+  return existsSync(join(dir, DATA, "member", "wal"));
+}
+
+/** Returns the IP and port of a listener on `wanted`, which is closed again. Rejects with RUTILE:Net:Listen. */
+export function freeAddress(wanted: Host): Promise<Host> {
+  return new Promise((resolve, reject) => {
+    const server = createServer().on("error", (cause) => {
+      const text =
+        `etcd cannot listen on ${formatAddress(wanted)}: ${errorMessage(cause)}; ` +
+        "stop what has that port, such as the system's service etcd, or choose other --peer-urls";
+      reject(new TikvError("RUTILE:Net:Listen", text, { cause }));
+    });
+    server.listen(wanted.port, wanted.host, () => {
+      const { address: host, port } = server.address() as AddressInfo;
+      server.close(() => resolve({ host, port }));
+    });
+  });
+}
+
+function writeOwnCertificates(dir: string): TlsFiles {
+  const nowMs = Date.now();
+  // A clock that is set must not lock a PD out of its own etcd.
+  const valid = { from: new Date(0), until: new Date(nowMs + 36_500 * DAY_MS) };
+  const authority = issueAuthority({ name: "etcd of this host", ...valid });
+  const { cert, key } = issueCertificate(authority, { name: "pd", hosts: [LOOPBACK], ...valid });
+  mkdirSync(dir, { recursive: true, mode: 0o700 });
+  const write = (name: string, text: string): string => {
+    writeFileSync(join(dir, name), text, { mode: 0o600 });
+    return join(dir, name);
+  };
+  return {
+    ca: write("ca.pem", authority.cert),
+    cert: write("pd.pem", cert),
+    key: write("pd-key.pem", key),
+  };
+}
+
+/** Defragments a member whose file is mostly free pages, and ends the alarm of a full one. */
+export async function tend(api: EtcdApi, minBytes = DEFRAGMENT_MIN_BYTES): Promise<void> {
+  const { isFull, sizeBytes, usedBytes } = await api.status();
+  if (sizeBytes >= minBytes && 2 * usedBytes <= sizeBytes) await api.defragment();
+  if (isFull) await api.disarm();
+}
+
+export class OwnMember implements Member {
+  readonly api: EtcdApi;
+  readonly options: EtcdOptions;
+  private readonly child: EtcdChild;
+  private readonly upkeep: Timer;
+  private readonly watch: Timer | undefined;
+  private failure: string | undefined;
+
+  private constructor(settings: MemberSettings, plan: MemberPlan, deps: ChildDeps) {
+    const names = { ca: "etcd's authority", cert: "its certificate", key: "its key" };
+    const tls: ClientTls = {
+      certificates: new Certificates(plan.clientTls, names),
+      serverName: "",
+    };
+    const { authority, findAgain, leaseMs, program } = settings;
+    this.options = {
+      endpoints: [plan.clientAddress],
+      prefix: OWN_PREFIX,
+      leaseMs,
+      tls,
+      isOwn: true,
+    };
+    this.api = new EtcdApi(plan.clientAddress, tls);
+    const onExit: ChildDeps["onExit"] = (reason, failedStarts) => {
+      this.failure = reason;
+      deps.onExit(reason, failedStarts);
+    };
+    const commandOf = (found: EtcdProgram): Command => [found.path, ...etcdFlags(plan, found)];
+    const again = async (): Promise<Command> => commandOf((await findAgain?.()) ?? program);
+    this.child = new EtcdChild(commandOf(program), again, { ...deps, onExit });
+    this.watch = authority && this.watchAuthority(authority, deps);
+    // A member that does not answer is PD's to report, and the next round tries again.
+    this.upkeep = startInterval(() => void tend(this.api).catch(() => {}), UPKEEP_MS);
+  }
+
+  /** Starts the program, and does not wait for it. Rejects with RUTILE:Net:Listen. */
+  static async start(settings: MemberSettings, deps: ChildDeps): Promise<OwnMember> {
+    const peerListenAddress = formatAddress(await freeAddress(settings.peerListen));
+    const dataDir = resolve(settings.dir, DATA);
+    const clientTls = writeOwnCertificates(resolve(settings.dir));
+    const clientAddress = formatAddress(await freeAddress({ host: LOOPBACK, port: 0 }));
+    const plan = { ...settings, dataDir, clientAddress, peerListenAddress, clientTls };
+    return new OwnMember(settings, plan, deps);
+  }
+
+  async serving(signal: AbortSignal): Promise<void> {
+    this.failure = undefined;
+    while (
+      !(await this.api.get(OWN_PREFIX).then(
+        () => true,
+        () => false,
+      ))
+    ) {
+      signal.throwIfAborted();
+      if (this.failure !== undefined) {
+        const text = `etcd does not start: ${this.failure}; check the program, its port and its disk`;
+        throw new TikvError("RUTILE:Pd:Etcd", text);
+      }
+      await sleep(POLL_MS);
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.upkeep.stop();
+    this.watch?.stop();
+    this.api.close();
+    await this.child.stop();
+  }
+
+  /** etcd reads its certificate for each connection, but its authority only at the start. */
+  private watchAuthority(
+    { text, turnMs }: NonNullable<MemberSettings["authority"]>,
+    { clock, logger }: ChildDeps,
+  ): Timer {
+    let trusted = text();
+    let sameMs = clock.monotonicMs();
+    return startInterval(() => {
+      const [found, nowMs] = [text(), clock.monotonicMs()];
+      if (found !== trusted && nowMs - sameMs < turnMs()) return;
+      sameMs = nowMs;
+      if (found === trusted) return;
+      trusted = found;
+      logger.info("etcd starts again, to read the new authority");
+      void this.child.renew();
+    }, AUTHORITY_POLL_MS);
+  }
+}

@@ -1,0 +1,33 @@
+/** Asks another host's member of etcd at the port of its peers, the way that this host's member takes. */
+import { request } from "node:https";
+import { text } from "node:stream/consumers";
+import { withDeadline } from "../../../base/timers/index.js";
+import { type ClientTls, identityOptions } from "../../../rpc/tls/index.js";
+import { PROBE_TIMEOUT_MS } from "../ports.js";
+import { minorOf } from "./program.js";
+
+export interface PeerAnswer {
+  readonly clusterMinor: number | undefined;
+}
+
+/** Resolves with undefined if no etcd answers in time. */
+export function askPeer(
+  address: string,
+  tls: ClientTls | undefined,
+  timeoutMs = PROBE_TIMEOUT_MS,
+): Promise<PeerAnswer | undefined> {
+  // Without certificates each member signs its own, and none is checked.
+  const identity =
+    tls === undefined ? { rejectUnauthorized: false } : identityOptions(address, tls);
+  const read = (signal: AbortSignal): Promise<string> =>
+    new Promise((resolve, reject) => {
+      request(`https://${address}/version`, { ...identity, agent: false, signal }, (response) => {
+        text(response).then(resolve, reject);
+      })
+        .on("error", reject)
+        .end();
+    });
+  return withDeadline(timeoutMs, read)
+    .then((body) => ({ clusterMinor: minorOf(JSON.parse(body).etcdcluster) }))
+    .catch(() => undefined);
+}

@@ -1,0 +1,298 @@
+/** The leading PD's part: it keeps the roster in etcd, admits hosts, and changes etcd's members. */
+import { type Clock, errorMessage, type Logger } from "../../base/index.js";
+import { rutilepb, toBigInt } from "../../format/pb/index.js";
+import type { ElectedPd } from "../index.js";
+import type { Versioned } from "./etcd/api.js";
+import { OWN_PREFIX } from "./etcd/member.js";
+import type { HostNetwork, Member } from "./ports.js";
+import { admit } from "./rules/admission.js";
+import {
+  type Admission,
+  type EtcdMember,
+  type HostReport,
+  isSame,
+  type LossVerdict,
+  type Obstacle,
+  peerUrlOf,
+  present,
+  type Roster,
+  SILENT_MS,
+  votersOf,
+  withHost,
+  withState,
+} from "./rules/roster.js";
+import {
+  nextStep,
+  type Presence,
+  type Seating,
+  type SeatStep,
+  seated,
+  seatOf,
+  whyNotRemovable,
+} from "./rules/seats.js";
+import { Turns } from "./turns.js";
+import { rosterFromPb, rosterToPb } from "./wire.js";
+
+/** PERSISTED: a rutilepb.Roster. */
+export const ROSTER_KEY = `${OWN_PREFIX}/hosts`;
+/** etcd refuses many steps for a few seconds. A step that fails for longer is worth a warning. */
+const STUCK_MS = 30_000;
+
+export interface KeeperDeps extends Pick<HostNetwork, "avoidTwoVoters"> {
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+interface Heard {
+  readonly report: HostReport;
+  readonly heardMs: number;
+  readonly memberSinceMs: number;
+  /** Since when another address has claimed its id. */
+  readonly contestedMs?: number | undefined;
+}
+
+/** It lives for one term. Its methods reject with RUTILE:Pd:Etcd. */
+export class RosterKeeper {
+  private stored: Versioned | undefined;
+  private members: readonly EtcdMember[] = [];
+  private readonly heard = new Map<string, Heard>();
+  private readonly turns = new Turns();
+  private readonly ownId: string;
+  private readonly ownAddress: string;
+  private readonly wereSilent: readonly string[];
+  private readonly startMs: number;
+  private failingSinceMs: number | undefined;
+
+  /** `kept` is the roster for an etcd that has none yet. */
+  private constructor(
+    private kept: Roster,
+    own: HostReport,
+    readonly pd: ElectedPd,
+    private readonly api: Member["api"],
+    private readonly deps: KeeperDeps,
+  ) {
+    this.ownId = own.host.id;
+    this.ownAddress = own.host.address;
+    this.wereSilent = own.roster.silentIds ?? [];
+    this.startMs = deps.clock.monotonicMs();
+  }
+
+  static async open(
+    own: HostReport,
+    pd: ElectedPd,
+    api: Member["api"],
+    deps: KeeperDeps,
+  ): Promise<RosterKeeper> {
+    const first = { clusterId: `${pd.clusterId}`, epoch: own.roster.epoch, hosts: [] };
+    const keeper = new RosterKeeper(first, own, pd, api, deps);
+    await keeper.read();
+    return keeper;
+  }
+
+  get epoch(): number {
+    return this.kept.epoch;
+  }
+
+  /** The revision at which etcd has stored the roster; 0 before. */
+  get revision(): number {
+    return Number(toBigInt(this.stored?.revision ?? 0));
+  }
+
+  /** With the seats and the silences of today. */
+  get roster(): Roster {
+    const seating = this.seating();
+    // Until it can tell, a new leader keeps the word of the last: a fork is known by it.
+    const silentIds = present(this.kept)
+      .map(({ id }) => id)
+      .filter((id) => !seating.heard.has(id) && (this.hasWaited || this.wereSilent.includes(id)));
+    return { ...seated(seating), silentIds: silentIds.length === 0 ? undefined : silentIds };
+  }
+
+  /** A new leader changes nothing until it has heard all hosts, or knows them to be silent. */
+  get hasHeardAll(): boolean {
+    const { heard } = this.seating();
+    return this.hasWaited || present(this.roster).every(({ id }) => heard.has(id));
+  }
+
+  silentAddresses(): string[] {
+    const { heard } = this.seating();
+    return present(this.kept).flatMap(({ address, id }) => (heard.has(id) ? [] : [address]));
+  }
+
+  async admit(report: HostReport): Promise<Admission> {
+    const { host } = report;
+    const twin = this.twinOf(report);
+    if (twin !== undefined) return { isAdmitted: false, obstacle: twin };
+    const asked = admit(this.kept, host);
+    if (!asked.ok) return { isAdmitted: false, obstacle: asked.error };
+    // Most reports change nothing, and need not wait for a step that is under way.
+    if (!isSame(asked.value, this.kept)) {
+      const obstacle = await this.turns.take(() => this.enter(report));
+      if (obstacle !== undefined) return { isAdmitted: false, obstacle };
+    }
+    const heardMs = this.deps.clock.monotonicMs();
+    const before = this.heard.get(host.id);
+    const isSameMember = before?.report.host.memberId === host.memberId && this.isFresh(before);
+    this.heard.set(host.id, {
+      report,
+      heardMs,
+      memberSinceMs: isSameMember ? before.memberSinceMs : heardMs,
+      contestedMs: before?.report.host.address === host.address ? before.contestedMs : undefined,
+    });
+    return { isAdmitted: true, seat: seatOf(host, this.seating()) };
+  }
+
+  /** Lets hosts leave. Returns why they cannot, and then changes nothing. */
+  remove(
+    ids: readonly string[],
+    isCheck: boolean,
+    verdict?: LossVerdict,
+  ): Promise<string | undefined> {
+    return this.turns.take(async () => {
+      const named = present(this.roster).filter(({ id }) => ids.includes(id));
+      const refusal = named.length === 0 ? undefined : whyNotRemovable(ids, this.seating());
+      if (refusal !== undefined || isCheck) return refusal;
+      const left = withState(named.reduce(withHost, this.kept), ids, "leaving");
+      await this.write({ ...left, verdict: verdict ?? left.verdict });
+      return undefined;
+    });
+  }
+
+  /** Makes all steps that can be made. */
+  round(): Promise<void> {
+    return this.turns.take(async () => {
+      await this.read();
+      if (!this.hasHeardAll) return;
+      for (
+        let step = nextStep(this.seating());
+        step && this.pd.leads();
+        step = nextStep(this.seating())
+      ) {
+        if (!(await this.attempt(step))) break;
+        await this.read();
+      }
+      const voters = votersOf(this.roster);
+      for (const name of this.pd.memberNames())
+        if (!voters.some((host) => host.name === name)) await this.pd.forget(name);
+    });
+  }
+
+  private get hasWaited(): boolean {
+    return this.deps.clock.monotonicMs() - this.startMs >= SILENT_MS;
+  }
+
+  /**
+   * A known id at a new address is a host that has moved, or a clone of its directory. It waits until the old
+   * address is silent, and is refused if that goes on reporting.
+   */
+  private twinOf({ host }: HostReport): Obstacle | undefined {
+    const recorded = this.kept.hosts.find(({ id }) => id === host.id)?.address;
+    if (recorded === undefined || recorded === host.address) return undefined;
+    const heard = this.heard.get(host.id);
+    const isOwn = host.id === this.ownId && host.address === this.ownAddress;
+    if (isOwn || (this.hasWaited && (heard === undefined || !this.isFresh(heard))))
+      return undefined;
+    const nowMs = this.deps.clock.monotonicMs();
+    const contestedMs = heard?.contestedMs ?? nowMs;
+    if (heard !== undefined) this.heard.set(host.id, { ...heard, contestedMs });
+    const isFinal = heard !== undefined && heard.heardMs - contestedMs > SILENT_MS;
+    return { text: `the leader waits until this host is silent at ${recorded}`, isFinal };
+  }
+
+  /** The leader reports in its rounds, which may wait for etcd. It runs all the same. */
+  private isFresh({ heardMs, report }: Heard): boolean {
+    return report.host.id === this.ownId || this.deps.clock.monotonicMs() - heardMs < SILENT_MS;
+  }
+
+  private seating(): Seating {
+    const nowMs = this.deps.clock.monotonicMs();
+    const heard = new Map<string, Presence>();
+    for (const [id, entry] of this.heard) {
+      const { droppedMemberId, leadsEtcd } = entry.report;
+      if (!this.isFresh(entry)) this.heard.delete(id);
+      else heard.set(id, { droppedMemberId, leadsEtcd, memberAgeMs: nowMs - entry.memberSinceMs });
+    }
+    return { roster: this.kept, members: this.members, heard, leaderId: this.ownId };
+  }
+
+  private async read(): Promise<void> {
+    this.stored = await this.api.get(ROSTER_KEY);
+    this.members = await this.api.members();
+    if (this.stored !== undefined)
+      this.kept = rosterFromPb(rutilepb.Roster.decode(this.stored.value));
+  }
+
+  private async write(roster: Roster): Promise<void> {
+    const value = rutilepb.Roster.encode(rosterToPb(roster)).finish();
+    this.stored = await this.api.replace(ROSTER_KEY, this.stored, value);
+    this.kept = roster;
+  }
+
+  private async enter({ host }: HostReport): Promise<Obstacle | undefined> {
+    const admitted = admit(this.kept, host);
+    if (!admitted.ok) return admitted.error;
+    const isNew = !this.kept.hosts.some(({ id }) => id === host.id);
+    const isSecond =
+      isNew && host.hasStore && present(this.kept).filter((it) => it.hasStore).length === 1;
+    const obstacle = isSecond ? await this.avoidTwoVoters() : undefined;
+    if (obstacle !== undefined) return obstacle;
+    await this.write(admitted.value);
+    if (isNew)
+      this.deps.logger.info("a host has joined", { address: host.address, name: host.name });
+    return undefined;
+  }
+
+  /** It must be on before a second store registers, or each Region would need both. */
+  private async avoidTwoVoters(): Promise<Obstacle | undefined> {
+    const failure = await this.deps.avoidTwoVoters(this.pd);
+    if (failure === undefined) return undefined;
+    return { text: `PD cannot change its configuration: ${failure}`, isFinal: false };
+  }
+
+  private async attempt(step: SeatStep): Promise<boolean> {
+    const { clock, logger } = this.deps;
+    const subject = "member" in step ? step.member.peerUrl : step.host.address;
+    try {
+      await this.make(step);
+      logger.info("the members of etcd change", { step: step.kind, subject });
+      this.failingSinceMs = undefined;
+      return true;
+    } catch (error) {
+      this.failingSinceMs ??= clock.monotonicMs();
+      if (clock.monotonicMs() - this.failingSinceMs < STUCK_MS) return false;
+      this.failingSinceMs = undefined;
+      const advice = "hosts must reach each other at their peer URLs";
+      logger.warn("the members of etcd cannot change", { step: step.kind, subject, advice }, error);
+      if (errorMessage(error).includes("unhealthy cluster")) await this.letAnotherTry();
+      return false;
+    }
+  }
+
+  /**
+   * The member that is asked judges the cluster's health by its own notes on connections, and renews them
+   * only when it connects. If each voter's PD sees the leader through its own member, those notes are wrong.
+   */
+  private async letAnotherTry(): Promise<void> {
+    const others = votersOf(this.roster).filter(({ id }) => id !== this.ownId);
+    const [successor] = others;
+    const areWell = others.every(({ id }) => Boolean(this.heard.get(id)?.report.leader));
+    if (successor !== undefined && areWell) await this.pd.resign(successor.name);
+  }
+
+  private make(step: SeatStep): Promise<void> {
+    switch (step.kind) {
+      case "add":
+        return this.api.addLearner(peerUrlOf(step.host.peerAddress));
+      case "promote":
+        return this.api.promote(step.member.id);
+      case "remove":
+        return this.api.remove(step.member.id);
+      case "move":
+        return this.api.move(step.member.id, peerUrlOf(step.host.peerAddress));
+      case "resign":
+        return this.pd.resign(step.host.name);
+      case "retire":
+        return this.write(withState(this.kept, [step.host.id], "removed"));
+    }
+  }
+}

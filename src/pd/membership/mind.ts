@@ -1,0 +1,72 @@
+/** Feeds a host's machine, and makes its decisions durable before anything acts on them. */
+import { errorMessage, TikvError } from "../../base/index.js";
+import type { HostDeps, HostDisk } from "./ports.js";
+import type { HostMachine } from "./rules/machine.js";
+import { type HostFile, memberKey } from "./rules/memory.js";
+import type { Ending, Scene } from "./rules/phases.js";
+import { isSame } from "./rules/roster.js";
+
+const CODES = {
+  removed: "RUTILE:Host:Removed",
+  refused: "RUTILE:Host:Join",
+  conflict: "RUTILE:Host:Conflict",
+} as const;
+
+export function errorOf({ kind, text }: Ending): TikvError {
+  return new TikvError(CODES[kind], text);
+}
+
+export class Mind {
+  /** What the roles follow. It differs from the disk only by news about other hosts. */
+  file: HostFile | undefined;
+  private isEnded = false;
+
+  /** `onChange` is called when the roles have something new to follow. */
+  constructor(
+    readonly machine: HostMachine,
+    readonly scene: () => Scene,
+    private readonly disk: HostDisk,
+    private readonly onChange: () => void,
+    private readonly deps: HostDeps,
+  ) {
+    this.file = machine.file;
+  }
+
+  /** Gives the machine an input. Throws RUTILE:Engine:Io if the outcome cannot be saved. */
+  tell<T>(input: (machine: HostMachine, scene: Scene) => T): T {
+    const { machine } = this;
+    const before = machine.phase.kind;
+    const result = input(machine, this.scene());
+    this.save(machine.file);
+    const { phase } = machine;
+    if (phase.kind !== before) this.onChange();
+    if (phase.kind === "ended" && !this.isEnded) {
+      this.isEnded = true;
+      if (phase.ending.kind === "conflict") this.disk.writeConflict(phase.ending.text);
+      this.deps.onFatal(errorOf(phase.ending));
+    }
+    return result;
+  }
+
+  private save(file: HostFile | undefined): void {
+    const { disk, file: before } = this;
+    if (isSame(file, before)) return;
+    const clusterId = file?.roster.clusterId ?? "";
+    if (clusterId !== "" && before?.roster.clusterId === "") disk.noteCluster(clusterId);
+    // A member that joins begins with nothing.
+    if (file?.seat !== undefined && file.token === undefined && before?.seat === undefined)
+      disk.wipeMember(file.roster.epoch);
+    const own = (it: HostFile | undefined): unknown =>
+      it && { ...it, roster: [it.roster.clusterId, it.roster.epoch, memberKey(it)] };
+    const isNews = this.machine.phase.kind === "running" && isSame(own(file), own(before));
+    try {
+      disk.writeFile(file);
+    } catch (error) {
+      // A full disk must not stop a host over news that the leader will tell it again.
+      if (!isNews) throw error;
+      this.deps.logger.warn("this host cannot note the others", { err: errorMessage(error) });
+    }
+    this.file = file;
+    if (!isNews) this.onChange();
+  }
+}

@@ -1,0 +1,558 @@
+/**
+ * All that a host decides about itself: whether it founds, joins, waits or stops, whom it calls, and what its
+ * file says. Pure: ../agent.ts brings time, answers and the state of the roles, and carries out the rest.
+ *
+ *   listening ─ nobody calls ─► sole ─ a host asks to join ─► moving ─┐
+ *       │ a host calls           ▲ all of --join are empty            ▼
+ *       └──────────────────► joining ───── the leader admits it ─► running ─► ended
+ *   a start with a file of a cluster: asking ─ all were asked ────────┘
+ */
+import { assert, clockGapText, err, ok, type Result } from "../../../base/index.js";
+import { clockGapMs } from "./clocks.js";
+import { Contacts } from "./contacts.js";
+import { foundingListOf, whyNotFounding } from "./founding.js";
+import { isSecondCluster, kinshipOf, secondClusterText } from "./lineage.js";
+import {
+  amongFounders,
+  founding,
+  type HostFile,
+  withMemberDropped,
+  withoutSeat,
+  withSeat,
+} from "./memory.js";
+import type { Ending, Equipment, HostSetup, Phase, Scene } from "./phases.js";
+import { RELOCATION_WAIT_MS, relocatorOf } from "./relocation.js";
+import {
+  type Admission,
+  type HostRecord,
+  type HostReport,
+  isBanned,
+  keyModeOf,
+  type Meeting,
+  NO_ROSTER,
+  type Obstacle,
+  present,
+  type Roster,
+  recordOf,
+  refounded,
+  SILENT_MS,
+  votersOf,
+  withNewsOf,
+} from "./roster.js";
+import { judgeCaller } from "./sole.js";
+import { whyNotBeside, whyNotInCluster } from "./versions.js";
+
+/** A host that runs calls each address within a round and a call that has failed. */
+const GREETING_WAIT_MS = 4000;
+/** A report names so many hosts that its sender hears. */
+const SEEN_MAX = 16;
+const SILENCE_ADVICE = "start that host, or mend the network to it";
+const HALF_JOINED =
+  "this directory has begun to join a cluster; name its hosts with --join, or found one on an empty directory";
+const NOT_ADMITTED: Admission = { isAdmitted: false };
+
+export class HostMachine {
+  /** Invariant: it is on disk before a role changes, and before another host hears of it. */
+  file: HostFile | undefined;
+  phase: Phase;
+  /** Why it has no leader. */
+  obstacle = "no host has answered yet";
+  private readonly contacts = new Contacts();
+  /** The time of the first tick, since which its port is open. */
+  private openMs: number | undefined;
+  /** The last answer of a leader. */
+  private leader:
+    | { readonly address: string; readonly heardMs: number; readonly stretchedMs: number }
+    | undefined;
+  /** The last host that knew the cluster. */
+  private informant: HostReport | undefined;
+  /** The last host of another cluster that it has met. */
+  private stranger: { readonly report: HostReport; readonly atMs: number } | undefined;
+
+  constructor(
+    private readonly setup: HostSetup,
+    file: HostFile | undefined,
+  ) {
+    const { founders, hasOwnCluster, join, mayBeKnown } = setup;
+    this.file = file;
+    const isAlone = join.length === 0 && founders.size === 0;
+    if (file === undefined && (hasOwnCluster || (isAlone && !mayBeKnown)))
+      this.phase = { kind: "sole" };
+    else if (file === undefined && join.length === 0) this.phase = { kind: "listening" };
+    else if (this.roster.clusterId !== "") this.phase = { kind: "asking" };
+    else if (file?.seat !== undefined) this.phase = { kind: "running" };
+    else this.phase = { kind: "joining", mayJoin: false };
+    if (this.phase.kind === "joining" && join.length === 0) this.obstacle = HALF_JOINED;
+    if (isBanned(this.roster, setup.id)) this.endAsRemoved();
+  }
+
+  get roster(): Roster {
+    return this.file?.roster ?? NO_ROSTER;
+  }
+
+  get hasHeardLeader(): boolean {
+    return this.leader !== undefined;
+  }
+
+  /** For how long the other PDs bear with its leader while the cluster is slow, and so does this host; else 0. */
+  get stretchedMs(): number {
+    return this.leader?.stretchedMs ?? 0;
+  }
+
+  /** Whether it waits for `onEquipped`. What is missing for a join shows before anybody is asked. */
+  get needsEquipment(): boolean {
+    const { kind } = this.phase;
+    if (kind !== "listening") return kind === "joining" && this.file === undefined;
+    return this.setup.founders.size > 0 && this.phase.equipment === undefined;
+  }
+
+  /** Whether its calls ask the leader for admission, and tell an empty host of the cluster. */
+  get isJoining(): boolean {
+    return this.phase.kind !== "joining" || this.phase.mayJoin;
+  }
+
+  /** A voter knows it from etcd, and others from its last answer. Empty if it knows none. */
+  leaderAddress({ monotonicMs, votersLeader }: Scene): string {
+    const { leader } = this;
+    const isFresh =
+      leader !== undefined && monotonicMs - leader.heardMs < SILENT_MS + leader.stretchedMs;
+    return votersLeader ?? (isFresh ? leader.address : "");
+  }
+
+  report(scene: Scene): HostReport {
+    const { file, setup } = this;
+    const { address, etcdMinor, keyMode, soleClusterId, storeAddress } = scene;
+    const list = foundingListOf(setup.join, address);
+    const seat = file?.seat;
+    const host: HostRecord = {
+      id: setup.id,
+      name: setup.name,
+      address,
+      peerAddress: setup.peerAddress(file?.peerPort ?? 0),
+      hasStore: setup.hasStore,
+      storeAddress,
+      keyMode,
+      founds: setup.join.length === 0 || list?.[0] === address,
+      memberId: seat?.memberId ?? "",
+      etcdMinor,
+      state: "up",
+      seat: seat === undefined ? "none" : seat.isVoter ? "voter" : "learner",
+    };
+    const alone =
+      soleClusterId === undefined
+        ? NO_ROSTER
+        : { clusterId: soleClusterId, epoch: 0, hosts: [host] };
+    const leader = this.leaderAddress(scene);
+    return {
+      host,
+      roster: scene.keptRoster ?? file?.roster ?? alone,
+      leader,
+      droppedMemberId: file?.droppedMemberId ?? "",
+      leadsEtcd: scene.member.isLeader,
+      wallMs: scene.wallMs,
+      foundingList: this.phase.kind === "joining" ? list : undefined,
+      seen: leader === "" ? this.heardAddresses(scene).slice(0, SEEN_MAX) : undefined,
+      revision: scene.member.revision,
+      isMisplaced: scene.member.isMisplaced,
+      stretchedMs: scene.stretchedMs,
+    };
+  }
+
+  /** Returns the addresses to call in this round. `isLate` tells whether a call to one is still under way. */
+  targets(scene: Scene, isLate: (address: string) => boolean): Set<string> {
+    if (!["joining", "asking", "running"].includes(this.phase.kind)) return new Set();
+    const { roster } = this;
+    const leader = this.leaderAddress(scene);
+    const isLost = leader !== this.leader?.address || isLate(leader);
+    // Voters compare their clocks. An empty host that would found a cluster learns of this one first.
+    const isRegular = ({ founds, id, seat }: HostRecord): boolean =>
+      founds ||
+      (seat === "voter" && this.file?.seat?.isVoter === true) ||
+      scene.keptRoster?.silentIds?.includes(id) === true;
+    const hosts = present(roster).filter((host) => isLost || isRegular(host));
+    const searched = isLost ? this.hints(scene) : [];
+    const targets = new Set([...this.setup.join, ...hosts.map(({ address }) => address)]);
+    for (const address of [leader, ...searched]) targets.add(address);
+    for (const own of ["", scene.address]) targets.delete(own);
+    return targets;
+  }
+
+  /** Returns the addresses of ended hosts that the leader looks at now and then: they may serve a fork. */
+  lookouts({ keptRoster }: Scene): string[] {
+    if (keptRoster?.origin === undefined) return [];
+    const taken = new Set(present(keptRoster).map(({ address }) => address));
+    const ended = new Set(keptRoster.hosts.map(({ address }) => address));
+    return [...ended].filter((address) => !taken.has(address) && !this.contacts.wasTried(address));
+  }
+
+  /** Returns where the other hosts are, as far as this one knows. */
+  others(scene: Scene): HostRecord[] {
+    const heard = this.contacts.reports(scene.monotonicMs).map(({ host }) => host);
+    return present(this.roster)
+      .filter(({ id }) => id !== this.setup.id)
+      .map((host) => ({
+        ...host,
+        address: heard.find(({ id }) => id === host.id)?.address ?? host.address,
+      }));
+  }
+
+  /** Returns how far its wall clock is ahead of the voters', or behind if negative; 0 if it is near. */
+  clockGapMs({ monotonicMs, wallMs }: Scene): number {
+    const clocks = votersOf(this.roster).flatMap(
+      ({ id }) => (id === this.setup.id ? wallMs : this.contacts.clockOf(id, monotonicMs)) ?? [],
+    );
+    return clockGapMs(wallMs, clocks);
+  }
+
+  /** Whether it has met another voter since its start, if there is one. Until then its clock may be wrong. */
+  get hasComparedClocks(): boolean {
+    const others = votersOf(this.roster).filter(({ id }) => id !== this.setup.id);
+    return others.length === 0 || others.some(({ id }) => this.contacts.knows(id));
+  }
+
+  /** Returns what is wrong with it at this moment, as messages with their reasons. */
+  warnings(scene: Scene): (readonly [message: string, reason: string])[] {
+    const { kind } = this.phase;
+    const hasLeader = this.leader !== undefined && this.leaderAddress(scene) !== "";
+    const waits = !hasLeader && ["joining", "asking", "running"].includes(kind);
+    const gapMs = this.clockGapMs(scene);
+    const { host, roster } = this.report(scene);
+    const reasons = {
+      "this host waits for its cluster": waits ? this.obstacle : undefined,
+      "a host of another cluster has a known address":
+        kind === "joining" ? undefined : this.strangerAt(scene.monotonicMs),
+      "this host gets no member of etcd":
+        host.seat === "none" ? whyNotBeside(host, roster) : undefined,
+      "the clock of this host is wrong, so its PD does not lead":
+        gapMs === 0 ? undefined : `it is ${clockGapText(gapMs)}; set it, as NTP does`,
+    };
+    return Object.entries(reasons).flatMap(([message, reason]) =>
+      reason === undefined ? [] : [[message, reason] as const],
+    );
+  }
+
+  /** Returns whether this host is to found a new etcd, because all voters have new addresses. */
+  isRelocating(nowMs: number): boolean {
+    const { phase } = this;
+    return phase.kind === "running" && nowMs - (phase.strandedMs ?? nowMs) >= RELOCATION_WAIT_MS;
+  }
+
+  onEquipped(equipment: Equipment): void {
+    const { phase } = this;
+    if (phase.kind === "listening") this.phase = { ...phase, equipment };
+    else if (this.needsEquipment) this.file = this.blankFile(equipment);
+  }
+
+  onTick(scene: Scene): void {
+    const { phase } = this;
+    const { monotonicMs: nowMs } = scene;
+    this.contacts.forgetOld(
+      nowMs,
+      votersOf(this.roster).map(({ id }) => id),
+    );
+    this.openMs ??= nowMs;
+    const hasListened = nowMs - this.openMs >= GREETING_WAIT_MS;
+    if (phase.kind === "listening" && hasListened) {
+      if (this.setup.founders.size === 0) this.phase = { kind: "sole" };
+      else if (phase.equipment !== undefined) {
+        this.file = amongFounders(this.blankFile(phase.equipment), this.setup.founders);
+        this.phase = { kind: "running" };
+      }
+    } else if (phase.kind === "joining") this.foundIfAllAreEmpty(hasListened, scene);
+    else if (phase.kind === "asking" && this.hasAskedAll(scene)) this.phase = { kind: "running" };
+    else if (phase.kind === "running") {
+      const reports = [this.report(scene), ...this.contacts.reports(nowMs)];
+      const isChosen = relocatorOf(this.roster, reports) === this.setup.id;
+      this.phase = {
+        kind: "running",
+        strandedMs: isChosen ? (phase.strandedMs ?? nowMs) : undefined,
+      };
+      if (this.leader !== undefined && this.leaderAddress(scene) !== "")
+        this.obstacle = "its leader does not answer";
+    }
+  }
+
+  /** Takes the call of another host. Returns the answer, or undefined if that is up to the leader's keeper. */
+  onCall(caller: HostReport, isJoining: boolean, scene: Scene): Admission | undefined {
+    const { kind } = this.phase;
+    if (caller.host.id === this.setup.id || kind === "ended") return NOT_ADMITTED;
+    if (kind === "sole" || kind === "moving") return this.answerAlone(caller, isJoining, scene);
+    const hasCluster = caller.roster.clusterId !== "";
+    if (kind === "listening" && hasCluster && isJoining) {
+      this.phase = { kind: "joining", mayJoin: false };
+    } else if (this.roster.clusterId === "" && (this.setup.join.length > 0 || !isJoining)) {
+      // A host that was told where to join believes nobody else.
+      if (hasCluster && isJoining) this.stranger = { report: caller, atMs: scene.monotonicMs };
+      return NOT_ADMITTED;
+    }
+    const isOurs = hasCluster && this.learn(caller, scene, isJoining);
+    const isWelcome = isJoining && (isOurs || !hasCluster);
+    const kept = scene.keptRoster;
+    return isWelcome && kept !== undefined && !isBanned(kept, caller.host.id)
+      ? undefined
+      : NOT_ADMITTED;
+  }
+
+  /** Takes the end of a call to `address`. */
+  onAnswer(address: string, met: Result<Meeting, Obstacle>, scene: Scene): void {
+    const { kind } = this.phase;
+    if (kind !== "joining" && kind !== "asking" && kind !== "running") return;
+    this.contacts.noteCall(address, met.ok ? met.value.report : undefined, scene.monotonicMs);
+    if (met.ok && met.value.report.host.id === this.setup.id) {
+      const other = met.value.report.host.address;
+      if (other !== scene.address && this.isRecordedAt(other)) this.endAsClone(other);
+      return;
+    }
+    const isOurs = met.ok && this.hear(met.value, scene);
+    const admission = met.ok ? met.value.admission : { isAdmitted: false, obstacle: met.error };
+    if (isOurs && admission.isAdmitted) return;
+    if (this.leader?.address === address) this.leader = undefined;
+    const obstacle = "obstacle" in admission ? admission.obstacle : undefined;
+    if (obstacle === undefined) return;
+    const recorded = isOurs ? recordOf(met.value.report.roster, this.setup.id)?.address : undefined;
+    if (obstacle.isFinal && kind === "joining") this.giveUp(obstacle.text);
+    else if (obstacle.isFinal && recorded !== undefined && recorded !== scene.address)
+      this.endAsClone(recorded);
+    // What a leader says or fails to say counts for more than the silence of others.
+    else if (met.ok || kind !== "joining" || this.isLastResort(address, scene))
+      this.obstacle =
+        met.ok || obstacle.isFinal ? obstacle.text : `${obstacle.text}; ${SILENCE_ADVICE}`;
+  }
+
+  /** Takes the end of a call that has asked for no admission. */
+  onLook(address: string, met: Result<Meeting, Obstacle>, scene: Scene): void {
+    const report = met.ok ? met.value.report : undefined;
+    this.contacts.noteCall(address, report, scene.monotonicMs);
+    const { clusterId } = this.roster;
+    if (this.phase.kind === "running" && clusterId !== "" && report?.roster.clusterId === clusterId)
+      this.learn(report, scene, false);
+  }
+
+  /** Takes the answer of its own keeper. */
+  onOwnAdmission(admission: Admission, scene: Scene): void {
+    if (this.phase.kind === "running") this.hear({ admission, report: this.report(scene) }, scene);
+  }
+
+  /** Returns the file with which the sole PD's data moves into etcd, or why it cannot. */
+  planMove(equipment: Equipment): Result<HostFile, string> {
+    const { phase } = this;
+    assert(phase.kind === "moving", "only a sole PD moves, and only for a caller");
+    const { callerMinor, roster } = phase;
+    const misfit = callerMinor && whyNotInCluster(callerMinor, equipment.etcdMinor);
+    if (misfit) return err(misfit);
+    const file = { ...this.blankFile(equipment), roster };
+    return ok(founding(file, this.setup.peerAddress(file.peerPort), "move"));
+  }
+
+  /** The etcd of `planMove` serves, or has failed. The next host that asks hears why. */
+  onMoveBegun(begun: Result<HostFile, string>): void {
+    if (this.phase.kind !== "moving") return;
+    this.phase = begun.ok ? { kind: "running" } : { kind: "sole", failure: begun.error };
+    this.obstacle = "PD's data is on its way into etcd";
+    if (begun.ok) this.file = begun.value;
+  }
+
+  /** Takes the roster that its member of etcd holds. The last leader may have had no time to tell of a change. */
+  onStoredRoster(stored: Roster): void {
+    const { file } = this;
+    if (file === undefined || stored.epoch !== file.roster.epoch) return;
+    this.file = { ...file, roster: withNewsOf(file.roster, stored) };
+    if (isBanned(this.roster, this.setup.id)) this.endAsRemoved();
+  }
+
+  /** Commits to a new etcd from this host's copy, without the hosts `lost`. */
+  onRefounding(lost: readonly HostRecord[], scene: Scene): void {
+    const { file, setup } = this;
+    assert(file !== undefined, "a host with a copy of PD's data has a file");
+    const others = this.others(scene);
+    const hosts = file.roster.hosts.map((host) => others.find(({ id }) => id === host.id) ?? host);
+    const roster = refounded({ ...file.roster, hosts }, setup.id, lost, scene.wallMs);
+    this.file = founding({ ...file, roster }, setup.peerAddress(file.peerPort), "restore");
+    this.phase = { kind: "running" };
+  }
+
+  onTaskDone(): void {
+    this.file &&= { ...this.file, task: undefined };
+  }
+
+  /** Its member must never start again. The leader gives it a new one. */
+  onMemberLost(): void {
+    this.file &&= withMemberDropped(this.file);
+  }
+
+  private blankFile({ peerPort }: Equipment): HostFile {
+    return withoutSeat({ id: this.setup.id, peerPort }, NO_ROSTER);
+  }
+
+  private strangerAt(nowMs: number): string | undefined {
+    const { stranger } = this;
+    return stranger && nowMs - stranger.atMs < SILENT_MS ? stranger.report.host.address : undefined;
+  }
+
+  private isLastResort(address: string, scene: Scene): boolean {
+    return address === this.informant?.leader || this.heardAddresses(scene).length === 0;
+  }
+
+  private heardAddresses({ monotonicMs }: Scene): string[] {
+    return this.contacts.reports(monotonicMs).map(({ host }) => host.address);
+  }
+
+  /** Where else to ask. Hosts that have all moved know each other only from their calls. */
+  private hints(scene: Scene): string[] {
+    const { informant } = this;
+    if (informant === undefined) return [];
+    const { host, leader, roster } = informant;
+    const seen = this.contacts.reports(scene.monotonicMs).flatMap((it) => it.seen ?? []);
+    const listed = present(roster).map(({ address }) => address);
+    return [leader, host.address, ...listed, ...this.heardAddresses(scene), ...seen];
+  }
+
+  private isRecordedAt(address: string): boolean {
+    return [this.roster, this.informant?.roster ?? NO_ROSTER].some(
+      (roster) => recordOf(roster, this.setup.id)?.address === address,
+    );
+  }
+
+  /**
+   * The others may have given this host up, and then it must not form a majority with another such host. If it
+   * has a new address, it may be the clone of a host that runs, which only the leader can tell.
+   */
+  private hasAskedAll(scene: Scene): boolean {
+    const { informant } = this;
+    const recorded = recordOf(informant?.roster ?? NO_ROSTER, this.setup.id)?.address;
+    const isDoubtful = recorded !== undefined && recorded !== scene.address;
+    if (isDoubtful && this.contacts.reports(scene.monotonicMs).some(({ leader }) => leader !== ""))
+      return false;
+    return [...this.targets(scene, () => true)].every((address) => this.contacts.wasTried(address));
+  }
+
+  private foundIfAllAreEmpty(hasListened: boolean, scene: Scene): void {
+    const { address, monotonicMs: nowMs } = scene;
+    const list = foundingListOf(this.setup.join, address);
+    if (list === undefined) return;
+    const lack = whyNotFounding(list, address, (at) => this.contacts.answerAt(at, nowMs));
+    // A host that has seen a cluster is told by that what it waits for.
+    if (this.informant !== undefined && lack !== undefined) return;
+    const witness = this.informant?.host.address ?? this.strangerAt(nowMs);
+    const obstacle =
+      witness === undefined
+        ? lack
+        : `${witness} has a cluster; add that host to --join, or stop it and restart this one`;
+    this.obstacle = obstacle ?? `${list[0]} is about to found it`;
+    // Further hosts that --join does not name get the time to call.
+    if (obstacle !== undefined || list[0] !== address || !hasListened) return;
+    this.file = undefined;
+    this.phase = { kind: "sole" };
+  }
+
+  private answerAlone(caller: HostReport, isJoining: boolean, scene: Scene): Admission {
+    const { phase } = this;
+    const own = this.report(scene);
+    if (own.roster.clusterId === "") return NOT_ADMITTED;
+    const verdict = judgeCaller(own, caller, isJoining);
+    if (verdict.kind === "stop") this.end({ kind: "conflict", text: verdict.text });
+    if (verdict.kind !== "move") return NOT_ADMITTED;
+    const answer = (text: string, isFinal: boolean): Admission => ({
+      isAdmitted: false,
+      obstacle: { text: `${scene.address}${text}`, isFinal },
+    });
+    if (this.setup.isInMemory)
+      return answer(": its data is in memory; start it without --memory", true);
+    if (phase.kind === "sole" && phase.failure !== undefined) {
+      this.phase = { kind: "sole" };
+      return answer(`: ${phase.failure}`, true);
+    }
+    const roster = { ...own.roster, epoch: caller.roster.epoch + 1 };
+    if (phase.kind === "sole")
+      this.phase = { kind: "moving", roster, callerMinor: caller.host.etcdMinor };
+    return answer(" starts its etcd", false);
+  }
+
+  /** Takes what an answer says. Returns whether it is of this host's cluster. */
+  private hear({ admission, report }: Meeting, scene: Scene): boolean {
+    const { host, roster } = report;
+    if (roster.clusterId === "") {
+      const advice = "give all hosts a --join that names them all, or start the first without it";
+      if (this.phase.kind === "joining" && this.informant === undefined)
+        this.obstacle = `${host.address} has no cluster either; ${advice}`;
+      return false;
+    }
+    if (!this.learn(report, scene, false)) return false;
+    const { file, phase } = this;
+    // The leader of another etcd has no say.
+    const hasSay = this.informant === report;
+    if (file === undefined || !hasSay) return true;
+    if (admission.isAdmitted) {
+      this.file = withSeat({ ...file, roster }, admission.seat, scene.hasMember);
+      const { stretchedMs = 0 } = report;
+      this.leader = { address: host.address, heardMs: scene.monotonicMs, stretchedMs };
+      if (phase.kind !== "running") this.phase = { kind: "running" };
+    } else if (phase.kind === "joining") this.judgeCluster(roster);
+    return true;
+  }
+
+  /** Takes what any host with a cluster may say: where the others are, a new etcd, the end of this host. */
+  private learn(report: HostReport, scene: Scene, isCaller: boolean): boolean {
+    const own = this.report(scene);
+    const kinship = kinshipOf(own, report);
+    const { file } = this;
+    switch (kinship.kind) {
+      case "stranger":
+        this.stranger = { report, atMs: scene.monotonicMs };
+        if (isCaller && own.roster.clusterId !== "" && isSecondCluster(own, report))
+          this.end({ kind: "conflict", text: secondClusterText(own, report) });
+        return false;
+      case "conflict":
+        this.end(kinship);
+        return false;
+      case "removed":
+        this.file = file && { ...file, roster: report.roster };
+        this.endAsRemoved(report.roster);
+        return false;
+      case "ahead":
+        this.file = file && withoutSeat(file, report.roster);
+        this.informant = report;
+        break;
+      case "same":
+        this.informant = report;
+        break;
+      case "behind":
+        break;
+    }
+    if (report.host.id !== this.setup.id) this.contacts.noteHost(report, scene.monotonicMs);
+    return true;
+  }
+
+  /** A store must know the key mode before it starts, or the first one to start would choose it. */
+  private judgeCluster(roster: Roster): void {
+    const keyMode = keyModeOf(roster);
+    const refusal = keyMode === "" ? undefined : this.setup.whyNotKeyMode(keyMode);
+    const mayJoin = keyMode !== "" || !present(roster).some(({ hasStore }) => hasStore);
+    this.phase = { kind: "joining", mayJoin };
+    if (refusal !== undefined) this.giveUp(refusal);
+    if (!mayJoin) this.obstacle = "the first store has not started yet";
+  }
+
+  private giveUp(reason: string): void {
+    this.file = undefined;
+    this.end({ kind: "refused", text: `cannot join: ${reason}` });
+  }
+
+  private endAsRemoved({ clusterId } = this.roster): void {
+    this.end({
+      kind: "removed",
+      text: `its directory has no place in cluster ${clusterId} any more`,
+    });
+  }
+
+  private endAsClone(original: string): void {
+    const text =
+      `this directory is a copy of the host that runs at ${original}; ` +
+      "to add a host, start it on an empty directory";
+    this.end({ kind: "conflict", text });
+  }
+
+  private end(ending: Ending): void {
+    if (this.phase.kind !== "ended") this.phase = { kind: "ended", ending };
+  }
+}

@@ -1,0 +1,84 @@
+/** The ports of a host on a real machine. */
+import { randomBytes } from "node:crypto";
+import { rmSync } from "node:fs";
+import { connect } from "node:net";
+import { join } from "node:path";
+import { errorMessage } from "../../base/index.js";
+import { sleep, withDeadline } from "../../base/timers/index.js";
+import { askHttp, type ClientTls, socketAddress } from "../../rpc/tls/index.js";
+import { advertisedAddressOf, writeClusterNote } from "../index.js";
+import { readDatabase, readMembers } from "./etcd/database.js";
+import { EtcdLauncher } from "./etcd/launcher.js";
+import { databaseIn, hasMemberData, OWN_PREFIX } from "./etcd/member.js";
+import { askPeer } from "./etcd/peer.js";
+import { readConflict, readHostFile, writeConflict, writeHostFile } from "./host_file.js";
+import { Meetings } from "./meetings.js";
+import type {
+  HostDeps,
+  HostDisk,
+  HostNetwork,
+  HostPorts,
+  HostSettings,
+  PdFronts,
+} from "./ports.js";
+
+const CONFIG_TIMEOUT_MS = 3000;
+
+function diskOf(dir: string): HostDisk {
+  const folderOf = (epoch: number): string => join(dir, `etcd-${epoch}`);
+  return {
+    folderOf,
+    readFile: () => readHostFile(dir),
+    writeFile: (file) => writeHostFile(dir, file),
+    readConflict: () => readConflict(dir),
+    writeConflict: (text) => writeConflict(dir, text),
+    noteCluster: (id) => writeClusterNote(dir, { clusterId: BigInt(id), prefix: OWN_PREFIX }),
+    hasMember: (epoch) => hasMemberData(folderOf(epoch)),
+    wipeMember: (epoch) => rmSync(folderOf(epoch), { recursive: true, force: true }),
+    readMembers: (epoch) => readMembers(databaseIn(folderOf(epoch))),
+    readCopy: (epoch) => readDatabase(databaseIn(folderOf(epoch))),
+  };
+}
+
+function connects(address: string, signal: AbortSignal): Promise<boolean> {
+  return new Promise<boolean>((resolve) => {
+    const socket = connect({ ...socketAddress(address), signal });
+    socket.on("error", () => resolve(false));
+    socket.on("connect", () => {
+      socket.destroy();
+      resolve(true);
+    });
+  });
+}
+
+function networkOf(tls: ClientTls | undefined): HostNetwork {
+  const meetings = new Meetings(tls);
+  return {
+    meet: (...call) => meetings.meet(...call),
+    keepOnly: (addresses) => meetings.keepOnly(addresses),
+    close: () => meetings.close(),
+    reaches: (role, address, timeoutMs) =>
+      (role === "store"
+        ? withDeadline(timeoutMs, (signal) => connects(address, signal))
+        : askPeer(address, tls, timeoutMs).then((answer) => answer !== undefined)
+      ).catch(() => false),
+    avoidTwoVoters: (pd) => {
+      const body = { "replication.avoid-two-voters": true };
+      const request = { method: "POST", body, signal: AbortSignal.timeout(CONFIG_TIMEOUT_MS) };
+      return askHttp(advertisedAddressOf(pd), "/pd/api/v1/config", request, tls).then(
+        (answer) => (answer.ok ? undefined : answer.text),
+        errorMessage,
+      );
+    },
+  };
+}
+
+export function systemPorts(settings: HostSettings, fronts: PdFronts, deps: HostDeps): HostPorts {
+  const disk = diskOf(settings.dir);
+  return {
+    ...{ fronts, disk, sleep },
+    etcd: new EtcdLauncher(settings, disk, deps),
+    network: networkOf(settings.tls?.client),
+    newId: () => randomBytes(8).toString("hex"),
+  };
+}

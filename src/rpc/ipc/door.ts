@@ -1,0 +1,164 @@
+/** The owner's side: listens, and lets in whoever shows that it may read and write the store's files. */
+import { generateKeyPairSync, randomBytes, sign, timingSafeEqual } from "node:crypto";
+import { once } from "node:events";
+import { existsSync, readdirSync } from "node:fs";
+import { createServer, type Server, type Socket } from "node:net";
+import { join } from "node:path";
+import { errorMessage, VERSION } from "../../base/index.js";
+import { CARD_FILE, readCard, socketPath, socketScope, tidyAway, writeCard } from "./card.js";
+import {
+  fieldsOf,
+  KNOCK_PREFIX,
+  type Owner,
+  type Pass,
+  PROTOCOL,
+  readLine,
+  type Service,
+  writeLine,
+} from "./handshake.js";
+import { Knock, knockFolders } from "./rights.js";
+
+/** Every user of the machine can connect. Above this many who are not let in yet, the oldest is closed. */
+export const STRANGERS_MAX = 128;
+/** Connections that were let in; further ones are refused. */
+const VISITORS_MAX = 4096;
+
+/** Gets ready, and returns what takes the connection. What it throws is told to the visitor. */
+export type Serve = () => Promise<(socket: Socket) => void>;
+
+export interface DoorOptions {
+  /** The directory whose lock the caller holds. With "", only a pass lets anybody in. */
+  readonly dir: string;
+  readonly owner: Owner;
+  /** After the handshake for any other service, the connection ends. */
+  readonly services: Readonly<Partial<Record<Service, Serve>>>;
+  /** Called before a visitor is judged; the directory may have left its path. */
+  readonly onVisit?: () => void;
+}
+
+const isFile = (path: string): boolean => path.startsWith("/");
+const secret = (): string => randomBytes(16).toString("hex");
+
+export class Door {
+  private readonly keys = generateKeyPairSync("ed25519");
+  readonly pass: Pass = {
+    key: this.keys.publicKey.export({ type: "spki", format: "der" }).toString("base64"),
+    ticket: secret(),
+  };
+  private readonly servers: Server[] = [];
+  /** In the order of their arrival. */
+  private readonly strangers = new Set<Socket>();
+  private readonly visitors = new Set<Socket>();
+
+  private constructor(private readonly options: DoorOptions) {}
+
+  /** Listens, and then puts the card into the directory. Throws what the system throws. */
+  static async open(options: DoorOptions): Promise<Door> {
+    const door = new Door(options);
+    try {
+      const [{ key }, scope] = [door.pass, socketScope()];
+      await door.listen(socketPath(key, scope));
+      // A tool should hear from a program that has no abstract names too, but works without /tmp.
+      if (scope !== "" && options.owner.kind === "tool")
+        await door.listen(socketPath(key, "")).catch(() => {});
+      if (options.dir !== "") door.announce();
+      return door;
+    } catch (error) {
+      door.close();
+      throw error;
+    }
+  }
+
+  get hasVisitors(): boolean {
+    return this.visitors.size > 0;
+  }
+
+  /** Ends all connections. To be called while the lock of the directory is still held. */
+  close(): void {
+    const { dir } = this.options;
+    if (dir !== "" && readCard(dir)?.key === this.pass.key) tidyAway(join(dir, CARD_FILE));
+    for (const server of this.servers) server.close();
+    for (const socket of [...this.strangers, ...this.visitors]) socket.destroy();
+  }
+
+  private async listen(path: string): Promise<void> {
+    const server = createServer((socket) => void this.onConnection(socket));
+    this.servers.push(server);
+    // Without `exclusive`, the primary of node:cluster would listen in place of its worker.
+    await once(server.listen({ path, exclusive: true, writableAll: isFile(path) }), "listening");
+    // An error of accept, such as EMFILE, ends one connection, whose visitor comes again.
+    server.on("error", () => {});
+  }
+
+  private announce(): void {
+    const { dir } = this.options;
+    const former = readCard(dir);
+    const left = former === undefined ? "" : socketPath(former.key, "");
+    if (isFile(left)) tidyAway(left);
+    for (const folder of knockFolders(dir).filter((it) => existsSync(it))) {
+      for (const name of readdirSync(folder)) {
+        if (name.startsWith(KNOCK_PREFIX)) tidyAway(join(folder, name));
+      }
+    }
+    writeCard(dir, this.pass.key, this.options.owner.kind);
+  }
+
+  private async onConnection(socket: Socket): Promise<void> {
+    const forget = (it: Socket): boolean => this.strangers.delete(it) || this.visitors.delete(it);
+    socket.on("error", () => {}).once("close", () => forget(socket));
+    const [oldest] = this.strangers;
+    if (oldest !== undefined && this.strangers.size >= STRANGERS_MAX) forget(oldest.destroy());
+    this.strangers.add(socket);
+    try {
+      await this.admit(socket, await this.examine(socket));
+    } catch (error) {
+      writeLine(socket, { refused: errorMessage(error) });
+      socket.end(() => socket.destroy());
+    }
+  }
+
+  /** Returns the service that a visitor asks for. Throws why it is not let in. */
+  private async examine(socket: Socket): Promise<string> {
+    const hello = fieldsOf(await readLine(socket), ["nonce"]);
+    if (hello === undefined) throw new Error("the first line is not Rutile's");
+    const signature = sign(null, Buffer.from(hello.nonce), this.keys.privateKey).toString("base64");
+    const knock = secret();
+    writeLine(socket, { signature, version: VERSION, protocols: PROTOCOL, knock });
+    const request = fieldsOf(await readLine(socket), ["service", "ticket"]);
+    const hasKnocked = this.hears(knock);
+    this.options.onVisit?.();
+    if (request !== undefined && (hasKnocked || this.isTicket(request.ticket))) {
+      return request.service;
+    }
+    throw new Error("the visitor has not written to the directory that is open here");
+  }
+
+  private hears(name: string): boolean {
+    const { dir, owner } = this.options;
+    if (dir === "") return false;
+    const knock = new Knock(dir, name, owner.kind);
+    try {
+      return knock.isHeard();
+    } finally {
+      knock.files.forEach(tidyAway);
+    }
+  }
+
+  private isTicket(text: string): boolean {
+    const [given, own] = [Buffer.from(text), Buffer.from(this.pass.ticket)];
+    return given.length === own.length && timingSafeEqual(given, own);
+  }
+
+  private async admit(socket: Socket, service: string): Promise<void> {
+    const { owner, services } = this.options;
+    if (this.visitors.size >= VISITORS_MAX) throw new Error(`it has ${VISITORS_MAX} connections`);
+    if (!this.strangers.delete(socket)) return;
+    this.visitors.add(socket);
+    const serve = Object.hasOwn(services, service) ? services[service as Service] : undefined;
+    const take = await serve?.();
+    if (socket.destroyed) return;
+    writeLine(socket, { ticket: this.pass.ticket, ...owner });
+    if (take === undefined) socket.end(() => socket.destroy());
+    else take(socket);
+  }
+}

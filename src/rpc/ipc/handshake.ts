@@ -1,0 +1,81 @@
+/**
+ * The four lines of JSON with which each connection begins. The sides take turns, so no byte of what
+ * follows arrives with a line.
+ *
+ *   visitor  { nonce }
+ *   owner    { signature, version, protocols, knock }   it has signed the nonce with the key of its card
+ *   visitor  { service, ticket }                        it has a ticket, or has made the files of `knock`
+ *   owner    { ticket, kind, pdAddress, keyMode } or { refused }
+ *
+ * Every version must keep the first two lines: by them, two that cannot work together find that out.
+ */
+import type { Socket } from "node:net";
+import { isJsonObject } from "../../base/index.js";
+
+/** Stands for the last two lines and for the batches of a link. An owner lists all that it speaks. */
+export const PROTOCOL = "1";
+
+/**
+ * What a connection is for: the calls of a client of open(), gRPC and HTTP of one of three ports, or only
+ * the owner's last line.
+ */
+export type Service = "link" | "pd" | "store" | "status" | "hello";
+
+/** What an owner tells those whom it lets in. */
+export interface Owner {
+  /** "program" after open(), "tool" for `rutile ctl`, "server" for `rutile start`. */
+  readonly kind: string;
+  /** host:port; only that of a server is a real one. */
+  readonly pdAddress: string;
+  readonly keyMode: string;
+}
+
+/** Lets its holder in without a directory, for as long as this owner lives. */
+export interface Pass {
+  readonly key: string;
+  readonly ticket: string;
+}
+
+export const KNOCK_PREFIX = ".knock-";
+const LINE_BYTES_MAX = 4096;
+const NEWLINE = 0x0a;
+
+/** Returns the JSON object in `text` if it has a text under each of the names. */
+export function fieldsOf<Name extends string>(
+  text: string,
+  names: readonly Name[],
+): Record<Name, string> | undefined {
+  try {
+    const value: unknown = JSON.parse(text);
+    if (!isJsonObject(value)) return undefined;
+    const fields = value as Record<Name, string>;
+    return names.every((name) => typeof fields[name] === "string") ? fields : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+export function writeLine(socket: Socket, fields: object): void {
+  socket.write(`${JSON.stringify(fields)}\n`);
+}
+
+/** Returns the next line; "" if the connection ends before, or the line is too long. */
+export function readLine(socket: Socket): Promise<string> {
+  return new Promise((resolve) => {
+    let line: Buffer = Buffer.alloc(0);
+    const finish = (text: string): void => {
+      socket.off("readable", onReadable).off("close", onClose);
+      resolve(text);
+    };
+    const onClose = (): void => finish("");
+    const onReadable = (): void => {
+      for (let chunk: Buffer | null = socket.read(); chunk !== null; chunk = socket.read()) {
+        line = Buffer.concat([line, chunk]);
+      }
+      if (line.length > LINE_BYTES_MAX) finish("");
+      else if (line.includes(NEWLINE)) finish(line.toString());
+    };
+    if (socket.destroyed) resolve("");
+    else socket.on("readable", onReadable).on("close", onClose);
+  });
+}

@@ -1,0 +1,64 @@
+/** Tells a visitor whether a path still leads to the store that it has met there. */
+import { closeSync, openSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { errorMessage, TikvError } from "../../base/index.js";
+import { directoryIdentity } from "./card.js";
+import { engineFolders, LOCK_FILE, unlessMissing } from "./store_files.js";
+
+/** Holds the random name of a database. Some versions of RocksDB write it anew at each start. */
+const NAME_FILE = "IDENTITY";
+/** Closing any other kind of descriptor of LOCK would cost this process RocksDB's lock. */
+const LINUX_O_PATH = 0o10000000;
+
+export class KnownStore {
+  private readonly folders: readonly string[];
+  private readonly locks: readonly string[];
+  /** Linux gives the number of a removed file to the next one, unless it is still open. */
+  private readonly fds: number[] = [];
+  /** By these, even an older copy of the same store differs. */
+  private readonly numbers: string;
+  /** These show files that were overwritten in place. */
+  private readonly names: string;
+
+  /** Throws RUTILE:Engine:Io. */
+  constructor(private readonly dir: string) {
+    this.folders = engineFolders(dir);
+    this.locks = this.folders.map((folder) => join(folder, LOCK_FILE));
+    for (const lock of process.platform === "linux" ? this.locks : [])
+      this.look(() => this.fds.push(openSync(lock, LINUX_O_PATH)));
+    this.numbers = this.readNumbers();
+    this.names = this.readNames();
+  }
+
+  /** Throws RUTILE:Engine:Io if the path leads to no store or to another. */
+  check(): void {
+    if (this.readNumbers() === this.numbers && this.readNames() === this.names) return;
+    const what = `${this.dir} was removed, moved or replaced while it was open`;
+    throw new TikvError("RUTILE:Engine:Io", `${what}; open the directory again where it is now`);
+  }
+
+  /** Idempotent. */
+  close(): void {
+    for (const fd of this.fds.splice(0)) closeSync(fd);
+  }
+
+  private readNumbers(): string {
+    return [this.dir, ...this.folders, ...this.locks].map(directoryIdentity).join();
+  }
+
+  private readNames(): string {
+    const nameIn = (folder: string): string =>
+      readFileSync(join(folder, NAME_FILE), "latin1").trim();
+    return this.folders.map((folder) => this.look(() => nameIn(folder))).join();
+  }
+
+  private look<T>(read: () => T): T | undefined {
+    try {
+      return unlessMissing(read);
+    } catch (cause) {
+      this.close();
+      const what = `cannot read the store in ${this.dir}: ${errorMessage(cause)}`;
+      throw new TikvError("RUTILE:Engine:Io", `${what}; check the rights to its files`, { cause });
+    }
+  }
+}

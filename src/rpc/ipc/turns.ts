@@ -1,0 +1,86 @@
+/** Waits until a directory can be had in one of two ways: from its owner, or as its owner. */
+import { err, errorMessage, ok, type Result, TikvError } from "../../base/index.js";
+import { sleep, startAwakeTimer } from "../../base/timers/index.js";
+import type { KnownStore } from "./known_store.js";
+
+const PAUSE_MIN_MS = 10;
+const PAUSE_MAX_MS = 250;
+
+/** In the refusal of an opening that may have waited long for a restore. The owner that it has met is a new one. */
+export const SINCE_THE_WAIT = ", which has come first";
+
+export interface Ways<T> {
+  /** Asks the owner; fails with the reason of Visitor.enter(). */
+  visit(): Promise<Result<T, string>>;
+  /** Opens the directory; throws RUTILE:Engine:Locked if another has it. */
+  own(): Promise<T>;
+  /** Who has been here must neither make a new store in place of this one, nor go on in another. */
+  readonly known: KnownStore | undefined;
+}
+
+export interface Waiting {
+  readonly patienceMs: number;
+  readonly signal: AbortSignal | undefined;
+  /** What to do when the patience has run out. */
+  readonly advice: string;
+}
+
+export function isLocked(error: unknown): boolean {
+  return error instanceof TikvError && error.code === "RUTILE:Engine:Locked";
+}
+
+/** Returns whom the error of a locked directory names. */
+export function holderIn(locked: unknown): string {
+  return / is open in (process \d+)/.exec(errorMessage(locked))?.[1] ?? "another process or thread";
+}
+
+/**
+ * Tries both ways in turns. Only the lock of the directory decides who owns it, so an owner that is slow
+ * or stopped is waited for, and never replaced. Throws Locked with the reason, Aborted, or what a way throws.
+ */
+export async function visitOrOwn<T>(
+  dir: string,
+  ways: Ways<T>,
+  { advice, patienceMs, signal }: Waiting,
+): Promise<T> {
+  let isLate = false;
+  const startPatience = (): { stop(): void } => {
+    isLate = false;
+    return startAwakeTimer(() => {
+      isLate = true;
+    }, patienceMs);
+  };
+  let timer = startPatience();
+  try {
+    for (let pauseMs = PAUSE_MIN_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS)) {
+      ways.known?.check();
+      const visit = await ways.visit();
+      if (visit.ok) return visit.value;
+      if (signal?.aborted)
+        throw new TikvError("RUTILE:Client:Aborted", "aborted", { cause: signal.reason });
+      ways.known?.check();
+      const owned = await unlessLocked(ways.own);
+      if (owned.ok) return owned.value;
+      if (errorMessage(owned.error).includes(SINCE_THE_WAIT)) {
+        timer.stop();
+        timer = startPatience();
+      }
+      const text = `${dir} is open in ${holderIn(owned.error)}, which ${visit.error}; ${advice}`;
+      if (isLate) throw new TikvError("RUTILE:Engine:Locked", text);
+      // At random: two that claim the directory at the same moment may both be refused.
+      await sleep(pauseMs * (0.5 + Math.random()));
+    }
+  } finally {
+    timer.stop();
+  }
+}
+
+/** Returns Locked as a failure, and throws all other errors. */
+export async function unlessLocked<T>(own: () => Promise<T>): Promise<Result<T, unknown>> {
+  try {
+    return ok(await own());
+  } catch (error) {
+    if (isLocked(error)) return err(error);
+    throw error;
+  }
+}

@@ -1,0 +1,142 @@
+/** The visitor's side: finds the owner of a directory, makes sure that it is the owner, and gets in. */
+
+import { createPublicKey, randomBytes, verify } from "node:crypto";
+import type { Socket } from "node:net";
+import { err, errorMessage, ok, type Result, TikvError, VERSION } from "../../base/index.js";
+import { startAwakeTimer } from "../../base/timers/index.js";
+import { type Card, networkScope, readCard, socketPath, socketScope, tidyAway } from "./card.js";
+import { dial } from "./dial.js";
+import {
+  fieldsOf,
+  type Owner,
+  type Pass,
+  PROTOCOL,
+  readLine,
+  type Service,
+  writeLine,
+} from "./handshake.js";
+import { Knock } from "./rights.js";
+
+/** A directory, whoever owns it; or one owner. */
+export type Way = string | Pass;
+
+export interface Entry {
+  /** Nobody reads it yet, and its errors are ignored: it closes after each. */
+  readonly socket: Socket;
+  readonly owner: Owner;
+}
+
+/** After so long without the end of the handshake, the visitor may try something else, ms. */
+const HANDSHAKE_MS = 5000;
+
+/** These complete "DIR is open in process N, which …". */
+const UNANNOUNCED =
+  "does not share it: it is still starting, may not listen, or is a server or an older version";
+const ELSEWHERE = "runs in another container, out of the reach of a local socket";
+const ABSTRACT = "has a socket that only programs on Linux can reach";
+const SILENT = "does not answer: it is stopped, still starting, or on another machine";
+
+export class Visitor {
+  private readonly dir: string;
+  /** That of the last owner. With it, further connections leave the directory alone. */
+  private pass: Pass | undefined;
+
+  constructor(way: Way) {
+    this.dir = typeof way === "string" ? way : "";
+    this.pass = typeof way === "string" ? undefined : way;
+  }
+
+  /**
+   * Returns a connection to the owner, or why there is none at the moment. Throws TikvError if waiting
+   * would not help: the versions do not fit, or this process may not use the store's files.
+   */
+  async enter(service: Service, signal?: AbortSignal): Promise<Result<Entry, string>> {
+    const found = this.findOwner();
+    if (!found.ok) return found;
+    const { key, scope } = found.value;
+    if (signal?.aborted) return err(SILENT);
+    const socket = dial(socketPath(key, scope))?.on("error", () => {});
+    if (socket === undefined) return err(SILENT);
+    const giveUp = (): void => void socket.destroy();
+    const timer = startAwakeTimer(giveUp, HANDSHAKE_MS);
+    signal?.addEventListener("abort", giveUp);
+    let owner: Result<Owner, string> | undefined;
+    try {
+      owner = await this.shakeHands(socket, found.value, service);
+      return owner.ok ? ok({ socket, owner: owner.value }) : owner;
+    } finally {
+      timer.stop();
+      signal?.removeEventListener("abort", giveUp);
+      if (owner?.ok !== true) giveUp();
+    }
+  }
+
+  private findOwner(): Result<Pick<Card, "key" | "kind" | "scope">, string> {
+    const scope = networkScope();
+    if (this.dir === "" && this.pass !== undefined)
+      return ok({ key: this.pass.key, kind: "", scope: socketScope() });
+    const card = readCard(this.dir);
+    if (card === undefined) return err(UNANNOUNCED);
+    if (card.scope === "" || card.scope === scope) return ok(card);
+    if (card.kind === "tool") return ok({ ...card, scope: "" });
+    return err(scope === "" ? ABSTRACT : ELSEWHERE);
+  }
+
+  private async shakeHands(
+    socket: Socket,
+    { key, kind }: Pick<Card, "key" | "kind">,
+    service: Service,
+  ): Promise<Result<Owner, string>> {
+    const nonce = randomBytes(16).toString("hex");
+    writeLine(socket, { nonce });
+    const proof = fieldsOf(await readLine(socket), ["signature", "version", "protocols", "knock"]);
+    // Anybody can take the name of a dead owner's socket, but nobody has its key.
+    if (proof === undefined || !isSigned(nonce, proof.signature, key)) return err(SILENT);
+    if (!proof.protocols.split(",").includes(PROTOCOL)) {
+      const what = `${this.dir} is open in Rutile ${proof.version}, which cannot share it with Rutile ${VERSION}`;
+      const fix = "give all its programs the same version";
+      throw new TikvError("RUTILE:Engine:Locked", `${what}; ${fix}`);
+    }
+    const ticket = this.pass?.key === key ? this.pass.ticket : "";
+    const files = ticket === "" ? this.knock(proof.knock, kind) : [];
+    writeLine(socket, { service, ticket });
+    const line = await readLine(socket);
+    files.forEach(tidyAway);
+    const welcome = fieldsOf(line, ["ticket", "kind", "pdAddress", "keyMode"]);
+    if (welcome === undefined) {
+      const refusal = fieldsOf(line, ["refused"]);
+      return err(refusal === undefined ? SILENT : `refuses: ${refusal.refused}`);
+    }
+    const { ticket: given, ...owner } = welcome;
+    this.pass = { key, ticket: given };
+    return ok(owner);
+  }
+
+  /** Makes the empty files that the owner has asked for, and returns their paths. */
+  private knock(name: string, ownerKind: string): readonly string[] {
+    const knock = new Knock(this.dir, name, ownerKind);
+    try {
+      knock.make();
+      return knock.files;
+    } catch (cause) {
+      knock.files.forEach(tidyAway);
+      const who = `only a process that may write ${this.dir} can share it`;
+      const what = `${who}, and only if it may read and write the store's files: ${errorMessage(cause)}`;
+      const fix = "run as the user of those files, or give your group these rights on all of them";
+      throw new TikvError("RUTILE:Engine:Io", `${what}; ${fix}`, { cause });
+    }
+  }
+}
+
+function isSigned(nonce: string, signature: string, key: string): boolean {
+  try {
+    const owners = createPublicKey({
+      key: Buffer.from(key, "base64"),
+      type: "spki",
+      format: "der",
+    });
+    return verify(null, Buffer.from(nonce), owners, Buffer.from(signature, "base64"));
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,37 @@
+/**
+ * Lists of parts, each of which is bytes or missing. No protobuf message begins as they do. Hot path.
+ *
+ *     00 | for each part: varint of its length + 1, or 0 if it is missing | its bytes
+ */
+
+import { varintSize } from "../../base/index.js";
+import { MalformedWire, WireReader, WireWriter } from "../../format/pb/index.js";
+
+export type Part = Uint8Array | undefined;
+
+export function packParts(parts: readonly Part[]): Uint8Array {
+  let size = 1;
+  for (const part of parts) size += part ? varintSize(part.length + 1) + part.length : 1;
+  const writer = new WireWriter(Buffer.allocUnsafe(size));
+  writer.varint(0);
+  for (const part of parts) {
+    writer.varint(part ? part.length + 1 : 0);
+    if (part) writer.append(part);
+  }
+  return writer.finish();
+}
+
+/** Returns views of the parts; undefined if the bytes are no list. Throws MalformedWire for a broken one. */
+export function partsOf(bytes: Uint8Array): Part[] | undefined {
+  if (bytes[0] !== 0) return undefined;
+  const { buffer, byteOffset } = bytes;
+  const parts: Part[] = [];
+  for (const reader = new WireReader(bytes, 1); reader.more; ) {
+    const length = reader.number() - 1;
+    if (length < -1 || length > reader.end - reader.at)
+      throw new MalformedWire("a part is cut short");
+    parts.push(length < 0 ? undefined : new Uint8Array(buffer, byteOffset + reader.at, length));
+    reader.at += Math.max(0, length);
+  }
+  return parts;
+}

@@ -1,0 +1,61 @@
+/** The methods that a link serves, and how the handlers that are written for grpc-js become such. */
+import type { Duplex } from "node:stream";
+import type { status, UntypedServiceImplementation } from "@grpc/grpc-js";
+import { type MethodInfo, methodsOf, type ServiceName } from "../../format/pb/index.js";
+
+/** How a call or a stream ends, if not with an answer. */
+export interface LinkStatus {
+  readonly code: status;
+  readonly details: string;
+}
+
+export type LinkAnswer = Uint8Array | LinkStatus;
+
+export interface LinkCaller {
+  /** Whether nobody waits for the answer any more. */
+  cancelled: boolean;
+  /** The same for all calls of a client. It fires when that has gone. */
+  readonly gone: AbortSignal;
+  /** A route may set it before it answers. Called when the answer is taken or dropped, until `gone`. */
+  onTaken: (() => void) | undefined;
+}
+
+export type CallRoute = (
+  request: Uint8Array,
+  caller: LinkCaller,
+) => LinkAnswer | Promise<LinkAnswer>;
+
+type Method = MethodInfo<object, object, object, object>;
+
+export interface StreamRoute {
+  readonly method: Method;
+  /** Reads and writes decoded messages, and emits "error" with a LinkStatus to end the stream. */
+  readonly handler: (call: Duplex) => void;
+}
+
+/** Methods with their paths. */
+export type Routes = readonly (readonly [string, CallRoute | StreamRoute])[];
+
+type UnaryHandler = (
+  call: { readonly request: object },
+  respond: (failure: LinkStatus | null, response: object) => void,
+) => void;
+
+function callRoute(method: Method, handler: UnaryHandler): CallRoute {
+  return (bytes) =>
+    new Promise((resolve) => {
+      handler({ request: method.request.decode(bytes) }, (failure, answer) =>
+        resolve(failure ?? method.response.encode(answer).finish()),
+      );
+    });
+}
+
+/** Returns the unary methods of a service, and those that stream in both directions. */
+export function routesOf(service: ServiceName, handlers: UntypedServiceImplementation): Routes {
+  return Object.entries(methodsOf(service)).flatMap(([name, method]): Routes => {
+    const handler: unknown = handlers[name];
+    if (handler === undefined || method.requestStream !== method.responseStream) return [];
+    if (!method.requestStream) return [[method.path, callRoute(method, handler as UnaryHandler)]];
+    return [[method.path, { method, handler: handler as StreamRoute["handler"] }]];
+  });
+}

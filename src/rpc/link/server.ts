@@ -1,0 +1,167 @@
+/** The server's end of any number of links: passes each frame to the method that it names. */
+import { status } from "@grpc/grpc-js";
+import { errorMessage, utf8 } from "../../base/index.js";
+import { FRAME, FrameSender, framesOf, type LinkFrame, WANTS_TAKEN } from "./frames.js";
+import { Link } from "./link.js";
+import { type Pipe, pipePair } from "./pipe.js";
+import type {
+  CallRoute,
+  LinkAnswer,
+  LinkCaller,
+  LinkStatus,
+  Routes,
+  StreamRoute,
+} from "./routes.js";
+import { ServedStream } from "./served_stream.js";
+
+type RouteTable = ReadonlyMap<string, CallRoute | StreamRoute>;
+
+function unimplemented(path: string): LinkStatus {
+  return { code: status.UNIMPLEMENTED, details: `no method ${path}` };
+}
+
+function thrown(error: unknown): LinkStatus {
+  return { code: status.INTERNAL, details: errorMessage(error) };
+}
+
+class ServedLink {
+  private readonly out: FrameSender;
+  private readonly gone = new AbortController();
+  /** All by id, and bounded by the client, which is our own. */
+  private readonly calls = new Map<number, LinkCaller>();
+  private readonly untaken = new Map<number, LinkCaller>();
+  private readonly streams = new Map<number, ServedStream>();
+
+  constructor(
+    pipe: Pipe,
+    private readonly routes: RouteTable,
+    private readonly onClosed: () => void,
+  ) {
+    this.out = new FrameSender(pipe);
+    pipe.listen({ onBatch: (batch) => this.onBatch(batch), onEnd: () => this.close() });
+  }
+
+  close(): void {
+    for (const id of [...this.calls.keys(), ...this.streams.keys()]) this.forget(id);
+    this.gone.abort();
+    this.out.close();
+    this.onClosed();
+  }
+
+  private onBatch(batch: Buffer): void {
+    const frames = framesOf(batch);
+    if (frames === undefined) this.close();
+    else for (const frame of frames) this.onFrame(frame);
+  }
+
+  private onFrame(frame: LinkFrame): void {
+    const { body, id, kind } = frame;
+    if (kind === FRAME.call) this.call(frame);
+    else if (kind === FRAME.open) this.open(frame);
+    else if (kind === FRAME.message) this.streams.get(id)?.onMessage(body);
+    else if (kind === FRAME.taken) this.onTaken(id);
+    else if (kind === FRAME.end) this.forget(id);
+  }
+
+  private call({ body, id, label }: LinkFrame): void {
+    const route = this.routes.get(label);
+    const caller: LinkCaller = { cancelled: false, gone: this.gone.signal, onTaken: undefined };
+    let answer: ReturnType<CallRoute>;
+    try {
+      answer = typeof route === "function" ? route(body, caller) : unimplemented(label);
+    } catch (error) {
+      answer = thrown(error);
+    }
+    if (!(answer instanceof Promise)) {
+      this.answer(id, caller, answer);
+      return;
+    }
+    this.calls.set(id, caller);
+    const finish = (later: LinkAnswer): void => {
+      if (this.calls.delete(id)) this.answer(id, caller, later);
+      else caller.onTaken?.();
+    };
+    answer.then(finish, (error: unknown) => finish(thrown(error)));
+  }
+
+  private open({ id, label }: LinkFrame): void {
+    const route = this.routes.get(label);
+    if (typeof route !== "object") {
+      this.send(id, unimplemented(label));
+      return;
+    }
+    const finish = (end: LinkStatus): void => {
+      if (this.streams.has(id)) this.send(id, end);
+      this.forget(id);
+    };
+    const stream = new ServedStream(
+      route.method,
+      (message) => this.send(id, message, WANTS_TAKEN),
+      finish,
+    );
+    this.streams.set(id, stream);
+    route.handler(stream);
+  }
+
+  private answer(id: number, caller: LinkCaller, answer: LinkAnswer): void {
+    if (caller.onTaken !== undefined) this.untaken.set(id, caller);
+    this.send(id, answer, caller.onTaken === undefined ? "" : WANTS_TAKEN);
+  }
+
+  private onTaken(id: number): void {
+    this.streams.get(id)?.onTaken();
+    this.untaken.get(id)?.onTaken?.();
+    this.untaken.delete(id);
+  }
+
+  private send(id: number, answer: LinkAnswer, label = ""): void {
+    if (answer instanceof Uint8Array) this.out.write(FRAME.message, id, label, answer);
+    else this.out.write(FRAME.end, id, String(answer.code), utf8(answer.details));
+  }
+
+  private forget(id: number): void {
+    const [caller, stream] = [this.calls.get(id), this.streams.get(id)];
+    this.calls.delete(id);
+    this.streams.delete(id);
+    if (caller !== undefined) caller.cancelled = true;
+    stream?.cancel();
+  }
+}
+
+export class LinkServer {
+  private readonly routes = new Map<string, CallRoute | StreamRoute>();
+  private readonly links = new Set<ServedLink>();
+  private isClosed = false;
+
+  /** Serves further methods. Returns a function after which they are UNAVAILABLE. */
+  add(routes: Routes): () => void {
+    for (const [path, route] of routes) this.routes.set(path, route);
+    const gone = { code: status.UNAVAILABLE, details: "server is shutting down" };
+    const handler: StreamRoute["handler"] = (call) => void call.emit("error", gone);
+    return () => {
+      for (const [path, route] of routes) {
+        this.routes.set(path, typeof route === "function" ? () => gone : { ...route, handler });
+      }
+    };
+  }
+
+  /** Serves the client at the other end of `pipe`, until one of them closes. */
+  serve(pipe: Pipe): void {
+    const link = new ServedLink(pipe, this.routes, () => this.links.delete(link));
+    this.links.add(link);
+    if (this.isClosed) link.close();
+  }
+
+  /** Returns a link for a client in this thread. */
+  connect(): Link {
+    const [own, other] = pipePair();
+    this.serve(other);
+    return new Link(own);
+  }
+
+  /** Closes all pipes; calls that still run get no answer. */
+  close(): void {
+    this.isClosed = true;
+    for (const link of this.links) link.close();
+  }
+}

@@ -1,0 +1,282 @@
+/**
+ * The scans of a snapshot, in bounded steps: the locks of a region for its table, and the incremental
+ * scan, which finds what a subscription has missed since its checkpoint. That goes by key; for one key
+ * the lock comes first, then the versions from the newest on.
+ * Source: tikv components/cdc/src/initializer.rs, storage/mvcc/reader/scanner/forward.rs.
+ */
+import { compareBytes, EMPTY_BYTES, type KeyRange, latin1, nextKey } from "../../base/index.js";
+import {
+  isVersionOf,
+  keyAppendTs,
+  keySplitTs,
+  keyTruncateTs,
+  keyTs,
+  TS_SUFFIX_BYTES,
+} from "../../format/codec/index.js";
+import { EntryCursor, type MvccCf, type MvccSnapshot, Statistics } from "../mvcc/index.js";
+import { type FeedLockTable, type TrackedLock, trackedLock } from "./lock_table.js";
+import { changeLockOf, feedKeyOf, isChange, writeVersionOf } from "./records.js";
+import { RowBuilder, rawRow, rowBytes } from "./rows.js";
+import type { Subscription } from "./subscription.js";
+import type { FeedRow } from "./types.js";
+
+const FIRST_BLOCK = 16;
+/** In API V2, raw keys are those that begin with "r". */
+const RAW_KEYS: KeyRange = { start: Uint8Array.of(0x72), end: Uint8Array.of(0x73) };
+
+export interface ScanStep {
+  /** Bytes of the entries that it has looked at, and of the rows that it has found. */
+  readonly readBytes: number;
+  readonly sentBytes: number;
+  readonly isComplete: boolean;
+  /** Passes on what was read, and moves the scan behind it. */
+  apply(): void;
+}
+
+export interface FeedScan {
+  /** Reads so many entries, or up to the one that reaches `maxBytes`. It changes nothing, so it can be repeated. */
+  read(maxEntries: number, maxBytes: number): ScanStep;
+}
+
+/** With `deadBy`, it may leave out the keys that have no value at that timestamp and no record above it. */
+function openCursor(
+  snapshot: MvccSnapshot,
+  cf: MvccCf,
+  { start, end }: KeyRange,
+  deadBy?: bigint,
+): EntryCursor {
+  const skipping = deadBy !== undefined && { live: { reverse: false, time: deadBy } };
+  const inner = snapshot.cursor(cf, { lower: start, upper: end, ...skipping });
+  return new EntryCursor(inner, new Statistics().of(cf), {
+    reverse: false,
+    firstBlock: FIRST_BLOCK,
+  });
+}
+
+/** Returns the part of its range that a cursor has not passed; undefined at its end. */
+function restOf(
+  cursor: EntryCursor | undefined,
+  range: KeyRange | undefined,
+): KeyRange | undefined {
+  return cursor?.valid === true && range !== undefined
+    ? { start: new Uint8Array(cursor.key), end: range.end }
+    : undefined;
+}
+
+function entryBytes({ key, value }: EntryCursor): number {
+  return key.length + value.length;
+}
+
+/** Moves a cursor from a version past all older ones of its key. */
+function skipOlderVersions(cursor: EntryCursor): void {
+  const key = keyTruncateTs(cursor.key);
+  if (cursor.next() && isVersionOf(cursor.key, key)) cursor.seek(nextKey(keyAppendTs(key, 0n)));
+}
+
+/** Loads the locks of a region into its table. */
+export class LockLoad implements FeedScan {
+  private rest: KeyRange = { start: EMPTY_BYTES, end: EMPTY_BYTES };
+
+  constructor(
+    private readonly snapshot: MvccSnapshot,
+    private readonly table: FeedLockTable,
+  ) {}
+
+  read(maxEntries: number, maxBytes: number): ScanStep {
+    const cursor = openCursor(this.snapshot, "lock", this.rest);
+    try {
+      cursor.seekToFirst();
+      const locks = new Map<string, TrackedLock>();
+      let readBytes = 0;
+      for (let left = maxEntries; cursor.valid && left > 0 && readBytes < maxBytes; left--) {
+        readBytes += entryBytes(cursor);
+        const found = changeLockOf(cursor.key, cursor.value);
+        if (found !== undefined) locks.set(latin1(cursor.key), trackedLock(found.lock));
+        cursor.next();
+      }
+      const rest = restOf(cursor, this.rest);
+      const apply = (): void => {
+        for (const [key, lock] of locks) this.table.load(key, lock);
+        if (rest === undefined) this.table.finishLoading();
+        else this.rest = rest;
+      };
+      return { readBytes, sentBytes: 0, isComplete: rest === undefined, apply };
+    } finally {
+      cursor.close();
+    }
+  }
+}
+
+/** What a scan has yet to read; undefined: nothing. */
+interface Unread {
+  readonly versions: KeyRange | undefined;
+  /** Only for a subscription that gets prewrites. */
+  readonly locks: KeyRange | undefined;
+}
+
+interface FoundRows extends Omit<ScanStep, "apply"> {
+  readonly rows: readonly FeedRow[];
+  readonly unread: Unread;
+}
+
+/** Sends a subscription the rows of a snapshot, and then says that it is initialized. */
+export class IncrementalScan implements FeedScan {
+  private unread: Unread;
+
+  constructor(
+    private readonly snapshot: MvccSnapshot,
+    private readonly subscription: Subscription,
+  ) {
+    const { keys, request } = subscription;
+    this.unread = {
+      versions: request.isRaw ? rawPartOf(keys) : keys,
+      locks: !request.isRaw && !request.isWatch ? keys : undefined,
+    };
+  }
+
+  read(maxEntries: number, maxBytes: number): ScanStep {
+    const { subscription } = this;
+    const walk = new RowWalk(this.snapshot, subscription, this.unread);
+    try {
+      const { rows, unread, ...step } = walk.take(maxEntries, maxBytes);
+      const apply = (): void => {
+        this.unread = unread;
+        subscription.send(rows);
+        if (step.isComplete) subscription.initialize();
+      };
+      return { apply, ...step };
+    } finally {
+      walk.close();
+    }
+  }
+}
+
+/** The cursors of one step of an incremental scan. */
+class RowWalk {
+  private readonly reader: RowBuilder;
+  private readonly versions: EntryCursor | undefined;
+  private readonly locks: EntryCursor | undefined;
+
+  constructor(
+    snapshot: MvccSnapshot,
+    private readonly subscription: Subscription,
+    private readonly from: Unread,
+  ) {
+    const { checkpointTs, isRaw, isWatch } = subscription.request;
+    const cf = isRaw ? "default" : "write";
+    const deadBy = isWatch && !isRaw ? checkpointTs : undefined;
+    this.reader = new RowBuilder(snapshot);
+    this.versions = from.versions && openCursor(snapshot, cf, from.versions, deadBy);
+    this.locks = from.locks && openCursor(snapshot, "lock", from.locks);
+  }
+
+  take(maxEntries: number, maxBytes: number): FoundRows {
+    this.versions?.seekToFirst();
+    this.locks?.seekToFirst();
+    const rows: FeedRow[] = [];
+    let [readBytes, sentBytes] = [0, 0];
+    let cursor = this.nextCursor();
+    for (let left = maxEntries; cursor !== undefined && left > 0; left--) {
+      readBytes += entryBytes(cursor);
+      const row = cursor === this.locks ? this.takeLock(cursor) : this.takeVersion(cursor);
+      if (row !== undefined) {
+        rows.push(row);
+        sentBytes += rowBytes(row);
+      }
+      cursor = this.nextCursor();
+      if (readBytes >= maxBytes || sentBytes >= maxBytes) break;
+    }
+    const unread = {
+      versions: restOf(this.versions, this.from.versions),
+      locks: restOf(this.locks, this.from.locks),
+    };
+    return { rows, unread, readBytes, sentBytes, isComplete: cursor === undefined };
+  }
+
+  close(): void {
+    this.reader.close();
+    this.versions?.close();
+    this.locks?.close();
+  }
+
+  /** Returns the cursor whose entry comes next. A key sorts before its own versions. */
+  private nextCursor(): EntryCursor | undefined {
+    const { locks, versions } = this;
+    if (locks?.valid !== true) return versions?.valid ? versions : undefined;
+    return versions?.valid && compareBytes(versions.key, locks.key) < 0 ? versions : locks;
+  }
+
+  private takeLock(cursor: EntryCursor): FeedRow | undefined {
+    const found = changeLockOf(cursor.key, cursor.value);
+    cursor.next();
+    if (found === undefined || !this.subscription.wantsSource(found.lock.txnSource)) {
+      return undefined;
+    }
+    return this.reader.prewrite(found);
+  }
+
+  private takeVersion(cursor: EntryCursor): FeedRow | undefined {
+    const { subscription } = this;
+    const { key, value } = cursor;
+    const { checkpointTs, isForLog, standing, untilTs } = subscription.request;
+    const ts = key.length >= TS_SUFFIX_BYTES ? keyTs(key) : undefined;
+    if (ts !== undefined && ts <= checkpointTs) {
+      if (standing !== undefined) return this.takeStanding(cursor);
+      skipOlderVersions(cursor);
+      return undefined;
+    }
+    if (ts !== undefined && ts > (untilTs ?? ts)) {
+      cursor.next();
+      return undefined;
+    }
+    if (subscription.request.isRaw) return this.takeRawVersion(cursor);
+    cursor.next();
+    const version = writeVersionOf(key, value);
+    if (version === undefined || !isChange(version.write)) return undefined;
+    if (!subscription.wantsCommit(version.ts, version.write.txnSource)) return undefined;
+    return isForLog === true ? this.reader.logged(version) : this.reader.committed(version);
+  }
+
+  /** Takes a record at or below the checkpoint. The first change among them is the key's state there. */
+  private takeStanding(cursor: EntryCursor): FeedRow | undefined {
+    const { subscription } = this;
+    const { key, value } = cursor;
+    if (subscription.request.isRaw) {
+      const { key: encoded, ts } = keySplitTs(key);
+      const row = rawRow(feedKeyOf(encoded), ts, value);
+      skipOlderVersions(cursor);
+      const isWanted = row.value !== undefined && subscription.wantsStanding(row.value.expiresTs);
+      return isWanted ? { isStanding: true, ...row } : undefined;
+    }
+    const version = writeVersionOf(key, value);
+    if (version === undefined || !isChange(version.write)) {
+      cursor.next();
+      return undefined;
+    }
+    const isWanted = subscription.wantsStanding(version.write.expiresTs);
+    const row = isWanted ? this.reader.standing(version) : undefined;
+    skipOlderVersions(cursor);
+    return row;
+  }
+
+  /** A watch gets every version with its old value. TiKV's protocol has only the newest. */
+  private takeRawVersion(cursor: EntryCursor): FeedRow {
+    const { key: encoded, ts } = keySplitTs(cursor.key);
+    const [key, stored] = [feedKeyOf(encoded), cursor.value];
+    if (!this.subscription.request.isWatch) {
+      skipOlderVersions(cursor);
+      return rawRow(key, ts, stored);
+    }
+    cursor.next();
+    if (this.subscription.request.isForLog === true) return rawRow(key, ts, stored);
+    return rawRow(key, ts, stored, this.reader.rawOldValue(key, ts));
+  }
+}
+
+/** The default CF also holds the long values of transactions, which a raw scan must not see. */
+function rawPartOf({ start, end }: KeyRange): KeyRange {
+  return {
+    start: compareBytes(start, RAW_KEYS.start) > 0 ? start : RAW_KEYS.start,
+    end: end.length > 0 && compareBytes(end, RAW_KEYS.end) < 0 ? end : RAW_KEYS.end,
+  };
+}

@@ -1,0 +1,140 @@
+/**
+ * The dead spans of a store as scans see them, and the choice of what to survey. That works like a sampling
+ * profiler: whenever scans have taken a certain time, the last one is surveyed. So the chance of a range is its
+ * share of the cost, and nothing is kept for each range. Hot path.
+ */
+import { type Clock, type MetricsRegistry, TikvError } from "../../../base/index.js";
+import type { CfName, Engine, Iter, IterOptions, Snapshot } from "../../../engine/index.js";
+import type { JobScheduler } from "../../jobs/index.js";
+import type { RawFormat } from "../../raw/index.js";
+import { SkippingIter } from "./iter.js";
+import type { SpanLimits } from "./span_list.js";
+import { GapSurvey } from "./survey.js";
+import { type Course, SpanTable } from "./table.js";
+
+export interface DeadSpanOptions extends SpanLimits {
+  /** The time of scans between two surveys, ms. */
+  readonly sampleMs: number;
+}
+
+export const DEAD_SPAN_DEFAULTS: DeadSpanOptions = { spansMax: 8192, weightMin: 64, sampleMs: 4 };
+
+export interface DeadSpanDeps {
+  readonly engine: Pick<Engine, "observeWrites" | "snapshot">;
+  readonly format: RawFormat;
+  readonly clock: Clock;
+  readonly scheduler: Pick<JobScheduler, "step">;
+  readonly metrics: MetricsRegistry;
+}
+
+/** A scan that wants only the keys that are alive at its time. */
+export type LiveScan = Pick<Course, "reverse" | "time">;
+
+/** Most surveys look only at the head. Every fourth also looks behind jobs that are stuck there. */
+const HEAD_KEYS = 2;
+const DEEP_KEYS = 32;
+const DEEP_EVERY = 4;
+/** After a survey, none begins for so many times its duration. A finding by time alone may be chance. */
+const REST_PER_WORK = { nothing: 100, timed: 2, counted: 0 };
+const REST_MAX_MS = 250;
+/** After a long history was found, so many surveys follow without a rest: other queues are likely to have one. */
+const EAGER_SURVEYS = 16;
+const LONG_HISTORY_ENTRIES = 1024;
+
+export class DeadSpans {
+  private readonly table: SpanTable;
+  private readonly stopObserving: () => void;
+  private unsampledMs = 0;
+  private restUntilMs = Number.NEGATIVE_INFINITY;
+  private surveys = 0;
+  private eagerUntil = 0;
+  private _surveying: Promise<void> | undefined;
+  private isStopped = false;
+
+  constructor(
+    private readonly options: DeadSpanOptions,
+    private readonly deps: DeadSpanDeps,
+  ) {
+    this.table = new SpanTable(deps.format, options);
+    this.stopObserving = deps.engine.observeWrites(this.table);
+    const spans = deps.metrics.gauge({
+      name: "rutile_dead_spans",
+      help: "Ranges of deleted and expired keys that scans pass in one step.",
+    });
+    deps.metrics.onCollect(() => spans.set(this.table.count));
+  }
+
+  /** Resolves when the survey under way has ended. */
+  get surveying(): Promise<void> | undefined {
+    return this._surveying;
+  }
+
+  /** Returns the view for a snapshot that is taken in this turn. */
+  view(): DeadView {
+    return { spans: this, findings: this.table.findings, countedMs: undefined };
+  }
+
+  /** Opens the iterator of a transactional scan of CF write, or of a raw scan of CF default. */
+  open(
+    snapshot: Snapshot,
+    view: DeadView,
+    cf: CfName,
+    options: IterOptions,
+    { reverse, time }: LiveScan,
+  ): { readonly iter: Iter; readonly onClose: () => void } {
+    const list = cf === "write" ? this.table.txn : this.table.raw;
+    const range = { start: options.lower, end: options.upper };
+    view.countedMs ??= this.deps.clock.monotonicMs();
+    const iter =
+      this.isStopped || list.first(range, reverse) === undefined
+        ? snapshot.iterate(cf, options)
+        : new SkippingIter(snapshot, list, { findings: view.findings, time }, options);
+    return { iter, onClose: () => this.sample({ list, range, reverse, time }, view) };
+  }
+
+  /** Resolves when no survey holds a snapshot. */
+  async stop(): Promise<void> {
+    this.isStopped = true;
+    await this._surveying;
+    this.stopObserving();
+  }
+
+  private sample(course: Course, view: DeadView): void {
+    const nowMs = this.deps.clock.monotonicMs();
+    const tookMs = nowMs - (view.countedMs ?? nowMs);
+    view.countedMs = nowMs;
+    if (this._surveying !== undefined || this.isStopped || nowMs < this.restUntilMs) return;
+    this.unsampledMs += tookMs;
+    if (this.unsampledMs < this.options.sampleMs) return;
+    this.unsampledMs = 0;
+    this._surveying = this.survey(course).finally(() => {
+      this._surveying = undefined;
+    });
+  }
+
+  private async survey(course: Course): Promise<void> {
+    const { clock, engine, scheduler } = this.deps;
+    const { weightMin } = this.options;
+    const liveKeys = this.surveys++ % DEEP_EVERY === 0 ? DEEP_KEYS : HEAD_KEYS;
+    const survey = new GapSurvey({ clock, engine, table: this.table, weightMin }, course, liveKeys);
+    try {
+      while (!survey.isDone && !this.isStopped)
+        await scheduler.step("dead_spans", () => survey.step());
+    } catch (error) {
+      // No snapshot is free, or data is damaged. Scans that meet the same report it.
+      if (!(error instanceof TikvError)) throw error;
+    }
+    if (survey.deadEntries >= LONG_HISTORY_ENTRIES) this.eagerUntil = this.surveys + EAGER_SURVEYS;
+    if (this.surveys < this.eagerUntil) return;
+    const restMs = Math.min((REST_PER_WORK[survey.found] * survey.spentUs) / 1000, REST_MAX_MS);
+    this.restUntilMs = clock.monotonicMs() + restMs;
+  }
+}
+
+/** The dead spans that were found before a snapshot was taken. */
+export interface DeadView {
+  readonly findings: number;
+  readonly spans: DeadSpans;
+  /** Up to when the time of its scans is counted. A scan may close its iterator while it waits for the disk. */
+  countedMs: number | undefined;
+}

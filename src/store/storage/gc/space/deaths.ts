@@ -1,0 +1,32 @@
+/** Notices the writes by which data can die. Even an idle store overwrites its own small records now and then. */
+import { type BatchRecords, CF_PREFIX, type WriteObserver } from "../../../../engine/index.js";
+
+export class DeathWatch implements WriteObserver {
+  private isRunning = false;
+  private hasEnded = false;
+
+  beforeWrite(records: BatchRecords): void {
+    // A busy store does not pay for reading each write.
+    this.isRunning = this.hasEnded;
+    if (this.isRunning) return;
+    const note = (): void => {
+      this.isRunning = true;
+    };
+    records.visit({
+      put: (keyAt) => void (records.bytes[keyAt] !== CF_PREFIX.raft && note()),
+      delete: note,
+      deleteRange: note,
+    });
+  }
+
+  afterWrite(): void {
+    this.hasEnded ||= this.isRunning;
+  }
+
+  /** Returns whether such a write may have ended since the last call. */
+  take(): boolean {
+    const { hasEnded } = this;
+    this.hasEnded = false;
+    return hasEnded;
+  }
+}

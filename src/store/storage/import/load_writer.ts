@@ -1,0 +1,82 @@
+/** The way of all bulk loads into the log: in small entries, marked for the change feed, and patiently. */
+
+import { KIB, ok, type Timers } from "../../../base/index.js";
+import { BatchIndex, mergeRepresentations, WriteBatchBuilder } from "../../../engine/index.js";
+import { LOAD_BEGIN_KEY, LOAD_END_KEY } from "../../../format/codec/index.js";
+import { NO_TIMESTAMP } from "../../../format/region/index.js";
+import type { RequestHeader } from "../../raftstore/index.js";
+import { busyFailure, keyFailure } from "../errors.js";
+import type { StorageOptions } from "../options.js";
+import type { KvEngine } from "../region/kv_engine.js";
+import type { UnloggedWrites } from "../region/unlogged.js";
+import type { Caller, Reply } from "../request.js";
+
+export interface LoadDeps {
+  readonly kv: KvEngine;
+  readonly timers: Timers;
+  readonly unlogged: UnloggedWrites;
+  /** The timestamps of raw writes in API V2. */
+  readonly causalTs: { readonly passedTs: bigint; refresh(): Promise<boolean> };
+}
+
+/** Bytes at which a load writes what it has gathered: a few milliseconds of the event loop. */
+const ENTRY_BYTES = 128 * KIB;
+/** While the store is busy a load waits, so often and so long; then it fails, and is repeated. */
+const BUSY_TRIES = 600;
+const BUSY_WAIT_MS = 100;
+
+function markOf(key: Uint8Array): Uint8Array {
+  const batch = new WriteBatchBuilder();
+  batch.delete("raft", key);
+  return batch.bytes();
+}
+
+const [BEGIN, END] = [markOf(LOAD_BEGIN_KEY), markOf(LOAD_END_KEY)];
+
+/** Returns how many bytes a load may gather for one write. */
+export function loadBatchBytes({ raftEntryMaxSizeBytes }: StorageOptions): number {
+  return Math.min(ENTRY_BYTES, raftEntryMaxSizeBytes / 2);
+}
+
+/**
+ * Replicates a write batch, and resolves when it is applied. Its keys were checked with the version in the
+ * header, so they are in the region if that version still holds.
+ */
+export async function writeLoad(
+  { kv, timers, unlogged }: LoadDeps,
+  header: RequestHeader,
+  records: Uint8Array,
+  caller: Caller,
+): Promise<Reply<void>> {
+  const data = mergeRepresentations([BEGIN, records, END]);
+  const changes = {
+    index: () => BatchIndex.of(data),
+    sizeBytes: data.length,
+    bytes: () => data,
+  };
+  for (let tries = 1; ; tries++) {
+    const reply = await unlogged.guard(async () => {
+      const peer = kv.check(header);
+      return peer.ok ? kv.write(peer.value, header, changes, { frees: false }) : peer;
+    });
+    const isBusy =
+      !reply.ok && reply.error.type === "region" && reply.error.error.kind === "serverIsBusy";
+    if (!isBusy || tries === BUSY_TRIES || caller.cancelled) return reply;
+    await new Promise<void>((resolve) => void timers.after(BUSY_WAIT_MS, resolve));
+  }
+}
+
+/**
+ * Makes later raw writes of API V2 get timestamps above a version that is loaded. The store takes its
+ * timestamps from PD in batches, so its next one can be older than a backup. A put with it would be
+ * acknowledged, and stay hidden below the restored version.
+ */
+export async function passRawTs({ causalTs }: LoadDeps, ts: bigint): Promise<Reply<void>> {
+  if (ts <= causalTs.passedTs) return ok(undefined);
+  if (!(await causalTs.refresh())) return busyFailure(NO_TIMESTAMP);
+  if (ts <= causalTs.passedTs) return ok(undefined);
+  return keyFailure(
+    `a raw pair has the timestamp ${ts}, which is ahead of PD's clock, so it would hide later writes; ` +
+      "move the clock there with POST /pd/api/v1/admin/reset-ts",
+  );
+}

@@ -1,0 +1,27 @@
+/** Options of the change feed: TiKV's [cdc] keys. */
+import { MIB } from "../../../base/index.js";
+
+export interface FeedOptions {
+  /** cdc.min-ts-interval, ms: how often every subscription gets a resolved timestamp. */
+  readonly minTsIntervalMs: number;
+  /** cdc.sink-memory-quota: bytes of the queued events and tracked locks of all streams. */
+  readonly memoryQuotaBytes: number;
+  /** cdc.incremental-scan-concurrency: scans that hold a snapshot at a time. */
+  readonly scanConcurrency: number;
+  /** cdc.incremental-scan-concurrency-limit: scans that run or wait. */
+  readonly scansMax: number;
+  /** cdc.incremental-scan-speed-limit: bytes a second that all scans read. */
+  readonly scanBytesPerSecond: number;
+  /** cdc.incremental-fetch-speed-limit: bytes a second of the rows that all scans send. */
+  readonly fetchBytesPerSecond: number;
+}
+
+/** TiKV's defaults. */
+export const FEED_DEFAULTS: FeedOptions = {
+  minTsIntervalMs: 1000,
+  memoryQuotaBytes: 512 * MIB,
+  scanConcurrency: 6,
+  scansMax: 10_000,
+  scanBytesPerSecond: 128 * MIB,
+  fetchBytesPerSecond: 512 * MIB,
+};

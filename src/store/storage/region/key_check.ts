@@ -1,0 +1,62 @@
+/** Whether keys and ranges lie in a region, as the failures of requests. Keys are region keys. */
+import { compareBytes, equalBytes, toHex } from "../../../base/index.js";
+import { keyFromRaw, suitsBothKinds } from "../../../format/codec/index.js";
+import { keyNotInRegion, type Region } from "../../../format/region/index.js";
+import { checkKeysInRegion, type ReadDelegate } from "../../raftstore/index.js";
+import { type Failure, keyFailure, regionFailure } from "../errors.js";
+
+/** Checks that encoded keys lie in the peer's region. */
+export function keysFailure(keys: readonly Uint8Array[], peer: ReadDelegate): Failure | undefined {
+  const outside = checkKeysInRegion(keys, peer.region);
+  return outside === undefined ? undefined : regionFailure(outside);
+}
+
+/** Checks that a scan can start in the region: its first key is inside or is the region's end. */
+export function scanStartFailure(start: Uint8Array, { region }: ReadDelegate): Failure | undefined {
+  const inside =
+    compareBytes(start, region.startKey) >= 0 &&
+    (region.endKey.length === 0 || compareBytes(start, region.endKey) <= 0);
+  return inside ? undefined : regionFailure(keyNotInRegion(start, region));
+}
+
+/** The same for a transactional scan. One that goes back from a raw boundary starts at its encoding. */
+export function txnScanStartFailure(
+  start: Uint8Array,
+  reverse: boolean,
+  peer: ReadDelegate,
+): Failure | undefined {
+  const { endKey } = peer.region;
+  const isRawEnd =
+    reverse && endKey.length > 0 && suitsBothKinds(endKey) && equalBytes(start, keyFromRaw(endKey));
+  return isRawEnd ? undefined : scanStartFailure(start, peer);
+}
+
+/**
+ * Checks that the ranges of a coprocessor request lie in a region. TiDB looks for the text: it then
+ * splits the ranges anew.
+ */
+export function rangesFailure(
+  ranges: readonly { readonly start: Uint8Array; readonly end: Uint8Array }[],
+  region: Region,
+): Failure | undefined {
+  const outside = ranges.find(({ start, end }) => rangeFailure(start, end, region) !== undefined);
+  if (outside === undefined) return undefined;
+  const text = (from: Uint8Array, to: Uint8Array): string => `[${toHex(from)}, ${toHex(to)})`;
+  return keyFailure(
+    `Request range exceeds bound, request range:${text(outside.start, outside.end)}, ` +
+      `physical bound:${text(region.startKey, region.endKey)}`,
+  );
+}
+
+/** Checks that `[start, end)` lies in a region; an empty end is the end of all keys. */
+export function rangeFailure(
+  start: Uint8Array,
+  end: Uint8Array,
+  region: Region,
+): Failure | undefined {
+  const beyond =
+    region.endKey.length > 0 && (end.length === 0 || Buffer.compare(end, region.endKey) > 0);
+  const outside =
+    checkKeysInRegion([start], region) ?? (beyond ? keyNotInRegion(end, region) : undefined);
+  return outside === undefined ? undefined : regionFailure(outside);
+}

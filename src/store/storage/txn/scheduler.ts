@@ -1,0 +1,583 @@
+/**
+ * Runs transactional commands. All take the same steps, in the order of this file:
+ *
+ *     admission → latches → snapshot → rules → write → answer
+ *
+ * From the snapshot on, the steps are made for a group: prewrites or commits that arrived together,
+ * have one context and found their latches free share one check of the context, one snapshot and one
+ * write (or few, by size). A command alone is a group of one, and so is each command that first has to
+ * wait: for PD's clock, for latches, for the lock of another transaction, for its next batch of keys.
+ *
+ * Not here: admission (admission.ts), the rules (txn/commands) and their kernels (txn/kernel),
+ * how changes become one write
+ * (write_data.ts), reads for a whole group (prefetch.ts), reads without a write
+ * (storage/read/points.ts), waiting for locks (storage/txn/lock_waits.ts).
+ * Hot path. Source: tikv src/storage/txn/scheduler.rs.
+ *
+ * Invariants:
+ * - Latches are held from before the snapshot until the outcome of the write is known, and memory
+ *   locks (guards) just as long: raftstore answers a write only then, whoever leads meanwhile. A
+ *   leader that is cut off answers earlier, but serves nothing until a new term has settled them.
+ * - The snapshot of a group is taken when the latches of all its members are held.
+ * - The answer may come earlier (`ResponsePolicy`); nothing else does.
+ * - Members whose rules need the disk keep their latches and their snapshot, and run again.
+ * - A write carries the term of its snapshot.
+ * - What happens to one command (refusal, conflict, a throw in its rules) does not concern the others;
+ *   commands of one write share its outcome.
+ */
+
+import { assert, ok } from "../../../base/index.js";
+import { Miss } from "../../../engine/index.js";
+import { parseLock } from "../../../format/codec/index.js";
+import type { KeyedLock } from "../../mvcc/index.js";
+import type {
+  CommandState,
+  ProcessContext,
+  RequestOf,
+  ResultOf,
+  TxnCommandKind,
+  WaitOutcome,
+  WriteOutcome,
+} from "../../txn/index.js";
+import { keysFailure } from "../region/key_check.js";
+import type { Reply } from "../request.js";
+import { type Running, TxnAdmission } from "./admission.js";
+import { attemptKernels, type Round } from "./attempt_kernels.js";
+import { attemptRules } from "./attempt_rules.js";
+import { type LeaderSnapshot, openOnLeader } from "./deps.js";
+import { deadlineFailure, fromFailure, type TxnFailure, txnFailure } from "./errors.js";
+import { LatchQueue } from "./latches.js";
+import { Prefetch } from "./prefetch.js";
+import { attemptCounted, TxnSnapshot } from "./snapshot.js";
+import { TxnStatusCache } from "./status_cache.js";
+import {
+  answerOnce,
+  type BlockedRequest,
+  type Decided,
+  failOnce,
+  type Member,
+  type SchedulerDeps,
+  type Task,
+} from "./task.js";
+import type {
+  ExecDetails,
+  GroupedCommand,
+  TxnContext,
+  TxnReply,
+  TxnStatusReport,
+} from "./types.js";
+import { changesOf, type WriteData, writeKindOf, writesOf } from "./write_data.js";
+
+/** Commands that share a snapshot; further commands form the next group. */
+const GROUP_COMMANDS_MAX = 256;
+
+const UNCHANGED: Reply<void> = ok(undefined);
+const noLatches = (): void => {};
+
+export class TxnScheduler {
+  readonly latches = new LatchQueue();
+  private readonly admission: TxnAdmission;
+  private readonly statusCache: TxnStatusCache;
+  private readonly committedTs: ProcessContext["committedTs"];
+  private readonly prefetch: Prefetch;
+
+  constructor(private readonly deps: SchedulerDeps) {
+    this.admission = new TxnAdmission(deps);
+    this.prefetch = new Prefetch(deps.kernels);
+    this.statusCache = new TxnStatusCache(deps.options.txn.statusCacheMax);
+    this.committedTs = (startTs) => this.statusCache.committedTs(startTs);
+  }
+
+  /** Runs a command; `details` is filled until the promise settles. */
+  run<K extends TxnCommandKind>(
+    ctx: TxnContext,
+    request: RequestOf<K>,
+    details: ExecDetails,
+  ): Promise<TxnReply<ResultOf<K>>> {
+    return new Promise((answer, fail) => {
+      this.runGroup<K>(ctx, [{ request, details, answer, fail }]);
+    });
+  }
+
+  /**
+   * Runs commands that arrived together, each as `run` would. Those that need not wait form a
+   * group; each of the others continues by itself.
+   */
+  runGroup<K extends TxnCommandKind>(
+    ctx: TxnContext,
+    commands: readonly GroupedCommand<K>[],
+  ): void {
+    const { maxTs, metrics } = this.deps;
+    const latched: Member<K>[] = [];
+    for (const command of commands) {
+      const task = this.admission.admit<K>(ctx, command);
+      if (task === undefined) continue;
+      const state: CommandState<K> = { request: task.request };
+      const isRaised = task.raisedTs === 0n || maxTs.tryRaise(task.raisedTs);
+      const isReady = isRaised && !mustScan(task, state);
+      const release = isReady ? this.latches.tryTake(task.keys) : undefined;
+      if (release === undefined) this.start(task, state);
+      else latched.push({ task, state, release });
+    }
+    if (latched.length === 0) return;
+    metrics.observeLatchWait(tagOf(latched), 0, latched.length);
+    for (let from = 0; from < latched.length; from += GROUP_COMMANDS_MAX) {
+      this.takeSnapshot(latched.slice(from, from + GROUP_COMMANDS_MAX));
+    }
+  }
+
+  /** Runs a pessimistic lock again that has waited for another one. */
+  resume(blocked: BlockedRequest, lockDeadlineMs: number): void {
+    const task = this.admission.readmit(blocked, lockDeadlineMs);
+    if (task !== undefined) this.start(task, { request: task.request });
+  }
+
+  /**
+   * Begins a command that may have to wait. It is refused if it would raise max_ts too far ahead of
+   * PD's clock.
+   */
+  private start<K extends TxnCommandKind>(task: Task<K>, state: CommandState<K>): void {
+    const raising = task.raisedTs === 0n ? undefined : this.deps.maxTs.raise(task.raisedTs);
+    if (raising === undefined) {
+      this.takeLatches(task, state);
+      return;
+    }
+    const onAsked = (refused: TxnFailure | undefined): void => {
+      if (refused === undefined) this.takeLatches(task, state);
+      else this.end(task, refused);
+    };
+    raising.then(onAsked, (error: unknown) => this.fail({ task, release: noLatches }, error));
+  }
+
+  /**
+   * Waits for the latches of a command's next keys: all its keys, or one batch of a region's keys.
+   */
+  private takeLatches<K extends TxnCommandKind>(task: Task<K>, state: CommandState<K>): void {
+    if (mustScan(task, state)) {
+      this.takeSnapshot([{ task, state, release: noLatches }]);
+      return;
+    }
+    const { clock, metrics } = this.deps;
+    const keys = state.scannedKeys ?? task.keys;
+    const queuedMs = clock.turnMs();
+    const onHeld = (release: () => void): void => {
+      const waitedMs = clock.turnMs() - queuedMs;
+      task.details.latchWaitMs += waitedMs;
+      metrics.observeLatchWait(task.command.tag, waitedMs);
+      this.takeSnapshot([{ task, state, release }]);
+    };
+    const [key] = keys;
+    // A request that was woken to lock comes before all that wait for the latch.
+    if (task.lockDeadlineMs !== undefined && key !== undefined && keys.length === 1) {
+      this.latches.takeNext(key, onHeld);
+    } else {
+      this.latches.take(keys, onHeld);
+    }
+  }
+
+  /**
+   * Takes a snapshot on the leader for a group whose latches are held, or for a command that must find
+   * its keys. Ends the members whose deadline has passed.
+   */
+  private takeSnapshot<K extends TxnCommandKind>(group: readonly Member<K>[]): void {
+    const { clock, kv, txnMetrics } = this.deps;
+    const askedMs = clock.turnMs();
+    const asking = this.refuseSome(group, ({ deadlineMs }) =>
+      askedMs < deadlineMs ? undefined : deadlineFailure(),
+    );
+    const [first] = asking;
+    if (first === undefined) return;
+    txnMetrics.onStage(tagOf(asking), "snapshot", asking.length);
+    const opened = openOnLeader(kv, first.task.ctx);
+    if (!(opened instanceof Promise)) {
+      this.process(asking, askedMs, opened);
+      return;
+    }
+    opened.then(
+      (reply) => this.process(asking, askedMs, reply),
+      (error: unknown) => {
+        for (const member of asking) this.fail(member, error);
+      },
+    );
+  }
+
+  /**
+   * Runs the rules of each member on the snapshot, which it closes, then writes what they change.
+   */
+  private process<K extends TxnCommandKind>(
+    asking: readonly Member<K>[],
+    askedMs: number,
+    opened: Reply<LeaderSnapshot>,
+  ): void {
+    const members = this.accept(asking, askedMs, opened);
+    const [first] = members;
+    if (!opened.ok || first === undefined) return;
+    if (mustScan(first.task, first.state)) {
+      this.scan(opened.value, first);
+      return;
+    }
+    this.deps.txnMetrics.onStage(tagOf(members), "process", members.length);
+    this.runRules(opened.value, members);
+  }
+
+  private runRules<K extends TxnCommandKind>(
+    leader: LeaderSnapshot,
+    members: readonly Member<K>[],
+  ): void {
+    const { committedTs } = this;
+    const { concurrencyManager, kernels, kv, maxTs } = this.deps;
+    const ends: (() => void)[] = [];
+    const round: Round<K> = {
+      changing: [],
+      cold: [],
+      miss: undefined,
+      onThrown: (member, error) => void ends.push(() => this.fail(member, error)),
+    };
+    const { changing, cold } = round;
+    const miss = this.readOver(leader, members, cold, (snapshot) => {
+      const maxTsSynced = maxTs.isSynced(leader);
+      const contextOf = ({ task }: Member<K>): ProcessContext => {
+        const { statistics } = task.details;
+        return { concurrencyManager, snapshot, statistics, maxTsSynced, committedTs };
+      };
+      const rest = attemptKernels(kernels, members, contextOf, round);
+      const unread = this.prefetch.read(snapshot, rest);
+      // On a slow disk the rules still run, so that the members whose records are in memory do not wait.
+      if (unread !== undefined && (rest.length === 1 || !kv.waits.isSlow)) {
+        cold.push(...rest);
+        return unread;
+      }
+      for (const member of rest) {
+        // What the rules miss along with the prefetch does not show that they need more than it asks for.
+        if (unread !== undefined) member.task.misses = 0;
+        const decided = this.decide(leader, member, contextOf(member));
+        if (typeof decided === "function") ends.push(decided);
+        else if (decided instanceof Miss) {
+          round.miss = decided;
+          cold.push(member);
+        } else changing.push(decided);
+      }
+      return round.miss;
+    });
+    if (miss !== undefined) this.setAside(leader, cold, miss, () => this.runRules(leader, cold));
+    for (const data of writesOf(this.deps, leader, changing)) this.write(leader, data);
+    // Last: an end can wake a waiter, which runs immediately.
+    for (const end of ends) end();
+  }
+
+  /**
+   * Waits for the disk, then calls `again` for the same snapshot. The latches keep other commands from
+   * the members' keys. They do not stop another leader, a split or a handover of the locks in memory:
+   * after those the members begin again with a new snapshot.
+   */
+  private setAside<K extends TxnCommandKind>(
+    leader: LeaderSnapshot,
+    members: readonly Member<K>[],
+    miss: Miss,
+    again: () => void,
+  ): void {
+    const { kv, memoryLocks } = this.deps;
+    const { handovers } = memoryLocks;
+    const deadlineMs = Math.max(...members.map(({ task }) => task.deadlineMs));
+    leader.snapshot.cold?.keepFetched();
+    void kv.waits.wait(miss, deadlineMs).then((failure) => {
+      const now = kv.check((members[0] as Member<K>).task.ctx);
+      const isLeading = now.ok && now.value === leader.peer && now.value.term === leader.term;
+      if (failure === undefined && isLeading && memoryLocks.handovers === handovers) return again();
+      leader.snapshot.close();
+      this.takeSnapshot(this.refuseSome(members, () => failure));
+    });
+  }
+
+  /**
+   * Ends the members that the region refuses, or whose keys it does not hold. Returns the others; if
+   * there are none, the snapshot is closed.
+   */
+  private accept<K extends TxnCommandKind>(
+    asking: readonly Member<K>[],
+    askedMs: number,
+    opened: Reply<LeaderSnapshot>,
+  ): readonly Member<K>[] {
+    const { clock, txnMetrics } = this.deps;
+    const tag = tagOf(asking);
+    const waitedMs = clock.monotonicMs() - askedMs;
+    const members = this.refuseSome(asking, ({ details, keys }) => {
+      details.waitMs += waitedMs;
+      const refused = opened.ok ? keysFailure(keys, opened.value.peer) : opened;
+      if (refused === undefined) return undefined;
+      txnMetrics.onEngine("snapshot", waitedMs, refused);
+      txnMetrics.onStage(tag, "snapshot_err");
+      return fromFailure(refused);
+    });
+    if (!opened.ok) return members;
+    if (members.length === 0) {
+      opened.value.snapshot.close();
+      return members;
+    }
+    txnMetrics.onEngine("snapshot", waitedMs, opened, members.length);
+    txnMetrics.onStage(tag, "snapshot_ok", members.length);
+    return members;
+  }
+
+  /** Finds the next batch of keys that a command on a whole region concerns, then goes on with it. */
+  private scan<K extends TxnCommandKind>(leader: LeaderSnapshot, member: Member<K>): void {
+    const { state, task } = member;
+    const { concurrencyManager } = this.deps;
+    const { statistics } = task.details;
+    let found: ReturnType<NonNullable<typeof task.command.scan>> | Miss | undefined;
+    try {
+      found = this.readOver(leader, [member], [member], (snapshot) =>
+        attemptCounted(snapshot, statistics, () =>
+          task.command.scan?.(state, { snapshot, statistics, concurrencyManager }),
+        ),
+      );
+    } catch (error) {
+      this.fail(member, error);
+      return;
+    }
+    if (found instanceof Miss)
+      this.setAside(leader, [member], found, () => this.scan(leader, member));
+    else if (found?.ok === false) this.end(task, txnFailure(found.error, task.ctx.regionId));
+    else if (found?.value !== undefined) this.takeLatches(task, found.value);
+    else this.end(task, ok(undefined as ResultOf<K>));
+  }
+
+  /**
+   * Calls `read` with the snapshot, closes it unless `read` misses, and adds the time to the details.
+   * After a miss, the `cold` members count in the metrics when they run again.
+   */
+  private readOver<K extends TxnCommandKind, R>(
+    leader: LeaderSnapshot,
+    members: readonly Member<K>[],
+    cold: readonly Member<K>[],
+    read: (snapshot: TxnSnapshot) => R,
+  ): R {
+    const { clock, memoryLocks, txnMetrics } = this.deps;
+    const startedMs = clock.turnMs();
+    let result: R | undefined;
+    try {
+      result = read(new TxnSnapshot(leader.snapshot, true, memoryLocks.viewOf(leader)));
+      return result;
+    } finally {
+      if (!(result instanceof Miss)) leader.snapshot.close();
+      const tookMs = (clock.monotonicMs() - startedMs) / members.length;
+      for (const { task } of members) task.details.processMs += tookMs;
+      const ended = members.length - (result instanceof Miss ? cold.length : 0);
+      if (ended > 0) txnMetrics.observeProcess(tagOf(members), tookMs, ended);
+    }
+  }
+
+  /**
+   * Runs the rules of a command. Returns what it writes, or the function that ends it if it writes
+   * nothing.
+   */
+  private decide<K extends TxnCommandKind>(
+    leader: LeaderSnapshot,
+    member: Member<K>,
+    context: ProcessContext,
+  ): Decided<K> | Miss | (() => void) {
+    const { release, state, task } = member;
+    const { concurrencyManager, memoryLocks, txnMetrics } = this.deps;
+    try {
+      const heldBefore = concurrencyManager.size;
+      const result = attemptRules(member, context);
+      if (result instanceof Miss) return result;
+      const guards = result.ok && result.value.type === "write" ? result.value.guards.length : 0;
+      assert(concurrencyManager.size === heldBefore + guards, "only a write holds memory locks");
+      if (!result.ok) {
+        const { error } = result;
+        txnMetrics.onRefused(task.command.tag, error);
+        return () => this.refuse(member, txnFailure(error, task.ctx.regionId));
+      }
+      const { value } = result;
+      if (value.type === "wait") return () => this.wait(member, value);
+      // By its type, only commands of kind K go on with a state of K.
+      const outcome = value as Decided<K>["outcome"];
+      const isInMemory = memoryLocks.tryKeep(leader, task.command.kind, outcome.modifies);
+      const modifies = isInMemory ? [] : outcome.modifies;
+      const decided: Decided<K> = { task, state, release, outcome, modifies };
+      return modifies.length > 0 ? decided : () => this.conclude(decided, UNCHANGED);
+    } catch (error) {
+      return () => this.fail(member, error);
+    }
+  }
+
+  /** Proposes changes; the commands go on when their outcome is known. */
+  private write<K extends TxnCommandKind>(leader: LeaderSnapshot, data: WriteData<K>): void {
+    const { clock, kv, options, txnMetrics } = this.deps;
+    const { replaced, members } = data;
+    const [first] = members;
+    assert(first !== undefined, "a write has a command");
+    const tag = tagOf(members);
+    const startedMs = clock.turnMs();
+    txnMetrics.onStage(tag, "write", members.length);
+    const onWritten = (written: Reply<void>): void => {
+      const tookMs = clock.turnMs() - startedMs;
+      txnMetrics.onEngine("write", tookMs, written, members.length);
+      txnMetrics.onStage(tag, "write_finish", members.length);
+      for (const locks of replaced) locks.onDone(written.ok);
+      for (const member of members) {
+        member.task.details.writeMs += tookMs;
+        if (written.ok)
+          txnMetrics.onWritten(tag, member.outcome.records?.count ?? member.modifies.length);
+        this.conclude(member, written);
+      }
+    };
+    const onThrown = (error: unknown): void => {
+      for (const member of members) {
+        releaseGuards(member);
+        this.fail(member, error);
+      }
+    };
+    const { regionId, confVer, version, peerId, storeId, inFlashback } = first.task.ctx;
+    assert(
+      leader.term > 0n && leader.peer.regionId === regionId,
+      "a write has the term of its region",
+    );
+    // With the term, the write is refused once another peer has led since the snapshot.
+    const plain = { regionId, confVer, version, peerId, storeId, term: leader.term };
+    const header = inFlashback === undefined ? plain : { ...plain, inFlashback };
+    const kind = writeKindOf(options.txn, data);
+    kv.write(leader.peer, header, changesOf(data), kind).then(onWritten, onThrown);
+  }
+
+  /**
+   * Ends a command, or a batch of it, when the outcome of its write is known: releases what it
+   * held, in this order.
+   */
+  private conclude<K extends TxnCommandKind>(member: Decided<K>, written: Reply<void>): void {
+    const { outcome, release, task } = member;
+    const { lockWaits, nextTurn, txnMetrics } = this.deps;
+    releaseGuards(member);
+    if (!written.ok) {
+      this.refuse(member, fromFailure(written));
+      return;
+    }
+    for (const status of outcome.knownStatus) this.statusCache.note(status);
+    if (outcome.type === "write") this.end(task, ok(outcome.response));
+    // Before the latches go: a request that is woken to lock gets them first.
+    if (lockWaits.hasWaiters) lockWaits.onReleased(outcome.records?.released() ?? outcome.released);
+    release();
+    if (outcome.type === "continue") {
+      txnMetrics.onStage(task.command.tag, "next_cmd");
+      // Other commands get a turn between the batches of a long one.
+      nextTurn(() => this.takeLatches(task, outcome.next));
+    }
+    if (lockWaits.hasWaiters) lockWaits.onAcquired(outcome.records?.acquired() ?? locksOf(outcome));
+  }
+
+  /** Lets a command wait for a pessimistic lock that another transaction holds. */
+  private wait<K extends TxnCommandKind>({ release, task }: Member<K>, wait: WaitOutcome): void {
+    const { command, ctx, details, fail, lockDeadlineMs, request } = task;
+    assert(request.kind === "acquirePessimisticLock", "only pessimistic locks are waited for");
+    this.deps.txnMetrics.onStage(command.tag, "lock_wait");
+    this.admission.finish(task);
+    const answer = task.answer as BlockedRequest["answer"];
+    // Before the latches are released: a command that takes them next may release the lock, and
+    // must then find this request waiting.
+    this.deps.lockWaits.wait({ ctx, request, wait, lockDeadlineMs, details, answer, fail });
+    release();
+  }
+
+  /** Ends the members for which `failureOf` returns a reason. Returns the others. */
+  private refuseSome<K extends TxnCommandKind>(
+    members: readonly Member<K>[],
+    failureOf: (task: Task<K>) => TxnFailure | undefined,
+  ): readonly Member<K>[] {
+    return members.filter((member) => {
+      const failure = failureOf(member.task);
+      if (failure !== undefined) this.refuse(member, failure);
+      return failure === undefined;
+    });
+  }
+
+  private refuse<K extends TxnCommandKind>(
+    { release, task }: Pick<Member<K>, "release" | "task">,
+    failure: TxnFailure,
+  ): void {
+    this.end(task, failure);
+    release();
+  }
+
+  /** Fails a command after a bug or damaged data, and releases its latches. */
+  private fail<K extends TxnCommandKind>(
+    { release, task }: Pick<Member<K>, "release" | "task">,
+    error: unknown,
+  ): void {
+    this.admission.finish(task);
+    failOnce(task, error);
+    release();
+  }
+
+  /** Answers a command that holds nothing more except its latches. */
+  private end<K extends TxnCommandKind>(task: Task<K>, reply: TxnReply<ResultOf<K>>): void {
+    const { metrics, txnMetrics } = this.deps;
+    if (!reply.ok) {
+      txnMetrics.onStage(task.command.tag, "error");
+      metrics.onRefused(task.command.tag, reply.error);
+    }
+    this.admission.finish(task);
+    answerOnce(task, reply);
+  }
+
+  /**
+   * Remembers transactions that clients report as committed; a commit_ts must be above the
+   * start_ts.
+   */
+  noteTxnStatus(news: readonly TxnStatusReport[]): void {
+    for (const txn of news) if (txn.commitTs > txn.startTs) this.statusCache.note(txn);
+  }
+
+  /** Commands that hold or wait for something; those that wait for a lock do not count. */
+  get running(): number {
+    return this.admission.running;
+  }
+
+  /** The oldest of those commands, at most `max`. */
+  oldest(max: number): Running[] {
+    return this.admission.oldest(max);
+  }
+
+  /** The approximate bytes of those commands, and the limit. */
+  get memoryUse(): { readonly usedBytes: number; readonly maxBytes: number } {
+    const maxBytes = this.deps.options.txn.memoryQuotaBytes;
+    return { usedBytes: this.admission.memoryBytes, maxBytes };
+  }
+
+  /** The number of committed transactions that are remembered, and the limit. */
+  get rememberedTxns(): { readonly used: number; readonly max: number } {
+    const { size } = this.statusCache;
+    return { used: size, max: this.deps.options.txn.statusCacheMax };
+  }
+}
+
+/** Whether a command concerns a whole region, and must find its next keys before it can latch them. */
+function mustScan<K extends TxnCommandKind>(
+  { command, keys }: Task<K>,
+  { scannedKeys }: CommandState<K>,
+): boolean {
+  return scannedKeys === undefined && keys.length === 0 && command.scan !== undefined;
+}
+
+/** Returns the name, for metrics, of a group's commands: they are of one kind. */
+function tagOf<K extends TxnCommandKind>(members: readonly Member<K>[]): string {
+  const [first] = members;
+  assert(first !== undefined, "a group has a member");
+  return first.task.command.tag;
+}
+
+function releaseGuards<K extends TxnCommandKind>({ outcome }: Decided<K>): void {
+  // Many keys ascend, and the table gives up its last key at the least cost.
+  if (outcome.type === "write") for (const guard of outcome.guards.toReversed()) guard.release();
+}
+
+/** Returns the locks that a write left, new or changed. */
+function locksOf({
+  modifies,
+  pessimisticLocks,
+}: Pick<WriteOutcome<unknown>, "modifies" | "pessimisticLocks">): readonly KeyedLock[] {
+  if (pessimisticLocks !== undefined) return pessimisticLocks;
+  return modifies.flatMap(({ cf, key, value }) =>
+    cf === "lock" && value !== undefined ? [{ key, lock: parseLock(value) }] : [],
+  );
+}

@@ -1,0 +1,303 @@
+/**
+ * The interface of transactional storage for the gRPC layer. Keys are encoded user keys; see
+ * txn/requests.ts. Every method checks API version and context in TiKV's order before it touches
+ * data. Reads raise max_ts, then check memory locks, then take their snapshot.
+ */
+
+import type { Capability, KeyRange, Result } from "../../../base/index.js";
+import type { OpenPairs, ReadLocalRows, SavedRun } from "../../copr/index.js";
+import type { JobScheduler } from "../../jobs/index.js";
+import type {
+  IsolationLevel,
+  PointList,
+  PointSink,
+  RowsEncoder,
+  Statistics,
+} from "../../mvcc/index.js";
+import type {
+  DeadlockFound,
+  DeadlockRequest,
+  FlashbackRange,
+  LockInfo,
+  MvccInfo,
+  RequestOf,
+  ResultOf,
+  TxnCommandKind,
+  TxnError,
+  WaitForEntry,
+} from "../../txn/index.js";
+import type { Query } from "../query_request.js";
+import type { Reply, RequestContext, TxnStorageError } from "../request.js";
+import type { Readers } from "./readers.js";
+
+export type { IsolationLevel };
+
+/** kvrpcpb.Context, the part that transactions add. */
+export interface TxnContext extends RequestContext {
+  readonly isolation: IsolationLevel;
+  /** Transactions whose locks a read passes: rolled back, or committed after the read. */
+  readonly resolvedLocks: readonly bigint[];
+  /** Transactions whose locks count as committed: a read returns the value of the lock. */
+  readonly committedLocks: readonly bigint[];
+  readonly fillCache: boolean;
+  /** Milliseconds after which the request fails with "deadline is exceeded"; 0 = the default. */
+  readonly maxExecutionMs: number;
+  /** Whether the client holds GC back by itself, so that the store need not (txn/readers.ts). */
+  readonly setsBarriers?: boolean;
+}
+
+export type TxnReply<T> = Result<T, TxnStorageError>;
+
+/** What a command cost. storage fills it in, server answers it as ExecDetailsV2. Times in ms. */
+export interface ExecDetails {
+  readonly statistics: Statistics;
+  /** Waiting for latches, the pool, the log. */
+  waitMs: number;
+  /** Reading and deciding. */
+  processMs: number;
+  latchWaitMs: number;
+  /** From the proposal until it is applied. */
+  writeMs: number;
+  /** Waiting for a lock in the lock manager. */
+  lockWaitMs: number;
+}
+
+/** `value` undefined = not found. `commitTs` of the version that was read; 0n for a lock's value. */
+export interface GetResult {
+  readonly value: Uint8Array | undefined;
+  readonly commitTs: bigint;
+  /** Of a value that expires. */
+  readonly expiresTs?: bigint;
+}
+
+/** One key of a batch get or scan. Missing keys are left out. */
+export type TxnPair =
+  | {
+      readonly key: Uint8Array;
+      readonly value: Uint8Array;
+      readonly commitTs: bigint;
+      readonly expiresTs?: bigint;
+    }
+  | { readonly key: Uint8Array; readonly error: TxnError };
+
+/** `[startKey, endKey)` in encoded keys; with `reverse`, startKey is the exclusive upper bound. */
+export interface TxnScanRequest {
+  readonly startKey: Uint8Array;
+  readonly endKey: Uint8Array;
+  readonly version: bigint;
+  /** u32; pairs with errors count. */
+  readonly limit: number;
+  readonly keyOnly: boolean;
+  readonly reverse: boolean;
+  /** Takes every nth key only, 0 or 1 = all. */
+  readonly sampleStep: number;
+}
+
+export interface ScanLockRequest {
+  readonly startKey: Uint8Array;
+  readonly endKey: Uint8Array;
+  readonly maxVersion: bigint;
+  /** 0 = all. */
+  readonly limit: number;
+}
+
+/** Ranges of user keys inside one region, ascending. Neither end of a range is open. */
+export interface RangesRequest {
+  readonly ranges: readonly KeyRange[];
+  readonly version: bigint;
+}
+
+/** How far a job has read. */
+export interface RangesRead {
+  /** Pairs that were read of each range. */
+  readonly counts: readonly number[];
+  /** From where to where; undefined = nothing was read. */
+  readonly scanned: KeyRange | undefined;
+  /**
+   * Whether a later reader sees the same, as long as the Region's data has the same version. False if
+   * it is not known.
+   */
+  readonly isNewest: boolean;
+}
+
+/** A job between two steps, as plain data for a thread. */
+export interface SavedJob {
+  readonly query: Query;
+  readonly dataVersion?: number | undefined;
+  /** Absent: the job has not begun. */
+  readonly run?: SavedRun;
+}
+
+/** Work on what ranges hold, in slices. */
+export interface RangeJob<T> {
+  /** Bytes that the job holds for its result. */
+  readonly bytes: number;
+  /** Does a slice of work, of a millisecond or two. Returns whether the job is finished. */
+  step(): boolean;
+  result(read: RangesRead): T;
+  /** Whether it is known to be long before it begins. */
+  readonly isLong?: boolean;
+  /** Whether a thread can take it over now, by `save` here and `restore` there. */
+  readonly canSave?: boolean;
+  save?(): SavedJob;
+  restore?(saved: SavedJob): void;
+}
+
+/**
+ * Opens a job; it calls `open` at most once, for the source that it reads from. `dataVersion` tells
+ * what data that is: it grows with every change of the Region, for ever. `readLocal` is absent
+ * where other Regions cannot be read.
+ */
+export type OpenRangeJob<T> = (
+  open: OpenPairs,
+  dataVersion: () => number,
+  readLocal?: ReadLocalRows,
+) => RangeJob<T>;
+
+/**
+ * The status of a large transaction that its client sends to all stores; commitTs 0n = not known.
+ */
+export interface TxnStatusReport {
+  readonly startTs: bigint;
+  readonly commitTs: bigint;
+}
+
+/** One transaction that waits for a lock here, and since when. */
+export interface LockWait extends WaitForEntry {
+  readonly waitMs: number;
+}
+
+/** Kinds of commands that may run in a group. */
+export type GroupedKind = "prewrite" | "commit";
+
+/** A command, alone or in a group, and its callbacks: one of the two is called, once. */
+export interface GroupedCommand<K extends TxnCommandKind> {
+  readonly request: RequestOf<K>;
+  readonly details: ExecDetails;
+  readonly answer: (reply: TxnReply<ResultOf<K>>) => void;
+  readonly fail: (error: unknown) => void;
+}
+
+/** Runs commands that arrived together. */
+export interface GroupScheduler {
+  /**
+   * Runs commands of one context, each as `TxnStorage.run` would: those whose latches are free share a
+   * snapshot and their writes. Answers may come before it returns.
+   */
+  runGroup<K extends GroupedKind>(ctx: TxnContext, commands: readonly GroupedCommand<K>[]): void;
+}
+
+export interface TxnStorage {
+  /** For the slices of long requests. */
+  readonly jobs: JobScheduler;
+  get(
+    ctx: TxnContext,
+    key: Uint8Array,
+    version: bigint,
+    details: ExecDetails,
+  ): TxnReply<GetResult> | Promise<TxnReply<GetResult>>;
+  /**
+   * Answers gets of one context, each at its own version, if all of them can be answered at once:
+   * `sink` gets the results, `details` the sum of their costs. False: they cannot. Then ignore what
+   * `sink` got, and call `get` for each. Enters the arena.
+   */
+  getMany(
+    ctx: TxnContext,
+    list: PointList,
+    details: ExecDetails,
+    sink: GroupSink,
+  ): boolean | Promise<boolean>;
+  /** Missing keys are left out, as in TiKV; a pair may hold the error of its key. */
+  batchGet(
+    ctx: TxnContext,
+    keys: readonly Uint8Array[],
+    version: bigint,
+    details: ExecDetails,
+  ): TxnReply<readonly TxnPair[]> | Promise<TxnReply<readonly TxnPair[]>>;
+  /**
+   * Returns what the pipelined transaction `startTs` has written: an empty value for a key that it
+   * deleted, nothing for one that it has not written.
+   */
+  bufferBatchGet(
+    ctx: TxnContext,
+    keys: readonly Uint8Array[],
+    startTs: bigint,
+    details: ExecDetails,
+  ): Promise<TxnReply<readonly TxnPair[]>>;
+  /** The pairs follow those that `encoder` has taken. */
+  scan(
+    ctx: TxnContext,
+    request: TxnScanRequest,
+    details: ExecDetails,
+    encoder?: RowsEncoder,
+  ): Promise<TxnReply<readonly TxnPair[]>>;
+  /** Runs a job over ranges, within the budget of long reads. Errors of `open` reject the promise. */
+  readRanges<T>(
+    ctx: TxnContext,
+    request: RangesRequest,
+    details: ExecDetails,
+    open: OpenRangeJob<T>,
+  ): Promise<TxnReply<T>>;
+  /** Locks in memory and stored with startTs <= maxVersion, in key order. */
+  scanLock(
+    ctx: TxnContext,
+    request: ScanLockRequest,
+    details: ExecDetails,
+  ): Promise<TxnReply<readonly LockInfo[]>>;
+  /** Runs a command under its latches. */
+  run<K extends TxnCommandKind>(
+    ctx: TxnContext,
+    request: RequestOf<K>,
+    details: ExecDetails,
+  ): Promise<TxnReply<ResultOf<K>>>;
+  /** Returns what `run` must first acquire for a request. Only without that may it go to `scheduler`. */
+  awaitsCapability(request: RequestOf<GroupedKind>): Capability | undefined;
+  readonly scheduler: GroupScheduler;
+  readonly maxTs: { readonly pdClockMs: number };
+  readonly readers: Pick<Readers, "oldest" | "watchedMs">;
+  /**
+   * Makes the region refuse everything but the flashback of the range, and ends all transactions in
+   * it.
+   */
+  prepareFlashback(
+    ctx: TxnContext,
+    range: FlashbackRange,
+    details: ExecDetails,
+  ): Promise<TxnReply<undefined>>;
+  /** Brings back what the range held at its version, after `prepareFlashback`. */
+  flashback(
+    ctx: TxnContext,
+    range: FlashbackRange,
+    details: ExecDetails,
+  ): Promise<TxnReply<undefined>>;
+  /** Remembers those of the transactions that are committed. */
+  noteTxnStatus(news: readonly TxnStatusReport[]): void;
+  mvccByKey(ctx: TxnContext, key: Uint8Array): Promise<TxnReply<MvccInfo>>;
+  /** undefined: the transaction left nothing here. */
+  mvccByStartTs(
+    ctx: TxnContext,
+    startTs: bigint,
+  ): Promise<TxnReply<{ readonly key: Uint8Array; readonly info: MvccInfo } | undefined>>;
+  /**
+   * Deletes all versions in `[startKey, endKey)`, neither end open; `notifyOnly` replicates an empty
+   * command.
+   */
+  deleteRange(
+    ctx: TxnContext,
+    startKey: Uint8Array,
+    endKey: Uint8Array,
+    notifyOnly: boolean,
+  ): Promise<Reply<void>>;
+  /** Timestamp up to which the replicas of `[startKey, endKey)` here answer stale reads. */
+  safeTs(startKey: Uint8Array, endKey: Uint8Array): bigint;
+  /** Returns the lock waits on this store, for diagnosis. */
+  lockWaits(): readonly LockWait[];
+  /** Serves a request of another store's deadlock detector, if this store leads detection. */
+  detect(request: DeadlockRequest): Result<DeadlockFound | undefined, "notLeader">;
+}
+
+/** Takes the results of gets that are read together. */
+export interface GroupSink extends PointSink {
+  /** Forgets all results: memory lacks some. Returns whether the gets may wait for the disk together. */
+  onMiss(): boolean;
+}

@@ -1,0 +1,437 @@
+/**
+ * The transactional storage of a store: composes reads, the scheduler, max_ts, lock waits. What the
+ * gRPC layer sees is types.ts.
+ */
+
+import type { Capability } from "../../base/index.js";
+import {
+  type Clock,
+  compareBytes,
+  type KeyRange,
+  type Logger,
+  type MetricsRegistry,
+  ok,
+  type Result,
+  type Timers,
+  toHex,
+} from "../../base/index.js";
+import type { Kernels } from "../../base/kernel/index.js";
+import { dataEndKey, dataKey } from "../../format/codec/index.js";
+import type { JobScheduler } from "../jobs/index.js";
+import {
+  openKernelScan,
+  openVersionScan,
+  type PointList,
+  type RowsEncoder,
+} from "../mvcc/index.js";
+import { DATA_CFS, type PdPort, type ReadDelegate, type RegionRouter } from "../raftstore/index.js";
+import type { TxnRequest } from "../txn/index.js";
+import {
+  ConcurrencyManager,
+  commandOf,
+  type DeadlockFound,
+  type DeadlockRequest,
+  type FlashbackRange,
+  type LockInfo,
+  LockManager,
+  type MvccInfo,
+  type RequestOf,
+  type ResultOf,
+  type TxnCommand,
+  type TxnCommandKind,
+} from "../txn/index.js";
+import { keyFailure } from "./errors.js";
+import type { WriteQuota } from "./flow/write_quota.js";
+import { DeadlockDriver, type OpenDeadlockTransport } from "./lock/deadlock.js";
+import { LockManagerMetrics } from "./lock/metrics.js";
+import type { OnCommand, StorageMetrics } from "./metrics.js";
+import type { StorageOptions } from "./options.js";
+import { TxnPoints } from "./read/many_points.js";
+import { TxnReads } from "./read/points.js";
+import { ReadPreparer, readPointOf, type SafeTsSource, unwrap } from "./read/prepare.js";
+import { TxnScans } from "./read/scan.js";
+import type { ReadPool } from "./read_pool.js";
+import { rangeFailure } from "./region/key_check.js";
+import type { KvEngine, RegionSnapshot } from "./region/kv_engine.js";
+import { judgeChecks } from "./region/read_check.js";
+import type { UnloggedWrites } from "./region/unlogged.js";
+import type { Reply } from "./request.js";
+import type { SlowCommands } from "./slow_commands.js";
+import { acquireCapability, capabilityFor } from "./txn/capabilities.js";
+import { checkTxnRange, textOfInvalid } from "./txn/check.js";
+import type { TxnDeps } from "./txn/deps.js";
+import { failed } from "./txn/errors.js";
+import { Flashbacks } from "./txn/flashback.js";
+import { MemoryLockKeeper } from "./txn/lock_keeper.js";
+import { LockWaitDriver } from "./txn/lock_waits.js";
+import { MaxTs } from "./txn/max_ts.js";
+import { type TxnGauges, TxnMetrics } from "./txn/metrics.js";
+import { Readers } from "./txn/readers.js";
+import { TxnScheduler } from "./txn/scheduler.js";
+import { COMMANDS_SHOWN, type TxnStatusSources } from "./txn/status.js";
+import type {
+  ExecDetails,
+  GetResult,
+  GroupSink,
+  LockWait,
+  OpenRangeJob,
+  RangesRequest,
+  ScanLockRequest,
+  TxnContext,
+  TxnPair,
+  TxnReply,
+  TxnScanRequest,
+  TxnStatusReport,
+  TxnStorage,
+} from "./txn/types.js";
+
+export interface TxnStorageDeps {
+  readonly kv: KvEngine;
+  readonly kernels: Kernels;
+  readonly router: RegionRouter;
+  readonly unlogged: UnloggedWrites;
+  readonly pool: ReadPool;
+  readonly jobs: JobScheduler;
+  readonly quota: WriteQuota;
+  readonly pd: Pick<PdPort, "getTimestamps">;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  /** Calls back in a later turn of the event loop. */
+  readonly nextTurn: (next: () => void) => void;
+  readonly logger: Logger;
+  readonly metrics: StorageMetrics;
+  readonly onCommand: OnCommand;
+  readonly registry: MetricsRegistry;
+  readonly slow: SlowCommands;
+  readonly safeTs: SafeTsSource;
+  /** Timestamp up to which the replicas of a range answer stale reads. */
+  readonly safeTsOfRange: (startKey: Uint8Array, endKey: Uint8Array) => bigint;
+  readonly deadlockTransport?: OpenDeadlockTransport | undefined;
+  /** For tests; the default is the table of all commands. */
+  readonly commandOf?: <K extends TxnCommandKind>(kind: K) => TxnCommand<K>;
+}
+
+/** Lock waits at a time; further requests are answered as if they had timed out. */
+const WAITERS_MAX = 65_536;
+/** Bytes of a key that an error text shows. */
+const SHOWN_KEY_BYTES = 64;
+
+export class RaftTxnStorage implements TxnStorage {
+  readonly concurrencyManager = new ConcurrencyManager(0n);
+  readonly maxTs: MaxTs;
+  readonly jobs: JobScheduler;
+  readonly readers: Readers;
+  readonly scheduler: TxnScheduler;
+  private readonly preparer: ReadPreparer;
+  private readonly reads: TxnReads;
+  private readonly points: TxnPoints;
+  private readonly scans: TxnScans;
+  private readonly waits: LockWaitDriver;
+  private readonly manager: LockManager;
+  private readonly deadlocks: DeadlockDriver;
+  private readonly memoryLocks: MemoryLockKeeper;
+  private readonly flashbacks: Flashbacks;
+
+  constructor(
+    private readonly options: StorageOptions,
+    private readonly deps: TxnStorageDeps,
+  ) {
+    const { concurrencyManager } = this;
+    this.jobs = deps.jobs;
+    const txnMetrics = new TxnMetrics(deps.registry);
+    // Slices of the pool run in turns of their own, so a scan may enter the arena.
+    const openScan = options.enableRequestBatch
+      ? openKernelScan(deps.kernels, openVersionScan)
+      : openVersionScan;
+    const shared: TxnDeps = { ...deps, options, txnMetrics, concurrencyManager, openScan };
+    this.maxTs = new MaxTs(options.txn, { ...deps, concurrencyManager });
+    this.readers = new Readers(deps.clock, () => deps.router.gcSafePoint.value);
+    const readDeps = { ...shared, maxTs: this.maxTs, readers: this.readers, safeTs: deps.safeTs };
+    const preparer = new ReadPreparer(readDeps);
+    this.preparer = preparer;
+    deps.router.judgeReads?.((checks) => {
+      const startedMs = deps.clock.monotonicMs();
+      const verdict = judgeChecks(concurrencyManager, checks);
+      txnMetrics.onReplicaCheck(deps.clock.monotonicMs() - startedMs, verdict.length > 0);
+      return verdict;
+    });
+    this.memoryLocks = new MemoryLockKeeper(options.txn, deps);
+    this.scans = new TxnScans(readDeps, preparer, deps.pool, this.memoryLocks);
+    this.points = new TxnPoints(readDeps, deps.kernels);
+    const points = options.enableRequestBatch ? this.points : undefined;
+    this.reads = new TxnReads(readDeps, preparer, this.scans, points);
+    const { wakeUpDelayMs, waitForLockTimeoutMs } = options.txn;
+    const lockMetrics = new LockManagerMetrics(deps.registry);
+    this.deadlocks = new DeadlockDriver({
+      ...deps,
+      metrics: lockMetrics,
+      transport: deps.deadlockTransport,
+      ttlMs: waitForLockTimeoutMs,
+      onFound: (found) => this.waits.onDeadlock(found),
+    });
+    const manager = new LockManager(
+      { waitForLockTimeoutMs, wakeUpDelayMs, waitersMax: WAITERS_MAX },
+      this.deadlocks,
+    );
+    this.manager = manager;
+    this.waits = new LockWaitDriver({
+      ...deps,
+      metrics: lockMetrics,
+      manager,
+      resume: (blocked, lockDeadlineMs) => this.scheduler.resume(blocked, lockDeadlineMs),
+    });
+    this.scheduler = new TxnScheduler({
+      ...shared,
+      kernels: deps.kernels,
+      quota: deps.quota,
+      commandOf: deps.commandOf ?? commandOf,
+      maxTs: this.maxTs,
+      lockWaits: this.waits,
+      memoryLocks: this.memoryLocks,
+    });
+    this.flashbacks = new Flashbacks(deps.router, deps.unlogged, (ctx, request, details) =>
+      this.scheduler.run(ctx, request, details),
+    );
+    txnMetrics.bind(() => this.gauges());
+    lockMetrics.bind(manager, this.deadlocks);
+  }
+
+  /** Takes over changed options; waits that have begun keep their deadlines. */
+  reconfigure(): void {
+    const { wakeUpDelayMs, waitForLockTimeoutMs } = this.options.txn;
+    this.manager.setOptions({ waitForLockTimeoutMs, wakeUpDelayMs, waitersMax: WAITERS_MAX });
+    this.deadlocks.setTtl(waitForLockTimeoutMs);
+  }
+
+  get(
+    ctx: TxnContext,
+    key: Uint8Array,
+    version: bigint,
+    details: ExecDetails,
+  ): TxnReply<GetResult> | Promise<TxnReply<GetResult>> {
+    return this.reads.get(ctx, key, version, details);
+  }
+
+  getMany(
+    ctx: TxnContext,
+    list: PointList,
+    details: ExecDetails,
+    sink: GroupSink,
+  ): boolean | Promise<boolean> {
+    return this.points.getMany(ctx, list, details, sink);
+  }
+
+  batchGet(
+    ctx: TxnContext,
+    keys: readonly Uint8Array[],
+    version: bigint,
+    details: ExecDetails,
+  ): TxnReply<readonly TxnPair[]> | Promise<TxnReply<readonly TxnPair[]>> {
+    return this.reads.batchGet(ctx, keys, version, details);
+  }
+
+  bufferBatchGet(
+    ctx: TxnContext,
+    keys: readonly Uint8Array[],
+    startTs: bigint,
+    details: ExecDetails,
+  ): Promise<TxnReply<readonly TxnPair[]>> {
+    return this.scans.bufferBatchGet(ctx, keys, startTs, details);
+  }
+
+  scan(
+    ctx: TxnContext,
+    request: TxnScanRequest,
+    details: ExecDetails,
+    encoder?: RowsEncoder,
+  ): Promise<TxnReply<readonly TxnPair[]>> {
+    return this.scans.scan(ctx, request, details, encoder);
+  }
+
+  readRanges<T>(
+    ctx: TxnContext,
+    request: RangesRequest,
+    details: ExecDetails,
+    open: OpenRangeJob<T>,
+  ): Promise<TxnReply<T>> {
+    return this.scans.readRanges(ctx, request, details, open);
+  }
+
+  /** Returns the snapshot that a read of encoded keys at `ts` may use. The caller closes it. */
+  async snapshotAt(
+    ctx: TxnContext,
+    ts: bigint,
+    range: KeyRange,
+  ): Promise<TxnReply<RegionSnapshot>> {
+    const { preparer } = this;
+    return preparer.raised(ctx, ts, () => {
+      const blocked = preparer.blocked({ ctx, tag: "backup" }, readPointOf(ctx, ts), range);
+      if (blocked !== undefined) return blocked;
+      return unwrap(
+        preparer.open<TxnReply<RegionSnapshot>>(ctx, ts, range, {
+          outside: () => undefined,
+          onBlocked: (lock) => ok(failed({ kind: "keyIsLocked", lock })),
+          use: (snapshot) => ok(ok(snapshot)),
+        }),
+      );
+    });
+  }
+
+  scanLock(
+    ctx: TxnContext,
+    request: ScanLockRequest,
+    details: ExecDetails,
+  ): Promise<TxnReply<readonly LockInfo[]>> {
+    return this.scans.scanLock(ctx, request, details);
+  }
+
+  run<K extends TxnCommandKind>(
+    ctx: TxnContext,
+    request: RequestOf<K>,
+    details: ExecDetails,
+  ): Promise<TxnReply<ResultOf<K>>> {
+    const needed = this.awaitsCapability(request);
+    if (needed === undefined) return this.scheduler.run<K>(ctx, request, details);
+    return acquireCapability(this.deps.router, needed).then(
+      (heldBack) => heldBack ?? this.scheduler.run<K>(ctx, request, details),
+    );
+  }
+
+  awaitsCapability(request: TxnRequest): Capability | undefined {
+    const needed = capabilityFor(request);
+    return needed && this.deps.router.capabilities?.allows(needed) === false ? needed : undefined;
+  }
+
+  prepareFlashback(
+    ctx: TxnContext,
+    range: FlashbackRange,
+    details: ExecDetails,
+  ): Promise<TxnReply<undefined>> {
+    return this.flashbacks.prepare(ctx, range, details);
+  }
+
+  flashback(
+    ctx: TxnContext,
+    range: FlashbackRange,
+    details: ExecDetails,
+  ): Promise<TxnReply<undefined>> {
+    return this.flashbacks.finish(ctx, range, details);
+  }
+
+  noteTxnStatus(news: readonly TxnStatusReport[]): void {
+    this.scheduler.noteTxnStatus(news);
+  }
+
+  mvccByKey(ctx: TxnContext, key: Uint8Array): Promise<TxnReply<MvccInfo>> {
+    return this.reads.mvccByKey(ctx, key);
+  }
+
+  mvccByStartTs(
+    ctx: TxnContext,
+    startTs: bigint,
+  ): Promise<TxnReply<{ readonly key: Uint8Array; readonly info: MvccInfo } | undefined>> {
+    return this.scans.mvccByStartTs(ctx, startTs);
+  }
+
+  /**
+   * Takes no latches and ignores locks, as in TiKV: it is for data that is no longer used. Both
+   * ends of the range must be given; an empty range is refused.
+   */
+  async deleteRange(
+    ctx: TxnContext,
+    startKey: Uint8Array,
+    endKey: Uint8Array,
+    notifyOnly: boolean,
+  ): Promise<Reply<void>> {
+    const command = "delete_range";
+    const { kv, onCommand } = this.deps;
+    onCommand(command);
+    const check = { storage: this.options.apiVersion, request: ctx.apiVersion, command };
+    const refused = checkTxnRange(check, startKey, endKey);
+    if (refused !== undefined) return keyFailure(textOfInvalid(refused));
+    const peer = kv.check(ctx);
+    if (!peer.ok) return peer;
+    if (compareBytes(startKey, endKey) >= 0) {
+      const [start, end] = [startKey, endKey].map((key) => toHex(key.subarray(0, SHOWN_KEY_BYTES)));
+      return keyFailure(`invalid delete range command, start_key: ${start}, end_key: ${end}`);
+    }
+    const outside = rangeFailure(startKey, endKey, peer.value.region);
+    if (outside !== undefined) return outside;
+    const batch = kv.newBatch();
+    if (!notifyOnly) {
+      const [start, end] = [dataKey(startKey), dataEndKey(endKey)];
+      for (const cf of DATA_CFS) batch.deleteRange(cf, start, end);
+    }
+    if (batch.count === 0 && !notifyOnly) return ok(undefined);
+    return this.deps.unlogged.guard(() => kv.write(peer.value, ctx, batch, { frees: true }));
+  }
+
+  safeTs(startKey: Uint8Array, endKey: Uint8Array): bigint {
+    return this.deps.safeTsOfRange(startKey, endKey);
+  }
+
+  lockWaits(): readonly LockWait[] {
+    return this.waits.entries();
+  }
+
+  detect(request: DeadlockRequest): Result<DeadlockFound | undefined, "notLeader"> {
+    return this.deadlocks.serve(request);
+  }
+
+  private gauges(): TxnGauges {
+    const { concurrencyManager } = this;
+    return {
+      runningCommands: this.scheduler.running,
+      memory: this.scheduler.memoryUse,
+      statusCache: this.scheduler.rememberedTxns,
+      maxTs: concurrencyManager.maxTs,
+      maxTsLimit: this.maxTs.limit,
+      memoryLocks: {
+        count: concurrencyManager.size,
+        minTs: concurrencyManager.minLockTs(),
+      },
+      pessimisticLockBytes: this.memoryLocks.bytes,
+      pessimisticLocks: this.memoryLocks.counts,
+    };
+  }
+
+  /** Returns the part of `txnStatus` that is known here; see status.ts. */
+  status(): Omit<TxnStatusSources, "gcSafePoint" | "resolvedTs"> {
+    const { held, waiting } = this.scheduler.latches;
+    const { bytes, size } = this.memoryLocks;
+    return {
+      gauges: this.gauges(),
+      nowMs: this.deps.clock.monotonicMs(),
+      oldestCommands: this.scheduler.oldest(COMMANDS_SHOWN),
+      latches: { held, waiting },
+      lockWaits: this.waits.entries(),
+      detector: this.deadlocks.current,
+      pessimisticLocks: { count: size, bytes },
+    };
+  }
+
+  /** Commands under way. */
+  get running(): number {
+    return this.scheduler.running;
+  }
+
+  /**
+   * Starts to read PD's clock, and makes new leaders ask PD for a timestamp at once. Otherwise the
+   * first async commit of each would be refused.
+   */
+  start(): void {
+    this.maxTs.start();
+    const ask = (peer: ReadDelegate): void => {
+      if (peer.isLeader) this.maxTs.isSynced({ peer, term: peer.term });
+    };
+    for (const peer of this.deps.router.delegates()) ask(peer);
+    this.deps.router.watch?.(ask);
+  }
+
+  /** Ends lock waits and background requests; commands under way end by themselves. */
+  close(): void {
+    this.maxTs.stop();
+    this.waits.close();
+    this.deadlocks.close();
+  }
+}

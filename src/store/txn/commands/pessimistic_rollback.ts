@@ -1,0 +1,43 @@
+/**
+ * Releases pessimistic locks, up to a for_update_ts, after a statement was undone. It leaves no
+ * record: the transaction goes on. Without keys: all locks of the transaction in the region.
+ * Source: tikv src/storage/txn/commands/pessimistic_rollback{,_read_phase}.rs.
+ */
+import { ok } from "../../../base/index.js";
+import { LOCK_TYPE, type Lock } from "../../../format/codec/index.js";
+import { holderOf, MvccTxn, type ReleasedLock, releaseKey } from "../../mvcc/index.js";
+import type { ProcessOutcome, TxnCommand } from "../command.js";
+import type { PessimisticRollbackRequest } from "../requests.js";
+import { written } from "./outcome.js";
+import { scanLockedKeys } from "./scan_locks.js";
+import { withReader } from "./with_reader.js";
+
+export const pessimisticRollbackCommand: TxnCommand<"pessimisticRollback"> = {
+  kind: "pessimisticRollback",
+  tag: "pessimistic_rollback",
+  latchKeys: ({ request, scannedKeys }) => scannedKeys ?? request.keys,
+  scan(state, context) {
+    return scanLockedKeys(state, context, (lock) => isReleased(lock, state.request));
+  },
+  processWrite({ request, scannedKeys, resumeKey }, context) {
+    return withReader<ProcessOutcome<"pessimisticRollback">>(context, (reader) => {
+      const txn = new MvccTxn(request.startTs);
+      const released: ReleasedLock[] = [];
+      for (const key of scannedKeys ?? request.keys) {
+        const lock = reader.loadLock(key);
+        if (lock === undefined || !isReleased(lock, request)) continue;
+        const last = releaseKey(txn, key, lock, true, 0n);
+        if (last !== undefined) released.push(last);
+      }
+      if (resumeKey === undefined) return written(txn, undefined, released);
+      const { modifies } = txn;
+      const next = { request, resumeKey };
+      return ok({ type: "continue", modifies, released, knownStatus: [], next });
+    });
+  },
+};
+
+function isReleased(lock: Lock, { startTs, forUpdateTs }: PessimisticRollbackRequest): boolean {
+  const own = holderOf(lock, startTs);
+  return own?.type === LOCK_TYPE.pessimistic && own.forUpdateTs <= forUpdateTs;
+}

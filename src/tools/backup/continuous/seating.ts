@@ -1,0 +1,181 @@
+/** Finds a store's place in its target, or begins a generation there. rules/seat.ts decides. */
+import { TikvError, ToolError } from "../../../base/index.js";
+import type { BackupPlace } from "../../../engine/external_storage/index.js";
+import type { LedgerView } from "../../../pd/index.js";
+import { momentText } from "../../import_export/index.js";
+import {
+  describe,
+  type FoundGeneration,
+  filesOf,
+  type Generation,
+  generationsIn,
+  type LogEnd,
+  type Origin,
+} from "../log/generations.js";
+import { recordOf, recordText } from "../log/record.js";
+import type { SegmentHead } from "../log/segment.js";
+import type { LogTarget } from "../log/target.js";
+import { MANIFEST_NAME } from "../snapshot/manifest.js";
+import type { BegunBase } from "./rules/base_state.js";
+import { msBetween } from "./rules/base_times.js";
+import { noHead } from "./rules/log_state.js";
+import { newestClaim, seatOf, successorsOf } from "./rules/seat.js";
+import type { WriterDeps } from "./source.js";
+
+/** A generation names so many of those before it. */
+const FOLLOWS_MAX = 32;
+/** A living writer answers a question within its interval and this time. Nobody waits beyond the second value. */
+const ANSWER_MS = 2000;
+const ANSWER_MS_MAX = 12_000;
+
+export interface Seated {
+  readonly generation: Generation;
+  readonly files: LogTarget;
+  /** The last segment, or what stands for it. */
+  readonly head: SegmentHead;
+  readonly begun: BegunBase | undefined;
+  /** Whether the ledger knows of a moment that could be restored. */
+  readonly wasRestorable: boolean;
+  readonly claims: LedgerView["claims"];
+}
+
+/** What a writer knows is out of date, and a new one must look again. That is no fault by itself. */
+export class Outdated extends Error {}
+
+export function targetGone(place: BackupPlace): TikvError {
+  const text = `${place.pathOf()} is gone; mount it again, or make an empty folder there to begin anew`;
+  return new TikvError("RUTILE:ExternalStorage:Failed", text);
+}
+
+/** Returns the end of the newest generation that is no branch, if that is later than `own`. */
+export async function newestAfter(
+  generations: readonly FoundGeneration[],
+  own: Generation | undefined,
+): Promise<bigint | undefined> {
+  const newest = generations.findLast(({ isBranch }) => !isBranch);
+  if (own === undefined || newest === undefined || newest.number <= own.number) return undefined;
+  return (await newest.files.end()).head?.toTs ?? newest.startTs;
+}
+
+/** A log that an older version has begun is generation 1, with the id of its cluster. */
+async function ownGeneration(
+  { source }: WriterDeps,
+  ledger: LedgerView,
+): Promise<Generation | undefined> {
+  const remembered = recordOf<Generation>(ledger.generation);
+  if (remembered !== undefined || ledger.claims.length === 0) return remembered;
+  const id = await source.clusterId();
+  return { number: 1, id, family: id, startTs: 0n, follows: [] };
+}
+
+/** Throws ToolError if the target is not this store's. */
+export async function takeSeat(deps: WriterDeps): Promise<Seated> {
+  const { place, plan, source, tell } = deps;
+  const ledger = await source.ledger();
+  const { claims } = ledger;
+  const own = await ownGeneration(deps, ledger);
+  const generations = await generationsIn(place);
+  const files = filesOf(place, own?.number ?? 1);
+  const seat = seatOf({
+    ...{ where: place.pathOf(), generations, own, claims },
+    exists: await place.exists(),
+    isOrdinaryBackup: (await place.input(MANIFEST_NAME)) !== undefined,
+    newestTs: await newestAfter(generations, own),
+    isSameTarget: ledger.target === plan.targetId,
+    origin: recordOf<Origin>(ledger.origin),
+    end:
+      own === undefined ? { number: 0, head: undefined } : await files.end(newestClaim(claims) - 1),
+  });
+  if (seat.kind === "refuse") throw new ToolError(seat.reason);
+  if (seat.kind === "gone") throw targetGone(place);
+  if (seat.kind === "begin") {
+    if (own !== undefined && seat.origin === undefined) await keepWayBack(deps, own, ledger);
+    return begin(deps, generations, seat.origin);
+  }
+  const head = seat.kind === "resume" ? seat.head : noHead(seat.after);
+  const successor = successorsOf(generations, seat.own, head.number).at(-1);
+  if (successor !== undefined) {
+    const text = "the continuous backup takes its target back from a restored store";
+    const fix = "if that is the real store, give it a new target and stop this one";
+    const detail = `generation ${successor.number} becomes a branch; ${fix}`;
+    tell({ kind: "warning", text, detail });
+  }
+  const begun = recordOf<BegunBase>(ledger.base);
+  const canGoOn = begun?.member === source.member && seat.kind === "resume";
+  const wasRestorable = ledger.restorableTs !== undefined;
+  return {
+    generation: seat.own,
+    files,
+    head,
+    begun: canGoOn ? begun : undefined,
+    wasRestorable,
+    claims,
+  };
+}
+
+/** A store that leaves its target, as by a slip in the setting, may return to it like a restored one. */
+async function keepWayBack(
+  { newId, source }: WriterDeps,
+  { family, number }: Generation,
+  { restorableTs }: LedgerView,
+): Promise<void> {
+  if (restorableTs === undefined) return;
+  await source.setOrigin({
+    id: newId(),
+    family,
+    generation: number,
+    momentTs: BigInt(restorableTs),
+  });
+}
+
+async function endsOf(generations: readonly FoundGeneration[]): Promise<LogEnd[]> {
+  const newest = generations.findLast(({ isBranch }) => !isBranch);
+  if (newest === undefined) return [];
+  const earlier = newest.follows.filter((end) =>
+    generations.some((it) => it.number === end.generation),
+  );
+  const end = { generation: newest.number, segment: (await newest.files.end()).number };
+  return [end, ...earlier].slice(0, FOLLOWS_MAX);
+}
+
+async function begin(
+  { newId, place, source, tell }: WriterDeps,
+  generations: readonly FoundGeneration[],
+  origin: Origin | undefined,
+): Promise<Seated> {
+  const id = newId();
+  const generation: Generation = {
+    number: (generations.at(-1)?.number ?? 0) + 1,
+    ...{ id, family: origin?.family ?? id, startTs: await source.now() },
+    follows: await endsOf(generations),
+    ...{ originId: origin?.id, originGeneration: origin?.generation, originTs: origin?.momentTs },
+  };
+  const files = filesOf(place, generation.number);
+  // The ledger first: a generation that its store does not remember would stay empty for ever.
+  const memory = { generation: recordText(generation), base: undefined, restorableTs: undefined };
+  await source.remember({ isNew: true, ...memory });
+  await describe(files, generation);
+  if (origin !== undefined) {
+    const detail = `generation ${generation.number}, from the moment ${momentText(origin.momentTs)}`;
+    tell({ kind: "note", text: "the continuous backup goes on in a new generation", detail });
+  }
+  return { generation, files, head: noHead(0), begun: undefined, wasRestorable: false, claims: [] };
+}
+
+/**
+ * If the generation before this one may still have a writer, asks it for a segment, and returns how long its
+ * answer may take. An idle original would otherwise seem replaced until its next empty segment.
+ */
+export async function askPredecessor(
+  { place, source }: WriterDeps,
+  { follows: [end], startTs }: Generation,
+): Promise<number> {
+  if (end === undefined) return 0;
+  const files = filesOf(place, end.generation);
+  const { head, number } = await files.end(end.segment);
+  if (number !== end.segment || head?.intervalMs === undefined) return 0;
+  await files.askFor(number + 1);
+  // The age of that segment says nothing, because its clock is another host's.
+  const waitMs = Math.min(head.intervalMs + ANSWER_MS, ANSWER_MS_MAX);
+  return Math.max(0, waitMs - msBetween(startTs, await source.now()));
+}

@@ -1,0 +1,45 @@
+/** What `rutile ctl backup status` and `verify` show of a continuous backup. */
+import { momentText } from "../../import_export/index.js";
+import type { FoundGeneration } from "../log/generations.js";
+import { type MomentSpan, survey } from "./moments.js";
+
+export interface GenerationSpan extends MomentSpan {
+  readonly generation: number;
+  readonly isBranch: boolean;
+}
+
+export interface Overview {
+  /** By generation, and the oldest first. */
+  readonly spans: readonly GenerationSpan[];
+  /** The span whose end a restore takes by default. */
+  readonly newest: GenerationSpan | undefined;
+  /** Where each later generation comes from. */
+  readonly forks: readonly string[];
+  /** Files that are missing or damaged. */
+  readonly problems: readonly string[];
+}
+
+function forkText({ isBranch, number, originGeneration, originTs }: FoundGeneration): string {
+  const from =
+    originTs === undefined
+      ? "has lost its description"
+      : `goes on from the moment ${momentText(originTs)} of generation ${originGeneration}`;
+  const branch = `. It is a branch, because an earlier one has gone on too; only --generation ${number} restores it`;
+  return `generation ${number} ${from}${isBranch ? branch : ""}`;
+}
+
+/** Without `readsAll`, it goes by the names of the files and by a few heads. */
+export async function overviewOf(
+  generations: readonly FoundGeneration[],
+  readsAll: boolean,
+): Promise<Overview> {
+  const [spans, problems]: [GenerationSpan[], string[]] = [[], []];
+  for (const { damage, files, isBranch, number } of generations) {
+    if (damage !== undefined) problems.push(damage);
+    const found = await survey(files, readsAll);
+    for (const span of found.spans) spans.push({ generation: number, isBranch, ...span });
+    for (const problem of found.problems) problems.push(problem);
+  }
+  const forks = generations.filter(({ number }) => number > 1).map(forkText);
+  return { spans, newest: spans.findLast(({ isBranch }) => !isBranch), forks, problems };
+}

@@ -1,0 +1,194 @@
+/** `rutile ctl restore`: a moment of a backup into an empty cluster, or a range of it into an empty range. */
+
+import { randomUUID } from "node:crypto";
+import { ToolError } from "../../../base/index.js";
+import { SAVE_MS } from "../../../engine/external_storage/index.js";
+import { printKey } from "../../../format/codec/index.js";
+import type { PdClient } from "../../../pd_client/index.js";
+import {
+  historyOf,
+  importPairs,
+  momentText,
+  noteRestore,
+  patiently,
+  savedTotals,
+} from "../../import_export/index.js";
+import type { Session } from "../snapshot/backup.js";
+import { isPdsOwn } from "../snapshot/etcd.js";
+import type { BackupFile, Manifest } from "../snapshot/manifest.js";
+import { type Access, accessTo, partsOf, readingPart, writingPart } from "../snapshot/parts.js";
+import { keyspacesOf, restoreKeyspaces, restorePdState } from "../snapshot/pd_state.js";
+import { saveOrigin } from "./origin.js";
+import type { RestorePoint } from "./point.js";
+import { replay } from "./replay.js";
+import { isSelected, type KeySelection, selectsPart } from "./selection.js";
+
+const IDS_AT_ONCE = 1_000_000;
+const NO_HISTORY =
+  "this PD cannot record the restore, so earlier moments seem to have no keys; undo to them only with --from";
+
+export interface RestoreOptions {
+  /** Whether the cluster, or the selected range, may hold keys already. */
+  readonly force: boolean;
+  readonly note: (text: string) => void;
+  /** With it, PD stays as it is. */
+  readonly selection?: KeySelection | undefined;
+  /** Awaited when all checks have passed, and nothing is written yet. */
+  readonly beforeWrite?: () => Promise<void>;
+}
+
+export interface Restored {
+  /** The files of the base, with the totals of what was taken from each. */
+  readonly files: readonly BackupFile[];
+  /** Of the log. */
+  readonly changes: number;
+}
+
+/** Throws ToolError unless the stores keep keys as those of the backup did. */
+export function checkMode({ mode }: Access, manifest: Manifest): void {
+  if (mode === manifest.mode) return;
+  const fix = "start the stores with the same storage.api-version and storage.enable-ttl";
+  throw new ToolError(`the backup is of mode ${manifest.mode}, the stores have ${mode}; ${fix}`);
+}
+
+/** Nothing is written before all checks have passed. */
+export async function restore(
+  point: RestorePoint,
+  session: Session,
+  options: RestoreOptions,
+): Promise<Restored> {
+  const { manifest } = point;
+  const { force, note, selection } = options;
+  const { config, pd, progress } = session;
+  const access = await accessTo(pd, config);
+  checkMode(access, manifest);
+  const now = await patiently(() => pd.getTimestamps(1));
+  if (now <= BigInt(manifest.timestamp)) {
+    const fix = "prepare the directory of a new PD with --pd-data-dir, or correct its host's clock";
+    throw new ToolError(`PD's timestamps are behind those of the backup; ${fix}`);
+  }
+  if (!force) await checkEmpty(access, point, selection);
+  const beginsHistory = selection === undefined || (await isFirstContent(access, point));
+  await options.beforeWrite?.();
+  // Also before the first write, so that it holds for a restore that does not end.
+  if (beginsHistory && !(await noteRestore(pd))) note(NO_HISTORY);
+  if (selection === undefined) {
+    await passIds(pd, Number(manifest.nextId));
+    await restoreKeyspaces(pd, manifest.pd);
+  }
+  const files: BackupFile[] = [];
+  for (const file of manifest.files) {
+    if (selectsPart(point, selection, file))
+      files.push(await restoreFile(access, point, file, session, options));
+  }
+  const changes = await replay(access, point, selection, progress);
+  if (beginsHistory) await noteRestore(pd);
+  if (selection !== undefined) return { files, changes };
+  for (const problem of await restorePdState(pd, manifest.pd)) note(`not restored: ${problem}`);
+  if (point.source !== undefined)
+    await saveOrigin(pd, {
+      id: randomUUID(),
+      momentTs: BigInt(manifest.timestamp),
+      ...point.source,
+    });
+  const clusterId = `${await patiently(() => pd.clusterId())}`;
+  if (clusterId !== manifest.clusterId) {
+    note(`the cluster has the id ${clusterId}, not ${manifest.clusterId}: restart its clients`);
+  }
+  return { files, changes };
+}
+
+async function restoreFile(
+  access: Access,
+  { base, log }: RestorePoint,
+  file: BackupFile,
+  { progress }: Session,
+  { note, selection }: RestoreOptions,
+): Promise<BackupFile> {
+  const input = await base.input(file.name);
+  if (input === undefined) throw new ToolError(`${file.name} was removed during the restore`);
+  let hasClientKeys = false;
+  const totals = await writingPart(access, file, (writer) =>
+    importPairs({
+      path: base.pathOf(file.name),
+      input,
+      format: "binary",
+      identity: undefined,
+      writer,
+      prepare: (pairs) => {
+        hasClientKeys ||= file.kind === "etcd" && pairs.some((pair) => !isPdsOwn(pair));
+        return pairs.filter(({ key }) => isSelected(selection, key));
+      },
+      saveMs: SAVE_MS,
+      progress,
+      note,
+    }),
+  );
+  if (selection === undefined && savedTotals(totals).checksum !== file.checksum) {
+    throw new ToolError(`${file.name} changed while it was read`);
+  }
+  if (hasClientKeys && log !== undefined)
+    note(`the keys of PD's etcd API have no log; they are those of ${momentText(log.baseTs)}`);
+  return { ...file, ...savedTotals(totals) };
+}
+
+/** Takes ids until new ones are above those of the backup, so that no id ever means two things. */
+async function passIds(pd: PdClient, nextId: number): Promise<void> {
+  for (let id = 0; id < nextId; ) {
+    const count = id === 0 ? 1 : Math.min(nextId - id, IDS_AT_ONCE);
+    id = await patiently(() => pd.allocId(count));
+  }
+}
+
+/**
+ * Returns whether a range of a backup founds this cluster. In one that has a life of its own, the range comes by
+ * ordinary writes, and the past of all keys stays true.
+ */
+async function isFirstContent(access: Access, point: RestorePoint): Promise<boolean> {
+  const { pd } = access;
+  const { clusterId, timestamp } = point.manifest;
+  const isOwnMoment =
+    clusterId === `${await patiently(() => pd.clusterId())}` &&
+    BigInt(timestamp) >= (await historyOf(pd)).createdTs;
+  return !isOwnMoment && (await anyKey(access, point, undefined)) === undefined;
+}
+
+/** Throws ToolError if the cluster, or the selected range, has a key. */
+async function checkEmpty(
+  access: Access,
+  point: RestorePoint,
+  selection: KeySelection | undefined,
+): Promise<void> {
+  const what = await anyKey(access, point, selection);
+  if (what === undefined) return;
+  if (selection !== undefined) {
+    const fix = "rutile ctl undo --from makes it what it was, and --force writes over its keys";
+    throw new ToolError(`the range is not empty, it has the ${what}; ${fix}`);
+  }
+  const fix = "restore into a new cluster, or over these keys with --force";
+  throw new ToolError(`the cluster is not empty, it has the ${what}; ${fix}`);
+}
+
+/** Names a raw or transactional key, if there is one. PD's etcd API has some from the start. */
+async function anyKey(
+  access: Access,
+  point: RestorePoint,
+  selection: KeySelection | undefined,
+): Promise<string | undefined> {
+  const keyspaces = access.mode === "V2" ? await keyspacesOf(access.pd) : [];
+  const parts = partsOf(access, keyspaces);
+  // Raw reads of API V1 find transactional keys too, but in a stored form that nobody would recognize.
+  for (const part of parts.toSorted(
+    (a, b) => Number(a.kind === "raw") - Number(b.kind === "raw"),
+  )) {
+    if (part.kind === "etcd" || (selection && !selectsPart(point, selection, part))) continue;
+    // A range whose keys were deleted is empty, although transactions have left their records there.
+    const present = selection && { at: undefined, leaveOut: (): void => {} };
+    const key = await readingPart(access, part, present, async (reader) => {
+      for await (const [pair] of reader.read(selection?.range ?? {})) if (pair) return pair.key;
+      return undefined;
+    });
+    if (key !== undefined) return `${part.kind} key ${printKey(key)}`;
+  }
+  return undefined;
+}

@@ -1,0 +1,31 @@
+/** The keys to which a restore or an undo is confined. */
+import { type KeyRange, keyInRange } from "../../../base/index.js";
+import { isLockKey } from "../../../client/internal.js";
+import type { Part } from "../snapshot/manifest.js";
+import { keepsKeys } from "../snapshot/pd_state.js";
+import type { RestorePoint } from "./point.js";
+
+export interface KeySelection {
+  readonly range: KeyRange;
+  /** Only API V2 has them. */
+  readonly keyspace: string;
+}
+
+/** A range goes into a cluster that serves, where an old lease would give a lock a second holder. */
+export function isSelected(selection: KeySelection | undefined, key: Uint8Array): boolean {
+  if (selection === undefined) return true;
+  return keyInRange(key, selection.range.start, selection.range.end) && !isLockKey(key);
+}
+
+/** A keyspace that was archived by the moment of the point takes no keys. */
+export function selectsPart(
+  { manifest }: RestorePoint,
+  selection: KeySelection | undefined,
+  part: Part,
+): boolean {
+  const { keyspace, kind } = part;
+  const takesKeys =
+    keyspace === "" || manifest.pd.keyspaces.some((it) => it.name === keyspace && keepsKeys(it));
+  if (selection === undefined || !takesKeys) return takesKeys;
+  return (kind === "raw" || kind === "txn") && (keyspace === "" || keyspace === selection.keyspace);
+}

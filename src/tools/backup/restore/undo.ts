@@ -1,0 +1,297 @@
+/**
+ * `rutile ctl undo`: makes a range what it was at a moment. It compares that state with the present one, and
+ * writes the differences by ordinary calls. So it can be repeated, and a second run writes only what is left.
+ * Locks stay as they are, and jobs have rules of their own (undo_jobs.ts).
+ */
+import { createHash } from "node:crypto";
+import { equalBytes, type KeyRange, latin1, ToolError, toHex } from "../../../base/index.js";
+import { sleep } from "../../../base/timers/index.js";
+import { GcTooEarlyError } from "../../../client/index.js";
+import { connectLikeRaw, scanWithExpiry } from "../../../client/internal.js";
+import { BACKUP_SERVICE_ID } from "../../../format/region/index.js";
+import type { GcBarrier } from "../../../pd_client/index.js";
+import {
+  checkInHistory,
+  checkTransactional,
+  ImportQueue,
+  type KeyChange,
+  momentText,
+  patiently,
+  secondsOfTs,
+  snapshotAt,
+  type Writer,
+  withTxnClient,
+} from "../../import_export/index.js";
+import type { Session } from "../snapshot/backup.js";
+import type { Part } from "../snapshot/manifest.js";
+import { type Access, accessTo, changingPart, configOf, readingPart } from "../snapshot/parts.js";
+import { joined, namedPair, pastPairs } from "./past.js";
+import type { RestorePoint } from "./point.js";
+import { checkMode } from "./restore.js";
+import type { KeySelection } from "./selection.js";
+import {
+  deletionOf,
+  JobTally,
+  type PairSource,
+  putJobsBack,
+  roleOf,
+  takeJobsAway,
+} from "./undo_jobs.js";
+
+const PAGE = 1024;
+const EXAMPLES_MAX = 10;
+/** For so long after its start, GC keeps the moment of an undo, and the same command goes on with it. */
+const RESUME_SECONDS = 3600n;
+/** For so long after its end, GC keeps the moment before it, however long the undo took. */
+const UNDO_SECONDS = 600;
+const BARRIERS = "rutile-undo-";
+/** The pauses grow, and add up to 14 s: the default interval of a log is 5 s. */
+const LOG_TRIES = 8;
+const LOG_PAUSE_MS = 500;
+/** The range is in use, and a larger transaction would meet more conflicts. */
+const KEYS_AT_ONCE = 256;
+
+export interface UndoOrder extends KeySelection {
+  readonly isTxn: boolean;
+  /** Undefined: the newest moment of the backup. */
+  readonly at: bigint | undefined;
+  /** Returns the moment from a backup. Without it, the cluster's old versions serve. */
+  readonly from: ((at: bigint | undefined) => Promise<RestorePoint>) | undefined;
+  /** The moment and the backup as the user has spelled them: an age means another moment at each run. */
+  readonly spelling: string;
+  /** Without it nothing is written. */
+  readonly isConfirmed: boolean;
+  readonly note: (text: string) => void;
+  /** Called before the first write, with the moment to go back to and the one that undoes this undo, if any does. */
+  readonly onBegin: (at: bigint, before: bigint | undefined) => void;
+}
+
+export type UndoAction = "restore" | "change" | "delete";
+
+export interface Undone {
+  readonly at: bigint;
+  readonly before: bigint;
+  /** Whether the same order with the moment `before` undoes it. */
+  readonly isReversible: boolean;
+  /** The jobs that wait or run, at the moment and before the undo. `counts` leaves them out. */
+  readonly jobs: { readonly past: number; readonly present: number };
+  readonly counts: Readonly<Record<UndoAction, number>>;
+  readonly examples: readonly { readonly action: UndoAction; readonly key: Uint8Array }[];
+}
+
+type Differences = Pick<Undone, "counts" | "examples" | "jobs">;
+
+/** The two states that an undo compares. */
+interface Sides {
+  readonly past: PairSource;
+  readonly present: PairSource;
+  /** Returns a newer present. */
+  readonly readAnew: () => Promise<PairSource>;
+}
+
+/** Runs `work` with a function that opens a moment, by default the present. Raw keys have no other. */
+function reading<T>(
+  access: Access,
+  part: Part,
+  work: (open: (at?: bigint) => Promise<PairSource>) => Promise<T>,
+): Promise<T> {
+  if (part.kind === "raw") {
+    return readingPart(access, part, { at: undefined, leaveOut: () => {} }, (reader) => {
+      const pairs: PairSource = async function* (range) {
+        for await (const batch of reader.read(range)) yield* batch.map(namedPair);
+      };
+      return work(async () => pairs);
+    });
+  }
+  return withTxnClient(configOf(access, part), (client) =>
+    work(async (at) => {
+      const snapshot = await snapshotAt(client, at);
+      return async function* (range) {
+        for await (const pair of scanWithExpiry(snapshot, range, PAGE))
+          yield { name: latin1(pair.key), ...pair };
+      };
+    }),
+  );
+}
+
+/** A base keeps expiries in whole seconds. */
+function isSame(a: KeyChange, b: KeyChange): boolean {
+  const haveSameEnd = secondsOfTs(a.expiresTs) === secondsOfTs(b.expiresTs);
+  return (
+    haveSameEnd && a.value !== undefined && b.value !== undefined && equalBytes(a.value, b.value)
+  );
+}
+
+/** Jobs are not compared, but only tallied. `onChange` gets each difference, and the deletion of each present job. */
+async function compare(
+  { isTxn, range }: UndoOrder,
+  { past, present }: Sides,
+  nowTs: bigint,
+  onChange: (change: KeyChange) => Promise<void>,
+): Promise<Differences & { readonly jobSpan: KeyRange | undefined }> {
+  const counts = { restore: 0, change: 0, delete: 0 };
+  const examples: Undone["examples"][number][] = [];
+  const pastJobs = new JobTally(range);
+  let presentJobs = 0;
+  for await (const [then, now] of joined(past(range), present(range))) {
+    const [was, is] = isTxn ? [then && roleOf(then), now && roleOf(now)] : [];
+    if (typeof was === "object") pastJobs.add(was);
+    if (typeof is === "object" && now !== undefined) {
+      presentJobs++;
+      await onChange(deletionOf(now.key));
+    }
+    if ((was ?? is) !== undefined) continue;
+    const wanted =
+      then !== undefined && (then.expiresTs === 0n || then.expiresTs > nowTs) ? then : undefined;
+    const key = (wanted ?? now)?.key;
+    if (key === undefined || (wanted && now && isSame(wanted, now))) continue;
+    let action: UndoAction = now === undefined ? "restore" : "change";
+    if (wanted === undefined) action = "delete";
+    counts[action]++;
+    if (examples.length < EXAMPLES_MAX) examples.push({ action, key });
+    await onChange(wanted ?? deletionOf(key));
+  }
+  const jobs = { past: pastJobs.count, present: presentJobs };
+  return { counts, examples, jobs, jobSpan: pastJobs.span };
+}
+
+async function writeDifferences(
+  order: UndoOrder,
+  sides: Sides,
+  nowTs: bigint,
+  writer: Writer<KeyChange>,
+  progress: Session["progress"],
+): Promise<Differences> {
+  const { count, isQuiet, present } = order.isTxn
+    ? await takeJobsAway(order.range, nowTs, sides.present, sides.readAnew, writer)
+    : { count: 0, isQuiet: true, present: sides.present };
+  if (!isQuiet)
+    order.note("new jobs keep arriving, and the undo may overwrite what they write meanwhile");
+  const queue = new ImportQueue(writer);
+  const written = { pairs: 0, bytes: 0, checksum: 0n };
+  const { jobSpan, ...found } = await compare(order, { ...sides, present }, nowTs, (change) => {
+    written.pairs++;
+    written.bytes += change.key.length + (change.value?.length ?? 0);
+    progress.show(written, () => undefined);
+    return queue.put(change);
+  });
+  await queue.end();
+  if (jobSpan !== undefined) await putJobsBack(sides.past(jobSpan), writer);
+  return { ...found, jobs: { ...found.jobs, present: count } };
+}
+
+/** Returns how the ids of this command's barriers begin. The two moments follow. */
+function barrierPrefix({ isTxn, keyspace, range, spelling }: UndoOrder): string {
+  const command = JSON.stringify([isTxn, keyspace, toHex(range.start), toHex(range.end), spelling]);
+  return `${BARRIERS}${createHash("sha256").update(command).digest("hex").slice(0, 16)}-`;
+}
+
+/** Where an undo goes. */
+interface Course {
+  readonly at: bigint;
+  /** Undefined: the cluster's old versions serve. */
+  readonly point: RestorePoint | undefined;
+  /** The moment before the first write of an interrupted run. */
+  readonly before: bigint | undefined;
+}
+
+async function courseOf(order: UndoOrder, barriers: readonly GcBarrier[]): Promise<Course> {
+  const prefix = barrierPrefix(order);
+  const begun = barriers.find(({ id }) => id.startsWith(prefix));
+  const [begunAt, before] = begun?.id.slice(prefix.length).split("-").map(BigInt) ?? [];
+  if (begunAt !== undefined)
+    order.note(`goes on with the undo to ${momentText(begunAt)}, which was interrupted`);
+  const at = begunAt ?? order.at;
+  // The moment before an undo is one of this cluster, which the backup may never get.
+  const undoesUndo = barriers.some(({ id }) => id.startsWith(BARRIERS) && id.endsWith(`-${at}`));
+  const isKept = order.isTxn && (undoesUndo || (begun !== undefined && begun.ts === at));
+  if (order.from === undefined || isKept) return { at: at ?? 0n, point: undefined, before };
+  const point = await order.from(at);
+  return { at: BigInt(point.manifest.timestamp), point, before };
+}
+
+/**
+ * A store stamps raw writes from a supply of timestamps, so those of an undo could lie before the moment that is to
+ * undo it. The start of a watch makes each store of the range take a new supply.
+ */
+async function renewStamps(access: Access, part: Part, range: KeyRange): Promise<void> {
+  const client = await connectLikeRaw(configOf(access, part));
+  await client.watch(range).ready.finally(() => client.close());
+}
+
+/** Returns whether the backup of the order holds a moment that has just passed, as the cluster's own log soon does. */
+async function getsLogged({ from }: UndoOrder, ts: bigint): Promise<boolean> {
+  for (let tries = 1; ; tries++) {
+    try {
+      return (await from?.(ts)) !== undefined;
+    } catch (error) {
+      if (!(error instanceof ToolError) || tries === LOG_TRIES) return false;
+    }
+    await sleep(tries * LOG_PAUSE_MS);
+  }
+}
+
+export async function undo(order: UndoOrder, { config, pd, progress }: Session): Promise<Undone> {
+  const { isTxn } = order;
+  const access = await accessTo(pd, config);
+  if (isTxn) checkTransactional(access.mode, "give --no-txn and --from");
+  const part: Part = {
+    kind: isTxn ? "txn" : "raw",
+    cf: "",
+    keyspace: access.mode === "V2" ? order.keyspace : "",
+  };
+  const { barriers } = await patiently(() => pd.getGcState());
+  const { at, point, ...course } = await courseOf(order, barriers);
+  if (point === undefined) await checkInHistory(pd, at, "name a backup by --from");
+  else checkMode(access, point.manifest);
+  for (const text of point?.notes ?? []) order.note(text);
+  const nowTs = await patiently(() => pd.getTimestamps(1));
+  const before = course.before ?? nowTs;
+  // Only API V2 has a log of raw keys.
+  const isLogged =
+    access.mode === "V2" &&
+    point?.log !== undefined &&
+    point.manifest.clusterId === `${await patiently(() => pd.clusterId())}` &&
+    barriers.some(({ id }) => id === BACKUP_SERVICE_ID);
+  const keepsBefore = async ({ examples }: Differences): Promise<boolean> => {
+    // The log of an idle cluster would not get there in time.
+    const hasWritten = examples.length > 0 || course.before !== undefined;
+    if (!isTxn) return isLogged && hasWritten && getsLogged(order, before);
+    const id = `${BARRIERS}done-${before}`;
+    return (await patiently(() => pd.updateServiceGcSafePoint(id, UNDO_SECONDS, before))) <= before;
+  };
+  const apply = async (sides: Sides): Promise<Undone> => {
+    if (!order.isConfirmed) {
+      const { counts, examples, jobs } = await compare(order, sides, nowTs, async () => {});
+      return { at, before, counts, examples, jobs, isReversible: isTxn || isLogged };
+    }
+    const barrier = `${barrierPrefix(order)}${at}-${before}`;
+    await patiently(() =>
+      pd.setGcBarrier(barrier, point === undefined ? at : before, RESUME_SECONDS),
+    );
+    if (!isTxn && isLogged) await renewStamps(access, part, order.range);
+    order.onBegin(at, isTxn || isLogged ? before : undefined);
+    const found = await changingPart(access, part, (writer) => {
+      const most = { ...writer.most, pairs: KEYS_AT_ONCE };
+      return writeDifferences(order, sides, nowTs, { ...writer, most }, progress);
+    });
+    const isReversible = await keepsBefore(found);
+    await patiently(() => pd.deleteGcBarrier(barrier));
+    return { at, before, isReversible, ...found };
+  };
+  try {
+    return await reading(access, part, async (open) =>
+      apply({
+        past: point === undefined ? await open(at) : (range) => pastPairs(point, part, range),
+        present: await open(nowTs),
+        readAnew: open,
+      }),
+    );
+  } catch (error) {
+    if (!(error instanceof GcTooEarlyError) || point !== undefined) throw error;
+    const oldest = `the oldest moment in the cluster is ${momentText(error.gcSafePoint)}`;
+    throw new ToolError(
+      `GC has passed ${momentText(at)}, and ${oldest}; name a continuous backup by --from`,
+    );
+  }
+}

@@ -1,0 +1,102 @@
+/**
+ * The queues in the range of an undo. Workers go on meanwhile, and the undo would overwrite what a job writes. So all
+ * jobs are taken away before the other keys go back, and those of the moment are put back last.
+ */
+import { compareBytes, type KeyRange, ToolError } from "../../../base/index.js";
+import { isRetryable } from "../../../client/index.js";
+import { type CarriedJob, carried, isLockKey, stampOf } from "../../../client/internal.js";
+import { ImportQueue, type KeyChange, type Writer } from "../../import_export/index.js";
+import type { NamedChange } from "./past.js";
+
+/** Reads the pairs of one moment. */
+export type PairSource = (range: KeyRange) => AsyncIterable<NamedChange>;
+
+/** A worker can claim a job before a pass deletes it. That leaves only a few for the next pass. */
+const PASSES_MAX = 100;
+/** A new job may be the successor of an old one. After so many passes, a program is taken to keep adding. */
+const PASSES_FOR_NEW = 20;
+
+export const deletionOf = (key: Uint8Array): KeyChange => ({
+  key,
+  value: undefined,
+  expiresTs: 0n,
+});
+
+/** Returns undefined for a pair that goes back like any other. Locks and the leases of workers belong to the living. */
+export function roleOf({ key, value }: KeyChange): CarriedJob | "stays" | undefined {
+  const found = value && carried(key, value);
+  return found === "lease" || isLockKey(key) ? "stays" : found;
+}
+
+/** The jobs that a pass has met: their number, and the part of its range that holds their queues. */
+export class JobTally {
+  count = 0;
+  span: KeyRange | undefined;
+
+  constructor(private readonly range: KeyRange) {}
+
+  add({ queue }: CarriedJob): void {
+    const { range, span = queue } = this;
+    const start = compareBytes(span.start, queue.start) < 0 ? span.start : queue.start;
+    const end = compareBytes(span.end, queue.end) > 0 ? span.end : queue.end;
+    this.span = {
+      start: compareBytes(start, range.start) > 0 ? start : range.start,
+      end: range.end.length > 0 && compareBytes(range.end, end) < 0 ? range.end : end,
+    };
+    this.count++;
+  }
+}
+
+/**
+ * Deletes the jobs that wait or run, until none is left, or else none from before `beganTs`. Returns their number at
+ * first, and the present of the last pass, after which no such job can finish.
+ */
+export async function takeJobsAway(
+  range: KeyRange,
+  beganTs: bigint,
+  present: PairSource,
+  readAnew: () => Promise<PairSource>,
+  writer: Writer<KeyChange>,
+): Promise<{ readonly count: number; readonly present: PairSource; readonly isQuiet: boolean }> {
+  // The next pass finds what a conflict with a worker has left.
+  const write = (changes: readonly KeyChange[]): Promise<void> =>
+    writer.write(changes).catch((error: unknown) => {
+      if (!isRetryable(error)) throw error;
+    });
+  const first = new JobTally(range);
+  for (let [pass, source] = [0, present]; pass < PASSES_MAX; pass++) {
+    const queue = new ImportQueue({ ...writer, write });
+    let [isLeft, isQuiet] = [false, true];
+    for await (const pair of source(first.span ?? range)) {
+      const job = roleOf(pair);
+      if (typeof job !== "object") continue;
+      if (pass === 0) first.add(job);
+      isQuiet = false;
+      isLeft ||= pass < PASSES_FOR_NEW || job.id < stampOf(beganTs);
+      await queue.put(deletionOf(pair.key));
+    }
+    await queue.end();
+    if (!isLeft) return { count: first.count, present: source, isQuiet };
+    source = await readAnew();
+  }
+  throw new ToolError(
+    "workers keep moving the jobs in the range; stop them, and run the same command again",
+  );
+}
+
+/** Lets the jobs among `pairs` wait, and rings for each in the transaction that puts it. */
+export async function putJobsBack(
+  pairs: AsyncIterable<NamedChange>,
+  writer: Writer<KeyChange>,
+): Promise<void> {
+  const write = (jobs: readonly CarriedJob[]): Promise<void> =>
+    writer.write(
+      jobs.flatMap(({ bell, key, value }) => [{ key, value, expiresTs: 0n }, deletionOf(bell)]),
+    );
+  const queue = new ImportQueue<CarriedJob>({ ...writer, write });
+  for await (const pair of pairs) {
+    const job = roleOf(pair);
+    if (typeof job === "object") await queue.put(job);
+  }
+  await queue.end();
+}

@@ -1,0 +1,197 @@
+/** `rutile ctl backup`: all that a cluster holds, into a directory. */
+import { EMPTY_BYTES, MIB, ToolError } from "../../../base/index.js";
+import { GcTooEarlyError } from "../../../client/index.js";
+import {
+  type BackupPlace,
+  backupPlace,
+  parseLocation,
+  SAVE_MS,
+} from "../../../engine/external_storage/index.js";
+import type { ProgressLine } from "../../import_export/index.js";
+import {
+  patiently,
+  RegionShare,
+  snapshotAt,
+  timeOf,
+  withTxnClient,
+} from "../../import_export/index.js";
+import { type Copying, copyPart, notBegun } from "./copy.js";
+import { BackupJournal, type PartProgress, removeLeftovers } from "./journal.js";
+import {
+  type BackupFile,
+  lostFiles,
+  MANIFEST_NAME,
+  type Manifest,
+  type ManifestContent,
+  readManifest,
+  writeManifest,
+} from "./manifest.js";
+import { type Access, accessTo, type NamedPart, partsOf } from "./parts.js";
+import { readPdState } from "./pd_state.js";
+import { PIECE_MS_MIN, pieceMs } from "./pieces.js";
+
+const ANY_KEY = "a";
+/** The default of coprocessor.region-max-size. */
+const REGION_BYTES_MAX = 384 * MIB;
+
+export type Session = Pick<Access, "config" | "pd"> & { readonly progress: ProgressLine };
+
+export interface BackupOptions {
+  readonly note?: (text: string) => void;
+  /** Interval at which the progress within a part is saved, ms. */
+  readonly saveMs?: number;
+  /** Encrypts the backup. */
+  readonly key?: Uint8Array | undefined;
+  /** For the base of a continuous backup: the way from `where` to its folder. */
+  readonly folders?: readonly string[];
+  /** Whether a complete backup of this cluster in the folder is the result, and no reason to refuse. */
+  readonly takesFinished?: boolean;
+  /** Ends the backup between two batches, with its progress saved; it then rejects with the signal's reason. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** One run of a backup. */
+interface Run extends Copying {
+  readonly note: (text: string) => void;
+  readonly parts: readonly NamedPart[];
+  /** What the manifest says besides the parts. */
+  readonly head: Pick<ManifestContent, "clusterId" | "pd">;
+  readonly leftOutOfPd: readonly string[];
+}
+
+/** Backs a cluster up into a directory or a prefix in S3 that is empty, or finishes the backup there. */
+export async function backUp(
+  where: string,
+  { config, pd, progress }: Session,
+  options: BackupOptions = {},
+): Promise<Manifest> {
+  const { folders = [], key, note = () => {}, signal } = options;
+  const fileBytesMax = async (): Promise<number> => {
+    const { regions } = await RegionShare.of(pd, EMPTY_BYTES, EMPTY_BYTES);
+    return regions * REGION_BYTES_MAX;
+  };
+  const outer = backupPlace(where, { fileBytesMax, key });
+  const place = folders.reduce((within, name) => within.below(name), outer);
+  // Taken first: if the cluster has no transactional keys after it, it had none at this timestamp.
+  const began = await patiently(() => pd.getTimestamps(1));
+  const clusterId = `${await patiently(() => pd.clusterId())}`;
+  const finished = options.takesFinished === true ? await finishedIn(place, clusterId) : undefined;
+  if (finished !== undefined) return removeLeftovers(place, finished, note).then(() => finished);
+  const access = await accessTo(pd, config);
+  const leftOutOfPd: string[] = [];
+  const state = await readPdState(pd, (what) => void leftOutOfPd.push(what));
+  const parts = partsOf(access, state.keyspaces);
+  const layout = JSON.stringify([access.mode, parts]);
+  return BackupJournal.in(place, { clusterId, layout }, folders.length > 0, async (journal) => {
+    const run: Run = {
+      ...{ place, access, journal, progress, signal, note, parts, leftOutOfPd },
+      ...savingOf(where, options),
+      head: { clusterId, pd: state },
+    };
+    const manifest = await resumeOrBegin(run, began);
+    await removeLeftovers(place, manifest, note);
+    return manifest;
+  });
+}
+
+/**
+ * Older versions read only a backup whose parts are one file each, so an ordinary backup is cut late or never. A base
+ * is cut early also in a plain folder: a file that has resumed is read back at its end, which may outlast each run.
+ */
+function savingOf(
+  where: string,
+  { folders = [], key, saveMs }: BackupOptions,
+): Pick<Copying, "pieceMs" | "saveMs"> {
+  const isBase = folders.length > 0;
+  const isOneFile = !isBase && key === undefined && parseLocation(where).kind !== "s3";
+  const [beganMs, leastMs] = [performance.now(), PIECE_MS_MIN[isBase ? "base" : "ordinary"]];
+  return {
+    pieceMs: () => saveMs ?? pieceMs(performance.now() - beganMs, leastMs),
+    saveMs: isOneFile ? (saveMs ?? SAVE_MS) : undefined,
+  };
+}
+
+/** Returns the manifest of this cluster, if the place has one. Throws ToolError if it has lost a file. */
+async function finishedIn(place: BackupPlace, clusterId: string): Promise<Manifest | undefined> {
+  if ((await place.input(MANIFEST_NAME)) === undefined) return undefined;
+  const manifest = await readManifest(place);
+  if (manifest.clusterId !== clusterId) return undefined;
+  await checkPresent(place, manifest.files);
+  return manifest;
+}
+
+async function checkPresent(place: BackupPlace, files: readonly BackupFile[]): Promise<void> {
+  const [lost] = await lostFiles(place, files);
+  if (lost === undefined) return;
+  const fix = "make sure that nothing else writes or deletes there, and back up into a new place";
+  throw new ToolError(`${place.pathOf(lost.name)} was removed or changed; ${fix}`);
+}
+
+async function resumeOrBegin(run: Run, began: bigint): Promise<Manifest> {
+  const { access, journal, note } = run;
+  const { resumesAt } = journal;
+  if (resumesAt !== undefined) {
+    note(`goes on with the backup that began at ${timeOf(resumesAt)}`);
+    try {
+      return await copyAt(run, resumesAt);
+    } catch (error) {
+      if (!(error instanceof GcTooEarlyError)) throw error;
+      note(
+        "begins anew: GC has passed the timestamp of the unfinished backup, or a restore lies after it",
+      );
+    }
+  } else if (journal.isBegun) {
+    note(
+      "begins anew: the cluster has other keyspaces or kinds of keys than the unfinished backup",
+    );
+  }
+  const ts = access.hasTransactions ? await patiently(() => access.pd.getTimestamps(1)) : began;
+  await journal.begin(ts);
+  return copyAt(run, ts);
+}
+
+/** Copies the parts that are missing, and writes the manifest. Throws GcTooEarly. */
+async function copyAt(run: Run, timestamp: bigint): Promise<Manifest> {
+  const { access, place } = run;
+  if (!access.hasTransactions) return writeManifest(place, await contentAt(run, timestamp));
+  const txnConfig = { ...access.config, cf: "", apiVersion: access.mode };
+  return withTxnClient(txnConfig, async (client) => {
+    const held = await snapshotAt(client, timestamp);
+    const content = await contentAt(run, timestamp);
+    // GC does not pass a snapshot that is still used; this read also throws if it has.
+    await held.get(ANY_KEY);
+    return writeManifest(place, content);
+  });
+}
+
+const filesOf = (parts: readonly PartProgress[]): readonly BackupFile[] =>
+  parts.flatMap(({ files }) => files);
+
+async function contentAt(run: Run, timestamp: bigint): Promise<ManifestContent> {
+  const { access, head, journal, place } = run;
+  let parts = await copyParts(run, timestamp);
+  // Only here, and only by size: each short run would spend its time on the files of the earlier ones.
+  const lost = new Set(await lostFiles(place, filesOf(parts)));
+  if (lost.size > 0) {
+    for (const { files, name } of parts)
+      if (files.some((file) => lost.has(file))) await journal.record(notBegun(name));
+    parts = await copyParts(run, timestamp);
+    await checkPresent(place, filesOf(parts));
+  }
+  return {
+    mode: access.mode,
+    clusterId: head.clusterId,
+    timestamp: `${timestamp}`,
+    nextId: `${await patiently(() => access.pd.allocId())}`,
+    // Without an empty file of TiDB's keys, older versions can restore the backup too.
+    files: filesOf(parts).filter(({ kind, pairs }) => kind !== "tidb" || pairs > 0),
+    pd: head.pd,
+    leftOut: [...run.leftOutOfPd, ...parts.flatMap(({ leftOut }) => leftOut)],
+  };
+}
+
+async function copyParts(run: Run, timestamp: bigint): Promise<readonly PartProgress[]> {
+  const parts: PartProgress[] = [];
+  for (const part of run.parts) parts.push(await copyPart(run, part, timestamp));
+  return parts;
+}

@@ -1,0 +1,163 @@
+/**
+ * manifest.json of a backup: what it holds, and size and SHA-256 of each file. It is written last, so a
+ * directory with one is complete. PERSISTED: a change that an older program would misread needs a new
+ * number; a field that it can ignore does not.
+ */
+
+import { createHash } from "node:crypto";
+import { ToolError, utf8 } from "../../../base/index.js";
+import type { ApiVersionName } from "../../../client/index.js";
+import type { InputFile } from "../../../engine/external_storage/index.js";
+import { type BackupPlace, backupPlace, textIn } from "../../../engine/external_storage/index.js";
+import type { SavedTotals } from "../../import_export/index.js";
+import type { PdState } from "./pd_state.js";
+
+export const MANIFEST_NAME = "manifest.json";
+const BR_META_NAME = "backupmeta";
+/**
+ * Format 2 adds files of the kind "tidb", and format 3 transactional pairs that expire, which an older
+ * program would restore for ever. Format 4 adds parts in several files, of which an older undo would read only the
+ * first, the keys of disabled keyspaces, which an older restore would skip, and large pairs. A backup
+ * gets the lowest number that covers what it holds.
+ */
+const FORMAT_NUMBERS = [1, 2, 3, 4];
+const FILES_ASKED_MAX = 32;
+
+/** Where the pairs of a file belong. */
+export interface Part {
+  /** "tidb": the transactional keys that TiDB keeps outside of all keyspaces in API V2. */
+  readonly kind: "raw" | "txn" | "tidb" | "etcd";
+  /** Raw pairs of API V1; "" is the default column family. */
+  readonly cf: string;
+  /** Its name; "" for clusters without keyspaces. */
+  readonly keyspace: string;
+}
+
+export const partName = ({ cf, keyspace, kind }: Part): string => `${kind}/${cf}/${keyspace}`;
+
+export interface BackupFile extends Part, SavedTotals {
+  readonly name: string;
+  readonly size: number;
+  readonly sha256: string;
+  /** Present if the file has a transactional pair that expires. */
+  readonly hasTxnExpiry?: boolean;
+  /** Present if it has a pair above 126 MiB. */
+  readonly hasLargePair?: boolean;
+}
+
+export interface Manifest {
+  readonly format: number;
+  readonly mode: ApiVersionName;
+  readonly clusterId: string;
+  /** All transactional pairs are as of this one. */
+  readonly timestamp: string;
+  /** Above every id that PD had given out. */
+  readonly nextId: string;
+  /** Those of one part follow each other, in the order of their keys. */
+  readonly files: readonly BackupFile[];
+  readonly pd: PdState;
+  /** What the cluster had and the backup does not; missing in the backups of older versions. */
+  readonly leftOut?: readonly string[];
+}
+
+export type ManifestContent = Omit<Manifest, "format">;
+
+export async function sha256Of(file: InputFile): Promise<string> {
+  const hash = createHash("sha256");
+  for await (const chunk of file.chunks()) hash.update(chunk);
+  return hash.digest("hex");
+}
+
+/** Returns the files that are missing or have another size. It reads none. */
+export async function lostFiles(
+  place: BackupPlace,
+  files: readonly BackupFile[],
+): Promise<readonly BackupFile[]> {
+  const lost: BackupFile[] = [];
+  for (let from = 0; from < files.length; from += FILES_ASKED_MAX) {
+    const some = files.slice(from, from + FILES_ASKED_MAX);
+    const found = await Promise.all(some.map(({ name }) => place.input(name)));
+    lost.push(...some.filter(({ size }, i) => found[i]?.size !== size));
+  }
+  return lost;
+}
+
+const checksumOf = (manifest: object): string =>
+  createHash("sha256").update(JSON.stringify(manifest)).digest("hex");
+
+/** Returns the files of each part. */
+export function filesByPart(files: readonly BackupFile[]): readonly (readonly BackupFile[])[] {
+  const parts = new Map<string, BackupFile[]>();
+  for (const file of files) {
+    const name = partName(file);
+    if (parts.get(name)?.push(file) === undefined) parts.set(name, [file]);
+  }
+  return [...parts.values()];
+}
+
+function formatOf({ files, pd }: ManifestContent): number {
+  const hasDisabled = pd.keyspaces.some(({ state }) => state === "DISABLED");
+  const isCut = filesByPart(files).length < files.length;
+  if (isCut || hasDisabled || files.some(({ hasLargePair }) => hasLargePair === true)) return 4;
+  if (files.some(({ hasTxnExpiry }) => hasTxnExpiry === true)) return 3;
+  return files.some(({ kind }) => kind === "tidb") ? 2 : 1;
+}
+
+export async function writeManifest(
+  place: BackupPlace,
+  content: ManifestContent,
+): Promise<Manifest> {
+  const manifest = { format: formatOf(content), ...content };
+  const whole = { ...manifest, sha256: checksumOf(manifest) };
+  await place.replace(MANIFEST_NAME, utf8(`${JSON.stringify(whole, null, 2)}\n`));
+  return manifest;
+}
+
+/** Returns what is wrong with a file; undefined if it is as it was written. */
+async function problemWith(
+  place: BackupPlace,
+  { name, sha256, size }: BackupFile,
+): Promise<string | undefined> {
+  const path = place.pathOf(name);
+  const found = await place.input(name);
+  if (found === undefined) return `${path} is missing`;
+  if (found.size !== size) return `${path} has ${found.size} bytes instead of ${size}`;
+  return (await sha256Of(found)) === sha256 ? undefined : `${path} is damaged`;
+}
+
+/** Returns the manifest of a backup whose files are all as they were written. Throws ToolError. */
+export async function verifiedBackup(where: string | BackupPlace): Promise<Manifest> {
+  const place = typeof where === "string" ? backupPlace(where) : where;
+  const manifest = await readManifest(place);
+  for (const file of manifest.files) {
+    const problem = await problemWith(place, file);
+    if (problem !== undefined) throw new ToolError(`${problem}; take another copy of the backup`);
+  }
+  return manifest;
+}
+
+export async function readManifest(place: BackupPlace): Promise<Manifest> {
+  const path = place.pathOf(MANIFEST_NAME);
+  const text = await textIn(place, MANIFEST_NAME);
+  if (text === undefined && (await place.input(BR_META_NAME)) !== undefined) {
+    throw new ToolError(
+      `${place.pathOf()} is a backup of BR; restore it with br, or with RESTORE in TiDB`,
+    );
+  }
+  if (text === undefined) {
+    throw new ToolError(`${path} is missing: this is no backup, or one that did not finish`);
+  }
+  const manifest = parsed(text);
+  if (manifest === undefined) throw new ToolError(`${path} is damaged; take another copy`);
+  if (FORMAT_NUMBERS.includes(manifest.format)) return manifest;
+  throw new ToolError(`${path} has format ${manifest.format}; use the Rutile that wrote it`);
+}
+
+function parsed(text: string): Manifest | undefined {
+  try {
+    const { sha256, ...manifest } = JSON.parse(text) as Manifest & { readonly sha256: string };
+    return checksumOf(manifest) === sha256 ? manifest : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * The thread of a backup, away from the event loop, timers and signals of a program or a server. For
+ * `db.backup()` it posts one BackupOutcome, and a message cancels it. For a continuous backup it posts
+ * ContinuousNews, and obeys each WriterOrder. It closes nothing: its starter ends it.
+ */
+import { randomUUID } from "node:crypto";
+import { parentPort, workerData } from "node:worker_threads";
+import { errorMessage, TikvError, ToolError, withoutSecrets } from "../../../base/index.js";
+import { sleep, startTimer } from "../../../base/timers/index.js";
+import type { BackupResult } from "../../../client/index.js";
+import {
+  type BackupOutcome,
+  type BackupSource,
+  type BackupTask,
+  openTls,
+} from "../../../client/internal.js";
+import { backupPlace, readBackupKey } from "../../../engine/external_storage/index.js";
+import { PdClient } from "../../../pd_client/index.js";
+import { OwnerRoutes, Visitor, type Way } from "../../../rpc/ipc/index.js";
+import { PATIENCE_MS, ProgressLine } from "../../import_export/index.js";
+import { ClusterSource } from "../continuous/cluster_source.js";
+import type { ContinuousPlan, TellNews, WriterOrder } from "../continuous/plan.js";
+import { LogWriter } from "../continuous/writer.js";
+import { backUp, type Session } from "../snapshot/backup.js";
+
+/** A shared directory may be between two owners. */
+const VISIT_PAUSE_MS = 100;
+const VISITS_MAX = 300;
+/** The writer repeats a request by itself, and meanwhile tells why it waits. */
+const S3_TRIES = 2;
+
+const asked = new AbortController();
+parentPort?.once("message", () => asked.abort());
+
+/** Shows nothing. It is called after each batch, where a backup can end in good order. */
+class Cancellation extends ProgressLine {
+  constructor(private readonly signal?: AbortSignal) {
+    super();
+  }
+
+  override show(): void {
+    this.signal?.throwIfAborted();
+  }
+}
+
+async function pdAddressAt(way: Way): Promise<string> {
+  const visitor = new Visitor(way);
+  const routes = new OwnerRoutes(async (service) => {
+    for (let visits = 1; ; visits++) {
+      const entry = await visitor.enter(service);
+      if (entry.ok) return entry.value;
+      const text = `the store is open in a process which ${entry.error}`;
+      if (visits === VISITS_MAX) throw new TikvError("RUTILE:Client:StoreUnavailable", text);
+      await sleep(VISIT_PAUSE_MS);
+    }
+  });
+  return (await routes.owner()).pdAddress;
+}
+
+async function sessionWith(source: BackupSource, progress: ProgressLine): Promise<Session> {
+  const { pdEndpoints, tls } =
+    "way" in source ? { pdEndpoints: [await pdAddressAt(source.way)], tls: undefined } : source;
+  const patience = { timeoutMs: PATIENCE_MS, retryBudgetMs: PATIENCE_MS };
+  const config = { pdEndpoints, tls, apiVersion: "auto", cf: "", ...patience } as const;
+  return {
+    config,
+    progress,
+    pd: new PdClient({ endpoints: pdEndpoints, tls: openTls(tls, pdEndpoints) }),
+  };
+}
+
+async function backUpOnce({ keyFile, source, target }: BackupTask): Promise<BackupResult> {
+  const key = keyFile === undefined ? undefined : readBackupKey(keyFile, "the key");
+  const manifest = await backUp(target, await sessionWith(source, new Cancellation(asked.signal)), {
+    key,
+  });
+  const files = manifest.files.filter(({ kind }) => kind !== "etcd");
+  return {
+    timestamp: BigInt(manifest.timestamp),
+    pairs: files.reduce((sum, { pairs }) => sum + pairs, 0),
+    leftOut: manifest.leftOut ?? [],
+  };
+}
+
+function failureOf(error: unknown): BackupOutcome {
+  const other =
+    error instanceof ToolError ? "RUTILE:Client:Refused" : "RUTILE:ExternalStorage:Failed";
+  const code = error instanceof TikvError ? error.code : other;
+  return { code, message: withoutSecrets(errorMessage(error)) };
+}
+
+async function keepLog(from: BackupSource, plan: ContinuousPlan): Promise<void> {
+  const tell: TellNews = (news) => parentPort?.postMessage(news);
+  let [order, writer]: [WriterOrder, LogWriter | undefined] = ["run", undefined];
+  parentPort?.on("message", (given: WriterOrder) => {
+    order = given;
+    writer?.obey(order);
+  });
+  try {
+    const session = await sessionWith(from, new Cancellation());
+    const after = (delayMs: number, callback: () => void) => {
+      const timer = startTimer(callback, delayMs);
+      return () => timer.stop();
+    };
+    writer = new LogWriter({
+      ...{ plan, tell, timers: { after }, monotonicMs: () => performance.now(), newId: randomUUID },
+      place: backupPlace(plan.target, { key: plan.key, triesMax: S3_TRIES }),
+      source: new ClusterSource(plan, session, "way" in from ? "" : from.pdEndpoints.join()),
+    });
+    writer.obey(order);
+    await writer.run();
+  } catch (error) {
+    tell({ kind: "ended", failure: errorMessage(error) });
+  }
+}
+
+const task = workerData as
+  | BackupTask
+  | { readonly source: BackupSource; readonly plan: ContinuousPlan };
+if ("plan" in task) void keepLog(task.source, task.plan);
+else {
+  void backUpOnce(task)
+    .catch(failureOf)
+    .then((outcome) => parentPort?.postMessage(outcome));
+}

@@ -1,0 +1,149 @@
+/** Writes the pairs of a range into a file or a pipe. */
+import {
+  EMPTY_BYTES,
+  escapeControls,
+  fromHex,
+  nextKey,
+  ToolError,
+  toHex,
+  utf8,
+  utf8Decode,
+} from "../../base/index.js";
+import { GcTooEarlyError, type KeyRange } from "../../client/index.js";
+import { type Output, openOutput } from "../../engine/external_storage/index.js";
+import {
+  type DataPair,
+  type Encoder,
+  FORMATS,
+  type FormatName,
+  isLargePair,
+  type Totals,
+} from "./format/index.js";
+import type { ProgressLine } from "./progress.js";
+import type { Reader } from "./sides.js";
+import { loadedTotals, NO_TOTALS, type SavedTotals, savedTotals, withPairs } from "./totals.js";
+
+/** How far an export has got. */
+export interface ExportState extends SavedTotals {
+  /** The first key that is missing, in hex. */
+  readonly next: string;
+  /** Of the snapshot; raw exports have none. */
+  readonly timestamp: string | undefined;
+  /** As in Exported; older versions do not save these. */
+  readonly hasExpiry?: boolean;
+  readonly hasLargePair?: boolean;
+}
+
+export interface ExportPlan {
+  readonly path: string;
+  readonly format: FormatName;
+  /** Whether the file says that its pairs are transactional. */
+  readonly isTxn?: boolean;
+  readonly range: KeyRange<Uint8Array>;
+  /** Identifies the export: only the same export resumes after a kill. */
+  readonly identity: string;
+  /** Returns the reader of the pairs; `saved`: the timestamp of an export that resumes. */
+  readonly open: (saved: bigint | undefined) => Promise<Reader>;
+  /** Returns the share of the range that lies before a key, if that is known. */
+  readonly shareBefore: (key: Uint8Array) => number | undefined;
+  readonly saveMs: number;
+  readonly progress: Pick<ProgressLine, "show">;
+  /** Ends the export between two batches. */
+  readonly signal?: AbortSignal | undefined;
+  readonly onResume: (pairs: number) => void;
+  /** Called for a pair with the empty key, which is left out: no import could write it. */
+  readonly onEmptyKey?: () => void;
+}
+
+export interface Exported {
+  readonly totals: Totals;
+  readonly timestamp: bigint | undefined;
+  /** Whether a pair of the file expires. */
+  readonly hasExpiry: boolean;
+  /** Whether it has a pair that older versions cannot read from a binary file. */
+  readonly hasLargePair: boolean;
+}
+
+/** Requests the next batch while the last one is being written. */
+async function* ahead<T>(items: AsyncIterable<T>): AsyncGenerator<T> {
+  const source = items[Symbol.asyncIterator]();
+  const ask = (): Promise<IteratorResult<T>> => {
+    const next = source.next();
+    // The next await reports its error; after an error of the writer there is no such await.
+    next.catch(() => {});
+    return next;
+  };
+  for (let next = ask(); ; ) {
+    const item = await next;
+    if (item.done === true) return;
+    next = ask();
+    yield item.value;
+  }
+}
+
+function encoderOf({ format, isTxn = false }: ExportPlan): Encoder {
+  return isTxn ? FORMATS[format].txnEncoder : FORMATS[format].encoder;
+}
+
+/** Writes to the file at the plan's path, or to what `open` makes of that path. */
+export async function exportPairs(plan: ExportPlan, open = openOutput): Promise<Exported> {
+  const output = await open<ExportState>(plan.path, plan.identity, plan.saveMs);
+  try {
+    if (output.isTerminal && plan.format === "binary") {
+      throw new ToolError("a terminal cannot show the binary format; name a file, or use a pipe");
+    }
+    const done = await writePairs(plan, output);
+    await output.finish(await encoderOf(plan).end(done.totals));
+    return done;
+  } catch (error) {
+    await output.close();
+    throw error;
+  }
+}
+
+async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promise<Exported> {
+  const { progress, range } = plan;
+  const encoder = encoderOf(plan);
+  const { saved } = output;
+  let totals = saved === undefined ? NO_TOTALS : loadedTotals(saved);
+  if (saved !== undefined) plan.onResume(totals.pairs);
+  const savedTs = saved?.timestamp === undefined ? undefined : BigInt(saved.timestamp);
+  const reader = await plan.open(savedTs).catch((error: unknown) => {
+    if (savedTs === undefined || !(error instanceof GcTooEarlyError)) throw error;
+    const fix = `delete ${plan.path}.part.json and begin anew`;
+    throw new ToolError(
+      `GC has passed ${savedTs}, the timestamp of this export, or a restore lies after it; ${fix}`,
+    );
+  });
+  let next = saved === undefined ? range.start : fromHex(saved.next);
+  let hasExpiry = saved?.hasExpiry === true;
+  let hasLargePair = saved?.hasLargePair === true;
+  const state = (): ExportState => ({
+    ...savedTotals(totals),
+    next: toHex(next ?? EMPTY_BYTES),
+    timestamp: reader.timestamp?.toString(),
+    hasExpiry,
+    hasLargePair,
+  });
+  if (saved === undefined) await output.write(encoder.head, state);
+  const rest = next === undefined ? range : { ...range, start: next };
+  for await (const found of ahead(reader.read(rest))) {
+    plan.signal?.throwIfAborted();
+    const hasEmptyKey = found[0]?.key.length === 0;
+    if (hasEmptyKey) plan.onEmptyKey?.();
+    const pairs = hasEmptyKey ? found.slice(1) : found;
+    const last = pairs.at(-1);
+    if (last === undefined) continue;
+    const bytes = await encoder.encode(pairs);
+    totals = withPairs(totals, pairs);
+    hasExpiry ||= pairs.some(({ expires }) => expires > 0);
+    hasLargePair ||= pairs.some(isLargePair);
+    next = nextKey((last as DataPair).key);
+    await output.write(
+      output.isTerminal ? utf8(escapeControls(utf8Decode(bytes), "\n")) : bytes,
+      state,
+    );
+    progress.show(totals, () => plan.shareBefore(last.key));
+  }
+  return { totals, timestamp: reader.timestamp, hasExpiry, hasLargePair };
+}

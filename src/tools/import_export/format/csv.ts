@@ -1,0 +1,206 @@
+/**
+ * CSV with a header line. A spreadsheet runs cells that begin with "=" and the like as formulas: such
+ * a cell gets an apostrophe in front, which reading removes. Bytes that spreadsheets or line-end
+ * converters change are written as base64.
+ */
+import { EMPTY_BYTES, utf8 } from "../../../base/index.js";
+import { CellReader } from "./cells.js";
+import {
+  type Layout,
+  layoutOf,
+  missingIn,
+  missingText,
+  noteUnread,
+  plainName,
+  type ReadOptions,
+} from "./columns.js";
+import { findTable } from "./csv_header.js";
+import {
+  checkFitsText,
+  FIELDS,
+  type Field,
+  type Fields,
+  keyFields,
+  pairOf,
+  TXN_KIND,
+  textOrBase64,
+} from "./fields.js";
+import { Notes } from "./notes.js";
+import { atPlace, DataError, type DataPair, type Decoder, type Encoder, quoted } from "./pair.js";
+import { openText } from "./text.js";
+
+const COLUMNS = ["key", "value", "key64", "value64", "expires"] as const satisfies Field[];
+/** A formula, with the apostrophes that protect it. Spreadsheets take the wide signs too. */
+const FORMULA = /^'*[=+\-@＝＋－＠]/;
+/** Control characters; and a formula after what another spreadsheet takes for a separator. */
+const UNSAFE = /\p{Cc}|^\ufeff|[;]["'\s]*[=+\-@＝＋－＠]/u;
+const NEEDS_QUOTES = /[",;]|^\s|\s$/;
+
+const isPlain = (text: string): boolean => !UNSAFE.test(text);
+
+function cellOf(text: string | undefined): string {
+  if (text === undefined) return "";
+  const safe = FORMULA.test(text) ? `'${text}` : text;
+  return NEEDS_QUOTES.test(safe) ? `"${safe.replaceAll('"', '""')}"` : safe;
+}
+
+function lineOf(pair: DataPair): string {
+  checkFitsText(pair);
+  const { expires, key, value } = pair;
+  const [keyText, key64] = keyFields(key, isPlain);
+  const [valueText, value64] = textOrBase64(value, isPlain);
+  const time = expires > 0 ? String(expires) : "";
+  return `${[keyText, valueText, key64, value64].map(cellOf).join(",")},${time}`;
+}
+
+/** `isTxn`: whether a further column says that the pairs are transactional. */
+export function csvEncoder(isTxn: boolean): Encoder {
+  const columns: readonly Field[] = isTxn ? [...COLUMNS, "key_kind"] : COLUMNS;
+  const lineEnd = isTxn ? `,${TXN_KIND}\n` : "\n";
+  return {
+    head: utf8(`${columns.join(",")}\n`),
+    encode: async (pairs) => utf8(pairs.map((pair) => lineOf(pair) + lineEnd).join("")),
+    end: async () => EMPTY_BYTES,
+  };
+}
+
+function textOf(cell: string): string {
+  return cell.startsWith("'") && FORMULA.test(cell) ? cell.slice(1) : cell;
+}
+
+interface Header {
+  /** Up to the last column that has a name. */
+  readonly names: readonly string[];
+  readonly layout: Layout;
+  /** The names as they are compared, to recognize the header when it comes again. */
+  readonly plain: readonly string[];
+}
+
+function namesOf(cells: readonly string[]): string[] {
+  const names = cells.map((cell) => cell.trim());
+  return names.slice(0, names.findLastIndex((name) => name !== "") + 1);
+}
+
+const isField = (name: string): boolean => (FIELDS as readonly string[]).includes(name);
+
+/** Makes pairs of the records of a table. */
+class Rows {
+  private header: Header | undefined;
+
+  constructor(
+    private readonly reader: CellReader,
+    private readonly separator: string,
+    private readonly nowSeconds: number,
+    private readonly options: ReadOptions,
+    private readonly notes: Notes,
+  ) {
+    if (options.columns !== undefined) this.header = this.headerOf(options.columns);
+  }
+
+  /** Adds the pair of the reader's record to `pairs`, unless the record is blank or a header. */
+  take(pairs: DataPair[]): void {
+    const { header, notes, reader } = this;
+    if (reader.isBlank) return;
+    reader.checkUtf8();
+    if (header === undefined) this.header = this.headerOf(reader.cells());
+    else if (this.isHeaderAgain(header)) {
+      this.header = this.headerOf(this.unquotedCells());
+      notes.once("header", `line ${reader.line} is a header again; such lines are no pairs`);
+    } else pairs.push(pairOf(this.fields(header), reader, this.nowSeconds, notes));
+  }
+
+  private headerOf(cells: readonly string[]): Header {
+    const { options } = this;
+    const names = namesOf(cells);
+    const layout = layoutOf(names, options);
+    const lacksTtl = options.ttlColumn !== undefined && !layout.has("ttl");
+    const missing = missingIn(layout, options)[0] ?? (lacksTtl ? "ttl" : undefined);
+    if (missing !== undefined) throw new DataError(missingText(missing, "column", names, options));
+    if (options.rowAsJson === true) {
+      const twice = names.toSorted().find((name, i, sorted) => name === sorted[i + 1]);
+      if (twice !== undefined) throw new DataError(`the column ${quoted(twice)} is there twice`);
+    }
+    noteUnread(names, layout, "column", options, this.notes);
+    return { names, layout, plain: names.map(plainName) };
+  }
+
+  /** A byte-order mark in the middle of joined files hides the quotes of the first cell. */
+  private unquotedCells(): string[] {
+    return this.reader.cells().map((cell) => cell.replace(/^\ufeff"(.*)"$/, "$1"));
+  }
+
+  /**
+   * Files that were joined have the same header again, or another one made of our own fields. No row
+   * of an export is taken for one, because each has an empty cell.
+   */
+  private isHeaderAgain({ plain }: Header): boolean {
+    const first = this.reader.cell(0) ?? "";
+    const name = plainName(first);
+    if (name !== plain[0] && !isField(name) && !first.startsWith("\ufeff")) return false;
+    const cells = this.unquotedCells().map(plainName);
+    const names = namesOf(cells);
+    if (names.length === plain.length && names.every((it, i) => it === plain[i])) return true;
+    const isOurs = cells.every(isField) && new Set(cells).size === cells.length;
+    return isOurs && missingIn(layoutOf(cells, this.options), this.options).length === 0;
+  }
+
+  private fields({ layout, names }: Header): Fields {
+    const { reader } = this;
+    for (let i = names.length; i < reader.count; i++) {
+      if (reader.cell(i)?.trim() === "") continue;
+      const quotes = `a cell that contains ${quoted(this.separator)} needs quotes around it`;
+      throw new DataError(`cell ${i + 1} has no column in the header; ${quotes}`);
+    }
+    const fields: Fields = { isArray: this.options.array };
+    for (const [field, index] of layout) {
+      const cell = reader.cell(index);
+      if (cell !== undefined && cell !== "") fields[field] = textOf(cell);
+    }
+    if (this.options.rowAsJson === true) fields.value = this.rowJson(names);
+    // An empty cell is an empty value, but a missing one is a mistake.
+    const hasCell = (layout.get("value") ?? reader.count) < reader.count;
+    if (hasCell && fields.value64 === undefined) fields.value ??= "";
+    return fields;
+  }
+
+  /** Every cell stays text: 007 and 4,50 cannot be told from numbers. */
+  private rowJson(names: readonly string[]): string {
+    const members = names.map((name, i) => {
+      return `${JSON.stringify(name)}:${JSON.stringify(textOf(this.reader.cell(i) ?? ""))}`;
+    });
+    return `{${members.join(",")}}`;
+  }
+}
+
+/** `nowSeconds`: from when `ttl` counts. */
+export function csvDecoder(nowSeconds: number, options: ReadOptions = {}): Decoder {
+  return async function* decode(source) {
+    const file = await openText(source);
+    try {
+      const notes = new Notes(options.note);
+      const { dialect, line, offset, titles } = findTable(file, options);
+      if (titles > 0) notes.say(`the header is in line ${line}; what is above it is not read`);
+      const reader = new CellReader(dialect, line);
+      const rows = new Rows(reader, dialect.separator, nowSeconds, options, notes);
+      let from = offset;
+      for await (const chunk of file.chunks) {
+        const pairs: DataPair[] = [];
+        atPlace(reader, () => {
+          for (let at = reader.read(chunk, from); at >= 0; at = reader.read(chunk, at)) {
+            rows.take(pairs);
+          }
+        });
+        from = 0;
+        yield pairs;
+      }
+      const last: DataPair[] = [];
+      atPlace(reader, () => {
+        reader.end();
+        rows.take(last);
+      });
+      yield last;
+    } finally {
+      await file.close();
+    }
+  };
+}

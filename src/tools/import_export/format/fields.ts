@@ -1,0 +1,151 @@
+/** The fields of text formats: text as it is, any other bytes as base64 in a field of their own. */
+import { isUtf8 } from "node:buffer";
+import { equalBytes, MIB } from "../../../base/index.js";
+import { arrayKeyText, encodeArrayKey, parseArrayKey } from "../../../format/codec/index.js";
+import type { Notes } from "./notes.js";
+import {
+  DataError,
+  type DataPair,
+  EXPIRES_MAX,
+  type Place,
+  placeText,
+  quoted,
+  RECORD_BYTES_MAX,
+} from "./pair.js";
+
+/**
+ * Columns of CSV and members of JSON Lines. `ttl` is only read: seconds from now on. `key_kind` is
+ * only written for transactional pairs.
+ */
+export const FIELDS = ["key", "value", "key64", "value64", "expires", "ttl", "key_kind"] as const;
+export type Field = (typeof FIELDS)[number];
+export type Fields = { [F in Field]?: string | undefined } & {
+  /** Whether `key` is the text of an array. */
+  isArray?: boolean | undefined;
+};
+
+/** What `key_kind` says of a transactional pair. */
+export const TXN_KIND = "txn";
+
+/** Longer text is written as base64: escapes can make it six times as long, too long for a record. */
+const TEXT_BYTES_MAX = 10 * MIB;
+/** The largest pair whose base64 fits into a record, with room for the other fields. */
+const PAIR_BYTES_MAX = (RECORD_BYTES_MAX / 4) * 3 - MIB;
+
+/** Throws DataError for a pair that an import could not read from a text file. */
+export function checkFitsText({ key, value }: DataPair): void {
+  if (key.length + value.length <= PAIR_BYTES_MAX) return;
+  const limit = `a text file carries pairs of at most ${PAIR_BYTES_MAX / MIB} MiB`;
+  throw new DataError(`${quoted(key)} has ${value.length} bytes; ${limit}: use --format binary`);
+}
+
+/** Returns bytes as text if they are that and `isPlain` accepts it, else as base64. */
+export function textOrBase64(
+  bytes: Uint8Array,
+  isPlain: (text: string) => boolean,
+): readonly [text: string | undefined, base64: string | undefined] {
+  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  if (buffer.length <= TEXT_BYTES_MAX && isUtf8(buffer)) {
+    const text = buffer.toString();
+    if (isPlain(text)) return [text, undefined];
+  }
+  return [undefined, buffer.toString("base64")];
+}
+
+/**
+ * As textOrBase64, for a key. PERSISTED: an array has both fields. Its text is for the reader, and its
+ * base64 tells it from a text key of that spelling.
+ */
+export function keyFields(
+  key: Uint8Array,
+  isPlain: (text: string) => boolean,
+): ReturnType<typeof textOrBase64> {
+  const array = arrayKeyText(key);
+  if (array === undefined) return textOrBase64(key, isPlain);
+  return [isPlain(array) ? array : undefined, Buffer.from(key).toString("base64")];
+}
+
+/** A pattern with a repeated group would overflow the stack on some megabytes. */
+function isBase64(text: string): boolean {
+  const padding = text.endsWith("==") ? 2 : Number(text.endsWith("="));
+  return text.length % 4 === 0 && !/[^A-Za-z0-9+/]/.test(text.slice(0, text.length - padding));
+}
+
+function bytesOf(fields: Fields, name: "key" | "value"): Uint8Array | undefined {
+  const [text, base64] = [fields[name], fields[`${name}64`]];
+  if (text !== undefined && base64 !== undefined) {
+    throw new DataError(`both ${name} and ${name}64 are given; keep one`);
+  }
+  if (text !== undefined) {
+    if (text.isWellFormed()) return Buffer.from(text);
+    throw new DataError(`${name} has half of a surrogate pair, which has no UTF-8 form`);
+  }
+  if (base64 === undefined) return undefined;
+  if (isBase64(base64)) return Buffer.from(base64, "base64");
+  throw new DataError(`${name}64 is not base64; text without encoding goes into ${name}`);
+}
+
+function keyOf(fields: Fields): Uint8Array | undefined {
+  const { isArray = false, key: text, key64 } = fields;
+  if (text === undefined || (!isArray && key64 === undefined)) return bytesOf(fields, "key");
+  const parts = parseArrayKey(text);
+  if (parts === undefined) {
+    if (!isArray) return bytesOf(fields, "key");
+    const expected = `texts, booleans and numbers that a double holds, such as ["user",10]`;
+    throw new DataError(`the key ${quoted(text)} is no array of ${expected}`);
+  }
+  const key = encodeArrayKey(parts);
+  if (equalBytes(key, bytesOf({ key64 }, "key") ?? key)) return key;
+  throw new DataError(
+    "key and key64 name different keys; keep key64, or keep key and give --array",
+  );
+}
+
+/** A whole number, also as spreadsheets and pandas write it: 3600.0 or 3600,00. */
+const WHOLE = /^(-1|\+?\d{1,20})(?:[.,]0{1,20})?$/;
+/** 3.000 is three in one country and three thousand in another. */
+const AMBIGUOUS = /^\+?[1-9]\d{0,2}[.,]000$/;
+
+/** Returns 0 for no time, and for -1, which Redis gives to a key that never expires. */
+function secondsOf(given: string | undefined, name: "ttl" | "expires"): number {
+  const text = given?.trim() ?? "";
+  if (text === "") return 0;
+  const whole = AMBIGUOUS.test(text) ? undefined : WHOLE.exec(text)?.[1];
+  if (whole !== undefined) return Math.max(0, Number(whole));
+  const unit = name === "expires" ? "seconds since 1970" : "seconds from now on";
+  const expected = `whole ${unit} in plain digits, or -1 or nothing for never`;
+  throw new DataError(`${name} is ${quoted(text)}; expected ${expected}`);
+}
+
+function isTxnKind(kind: string | undefined): boolean {
+  const name = kind?.trim().toLowerCase() ?? "raw";
+  if (name === "raw" || name === TXN_KIND) return name === TXN_KIND;
+  throw new DataError(`key_kind is ${quoted(name)}; expected "raw" or "${TXN_KIND}"`);
+}
+
+/** These times, taken as milliseconds, lie between the years 2001 and 2286. */
+const LIKE_MILLISECONDS = { from: 1e12, to: 1e13 };
+
+/**
+ * Returns the pair that fields describe; `ttl` counts from `nowSeconds`. Throws DataError without a
+ * place.
+ */
+export function pairOf(fields: Fields, place: Place, nowSeconds: number, notes: Notes): DataPair {
+  const key = keyOf(fields);
+  if (key === undefined || key.length === 0) throw new DataError("there is no key");
+  const value = bytesOf(fields, "value");
+  if (value === undefined) throw new DataError("there is no value; an empty one is given as text");
+  const ttl = secondsOf(fields.ttl, "ttl");
+  const time = secondsOf(fields.expires, "expires");
+  if (ttl > 0 && time > 0) throw new DataError("both expires and ttl are given; keep one");
+  if (
+    time >= LIKE_MILLISECONDS.from &&
+    time < LIKE_MILLISECONDS.to &&
+    notes.isNew("milliseconds")
+  ) {
+    notes.say(`${placeText(place)}: expires counts seconds, so ${time} is after the year 30000`);
+  }
+  const expires = Math.min(ttl > 0 ? nowSeconds + ttl : time, EXPIRES_MAX);
+  const pair = { key, value, expires, line: place.line, item: place.item };
+  return isTxnKind(fields.key_kind) ? { isTxn: true, ...pair } : pair;
+}

@@ -1,0 +1,43 @@
+/** Where the past of a cluster begins, for the commands that take a moment, and for a restore. */
+import { ToolError } from "../../base/index.js";
+import { composeTs, FIRST_REAL_TS } from "../../format/codec/index.js";
+import type { History, PdClient } from "../../pd_client/index.js";
+import { patiently } from "./patience.js";
+import { askPd, PdRefusal, unlessMissing } from "./pd_http.js";
+import { momentText } from "./time.js";
+
+/** Returns 0n if PD does not know it, or the user may not ask. */
+async function bootstrapTs(pd: PdClient): Promise<bigint> {
+  const status = await askPd(pd, "GET", "cluster/status").catch((error: unknown) => {
+    if (!(error instanceof PdRefusal)) throw error;
+  });
+  const ms = Date.parse(Object(status).raft_bootstrap_time);
+  return ms > 0 ? composeTs(BigInt(ms), 0n) : 0n;
+}
+
+/** PD of TiKV and of older versions tells the creation only by HTTP. */
+export async function historyOf(pd: PdClient): Promise<History> {
+  const history = await patiently(() => pd.getHistory());
+  return history.createdTs > 0n ? history : { ...history, createdTs: await bootstrapTs(pd) };
+}
+
+/** Makes the present the start of history. Returns false if PD has no such record. */
+export async function noteRestore(pd: PdClient): Promise<boolean> {
+  return (await unlessMissing(askPd(pd, "POST", "gc/restored", {}))) !== undefined;
+}
+
+/** Throws ToolError if `at` is before the history of the cluster, which shows no keys there. `fix` says what to do. */
+export async function checkInHistory(pd: PdClient, at: bigint, fix: string): Promise<void> {
+  const { createdTs, restoredTs } = await historyOf(pd);
+  const firstTs = restoredTs > createdTs ? restoredTs : createdTs;
+  if (at >= firstTs && at >= FIRST_REAL_TS) return;
+  const parts = [`${momentText(at)} is before the history of this store`];
+  if (firstTs > 0n) {
+    const start = firstTs === restoredTs ? "restore" : "creation";
+    parts.push(`which begins with its ${start} at ${momentText(firstTs)}`);
+  }
+  const collected = await patiently(() => pd.getGcSafePoint());
+  if (collected > firstTs) parts.push(`and GC has reached ${momentText(collected)}`);
+  const unit = "a small number is a timestamp, so give an age with its unit, such as 5m";
+  throw new ToolError(`${parts.join(", ")}; ${at < FIRST_REAL_TS ? unit : fix}`);
+}

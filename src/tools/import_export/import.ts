@@ -1,0 +1,181 @@
+/** Reads pairs from a file or a pipe and writes them into a cluster. */
+
+import { createReadStream } from "node:fs";
+import { rm, stat } from "node:fs/promises";
+import { type ErrorCode, errorMessage, TikvError } from "../../base/index.js";
+import { replaceFile } from "../../base/os/index.js";
+import { type InputFile, isOrdinary, readJsonObject } from "../../engine/external_storage/index.js";
+import {
+  type ColumnChoice,
+  DataError,
+  type DataPair,
+  type FormatName,
+  fileDecoder,
+  placeText,
+  type Totals,
+} from "./format/index.js";
+import { ImportQueue } from "./import_queue.js";
+import type { ProgressLine } from "./progress.js";
+import type { Writer } from "./sides.js";
+import { NO_TOTALS, withPairs } from "./totals.js";
+
+const READ = { highWaterMark: 256 * 1024 };
+
+export interface ImportPlan {
+  readonly path: string;
+  /** With it, `path` is only the name in messages. */
+  readonly input?: InputFile | undefined;
+  /** Undefined: the content and the name of the file decide. */
+  readonly format: FormatName | undefined;
+  readonly columns?: ColumnChoice;
+  /** Identifies the import and its cluster; undefined: it starts over after a kill. */
+  readonly identity: string | undefined;
+  /** Undefined: the file is only read and checked. */
+  readonly writer: Writer | undefined;
+  /** Returns the pairs as they are written. Throws DataError if the cluster cannot hold them. */
+  readonly prepare: (pairs: readonly DataPair[]) => readonly DataPair[];
+  readonly saveMs: number;
+  readonly progress: ProgressLine;
+  readonly note: (text: string) => void;
+}
+
+/** Beside the file: how many pairs of it are written. */
+class Journal {
+  private savedMs = Date.now();
+  private isBroken = false;
+
+  private constructor(
+    /** Undefined: the import cannot be resumed. */
+    private readonly path: string | undefined,
+    private readonly identity: string,
+    private readonly plan: Pick<ImportPlan, "note" | "saveMs">,
+    readonly written: number,
+  ) {}
+
+  static async open(plan: ImportPlan): Promise<Journal> {
+    const { identity, note, path, writer } = plan;
+    if (writer === undefined || identity === undefined || !(await isOrdinary(path))) {
+      return new Journal(undefined, "", plan, 0);
+    }
+    const { mtimeMs, size } = await stat(path);
+    const own = `${identity} ${size} ${mtimeMs}`;
+    const file = `${path}.import.json`;
+    const found = (await readJsonObject(file)) as { identity?: string; written?: number };
+    const written = found?.identity === own ? (found.written ?? 0) : 0;
+    if (written > 0) note(`goes on after ${written} pairs`);
+    return new Journal(file, own, plan, written);
+  }
+
+  async save(written: number, isLast = false): Promise<void> {
+    if (this.path === undefined || this.isBroken) return;
+    if (!isLast && Date.now() - this.savedMs < this.plan.saveMs) return;
+    try {
+      await replaceFile(this.path, JSON.stringify({ identity: this.identity, written }), {
+        takesAnyFolder: true,
+      });
+    } catch (error) {
+      this.isBroken = true;
+      this.plan.note(`if this import is killed, it begins anew: ${errorMessage(error)}`);
+    }
+    this.savedMs = Date.now();
+  }
+
+  async end(): Promise<void> {
+    if (this.path !== undefined && !this.isBroken) await rm(this.path, { force: true });
+  }
+}
+
+const sizeOf = ({ key, value }: DataPair): number => key.length + value.length;
+
+/**
+ * The errors by which a write is refused for what it holds. Each has a measure by which the pair
+ * that caused it is the greatest of its batch, or undefined if any pair may have.
+ */
+const REFUSALS: Partial<Record<ErrorCode, ((pair: DataPair) => number) | undefined>> = {
+  "KV:Storage:KeyTooLarge": ({ key }) => key.length,
+  "KV:Raftstore:EntryTooLarge": sizeOf,
+  "KV:Storage:TtlNotEnabled": ({ expires }) => expires,
+  "RUTILE:Client:InvalidArgument": undefined,
+  "RUTILE:Client:Refused": undefined,
+};
+
+/** Returns a refusal of `pairs` with their place in the file, and any other error as it is. */
+function placed(error: unknown, pairs: readonly DataPair[]): unknown {
+  if (!(error instanceof TikvError) || !(error.code in REFUSALS)) return error;
+  const measure = REFUSALS[error.code];
+  const ordered = pairs.toSorted(
+    (a, b) => (a.line ?? 0) - (b.line ?? 0) || (a.item ?? 0) - (b.item ?? 0),
+  );
+  const suspects = measure
+    ? [ordered.reduce((a, b) => (measure(b) > measure(a) ? b : a))]
+    : [ordered[0] ?? {}, ordered.at(-1) ?? {}];
+  const where = [...new Set(suspects.map(placeText))].join(" to ");
+  return new TikvError(error.code, `${where}: ${error.message}`, { cause: error });
+}
+
+function placing(writer: Writer): Writer {
+  return {
+    get most() {
+      return writer.most;
+    },
+    get expired() {
+      return writer.expired;
+    },
+    write: (pairs) => writer.write(pairs).catch((error) => Promise.reject(placed(error, pairs))),
+  };
+}
+
+/** Returns the size of an ordinary file, and undefined for a pipe. */
+async function sizeOfFile(path: string): Promise<number | undefined> {
+  if (path === "-") return undefined;
+  const found = await stat(path);
+  if (!found.isDirectory()) return found.isFile() ? found.size : undefined;
+  throw new DataError(`${path} is a directory; a backup is read by rutile ctl restore`);
+}
+
+/** Returns the totals of the whole file. Throws DataError, which names the file and the place. */
+export async function importPairs(plan: ImportPlan): Promise<Totals> {
+  const { columns, format, input, note, path, progress, writer } = plan;
+  const size = input?.size ?? (await sizeOfFile(path));
+  const journal = await Journal.open(plan);
+  const queue = writer && new ImportQueue(placing(writer));
+  let readBytes = 0;
+  const count = async function* (): AsyncGenerator<Uint8Array> {
+    const chunks = input?.chunks() ?? (path === "-" ? process.stdin : createReadStream(path, READ));
+    for await (const chunk of chunks) {
+      readBytes += (chunk as Uint8Array).length;
+      yield chunk as Uint8Array;
+    }
+  };
+  let totals = NO_TOTALS;
+  const nowSeconds = Math.floor(Date.now() / 1000);
+  let foundExpired = 0;
+  try {
+    const decode = fileDecoder(path, format, nowSeconds, { ...columns, note });
+    for await (const found of decode(count())) {
+      const pairs = plan.prepare(found);
+      const known = Math.min(pairs.length, Math.max(0, journal.written - totals.pairs));
+      totals = withPairs(totals, pairs);
+      for (const { expires } of pairs) if (expires > 0 && expires <= nowSeconds) foundExpired++;
+      if (queue !== undefined) {
+        queue.skip(known);
+        for (const pair of pairs.slice(known)) await queue.put(pair);
+        await journal.save(queue.written);
+      }
+      progress.show(totals, () => size && readBytes / size);
+    }
+    await queue?.end();
+  } catch (error) {
+    if (!(error instanceof DataError)) {
+      if (queue !== undefined) await journal.save(queue.written, true);
+      throw error;
+    }
+    await queue?.end();
+    const written = queue?.written ? ` (${queue.written} pairs before it are written)` : "";
+    throw new DataError(`${path === "-" ? "standard input" : path}: ${error.message}${written}`);
+  }
+  await journal.end();
+  const expired = writer?.expired ?? foundExpired;
+  if (expired > 0) plan.note(`${expired} of the pairs have expired and are left out`);
+  return totals;
+}

@@ -1,0 +1,96 @@
+/**
+ * Writes batches side by side, with a bound, and knows up to which pair everything is written. Two
+ * pairs with the same key are never under way together: the later one wins, as in the file.
+ */
+import { assert, latin1, MIB } from "../../base/index.js";
+import type { DataPair } from "./format/index.js";
+import type { KeyChange, Writer } from "./sides.js";
+
+/** A larger batch, which is one pair, is written alone: several would exceed what a client and a store let wait. */
+const SHARED_BYTES_MAX = 16 * MIB;
+
+interface Write {
+  readonly pairs: number;
+  readonly done: Promise<void>;
+  isDone: boolean;
+}
+
+export class ImportQueue<P extends Pick<KeyChange, "key" | "value"> = DataPair> {
+  private batch = new Map<string, P>();
+  /** Pairs of the batch, those with the same key too. */
+  private taken = 0;
+  private bytes = 0;
+  /** In the order of the file. */
+  private writes: Write[] = [];
+  private readonly keys = new Set<string>();
+  private failure: { readonly error: unknown } | undefined;
+  private _written = 0;
+
+  constructor(private readonly writer: Writer<P>) {}
+
+  /** Number of pairs, from the start of the file, that are written. */
+  get written(): number {
+    return this._written;
+  }
+
+  /** Counts pairs that an earlier run has written. */
+  skip(pairs: number): void {
+    this._written += pairs;
+  }
+
+  /** Takes a pair; waits while too many batches are under way. Throws the first error of a write. */
+  async put(pair: P): Promise<void> {
+    const { bytes, pairs } = this.writer.most;
+    const size = pair.key.length + (pair.value?.length ?? 0);
+    if (this.batch.size >= pairs || (this.taken > 0 && this.bytes + size > bytes))
+      await this.flush();
+    this.batch.set(latin1(pair.key), pair);
+    this.taken++;
+    this.bytes += size;
+  }
+
+  /** Resolves when everything is written. */
+  async end(): Promise<void> {
+    await this.flush();
+    await this.room(0);
+    assert(this.keys.size === 0, "no key is under way after the last write");
+  }
+
+  /** Sends the pairs that wait for a full batch. */
+  async flush(): Promise<void> {
+    const { batch, taken } = this;
+    if (taken === 0) return;
+    const names = [...batch.keys()];
+    const overlaps = names.some((name) => this.keys.has(name));
+    const isAlone = this.bytes > SHARED_BYTES_MAX;
+    await this.room(overlaps || isAlone ? 0 : this.writer.most.writes - 1);
+    assert(!overlaps || this.keys.size === 0, "two writes of a key are never under way together");
+    this.batch = new Map();
+    this.taken = 0;
+    this.bytes = 0;
+    for (const name of names) this.keys.add(name);
+    const done = this.writer.write([...batch.values()]).then(
+      () => {
+        write.isDone = true;
+        for (const name of names) this.keys.delete(name);
+        while (this.writes[0]?.isDone === true) this._written += this.writes.shift()?.pairs ?? 0;
+      },
+      (error: unknown) => {
+        this.failure ??= { error };
+      },
+    );
+    const write: Write = { pairs: taken, done, isDone: false };
+    this.writes.push(write);
+    if (isAlone) await this.room(0);
+  }
+
+  /** Waits until at most `most` batches are under way. */
+  private async room(most: number): Promise<void> {
+    for (;;) {
+      if (this.failure !== undefined) throw this.failure.error;
+      const open = this.writes.filter(({ isDone }) => !isDone);
+      if (open.length <= most) return;
+      await Promise.race(open.map(({ done }) => done));
+    }
+  }
+}

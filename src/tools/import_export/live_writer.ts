@@ -1,0 +1,35 @@
+/** Writes the transactional pairs of a file into a cluster whose programs may hold locks and run queues. */
+import type { TxnClient } from "../../client/index.js";
+import type { DataPair } from "./format/index.js";
+import { type KeyChange, txnChangeWriter, txnWriter, type Writer } from "./sides.js";
+
+/**
+ * As txnWriter, but jobs come as waiting ones, and open workers hear of them. It leaves out the keys of locks, and
+ * calls `onLock` for each: an old lease would give a lock a second holder, and take its token back.
+ */
+export function liveTxnWriter(client: TxnClient, onLock: () => void): Writer {
+  const [pairWriter, bellWriter] = [txnWriter(client), txnChangeWriter(client)];
+  const write = async (given: readonly DataPair[]): Promise<void> => {
+    const { carried, isLockKey } = await import("../../client/internal.js");
+    const pairs: DataPair[] = [];
+    const bells: KeyChange[] = [];
+    for (const pair of given) {
+      const job = carried(pair.key, pair.value);
+      if (isLockKey(pair.key)) onLock();
+      else if (job === undefined) pairs.push(pair);
+      else if (job !== "lease") {
+        pairs.push({ ...pair, key: job.key, value: job.value });
+        bells.push({ key: job.bell, value: undefined, expiresTs: 0n });
+      }
+    }
+    await pairWriter.write(pairs);
+    if (bells.length > 0) await bellWriter.write(bells);
+  };
+  return {
+    most: pairWriter.most,
+    get expired() {
+      return pairWriter.expired;
+    },
+    write,
+  };
+}

@@ -1,0 +1,311 @@
+/** The two sides of a cluster that data are read from and written to: raw pairs, and transactions. */
+
+import { MIB, TikvError, ToolError } from "../../base/index.js";
+import type {
+  KeyRange,
+  KvPair,
+  RawClient,
+  RawClientConfig,
+  Snapshot,
+  TxnClient,
+  TxnClientConfig,
+} from "../../client/index.js";
+import type { PairWithTtl } from "../../client/internal.js";
+import { expiresTsAfter, hasExpired, tsPhysical } from "../../format/codec/index.js";
+import { type DataPair, EXPIRES_MAX } from "./format/index.js";
+
+export interface Reader {
+  /** The timestamp of the snapshot that is read; undefined for raw pairs, which have none. */
+  readonly timestamp: bigint | undefined;
+  /** Yields the pairs of a range in key order, in batches. */
+  read(range: KeyRange<Uint8Array>): AsyncIterable<readonly DataPair[]>;
+  /** Of a reader that leaves pairs out, and so yields empty batches: the last key that it has looked at. */
+  readonly passedKey?: () => Uint8Array | undefined;
+}
+
+/** A value for a key, or its deletion. */
+export interface KeyChange {
+  readonly key: Uint8Array;
+  /** Undefined for a deletion. */
+  readonly value: Uint8Array | undefined;
+  /** The value is gone from this timestamp on; 0n: never. */
+  readonly expiresTs: bigint;
+}
+
+export interface Writer<P = DataPair> {
+  /**
+   * Most pairs and bytes that one `write` takes, and most writes under way. A single pair may be
+   * larger.
+   */
+  readonly most: { readonly pairs: number; readonly bytes: number; readonly writes: number };
+  /** Pairs that were left out because they had expired. */
+  readonly expired: number;
+  /** Writes pairs with distinct keys. Idempotent. */
+  write(pairs: readonly P[]): Promise<void>;
+}
+
+/** Pairs that are encoded together, and asked for in one request. */
+const BATCH_PAIRS = 1024;
+const BATCH_BYTES = MIB;
+/** Most requests for TTLs under way. */
+const TTLS_ASKED_MAX = 64;
+const RAW_WRITES = 16;
+const RAW_TRIES = 5;
+/** A transaction of this size in one Region is committed by a single request. */
+const TXN_WRITE = { pairs: BATCH_PAIRS, bytes: MIB / 2, writes: 8 };
+/** Whatever a file or a log holds was within the limits of its store, which may have been raised. */
+const ANY_SIZE = { requestBytesMax: Number.MAX_SAFE_INTEGER };
+
+/** Yields pairs in lists of a bounded size. */
+export async function* batches<P extends KvPair>(pairs: AsyncIterable<P>): AsyncGenerator<P[]> {
+  let batch: P[] = [];
+  let bytes = 0;
+  for await (const pair of pairs) {
+    batch.push(pair);
+    bytes += pair.key.length + pair.value.length;
+    if (batch.length < BATCH_PAIRS && bytes < BATCH_BYTES) continue;
+    yield batch;
+    batch = [];
+    bytes = 0;
+  }
+  if (batch.length > 0) yield batch;
+}
+
+const nowSeconds = (): number => Math.floor(Date.now() / 1000);
+
+/** Returns when a pair expires that has `ttl` seconds left; 0 for never. */
+function expiryOf(ttl: number, now = nowSeconds()): number {
+  // Stores take TTLs up to 2^64, which is more than a file can carry.
+  return ttl && Math.min(now + ttl, EXPIRES_MAX);
+}
+
+/**
+ * Returns the pairs with their expiry. Where the scan has not told a TTL it is asked for, and a pair
+ * that is gone by then is left out.
+ */
+async function withExpiry(
+  client: Pick<RawClient, "getKeyTtl">,
+  pairs: readonly PairWithTtl[],
+): Promise<DataPair[]> {
+  const now = nowSeconds();
+  const untold: number[] = [];
+  const found = pairs.map(({ key, ttlSeconds, value }, at): DataPair | undefined => {
+    if (ttlSeconds !== undefined) return { key, value, expires: expiryOf(ttlSeconds, now) };
+    untold.push(at);
+    return undefined;
+  });
+  const ask = async (): Promise<void> => {
+    for (let at = untold.pop(); at !== undefined; at = untold.pop()) {
+      const { key, value } = pairs[at] as KvPair;
+      const ttl = await client.getKeyTtl(key);
+      if (ttl !== undefined) found[at] = { key, value, expires: expiryOf(ttl) };
+    }
+  };
+  await Promise.all(Array.from({ length: Math.min(untold.length, TTLS_ASKED_MAX) }, ask));
+  return found.filter((pair) => pair !== undefined);
+}
+
+/** Returns a reader of raw pairs without expiry; `select` returns the wanted pairs of a batch. */
+export function rawReader(
+  client: RawClient,
+  select = async (pairs: readonly KvPair[]): Promise<readonly KvPair[]> => pairs,
+): Reader {
+  let passed: Uint8Array | undefined;
+  const read = async function* (range: KeyRange<Uint8Array>) {
+    for await (const batch of batches(client.scan({ ...range, pageSize: BATCH_PAIRS }))) {
+      passed = batch.at(-1)?.key;
+      yield (await select(batch)).map(({ key, value }) => ({ key, value, expires: 0 }));
+    }
+  };
+  return { timestamp: undefined, read, passedKey: () => passed };
+}
+
+/** Runs `work` with a reader of raw pairs and their expiry. The stores must keep TTLs. */
+export function withTtlReader<T>(
+  config: RawClientConfig,
+  work: (reader: Reader) => Promise<T>,
+): Promise<T> {
+  return withRawClient(config, async (client) => {
+    const { connectTtlScanner } = await import("../../client/internal.js");
+    const scanner = await connectTtlScanner({ ...config, scansFillCache: false });
+    const read = async function* (range: KeyRange<Uint8Array>) {
+      for await (const batch of batches(scanner.scan(range, BATCH_PAIRS)))
+        yield await withExpiry(client, batch);
+    };
+    return work({ timestamp: undefined, read }).finally(() => scanner.close());
+  });
+}
+
+/** These writers replace whatever a key holds, so they repeat a write whose store has restarted under it. */
+async function untilDetermined(write: () => Promise<void>): Promise<void> {
+  for (let tries = 1; ; tries++) {
+    try {
+      return await write();
+    } catch (error) {
+      const isOpen = error instanceof TikvError && error.code === "RUTILE:Client:Undetermined";
+      if (!isOpen || tries === RAW_TRIES) throw error;
+    }
+  }
+}
+
+/** Returns a writer of raw pairs; it leaves out those that have expired. */
+export function rawWriter(client: RawClient): Writer {
+  let expired = 0;
+  const write = (pairs: readonly DataPair[]): Promise<void> => {
+    const now = nowSeconds();
+    const alive = pairs.filter(({ expires }) => expires === 0 || expires > now);
+    expired += pairs.length - alive.length;
+    const ttlOf = (expires: number): number => (expires === 0 ? 0 : expires - now);
+    const puts = alive.map(({ expires, key, value }) => ({
+      key,
+      value,
+      ttlSeconds: ttlOf(expires),
+    }));
+    return untilDetermined(() => client.batchPut(puts));
+  };
+  return {
+    most: { pairs: BATCH_PAIRS, bytes: BATCH_BYTES, writes: RAW_WRITES },
+    get expired() {
+      return expired;
+    },
+    write,
+  };
+}
+
+/** Returns the expiry of a file for that of a store. Files have whole seconds, and no pair ends early. */
+export function secondsOfTs(expiresTs: bigint): number {
+  return expiresTs === 0n ? 0 : Math.max(1, Math.ceil(Number(tsPhysical(expiresTs)) / 1000));
+}
+
+/** The other way round; a time beyond all timestamps becomes the last one. */
+export function tsOfSeconds(expires: number): bigint {
+  return expiresTsAfter(0n, BigInt(expires) * 1000n);
+}
+
+/** Returns a reader of all pairs as of the snapshot's timestamp; without `keepsExpiry`, none expires. */
+export function txnReader(snapshot: Snapshot, keepsExpiry = true): Reader {
+  const read = async function* (range: KeyRange<Uint8Array>) {
+    const { scanWithExpiry } = await import("../../client/internal.js");
+    for await (const batch of batches(scanWithExpiry(snapshot, range, BATCH_PAIRS))) {
+      yield batch.map(({ expiresTs, key, value }) => ({
+        key,
+        value,
+        expires: keepsExpiry ? secondsOfTs(expiresTs) : 0,
+      }));
+    }
+  };
+  return { timestamp: snapshot.ts, read };
+}
+
+/**
+ * Repeats in halves a transaction that fits into no entry of a Region's log, and so was rolled back. Locks name
+ * other keys of their transaction, so a pair may fit only by itself.
+ */
+function halving<P>(write: Writer<P>["write"]): Writer<P>["write"] {
+  const attempt = (pairs: readonly P[]): Promise<void> =>
+    write(pairs).catch(async (error: unknown) => {
+      const isTooLarge = error instanceof TikvError && error.code === "KV:Raftstore:EntryTooLarge";
+      if (!isTooLarge || pairs.length < 2) throw error;
+      await attempt(pairs.slice(0, pairs.length >> 1));
+      await attempt(pairs.slice(pairs.length >> 1));
+    });
+  return attempt;
+}
+
+/**
+ * Returns a writer that uses one transaction for each call. It leaves out the pairs that have expired
+ * by the cluster's time.
+ */
+export function txnWriter(client: TxnClient): Writer {
+  let expired = 0;
+  const internal = import("../../client/internal.js");
+  const write = async (pairs: readonly DataPair[]): Promise<void> => {
+    const { adoptWrite } = await internal;
+    const leftOut = await client.transaction(async (txn) => {
+      let gone = 0;
+      for (const { expires, key, value } of pairs) {
+        const expiresTs = expires === 0 ? 0n : tsOfSeconds(expires);
+        if (hasExpired({ expiresTs }, txn.startTs)) gone++;
+        else adoptWrite(txn, key, value, expiresTs);
+      }
+      return gone;
+    });
+    expired += leftOut;
+  };
+  return {
+    most: TXN_WRITE,
+    get expired() {
+      return expired;
+    },
+    write: halving(write),
+  };
+}
+
+/** Returns a writer of changes of raw keys. A value that has expired is a deletion. */
+export function rawChangeWriter(client: RawClient): Writer<KeyChange> {
+  const pairs = rawWriter(client);
+  const write = async (changes: readonly KeyChange[]): Promise<void> => {
+    const [puts, gone]: [DataPair[], Uint8Array[]] = [[], []];
+    for (const { expiresTs, key, value } of changes) {
+      const expires = secondsOfTs(expiresTs);
+      // The writer of pairs looks at the clock a moment later, and would leave the old value.
+      if (value === undefined || (expires !== 0 && expires <= nowSeconds() + 1)) gone.push(key);
+      if (value !== undefined) puts.push({ key, value, expires });
+    }
+    await untilDetermined(() => client.batchDelete(gone));
+    await pairs.write(puts);
+  };
+  return { most: pairs.most, expired: 0, write };
+}
+
+/** As rawChangeWriter, with one transaction for each call. */
+export function txnChangeWriter(client: TxnClient): Writer<KeyChange> {
+  const internal = import("../../client/internal.js");
+  const write = async (changes: readonly KeyChange[]): Promise<void> => {
+    const { adoptWrite } = await internal;
+    await client.transaction(async (txn) => {
+      for (const change of changes) {
+        const value = hasExpired(change, txn.startTs) ? undefined : change.value;
+        adoptWrite(txn, change.key, value, change.expiresTs);
+      }
+    });
+  };
+  return { most: TXN_WRITE, expired: 0, write: halving(write) };
+}
+
+/** Runs `work` with a client of raw pairs. */
+export async function withRawClient<T>(
+  config: RawClientConfig,
+  work: (client: RawClient) => Promise<T>,
+): Promise<T> {
+  const { RawClient } = await import("../../client/index.js");
+  const client = await RawClient.connect({ ...config, ...ANY_SIZE, scansFillCache: false });
+  try {
+    return await work(client);
+  } finally {
+    client.close();
+  }
+}
+
+/** Runs `work` with a client of transactions. */
+export async function withTxnClient<T>(
+  config: TxnClientConfig,
+  work: (client: TxnClient) => Promise<T>,
+): Promise<T> {
+  const { TxnClient } = await import("../../client/index.js");
+  const client = await TxnClient.connect({ ...config, ...ANY_SIZE, scansFillCache: false });
+  try {
+    return await work(client);
+  } finally {
+    await client.close();
+  }
+}
+
+/** As client.snapshot(), but refuses timestamps of the future: what they show is not decided yet. */
+export async function snapshotAt(client: TxnClient, at: bigint | undefined): Promise<Snapshot> {
+  const now = await client.timestamp();
+  if (at !== undefined && at > now) {
+    throw new ToolError(`the timestamp ${at} is in the future; it is ${now} now`);
+  }
+  return client.snapshot(at ?? now);
+}

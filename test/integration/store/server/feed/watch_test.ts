@@ -1,0 +1,177 @@
+/**
+ * rutilepb.ChangeFeed on one store. The interval of resolved timestamps is an hour here, so each one
+ * that arrives was sent promptly.
+ */
+import { status } from "@grpc/grpc-js";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { ok, utf8 } from "../../../../../src/base/index.js";
+import { fromBigInt, toBigInt } from "../../../../../src/format/pb/index.js";
+import { eventually } from "../../../../support/eventually.js";
+import { WatchCall } from "../../../../support/feed/calls.js";
+import { withRig } from "../../../../support/feed/rig.js";
+import { FakePd } from "../../../../support/pd/fake_pd.js";
+
+const feed = { minTsIntervalMs: 3_600_000 };
+const LONG = "L".repeat(1000);
+
+test("only complete changes come, each followed by a resolved timestamp", () =>
+  withRig({ feed }, async (rig) => {
+    const checkpointTs = rig.ts();
+    const first = await rig.put({ a: "" });
+    const { startTs } = await rig.prewrite({ a: LONG, b: "2" });
+    const watch = rig.watch(checkpointTs);
+    assert.equal(await watch.scanned(), [`put a= ${first.commitTs}`, "INITIALIZED"]);
+    await watch.reaches(first.commitTs);
+    const commitTs = await rig.commit(startTs, ["a", "b"]);
+    await watch.reaches(commitTs);
+    await rig.rollBack((await rig.prewrite({ a: "lost" })).startTs, ["a"]);
+    const last = await rig.put({ a: null });
+    await watch.reaches(last.commitTs);
+    assert.equal(await watch.take(), [
+      `put a=L*1000 old= ${commitTs}`,
+      `put b=2 ${commitTs}`,
+      `delete a old=L*1000 ${last.commitTs}`,
+    ]);
+  }));
+
+test("a lock holds a watch back, and its end lets the watch go on at once", () =>
+  withRig({ feed }, async (rig) => {
+    const watch = rig.watch(rig.ts());
+    await watch.reaches(1n);
+    const { startTs } = await rig.prewrite({ a: "1" });
+    const { commitTs } = await rig.put({ b: "2" });
+    assert.is((await watch.reaches(startTs)).ts, startTs);
+    assert.ok(watch.events.at(-1)?.isHeldByLock);
+    await rig.rollBack(startTs, ["a"]);
+    await watch.reaches(commitTs);
+  }));
+
+test("a change resolves all regions of its watch, and an advance those of another store", () =>
+  withRig({ feed }, async (rig) => {
+    await rig.split("m");
+    const [left, right] = [rig.regionOf("a").id, rig.regionOf("z").id];
+    const both = rig.watch(rig.ts());
+    both.subscribe(1, rig.watchOf(rig.ts(), "z"));
+    const other = rig.watch(rig.ts());
+    await Promise.all([both.reaches(1n, left), both.reaches(1n, right), other.reaches(1n)]);
+    const { commitTs } = await rig.put({ z: "1" });
+    await Promise.all([both.reaches(commitTs, left), both.reaches(commitTs, right)]);
+    await other.take();
+    assert.ok(
+      other.resolved.every(({ ts }) => ts < commitTs),
+      "others get nothing",
+    );
+    other.stream.write({ watchId: 1, advance: { ts: fromBigInt(commitTs) } });
+    await other.reaches(commitTs);
+  }));
+
+test("a client that asks for it gets one timestamp for all regions, which any lock holds back", () =>
+  withRig({ feed }, async (rig) => {
+    for (const key of ["b", "c", "d"]) await rig.split(key);
+    const watch = rig.watch(1n, { ...rig.watchOf(1n, "a"), resolvesJointly: true });
+    const join = (key: string): void =>
+      watch.subscribe(1, { ...rig.watchOf(1n, key), resolvesJointly: true });
+    const early = await rig.prewrite({ d: "early" });
+    for (const key of ["b", "c"]) join(key);
+    await eventually(
+      "all have begun",
+      () => watch.events.filter((it) => it.isInitialized).length === 3,
+    );
+    await watch.reaches((await rig.put({ a: "0" })).commitTs, 0);
+    const from = watch.resolved.length;
+    const since = (): [number, bigint][] =>
+      watch.resolved.slice(from).map(({ regionId, ts }) => [regionId, ts]);
+    const { startTs } = await rig.prewrite({ c: "locked" });
+    const { commitTs } = await rig.put({ b: "1" });
+    await watch.reaches(startTs, 0);
+    assert.equal(since(), [[0, startTs]]);
+    await rig.rollBack(startTs, ["c"]);
+    await watch.reaches(commitTs, 0);
+    assert.equal(
+      since().map(([regionId]) => regionId),
+      [0, 0],
+    );
+
+    join("d");
+    await eventually("a further region begins anew", () =>
+      since().some(([id, ts]) => id === 0 && ts === early.startTs),
+    );
+    watch.stream.write({ watchId: 1, unsubscribe: { regionId: rig.regionOf("d").id } });
+    await watch.reaches((await rig.put({ a: "its locks have left with it" })).commitTs, 0);
+  }));
+
+test("a watch goes on by itself when PD answers again", () =>
+  withRig({ feed }, async (rig) => {
+    const watch = rig.watch(rig.ts());
+    await watch.reaches(1n);
+    await rig.put({ k: "the leader is ready" });
+    const { pd } = rig.served.fixture;
+    pd.failure = { kind: "unavailable", message: "down" };
+    const { commitTs } = await rig.put({ k: "v" });
+    await eventually(
+      "a round fails",
+      () => rig.metric("rutile_cdc_advance_failures_total tso") > 0,
+    );
+    pd.failure = undefined;
+    await watch.reaches(commitTs);
+  }));
+
+test("a thousand watches on one stream get the changes of their own keys", () =>
+  withRig({ feed }, async (rig) => {
+    const call = new WatchCall(rig.client, rig.clusterId);
+    const keys = Array.from({ length: 1000 }, (_, id) => `key${id}/`);
+    const region = rig.watchOf(rig.ts());
+    keys.forEach((key, id) => {
+      call.subscribe(id, { ...region, startKey: utf8(key), endKey: utf8(`${key}\0`) });
+    });
+    await call.scanned(keys.length);
+    const { commitTs } = await rig.put(Object.fromEntries(keys.map((key) => [key, "v"])));
+    const resolved = (): number => call.resolved.filter(({ ts }) => ts >= commitTs).length;
+    await eventually("all are resolved", () => resolved() === keys.length);
+    const got = call.events.flatMap(({ changes, watchId }) =>
+      changes.map(({ key }) => `${toBigInt(watchId)} ${Buffer.from(key)}`),
+    );
+    assert.equal(got.sort(), keys.map((key, id) => `${id} ${key}`).sort());
+  }));
+
+test("a checkpoint that GC has passed is refused, but TiCDC's protocol serves what is left", async () => {
+  let safePoint = 0n;
+  const pd = Object.assign(new FakePd(), { getGcSafePoint: async () => ok(safePoint) });
+  await withRig({ feed, pd, storage: { gcPollIntervalMs: 5 } }, async (rig) => {
+    await rig.put({ k: "1" });
+    const { commitTs, span } = await rig.put({ k: "2" });
+    safePoint = commitTs;
+    await eventually("GC has run", () => rig.metric("tikv_gcworker_autogc_safe_point") > 0);
+    const refused = rig.watch(commitTs - 1n);
+    assert.equal(await refused.scanned(), ["END CHECKPOINT_TOO_OLD"]);
+    assert.is(toBigInt(refused.events[0]?.end?.safePoint ?? 0), commitTs);
+    assert.equal(await rig.watch(commitTs).scanned(), ["INITIALIZED"]);
+    assert.match(
+      (await rig.feed().scanned())[0] ?? "",
+      new RegExp(`^COMMITTED put k=2.* ${span}$`),
+    );
+  });
+});
+
+test("each end has its reason, and a bad request ends the call", () =>
+  withRig({ feed }, async (rig) => {
+    const watch = rig.watch(rig.ts());
+    await watch.scanned();
+    watch.subscribe(1, rig.watchOf(0n));
+    watch.subscribe(2, { ...rig.watchOf(0n), isRaw: true });
+    watch.subscribe(3, { ...rig.watchOf(0n), regionVersion: 99 });
+    watch.stream.write({ watchId: 1, unsubscribe: {} });
+    const reasons = ["DUPLICATE", "UNSUPPORTED_KEYS", "REGION_ERROR", "UNSUBSCRIBED"];
+    assert.equal(
+      await watch.take(),
+      reasons.map((reason) => `END ${reason}`),
+    );
+    assert.ok(watch.events.at(-2)?.end?.regionError?.epochNotMatch);
+    watch.stream.write({ watchId: 1 });
+    assert.is((await watch.status).code, status.INVALID_ARGUMENT);
+    const foreign = rig.watch(0n, { clusterId: 5 });
+    assert.match((await foreign.status).details, /cluster id/);
+  }));
+
+test.run();

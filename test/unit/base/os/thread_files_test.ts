@@ -1,0 +1,106 @@
+/**
+ * A thread that is terminated leaves no file open, whatever it is doing.
+ * @alone
+ */
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { closeSync, openSync, readdirSync, readlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import type { Worker } from "node:worker_threads";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { startWorker } from "../../../../src/base/os/index.js";
+import { requires } from "../../../support/requires.js";
+import { tmpDir } from "../../../support/tmp.js";
+
+const ROUNDS = 5;
+const onLinux = requires("/proc", () => process.platform === "linux") ? test : test.skip;
+
+function openBelow(folder: string): string[] {
+  return readdirSync("/proc/self/fd").flatMap((descriptor) => {
+    try {
+      const path = readlinkSync(`/proc/self/fd/${descriptor}`);
+      return path.startsWith(folder) ? [path] : [];
+    } catch {
+      // It was that of the listing.
+      return [];
+    }
+  });
+}
+
+/** Starts `body` in a thread, and waits until it calls `ready()`. It has `fs`, and `file` beside itself. */
+async function started(folder: string, body: string): Promise<Worker> {
+  const program = join(folder, "program.mjs");
+  writeFileSync(
+    program,
+    `import fs from "node:fs";
+    import { open, opendir, readFile, writeFile } from "node:fs/promises";
+    import { parentPort } from "node:worker_threads";
+    const file = (name) => new URL(name, import.meta.url), ready = () => parentPort.postMessage(0);
+    setInterval(() => {}, 1000);
+    ${body}`,
+  );
+  const worker = startWorker(pathToFileURL(program));
+  await once(worker, "message");
+  return worker;
+}
+
+async function leftBy(body: string): Promise<string[]> {
+  const folder = tmpDir("thread");
+  writeFileSync(join(folder, "module.mjs"), "");
+  for (let round = 0; round < ROUNDS; round++) await (await started(folder, body)).terminate();
+  return openBelow(folder);
+}
+
+/** Code that keeps many calls under way for ever. */
+const busyWith = (call: string): string =>
+  `let n = 0; for (let i = 0; i < 50; i++) (async () => { for (;;) { await ${call}; if (++n > 99) ready(); } })();`;
+
+onLinux("while it loads modules", async () => {
+  assert.equal(await leftBy(busyWith('import("./module.mjs?" + Math.random())')), []);
+});
+
+onLinux("while it opens files and folders", async () => {
+  for (const call of [
+    '(await open(file("module.mjs"))).close()',
+    '(await opendir(file("."))).close()',
+    'readFile(file("module.mjs"))',
+    'writeFile(file("module.mjs"), "")',
+    'new Promise((end) => fs.createReadStream(file("module.mjs")).resume().on("close", end))',
+  ]) {
+    assert.equal(await leftBy(busyWith(call)), [], call);
+  }
+});
+
+onLinux("while it holds handles, streams and descriptors", async () => {
+  const body = `const path = file("module.mjs"), handle = await open(path);
+    globalThis.held = [await open(path), handle.createReadStream(), await opendir(file(".")), fs.openSync(path)];
+    fs.createWriteStream(path).on("open", ready);`;
+  assert.equal(await leftBy(body), []);
+});
+
+onLinux("while the disk holds an open back", async () => {
+  const folder = tmpDir("thread");
+  const pipe = join(folder, "pipe");
+  execFileSync("mkfifo", [pipe]);
+  const worker = await started(folder, 'globalThis.held = open(file("pipe")); ready();');
+  const ended = worker.terminate();
+  const otherEnd = openSync(pipe, "r+");
+  await ended;
+  closeSync(otherEnd);
+  assert.equal(openBelow(folder), []);
+});
+
+test("a thread that never yields, or has ended in the middle of a call, is terminated too", async () => {
+  await (await started(tmpDir("thread"), "ready(); for (;;);")).terminate();
+  const body =
+    'ready(); parentPort.on("message", () => { readFile(file("program.mjs")); process.exit(); });';
+  const worker = await started(tmpDir("thread"), body);
+  worker.postMessage(0);
+  await once(worker, "exit");
+  await worker.terminate();
+  assert.is(worker.threadId, -1);
+});
+
+test.run();

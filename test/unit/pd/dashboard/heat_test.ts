@@ -1,0 +1,113 @@
+/** The heat map of few Regions: what stores sample, and how the page divides rows by it. */
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { Prng, toHex, utf8 } from "../../../../src/base/index.js";
+import { WriteBatchBuilder } from "../../../../src/engine/write_batch.js";
+import { dataKey, encodeBytes } from "../../../../src/format/codec/index.js";
+import { boundariesOf, dividedHeat } from "../../../../src/pd/dashboard/heat.js";
+import type { HeatJson } from "../../../../src/pd/dashboard/web/types.js";
+import { KeyLoad, SAMPLES_MAX } from "../../../../src/store/storage/flow/key_load.js";
+import { FakeClock } from "../../../support/time/fake_clock.js";
+import { FakeTimers } from "../../../support/time/fake_timers.js";
+
+const MINUTE_MS = 60_000;
+const hex = (text: string): string => toHex(utf8(text));
+const sum = (values: readonly number[]): number => values.reduce((all, each) => all + each, 0);
+
+function sampler() {
+  const clock = new FakeClock();
+  const timers = new FakeTimers(clock);
+  return { timers, load: new KeyLoad({ clock, timers, prng: new Prng(1n) }) };
+}
+
+/** PD's map of one Region over some minutes. */
+function oneRegion(...values: number[]): HeatJson {
+  const columns = values.map((value, at) => {
+    return { startMs: at * MINUTE_MS, endMs: (at + 1) * MINUTE_MS, values: [value] };
+  });
+  return { keys: [""], columns };
+}
+
+function loadBelow({ columns, keys }: HeatJson, column: number, prefix: string): number {
+  const values = columns[column]?.values ?? [];
+  return sum(values.filter((_, row) => keys[row]?.startsWith(hex(prefix))));
+}
+
+test("a million reads leave a bounded sample with the right shares, also of a periodic load", () => {
+  const { load } = sampler();
+  const [hot, cold] = [utf8("hot"), utf8("cold")];
+  for (let i = 0; i < 62_500; i++) load.onRead(16, 1600, (at) => (at % 4 === 0 ? cold : hot));
+  const { samples } = load.report("read");
+  assert.ok(samples.length < SAMPLES_MAX && samples.length >= SAMPLES_MAX / 2);
+  const keysOf = (key: string) => sum(samples.map((each) => (each[1] === hex(key) ? each[2] : 0)));
+  assert.ok(Math.abs(keysOf("hot") - 750_000) < 150_000, `${keysOf("hot")}`);
+  assert.ok(Math.abs(keysOf("cold") - 250_000) < 100_000, `${keysOf("cold")}`);
+  assert.ok(samples.every(([, , keys, bytes]) => bytes === 100 * keys));
+});
+
+test("a quiet minute after a busy one is sampled in full, and an hour later both are gone", () => {
+  const { load, timers } = sampler();
+  load.onRead(1_000_000, 0, () => utf8("busy"));
+  timers.advance(MINUTE_MS);
+  load.onRead(1, 7, () => utf8("quiet"));
+  assert.equal(load.report("read").samples.at(-1), [0, hex("quiet"), 1, 7]);
+  for (let i = 0; i < 62; i++) timers.advance(MINUTE_MS);
+  assert.equal(load.report("read").samples, []);
+});
+
+test("written keys are named as clients know them, raw or encoded", () => {
+  const { load } = sampler();
+  const batch = new WriteBatchBuilder();
+  batch.put("default", dataKey(utf8("a raw key of some length")), utf8("v"));
+  batch.delete("write", dataKey(Uint8Array.of(...encodeBytes(utf8("txn")), ...new Uint8Array(8))));
+  load.onWritten(batch.bytes(), batch.index());
+  const keys = load.report("written").samples.map(([, key]) => key);
+  assert.equal(keys, [hex("a raw key of some length"), hex("txn")]);
+});
+
+test("one Region shows where its load is, and how that moves", () => {
+  const { load, timers } = sampler();
+  const read = (count: number, prefix: string): void =>
+    load.onRead(count, count, (at) => utf8(`${prefix}${(at * 7919) % 1000}`));
+  timers.advance(1000);
+  read(54_000, "user/");
+  read(6000, "order/");
+  timers.advance(MINUTE_MS);
+  read(6000, "order/");
+  timers.advance(MINUTE_MS - 1000);
+  const heat = dividedHeat(oneRegion(0, 0), "readKeys", [load.report("read")]);
+  assert.ok(heat.isSampled && heat.keys.length > 8 && heat.keys.length <= 34);
+  assert.ok(Math.abs(loadBelow(heat, 0, "user/") - 900) < 150);
+  assert.ok(Math.abs(loadBelow(heat, 0, "order/") - 100) < 50);
+  assert.is(loadBelow(heat, 1, "user/"), 0);
+  assert.ok(Math.abs(loadBelow(heat, 1, "order/") - 100) < 20);
+});
+
+test("where the samples went with a store, the load of the Region is spread over its rows", () => {
+  const samples = Array.from({ length: 8 }, (_, at) => [0, hex(`k${at}`), 60, 0] as const);
+  const heat = dividedHeat(oneRegion(500, 0), "readKeys", [{ uptime_ms: 1000, samples }]);
+  assert.equal(
+    heat.columns.map(({ values }) => Math.round(sum(values))),
+    [500, 8],
+  );
+  const few = oneRegion(500);
+  assert.is(dividedHeat(few, "readKeys", [undefined]), few);
+});
+
+test("rows are in order, bounded, and each has a sampled key", () => {
+  for (let seed = 1n; seed <= 200n; seed++) {
+    const prng = new Prng(seed);
+    const key = () =>
+      toHex(Uint8Array.from({ length: prng.range(1, 5) }, () => prng.below(9) * 16));
+    const keys = Array.from({ length: prng.range(1, 300) }, key);
+    const most = prng.range(1, 32);
+    const bounds = boundariesOf(keys, most);
+    assert.ok(bounds.length <= most + 1, `seed ${seed}`);
+    const starts = bounds.slice(0, -1);
+    const rows = keys.map((each) => starts.filter((start) => start <= each).length);
+    assert.equal(starts, [...new Set(starts)].sort(), `seed ${seed}`);
+    assert.equal([new Set(rows).size, rows.includes(0)], [starts.length, false], `seed ${seed}`);
+  }
+});
+
+test.run();

@@ -1,0 +1,82 @@
+/** The bytes of direct calls, on which an owner and its guests of other versions agree. */
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import * as direct from "../../../../src/rpc/link/direct.js";
+
+const one = (byte: number) => Uint8Array.of(byte);
+const [C, K, V] = [one(0xcc), one(0xaa), one(0xbb)];
+const u64 = (digit: number) => `090${digit}00000000000000`;
+
+function both<M>(
+  message: M,
+  hex: string,
+  pack: (it: M) => Uint8Array,
+  parse: (bytes: Uint8Array) => M | undefined,
+) {
+  const bytes = Buffer.from(hex.replaceAll(" ", ""), "hex");
+  assert.is(Buffer.from(pack(message)).toString("hex"), bytes.toString("hex"));
+  assert.equal(parse(bytes), message);
+}
+
+test("reads", () => {
+  both(
+    { context: C, ts: 5n, keys: [K, V] },
+    `00 02cc ${u64(5)} 02aa 02bb`,
+    direct.packRead,
+    direct.readOf,
+  );
+  const answerOf = (bytes: Uint8Array) => direct.readAnswerOf(bytes, 2);
+  both({ values: [undefined, V], expiries: [] }, "00 00 02bb", direct.packReadAnswer, answerOf);
+  both(
+    { values: [K, V], expiries: [0n, 7n] },
+    `00 02aa 02bb 00 ${u64(7)}`,
+    direct.packReadAnswer,
+    answerOf,
+  );
+});
+
+test("writes and updates", () => {
+  const write = (it: direct.Started<direct.WriteRequest>) => direct.packWrite(it.startTs, it);
+  both(
+    { startTs: undefined, prewrite: V, hasExpiries: false },
+    "00 00 02bb 00",
+    write,
+    direct.writeOf,
+  );
+  both(
+    { startTs: 3n, prewrite: V, hasExpiries: true },
+    `00 ${u64(3)} 02bb 01`,
+    write,
+    direct.writeOf,
+  );
+  both(
+    {
+      startTs: 3n,
+      context: C,
+      key: K,
+      kind: direct.UPDATE.swap,
+      operand: undefined,
+      value: V,
+      life: 0n,
+    },
+    `00 ${u64(3)} 02cc 02aa 0201 00 02bb ${u64(0)}`,
+    (it: direct.Started<direct.UpdateRequest>) => direct.packUpdate(it.startTs, it),
+    direct.updateOf,
+  );
+  const answer = (it: direct.WriteAnswer, hex: string) =>
+    both(it, hex, direct.packWriteAnswer, direct.writeAnswerOf);
+  answer({ commitTs: 0n, spareTs: 4n, seen: undefined }, `00 ${u64(0)} ${u64(4)}`);
+  answer(
+    { commitTs: undefined, spareTs: undefined, seen: { value: V, expiresTs: 0n, ts: 6n } },
+    `00 00 00 02bb ${u64(0)} ${u64(6)}`,
+  );
+});
+
+test("another answer declines a call, and a request without its parts is refused", () => {
+  assert.is(direct.readAnswerOf(new Uint8Array(), 1), undefined);
+  assert.is(direct.writeAnswerOf(one(0x0a)), undefined);
+  for (const parse of [direct.readOf, direct.writeOf, direct.updateOf])
+    assert.throws(() => parse(one(0)), /lacks a part/);
+});
+
+test.run();

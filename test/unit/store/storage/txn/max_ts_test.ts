@@ -1,0 +1,159 @@
+/** Timestamps of the far future do not get into max_ts, whichever request brings them. */
+import { mock } from "node:test";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { err, NULL_LOGGER, ok, utf8 } from "../../../../../src/base/index.js";
+import { composeTs, TS_MAX } from "../../../../../src/format/codec/index.js";
+import type { ReadDelegate } from "../../../../../src/store/raftstore/index.js";
+import { STORAGE_DEFAULTS } from "../../../../../src/store/storage/index.js";
+import { MaxTs } from "../../../../../src/store/storage/txn/max_ts.js";
+import {
+  ConcurrencyManager,
+  raisedMaxTs,
+  type TxnCommandKind,
+  type TxnRequest,
+} from "../../../../../src/store/txn/index.js";
+import { FakeClock } from "../../../../support/time/fake_clock.js";
+import { FakeTimers } from "../../../../support/time/fake_timers.js";
+import { TxnMust } from "../../../../support/txn/must.js";
+import { mustRefuse, newDetails, settle, withTxnRegions } from "../../../../support/txn/regions.js";
+import {
+  acquireRequest,
+  checkNotExists,
+  checkTxnStatusRequest,
+  encode,
+  insert,
+  prewriteRequest,
+  put,
+} from "../../../../support/txn/requests.js";
+
+/** Requests that raise max_ts to `ts`. */
+function raising(ts: bigint): readonly TxnRequest[] {
+  const keys = [encode("k")];
+  const reading = [{ returnValues: true }, { checkExistence: true }] as const;
+  return [
+    prewriteRequest([put("a", "1"), insert("k", "v")], "k", ts),
+    prewriteRequest([checkNotExists("k")], "k", ts),
+    ...reading.map((fields) => acquireRequest(["k"], "k", 5n, ts, fields)),
+    acquireRequest(["k"], "k", 5n, ts, { keys: [{ key: encode("k"), shouldNotExist: true }] }),
+    checkTxnStatusRequest("k", ts, 5n, 5n),
+    checkTxnStatusRequest("k", 5n, ts, TS_MAX),
+    checkTxnStatusRequest("k", 5n, TS_MAX, ts),
+    { kind: "checkSecondaryLocks", keys, startTs: ts },
+    { kind: "cleanup", key: encode("k"), startTs: ts, currentTs: 0n },
+  ];
+}
+
+test("what a command raises max_ts to is known before it runs", () => {
+  const others: readonly TxnRequest[] = [
+    prewriteRequest([put("k", "v")], "k", 50n),
+    acquireRequest(["k"], "k", 5n, 50n),
+    { kind: "batchRollback", keys: [encode("k")], startTs: 50n },
+    { kind: "pessimisticRollback", keys: [encode("k")], startTs: 50n, forUpdateTs: 50n },
+  ];
+  for (const request of [...raising(50n), ...others]) {
+    const txn = new TxnMust();
+    txn.run(request);
+    const expected = others.includes(request) ? 0n : 50n;
+    assert.is(raisedMaxTs(request), expected, request.kind);
+    assert.is(txn.concurrencyManager.maxTs, expected === 0n ? 1n : expected, request.kind);
+  }
+});
+
+test("commands with a timestamp too far ahead of PD's clock are refused", async () => {
+  await withTxnRegions(async ({ storage, ctx }) => {
+    const { concurrencyManager } = storage.txn;
+    const run = (request: TxnRequest) =>
+      storage.txn.run<TxnCommandKind>(ctx, request, newDetails());
+    // Whether max_ts is synced is asked of PD, and so its clock is known.
+    const first = prewriteRequest([put("k", "v")], "k", 5n, {
+      useAsyncCommit: true,
+      secondaries: [utf8("a")],
+    });
+    assert.is(mustRefuse(await run(first)).kind, "maxTimestampNotSynced");
+    await settle();
+    const driftMs = BigInt(STORAGE_DEFAULTS.txn.maxTsDriftMs);
+    const before = concurrencyManager.maxTs;
+    for (const request of raising(composeTs(2n * driftMs, 0n))) {
+      const error = mustRefuse(await run(request));
+      assert.is(error.kind, "other", request.kind);
+      assert.match(error.message, /^invalid max_ts update: \d+ exceeds the limit \d+$/);
+      assert.is(concurrencyManager.maxTs, before, request.kind);
+    }
+    assert.is(storage.txn.scheduler.running, 0);
+    for (const request of raising(composeTs(driftMs / 2n, 0n))) {
+      const reply = await run(request);
+      const isRefused = !reply.ok && reply.error.type === "region";
+      assert.is(isRefused, false, request.kind);
+    }
+    assert.is(concurrencyManager.maxTs, composeTs(driftMs / 2n, 0n));
+  });
+});
+
+test("a region that has taken over another asks PD before it trusts max_ts again", async () => {
+  let [pdTs, maxTs] = [100n, 0n];
+  const maxTsOf = new MaxTs(STORAGE_DEFAULTS.txn, {
+    concurrencyManager: {
+      updateMaxTs: (ts: bigint) => {
+        maxTs = ts;
+      },
+    } as ConcurrencyManager,
+    pd: { getTimestamps: async () => ok(pdTs) },
+    clock: new FakeClock(),
+    timers: { after: () => () => undefined },
+    logger: NULL_LOGGER,
+  });
+  const leader = (version: number) => ({
+    peer: { regionId: 2, region: { version } } as ReadDelegate,
+    term: 6n,
+  });
+  assert.is(maxTsOf.isSynced(leader(3)), false);
+  await settle();
+  assert.is(maxTsOf.isSynced(leader(3)), true);
+  // Reads of the other region's leader, on another store, had timestamps up to this one.
+  pdTs = 200n;
+  assert.is(maxTsOf.isSynced(leader(5)), false, "the merge has raised the version");
+  await settle();
+  assert.equal([maxTsOf.isSynced(leader(5)), maxTs], [true, 200n]);
+});
+
+test("a timestamp beyond the limit is not called invalid while PD does not answer", async () => {
+  await withTxnRegions(async ({ storage, ctx, pd }) => {
+    await storage.txn.maxTs.timestamp();
+    pd.nextTs = composeTs(5_000_000n, 0n);
+    const get = () => storage.txn.get(ctx, encode("k"), pd.nextTs, newDetails());
+    const silent = async () => err({ kind: "unavailable", message: "no answer" } as const);
+    mock.method(pd, "getTimestamps", silent, { times: 1 });
+    assert.is(mustRefuse(await get()).kind, "serverIsBusy");
+    assert.ok(storage.txn.concurrencyManager.maxTs < pd.nextTs);
+    assert.ok((await get()).ok);
+  });
+});
+
+test("667 new leaders share their requests, and are synced without a client once PD is back", async () => {
+  const clock = new FakeClock();
+  const timers = new FakeTimers(clock);
+  let [requests, isElecting] = [0, true];
+  const getTimestamps = async () => {
+    requests++;
+    return isElecting ? err({ kind: "unavailable", message: "no leader" } as const) : ok(100n);
+  };
+  const maxTs = new MaxTs(STORAGE_DEFAULTS.txn, {
+    ...{ clock, timers, logger: NULL_LOGGER, pd: { getTimestamps } },
+    concurrencyManager: new ConcurrencyManager(1n),
+  });
+  const leaders = Array.from({ length: 667 }, (_, regionId) => {
+    return { peer: { regionId, region: { version: 1 } } as ReadDelegate, term: 6n };
+  });
+  for (const leader of leaders) maxTs.isSynced(leader);
+  await settle();
+  for (let round = 1; round <= 30; round++) {
+    isElecting = round < 30;
+    timers.advance(100);
+    await settle();
+  }
+  assert.ok(requests <= 2 * 31);
+  assert.ok(leaders.every((leader) => maxTs.isSynced(leader)));
+});
+
+test.run();
