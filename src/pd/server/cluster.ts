@@ -65,10 +65,10 @@ import {
   storeRemoval,
 } from "../storage/index.js";
 import { ClusterCapabilities } from "./capabilities.js";
-import type { HostHooks } from "./deps.js";
 import type { StoreProbe } from "./grpc/store_probe.js";
 import type { IdService } from "./id.js";
 import { MarkKeeper } from "./marks/keeper.js";
+import type { MeetHosts } from "./marks/removals.js";
 import { UnsafeRecovery } from "./recovery.js";
 import { StoreRegistry } from "./registry.js";
 import type { ConfigChanges } from "./scheduling/config.js";
@@ -118,7 +118,7 @@ export interface ClusterDeps {
   readonly sendOrder: OrderSink;
   /** Called with the error of a failed write; PD must stop. */
   readonly onFatal: (error: Error) => void;
-  readonly meetHosts?: HostHooks["meetAll"] | undefined;
+  readonly meetHosts?: MeetHosts | undefined;
 }
 
 export type BootstrapOutcome =

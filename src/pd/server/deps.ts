@@ -15,13 +15,8 @@ import type { PdGc } from "./gc_control.js";
 import type { callStore } from "./grpc/store_call.js";
 import type { StoreProbe } from "./grpc/store_probe.js";
 import type { Handlers } from "./grpc/unary.js";
+import type { MeetHosts } from "./marks/removals.js";
 import type { PdView } from "./view.js";
-
-export interface SilentHost {
-  readonly address: string;
-  /** Empty if it has no store. */
-  readonly storeAddress: string;
-}
 
 /** What PD's port does for a process that can be one of several hosts. */
 export interface HostHooks {
@@ -32,11 +27,7 @@ export interface HostHooks {
   mayLead(): boolean;
   /** Asks the hosts how they are. Never rejects. */
   facts(patience: number): Promise<readonly HostFacts[]>;
-  /**
-   * Calls all other hosts, and returns those that do not answer. Returns undefined if this one stops, as when
-   * they have gone on without it. Never rejects.
-   */
-  readonly meetAll: () => Promise<readonly SilentHost[] | undefined>;
+  readonly meetAll: MeetHosts;
   /** Returns how far `wallMs` of this host's clock is ahead of the others', or behind; 0 if it is near. */
   clockGapMs(wallMs: number): number;
 }

@@ -15,8 +15,8 @@ import { afterCollected, NO_GC_STATE } from "../../../src/pd/gc/index.js";
 import { ID_ALLOC_STEP } from "../../../src/pd/id/index.js";
 import { SCHEDULE_DEFAULTS } from "../../../src/pd/schedule/index.js";
 import { RaftCluster } from "../../../src/pd/server/cluster.js";
-import type { HostHooks, SilentHost } from "../../../src/pd/server/deps.js";
 import { IdService } from "../../../src/pd/server/id.js";
+import type { MeetHosts, SilentHost } from "../../../src/pd/server/marks/removals.js";
 import type { Kv, KvChange } from "../../../src/pd/storage/index.js";
 import { TsoAllocator } from "../../../src/pd/tso/index.js";
 import { LogLines } from "../../support/log_lines.js";
@@ -46,7 +46,7 @@ class World {
   monotonicMs = 0;
   pd!: RaftCluster;
   readonly stores = new Map<number, StoreMemory>();
-  meetHosts: HostHooks["meetAll"] | undefined;
+  meetHosts: MeetHosts | undefined;
   private ids!: IdService;
 
   static async open(storeCount: number): Promise<World> {

@@ -9,14 +9,25 @@
 import type { Logger } from "../../../base/index.js";
 import { type BasicCluster, buriedStore, isRemoved, type StoreInfo } from "../../core/index.js";
 import { type KvChange, storeChange } from "../../storage/index.js";
-import type { HostHooks, SilentHost } from "../deps.js";
+
+export interface SilentHost {
+  readonly address: string;
+  /** Empty if it has no store. */
+  readonly storeAddress: string;
+}
+
+/**
+ * Calls all other hosts, and returns those that do not answer. Returns undefined if this one stops, as when
+ * they have gone on without it. Never rejects.
+ */
+export type MeetHosts = () => Promise<readonly SilentHost[] | undefined>;
 
 export interface RemovalDeps {
   readonly logger: Logger;
   readonly basic: BasicCluster;
   readonly save: (changes: readonly KvChange[]) => Promise<void>;
   /** Undefined for a PD that is no host. */
-  readonly meetHosts?: HostHooks["meetAll"] | undefined;
+  readonly meetHosts?: MeetHosts | undefined;
 }
 
 export class RememberedRemovals {
