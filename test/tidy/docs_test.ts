@@ -140,11 +140,11 @@ test("commands name tests, benches and programs that exist", () => {
   assert.is(lost.join("\n"), "");
 });
 
-test("every folder of src has a README", () => {
+test("every room has a README, or else each of its folders", () => {
   const folders = new Set(
-    filesBelow("src", ".ts")
-      .map((path) => path.split("/").slice(0, 2).join("/"))
-      .filter((path) => !path.endsWith(".ts")),
+    filesBelow("src", ".ts").flatMap(
+      (path) => /^src\/((format|rpc|store|tools)\/)?\w+(?=\/)/.exec(path)?.[0] ?? [],
+    ),
   );
   const without = [...folders].filter((folder) => !existsSync(join(ROOT, folder, "README.md")));
   assert.is(without.join("\n"), "");

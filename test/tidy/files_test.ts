@@ -24,10 +24,10 @@ const ENTRY_POINTS = [
 const KERNEL_HELPERS = new Set(["abi", "arena"]);
 const LEFTOVER = /\b(TODO(?!\(#\d)|FIXME|XXX)\b/;
 const COLUMNS_MAX = 120;
-/** About 20 files can be read at a glance; a folder that passes this gets rooms. */
+/** About 20 files can be read at a glance; a folder that passes this gets subfolders. */
 const FOLDER_FILES_MAX = 24;
-/** Flat like their models in etcd and PD; a file for each kernel. */
-const FLAT_FOLDERS = new Set(["src/store/raft", "src/pd/schedule", "assembly"]);
+/** Flat like their models in etcd and PD. */
+const FLAT_FOLDERS = new Set(["src/store/raft", "src/pd/schedule"]);
 /** Users print and compare the objects of these folders, so their private members are `#name`. */
 const PUBLISHED = /^src\/(client|testing)\//;
 
@@ -66,7 +66,7 @@ test("every source file is reachable from an entry point", () => {
 });
 
 test("every kernel has its façade, twin, differential test and bench", () => {
-  const kernels = [...textOf("assembly/index.ts").matchAll(/from "\.\/(\w+)"/g)]
+  const kernels = [...textOf("assembly/index.ts").matchAll(/from "\.\/\w+\/(\w+)"/g)]
     .map((match) => match[1] as string)
     .filter((name) => !KERNEL_HELPERS.has(name));
   assert.ok(kernels.length >= 4, "the scan found no kernel");

@@ -1,140 +1,94 @@
-/** Imports go down the layers, and across folders only through index.ts or internal.ts. */
+/**
+ * Imports go down: among the rooms, which are the folders of src, and among the folders of a room. Nothing
+ * imports within its layer. From one folder to another, imports go through index.ts or internal.ts.
+ */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { filesBelow, type Import, importsOf, insideSrc } from "./sources.js";
 
-/** Folder → layer; pd is split because its cores are pure. */
-const LAYERS: Readonly<Record<string, number>> = {
-  base: 0,
-  pb: 1,
-  timers: 1,
-  host: 1,
-  kernel: 1,
-  config: 1,
-  sst: 1,
-  grpc: 1,
-  external_storage: 2,
-  codec: 2,
-  engine: 2,
-  region: 2,
-  tls: 2,
-  link: 2,
-  raft: 3,
-  mvcc: 3,
-  txn: 3,
-  raw: 3,
-  copr: 3,
-  cdc: 3,
-  backup: 3,
-  pace: 3,
-  "pd/core": 3,
-  "pd/schedule": 3,
-  "pd/tso": 3,
-  "pd/recovery": 3,
-  "pd/tolerance": 3,
-  "pd/id": 3,
-  "pd/gc": 3,
-  "pd/placement": 3,
-  "pd/keyspace": 3,
-  "pd/resource_group": 3,
-  net: 4,
-  door: 4,
-  access: 4,
-  batch: 4,
-  raftstore: 4,
-  storage: 4,
-  pd_client: 5,
-  "pd/storage": 5,
-  "pd/server": 5,
-  pd: 5,
-  server: 5,
-  client: 5,
-  worker: 5,
-  transfer: 6,
-  archive: 6,
-  status: 6,
-  membership: 6,
-  page: 6,
-  node: 6,
-  open: 6,
-  cli: 6,
-  testing: 6,
+/** Names by layer, the lowest first. */
+type Layers = readonly (readonly string[])[];
+
+const ROOMS: Layers = [
+  ["base"],
+  ["format"],
+  ["rpc", "engine"],
+  ["pd_client"],
+  ["store", "client"],
+  ["pd"],
+  ["tools"],
+  ["node"],
+  ["open", "testing"],
+  ["cli"],
+];
+
+/** Stands for all of a room that its layers do not name. */
+const REST = "*";
+
+const FOLDERS: Readonly<Record<string, Layers>> = {
+  base: [[REST], ["config", "kernel", "os", "timers"]],
+  format: [["codec", "pb", "sst"], ["region"]],
+  rpc: [["grpc", "link"], ["tls"], ["ipc", "net"], ["access"]],
+  engine: [[REST, "external_storage"]],
+  store: [
+    ["batch", "jobs", "mvcc", "raft", "raw"],
+    ["br", "cdc", "copr", "raftstore", "txn"],
+    ["storage"],
+    ["server", "status"],
+  ],
+  pd: [
+    ["core", "gc", "id", "keyspace", "placement", "recovery", "resource_group", "tso"],
+    ["schedule", "tolerance"],
+    ["storage"],
+    ["server"],
+    [REST],
+    ["dashboard", "membership"],
+  ],
+  tools: [["import_export"], ["backup"]],
 };
 
-/** Arrows between folders of one layer. */
-const SAME_LAYER = new Set([
-  "engine>codec",
-  "txn>mvcc",
-  "copr>mvcc",
-  "cdc>mvcc",
-  "backup>mvcc",
-  "backup>raw",
-  "pd/schedule>pd/core",
-  "pd/tolerance>pd/core",
-  "access>net",
-  "pd/schedule>pd/placement",
-  "raftstore>batch",
-  "storage>raftstore",
-  "pd/server>pd/storage",
-  "pd/server>pd_client",
-  "pd>pd/server",
-  "pd>pd/storage",
-  "server>pd_client",
-  "client>pd_client",
-  "worker>copr",
-  "archive>transfer",
-  "node>archive",
-  "open>archive",
-  "cli>transfer",
-  "cli>archive",
-  "node>status",
-  "node>membership",
-  "node>page",
-  "open>node",
-  "cli>node",
-  "cli>open",
-  "cli>status",
-  "cli>testing",
-  "testing>node",
-]);
+/** Folders and rooms that must not know each other, whatever the layers say. */
+const FORBIDDEN: readonly (readonly [from: RegExp, to: RegExp])[] = [
+  [/^(client|pd_client)\//, /^engine\//],
+  // Rules know no network.
+  [/^store\/(br|cdc|copr|jobs|mvcc|raft|raw|txn)$/, /^(rpc|pd_client)\//],
+  [/^pd\/(?!storage|server|dashboard|membership|\*)/, /^(rpc|pd_client|store|client)\//],
+];
 
-/** What the client must not know, whatever the layers say. */
-const FORBIDDEN = new Set([
-  "client>storage",
-  "client>raftstore",
-  "client>engine",
-  "pd_client>engine",
-]);
+/** The folders behind PD's index.ts, which import each other's files. */
+const INSIDE_PD = /^pd\/(?!dashboard|membership)/;
 
-function folderOf(path: string): string {
-  const parts = (insideSrc(path) as string).split("/");
-  const nested = parts.slice(0, 2).join("/");
-  return nested in LAYERS && parts.length > 2 ? nested : (parts[0] as string);
+const layerOf = (layers: Layers, name: string): number =>
+  layers.findIndex((names) => names.includes(name));
+
+function placeOf(path: string) {
+  const [room = "", folder = ""] = (insideSrc(path) as string).split("/");
+  const layers = FOLDERS[room] ?? [[REST]];
+  const named = layerOf(layers, folder) < 0 ? REST : folder;
+  const name = `${room}/${named}`;
+  return { room, name, roomLayer: layerOf(ROOMS, room), layer: layerOf(layers, named) };
 }
 
-function topOf(folder: string): string {
-  return folder.split("/")[0] as string;
-}
-
-function problemOf(edge: Import): string | undefined {
-  if (edge.target === undefined) return undefined;
-  const where = `${edge.from} imports ${edge.specifier}`;
-  if (insideSrc(edge.target) === undefined) {
-    const abi = /^assembly\/(\w+_)?abi\.ts$/.test(edge.target) && folderOf(edge.from) === "kernel";
-    return abi || edge.target.endsWith("package.json") ? undefined : `${where}: outside of src`;
+function problemOf({ from: file, specifier, target }: Import): string | undefined {
+  if (target === undefined) return undefined;
+  const where = `${file} imports ${specifier}`;
+  const from = placeOf(file);
+  if (insideSrc(target) === undefined) {
+    const isAbi = /^assembly\/.*abi\.ts$/.test(target) && from.name === "base/kernel";
+    return isAbi || target.endsWith("package.json") ? undefined : `${where}: outside of src`;
   }
-  const [from, to] = [folderOf(edge.from), folderOf(edge.target)];
-  if (from === to) return undefined;
-  const [upper, lower] = [LAYERS[from], LAYERS[to]];
-  if (upper === undefined || lower === undefined) return `${where}: a folder without a layer`;
-  if (lower > upper) return `${where}: ${from} is below ${to}`;
-  if (lower === upper && !SAME_LAYER.has(`${from}>${to}`))
-    return `${where}: no arrow ${from} → ${to}`;
-  if (FORBIDDEN.has(`${from}>${to}`)) return `${where}: ${from} must not know ${to}`;
+  const to = placeOf(target);
+  if (from.name === to.name) return undefined;
+  if ([from, to].some(({ layer, roomLayer }) => layer < 0 || roomLayer < 0))
+    return `${where}: a folder without a layer`;
+  if (from.room === to.room ? to.layer >= from.layer : to.roomLayer >= from.roomLayer)
+    return `${where}: ${to.name} is not below ${from.name}`;
+  if (FORBIDDEN.some(([upper, lower]) => upper.test(from.name) && lower.test(to.name)))
+    return `${where}: ${from.name} must not know ${to.name}`;
   // The program of a thread is started by its path.
-  const face = /\/(index|internal|thread\/main)\.ts$/.test(edge.target);
-  if (topOf(from) !== topOf(to) && !face) return `${where}: import the folder's index.ts`;
-  return undefined;
+  const isFace = /\/(index|internal|thread\/main)\.ts$/.test(target);
+  const isInside = INSIDE_PD.test(from.name) && INSIDE_PD.test(to.name);
+  return isFace || isInside ? undefined : `${where}: import the folder's index.ts`;
 }
 
 test("imports go down the layers", () => {
@@ -145,10 +99,17 @@ test("imports go down the layers", () => {
 });
 
 test("the rule notices a wrong import", () => {
-  const upward = { from: "src/base/a.ts", target: "src/engine/index.ts", specifier: "x" };
-  assert.match(problemOf(upward) ?? "", /below/);
-  const inner = { from: "src/storage/a.ts", target: "src/engine/memory/engine.ts", specifier: "x" };
-  assert.match(problemOf(inner) ?? "", /index/);
+  for (const [from, to, problem] of [
+    ["base/a", "engine/index", /not below/],
+    ["client/a", "store/txn/index", /not below/],
+    ["store/raft/a", "store/mvcc/index", /not below/],
+    ["store/txn/a", "rpc/net/index", /must not know/],
+    ["store/storage/a", "engine/memory/engine", /index/],
+    ["store/attic/a", "base/index", /without a layer/],
+  ] as const) {
+    const edge = { from: `src/${from}.ts`, target: `src/${to}.ts`, specifier: "x" };
+    assert.match(problemOf(edge) ?? "", problem);
+  }
 });
 
 test.run();

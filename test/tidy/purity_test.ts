@@ -6,7 +6,6 @@ import { codeOf, filesBelow, importsOf } from "./sources.js";
 const PURE = [
   "src/base/",
   "src/format/pb/",
-  "src/base/kernel/",
   "src/format/codec/",
   "src/store/raft/",
   "src/store/mvcc/",
@@ -42,8 +41,8 @@ const NEARLY_PURE = "src/store/copr/";
 const BANNED_THERE =
   /\b(async|await|Promise|performance|setTimeout|setInterval|setImmediate|process|console|randomBytes|randomUUID)\b|Math\.random|Date\.now|new Date\(\)/;
 
-/** Compiles and instantiates the modules: the one place that touches the environment. */
-const EXEMPT = new Set(["src/base/kernel/loader.ts"]);
+/** The parts of base that touch the environment. The loader compiles and instantiates the kernels. */
+const EXEMPT = /^src\/base\/(config\/|os\/|timers\/|kernel\/loader\.ts)/;
 const BANNED =
   /\b(async|await|Promise|Date|performance|setTimeout|setInterval|setImmediate|queueMicrotask|process|console)\b|Math\.random/;
 
@@ -63,7 +62,7 @@ function problemsOf(path: string): string[] {
 
 test("pure folders stay pure", () => {
   const files = filesBelow("src", ".ts").filter(
-    (path) => PURE.some((part) => path.startsWith(part)) && !EXEMPT.has(path),
+    (path) => PURE.some((part) => path.startsWith(part)) && !EXEMPT.test(path),
   );
   assert.ok(files.length > 10, "the scan found no pure file");
   assert.is(files.flatMap(problemsOf).join("\n"), "");

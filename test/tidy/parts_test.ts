@@ -1,6 +1,6 @@
 /**
- * Inside the large folders of src, imports go down too. A room is a subfolder with all that is below
- * it. Rooms of one layer do not import each other, so no two rooms can depend on each other. Files at
+ * Inside the large folders of src, imports go down too. A part is a subfolder with all that is below
+ * it. Parts of one layer do not import each other, so no two parts can depend on each other. Files at
  * the top of a folder have layers too, and may import the other such files of their layer.
  */
 import { test } from "uvu";
@@ -11,11 +11,11 @@ import { filesBelow, type Import, importsOf } from "./sources.js";
 const TOP = "*";
 
 /**
- * The layers of each folder, lowest first. To add a room, put its name into the lowest layer that is
- * above everything it imports. A file at the top of a folder is named like a room, with its ending.
+ * The layers of each folder, lowest first. To add a part, put its name into the lowest layer that is
+ * above everything it imports. A file at the top of a folder is named like a part, with its ending.
  */
 const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
-  raftstore: [
+  "store/raftstore": [
     ["region", "wire"],
     ["types"],
     ["log", "split", "liveness", "watchdog"],
@@ -44,7 +44,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["setup"],
     [TOP],
   ],
-  storage: [
+  "store/storage": [
     [
       "request.ts",
       "query_request.ts",
@@ -59,60 +59,64 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["region"],
     ["txn"],
     ["threads", "query"],
-    ["read_pool.ts", "import", "backup"],
+    ["read_pool.ts", "import", "br"],
     ["raw", "read"],
     ["gc", "feed"],
     [TOP],
   ],
 };
 
-/** The programs of threads. A pool starts them without importing them, so they may import any room. */
+/** The programs of threads. A pool starts them without importing them, so they may import any part. */
 const PROGRAMS = new Set([
-  "src/storage/threads/read_program.ts",
-  "src/storage/threads/file_program.ts",
+  "src/store/storage/threads/read_program.ts",
+  "src/store/storage/threads/file_program.ts",
 ]);
 
 interface Place {
   readonly folder: string;
-  readonly room: string;
-  /** -1 for a room that has no layer. */
+  readonly part: string;
+  /** -1 for a part that has no layer. */
   readonly layer: number;
 }
 
 function placeOf(path: string): Place {
-  const [, folder = "", name = ""] = path.split("/");
+  const [, folder = "", name = ""] = /^src\/((?:store\/)?\w+)\/([^/]+)/.exec(path) ?? [];
   const layers = LAYERS[folder] ?? [];
-  const room = name.endsWith(".ts") && !layers.flat().includes(name) ? TOP : name;
-  return { folder, room, layer: layers.findIndex((rooms) => rooms.includes(room)) };
+  const part = name.endsWith(".ts") && !layers.flat().includes(name) ? TOP : name;
+  return { folder, part, layer: layers.findIndex((parts) => parts.includes(part)) };
 }
 
 function problemOf({ from, specifier, target }: Import): string | undefined {
   if (target === undefined || PROGRAMS.has(from)) return undefined;
   const [upper, lower] = [placeOf(from), placeOf(target)];
-  if (upper.folder !== lower.folder || upper.room === lower.room) return undefined;
-  const areFiles = upper.room.endsWith(".ts") && lower.room.endsWith(".ts");
+  if (upper.folder !== lower.folder || upper.part === lower.part) return undefined;
+  const areFiles = upper.part.endsWith(".ts") && lower.part.endsWith(".ts");
   if (lower.layer < upper.layer || (areFiles && lower.layer === upper.layer)) return undefined;
-  const why = lower.room === TOP ? "the files at the top are" : `${lower.room} is`;
-  return `${from} imports ${specifier}: ${why} not below ${upper.room}`;
+  const why = lower.part === TOP ? "the files at the top are" : `${lower.part} is`;
+  return `${from} imports ${specifier}: ${why} not below ${upper.part}`;
 }
 
 for (const [folder, layers] of Object.entries(LAYERS)) {
   const files = filesBelow(`src/${folder}`, ".ts");
 
-  test(`the layers of ${folder} name each of its rooms once`, () => {
-    const rooms = new Set(files.map((path) => placeOf(path).room));
-    assert.equal(layers.flat().sort(), [...rooms].sort(), "see LAYERS in test/tidy/rooms_test.ts");
+  test(`the layers of ${folder} name each of its parts once`, () => {
+    const parts = new Set(files.map((path) => placeOf(path).part));
+    assert.equal(layers.flat().sort(), [...parts].sort(), "see LAYERS in test/tidy/parts_test.ts");
   });
 
   test(`imports inside ${folder} go down`, () => {
     const problems = files.flatMap(importsOf).flatMap((edge) => problemOf(edge) ?? []);
-    assert.is(problems.join("\n"), "", "see LAYERS in test/tidy/rooms_test.ts");
+    assert.is(problems.join("\n"), "", "see LAYERS in test/tidy/parts_test.ts");
   });
 }
 
 test("the rule notices an import upward, and one within a layer", () => {
   const problem = (from: string, to: string): string | undefined =>
-    problemOf({ from: `src/raftstore/${from}`, target: `src/raftstore/${to}`, specifier: to });
+    problemOf({
+      from: `src/store/raftstore/${from}`,
+      target: `src/store/raftstore/${to}`,
+      specifier: to,
+    });
   assert.match(problem("log/a.ts", "peer/b.ts") ?? "", /peer is not below log/);
   assert.match(problem("merge/a.ts", "hibernate/b.ts") ?? "", /not below/);
   assert.match(problem("store/a.ts", "start.ts") ?? "", /the top/);
