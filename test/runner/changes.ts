@@ -4,7 +4,7 @@
  */
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { transformSync } from "esbuild";
 
 const OUTPUT_BYTES_MAX = 64 << 20;
@@ -12,7 +12,11 @@ const OUTPUT_BYTES_MAX = 64 << 20;
 const TYPESCRIPT = /^(src|test|bench)\/.*\.ts$/;
 /** What the runner reads in the head comment of a test. */
 const TAGS = /^ \* @\w+.*|^\/\*\*.* @\w+.*/gm;
-const FOLDERS_OF_A_PATH = /(?:\.\.?|\b(?:assembly|docs|src|test))\/(?:[\w.-]+\/)*/g;
+/** Tests name each other by their paths below test. */
+const FOLDERS_OF_A_PATH =
+  /(?:\.\.?|\b(?:assembly|docs|integration|src|test|unit))\/(?:[\w.-]+\/)*/g;
+/** Most of a short file may be paths. A wrong pair does no harm, because its texts are compared. */
+const FIND_RENAMES = "--find-renames=10%";
 const IMPORT = /^(import|export)\b.*from"[^"]*"$/s;
 
 /** Returns the JavaScript of a file without comments, and its imports in one order. */
@@ -30,7 +34,7 @@ function programOf(text: string, withPaths: (code: string) => string): string {
 }
 
 /** Where files have moved, paths compare by their last part. */
-export function worksAlike(path: string, old: string, text: string, haveMoved: boolean): boolean {
+function worksAlike(path: string, old: string, text: string, haveMoved: boolean): boolean {
   const withPaths = (code: string) => (haveMoved ? code.replace(FOLDERS_OF_A_PATH, "") : code);
   // Bytes that are no text cannot be compared as text.
   if (text.includes("\ufffd")) return false;
@@ -42,16 +46,21 @@ export function worksAlike(path: string, old: string, text: string, haveMoved: b
 export function workingDifferently(root: string, base: string, paths: readonly string[]): string[] {
   const git = (...args: string[]): string =>
     execFileSync("git", args, { cwd: root, encoding: "utf8", maxBuffer: OUTPUT_BYTES_MAX });
-  const pairs = git("diff", "--name-status", "--find-renames", "-l0", "--diff-filter=MR", base)
+  const pairs = git("diff", "--name-status", FIND_RENAMES, "-l0", "--diff-filter=MR", base)
     .split("\n")
     .map((line) => line.split("\t"))
     .map(([, from = "", to = from]) => ({ from, to }))
     // Git quotes an unusual name, and that file then counts as changed.
     .filter(({ to }) => to !== "" && existsSync(join(root, to)));
   const haveMoved = pairs.some(({ from, to }) => from !== to);
-  const alike = pairs.filter(({ from, to }) =>
-    worksAlike(to, git("show", `${base}:${from}`), readFileSync(join(root, to), "utf8"), haveMoved),
-  );
+  const renamed = pairs
+    .map(({ from, to }) => [`/${basename(from)}"`, `/${basename(to)}"`] as const)
+    .filter(([from, to]) => from !== to);
+  const alike = pairs.filter(({ from, to }) => {
+    const [old, text] = [git("show", `${base}:${from}`), readFileSync(join(root, to), "utf8")];
+    const followed = renamed.reduce((code, names) => code.replaceAll(...names), old);
+    return [old, followed].some((each) => worksAlike(to, each, text, haveMoved));
+  });
   const unchanged = new Set(alike.flatMap(({ from, to }) => [from, to]));
   return paths.filter((path) => !unchanged.has(path));
 }

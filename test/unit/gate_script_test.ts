@@ -123,6 +123,7 @@ test("a file counts unless only its place, its paths, its comments or its types 
     "src/swapped.ts": [program(imports, "let c = a - b;"), program(moved, "let c = b - a;")],
     "test/tag_test.ts": ["/**\n * @variants A=1\n */", "/**\n * @variants A=1,2\n */"],
     "assembly/wider.ts": ["let a: u32;", "let a: u64;"],
+    "test/named.ts": ['run("unit/a", "src/from.ts");', 'run("unit/x/a", "src/to.ts");'],
     "docs/linked.txt": ["see docs/a.txt", "see docs/guide/a.txt"],
   };
   const repository = new Repository();
