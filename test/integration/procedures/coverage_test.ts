@@ -20,7 +20,7 @@ const EXEMPT: Readonly<Record<string, string>> = {
 const ELSEWHERE: Readonly<Record<string, readonly [file: string, title: string]>> = {
   "A lost host": ["failover/frozen_host_test.ts", "no call fails when the leading host freezes"],
   Conflicts: ["hosts/operator_test.ts", "hosts that meet a fork fail"],
-  etcd: ["../unit/membership/versions_test.ts", "a member has the cluster's minor version"],
+  etcd: ["../unit/pd/membership/versions_test.ts", "a member has the cluster's minor version"],
   "May a host fail?": ["cli/status_test.ts", "one host may not fail, and one of three may"],
   "Several PDs": ["hosts/pd_flags_test.ts", "the manual's PDs join"],
   "reach etcd by TLS": ["pd/election/etcd_test.ts", "PD shows its certificate to an etcd with TLS"],

@@ -6,13 +6,13 @@ function inFile(file: string, bugs: Record<string, [string, string, string]>): B
   return Object.entries(bugs).map(([name, [what, find, replace]]) => ({
     name,
     what,
-    file: `src/store/${file}.ts`,
+    file: `src/${file}.ts`,
     edits: [{ find, replace }],
   }));
 }
 
 export const LIVENESS_BUGS: readonly Bug[] = [
-  ...inFile("raftstore/liveness/neighbour", {
+  ...inFile("store/raftstore/liveness/neighbour", {
     lease_without_support: [
       "a lease goes on when support ends",
       "if (!this.isBinding)",
@@ -65,7 +65,7 @@ export const LIVENESS_BUGS: readonly Bug[] = [
       "return Infinity;",
     ],
   }),
-  ...inFile("raftstore/liveness/lease_terms", {
+  ...inFile("store/raftstore/liveness/lease_terms", {
     old_leader_left_early: [
       "every lease is taken to need support",
       "message.rejectHint === message.term",
@@ -83,7 +83,7 @@ export const LIVENESS_BUGS: readonly Bug[] = [
       "false",
     ],
   }),
-  ...inFile("raftstore/fsm/failover", {
+  ...inFile("store/raftstore/fsm/failover", {
     rivals_split_vote: ["no candidate gives way", "peer.rawNode.defiesRival(request)", "false"],
     cut_off_leader_stays: [
       "a leader outlasts its followers' stores",
@@ -96,14 +96,14 @@ export const LIVENESS_BUGS: readonly Bug[] = [
       ";",
     ],
   }),
-  ...inFile("raftstore/hibernate/agree", {
+  ...inFile("store/raftstore/hibernate/agree", {
     silence_wakes_nobody: [
       "followers sleep on when the store of their leader is dead",
       " && message.storeId !== peer.leader?.storeId",
       "",
     ],
   }),
-  ...inFile("raftstore/peer/peer", {
+  ...inFile("store/raftstore/peer/peer", {
     lease_outlasts_suspension: [
       "a leader checks its lease by the monotonic clock alone",
       "leaseTimeMs(this.clock)",
@@ -115,14 +115,14 @@ export const LIVENESS_BUGS: readonly Bug[] = [
       "(this.isHibernating || this.lease.isValid(leaseTimeMs(this.clock)))",
     ],
   }),
-  ...inFile("raftstore/watchdog/watchdog", {
+  ...inFile("store/raftstore/watchdog/watchdog", {
     pause_is_a_stall: [
       "a pause of the process counts against its disk",
       "Math.min(nowMs - this.markMs, this.gapMaxMs)",
       "nowMs - this.markMs",
     ],
   }),
-  ...inFile("raftstore/peer/send", {
+  ...inFile("store/raftstore/peer/send", {
     leaving_store_takes_leaders: [
       "a store that stops accepts transfers",
       " || ctx.peers.isLeaving",
@@ -149,7 +149,7 @@ export const LIVENESS_BUGS: readonly Bug[] = [
       "apartMs",
     ],
   }),
-  ...inFile("raftstore/store/peers", {
+  ...inFile("store/raftstore/store/peers", {
     restart_forgets_granted_lease: [
       "a restarted peer votes by its new timers",
       "ctx.grantedLease.owedMs",
