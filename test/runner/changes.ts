@@ -12,15 +12,14 @@ const OUTPUT_BYTES_MAX = 64 << 20;
 const TYPESCRIPT = /^(src|test|bench)\/.*\.ts$/;
 /** What the runner reads in the head comment of a test. */
 const TAGS = /^ \* @\w+.*|^\/\*\*.* @\w+.*/gm;
-/** Tests name each other by their paths below test. */
-const FOLDERS_OF_A_PATH =
-  /(?:\.\.?|\b(?:assembly|docs|integration|src|test|unit))\/(?:[\w.-]+\/)*/g;
 /** Most of a short file may be paths. A wrong pair does no harm, because its texts are compared. */
 const FIND_RENAMES = "--find-renames=10%";
 const IMPORT = /^(import|export)\b.*from"[^"]*"$/s;
 
+type Normalize = (text: string) => string;
+
 /** Returns the JavaScript of a file without comments, and its imports in one order. */
-function programOf(text: string, withPaths: (code: string) => string): string {
+function programOf(text: string, withPaths: Normalize): string {
   const { code } = transformSync(text, {
     loader: "ts",
     minifyWhitespace: true,
@@ -33,9 +32,15 @@ function programOf(text: string, withPaths: (code: string) => string): string {
   return [...(text.match(TAGS) ?? []), ...imports, ...rest].join(";");
 }
 
-/** Where files have moved, paths compare by their last part. */
-function worksAlike(path: string, old: string, text: string, haveMoved: boolean): boolean {
-  const withPaths = (code: string) => (haveMoved ? code.replace(FOLDERS_OF_A_PATH, "") : code);
+/** Returns a function that takes the folders of `moved` files, and dots, out of the paths in a text. */
+function withoutFoldersOf(moved: readonly string[]): Normalize {
+  if (moved.length === 0) return (text) => text;
+  const names = new Set(moved.flatMap((path) => path.match(/\w+(?=\/)/g) ?? []));
+  const folders = new RegExp(`(?<![\\w.-])(?:${["\\.\\.?", ...names].join("|")})/`, "g");
+  return (text) => text.replace(folders, "");
+}
+
+function worksAlike(path: string, old: string, text: string, withPaths: Normalize): boolean {
   // Bytes that are no text cannot be compared as text.
   if (text.includes("\ufffd")) return false;
   if (withPaths(old) === withPaths(text)) return true;
@@ -52,14 +57,16 @@ export function workingDifferently(root: string, base: string, paths: readonly s
     .map(([, from = "", to = from]) => ({ from, to }))
     // Git quotes an unusual name, and that file then counts as changed.
     .filter(({ to }) => to !== "" && existsSync(join(root, to)));
-  const haveMoved = pairs.some(({ from, to }) => from !== to);
+  const withPaths = withoutFoldersOf(
+    pairs.flatMap(({ from, to }) => (from === to ? [] : [from, to])),
+  );
   const renamed = pairs
     .map(({ from, to }) => [`/${basename(from)}"`, `/${basename(to)}"`] as const)
     .filter(([from, to]) => from !== to);
   const alike = pairs.filter(({ from, to }) => {
     const [old, text] = [git("show", `${base}:${from}`), readFileSync(join(root, to), "utf8")];
     const followed = renamed.reduce((code, names) => code.replaceAll(...names), old);
-    return [old, followed].some((each) => worksAlike(to, each, text, haveMoved));
+    return [old, followed].some((each) => worksAlike(to, each, text, withPaths));
   });
   const unchanged = new Set(alike.flatMap(({ from, to }) => [from, to]));
   return paths.filter((path) => !unchanged.has(path));

@@ -123,22 +123,24 @@ test("a file counts unless only its place, its paths, its comments or its types 
     "src/swapped.ts": [program(imports, "let c = a - b;"), program(moved, "let c = b - a;")],
     "test/tag_test.ts": ["/**\n * @variants A=1\n */", "/**\n * @variants A=1,2\n */"],
     "assembly/wider.ts": ["let a: u32;", "let a: u64;"],
-    "test/named.ts": ['run("unit/a", "src/from.ts");', 'run("unit/x/a", "src/to.ts");'],
-    "docs/linked.txt": ["see docs/a.txt", "see docs/guide/a.txt"],
+    "test/named.ts": ['run("unit/a", "src/from.ts");', 'run("unit/x/a", "src/x/to.ts");'],
+    "src/route.ts": ['get("v1/a");', 'get("v2/a");'],
+    "docs/linked.txt": ["see docs/a.txt", "see docs/x/a.txt"],
   };
   const repository = new Repository();
   for (const [path, [old]] of Object.entries(files)) repository.write(path, old);
   repository.write("src/from.ts", program("", "let same;"));
   repository.commit("src/gone.ts", 0);
   for (const [path, [, text]] of Object.entries(files)) repository.write(path, text);
-  const paths = [...Object.keys(files), "src/from.ts", "src/to.ts", "src/gone.ts", "src/new.ts"];
+  const paths = [...Object.keys(files), "src/from.ts", "src/x/to.ts", "src/gone.ts", "src/new.ts"];
   const differing = () => workingDifferently(repository.root, "HEAD", paths);
   assert.equal(differing(), paths, "without a move, another path is another file");
-  repository.git(["mv", "src/from.ts", "src/to.ts"]);
+  mkdirSync(join(repository.root, "src/x"));
+  repository.git(["mv", "src/from.ts", "src/x/to.ts"]);
   repository.git(["rm", "-q", "src/gone.ts"]);
   assert.equal(differing(), [
     ...["src/reassigned.ts", "src/swapped.ts", "test/tag_test.ts", "assembly/wider.ts"],
-    ...["src/gone.ts", "src/new.ts"],
+    ...["src/route.ts", "src/gone.ts", "src/new.ts"],
   ]);
 });
 
