@@ -51,13 +51,12 @@ function toleranceOf({ cluster }: ScheduleContext, stores: readonly StoreInfo[])
   return basic.averageRegionSizeMiB * (config.tolerantSizeRatio || auto);
 }
 
-/** Returns whether two disks differ by no more than the noise of measuring them. */
-function looksAlike(a: StoreStatus | undefined, b: StoreStatus | undefined): boolean {
-  if (a === undefined || b === undefined) return true;
-  const [one, two] = [Number(a.capacity), Number(b.capacity)];
-  const largest = Math.max(one, two);
-  if (Math.abs(one - two) > largest * LIKE_SHARE) return false;
-  return Math.abs(Number(a.available) - Number(b.available)) <= largest * LIKE_SHARE;
+/** Returns whether two disks differ by no more than `share` of the larger one. */
+function looksAlike(a: StoreInfo, b: StoreInfo, share: number): boolean {
+  if (a.stats === undefined || b.stats === undefined) return true;
+  const [one, two] = [Number(a.stats.capacity), Number(b.stats.capacity)];
+  const apart = Math.abs(Number(a.stats.available) - Number(b.stats.available));
+  return Math.max(Math.abs(one - two), apart) <= Math.max(one, two) * share;
 }
 
 function scoreOf(
@@ -76,10 +75,12 @@ function scoreOf(
 
 /** Returns whether the target still has less than the source after all that is under way. */
 function shouldMove(round: RegionRound, source: StoreInfo, target: StoreInfo): boolean {
-  const targetStats = looksAlike(source.stats, target.stats) ? source.stats : target.stats;
-  const from = scoreOf(round, source, source.stats, -1);
-  const to = scoreOf(round, target, targetStats, 1);
-  return from > to;
+  const isFuller = (from: StoreInfo, to: StoreInfo): boolean =>
+    scoreOf(round, from, from.stats, -1) > scoreOf(round, to, to.stats, 1);
+  if (!looksAlike(source, target, LIKE_SHARE)) return isFuller(source, target);
+  // The Region would come back as soon as the disks differ a little more.
+  if (!looksAlike(source, target, LIKE_SHARE / 2) && isFuller(target, source)) return false;
+  return scoreOf(round, source, undefined, -1) > scoreOf(round, target, undefined, 1);
 }
 
 function mayMove(context: ScheduleContext, region: RegionInfo, role: RegionRole): boolean {

@@ -170,6 +170,20 @@ test("disks that differ by the noise of measuring do not move regions, real lack
   assert.match(schedule(disks([25, 45, 45, 45]), BALANCE_REGION)[0] ?? "", /store \[1\] to/);
 });
 
+test("a new store gets replicas however little of a shared disk is free", () => {
+  const moves = (free: number, freeAtNew = free): string[] => {
+    const fixture = filled(6);
+    for (let id = 1; id <= 4; id++) {
+      const stats = { ...scheduleStats(100, id === 4 ? freeAtNew : free), usedSize: 60n << 20n };
+      fixture.changeStore(id, (store) => ({ ...store, stats }));
+    }
+    return schedule(fixture, BALANCE_REGION);
+  };
+  for (const free of [90, 51, 49, 25])
+    assert.match(moves(free)[0] ?? "", /to \[4\]$/, `${free} GiB`);
+  assert.equal(moves(30, 26), [], "they would come back once its disk looks fuller");
+});
+
 test("empty regions stay where they are in a large cluster", () => {
   const fixture = new ScheduleFixture().stores(4);
   for (let id = 1; id <= 120; id++) fixture.region(id, { peers: "1 2 3", sizeMiB: 1 });
