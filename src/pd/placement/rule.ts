@@ -204,7 +204,7 @@ function isExclusive(key: string): boolean {
 }
 
 /** Returns whether a store with these labels may hold replicas of the rule. */
-export function matchesStore({ constraints }: Rule, labels: Labels): boolean {
+export function matchesStore({ constraints }: Pick<Rule, "constraints">, labels: Labels): boolean {
   const isReserved = labels.some(
     ({ key }) => isExclusive(key) && !constraints.some((constraint) => constraint.key === key),
   );

@@ -3,7 +3,7 @@
  * provides time, ids and random numbers (server/scheduling/scheduling.ts).
  */
 import type { Prng } from "../../base/index.js";
-import type { BasicCluster, RegionInfo, StoreInfo } from "../core/index.js";
+import type { BasicCluster } from "../core/index.js";
 import type { ScheduleConfig } from "./config.js";
 import type { Placement } from "./placement.js";
 
@@ -16,11 +16,4 @@ export interface ScheduleCluster {
   nowMs(): number;
   /** Returns an unused id; undefined while none is available (ask again later). */
   allocId(): number | undefined;
-}
-
-/** Returns the stores that hold the region's peers, without those that PD does not know. */
-export function regionStores(cluster: ScheduleCluster, region: RegionInfo): StoreInfo[] {
-  return region.meta.peers
-    .map((peer) => cluster.basic.getStore(peer.storeId))
-    .filter((store) => store !== undefined);
 }

@@ -2,7 +2,7 @@ export type { Built } from "./builder.js";
 export type { TargetPeer } from "./builder_diff.js";
 export type { CheckReason } from "./checkers/reasons.js";
 export { shrinkProblem } from "./checkers/shrink.js";
-export { regionStores, type ScheduleCluster } from "./cluster.js";
+export type { ScheduleCluster } from "./cluster.js";
 export { SCHEDULE_DEFAULTS, type ScheduleConfig } from "./config.js";
 export { Coordinator } from "./coordinator.js";
 export * from "./create_operator.js";

@@ -8,9 +8,8 @@ import {
   storePeer,
   voters,
 } from "../core/index.js";
-import { matchesStore, type Rule } from "../placement/index.js";
 import { breaksIsolation, type FilterContext } from "./filters.js";
-import { fitRegion, isSatisfied } from "./placement.js";
+import { fitRegion, isPlaced, type ReplicaRule, ruleAllows, rulesFor } from "./placement.js";
 
 /** What the stores of some replicas must be like. */
 export interface Place {
@@ -20,19 +19,9 @@ export interface Place {
   allows(store: StoreInfo): boolean;
 }
 
-/** Returns the place that `replication.*` describes. */
-export function commonPlace({ cluster }: FilterContext): Place {
-  const { isolationLevel, locationLabels } = cluster.config;
-  return { isolationLevel, locationLabels, allows: () => true };
-}
-
-export function placeOfRule(rule: Rule): Place {
+export function placeOfRule(rule: ReplicaRule): Place {
   const { isolationLevel, locationLabels } = rule;
-  return {
-    isolationLevel,
-    locationLabels,
-    allows: ({ meta }) => matchesStore(rule, meta.labels),
-  };
+  return { isolationLevel, locationLabels, allows: (store) => ruleAllows(rule, store) };
 }
 
 /**
@@ -44,15 +33,10 @@ export function placeBeside(
   region: RegionInfo,
   storeId: Id,
 ): { readonly place: Place; readonly others: readonly PeerInfo[] } | undefined {
-  const beside = (peers: readonly PeerInfo[]): PeerInfo[] =>
-    peers.filter((peer) => peer.storeId !== storeId);
-  const rules = context.cluster.placement.rulesOf(region.meta);
-  if (rules === undefined)
-    return { place: commonPlace(context), others: beside(region.meta.peers) };
-  const own = fitRegion(context, region, rules).fits.find(({ peers }) =>
-    peers.some((peer) => peer.storeId === storeId),
-  );
-  return own && { place: placeOfRule(own.rule), others: beside(own.peers) };
+  const { fits } = fitRegion(context, region, rulesFor(context.cluster, region.meta));
+  const own = fits.find(({ peers }) => peers.some((peer) => peer.storeId === storeId));
+  const others = own?.peers.filter((peer) => peer.storeId !== storeId) ?? [];
+  return own && { place: placeOfRule(own.rule), others };
 }
 
 /**
@@ -84,12 +68,11 @@ export function fitsPlace(
 export function leaderRank(
   { cluster }: FilterContext,
   region: RegionInfo,
-  { meta }: StoreInfo,
+  store: StoreInfo,
 ): 0 | 1 | 2 {
-  const rules = cluster.placement.rulesOf(region.meta);
-  if (rules === undefined) return 0;
+  const rules = rulesFor(cluster, region.meta);
   const wants = (role: string): boolean =>
-    rules.some((rule) => rule.role === role && matchesStore(rule, meta.labels));
+    rules.some((rule) => rule.role === role && ruleAllows(rule, store));
   if (wants("leader")) return 0;
   if (!wants("voter")) return 2;
   return rules.some(({ role }) => role === "leader") ? 1 : 0;
@@ -97,8 +80,7 @@ export function leaderRank(
 
 /** Returns how many voters a region should have. */
 export function wantedVoters({ cluster }: FilterContext, { meta }: RegionInfo): number {
-  const rules = cluster.placement.rulesOf(meta);
-  if (rules === undefined) return cluster.config.maxReplicas;
+  const rules = rulesFor(cluster, meta);
   return rules.reduce((sum, { count, role }) => sum + (role === "learner" ? 0 : count), 0);
 }
 
@@ -111,9 +93,5 @@ export function isHeldAtOneVoter(context: FilterContext, region: RegionInfo): bo
 /** Returns whether a region has all its replicas, in their roles, and none too many. */
 export function isReplicated(context: FilterContext, region: RegionInfo): boolean {
   if (isHeldAtOneVoter(context, region)) return false;
-  const { config, placement } = context.cluster;
-  const rules = placement.rulesOf(region.meta);
-  if (rules === undefined) return region.meta.peers.length === config.maxReplicas;
-  const { fits, orphans } = fitRegion(context, region, rules);
-  return orphans.length === 0 && fits.every(isSatisfied);
+  return isPlaced(fitRegion(context, region, rulesFor(context.cluster, region.meta)));
 }

@@ -13,7 +13,8 @@ import {
   type RegionInfo,
   type StoreInfo,
 } from "../core/index.js";
-import { matchesStore, type Rule, type RuleRole } from "../placement/index.js";
+import { DEFAULT_RULE, matchesStore, type Rule, type RuleRole } from "../placement/index.js";
+import type { ScheduleCluster } from "./cluster.js";
 
 export interface Placement {
   /** Returns the rules of a region; undefined where `replication.*` alone decides. */
@@ -34,12 +35,30 @@ export const NO_PLACEMENT: Placement = {
   label: () => undefined,
 };
 
+/** A placement rule, or `replication.*` in that form. */
+export interface ReplicaRule
+  extends Pick<Rule, "groupId" | "id" | "role" | "count" | "locationLabels" | "isolationLevel"> {
+  /** Undefined for `replication.*`, which even allows stores with reserved labels. */
+  readonly constraints?: Rule["constraints"];
+}
+
+export function rulesFor(cluster: ScheduleCluster, meta: Region): readonly ReplicaRule[] {
+  const { isolationLevel, locationLabels, maxReplicas: count } = cluster.config;
+  const { groupId, id } = DEFAULT_RULE;
+  const given = cluster.placement.rulesOf(meta);
+  return given ?? [{ groupId, id, role: "voter", count, locationLabels, isolationLevel }];
+}
+
+export function ruleAllows({ constraints }: ReplicaRule, store: StoreInfo | undefined): boolean {
+  return constraints === undefined || matchesStore({ constraints }, store?.meta.labels ?? []);
+}
+
 /** Replicas of a region that are shared out; it has never so many. */
 const PEERS_MAX = 12;
 
 /** The replicas that a rule gets. */
 export interface RuleFit {
-  readonly rule: Rule;
+  readonly rule: ReplicaRule;
   readonly peers: readonly PeerInfo[];
   /** Those of them that have another role than the rule wants. */
   readonly misplaced: readonly PeerInfo[];
@@ -66,6 +85,7 @@ function hasRole(region: RegionInfo, peer: PeerInfo, role: RuleRole): boolean {
 /** Returns all ways to choose `count` of `items`, the first items first. */
 function choices<T>(items: readonly T[], count: number): T[][] {
   if (count === 0) return [[]];
+  if (count >= items.length) return count === items.length ? [[...items]] : [];
   return items.flatMap((item, at) =>
     choices(items.slice(at + 1), count - 1).map((rest) => [item, ...rest]),
   );
@@ -89,12 +109,13 @@ function compareAll(a: readonly RuleFit[], b: readonly RuleFit[]): number {
 
 /**
  * Shares out the replicas of a region over its rules: an earlier rule gets the best that it can have,
- * then the next one. Replicas that are well come first, and among them those whose stores stay.
+ * then the next one. Replicas that are well come first, and among them those whose stores stay, then the
+ * leader, then those on the emptiest stores.
  */
 export function fitRegion(
   { cluster }: { readonly cluster: { readonly basic: BasicCluster } },
   region: RegionInfo,
-  rules: readonly Rule[],
+  rules: readonly ReplicaRule[],
 ): RegionFit {
   const storeOf = (peer: PeerInfo): StoreInfo | undefined => cluster.basic.getStore(peer.storeId);
   const illness = ({ id }: PeerInfo): number =>
@@ -103,10 +124,12 @@ export function fitRegion(
     const store = storeOf(peer);
     return store !== undefined && isLeaving(store.meta) ? 1 : 0;
   };
-  const all = [...region.meta.peers].sort(
-    (a, b) => illness(a) - illness(b) || leaves(a) - leaves(b) || (a.id < b.id ? -1 : 1),
+  const size = ({ id, storeId }: PeerInfo): number =>
+    id === region.leader?.id ? -1 : cluster.basic.storeLoad(storeId).balanceSizeMiB;
+  const all = region.meta.peers.toSorted(
+    (a, b) => illness(a) - illness(b) || leaves(a) - leaves(b) || size(a) - size(b) || a.id - b.id,
   );
-  const fitOf = (rule: Rule, peers: readonly PeerInfo[]): RuleFit => {
+  const fitOf = (rule: ReplicaRule, peers: readonly PeerInfo[]): RuleFit => {
     const misplaced = peers.filter((peer) => !hasRole(region, peer, rule.role));
     const stores = peers.flatMap((peer) => storeOf(peer) ?? []);
     return { rule, peers, misplaced, isolation: isolationOf(stores, rule.locationLabels) };
@@ -114,7 +137,7 @@ export function fitRegion(
   const share = (at: number, left: readonly PeerInfo[]): readonly RuleFit[] => {
     const rule = rules[at];
     if (rule === undefined) return [];
-    const fit = left.filter((peer) => matchesStore(rule, storeOf(peer)?.meta.labels ?? []));
+    const fit = left.filter((peer) => ruleAllows(rule, storeOf(peer)));
     const made = choices(fit, Math.min(rule.count, fit.length)).map((peers) => fitOf(rule, peers));
     const top = made.reduce((best, one) => (compareFits(one, best) > 0 ? one : best));
     let best: readonly RuleFit[] | undefined;

@@ -14,11 +14,9 @@ import type { Operator } from "../operator.js";
 import type { OperatorController } from "../operator_controller.js";
 import { isHeldAtOneVoter } from "../place.js";
 import { type CheckContext, reported } from "./context.js";
-import { checkLearners } from "./learner.js";
 import { LoneVoterChecker } from "./lone_voter.js";
 import { checkMerge, type MergeContext } from "./merge.js";
 import { type CheckReason, CheckReasons } from "./reasons.js";
-import { checkReplicas } from "./replica.js";
 import { checkRules } from "./rule.js";
 import { checkShrink, shrinkingPeers } from "./shrink.js";
 
@@ -105,10 +103,7 @@ export class CheckerController {
     if (this.operators.allows("replica")) {
       const leaving = shrinkingPeers(this.context, region);
       if (leaving.length > 0) return checkShrink(this.context, region, leaving);
-      if (isHeld) return this.loneVoters.check(region);
-      const rules = this.context.cluster.placement.rulesOf(region.meta);
-      if (rules !== undefined) return checkRules(this.context, region, rules);
-      return checkLearners(this.context, region) ?? checkReplicas(this.context, region);
+      return isHeld ? this.loneVoters.check(region) : checkRules(this.context, region);
     }
     this.context.metrics.checker("replica_checker", "exceed-limit");
     this.context.explain(region, "replica_checker", "replica-schedule-limit is reached");

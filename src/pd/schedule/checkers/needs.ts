@@ -5,8 +5,8 @@
 import { PEER_ROLE, type PeerInfo } from "../../../format/region/index.js";
 import { type Id, isLearner, type RegionInfo } from "../../core/index.js";
 import type { FilterContext } from "../filters.js";
-import { commonPlace, type Place, placeOfRule } from "../place.js";
-import { fitRegion } from "../placement.js";
+import { type Place, placeOfRule } from "../place.js";
+import { fitRegion, rulesFor } from "../placement.js";
 import { checkHeard } from "../steps.js";
 import { type Choice, storeToAdd } from "./replica_strategy.js";
 
@@ -24,10 +24,7 @@ export function needsOf(
   region: RegionInfo,
   peers: readonly PeerInfo[],
 ): Need[] {
-  const { config, placement } = context.cluster;
-  const given = placement.rulesOf(region.meta);
-  if (given === undefined)
-    return [{ place: commonPlace(context), count: config.maxReplicas, votes: true, peers }];
+  const given = rulesFor(context.cluster, region.meta);
   const rules = given.toSorted((a, b) => +(a.role === "learner") - +(b.role === "learner"));
   // A fit prefers replicas that have their role already; here only their places may count.
   const alike = peers.map((peer) => ({ ...peer, role: PEER_ROLE.voter }));

@@ -19,7 +19,7 @@ import {
   regionTarget,
   regionTargetLasting,
 } from "../filters.js";
-import { commonPlace, type Place } from "../place.js";
+import type { Place } from "../place.js";
 
 /** A store, or why none can be chosen. */
 export type Choice =
@@ -63,7 +63,7 @@ export function storeToAdd(
   context: FilterContext,
   region: RegionInfo,
   others: readonly StoreInfo[],
-  place: Place = commonPlace(context),
+  place: Place,
   isAlive: (storeId: Id) => boolean = () => true,
 ): Choice {
   const { cluster } = context;
@@ -91,11 +91,11 @@ export function storeToAdd(
  * Returns the store whose replica adds least to isolation, of equals the one with the highest
  * score; undefined when none may lose a replica now. The leader's store is taken last.
  */
-export function storeToRemove(
+function storeToRemove(
   context: FilterContext,
   region: RegionInfo,
   stores: readonly StoreInfo[],
-  labels = context.cluster.config.locationLabels,
+  labels: readonly string[],
 ): StoreInfo | undefined {
   const free = stores.filter((store) => regionSource(context, store) === undefined);
   const leastIsolated = best(free, (store) => -distinctScore(labels, stores, store));
@@ -121,7 +121,7 @@ export function betterStore(
   context: FilterContext,
   region: RegionInfo,
   stores: readonly StoreInfo[],
-  place: Place = commonPlace(context),
+  place: Place,
 ): { readonly from: Id; readonly to: Id } | undefined {
   const labels = place.locationLabels;
   if (labels.length === 0 || allApart(stores, labels)) return undefined;

@@ -92,6 +92,28 @@ const CASES: readonly Case[] = [
     firstStep: /remove peer on store 3/,
   },
   {
+    name: "one too many beside a dead one that is alone in its zone",
+    region: { peers: "1 2 3 4", down: [3] },
+    count: 4,
+    stores: { ...inZones("a b c a"), 3: (store) => dead(labelled("c")(store)) },
+    config: ZONES,
+    desc: "remove-extra-down-replica",
+    firstStep: /remove peer on store 3/,
+  },
+  {
+    name: "a learner too many does not keep the last store from a lost replica",
+    region: { peers: "1 2 3 4l", down: [3] },
+    count: 4,
+    stores: { 3: dead },
+    desc: "remove-orphan-learner",
+  },
+  {
+    name: "a store with a reserved label keeps what replication.* has given it",
+    region: { peers: "1 2 3" },
+    stores: { 3: (it) => ({ ...it, meta: { ...it.meta, labels: [{ key: "$a", value: "b" }] } }) },
+    desc: undefined,
+  },
+  {
     name: "down and nowhere to go: why",
     region: { peers: "1 2 3", down: [3] },
     count: 3,
