@@ -162,10 +162,10 @@ procedure(["What each host does"], async () => {
 
 procedure(["Remove or replace a host"], async () => {
   await third.kill();
-  // Without the dead host, the other two are needed.
+  // Without the dead host, the other two are needed. The stores know that at once, and PD's roster after 3 s.
   const refusal = await machines.run(REMOVE.replace(/3$/, "2"));
   assert.equal(
-    [refusal.code, /no majority.*10\.0\.0\.3/.test(refusal.out)],
+    [refusal.code, /no (live )?majority.*10\.0\.0\.3/.test(refusal.out)],
     [1, true],
     refusal.out,
   );

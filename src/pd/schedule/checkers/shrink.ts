@@ -37,8 +37,13 @@ type Fate =
   | { readonly kind: "drop"; readonly heirs: readonly Id[] }
   | { readonly kind: "wait" | "refuse"; readonly reason: string };
 
-function storesText(peers: readonly PeerInfo[]): string {
-  return `store${peers.length === 1 ? "" : "s"} ${peers.map(({ storeId }) => storeId).join(", ")}`;
+/** Names the stores with their addresses, because operators know hosts by those. */
+function storesText({ cluster }: FilterContext, peers: readonly PeerInfo[]): string {
+  const named = peers.map(({ storeId }) => {
+    const address = cluster.basic.getStore(storeId)?.meta.address;
+    return address ? `${storeId} (${address})` : storeId;
+  });
+  return `store${peers.length === 1 ? "" : "s"} ${named.join(", ")}`;
 }
 
 function isMajority(all: readonly PeerInfo[], counts: (peer: PeerInfo) => boolean): boolean {
@@ -46,10 +51,13 @@ function isMajority(all: readonly PeerInfo[], counts: (peer: PeerInfo) => boolea
 }
 
 /** Returns why a region can change nothing, not even its replicas; undefined if it can. */
-function outage(region: RegionInfo, isAlive: IsAlive): string | undefined {
+function outage(context: FilterContext, region: RegionInfo, isAlive: IsAlive): string | undefined {
   if (hasMajority(region.meta, { has: isAlive })) return undefined;
   const all = voters(region.meta);
-  const dead = storesText(all.filter(({ storeId }) => !isAlive(storeId)));
+  const dead = storesText(
+    context,
+    all.filter(({ storeId }) => !isAlive(storeId)),
+  );
   const hasCopy = all.some(({ id, storeId }) => isAlive(storeId) && isCaughtUp(region, id));
   const what = hasCopy ? "has no majority without" : "has its only up-to-date copy on";
   return `${what} the dead ${dead}: start the dead stores. ${RECOVER}`;
@@ -61,7 +69,7 @@ function fateOf(
   peer: PeerInfo,
   isAlive: IsAlive,
 ): Fate {
-  const lost = outage(region, isAlive);
+  const lost = outage(context, region, isAlive);
   if (lost !== undefined) return { kind: "refuse", reason: lost };
   const stays = ({ storeId }: PeerInfo): boolean => {
     const store = context.cluster.basic.getStore(storeId);
@@ -72,34 +80,48 @@ function fateOf(
   const all = needsOf(context, region, others);
   const needs = isLearner(peer) ? all : all.filter(({ votes }) => votes);
   const isMissed = !isLearner(peer) && rest.length < wantedVoters(context, region);
-  const heir = isMissed ? heirAmong(region, standbys(needs).filter(stays)) : undefined;
+  const heir = isMissed ? heirAmong(context, region, standbys(needs).filter(stays)) : undefined;
   if (heir !== undefined) return heir;
   const choice = storeForNeeds(context, region, needs, isAlive);
   if (choice?.storeId !== undefined) return { kind: "move", to: choice.storeId };
   if (choice?.isPassing === true) return { kind: "wait", reason: choice.reason };
   if (isLearner(peer)) return { kind: "drop", heirs: [] };
-  if (rest.length > 0) return dropBeside(region, rest, isAlive);
+  if (rest.length > 0) return dropBeside(context, region, rest, isAlive);
   const reason =
     "would lose its only up-to-date copy, because no other store can take it: start or add a " +
     "store that has room and that the placement rules allow";
   // Even a learner that a rule wants as such is better than none.
-  return heirAmong(region, learners(region.meta).filter(stays)) ?? { kind: "refuse", reason };
+  return (
+    heirAmong(context, region, learners(region.meta).filter(stays)) ?? { kind: "refuse", reason }
+  );
 }
 
-function heirAmong(region: RegionInfo, candidates: readonly PeerInfo[]): Fate | undefined {
+function heirAmong(
+  context: FilterContext,
+  region: RegionInfo,
+  candidates: readonly PeerInfo[],
+): Fate | undefined {
   if (candidates.length === 0) return undefined;
   const heir = candidates.find(({ id }) => isCaughtUp(region, id));
   return heir === undefined
-    ? { kind: "wait", reason: `the learner on ${storesText(candidates)} must catch up` }
+    ? { kind: "wait", reason: `the learner on ${storesText(context, candidates)} must catch up` }
     : { kind: "drop", heirs: [heir.storeId] };
 }
 
-function dropBeside(region: RegionInfo, rest: readonly PeerInfo[], isAlive: IsAlive): Fate {
+function dropBeside(
+  context: FilterContext,
+  region: RegionInfo,
+  rest: readonly PeerInfo[],
+  isAlive: IsAlive,
+): Fate {
   if (isMajority(rest, ({ id, storeId }) => isAlive(storeId) && isCaughtUp(region, id)))
     return { kind: "drop", heirs: [] };
   if (isMajority(rest, ({ storeId }) => isAlive(storeId)))
     return { kind: "wait", reason: "the voters that stay must catch up" };
-  const dead = storesText(rest.filter(({ storeId }) => !isAlive(storeId)));
+  const dead = storesText(
+    context,
+    rest.filter(({ storeId }) => !isAlive(storeId)),
+  );
   const reason = `would have no live majority: start the dead ${dead}, or remove the dead stores first`;
   return { kind: "refuse", reason };
 }

@@ -143,12 +143,20 @@ test("dropping is not paced by the limits of stores", async () => {
 test("it refuses what would cost a majority or the only copy, at once after a death", async () => {
   const three = await clusterOf("1 2 3");
   three.kill(three.idOf(2));
-  await assertRefused(three, 3, /would have no live majority: start the dead store \d+, or remove/);
+  await assertRefused(
+    three,
+    3,
+    /would have no live majority: start the dead store \d+ \(.+\), or remove/,
+  );
   three.kill(three.idOf(3));
   await assertRefused(three, 3, /has no majority without the dead stores .*host recover/);
   const two = await clusterOf("1 2l");
   two.kill(two.idOf(1));
-  await assertRefused(two, 1, /only up-to-date copy on the dead store 1: .*remove-failed-stores/);
+  await assertRefused(
+    two,
+    1,
+    /only up-to-date copy on the dead store 1 \(.+\): .*remove-failed-stores/,
+  );
   two.revive(two.idOf(1));
   two.kill(two.idOf(2));
   await assertRefused(two, 1, /would lose its only up-to-date copy.*start or add a store/);
