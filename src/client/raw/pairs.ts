@@ -137,13 +137,18 @@ export class RawPairs implements PairAccess {
   /** A TiKV that does not know the field `delete` reports success too, and writes the value again. */
   async #confirmDeleted(key: Uint8Array, value: Uint8Array, options: PutOptions): Promise<void> {
     if (!this.#requests.parts.sender.hasForeignStore) return;
-    const left = await this.get(key, options);
+    const undetermined = (text: string, cause?: unknown): ClientError =>
+      new ClientError("RUTILE:Client:Undetermined", text, {
+        remedy: "On a store that cannot delete by a swap, use delete().",
+        cause,
+      });
+    const left = await this.get(key, options).catch((cause: unknown) => {
+      throw undetermined("the read that confirms a swap that deletes has failed", cause);
+    });
     if (left === undefined || !equalBytes(left, value)) return;
-    throw new ClientError(
-      "RUTILE:Client:Undetermined",
+    throw undetermined(
       "the key still has its value after a swap that deletes: either the store cannot delete by a " +
         "swap, and has kept the value without its expiry, or somebody has written it again",
-      { remedy: "On such a store, use delete()." },
     );
   }
 

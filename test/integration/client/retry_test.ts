@@ -373,6 +373,18 @@ test("a store that cannot delete by a swap gives an error, and gets no key that 
     assert.is(cluster.get(Buffer.from("absent")), undefined);
   }));
 
+test("a swap that deletes is undetermined if the read that confirms it fails", () =>
+  withCluster(
+    async ({ client, stores }) => {
+      await client.put("a", "1");
+      (stores[0] as Store).script = (command) =>
+        command === "RawGet" ? { serverIsBusy: { reason: "busy" } } : undefined;
+      const failure = await rejection(client.compareAndDelete("a", "1"));
+      assert.match(failure, /^RUTILE:Client:Undetermined: the read that confirms/);
+    },
+    { retryBudgetMs: 20 },
+  ));
+
 test("a TiKV that can delete by a swap is believed", () =>
   withCluster(async ({ client, cluster, stores }) => {
     await client.put("a", "1");
