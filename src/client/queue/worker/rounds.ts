@@ -6,7 +6,7 @@
  * lease, and once it has committed, no earlier round with an unknown outcome can still commit.
  */
 
-import { MIB } from "../../../base/index.js";
+import { assert, MIB } from "../../../base/index.js";
 import { leaseTimeOf } from "../../lease_time.js";
 import { CLIENT_DEFAULTS } from "../../options.js";
 import { isGone } from "../../records/presence.js";
@@ -45,6 +45,17 @@ export interface Claim {
   outcome: Outcome | undefined;
 }
 
+type State =
+  /** The worker has no job and no lease. */
+  | { readonly kind: "idle" }
+  /** Its lease is stored. A round renews it, or deletes it once no job is held. */
+  | { readonly kind: "leased" }
+  /**
+   * A round has failed. The next claims nothing, so that lost races cannot hold up outcomes and the lease. It finds
+   * out whether the `doubtful` claims, of a commit with an unknown outcome, are stored.
+   */
+  | { readonly kind: "settling"; readonly doubtful: readonly Claim[] };
+
 /** A round claims no further job once it has so many bytes. */
 const CLAIM_BYTES_MAX = 4 * MIB;
 const RENEWALS_PER_LEASE = 3;
@@ -55,6 +66,7 @@ export class Rounds {
   held: readonly Claim[] = [];
   /** By the own clock, which here is the client's lease time, as is #lookAtMs. */
   renewedAtMs = 0;
+  /** In each state, a worker that closes claims nothing. */
   isClosing = false;
   readonly #jobs: Jobs;
   readonly #plan: WorkPlan;
@@ -63,11 +75,7 @@ export class Rounds {
   /** The leases of the other workers at the last look. */
   #others: readonly Lease[] = [];
   #nextClaim = 0;
-  #hasLease = false;
-  /** The claims of a round whose outcome is unknown. */
-  #doubtful: readonly Claim[] = [];
-  /** After a failure, one round claims nothing, so that lost races cannot hold up outcomes and the lease. */
-  #isSettling = false;
+  #state: State = { kind: "idle" };
   /** Grows while rounds fail: one that needs longer than the program allows its own calls must still end. */
   #timeoutMs = 0;
 
@@ -80,11 +88,11 @@ export class Rounds {
   /** When the next round is needed, by the own clock. */
   get nextAtMs(): number {
     const { held } = this;
-    if (this.#isSettling || held.some(({ outcome }) => outcome !== undefined)) return 0;
-    if (this.#hasLease && held.length === 0) return 0;
-    const renewAtMs = this.#hasLease
-      ? this.renewedAtMs + this.#plan.leaseMs / RENEWALS_PER_LEASE
-      : Infinity;
+    const { kind } = this.#state;
+    if (kind === "settling" || held.some(({ outcome }) => outcome !== undefined)) return 0;
+    if (kind === "leased" && held.length === 0) return 0;
+    const renewAtMs =
+      kind === "leased" ? this.renewedAtMs + this.#plan.leaseMs / RENEWALS_PER_LEASE : Infinity;
     if (this.#roomBeside(held) === 0) return renewAtMs;
     return this.lookout.hasRung ? 0 : Math.min(renewAtMs, this.#lookAtMs);
   }
@@ -102,6 +110,8 @@ export class Rounds {
   /** Runs a round, and returns the new claims. After an error, the next round makes up for it. */
   async run(signal: AbortSignal): Promise<readonly Claim[]> {
     const beganMs = this.#nowMs();
+    const state = this.#state;
+    assert(state.kind !== "idle" || this.held.length === 0, "a worker holds jobs under a lease");
     if (this.lookout.hasRung) this.#lookAtMs = 0;
     this.lookout.hear();
     const endedEarly = this.#ended().length;
@@ -113,8 +123,8 @@ export class Rounds {
       // No snapshot may lack both a job and what its handler has written after this round's timestamp.
       if (ended.length === endedEarly) innerOf(txn).followOnlyStart();
       const kept = await this.#storeOutcomes(txn, writes, ended.slice(0, BATCH_MAX));
-      taken = await (this.#isSettling
-        ? this.#stillHeld(txn, this.#doubtful)
+      taken = await (state.kind === "settling"
+        ? this.#stillHeld(txn, state.doubtful)
         : this.#claim(txn, writes, this.#roomBeside(kept)));
       const held = [...kept, ...taken];
       const isRenewed = this.#writeLease(writes, held, taken.length > 0);
@@ -124,20 +134,18 @@ export class Rounds {
     const timeoutMs = Math.max(this.#timeoutMs, this.#jobs.context.options.timeoutMs);
     try {
       const { held, isRenewed } = await this.#jobs.transact(round, { retry: 0, timeoutMs });
-      if (!this.#isSettling) this.#timeoutMs /= 2;
+      if (state.kind !== "settling") this.#timeoutMs /= 2;
       if (isRenewed) this.renewedAtMs = beganMs;
       this.lookout.onCommit();
       this.held = held;
-      this.#hasLease = held.length > 0 || this.#isSettling;
-      this.#doubtful = [];
-      this.#isSettling = false;
+      this.#state = { kind: held.length > 0 || state.kind === "settling" ? "leased" : "idle" };
       return taken;
     } catch (error) {
       if (this.#nowMs() - beganMs > timeoutMs / 2)
         this.#timeoutMs = Math.min(4 * timeoutMs, CLIENT_DEFAULTS.timeoutMs);
-      if (error instanceof CommitUndeterminedError && !this.#isSettling) this.#doubtful = taken;
-      this.#isSettling ||=
-        this.held.length + this.#doubtful.length + this.lookout.chosen.length > 0;
+      const doubtful = error instanceof CommitUndeterminedError ? taken : [];
+      const isAtStake = this.held.length + doubtful.length + this.lookout.chosen.length > 0;
+      if (state.kind !== "settling" && isAtStake) this.#state = { kind: "settling", doubtful };
       this.#lookAtMs = 0;
       this.lookout.forget();
       throw error;
@@ -274,8 +282,8 @@ export class Rounds {
     const { leaseMs } = this.#plan;
     const worker = this.#worker;
     const key = this.#jobs.layout.key("lease", worker);
-    if (!this.#isSettling) {
-      if (held.length === 0 && this.#hasLease) writes.delete(key);
+    if (this.#state.kind !== "settling") {
+      if (held.length === 0 && this.#state.kind === "leased") writes.delete(key);
       const isFresh = this.#nowMs() < this.renewedAtMs + leaseMs / RENEWALS_PER_LEASE;
       if (held.length === 0 || (isFresh && !hasTaken)) return false;
     }
