@@ -1,6 +1,7 @@
 /** A Cluster's requests to PD and stores: regions, splits, leader transfers, removal of stores. */
 
 import { compareBytes, EMPTY_BYTES } from "../base/index.js";
+import { poll } from "../base/timers/index.js";
 import { type KeyKind, kindOfBoundaries } from "../format/codec/index.js";
 import { type MethodInfo, methodInfo } from "../format/pb/index.js";
 import type { PdReply } from "../format/region/index.js";
@@ -149,15 +150,11 @@ export class Admin {
 
   /** Asks PD until it answers; throws ClusterError if it refuses or does not answer in time. */
   async #must<T>(ask: () => Promise<PdReply<T>>): Promise<T> {
-    const deadline = performance.now() + PD_WAIT_MS;
-    for (;;) {
-      const reply = await ask();
-      if (reply.ok) return reply.value;
-      const { kind, message } = reply.error;
-      const isOver = this.#isClosed || performance.now() > deadline;
-      if (kind !== "unavailable" || isOver) throw new ClusterError(`PD: ${message}`);
-      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-    }
+    const isFinal = (it: PdReply<T>): boolean =>
+      it.ok || it.error.kind !== "unavailable" || this.#isClosed;
+    const reply = await poll({ pauseMs: POLL_MS, limitMs: PD_WAIT_MS }, ask, isFinal);
+    if (reply.ok) return reply.value;
+    throw new ClusterError(`PD: ${reply.error.message}`);
   }
 
   /** Returns the answer of a region's leader, or why there is none. */

@@ -1,4 +1,5 @@
 /** Waits for a state by polling. */
+import { poll } from "../base/timers/index.js";
 import { ClusterError } from "./options.js";
 
 /** Interval between two checks, ms. */
@@ -13,13 +14,7 @@ export async function until(
   what: string,
   check: () => Promise<string | undefined>,
 ): Promise<void> {
-  const deadline = performance.now() + limitMs;
-  for (;;) {
-    const missing = await check();
-    if (missing === undefined) return;
-    if (performance.now() > deadline) {
-      throw new ClusterError(`${what}: not within ${limitMs} ms: ${missing}`);
-    }
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-  }
+  const missing = await poll({ pauseMs: POLL_MS, limitMs }, check, (text) => text === undefined);
+  if (missing !== undefined)
+    throw new ClusterError(`${what}: not within ${limitMs} ms: ${missing}`);
 }

@@ -3,6 +3,7 @@ export { AWAKE_STEPS, AwakeTimeouts, startAwakeTimer } from "./awake.js";
 export { graceMs, startDeadline, withDeadline } from "./deadline.js";
 export { monotonicMs, setImmediate, suspendedMs } from "./real.js";
 export { REAL_CLOCK } from "./real_clock.js";
+export { poll, retry } from "./repeat.js";
 export {
   runningTimers,
   sleep,

@@ -4,7 +4,7 @@
  */
 import type { Command } from "commander";
 import { ToolError } from "../../base/index.js";
-import { sleep } from "../../base/timers/index.js";
+import { poll } from "../../base/timers/index.js";
 import { hasMajority, PEER_ROLE, type PeerRole } from "../../format/region/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import { askPd } from "../../tools/import_export/index.js";
@@ -113,19 +113,20 @@ async function drain(context: CtlContext, pd: PdClient, id: number, waitMs: numb
   if (!stores.some(({ store }) => store.id === id)) throw new ToolError(`PD: no store ${id}`);
   const state = new Drain(pd, id, stores);
   await askPd(pd, "POST", "schedulers", { name: SCHEDULER, store_id: id });
-  const endMs = performance.now() + waitMs;
   let shown: string | undefined;
-  for (;;) {
-    const obstacle = await state.obstacle();
-    if (obstacle === undefined) return;
-    if (performance.now() > endMs) {
-      const undo = `it stays without new leaders until: rutile ctl undrain ${id}`;
-      throw new ToolError(`store ${id} cannot stop yet: ${obstacle}; ${undo}`);
-    }
-    if (obstacle !== shown) context.note(`store ${id}: ${obstacle}`);
-    shown = obstacle;
-    await sleep(POLL_MS);
-  }
+  const isOver = (found: string | undefined): boolean => {
+    if (found !== undefined && found !== shown) context.note(`store ${id}: ${found}`);
+    shown = found;
+    return found === undefined;
+  };
+  const obstacle = await poll(
+    { pauseMs: POLL_MS, limitMs: waitMs },
+    () => state.obstacle(),
+    isOver,
+  );
+  if (obstacle === undefined) return;
+  const undo = `it stays without new leaders until: rutile ctl undrain ${id}`;
+  throw new ToolError(`store ${id} cannot stop yet: ${obstacle}; ${undo}`);
 }
 
 /** Adds `drain` and `undrain` to `ctl`. */

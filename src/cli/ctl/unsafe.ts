@@ -1,7 +1,7 @@
 /** `rutile ctl unsafe`: recovery of Regions whose majority is lost for good, under pd-ctl's names. */
 import type { Command } from "commander";
 import { errorMessage, ToolError } from "../../base/index.js";
-import { sleep } from "../../base/timers/index.js";
+import { poll, retry } from "../../base/timers/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import { askPd } from "../../tools/import_export/index.js";
 import { countFrom, idOf } from "./arguments.js";
@@ -47,13 +47,13 @@ function hasFailed({ info }: Stage): boolean {
 }
 
 /** Returns the journal of the recovery that is under way, once that has finished or failed. */
-async function journalAtEnd(pd: PdClient): Promise<readonly Stage[]> {
-  for (; ; await sleep(POLL_MS)) {
-    const journal = await journalOf(pd);
+function journalAtEnd(pd: PdClient): Promise<readonly Stage[]> {
+  const hasEnded = (journal: readonly Stage[]): boolean => {
     const last = journal.at(-1) as Stage;
     if (last.details === undefined) throw new ToolError("PD has restarted; run the command again");
-    if (hasFailed(last) || last.info.startsWith("Unsafe recovery Finished")) return journal;
-  }
+    return hasFailed(last) || last.info.startsWith("Unsafe recovery Finished");
+  };
+  return poll({ pauseMs: POLL_MS }, () => journalOf(pd), hasEnded);
 }
 
 async function recover(context: CtlContext, pd: PdClient, body: object): Promise<Row[]> {
@@ -75,15 +75,11 @@ export async function removeFailedStores(
   stores: readonly number[],
   { isDryRun }: { readonly isDryRun: boolean },
 ): Promise<readonly string[]> {
-  for (let polls = 1; ; polls++) {
-    try {
-      await askPd(pd, "POST", PATH, { stores, "dry-run": isDryRun });
-      break;
-    } catch (error) {
-      if (polls === SILENCE_POLLS || !NOT_YET.test(errorMessage(error))) throw error;
-    }
-    await sleep(POLL_MS);
-  }
+  await retry(
+    { pauseMs: POLL_MS, triesMax: SILENCE_POLLS },
+    () => askPd(pd, "POST", PATH, { stores, "dry-run": isDryRun }),
+    (error) => NOT_YET.test(errorMessage(error)),
+  );
   const journal = await journalAtEnd(pd);
   const last = journal.at(-1) as Stage;
   if (hasFailed(last)) throw new ToolError([last.info, ...(last.details ?? [])].join("; "));

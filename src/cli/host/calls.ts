@@ -2,7 +2,7 @@
 import { status } from "@grpc/grpc-js";
 import { parseAddress } from "../../base/config/index.js";
 import { errorMessage, type Result, ToolError } from "../../base/index.js";
-import { monotonicMs, sleep } from "../../base/timers/index.js";
+import { retry } from "../../base/timers/index.js";
 import { type MethodInfo, methodInfo, type rutilepb } from "../../format/pb/index.js";
 import {
   addressOf,
@@ -46,18 +46,14 @@ export async function callHost<Request, Response>(
 }
 
 /** Repeats `work` while it throws something that may pass. After `limitMs` it throws that. */
-export async function patiently<T>(limitMs: number, work: () => Promise<T>): Promise<T> {
-  for (const endMs = monotonicMs() + limitMs; ; await sleep(POLL_MS)) {
-    try {
-      return await work();
-    } catch (error) {
-      const isFinal =
-        error instanceof FinalAnswer || (error instanceof PdRefusal && error.status !== 503);
-      if (isFinal || !(error instanceof ToolError)) throw error;
-      if (monotonicMs() > endMs)
-        throw new ToolError(`${errorMessage(error)}; run the command again`);
-    }
-  }
+export function patiently<T>(limitMs: number, work: () => Promise<T>): Promise<T> {
+  const mayPass = (error: unknown): boolean =>
+    error instanceof PdRefusal
+      ? error.status === 503
+      : error instanceof ToolError && !(error instanceof FinalAnswer);
+  return retry({ pauseMs: POLL_MS, limitMs }, work, mayPass).catch((error) => {
+    throw mayPass(error) ? new ToolError(`${errorMessage(error)}; run the command again`) : error;
+  });
 }
 
 /** Lets the hosts `ids` leave, and returns all hosts. A cluster on an external etcd has none. */

@@ -1,6 +1,6 @@
 /** What `up` does between the start of its last store and saying that the cluster is ready. */
 import { EMPTY_BYTES, isJsonObject, utf8 } from "../../base/index.js";
-import { sleep } from "../../base/timers/index.js";
+import { poll, sleep } from "../../base/timers/index.js";
 import { methodInfo } from "../../format/pb/index.js";
 import { type PdReply, storeNameKey } from "../../format/region/index.js";
 import { callUnary, type LocatedRegion, openChannel, PdClient } from "../../pd_client/index.js";
@@ -56,14 +56,15 @@ async function withIds(
   stores: readonly UpStore[],
   signal: AbortSignal,
 ): Promise<KnownStore[]> {
-  for (; ; await sleep(POLL_MS)) {
+  const look = async (): Promise<Map<string, number>> => {
     signal.throwIfAborted();
     const reply = await pd.getAllStores();
-    const ids = new Map(reply.ok ? reply.value.map(({ address, id }) => [address, id]) : []);
-    if (stores.every(({ store }) => ids.has(store))) {
-      return stores.map((store) => ({ ...store, id: ids.get(store.store) as number }));
-    }
-  }
+    return new Map(reply.ok ? reply.value.map(({ address, id }) => [address, id]) : []);
+  };
+  const ids = await poll({ pauseMs: POLL_MS }, look, (it) =>
+    stores.every(({ store }) => it.has(store)),
+  );
+  return stores.map((store) => ({ ...store, id: ids.get(store.store) as number }));
 }
 
 async function tellNames(

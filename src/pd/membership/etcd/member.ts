@@ -7,7 +7,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { join, resolve } from "node:path";
 import { formatAddress, type Host } from "../../../base/config/index.js";
 import { DAY_MS, errorMessage, MIB, TikvError } from "../../../base/index.js";
-import { sleep, startInterval, type Timer } from "../../../base/timers/index.js";
+import { retry, startInterval, type Timer } from "../../../base/timers/index.js";
 import { LOOPBACK } from "../../../rpc/net/index.js";
 import {
   Certificates,
@@ -142,19 +142,13 @@ export class OwnMember implements Member {
 
   async serving(signal: AbortSignal): Promise<void> {
     this.failure = undefined;
-    while (
-      !(await this.api.get(OWN_PREFIX).then(
-        () => true,
-        () => false,
-      ))
-    ) {
+    const mayCome = (): boolean => {
       signal.throwIfAborted();
-      if (this.failure !== undefined) {
-        const text = `etcd does not start: ${this.failure}; check the program, its port and its disk`;
-        throw new TikvError("RUTILE:Pd:Etcd", text);
-      }
-      await sleep(POLL_MS);
-    }
+      if (this.failure === undefined) return true;
+      const text = `etcd does not start: ${this.failure}; check the program, its port and its disk`;
+      throw new TikvError("RUTILE:Pd:Etcd", text);
+    };
+    await retry({ pauseMs: POLL_MS }, () => this.api.get(OWN_PREFIX), mayCome);
   }
 
   async stop(): Promise<void> {
