@@ -6,13 +6,14 @@ import { type KeyKind, kindOfBoundaries } from "../format/codec/index.js";
 import { type MethodInfo, methodInfo } from "../format/pb/index.js";
 import type { PdReply } from "../format/region/index.js";
 import {
+  askPdAt,
   callUnary,
   type LocatedRegion,
   openChannel,
   PdClient,
   type StoreRecord,
 } from "../pd_client/index.js";
-import { askHttp, type ClientTls } from "../rpc/tls/index.js";
+import type { ClientTls } from "../rpc/tls/index.js";
 import { ClusterError } from "./options.js";
 import { POLL_MS, until } from "./poll.js";
 import type { SplitKey } from "./split_key.js";
@@ -181,11 +182,10 @@ export class Admin {
     }
   }
 
-  /** Sends a request to PD's HTTP API; returns PD's error text if it refuses. */
+  /** Sends a request to PD's HTTP API; returns why it has failed. */
   async #http(method: string, path: string, body?: object): Promise<string | undefined> {
-    const request = { method, body };
-    const answer = await askHttp(this.#pdAddress, `/pd/api/v1/${path}`, request, this.#tls);
-    return answer.ok ? undefined : answer.text.trim();
+    const answer = await askPdAt(this.#pdAddress, this.#tls, path, { method, body });
+    return answer.ok ? undefined : answer.error.reason;
   }
 }
 

@@ -62,3 +62,17 @@ export async function withDeadline<T>(
     deadline.stop();
   }
 }
+
+/** Asks all at once, and returns the first answer before such a deadline. Then the signal ends the others. */
+export async function firstWithin<Item, T>(
+  delayMs: number,
+  items: readonly Item[],
+  ask: (item: Item, signal: AbortSignal) => Promise<T>,
+): Promise<T | undefined> {
+  const over = new AbortController();
+  const deadline = startDeadline(() => over.abort(), delayMs);
+  const first = await Promise.any(items.map((it) => ask(it, over.signal))).catch(() => undefined);
+  deadline.stop();
+  over.abort();
+  return first;
+}

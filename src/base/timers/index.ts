@@ -1,6 +1,6 @@
 export { offAbort, onAbort } from "./abort.js";
 export { AWAKE_STEPS, AwakeTimeouts, startAwakeTimer } from "./awake.js";
-export { graceMs, startDeadline, withDeadline } from "./deadline.js";
+export { firstWithin, graceMs, startDeadline, withDeadline } from "./deadline.js";
 export { monotonicMs, setImmediate, suspendedMs } from "./real.js";
 export { REAL_CLOCK } from "./real_clock.js";
 export { poll, retry } from "./repeat.js";

@@ -11,7 +11,7 @@ import {
   varintSize,
 } from "../../base/index.js";
 import { memcomparableLength } from "../../base/kernel/index.js";
-import { startDeadline } from "../../base/timers/index.js";
+import { firstWithin } from "../../base/timers/index.js";
 import type { ApiVersionName, RawClientConfig } from "../../client/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import { DataError, type DataPair, quoted, storeMode } from "../../tools/import_export/index.js";
@@ -58,10 +58,8 @@ async function askSizes(pd: PdClient, waitMs: number): Promise<Sizes | undefined
     .filter(({ removed, statusAddress }) => !removed && statusAddress !== "")
     .sort((a, b) => Number(b.lastHeartbeat - a.lastHeartbeat))
     .slice(0, ASKED_MAX);
-  const over = new AbortController();
-  const timer = startDeadline(() => over.abort(), waitMs);
-  const request = { signal: over.signal, bytesMax: CONFIG_BYTES_MAX };
-  const answers = asked.map(async ({ statusAddress }): Promise<Sizes> => {
+  return firstWithin(waitMs, asked, async ({ statusAddress }, signal) => {
+    const request = { signal, bytesMax: CONFIG_BYTES_MAX };
     const config: unknown = JSON.parse(
       (await askHttp(statusAddress, "/config", request, pd.tls)).text,
     );
@@ -70,10 +68,6 @@ async function askSizes(pd: PdClient, waitMs: number): Promise<Sizes | undefined
       entryBytes: sizeIn(config, "raftstore", "raft-entry-max-size"),
     };
   });
-  const sizes = await Promise.any(answers).catch(() => undefined);
-  timer.stop();
-  over.abort();
-  return sizes;
 }
 
 /** TiKV shows some sizes as numbers, and others as text such as "8MiB". */

@@ -3,8 +3,14 @@ import { EMPTY_BYTES, isJsonObject, utf8 } from "../../base/index.js";
 import { poll, sleep } from "../../base/timers/index.js";
 import { methodInfo } from "../../format/pb/index.js";
 import { type PdReply, storeNameKey } from "../../format/region/index.js";
-import { callUnary, type LocatedRegion, openChannel, PdClient } from "../../pd_client/index.js";
-import { askHttp, type ClientTls } from "../../rpc/tls/index.js";
+import {
+  askPdAt,
+  callUnary,
+  type LocatedRegion,
+  openChannel,
+  PdClient,
+} from "../../pd_client/index.js";
+import type { ClientTls } from "../../rpc/tls/index.js";
 import { type Lack, replicaLack } from "./replicas.js";
 import type { UpInfo, UpStore } from "./up_info.js";
 
@@ -129,13 +135,8 @@ async function currentLack(
 
 /** Whether PD keeps a second replica a learner. If it does not answer, the next poll asks again. */
 async function avoidsTwoVoters(address: string, tls: ClientTls | undefined): Promise<boolean> {
-  try {
-    const { text } = await askHttp(address, "/pd/api/v1/config/replicate", { method: "GET" }, tls);
-    const section: unknown = JSON.parse(text);
-    return isJsonObject(section) && section["avoid-two-voters"] === "true";
-  } catch {
-    return false;
-  }
+  const section = await askPdAt(address, tls, "config/replicate");
+  return section.ok && isJsonObject(section.value) && section.value["avoid-two-voters"] === "true";
 }
 
 /** Returns all Regions that PD knows, in key order. */

@@ -347,9 +347,8 @@ export class HostAgent {
       this.keeper = undefined;
       return;
     }
-    const deps = { ...this.deps, avoidTwoVoters: this.ports.network.avoidTwoVoters };
     if (this.keeper?.pd !== voter)
-      this.keeper = await RosterKeeper.open(this.report(), voter, member.api, deps);
+      this.keeper = await RosterKeeper.open(this.report(), voter, member.api, this.deps);
     const { keeper } = this;
     const admission = await keeper.admit(this.report());
     if (this.leading === keeper)

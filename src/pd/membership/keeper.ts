@@ -4,7 +4,7 @@ import { rutilepb, toBigInt } from "../../format/pb/index.js";
 import type { ElectedPd } from "../index.js";
 import type { Versioned } from "./etcd/api.js";
 import { OWN_PREFIX } from "./etcd/member.js";
-import type { HostNetwork, Member } from "./ports.js";
+import type { Member } from "./ports.js";
 import { admit } from "./rules/admission.js";
 import {
   type Admission,
@@ -38,7 +38,7 @@ export const ROSTER_KEY = `${OWN_PREFIX}/hosts`;
 /** etcd refuses many steps for a few seconds. A step that fails for longer is worth a warning. */
 const STUCK_MS = 30_000;
 
-export interface KeeperDeps extends Pick<HostNetwork, "avoidTwoVoters"> {
+export interface KeeperDeps {
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -244,7 +244,9 @@ export class RosterKeeper {
 
   /** It must be on before a second store registers, or each Region would need both. */
   private async avoidTwoVoters(): Promise<Obstacle | undefined> {
-    const failure = await this.deps.avoidTwoVoters(this.pd);
+    const failure = await this.pd
+      .changeConfig({ "replication.avoid-two-voters": true })
+      .catch(errorMessage);
     if (failure === undefined) return undefined;
     return { text: `PD cannot change its configuration: ${failure}`, isFinal: false };
   }

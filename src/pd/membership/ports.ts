@@ -108,8 +108,6 @@ export interface Call {
 export interface HostNetwork {
   meet(address: string, call: Call, timeoutMs: number): Promise<Result<Meeting, Obstacle>>;
   reaches(role: "etcd" | "store", address: string, timeoutMs: number): Promise<boolean>;
-  /** Sets `replication.avoid-two-voters` in the PD of this host. Returns why that has failed. */
-  avoidTwoVoters(pd: Pd): Promise<string | undefined>;
   /** Closes the idle connections to all others. */
   keepOnly(addresses: ReadonlySet<string>): void;
   close(): void;

@@ -3,10 +3,9 @@ import { randomBytes } from "node:crypto";
 import { rmSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
-import { errorMessage } from "../../base/index.js";
 import { sleep, withDeadline } from "../../base/timers/index.js";
-import { askHttp, type ClientTls, socketAddress } from "../../rpc/tls/index.js";
-import { advertisedAddressOf, writeClusterNote } from "../index.js";
+import { type ClientTls, socketAddress } from "../../rpc/tls/index.js";
+import { writeClusterNote } from "../index.js";
 import { readDatabase, readMembers } from "./etcd/database.js";
 import { EtcdLauncher } from "./etcd/launcher.js";
 import { databaseIn, hasMemberData, OWN_PREFIX } from "./etcd/member.js";
@@ -21,8 +20,6 @@ import type {
   HostSettings,
   PdFronts,
 } from "./ports.js";
-
-const CONFIG_TIMEOUT_MS = 3000;
 
 function diskOf(dir: string): HostDisk {
   const folderOf = (epoch: number): string => join(dir, `etcd-${epoch}`);
@@ -62,14 +59,6 @@ function networkOf(tls: ClientTls | undefined): HostNetwork {
         ? withDeadline(timeoutMs, (signal) => connects(address, signal))
         : askPeer(address, tls, timeoutMs).then((answer) => answer !== undefined)
       ).catch(() => false),
-    avoidTwoVoters: (pd) => {
-      const body = { "replication.avoid-two-voters": true };
-      const request = { method: "POST", body, signal: AbortSignal.timeout(CONFIG_TIMEOUT_MS) };
-      return askHttp(advertisedAddressOf(pd), "/pd/api/v1/config", request, tls).then(
-        (answer) => (answer.ok ? undefined : answer.text),
-        errorMessage,
-      );
-    },
   };
 }
 

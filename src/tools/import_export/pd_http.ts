@@ -1,7 +1,6 @@
-/** PD's HTTP API, for what gRPC does not offer. */
-import { errorMessage, ToolError } from "../../base/index.js";
-import type { PdClient } from "../../pd_client/index.js";
-import type { HttpAnswer } from "../../rpc/tls/index.js";
+/** Asks the HTTP API of the leading PD, for tools. */
+import { ToolError } from "../../base/index.js";
+import { askPdAt, type PdClient } from "../../pd_client/index.js";
 import { mustPd } from "./patience.js";
 
 export type Method = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
@@ -35,17 +34,12 @@ export async function askPd(
   body?: object,
 ): Promise<unknown> {
   const url = await leaderUrl(pd);
-  let answer: HttpAnswer;
-  try {
-    const { askHttp } = await import("../../rpc/tls/index.js");
-    const address = url.replace(/^https?:\/\/|\/$/g, "");
-    const whole = path.startsWith("/") ? path : `/pd/api/v1/${path}`;
-    answer = await askHttp(address, whole, { method, body }, pd.tls);
-  } catch (error) {
-    throw new ToolError(`PD at ${url}: ${errorMessage(error)}`);
-  }
-  if (!answer.ok) throw new PdRefusal(answer.status, `PD: ${plain(answer.text)}`);
-  return JSON.parse(answer.text);
+  const address = url.replace(/^https?:\/\/|\/$/g, "");
+  const answer = await askPdAt(address, pd.tls, path, { method, body });
+  if (answer.ok) return answer.value;
+  const { reason, status } = answer.error;
+  if (status === undefined) throw new ToolError(`PD at ${url}: ${reason}`);
+  throw new PdRefusal(status, `PD: ${reason}`);
 }
 
 /** Returns PD's answer; undefined if PD has no such thing. Other failures are thrown. */
@@ -55,15 +49,5 @@ export async function unlessMissing(asked: Promise<unknown>): Promise<unknown> {
   } catch (error) {
     if (error instanceof PdRefusal && error.status === 404) return undefined;
     throw error;
-  }
-}
-
-/** Returns the text of an error, which PD mostly sends as a JSON string. */
-export function plain(text: string): string {
-  try {
-    const parsed: unknown = JSON.parse(text);
-    return typeof parsed === "string" ? parsed : text.trim();
-  } catch {
-    return text.trim();
   }
 }

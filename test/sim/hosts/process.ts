@@ -248,7 +248,6 @@ export class HostProcess {
         await scope.sleep(timeoutMs);
         return false;
       },
-      avoidTwoVoters: async () => undefined,
       keepOnly: () => {},
       close: () => {},
     };
@@ -300,6 +299,7 @@ export class HostProcess {
             leaderAddress,
             stretchedMs: () => 0,
             memberNames: () => [],
+            changeConfig: async () => undefined,
             resign,
           };
         }),

@@ -1,12 +1,11 @@
 /** Gets the verdict from the leading PD, and says no itself if there is none. */
 
 import { ToolError, withPortHint } from "../../../base/index.js";
-import { sleep, startDeadline } from "../../../base/timers/index.js";
+import { firstWithin, poll } from "../../../base/timers/index.js";
 import type { Finding, Verdict } from "../../../pd/index.js";
-import { plain } from "../../../tools/import_export/index.js";
+import { askPdAt, type HttpFailure } from "../../../pd_client/index.js";
 import type { CtlContext } from "../context.js";
 
-const PATH = "/pd/api/v1/tolerance";
 const RETRY_MS = 200;
 /** What a PD answers while it knows no leader. */
 const NO_LEADER = 503;
@@ -17,14 +16,7 @@ export const NO_LEADER_ADVICE =
   "Start the hosts that are down, and those of etcd. If they run, name them all in `--pd`, and mend the " +
   `network between them. ${RECOVER}`;
 
-/** Why a PD has given no verdict. */
-interface Miss {
-  readonly reason: string;
-  /** Undefined if it has not answered. */
-  readonly status?: number;
-}
-
-function withoutLeader(misses: ReadonlyMap<string, Miss>): Verdict {
+function withoutLeader(misses: ReadonlyMap<string, HttpFailure>): Verdict {
   const all = [...misses.values()];
   const [at = "", refusal] =
     [...misses].find(([, { status }]) => status !== undefined && status !== NO_LEADER) ?? [];
@@ -56,30 +48,24 @@ function withoutLeader(misses: ReadonlyMap<string, Miss>): Verdict {
 
 /** Asks all PDs at once, since any may be frozen; each passes the question on. Waits for an election. */
 export async function askVerdict(context: CtlContext): Promise<Verdict> {
-  const { askHttp } = await import("../../../rpc/tls/index.js");
   const addresses = (await context.endpoints()).map((each) => each.replace(/^https:\/\//, ""));
   const tls = await context.tls();
-  const over = new AbortController();
-  const { signal } = over;
-  const deadline = startDeadline(() => over.abort(), context.options.timeout * 1000);
-  const misses = new Map<string, Miss>(
+  const misses = new Map<string, HttpFailure>(
     addresses.map((at) => [at, { reason: "no answer in time" }]),
   );
-  const askOne = async (address: string): Promise<Verdict> => {
-    for (;;) {
-      const answer = await askHttp(address, PATH, { signal }, tls).catch((error: Error) => {
-        if (!signal.aborted) misses.set(address, { reason: error.message });
-        throw error;
-      });
-      if (answer.ok) return JSON.parse(answer.text);
-      const reason = plain(answer.text).replace(/^\[PD:[\w:]+\]/, "");
-      misses.set(address, { reason, status: answer.status });
-      if (answer.status !== NO_LEADER) throw new ToolError(reason);
-      await sleep(RETRY_MS);
-    }
+  const askOne = async (address: string, signal: AbortSignal): Promise<Verdict> => {
+    const answer = await poll(
+      { pauseMs: RETRY_MS },
+      () => askPdAt(address, tls, "tolerance", { signal }),
+      (it) => {
+        if (it.ok || signal.aborted) return true;
+        misses.set(address, { ...it.error, reason: it.error.reason.replace(/^\[PD:[\w:]+\]/, "") });
+        return it.error.status !== NO_LEADER;
+      },
+    );
+    if (answer.ok) return answer.value as Verdict;
+    throw new ToolError(answer.error.reason);
   };
-  const verdict = await Promise.any(addresses.map(askOne)).catch(() => undefined);
-  deadline.stop();
-  over.abort();
+  const verdict = await firstWithin(context.options.timeout * 1000, addresses, askOne);
   return verdict ?? withoutLeader(misses);
 }

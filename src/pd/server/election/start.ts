@@ -6,6 +6,7 @@ import type { PdGc } from "../gc_control.js";
 import { PdHealth } from "../grpc/health.js";
 import { OwnUrls } from "../member.js";
 import type { PdOptions } from "../options.js";
+import type { ConfigChanges } from "../scheduling/config.js";
 import { Candidate } from "./candidate.js";
 import { electedServices } from "./dispatch.js";
 import { EtcdHealth } from "./etcd_health.js";
@@ -19,6 +20,8 @@ export interface ElectedPd extends Pd {
   stretchedMs(): number;
   memberNames(): string[];
   resign(successor: string): Promise<void>;
+  /** Changes the cluster's configuration, if it leads. Returns why it has not. */
+  changeConfig(changes: ConfigChanges): Promise<string | undefined>;
   /** Takes a PD off the list of members. */
   forget(name: string): Promise<void>;
 }
@@ -100,6 +103,10 @@ export async function startElectedPd(
     stretchedMs: () => Math.ceil(link.slowness.neededMs(deps.clock.monotonicMs())),
     memberNames: () => candidate.all().map(({ name }) => name),
     resign: (successor) => candidate.resign(successor),
+    changeConfig: async (changes) => {
+      const cluster = candidate.term?.parts.cluster;
+      return cluster === undefined ? "it does not lead" : cluster.changeConfig(changes);
+    },
     forget: (name) => candidate.forget(name),
   };
 }

@@ -43,13 +43,19 @@ async function twoVoters() {
     addLearner: () => Promise.reject(new Error("etcdserver: unhealthy cluster")),
   };
   const resign = async (name: string): Promise<void> => void state.successors.push(name);
-  const pd = { clusterId: 7n, leads: () => true, memberNames: () => [], resign };
+  const pd = {
+    clusterId: 7n,
+    leads: () => true,
+    memberNames: () => [],
+    resign,
+    changeConfig: async () => {},
+  };
   const clock = {
     nowMs: () => state.nowMs,
     monotonicMs: () => state.nowMs,
     turnMs: () => state.nowMs,
   };
-  const deps = { clock, logger: NULL_LOGGER, avoidTwoVoters: async () => undefined };
+  const deps = { clock, logger: NULL_LOGGER };
   const keeper = await RosterKeeper.open(
     report("a", ""),
     pd as unknown as ElectedPd,
