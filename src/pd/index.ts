@@ -4,11 +4,12 @@ export type { BackupHealth, BackupRunner, BackupTerm, LedgerView } from "./serve
 export { advertisedAddressOf, type HostHooks, type Pd, type PdDeps } from "./server/deps.js";
 export { writeClusterNote } from "./server/election/cluster_note.js";
 export { isElectionKey } from "./server/election/election_state.js";
-export type { EtcdOptions } from "./server/election/etcd_link.js";
+export { EtcdLink, type EtcdOptions } from "./server/election/etcd_link.js";
 export { moveToEtcd } from "./server/election/move.js";
 export { STRETCHED_MAX_MS } from "./server/election/slowness.js";
 export { type StandbyPd, startStandbyPd } from "./server/election/standby.js";
 export { type ElectedPd, startElectedPd } from "./server/election/start.js";
+export { TxnLimits } from "./server/election/txn_limits.js";
 export { boltEntries } from "./server/etcd/bolt_file.js";
 export type { PdGc } from "./server/gc_control.js";
 export { statusError } from "./server/grpc/header.js";

@@ -1,6 +1,5 @@
-/** The calls by which a host tends its own member of etcd. PD's data takes another way (pd/server/election). */
-import type { Client } from "@grpc/grpc-js";
-import { MIB, TikvError, utf8 } from "../../../base/index.js";
+/** The calls by which a host tends its own member of etcd. Each is sent once, unlike those of PD's data. */
+import { TikvError } from "../../../base/index.js";
 import {
   etcdserverpb,
   fromBigInt,
@@ -9,16 +8,12 @@ import {
   toBigInt,
   type Wire64,
 } from "../../../format/pb/index.js";
-import { callUnary, openChannel } from "../../../pd_client/index.js";
-import type { ClientTls } from "../../../rpc/tls/index.js";
+import { EtcdLink, type EtcdOptions, TxnLimits } from "../../index.js";
 import type { EtcdMember } from "../rules/roster.js";
 
 const TIMEOUT_MS = 3000;
 const DEFRAGMENT_TIMEOUT_MS = 120_000;
-/** Below etcd's default limits for one transaction. */
-const BATCH_PAIRS = 100;
-const BATCH_BYTES = MIB;
-const { CompareResult, CompareTarget } = etcdserverpb.Compare;
+const TXN = methodInfo("etcdserverpb.KV", "Txn");
 const { AlarmAction } = etcdserverpb.AlarmRequest;
 
 const hexOf = (id: Wire64): string => toBigInt(id).toString(16);
@@ -41,46 +36,37 @@ export interface Versioned {
 
 /** Each method rejects with RUTILE:Pd:Etcd; a change may happen all the same. */
 export class EtcdApi {
-  private readonly channel: Client;
+  private readonly link: EtcdLink;
 
-  constructor(address: string, tls: ClientTls) {
-    this.channel = openChannel(address, tls);
+  /** Keys are given whole, whatever the prefix of `options`. */
+  constructor(options: EtcdOptions) {
+    this.link = new EtcdLink({ ...options, prefix: "" });
   }
 
   /** Reads through the majority. So what this member says afterwards is up to date. */
   async get(key: string): Promise<Versioned | undefined> {
-    const [pair] = (await this.call(methodInfo("etcdserverpb.KV", "Range"), { key: utf8(key) }))
-      .kvs;
+    const { responses } = await this.call(TXN, { success: [this.link.get(key)] });
+    const pair = responses[0]?.responseRange?.kvs[0];
     return pair && { value: pair.value, revision: pair.modRevision };
   }
 
   /** Writes only if the key is as it was `seen`. */
   async replace(name: string, seen: Versioned | undefined, value: Uint8Array): Promise<Versioned> {
-    const key = utf8(name);
-    const modRevision = seen?.revision ?? 0;
-    const { header, succeeded } = await this.call(methodInfo("etcdserverpb.KV", "Txn"), {
-      compare: [{ key, target: CompareTarget.MOD, result: CompareResult.EQUAL, modRevision }],
-      success: [{ requestPut: { key, value } }],
+    const { header, succeeded } = await this.call(TXN, {
+      compare: [this.link.isUnchanged(name, seen && { modRevision: seen.revision })],
+      success: [this.link.set(name, value)],
     });
     if (!succeeded) throw new TikvError("RUTILE:Pd:Etcd", `another PD has changed ${name}`);
     return { value, revision: header?.revision ?? 0 };
   }
 
   async putAll(pairs: Iterable<readonly [key: string, value: Uint8Array]>): Promise<void> {
-    let success: etcdserverpb.IRequestOp[] = [];
-    let bytes = 0;
-    const flush = async (): Promise<void> => {
-      await this.call(methodInfo("etcdserverpb.KV", "Txn"), { success });
-      [success, bytes] = [[], 0];
-    };
-    for (const [name, value] of pairs) {
-      const key = utf8(name);
-      if (success.length === BATCH_PAIRS || bytes + key.length + value.length > BATCH_BYTES)
-        await flush();
-      success.push({ requestPut: { key, value } });
-      bytes += key.length + value.length;
+    const ops = [...pairs].map(([key, value]) => this.link.set(key, value));
+    for (let at = 0; at < ops.length; ) {
+      const success = [...new TxnLimits().take(ops, at)];
+      await this.call(TXN, { success });
+      at += success.length;
     }
-    await flush();
   }
 
   async members(): Promise<EtcdMember[]> {
@@ -145,7 +131,7 @@ export class EtcdApi {
   }
 
   close(): void {
-    this.channel.close();
+    this.link.close();
   }
 
   private async call<Request, Response>(
@@ -153,7 +139,8 @@ export class EtcdApi {
     request: Request,
     timeoutMs = TIMEOUT_MS,
   ): Promise<Response> {
-    const reply = await callUnary(this.channel, method, request, timeoutMs);
+    const address = this.link.options.endpoints[0] as string;
+    const reply = await this.link.callAt(address, method, request, timeoutMs);
     if (reply.ok) return reply.value;
     throw new TikvError("RUTILE:Pd:Etcd", `this host's etcd: ${reply.error.message}`);
   }

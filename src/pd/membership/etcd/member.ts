@@ -117,7 +117,7 @@ export class OwnMember implements Member {
       tls,
       isOwn: true,
     };
-    this.api = new EtcdApi(plan.clientAddress, tls);
+    this.api = new EtcdApi(this.options);
     const onExit: ChildDeps["onExit"] = (reason, failedStarts) => {
       this.failure = reason;
       deps.onExit(reason, failedStarts);

@@ -200,7 +200,10 @@ export class EtcdLink {
   }
 
   /** Whether a key is as it was read; `seen` is undefined if it was absent. */
-  isUnchanged(path: string, seen: mvccpb.KeyValue | undefined): etcdserverpb.ICompare {
+  isUnchanged(
+    path: string,
+    seen: Pick<mvccpb.IKeyValue, "modRevision"> | undefined,
+  ): etcdserverpb.ICompare {
     const modRevision = seen?.modRevision ?? 0;
     return {
       key: this.key(path),
