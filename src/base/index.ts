@@ -16,6 +16,7 @@ export * from "./given.js";
 export * from "./json_fields.js";
 export * from "./limits.js";
 export * from "./log.js";
+export * from "./majority.js";
 export * from "./metrics/meters.js";
 export * from "./metrics/registry.js";
 export * from "./nearest.js";

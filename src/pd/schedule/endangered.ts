@@ -3,6 +3,7 @@
  * majority first: they are checked before others, so that they get what the limits allow next. PURE. Source: pd
  * pkg/schedule/checker/priority_inspector.go.
  */
+import { majorityOf } from "../../base/index.js";
 import { type Id, isDown, isPending, type RegionInfo, voters } from "../core/index.js";
 
 /** Regions remembered; further ones wait until the patrol reaches them. */
@@ -20,7 +21,7 @@ export class EndangeredRegions {
     const known = voters(region.meta);
     const well = known.filter((peer) => !isDown(region, peer.id) && !isPending(region, peer.id));
     if (well.length >= wanted || this.count >= REGIONS_MAX) return;
-    const margin = well.length - Math.floor(known.length / 2) - 1;
+    const margin = well.length - majorityOf(known.length);
     const same = this.byMargin.get(margin) ?? new Set();
     this.byMargin.set(margin, same.add(id));
     this.count++;

@@ -1,6 +1,6 @@
 /** Which hosts the Regions cannot do without. Regions that are alike are judged once. */
-import { hasMajority, PEER_ROLE, type PeerInfo, type PeerRole } from "../../format/region/index.js";
-import { inJointState, isDown, isPending } from "../core/index.js";
+import { hasMajority, PEER_ROLE, type PeerInfo } from "../../format/region/index.js";
+import { isDown, isPending, storePeer } from "../core/index.js";
 import { type Facts, hostsOf, isWell, type StoreFacts } from "./facts.js";
 
 type RegionFacts = Facts["regions"][number];
@@ -20,14 +20,6 @@ export interface ReplicaCount {
   behind: number;
   /** Fewer than two hosts have a sound replica, with or without a vote. */
   uncopied: number;
-}
-
-/** In a joint change each of these roles forms a majority of its own with the plain voters. */
-const JOINT = [PEER_ROLE.incomingVoter, PEER_ROLE.demotingVoter] as const;
-const PLAIN = [PEER_ROLE.voter] as const;
-
-function votes({ role }: PeerInfo, joint: PeerRole): boolean {
-  return role === PEER_ROLE.voter || role === joint;
 }
 
 /** Regions that get the same judgement. */
@@ -79,16 +71,10 @@ export function countReplicas({ regions, stores }: Facts): ReplicaCount {
 
   /** Returns whether the peers that count are a majority without those on the host `failed`. */
   const outlasts = (region: RegionFacts, counts: Counts, failed: string | undefined): boolean => {
-    const { peers } = region.meta;
-    for (const joint of inJointState(peers) ? JOINT : PLAIN) {
-      let lead = 0;
-      for (const peer of peers) {
-        if (!votes(peer, joint)) continue;
-        lead += counts(peer, region) && byId.get(peer.storeId)?.host !== failed ? 1 : -1;
-      }
-      if (lead <= 0) return false;
-    }
-    return true;
+    const has = (storeId: number): boolean =>
+      byId.get(storeId)?.host !== failed &&
+      counts(storePeer(region.meta, storeId) as PeerInfo, region);
+    return hasMajority(region.meta, { has });
   };
   const outlastsEach = (region: RegionFacts, counts: Counts): boolean =>
     region.meta.peers.every(({ storeId }) => outlasts(region, counts, byId.get(storeId)?.host));

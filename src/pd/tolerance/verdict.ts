@@ -1,4 +1,5 @@
 /** May any one host fail now? The one function behind `rutile ctl status`, the page and the metric. */
+import { majorityOf } from "../../base/index.js";
 import { type EtcdFacts, type Facts, hostsOf, isWell, type MemberFacts } from "./facts.js";
 import {
   backupFindings,
@@ -78,7 +79,7 @@ function pdService(facts: Facts): Service {
 function etcdService({ endpoints, isOwn, members }: EtcdFacts, others: readonly string[]): Service {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const well = voters.filter(isWell);
-  const majority = Math.floor(voters.length / 2) + 1;
+  const majority = majorityOf(voters.length);
   const outvoted = neededAmong(well, majority);
   const doors = neededAmong(endpoints.filter(isWell), 1).filter(
     (host) => others.includes(host) && !outvoted.includes(host),

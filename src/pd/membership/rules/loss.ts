@@ -1,5 +1,5 @@
 /** What a host can do for its cluster after others were lost for good. Pure. */
-import { aliveText, err, ok, type Result } from "../../../base/index.js";
+import { aliveText, err, isMajority, ok, type Result } from "../../../base/index.js";
 import { type HostRecord, type HostReport, present, type Roster, type SeatKind } from "./roster.js";
 
 export interface Loss {
@@ -35,12 +35,11 @@ export function assessLoss(
   const seats = hosts.filter(({ seat }) => seat === "voter");
   // Members that have all got new addresses cannot reach each other.
   const areLinked = seats.length === 1 || voters.some(({ isMisplaced }) => isMisplaced !== true);
-  const isMajorityOf = (some: readonly HostRecord[]): boolean =>
-    2 * some.filter(({ id }) => voters.some(({ host }) => host.id === id)).length > some.length;
+  const votes = ({ id }: HostRecord): boolean => voters.some(({ host }) => host.id === id);
   // etcd may have removed the member of a host that leaves, with no leader left to tell of it.
   const staying = seats.filter(({ state }) => state !== "leaving");
   const canElect =
-    areLinked && isMajorityOf(seats) && (staying.length === 0 || isMajorityOf(staying));
+    areLinked && isMajority(seats, votes) && (staying.length === 0 || isMajority(staying, votes));
   const isForced = !canElect && answering.every(({ leader }) => leader === "");
   // A learner's copy may lag, or not have arrived.
   const withSeat = (kind: SeatKind): HostRecord | undefined =>

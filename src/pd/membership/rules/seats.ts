@@ -6,6 +6,7 @@
  * at a time, so a pair is: promote, add, promote. Only a removal leaves an even number, and that stays,
  * since every write is then on more disks.
  */
+import { isMajority } from "../../../base/index.js";
 import {
   type EtcdMember,
   type HostRecord,
@@ -116,17 +117,13 @@ const hasDropped = ({ member, presence }: Place): boolean =>
   member !== undefined && presence?.droppedMemberId === member.id;
 const isWell = (place: Place): boolean => place.presence !== undefined && !hasDropped(place);
 
-function hasMajority(voters: readonly Place[]): boolean {
-  return 2 * voters.filter(isWell).length > voters.length;
-}
-
 /** Returns why the hosts `ids` cannot leave; undefined if they can. */
 export function whyNotRemovable(ids: readonly string[], seating: Seating): string | undefined {
   const rest = placesOf(seating).filter((place) => stays(place) && !ids.includes(place.host.id));
   if (rest.length === 0) return "it is the last host; stop it instead";
   const voters = rest.filter(isVoter);
   // A sole voter waits for a successor.
-  if (voters.length === 0 ? rest.some(isWell) : hasMajority(voters)) return undefined;
+  if (voters.length === 0 ? rest.some(isWell) : isMajority(voters, isWell)) return undefined;
   const silent = rest.filter((place) => !isWell(place)).map(({ host }) => host.address);
   return `PD would have no majority without it; start or remove ${silent.join(" and ")} first`;
 }
@@ -146,7 +143,7 @@ function repair(places: readonly Place[]): SeatStep | undefined {
       if (holder === undefined) return { kind: "move", member, host };
       // Two members cannot have one URL even for a moment, so one of those that have traded joins anew.
       const rest = places.filter((it) => it !== place && isVoter(it));
-      if (holder.presence !== undefined && !presence.leadsEtcd && hasMajority(rest))
+      if (holder.presence !== undefined && !presence.leadsEtcd && isMajority(rest, isWell))
         return { kind: "remove", member };
     }
   }
@@ -156,7 +153,7 @@ function repair(places: readonly Place[]): SeatStep | undefined {
 /** Takes the vote from a host that runs. It gives up its leads first, so that nobody has to elect. */
 function unseat(place: Place, voters: readonly Place[], leaderId: string): SeatStep | undefined {
   const successor = voters.find(isWell)?.host;
-  if (successor === undefined || place.member === undefined || !hasMajority(voters))
+  if (successor === undefined || place.member === undefined || !isMajority(voters, isWell))
     return undefined;
   if (place.host.id === leaderId) return { kind: "resign", host: successor };
   return place.presence?.leadsEtcd === true ? undefined : { kind: "remove", member: place.member };

@@ -3,7 +3,7 @@
  * where there is one, and is dropped where there is none. The same rules say beforehand whether a store
  * may leave in this way. PURE.
  */
-import { EMPTY_BYTES } from "../../../base/index.js";
+import { EMPTY_BYTES, isMajority } from "../../../base/index.js";
 import { hasMajority, type PeerInfo } from "../../../format/region/index.js";
 import {
   type Id,
@@ -44,10 +44,6 @@ function storesText({ cluster }: FilterContext, peers: readonly PeerInfo[]): str
     return address ? `${storeId} (${address})` : storeId;
   });
   return `store${peers.length === 1 ? "" : "s"} ${named.join(", ")}`;
-}
-
-function isMajority(all: readonly PeerInfo[], counts: (peer: PeerInfo) => boolean): boolean {
-  return 2 * all.filter(counts).length > all.length;
 }
 
 /** Returns why a region can change nothing, not even its replicas; undefined if it can. */
