@@ -60,7 +60,7 @@ export function registerUp(program: Command): void {
     .option("--base-port <port>", "first port; 0 = any free ones", wholeNumber(0, PORT_MAX - 50))
     .option(
       "--labels <k=v,...>",
-      "of one store; repeat the flag, stores take the values in turn",
+      "of one store; repeat the flag, the stores cycle through the values",
       collect,
       [],
     )

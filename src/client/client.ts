@@ -148,7 +148,7 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
   }
 
   /**
-   * Waits until this caller alone holds the lock of that name; waiters take turns. The lock renews itself
+   * Waits until this caller alone holds the lock of that name; waiters stand in line. The lock renews itself
    * until release() or close(). Give it to transactions as `{ lock }`. Throws Timeout, Aborted or Closed.
    */
   async lock(name: KeyLike, options: AcquireOptions = {}): Promise<Lock> {

@@ -17,7 +17,7 @@ export const SEARCH_WAIT_MS = 1000;
 /** The pauses between rounds double. The first ones are for a handover, the last for an election. */
 const ROUND_FIRST_MS = 10;
 const ROUND_MS = 100;
-/** Regions of a round, in turn. The regions of a store elect together, so a success is followed by all. */
+/** Regions of a round; they rotate. The regions of a store elect together, so a success is followed by all. */
 const ROUND_REGIONS_MAX = 64;
 /** The pause between questions to PD about a region; the longer one while its peers know the region. */
 const PD_PAUSE_MS = 500;
@@ -54,7 +54,7 @@ interface OpenSearch extends Search {
 
 export class LeaderSearches {
   readonly #deps: SearchDeps;
-  /** In the order of their turns. Bounded by the calls and subscriptions that wait. */
+  /** In the order in which they are asked for. Bounded by the calls and subscriptions that wait. */
   readonly #open = new Map<CachedRegion, OpenSearch>();
   #isRunning = false;
   #hasProgress = false;
@@ -111,7 +111,7 @@ export class LeaderSearches {
 
   #round(): void {
     const nowMs = this.#deps.time.nowMs();
-    let turns = this.#hasProgress ? Infinity : ROUND_REGIONS_MAX;
+    let left = this.#hasProgress ? Infinity : ROUND_REGIONS_MAX;
     this.#hasProgress = false;
     for (const search of [...this.#open.values()]) {
       this.#open.delete(search.origin);
@@ -120,7 +120,7 @@ export class LeaderSearches {
       this.#askPeers(search);
       const pauseMs = search.isConfirmed ? PD_PATIENCE_MS : PD_PAUSE_MS;
       if (nowMs - search.checkedMs >= pauseMs) void this.#askPd(search);
-      if (--turns === 0) return;
+      if (--left === 0) return;
     }
   }
 

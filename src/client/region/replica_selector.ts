@@ -6,7 +6,7 @@
 import type { PeerInfo } from "../../format/region/index.js";
 import type { CachedRegion } from "./cache.js";
 
-/** Most leader hints that one request follows: stores may name each other in turn. */
+/** Most leader hints that one request follows: stores may name each other in a circle. */
 const HINTS_MAX = 8;
 
 export class ReplicaSelector {

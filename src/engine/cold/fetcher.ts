@@ -1,7 +1,7 @@
 /**
  * Fetches the needs of all snapshots of an engine, in jobs that run off the event loop. A fast disk
  * gets few large jobs, which share the cost of the trip. A slow one gets small jobs, many at a time.
- * Snapshots take turns, so a get does not wait behind all the keys of a batch.
+ * It alternates between snapshots, so a get does not wait behind all the keys of a batch.
  */
 import { assert, KIB, MIB, TikvError } from "../../base/index.js";
 import type { OpenHandles } from "../open_handles.js";
@@ -71,7 +71,7 @@ export class Fetcher<S extends DiskSnapshot> {
   hintsToIgnore = 0;
   /** For snapshot.ts: whether the binding's memory lacked most keys of the last table. */
   isMissing = false;
-  /** Orders with unsent needs, in the order of their turns. */
+  /** Orders with unsent needs, in the order in which they are served. */
   private readonly queue = new Set<Order<S>>();
   private readonly jobs = new Set<Promise<void>>();
   private isScheduled = false;

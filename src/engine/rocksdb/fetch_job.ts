@@ -11,7 +11,7 @@ const APART_BYTES_MIN = 32 * 1024;
 
 /** The answer to one need, while it is read. */
 class NeedReading {
-  /** Keys and values in turns. */
+  /** Each key, followed by its value. */
   readonly pairs: Part[] = [];
   value: Part | undefined;
   isWhole = false;

@@ -49,7 +49,7 @@ export interface LocalClusterOptions {
   readonly dataDir: string;
   readonly ports: LocalPorts;
   readonly portRetry: boolean;
-  /** Labels such as "zone=z1,host=h1", given to the stores in turn. May be empty. */
+  /** Labels such as "zone=z1,host=h1", through which the stores cycle. May be empty. */
   readonly labels: readonly string[];
 }
 

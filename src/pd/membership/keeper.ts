@@ -30,7 +30,7 @@ import {
   seatOf,
   whyNotRemovable,
 } from "./rules/seats.js";
-import { Turns } from "./turns.js";
+import { Serial } from "./serial.js";
 import { rosterFromPb, rosterToPb } from "./wire.js";
 
 /** PERSISTED: a rutilepb.Roster. */
@@ -56,7 +56,7 @@ export class RosterKeeper {
   private stored: Versioned | undefined;
   private members: readonly EtcdMember[] = [];
   private readonly heard = new Map<string, Heard>();
-  private readonly turns = new Turns();
+  private readonly serial = new Serial();
   private readonly ownId: string;
   private readonly ownAddress: string;
   private readonly wereSilent: readonly string[];
@@ -127,7 +127,7 @@ export class RosterKeeper {
     if (!asked.ok) return { isAdmitted: false, obstacle: asked.error };
     // Most reports change nothing, and need not wait for a step that is under way.
     if (!isSame(asked.value, this.kept)) {
-      const obstacle = await this.turns.take(() => this.enter(report));
+      const obstacle = await this.serial.run(() => this.enter(report));
       if (obstacle !== undefined) return { isAdmitted: false, obstacle };
     }
     const heardMs = this.deps.clock.monotonicMs();
@@ -148,7 +148,7 @@ export class RosterKeeper {
     isCheck: boolean,
     verdict?: LossVerdict,
   ): Promise<string | undefined> {
-    return this.turns.take(async () => {
+    return this.serial.run(async () => {
       const named = present(this.roster).filter(({ id }) => ids.includes(id));
       const refusal = named.length === 0 ? undefined : whyNotRemovable(ids, this.seating());
       if (refusal !== undefined || isCheck) return refusal;
@@ -160,7 +160,7 @@ export class RosterKeeper {
 
   /** Makes all steps that can be made. */
   round(): Promise<void> {
-    return this.turns.take(async () => {
+    return this.serial.run(async () => {
       await this.read();
       if (!this.hasHeardAll) return;
       for (

@@ -19,7 +19,7 @@ import { NO_COPY } from "./rules/loss.js";
 import { type HostFile, memberKey } from "./rules/memory.js";
 import type { Equipment, HostSetup } from "./rules/phases.js";
 import { type HostRecord, recordOf } from "./rules/roster.js";
-import { Turns } from "./turns.js";
+import { Serial } from "./serial.js";
 import { rosterFromPb, rosterToPb } from "./wire.js";
 
 /** A member that fails to start so often in a row will not start. */
@@ -37,7 +37,7 @@ export class HostRoles {
   address = "";
   private front: { readonly kind: keyof PdFronts; stop(): Promise<void> } | undefined;
   private runningKey: string | undefined;
-  private readonly turns = new Turns();
+  private readonly serial = new Serial();
 
   constructor(
     private readonly mind: Mind,
@@ -48,12 +48,12 @@ export class HostRoles {
 
   /** Opens PD's port, and starts no member. */
   prepare(): Promise<void> {
-    return this.inTurn(() => this.openPort());
+    return this.serially(() => this.openPort());
   }
 
   /** Starts and stops what it takes to match the machine. After a failure it may be called again. */
   follow(): Promise<void> {
-    return this.inTurn(async () => {
+    return this.serially(async () => {
       if (this.mind.machine.phase.kind === "moving") await this.beginMove();
       const { file, machine } = this.mind;
       if (machine.phase.kind !== "running" || file === undefined) return this.openPort();
@@ -94,7 +94,7 @@ export class HostRoles {
   /** Commits to a new etcd without `lost`, if the copy of this host can fill it. Rejects with RUTILE:Host:Recover. */
   refound(lost: readonly HostRecord[]): Promise<void> {
     const { epoch } = this.mind.machine.roster;
-    return this.inTurn(async () => {
+    return this.serially(async () => {
       this.throwIfEnded();
       if (this.mind.machine.roster.epoch > epoch) return;
       // The front must stay for the answer, and with it the member. Without a majority that writes nothing.
@@ -106,7 +106,7 @@ export class HostRoles {
 
   /** The signal has been aborted, so no work begins afterwards. */
   stop(): Promise<void> {
-    return this.turns.take(async () => {
+    return this.serial.run(async () => {
       await this.closeFront();
       await this.member?.stop();
     });
@@ -117,8 +117,8 @@ export class HostRoles {
     if (phase.kind === "ended") throw errorOf(phase.ending);
   }
 
-  private inTurn<T>(work: () => Promise<T>): Promise<T> {
-    return this.turns.take(() => {
+  private serially<T>(work: () => Promise<T>): Promise<T> {
+    return this.serial.run(() => {
       this.deps.signal.throwIfAborted();
       return work();
     });

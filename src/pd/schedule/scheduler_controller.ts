@@ -1,6 +1,6 @@
 /**
- * The schedulers that run: which there are, their settings and pauses, and how often each has its
- * turn. PURE. Source: pd schedulers/scheduler_controller.go.
+ * The schedulers that run: which there are, their settings and pauses, and how often each
+ * runs. PURE. Source: pd schedulers/scheduler_controller.go.
  */
 import type { JsonObject } from "../../base/index.js";
 import { type Id, parseId } from "../core/index.js";

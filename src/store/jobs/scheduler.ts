@@ -1,7 +1,7 @@
 /**
  * Shares a store's event loop between requests and jobs. A job is a chain of short synchronous steps. In one
- * turn, the steps of a lane run in the order of their arrival until its slice of time is spent. So jobs take
- * turns, and each of them ends. Without a waiting step, the scheduler has no timer.
+ * turn, the steps of a lane run in the order of their arrival until its slice of time is spent. So jobs
+ * alternate, and each of them ends. Without a waiting step, the scheduler has no timer.
  *
  * Bounded: each instance of a job has one step waiting, and its owner bounds the instances.
  */

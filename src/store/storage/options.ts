@@ -29,7 +29,7 @@ export interface StorageOptions {
   readonly compactCheckIntervalMs: number;
   /** Long reads that may wait. No key sets it; the default is that of TiKV's read pool. */
   readonly readPoolTasksMax: number;
-  /** Long reads that hold a snapshot and take turns. */
+  /** Long reads that hold a snapshot and alternate. */
   readonly readPoolActiveMax: number;
   /** Bytes that the results of long reads under way may take together. */
   readonly readPoolMemoryMaxBytes: number;

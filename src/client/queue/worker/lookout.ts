@@ -11,13 +11,13 @@ import type { QueueLayout } from "../layout.js";
 import { firstIn } from "../sections.js";
 
 /** Busy workers swap their shares so often, so that the share of a slow or dead one does not fall behind. */
-const TURN_MS = 1000;
+const SHIFT_MS = 1000;
 /** The keys that one look reads for each busy worker, and at most. */
 const LOOK_KEYS = 256;
 const LOOK_KEYS_MAX = 4096;
 /** The end of a key, in which the keys of neighbours differ. */
 const HASHED_BYTES = 16;
-/** Within a turn, each read of values is AHEAD_GROWTH times as large as the last, up to about AHEAD_BYTES. */
+/** Within a shift, each read of values is AHEAD_GROWTH times as large as the last, up to about AHEAD_BYTES. */
 const AHEAD_GROWTH = 4;
 const AHEAD_BYTES = 256 * KIB;
 
@@ -46,9 +46,9 @@ export class Lookout {
   #rung: Uint8Array | undefined;
   /** The keys to try next, in order. */
   #chosen: Uint8Array[] = [];
-  /** Where the search for the own share goes on in this turn. */
+  /** Where the search for the own share goes on in this shift. */
   #onward: Uint8Array | undefined;
-  #turn = 0;
+  #shift = 0;
   #busy = 1;
   /** Those of the first chosen keys. The value under a waiting key never changes, but the key may be gone by now. */
   #values: (Uint8Array | undefined)[] = [];
@@ -114,9 +114,9 @@ export class Lookout {
   }
 
   advanceTo(nowMs: number): void {
-    const turn = Math.floor(nowMs / TURN_MS);
-    if (turn !== this.#turn) this.forget();
-    this.#turn = turn;
+    const shift = Math.floor(nowMs / SHIFT_MS);
+    if (shift !== this.#shift) this.forget();
+    this.#shift = shift;
   }
 
   /** Chooses keys. Returns when to look again if this round takes all of them. */
@@ -132,7 +132,7 @@ export class Lookout {
     const [first] = keys;
     const future = this.#layout.key("waiting", nowMs + 1);
     const due = keys.filter((key) => compareBytes(key, future) < 0);
-    const own = due.filter((key) => shareOf(key, busy) === (rank + this.#turn) % busy);
+    const own = due.filter((key) => shareOf(key, busy) === (rank + this.#shift) % busy);
     if (isAtHead) this.#floor = lower(future, first);
     // A worker whose share is empty helps the others.
     this.#chosen = isAtHead && own.length === 0 ? due : own;

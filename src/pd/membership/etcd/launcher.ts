@@ -39,7 +39,7 @@ export class EtcdLauncher implements HostEtcd {
       entry.startsWith(`${OWN_MEMBER}=`) ? name + entry.slice(OWN_MEMBER.length) : entry;
     const authority = tls && {
       text: () => tls.client.certificates.current().texts.ca,
-      turnMs: () =>
+      delayMs: () =>
         RENEWAL_MS * votersOf(order.file().roster).findIndex(({ id }) => id === file.id),
     };
     return OwnMember.start(

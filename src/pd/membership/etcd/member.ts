@@ -41,8 +41,8 @@ export interface MemberSettings
   readonly leaseMs: number;
   /** Looks at the program again for a restart. Rejects if it has changed, and must not start. */
   readonly findAgain?: () => Promise<EtcdProgram>;
-  /** The authority of the peers as it is today, and how long to wait after a change so that members take turns. */
-  readonly authority?: { text(): string | undefined; turnMs(): number } | undefined;
+  /** The authority of the peers as it is today, and how long to wait after a change so that members restart one by one. */
+  readonly authority?: { text(): string | undefined; delayMs(): number } | undefined;
 }
 
 /** Returns the file in which the member of `dir` has its keys. */
@@ -160,14 +160,14 @@ export class OwnMember implements Member {
 
   /** etcd reads its certificate for each connection, but its authority only at the start. */
   private watchAuthority(
-    { text, turnMs }: NonNullable<MemberSettings["authority"]>,
+    { text, delayMs }: NonNullable<MemberSettings["authority"]>,
     { clock, logger }: ChildDeps,
   ): Timer {
     let trusted = text();
     let sameMs = clock.monotonicMs();
     return startInterval(() => {
       const [found, nowMs] = [text(), clock.monotonicMs()];
-      if (found !== trusted && nowMs - sameMs < turnMs()) return;
+      if (found !== trusted && nowMs - sameMs < delayMs()) return;
       sameMs = nowMs;
       if (found === trusted) return;
       trusted = found;

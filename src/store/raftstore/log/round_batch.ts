@@ -1,5 +1,5 @@
 /**
- * The one write batch that a poll round builds. The log's writer and the delegates append to it in turn, and
+ * The one write batch that a poll round builds. The log's writer and the delegates append to it alternately, and
  * within `join` their parts become one atomic engine write. Hot path.
  */
 import { assert } from "../../../base/index.js";

@@ -10,7 +10,7 @@ const PORTION = 32;
 const PAUSE_MS = 100;
 
 export class NeighbourNotices {
-  /** By region, in the order of their turns: the stores that its peer has yet to hear of. */
+  /** By region, in the order of sending: the stores that its peer has yet to hear of. */
   private readonly waiting = new Map<number, Set<number>>();
   private cancel: (() => void) | undefined;
 
@@ -39,7 +39,7 @@ export class NeighbourNotices {
     return this.waiting.has(regionId);
   }
 
-  /** Sends the notices of a region without waiting for its turn. */
+  /** Sends the notices of a region ahead of the others. */
   send(regionId: number): void {
     const storeIds = this.waiting.get(regionId);
     if (storeIds === undefined) return;

@@ -12,7 +12,7 @@ const TURN_READS_MAX = 256;
 
 export class ReadAccount implements LaneOwner {
   private readonly lanes: (ReadLane | undefined)[] = [];
-  /** The lanes in which reads wait, in the order in which they take turns. */
+  /** The lanes in which reads wait, in the order in which they are served. */
   private readonly queued = new Set<ReadLane>();
   private unsentBytes = 0;
   private unsentAnswers = 0;

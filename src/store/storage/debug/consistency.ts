@@ -54,7 +54,7 @@ export class ConsistencyCheck {
     });
   }
 
-  /** Checks one led region after each interval, all in turn; 0: none. */
+  /** Checks one led region after each interval, one after the other; 0: none. */
   start(intervalMs: number, afterId = 0): void {
     if (intervalMs === 0) return;
     this.cancel = this.deps.timers.after(intervalMs, () => {

@@ -122,7 +122,7 @@ export class Handover {
     return !this.areMajority(peer, (other) => other.keepsUp(peer));
   }
 
-  /** Returns the regions whose turn has come. Leaders go first, in case the time is too short for all. */
+  /** Returns the regions that are next. Leaders go first, in case the time is too short for all. */
   private admit(open: readonly Peer[], overdue: number): Peer[] {
     const begun = open.filter((peer) => this.errands.has(peer));
     const room = WINDOW - begun.filter((peer) => this.isFresh(this.errandOf(peer))).length;

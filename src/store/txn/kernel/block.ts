@@ -20,7 +20,7 @@ import {
 } from "../../../base/kernel/index.js";
 import { shortLivedCopy } from "./short_lived.js";
 
-/** A request with more keys is decoded in slices, so that other requests get their turns. */
+/** A request with more keys is decoded in slices, so that other requests are served in between. */
 const KEYS_MAX = 1 << 16;
 
 /** A copy of a block, which outlives the arena's scope. */

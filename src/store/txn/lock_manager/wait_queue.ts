@@ -41,7 +41,7 @@ interface Place<E> {
 
 /**
  * Invariant: `waiting` is not empty between calls, and `heap` has all of its places. Entries that
- * left out of turn stay in the heap for a while: at most as many as wait, and a few.
+ * left early stay in the heap for a while: at most as many as wait, and a few.
  */
 interface KeyQueue<E> {
   readonly id: string;

@@ -5,7 +5,7 @@ export const AHEAD_MAX = 32;
 
 /**
  * Yields `fetch` of each item in order. The number of fetches under way doubles from 1 up to `limit()`, so a
- * reader that stops early has wasted few. A failure is thrown when its turn comes.
+ * reader that stops early has wasted few. A failure is thrown when the reader reaches it.
  */
 export async function* fetchedAhead<Item, T>(
   items: Iterable<Item>,

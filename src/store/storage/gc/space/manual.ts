@@ -1,6 +1,6 @@
 /**
- * A compaction that an operator asks for. It goes piece by piece, so that RocksDB's own compactions get
- * their turn, little room is needed on the disk, and it can be given up.
+ * A compaction that an operator asks for. It goes piece by piece, so that RocksDB's own compactions run
+ * in between, little room is needed on the disk, and it can be given up.
  */
 import { err, MIB, ok, type Result } from "../../../../base/index.js";
 import type { TableFiles, TableSpan } from "../../../../engine/index.js";
