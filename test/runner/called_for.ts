@@ -94,6 +94,15 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
     /^src\/tools\/import_export\/sides\./,
     [...TRANSFER, ...within("tools/backup", "round_trip", "server", "undo")],
   ],
+  // How tools ask PD, and the list of exports. These read and write no pairs.
+  [
+    /^src\/tools\/import_export\/(index|patience|pd_http)\.|^src\/cli\/data\/store_limits\./,
+    [
+      ...TRANSFER,
+      ...within("cli", "ctl_backup"),
+      ...within("tools/backup", "round_trip", "server"),
+    ],
+  ],
   [/^src\/(tools\/import_export|cli\/data)\//, [...TRANSFER, ...ARCHIVE]],
   [/^src\/engine\/external_storage\//, ["integration/store/br/", ...ARCHIVE]],
   [/^src\/store\/(br|server\/br|storage\/(br|import))\//, BR],
