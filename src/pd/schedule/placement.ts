@@ -14,7 +14,7 @@ import {
   type StoreInfo,
 } from "../core/index.js";
 import { DEFAULT_RULE, matchesStore, type Rule, type RuleRole } from "../placement/index.js";
-import type { ScheduleCluster } from "./cluster.js";
+import type { ScheduleConfig } from "./config.js";
 
 export interface Placement {
   /** Returns the rules of a region; undefined where `replication.*` alone decides. */
@@ -42,7 +42,10 @@ export interface ReplicaRule
   readonly constraints?: Rule["constraints"];
 }
 
-export function rulesFor(cluster: ScheduleCluster, meta: Region): readonly ReplicaRule[] {
+export function rulesFor(
+  cluster: { readonly config: ScheduleConfig; readonly placement: Placement },
+  meta: Region,
+): readonly ReplicaRule[] {
   const { isolationLevel, locationLabels, maxReplicas: count } = cluster.config;
   const { groupId, id } = DEFAULT_RULE;
   const given = cluster.placement.rulesOf(meta);

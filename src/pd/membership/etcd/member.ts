@@ -41,7 +41,7 @@ export interface MemberSettings
   readonly leaseMs: number;
   /** Looks at the program again for a restart. Rejects if it has changed, and must not start. */
   readonly findAgain?: () => Promise<EtcdProgram>;
-  /** The authority of the peers as it is today, and how long to wait after a change so that members restart one by one. */
+  /** The authority of the peers as it is today, and a wait after its change, so that members restart one by one. */
   readonly authority?: { text(): string | undefined; delayMs(): number } | undefined;
 }
 
