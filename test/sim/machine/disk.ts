@@ -166,9 +166,11 @@ export class SimEngine extends QueuedEngine implements Engine {
   private readonly cache: RangeCache;
   private readonly disk: SimDisk;
   private readonly deps: SimEngineDeps;
+  private readonly incarnation: number;
 
   constructor(disk: SimDisk, deps: SimEngineDeps) {
     super();
+    this.incarnation = deps.host.incarnation;
     this.disk = disk;
     this.deps = deps;
     this.reader = new MemoryEngine(deps.onFatal, disk);
@@ -231,7 +233,13 @@ export class SimEngine extends QueuedEngine implements Engine {
     await this.reader.close();
   }
 
+  /** In the plain cluster a late answer can wake a process that has crashed. The disk is its successor's. */
+  private get isDead(): boolean {
+    return this.incarnation !== this.deps.host.incarnation;
+  }
+
   private async nativeWrite(representation: Uint8Array, sync: boolean): Promise<void> {
+    if (this.isDead) return new Promise(() => {});
     if (this.disk.isFull) throw new Error("no space left on device");
     this.disk.begin(representation);
     await this.wait(this.deps.weights.writeMeanUs);
@@ -241,6 +249,7 @@ export class SimEngine extends QueuedEngine implements Engine {
   }
 
   private async nativeSync(showsLast = false): Promise<void> {
+    if (this.isDead) return new Promise(() => {});
     await this.wait(this.deps.weights.syncMeanUs);
     if (this.disk.isHung) await this.released();
     if (this.disk.failNextSync) {

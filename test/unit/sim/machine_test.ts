@@ -197,6 +197,21 @@ test("a crash keeps what was synced and a prefix of the rest", async () => {
   assert.equal(["a", "b", "c", "d"].map(has), [true, true, true, false]);
 });
 
+test("a process that has crashed writes nothing more", async () => {
+  const { loop, host } = machine();
+  const disk = new SimDisk();
+  const dead = engineOn(disk, host);
+  host.crash();
+  disk.crash(0);
+  host.start();
+  const again = engineOn(disk, host);
+  put(again, "a", false);
+  put(dead, "b", true);
+  await loop.run(1_000_000, NOTHING);
+  const has = (key: string): boolean => again.get("default", text(key)) !== undefined;
+  assert.equal(["a", "b"].map(has), [true, false]);
+});
+
 test("a write under way may survive, but is not seen before it is done", async () => {
   const { loop, host } = machine();
   const disk = new SimDisk();
