@@ -20,7 +20,12 @@ export const QUEUE_BUGS: readonly Bug[] = [
     name: "queue_forgets_doubtful_claims",
     what: "a worker takes a claim with an unknown outcome for rolled back",
     file: "src/client/queue/worker/rounds.ts",
-    edits: [{ find: "this.#doubtful = taken;", replace: ";" }],
+    edits: [
+      {
+        find: "instanceof CommitUndeterminedError ? taken",
+        replace: "instanceof CommitUndeterminedError ? []",
+      },
+    ],
     workload: "queues",
   },
   {
