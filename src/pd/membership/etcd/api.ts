@@ -1,5 +1,5 @@
 /** The calls by which a host tends its own member of etcd. Each is sent once, unlike those of PD's data. */
-import { TikvError } from "../../../base/index.js";
+import { TikvError, utf8 } from "../../../base/index.js";
 import {
   etcdserverpb,
   fromBigInt,
@@ -13,6 +13,7 @@ import type { EtcdMember } from "../rules/roster.js";
 
 const TIMEOUT_MS = 3000;
 const DEFRAGMENT_TIMEOUT_MS = 120_000;
+const RANGE = methodInfo("etcdserverpb.KV", "Range");
 const TXN = methodInfo("etcdserverpb.KV", "Txn");
 const { AlarmAction } = etcdserverpb.AlarmRequest;
 
@@ -45,8 +46,8 @@ export class EtcdApi {
 
   /** Reads through the majority. So what this member says afterwards is up to date. */
   async get(key: string): Promise<Versioned | undefined> {
-    const { responses } = await this.call(TXN, { success: [this.link.get(key)] });
-    const pair = responses[0]?.responseRange?.kvs[0];
+    // An etcd above its quota answers this, but may refuse even a transaction that only reads.
+    const [pair] = (await this.call(RANGE, { key: utf8(key) })).kvs;
     return pair && { value: pair.value, revision: pair.modRevision };
   }
 

@@ -26,6 +26,8 @@ export interface ElectedPd extends Pd {
   forget(name: string): Promise<void>;
 }
 
+const NOT_LEADER = "not leader";
+
 /** To its GC leader, a follower looks like a cluster whose GC somebody else leads. */
 function leadersGc(candidate: Candidate): PdGc {
   return {
@@ -44,8 +46,8 @@ function leadersGc(candidate: Candidate): PdGc {
     },
     state: async () => candidate.term?.gc.state() ?? { gcSafePoint: 0n, barriers: [] },
     oldestRead: async (pauseMs, signal) =>
-      candidate.term?.gc.oldestRead(pauseMs, signal) ?? { ts: 0n, reason: "not leader" },
-    publish: async (target) => candidate.term?.gc.publish(target) ?? err("not leader"),
+      candidate.term?.gc.oldestRead(pauseMs, signal) ?? { ts: 0n, reason: NOT_LEADER },
+    publish: async (target) => candidate.term?.gc.publish(target) ?? err(NOT_LEADER),
   };
 }
 
@@ -104,8 +106,10 @@ export async function startElectedPd(
     memberNames: () => candidate.all().map(({ name }) => name),
     resign: (successor) => candidate.resign(successor),
     changeConfig: async (changes) => {
-      const cluster = candidate.term?.parts.cluster;
-      return cluster === undefined ? "it does not lead" : cluster.changeConfig(changes);
+      const { leadership, term } = candidate;
+      if (leadership === undefined || term === undefined) return NOT_LEADER;
+      const lost = leadership.lease.lost.then(() => NOT_LEADER);
+      return Promise.race([term.parts.cluster.changeConfig(changes), lost]);
     },
     forget: (name) => candidate.forget(name),
   };
