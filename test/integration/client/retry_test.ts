@@ -374,16 +374,13 @@ test("a store that cannot delete by a swap gives an error, and gets no key that 
   }));
 
 test("a swap that deletes is undetermined if the read that confirms it fails", () =>
-  withCluster(
-    async ({ client, stores }) => {
-      await client.put("a", "1");
-      (stores[0] as Store).script = (command) =>
-        command === "RawGet" ? { serverIsBusy: { reason: "busy" } } : undefined;
-      const failure = await rejection(client.compareAndDelete("a", "1"));
-      assert.match(failure, /^RUTILE:Client:Undetermined: the read that confirms/);
-    },
-    { retryBudgetMs: 20 },
-  ));
+  withCluster(async ({ client, stores }) => {
+    await client.put("a", "1");
+    (stores[0] as Store).script = (command) =>
+      command === "RawGet" ? { raftEntryTooLarge: { regionId: 1 } } : undefined;
+    const failure = await rejection(client.compareAndDelete("a", "1"));
+    assert.match(failure, /^RUTILE:Client:Undetermined: the read that confirms/);
+  }));
 
 test("a TiKV that can delete by a swap is believed", () =>
   withCluster(async ({ client, cluster, stores }) => {
