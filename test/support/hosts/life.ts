@@ -183,6 +183,10 @@ export class RealLife {
       "recover while all answer": async () =>
         assert.match(await this.recover([number]), "nothing to recover"),
       "recover beside one that stands still": async () => {
+        // The last step may have added it, and nobody misses a host that has not joined yet.
+        await eventually("it has joined", async () =>
+          (await machines.run(this.ctl("status"))).out.includes(`\n10.0.0.${number} `),
+        );
         this.freeze(number);
         await this.write();
         assert.match(await this.recover(others), "no write is lost");
