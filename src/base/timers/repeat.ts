@@ -4,8 +4,8 @@ import { monotonicMs } from "./real.js";
 import { sleep } from "./timer.js";
 
 export interface Pace {
-  /** Between two tries. A function gets the number of tries so far. */
-  readonly pauseMs: number | ((tries: number) => number);
+  /** Between two tries. */
+  readonly pauseMs: number;
   /** A try that ends after this time, or has this number, is the last. Default: no limit. */
   readonly limitMs?: number;
   readonly triesMax?: number;
@@ -21,7 +21,7 @@ export async function poll<T>(
   for (let tries = 1; ; tries++) {
     const result = await attempt();
     if (isFinal(result) || tries >= triesMax || monotonicMs() > endMs) return result;
-    await sleep(typeof pauseMs === "number" ? pauseMs : pauseMs(tries));
+    await sleep(pauseMs);
   }
 }
 

@@ -137,16 +137,19 @@ function remove(check: Check, peer: PeerInfo): Operator | undefined {
 }
 
 /**
- * Removes a replica that no rule wants: any once all rules have well replicas in their roles. Before that
- * it keeps the last one that may still be of use.
+ * Removes a replica that no rule wants: any once all rules have well replicas in their roles. A learner, or
+ * a replica on a dead store, goes once the roles are filled. Before that only one that is not well goes, if there
+ * is another to spare.
  */
 function fixOrphans(check: Check): Operator | undefined {
   const { fits, orphans } = check.fit;
   if (orphans.length === 0) return undefined;
   const isComplete = fits.every(isSatisfied);
   const isSafe = isComplete && fits.every(({ peers }) => peers.every((it) => isWell(check, it)));
-  const isWanted = check.context.cluster.config.enableRemoveExtraReplica;
-  const free = orphans.filter((it) => isWanted || isLearner(it) || lossOf(check, it) !== undefined);
+  const { enableRemoveExtraReplica } = check.context.cluster.config;
+  const free = orphans.filter(
+    (it) => enableRemoveExtraReplica || isLearner(it) || lossOf(check, it) !== undefined,
+  );
   const ill = free.find((peer) => !isWell(check, peer));
   const useless = free.find((it) => isComplete && (isLearner(it) || lossOf(check, it) === "down"));
   const old = useless ?? (isSafe ? (ill ?? free.at(-1)) : orphans.length > 1 ? ill : undefined);
