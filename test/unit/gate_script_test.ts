@@ -18,9 +18,10 @@ const NODE = `case "$*" in
   *gate.js\\ portable-for) grep portable; exit 0 ;;
   *gate.js*) echo "$2" ;;
   *--list*) ;;
-  *--passed*) echo "called: $(cat "$3" 2>/dev/null)+"; printf run >>"$3"; echo "1 passed, 0 failed" ;;
+  *--passed*) echo "called: $(cat "$3" 2>/dev/null)+"; printf run >>"$3"; echo "1 passed, 1 failed" ;;
+  *fresh.js*) eval "\${SEEDS:-echo 1 passed, 0 failed}" ;;
   *run.js*for-*) echo "called: \${*:3}"; eval "\${CALLED:-echo 1 passed, 0 failed}" ;;
-  *run.js* | *fresh.js*) echo "1 passed, 0 failed" ;;
+  *run.js*) echo "1 passed, 0 failed" ;;
 esac`;
 const IDLE = ["apt-get", "ldconfig", "micromamba", "rclone", "sudo", "weed"];
 const HOUR_SECONDS = 3600;
@@ -153,6 +154,17 @@ test("resume keeps what has passed only while the files are the same", () => {
   assert.equal(["resume", "resume"].map(noted), ["+", "+"]);
   repository.commit("c", 14);
   assert.is(noted("resume"), "+");
+});
+
+test("resume repeats only the steps that have failed, and the seeds can fail the gate", () => {
+  const repository = threeCommits().commit("test/hosts/install.sh", 13, "true");
+  const SEEDS = "echo 1 passed, 0 failed; exit 1";
+  assert.equal(repository.gate({ SEEDS }, "full").end, [1, "19 passed, 2 failed"]);
+  assert.equal(repository.gate({ SEEDS }, "resume").end, [1, "19 passed, 2 failed"]);
+  assert.equal(repository.gate({}, "resume").end, [1, "19 passed, 1 failed"]);
+  const { end, stdout } = repository.gate({ SEEDS }, "resume");
+  assert.equal(end, [1, "19 passed, 1 failed"]);
+  assert.is(stdout.match(/have passed earlier/g)?.length, 8);
 });
 
 test("without a commit that is old enough, every path counts", () => {
