@@ -1,8 +1,8 @@
 /**
- * Tells a file that works differently from one that only reads differently, so that moving a folder or
- * rewording its comments does not call for all its tests. The compiler and the tidy tests check such a change.
+ * Tells a file that works differently from one that only reads differently, so that moving a folder, renaming a
+ * function or rewording a comment does not call for all its tests. The compiler and the tidy tests check such a change.
  */
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { transformSync } from "esbuild";
@@ -15,21 +15,49 @@ const TAGS = /^ \* @\w+.*|^\/\*\*.* @\w+.*/gm;
 /** Most of a short file may be paths. A wrong pair does no harm, because its texts are compared. */
 const FIND_RENAMES = "--find-renames=10%";
 const IMPORT = /^(import|export)\b.*from"[^"]*"$/s;
+const TOP_LEVEL = /^(?:export )?(?:async )?(?:function|class|const) (\w+)/;
+const METHOD = /^ {2}(?:async )?(\w+)(?:<.*>)?\((?:.*|(?:\n {4}.*)+\n {2})\): /;
+/** Not public fields, because their names may be stored or sent. */
+const DECLARED = new RegExp(`${TOP_LEVEL.source}|${METHOD.source}`, "gm");
+const PRIVATE = /(?<=\bprivate (?:\w+ )*)\w+(?=[?:(<]| =)/g;
+const TEXT_OR_WORD = /"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|`(?:[^`\\]|\\.)*`|\w+/gs;
 
 type Normalize = (text: string) => string;
 
-/** Returns the JavaScript of a file without comments, and its imports in one order. */
-function programOf(text: string, withPaths: Normalize): string {
-  const { code } = transformSync(text, {
+/** What two versions of a file may spell differently. */
+interface Leeway {
+  readonly withPaths: Normalize;
+  /** Names that only one of the two trees declares. */
+  readonly changedNames: ReadonlySet<string>;
+}
+
+/** Numbers the words of `code` that are `names`, in the order in which they first appear. */
+function numbered(code: string, names: ReadonlySet<string>): string {
+  const numbers = new Map<string, string>();
+  return code.replace(TEXT_OR_WORD, (word) => {
+    if (names.has(word) && !numbers.has(word)) numbers.set(word, `$${numbers.size}`);
+    return numbers.get(word) ?? word;
+  });
+}
+
+/** Returns the JavaScript of a file without comments and local names, and its imports in one order. */
+function programOf(text: string, { changedNames, withPaths }: Leeway): string {
+  const { code: plain } = transformSync(text, {
     loader: "ts",
     minifyWhitespace: true,
     legalComments: "none",
     tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
   });
-  const statements = withPaths(code).trimEnd().split(";");
-  const imports = statements.filter((statement) => IMPORT.test(statement)).sort();
+  const statements = withPaths(plain).trimEnd().split(";");
+  const names = new Set([...changedNames, ...(text.match(PRIVATE) ?? [])]);
   const rest = statements.filter((statement) => !IMPORT.test(statement));
-  return [...(text.match(TAGS) ?? []), ...imports, ...rest].join(";");
+  // Imports come last, because their order must not decide the numbers.
+  const all = numbered([...rest, ...statements.filter((it) => IMPORT.test(it))].join(";"), names);
+  const parts = all.split(";");
+  const { code } = transformSync(parts.slice(0, rest.length).join(";"), {
+    minifyIdentifiers: true,
+  });
+  return [...(text.match(TAGS) ?? []), ...parts.slice(rest.length).sort(), code].join(";");
 }
 
 /** Returns a function that takes the folders of `moved` files, and dots, out of the paths in a text. */
@@ -40,11 +68,27 @@ function withoutFoldersOf(moved: readonly string[]): Normalize {
   return (text) => text.replace(folders, "");
 }
 
-function worksAlike(path: string, old: string, text: string, withPaths: Normalize): boolean {
+function worksAlike(path: string, old: string, text: string, leeway: Leeway): boolean {
   // Bytes that are no text cannot be compared as text.
   if (text.includes("\ufffd")) return false;
-  if (withPaths(old) === withPaths(text)) return true;
-  return TYPESCRIPT.test(path) && programOf(old, withPaths) === programOf(text, withPaths);
+  if (leeway.withPaths(old) === leeway.withPaths(text)) return true;
+  try {
+    return TYPESCRIPT.test(path) && programOf(old, leeway) === programOf(text, leeway);
+  } catch {
+    // A name that is also a keyword cannot be numbered.
+    return false;
+  }
+}
+
+function compiled(path: string): string {
+  return path.replace(/\.ts$/, ".js");
+}
+
+/** Returns the names that the source declares in a commit, or with "--untracked" in the working tree. */
+function declaredIn(root: string, tree: string): Set<string> {
+  const options = { cwd: root, encoding: "utf8", maxBuffer: OUTPUT_BYTES_MAX } as const;
+  const { stdout } = spawnSync("git", ["grep", "-h", "-e", "", tree, "--", "src/*.ts"], options);
+  return new Set([...stdout.matchAll(DECLARED)].map(([, name, method = ""]) => name ?? method));
 }
 
 /** Returns the `paths` of the repository at `root` but those that work as they did in the commit `base`. */
@@ -61,12 +105,17 @@ export function workingDifferently(root: string, base: string, paths: readonly s
     pairs.flatMap(({ from, to }) => (from === to ? [] : [from, to])),
   );
   const renamed = pairs
-    .map(({ from, to }) => [`/${basename(from)}"`, `/${basename(to)}"`] as const)
+    .flatMap(({ from, to }) => [[from, to] as const, [compiled(from), compiled(to)] as const])
+    .map(([from, to]) => [`/${basename(from)}"`, `/${basename(to)}"`] as const)
     .filter(([from, to]) => from !== to);
+  const [before, after] = [declaredIn(root, base), declaredIn(root, "--untracked")];
+  const changedNames = new Set(
+    [...before, ...after].filter((it) => before.has(it) !== after.has(it)),
+  );
   const alike = pairs.filter(({ from, to }) => {
     const [old, text] = [git("show", `${base}:${from}`), readFileSync(join(root, to), "utf8")];
     const followed = renamed.reduce((code, names) => code.replaceAll(...names), old);
-    return [old, followed].some((each) => worksAlike(to, each, text, withPaths));
+    return [old, followed].some((each) => worksAlike(to, each, text, { changedNames, withPaths }));
   });
   const unchanged = new Set(alike.flatMap(({ from, to }) => [from, to]));
   return paths.filter((path) => !unchanged.has(path));

@@ -125,6 +125,7 @@ test("a file counts unless only its place, its paths, its comments or its types 
     "test/tag_test.ts": ["/**\n * @variants A=1\n */", "/**\n * @variants A=1,2\n */"],
     "assembly/wider.ts": ["let a: u32;", "let a: u64;"],
     "test/named.ts": ['run("unit/a", "src/from.ts");', 'run("unit/x/a", "src/x/to.ts");'],
+    "src/importer.ts": ['export * from "./from.js";', 'export * from "./x/to.js";'],
     "src/route.ts": ['get("v1/a");', 'get("v2/a");'],
     "docs/linked.txt": ["see docs/a.txt", "see docs/x/a.txt"],
   };
@@ -143,6 +144,30 @@ test("a file counts unless only its place, its paths, its comments or its types 
     ...["src/reassigned.ts", "src/swapped.ts", "test/tag_test.ts", "assembly/wider.ts"],
     ...["src/route.ts", "src/gone.ts", "src/new.ts"],
   ]);
+});
+
+test("a renamed function, method, private field or variable does not count, and another callee does", () => {
+  const method = (name: string) => `export class A {\n  ${name}(): void {}\n}`;
+  const files: Record<string, readonly [old: string, text: string]> = {
+    "src/method.ts": [method("gone"), method("fresh")],
+    "src/caller.ts": ["a.gone();", "a.fresh();"],
+    "src/field.ts": [
+      "class B { private x = 1; y = this.x }",
+      "class B { private z = 1; y = this.z }",
+    ],
+    "src/local.ts": ["run((one, two) => one - two);", "run((left, right) => left - right);"],
+    "src/crossed.ts": ["run((one, two) => one - two);", "run((two, one) => one - two);"],
+    "src/callee.ts": ["fs.fsyncSync(fd);", "fs.fdatasyncSync(fd);"],
+    "src/kept.ts": ["stays();", "fresh();"],
+    "src/stored.ts": ["save((ttl) => ({ ttl }));", "save((life) => ({ life }));"],
+    "src/text.ts": ['get("gone");', 'get("fresh");'],
+  };
+  const repository = new Repository();
+  for (const [path, [old]] of Object.entries(files)) repository.write(path, old);
+  repository.commit("src/other.ts", 0, "export function stays() {}");
+  for (const [path, [, text]] of Object.entries(files)) repository.write(path, text);
+  const paths = Object.keys(files);
+  assert.equal(workingDifferently(repository.root, "HEAD", paths), paths.slice(4));
 });
 
 test("resume keeps what has passed only while the files are the same", () => {
