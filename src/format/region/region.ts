@@ -3,7 +3,7 @@
  * Not here: protobuf (proto.ts), errors (errors.ts), what else a leader reports to PD
  * (pd/core/region_info.ts).
  */
-import { compareBytes, EMPTY_BYTES, equalBytes, keyInRange } from "../../base/index.js";
+import { compareBytes, EMPTY_BYTES, equalBytes, isMajority, keyInRange } from "../../base/index.js";
 
 /**
  * metapb.PeerRole. Incoming and demoting voters exist only in a joint state.
@@ -128,9 +128,8 @@ export function hasMajority(
   { peers }: Pick<Region, "peers">,
   live: Pick<ReadonlySet<number>, "has">,
 ): boolean {
-  const isMajority = (joint: PeerRole): boolean => {
+  return [PEER_ROLE.incomingVoter, PEER_ROLE.demotingVoter].every((joint) => {
     const voters = peers.filter(({ role }) => role === PEER_ROLE.voter || role === joint);
-    return 2 * voters.filter(({ storeId }) => live.has(storeId)).length > voters.length;
-  };
-  return isMajority(PEER_ROLE.incomingVoter) && isMajority(PEER_ROLE.demotingVoter);
+    return isMajority(voters, ({ storeId }) => live.has(storeId));
+  });
 }

@@ -3,16 +3,12 @@
  * half constrains nothing, so that a plain configuration is a joint one with an empty half.
  * Source: raft §5.3, §6. Warm: once for each acknowledgement, over few voters.
  */
+import { majorityOf } from "../../base/index.js";
 
 /** What an empty half has committed: everything. */
 export const COMMITTED_ALL = Number.POSITIVE_INFINITY;
 
 export type VoteResult = "won" | "lost" | "pending";
-
-/** Returns how many of `count` voters are a majority. */
-export function majorityOf(count: number): number {
-  return Math.floor(count / 2) + 1;
-}
 
 /** Returns the highest index that a majority of `voters` has acknowledged. */
 export function majorityCommitted(

@@ -7,7 +7,7 @@
  *   CommitMerge committed → the target's delegate waits ─▶ "catchUp" → this peer applies its log and
  *   stops ─▶ CommitMerge applied, with this peer's tombstone ─▶ "merged" → its log is deleted
  */
-import { assert } from "../../../base/index.js";
+import { assert, majorityOf } from "../../../base/index.js";
 import { PEER_ROLE, type PeerInfo, type Region } from "../../../format/region/index.js";
 import type { Entry } from "../../raft/index.js";
 import type { PeerContext } from "../peer/context.js";
@@ -87,7 +87,7 @@ function wantRollback(peer: Peer, ctx: PeerContext, { commit, target }: MergeSta
   merge.addRollbackVote(self.id, commit);
   const voters = region.peers.filter(({ role }) => role !== PEER_ROLE.learner).map(idOfPeer);
   const votes = merge.countRollbackVotes(voters);
-  if (votes * 2 <= voters.length) return;
+  if (votes < majorityOf(voters.length)) return;
   if (votes < voters.length && !isSurelyUnmerged(peer, ctx, target)) return;
   ctx.logger.info("merge is rolled back", { region_id: peer.regionId, target_id: target.id });
   const { id: regionId, confVer, version } = region;
