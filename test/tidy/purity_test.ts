@@ -28,6 +28,7 @@ const PURE = [
   "src/store/raftstore/apply/",
   "src/store/raftstore/fsm/",
   "src/store/raftstore/hibernate/",
+  "src/store/raftstore/liveness/",
   "src/store/raftstore/log/",
   "src/store/raftstore/peer/",
   "src/store/raftstore/region/",

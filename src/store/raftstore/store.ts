@@ -461,7 +461,7 @@ export class Store implements RegionRouter {
     const { clock, logger } = this.deps;
     const own = {
       // The view stamp begins at random. The time tells two starts apart even if they draw the same.
-      process: Number(this.viewStamp >> 12n) + clock.nowMs() + 1,
+      processId: Number(this.viewStamp >> 12n) + clock.nowMs() + 1,
       startMs: this.startMs,
       timeoutMs: this.options.replication.storeLivenessTimeoutMs,
       isStalled: () => this.watchdog.isStalled,

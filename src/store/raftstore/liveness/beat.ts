@@ -5,7 +5,7 @@ import { EXTRA_MESSAGE, emptyMessage, type RaftMessage } from "../wire/message.j
 /** A stamp is a time on the clock of one process: ms since its start, from 1 on. 0 stands for none. */
 export interface Beat {
   /** Tells the sender's process from the others that have run its store. Never 0. */
-  readonly process: number;
+  readonly processId: number;
   readonly stamp: number;
   /** The sender's store-liveness-timeout. */
   readonly timeoutMs: number;
@@ -20,7 +20,7 @@ export interface Beat {
 
 /** PERSISTED: other stores read these as big-endian doubles, then a byte for `isStalled`, and ignore what follows. */
 const NUMBERS = [
-  "process",
+  "processId",
   "stamp",
   "timeoutMs",
   "heardProcess",
@@ -55,5 +55,7 @@ export function beatOf({ extraCtx }: RaftMessage): Beat | undefined {
     if (!Number.isFinite(value) || value < 0) return undefined;
     numbers[name] = value;
   }
-  return numbers.process === 0 ? undefined : { ...numbers, isStalled: extraCtx[STALLED_AT] === 1 };
+  return numbers.processId === 0
+    ? undefined
+    : { ...numbers, isStalled: extraCtx[STALLED_AT] === 1 };
 }

@@ -2,7 +2,7 @@
  * The longest lease that this store's peers grant to their leaders. It is on disk before they grant it, so
  * that a restart with shorter timers does not let them vote while such a lease runs.
  */
-import { type Clock, TikvError } from "../../../base/index.js";
+import { assert, type Clock, TikvError } from "../../../base/index.js";
 import { GRANTED_LEASE_KEY } from "../../../format/codec/index.js";
 import type { EnginePort } from "../types/engine_port.js";
 
@@ -49,6 +49,7 @@ export class GrantedLease {
     const batch = this.port.engine.newWriteBatch();
     batch.put("raft", GRANTED_LEASE_KEY, record);
     this.port.write(batch.bytes(), true, () => {
+      assert(this.owedMs <= ms, "the record covers the leases of the previous process");
       this.durableMs = ms;
     });
   }

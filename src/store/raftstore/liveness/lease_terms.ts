@@ -8,6 +8,7 @@
  *   RequestPreVote      rejectHint   the last term in which the sender has said so: "that lease is over"
  *   HeartbeatResponse   index        the longest lease that this answer gives, ms
  */
+import { assert } from "../../../base/index.js";
 import { type Message, MessageType } from "../../raft/index.js";
 import type { GrantedLease } from "./granted_lease.js";
 import type { Neighbour } from "./neighbour.js";
@@ -54,7 +55,9 @@ export class LeaseTerms {
 
   /** Whether the support for the last leader has had a break since this peer heard it. */
   get hasLapsed(): boolean {
-    return this.leaderStore !== undefined && this.leaderStore.lapses > this.lapses;
+    if (this.leaderStore === undefined) return false;
+    assert(this.leaderStore.lapses >= this.lapses, "a lapse is never taken back");
+    return this.leaderStore.lapses > this.lapses;
   }
 
   /** Whether a pre-vote comes from the last leader, and says that its lease is over. */

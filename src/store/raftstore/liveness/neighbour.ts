@@ -2,6 +2,7 @@
  * What this store knows of one other store: whether that is alive, and how long it surely takes this
  * one for alive. README.md says why leases may rest on that. Pure: the lease time is an argument.
  */
+import { assert } from "../../../base/index.js";
 import type { Beat } from "./beat.js";
 
 /** A store sends so many beats in one timeout. */
@@ -11,7 +12,7 @@ const TRUSTED_SHARE = 0.9;
 
 /** This store's process. */
 export interface OwnProcess {
-  readonly process: number;
+  readonly processId: number;
   /** Its start, monotonic ms. No later lease time is below it. */
   readonly startMs: number;
   readonly timeoutMs: number;
@@ -80,31 +81,32 @@ export class Neighbour {
   /** Returns the beat to send to it. */
   beat(nowMs: number): Beat {
     const { counted, heard, own } = this;
+    assert(counted === undefined || this.isBinding, "a store that gets support has been heard");
     return {
-      process: own.process,
+      processId: own.processId,
       stamp: this.stampOf(nowMs),
       timeoutMs: own.timeoutMs,
       isStalled: own.isStalled(),
-      heardProcess: heard?.process ?? 0,
+      heardProcess: heard?.processId ?? 0,
       heardStamp: heard?.stamp ?? 0,
-      supportedStamp: counted?.process === heard?.process ? (counted?.stamp ?? 0) : 0,
+      supportedStamp: counted?.processId === heard?.processId ? (counted?.stamp ?? 0) : 0,
     };
   }
 
   /** Whether a beat is the first of its process, or the first after a silence. */
   isNews(beat: Beat): boolean {
-    return !this.isHeard || beat.process !== this.heard?.process;
+    return !this.isHeard || beat.processId !== this.heard?.processId;
   }
 
   /** Takes a beat. Returns whether the store has become alive, or has restarted. */
   onBeat(beat: Beat, nowMs: number): boolean {
     this.heard = beat;
     this.unheardTicks = 0;
-    if (beat.heardProcess !== this.own.process) return false;
+    if (beat.heardProcess !== this.own.processId) return false;
     if (Math.max(beat.heardStamp, beat.supportedStamp) > this.stampOf(nowMs)) return false;
     if (beat.supportedStamp > 0) this.onSupport(beat.supportedStamp, nowMs);
     if (!this.counts(beat)) return false;
-    const isNewProcess = beat.process !== this.counted?.process;
+    const isNewProcess = beat.processId !== this.counted?.processId;
     if (isNewProcess) {
       // The leases of its earlier process have ended with it.
       if (this.counted !== undefined) this._lapses++;
@@ -126,6 +128,7 @@ export class Neighbour {
     this.silentTicks++;
     if (this.counted === undefined || !this.outlastsTimeout(this.silentTicks, this.counted))
       return false;
+    assert(this.silentTicks > BEATS_PER_TIMEOUT, "support lasts for a whole timeout of silence");
     this._lapses++;
     if (this._state !== "alive") return false;
     this._state = "gone";
@@ -136,13 +139,14 @@ export class Neighbour {
     // A store whose disk hangs is of no use to one whose disk works. If both hang, an election gains nothing.
     if (beat.isStalled !== this.own.isStalled()) return false;
     // Another process is the newer one only if it has heard what this store said after meeting the first.
-    if (beat.process !== this.counted?.process) return beat.heardStamp > this.metStamp;
+    if (beat.processId !== this.counted?.processId) return beat.heardStamp > this.metStamp;
     // A store that hears nothing cannot lead.
     return beat.heardStamp > this.counted.heardStamp;
   }
 
   private onSupport(stamp: number, nowMs: number): void {
     const untilMs = this.own.startMs + (stamp - 1) + TRUSTED_SHARE * this.own.timeoutMs;
+    assert(untilMs < nowMs + this.own.timeoutMs, "support counts from a beat that has been sent");
     if (nowMs >= this.supportUntilMs) this.supportSinceMs = nowMs;
     this.supportUntilMs = Math.max(this.supportUntilMs, untilMs);
   }
@@ -154,6 +158,7 @@ export class Neighbour {
   }
 
   private stampOf(nowMs: number): number {
+    assert(nowMs >= this.own.startMs, "a stamp is at least 1, because 0 stands for none");
     return Math.floor(nowMs - this.own.startMs) + 1;
   }
 }

@@ -2,7 +2,13 @@
  * The neighbours of this store, which are the stores that share a region with it, and the beats that it
  * exchanges with them. Not here: what a beat proves (neighbour.ts), what peers make of it (fsm/failover.ts).
  */
-import { type Clock, type Logger, leaseTimeMs, type MetricsRegistry } from "../../../base/index.js";
+import {
+  assert,
+  type Clock,
+  type Logger,
+  leaseTimeMs,
+  type MetricsRegistry,
+} from "../../../base/index.js";
 import type { Region } from "../../../format/region/index.js";
 import type { RaftMessage } from "../wire/message.js";
 import type { Transport } from "../wire/transport.js";
@@ -118,6 +124,7 @@ export class StoreLiveness {
 
   private onChanged({ isHeard, state, storeId }: Neighbour): void {
     const { logger } = this.deps;
+    assert(state !== "unknown", "peers hear only of stores that are alive or gone");
     if (state === "alive") logger.info("another store is alive", { store_id: storeId });
     else {
       const reason = isHeard ? "it does not hear this store, or a disk hangs" : "it is silent";

@@ -20,7 +20,7 @@ function run(seed: number): { leased: number; lapses: number } {
     const clock = () => offset + now * rate;
     const timeoutMs = prng.pick([500, 1500, 1500]);
     const own = {
-      process: 1 + prng.nextU32(),
+      processId: 1 + prng.nextU32(),
       startMs: clock(),
       timeoutMs,
       isStalled: () => false,
@@ -69,7 +69,7 @@ test("no lease from before a lapse holds after it", () => {
 
 test("the bytes of a beat are fixed; more may follow, and nonsense is no beat", () => {
   const beat = {
-    process: 1,
+    processId: 1,
     stamp: 2,
     timeoutMs: 3,
     heardProcess: 4,
