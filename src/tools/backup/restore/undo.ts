@@ -5,7 +5,7 @@
  */
 import { createHash } from "node:crypto";
 import { equalBytes, type KeyRange, latin1, ToolError, toHex } from "../../../base/index.js";
-import { sleep } from "../../../base/timers/index.js";
+import { retry } from "../../../base/timers/index.js";
 import { GcTooEarlyError } from "../../../client/index.js";
 import { connectLikeRaw, scanWithExpiry } from "../../../client/internal.js";
 import { BACKUP_SERVICE_ID } from "../../../format/region/index.js";
@@ -45,9 +45,8 @@ const RESUME_SECONDS = 3600n;
 /** For so long after its end, GC keeps the moment before it, however long the undo took. */
 const UNDO_SECONDS = 600;
 const BARRIERS = "rutile-undo-";
-/** The pauses grow, and add up to 14 s: the default interval of a log is 5 s. */
-const LOG_TRIES = 8;
-const LOG_PAUSE_MS = 500;
+/** The default interval of a log is 5 s. */
+const LOG_PACE = { pauseMs: 1000, triesMax: 15 };
 /** The range is in use, and a larger transaction would meet more conflicts. */
 const KEYS_AT_ONCE = 256;
 
@@ -221,14 +220,9 @@ async function renewStamps(access: Access, part: Part, range: KeyRange): Promise
 
 /** Returns whether the backup of the order holds a moment that has just passed, as the cluster's own log soon does. */
 async function getsLogged({ from }: UndoOrder, ts: bigint): Promise<boolean> {
-  for (let tries = 1; ; tries++) {
-    try {
-      return (await from?.(ts)) !== undefined;
-    } catch (error) {
-      if (!(error instanceof ToolError) || tries === LOG_TRIES) return false;
-    }
-    await sleep(tries * LOG_PAUSE_MS);
-  }
+  if (from === undefined) return false;
+  const isTooEarly = (error: unknown): boolean => error instanceof ToolError;
+  return (await retry(LOG_PACE, () => from(ts), isTooEarly).catch(() => undefined)) !== undefined;
 }
 
 export async function undo(order: UndoOrder, { config, pd, progress }: Session): Promise<Undone> {

@@ -6,7 +6,7 @@
 import { randomUUID } from "node:crypto";
 import { parentPort, workerData } from "node:worker_threads";
 import { errorMessage, TikvError, ToolError, withoutSecrets } from "../../../base/index.js";
-import { sleep, startTimer } from "../../../base/timers/index.js";
+import { poll, startTimer } from "../../../base/timers/index.js";
 import type { BackupResult } from "../../../client/index.js";
 import {
   type BackupOutcome,
@@ -24,8 +24,7 @@ import { LogWriter } from "../continuous/writer.js";
 import { backUp, type Session } from "../snapshot/backup.js";
 
 /** A shared directory may be between two owners. */
-const VISIT_PAUSE_MS = 100;
-const VISITS_MAX = 300;
+const VISIT_PACE = { pauseMs: 100, triesMax: 300 };
 /** The writer repeats a request by itself, and meanwhile tells why it waits. */
 const S3_TRIES = 2;
 
@@ -46,13 +45,11 @@ class Cancellation extends ProgressLine {
 async function pdAddressAt(way: Way): Promise<string> {
   const visitor = new Visitor(way);
   const routes = new OwnerRoutes(async (service) => {
-    for (let visits = 1; ; visits++) {
-      const entry = await visitor.enter(service);
-      if (entry.ok) return entry.value;
-      const text = `the store is open in a process which ${entry.error}`;
-      if (visits === VISITS_MAX) throw new TikvError("RUTILE:Client:StoreUnavailable", text);
-      await sleep(VISIT_PAUSE_MS);
-    }
+    const visit = () => visitor.enter(service);
+    const entry = await poll(VISIT_PACE, visit, ({ ok }) => ok);
+    if (entry.ok) return entry.value;
+    const text = `the store is open in a process which ${entry.error}`;
+    throw new TikvError("RUTILE:Client:StoreUnavailable", text);
   });
   return (await routes.owner()).pdAddress;
 }
