@@ -30,7 +30,7 @@ export { secondsLeft } from "./txn/expiry.js";
 export { type PairWithExpiry, scanWithExpiry } from "./txn/expiry_scan.js";
 export type { GcLocksResult } from "./txn/lock/gc_locks.js";
 export type { LockView } from "./txn/lock/view.js";
-export { type KeySpan, KeyTurns } from "./txn/order/key_turns.js";
+export { KeyLatches, type KeySpan } from "./txn/order/latches.js";
 export { adoptWrite } from "./txn/transaction.js";
 export { counterIn } from "./values/read.js";
 export { valueText } from "./values/text.js";

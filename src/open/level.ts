@@ -16,7 +16,7 @@ import {
   utf8,
 } from "../base/index.js";
 import type { Client, Scan, ScanOptions, Snapshot } from "../client/index.js";
-import { CLIENT_DEFAULTS, invalidArgument, type KeySpan, KeyTurns } from "../client/internal.js";
+import { CLIENT_DEFAULTS, invalidArgument, KeyLatches, type KeySpan } from "../client/internal.js";
 import { checkExistence, directoryOf, openForLevel } from "./level_open.js";
 import { AdapterClient, type Source } from "./source.js";
 import { IN_MEMORY, type OpenOptions } from "./target.js";
@@ -97,7 +97,7 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
    */
   private earlierReads: Promise<unknown> = Promise.resolve();
   /** Keeps writes in the order of their calls; clear() is many calls of the client. */
-  private readonly writes: KeyTurns;
+  private readonly writes: KeyLatches;
   /** The calls of approximateSize() that run. close() waits for them, and writes do not. */
   private readonly sizings = new Set<Promise<number>>();
 
@@ -120,7 +120,7 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
       others,
     );
     this.source = new AdapterClient(source, shared === undefined ? client : { ...client, shared });
-    this.writes = new KeyTurns(client?.pendingMax ?? CLIENT_DEFAULTS.pendingMax);
+    this.writes = new KeyLatches(client?.pendingMax ?? CLIENT_DEFAULTS.pendingMax);
     this.directory = directory;
     this.start = utf8(prefix);
   }

@@ -14,7 +14,7 @@ import type { WatchOptions } from "../watch/arguments.js";
 import { type Lease, type LockLayout, placeValue, readLease } from "./layout.js";
 import { WaitingLine } from "./line.js";
 import type { Sightings } from "./sightings.js";
-import { LEAP_MAX_SECONDS, retryMs, TURN_MS } from "./times.js";
+import { LEAP_MAX_SECONDS, retryMs, TAKE_MS } from "./times.js";
 
 type Txn = Transaction<JsonForm>;
 
@@ -146,11 +146,11 @@ export class LockClaim {
     };
   }
 
-  /** Calls the roll if the first in line has let its turn pass. Returns when that will be so, if it is not yet. */
+  /** Calls the roll if the first in line is late to take the free lock. Returns when it will be, if it is not yet. */
   async #hurry(line: WaitingLine, sightings: Sightings): Promise<number> {
     const front = await line.front();
     const nowMs = this.time.nowMs();
-    const overMs = sightings.turnSinceMs(`${front[0]?.key.at(-1)}`, nowMs) + TURN_MS;
+    const overMs = sightings.firstSinceMs(`${front[0]?.key.at(-1)}`, nowMs) + TAKE_MS;
     if (nowMs < overMs) return overMs;
     await line.callRoll(front);
     return Infinity;

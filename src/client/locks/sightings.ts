@@ -14,8 +14,8 @@ export class Sightings {
   }
 
   /** Returns since when the waiter of a ticket has been first in the line of a free lock. */
-  turnSinceMs(ticket: string, nowMs: number): number {
-    return this.#firstMs(`turn of ${ticket}`, nowMs);
+  firstSinceMs(ticket: string, nowMs: number): number {
+    return this.#firstMs(`first: ${ticket}`, nowMs);
   }
 
   #firstMs(what: string, nowMs: number): number {

@@ -13,7 +13,7 @@ export const LEAP_MAX_SECONDS = 120;
 /** The first waiter of each client looks so often whether those ahead, or the holder's process, are gone. */
 export const LOOK_MS = 1000;
 /** The first in line has so long to take a free lock, before the roll is called. */
-export const TURN_MS = 500;
+export const TAKE_MS = 500;
 /** A waiter has so long to answer a roll call. */
 export const ANSWER_SECONDS = 2;
 

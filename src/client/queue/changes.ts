@@ -43,7 +43,7 @@ export class JobChanges {
         return add(txn);
       }, operation);
     }
-    return this.#jobs.inTurn(this.#jobs.layout.key("job-key", key), within, async (txn) => {
+    return this.#jobs.latched(this.#jobs.layout.key("job-key", key), within, async (txn) => {
       const holder = await new JobFinder(this.#jobs, txn).holderOf(key);
       if (holder !== undefined && !job.replaces) return holder.job.id;
       // A job that runs goes on, and only loses its key.
@@ -55,13 +55,13 @@ export class JobChanges {
   /** Deletes a job that waits, and returns whether there was one. */
   cancel(name: JobName, within: Within): Promise<boolean> {
     const jobs = this.#jobs;
-    const turn =
+    const latch =
       "key" in name ? jobs.layout.key("job-key", name.key) : jobs.layout.key("failed", name.id);
-    return jobs.inTurn(turn, within, async (txn) => {
+    return jobs.latched(latch, within, async (txn) => {
       const finder = new JobFinder(jobs, txn);
       const found = await ("key" in name ? finder.holderOf(name.key) : finder.living(name.id));
       // An older worker has ended that job.
-      if (found === undefined && "key" in name && (await txn.get(turn))) await txn.delete(turn);
+      if (found === undefined && "key" in name && (await txn.get(latch))) await txn.delete(latch);
       if (found?.section !== "waiting") return false;
       await txn.delete(found.key, within.operation);
       const [job] = await jobs.withOwnKeys(txn, [

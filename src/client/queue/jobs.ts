@@ -5,7 +5,7 @@ import { ClientError, invalidArgument } from "../errors.js";
 import type { Presence } from "../records/presence.js";
 import { CLOCK_STEP_MS, type TxnClientContext } from "../txn/context.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
-import { KeyTurns } from "../txn/order/key_turns.js";
+import { KeyLatches } from "../txn/order/latches.js";
 import { bytesViewOf, innerOf, type Transaction } from "../txn/transaction.js";
 import type { Transactions } from "../txn/transactions.js";
 import type { KvPair, OperationOptions } from "../types.js";
@@ -37,7 +37,7 @@ export interface Common {
   readonly presence: Presence;
   readonly bookmarks: Bookmarks;
   /** Of the calls that have transactions of their own. */
-  readonly turns: KeyTurns;
+  readonly latches: KeyLatches;
   readonly nextSerial: () => number;
 }
 
@@ -62,7 +62,7 @@ export const LOOK_PAUSE_MIN_MS = 20;
 /** Each conflict means that another call on the key has succeeded, so a call may outlast many. */
 const KEYED_RETRIES = 256;
 
-const TURNS_OF_CALLERS = new WeakMap<OpenTransaction, KeyTurns>();
+const LATCHES_OF_CALLERS = new WeakMap<OpenTransaction, KeyLatches>();
 
 /** Returns when a delay ends. The time of a timestamp may be one step behind, and no job should be early. */
 export function dueAfter({ startTs }: Pick<Writer, "startTs">, delayMs: number): number {
@@ -101,7 +101,7 @@ export class Jobs {
   }
 
   /** Runs `work`, which reads `key` before it writes, after the earlier calls of this client or transaction on it. */
-  inTurn<T>(
+  latched<T>(
     key: Uint8Array,
     { operation, txn }: Within,
     work: (txn: Transaction) => Promise<T>,
@@ -109,13 +109,13 @@ export class Jobs {
     if (txn === undefined) {
       const op = this.context.newOp(operation);
       const run = (): Promise<T> => this.transact(work, { retry: KEYED_RETRIES, ...operation });
-      return this.#common.turns.run([key], run, op.join.bind(op));
+      return this.#common.latches.run([key], run, op.join.bind(op));
     }
     const open = innerOf(txn);
-    const turns = TURNS_OF_CALLERS.get(open) ?? new KeyTurns(this.context.options.pendingMax);
-    TURNS_OF_CALLERS.set(open, turns);
+    const latches = LATCHES_OF_CALLERS.get(open) ?? new KeyLatches(this.context.options.pendingMax);
+    LATCHES_OF_CALLERS.set(open, latches);
     // As one change, so that a commit does not pass it unnoticed.
-    return open.change(() => turns.run([key], () => work(txn)));
+    return open.change(() => latches.run([key], () => work(txn)));
   }
 
   /** Returns a caller's transaction with bytes as values. Throws InvalidArgument. */

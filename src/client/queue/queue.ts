@@ -197,7 +197,7 @@ export class Queue<V = Uint8Array> {
     check("the schedule's name", name, NAME);
     const jobs = this.#jobs;
     const within = this.#within(options, KINDS.operation);
-    return jobs.inTurn(jobs.layout.key("job-schedule", name), within, (txn) =>
+    return jobs.latched(jobs.layout.key("job-schedule", name), within, (txn) =>
       change(new Schedules(jobs, txn)),
     );
   }

@@ -5,7 +5,7 @@ import { decodeArrayKey, type KeyPart } from "../../format/codec/index.js";
 import { isArrayKey, toKeyBytes, toWireKey } from "../arguments.js";
 import { ClientError, invalidArgument } from "../errors.js";
 import { NAMELESS } from "../records/presence.js";
-import { KeyTurns } from "../txn/order/key_turns.js";
+import { KeyLatches } from "../txn/order/latches.js";
 import type { Transactions } from "../txn/transactions.js";
 import type { KeyLike } from "../types.js";
 import { Watches } from "../watch/watches.js";
@@ -29,12 +29,12 @@ export class Queues {
 
   constructor(transactions: Transactions, presence = NAMELESS) {
     let serial = 0;
-    const turns = new KeyTurns(transactions.machinery.context.options.pendingMax);
+    const latches = new KeyLatches(transactions.machinery.context.options.pendingMax);
     this.#transactions = transactions;
     this.#common = {
       transactions,
       presence,
-      turns,
+      latches,
       bookmarks: new RecentMap(BOOKMARKS_MAX),
       nextSerial: () => serial++,
     };

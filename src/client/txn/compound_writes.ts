@@ -1,5 +1,5 @@
 /**
- * The writes of a transaction that take several steps. Each runs in one turn, so no other call on its keys
+ * The writes of a transaction that take several steps. Each holds its latches throughout, so no other call on its keys
  * comes between the steps.
  *
  * Invariant: a call that throws has written nothing, though it may keep locks.
@@ -15,9 +15,9 @@ import { type ReadView, readEntry } from "./own_reads.js";
 import { keysIn } from "./range_keys.js";
 import type { UnionStore } from "./union_store.js";
 
-/** The transaction, as a call has it during its turn. */
-export interface WriteTurn {
-  /** Its reads wait for no turn, and share the time of the call. */
+/** The transaction, as a call has it while it holds its latches. */
+export interface LatchedCall {
+  /** Its reads take no latches, and share the time of the call. */
   readonly view: ReadView;
   readonly own: UnionStore;
   readonly locked: LockedKeys | undefined;
@@ -33,8 +33,8 @@ export interface KeyWrite {
   readonly expiry?: Expiry;
 }
 
-export async function writeAll(turn: WriteTurn, writes: readonly KeyWrite[]): Promise<void> {
-  const { checkSize, locked, options, own, view } = turn;
+export async function writeAll(call: LatchedCall, writes: readonly KeyWrite[]): Promise<void> {
+  const { checkSize, locked, options, own, view } = call;
   let bytes = 0;
   for (const { key, value } of writes) bytes = checkSize(key, value?.length ?? 0, bytes);
   if (locked !== undefined) {
@@ -48,20 +48,24 @@ export async function writeAll(turn: WriteTurn, writes: readonly KeyWrite[]): Pr
   }
 }
 
-export async function deleteFirst(turn: WriteTurn, range: WireRange, limit: number): Promise<void> {
+export async function deleteFirst(
+  call: LatchedCall,
+  range: WireRange,
+  limit: number,
+): Promise<void> {
   const deletes: KeyWrite[] = [];
   let bytes = 0;
-  for await (const { key } of keysIn(turn.view, range, limit)) {
+  for await (const { key } of keysIn(call.view, range, limit)) {
     // A range that is too large must fail before it fills the memory.
-    bytes = turn.checkSize(key, 0, bytes);
+    bytes = call.checkSize(key, 0, bytes);
     deletes.push({ key: new Uint8Array(key) });
   }
-  await writeAll(turn, deletes);
+  await writeAll(call, deletes);
 }
 
 /** Returns the sum. */
 export async function addTo(
-  { checkSize, locked, options, own, view }: WriteTurn,
+  { checkSize, locked, options, own, view }: LatchedCall,
   key: Uint8Array,
   by: number,
   lifetimes: Lifetimes,

@@ -30,7 +30,7 @@ import {
 } from "./commit/plan.js";
 import type { CommitInput } from "./commit/prewrite.js";
 import { commitTwoPhase } from "./commit/two_phase.js";
-import type { WriteTurn } from "./compound_writes.js";
+import type { LatchedCall } from "./compound_writes.js";
 import type { TxnClientContext } from "./context.js";
 import { CommitUndeterminedError, KeyExistsError, TxnTooLargeError } from "./errors.js";
 import type { Entry, Expiry } from "./expiry.js";
@@ -40,7 +40,7 @@ import { SerialCheck } from "./isolation/serial_check.js";
 import type { LockResolver } from "./lock/resolver.js";
 import { LockedKeys } from "./locked_keys.js";
 import type { HotKeys } from "./order/hot_keys.js";
-import { type KeySpan, KeyTurns } from "./order/key_turns.js";
+import { KeyLatches, type KeySpan } from "./order/latches.js";
 import { type ReadView, readMany, readOne } from "./own_reads.js";
 import { PessimisticLocks } from "./pessimistic.js";
 import { SnapshotReader } from "./snapshot_reader.js";
@@ -75,7 +75,7 @@ export class OpenTransaction {
   #state: TxnState = "active";
   #isStartRecent = false;
   #committed: Promise<bigint | undefined> | undefined;
-  readonly #turns: KeyTurns;
+  readonly #latches: KeyLatches;
   /** Undefined where the prewrite checks all that the isolation asks for. */
   readonly #reads: ReadSet | undefined;
   /** The end of the latest lock call; lock calls run one at a time. */
@@ -111,7 +111,7 @@ export class OpenTransaction {
     this.#beganMs = context.parts.time.nowMs();
     const elapsedMs = (): number => this.#elapsedMs();
     this.#heartbeat = new Heartbeat(context, startTs, elapsedMs);
-    this.#turns = new KeyTurns(context.options.pendingMax);
+    this.#latches = new KeyLatches(context.options.pendingMax);
     if (!this.isPessimistic) return;
     this.#locked = new LockedKeys(new PessimisticLocks(startTs, context, resolver, elapsedMs), {
       context,
@@ -162,8 +162,12 @@ export class OpenTransaction {
     }
   }
 
-  /** Runs a write of several steps in the turn of `span`; see compound_writes.ts. */
-  inTurn<T>(span: KeySpan, given: LockOptions, write: (turn: WriteTurn) => Promise<T>): Promise<T> {
+  /** Runs a write of several steps under the latches of `span`; see compound_writes.ts. */
+  latched<T>(
+    span: KeySpan,
+    given: LockOptions,
+    write: (call: LatchedCall) => Promise<T>,
+  ): Promise<T> {
     const [own, locked, options] = [this.#own, this.#locked, { ...given }];
     const outer = this.readView(options);
     const run = (op: Backoffer): Promise<T> => {
@@ -172,7 +176,7 @@ export class OpenTransaction {
     };
     if (locked !== undefined) return this.#locking(span, options, run);
     const op = this.#newOp(options);
-    return this.#turns.run(span, () => run(op), op.join.bind(op));
+    return this.#latches.run(span, () => run(op), op.join.bind(op));
   }
 
   /**
@@ -232,9 +236,9 @@ export class OpenTransaction {
     const locked = this.#locked;
     if (locked === undefined) {
       const view = this.readView(options);
-      // The read has the turn of this call.
+      // The read shares the latch of this call.
       const own: ReadView["own"] = (_span, _op, look) => look(this.#own);
-      return this.#turns.run([key], async () => rewrite(await readOne({ ...view, own }, key)));
+      return this.#latches.run([key], async () => rewrite(await readOne({ ...view, own }, key)));
     }
     return this.#locking([key], options, async (op) => {
       const [value] = await locked.lock([key], { ...options, returnValues: true }, op);
@@ -339,7 +343,7 @@ export class OpenTransaction {
       await beforeEnd(
         op,
         this.#context.parts.time,
-        Promise.all([...this.#changes, this.#turns.idle()]),
+        Promise.all([...this.#changes, this.#latches.idle()]),
       );
       if (this.#atCommit === undefined) return;
       const nowTs = await this.#context.timestamp(op);
@@ -407,7 +411,7 @@ export class OpenTransaction {
     return new SerialCheck(open, this.startTs, this.#context, this.#resolver, this.#guard);
   }
 
-  /** Makes a write in its turn; a pessimistic transaction locks the key first. */
+  /** Makes a write under the latch of its key; a pessimistic transaction locks the key first. */
   #write(
     key: Uint8Array,
     valueBytes: number,
@@ -442,7 +446,7 @@ export class OpenTransaction {
     return new SnapshotReader(ts, this.#context, this.#resolver, { onExpiry });
   }
 
-  /** Runs `work` in the turn of `keys`, after all earlier lock calls have ended. */
+  /** Runs `work` under the latches of `keys`, after all earlier lock calls have ended. */
   #locking<T>(
     keys: KeySpan,
     options: OperationOptions,
@@ -450,7 +454,7 @@ export class OpenTransaction {
   ): Promise<T> {
     this.#checkActive();
     const before = this.#lastLocking;
-    const locking = this.#turns.run(keys, async () => {
+    const locking = this.#latches.run(keys, async () => {
       await before;
       if (this.#state !== "committing") this.#checkActive();
       return work(this.#newOp(options));
@@ -459,10 +463,10 @@ export class OpenTransaction {
     return locking;
   }
 
-  /** Reads or changes the own writes in the turn of `span`. */
+  /** Reads or changes the own writes under the latches of `span`. */
   #step<T>(span: KeySpan, op: Backoffer, step: () => T): T | Promise<T> {
-    if (this.#turns.isIdle) return step();
-    return this.#turns.run(span, step, (ready) => beforeEnd(op, this.#context.parts.time, ready));
+    if (this.#latches.isIdle) return step();
+    return this.#latches.run(span, step, (ready) => beforeEnd(op, this.#context.parts.time, ready));
   }
 
   /** Returns the view through which one read reads. A read that has begun goes on after the end. */

@@ -10,7 +10,7 @@ import { pairsOf, scanPages } from "../region/scan.js";
 import type { KvPair, OperationOptions } from "../types.js";
 import type { Entry } from "./expiry.js";
 import type { ReadSet } from "./isolation/read_set.js";
-import type { KeySpan } from "./order/key_turns.js";
+import type { KeySpan } from "./order/latches.js";
 import type { SnapshotReader } from "./snapshot_reader.js";
 import { mergeOwn, type OwnPair, UnionStore } from "./union_store.js";
 

@@ -225,7 +225,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
       const call = rangeCall(given, this.#open.rule, FROM_FIRST);
       const [range, limit] = [toDeletedRange(this.#mode, call), limitOf(call)];
       return this.#traced("DeleteRange", () =>
-        this.#open.inTurn(range, call, (turn) => deleteFirst(turn, range, limit)),
+        this.#open.latched(range, call, (held) => deleteFirst(held, range, limit)),
       );
     });
   }
@@ -240,7 +240,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
       checkIncrement(by, options, this.#open.rule);
       const [wire, lifetimes] = [this.#key(key, options), lifetimesOf(options)];
       return this.#traced("Increment", () =>
-        this.#open.inTurn([wire], options, (turn) => addTo(turn, wire, by, lifetimes)),
+        this.#open.latched([wire], options, (held) => addTo(held, wire, by, lifetimes)),
       );
     });
   }
@@ -295,7 +295,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   #writeAll(writes: readonly KeyWrite[], options: LockOptions): Promise<void> {
     const keys = writes.map(({ key }) => key);
     return this.#write("Batch", () =>
-      this.#open.inTurn(keys, options, (turn) => writeAll(turn, writes)),
+      this.#open.latched(keys, options, (held) => writeAll(held, writes)),
     );
   }
 

@@ -113,7 +113,7 @@ export class Transactions {
     checkOptions(options);
     const retry = options.retry ?? RETRIES_DEFAULT;
     const { parts } = this.#context;
-    let turn: { readonly key: Uint8Array; readonly end: () => void } | undefined;
+    let latch: { readonly key: Uint8Array; readonly end: () => void } | undefined;
     let suspect: Suspect | undefined;
     try {
       for (let count = 0; ; count++) {
@@ -139,14 +139,14 @@ export class Transactions {
           const runMs = parts.time.nowMs() - beganMs;
           // The queue keeps apart the transactions of this client, and the pause those of others.
           if (!key || count > 0) await this.#pause(count, options);
-          if (!key || (turn !== undefined && equalBytes(turn.key, key))) continue;
-          turn?.end();
+          if (!key || (latch !== undefined && equalBytes(latch.key, key))) continue;
+          latch?.end();
           const op = this.#context.newOp({ ...options, timeoutMs: Infinity });
-          turn = { key, end: await this.#hotKeys.take(key, runMs, op) };
+          latch = { key, end: await this.#hotKeys.take(key, runMs, op) };
         }
       }
     } finally {
-      turn?.end();
+      latch?.end();
     }
   }
 

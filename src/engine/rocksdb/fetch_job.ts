@@ -103,7 +103,7 @@ export class FetchJobs {
     try {
       // For a pin this brings the blocks into the cache, so that its seeks do not hold up the worker.
       let values = await db.getParts(keys);
-      if (pin !== PIN_NONE) values = await pins.inTurn(pin, () => pins.getMany(pin, keys));
+      if (pin !== PIN_NONE) values = await pins.exclusively(pin, () => pins.getMany(pin, keys));
       let next = 0;
       for (const reading of readings) {
         if (reading.need.kind === "point") reading.value = values[next++];
@@ -129,7 +129,7 @@ export class FetchJobs {
     await this.readNewest(probe);
     try {
       if (probe.error !== undefined) throw probe.error;
-      await pins.inTurn(need.snapshot, () => {
+      await pins.exclusively(need.snapshot, () => {
         const { forward, reverse } = pins.get(need.snapshot);
         return readPinned(need.kind === "reverse" ? reverse : forward, reading);
       });

@@ -133,7 +133,7 @@ export class Pins {
   private readonly db: PinnedDb;
   private readonly open = new Map<number, Pin>();
   /** For each pin that is in use: resolves when its last user is done. */
-  private readonly turns = new Map<number, Promise<void>>();
+  private readonly lastUses = new Map<number, Promise<void>>();
 
   constructor(db: PinnedDb) {
     this.db = db;
@@ -163,13 +163,13 @@ export class Pins {
   }
 
   /** Calls `use` when the earlier users of a pin are done, because they share its cursors. */
-  inTurn<T>(id: number, use: () => Promise<T>): Promise<T> {
-    const result = this.turns.get(id)?.then(use) ?? use();
+  exclusively<T>(id: number, use: () => Promise<T>): Promise<T> {
+    const result = this.lastUses.get(id)?.then(use) ?? use();
     const leave = (): void => {
-      if (this.turns.get(id) === turn) this.turns.delete(id);
+      if (this.lastUses.get(id) === done) this.lastUses.delete(id);
     };
-    const turn = result.then(leave, leave);
-    this.turns.set(id, turn);
+    const done = result.then(leave, leave);
+    this.lastUses.set(id, done);
     return result;
   }
 

@@ -184,7 +184,7 @@ function onPin(
   read: (pin: number, request: FrameReader) => Promise<void>,
 ): Promise<void> {
   const pin = request.u32();
-  return pins.inTurn(pin, () => read(pin, request));
+  return pins.exclusively(pin, () => read(pin, request));
 }
 
 async function getMany(pin: number, request: FrameReader): Promise<void> {
@@ -291,7 +291,9 @@ function openPinSoon(id: number): void {
     return;
   }
   const forget = (): void => void opening.delete(opened);
-  const opened: Promise<void> = pins.inTurn(id, () => pins.pinDuringWrite(id)).then(forget, forget);
+  const opened: Promise<void> = pins
+    .exclusively(id, () => pins.pinDuringWrite(id))
+    .then(forget, forget);
   opening.add(opened);
 }
 
@@ -417,7 +419,7 @@ port.on("message", (message: ToWorker | number) => {
     port.postMessage({ id: message.id, answers: db.property(message.name) } satisfies FromWorker);
   else if ("id" in message) actAndAnswer(message);
   else if (message.kind === "pin") openPinSoon(message.pin);
-  else void pins.inTurn(message.pin, () => pins.unpin(message.pin));
+  else void pins.exclusively(message.pin, () => pins.unpin(message.pin));
 });
 
 /** Ends a blocking read of the main thread with an error, because no answer will come. */

@@ -50,7 +50,7 @@ export class ContinuousBackup implements BackupRunner {
   /** Hears the news, and undefined for a loss of the lead. */
   private listener: ((news: ContinuousNews | undefined) => void) | undefined;
   /** One catch-up or stop at a time. */
-  private turns: Promise<unknown> = Promise.resolve();
+  private lastCatchUp: Promise<unknown> = Promise.resolve();
   private stopping: Promise<void> | undefined;
 
   constructor(
@@ -82,9 +82,9 @@ export class ContinuousBackup implements BackupRunner {
 
   /** Gives the backup `limitMs` to take all commits so far. Warns and returns false if it has not. */
   catchUp(limitMs: number): Promise<boolean> {
-    const turn = this.turns.then(() => this.hurry(limitMs));
-    this.turns = turn;
-    return turn;
+    const caughtUp = this.lastCatchUp.then(() => this.hurry(limitMs));
+    this.lastCatchUp = caughtUp;
+    return caughtUp;
   }
 
   /** Catches up, and ends the writer. The stores must still serve. */

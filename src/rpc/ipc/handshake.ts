@@ -1,5 +1,5 @@
 /**
- * The four lines of JSON with which each connection begins. The sides take turns, so no byte of what
+ * The four lines of JSON with which each connection begins. The sides alternate, so no byte of what
  * follows arrives with a line.
  *
  *   visitor  { nonce }

@@ -177,7 +177,7 @@ export class ReadPool {
     });
   }
 
-  /** Gives one slice to the read whose turn it is. */
+  /** Gives one slice to the next read. */
   private readonly step = (): void => {
     this.admit();
     const next = this.active.shift();

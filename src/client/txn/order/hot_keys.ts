@@ -8,7 +8,7 @@
 import { mapKey } from "../../arguments.js";
 import type { ClientTime } from "../../ports.js";
 import { type Backoffer, beforeEnd } from "../../region/backoff.js";
-import { KeyTurns } from "./key_turns.js";
+import { KeyLatches } from "./latches.js";
 
 /** Others wait for a run this many times as long as a run is expected to take. */
 const PATIENCE = 4;
@@ -18,18 +18,18 @@ const NEWCOMER_PATIENCE_MS = 20;
 
 export class HotKeys {
   readonly #time: ClientTime;
-  readonly #turns: KeyTurns;
-  /** By map key: fires when the turn of the present head is over. */
+  readonly #latches: KeyLatches;
+  /** By map key: fires when the time of the present head is over. */
   readonly #heads = new Map<string, AbortSignal>();
 
   constructor(pendingMax: number, time: ClientTime) {
     this.#time = time;
-    this.#turns = new KeyTurns(pendingMax);
+    this.#latches = new KeyLatches(pendingMax);
   }
 
-  /** Waits for a turn on `key`, for a run of about `runMs`. Returns the function that ends it. */
+  /** Waits for the latch of `key`, for a run of about `runMs`. Returns the function that releases it. */
   async take(key: Uint8Array, runMs: number, op: Backoffer): Promise<() => void> {
-    const { leave, ready } = this.#turns.enter([key]);
+    const { leave, ready } = this.#latches.enter([key]);
     try {
       if (ready !== undefined) await beforeEnd(op, this.#time, ready);
     } catch (error) {

@@ -10,7 +10,7 @@ import { quoteKey } from "../../../format/codec/index.js";
 import { ClientError, replaceRemedy } from "../../errors.js";
 import type { KeyMode } from "../../key_mode.js";
 import { LockTimeoutError, WriteConflictError } from "../errors.js";
-import type { KeySpan } from "./key_turns.js";
+import type { KeySpan } from "./latches.js";
 
 const REMEDY =
   "A call on db inside its own transaction is no part of that transaction: make it on txn, or after the commit.";

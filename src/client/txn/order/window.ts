@@ -9,7 +9,7 @@
 
 import type { ClientTime } from "../../ports.js";
 import { type Backoffer, beforeEnd } from "../../region/backoff.js";
-import { checkPending } from "./key_turns.js";
+import { checkPending } from "./latches.js";
 
 /** Enough to fill the messages to several stores, and few enough to be answered well within SAFE_WINDOW_MS. */
 export const WINDOW_CALLS = 1024;

@@ -22,14 +22,14 @@ interface Round {
 }
 
 const DIRECT_ATTEMPT = { startTs: 0n, state: "committing" } as const;
-/** A shared round waits for its turn as long as it takes, because later calls may join it. */
+/** A shared round waits for its latch as long as it takes, because later calls may join it. */
 const SHARED = { timeoutMs: Infinity };
 
 export class TxnCounters {
   readonly #context: TxnClientContext;
   readonly #writer: SingleWriter;
   readonly #oneTrip: OneTrip | undefined;
-  /** By map key: the round whose turn has not come yet, and so takes more increments. */
+  /** By map key: the round that still waits for its latch, and so takes more increments. */
   readonly #gathering = new Map<string, Round>();
 
   constructor(context: TxnClientContext, writer: SingleWriter, oneTrip?: OneTrip) {
@@ -85,7 +85,7 @@ export class TxnCounters {
       if (this.#gathering.get(mapKey(key)) === round) this.endRound(key);
     };
     try {
-      const answer = await this.#writer.inTurn([key], options, async (commit) => {
+      const answer = await this.#writer.latched([key], options, async (commit) => {
         // The increments that are called before the next await join the round.
         await undefined;
         close();

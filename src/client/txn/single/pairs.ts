@@ -156,7 +156,7 @@ export class TxnPairs implements PairAccess {
         start = nextKey(last);
       }
     };
-    return this.#traced("DeleteRange", () => this.#writer.inTurn(range, options, deleteAll));
+    return this.#traced("DeleteRange", () => this.#writer.latched(range, options, deleteAll));
   }
 
   count(range: WireRange, limit: number, options: OperationOptions): Promise<number> {

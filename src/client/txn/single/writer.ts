@@ -3,7 +3,7 @@
  * is optimistic, and takes one timestamp and one request if the keys share a region. After a conflict the
  * write locks its keys first and waits for them in the store's queue, so it cannot lose for ever.
  *
- * The writes of one client take turns on each key. That keeps them in the order of their calls, and spares
+ * The writes of one client hold a latch on each key. That keeps them in the order of their calls, and spares
  * them conflicts with each other.
  *
  * Invariant: an attempt is repeated only if it is known not to be committed. Otherwise the caller gets
@@ -17,7 +17,7 @@ import type { TxnClientContext } from "../context.js";
 import { isRetryable } from "../errors.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { OpenTransaction } from "../open_transaction.js";
-import { checkPending, type KeySpan, KeyTurns } from "../order/key_turns.js";
+import { checkPending, KeyLatches, type KeySpan } from "../order/latches.js";
 
 /** The result of a write's work. Unless `isChanged`, nothing is committed. */
 export interface Worked<T> {
@@ -44,13 +44,13 @@ export type Shortcut<T> = (
 export class SingleWriter {
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
-  readonly #turns: KeyTurns;
+  readonly #latches: KeyLatches;
   #isClosing = false;
 
   constructor(context: TxnClientContext, resolver: LockResolver) {
     this.#context = context;
     this.#resolver = resolver;
-    this.#turns = new KeyTurns(context.options.pendingMax);
+    this.#latches = new KeyLatches(context.options.pendingMax);
   }
 
   /** Runs a write of one commit. `shortcut` is tried first, and returns undefined if it has written nothing. */
@@ -60,31 +60,31 @@ export class SingleWriter {
     work: WriteWork<T>,
     shortcut?: Shortcut<T>,
   ): Promise<T> {
-    return this.inTurn(keys, options, (commit) => commit(keys, work, shortcut));
+    return this.latched(keys, options, (commit) => commit(keys, work, shortcut));
   }
 
   /** Runs a write of any number of commits within `span`; no other write of this client comes between them. */
-  async inTurn<T>(
+  async latched<T>(
     span: KeySpan,
     given: BeginOptions,
     write: (commit: Commit, op: Backoffer) => Promise<T>,
   ): Promise<T> {
     // A copy: the caller may change its object while the write waits.
     const options = { ...given };
-    const turnOp = this.#context.newOp(options);
+    const callOp = this.#context.newOp(options);
     this.admit(0);
     if (this.#context.ownCalls.hasSuspects) this.#context.ownCalls.onWrite(span);
-    const commit: Commit = (keys, work, shortcut, op = turnOp) =>
+    const commit: Commit = (keys, work, shortcut, op = callOp) =>
       this.#context.window.run(op, () => {
         const complete = () => this.#commit(keys, options, work, op.fork());
         if (options.pessimistic || !(options.onePc ?? this.#context.options.onePc))
           return complete();
         return shortcut?.(op)?.then((done) => (done ? done.result : complete())) ?? complete();
       });
-    return this.#turns.run(
+    return this.#latches.run(
       span,
-      () => write(commit, turnOp),
-      (ready) => beforeEnd(turnOp, this.#context.parts.time, ready),
+      () => write(commit, callOp),
+      (ready) => beforeEnd(callOp, this.#context.parts.time, ready),
     );
   }
 
@@ -97,11 +97,11 @@ export class SingleWriter {
   /** Refuses new writes, and waits for those that have begun, at most closeTimeoutMs. */
   async close(): Promise<void> {
     this.#isClosing = true;
-    if (this.#turns.isIdle) return;
+    if (this.#latches.isIdle) return;
     const { options, parts } = this.#context;
     const over = new AbortController();
     await Promise.race([
-      this.#turns.idle(),
+      this.#latches.idle(),
       parts.time.sleep(options.closeTimeoutMs, [over.signal]),
     ]);
     over.abort();

@@ -58,7 +58,7 @@ function watch(call: WatchCall, { changes, header, store }: EtcdStreamDeps): voi
 function keepAlive(call: KeepAliveCall, { header, lessor, kvWriter }: EtcdStreamDeps): void {
   let answered = Promise.resolve();
   let waiting = 0;
-  const inTurn = (step: () => void | Promise<void>): void => {
+  const inOrder = (step: () => void | Promise<void>): void => {
     answered = answered.then(step);
     // `kvWriter` reports a failed write as fatal.
     answered.catch(() => {});
@@ -72,12 +72,12 @@ function keepAlive(call: KeepAliveCall, { header, lessor, kvWriter }: EtcdStream
     // 0 seconds say that there is no such lease, which a crash must not undo.
     const TTL = fromSignedBigInt(lease?.ttlSeconds ?? 0n);
     const saved = lease === undefined ? kvWriter.settled() : undefined;
-    inTurn(async () => {
+    inOrder(async () => {
       await saved;
       call.write({ header: header(), ID, TTL }, onSent);
     });
   });
-  call.on("end", () => inTurn(() => void call.end()));
+  call.on("end", () => inOrder(() => void call.end()));
   call.on("error", () => {});
 }
 

@@ -44,7 +44,7 @@ export class ApplyMetrics extends Meters {
   );
   readonly yields = this.count(
     "tikv_raftstore_apply_yield_total",
-    "Turns cut short by their write size.",
+    "Runs of a delegate that were cut short by their write size.",
   );
   readonly pendingBytes = this.level(
     "tikv_raftstore_apply_pending_bytes",

@@ -54,7 +54,7 @@ export function bindSnapshotMetrics(
   );
   counters.applySeconds = meters.histogram(
     "tikv_raftstore_snapshot_duration_seconds{type}",
-    "Time that applying a snapshot took, without waiting for its turn.",
+    "Time that applying a snapshot took, without the wait for earlier ones.",
     SECONDS,
   );
 }

@@ -85,7 +85,7 @@ export class KeyLoad {
 
   constructor(private readonly deps: KeyLoadDeps) {
     this.startedMs = deps.clock.monotonicMs();
-    this.cancel = deps.timers.after(WINDOW_MS, () => this.turn());
+    this.cancel = deps.timers.after(WINDOW_MS, () => this.openWindow());
   }
 
   stop(): void {
@@ -154,11 +154,11 @@ export class KeyLoad {
     window.weight *= 2;
   }
 
-  private turn(): void {
+  private openWindow(): void {
     for (const windows of Object.values(this.windows)) {
       windows.push(new Window());
       if (windows.length > WINDOWS_MAX) windows.shift();
     }
-    this.cancel = this.deps.timers.after(WINDOW_MS, () => this.turn());
+    this.cancel = this.deps.timers.after(WINDOW_MS, () => this.openWindow());
   }
 }

@@ -243,13 +243,13 @@ export class RaftKv implements KvEngine {
       const write = { peer, kind, header, data, batchIndex, isExclusive: false, resolve };
       const mayGo = flow.pass(data.length, kind.frees, (refusal) => {
         if (refusal === undefined) {
-          this.proposeInTurn(write);
+          this.proposeInOrder(write);
           return;
         }
         if (kind.admitted !== true) quota.release(data.length);
         resolve(refusal);
       });
-      if (mayGo) this.proposeInTurn(write);
+      if (mayGo) this.proposeInOrder(write);
     });
   }
 
@@ -344,14 +344,14 @@ export class RaftKv implements KvEngine {
       : busyFailure("too many bytes of writes are under way");
   }
 
-  private proposeInTurn(write: Admitted): void {
+  private proposeInOrder(write: Admitted): void {
     const { place } = write.kind;
     if (place === undefined) {
       this.propose(write);
       return;
     }
     this.inFlight++;
-    place.inTurn(() => {
+    place.whenFirst(() => {
       this.inFlight--;
       this.propose(write);
     });

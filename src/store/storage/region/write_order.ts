@@ -8,8 +8,8 @@
 
 export interface WritePlace {
   /** Calls `propose` once all earlier places of the region are left, and then leaves this one. */
-  inTurn(propose: () => void): void;
-  /** Gives the place up, for a write that was refused. Does nothing after its turn. */
+  whenFirst(propose: () => void): void;
+  /** Gives the place up, for a write that was refused. Does nothing after `whenFirst`. */
   leave(): void;
 }
 
@@ -36,12 +36,12 @@ export class WriteOrder {
     if (line.last === link) this.lines.set(regionId, line);
     else line.last.next = link;
     line.last = link;
-    const inTurn = (go: () => void): void => {
+    const whenFirst = (go: () => void): void => {
       if (link.go !== undefined) return;
       link.go = go;
       if (line.first === link) this.advance(regionId, line);
     };
-    return { inTurn, leave: () => inTurn(NOTHING) };
+    return { whenFirst, leave: () => whenFirst(NOTHING) };
   }
 
   private advance(regionId: number, line: Line): void {

@@ -1,9 +1,9 @@
-/** Turns on keys and ranges, against the rule written out: a call runs when no earlier one shares a key. */
+/** Latches on keys and ranges, against the rule written out: a call runs when no earlier one shares a key. */
 import { setImmediate as turn } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { keyInRange, Prng, utf8 } from "../../../../src/base/index.js";
-import { type KeySpan, KeyTurns } from "../../../../src/client/txn/order/key_turns.js";
+import { KeyLatches, type KeySpan } from "../../../../src/client/txn/order/latches.js";
 import { seedsFrom } from "../../../support/seeds.js";
 
 const KEYS = [..."a a\0 a\0\0 ab b c d e".split(" ").map(utf8), Uint8Array.of(255, 255)];
@@ -15,7 +15,7 @@ function spanOf(prng: Prng): KeySpan {
 
 test("a call runs exactly when all earlier calls on its keys have ended", async () => {
   for (const seed of seedsFrom(1, 60)) {
-    const [prng, turns] = [new Prng(BigInt(seed)), new KeyTurns(Infinity)];
+    const [prng, latches] = [new Prng(BigInt(seed)), new KeyLatches(Infinity)];
     let calls: { keys: readonly Uint8Array[]; end?: (it?: unknown) => void }[] = [];
     for (let step = 0; step < 60 || calls.length > 0; step++) {
       if (step < 60 && (calls.length === 0 || prng.ratio(3, 5))) {
@@ -24,7 +24,7 @@ test("a call runs exactly when all earlier calls on its keys have ended", async 
           "start" in span ? KEYS.filter((it) => keyInRange(it, span.start, span.end)) : span;
         const call = { keys };
         calls.push(call);
-        void turns.run(span, () => new Promise((end) => Object.assign(call, { end })));
+        void latches.run(span, () => new Promise((end) => Object.assign(call, { end })));
       } else {
         const ended = prng.pick(calls.filter(({ end }) => end));
         ended.end?.();
@@ -36,7 +36,7 @@ test("a call runs exactly when all earlier calls on its keys have ended", async 
         assert.is(end === undefined, waits, `step ${step}, call ${i}`);
       }
     }
-    assert.ok(turns.isIdle);
+    assert.ok(latches.isIdle);
   }
 });
 

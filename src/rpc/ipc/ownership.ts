@@ -35,7 +35,7 @@ export function holderIn(locked: unknown): string {
 }
 
 /**
- * Tries both ways in turns. Only the lock of the directory decides who owns it, so an owner that is slow
+ * Alternates between both ways. Only the lock of the directory decides who owns it, so an owner that is slow
  * or stopped is waited for, and never replaced. Throws Locked with the reason, Aborted, or what a way throws.
  */
 export async function visitOrOwn<T>(

@@ -1,6 +1,6 @@
 /**
- * Lets calls that have a key in common take turns, in the order in which they enter. Calls on other keys
- * do not wait.
+ * Runs calls that have a key in common one after the other, in the order in which they enter. Calls on
+ * other keys do not wait.
  *
  * Invariant: a call waits only for calls that entered before it, so there is no circle of waits.
  */
@@ -12,10 +12,10 @@ import { type NamedRange, namedRange, RangeMap } from "./range_map.js";
 /** What a call works on: some keys, or all of a range. */
 export type KeySpan = readonly Uint8Array[] | WireRange;
 
-export interface KeyTurn {
+export interface LatchEntry {
   /** Resolves when the earlier calls on the keys have ended; undefined if there are none. */
   readonly ready: Promise<unknown> | undefined;
-  /** Ends the turn. A call that leaves early still keeps the later ones behind the earlier ones. */
+  /** Releases the latches. A call that leaves early still keeps the later ones behind the earlier ones. */
   readonly leave: () => void;
 }
 
@@ -29,7 +29,7 @@ export function checkPending(waiting: number, pendingMax: number): void {
   throw new ClientError("RUTILE:Client:TooManyPending", text);
 }
 
-export class KeyTurns {
+export class KeyLatches {
   readonly #pendingMax: number;
   readonly #calls = new Set<Call>();
   /** By map key: the last call on it, if that entered after the last range. Only a range needs keys sorted. */
@@ -50,7 +50,7 @@ export class KeyTurns {
   }
 
   /** Enters the queues of all keys at once; `span` must not change afterwards. Throws TooManyPending. */
-  enter(span: KeySpan): KeyTurn {
+  enter(span: KeySpan): LatchEntry {
     checkPending(this.#calls.size, this.#pendingMax);
     let resolve = (): void => {};
     const call = new Promise<void>((done) => {
@@ -79,7 +79,7 @@ export class KeyTurns {
     return { ready, leave: ready === undefined ? end : () => void ready.then(end) };
   }
 
-  /** Runs `work` in its turn, at once if no call is before it. `wait` can give up on those that are. */
+  /** Runs `work` under the latches of `span`, at once if no call is before it. `wait` can give up on those that are. */
   async run<T>(
     span: KeySpan,
     work: () => T | Promise<T>,
