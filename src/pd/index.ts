@@ -14,7 +14,6 @@ export { boltEntries } from "./server/etcd/bolt_file.js";
 export type { PdGc } from "./server/gc_control.js";
 export { statusError } from "./server/grpc/header.js";
 export { onlyStoreAt } from "./server/grpc/only_store.js";
-export type { StoreProbe } from "./server/grpc/store_probe.js";
 export { type Json, jsonText } from "./server/http/json.js";
 export { PD_DEFAULTS, PD_LIMITS, type PdLimits, type PdOptions } from "./server/options.js";
 export { type LinkedPd, startLinkedPd, startPd, withPdDirectory } from "./server/pd.js";

@@ -10,7 +10,6 @@ export { followDefaults } from "./raftstore.js";
 export {
   DATA_DIR_DEFAULT,
   type Loaded,
-  type LoadResult,
   loadConfig,
   ROLE_FIELDS,
   type Role,
@@ -27,13 +26,12 @@ export {
   isUnspecified,
   parseAddress,
   type TomlValue,
-  type Values,
   withoutScheme,
 } from "./schema.js";
 export { checkTikv, keyModeName, TIKV_FIELDS, type TikvConfig } from "./tikv.js";
 export { checkTls, type TlsPaths, tlsPaths } from "./tls.js";
-export { formatProblem, type Problem, parseToml, readTomlFile, type TomlDocument } from "./toml.js";
+export { formatProblem, parseToml, readTomlFile } from "./toml.js";
 export type { Member, UnmetDemand } from "./unused/demands.js";
 export { KNOWN_KEYS } from "./unused/known_keys.js";
-export { type FlagValue, type Sources, type Validated, validate } from "./validate.js";
+export { type FlagValue, type Validated, validate } from "./validate.js";
 export { DATA_DIR_VARIABLE, type Variables, withoutKeyVariables } from "./variables.js";

@@ -15,14 +15,9 @@ export {
 } from "./batch_commands.js";
 export { writeSlices } from "./block.js";
 export { columnsDecode } from "./columns.js";
-export { crc64Pairs, type PairsChecksum } from "./crc.js";
+export { crc64Pairs } from "./crc.js";
 export { crc64 } from "./crc_single.js";
-export {
-  KERNEL_NAMES,
-  type KernelCalls,
-  type KernelFunctions,
-  type KernelName,
-} from "./functions.js";
+export { KERNEL_NAMES, type KernelFunctions, type KernelName } from "./functions.js";
 export type { Kernels } from "./kernels.js";
 export { type KeyPrefix, keyAppendTs } from "./key.js";
 export {

@@ -10,7 +10,6 @@ export {
   readJsonObject,
   SAVE_MS,
 } from "./part_file.js";
-export type { PlaceOptions } from "./place.js";
 export { backupPlace, textIn } from "./place.js";
 export { S3Storage } from "./s3.js";
 export { BackupKeyError } from "./sealed.js";

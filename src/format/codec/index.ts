@@ -45,7 +45,6 @@ export {
   encodeRawValue,
   expireTsOf,
   isExpired,
-  type RawValue,
   rawValueSuffix,
 } from "./raw_value.js";
 export { isMainlyTransactional, STRAY_PAIRS_LIMIT } from "./stray_pairs.js";

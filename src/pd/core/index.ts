@@ -1,8 +1,4 @@
-export {
-  BasicCluster,
-  type RangeHole,
-  type RegionOutcome,
-} from "./basic_cluster.js";
+export { BasicCluster, type RegionOutcome } from "./basic_cluster.js";
 export * from "./capabilities.js";
 export {
   COLUMN_MS,

@@ -1,2 +1,2 @@
-export { ID_ALLOC_STEP, type IdAllocation, IdAllocator } from "./allocator.js";
+export { ID_ALLOC_STEP, IdAllocator } from "./allocator.js";
 export * from "./roll_call.js";

@@ -1,6 +1,6 @@
 export * from "./direct.js";
 export { framesOf } from "./frames.js";
-export { LINK_ENDPOINTS, Link, type LinkFailure, type LinkStream } from "./link.js";
+export { LINK_ENDPOINTS, Link, type LinkFailure } from "./link.js";
 export type { Part } from "./parts.js";
 export { type Pipe, type PipeListener, pipePair } from "./pipe.js";
 export { PortPipe } from "./port_pipe.js";

@@ -10,15 +10,8 @@ export {
 } from "./front.js";
 export { type GrpcInjector, grpcInjector } from "./grpc.js";
 export { takenBytes } from "./grpc_link.js";
-export {
-  forbid,
-  HTTP1_DEFAULTS,
-  type Http1Injector,
-  type Http1Options,
-  http1Injector,
-  readBody,
-} from "./http1.js";
+export { forbid, HTTP1_DEFAULTS, http1Injector, readBody } from "./http1.js";
 export { pacedWrite } from "./paced_write.js";
 export { peerName, type ServerTls } from "./tls_acceptor.js";
 export { admitUrlAuthority } from "./url_authority.js";
-export { isFromOtherSite, isOwnHost, type OwnHosts, webGuard } from "./web_guard.js";
+export { isFromOtherSite, isOwnHost, webGuard } from "./web_guard.js";

@@ -9,16 +9,9 @@ export {
 } from "./connect.js";
 export { explainServerError } from "./explain.js";
 export { askHttp, type HttpAnswer, type HttpRequest, openHttp } from "./http.js";
-export { type Issued, type IssueOptions, issueAuthority, issueCertificate } from "./issue.js";
+export { type Issued, issueAuthority, issueCertificate } from "./issue.js";
 export { addOwnAddress, dialAddress } from "./own_addresses.js";
-export {
-  commonNames,
-  isSignedBy,
-  type PemTexts,
-  readPemTexts,
-  type TlsFiles,
-  type TlsNames,
-} from "./pem.js";
+export { commonNames, isSignedBy, readPemTexts, type TlsFiles, type TlsNames } from "./pem.js";
 export {
   acceptPortless,
   dialPortless,

@@ -8,5 +8,5 @@ export type {
   PairSourceOptions,
   ReadLocalRows,
 } from "./executors/source.js";
-export { type AnalyzeOptions, type AnalyzeRun, openAnalyze } from "./statistics/analyze.js";
+export { type AnalyzeRun, openAnalyze } from "./statistics/analyze.js";
 export { ChecksumRun } from "./statistics/checksum.js";

@@ -1,6 +1,6 @@
 export { EntryCursor, SEEK_BOUND } from "./entry_cursor.js";
 export { flushedPairs } from "./flushed.js";
-export { type GcKey, type GcRequest, type GcSlice, type GcStats, gcSlice } from "./gc.js";
+export { type GcSlice, gcSlice } from "./gc.js";
 export { type GcSkim, GcSkimmer } from "./gc_skim.js";
 export type { PointSink } from "./kernel/call.js";
 export { GET_SCRATCH_BYTES, TS_BYTES } from "./kernel/point_keys.js";
@@ -25,9 +25,6 @@ export {
   type KeyedLock,
   MvccReader,
   type OverlappedWrite,
-  type ScannedLocks,
-  type SeekTsResult,
-  type TxnCommitRecord,
 } from "./reader.js";
 export {
   collapsePrevRollback,
@@ -61,9 +58,8 @@ export type {
   MvccCf,
   MvccCursor,
   MvccSnapshot,
-  PrefetchedKey,
   PrefetchedKeys,
 } from "./snapshot.js";
-export { type CfStatistics, Statistics } from "./statistics.js";
+export { Statistics } from "./statistics.js";
 export { type Modify, MvccTxn, type ReleasedLock } from "./txn.js";
 export { AFTER_VERSIONS, isFenceValid, type Version, versioned } from "./visible.js";

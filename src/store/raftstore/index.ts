@@ -1,4 +1,4 @@
-export { gapsBetween, type KeySpan } from "../../format/region/index.js";
+export { gapsBetween } from "../../format/region/index.js";
 export { checkKeyModeSwitch, describeKeyMode } from "./key_mode.js";
 export { loadRegions } from "./log/loader.js";
 export { Peer } from "./peer/peer.js";
@@ -16,7 +16,7 @@ export { readStoreMemory } from "./shared/marks.js";
 export { deleteSpan } from "./snapshot/delete_range.js";
 export { MemorySnapDisk, MemorySnapFiles, type SnapFiles } from "./snapshot/files.js";
 export { xxh64 } from "./snapshot/hash.js";
-export { RegionSnapshots, type SnapshotDeps, type SnapshotOptions } from "./snapshot/manager.js";
+export { RegionSnapshots, type SnapshotOptions } from "./snapshot/manager.js";
 export { bindSnapshotMetrics } from "./snapshot/metrics.js";
 export { NodeSnapFiles } from "./snapshot/node_files.js";
 export { type BootstrapStep, type OpenDeps, openStore } from "./start.js";
@@ -46,4 +46,4 @@ export {
 export type * from "./wire/message.js";
 export type * from "./wire/transport.js";
 export type { HeldBack } from "./workers/capabilities.js";
-export { type DiskUsage, realStatFs, type StatFs } from "./workers/disk.js";
+export { realStatFs, type StatFs } from "./workers/disk.js";

@@ -1,5 +1,5 @@
 export { ReadBudget } from "./admission/budget.js";
-export { DeadlockClient, type DeadlockClientDeps } from "./deadlock/client.js";
+export { DeadlockClient } from "./deadlock/client.js";
 export {
   type ListenDeps,
   listenTikvServer,
@@ -11,9 +11,4 @@ export { storeRoutes } from "./link/routes.js";
 export { SERVER_DEFAULTS, type ServerOptions } from "./options.js";
 export type { RaftSource } from "./raft/channel.js";
 export { RAFT_TRANSPORT_DEFAULTS, type RaftTransportOptions } from "./raft/options.js";
-export {
-  type RaftService,
-  type RaftTransport,
-  type RaftTransportDeps,
-  startRaftTransport,
-} from "./raft/transport.js";
+export { type RaftTransport, startRaftTransport } from "./raft/transport.js";

@@ -1,7 +1,1 @@
-export {
-  listenStatus,
-  type OnlineKey,
-  type StatusOptions,
-  type StatusServer,
-  type StatusSources,
-} from "./http.js";
+export { listenStatus, type OnlineKey, type StatusServer, type StatusSources } from "./http.js";

@@ -1,6 +1,6 @@
 export type { BackupFailure, BackupRequest } from "./br/endpoint.js";
 export { type Properties, propertiesOf } from "./debug/properties.js";
-export type { RegionRecords, StoreDebug } from "./debug/store.js";
+export type { StoreDebug } from "./debug/store.js";
 export type { FeedAbort, FeedStream } from "./feed/stream.js";
 export { KeyLoad } from "./flow/key_load.js";
 export type { SstMeta } from "./import/downloads.js";
@@ -14,7 +14,7 @@ export type { Caller } from "./request.js";
 export type { CheckLeaderPort, LeaderInfo } from "./resolved_ts/leaders.js";
 export { addScanned, scanDetailsBy } from "./scan_details.js";
 export { inSlices, nextSlice, SLICE_ITEMS } from "./slices.js";
-export { type RunningStore, type StartDeps, type StartOptions, startStore } from "./start.js";
+export { type RunningStore, type StartDeps, startStore } from "./start.js";
 export { spareThreads } from "./threads/reads.js";
 export { newExecDetails } from "./txn/details.js";
 export type * from "./txn/types.js";

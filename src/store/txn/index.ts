@@ -12,15 +12,7 @@ export type {
 export { raisedMaxTs } from "./commands/max_ts.js";
 export { commandOf } from "./commands/table.js";
 export { ConcurrencyManager, type LockGuard } from "./concurrency_manager.js";
-export type {
-  AssertionKind,
-  LockInfo,
-  PessimisticLockNotFoundReason,
-  TxnError,
-  TxnErrorOf,
-  WaitForEntry,
-  WriteConflictReason,
-} from "./errors.js";
+export type { AssertionKind, LockInfo, TxnError, TxnErrorOf, WaitForEntry } from "./errors.js";
 export * from "./import.js";
 export { TxnBlock } from "./kernel/block.js";
 export { KernelWriter } from "./kernel/writer.js";

@@ -12,8 +12,6 @@ import {
   weightCollator,
 } from "./collator.js";
 
-export type { Collator } from "./collator.js";
-
 /** Above the basic plane all characters are one. */
 const replacement = (): readonly number[] => [0xff, 0xfd];
 

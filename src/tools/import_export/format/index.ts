@@ -12,7 +12,6 @@ export type { ColumnChoice } from "./columns.js";
 export {
   DataError,
   type DataPair,
-  type Decoder,
   type Encoder,
   EXPIRES_MAX,
   placeText,
