@@ -94,6 +94,28 @@ for (const [name, rules, spec, expected] of CASES) {
   });
 }
 
+test("under rules, a dead replica goes for a spare one, and a leftover learner frees its store", () => {
+  const spare = cluster(SPREAD);
+  spare.changeStore(3, (store) => ({ ...store, seenMs: -3_600_000 }));
+  assert.match(checked(spare, { peers: "1 2 3 4", down: [3] }), /^remove-orphan-peer .*\[3\]/);
+  const full = cluster([rule("z12", { count: 3, ...inZone("z1", "z2") })]);
+  full.changeStore(2, (store) => ({ ...store, seenMs: -3_600_000 }));
+  assert.match(checked(full, { peers: "1 2 4 5l", down: [2] }), /^remove-orphan-peer .*\[5\]/);
+});
+
+test("the switches of the configuration hold under rules", () => {
+  for (const [name, rules, spec] of [
+    ["enableMakeUpReplica", ANY3, { peers: "1 2" }],
+    ["enableRemoveExtraReplica", ANY3, { peers: "1 2 3 4" }],
+    ["enableLocationReplacement", SPREAD, { peers: "1 2 4" }],
+  ] as const) {
+    assert.match(checked(cluster(rules), spec), /{/, name);
+    const off = cluster(rules);
+    off.config = { ...off.config, [name]: false };
+    assert.is(checked(off, spec), "nothing", name);
+  }
+});
+
 test("a replica on a dead store, and one on a store that leaves, are replaced under their rule", () => {
   const dead = cluster(Z1_FIRST);
   dead.changeStore(4, (store) => ({ ...store, seenMs: -3_600_000 }));
