@@ -10,6 +10,7 @@
 import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import * as assert from "uvu/assert";
 import { methodInfo } from "../../../src/format/pb/index.js";
@@ -45,6 +46,8 @@ const REMOVE = lineOf(SET_UP, /host remove/);
 const URL = /open\("(rutile:.*?)"\)/.exec(SET_UP)?.[1] as string;
 const SEED = seedOf(Date.now() % 1e6);
 const THINK_MS = 200;
+/** As the manual says, TiDB and client-go ask for the voters once a minute. Some of their clients give no sign of it. */
+const LEARNING_MS = 70_000;
 
 const old = etcdPresent() && tidbPresent() ? programOf("b517c8b1") : undefined;
 const story = new Story("hosts", old !== undefined);
@@ -119,8 +122,8 @@ procedure(["Three hosts"], async () => {
   assert.is((await machines.run(STATUS)).code, 1);
 
   await Promise.all([second.start(STARTS[1]), third.start(STARTS[2])]);
-  await isWhole();
-  await tidb.learnsOf(endpoints);
+  await machines.voters(1, 2, 3);
+  await Promise.all([isWhole(), tidb.learnsOf(endpoints), sleep(LEARNING_MS)]);
   assert.is(await application.db.get("app/old"), "kept");
   assert.match(await application.db.put("other", "1").then(String, String), /may not|denied/i);
 
