@@ -46,7 +46,7 @@ const REMOVE = lineOf(SET_UP, /host remove/);
 const URL = /open\("(rutile:.*?)"\)/.exec(SET_UP)?.[1] as string;
 const SEED = seedOf(Date.now() % 1e6);
 const THINK_MS = 200;
-/** As the manual says, TiDB and client-go ask for the voters once a minute. Some of their clients give no sign of it. */
+/** As the manual says, TiDB and client-go ask for the voters once a minute. Not all of them log it. */
 const LEARNING_MS = 70_000;
 
 const old = etcdPresent() && tidbPresent() ? programOf("b517c8b1") : undefined;
