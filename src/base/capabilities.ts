@@ -18,6 +18,8 @@ export const CAPABILITIES = {
   flashback: { isLasting: true },
   /** The messages by which peers agree to sleep. */
   hibernate: { isLasting: false },
+  /** rutilepb.Link on the port of a store. Clients ask each store's record. */
+  link: { isLasting: false },
   /** PrepareMerge, CommitMerge and RollbackMerge in a log, and the messages that go with them. */
   merge: { isLasting: true },
   /** Old versions and deletions of raw keys stay down to the GC safe point, for change feeds. */

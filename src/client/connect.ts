@@ -157,6 +157,8 @@ export async function openConnection(
     tls,
     ...pdLimits(options),
   });
+  // And the other way round: direct calls do not ask PD.
+  if (rpc instanceof RpcPool) rpc.onQuiet = () => pd.checkLeader();
   const getAllStores: PdClient["getAllStores"] = async () => {
     const reply = await pd.getAllStores();
     approach?.onWait(reply.ok);

@@ -58,7 +58,7 @@ export interface StoreRpc {
   readonly noticesSilence?: boolean;
   /** Makes later requests resolve the name again and take new connections. */
   redial?(address: string): void;
-  /** Of a store beside PD, which takes timestamps itself. */
+  /** The calls for which a store takes the timestamps itself. */
   readonly direct?: DirectPort;
   /** Ends the streams on which no request waits. */
   endIdleStreams?(): void;

@@ -40,6 +40,8 @@ export interface HostNode {
   readonly pd: PdNode;
   /** Undefined beside an external etcd, where PDs find each other without it. */
   readonly agent?: HostAgent;
+  /** Follows the PD that serves the port, which is another one after a join. */
+  readonly ownTimestamps: PdNode["timestampsAtOnce"];
   /** Call it when the process has started all else, so that the backup is the first to stop. */
   startBackup(graceMs: number): void;
 }
@@ -132,7 +134,8 @@ export async function startHostNode(
   const backup = continuousBackupOf(values, env);
   if (values["etcd.endpoints"].length > 0) {
     const pd = await startPdNode(values, role.dir, role.flag, env, { backup });
-    return { pd, startBackup: backupStarter(backup, () => pd, env) };
+    const startBackup = backupStarter(backup, () => pd, env);
+    return { pd, ownTimestamps: pd.timestampsAtOnce, startBackup };
   }
   const logger = env.logger.child({ component: "host" });
   const settings = hostSettings(config, role, logger);
@@ -153,5 +156,11 @@ export async function startHostNode(
   });
   assert(fronts.node !== undefined, "a host that has started has a front");
   const pd = fronts.node;
-  return { pd, agent, startBackup: backupStarter(backup, () => fronts.node ?? pd, env) };
+  const current = (): PdNode => fronts.node ?? pd;
+  return {
+    pd,
+    agent,
+    ownTimestamps: (count, clusterId) => current().timestampsAtOnce(count, clusterId),
+    startBackup: backupStarter(backup, current, env),
+  };
 }

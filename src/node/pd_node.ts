@@ -29,6 +29,8 @@ export interface PdNode {
   readonly clientTls: ClientTls | undefined;
   /** Whether this PD leads a cluster that has a store. */
   leads(): boolean;
+  /** See Pd.timestampsAtOnce(). Returns undefined for another cluster's id. */
+  readonly timestampsAtOnce: (count: number, clusterId: bigint) => bigint | undefined;
 }
 
 /** How a PD without etcd starts, and how its GC leader reaches the cluster if not by its ports. */
@@ -108,5 +110,7 @@ export async function startPdNode(
     engine: pd.engine,
     clientTls: tls?.client,
     leads: () => pd.gc.isBootstrapped,
+    timestampsAtOnce: (count, clusterId) =>
+      clusterId === pd.clusterId ? pd.timestampsAtOnce?.(count) : undefined,
   };
 }

@@ -1,6 +1,6 @@
 /**
  * All in one: PD and a store in one process. They talk over loopback gRPC, as separate processes
- * would, and share only the environment (log, metrics, stop). Start reading here.
+ * would. They share only the environment (log, metrics, stop), and the timestamps of direct calls. Start reading here.
  */
 import { resolve } from "node:path";
 import { type Loaded, type LogOptions, logOptions } from "../base/config/index.js";
@@ -68,7 +68,7 @@ export async function runStart(
       ...{ dir: dirs.pd, flag: "--pd-addr", joinsByFlag: run.joinsByFlag === true },
       whyNotKeyMode: (mode: string) => whyNotKeyMode(mode, values, given),
     };
-    const { agent, pd, startBackup } = await startHostNode(
+    const { agent, ownTimestamps, pd, startBackup } = await startHostNode(
       { ...config, values },
       role,
       roleEnv("pd"),
@@ -84,6 +84,7 @@ export async function runStart(
       given,
       dataDir: dirs.store,
       pdEndpoints,
+      ownTimestamps,
     };
     const store = await startBesidePd(
       roleEnv("store"),

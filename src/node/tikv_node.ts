@@ -33,9 +33,11 @@ import {
   DeadlockClient,
   type ListenDeps,
   listenTikvServer,
+  type OwnTimestamps,
   type RaftSource,
   type RaftTransport,
   ReadBudget,
+  StoreClock,
   startRaftTransport,
   type TikvListener,
 } from "../store/server/index.js";
@@ -79,6 +81,8 @@ export interface TikvNodeOptions {
   readonly pdEndpoints: readonly string[];
   /** Opens PD's client in place of the default; it gets this store's options. */
   readonly openPd?: (config: PdClientConfig) => PdClient;
+  /** Gives the timestamps of the cluster with this id, while a PD in this process leads it. */
+  readonly ownTimestamps?: (count: number, clusterId: bigint) => ReturnType<OwnTimestamps>;
   /** Asked at the stop: whether the store hands its leaders over first. Default: it does. */
   readonly handsOver?: () => boolean;
   /** Serves the store in another way. Then it has no port until listen() is called. */
@@ -109,10 +113,8 @@ export const ENGINE_DIR = "db";
 const COMPACTION_THREADS = "rocksdb:low";
 
 /** Starts a store and waits until it serves requests, for as long as PD is absent. */
-export async function startTikvNode(
-  { config: asked, dataDir, given, handsOver, openPd, pdEndpoints, serve }: TikvNodeOptions,
-  env: Environment,
-): Promise<TikvNode> {
+export async function startTikvNode(options: TikvNodeOptions, env: Environment): Promise<TikvNode> {
+  const { config: asked, dataDir, given, handsOver, openPd, pdEndpoints, serve } = options;
   const { metrics, clock, signal, shutdown, fatal } = env;
   const logger = env.logger.child({ component: "tikv" });
   const engine = await openStoreEngine(asked, dataDir, env);
@@ -138,7 +140,7 @@ export async function startTikvNode(
   shutdown.add("samples of keys", async () => keyLoad.stop());
   const openStatus = () => bindStatus(config, { facts, keyLoad, live, running, tls }, env);
   const statusAddress = serve === undefined ? await openStatus() : config["server.status-addr"];
-  const pdConfig = { endpoints: pdEndpoints, log: logger, tls: tls?.client };
+  const pdConfig = { endpoints: pdEndpoints, log: logger, tls: tls?.client, triesLink: true };
   const pd = openPd === undefined ? new PdClient(pdConfig) : openPd(pdConfig);
   shutdown.add("pd client", async () => pd.close());
   const placement = { address, statusAddress: statusAddress ?? "", dataDir };
@@ -184,8 +186,11 @@ export async function startTikvNode(
   // Only SQL nodes read these reports, and they need a port.
   const stopReports = listener && startResolvedTsReports(store, pd);
   shutdown.add("resolved ts reports", async () => stopReports?.());
+  const { disk, recallMarks, storage } = store;
+  const present = new StoreClock(pd, (count) => options.ownTimestamps?.(count, storage.clusterId));
+  shutdown.add("clock of the store", async () => present.stop());
   const serveOn = (port: TikvListener): void => {
-    const server = port.serve(store.storage, raft.running?.service, store.recallMarks, store.disk);
+    const server = port.serve(storage, raft.running?.service, recallMarks, disk, present.take);
     const graceMs = config["server.graceful-shutdown-timeout"];
     assert(raft.running !== undefined, "a store that has started has its transport");
     const others = raft.running.checkLeader;

@@ -56,7 +56,6 @@ const CHANNEL_OPTIONS = {
 export function openChannel(address: string, tls?: ClientTls, onSocket?: OnSocket): Client {
   const channel = openUploadChannel(address, tls, onSocket);
   if (!isPortless(address)) widenAnswers(channel);
-  allowDirectCalls(channel);
   return channel;
 }
 
@@ -67,6 +66,7 @@ export function openUploadChannel(address: string, tls?: ClientTls, onSocket?: O
   const channel = new Client(target, credentials, CHANNEL_OPTIONS);
   if (isPortless(address)) dialPortless(channel, address);
   if ("deno" in process.versions) onSession(channel, closeQuietly);
+  allowDirectCalls(channel);
   return channel;
 }
 

@@ -39,7 +39,7 @@ import { PD_CLIENT_DEFAULTS, type PdClientOptions } from "./options.js";
 import { RecoveryCalls } from "./recovery.js";
 import * as region from "./region.js";
 import { askBatchSplit, reportBatchSplit } from "./split.js";
-import { TsoClient } from "./tso.js";
+import { TsoClient } from "./timestamps/tso.js";
 import type { CallOptions, KeyspaceInfo, LocatedRegion, MemberInfo, StoreRecord } from "./types.js";
 
 const BOOTSTRAP = methodInfo("pdpb.PD", "Bootstrap");
@@ -353,6 +353,11 @@ export class PdClient {
   /** Moves the GC safe point to `target`; returns where it is. Only for a GC leader. */
   advanceGcSafePoint(target: bigint): Promise<PdReply<bigint>> {
     return gc.advanceGcSafePoint(this.caller, target);
+  }
+
+  /** Finds out whether PD's leader is silent before a call needs it. */
+  checkLeader(): void {
+    this.members.checkLeader();
   }
 
   /** Ends the stream of timestamps, which keeps the process alive, unless a caller waits for one. */

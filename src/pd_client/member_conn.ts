@@ -51,6 +51,11 @@ export class MemberConn {
     this.requests -= count;
   }
 
+  /** See Silence.check(). */
+  check(): void {
+    if (this.owner.hasChoice()) this.silence.check();
+  }
+
   /** Sets whether its silence matters also without a request. */
   watch(isWatched: boolean): void {
     this.isWatched = isWatched && this.owner.hasChoice();

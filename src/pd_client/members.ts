@@ -100,6 +100,11 @@ export class PdMembers {
     this.known?.leader.member.watch(true);
   }
 
+  /** Finds out whether the leader is silent before a call needs it. */
+  checkLeader(): void {
+    this.known?.leader.member.check();
+  }
+
   /** Closes all channels; calls in progress end with CANCELLED or UNAVAILABLE. */
   close(): void {
     this.closed = true;

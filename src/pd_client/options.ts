@@ -21,6 +21,8 @@ export interface PdClientOptions {
   readonly tls: ClientTls | undefined;
   /** Called when one of several PDs begins to look silent. Its host may have had other servers. */
   readonly onQuiet?: () => void;
+  /** Whether timestamps come over rutilepb.Link where PD serves it. Finding that out costs a trip. */
+  readonly triesLink?: boolean;
   /** Leads to PD in place of every address. The client closes it. */
   readonly link?: Link | undefined;
 }

@@ -28,7 +28,7 @@ const REST = "*";
 const FOLDERS: Readonly<Record<string, Layers>> = {
   base: [[REST], ["config", "kernel", "os", "timers"]],
   format: [["codec", "pb", "sst"], ["region"]],
-  rpc: [["grpc", "link"], ["tls"], ["ipc", "net"], ["access"]],
+  rpc: [["grpc"], ["link", "tls"], ["ipc", "net"], ["access"]],
   engine: [[REST, "external_storage"]],
   store: [
     ["batch", "jobs", "mvcc", "raft", "raw"],

@@ -92,12 +92,16 @@ export class JoinedCluster extends Cluster {
   override async gatherLeaders(): Promise<void> {
     if (this.stores.length === 1) return;
     await putLeaderFirst(this.stores, async (host) => (await this.reportOf(host)).leadsEtcd);
-    await until("the first host leads PD", async () => {
-      const { host, leader } = await this.reportOf(this.stores[0] as JoinedHost);
+    await this.movePdTo(0);
+    await this.gatherRegions();
+  }
+
+  async movePdTo(index: number): Promise<void> {
+    await until(`host ${index + 1} leads PD`, async () => {
+      const { host, leader } = await this.reportOf(this.stores[index] as JoinedHost);
       if (leader !== host.address) await this.ctl("member", "leader", "transfer", host.name);
       return leader === host.address;
     });
-    await this.gatherRegions();
   }
 
   /** Waits until each host has a vote in etcd. */

@@ -1,13 +1,24 @@
-/** Lets the adds that come while a transaction begins share that transaction. */
+/** Lets adds that come together share a commit: a direct call where that is possible, or else a transaction. */
+import { hasDirectCalls } from "../txn/direct/calls.js";
 import { innerOf, type Transaction } from "../txn/transaction.js";
+import type { OperationOptions } from "../types.js";
 import { BATCH_MAX, type Jobs } from "./jobs.js";
+import { addStamped } from "./stamped_add.js";
 
 type Add = (txn: Transaction) => Promise<string>;
 
 interface AddGroup {
   readonly adds: Add[];
+  /** Of those that are due at once. */
+  readonly values: Uint8Array[];
   readonly ids: Promise<string[]>;
   bytes: number;
+}
+
+/** Jobs that a direct call may add. */
+interface Stampable {
+  readonly values: readonly Uint8Array[];
+  readonly delayMs: number;
 }
 
 export class AddGroups {
@@ -18,33 +29,68 @@ export class AddGroups {
     this.#jobs = jobs;
   }
 
-  /** `add` writes at most `bytes`. */
-  async run(add: Add, bytes: number): Promise<string> {
-    if ((this.#open?.bytes ?? 0) + bytes > this.#jobs.context.options.txnBytesMax) this.seal();
+  /** Adds a job together with others. `add` does that in a transaction. */
+  async run(add: Add, value: Uint8Array, isDueAtOnce: boolean): Promise<string> {
+    const { context, layout } = this.#jobs;
+    const bytes = layout.bytesToStore({ id: "", attempts: 0, bytes: value });
+    if ((this.#open?.bytes ?? 0) + bytes > context.options.txnBytesMax) this.#open = undefined;
     this.#open ??= this.#begin();
     this.#open.bytes += bytes;
-    const { adds, ids } = this.#open;
+    const { adds, ids, values } = this.#open;
+    if (isDueAtOnce) values.push(value);
     const count = adds.push(add);
-    if (count === BATCH_MAX) this.seal();
+    if (count === BATCH_MAX) this.#open = undefined;
     return (await ids)[count - 1] as string;
   }
 
-  /** Gives later adds a later transaction. */
-  seal(): void {
+  /** Adds a job by itself: with `transact`, which must ask for its timestamp at once, or else by a direct call. */
+  async alone(
+    transact: () => Promise<string>,
+    operation: OperationOptions,
+    stampable?: Stampable,
+  ): Promise<string> {
     this.#open = undefined;
+    const [id] = await this.#inOrder(
+      async () => [await transact()],
+      operation,
+      () => stampable,
+    );
+    return id as string;
   }
 
   #begin(): AddGroup {
-    const adds: Add[] = [];
-    const sealOwn = (): void => {
-      if (this.#open?.adds === adds) this.seal();
+    const [adds, values]: [Add[], Uint8Array[]] = [[], []];
+    const seal = (): void => {
+      if (this.#open?.adds === adds) this.#open = undefined;
+    };
+    const sealed = (): Stampable | undefined => {
+      if (values.length < adds.length) return undefined;
+      seal();
+      return { values, delayMs: 0 };
     };
     const addAll = (txn: Transaction): Promise<string[]> => {
-      sealOwn();
+      seal();
       // A further add may have been called after the timestamp was taken.
       if (adds.length === 1) innerOf(txn).followOnlyStart();
       return Promise.all(adds.map((add) => add(txn)));
     };
-    return { adds, bytes: 0, ids: this.#jobs.transact(addAll, {}).finally(sealOwn) };
+    const transact = (): Promise<string[]> => this.#jobs.transact(addAll, {});
+    const ids = this.#inOrder(transact, {}, sealed).finally(seal);
+    return { adds, values, bytes: 0, ids };
+  }
+
+  async #inOrder(
+    transact: () => Promise<string[]>,
+    operation: OperationOptions,
+    stampable: () => Stampable | undefined,
+  ): Promise<string[]> {
+    const jobs = this.#jobs;
+    if (!hasDirectCalls(jobs.context)) return transact();
+    const op = jobs.context.newOp(operation);
+    const direct = (): Promise<string[] | undefined> | undefined => {
+      const given = stampable();
+      return given && addStamped(jobs, given.values, given.delayMs, op);
+    };
+    return jobs.addOrder.run(jobs.layout.bells.start, op, direct, transact);
   }
 }

@@ -35,21 +35,30 @@ export class JobChanges {
     if (given !== undefined && key === undefined) return add(given);
     const isPlain = key === undefined && job.delayMs === 0 && Object.keys(operation).length === 0;
     if (isPlain && bytes.length <= GROUPED_BYTES_MAX)
-      return this.#groups.run(add, this.#jobs.layout.bytesToStore({ id: "", attempts: 0, bytes }));
-    this.#groups.seal();
+      return this.#groups.run(add, bytes, job.atMs === undefined);
     if (key === undefined) {
-      return this.#jobs.transact((txn) => {
+      const addAtStart = (txn: Transaction): Promise<string> => {
         innerOf(txn).followOnlyStart();
         return add(txn);
-      }, operation);
+      };
+      const stampable = { values: [bytes], delayMs: job.delayMs };
+      const transact = (): Promise<string> => this.#jobs.transact(addAtStart, operation);
+      return this.#groups.alone(
+        transact,
+        operation,
+        job.atMs === undefined ? stampable : undefined,
+      );
     }
-    return this.#jobs.latched(this.#jobs.layout.key("job-key", key), within, async (txn) => {
+    const addOnce = async (txn: Transaction): Promise<string> => {
       const holder = await new JobFinder(this.#jobs, txn).holderOf(key);
       if (holder !== undefined && !job.replaces) return holder.job.id;
       // A job that runs goes on, and only loses its key.
       if (holder?.section === "waiting") await txn.delete(holder.key, operation);
       return add(txn);
-    });
+    };
+    const latched = (): Promise<string> =>
+      this.#jobs.latched(this.#jobs.layout.key("job-key", key), within, addOnce);
+    return given === undefined ? this.#groups.alone(latched, operation) : latched();
   }
 
   /** Deletes a job that waits, and returns whether there was one. */

@@ -4,11 +4,13 @@ import { BYTES } from "../coding.js";
 import { ClientError, invalidArgument } from "../errors.js";
 import type { Presence } from "../records/presence.js";
 import { CLOCK_STEP_MS, type TxnClientContext } from "../txn/context.js";
+import type { LockResolver } from "../txn/lock/resolver.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
 import { KeyLatches } from "../txn/order/latches.js";
 import { bytesViewOf, innerOf, type Transaction } from "../txn/transaction.js";
 import type { Transactions } from "../txn/transactions.js";
 import type { KvPair, OperationOptions } from "../types.js";
+import type { AddOrder } from "./add_order.js";
 import {
   ABANDONED,
   addedMsOf,
@@ -38,6 +40,7 @@ export interface Common {
   readonly bookmarks: Bookmarks;
   /** Of the calls that have transactions of their own. */
   readonly latches: KeyLatches;
+  readonly addOrder: AddOrder;
   readonly nextSerial: () => number;
 }
 
@@ -76,6 +79,8 @@ export function jobLost(id: string): ClientError {
 export class Jobs {
   readonly layout: QueueLayout;
   readonly context: TxnClientContext;
+  readonly resolver: LockResolver;
+  readonly addOrder: AddOrder;
   readonly presence: Presence;
   readonly bookmarks: Bookmarks;
   readonly #common: Common;
@@ -83,6 +88,8 @@ export class Jobs {
   constructor(layout: QueueLayout, common: Common) {
     this.layout = layout;
     this.context = common.transactions.machinery.context;
+    this.resolver = common.transactions.machinery.resolver;
+    this.addOrder = common.addOrder;
     this.presence = common.presence;
     this.bookmarks = common.bookmarks;
     this.#common = common;
@@ -93,11 +100,8 @@ export class Jobs {
     work: (txn: Transaction) => Promise<T>,
     options: OperationOptions & { readonly retry?: number },
   ): Promise<T> {
-    return this.#common.transactions.run(BYTES, work, {
-      isolation: "snapshot",
-      assertions: "strict",
-      ...options,
-    });
+    const own = { isolation: "snapshot", assertions: "strict", ...options } as const;
+    return this.#common.transactions.run(BYTES, work, own, true);
   }
 
   /** Runs `work`, which reads `key` before it writes, after the earlier calls of this client or transaction on it. */
@@ -127,7 +131,7 @@ export class Jobs {
     );
   }
 
-  newId({ startTs }: Writer): string {
+  newId({ startTs }: Pick<Writer, "startTs">): string {
     return idOf(startTs, this.#common.nextSerial());
   }
 

@@ -71,7 +71,7 @@ export const LEASE_BYTES_MAX = 80 + MARK_LENGTH_MAX;
 const PLAIN_BYTES_MAX = 100;
 /** A place, and the prefix of a keyspace. */
 const KEY_REST_BYTES_MAX = 32;
-const STAMP_DIGITS = 16;
+export const STAMP_DIGITS = 16;
 /** In a key: the bytes of a number, and the first byte of a text. */
 const [NUMBER_BYTES, TEXT_CODE] = [9, 0x02];
 

@@ -9,6 +9,7 @@ import { KeyLatches } from "../txn/order/latches.js";
 import type { Transactions } from "../txn/transactions.js";
 import type { KeyLike } from "../types.js";
 import { Watches } from "../watch/watches.js";
+import { AddOrder } from "./add_order.js";
 import { type Common, Jobs } from "./jobs.js";
 import { QueueLayout } from "./layout.js";
 import type { QueueWorker } from "./types.js";
@@ -29,12 +30,13 @@ export class Queues {
 
   constructor(transactions: Transactions, presence = NAMELESS) {
     let serial = 0;
-    const latches = new KeyLatches(transactions.machinery.context.options.pendingMax);
+    const { pendingMax } = transactions.machinery.context.options;
     this.#transactions = transactions;
     this.#common = {
       transactions,
       presence,
-      latches,
+      latches: new KeyLatches(pendingMax),
+      addOrder: new AddOrder(pendingMax),
       bookmarks: new RecentMap(BOOKMARKS_MAX),
       nextSerial: () => serial++,
     };

@@ -19,6 +19,7 @@ import type { ClientTime, StoreRpc } from "../ports.js";
 import type { HasMoved, SendFailure, SendReply } from "../rpc/batch_conn.js";
 import type { AnyResponse, CommandName, RequestOf, ResponseOf } from "../rpc/commands.js";
 import { isRawWrite, isRepeatable } from "../rpc/commands.js";
+import type { DirectPort, DirectReply } from "../rpc/direct_port.js";
 import type { Backoffer, BackoffName } from "./backoff.js";
 import type { CachedRegion } from "./cache.js";
 import { onRegionError, regionErrorText } from "./error.js";
@@ -56,10 +57,18 @@ export interface Attempts {
   isOpen: boolean;
 }
 
+/** The same object for all direct calls on a region, while its leader stays. */
+export interface DirectRoute {
+  readonly region: CachedRegion;
+  readonly address: string;
+  /** An encoded kvrpcpb.Context. */
+  readonly context: Uint8Array;
+}
+
 interface MadeContext {
   readonly peer: PeerInfo;
   readonly context: kvrpcpb.IContext;
-  encoded?: Uint8Array;
+  route?: DirectRoute;
 }
 
 /** Makes the body of each attempt just before it leaves; RELOAD ends the attempts. */
@@ -143,7 +152,7 @@ export class RegionSender {
       if (made === RELOAD) return RELOAD;
       const body = made instanceof Promise ? await made : made;
       const context = this.#attempt(command, region, peer, attempts);
-      const isNamed = isRawWrite(command) && stores.takesWriteIds(peer.storeId);
+      const isNamed = isRawWrite(command) && stores.has(peer.storeId, "write-ids");
       const writeId = isNamed ? this.#writeIds.next() : undefined;
       const request = writeId === undefined ? { context, ...body } : { context, writeId, ...body };
       const sentMs = writeId === undefined ? 0 : leaseTimeOf(time);
@@ -187,12 +196,36 @@ export class RegionSender {
     }
   }
 
-  /** Returns the context of a request to the known leader, as the same array each time. */
-  encodedContext(region: CachedRegion): Uint8Array | undefined {
-    if (region.leader === undefined) return undefined;
-    const made = this.#context(region, region.leader);
-    made.encoded ??= kvrpcpb.Context.encode(made.context).finish();
-    return made.encoded;
+  /** Returns where a direct call on a region would go; undefined if its known leader takes none. Hot path. */
+  directRoute(region: CachedRegion): DirectRoute | undefined {
+    const { leader } = region;
+    const { rpc, stores } = this.#deps;
+    if (leader === undefined || rpc.direct === undefined) return undefined;
+    const address = rpc.direct.reaches === undefined ? "" : stores.linkAddress(leader.storeId);
+    if (address === undefined || rpc.direct.reaches?.(address) === false) return undefined;
+    const made = this.#context(region, leader);
+    if (made.route?.address !== address)
+      made.route = { region, address, context: kvrpcpb.Context.encode(made.context).finish() };
+    return made.route;
+  }
+
+  /** Makes a direct call once. `key` is one of its keys. Throws if `op` is over, and never rejects. Hot path. */
+  sendDirect(
+    { address, region }: DirectRoute,
+    path: string,
+    request: Uint8Array,
+    key: Uint8Array,
+    op: Backoffer,
+  ): Promise<DirectReply> {
+    const { mode, requestTimeoutMs, rpc } = this.#deps;
+    op.check();
+    const mostMs = op.leftMs();
+    const timeoutMs = Math.min(requestTimeoutMs, mostMs);
+    const hasMoved = this.hasMoved(region, address, () =>
+      requestProbe("Get", { key }, region, mode),
+    );
+    const patience = { timeoutMs, mostMs, signal: op.signal, hasMoved };
+    return (rpc.direct as DirectPort).call(path, request, patience, address);
   }
 
   /** Returns the address of the store that has last served a region; undefined if that is gone. */

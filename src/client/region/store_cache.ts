@@ -12,8 +12,16 @@ import { onPdFailure } from "./locator.js";
 
 /** The least time between two questions about a store for which no call waits. */
 const REFRESH_MS = 100;
-/** So often, a writer looks whether a store of an older version has been upgraded. */
+/** So often, a client looks whether a store of an older version has been upgraded. */
 const UPGRADE_CHECK_MS = 60_000;
+
+/** What a store understands, of the capabilities that concern a client. */
+interface StoreVersion {
+  readonly "write-ids": boolean;
+  readonly link: boolean;
+  /** When to ask again if it lacks something; never for TiKV. */
+  checkMs: number;
+}
 
 export class StoreCache {
   readonly #pd: PdPort;
@@ -21,8 +29,7 @@ export class StoreCache {
   /** Pending queries by store id; callers that need the same store share one. */
   readonly #asked = new Map<number, Promise<PdReply<StoreRecord | undefined>>>();
   readonly #refreshedMs = new Map<number, number>();
-  /** For the stores that take no ids of writes: when to ask again; never for TiKV. */
-  readonly #withoutIds = new Map<number, number>();
+  readonly #versions = new Map<number, StoreVersion>();
   readonly #nowMs: () => number;
 
   constructor(pd: PdPort, nowMs: () => number) {
@@ -63,20 +70,25 @@ export class StoreCache {
     this.#ask(storeId).catch(() => this.forget(storeId));
   }
 
-  /** Returns whether a store whose address is known takes the ids of writes. */
-  takesWriteIds(storeId: number): boolean {
-    const checkMs = this.#withoutIds.get(storeId);
-    if (checkMs === undefined) return true;
-    if (Number.isFinite(checkMs) && checkMs < this.#nowMs()) {
-      this.#withoutIds.set(storeId, this.#nowMs() + UPGRADE_CHECK_MS);
+  /** Returns whether a store whose address is known has a capability. */
+  has(storeId: number, capability: "link" | "write-ids"): boolean {
+    const version = this.#versions.get(storeId);
+    if (version === undefined || version[capability]) return version !== undefined;
+    if (Number.isFinite(version.checkMs) && version.checkMs < this.#nowMs()) {
+      version.checkMs = this.#nowMs() + UPGRADE_CHECK_MS;
       this.refresh(storeId);
     }
     return false;
   }
 
+  /** Returns the address of a store, if that is known and the store serves the link. */
+  linkAddress(storeId: number): string | undefined {
+    return this.has(storeId, "link") ? this.#addresses.get(storeId) : undefined;
+  }
+
   /** Whether a store that was asked for is not known to be Rutile's. */
   get hasForeign(): boolean {
-    return [...this.#withoutIds.values()].includes(Infinity);
+    return [...this.#versions.values()].some(({ checkMs }) => checkMs === Infinity);
   }
 
   /** Removes a store's address: the next resolve() asks PD. */
@@ -85,11 +97,11 @@ export class StoreCache {
   }
 
   #noteVersion(storeId: number, buildId: string): void {
-    if (understands(buildId, "write-ids")) this.#withoutIds.delete(storeId);
-    else {
-      const isRutile = /^rutile-/.test(buildId);
-      this.#withoutIds.set(storeId, isRutile ? this.#nowMs() + UPGRADE_CHECK_MS : Infinity);
-    }
+    this.#versions.set(storeId, {
+      "write-ids": understands(buildId, "write-ids"),
+      link: understands(buildId, "link"),
+      checkMs: /^rutile-/.test(buildId) ? this.#nowMs() + UPGRADE_CHECK_MS : Infinity,
+    });
   }
 
   #ask(storeId: number): Promise<PdReply<StoreRecord | undefined>> {

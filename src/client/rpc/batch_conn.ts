@@ -1,34 +1,25 @@
 /**
- * Sends requests to one store over one BatchCommands stream. Requests of one turn of the event loop
+ * Sends requests to one store over one stream, of BatchCommands or of the link. Requests that are made together
  * share a message (or several: messages are bounded in requests and bytes). Answers arrive in any
  * order and are matched by id. When the stream ends, all pending requests fail; the next request
- * opens a new stream. Nothing is sent to a silent store.
+ * opens a new stream. Nothing is sent to a silent store, or before there is a connection. Hot path.
  */
-import { type Client, type ClientDuplexStream, Metadata, status } from "@grpc/grpc-js";
-import { assert, type ErrorCode, err, ok, type Result } from "../../base/index.js";
+import { type Client, Metadata, status } from "@grpc/grpc-js";
+import { assert, type ErrorCode, err, errorMessage, type Result } from "../../base/index.js";
 import {
   monotonicMs,
   offAbort,
   onAbort,
-  setImmediate,
   startDeadline,
   type Timer,
 } from "../../base/timers/index.js";
-import {
-  deserializer,
-  methodInfo,
-  serializer,
-  type tikvpb,
-  toSafeNumber,
-} from "../../format/pb/index.js";
+import { DirectCall } from "../../rpc/grpc/index.js";
 import { LATE_CHECK_MS, MESSAGE_BYTES_MAX } from "../options.js";
 import type { Arrivals } from "./arrivals.js";
-import type { AnyResponse, CommandName } from "./commands.js";
-import { requestBytes } from "./request_bytes.js";
+import type { AnyResponse } from "./commands.js";
 
-const BATCH_COMMANDS = methodInfo("tikvpb.Tikv", "BatchCommands");
-
-type BatchStream = ClientDuplexStream<tikvpb.IBatchCommandsRequest, tikvpb.BatchCommandsResponse>;
+/** While so many messages have not left the process, further requests wait here, where their outcome is known. */
+const UNSENT_MESSAGES_MAX = 16;
 
 /** A request that got no answer. `sent` false: the store cannot have seen it. */
 export interface SendFailure {
@@ -52,17 +43,45 @@ export const MOVED_TEXT = "it is silent, and another store serves the region";
 export interface BatchTarget {
   channel(): Client;
   isSilent(): boolean;
+  /** Is told the status with which the store, or the loss of its connection, has ended a stream. */
+  onEnd?(code: status): void;
 }
 
-interface Pending {
+/** How long a request may take, and what else ends it; see StoreRpc.send(). */
+export interface Patience {
+  readonly timeoutMs: number;
+  readonly mostMs: number;
+  readonly signal: AbortSignal | undefined;
   readonly hasMoved: HasMoved | undefined;
-  readonly command: CommandName;
-  readonly request: object;
+}
+
+interface Named<Q> {
+  readonly id: number;
+  readonly name: string;
+  readonly request: Q;
+}
+
+/** The messages of one kind of stream, with requests `Q` and answers `A`. */
+export interface Dialect<Q, A> {
+  readonly path: string;
+  readonly requestsMax: number;
+  /** Returns the function that has `flush` called, once the requests that belong together are made. */
+  scheduler(flush: () => void): () => void;
+  encode(calls: readonly Named<Q>[]): Uint8Array;
+  /** Gives `answer` each id, or its low 32 bits, and the reply to a request by its name. Throws at damage. */
+  decode(
+    message: Buffer,
+    answer: (id: number, replyTo: (name: string) => Result<A, SendFailure>) => void,
+  ): void;
+}
+
+interface Pending<Q, A> extends Named<Q> {
+  readonly hasMoved: HasMoved | undefined;
   readonly bytes: number;
   /** Extended while parts of an answer are arriving, up to lastMs. */
   deadlineMs: number;
   readonly lastMs: number;
-  readonly settle: (reply: SendReply) => void;
+  readonly settle: (reply: Result<A, SendFailure>) => void;
 }
 
 export interface PendingLimits {
@@ -96,46 +115,48 @@ export interface Waiting {
   bytes: number;
 }
 
-export class BatchConn {
+export class BatchConn<Q, A> {
+  /** Sends what is queued, once the requests that belong together are made. */
+  readonly scheduleFlush: () => void;
+  readonly #dialect: Dialect<Q, A>;
   readonly #target: BatchTarget;
   readonly #arrivals: Arrivals;
   readonly #options: BatchConnOptions;
   /** Counts #pending, together with the requests of other streams to the same store. */
   readonly #waiting: Waiting;
   /** Requests by id, in the order of their ids. */
-  readonly #pending = new Map<number, Pending>();
+  readonly #pending = new Map<number, Pending<Q, A>>();
   /** Ids of requests that are not sent yet. */
   #queue: number[] = [];
-  #stream: BatchStream | undefined;
+  #stream: DirectCall | undefined;
+  #unsentMessages = 0;
   #nextId = 1;
-  /** Whether a flush is scheduled. A full stream does not count: it may break and never drain. */
-  #flushing = false;
   #timer: Timer | undefined;
   #timerAtMs = 0;
 
   /** `arrivals` watches the channel's connections; this class reports each answer to it. */
   constructor(
+    dialect: Dialect<Q, A>,
     target: BatchTarget,
     arrivals: Arrivals,
     options: BatchConnOptions,
     waiting: Waiting,
   ) {
+    this.#dialect = dialect;
+    this.scheduleFlush = dialect.scheduler(() => this.#flush());
     this.#waiting = waiting;
     this.#target = target;
     this.#arrivals = arrivals;
     this.#options = options;
   }
 
-  /** Sends a request whose `context` is set; never rejects. `mostMs`: see StoreRpc.send(). */
+  /** Sends a request that counts as `bytes`; never rejects. */
   send(
-    command: CommandName,
-    request: object,
-    timeoutMs: number,
-    signal?: AbortSignal,
-    mostMs = timeoutMs,
-    hasMoved?: HasMoved,
-  ): Promise<SendReply> {
-    const bytes = requestBytes(request);
+    name: string,
+    request: Q,
+    bytes: number,
+    { hasMoved, mostMs, signal, timeoutMs }: Patience,
+  ): Promise<Result<A, SendFailure>> {
     const full = pendingLimitText(this.#waiting, bytes, this.#options);
     if (full !== undefined) {
       return Promise.resolve(err({ kind: "tooMany", message: full, sent: false }));
@@ -143,14 +164,14 @@ export class BatchConn {
     return new Promise((resolve) => {
       const id = this.#nextId++;
       const abort = (): void => this.#fail(id, "aborted", "aborted");
-      const settle = (reply: SendReply): void => {
+      const settle = (reply: Result<A, SendFailure>): void => {
         if (signal !== undefined) offAbort(signal, abort);
         resolve(reply);
       };
       const nowMs = monotonicMs();
       const deadlineMs = nowMs + timeoutMs;
       const lastMs = nowMs + mostMs;
-      this.#pending.set(id, { command, request, bytes, deadlineMs, lastMs, settle, hasMoved });
+      this.#pending.set(id, { id, name, request, bytes, deadlineMs, lastMs, settle, hasMoved });
       this.#waiting.count++;
       this.#waiting.bytes += bytes;
       this.#queue.push(id);
@@ -163,8 +184,6 @@ export class BatchConn {
 
   /** Ends the stream; pending requests fail with `message`. */
   close(message: string): void {
-    this.#timer?.stop();
-    this.#timer = undefined;
     this.dropStream();
     this.#failAll(message);
   }
@@ -172,10 +191,9 @@ export class BatchConn {
   /** Ends the requests whose regions have moved. */
   leaveMoved(): void {
     for (const [id, { hasMoved }] of this.#pending) {
-      if (hasMoved?.() === true) this.#fail(id, "unreachable", MOVED_TEXT, true);
+      if (hasMoved?.() === true) this.#fail(id, "unreachable", MOVED_TEXT, { isMoved: true });
     }
     this.#queue = this.#queue.filter((id) => this.#pending.has(id));
-    this.#disarmIfIdle();
   }
 
   /** Whether a request that has left waits for its answer. */
@@ -189,123 +207,121 @@ export class BatchConn {
     const stream = this.#stream;
     this.#stream = undefined;
     stream?.cancel();
-  }
-
-  /** Sends what is queued at the end of this turn. */
-  scheduleFlush(): void {
-    if (this.#flushing) return;
-    this.#flushing = true;
-    setImmediate(() => {
-      this.#flushing = false;
-      this.#flush();
-    });
-  }
-
-  /** Writes the queue to the stream; when the stream is full, continues after it has drained. */
-  #flush(): void {
-    if (this.#target.isSilent()) return;
-    while (this.#queue.length > 0) {
-      const stream = this.#stream ?? this.#open();
-      if (stream === undefined) return;
-      if (stream.writableNeedDrain) return;
-      const message = this.#nextMessage();
-      if (message !== undefined) stream.write(message);
-    }
-  }
-
-  #nextMessage(): tikvpb.IBatchCommandsRequest | undefined {
-    const requests: tikvpb.BatchCommandsRequest.IRequest[] = [];
-    const requestIds: number[] = [];
-    let taken = 0;
-    let bytes = 0;
-    for (; taken < this.#queue.length && requestIds.length < this.#options.batchSizeMax; taken++) {
-      const id = this.#queue[taken] as number;
-      const pending = this.#pending.get(id);
-      if (pending === undefined) continue;
-      bytes += pending.bytes;
-      if (requestIds.length > 0 && bytes > MESSAGE_BYTES_MAX) break;
-      requests.push({ [pending.command]: pending.request });
-      requestIds.push(id);
-    }
-    this.#queue = taken === this.#queue.length ? [] : this.#queue.slice(taken);
-    return requestIds.length === 0 ? undefined : { requests, requestIds };
-  }
-
-  #open(): BatchStream | undefined {
-    let stream: BatchStream;
-    try {
-      stream = this.#target
-        .channel()
-        .makeBidiStreamRequest(
-          BATCH_COMMANDS.path,
-          serializer(BATCH_COMMANDS.request),
-          deserializer(BATCH_COMMANDS.response),
-          new Metadata(),
-        );
-    } catch {
-      this.#failAll("the connection is closed");
-      return undefined;
-    }
-    this.#stream = stream;
-    stream.on("data", (response: tikvpb.BatchCommandsResponse) => this.#onResponse(response));
-    stream.on("drain", () => this.#flush());
-    stream.on("error", () => {});
-    stream.on("status", (end: { code: status; details: string }) => {
-      if (stream !== this.#stream) return;
-      this.#stream = undefined;
-      this.#failAll(end.code === status.OK ? "the store ended the stream" : end.details);
-    });
-    return stream;
-  }
-
-  #onResponse(response: tikvpb.BatchCommandsResponse): void {
-    this.#arrivals.onAnswer();
-    for (const [i, wireId] of response.requestIds.entries()) {
-      const id = toSafeNumber(wireId) ?? 0;
-      const pending = this.#pending.get(id);
-      if (pending === undefined) continue;
-      const answer = response.responses[i];
-      const command = pending.command as keyof tikvpb.BatchCommandsResponse.Response;
-      const value = answer?.cmd === pending.command ? answer[command] : undefined;
-      if (value === undefined || value === null) {
-        this.#fail(id, "protocol", `answered ${pending.command} with ${answer?.cmd ?? "nothing"}`);
-        continue;
-      }
-      this.#forget(id, pending);
-      pending.settle(ok(value as unknown as AnyResponse));
-    }
     this.#disarmIfIdle();
   }
 
+  /** Writes the queue to the stream; goes on when that has a connection, or room again. */
+  #flush(): void {
+    // What has ended meanwhile must not open a stream.
+    if (this.#target.isSilent() || this.#pending.size === 0) return;
+    while (this.#queue.length > 0) {
+      const stream = this.#stream ?? this.#open();
+      if (stream?.isConnected !== true || this.#unsentMessages >= UNSENT_MESSAGES_MAX) return;
+      const calls = this.#nextCalls();
+      if (calls.length === 0) continue;
+      this.#unsentMessages++;
+      stream.write(this.#dialect.encode(calls), this.#onSent);
+    }
+  }
+
+  readonly #onSent = (): void => {
+    if (this.#unsentMessages-- === UNSENT_MESSAGES_MAX) this.#flush();
+  };
+
+  #nextCalls(): Named<Q>[] {
+    const callsMax = Math.min(this.#options.batchSizeMax, this.#dialect.requestsMax);
+    const calls: Named<Q>[] = [];
+    let taken = 0;
+    let bytes = 0;
+    for (; taken < this.#queue.length && calls.length < callsMax; taken++) {
+      const pending = this.#pending.get(this.#queue[taken] as number);
+      if (pending === undefined) continue;
+      bytes += pending.bytes;
+      if (calls.length > 0 && bytes > MESSAGE_BYTES_MAX) break;
+      calls.push(pending);
+    }
+    this.#queue = taken === this.#queue.length ? [] : this.#queue.slice(taken);
+    return calls;
+  }
+
+  #open(): DirectCall | undefined {
+    this.#unsentMessages = 0;
+    try {
+      this.#stream = new DirectCall(this.#target.channel(), this.#dialect.path, new Metadata(), {
+        onConnected: () => this.#flush(),
+        onMessage: (message) => this.#onMessage(message),
+        onEnd: ({ code, details }) => this.#onEnd(code, details),
+      });
+    } catch {
+      this.#failAll("the connection is closed");
+    }
+    return this.#stream;
+  }
+
+  #onEnd(code: status, details: string): void {
+    this.#stream = undefined;
+    this.#target.onEnd?.(code);
+    // A server that lacks the method has read none of its messages.
+    const mayHaveRun = code !== status.UNIMPLEMENTED;
+    this.#failAll(code === status.OK ? "the store ended the stream" : details, mayHaveRun);
+  }
+
+  #onMessage(message: Buffer): void {
+    this.#arrivals.onAnswer();
+    try {
+      this.#dialect.decode(message, this.#answer);
+    } catch (error) {
+      this.dropStream();
+      this.#onEnd(status.INTERNAL, `Response message parsing error: ${errorMessage(error)}`);
+    }
+  }
+
+  readonly #answer: Parameters<Dialect<Q, A>["decode"]>[1] = (wireId, replyTo) => {
+    const pending = this.#pending.get(this.#nextId - ((this.#nextId - wireId) >>> 0));
+    if (pending === undefined) return;
+    this.#forget(pending);
+    pending.settle(replyTo(pending.name));
+  };
+
+  /** Beside an open stream, which holds the process anyway, the timer runs on: one for each call costs more. */
   #disarmIfIdle(): void {
-    if (this.#pending.size > 0) return;
+    if (this.#pending.size > 0 || this.#stream !== undefined) return;
     this.#timer?.stop();
     this.#timer = undefined;
   }
 
-  #fail(id: number, kind: SendFailure["kind"], message: string, isMoved = false): void {
+  #fail(
+    id: number,
+    kind: SendFailure["kind"],
+    message: string,
+    known?: Partial<SendFailure>,
+  ): void {
     const pending = this.#pending.get(id);
     if (pending === undefined) return;
-    this.#forget(id, pending);
-    pending.settle(err({ kind, message, sent: this.#isSent(id), ...(isMoved && { isMoved }) }));
+    this.#forget(pending);
+    pending.settle(err({ kind, message, sent: this.#isSent(id), ...known }));
+    // Without a connection, the ids of requests that have ended would pile up.
+    if (this.#pending.size === 0) this.#queue = [];
+    this.#disarmIfIdle();
   }
 
   #isSent(id: number): boolean {
     return id < (this.#queue[0] ?? Number.POSITIVE_INFINITY);
   }
 
-  #forget(id: number, { bytes }: Pending): void {
+  #forget({ bytes, id }: Pending<Q, A>): void {
     const wasPending = this.#pending.delete(id);
     assert(wasPending, "a request ends once");
     this.#waiting.count--;
     this.#waiting.bytes -= bytes;
   }
 
-  #failAll(message: string): void {
-    for (const id of [...this.#pending.keys()]) this.#fail(id, "unreachable", message);
+  #failAll(message: string, mayHaveRun = true): void {
+    const known = mayHaveRun ? {} : { sent: false };
+    for (const id of [...this.#pending.keys()]) this.#fail(id, "unreachable", message, known);
     const { bytes, count } = this.#waiting;
     assert(count > 0 || bytes === 0, "a request gives back the bytes that it took");
-    this.#queue = [];
+    this.#disarmIfIdle();
   }
 
   /** Sets the only timer to the earliest known deadline; an earlier one re-arms it. */

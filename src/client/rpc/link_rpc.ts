@@ -36,8 +36,8 @@ export class LinkRpc {
     this.#options = options;
     this.direct = {
       stampsWrites: options.stampsWrites === true,
-      call: (path, request, timeoutMs, signal) =>
-        this.#call(path, request, request.length, timeoutMs, signal),
+      call: (path, request, { mostMs, signal }) =>
+        this.#call(path, request, request.length, mostMs, signal),
     };
   }
 

@@ -3,11 +3,22 @@ import { assert, err } from "../../base/index.js";
 import { type ClientTls, isPortless } from "../../rpc/tls/index.js";
 import type { HasMoved, SendReply } from "./batch_conn.js";
 import type { CommandName } from "./commands.js";
+import type { DirectPort } from "./direct_port.js";
 import type { FeedCall, FeedListener } from "./feed_call.js";
 import { type RpcPoolOptions, StoreConn } from "./store_conn.js";
 
+const CLOSED = err({ kind: "unreachable", message: "the client is closed", sent: false } as const);
+
 export class RpcPool {
   readonly noticesSilence = true;
+  readonly direct: DirectPort = {
+    stampsWrites: false,
+    reaches: (address) => !this.#isClosed && this.#store(address).takesDirect,
+    call: (path, request, patience, address) =>
+      this.#isClosed ? Promise.resolve(CLOSED) : this.#store(address).call(path, request, patience),
+  };
+  /** Called when a store begins to look silent. Its host may have had other servers. */
+  onQuiet = (): void => {};
   readonly #options: RpcPoolOptions;
   readonly #tls: ClientTls | undefined;
   readonly #stores = new Map<string, StoreConn>();
@@ -30,10 +41,8 @@ export class RpcPool {
     mostMs = timeoutMs,
     hasMoved?: HasMoved,
   ): Promise<SendReply> {
-    if (this.#isClosed) {
-      return err({ kind: "unreachable", message: "the client is closed", sent: false });
-    }
-    return this.#store(address).send(command, request, timeoutMs, signal, mostMs, hasMoved);
+    if (this.#isClosed) return CLOSED;
+    return this.#store(address).send(command, request, { timeoutMs, mostMs, signal, hasMoved });
   }
 
   /** Finds out which stores are silent before a request needs them. */
@@ -75,7 +84,7 @@ export class RpcPool {
   #store(address: string): StoreConn {
     let store = this.#stores.get(address);
     if (store === undefined) {
-      store = new StoreConn(address, this.#options, this.#tls);
+      store = new StoreConn(address, this.#options, this.#tls, () => this.onQuiet());
       this.#stores.set(address, store);
     }
     return store;

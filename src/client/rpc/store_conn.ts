@@ -1,12 +1,12 @@
 /**
  * The connections to one store. The main one has a large window only for answers (grpc/flow/one_way.ts),
- * so raw writes and large prewrites take a second one.
+ * so raw writes and large prewrites take a second one. Each has a stream of BatchCommands, and one of the link.
  *
  * While the store is silent, new requests stay here, so that their outcome is known. A request is given
  * up only when another store serves its region: a store that wakes up then can no longer execute it.
  */
 import { type Client, status } from "@grpc/grpc-js";
-import { err, MIB } from "../../base/index.js";
+import { err, KIB, MIB } from "../../base/index.js";
 import { monotonicMs, onAbort } from "../../base/timers/index.js";
 import {
   type CallFailure,
@@ -18,6 +18,7 @@ import {
   Silence,
 } from "../../pd_client/index.js";
 import { HTTP2_WINDOW_BYTES } from "../../rpc/grpc/index.js";
+import { isDirectWrite, LINK_MESSAGE } from "../../rpc/link/index.js";
 import { type ClientTls, isPortless } from "../../rpc/tls/index.js";
 import { Arrivals } from "./arrivals.js";
 import {
@@ -25,12 +26,15 @@ import {
   type BatchConnOptions,
   type HasMoved,
   MOVED_TEXT,
+  type Patience,
   pendingLimitText,
   type SendFailure,
   type SendReply,
   type Waiting,
 } from "./batch_conn.js";
-import { type CommandName, isBatched, unaryMethod } from "./commands.js";
+import { type AnyResponse, type CommandName, isBatched, unaryMethod } from "./commands.js";
+import { COMMANDS_DIALECT, LINK_DIALECT } from "./dialects.js";
+import type { DirectReply } from "./direct_port.js";
 import { type FeedCall, type FeedListener, openFeedCall } from "./feed_call.js";
 import { requestBytes } from "./request_bytes.js";
 import { UnaryDeadline } from "./unary_deadline.js";
@@ -58,10 +62,22 @@ const RAW_WRITES: ReadonlySet<CommandName> = new Set([
   "RawDeleteRange",
 ]);
 
+/** Leaves room for the head of its frame. */
+const LINKED_BYTES_MAX = LINK_MESSAGE.bytesMax - KIB;
+/** So long a store, or a proxy before it, gets no direct calls after it has refused their stream. */
+const LINK_PAUSE_MS = 60_000;
+/** With these, a stream ends because its store or its connection does. */
+const INTERRUPTIONS: ReadonlySet<status> = new Set([
+  status.OK,
+  status.CANCELLED,
+  status.UNAVAILABLE,
+]);
+
 interface Connection {
   readonly line: Line;
   readonly arrivals: Arrivals;
-  readonly batch: BatchConn;
+  readonly batch: BatchConn<object, AnyResponse>;
+  readonly link: BatchConn<Uint8Array, Uint8Array>;
 }
 
 interface UnaryCall {
@@ -89,7 +105,7 @@ export function sendFailure({ message, status: code }: CallFailure): SendFailure
 /** Returns the failure of a request that is too large to be sent. */
 export function sizeFailure(
   bytes: number,
-  { requestBytesMax = Infinity }: RpcPoolOptions,
+  { requestBytesMax = Infinity }: Pick<RpcPoolOptions, "requestBytesMax">,
 ): SendFailure | undefined {
   if (bytes <= requestBytesMax) return undefined;
   const message = `the request has ${bytes} bytes, and the option requestBytesMax is ${requestBytesMax}`;
@@ -109,20 +125,33 @@ export class StoreConn {
   /** Whether the connections may hold requests, because they were not reset in this silence. */
   #isUsed = false;
   #onRetired: (() => void) | undefined;
+  #linkRefusedMs: number | undefined;
 
-  /** Each connection is opened at its first request. */
-  constructor(address: string, options: RpcPoolOptions, tls: ClientTls | undefined) {
+  /** Each connection is opened at its first request. `onQuiet`: see SilenceOwner. */
+  constructor(
+    address: string,
+    options: RpcPoolOptions,
+    tls: ClientTls | undefined,
+    onQuiet: () => void,
+  ) {
+    const onEnd = (code: status): void => {
+      if (!INTERRUPTIONS.has(code)) this.#linkRefusedMs = monotonicMs();
+    };
     const connect = (open: typeof openChannel): Connection => {
       const arrivals = new Arrivals();
       const line = new Line(address, () => open(address, tls, (socket) => arrivals.watch(socket)));
       const target = { channel: () => this.#use(line), isSilent: () => this.#silence.isSilent };
-      return { line, arrivals, batch: new BatchConn(target, arrivals, options, this.#batched) };
+      const shared = [arrivals, options, this.#batched] as const;
+      const batch = new BatchConn(COMMANDS_DIALECT, target, ...shared);
+      const link = new BatchConn(LINK_DIALECT, { ...target, onEnd }, ...shared);
+      return { line, arrivals, batch, link };
     };
     this.#options = options;
     this.#main = connect(openChannel);
     this.#upload = isPortless(address) ? this.#main : connect(openUploadChannel);
     this.#silence = new Silence([this.#main.line, this.#upload.line], {
       awaited: () => this.#awaited(),
+      onQuiet,
       onSilent: () => this.#onSilent(),
       onOver: () => this.#release(),
       onIdle: () => this.#onRetired?.(),
@@ -136,22 +165,34 @@ export class StoreConn {
     return this.#main.line.isFresh || this.#upload.line.isFresh;
   }
 
+  /** Whether direct calls are worth a try. */
+  get takesDirect(): boolean {
+    return this.#linkRefusedMs === undefined || monotonicMs() - this.#linkRefusedMs > LINK_PAUSE_MS;
+  }
+
+  /** See DirectPort.call(). */
+  call(path: string, request: Uint8Array, patience: Patience): Promise<DirectReply> {
+    const { length } = request;
+    const { requestBytesMax = Infinity } = this.#options;
+    const tooLarge = sizeFailure(length, {
+      requestBytesMax: Math.min(requestBytesMax, LINKED_BYTES_MAX),
+    });
+    if (tooLarge !== undefined) return Promise.resolve(err(tooLarge));
+    this.#silence.wake();
+    const isUpload = isDirectWrite(path) && !this.#fitsMain(length);
+    return (isUpload ? this.#upload : this.#main).link.send(path, request, length, patience);
+  }
+
   /** See StoreRpc.send(). */
-  send(
-    command: CommandName,
-    request: object,
-    timeoutMs: number,
-    signal: AbortSignal | undefined,
-    mostMs: number,
-    hasMoved: HasMoved | undefined,
-  ): Promise<SendReply> | SendReply {
+  send(command: CommandName, request: object, patience: Patience): Promise<SendReply> | SendReply {
+    const { hasMoved, mostMs, signal, timeoutMs } = patience;
     const bytes = requestBytes(request);
     const tooLarge = sizeFailure(bytes, this.#options);
     if (tooLarge !== undefined) return err(tooLarge);
     this.#silence.wake();
     const connection = this.#connectionFor(command, bytes);
     if (this.#options.batchCommands && isBatched(command) && bytes <= BATCHED_BYTES_MAX) {
-      return connection.batch.send(command, request, timeoutMs, signal, mostMs, hasMoved);
+      return connection.batch.send(command, request, bytes, patience);
     }
     const full = pendingLimitText(this.#unary, bytes, this.#options);
     if (full !== undefined) return err({ kind: "tooMany", message: full, sent: false });
@@ -196,7 +237,7 @@ export class StoreConn {
   /** See StoreRpc.endIdleStreams(). */
   endIdleStreams(): void {
     if (this.#batched.count > 0) return;
-    for (const { batch } of this.#connections()) batch.close("the stream was idle");
+    for (const stream of this.#streams()) stream.close("the stream was idle");
   }
 
   /** Breaks the feeds, and calls back when the requests under way have ended. */
@@ -213,8 +254,8 @@ export class StoreConn {
   close(): void {
     const { isSilent } = this.#silence;
     this.#silence.stop();
-    for (const { batch, line } of this.#connections()) {
-      batch.close("the client was closed");
+    for (const stream of this.#streams()) stream.close("the client was closed");
+    for (const { line } of this.#connections()) {
       if (isSilent) line.cut();
       line.close();
     }
@@ -266,9 +307,16 @@ export class StoreConn {
     return [this.#main, this.#upload];
   }
 
+  #streams() {
+    return this.#connections().flatMap(({ batch, link }) => [batch, link]);
+  }
+
+  #fitsMain(bytes: number): boolean {
+    return this.#batched.bytes + this.#unary.bytes + bytes <= MAIN_BYTES_MAX;
+  }
+
   #connectionFor(command: CommandName, bytes: number): Connection {
-    const fits = this.#batched.bytes + this.#unary.bytes + bytes <= MAIN_BYTES_MAX;
-    const isUpload = RAW_WRITES.has(command) || (command === "Prewrite" && !fits);
+    const isUpload = RAW_WRITES.has(command) || (command === "Prewrite" && !this.#fitsMain(bytes));
     return isUpload ? this.#upload : this.#main;
   }
 
@@ -278,7 +326,7 @@ export class StoreConn {
   }
 
   #onSilent(): void {
-    for (const { batch } of this.#connections()) batch.leaveMoved();
+    for (const stream of this.#streams()) stream.leaveMoved();
     for (const call of this.#calls) {
       call.isMoved ||= call.hasMoved?.() === true;
       if (call.isMoved) call.deadline.abort();
@@ -287,20 +335,18 @@ export class StoreConn {
     if (!this.#isUsed || this.#hasSent()) return;
     // What was given up must not arrive after the store has come back and leads again.
     this.#isUsed = false;
-    for (const { batch, line } of this.#connections()) {
-      batch.dropStream();
-      line.cut();
-    }
+    for (const stream of this.#streams()) stream.dropStream();
+    for (const { line } of this.#connections()) line.cut();
   }
 
   /** Returns whether somebody still depends on the present connections. */
   #hasSent(): boolean {
-    if (this.#feeds.size > 0 || this.#connections().some(({ batch }) => batch.hasSent)) return true;
+    if (this.#feeds.size > 0 || this.#streams().some(({ hasSent }) => hasSent)) return true;
     return [...this.#calls].some(({ isMoved, release }) => !isMoved && release === undefined);
   }
 
   #release(): void {
-    for (const { batch } of this.#connections()) batch.scheduleFlush();
+    for (const stream of this.#streams()) stream.scheduleFlush();
     for (const call of this.#calls) call.release?.();
   }
 }

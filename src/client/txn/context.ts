@@ -14,6 +14,7 @@ import type { OperationOptions } from "../types.js";
 import { Background } from "./commit/background.js";
 import { ExpirySupport } from "./commit/expiry_support.js";
 import { RunningCommits } from "./commit/running.js";
+import { Spares } from "./direct/spares.js";
 import { GcHold } from "./gc_hold.js";
 import { HistoryCheck } from "./history.js";
 import { OwnCalls } from "./order/own_calls.js";
@@ -41,6 +42,7 @@ export class TxnClientContext {
   readonly background: Background;
   readonly commits = new RunningCommits();
   readonly ownCalls = new OwnCalls();
+  readonly spares = new Spares();
   readonly window: CallWindow;
   readonly gcHold: GcHold;
   readonly history: HistoryCheck;
@@ -127,9 +129,14 @@ export class TxnClientContext {
       const sharedMs = this.options.pdTimeoutMs ?? PD_CLIENT_DEFAULTS.requestTimeoutMs;
       return op.signal || op.leftMs() < sharedMs ? op.join(asked) : asked;
     });
+    this.onTimestamp(ts);
+    return ts;
+  }
+
+  /** Notes a timestamp that PD has just given, to this client or to a store for it. */
+  onTimestamp(ts: bigint): void {
     if (ts > this.#newestTs) this.#newestTs = ts;
     this.gcHold.onTimestamp(ts);
-    return ts;
   }
 
   /** Sends keys to their regions, in requests of at most TXN_BATCH_BYTES_MAX; see sendChunks(). */

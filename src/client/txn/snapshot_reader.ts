@@ -18,7 +18,7 @@ import { type ChunkLimit, type Keyed, sendChunks } from "../region/chunks.js";
 import { type Attempts, RELOAD } from "../region/request.js";
 import { lastOfFull, type Page, type PagePair, type ScanDeps, scanBounds } from "../region/scan.js";
 import { freshAttempts, type TxnClientContext } from "./context.js";
-import { readDirect } from "./direct.js";
+import { readDirect } from "./direct/calls.js";
 import { WriteConflictError } from "./errors.js";
 import { type Entry, type Expiry, expiryAt, secondsLeft } from "./expiry.js";
 import type { OnExpiry } from "./isolation/read_set.js";
@@ -46,6 +46,12 @@ export interface ReaderOptions {
   readonly ofTxn?: bigint;
 }
 
+/** What the reads of a transaction need of its snapshot. */
+export type Reader = Pick<
+  SnapshotReader,
+  "batchGet" | "get" | "getEntry" | "scanDeps" | "secondsLeft"
+>;
+
 export class SnapshotReader {
   readonly ts: bigint;
   readonly #context: TxnClientContext;
@@ -69,12 +75,15 @@ export class SnapshotReader {
   /** Returns the value of a key; undefined if there is none. */
   async get(key: Uint8Array, op: Backoffer): Promise<Uint8Array | undefined> {
     const direct = this.#readDirect([key], op);
-    const values = direct && (await direct);
-    return values ? values[0] : (await this.#get(key, {}, op))?.value;
+    const answer = direct && (await direct);
+    return answer ? answer.values[0] : (await this.#get(key, {}, op))?.value;
   }
 
   /** As `get`, with the expiry of the value. */
   async getEntry(key: Uint8Array, op: Backoffer): Promise<Entry | undefined> {
+    const direct = this.#readDirect([key], op);
+    const answer = direct && (await direct);
+    if (answer) return entryIn(answer);
     const found = await this.#get(key, { needExpiry: true }, op);
     return found && { value: found.value, expiry: expiryAt(toBigInt(found.expiresTs)) };
   }
@@ -94,8 +103,8 @@ export class SnapshotReader {
   /** Returns the values of keys by map key; missing keys are left out. */
   async batchGet(keys: readonly Uint8Array[], op: Backoffer): Promise<Map<string, Uint8Array>> {
     const direct = this.#readDirect(keys, op);
-    const values = direct && (await direct);
-    if (values) return byMapKey(keys, values);
+    const answer = direct && (await direct);
+    if (answer) return byMapKey(keys, answer.values);
     const found = new Map<string, Uint8Array>();
     const { locator, sizes } = this.#context.parts;
     const { concurrencyMax } = this.#context.options;
@@ -131,17 +140,21 @@ export class SnapshotReader {
     };
   }
 
+  /** Takes note of a direct read of `keys` at its timestamp. */
+  noteExpiries(keys: readonly Uint8Array[], { expiries }: ReadAnswer): void {
+    const { onExpiry } = this.#options;
+    if (onExpiry) for (const [i, key] of keys.entries()) onExpiry(key, expiries[i] ?? 0n);
+  }
+
   #readDirect(
     keys: readonly Uint8Array[],
     op: Backoffer,
-  ): Promise<ReadAnswer["values"] | undefined> | undefined {
+  ): Promise<ReadAnswer | undefined> | undefined {
     // A direct read passes no locks.
     if (keys.length === 0 || this.#nextAttempts() !== undefined) return undefined;
-    const { onExpiry } = this.#options;
     return readDirect(this.#context, keys, op, this.ts)?.then((answer) => {
-      if (answer && onExpiry)
-        for (const [i, key] of keys.entries()) onExpiry(key, answer.expiries[i] ?? 0n);
-      return answer?.values;
+      if (answer) this.noteExpiries(keys, answer);
+      return answer;
     });
   }
 
@@ -290,6 +303,14 @@ export function byMapKey(
   const found = new Map<string, Uint8Array>();
   for (const [i, key] of keys.entries()) if (values[i]) found.set(mapKey(key), values[i]);
   return found;
+}
+
+/** Returns what a direct read of one key has found. */
+export function entryIn({
+  expiries: [expiresTs = 0n],
+  values: [value],
+}: ReadAnswer): Entry | undefined {
+  return value && { value, expiry: expiryAt(expiresTs) };
 }
 
 function remember(set: Set<bigint>, ts: bigint): void {

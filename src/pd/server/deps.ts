@@ -86,6 +86,8 @@ export interface Pd {
   readonly engine: string;
   /** Safe points for PD's own GC leader. */
   readonly gc: PdGc;
+  /** Returns the largest of `count` new timestamps, if this PD leads and need not wait for them. */
+  timestampsAtOnce?(count: number): bigint | undefined;
   /** Finishes running calls for at most `limits.shutdownGraceMs`, then closes the data. */
   stop(): Promise<void>;
 }

@@ -7,6 +7,7 @@ import { Server, type ServerInterceptor, type UntypedServiceImplementation } fro
 import { type ServiceName, serviceDefinition } from "../../format/pb/index.js";
 import { accessInterceptor, guardedListener } from "../../rpc/access/index.js";
 import { directRead } from "../../rpc/grpc/index.js";
+import { LINK_SERVICE } from "../../rpc/link/index.js";
 import {
   admitUrlAuthority,
   type FrontDeps,
@@ -58,6 +59,7 @@ export async function openClientPort(
   for (const [name, implementation] of services.grpc) {
     server.addService(serviceDefinition(name), implementation);
   }
+  server.addService(...LINK_SERVICE);
   // These concern the process, so every member serves them itself, whoever leads.
   if (deps.hosts !== undefined) {
     const unaryDeps = { ...deps, metrics: pdMetrics(deps.metrics) };

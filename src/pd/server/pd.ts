@@ -127,7 +127,7 @@ async function startOn(
     urls.port = (await port).port;
   };
   try {
-    const withdraw = links?.add(pdRoutes(term));
+    const withdraw = links?.add(pdRoutes(term.grpc, term.parts.tso));
     if (links === undefined) await listen();
     else urls.port = options.port;
     const { address, clients: clientUrls } = urls;
@@ -143,7 +143,10 @@ async function startOn(
       await engine.close();
     };
     const facts = { address, clientUrls, clusterId, engine: engine.description };
-    return { ...facts, gc: term.gc, timestamps: timestampSource(term.parts.tso), listen, stop };
+    const { tso } = term.parts;
+    const timestampsAtOnce = (count: number): bigint | undefined => tso.atOnce(count);
+    const timestamps = timestampSource(tso);
+    return { ...facts, gc: term.gc, timestamps, timestampsAtOnce, listen, stop };
   } catch (error) {
     await term.stop();
     await term.parts.tso.giveBack();

@@ -35,6 +35,7 @@ import type { Json } from "./http/json.js";
 import { allRegions } from "./http/regions.js";
 import { IdService } from "./id.js";
 import { KvWriter } from "./kv_writer.js";
+import { linkInterceptor } from "./link.js";
 import { MarkMessenger } from "./marks/messenger.js";
 import { markedState } from "./marks/state.js";
 import type { Membership } from "./member.js";
@@ -239,6 +240,7 @@ export async function startTerm(
     grpc: grpcServices(parts),
     interceptors: [
       tsoInterceptor({ clusterId, metrics, tso, pendingMax: limits.streamPendingMax }),
+      linkInterceptor(tso, clusterId, limits.streamPendingMax),
     ],
     http: httpListener(parts, inspector, survey),
   };

@@ -140,6 +140,16 @@ export class TsoService {
     });
   }
 
+  /** Returns the largest of `count` new timestamps; undefined if they would have to wait. Hot path. */
+  atOnce(count: number): bigint | undefined {
+    if (this.waiting === undefined || this.allocator.hasWaiting) return undefined;
+    let ts: bigint | undefined;
+    this.request(count, (answer) => {
+      if (answer.kind === "ok") ts = timestampToU64(answer.timestamp);
+    });
+    return ts;
+  }
+
   /** Resolves when the first window is saved and timestamps can be given. */
   async start(): Promise<void> {
     this.perform(this.allocator.start(this.now(), this.clock.nowMs(), this.usedMs));

@@ -71,6 +71,10 @@ export class TsoAllocator<T> {
     return this.oracle.windowEndMs;
   }
 
+  get hasWaiting(): boolean {
+    return this.waiting.length > 0;
+  }
+
   /** Gives no timestamp below `ms` from now on; requests wait for a window beyond it. */
   skipTo(ms: number): void {
     this.oracle.skipTo(ms);

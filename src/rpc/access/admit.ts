@@ -8,7 +8,7 @@ import { composeTs } from "../../format/codec/index.js";
 import { fromBigInt, type kvrpcpb, type pdpb, toBigInt } from "../../format/pb/index.js";
 import { clientBarrierId } from "../../format/region/index.js";
 import { needOf } from "./needs.js";
-import { type AccessRules, type Subject, single } from "./rules.js";
+import { type AccessRules, type Need, type Subject, single } from "./rules.js";
 
 /** What the interceptor of a store can ask it. */
 export interface StoreFacts {
@@ -42,7 +42,7 @@ export class Admitter {
 
   /** Returns a promise only where the store has to be asked. Narrows `request` in place. */
   admit(service: string, method: string, request: object): Admission | Promise<Admission> {
-    const refusal = this.rules.refusal(this.subject, needOf(service, method, request));
+    const refusal = this.refusal(needOf(service, method, request));
     if (refusal !== undefined) {
       const isResolving = method === "KvResolveLock" || method === "KVPessimisticRollback";
       return (isResolving && this.ownLocksOnly(request as Resolving)) || err(refusal);
@@ -54,8 +54,13 @@ export class Admitter {
     return ok(request);
   }
 
+  /** Returns why this client may not do what needs `need`; undefined if it may. */
+  refusal(need: Need): string | undefined {
+    return this.rules.refusal(this.subject, need);
+  }
+
   private mayWrite(key: Uint8Array): boolean {
-    return this.rules.refusal(this.subject, { right: "write", keys: [single(key)] }) === undefined;
+    return this.refusal({ right: "write", keys: [single(key)] }) === undefined;
   }
 
   /**

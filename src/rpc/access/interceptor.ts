@@ -1,6 +1,6 @@
 /**
  * The one place that asks the access rules: before any service of gRPC has seen a message, also inside
- * streams and for each command of BatchCommands, and before any page of HTTP. Without rules it is not
+ * streams and for each command of BatchCommands or the link, and before any page of HTTP. Without rules it is not
  * in the way of a request.
  */
 import { createHash } from "node:crypto";
@@ -13,15 +13,18 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { errorMessage } from "../../base/index.js";
+import { setImmediate } from "../../base/timers/index.js";
 import { methodsOf, type ServiceName } from "../../format/pb/index.js";
 import { type CallListener, type CallWithStream, forwardCall, http2Stream } from "../grpc/index.js";
 import { forbid, peerName } from "../net/index.js";
 import { type Admission, Admitter, type StoreFacts } from "./admit.js";
-import { type BatchParts, checkBatch } from "./batch.js";
+import { checkBatch } from "./batch.js";
+import { checkLink } from "./link.js";
 import { httpNeed } from "./needs.js";
 import type { AccessRules, Subject } from "./rules.js";
 
 const BATCH_COMMANDS = "BatchCommands";
+const LINK = "rutilepb.Link";
 const HEALTH = "grpc.health.v1.Health";
 
 /** Returns the hash of "Bearer TOKEN". */
@@ -120,9 +123,8 @@ class GuardedCall {
   }
 
   private pass(checked: Checked, listener: CallListener): void {
-    if (this.isOver) return;
-    if (checked === "answered") this.call.startRead();
-    else if ("message" in checked) listener.onReceiveMessage(checked.message);
+    if (this.isOver || checked === "answered") return;
+    if ("message" in checked) listener.onReceiveMessage(checked.message);
     else this.end(status.PERMISSION_DENIED, checked.refusal);
   }
 
@@ -140,19 +142,30 @@ class GuardedCall {
     if (!(message instanceof Uint8Array) || codec === undefined)
       return whenKnown(admitter.admit(service, name, message as object), checkedOf);
     try {
+      if (service === LINK) {
+        const { answer, rest } = checkLink(message as Buffer, (need) => admitter.refusal(need));
+        return this.answerRefused(answer, rest);
+      }
       const request = codec.decode(message);
       if (name !== BATCH_COMMANDS)
         return whenKnown(admitter.admit(service, name, request), (one) => checkedOf(one, codec));
       const parts = checkBatch(request, (method, body) => admitter.admit(service, method, body));
-      return whenKnown(parts, (known) => this.answerRefused(known, codec));
+      return whenKnown(parts, ({ answer, rest }) =>
+        this.answerRefused(answer && toBuffer(answer), rest && toBuffer(codec.encode(rest))),
+      );
     } catch (error) {
       return { refusal: `cannot decode the request: ${errorMessage(error)}` };
     }
   }
 
-  private answerRefused({ answer, rest }: BatchParts, codec: Codec): Checked {
-    if (answer !== undefined && !this.isOver) this.call.sendMessage(toBuffer(answer), () => {});
-    return rest === undefined ? "answered" : { message: toBuffer(codec.encode(rest)) };
+  /** With nothing left for the service, the next message is read once the answer has left: so few can wait. */
+  private answerRefused(answer: Buffer | undefined, rest: Buffer | undefined): Checked {
+    const readOn = (): void => {
+      if (rest === undefined && !this.isOver) this.call.startRead();
+    };
+    if (answer === undefined) setImmediate(readOn);
+    else if (!this.isOver) this.call.sendMessage(answer, readOn);
+    return rest === undefined ? "answered" : { message: rest };
   }
 }
 

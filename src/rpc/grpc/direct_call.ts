@@ -15,7 +15,7 @@ import {
 } from "@grpc/grpc-js";
 import { KIB } from "../../base/index.js";
 import { onSession } from "./channel_internals.js";
-import { FRAME_HEADER_BYTES, firstMessageOf, frameHeaderOf, frameOf } from "./frames.js";
+import { FRAME_HEADER_BYTES, FrameSplitter, frameHeaderOf, frameOf, messageOf } from "./frames.js";
 
 /** Marks a call on its way through grpc-js; it is not sent. */
 const TAG = "rutile-direct-call";
@@ -28,7 +28,7 @@ let lastTag = 0;
 
 const same = (bytes: Buffer): Buffer => bytes;
 
-/** Lets a new channel carry direct calls. */
+/** Lets a new channel carry direct calls. Call it before widenAnswers(), which must see the bytes that these take. */
 export function allowDirectCalls(channel: Client): void {
   onSession(channel, (session) => {
     const request = session.request.bind(session);
@@ -44,8 +44,10 @@ export function allowDirectCalls(channel: Client): void {
 
 /** They never occur inside a method of the call, nor after `cancel`. */
 export interface DirectCallEvents {
-  /** The message is a view that is valid during the call. */
+  /** The message is a view of all that was read with it. */
   onMessage(message: Buffer): void;
+  /** The call has a connection. Nothing that was written can have left before. */
+  onConnected?(): void;
   /** The last event, also with status OK. */
   onEnd(end: Pick<StatusObject, "code" | "details">): void;
 }
@@ -70,6 +72,10 @@ export class DirectCall {
     this.call.on("data", (message: Buffer) => this.onMessage(message));
     this.call.on("error", () => {});
     this.call.on("status", (end: StatusObject) => this.onEnd(end));
+  }
+
+  get isConnected(): boolean {
+    return this.stream !== undefined;
   }
 
   /** Sends a message, which must not change before `onSent`. That is not called if the call breaks. */
@@ -113,6 +119,7 @@ export class DirectCall {
     this.stream = stream;
     this.readDirectly(stream);
     for (const write of this.early.splice(0)) this.write(...write);
+    this.events.onConnected?.();
   }
 
   private onMessage(message: Buffer): void {
@@ -125,29 +132,21 @@ export class DirectCall {
     this.events.onEnd({ code, details });
   }
 
-  /** From the first message on that is cut or compressed, grpc-js reads all: so their order stays. */
+  /** From the first compressed message on, grpc-js reads all: so their order stays. */
   private readDirectly(stream: ClientHttp2Stream): void {
-    const { push } = stream;
+    const push = stream.push.bind(stream);
+    const splitter = new FrameSplitter();
+    let isDirect = true;
     stream.push = (chunk: Buffer | null) => {
-      const rest = chunk === null ? null : this.takeMessages(chunk);
-      if (rest?.length === 0) return true;
-      stream.push = push;
-      return stream.push(rest);
+      if (chunk === null) return push(chunk);
+      for (const frame of splitter.push(chunk)) {
+        const message = isDirect ? messageOf(frame) : undefined;
+        isDirect = message !== undefined;
+        if (message === undefined) push(frame);
+        else this.onMessage(message);
+      }
+      return true;
     };
-  }
-
-  /** Returns what is left of the chunk. */
-  private takeMessages(chunk: Buffer): Buffer {
-    let rest = chunk;
-    for (
-      let message = firstMessageOf(rest);
-      message !== undefined;
-      message = firstMessageOf(rest)
-    ) {
-      this.onMessage(message);
-      rest = rest.subarray(FRAME_HEADER_BYTES + message.length);
-    }
-    return rest;
   }
 
   private close(): void {

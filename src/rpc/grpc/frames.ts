@@ -5,19 +5,27 @@ const LENGTH_OFFSET = 1;
 
 /** Splits the bytes of a stream into whole messages, header included. It does not bound a message. */
 export class FrameSplitter {
-  private rest: Buffer = Buffer.alloc(0);
+  /** What has arrived of the next message. It is joined once, when it is whole. */
+  private chunks: Buffer[] = [];
+  private bytes = 0;
+  private neededBytes = FRAME_HEADER_BYTES;
 
   /** Returns the messages that `chunk` completes. */
   push(chunk: Buffer): Buffer[] {
-    let bytes = this.rest.length === 0 ? chunk : Buffer.concat([this.rest, chunk]);
     const frames: Buffer[] = [];
-    while (bytes.length >= FRAME_HEADER_BYTES) {
-      const size = FRAME_HEADER_BYTES + bytes.readUInt32BE(LENGTH_OFFSET);
-      if (bytes.length < size) break;
-      frames.push(bytes.subarray(0, size));
-      bytes = bytes.subarray(size);
+    this.chunks.push(chunk);
+    this.bytes += chunk.length;
+    if (this.bytes < this.neededBytes) return frames;
+    let rest = this.chunks.length === 1 ? chunk : Buffer.concat(this.chunks, this.bytes);
+    for (;;) {
+      const hasHeader = rest.length >= FRAME_HEADER_BYTES;
+      this.neededBytes = FRAME_HEADER_BYTES + (hasHeader ? rest.readUInt32BE(LENGTH_OFFSET) : 0);
+      if (rest.length < this.neededBytes) break;
+      frames.push(rest.subarray(0, this.neededBytes));
+      rest = rest.subarray(this.neededBytes);
     }
-    this.rest = bytes;
+    this.chunks = rest.length === 0 ? [] : [rest];
+    this.bytes = rest.length;
     return frames;
   }
 }

@@ -8,7 +8,6 @@ export { type CallListener, forwardCall } from "./forward_call.js";
 export {
   FRAME_HEADER_BYTES,
   FrameSplitter,
-  firstMessageOf,
   frameHeaderOf,
   frameOf,
   messageOf,

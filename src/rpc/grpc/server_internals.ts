@@ -62,6 +62,7 @@ export const BETWEEN_MESSAGES = 0;
 export interface ReadingCall {
   readonly decoder: {
     readonly readState: number;
+    maxReadMessageLength: number;
     readCompressFlag: Buffer;
     readPartialMessage: Buffer[];
   };
@@ -104,7 +105,7 @@ export function divertChunks(call: ServerInterceptingCallInterface, take: TakeCh
   return pass;
 }
 
-/** Lets a new call stop unpacking a compressed message at `bytesMax`. Returns false if its limit is no higher. */
+/** Lets a new call refuse a message above `bytesMax`, packed or not. Returns false if its limit is no higher. */
 export function lowerMessageLimit(
   call: ServerInterceptingCallInterface,
   bytesMax: number,
@@ -113,5 +114,6 @@ export function lowerMessageLimit(
   if (reading.maxReceiveMessageSize !== -1 && reading.maxReceiveMessageSize <= bytesMax)
     return false;
   reading.maxReceiveMessageSize = bytesMax;
+  reading.decoder.maxReadMessageLength = bytesMax;
   return true;
 }

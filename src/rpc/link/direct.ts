@@ -8,7 +8,23 @@ import { MalformedWire } from "../../format/pb/index.js";
 import { type Part, packParts, partsOf } from "./parts.js";
 import { leadingU64, u64Bytes } from "./timestamps.js";
 
-export const DIRECT = { read: "/link/Read", write: "/link/Write", update: "/link/Update" } as const;
+export const DIRECT = {
+  read: "/link/Read",
+  /** A read at the present, whose answer names its timestamp, so that a transaction can go on there. */
+  begin: "/link/Begin",
+  /** The same for the first page of a scan. What it has read is a kvrpcpb.ScanResponse. */
+  scan: "/link/Scan",
+  write: "/link/Write",
+  update: "/link/Update",
+  stamp: "/link/Stamp",
+} as const;
+
+export function isDirectWrite(path: string): boolean {
+  return path === DIRECT.write || path === DIRECT.update || path === DIRECT.stamp;
+}
+
+/** The answer to a call that has had no effect. */
+export const DECLINED = EMPTY_BYTES;
 
 export const UPDATE = {
   /** Writes nothing. */
@@ -39,11 +55,30 @@ export interface ReadAnswer {
   readonly expiries: readonly bigint[];
 }
 
+/** The fields are those of kvrpcpb.ScanRequest. */
+export interface PageRequest {
+  readonly context: Uint8Array;
+  readonly startKey: Uint8Array;
+  readonly endKey: Uint8Array;
+  readonly limit: number;
+  readonly keyOnly: boolean;
+  readonly reverse: boolean;
+}
+
+/** The answer to DIRECT.begin or DIRECT.scan. No other call gets its timestamp. */
+export interface FirstAnswer {
+  readonly ts: bigint;
+  /** It may be declined, as at a lock. */
+  readonly read: Uint8Array;
+}
+
 export interface WriteRequest {
   /** A PrewriteRequest for one phase, without timestamps. */
   readonly prewrite: Uint8Array;
   /** Whether that has expiries, which count from the present. */
   readonly hasExpiries: boolean;
+  /** Whether it depends on no read. Then its start_ts only names it, and a version above that is no conflict. */
+  readonly isBlind: boolean;
 }
 
 /** Reads a key and writes it in one transaction. */
@@ -58,6 +93,27 @@ export interface UpdateRequest {
   readonly life: bigint | undefined;
 }
 
+/**
+ * A pair that the store completes with its timestamp, in 16 hex digits, and with the time of that. The key is
+ * `prefix` and the array [time + delayMs, timestamp + suffix]. The value is `head`, the timestamp, and `tail`.
+ */
+export interface StampedPair {
+  readonly prefix: Uint8Array;
+  readonly suffix: Uint8Array;
+  /** Without it, the key is deleted. */
+  readonly head: Part;
+  readonly tail: Uint8Array;
+}
+
+/** Writes such pairs in one transaction. The answer has the timestamp in `seen`. */
+export interface StampRequest {
+  readonly context: Uint8Array;
+  /** Gets a record that changes nothing. A client that does not know the other keys can ask this one for their fate. */
+  readonly witness: Part;
+  readonly delayMs: bigint;
+  readonly pairs: readonly StampedPair[];
+}
+
 /** Without a start_ts, the store chooses one. */
 export type Started<R> = R & { readonly startTs: bigint | undefined };
 
@@ -65,7 +121,7 @@ export type Started<R> = R & { readonly startTs: bigint | undefined };
 export interface WriteAnswer {
   /** 0n: nothing is committed; undefined: an update has found nothing to write. */
   readonly commitTs: bigint | undefined;
-  /** A new timestamp, for a caller that has brought one. */
+  /** A timestamp that nobody else gets, for a caller that has brought one. */
   readonly spareTs: bigint | undefined;
   /** What an update has read, and at which timestamp. */
   readonly seen:
@@ -75,6 +131,7 @@ export interface WriteAnswer {
 
 const partOf = (number: bigint | undefined): Part =>
   number === undefined ? undefined : u64Bytes(number);
+const flagOf = (isSet: boolean): Part => (isSet ? EMPTY_BYTES : undefined);
 const numberOf = (part: Part): bigint | undefined => part && leadingU64(part);
 
 function needed<T>(part: T | undefined): T {
@@ -102,20 +159,48 @@ export function readAnswerOf(bytes: Uint8Array, count: number): ReadAnswer | und
   return values && { values, expiries: values.splice(count).map((part) => numberOf(part) ?? 0n) };
 }
 
+export function packPage(request: PageRequest): Uint8Array {
+  const { context, endKey, keyOnly, limit, reverse, startKey } = request;
+  const count = u64Bytes(BigInt(limit));
+  return packParts([context, startKey, endKey, count, flagOf(keyOnly), flagOf(reverse)]);
+}
+
+export function pageRequestOf(bytes: Uint8Array): PageRequest {
+  const [context, startKey, endKey, limit, keyOnly, reverse] = needed(partsOf(bytes));
+  return {
+    context: needed(context),
+    startKey: needed(startKey),
+    endKey: needed(endKey),
+    limit: Number(BigInt.asUintN(32, needed(numberOf(limit)))),
+    keyOnly: keyOnly !== undefined,
+    reverse: reverse !== undefined,
+  };
+}
+
+export function packFirstAnswer({ read, ts }: FirstAnswer): Uint8Array {
+  return packParts([u64Bytes(ts), read]);
+}
+
+/** Returns undefined if the call was declined. */
+export function firstAnswerOf(bytes: Uint8Array): FirstAnswer | undefined {
+  const parts = partsOf(bytes);
+  return parts && { ts: needed(numberOf(parts[0])), read: needed(parts[1]) };
+}
+
 export function packWrite(startTs: bigint | undefined, request: WriteRequest): Uint8Array {
-  return packParts([
-    partOf(startTs),
-    request.prewrite,
-    request.hasExpiries ? EMPTY_BYTES : undefined,
-  ]);
+  const { hasExpiries, isBlind, prewrite } = request;
+  const parts = [partOf(startTs), prewrite, flagOf(hasExpiries)];
+  if (isBlind) parts.push(flagOf(isBlind));
+  return packParts(parts);
 }
 
 export function writeOf(bytes: Uint8Array): Started<WriteRequest> {
-  const [start, prewrite, expiries] = needed(partsOf(bytes));
+  const [start, prewrite, expiries, blind] = needed(partsOf(bytes));
   return {
     startTs: numberOf(start),
     prewrite: needed(prewrite),
     hasExpiries: expiries !== undefined,
+    isBlind: blind !== undefined,
   };
 }
 
@@ -143,6 +228,24 @@ export function updateOf(bytes: Uint8Array): Started<UpdateRequest> {
     value,
     life: numberOf(life),
   };
+}
+
+export function packStamp(startTs: bigint | undefined, request: StampRequest): Uint8Array {
+  const parts = [partOf(startTs), request.context, request.witness, u64Bytes(request.delayMs)];
+  for (const { head, prefix, suffix, tail } of request.pairs)
+    parts.push(prefix, suffix, head, tail);
+  return packParts(parts);
+}
+
+export function stampRequestOf(bytes: Uint8Array): Started<StampRequest> {
+  const [start, context, witness, delay, ...rest] = needed(partsOf(bytes));
+  const pairs: StampedPair[] = [];
+  for (let at = 0; at < rest.length; at += 4) {
+    const [prefix, suffix, head, tail] = rest.slice(at, at + 4);
+    pairs.push({ prefix: needed(prefix), suffix: needed(suffix), head, tail: needed(tail) });
+  }
+  const delayMs = needed(numberOf(delay));
+  return { startTs: numberOf(start), context: needed(context), witness, delayMs, pairs };
 }
 
 export function packWriteAnswer({ commitTs, seen, spareTs }: WriteAnswer): Uint8Array {

@@ -4,8 +4,9 @@
  *
  *     u32 length of the body | u32 id of the call | u8 kind | u8 length of the label | label | body
  */
-import { EMPTY_BYTES, MIB } from "../../base/index.js";
-import type { Pipe } from "./pipe.js";
+import { EMPTY_BYTES, MIB, utf8 } from "../../base/index.js";
+import { Gatherer } from "./gatherer.js";
+import type { LinkAnswer } from "./routes.js";
 
 export const FRAME = {
   /** To the server: a request, labelled with the path of its method. */
@@ -32,14 +33,13 @@ export interface LinkFrame {
 const HEAD_BYTES = 10;
 /** A batch that has reached this size leaves at once. */
 const BATCH_BYTES = MIB;
-const RESOLVED = Promise.resolve();
 
-/** Returns the frames of a batch, whose bodies are views of it; undefined if it is cut short. */
-export function framesOf(batch: Buffer): LinkFrame[] | undefined {
+/** Returns the frames of a batch, whose bodies are views of it; undefined if it is cut short or has too many. */
+export function framesOf(batch: Buffer, framesMax = Infinity): LinkFrame[] | undefined {
   const frames: LinkFrame[] = [];
   for (let at = 0; at < batch.length; ) {
     const labelAt = at + HEAD_BYTES;
-    if (labelAt > batch.length) return undefined;
+    if (labelAt > batch.length || frames.length >= framesMax) return undefined;
     const bodyAt = labelAt + batch.readUInt8(at + 9);
     const end = bodyAt + batch.readUInt32LE(at);
     if (end > batch.length) return undefined;
@@ -54,55 +54,58 @@ export function framesOf(batch: Buffer): LinkFrame[] | undefined {
   return frames;
 }
 
-/**
- * Collects frames, and sends them when a round of microtasks has added none. It needs no timer, so a
- * single frame does not wait for the event loop.
- */
+/** Returns the batch of these frames. */
+export function batchOf(frames: readonly LinkFrame[]): Buffer {
+  let at = 0;
+  const batch = Buffer.allocUnsafe(frames.reduce((sum, frame) => sum + sizeOf(frame), 0));
+  for (const { body, id, kind, label } of frames) {
+    at = batch.writeUInt32LE(body.length, at);
+    at = batch.writeUInt32LE(id, at);
+    batch[at++] = kind;
+    batch[at++] = label.length;
+    for (let i = 0; i < label.length; i++) batch[at++] = label.charCodeAt(i);
+    batch.set(body, at);
+    at += body.length;
+  }
+  return batch;
+}
+
+function sizeOf({ body, label }: LinkFrame): number {
+  return HEAD_BYTES + label.length + body.length;
+}
+
+/** Returns the frame that answers the call `id`. */
+export function answerFrame(id: number, answer: LinkAnswer, label = ""): LinkFrame {
+  if (answer instanceof Uint8Array) return { kind: FRAME.message, id, label, body: answer };
+  return { kind: FRAME.end, id, label: String(answer.code), body: utf8(answer.details) };
+}
+
+/** Collects frames, and sends those together that were written together. */
 export class FrameSender {
   private frames: LinkFrame[] = [];
   private bytes = 0;
-  private isScheduled = false;
-  private hasGrown = false;
+  private readonly gatherer = new Gatherer(() => this.flush());
 
-  constructor(private readonly pipe: Pipe) {}
+  constructor(private readonly send: (batch: Buffer) => void) {}
+
+  write(kind: number, id: number, label = "", body: Uint8Array = EMPTY_BYTES): void {
+    this.add({ kind, id, label, body });
+  }
 
   /** The body must not change until it has left. */
-  write(kind: number, id: number, label = "", body: Uint8Array = EMPTY_BYTES): void {
-    this.frames.push({ kind, id, label, body });
-    this.bytes += HEAD_BYTES + label.length + body.length;
-    this.hasGrown = true;
+  add(frame: LinkFrame): void {
+    this.frames.push(frame);
+    this.bytes += sizeOf(frame);
     if (this.bytes >= BATCH_BYTES) this.flush();
-    else if (!this.isScheduled) this.afterRound();
+    else this.gatherer.onAdded();
   }
 
-  /** Sends what waits, and closes the pipe. */
-  close(): void {
-    this.flush();
-    this.pipe.close();
-  }
-
-  private readonly afterRound = (): void => {
-    this.isScheduled = this.hasGrown;
-    this.hasGrown = false;
-    if (this.isScheduled) void RESOLVED.then(this.afterRound);
-    else this.flush();
-  };
-
-  private flush(): void {
-    if (this.frames.length === 0) return;
-    const batch = Buffer.allocUnsafe(this.bytes);
-    let at = 0;
-    for (const { body, id, kind, label } of this.frames) {
-      at = batch.writeUInt32LE(body.length, at);
-      at = batch.writeUInt32LE(id, at);
-      batch[at++] = kind;
-      batch[at++] = label.length;
-      for (let i = 0; i < label.length; i++) batch[at++] = label.charCodeAt(i);
-      batch.set(body, at);
-      at += body.length;
-    }
+  /** Sends what waits. */
+  flush(): void {
+    const { frames } = this;
+    if (frames.length === 0) return;
     this.frames = [];
     this.bytes = 0;
-    this.pipe.send(batch);
+    this.send(batchOf(frames));
   }
 }

@@ -1,16 +1,30 @@
 export * from "./direct.js";
-export { framesOf } from "./frames.js";
+export { answerFrame, batchOf, FRAME, framesOf, type LinkFrame } from "./frames.js";
+export { Gatherer } from "./gatherer.js";
+export {
+  LINK_MESSAGE,
+  LINK_PATH,
+  LINK_SERVICE,
+  LinkStreams,
+  type PortStream,
+} from "./grpc_streams.js";
 export { LINK_ENDPOINTS, Link, type LinkFailure } from "./link.js";
 export type { Part } from "./parts.js";
 export { type Pipe, type PipeListener, pipePair } from "./pipe.js";
 export { PortPipe } from "./port_pipe.js";
-export { type CallRoute, type LinkAnswer, type Routes, routesOf } from "./routes.js";
+export {
+  type CallRoute,
+  type LinkAnswer,
+  type LinkCaller,
+  type Routes,
+  routesOf,
+} from "./routes.js";
 export { LinkServer } from "./server.js";
 export {
   leadingU64,
   TIMESTAMPS_PATH,
   type TimestampSource,
-  timestampRoutes,
+  timestampRoute,
+  U64_BYTES,
   u64Bytes,
-  withTimestamp,
 } from "./timestamps.js";

@@ -69,7 +69,7 @@ export class Link {
     }
     this.detach("the link has a new connection");
     this.pipe = pipe;
-    this.out = new FrameSender(pipe);
+    this.out = new FrameSender((batch) => pipe.send(batch));
     pipe.listen({ onBatch: (batch) => this.onBatch(batch), onEnd: (why) => this.detach(why) });
     this.hold(this.isHeld);
   }
@@ -136,7 +136,8 @@ export class Link {
   }
 
   private detach(why: string): void {
-    this.out?.close();
+    this.out?.flush();
+    this.pipe?.close();
     this.out = undefined;
     this.pipe = undefined;
     this.whyDown = why;

@@ -21,12 +21,16 @@ export function packParts(parts: readonly Part[]): Uint8Array {
   return writer.finish();
 }
 
+/** Keeps the work for one request small. Our clients send a few thousand at most. */
+const PARTS_MAX = 65_536;
+
 /** Returns views of the parts; undefined if the bytes are no list. Throws MalformedWire for a broken one. */
 export function partsOf(bytes: Uint8Array): Part[] | undefined {
   if (bytes[0] !== 0) return undefined;
   const { buffer, byteOffset } = bytes;
   const parts: Part[] = [];
   for (const reader = new WireReader(bytes, 1); reader.more; ) {
+    if (parts.length === PARTS_MAX) throw new MalformedWire(`more than ${PARTS_MAX} parts`);
     const length = reader.number() - 1;
     if (length < -1 || length > reader.end - reader.at)
       throw new MalformedWire("a part is cut short");

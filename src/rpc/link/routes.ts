@@ -1,6 +1,7 @@
 /** The methods that a link serves, and how the handlers that are written for grpc-js become such. */
 import type { Duplex } from "node:stream";
-import type { status, UntypedServiceImplementation } from "@grpc/grpc-js";
+import { status, type UntypedServiceImplementation } from "@grpc/grpc-js";
+import { errorMessage } from "../../base/index.js";
 import { type MethodInfo, methodsOf, type ServiceName } from "../../format/pb/index.js";
 
 /** How a call or a stream ends, if not with an answer. */
@@ -35,6 +36,32 @@ export interface StreamRoute {
 
 /** Methods with their paths. */
 export type Routes = readonly (readonly [string, CallRoute | StreamRoute])[];
+
+export type RouteTable = ReadonlyMap<string, CallRoute | StreamRoute>;
+
+export function unimplemented(path: string): LinkStatus {
+  return { code: status.UNIMPLEMENTED, details: `no method ${path}` };
+}
+
+function thrown(error: unknown): LinkStatus {
+  return { code: status.INTERNAL, details: errorMessage(error) };
+}
+
+/** Calls the method at `path`. Never throws or rejects. */
+export function answerOf(
+  routes: RouteTable,
+  path: string,
+  request: Uint8Array,
+  caller: LinkCaller,
+): ReturnType<CallRoute> {
+  const route = routes.get(path);
+  try {
+    const answer = typeof route === "function" ? route(request, caller) : unimplemented(path);
+    return answer instanceof Promise ? answer.catch(thrown) : answer;
+  } catch (error) {
+    return thrown(error);
+  }
+}
 
 type UnaryHandler = (
   call: { readonly request: object },

@@ -1,28 +1,27 @@
 /** The server's end of any number of links: passes each frame to the method that it names. */
 import { status } from "@grpc/grpc-js";
-import { errorMessage, utf8 } from "../../base/index.js";
-import { FRAME, FrameSender, framesOf, type LinkFrame, WANTS_TAKEN } from "./frames.js";
+import {
+  answerFrame,
+  FRAME,
+  FrameSender,
+  framesOf,
+  type LinkFrame,
+  WANTS_TAKEN,
+} from "./frames.js";
 import { Link } from "./link.js";
 import { type Pipe, pipePair } from "./pipe.js";
-import type {
-  CallRoute,
-  LinkAnswer,
-  LinkCaller,
-  LinkStatus,
-  Routes,
-  StreamRoute,
+import {
+  answerOf,
+  type CallRoute,
+  type LinkAnswer,
+  type LinkCaller,
+  type LinkStatus,
+  type Routes,
+  type RouteTable,
+  type StreamRoute,
+  unimplemented,
 } from "./routes.js";
 import { ServedStream } from "./served_stream.js";
-
-type RouteTable = ReadonlyMap<string, CallRoute | StreamRoute>;
-
-function unimplemented(path: string): LinkStatus {
-  return { code: status.UNIMPLEMENTED, details: `no method ${path}` };
-}
-
-function thrown(error: unknown): LinkStatus {
-  return { code: status.INTERNAL, details: errorMessage(error) };
-}
 
 class ServedLink {
   private readonly out: FrameSender;
@@ -33,18 +32,19 @@ class ServedLink {
   private readonly streams = new Map<number, ServedStream>();
 
   constructor(
-    pipe: Pipe,
+    private readonly pipe: Pipe,
     private readonly routes: RouteTable,
     private readonly onClosed: () => void,
   ) {
-    this.out = new FrameSender(pipe);
+    this.out = new FrameSender((batch) => pipe.send(batch));
     pipe.listen({ onBatch: (batch) => this.onBatch(batch), onEnd: () => this.close() });
   }
 
   close(): void {
     for (const id of [...this.calls.keys(), ...this.streams.keys()]) this.forget(id);
     this.gone.abort();
-    this.out.close();
+    this.out.flush();
+    this.pipe.close();
     this.onClosed();
   }
 
@@ -64,24 +64,17 @@ class ServedLink {
   }
 
   private call({ body, id, label }: LinkFrame): void {
-    const route = this.routes.get(label);
     const caller: LinkCaller = { cancelled: false, gone: this.gone.signal, onTaken: undefined };
-    let answer: ReturnType<CallRoute>;
-    try {
-      answer = typeof route === "function" ? route(body, caller) : unimplemented(label);
-    } catch (error) {
-      answer = thrown(error);
-    }
+    const answer = answerOf(this.routes, label, body, caller);
     if (!(answer instanceof Promise)) {
       this.answer(id, caller, answer);
       return;
     }
     this.calls.set(id, caller);
-    const finish = (later: LinkAnswer): void => {
+    void answer.then((later) => {
       if (this.calls.delete(id)) this.answer(id, caller, later);
       else caller.onTaken?.();
-    };
-    answer.then(finish, (error: unknown) => finish(thrown(error)));
+    });
   }
 
   private open({ id, label }: LinkFrame): void {
@@ -115,8 +108,7 @@ class ServedLink {
   }
 
   private send(id: number, answer: LinkAnswer, label = ""): void {
-    if (answer instanceof Uint8Array) this.out.write(FRAME.message, id, label, answer);
-    else this.out.write(FRAME.end, id, String(answer.code), utf8(answer.details));
+    this.out.add(answerFrame(id, answer, label));
   }
 
   private forget(id: number): void {

@@ -14,6 +14,7 @@ import { afterPoll } from "../../base/timers/index.js";
 import { type MethodName, methodsOf, serviceDefinition } from "../../format/pb/index.js";
 import { type AccessRules, accessInterceptor } from "../../rpc/access/index.js";
 import { directRead } from "../../rpc/grpc/index.js";
+import { LINK_SERVICE, type LinkStreams, type TimestampSource } from "../../rpc/link/index.js";
 import {
   type Front,
   type GrpcInjector,
@@ -32,11 +33,12 @@ import { coprRpcs, coprStreamHandler } from "./copr/service.js";
 import { DeadlockService } from "./deadlock/service.js";
 import { debugHandlers } from "./debug_service.js";
 import { changeDataHandlers, watchHandlers } from "./feed/service.js";
-import { internal } from "./grpc_status.js";
+import { type GrpcStatus, internal, SERVER_DRAINING } from "./grpc_status.js";
 import { largeRequests } from "./guard/large_requests.js";
 import { leftOutGuard } from "./guard/left_out.js";
 import { RequestGuard } from "./guard/request_guard.js";
 import { HealthController } from "./health.js";
+import { portLinks } from "./link/port.js";
 import { marksHandlers, type RecallMarks } from "./marks_service.js";
 import { type BatchCounters, newBatchCounters, registerServerMetrics } from "./metrics.js";
 import type { ServerOptions } from "./options.js";
@@ -67,6 +69,7 @@ export interface ServerDeps extends ListenDeps {
   readonly raft?: RaftService | undefined;
   readonly recallMarks?: RecallMarks | undefined;
   readonly disk?: DiskHealth | undefined;
+  readonly timestamps?: TimestampSource | undefined;
 }
 
 /** A bound port that does not serve a store yet. */
@@ -74,13 +77,15 @@ export interface TikvListener {
   readonly port: number;
   /**
    * Starts serving. Call it once; until then connections are closed at once. Without `raft`,
-   * streams of other stores are UNIMPLEMENTED; without `recallMarks`, PD's question for them is.
+   * streams of other stores are UNIMPLEMENTED; without `recallMarks`, PD's question for them is; and without
+   * `timestamps`, the link.
    */
   serve(
     storage: Storage,
     raft?: RaftService,
     recallMarks?: RecallMarks,
     disk?: DiskHealth,
+    timestamps?: TimestampSource,
   ): TikvServer;
   /** Closes a listener that never served. */
   close(): Promise<void>;
@@ -139,9 +144,9 @@ export async function listenTikvServer(
   const front = await listenFront(options, { h2 }, deps);
   return {
     port: front.port,
-    serve(storage, raft, recallMarks, disk) {
+    serve(storage, raft, recallMarks, disk, timestamps) {
       assert(services === undefined, "a listener serves one store");
-      services = createServices(options, { ...deps, storage, raft, recallMarks, disk });
+      services = createServices(options, { ...deps, storage, raft, recallMarks, disk, timestamps });
       return runningServer({ ...services, front });
     },
     close: () => front.destroy(),
@@ -151,6 +156,7 @@ export async function listenTikvServer(
 interface Services {
   readonly health: HealthController;
   readonly batch: BatchCommands;
+  readonly links: LinkStreams | undefined;
   readonly guard: RequestGuard;
   readonly injector: GrpcInjector;
   readonly counters: BatchCounters;
@@ -160,7 +166,7 @@ interface Services {
 }
 
 function createServices(options: ServerOptions, deps: ServerDeps): Services {
-  const { storage, logger, clock, kernels, disk } = deps;
+  const { storage, logger, clock, kernels, disk, timestamps } = deps;
   const counters = newBatchCounters();
   const metrics = registerServerMetrics(deps.metrics, counters, kernels);
   const health = new HealthController(storage.storeId, clock, disk);
@@ -180,6 +186,14 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
     metrics,
     defer: afterPoll,
   });
+  const links =
+    timestamps !== undefined && options.enableRequestBatch
+      ? portLinks(options, { ...context, budget, timestamps }, metrics)
+      : undefined;
+  const failStreams = (status: GrpcStatus): void => {
+    batch.failAll(status);
+    links?.failAll(status);
+  };
   const guard = new RequestGuard(options, logger);
   // PD's timestamps can be far ahead of every clock, as after admin/reset-ts, and locks age by them.
   const nowMs = (): number => Math.max(clock.nowMs(), storage.txn.maxTs.pdClockMs);
@@ -190,11 +204,13 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
       ...(options.enableRequestBatch ? [directRead] : []),
       largeRequests(options, rpcs, storage.batch.entrySizeMaxBytes),
       guard.interceptor,
-      ...(disk === undefined ? [] : [leftOutGuard(disk, batch)]),
+      ...(disk === undefined ? [] : [leftOutGuard(disk, failStreams)]),
       ...(deps.access === undefined ? [] : [accessInterceptor(deps.access, facts)]),
       batch.interceptor,
+      ...(links === undefined ? [] : [links.interceptor]),
     ],
   });
+  if (links !== undefined) server.addService(...LINK_SERVICE);
   server.addService(serviceDefinition("tikvpb.Tikv", RAW_METHODS), {
     ...unaryHandlers(rpcs, { budget, context, metrics, clock }),
     ...BATCH_HANDLER,
@@ -217,7 +233,7 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
   const deadlocks = new DeadlockService(storage.txn);
   server.addService(serviceDefinition("deadlock.Deadlock"), deadlocks.handlers());
   const injector = grpcInjector(server, options);
-  return { health, batch, guard, injector, counters, raft: deps.raft, deadlocks, storage };
+  return { health, batch, links, guard, injector, counters, raft: deps.raft, deadlocks, storage };
 }
 
 function runningServer(running: Running): TikvServer {
@@ -242,6 +258,7 @@ async function stop(drainMs: number, running: Running): Promise<void> {
   running.health.drain();
   await running.front.stopListening();
   running.batch.drain();
+  running.links?.drain(SERVER_DRAINING);
   // These can run for hours, and BR asks again for what they leave.
   running.storage.backup.close();
   running.storage.importer.downloads.close();
@@ -254,6 +271,7 @@ async function stop(drainMs: number, running: Running): Promise<void> {
   running.guard.cutSilent();
   await shutdown;
   running.batch.stop();
+  running.links?.failAll(SERVER_DRAINING);
   running.guard.stop();
   await running.front.destroy();
 }

@@ -1,8 +1,9 @@
-/** Applies faults to single commands inside a BatchCommands message. */
+/** Applies faults to single commands inside a BatchCommands message, and sends direct calls that way. */
 
 import { startTimer } from "../../base/timers/index.js";
 import { kvrpcpb, tikvpb } from "../../format/pb/index.js";
 import { frameOf, messageOf } from "../../rpc/grpc/index.js";
+import { answerFrame, batchOf, DECLINED, framesOf } from "../../rpc/link/index.js";
 import { regionError } from "../region_errors.js";
 import type { RpcFault } from "../rpc_faults.js";
 
@@ -53,6 +54,12 @@ export function filterBatch(frame: Buffer, { answer, faultOf, forward }: BatchFi
   const responses = failed.map(({ response }) => response);
   const requestIds = failed.map(({ index }) => batch.requestIds[index] as never);
   answer(frameOf(tikvpb.BatchCommandsResponse.encode({ responses, requestIds }).finish()));
+}
+
+/** Returns the frame that declines all calls in a frame of the link. */
+export function declineCalls(frame: Buffer): Buffer {
+  const calls = framesOf(messageOf(frame) ?? Buffer.alloc(0)) ?? [];
+  return frameOf(batchOf(calls.map(({ id }) => answerFrame(id, DECLINED))));
 }
 
 function encode(group: CommandGroup): Buffer {

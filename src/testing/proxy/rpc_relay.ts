@@ -22,18 +22,20 @@ import type { AddressInfo } from "node:net";
 import { MIB } from "../../base/index.js";
 import { sleep } from "../../base/timers/index.js";
 import { FrameSplitter, frameOf, mayWidenRequests, messageOf } from "../../rpc/grpc/index.js";
+import { LINK_PATH } from "../../rpc/link/index.js";
 import { LOOPBACK } from "../../rpc/net/index.js";
 import { type ClientTls, connectSession } from "../../rpc/tls/index.js";
 import type { Network, Party } from "../network.js";
 import { contextOf, errorResponse, regionError } from "../region_errors.js";
 import type { RpcFaults } from "../rpc_faults.js";
-import { filterBatch } from "./batch_filter.js";
+import { declineCalls, filterBatch } from "./batch_filter.js";
 
 /** The same as TiKV's, so that the relay does not limit the throughput. */
 const WINDOW_BYTES = 2 * MIB;
 const SESSION_MEMORY_MB = 512;
 
 const BATCH_COMMANDS = "BatchCommands";
+const LINK = LINK_PATH.split("/").at(-1);
 const RAFT_STREAMS: ReadonlySet<string> = new Set(["Raft", "BatchRaft"]);
 /** Calls of stores and PD that do not carry commands. */
 const PLAIN_STREAMS: ReadonlySet<string> = new Set(["Snapshot", "Recall"]);
@@ -160,6 +162,7 @@ class StreamRelay {
     if (this.#source === "clients" && method === BATCH_COMMANDS) {
       return this.#messages((frame) => this.#batch(frame));
     }
+    if (method === LINK) return this.#messages((frame) => this.#link(frame));
     const isPlain = PLAIN_STREAMS.has(method) || this.#source !== "clients";
     const fault = isPlain || !faults.concerns(store) ? undefined : faults.take(store, method);
     if (fault?.kind === "drop") {
@@ -238,11 +241,20 @@ class StreamRelay {
     filterBatch(frame, {
       faultOf: (method) => faults.take(store, method),
       forward: (passing) => this.#forward(passing),
-      answer: (injected) => {
-        this.#respond(GRPC_HEADERS);
-        if (!this.#stream.destroyed) this.#stream.write(injected);
-      },
+      answer: (injected) => this.#inject(injected),
     });
+  }
+
+  /** Faults name the methods of TiKV. Declined calls come again as those, and meet their faults then. */
+  #link(frame: Buffer): void {
+    const { faults, store } = this.#options;
+    if (faults.concerns(store)) this.#inject(declineCalls(frame));
+    else this.#forward(frame);
+  }
+
+  #inject(frame: Buffer): void {
+    this.#respond(GRPC_HEADERS);
+    if (!this.#stream.destroyed) this.#stream.write(frame);
   }
 
   #forward(frame: Buffer): void {

@@ -10,7 +10,7 @@ import type { Backoffer } from "../../region/backoff.js";
 import { sendChunks } from "../../region/chunks.js";
 import { RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
-import { type DirectOutcome, writeDirect, writeRequest } from "../direct.js";
+import { type DirectOutcome, directWrite, writeDirect } from "../direct/calls.js";
 import { CommitUndeterminedError, GcTooEarlyError } from "../errors.js";
 import { errorOf } from "../key_error.js";
 import { fenceOwn } from "../lock/fence.js";
@@ -81,7 +81,7 @@ function commitDirect(
   const { isPessimistic, isSingleCall, modes, mutations, primary, serialCheck, startTs } = input;
   if (!modes.onePc || isPessimistic || isSingleCall) return undefined;
   if (serialCheck !== undefined && serialCheck.cap(TS_MAX) !== TS_MAX) return undefined;
-  const request = writeRequest(context, mutations, primary);
+  const request = directWrite(context, mutations, primary);
   if (request === undefined) return undefined;
   context.gcHold.check(startTs);
   return writeDirect(context, startTs, request, op);

@@ -1,7 +1,8 @@
 /** Lets the gets that are called before the next await share a direct read. Hot path. */
 import type { Backoffer } from "../../region/backoff.js";
+import type { DirectRoute } from "../../region/request.js";
 import type { TxnClientContext } from "../context.js";
-import { directContext, readDirect } from "../direct.js";
+import { directRoute, readDirect } from "../direct/calls.js";
 import { WINDOW_CALLS } from "../order/window.js";
 
 /** Gets that share a request. Few, because the size of their values is not known at first. */
@@ -20,8 +21,8 @@ interface GetGroup {
 export class GetGroups {
   readonly #context: TxnClientContext;
   readonly #getAlone: GetAlone;
-  /** The groups that have not left yet, by the context of their region. */
-  readonly #groups = new Map<Uint8Array, GetGroup>();
+  /** The groups that have not left yet, by their route. */
+  readonly #groups = new Map<DirectRoute, GetGroup>();
   #gets = 0;
 
   constructor(context: TxnClientContext, getAlone: GetAlone) {
@@ -31,14 +32,14 @@ export class GetGroups {
 
   /** Returns undefined if the get must go alone, as it must beyond WINDOW_CALLS. */
   get(key: Uint8Array): Promise<Value> | undefined {
-    const region = directContext(this.#context, [key]);
-    if (region === undefined || this.#gets >= WINDOW_CALLS) return undefined;
+    const route = directRoute(this.#context, [key]);
+    if (route === undefined || this.#gets >= WINDOW_CALLS) return undefined;
     const op = this.#context.newOp();
-    let group = this.#groups.get(region);
+    let group = this.#groups.get(route);
     if (group === undefined || group.keys.length >= this.#context.parts.sizes.fit(GROUP_MAX)) {
       group = { keys: [], ops: [], answers: [] };
-      this.#groups.set(region, group);
-      void this.#serve(region, group, op);
+      this.#groups.set(route, group);
+      void this.#serve(route, group, op);
     }
     const { answers, keys, ops } = group;
     this.#gets++;
@@ -48,9 +49,9 @@ export class GetGroups {
   }
 
   /** `op` is that of the first get, which ends first. The others then go on alone. */
-  async #serve(region: Uint8Array, { answers, keys, ops }: GetGroup, op: Backoffer): Promise<void> {
+  async #serve(route: DirectRoute, { answers, keys, ops }: GetGroup, op: Backoffer): Promise<void> {
     await undefined;
-    this.#groups.delete(region);
+    this.#groups.delete(route);
     let values: readonly Value[] | undefined;
     try {
       values = (await readDirect(this.#context, keys, op))?.values;

@@ -5,11 +5,11 @@
 import { COUNTER_BYTES_MAX, encodeCounter } from "../../../format/codec/index.js";
 import {
   ADDEND_LIMIT,
+  DIRECT,
   type Part,
+  packUpdate,
   UPDATE,
-  type UpdateRequest,
   type WriteAnswer,
-  type WriteRequest,
 } from "../../../rpc/link/index.js";
 import type { Swap } from "../../pairs/access.js";
 import { type Addend, addUp, sumOf } from "../../pairs/sums.js";
@@ -18,20 +18,18 @@ import type { Backoffer } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
 import {
   type DirectOutcome,
+  type DirectWrite,
   directBytesMax,
-  directContext,
+  directRoute,
+  directWrite,
+  undetermined,
   writeDirect,
-  writeRequest,
-} from "../direct.js";
-import { CommitUndeterminedError } from "../errors.js";
+  writeOnce,
+} from "../direct/calls.js";
+import type { DirectMutation } from "../direct/prewrite_bytes.js";
 import { expiresTsOf, expiryAt, secondsLeft } from "../expiry.js";
-import { fenceOwn } from "../lock/fence.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { SnapshotReader } from "../snapshot_reader.js";
-import type { DirectMutation } from "./prewrite_bytes.js";
-
-/** An older start_ts would often meet a conflict, or be behind GC. */
-const SPARE_AGE_MAX_MS = 10_000;
 
 type Done<T> = Promise<{ readonly result: T } | undefined>;
 
@@ -46,8 +44,6 @@ interface Update {
 export class OneTrip {
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
-  /** A timestamp that came with an answer, and that no transaction has used. */
-  #spare: { readonly ts: bigint; readonly atMs: number } | undefined;
 
   constructor(context: TxnClientContext, resolver: LockResolver) {
     this.#context = context;
@@ -56,8 +52,8 @@ export class OneTrip {
 
   /** `mutations` are in key order. */
   async write(mutations: readonly DirectMutation[], op: Backoffer): Done<void> {
-    const request = writeRequest(this.#context, mutations);
-    const outcome = request && (await this.#send(request, mutations, op));
+    const request = directWrite(this.#context, mutations);
+    const outcome = request && (await writeOnce(this.#context, request, op));
     return outcome?.commitTs ? { result: undefined } : undefined;
   }
 
@@ -109,67 +105,29 @@ export class OneTrip {
   /** See PairAccess.ttl(). */
   async ttl(key: Uint8Array, op: Backoffer): Done<number | undefined> {
     const request = this.#updateRequest(key, { kind: UPDATE.look });
-    const outcome = request && (await writeDirect(this.#context, 0n, request, op));
+    const outcome = request && (await writeDirect(this.#context, undefined, request, op));
     const seen = onlySeen(outcome);
     return seen && { result: seen.value && secondsLeft(expiryAt(seen.expiresTs), seen.ts) };
   }
 
-  #updateRequest(
-    key: Uint8Array,
-    { kind, operand, ttl, value }: Update,
-  ): UpdateRequest | undefined {
+  #updateRequest(key: Uint8Array, { kind, operand, ttl, value }: Update): DirectWrite | undefined {
     if (key.length + (value?.length ?? COUNTER_BYTES_MAX) > directBytesMax(this.#context))
       return undefined;
-    const region = directContext(this.#context, [key]);
+    const route = directRoute(this.#context, [key]);
+    if (route === undefined) return undefined;
     const life = ttl === undefined ? undefined : expiresTsOf({ afterSeconds: ttl }, 0n);
-    return region && { context: region, key, kind, operand, value, life };
+    const request = { context: route.context, key, kind, operand, value, life };
+    const pack = (startTs: bigint | undefined): Uint8Array => packUpdate(startTs, request);
+    return { route, path: DIRECT.update, key, pack, witnesses: () => [key] };
   }
 
   #update(key: Uint8Array, update: Update, op: Backoffer): Promise<DirectOutcome> | undefined {
     const request = this.#updateRequest(key, update);
-    return request && this.#send(request, [{ key }], op);
-  }
-
-  /** Returns an outcome without doubt. A guest brings its start_ts, by which it can ask the next owner. */
-  async #send(
-    request: WriteRequest | UpdateRequest,
-    written: readonly { readonly key: Uint8Array }[],
-    op: Backoffer,
-  ): Promise<DirectOutcome> {
-    const context = this.#context;
-    const { rpc, time } = context.parts;
-    const startTs = rpc.direct?.stampsWrites
-      ? 0n
-      : (this.#takeSpare() ?? (await context.timestamp(op)));
-    const outcome = await writeDirect(context, startTs, request, op);
-    const spareTs = outcome.answer?.spareTs;
-    if (spareTs !== undefined) this.#spare = { ts: spareTs, atMs: time.nowMs() };
-    if (outcome.doubt === undefined) return outcome;
-    if (startTs === 0n) throw undetermined(op, outcome.doubt);
-    const keys = written.map(({ key }) => key);
-    return { commitTs: (await fenceOwn(startTs, keys, context, op)) ?? 0n };
-  }
-
-  #takeSpare(): bigint | undefined {
-    const spare = this.#spare;
-    this.#spare = undefined;
-    return spare && this.#context.parts.time.nowMs() - spare.atMs < SPARE_AGE_MAX_MS
-      ? spare.ts
-      : undefined;
+    return request && writeOnce(this.#context, request, op);
   }
 }
 
 /** Returns what an update has read, if it has found nothing to write. */
 function onlySeen(outcome: DirectOutcome | undefined): WriteAnswer["seen"] {
   return outcome?.answer?.commitTs === undefined ? outcome?.answer?.seen : undefined;
-}
-
-/** The error has 0 as its start_ts, which only the store may know. */
-function undetermined(op: Backoffer, why: string): CommitUndeterminedError {
-  try {
-    op.check();
-  } catch (end) {
-    return new CommitUndeterminedError(0n, end);
-  }
-  return new CommitUndeterminedError(0n, op.error("RUTILE:Client:Undetermined", why));
 }

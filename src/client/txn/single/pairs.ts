@@ -17,14 +17,15 @@ import { pairsOf, type ScanPages, type ScanPlan, scanPages } from "../../region/
 import { traced } from "../../spans.js";
 import type { IncrementOptions, OperationOptions, PutOptions, ScanOptions } from "../../types.js";
 import type { TxnClientContext } from "../context.js";
-import { hasDirectCalls, readDirect } from "../direct.js";
+import { hasDirectCalls, readDirect } from "../direct/calls.js";
+import { FirstRead } from "../direct/first_read.js";
+import { mutationsOf } from "../direct/prewrite_bytes.js";
 import { expiryAfter } from "../expiry.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { byMapKey, SnapshotReader } from "../snapshot_reader.js";
 import { TxnCounters } from "./counters.js";
 import { GetGroups } from "./get_groups.js";
 import { OneTrip } from "./one_trip.js";
-import { mutationsOf } from "./prewrite_bytes.js";
 import { type Commit, type Shortcut, SingleWriter, type WriteWork } from "./writer.js";
 
 /** Keys of a range that one request asks for, and that one transaction deletes. */
@@ -133,7 +134,9 @@ export class TxnPairs implements PairAccess {
 
   scan(plan: ScanPlan, options: OperationOptions, reverse: boolean): ScanPages {
     const { spans } = this.#context.parts;
-    const grows = this.#oneTrip !== undefined && (options as ScanOptions).pageSize === undefined;
+    const { direct } = this.#context.parts.rpc;
+    const isNear = this.#oneTrip !== undefined && direct?.reaches === undefined;
+    const grows = isNear && (options as ScanOptions).pageSize === undefined;
     const paged = grows ? { pageSizeMax: PAGE_PAIRS_MAX, ...plan } : plan;
     const pages = this.#scan(paged, reverse, () => this.#context.newOp(options));
     return spans === undefined ? pages : spans.over("Scan", pages);
@@ -192,8 +195,7 @@ export class TxnPairs implements PairAccess {
   }
 
   /** Returns a reader at a new timestamp, which GC does not pass until `release`. */
-  async #snapshot(op: Backoffer): Promise<{ reader: SnapshotReader; release: () => void }> {
-    const ts = await this.#context.timestamp(op);
+  #snapshotAt(ts: bigint): { reader: SnapshotReader; release: () => void } {
     const reader = new SnapshotReader(ts, this.#context, this.#resolver);
     return { reader, release: this.#context.gcHold.add(reader, ts) };
   }
@@ -215,7 +217,7 @@ export class TxnPairs implements PairAccess {
   }
 
   async #atSnapshot<T>(op: Backoffer, read: (reader: SnapshotReader) => Promise<T>): Promise<T> {
-    const { reader, release } = await this.#snapshot(op);
+    const { reader, release } = this.#snapshotAt(await this.#context.timestamp(op));
     return read(reader).finally(release);
   }
 
@@ -235,10 +237,16 @@ export class TxnPairs implements PairAccess {
   }
 
   async *#scan(plan: ScanPlan, reverse: boolean, newOp: () => Backoffer): ScanPages {
-    const { reader, release } = await this.#snapshot(newOp());
+    let release = (): void => {};
+    const snapshot = new FirstRead(this.#context, (ts) => {
+      const held = this.#snapshotAt(ts);
+      release = held.release;
+      return held.reader;
+    });
     try {
-      const deps = reader.scanDeps(plan.keyOnly, reverse, newOp);
-      yield* scanPages(plan, deps, reverse);
+      const op = newOp();
+      if (this.#oneTrip === undefined) await snapshot.ready(op);
+      yield* scanPages(plan, snapshot.scanDeps(plan.keyOnly, reverse, newOp), reverse);
     } finally {
       release();
     }

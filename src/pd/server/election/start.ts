@@ -98,6 +98,11 @@ export async function startElectedPd(
   return {
     ...{ address, clientUrls, clusterId, engine: "etcd", gc: leadersGc(candidate), stop },
     leads: () => candidate.term !== undefined,
+    timestampsAtOnce: (count) => {
+      const ts = candidate.term?.parts.tso.atOnce(count);
+      // As on the port, the lease is checked after the answer was made.
+      return candidate.term === undefined ? undefined : ts;
+    },
     leaderAddress: () => {
       const leader = candidate.leader();
       return leader && addressOfMember(leader);

@@ -38,7 +38,11 @@ export function mismatch(
   clusterId: bigint,
   header: { readonly clusterId: Wire64 } | null,
 ): ServiceError | undefined {
-  const given = header === null ? 0n : toBigInt(header.clusterId);
+  return otherCluster(clusterId, header === null ? 0n : toBigInt(header.clusterId));
+}
+
+/** The same for the id that a request has `given`. */
+export function otherCluster(clusterId: bigint, given: bigint): ServiceError | undefined {
   if (given === clusterId) return undefined;
   const text = `mismatch cluster id, need ${clusterId} but got ${given}`;
   return statusError(status.FAILED_PRECONDITION, text);

@@ -12,6 +12,7 @@ import {
 } from "../../../base/kernel/index.js";
 import { fromBigInt, kvrpcpb, type MethodName, tikvpb } from "../../../format/pb/index.js";
 import { divertChunks, http2Stream, lowerMessageLimit } from "../../../rpc/grpc/index.js";
+import { LINK_MESSAGE, LINK_PATH } from "../../../rpc/link/index.js";
 import { BATCH_COMMANDS_PATH } from "../batch/commands.js";
 import { frameStatus } from "../batch/oversize.js";
 import { OK } from "../grpc_status.js";
@@ -121,6 +122,7 @@ export function largeRequests(
   };
   return ({ path }, call) => {
     if (path === BATCH_COMMANDS_PATH) guardBatch(call);
+    else if (path === LINK_PATH) lowerMessageLimit(call, LINK_MESSAGE.bytesMax);
     else if (paths.has(path)) guardUnary(call, entryBytesMax);
     return call as never;
   };

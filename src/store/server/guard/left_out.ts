@@ -9,22 +9,24 @@
 import type { ServerInterceptingCallInterface, ServerInterceptor } from "@grpc/grpc-js";
 import { forwardCall, http2Stream } from "../../../rpc/grpc/index.js";
 import type { DiskHealth } from "../../raftstore/index.js";
-import type { BatchCommands } from "../batch/commands.js";
-import { DISK_STALLED } from "../grpc_status.js";
+import { DISK_STALLED, type GrpcStatus } from "../grpc_status.js";
 
 /** Calls that may wait for the disk, and are not served by rpc.ts. */
 const REFUSED =
   /^\/(cdcpb\.|import_sstpb\.|rutilepb\.ChangeFeed\/|tikvpb\.Tikv\/CoprocessorStream)/;
 
-/** Returns the interceptor that follows the calls, but for those of `batch`. */
-export function leftOutGuard(disk: DiskHealth, batch: BatchCommands): ServerInterceptor {
+/** Returns the interceptor that follows all calls but those of BatchCommands and the link, which `failStreams` ends. */
+export function leftOutGuard(
+  disk: DiskHealth,
+  failStreams: (status: GrpcStatus) => void,
+): ServerInterceptor {
   const open = new Set<ServerInterceptingCallInterface>();
   let isLeftOut = false;
   disk.watch(() => {
     if (isLeftOut === disk.isLeftOut) return;
     isLeftOut = disk.isLeftOut;
     if (!isLeftOut) return;
-    batch.failAll(DISK_STALLED);
+    failStreams(DISK_STALLED);
     for (const call of open) call.sendStatus(DISK_STALLED);
   });
   return ({ path, requestStream, responseStream }, call) => {

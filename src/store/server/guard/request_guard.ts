@@ -13,6 +13,7 @@ import {
 import type { Logger } from "../../../base/index.js";
 import { AwakeTimeouts, startDeadline, type Timer } from "../../../base/timers/index.js";
 import { type CallListener, forwardCall } from "../../../rpc/grpc/index.js";
+import { LINK_PATH } from "../../../rpc/link/index.js";
 import { BATCH_COMMANDS_PATH } from "../batch/commands.js";
 import { resourceExhausted } from "../grpc_status.js";
 import type { ServerOptions } from "../options.js";
@@ -73,10 +74,11 @@ export class RequestGuard {
 
   readonly interceptor: ServerInterceptor = (method, call) => {
     const isUnary = !method.requestStream && !method.responseStream;
-    return this.guard(call, isUnary, isUnary || method.path === BATCH_COMMANDS_PATH) as never;
+    const hasRequests = method.path === BATCH_COMMANDS_PATH || method.path === LINK_PATH;
+    return this.guard(call, isUnary, isUnary || hasRequests) as never;
   };
 
-  /** Resolves when no unary call and no BatchCommands stream waits for an answer. */
+  /** Resolves when no unary call, BatchCommands stream or link waits for an answer. */
   idle(): Promise<void> {
     if (this.unanswered === 0) return Promise.resolve();
     return new Promise((resolve) => {

@@ -2,9 +2,10 @@
  * Serves the direct calls of link/direct.ts, each at a timestamp that was taken after it arrived. A read that
  * meets anything unusual is declined, and the client asks again in the way that reports why. Hot path.
  */
-import { EMPTY_BYTES, equalBytes } from "../../../base/index.js";
+import { concatBytes, equalBytes, latin1, utf8 } from "../../../base/index.js";
 import {
   decodeCounter,
+  encodeArrayKey,
   encodeCounter,
   expiresTsAfter,
   keyFromRaw,
@@ -13,38 +14,148 @@ import {
 import { fromBigInt, kvrpcpb, toBigInt, WireWriter } from "../../../format/pb/index.js";
 import {
   ADDEND_LIMIT,
+  DECLINED,
   type LinkAnswer,
+  type LinkCaller,
   type Part,
+  packFirstAnswer,
   packReadAnswer,
   packWriteAnswer,
+  pageRequestOf,
+  type ReadRequest,
   readOf,
+  type StampedPair,
+  stampRequestOf,
   type TimestampSource,
   UPDATE,
   updateOf,
   type WriteAnswer,
   writeOf,
 } from "../../../rpc/link/index.js";
-import { newExecDetails, type Storage, type TxnPair } from "../../storage/index.js";
+import { newExecDetails, type TxnPair } from "../../storage/index.js";
 import { unavailable } from "../grpc_status.js";
-import { type Answer, answered } from "../rpc.js";
-import type { CommitReply, DirectCommits } from "./commits.js";
+import { type Answer, answered, isStatus, type Rpc, type RpcContext } from "../rpc.js";
+import { TXN_RPCS } from "../txn/service.js";
+import { type CommitReply, type DirectCommits, decoded } from "./commits.js";
 
 const { Op } = kvrpcpb;
-const DECLINED = EMPTY_BYTES;
 const TAG_START_TS = 0x20;
 const TAG_MIN_COMMIT_TS = 0x50;
 const STAMPS_BYTES_MAX = 22;
+const STAMP_DIGITS = 16;
+
+export const SCAN = TXN_RPCS.find(({ method }) => method === "KvScan") as Rpc;
+
+/** The timestamps of a write. */
+interface WriteTimes {
+  readonly nowTs: bigint;
+  /** The client's, and the one that it gets in exchange. Without them, the write begins at `nowTs`. */
+  readonly startTs: bigint | undefined;
+  readonly spareTs: bigint | undefined;
+}
 
 export class DirectCalls {
   constructor(
-    private readonly storage: Storage,
+    private readonly context: RpcContext,
     private readonly commits: DirectCommits,
     private readonly timestamps: TimestampSource,
   ) {}
 
-  read(request: Uint8Array, nowTs: bigint): Answer<Uint8Array> {
-    const { context, keys: given, ts = nowTs } = readOf(request);
-    const { txn } = this.storage;
+  read(bytes: Uint8Array): Answer<LinkAnswer> {
+    const request = readOf(bytes);
+    if (request.ts !== undefined) return this.readAt(request, request.ts);
+    return this.atPresent(1, (ts) => this.readAt(request, ts));
+  }
+
+  begin(bytes: Uint8Array): Answer<LinkAnswer> {
+    const request = readOf(bytes);
+    return this.atPresent(1, (ts) =>
+      answered(this.readAt(request, ts), (read) => packFirstAnswer({ ts, read })),
+    );
+  }
+
+  scan(bytes: Uint8Array, caller: LinkCaller): Answer<LinkAnswer> {
+    const { context: encoded, endKey, keyOnly, limit, reverse, startKey } = pageRequestOf(bytes);
+    const { message: context } = this.commits.contextOf(encoded);
+    return this.atPresent(1, (ts) => {
+      const version = fromBigInt(ts);
+      const request = {
+        context,
+        startKey,
+        endKey,
+        limit,
+        keyOnly,
+        reverse,
+        version,
+        sampleStep: 0,
+      };
+      return answered(SCAN.run(this.context, request, caller), (read) =>
+        isStatus(read) ? read : packFirstAnswer({ ts, read }),
+      );
+    });
+  }
+
+  write(bytes: Uint8Array): Answer<LinkAnswer> {
+    const { hasExpiries, isBlind, prewrite, startTs } = writeOf(bytes);
+    return this.writing(startTs, (times) =>
+      this.commit(hasExpiries ? expiringFrom(prewrite, times.nowTs) : prewrite, times, isBlind),
+    );
+  }
+
+  update(bytes: Uint8Array): Answer<LinkAnswer> {
+    const { context, key, kind, life, operand, startTs, value } = updateOf(bytes);
+    const { ctx, message } = this.commits.contextOf(context);
+    const { txn } = this.context.storage;
+    return this.writing(startTs, (times) => {
+      const { nowTs, spareTs } = times;
+      return answered(txn.get(ctx, keyFromRaw(key), nowTs, newExecDetails()), (reply) => {
+        if (!reply.ok) return DECLINED;
+        const { expiresTs: keptTs = 0n, value: present } = reply.value;
+        const seen = { value: present, expiresTs: keptTs, ts: nowTs };
+        const next = updated(kind, present, operand, value);
+        if (next === false) return packWriteAnswer({ commitTs: undefined, spareTs, seen });
+        const expiresTs = life === undefined ? keptTs : expiryOf(life, nowTs);
+        const op = expiresTs === 0n ? Op.Put : Op.PutExpiring;
+        const mutation = next
+          ? { op, key, value: next, expiresTs: fromBigInt(expiresTs) }
+          : { op: Op.Del, key };
+        // Whatever is written after the read is a conflict.
+        return this.commit(prewriteOf(message, [mutation]), times, true, seen);
+      });
+    });
+  }
+
+  stamp(bytes: Uint8Array): Answer<LinkAnswer> {
+    const { context, delayMs, pairs, startTs, witness } = stampRequestOf(bytes);
+    const { message } = this.commits.contextOf(context);
+    return this.writing(startTs, (times) => {
+      const { nowTs } = times;
+      const stamp = nowTs.toString(16).padStart(STAMP_DIGITS, "0");
+      const dueMs = Number(tsPhysical(nowTs) + delayMs);
+      const mutations = pairs.map((pair) => completed(pair, dueMs, stamp));
+      if (witness) mutations.unshift({ op: Op.Lock, key: witness });
+      const seen = { value: undefined, expiresTs: 0n, ts: nowTs };
+      return this.commit(prewriteOf(message, mutations), times, false, seen);
+    });
+  }
+
+  /** Calls `use` with the largest of `count` new timestamps. Without them, the call is declined. */
+  private atPresent(count: number, use: (ts: bigint) => Answer<LinkAnswer>): Answer<LinkAnswer> {
+    return answered(this.timestamps(count), (ts) => (typeof ts === "bigint" ? use(ts) : DECLINED));
+  }
+
+  /** The spare is the least that commit_ts can be. So a client seldom meets its own last write above its start_ts. */
+  private writing(
+    startTs: bigint | undefined,
+    write: (times: WriteTimes) => Answer<LinkAnswer>,
+  ): Answer<LinkAnswer> {
+    if (startTs === undefined)
+      return this.atPresent(1, (nowTs) => write({ nowTs, startTs, spareTs: undefined }));
+    return this.atPresent(2, (spareTs) => write({ nowTs: spareTs - 1n, startTs, spareTs }));
+  }
+
+  private readAt({ context, keys: given }: ReadRequest, ts: bigint): Answer<Uint8Array> {
+    const { txn } = this.context.storage;
     const { ctx } = this.commits.contextOf(context);
     const keys = given.map((key) => keyFromRaw(key));
     if (keys.length === 1) {
@@ -59,51 +170,44 @@ export class DirectCalls {
     );
   }
 
-  write(request: Uint8Array, nowTs: bigint): Answer<LinkAnswer> {
-    const { hasExpiries, prewrite, startTs } = writeOf(request);
-    const whole = stamped(hasExpiries ? expiringFrom(prewrite, nowTs) : prewrite, startTs, nowTs);
-    return this.commits.run(whole).then((reply) => this.written(reply, startTs));
-  }
-
-  async update(request: Uint8Array, nowTs: bigint): Promise<LinkAnswer> {
-    const { context, key, kind, life, operand, startTs, value } = updateOf(request);
-    const { ctx, message } = this.commits.contextOf(context);
-    const reply = await this.storage.txn.get(ctx, keyFromRaw(key), nowTs, newExecDetails());
-    if (!reply.ok) return DECLINED;
-    const { expiresTs: keptTs = 0n, value: present } = reply.value;
-    const seen = { value: present, expiresTs: keptTs, ts: nowTs };
-    const next = updated(kind, present, operand, value);
-    if (next === false) return packWriteAnswer({ commitTs: undefined, spareTs: undefined, seen });
-    const expiresTs = life === undefined ? keptTs : expiryOf(life, nowTs);
-    const op = expiresTs === 0n ? Op.Put : Op.PutExpiring;
-    const mutation = next
-      ? { op, key, value: next, expiresTs: fromBigInt(expiresTs) }
-      : { op: Op.Del, key };
-    // start_ts is not above the read, so whatever is written after the read is a conflict.
-    const body = kvrpcpb.PrewriteRequest.encode({
-      context: message,
-      mutations: [mutation],
-      primaryLock: key,
-      txnSize: 1,
-      tryOnePc: true,
-    }).finish();
-    return this.written(await this.commits.run(stamped(body, startTs, nowTs)), startTs, seen);
-  }
-
-  private written(
-    reply: CommitReply,
-    startTs: bigint | undefined,
+  /** `isAtPresent`: the write has read nothing before `nowTs`. */
+  private commit(
+    prewrite: Uint8Array,
+    { nowTs, spareTs, startTs }: WriteTimes,
+    isAtPresent: boolean,
     seen?: WriteAnswer["seen"],
-  ): Answer<LinkAnswer> {
-    const failure =
-      reply?.ok === false && reply.error.type === "region" ? reply.error.error : undefined;
-    if (failure?.kind === "undetermined") return unavailable(failure.message);
-    // Should the store lock the keys instead, that commits nothing, and the locks expire.
-    const commitTs = reply?.ok ? reply.value.onePcCommitTs : 0n;
-    return answered(startTs === undefined ? undefined : this.timestamps(1), (ts) =>
-      packWriteAnswer({ commitTs, spareTs: typeof ts === "bigint" ? ts : undefined, seen }),
-    );
+  ): Promise<LinkAnswer> {
+    const whole = stamped(prewrite, startTs, nowTs);
+    const isNamed = isAtPresent && startTs !== undefined;
+    const running = isNamed ? this.commits.runAt(nowTs, whole) : this.commits.run(whole);
+    return running.then((reply) => written(reply, spareTs, seen));
   }
+}
+
+function written(
+  reply: CommitReply,
+  spareTs: bigint | undefined,
+  seen: WriteAnswer["seen"],
+): LinkAnswer {
+  const failure =
+    reply?.ok === false && reply.error.type === "region" ? reply.error.error : undefined;
+  if (failure?.kind === "undetermined") return unavailable(failure.message);
+  // Should the store lock the keys instead, that commits nothing, and the locks expire.
+  return packWriteAnswer({ commitTs: reply?.ok ? reply.value.onePcCommitTs : 0n, spareTs, seen });
+}
+
+function prewriteOf(context: kvrpcpb.Context, mutations: kvrpcpb.IMutation[]): Uint8Array {
+  const primaryLock = mutations[0]?.key ?? null;
+  const txnSize = mutations.length;
+  const request = { context, mutations, primaryLock, txnSize, tryOnePc: true };
+  return kvrpcpb.PrewriteRequest.encode(request).finish();
+}
+
+function completed(pair: StampedPair, dueMs: number, stamp: string): kvrpcpb.IMutation {
+  const { head, prefix, suffix, tail } = pair;
+  const key = concatBytes(prefix, encodeArrayKey([dueMs, stamp + latin1(suffix)]));
+  if (head === undefined) return { op: Op.Del, key };
+  return { op: Op.Put, key, value: Buffer.concat([head, utf8(stamp), tail]) };
 }
 
 /** Returns a PrewriteRequest with its timestamps. No snapshot that exists already may see the commit. */
@@ -120,7 +224,7 @@ function expiryOf(life: bigint, nowTs: bigint): bigint {
 }
 
 function expiringFrom(body: Uint8Array, nowTs: bigint): Uint8Array {
-  const request = kvrpcpb.PrewriteRequest.decode(body);
+  const request = decoded(() => kvrpcpb.PrewriteRequest.decode(body));
   const mutations = request.mutations.map(({ expiresTs, key, op, value }) => ({
     op,
     key,

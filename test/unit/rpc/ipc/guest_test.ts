@@ -7,7 +7,12 @@ import { MIB, TikvError, utf8, utf8Decode } from "../../../../src/base/index.js"
 import { Guest } from "../../../../src/open/shared.js";
 import type { Lease } from "../../../../src/open/thread.js";
 import { Door, SocketPipe, Visitor } from "../../../../src/rpc/ipc/index.js";
-import { LinkServer, pipePair, timestampRoutes } from "../../../../src/rpc/link/index.js";
+import {
+  LinkServer,
+  pipePair,
+  TIMESTAMPS_PATH,
+  timestampRoute,
+} from "../../../../src/rpc/link/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { tmpDir } from "../../../support/tmp.js";
 
@@ -15,7 +20,11 @@ const LOCKED = new TikvError("RUTILE:Engine:Locked", "it is open in process 7");
 
 function openOwner(dir: string): Promise<Door> {
   const links = new LinkServer();
-  links.add([["/echo", (request) => request], ...timestampRoutes((count) => BigInt(8 + count))]);
+  const timestamps = timestampRoute((count) => BigInt(8 + count));
+  links.add([
+    ["/echo", (request) => request],
+    [TIMESTAMPS_PATH, timestamps],
+  ]);
   const owner = { kind: "program", pdAddress: "pd:1", keyMode: "V1" };
   return Door.open({
     dir,

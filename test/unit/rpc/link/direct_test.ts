@@ -38,13 +38,13 @@ test("reads", () => {
 test("writes and updates", () => {
   const write = (it: direct.Started<direct.WriteRequest>) => direct.packWrite(it.startTs, it);
   both(
-    { startTs: undefined, prewrite: V, hasExpiries: false },
+    { startTs: undefined, prewrite: V, hasExpiries: false, isBlind: false },
     "00 00 02bb 00",
     write,
     direct.writeOf,
   );
   both(
-    { startTs: 3n, prewrite: V, hasExpiries: true },
+    { startTs: 3n, prewrite: V, hasExpiries: true, isBlind: false },
     `00 ${u64(3)} 02bb 01`,
     write,
     direct.writeOf,

@@ -6,17 +6,15 @@
  */
 
 import { Metadata, status } from "@grpc/grpc-js";
-import { assert, err, errorMessage, ok } from "../base/index.js";
-import { monotonicMs, setImmediate, startDeadline, type Timer } from "../base/timers/index.js";
-import { composeTsUnchecked } from "../format/codec/index.js";
-import { methodInfo, type pdpb, toBigInt } from "../format/pb/index.js";
-import type { PdFailure, PdReply } from "../format/region/index.js";
-import { DirectCall } from "../rpc/grpc/index.js";
-import { Link, leadingU64, TIMESTAMPS_PATH, u64Bytes } from "../rpc/link/index.js";
-import { requestHeader } from "./caller.js";
-import { callFailure, headerFailure, isLeaderChange, unavailable } from "./failure.js";
-import type { Leader, PdMembers } from "./members.js";
-import type { PdClientOptions } from "./options.js";
+import { assert, err, errorMessage, ok } from "../../base/index.js";
+import { monotonicMs, setImmediate, startDeadline, type Timer } from "../../base/timers/index.js";
+import type { PdFailure, PdReply } from "../../format/region/index.js";
+import { DirectCall } from "../../rpc/grpc/index.js";
+import { Link, leadingU64, TIMESTAMPS_PATH, u64Bytes } from "../../rpc/link/index.js";
+import { callFailure, isLeaderChange, unavailable } from "../failure.js";
+import type { Leader, PdMembers } from "../members.js";
+import type { PdClientOptions } from "../options.js";
+import { LINK_WIRE, TSO_WIRE, type TsoReply } from "./wires.js";
 
 /** Requests that may wait for their answer; a guess, more would only shrink the batches. */
 const IN_FLIGHT_MAX = 4;
@@ -24,8 +22,6 @@ const IN_FLIGHT_MAX = 4;
 const BATCH_MAX = 65_536;
 /** Streams that may break before waiting callers fail. */
 const RETRIES_MAX = 1;
-
-const TSO = methodInfo("pdpb.PD", "Tso");
 
 interface Waiter {
   readonly count: number;
@@ -45,6 +41,9 @@ export class TsoClient {
   private readonly inFlight: Batch[] = [];
   private stream: DirectCall | undefined;
   private leader: Leader | undefined;
+  private wire = TSO_WIRE;
+  /** The leader that has refused the link. It is tried again once PD has been found anew, as after an upgrade. */
+  private linkless: Leader | undefined;
   private pumping = false;
   private retries = 0;
   private last = 0n;
@@ -99,6 +98,7 @@ export class TsoClient {
     const { stream } = this;
     this.stream = undefined;
     stream?.cancel();
+    this.arm();
   }
 
   /** Fails all waiting callers. */
@@ -130,9 +130,16 @@ export class TsoClient {
   private open(leader: Leader): void {
     const channel = leader.member.channel();
     assert(!(channel instanceof Link), "a link needs no stream for timestamps");
-    const stream: DirectCall = new DirectCall(channel, TSO.path, new Metadata(), {
+    const wire = this.options.triesLink && leader !== this.linkless ? LINK_WIRE : TSO_WIRE;
+    const stream: DirectCall = new DirectCall(channel, wire.path, new Metadata(), {
       onMessage: (message) => this.onMessage(stream, message),
       onEnd: ({ code, details }) => {
+        if (wire === LINK_WIRE && code === status.UNIMPLEMENTED) {
+          this.linkless = leader;
+          this.retries = -1;
+          this.onEnd(stream, unavailable(details));
+          return;
+        }
         const failure = {
           status: code,
           message: code === status.OK ? "stream is closed" : details,
@@ -143,6 +150,7 @@ export class TsoClient {
     });
     this.stream = stream;
     this.leader = leader;
+    this.wire = wire;
   }
 
   private send(): void {
@@ -156,38 +164,39 @@ export class TsoClient {
     this.waiting.splice(0, waiters.length);
     this.inFlight.push({ waiters, count });
     this.leader?.member.expect();
-    const request = { header: requestHeader(this.leader as Leader), count };
-    this.stream?.write(TSO.request.encode(request).finish());
+    this.stream?.write(this.wire.request(this.leader as Leader, count));
   }
 
-  private onMessage(stream: DirectCall, bytes: Uint8Array): void {
-    let response: pdpb.TsoResponse;
+  private onMessage(stream: DirectCall, bytes: Buffer): void {
+    let replies: readonly TsoReply[];
     try {
-      response = TSO.response.decode(bytes);
+      replies = this.wire.replies(bytes);
     } catch (error) {
       stream.cancel();
       const message = `Response message parsing error: ${errorMessage(error)}`;
       this.onEnd(stream, callFailure({ status: status.INTERNAL, message }));
       return;
     }
-    this.onResponse(stream, response);
+    for (const reply of replies) this.onReply(stream, reply);
   }
 
-  private onResponse(stream: DirectCall, response: pdpb.TsoResponse): void {
+  private onReply(stream: DirectCall, reply: TsoReply): void {
     if (stream !== this.stream) return;
     const batch = this.inFlight[0];
-    const failure = headerFailure(response.header) ?? this.flaw(batch, response);
-    if (failure !== undefined || batch === undefined) {
+    const checked = this.checked(batch, reply);
+    if (!checked.ok || batch === undefined) {
       this.members.forget(this.leader as Leader);
       stream.cancel();
-      this.onEnd(stream, failure ?? unavailable("PD answered more than it was asked"));
+      this.onEnd(
+        stream,
+        checked.ok ? unavailable("PD answered more than it was asked") : checked.error,
+      );
       return;
     }
     this.inFlight.shift();
     this.leader?.member.release();
     this.retries = 0;
-    const { logical, physical } = response.timestamp as pdpb.Timestamp;
-    const largest = composeTsUnchecked(toBigInt(physical), toBigInt(logical));
+    const largest = checked.value;
     assert(largest > this.last, "timestamps rise");
     this.last = largest;
     let next = largest - BigInt(batch.count);
@@ -203,23 +212,16 @@ export class TsoClient {
     }
   }
 
-  /**
-   * Returns what is wrong with an answer. Invariant: callers get only timestamps above all earlier
-   * ones.
-   */
-  private flaw(batch: Batch | undefined, response: pdpb.TsoResponse): PdFailure | undefined {
-    if (batch === undefined) return undefined;
-    if (response.count !== batch.count || response.timestamp === null) {
-      return {
-        kind: "refused",
-        message: `asked for ${batch.count} timestamps, got ${response.count}`,
-      };
-    }
-    const { logical, physical } = response.timestamp;
-    const first =
-      composeTsUnchecked(toBigInt(physical), toBigInt(logical)) - BigInt(batch.count) + 1n;
-    if (first > this.last) return undefined;
-    return { kind: "refused", message: `timestamp fallback: ${first} after ${this.last}` };
+  /** Returns the largest timestamp of an answer. Invariant: callers get only timestamps above all earlier ones. */
+  private checked(batch: Batch | undefined, reply: TsoReply): PdReply<bigint> {
+    if (!reply.ok) return reply;
+    const { count, largest } = reply.value;
+    if (batch === undefined) return ok(0n);
+    if (count !== batch.count || largest === undefined)
+      return err({ kind: "refused", message: `asked for ${batch.count} timestamps, got ${count}` });
+    const first = largest - BigInt(count) + 1n;
+    if (first > this.last) return ok(largest);
+    return err({ kind: "refused", message: `timestamp fallback: ${first} after ${this.last}` });
   }
 
   /** The stream is over: its requests go to the next one, once. */
@@ -227,6 +229,7 @@ export class TsoClient {
     if (stream !== this.stream) return;
     this.stream = undefined;
     this.waiting = [...this.takeInFlight(), ...this.waiting];
+    this.arm();
     if (this.waiting.length === 0) return;
     if (failure.kind !== "unavailable" || this.retries >= RETRIES_MAX) {
       this.retries = 0;
@@ -252,10 +255,11 @@ export class TsoClient {
     for (const waiter of waiters) waiter.resolve(err(failure));
   }
 
-  /** One timer for all callers, at the deadline of the oldest. */
+  /** One timer for all callers, at the deadline of the oldest. Beside an open stream it runs on, which is cheaper. */
   private arm(): void {
     const oldest = this.inFlight[0]?.waiters[0] ?? this.waiting[0];
     if (oldest === undefined) {
+      if (this.stream !== undefined) return;
       this.timer?.stop();
       this.timer = undefined;
       return;

@@ -1,0 +1,56 @@
+/**
+ * Gives the adds of a client their timestamps, and so their places in a queue, in the order of their calls.
+ *
+ * PD keeps the order of the transactions that ask it, but a store's timestamp could pass one of those or fall behind.
+ * So a direct add runs only while no other add to its queue does, and later ones wait for its answer.
+ */
+import { mapKey } from "../arguments.js";
+import type { Backoffer } from "../region/backoff.js";
+import { KeyLatches } from "../txn/order/latches.js";
+
+export class AddOrder {
+  readonly #line: KeyLatches;
+  /** By queue: the calls of run() that have not ended. */
+  readonly #running = new Map<string, number>();
+
+  constructor(pendingMax: number) {
+    this.#line = new KeyLatches(pendingMax);
+  }
+
+  /**
+   * `queue` is any key that stands for it. `direct` gives undefined if it has added nothing. `transact` must ask for
+   * its timestamp at once.
+   */
+  async run<T>(
+    queue: Uint8Array,
+    op: Backoffer,
+    direct: () => Promise<T | undefined> | undefined,
+    transact: () => Promise<T>,
+  ): Promise<T> {
+    const { leave, ready } = this.#line.enter([queue]);
+    const name = mapKey(queue);
+    this.#count(name, 1);
+    try {
+      let transaction: Promise<T>;
+      try {
+        // The adds that are called before the next await may still join this one.
+        await (ready && op.join(ready));
+        // With others behind it too, transactions are faster, because they need not wait for each other.
+        const added = this.#running.get(name) === 1 ? await direct() : undefined;
+        if (added !== undefined) return added;
+        transaction = transact();
+      } finally {
+        leave();
+      }
+      return await transaction;
+    } finally {
+      this.#count(name, -1);
+    }
+  }
+
+  #count(name: string, change: number): void {
+    const count = (this.#running.get(name) ?? 0) + change;
+    if (count === 0) this.#running.delete(name);
+    else this.#running.set(name, count);
+  }
+}

@@ -1,0 +1,112 @@
+/**
+ * Adds jobs in one round trip. Their ids and keys come from a timestamp, which the store takes and fills in
+ * (link/direct.ts). It writes what Jobs.enqueue() would write in a transaction of that timestamp. Hot path.
+ */
+import { EMPTY_BYTES, utf8 } from "../../base/index.js";
+import { DIRECT, packStamp, type StampedPair } from "../../rpc/link/index.js";
+import type { Backoffer } from "../region/backoff.js";
+import { scanPages } from "../region/scan.js";
+import { directBytesMax, directRoute, undetermined, writeOnce } from "../txn/direct/calls.js";
+import { fence } from "../txn/lock/fence.js";
+import { SnapshotReader } from "../txn/snapshot_reader.js";
+import { dueAfter, type Jobs } from "./jobs.js";
+import { encodeJob, lastPartOf, msOf, STAMP_DIGITS, stampOf } from "./layout.js";
+
+const ID_AT = utf8('{"id":"').length;
+const SEARCH_PAGE_KEYS = 1024;
+
+/** Returns the ids of the jobs; undefined if it has added none, and a transaction must. Throws CommitUndetermined. */
+export async function addStamped(
+  jobs: Jobs,
+  values: readonly Uint8Array[],
+  delayMs: number,
+  op: Backoffer,
+): Promise<string[] | undefined> {
+  const { context, layout } = jobs;
+  const { mode } = context.parts;
+  const [bells, waiting] = [mode.toWire(layout.key("bell")), mode.toWire(layout.key("waiting"))];
+  const size = values.reduce(
+    (sum, bytes) => sum + layout.bytesToStore({ id: "", attempts: 0, bytes }),
+    0,
+  );
+  const route = directRoute(context, [bells, mode.toWire(layout.waiting.end)]);
+  if (route === undefined || size > directBytesMax(context)) return undefined;
+  const unstamped = values.map(() => jobs.newId({ startTs: 0n }));
+  const pairs = values.map((bytes, i): StampedPair => {
+    const id = unstamped[i] as string;
+    const stored = encodeJob({ id, attempts: 0, bytes });
+    const [head, tail] = [stored.subarray(0, ID_AT), stored.subarray(ID_AT + STAMP_DIGITS)];
+    return { prefix: waiting, suffix: utf8(id.slice(STAMP_DIGITS)), head, tail };
+  });
+  pairs.unshift({ prefix: bells, suffix: EMPTY_BYTES, head: undefined, tail: EMPTY_BYTES });
+  const laterMs = dueAfter({ startTs: 0n }, delayMs);
+  // A bell that is not rung. No other transaction has this key.
+  const witnessOf = (ts: bigint): Uint8Array =>
+    mode.toWire(layout.key("bell", msOf(ts), stampOf(ts)));
+  const pack = (startTs: bigint | undefined): Uint8Array => {
+    const witness = startTs === undefined ? undefined : witnessOf(startTs);
+    return packStamp(startTs, { context: route.context, witness, delayMs: BigInt(laterMs), pairs });
+  };
+  const witnesses = (startTs: bigint): Uint8Array[] => [witnessOf(startTs)];
+  context.commits.begin();
+  try {
+    const write = { route, path: DIRECT.stamp, key: waiting, pack, witnesses };
+    const {
+      answer,
+      commitTs,
+      startTs = 0n,
+    } = await context.window.run(op, () => writeOnce(context, write, op));
+    if (commitTs === 0n) return undefined;
+    const lost = {
+      startTs,
+      commitTs,
+      laterMs,
+      serial: (unstamped[0] as string).slice(STAMP_DIGITS),
+    };
+    const stamp = answer?.seen
+      ? stampOf(answer.seen.ts)
+      : await stampOfLost(jobs, lost, op).catch(() => undefined);
+    if (stamp === undefined) throw undetermined(op, "the ids of the added jobs cannot be read");
+    return unstamped.map((id) => stamp + id.slice(STAMP_DIGITS));
+  } finally {
+    context.commits.end();
+  }
+}
+
+/** An add that is committed, and whose answer is lost. */
+interface LostAdd {
+  readonly startTs: bigint;
+  readonly commitTs: bigint;
+  readonly laterMs: number;
+  /** The end of the id of its first job. */
+  readonly serial: string;
+}
+
+/** Finds the first job among those that waited at the commit. Its stamp is a little older than that. */
+async function stampOfLost(
+  { context, layout, resolver }: Jobs,
+  { commitTs, laterMs, serial, startTs }: LostAdd,
+  op: Backoffer,
+): Promise<string | undefined> {
+  const { mode } = context.parts;
+  const { end, start } = layout.dueBetween(msOf(startTs) + laterMs, msOf(commitTs) + laterMs + 1);
+  const plan = {
+    range: mode.range(start, end),
+    limit: Infinity,
+    pageSize: SEARCH_PAGE_KEYS,
+    keyOnly: true,
+  };
+  const deps = new SnapshotReader(commitTs, context, resolver).scanDeps(true, true, () =>
+    op.fork(),
+  );
+  for await (const page of scanPages(plan, deps, true)) {
+    for (const { key } of page) {
+      const place = lastPartOf(mode.fromWire(key));
+      if (!place.endsWith(serial)) continue;
+      // Other clients count alike.
+      const fate = await fence({ startTs, keys: [key], minCommitTs: 0n }, context, op);
+      if (fate.commitTs === commitTs) return place.slice(0, STAMP_DIGITS);
+    }
+  }
+  return undefined;
+}

@@ -1,0 +1,88 @@
+/** What the messages of a store's two streams look like: BatchCommands, and the link. Hot path. */
+import { status } from "@grpc/grpc-js";
+import { err, ok, utf8Decode } from "../../base/index.js";
+import { setImmediate } from "../../base/timers/index.js";
+import { methodInfo, type tikvpb, toSafeNumber } from "../../format/pb/index.js";
+import {
+  batchOf,
+  FRAME,
+  framesOf,
+  Gatherer,
+  LINK_MESSAGE,
+  LINK_PATH,
+} from "../../rpc/link/index.js";
+import type { Dialect } from "./batch_conn.js";
+import type { AnyResponse } from "./commands.js";
+
+const BATCH_COMMANDS = methodInfo("tikvpb.Tikv", "BatchCommands");
+
+/** Requests are named by their command. Those of a turn of the event loop leave together. */
+export const COMMANDS_DIALECT: Dialect<object, AnyResponse> = {
+  path: BATCH_COMMANDS.path,
+  requestsMax: Infinity,
+  scheduler(flush) {
+    let isScheduled = false;
+    return () => {
+      if (isScheduled) return;
+      isScheduled = true;
+      setImmediate(() => {
+        isScheduled = false;
+        flush();
+      });
+    };
+  },
+  encode: (calls) =>
+    BATCH_COMMANDS.request
+      .encode({
+        requests: calls.map(({ name, request }) => ({ [name]: request })),
+        requestIds: calls.map(({ id }) => id),
+      })
+      .finish(),
+  decode(message, answer) {
+    const { requestIds, responses } = BATCH_COMMANDS.response.decode(message);
+    for (const [i, id] of requestIds.entries()) {
+      answer(toSafeNumber(id) ?? 0, (name) => {
+        const { cmd = "nothing" } = responses[i] ?? {};
+        const value = responses[i]?.[name as keyof tikvpb.BatchCommandsResponse.Response];
+        if (cmd === name && value) return ok(value as unknown as AnyResponse);
+        return err({ kind: "protocol", message: `answered ${name} with ${cmd}`, sent: true });
+      });
+    }
+  },
+};
+
+/** With these, a store ends a call that it has not begun. */
+const NOT_BEGUN: ReadonlySet<status> = new Set([
+  status.PERMISSION_DENIED,
+  status.INVALID_ARGUMENT,
+  status.UNIMPLEMENTED,
+]);
+
+/** Requests are named by their path. They do not wait for the end of the turn. */
+export const LINK_DIALECT: Dialect<Uint8Array, Uint8Array> = {
+  path: LINK_PATH,
+  requestsMax: LINK_MESSAGE.framesMax,
+  scheduler(flush) {
+    const gatherer = new Gatherer(flush);
+    return () => gatherer.onAdded();
+  },
+  encode: (calls) =>
+    batchOf(
+      calls.map(({ id, name, request }) => ({
+        kind: FRAME.call,
+        id: id >>> 0,
+        label: name,
+        body: request,
+      })),
+    ),
+  decode(message, answer) {
+    const frames = framesOf(message);
+    if (frames === undefined) throw new Error("a batch is cut short");
+    for (const { body, id, kind, label } of frames) {
+      if (kind === FRAME.message) answer(id, () => ok(body));
+      if (kind !== FRAME.end) continue;
+      const sent = !NOT_BEGUN.has(Number(label));
+      answer(id, () => err({ kind: "protocol", message: utf8Decode(body), sent }));
+    }
+  },
+};

@@ -1,0 +1,207 @@
+/**
+ * Direct calls (link/direct.ts), for which the store takes the timestamps. It takes them after the call has begun
+ * and before it ends, which is all that the complete path promises. Whatever is unusual, such as a lock, a conflict
+ * or a changed region, has had no effect and is left to that path. Hot path.
+ */
+
+import { keyInRange, MIB } from "../../../base/index.js";
+import {
+  DIRECT,
+  packRead,
+  packWrite,
+  type ReadAnswer,
+  readAnswerOf,
+  type WriteAnswer,
+  writeAnswerOf,
+} from "../../../rpc/link/index.js";
+import { leaseTimeOf } from "../../lease_time.js";
+import { TXN_BATCH_GET_KEYS_MAX } from "../../options/txn.js";
+import type { Backoffer } from "../../region/backoff.js";
+import type { DirectRoute } from "../../region/request.js";
+import { ONE_PC_KEYS_MAX } from "../commit/plan.js";
+import type { TxnClientContext } from "../context.js";
+import { CommitUndeterminedError } from "../errors.js";
+import { fenceOwn } from "../lock/fence.js";
+import { type DirectMutation, prewriteBytes } from "./prewrite_bytes.js";
+
+/** The records of a larger write may not fit into one entry of the log. */
+const WRITE_BYTES_MAX = 2 * MIB;
+
+/** A direct write that lacks only its start_ts. */
+export interface DirectWrite {
+  readonly route: DirectRoute;
+  readonly path: string;
+  /** One of its keys. */
+  readonly key: Uint8Array;
+  /** Returns the request. Without `startTs`, the store chooses one. */
+  pack(startTs: bigint | undefined): Uint8Array;
+  /** Returns the keys that tell its fate. */
+  witnesses(startTs: bigint): readonly Uint8Array[];
+}
+
+/** What has become of a direct write. */
+export interface DirectOutcome {
+  /** 0n unless it is known to be committed. */
+  readonly commitTs: bigint;
+  /** Why it may be committed all the same. */
+  readonly doubt?: string;
+  /** The store's answer, if there is one. */
+  readonly answer?: WriteAnswer | undefined;
+  /** Of a write whose answer was lost. */
+  readonly startTs?: bigint;
+}
+
+export function hasDirectCalls({ options, parts }: TxnClientContext): boolean {
+  return parts.rpc.direct !== undefined && options.batchCommands;
+}
+
+/** Whether a direct call may begin. None may pass a watch that is beginning. */
+export function mayCallDirect(context: TxnClientContext): boolean {
+  return hasDirectCalls(context) && !context.holdsTimestamps;
+}
+
+/** Returns the route to the cached region that has all `keys`; undefined if no direct call can be made. */
+export function directRoute(
+  context: TxnClientContext,
+  keys: readonly Uint8Array[],
+): DirectRoute | undefined {
+  const first = keys[0];
+  if (first === undefined || !mayCallDirect(context)) return undefined;
+  const { locator, sender, time } = context.parts;
+  const region = locator.cache.find(first, time.nowMs());
+  if (region === undefined) return undefined;
+  for (let i = 1; i < keys.length; i++) {
+    if (!keyInRange(keys[i] as Uint8Array, region.startKey, region.endKey)) return undefined;
+  }
+  return sender.directRoute(region);
+}
+
+/** Returns the route of a direct read of `keys`, if their values are likely to fit into one answer. */
+export function readRoute(
+  context: TxnClientContext,
+  keys: readonly Uint8Array[],
+): DirectRoute | undefined {
+  const fits = keys.length <= context.parts.sizes.fit(TXN_BATCH_GET_KEYS_MAX);
+  return fits ? directRoute(context, keys) : undefined;
+}
+
+/** Returns what a read of `keys` has found; undefined if it was declined. */
+export function valuesIn(
+  { parts }: TxnClientContext,
+  keys: readonly Uint8Array[],
+  read: Uint8Array,
+): ReadAnswer | undefined {
+  const answer = readAnswerOf(read, keys.length);
+  if (answer && keys.length > 1) parts.sizes.note(keys.length, read.length);
+  return answer;
+}
+
+/**
+ * Returns the answer to DIRECT.read, at `ts` or at the present. Returns undefined, at once or later, if the
+ * complete path must read the keys.
+ */
+export function readDirect(
+  context: TxnClientContext,
+  keys: readonly Uint8Array[],
+  op: Backoffer,
+  ts?: bigint,
+): Promise<ReadAnswer | undefined> | undefined {
+  const route = readRoute(context, keys);
+  if (route === undefined) return undefined;
+  const request = packRead({ context: route.context, ts, keys });
+  return context.parts.sender
+    .sendDirect(route, DIRECT.read, request, keys[0] as Uint8Array, op)
+    .then((reply) =>
+      reply.ok ? valuesIn(context, keys, reply.value) : noteFailure(op, route, reply.error),
+    );
+}
+
+/** Lets an error of the complete path tell of the direct call too. */
+export function noteFailure(
+  op: Backoffer,
+  { address }: DirectRoute,
+  { message }: { readonly message: string },
+): undefined {
+  op.note(address === "" ? message : `store at ${address}: ${message}`);
+}
+
+/** Returns the most bytes of keys and values in a direct write. The complete path reports a broken limit. */
+export function directBytesMax({ options }: TxnClientContext): number {
+  return Math.min(WRITE_BYTES_MAX, options.entryBytesMax, options.txnBytesMax);
+}
+
+/** Returns undefined if a direct write cannot commit these sorted mutations. Without `primary`, they are blind. */
+export function directWrite(
+  context: TxnClientContext,
+  mutations: readonly DirectMutation[],
+  primary?: Uint8Array,
+): DirectWrite | undefined {
+  const first = (mutations[0] as DirectMutation).key;
+  const route = directRoute(context, [first, (mutations.at(-1) as DirectMutation).key]);
+  if (route === undefined) return undefined;
+  let bytes = 0;
+  let hasExpiries = false;
+  for (const { expiry, key, value } of mutations) {
+    bytes += key.length + value.length;
+    if (expiry === undefined) continue;
+    if ("atTs" in expiry) return undefined;
+    hasExpiries = true;
+  }
+  if (bytes > directBytesMax(context) || mutations.length > ONE_PC_KEYS_MAX) return undefined;
+  const prewrite = prewriteBytes(route.context, mutations, primary ?? first);
+  const request = { prewrite, hasExpiries, isBlind: primary === undefined };
+  return {
+    route,
+    path: DIRECT.write,
+    key: first,
+    pack: (startTs) => packWrite(startTs, request),
+    witnesses: () => mutations.map(({ key }) => key),
+  };
+}
+
+/** Sends a write once, as the transaction `startTs`. */
+export async function writeDirect(
+  { parts, spares }: TxnClientContext,
+  startTs: bigint | undefined,
+  { key, pack, path, route }: DirectWrite,
+  op: Backoffer,
+): Promise<DirectOutcome> {
+  const reply = await parts.sender.sendDirect(route, path, pack(startTs), key, op);
+  if (!reply.ok) {
+    noteFailure(op, route, reply.error);
+    return { commitTs: 0n, ...(reply.error.sent && { doubt: reply.error.message }) };
+  }
+  const answer = writeAnswerOf(reply.value);
+  if (answer?.spareTs !== undefined) spares.add(answer.spareTs, leaseTimeOf(parts.time));
+  return { commitTs: answer?.commitTs ?? 0n, answer };
+}
+
+/**
+ * Sends a write that is a transaction of its own, and returns an outcome without doubt. A client that can outlive its
+ * store names the write by a start_ts, for which it can ask the next leader. Throws CommitUndetermined.
+ */
+export async function writeOnce(
+  context: TxnClientContext,
+  write: DirectWrite,
+  op: Backoffer,
+): Promise<DirectOutcome> {
+  const { rpc, time } = context.parts;
+  const startTs = rpc.direct?.stampsWrites
+    ? undefined
+    : (context.spares.take(leaseTimeOf(time)) ?? (await context.timestamp(op)));
+  const outcome = await writeDirect(context, startTs, write, op);
+  if (outcome.doubt === undefined) return outcome;
+  if (startTs === undefined) throw undetermined(op, outcome.doubt);
+  const commitTs = await fenceOwn(startTs, write.witnesses(startTs), context, op);
+  return { commitTs: commitTs ?? 0n, startTs };
+}
+
+/** The error has 0 as its start_ts, which only the store may know. */
+export function undetermined(op: Backoffer, why: string): CommitUndeterminedError {
+  try {
+    op.check();
+  } catch (end) {
+    return new CommitUndeterminedError(0n, end);
+  }
+  return new CommitUndeterminedError(0n, op.error("RUTILE:Client:Undetermined", why));
+}

@@ -1,0 +1,92 @@
+/**
+ * The calls inside a message of the link. Those that are refused get their own answers, so that the others and the
+ * stream go on. A call that is in no table here needs "admin" for everything.
+ */
+import { status } from "@grpc/grpc-js";
+import { concatBytes, errorMessage, type KeyRange } from "../../base/index.js";
+import { kvrpcpb } from "../../format/pb/index.js";
+import {
+  answerFrame,
+  batchOf,
+  DIRECT,
+  FRAME,
+  framesOf,
+  LINK_MESSAGE,
+  type LinkFrame,
+  packWrite,
+  pageRequestOf,
+  readOf,
+  stampRequestOf,
+  TIMESTAMPS_PATH,
+  UPDATE,
+  updateOf,
+  writeOf,
+} from "../link/index.js";
+import { needOf } from "./needs.js";
+import { type Need, onEverything, single } from "./rules.js";
+
+/** What a call needs, and its request as it was understood, if another reader could understand it otherwise. */
+type Judge = (request: Uint8Array) => { readonly need: Need; readonly body?: Uint8Array };
+
+/** Above the first byte of every array. */
+const ABOVE_ARRAYS = Uint8Array.of(0xff);
+
+const like = (method: string, request: object): Need => needOf("tikvpb.Tikv", method, request);
+const read: Judge = (request) => ({ need: like("KvBatchGet", readOf(request)) });
+
+const JUDGES: Readonly<Record<keyof typeof DIRECT, Judge>> = {
+  read,
+  begin: read,
+  scan: (request) => ({ need: like("KvScan", pageRequestOf(request)) }),
+  write: (request) => {
+    const write = writeOf(request);
+    const decoded = kvrpcpb.PrewriteRequest.decode(write.prewrite);
+    const prewrite = kvrpcpb.PrewriteRequest.encode(decoded).finish();
+    const body = packWrite(write.startTs, { ...write, prewrite });
+    return { need: like("KvPrewrite", decoded), body };
+  },
+  update: (request) => {
+    const { key, kind } = updateOf(request);
+    return { need: { right: kind === UPDATE.look ? "read" : "write", keys: [single(key)] } };
+  },
+  stamp: (request) => {
+    const { pairs, witness } = stampRequestOf(request);
+    const keys = pairs.map(
+      ({ prefix }): KeyRange => ({ start: prefix, end: concatBytes(prefix, ABOVE_ARRAYS) }),
+    );
+    return { need: { right: "write", keys: witness ? [...keys, single(witness)] : keys } };
+  },
+};
+
+const BY_PATH = new Map<string, Judge>([
+  ...Object.entries(DIRECT).map(
+    ([name, path]) => [path, JUDGES[name as keyof typeof DIRECT]] as const,
+  ),
+  [TIMESTAMPS_PATH, () => ({ need: "membership" })],
+]);
+
+/**
+ * Returns the answers to the calls that `refusalOf` refuses, and the batch of the others; undefined for one that is
+ * empty. Throws if the message is no batch.
+ */
+export function checkLink(
+  batch: Buffer,
+  refusalOf: (need: Need) => string | undefined,
+): { readonly answer: Buffer | undefined; readonly rest: Buffer | undefined } {
+  const frames = framesOf(batch, LINK_MESSAGE.framesMax);
+  if (frames === undefined) throw new Error("it is no batch of the link");
+  const [answers, rest]: [LinkFrame[], LinkFrame[]] = [[], []];
+  for (const frame of frames.filter(({ kind }) => kind === FRAME.call)) {
+    try {
+      const judged = BY_PATH.get(frame.label)?.(frame.body);
+      const details = refusalOf(judged?.need ?? onEverything("admin"));
+      if (details === undefined) rest.push({ ...frame, body: judged?.body ?? frame.body });
+      else answers.push(answerFrame(frame.id, { code: status.PERMISSION_DENIED, details }));
+    } catch (error) {
+      const details = `cannot decode the request: ${errorMessage(error)}`;
+      answers.push(answerFrame(frame.id, { code: status.INVALID_ARGUMENT, details }));
+    }
+  }
+  const packed = (part: LinkFrame[]) => (part.length === 0 ? undefined : batchOf(part));
+  return { answer: packed(answers), rest: packed(rest) };
+}
