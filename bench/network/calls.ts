@@ -34,6 +34,15 @@ interface Table {
   readonly rows: readonly Row[];
 }
 
+const BESIDE_ETCD: readonly Row[] = [
+  ["get", MANY],
+  ["put", MANY],
+  ["increment", MANY],
+  ["get", 1, { etcd: 0.25 }],
+  ["put", 1, { etcd: 1.3 }],
+  ["increment", 1, { etcd: 0.75 }],
+];
+
 const TABLES: Readonly<Record<string, Table>> = {
   server: {
     own: { server: servers.server, guest: servers.guest },
@@ -52,16 +61,14 @@ const TABLES: Readonly<Record<string, Table>> = {
     ],
   },
   hosts: {
-    own: { "three hosts": servers.hosts },
+    own: { "three hosts": (own) => servers.hosts(own, 0) },
     peers: { etcd: servers.etcd },
-    rows: [
-      ["get", MANY],
-      ["put", MANY],
-      ["increment", MANY],
-      ["get", 1, { etcd: 0.25 }],
-      ["put", 1, { etcd: 1.3 }],
-      ["increment", 1, { etcd: 0.75 }],
-    ],
+    rows: BESIDE_ETCD,
+  },
+  apart: {
+    own: { "three hosts, PD's leader apart": (own) => servers.hosts(own, 1) },
+    peers: { etcd: servers.etcd },
+    rows: BESIDE_ETCD,
   },
   far: {
     own: { [`${servers.ROUND_TRIP_MS} ms away`]: servers.farServer },

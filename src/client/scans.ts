@@ -19,9 +19,7 @@ export abstract class Scans<F extends Form> {
   }
 
   /** Yields the pairs of a scan in the form of the view. `toCall` throws if its arguments are invalid. */
-  protected abstract readPairs(
-    toCall: () => ScanCall,
-  ): AsyncGenerator<KvPair<unknown, F["value"]>, void>;
+  protected abstract readPairs(toCall: () => ScanCall): Scan<unknown, F["value"]>;
 
   /**
    * Yields the pairs of `[start, end)`, or those with a prefix, in key order. Pages are read as they are
@@ -52,12 +50,15 @@ export abstract class Scans<F extends Form> {
   }
 
   #scan(given: ScanArguments, isReverseScan: boolean): Scan<unknown, F["value"]> {
-    const pairs = this.readPairs(scanCaller(this.#mode, given, this.#rule, isReverseScan));
-    const toArray = async (): Promise<KvPair<unknown, F["value"]>[]> => {
-      const all = [];
-      for await (const pair of pairs) all.push(pair);
-      return all;
-    };
-    return Object.assign(pairs, { toArray });
+    return this.readPairs(scanCaller(this.#mode, given, this.#rule, isReverseScan));
   }
+}
+
+export function scanOf<K, V>(pairs: AsyncGenerator<KvPair<K, V>, void>): Scan<K, V> {
+  const toArray = async (): Promise<KvPair<K, V>[]> => {
+    const all = [];
+    for await (const pair of pairs) all.push(pair);
+    return all;
+  };
+  return Object.assign(pairs, { toArray });
 }

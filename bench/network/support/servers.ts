@@ -77,14 +77,17 @@ export async function guest({ binding, build }: Own): Promise<Served> {
   return { target, needsOwner: true, pids: [], stop: async () => {} };
 }
 
-/** PD's leader is on another host than the Region's, as in two cases of three. So a timestamp costs a trip. */
-export async function hosts({ binding, build }: Own): Promise<Served | undefined> {
+/** The first host leads the Region. Unless it leads PD too, as after the start, a timestamp costs a further trip. */
+export async function hosts(
+  { binding, build }: Own,
+  pdLeader: number,
+): Promise<Served | undefined> {
   if (!isThere("three hosts", "etcd", hasProgram("etcd"))) return undefined;
   const program = { main: programOf(build), env: { RUTILE_ENGINE_BINDING: binding } };
   const cluster = new JoinedCluster({ program }, 3);
   try {
     await cluster.start();
-    await cluster.movePdTo(1);
+    await cluster.movePdTo(pdLeader);
   } catch (error) {
     await cluster.close();
     throw error;

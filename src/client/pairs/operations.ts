@@ -25,10 +25,10 @@ import { Scans } from "../scans.js";
 import type {
   IncrementOptions,
   KeyLike,
-  KvPair,
   OperationOptions,
   OrNull,
   PutOptions,
+  Scan,
 } from "../types.js";
 import type { PairAccess, Swap } from "./access.js";
 import {
@@ -253,9 +253,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
     return this.#pairs.checksum(toReadRange(this.#pairs.mode, call), limitOf(call), call);
   }
 
-  protected override readPairs(
-    toCall: () => ScanCall,
-  ): AsyncGenerator<KvPair<unknown, F["value"]>, void> {
+  protected override readPairs(toCall: () => ScanCall): Scan<unknown, F["value"]> {
     return itemsOfPages(() => {
       const call = toCall();
       const pairOf = pairReader(this.#coding, this.#pairs.mode, call);

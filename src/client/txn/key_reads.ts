@@ -5,9 +5,9 @@ import type { BytesForm, Coding, Form } from "../coding.js";
 import { checkOptions, type OptionRule, WITH_VALUES } from "../option_rules.js";
 import { checkNoLoneKey, rangeCall } from "../pairs/arguments.js";
 import type { RangeArguments, SummedRange } from "../pairs/types.js";
-import { Scans } from "../scans.js";
+import { Scans, scanOf } from "../scans.js";
 import { type Spans, traced } from "../spans.js";
-import type { KeyLike, KvPair, OperationOptions, OrNull } from "../types.js";
+import type { KeyLike, OperationOptions, OrNull, Scan } from "../types.js";
 import type { TxnClientContext } from "./context.js";
 import { type ReadView, readEntry, readMany, readOne, readRange } from "./own_reads.js";
 import { countKeys } from "./range_keys.js";
@@ -84,10 +84,8 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
     return traced(this.#spans, "Count", () => countKeys(view, range, limitOf(call)));
   }
 
-  protected override readPairs(
-    toCall: () => ScanCall,
-  ): AsyncGenerator<KvPair<unknown, F["value"]>, void> {
+  protected override readPairs(toCall: () => ScanCall): Scan<unknown, F["value"]> {
     const pairs = readRange((options) => this.readView(options), toCall, this.#coding);
-    return this.#spans === undefined ? pairs : this.#spans.over("Scan", pairs);
+    return scanOf(this.#spans === undefined ? pairs : this.#spans.over("Scan", pairs));
   }
 }

@@ -1,6 +1,7 @@
 export { connectBy, credentialsWith, onSession } from "./channel_internals.js";
 export { allowDirectCalls, DirectCall } from "./direct_call.js";
 export { directRead } from "./direct_read.js";
+export { type DirectRequests, directRequests } from "./direct_requests.js";
 export { mayWidenRequests } from "./flow/one_way.js";
 export { HTTP2_WINDOW_BYTES, ReceiveWindows } from "./flow/receive_windows.js";
 export { widenAnswers } from "./flow/wide_channel.js";
@@ -13,6 +14,7 @@ export {
   messageOf,
 } from "./frames.js";
 export { closeQuietly } from "./quiet_close.js";
+export { RequestReader } from "./request_reader.js";
 export {
   type CallWithStream,
   divertChunks,

@@ -13,7 +13,7 @@ import {
 } from "@grpc/grpc-js";
 import { MIB } from "../../base/index.js";
 import { methodInfo, serviceDefinition } from "../../format/pb/index.js";
-import { forwardCall } from "../grpc/index.js";
+import { forwardCall, RequestReader } from "../grpc/index.js";
 import { answerFrame, FRAME, FrameSender, framesOf, type LinkFrame } from "./frames.js";
 import {
   answerOf,
@@ -118,15 +118,16 @@ export class PortStream {
   private heldBytes = 0;
   private unsentBytes = 0;
   private isSlow = false;
-  private isReading = false;
-  private isInRead = false;
+  private readonly reader: RequestReader;
   private isOver = false;
   private finishing: LinkStatus | undefined;
 
   constructor(
     readonly call: ServerInterceptingCallInterface,
     private readonly all: LinkStreams,
-  ) {}
+  ) {
+    this.reader = new RequestReader(call, () => this.wantsMore());
+  }
 
   start(finishing: LinkStatus | undefined): void {
     this.finishing = finishing;
@@ -155,20 +156,14 @@ export class PortStream {
 
   /** Ends the stream or reads it, as far as its state allows. */
   goOn(): void {
-    // A queued message arrives inside `startRead`, so a long queue needs a loop and not recursion.
-    if (this.isInRead) return;
-    this.isInRead = true;
-    while (!this.isReading && !this.isOver && this.finishing === undefined && this.hasRoom()) {
-      this.isReading = true;
-      this.call.startRead();
-    }
-    this.isInRead = false;
+    this.reader.read();
     if (this.finishing === undefined || this.calls > 0) return;
     this.out.flush();
     this.fail(this.finishing);
   }
 
-  private hasRoom(): boolean {
+  private wantsMore(): boolean {
+    if (this.isOver || this.finishing !== undefined) return false;
     const { calls, crowded, limits } = this.all;
     if (calls >= limits.callsMax) crowded.add(this);
     const isFull = this.calls >= limits.streamCallsMax || this.heldBytes > HELD_BYTES_MAX;
@@ -176,7 +171,7 @@ export class PortStream {
   }
 
   private onBatch(batch: Buffer): void {
-    this.isReading = false;
+    this.reader.onRequest();
     if (this.isOver) return;
     const calls = framesOf(batch, LINK_MESSAGE.framesMax)?.filter(isCall);
     if (calls === undefined) {

@@ -208,6 +208,7 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
       ...(deps.access === undefined ? [] : [accessInterceptor(deps.access, facts)]),
       batch.interceptor,
       ...(links === undefined ? [] : [links.interceptor]),
+      ...(deps.raft === undefined ? [] : [deps.raft.interceptor]),
     ],
   });
   if (links !== undefined) server.addService(...LINK_SERVICE);

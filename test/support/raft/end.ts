@@ -1,5 +1,5 @@
 /** Stores that have nothing but their transport, on loopback; for integration tests. */
-import type { UntypedServiceImplementation } from "@grpc/grpc-js";
+import type { ServerInterceptor, UntypedServiceImplementation } from "@grpc/grpc-js";
 import { NULL_METRICS } from "../../../src/base/index.js";
 import { loadKernels } from "../../../src/base/kernel/index.js";
 import { type MethodName, methodsOf, serviceDefinition } from "../../../src/format/pb/index.js";
@@ -25,8 +25,12 @@ export const QUICK: Partial<RaftTransportOptions> = {
 };
 
 /** Serves handlers for raw bytes under tikvpb.Tikv; what is missing is UNIMPLEMENTED. */
-export function serveRaft(handlers: UntypedServiceImplementation, port = 0): Promise<BoundServer> {
-  return serveGrpc([[serviceDefinition("tikvpb.Tikv", METHODS), handlers]], port);
+export function serveRaft(
+  handlers: UntypedServiceImplementation,
+  port = 0,
+  interceptors: ServerInterceptor[] = [],
+): Promise<BoundServer> {
+  return serveGrpc([[serviceDefinition("tikvpb.Tikv", METHODS), handlers]], port, interceptors);
 }
 
 export interface RaftEnd {
@@ -75,7 +79,7 @@ export async function startRaftEnd(
   );
   const all = Object.entries(raft.service.handlers());
   const handlers = Object.fromEntries(all.filter(([name]) => !options.without?.includes(name)));
-  const server = await serveRaft(handlers, options.port);
+  const server = await serveRaft(handlers, options.port, [raft.service.interceptor]);
   pd.stores.set(storeId, { address: server.address, removed: false });
   return {
     storeId,

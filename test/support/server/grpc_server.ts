@@ -12,8 +12,9 @@ export interface BoundServer {
 export async function serveGrpc(
   services: readonly (readonly [grpc.ServiceDefinition, grpc.UntypedServiceImplementation])[],
   port = 0,
+  interceptors: grpc.ServerInterceptor[] = [],
 ): Promise<BoundServer> {
-  const server = new grpc.Server({ "grpc.max_receive_message_length": -1 });
+  const server = new grpc.Server({ "grpc.max_receive_message_length": -1, interceptors });
   for (const [definition, implementation] of services)
     server.addService(definition, implementation);
   const bound = await new Promise<number>((resolve, reject) => {

@@ -5,12 +5,22 @@ import { Prng } from "../../../src/base/index.js";
 import { itemsOfPages } from "../../../src/client/pairs/page_items.js";
 import { seedOf } from "../../support/seeds.js";
 
-const plain: typeof itemsOfPages = async function* (begin) {
+async function* plainItems(begin: Parameters<typeof itemsOfPages<number, number>>[0]) {
   const { convert, pages } = begin();
   for await (const page of pages) for (const item of page) yield convert(item);
+}
+
+const plain: typeof itemsOfPages<number, number> = (begin) => {
+  const items = plainItems(begin);
+  const toArray = async () => {
+    const all = [];
+    for await (const item of items) all.push(item);
+    return all;
+  };
+  return Object.assign(items, { toArray });
 };
 
-async function history(make: typeof itemsOfPages, seed: number): Promise<unknown> {
+async function history(make: typeof plain, seed: number): Promise<unknown> {
   const prng = new Prng(BigInt(seed));
   const bad = prng.pick([0, 1, 2, 5, 6]);
   let ends = 0;
@@ -32,11 +42,11 @@ async function history(make: typeof itemsOfPages, seed: number): Promise<unknown
     ...Array.from({ length: 12 }, () => () => items.next()),
   ];
   const results: Promise<unknown>[] = [];
-  for (let i = 0; i < 10; i++) {
+  for (let i = 0; i < seed % 11; i++) {
     results.push(prng.pick(steps)().catch(String));
     if (prng.pick([true, true, false])) await prng.pick(results.slice(-2));
   }
-  return [await Promise.all(results), ends];
+  return [await Promise.all(results), await items.toArray().catch(String), ends];
 }
 
 test("calls that overlap, end early or fail", async () => {

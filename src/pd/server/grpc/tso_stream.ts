@@ -11,7 +11,7 @@ import {
   status,
 } from "@grpc/grpc-js";
 import type { pdpb } from "../../../format/pb/index.js";
-import { forwardCall } from "../../../rpc/grpc/index.js";
+import { forwardCall, RequestReader } from "../../../rpc/grpc/index.js";
 import type { TsoService } from "../tso.js";
 import { mismatch, okHeader } from "./header.js";
 import { countHandled, type StreamMetrics } from "./serve_stream.js";
@@ -36,8 +36,7 @@ class TsoStream {
   private readonly header: pdpb.IResponseHeader;
   /** Requests whose answers have not left the process. */
   private pending = 0;
-  private isReading = false;
-  private isInRead = false;
+  private readonly reader: RequestReader;
   private isHalfClosed = false;
   private isOver = false;
 
@@ -46,6 +45,7 @@ class TsoStream {
     private readonly deps: TsoStreamDeps,
   ) {
     this.header = okHeader(deps.clusterId);
+    this.reader = new RequestReader(call, () => !this.isOver && this.pending < deps.pendingMax);
   }
 
   open(): void {
@@ -61,7 +61,7 @@ class TsoStream {
   }
 
   private onRequest({ count, header }: pdpb.TsoRequest): void {
-    this.isReading = false;
+    this.reader.onRequest();
     const wrong = mismatch(this.deps.clusterId, header);
     if (wrong !== undefined) this.end(wrong.code, wrong.details);
     if (this.isOver) return;
@@ -84,14 +84,7 @@ class TsoStream {
 
   private goOn(): void {
     if (this.isHalfClosed && this.pending === 0) this.end(status.OK, "OK");
-    // A queued request arrives inside `startRead`, so a long queue needs a loop and not recursion.
-    if (this.isInRead) return;
-    this.isInRead = true;
-    while (!this.isReading && !this.isOver && this.pending < this.deps.pendingMax) {
-      this.isReading = true;
-      this.call.startRead();
-    }
-    this.isInRead = false;
+    this.reader.read();
   }
 
   private end(code: status, details: string): void {

@@ -5,9 +5,10 @@
  * cluster is checked here, because the address may have belonged to another store. The answer,
  * Done, is sent only at the end of a stream. Source: tikv src/server/service/kv.rs.
  */
-import type { Metadata, ServerReadableStream, UntypedServiceImplementation } from "@grpc/grpc-js";
+import type { Metadata } from "@grpc/grpc-js";
 import { status } from "@grpc/grpc-js";
 import { type Logger, MIB, putVarint, varintSize } from "../../../base/index.js";
+import type { DirectRequests } from "../../../rpc/grpc/index.js";
 import type { DecodedFrame, MessageCodec, RaftEvents } from "../../raftstore/index.js";
 import { type GrpcStatus, invalidArgument, SERVER_DRAINING } from "../grpc_status.js";
 import { type RaftSource, SOURCE_CLUSTER_ID, SOURCE_STORE_ID } from "./channel.js";
@@ -20,11 +21,10 @@ const DONE = Buffer.alloc(0);
 /** Ends a call: with a status, or with the answer Done. */
 export type Respond = (error: GrpcStatus | null, answer?: Buffer) => void;
 
-/** The part of a grpc-js call that is used here. */
-export type RaftCall = Pick<
-  ServerReadableStream<Buffer, Buffer>,
-  "on" | "pause" | "resume" | "getPeer" | "metadata"
->;
+/** The part of a call that is used here. */
+export type RaftCall = Pick<DirectRequests, "on" | "pause" | "resume" | "getPeer" | "metadata">;
+
+export type RaftHandlers = Record<string, (call: RaftCall, respond: Respond) => void>;
 
 export interface RaftServerDeps {
   readonly codec: MessageCodec;
@@ -88,10 +88,10 @@ export class RaftServer {
   ) {}
 
   /** Returns the handlers of the two methods, for raw bytes. */
-  handlers(): UntypedServiceImplementation {
+  handlers(): RaftHandlers {
     return {
-      BatchRaft: (call: RaftCall, respond: Respond) => this.open(call, respond, false),
-      Raft: (call: RaftCall, respond: Respond) => this.open(call, respond, true),
+      BatchRaft: (call, respond) => this.open(call, respond, false),
+      Raft: (call, respond) => this.open(call, respond, true),
     };
   }
 

@@ -3,10 +3,11 @@
  * that receive theirs. One per store.
  */
 import { performance } from "node:perf_hooks";
-import type { UntypedServiceImplementation } from "@grpc/grpc-js";
+import type { ServerInterceptor, UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { Logger, MetricsRegistry, Timers } from "../../../base/index.js";
 import type { Kernels } from "../../../base/kernel/index.js";
 import { afterPoll } from "../../../base/timers/index.js";
+import { directRequests } from "../../../rpc/grpc/index.js";
 import type { ClientTls } from "../../../rpc/tls/index.js";
 import {
   MessageCodec,
@@ -20,12 +21,14 @@ import { grpcChannels, type OpenRaftChannel, type RaftSource } from "./channel.j
 import { RaftClient } from "./client.js";
 import { newRaftCounters, type RaftCounters, registerRaftMetrics } from "./metrics.js";
 import type { RaftTransportOptions } from "./options.js";
-import { type RaftCall, RaftServer, type Respond } from "./server.js";
+import { type RaftHandlers, RaftServer } from "./server.js";
 import { SnapReceiver } from "./snap_receiver.js";
 
 /** The methods of tikvpb.Tikv that other stores call, as handlers of raw bytes. */
 export interface RaftService {
   handlers(): UntypedServiceImplementation;
+  /** Takes the streams of Raft's messages over from grpc-js. Must come after all that guard calls. */
+  readonly interceptor: ServerInterceptor;
   /** Ends all incoming streams and refuses new ones. */
   stop(): void;
 }
@@ -56,6 +59,11 @@ export interface RaftTransport {
   readonly counters: Readonly<RaftCounters>;
   /** Ends all streams at once, in both directions. Idempotent. */
   close(): void;
+}
+
+/** A call of grpc-js has all that RaftCall names. */
+function forGrpc(handlers: RaftHandlers): UntypedServiceImplementation {
+  return handlers as unknown as UntypedServiceImplementation;
 }
 
 /** Shortest window over which utilization is measured, ms. */
@@ -104,10 +112,12 @@ export function startRaftTransport(
   return {
     transport: client,
     service: {
-      handlers: () => ({
-        ...server.handlers(),
-        Snapshot: (call: RaftCall, respond: Respond) => receiver.open(call, respond),
-      }),
+      handlers: () =>
+        forGrpc({
+          ...server.handlers(),
+          Snapshot: (call, respond) => receiver.open(call, respond),
+        }),
+      interceptor: directRequests("/tikvpb.Tikv/", server.handlers()),
       stop,
     },
     checkLeader,
