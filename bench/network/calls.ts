@@ -32,6 +32,8 @@ interface Table {
   readonly own: Readonly<Record<string, (own: servers.Own) => Promise<servers.Served | undefined>>>;
   readonly peers?: Readonly<Record<string, () => Promise<servers.Served | undefined>>>;
   readonly rows: readonly Row[];
+  /** Whether lone puts come first, for ten times `warmMs`. V8 needs 10,000 of them to compile the work of hosts. */
+  readonly warmsLong?: boolean;
 }
 
 const BESIDE_ETCD: readonly Row[] = [
@@ -64,11 +66,13 @@ const TABLES: Readonly<Record<string, Table>> = {
     own: { "three hosts": (own) => servers.hosts(own, 0) },
     peers: { etcd: servers.etcd },
     rows: BESIDE_ETCD,
+    warmsLong: true,
   },
   apart: {
     own: { "three hosts, PD's leader apart": (own) => servers.hosts(own, 1) },
     peers: { etcd: servers.etcd },
     rows: BESIDE_ETCD,
+    warmsLong: true,
   },
   far: {
     own: { [`${servers.ROUND_TRIP_MS} ms away`]: servers.farServer },
@@ -114,23 +118,29 @@ async function startSeries(
   return { ...(await start()), pids };
 }
 
+function play({ program }: Series, round: Round): Promise<Figures> {
+  return program.ask(JSON.stringify(round));
+}
+
 async function measureRow(
   [call, atOnce]: Row,
   all: readonly Series[],
   size: Size,
 ): Promise<Cell[]> {
-  const play = ({ program }: Series, ms: number): Promise<Figures> =>
-    program.ask(JSON.stringify({ call, atOnce, ms } satisfies Round));
   const serverUs = ({ pids }: Series): number =>
     pids.reduce<number>((sum, pid) => sum + servers.treeUs(pid), 0);
   const cells = all.map(
     (series): Cell => ({ series, values: [], usage: { count: 0, programUs: 0, serverUs: 0 } }),
   );
-  for (const series of all) await play(series, size.warmMs);
+  for (const series of all) await play(series, { call, atOnce, ms: size.warmMs });
   for (let round = 0; round < size.rounds; round++) {
     for (const { series, usage, values } of round % 2 === 0 ? cells : cells.toReversed()) {
       const beforeUs = serverUs(series);
-      const { count, cpuUs, medianUs, perSecond } = await play(series, size.ms);
+      const { count, cpuUs, medianUs, perSecond } = await play(series, {
+        call,
+        atOnce,
+        ms: size.ms,
+      });
       values.push(atOnce === 1 ? medianUs : perSecond);
       usage.count += count;
       usage.programUs += cpuUs;
@@ -172,7 +182,7 @@ function report(table: string, row: Row, cells: readonly Cell[]): Report[] {
 async function measureTable(name: string, context: BenchContext, size: Size): Promise<Report[]> {
   const { builds, hasPeers } = goalOptions(context);
   const binding = BINDINGS[(context.flags?.binding ?? "npm") as Binding];
-  const { own, peers = {}, rows } = TABLES[name] as Table;
+  const { own, peers = {}, rows, warmsLong } = TABLES[name] as Table;
   const starts = [
     ...builds.flatMap((build, i) =>
       Object.entries(own).map(
@@ -195,6 +205,8 @@ async function measureTable(name: string, context: BenchContext, size: Size): Pr
       all.push(await startSeries(series, served, size.pairs, stops));
     }
     if (all.length === 0) return [];
+    for (const series of warmsLong ? all : [])
+      await play(series, { call: "put", atOnce: 1, ms: 10 * size.warmMs });
     console.log(`\n| | ${all.map((series) => series.name).join(" | ")} | goals |`);
     const reports: Report[] = [];
     for (const row of rows) reports.push(...report(name, row, await measureRow(row, all, size)));
