@@ -17,6 +17,7 @@ import {
   tablesOf,
   UsageError,
 } from "./harness.js";
+import { measureManual } from "./manual.js";
 
 const ROOT = dirname(fileURLToPath(import.meta.url));
 /** These take so long that they run only by their full name, or with `--smoke`. */
@@ -70,7 +71,8 @@ Without arguments all benches but ${ON_REQUEST.join(", ")} run, which takes over
 --smoke runs each for a moment, to show that it works; its figures are meaningless.
 The two sides of a ratio alternate in one run, so a busy machine matters less.
 With RUTILE_BENCH_PROFILE=DIR the store processes of the server benches write CPU
-profiles into DIR. The published figures are in docs/reference/performance.md.
+profiles into DIR.
+--manual measures the tables of docs/reference/performance.md, and takes nothing else.
 
 Flags of the areas client, sql and steady:
   --quick              fewer and shorter rounds, and no series with 128 connections
@@ -97,7 +99,7 @@ Flags of the area failover:
   --server DIR         a built checkout to use as the server`;
 }
 
-const USAGE = "usage: npm run bench -- [area | area/name …] [--smoke | --help] [flags]";
+const USAGE = "usage: npm run bench -- [area | area/name …] [--smoke | --manual | --help] [flags]";
 
 function isBench(module: Partial<BenchModule>): module is BenchModule {
   return typeof module.run === "function";
@@ -116,7 +118,11 @@ async function runArea(files: readonly BenchFile[], context: BenchContext): Prom
 }
 
 function parseCommandLine() {
-  const general = { smoke: { type: "boolean" }, help: { type: "boolean", short: "h" } } as const;
+  const general = {
+    smoke: { type: "boolean" },
+    manual: { type: "boolean" },
+    help: { type: "boolean", short: "h" },
+  } as const;
   try {
     return parseArgs({ options: { ...general, ...FLAGS }, allowPositionals: true });
   } catch (error) {
@@ -128,6 +134,11 @@ async function main(): Promise<void> {
   const { positionals, values: flags } = parseCommandLine();
   if (flags.help === true) {
     console.log(help());
+    return;
+  }
+  if (flags.manual === true) {
+    if (process.argv.length > 3) throw new UsageError("--manual takes no other argument");
+    if (!measureManual(fileURLToPath(import.meta.url))) process.exitCode = 1;
     return;
   }
   const mode = flags.smoke === true ? "smoke" : "real";

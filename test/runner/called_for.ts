@@ -141,7 +141,7 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
     /^src\/client\/txn\//,
     [
       "integration/client/txn",
-      ...within("open", "model", "overlap", "sequences_test"),
+      ...within("open", "link", "model", "overlap", "sequences_test"),
       ...LOCKS,
       ...QUEUES,
     ],
@@ -161,7 +161,7 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^src\/(open|rpc\/ipc|node\/thread)\/|^src\/node\/(door|embedded)\./, [...EMBEDDING, ...MANUAL]],
   [
     /^src\/rpc\/link\//,
-    [...within("open", "overlap_test", "shared/", "way"), ...within("watch", "")],
+    [...within("open", "overlap_test", "shared/", "way"), ...within("watch", ""), "link_test"],
   ],
   [/^src\/base\/os\//, [...EMBEDDING, ...within("node", "failure", "online/diagnostics")]],
 
@@ -257,6 +257,10 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
     ["unit/store/storage/dead/", ...within("store/raftstore", "space"), ...QUEUES],
   ],
   [
+    /^src\/store\/storage\/(read\/run|flow\/key_load)\./,
+    ["unit/store/storage/", "integration/store/server/", "integration/pd/dashboard/"],
+  ],
+  [
     /^src\/store\/(jobs|raw|storage)\//,
     [
       "unit/store/storage/",
@@ -267,6 +271,7 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
       ...PLANTED_BUGS,
     ],
   ],
+  [/^src\/store\/server\/link\//, [...within("open", "overlap_test", "shared/"), "link_test"]],
   [
     /^src\/store\/server\/raw_handlers\./,
     [...within("store/server", "raw/"), ...within("cluster", "raw_once"), "interop/client_go_test"],
@@ -290,6 +295,7 @@ export const CALLED_FOR: readonly (readonly [RegExp, readonly string[]])[] = [
     ],
   ],
 
+  [/^test\/interop\/go\/history\//, ["interop/porcupine"]],
   [/^test\/interop\/(go|rust)\//, ["interop/"]],
   [/^test\/sim\/(lives|plant)\./, sim("backup_lives", "hosts_lives")],
   [/^test\/sim\/backup\//, sim("backup_lives")],

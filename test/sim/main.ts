@@ -20,6 +20,7 @@
  *     --serializable                    runs serializable transactions, and --late; odd seeds have GC
  *     --once                            runs raw clients whose writes have ids, and --late
  *     --late                            delivers some requests after their repeats were answered
+ *     --link                            adds direct calls to a run whose cluster is drawn
  *     --locks                           runs users of lock(), and --late; odd seeds have GC
  *     --mixed                           lets each seed choose one of these workloads
  *     --bug NAME                        plants a bug; every seed is expected to pass without it
@@ -53,6 +54,7 @@ const { values } = parseArgs({
     serializable: { type: "boolean", default: false },
     locks: { type: "boolean", default: false },
     once: { type: "boolean", default: false },
+    link: { type: "boolean", default: false },
     late: { type: "boolean", default: false },
     mixed: { type: "boolean", default: false },
     bug: { type: "string" },

@@ -124,6 +124,8 @@ export interface SimOptions {
   readonly deliversLate?: boolean;
   /** Whether raw clients give ids to their writes, which then must take effect once. */
   readonly namesWrites?: boolean;
+  /** Whether the clients of transactions make direct calls, of which some are late too. */
+  readonly usesLink?: boolean;
   /** Undefined for the plain cluster; see draw/draw.ts. */
   readonly drawn?: Drawn;
 }

@@ -23,6 +23,8 @@ export interface SimReport {
   readonly fastRequests: number;
   /** Requests that a store has answered after their repeats. */
   readonly lateRequests: number;
+  /** The answered ones, by path. */
+  readonly directCalls: Readonly<Record<string, number>>;
   readonly splits: number;
   /** Regions that the nemesis had merged and that are gone. */
   readonly merges: number;
@@ -73,6 +75,7 @@ export function describeReport(report: SimReport): string {
     `regions ${report.regions} splits ${report.splits} merges ${report.merges}`,
     `leader changes ${report.leaderChanges} snapshots ${report.snapshots}`,
     ...(report.lateRequests === 0 ? [] : [`late requests ${report.lateRequests}`]),
+    ...Object.entries(report.directCalls).map(([path, count]) => `${path} ${count}`),
     `faults asleep ${report.faultsAsleep}`,
     ...(report.feed === undefined ? [] : [`feed ${JSON.stringify(report.feed)}`]),
     faults.join(" "),

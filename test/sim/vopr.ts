@@ -281,6 +281,7 @@ export class Vopr {
       ...workload.counts(),
       ...cluster.counts(),
       lateRequests: cluster.lateRequests,
+      directCalls: cluster.directCalls,
       leaderChanges: this.leaders.changes,
       regions: cluster.pd.regions.length,
       faultsAsleep: this.faultsAsleep,

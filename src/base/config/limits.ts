@@ -36,13 +36,13 @@ export const LIMIT_FIELDS = {
     16_384,
     1,
     10_000_000,
-    "Unanswered commands of one BatchCommands stream; above, the store stops reading it.",
+    "Unanswered commands of one stream of BatchCommands or the link; above, the store stops reading it.",
   ),
   "limits.batch-total-inflight-max": int(
     131_072,
     1,
     100_000_000,
-    "Unanswered commands of all BatchCommands streams; above, the store stops reading them.",
+    "Unanswered commands of all BatchCommands streams, and of all links; above, the store stops reading them.",
   ),
   "limits.stream-buffered-size": size(
     "4MiB",

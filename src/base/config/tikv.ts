@@ -62,7 +62,7 @@ export const TIKV_FIELDS = {
   "server.grpc-keepalive-timeout": duration("3s", "1ms", "1h", "Wait for the ping's answer."),
   "server.enable-request-batch": bool(
     true,
-    "Whether requests that arrive together are served together; false = one by one.",
+    "Whether requests that arrive together are served together; false = one by one, and without the link.",
   ),
   "server.graceful-shutdown-timeout": duration(
     "20s",

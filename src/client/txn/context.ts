@@ -52,6 +52,7 @@ export class TxnClientContext {
   readonly #gate = new Gate();
   /** The greatest timestamp that PD has given to this client. */
   #newestTs = 0n;
+  #lastAsked: Promise<unknown> | undefined;
 
   constructor(parts: ClientParts, options: TxnClientOptions, closing: AbortSignal) {
     this.parts = parts;
@@ -79,6 +80,11 @@ export class TxnClientContext {
   /** Whether new timestamps wait for one of leadingTimestamp(). */
   get holdsTimestamps(): boolean {
     return this.#gate.opening() !== undefined;
+  }
+
+  /** The last request for a timestamp, until it has ended. PD answers in order. It never rejects. */
+  get lastAsked(): Promise<unknown> | undefined {
+    return this.#lastAsked;
   }
 
   /** Returns a new timestamp. */
@@ -125,6 +131,10 @@ export class TxnClientContext {
   async #askTimestamp(op: Backoffer): Promise<bigint> {
     const ts = await untilAnswered(op, () => {
       const asked = this.parts.pd.getTimestamps(1);
+      this.#lastAsked = asked;
+      void asked.then(() => {
+        if (this.#lastAsked === asked) this.#lastAsked = undefined;
+      });
       // Most operations outlast the time-out of the shared request, and need no timer of their own.
       const sharedMs = this.options.pdTimeoutMs ?? PD_CLIENT_DEFAULTS.requestTimeoutMs;
       return op.signal || op.leftMs() < sharedMs ? op.join(asked) : asked;

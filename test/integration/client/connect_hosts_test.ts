@@ -49,7 +49,10 @@ async function frozen(pd: ScriptedPd): Promise<{ address: string; wake(): void }
   const port = Number(pd.address.split(":")[1]);
   const server = createServer((near) => {
     sockets.push(near.on("error", () => {}));
-    void woken.then(() => pipeline(near, connectTcp(port, "127.0.0.1"), near, () => {}));
+    // The client may have left by then.
+    void woken.then(
+      () => near.destroyed || pipeline(near, connectTcp(port, "127.0.0.1"), near, () => {}),
+    );
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   stops.push(() => {

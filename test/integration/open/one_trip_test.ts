@@ -16,9 +16,9 @@ import { type Client, type OpenOptions, open } from "../../../src/open/index.js"
 import { DIRECT, Link, pipePair } from "../../../src/rpc/link/index.js";
 import { rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
+import { historyOf, LONG, singleCalls } from "../../support/open/call_history.js";
 import { seedOf } from "../../support/seeds.js";
 
-const LONG = { ttlSeconds: 1e6 };
 const { call } = Link.prototype;
 test.after.each(() => mock.restoreAll());
 
@@ -43,27 +43,11 @@ async function tripsOf(work: () => Promise<unknown>): Promise<number> {
 for (const apiVersion of ["V1", "V2"] as const) {
   test(`${apiVersion}: a call is one round trip, and so are the gets of a turn`, () =>
     using({ apiVersion }, async (db) => {
-      const keys = Array.from({ length: 50 }, (_, i) => `k${i}`);
-      for (const work of [
-        () => db.put("k1", "v"),
-        () => db.get("k1"),
-        () => db.get("k1", { timeoutMs: 600_000 }),
-        () => db.delete("k1"),
-        () => db.batchPut(keys.map((key) => ({ key, value: key }))),
-        () => db.batchGet(keys),
-        () => db.put("n", "1", LONG),
-        () => db.compareAndSwap("n", "1", "2"),
-        () => db.compareAndSwap("n", "1", "3"),
-        () => Promise.all([db.increment("n"), db.increment("n")]),
-        () => db.expire("n", 1e6),
-        () => db.ttl("n"),
-        () => db.compareAndDelete("n", "4"),
-        async () => assert.equal(await Promise.all(keys.map((key) => db.get(key))), keys),
-      ]) {
-        assert.is(await tripsOf(work), 1, String(work));
+      for (const [trips, work] of singleCalls(db)) {
+        // The first run of a transaction's function shows the client that it begins with a read.
+        if (trips > 1) assert.is(await tripsOf(work), 3, "the start, the read and the commit");
+        assert.is(await tripsOf(work), trips, String(work));
       }
-      const copy = () => db.transaction(async (txn) => txn.put("k1", `${await txn.get("k1")}`));
-      assert.is(await tripsOf(copy), 3, "the start, the read and the commit");
     }));
 }
 
@@ -105,55 +89,6 @@ test("a guest that keeps writing needs one round trip for each write", () =>
       }
     },
   ));
-
-/** Returns all that random calls answer. */
-async function historyOf(db: Client["text"], seed: bigint): Promise<unknown[]> {
-  const prng = new Prng(seed);
-  const key = (): string => prng.pick([..."abc"]);
-  const value = (): string => prng.pick(["", "1", "1", "1.0", "-7", "007", "9007199254740990"]);
-  const life = () => prng.pick([{}, {}, LONG, { ttlSeconds: 0 }, { ttlSeconds: 3e6 }]);
-  const seen: unknown[] = [];
-  for (let i = 0; i < 200; i++) {
-    // It begins before the snapshot, which must not see its commit.
-    const txn = await db.begin();
-    await db.timestamp();
-    const before = await db.snapshot();
-    const calls = prng.pick<() => Promise<unknown>[]>([
-      () => [db.put(key(), value(), life())],
-      () => [db.batchDelete([key(), key()])],
-      () => [
-        db.batchPut(
-          [
-            { key: key(), value: value(), ...life() },
-            { key: key(), value: "2" },
-          ],
-          life(),
-        ),
-      ],
-      () => [db.increment(key(), prng.pick([1, -3, 2 ** 52]), life()), db.increment(key())],
-      () => [db.compareAndSwap(key(), prng.pick([undefined, value()]), value(), life())],
-      () => [db.json.compareAndDelete(key(), 1)],
-      () => [db.json.getAndDelete(key())],
-      () => [db.expire(key(), prng.pick([null, 2e6]))],
-      () => [txn.insert(key(), value(), life()), txn.commit().then(Boolean)],
-      () => [txn.put(key(), value(), life()), txn.delete(key()), txn.commit().then(Boolean)],
-      () => [db.deleteRange(key(), key())],
-    ])();
-    seen.push(await Promise.all(calls.map((it) => it.catch((error) => error.code))));
-    await txn.rollback();
-    const keys = [key(), key(), key()];
-    const ttl = db.ttl(key()).then((left) => left && Math.ceil(left / 1e6));
-    seen.push(
-      await Promise.all([
-        ttl,
-        before.batchGet(keys),
-        db.batchGet(keys),
-        ...keys.map((it) => db.get(it)),
-      ]),
-    );
-  }
-  return seen;
-}
 
 test("both paths answer alike and leave earlier snapshots alone, also if a guest's calls get lost", async () => {
   const seed = BigInt(seedOf(1));

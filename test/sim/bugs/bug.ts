@@ -30,6 +30,8 @@ export interface Bug {
     | "locks"
     | "once"
     | "lose";
+  /** Whether it shows only in direct calls. */
+  readonly usesLink?: boolean;
   /** Further files whose asserts would find it before a checker does. */
   readonly quiet?: readonly string[];
 }
@@ -52,7 +54,12 @@ export function plantInto(bug: Bug, source: string): string {
   return withoutAsserts(text);
 }
 
+/** Returns the flags of the kind of run in which a bug shows. */
+export function flagsFor({ usesLink, workload }: Bug): string[] {
+  return [...(workload === undefined ? [] : [`--${workload}`]), ...(usesLink ? ["--link"] : [])];
+}
+
 /** Returns the arguments of a run that looks for a bug. */
-export function argumentsFor({ name, workload }: Bug): string[] {
-  return ["--bug", name, ...(workload === undefined ? [] : [`--${workload}`])];
+export function argumentsFor(bug: Bug): string[] {
+  return ["--bug", bug.name, ...flagsFor(bug)];
 }

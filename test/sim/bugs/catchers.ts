@@ -41,6 +41,9 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     delete_range_without_limit: "V1: a limit keeps a call to the first keys",
     increment_moves_expiry: "V2: increments keep the expiry exactly",
   }),
+  ...inFile("integration/open/one_trip", {
+    direct_write_commits_in_past: "both paths answer alike",
+  }),
   ...inFile("integration/pd/capabilities", {
     old_store_understands_all: "PD orders no merge beside an old store",
   }),

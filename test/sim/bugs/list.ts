@@ -1,5 +1,6 @@
 /** All bugs that can be planted. */
 
+import { LINK_BUGS } from "../calls/bugs.js";
 import { QUEUE_BUGS } from "../queue/bugs.js";
 import { APPLY_BUGS } from "./apply.js";
 import type { Bug } from "./bug.js";
@@ -35,6 +36,7 @@ export const BUGS: readonly Bug[] = [
   ...DEAD_SPAN_BUGS,
   ...OPERATION_BUGS,
   ...CLIENT_BUGS,
+  ...LINK_BUGS,
   ...QUEUE_BUGS,
   ...FEED_BUGS,
   ...WATCH_BUGS,

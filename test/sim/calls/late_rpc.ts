@@ -5,6 +5,8 @@
 import { err, toHex } from "../../../src/base/index.js";
 import type { StoreRpc } from "../../../src/client/ports.js";
 import { type CommandName, unaryMethod } from "../../../src/client/rpc/commands.js";
+import type { DirectPort } from "../../../src/client/rpc/direct_port.js";
+import { isDirectWrite } from "../../../src/rpc/link/index.js";
 import type { PortsDeps } from "../txn/ports.js";
 
 /** A late read changes nothing that a later one would not. */
@@ -65,4 +67,25 @@ export function lateRpc(rpc: StoreRpc, deps: PortsDeps, onLate: () => void): Sto
     return BROKEN;
   };
   return { send, close: () => rpc.close() };
+}
+
+/** Returns `port` with writes that arrive late, and with others whose answers are lost. */
+export function latePort(
+  port: DirectPort,
+  { host, prng }: PortsDeps,
+  onLate: () => void,
+): DirectPort {
+  const call: DirectPort["call"] = async (path, request, patience, address) => {
+    if (!isDirectWrite(path) || !prng.ratio(1, LATE_EVERY.prewrite))
+      return port.call(path, request, patience, address);
+    const arrive = () => port.call(path, request, { ...patience, signal: undefined }, address);
+    if (prng.ratio(1, 2)) await arrive();
+    else
+      host.afterUs(
+        prng.below(prng.pick(DELAYS_US)),
+        () => void arrive().then(({ ok }) => ok && onLate()),
+      );
+    return BROKEN;
+  };
+  return { ...port, call };
 }

@@ -267,6 +267,7 @@ export class SimStore implements FaultStore, StoreView {
       engine,
       snapDisk: this.snapDisk,
       pd: this.pdPort,
+      timestamps: this.cluster.timestamps,
       checkLeader: {
         send: (storeId, regions) => this.tell(storeId, regions),
         ask: async (storeId, regions) => {
@@ -291,6 +292,7 @@ export class SimStore implements FaultStore, StoreView {
 export class SimCluster implements FaultTarget, KvAccess {
   /** See SimReport. */
   lateRequests = 0;
+  readonly directCalls: Record<string, number> = {};
   readonly network: SimNetwork;
   readonly pds: readonly SimPd[];
   /** Undefined for a PD that is alone. */

@@ -9,13 +9,14 @@ import type { RaftEvents, SnapshotManager, Transport } from "../../../src/store/
 import type { MemorySnapDisk } from "../../../src/store/raftstore/snapshot/files.js";
 import type { BatchCounters } from "../../../src/store/server/metrics.js";
 import type { CheckLeaderPort, LeaderInfo, Storage } from "../../../src/store/storage/index.js";
+import type { Timestamps } from "../checkers/timestamps.js";
 import type { SimDisk, SimEngine } from "../machine/disk.js";
 import type { SimHost } from "../machine/host.js";
 import type { SimOptions } from "../options.js";
 import type { SimTrace } from "../trace.js";
 import type { KvReply, KvRequest } from "../workload/kv.js";
-import type { FrameSink } from "./batch_port.js";
 import type { SimPdPort } from "./pd_port.js";
+import type { FrameSink } from "./stream_port.js";
 import type { AppliedState, PeerView } from "./view.js";
 
 /** The environment of one incarnation of a store. */
@@ -29,6 +30,7 @@ export interface StoreEnv {
   readonly engine: SimEngine;
   readonly snapDisk: MemorySnapDisk;
   readonly pd: SimPdPort;
+  readonly timestamps: Timestamps;
   readonly checkLeader: CheckLeaderPort;
   readonly transport: Transport;
   /** Returns counters that the report of the run includes. */
@@ -59,8 +61,8 @@ export interface StoreProcess {
    * Serves a method of tikvpb.Tikv like the gRPC server; does not answer while the store starts.
    */
   serveRpc(method: string, request: Uint8Array, answer: (response: Uint8Array) => void): void;
-  /** Takes a frame of BatchCommands; drops it while the store starts. */
-  serveFrame(frame: Uint8Array, sink: FrameSink): void;
+  /** Takes a frame of BatchCommands or of the link; drops it while the store starts. */
+  serveFrame(path: string, frame: Uint8Array, sink: FrameSink): void;
   /** Keeps PD's marks and answers with what it remembered; does not answer while it starts. */
   recall(told: Marks | undefined, answer: (memory: StoreMemory) => void): void;
   /** Takes the read states from leaders on other stores. */

@@ -14,6 +14,7 @@ import {
 import { MemorySnapFiles } from "../../../src/store/raftstore/snapshot/files.js";
 import { openStore } from "../../../src/store/raftstore/start.js";
 import type { Store, StoreOptions } from "../../../src/store/raftstore/store.js";
+import { StoreClock } from "../../../src/store/server/index.js";
 import { isStatus, type Rpc, type Served } from "../../../src/store/server/rpc.js";
 import { TIKV_RPCS } from "../../../src/store/server/tikv_service.js";
 import { TXN_RPCS } from "../../../src/store/server/txn/service.js";
@@ -23,11 +24,11 @@ import { testScheduler } from "../../support/time/scheduler.js";
 import type { SimOptions } from "../options.js";
 import type { KvReply, KvRequest } from "../workload/kv.js";
 import { serveKv } from "../workload/service.js";
-import { BatchPort, type FrameSink } from "./batch_port.js";
 import { serverKernels, sharedKernels } from "./kernels.js";
 import { probeApplied, probePeers } from "./probe.js";
 import type { StoreEnv, StoreProcess } from "./process.js";
 import { simServerOptions, simStorageOptions, storeOptions } from "./store_options.js";
+import { type FrameSink, StreamPort } from "./stream_port.js";
 import type { AppliedState, PeerView } from "./view.js";
 
 /** Simulated Regions are small. With such steps, faults still fall into the middle of their jobs. */
@@ -53,7 +54,7 @@ export class SimStoreProcess implements StoreProcess {
   storage: RaftStorage | undefined;
   private readonly env: StoreEnv;
   private store: Store | undefined;
-  private batch: BatchPort | undefined;
+  private streams: StreamPort | undefined;
   private hooks: { readonly events: RaftEvents; readonly snapshots: SnapshotManager } | undefined;
 
   constructor(env: StoreEnv) {
@@ -96,8 +97,8 @@ export class SimStoreProcess implements StoreProcess {
     else finish(served);
   }
 
-  serveFrame(frame: Uint8Array, sink: FrameSink): void {
-    this.batch?.receive(frame, sink);
+  serveFrame(path: string, frame: Uint8Array, sink: FrameSink): void {
+    this.streams?.receive(path, frame, sink);
   }
 
   recall(told: Marks | undefined, answer: (memory: StoreMemory) => void): void {
@@ -176,11 +177,13 @@ export class SimStoreProcess implements StoreProcess {
     });
     const { drawn, isTxn } = env.options;
     if (drawn !== undefined) {
-      this.batch = new BatchPort(
+      const getTimestamps = (count: number) => env.timestamps.watch(() => pd.getTimestamps(count));
+      this.streams = new StreamPort(
         simServerOptions(drawn),
         this.contextOf(this.storage),
         env.newBatchCounters(),
         [...RPCS.values()],
+        new StoreClock({ getTimestamps }, undefined, host).take,
         env.fail,
       );
     }

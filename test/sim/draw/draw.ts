@@ -46,6 +46,7 @@ export interface RunKind {
   readonly locks?: boolean;
   readonly once?: boolean;
   readonly late?: boolean;
+  readonly link?: boolean;
 }
 
 const FLAGS = [
@@ -63,6 +64,7 @@ const FLAGS = [
   "locks",
   "once",
   "late",
+  "link",
 ] as const;
 
 /** Returns the arguments that ask for a kind of run. */
@@ -84,6 +86,7 @@ const LOSES_EVERY = 10;
 
 /** Returns the options of a run. */
 export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
+  if (kind.link === true) return { ...runOptions(seed, { ...kind, link: false }), usesLink: true };
   if (kind.late === true)
     return { ...runOptions(seed, { ...kind, late: false }), deliversLate: true };
   if (kind.once === true) {

@@ -16,6 +16,10 @@ export const WORKLOADS: readonly RunKind[] = [
   { gc: true, late: true },
   { locks: true },
   { queues: true },
+  { single: true, link: true },
+  { serializable: true, link: true },
+  { queues: true, link: true },
+  { locks: true, link: true },
 ];
 
 export function workloadOf(seed: bigint): RunKind {

@@ -97,6 +97,7 @@ export const GATE_SEEDS = {
   serializable: 2,
   locks: 2,
   once: 3,
+  link: 1,
   lose: 12,
 } as const;
 

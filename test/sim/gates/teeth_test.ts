@@ -9,7 +9,7 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { argumentsFor } from "../bugs/bug.js";
+import { argumentsFor, flagsFor } from "../bugs/bug.js";
 import { BUGS } from "../bugs/list.js";
 import { readFound } from "../bugs/search.js";
 import { flagsOf } from "../draw/draw.js";
@@ -35,7 +35,15 @@ const shard = process.env.SIM_SHARD;
 const isMine = (_: unknown, i: number) => shard === undefined || i % SHARDS === Number(shard);
 const planted = BUGS.flatMap((bug) => {
   const seed = found[bug.name]?.seed;
-  return seed === undefined ? [] : [{ bug, seed, workload: bug.workload ?? ("raw" as const) }];
+  return seed === undefined
+    ? []
+    : [
+        {
+          bug,
+          seed,
+          workload: bug.usesLink ? ("link" as const) : (bug.workload ?? ("raw" as const)),
+        },
+      ];
 });
 
 for (const { bug, seed } of planted.filter(isMine)) {
@@ -57,11 +65,11 @@ function isInDrawnGate(seed: number, workload: string): boolean {
 const beyondGates = new Map(
   planted
     .filter(({ seed, workload }) => seed >= GATE_SEEDS[workload] && !isInDrawnGate(seed, workload))
-    .map((run) => [`seed ${run.seed} of ${run.workload}`, run]),
+    .map((run) => [[`seed ${run.seed}`, ...flagsFor(run.bug)].join(" "), run]),
 );
-for (const [name, { seed, workload }] of [...beyondGates].filter(isMine)) {
+for (const [name, { bug, seed }] of [...beyondGates].filter(isMine)) {
   test(`${name} passes without a bug`, async () => {
-    const line = await runOne(seed, workload === "raw" ? [] : [`--${workload}`]);
+    const line = await runOne(seed, flagsFor(bug));
     assert.is(isFailure(line) ? line.failure : "", "");
   });
 }

@@ -15,6 +15,7 @@ export interface Task {
 }
 
 export interface Run {
+  readonly id: string;
   readonly number: number;
   readonly attempt: number;
   /** By the time of the cluster's timestamps. */
@@ -43,6 +44,9 @@ export class QueueModel {
   /** By the number of the task. */
   readonly notBeforeMs = new Map<number, number>();
   readonly runs: Run[] = [];
+  /** The tasks that were added outside transactions: the ids of their jobs, and those whose fate nobody knows. */
+  readonly alone = new Map<number, string>();
+  readonly doubtful = new Set<number>();
   private readonly ids = new Map<string, Task>();
   /** The id of the job for each time of the schedule. */
   private readonly ticks = new Map<number, string>();
@@ -110,13 +114,16 @@ export class QueueModel {
       const hasFailed = kind === "fatal" ? failed.has(number) : failed.get(number) === ATTEMPTS;
       const written = effects.filter((effect) => effect === number).length;
       const isDone = kind === "once" ? written > 0 : this.succeeded.has(number);
+      const id = this.alone.get(number);
+      const isAdded = added.has(number) || id !== undefined;
       const laws = {
         "jobs exist only if committed":
-          added.has(number) || (runs.length === 0 && !failed.has(number)),
-        "no job is lost": !added.has(number) || isDone || isGone || hasFailed,
+          isAdded || this.doubtful.has(number) || (runs.length === 0 && !failed.has(number)),
+        "no job is lost": !isAdded || isDone || isGone || hasFailed,
         "a job is finished once":
           written + Number(failed.has(number)) + Number(cancelled.has(number)) <= 1,
         "an attempt runs once": new Set(attempts).size === attempts.length,
+        "an add gives the id of its job": id === undefined || runs.every((run) => run.id === id),
         "attempts are bounded": attempts.every((attempt) => attempt <= ATTEMPTS),
         "no job is early": runs.every(({ atMs }) => atMs >= notBeforeMs),
       };

@@ -5,6 +5,7 @@ import { partsOver } from "../../../src/client/connect.js";
 import {
   type AddOptions,
   ClientError,
+  CommitUndeterminedError,
   type Job,
   type JsonForm,
   type QueueWorker,
@@ -112,6 +113,8 @@ export class QueueUser implements StepWorker {
     if (this.working !== undefined && this.prng.ratio(1, 30)) this.disturb(this.working);
     if (this.prng.ratio(1, 12)) return this.attempt(() => this.useKey());
     if (this.prng.ratio(1, 40)) return this.attempt(() => this.look());
+    if (this.cluster.deps.options.usesLink && this.prng.ratio(1, 6))
+      return this.attempt(() => this.addAlone());
     return this.prng.ratio(1, 4) ? this.attempt(() => this.add()) : Promise.resolve(true);
   }
 
@@ -181,9 +184,8 @@ export class QueueUser implements StepWorker {
     return Number(tsPhysical(this.cluster.timestamps.newest));
   }
 
-  /** Returns the new task, or the one that has its key. */
-  private async addOne(txn: Transaction<JsonForm>, options: AddOptions): Promise<Task> {
-    const { model, own, prng } = this;
+  private newTask(options: AddOptions): Task {
+    const { model, prng } = this;
     const rare =
       this.hasRestarts && prng.ratio(1, 8) ? "poison" : prng.pick(["bad", "fatal"] as const);
     const kind = prng.ratio(1, 20) ? rare : prng.pick(["plain", "once", "flaky"] as const);
@@ -194,6 +196,27 @@ export class QueueUser implements StepWorker {
     };
     model.tasks.push(task);
     model.notBeforeMs.set(task.number, Number(options.at ?? 0));
+    return task;
+  }
+
+  /** Outside a transaction, an add is a direct call. */
+  private async addAlone(): Promise<boolean> {
+    const { model, own, prng } = this;
+    const delayMs = prng.pick([0, 0, 2000]);
+    const task = this.newTask({ at: this.nowMs + delayMs });
+    try {
+      model.alone.set(task.number, await own.queue.add(task, { delayMs }));
+    } catch (error) {
+      if (error instanceof CommitUndeterminedError) model.doubtful.add(task.number);
+      throw error;
+    }
+    return true;
+  }
+
+  /** Returns the new task, or the one that has its key. */
+  private async addOne(txn: Transaction<JsonForm>, options: AddOptions): Promise<Task> {
+    const { model, own } = this;
+    const task = this.newTask(options);
     const holder = model.onAdd(task, await own.queue.add(task, { txn, ...options }), txn.startTs);
     if (holder === task) await txn.put(["added", task.number], task.number);
     return holder;
@@ -258,7 +281,7 @@ export class QueueUser implements StepWorker {
     if (job.schedule !== undefined)
       return model.onTick(job.id, job.schedule.at.getTime(), this.nowMs);
     const isRecalled = (): boolean => process.isClosing && job.signal.aborted;
-    model.runs.push({ number, attempt, atMs: this.nowMs, isRecalled });
+    model.runs.push({ id: job.id, number, attempt, atMs: this.nowMs, isRecalled });
     await this.sleep(prng.ratio(1, 20) ? 1.5 * LEASE_MS : prng.below(100));
     if (kind === "poison") this.kill(process);
     if (process.isDead()) return;

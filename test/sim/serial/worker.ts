@@ -34,9 +34,11 @@ interface Run {
 }
 
 const STEPS = ["get", "batchGet", "scan", "scan", "getForUpdate", "append"] as const;
+const FIRST_READS = ["get", "batchGet", "scan"] as const;
 
 export class SerialWorker implements StepWorker {
   private readonly client: TxnClient;
+  private readonly usesLink: boolean;
 
   constructor(
     cluster: SimCluster,
@@ -50,6 +52,7 @@ export class SerialWorker implements StepWorker {
     // One client leaves the others time between the check of its reads and its commit.
     const rpc = number === 0 ? lateCommitRpc(ports.rpc, host, prng) : ports.rpc;
     this.client = TxnClient.over({ ...ports, rpc }, clientConfig(options));
+    this.usesLink = options.usesLink === true;
   }
 
   anything(): Promise<boolean> {
@@ -80,19 +83,28 @@ export class SerialWorker implements StepWorker {
     } as const;
     let record = history.begin(number, host.localUs);
     let runs = 0;
-    const run = ({ text }: Transaction): Promise<void> => {
+    const run = ({ text }: Transaction, steps = work): Promise<void> => {
       if (runs++ > 0) {
         history.end(record, "aborted", host.localUs);
         // This run has its start_ts already, so the present time would be too late for its call.
         record = history.begin(number, record.calledUs);
       }
-      return work({ txn: text, operations: record.operations });
+      return steps({ txn: text, operations: record.operations });
     };
+    // The client knows a function by its text. From its second run on, this one's first read brings the timestamp.
+    const readingFirst = (txn: Transaction): Promise<void> =>
+      run(txn, async (own) => {
+        await this.step(own, liveKeys(prng, history.committed), prng.pick(FIRST_READS));
+        await work(own);
+      });
     let outcome: TxnOutcome = "committed";
     let begun: Transaction | undefined;
     try {
       if (prng.ratio(1, 2)) {
-        await client.transaction(run, { ...options, retry: 2 });
+        await client.transaction(this.usesLink && prng.ratio(3, 4) ? readingFirst : run, {
+          ...options,
+          retry: 2,
+        });
       } else {
         begun = await client.begin(options);
         await run(begun);
@@ -107,9 +119,12 @@ export class SerialWorker implements StepWorker {
     return outcome === "committed";
   }
 
-  private async step(run: Run, keys: readonly string[]): Promise<void> {
+  private async step(
+    run: Run,
+    keys: readonly string[],
+    step = this.prng.pick(STEPS),
+  ): Promise<void> {
     const { prng } = this;
-    const step = prng.pick(STEPS);
     const [key, other] = [prng.pick(keys), prng.pick(keys)];
     if (step === "append") {
       await this.append(run, key);

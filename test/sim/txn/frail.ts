@@ -43,5 +43,5 @@ export function lateCommitRpc(rpc: StoreRpc, host: SimHost, prng: Prng): StoreRp
     if (command === "Commit") await pause(host, prng.below(COMMIT_LATE_MAX_US));
     return rpc.send(address, command, request, timeoutMs, signal);
   };
-  return { send, close: () => rpc.close() };
+  return { ...rpc, send };
 }

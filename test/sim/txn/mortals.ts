@@ -21,12 +21,20 @@ export class Mortals {
 
   spawn(rpc: StoreRpc): Mortal {
     const mark = `${this.born++}@sim`;
+    const { direct } = rpc;
     const hasEnded = (other: string): boolean => this.dead.has(other);
     return {
       presence: { mark: () => mark, ...(this.seeDeaths && { hasEnded }) },
       rpc: {
         ...rpc,
         send: (...request) => (hasEnded(mark) ? new Promise(() => {}) : rpc.send(...request)),
+        ...(direct && {
+          direct: {
+            ...direct,
+            call: (...request) =>
+              hasEnded(mark) ? new Promise(() => {}) : direct.call(...request),
+          },
+        }),
       },
       kill: () => void this.dead.add(mark),
       isDead: () => hasEnded(mark),

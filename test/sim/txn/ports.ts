@@ -11,13 +11,13 @@ import { type CommandName, unaryMethod } from "../../../src/client/rpc/commands.
 import type { kvrpcpb } from "../../../src/format/pb/index.js";
 import type { RegionInfo as PdRegion } from "../../../src/pd/core/index.js";
 import type { LocatedRegion, StoreRecord } from "../../../src/pd_client/index.js";
-import { batchRpc } from "../calls/batch_rpc.js";
-import { lateRpc } from "../calls/late_rpc.js";
+import { latePort, lateRpc } from "../calls/late_rpc.js";
+import { batchRpc, linkPort } from "../calls/streams.js";
 import type { Timestamps } from "../checkers/timestamps.js";
-import type { FrameSink } from "../cluster/batch_port.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import type { SimPd } from "../cluster/pd.js";
 import { agreeOver } from "../cluster/pd_port.js";
+import type { FrameSink } from "../cluster/stream_port.js";
 import type { SimHost } from "../machine/host.js";
 import type { SimNetwork } from "../machine/network.js";
 import { callOver } from "../machine/rpc.js";
@@ -30,7 +30,7 @@ export interface RpcTarget {
   readonly host: SimHost;
   /** Calls `answer` at most once; never while the store starts. */
   serveRpc(method: string, request: Uint8Array, answer: (response: Uint8Array) => void): void;
-  serveFrame(frame: Uint8Array, sink: FrameSink): void;
+  serveFrame(path: string, frame: Uint8Array, sink: FrameSink): void;
 }
 
 export interface PortsDeps {
@@ -171,9 +171,16 @@ export function clientPorts(
   };
   const unary = simStoreRpc(deps);
   const rpc = options.drawn?.batchCommands === true ? batchRpc(deps, unary) : unary;
+  const onLate = (): void => void cluster.lateRequests++;
+  const count = (path: string): void => {
+    cluster.directCalls[path] = (cluster.directCalls[path] ?? 0) + 1;
+  };
   return {
-    pd: simClientPd(deps, options.namesWrites ? BUILD_ID : ""),
-    rpc: options.deliversLate ? lateRpc(rpc, deps, () => cluster.lateRequests++) : rpc,
+    pd: simClientPd(deps, options.namesWrites || options.usesLink ? BUILD_ID : ""),
+    rpc: {
+      ...(options.deliversLate ? lateRpc(rpc, deps, onLate) : rpc),
+      ...(options.usesLink && { direct: latePort(linkPort(deps, count), deps, onLate) }),
+    },
     time: simTime(deps),
     mode: keyModeFor(options, kind),
     clusterId: CLUSTER_ID,

@@ -12,5 +12,5 @@ export async function startTikvServer(
   deps: ServerDeps,
 ): Promise<TikvServer> {
   const listener = await listenTikvServer(options, deps);
-  return listener.serve(deps.storage, deps.raft, deps.recallMarks, deps.disk);
+  return listener.serve(deps.storage, deps.raft, deps.recallMarks, deps.disk, deps.timestamps);
 }

@@ -161,11 +161,13 @@ export function directWrite(
 
 /** Sends a write once, as the transaction `startTs`. */
 export async function writeDirect(
-  { parts, spares }: TxnClientContext,
+  { lastAsked, parts, spares }: TxnClientContext,
   startTs: bigint | undefined,
   { key, pack, path, route }: DirectWrite,
   op: Backoffer,
 ): Promise<DirectOutcome> {
+  // The store has its own way to PD, on which it could pass a read of this client that must not see the write.
+  if (lastAsked !== undefined && route.address !== "") await op.join(lastAsked);
   const reply = await parts.sender.sendDirect(route, path, pack(startTs), key, op);
   if (!reply.ok) {
     noteFailure(op, route, reply.error);

@@ -4,7 +4,8 @@
  *
  * Invariant: a timestamp is taken after its call has arrived, and is given to no other call.
  */
-import { monotonicMs, startDeadline, type Timer } from "../../../base/timers/index.js";
+import type { Clock, Timers } from "../../../base/index.js";
+import { monotonicMs, startDeadline } from "../../../base/timers/index.js";
 import type { TimestampSource } from "../../../rpc/link/index.js";
 import type { PdPort } from "../../raftstore/index.js";
 import { unavailable } from "../grpc_status.js";
@@ -17,6 +18,18 @@ const NO_TIMESTAMP = unavailable("PD has given no timestamp in time");
 /** Returns the largest of `count` new timestamps, if a PD in this process can give them at once. */
 export type OwnTimestamps = (count: number) => bigint | undefined;
 
+type ClockTime = Pick<Clock, "monotonicMs"> & Timers;
+
+/** A deadline lets the store read PD's answer first, if it is the store that has stalled. */
+const REAL_TIME: ClockTime = {
+  monotonicMs,
+  after(delayMs, callback) {
+    const deadline = startDeadline(callback, delayMs);
+    deadline.unref();
+    return () => deadline.stop();
+  },
+};
+
 interface Asked {
   readonly atMs: number;
   readonly resolve: (outcome: bigint | typeof NO_TIMESTAMP) => void;
@@ -27,11 +40,12 @@ export class StoreClock {
   private readonly asked = new Set<Asked>();
   /** While PD is late, no call waits for it, and one request at a time finds out whether it is back. */
   private state: "timely" | "late" | "probing" = "timely";
-  private timer: Timer | undefined;
+  private cancelTimer: (() => void) | undefined;
 
   constructor(
     private readonly pd: Pick<PdPort, "getTimestamps">,
     private readonly own?: OwnTimestamps,
+    private readonly time = REAL_TIME,
   ) {}
 
   readonly take: TimestampSource = (count) => {
@@ -43,12 +57,12 @@ export class StoreClock {
   };
 
   stop(): void {
-    this.timer?.stop();
+    this.cancelTimer?.();
   }
 
   private ask(count: number): ReturnType<TimestampSource> {
     return new Promise((resolve) => {
-      const asked = { atMs: monotonicMs(), resolve };
+      const asked = { atMs: this.time.monotonicMs(), resolve };
       this.asked.add(asked);
       this.arm(PD_PATIENCE_MS);
       void this.pd.getTimestamps(count).then((reply) => {
@@ -60,23 +74,21 @@ export class StoreClock {
 
   private async probe(): Promise<void> {
     this.state = "probing";
-    const beganMs = monotonicMs();
+    const beganMs = this.time.monotonicMs();
     const { ok } = await this.pd.getTimestamps(1);
-    this.state = ok && monotonicMs() - beganMs < PD_PATIENCE_MS ? "timely" : "late";
+    this.state = ok && this.time.monotonicMs() - beganMs < PD_PATIENCE_MS ? "timely" : "late";
   }
 
   /** One timer serves all calls, and runs on after their answers. */
   private arm(delayMs: number): void {
-    if (this.timer !== undefined) return;
-    this.timer = startDeadline(() => this.onTimer(), delayMs);
-    this.timer.unref();
+    this.cancelTimer ??= this.time.after(delayMs, () => this.onTimer());
   }
 
   private onTimer(): void {
-    this.timer = undefined;
+    this.cancelTimer = undefined;
     const [oldest] = this.asked;
     if (oldest === undefined) return;
-    const leftMs = oldest.atMs + PD_PATIENCE_MS - monotonicMs();
+    const leftMs = oldest.atMs + PD_PATIENCE_MS - this.time.monotonicMs();
     if (leftMs > 0) {
       this.arm(Math.ceil(leftMs));
       return;

@@ -2,6 +2,7 @@
 
 import { ok } from "../../../base/index.js";
 import type { Miss } from "../../../engine/index.js";
+import { userKeyFrom } from "../../../format/codec/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
 import type { DiskFailure, DiskWait } from "../region/disk_waits.js";
 import type { RegionSnapshot } from "../region/kv_engine.js";
@@ -93,12 +94,13 @@ export class ReadRun {
 
   /** Tells the heat map where `count` keys were read. */
   sample(count: number, bytes: number, keyAt?: (index: number) => Uint8Array): void {
-    const { keys } = this;
-    this.deps.metrics.keyLoad?.onRead(
-      count,
-      bytes,
-      keyAt ?? ((index) => keys[index % keys.length]),
-    );
+    this.deps.metrics.keyLoad?.onRead(count, bytes, keyAt ?? ((index) => this.userKeyAt(index)));
+  }
+
+  /** Only the coprocessor names its keys without their encoding. */
+  private userKeyAt(index: number): Uint8Array | undefined {
+    const key = this.keys[index % this.keys.length];
+    return key === undefined || this.tag === "coprocessor" ? key : userKeyFrom(key);
   }
 
   logIfSlow(keys: ArrayLike<Uint8Array> = this.keys, nowMs = this.deps.clock.monotonicMs()): void {

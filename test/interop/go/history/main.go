@@ -3,7 +3,7 @@
 //
 // It prints "DONE n" with the number of answered operations while it runs. When its input ends, it
 // reads every key once more, prints "PASS name" or "FAIL name: reason" for the raw and for the
-// transactional history, and exits with 1 if one failed.
+// transactional history, and exits with 1 if one failed. With -recorded it only judges its input.
 package main
 
 import (
@@ -90,6 +90,16 @@ func finish(load workload) error {
 	}
 }
 
+// verdict prints the line for a history, and returns its exit code.
+func verdict(name string, err error) int {
+	if err != nil {
+		fmt.Printf("FAIL %s: %v\n", name, err)
+		return 1
+	}
+	fmt.Printf("PASS %s\n", name)
+	return 0
+}
+
 func main() {
 	pd := flag.String("pd", "127.0.0.1:2379", "PD addresses, comma separated")
 	api := flag.String("api", "V1", "V1 | V1TTL | V2")
@@ -99,7 +109,11 @@ func main() {
 	ca := flag.String("cacert", "", "certificates of the cluster's authority; turns TLS on")
 	cert := flag.String("cert", "", "the clients' certificate")
 	key := flag.String("key", "", "its private key")
+	recorded := flag.Bool("recorded", false, "judge the history on standard input")
 	flag.Parse()
+	if *recorded {
+		os.Exit(verdict("recorded", checkRecorded(os.Stdin)))
+	}
 	config.UpdateGlobal(func(c *config.Config) { c.Security = config.NewSecurity(*ca, *cert, *key, nil) })
 
 	addresses := strings.Split(*pd, ",")
@@ -125,12 +139,7 @@ func main() {
 
 	code := 0
 	for _, load := range workloads {
-		if err := finish(load); err != nil {
-			code = 1
-			fmt.Printf("FAIL %s: %v\n", load.name, err)
-		} else {
-			fmt.Printf("PASS %s\n", load.name)
-		}
+		code |= verdict(load.name, finish(load))
 	}
 	os.Exit(code)
 }

@@ -72,10 +72,44 @@ test("writes and updates", () => {
   );
 });
 
+test("first reads, pages, blind writes and stamped pairs", () => {
+  both({ ts: 5n, read: V }, `00 ${u64(5)} 02bb`, direct.packFirstAnswer, direct.firstAnswerOf);
+  both(
+    { context: C, startKey: K, endKey: V, limit: 9, keyOnly: false, reverse: true },
+    `00 02cc 02aa 02bb ${u64(9)} 00 01`,
+    direct.packPage,
+    direct.pageRequestOf,
+  );
+  both(
+    { startTs: 3n, prewrite: V, hasExpiries: false, isBlind: true },
+    `00 ${u64(3)} 02bb 00 01`,
+    (it: direct.Started<direct.WriteRequest>) => direct.packWrite(it.startTs, it),
+    direct.writeOf,
+  );
+  both(
+    {
+      startTs: 3n,
+      context: C,
+      witness: K,
+      delayMs: 4n,
+      pairs: [{ prefix: K, suffix: C, head: undefined, tail: V }],
+    },
+    `00 ${u64(3)} 02cc 02aa ${u64(4)} 02aa 02cc 00 02bb`,
+    (it: direct.Started<direct.StampRequest>) => direct.packStamp(it.startTs, it),
+    direct.stampRequestOf,
+  );
+});
+
 test("another answer declines a call, and a request without its parts is refused", () => {
   assert.is(direct.readAnswerOf(new Uint8Array(), 1), undefined);
   assert.is(direct.writeAnswerOf(one(0x0a)), undefined);
-  for (const parse of [direct.readOf, direct.writeOf, direct.updateOf])
+  for (const parse of [
+    direct.readOf,
+    direct.writeOf,
+    direct.updateOf,
+    direct.pageRequestOf,
+    direct.stampRequestOf,
+  ])
     assert.throws(() => parse(one(0)), /lacks a part/);
 });
 

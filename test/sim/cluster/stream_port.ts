@@ -1,20 +1,23 @@
-/**
- * A store's end of BatchCommands: production's streams, turns and fast paths, on calls that stand in
- * for those of grpc-js.
- */
-import { type ServerInterceptingCallInterface, status } from "@grpc/grpc-js";
+/** A store's end of BatchCommands and the link: production's streams, on calls that stand in for those of grpc-js. */
+import {
+  type ServerInterceptingCallInterface,
+  type ServerInterceptor,
+  status,
+} from "@grpc/grpc-js";
 import { NULL_METRICS } from "../../../src/base/index.js";
+import { LINK_PATH, type TimestampSource } from "../../../src/rpc/link/index.js";
 import { ReadBudget } from "../../../src/store/server/admission/budget.js";
-import { BATCH_COMMANDS_PATH, BatchCommands } from "../../../src/store/server/batch/commands.js";
+import { BatchCommands } from "../../../src/store/server/batch/commands.js";
 import type { GrpcStatus } from "../../../src/store/server/grpc_status.js";
 import { HealthController } from "../../../src/store/server/health.js";
 import type { ServerOptions } from "../../../src/store/server/index.js";
+import { portLinks } from "../../../src/store/server/link/port.js";
 import { type BatchCounters, registerServerMetrics } from "../../../src/store/server/metrics.js";
 import type { Rpc, RpcContext } from "../../../src/store/server/rpc.js";
 
 type Listener = Parameters<ServerInterceptingCallInterface["start"]>[0];
 
-/** The client's end of a stream: it takes encoded BatchCommandsResponses. */
+/** The client's end of a stream: it takes encoded messages. */
 export type FrameSink = (frame: Uint8Array) => void;
 
 /** One stream. Like grpc-js, it hands over a frame only after the server has asked for one. */
@@ -59,8 +62,9 @@ class Call {
   }
 }
 
-export class BatchPort {
+export class StreamPort {
   private readonly batch: BatchCommands;
+  private readonly links: ServerInterceptor;
   private readonly calls = new Map<FrameSink, Call>();
 
   constructor(
@@ -68,6 +72,7 @@ export class BatchPort {
     context: RpcContext & Required<Pick<RpcContext, "kernels">>,
     counters: BatchCounters,
     rpcs: readonly Rpc[],
+    timestamps: TimestampSource,
     private readonly fail: (error: Error) => void,
   ) {
     const { clock, kernels, logger, storage } = context;
@@ -76,16 +81,17 @@ export class BatchPort {
     const budget = new ReadBudget(options, NULL_METRICS);
     const deps = { budget, context, kernels, clock, logger, health, rpcs, counters, metrics };
     this.batch = new BatchCommands(options, { ...deps, defer: (turn) => setImmediate(turn) });
+    this.links = portLinks(options, { ...context, budget, timestamps }, metrics).interceptor;
   }
 
   /** Takes a frame of the stream that `sink` belongs to; its first frame opens the stream. */
-  receive(frame: Uint8Array, sink: FrameSink): void {
+  receive(path: string, frame: Uint8Array, sink: FrameSink): void {
     let call = this.calls.get(sink);
     if (call === undefined) {
       call = new Call(sink, (end) => this.onEnd(sink, end));
       this.calls.set(sink, call);
-      const method = { path: BATCH_COMMANDS_PATH };
-      this.batch.interceptor(method as never, call as never).start(undefined as never);
+      const interceptor = path === LINK_PATH ? this.links : this.batch.interceptor;
+      interceptor({ path } as never, call as never).start(undefined as never);
     }
     call.push(frame);
   }

@@ -1,0 +1,91 @@
+/**
+ * Programs, PDs and stores from before the link, in each mix with today's. The link is used where both of its ends
+ * have it, and calls answer the same everywhere.
+ * @full
+ * @seconds 25
+ */
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { open } from "../../../src/open/index.js";
+import { PATIENT } from "../../support/client/cluster.js";
+import { historyOf } from "../../support/open/call_history.js";
+import type { Program } from "../../support/procedures/host.js";
+import { programOf } from "../../support/procedures/old_builds.js";
+import { Rutile } from "../../support/process/rutile.js";
+import { seedOf } from "../../support/seeds.js";
+import { tmpDir } from "../../support/tmp.js";
+
+const SEED = BigInt(seedOf(1));
+const STEPS = 40;
+const ANY = "127.0.0.1:0";
+const old = programOf("acddc42e");
+
+async function historyAt(opening: typeof open, place: string): Promise<unknown[]> {
+  const db = await opening(place, PATIENT);
+  await db.batchDelete([..."abc"]);
+  return historyOf(db.text, SEED, STEPS).finally(() => db.close());
+}
+
+async function check(
+  pdProgram: Program | undefined,
+  storeProgram: Program | undefined,
+  hasLink: boolean,
+  settings = {},
+) {
+  const entry = pathToFileURL(join((old as Program).main, "../../open/index.js"));
+  const { open: openOld } = (await import(entry.href)) as { open: typeof open };
+  const expected = await historyAt(open, ":memory:");
+  const pd = new Rutile(
+    ["pd", "--client-urls", `http://${ANY}`, "--data-dir", tmpDir("pd")],
+    pdProgram,
+  );
+  let store: Rutile | undefined;
+  try {
+    const address = (await pd.ready()).pd as string;
+    const args = [
+      "store",
+      "--pd",
+      address,
+      "--addr",
+      ANY,
+      "--status-addr",
+      ANY,
+      "--data-dir",
+      tmpDir("store"),
+    ];
+    store = new Rutile(args, { ...storeProgram, env: { ...storeProgram?.env, ...settings } });
+    const { status } = await store.ready();
+    const usedLink = async () =>
+      /_count\{type="link_update".*\} [1-9]/.test(
+        await (await fetch(`http://${status}/metrics`)).text(),
+      );
+    assert.equal(
+      await historyAt(openOld, `rutile://${address}`),
+      expected,
+      `an old program, SEED=${SEED}`,
+    );
+    assert.not.ok(await usedLink());
+    assert.equal(
+      await historyAt(open, `rutile://${address}`),
+      expected,
+      `a new program, SEED=${SEED}`,
+    );
+    assert.is(await usedLink(), hasLink);
+  } finally {
+    await store?.stop();
+    await pd.stop();
+  }
+}
+
+const withOld = old === undefined ? test.skip : test;
+withOld("a new PD and a new store", () => check(undefined, undefined, true));
+withOld("an old PD and a new store", () => check(old, undefined, true));
+withOld("a new PD and an old store", () => check(undefined, old, false));
+withOld("an old PD and an old store", () => check(old, old, false));
+withOld("a new store that serves no link", () =>
+  check(undefined, undefined, false, { RUTILE_SERVER_ENABLE_REQUEST_BATCH: "false" }),
+);
+
+test.run();

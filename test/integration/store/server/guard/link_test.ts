@@ -1,0 +1,292 @@
+/**
+ * The link on the ports of store and PD takes frames from strangers: its bounds, keyspaces, and damaged bytes.
+ * @full
+ * @seconds 12
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { Client, credentials, status } from "@grpc/grpc-js";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { MIB, Prng, utf8 } from "../../../../../src/base/index.js";
+import { API_VERSION } from "../../../../../src/format/codec/index.js";
+import { fromBigInt, kvrpcpb, methodInfo, toBigInt } from "../../../../../src/format/pb/index.js";
+import { callUnary } from "../../../../../src/pd_client/index.js";
+import * as link from "../../../../../src/rpc/link/index.js";
+import { whileServed } from "../../../../support/client/control_client.js";
+import { FRAME, FrameClient, grpcMessage } from "../../../../support/client/h2_frames.js";
+import { eventually } from "../../../../support/eventually.js";
+import { LogLines } from "../../../../support/log_lines.js";
+import { FakePd } from "../../../../support/pd/fake_pd.js";
+import { startRutile } from "../../../../support/process/rutile_process.js";
+import { seedOf } from "../../../../support/seeds.js";
+import {
+  DIRECT_NAMES,
+  type DirectName,
+  damaged,
+  LinkCalls,
+  requestOf,
+} from "../../../../support/server/link_calls.js";
+import {
+  type Served,
+  type ServedOptions,
+  startServed,
+  unary,
+} from "../../../../support/store/tikv_server.js";
+import { REAL_CLOCK } from "../../../../support/time/clocks.js";
+
+const { DIRECT, LINK_MESSAGE, LINK_PATH } = link;
+const KEYS = [utf8("a"), utf8("b")] as const;
+/** SETTINGS_INITIAL_WINDOW_SIZE = 0: the server may send no byte of a body. */
+const NO_WINDOW = Buffer.from([0, 4, 0, 0, 0, 0]);
+
+/** The PD of the store that is running. */
+let pd: FakePd;
+function timestamps(count: number): bigint {
+  pd.nextTs += BigInt(count);
+  return pd.nextTs;
+}
+
+async function serving(
+  options: ServedOptions,
+  work: (served: Served, logs: LogLines) => Promise<void>,
+) {
+  const logger = new LogLines();
+  pd = new FakePd();
+  const given = {
+    clock: REAL_CLOCK,
+    enableRequestBatch: true,
+    serverDeps: { timestamps },
+    logger,
+    pd,
+  };
+  const served = await startServed({ ...given, ...options });
+  await work(served, logger).finally(() => served.stop());
+}
+
+const callOf = (served: Served, name: DirectName, keys: readonly [Uint8Array, Uint8Array] = KEYS) =>
+  [DIRECT[name], requestOf(name, served.context, keys, timestamps(1))] as const;
+
+/** Returns whether a call has read or written. */
+function isServed(name: DirectName, { body, kind }: link.LinkFrame): boolean {
+  if (kind !== link.FRAME.message) return false;
+  if (link.isDirectWrite(DIRECT[name])) return Boolean(link.writeAnswerOf(body)?.commitTs);
+  const read = name === "read" ? body : link.firstAnswerOf(body)?.read;
+  if (read === undefined) return false;
+  if (name !== "scan") return link.readAnswerOf(read, 2) !== undefined;
+  const { error, regionError } = kvrpcpb.ScanResponse.decode(read);
+  return error === null && regionError === null;
+}
+
+/** Writes are declined until the store has seen a timestamp, and has agreed on expiries. */
+async function servesAll(
+  served: Served,
+  calls: LinkCalls,
+  keys: readonly [Uint8Array, Uint8Array] = KEYS,
+) {
+  for (const name of DIRECT_NAMES) {
+    await eventually(name, async () =>
+      (await calls.call(callOf(served, name, keys))).every((answer) => isServed(name, answer)),
+    );
+  }
+}
+
+test("each route keeps to the transactional keys of API V2, and to its cluster", () =>
+  serving({ storage: { apiVersion: API_VERSION.V2 } }, async (served) => {
+    const calls = new LinkCalls(served.connect());
+    const within = (prefix: string) => [utf8(`${prefix}a`), utf8(`${prefix}b`)] as const;
+    await servesAll(served, calls, within("x\0\0\x01"));
+    const v1 = { ...served.context, apiVersion: API_VERSION.V1 };
+    const foreign = { ...served.context, clusterId: fromBigInt(12345n) };
+    for (const name of DIRECT_NAMES) {
+      const answers = await calls.call(
+        callOf(served, name, within("r\0\0\x01")),
+        callOf(served, name, within("")),
+        ...[v1, foreign].map(
+          (it) => [DIRECT[name], requestOf(name, it, within("x\0\0\x01"))] as const,
+        ),
+      );
+      assert.equal(
+        answers.map((answer) => isServed(name, answer)),
+        [false, false, false, false],
+        name,
+      );
+    }
+  }));
+
+test("the port serves no other route of a directory's link, and opens no stream", () =>
+  serving({}, async (served) => {
+    const calls = new LinkCalls(served.connect());
+    const body = new Uint8Array();
+    calls.stream.write(
+      link.batchOf(
+        [2, 3, 4, 5, 200].map((kind) => ({
+          kind,
+          id: 1,
+          label: "/rutilepb.ChangeFeed/Watch",
+          body,
+        })),
+      ),
+    );
+    const paths = [
+      "/tikvpb.Tikv/KvGet",
+      "/rutilepb.ChangeFeed/Watch",
+      link.TIMESTAMPS_PATH,
+      "",
+      "constructor",
+    ];
+    const answers = await calls.call(...paths.map((path) => [path, body] as const));
+    assert.equal(
+      answers.map(({ label }) => Number(label)),
+      paths.map(() => status.UNIMPLEMENTED),
+    );
+  }));
+
+test("each damaged request gets an answer, none is the store's fault, and the stream goes on", () =>
+  serving({}, async (served, logs) => {
+    const seed = seedOf(1);
+    const prng = new Prng(BigInt(seed));
+    const calls = new LinkCalls(served.connect());
+    await servesAll(served, calls);
+    const codes = new Set<string>();
+    for (let round = 0; round < 150; round++) {
+      const sent = Array.from({ length: 40 }, (_, i) => {
+        const [path, body] = callOf(served, prng.pick(DIRECT_NAMES), [
+          utf8(`k${i}`),
+          utf8(`l${i}`),
+        ]);
+        return [
+          prng.ratio(1, 20) ? DIRECT[prng.pick(DIRECT_NAMES)] : path,
+          damaged(body, prng),
+        ] as const;
+      });
+      for (const [i, { body, label }] of (await calls.call(...sent)).entries()) {
+        const what = `SEED=${seed} ${sent[i]?.[0]} ${sent[i]?.[1].toString("hex")}: ${body}`;
+        assert.ok(label === "" || Number(label) === status.INVALID_ARGUMENT, what);
+        codes.add(label);
+      }
+    }
+    assert.is(codes.size, 2);
+    assert.equal(
+      logs.lines.filter(({ level }) => level === "error"),
+      [],
+      `SEED=${seed}`,
+    );
+    await servesAll(served, calls, [utf8("y"), utf8("z")]);
+  }));
+
+test("a batch that is cut short, too long or too large ends its stream, and only that", () =>
+  serving({}, (served) =>
+    whileServed(served, async () => {
+      const [label, body] = callOf(served, "read");
+      const frame = { kind: link.FRAME.call, id: 1, label, body };
+      const client = served.connect();
+      const full = Array.from({ length: LINK_MESSAGE.framesMax }, () => [label, body] as const);
+      assert.is((await new LinkCalls(client).call(...full)).length, full.length);
+      for (const [batch, code] of [
+        [link.batchOf([frame]).subarray(0, -1), status.INVALID_ARGUMENT],
+        [Buffer.alloc(9), status.INVALID_ARGUMENT],
+        [Buffer.alloc(20, 0xff), status.INVALID_ARGUMENT],
+        [link.batchOf([frame, ...full.map(() => frame)]), status.INVALID_ARGUMENT],
+        [Buffer.alloc(LINK_MESSAGE.bytesMax + 1), status.RESOURCE_EXHAUSTED],
+      ] as const) {
+        const calls = new LinkCalls(client);
+        calls.stream.write(batch);
+        assert.is((await calls.ended).code, code);
+      }
+    }),
+  ));
+
+test("at the bounds of calls, a stream is not read until calls are answered", async () => {
+  const held: (() => void)[] = [];
+  const holding = (count: number) =>
+    new Promise<bigint>((give) => held.push(() => give(timestamps(count))));
+  const server = { batchStreamInflightMax: 4, batchTotalInflightMax: 6 };
+  await serving({ server, serverDeps: { timestamps: holding } }, async (served) => {
+    const answers: Promise<unknown>[] = [];
+    for (const most of [4, 6]) {
+      const calls = new LinkCalls(served.connect());
+      for (let i = 0; i < 10; i++) answers.push(calls.call(callOf(served, "read")));
+      await eventually(`${most} calls`, () => held.length >= most);
+      await sleep(200);
+      // The first stream has asked for no further message, and the second stops at the bound of all.
+      assert.is(held.length, most);
+    }
+    const giving = setInterval(() => held.shift()?.(), 1);
+    await Promise.all(answers).finally(() => clearInterval(giving));
+  });
+});
+
+test("a client that asks for much and reads nothing loses its stream", () =>
+  serving(
+    { server: { streamBufferedMaxBytes: MIB, slowReaderTimeoutMs: 500 } },
+    async (served, logs) => {
+      const [key, value] = [utf8("a"), Buffer.alloc(MIB)];
+      const mutations = [{ key, value }];
+      const request = { context: served.context, startVersion: fromBigInt(timestamps(1)) };
+      const writer = served.connect();
+      await unary(writer, "KvPrewrite", { ...request, mutations, primaryLock: key });
+      await unary(writer, "KvCommit", {
+        ...request,
+        keys: [key],
+        commitVersion: fromBigInt(timestamps(1)),
+      });
+      await whileServed(served, async () => {
+        const client = await FrameClient.open(served.server.port, { settings: NO_WINDOW });
+        await client.request(1, LINK_PATH);
+        const [label, body] = callOf(served, "read");
+        const frames = Array.from({ length: 100 }, (_, id) => ({
+          kind: link.FRAME.call,
+          id,
+          label,
+          body,
+        }));
+        // A thousand answers of 1 MiB are far more than whileServed() lets the process grow.
+        for (let i = 0; i < 10; i++)
+          await client.send(FRAME.DATA, 0, 1, grpcMessage(link.batchOf(frames)));
+        await eventually("the store gives up", () =>
+          logs.lines.some(({ message }) => /does not read/.test(message)),
+        );
+        client.destroy();
+      });
+    },
+  ));
+
+test("PD gives rising timestamps over the link, and refuses all that is damaged", async () => {
+  const node = await startRutile();
+  const client = new Client(node.ready.pd, credentials.createInsecure());
+  try {
+    const members = await callUnary(client, methodInfo("pdpb.PD", "GetMembers"), {}, 30_000);
+    assert.ok(members.ok);
+    const clusterId = toBigInt(members.value.header?.clusterId ?? 0);
+    const asking = (count: bigint, id = clusterId) =>
+      [link.TIMESTAMPS_PATH, Buffer.concat([link.u64Bytes(count), link.u64Bytes(id)])] as const;
+    const calls = new LinkCalls(client);
+    const next = async () =>
+      link.leadingU64(((await calls.call(asking(5n)))[0] as link.LinkFrame).body);
+    const before = await next();
+    const bad = [
+      asking(0n),
+      asking(1n << 18n),
+      asking(2n ** 32n + 1n),
+      asking(2n ** 64n - 1n),
+      asking(1n, 7n),
+    ];
+    for (const { kind, body } of await calls.call(...bad, [DIRECT.read, Uint8Array.of(0)]))
+      assert.is(kind, link.FRAME.end, `${body}`);
+    const prng = new Prng(BigInt(seedOf(1)));
+    await calls.call(
+      ...Array.from(
+        { length: 500 },
+        () => [link.TIMESTAMPS_PATH, damaged(asking(1n)[1], prng)] as const,
+      ),
+    );
+    assert.ok((await next()) >= before + 5n);
+    calls.stream.write(Buffer.alloc(9));
+    assert.is((await calls.ended).code, status.INVALID_ARGUMENT);
+  } finally {
+    client.close();
+    assert.is(await node.stop(), 0);
+  }
+});
+
+test.run();

@@ -1,0 +1,33 @@
+/**
+ * The gate for direct calls over the link, of which some arrive late or lose their answers.
+ *
+ * @full
+ * @timeout 1200
+ * @seconds 40
+ */
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { DIRECT } from "../../../src/rpc/link/index.js";
+import { GATE_SEEDS, isFailure, runRange, seedShare } from "./fleet.js";
+
+const CALLS_MIN = 10;
+const { begin, read, scan, stamp, update, write } = DIRECT;
+const CALLS_OF = {
+  single: [read, write, update, scan],
+  serializable: [begin, scan],
+  queues: [stamp],
+};
+
+for (const [workload, paths] of Object.entries(CALLS_OF)) {
+  test(`the laws of --${workload} hold over the link`, async () => {
+    const { from, to } = seedShare(GATE_SEEDS.link);
+    for (const line of await runRange(from, to, { args: [`--${workload}`, "--link"] })) {
+      const replay = `npm run sim -- --${workload} --link --seed ${line.seed}`;
+      if (isFailure(line)) throw new Error(`${replay}: ${line.failure}`);
+      const rare = paths.filter((path) => (line.directCalls[path] ?? 0) < CALLS_MIN);
+      assert.equal([...line.poor, ...rare], [], replay);
+    }
+  });
+}
+
+test.run();
