@@ -31,12 +31,21 @@ interface Leeway {
   readonly changedNames: ReadonlySet<string>;
 }
 
-/** Numbers the words of `code` that are `names`, in the order in which they first appear. */
-function numbered(code: string, names: ReadonlySet<string>): string {
+/** Whether the word from `at` to `end` is a member of `this` or declares one. A key of that name may be stored. */
+function isMember(code: string, at: number, end: number): boolean {
+  const before = code.slice(Math.max(0, at - 16), at);
+  if (/\bthis\.$/.test(before)) return true;
+  return /[{;}](?:\w+ )?$/.test(before) && /[=;(]/.test(code.charAt(end));
+}
+
+/** Numbers the words of `code` that are `names`, or `members` of a class, in the order in which they first appear. */
+function numbered(code: string, names: ReadonlySet<string>, members: ReadonlySet<string>): string {
   const numbers = new Map<string, string>();
-  return code.replace(TEXT_OR_WORD, (word) => {
-    if (names.has(word) && !numbers.has(word)) numbers.set(word, `$${numbers.size}`);
-    return numbers.get(word) ?? word;
+  return code.replace(TEXT_OR_WORD, (word, at: number) => {
+    if (!names.has(word) && !(members.has(word) && isMember(code, at, at + word.length)))
+      return word;
+    if (!numbers.has(word)) numbers.set(word, `$${numbers.size}`);
+    return numbers.get(word) as string;
   });
 }
 
@@ -49,10 +58,14 @@ function programOf(text: string, { changedNames, withPaths }: Leeway): string {
     tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
   });
   const statements = withPaths(plain).trimEnd().split(";");
-  const names = new Set([...changedNames, ...(text.match(PRIVATE) ?? [])]);
+  const members = new Set(text.match(PRIVATE));
   const rest = statements.filter((statement) => !IMPORT.test(statement));
   // Imports come last, because their order must not decide the numbers.
-  const all = numbered([...rest, ...statements.filter((it) => IMPORT.test(it))].join(";"), names);
+  const all = numbered(
+    [...rest, ...statements.filter((it) => IMPORT.test(it))].join(";"),
+    changedNames,
+    members,
+  );
   const parts = all.split(";");
   const { code } = transformSync(parts.slice(0, rest.length).join(";"), {
     minifyIdentifiers: true,

@@ -160,6 +160,10 @@ test("a renamed function, method, private field or variable does not count, and 
     "src/callee.ts": ["fs.fsyncSync(fd);", "fs.fdatasyncSync(fd);"],
     "src/kept.ts": ["stays();", "fresh();"],
     "src/stored.ts": ["save((ttl) => ({ ttl }));", "save((life) => ({ life }));"],
+    "src/key.ts": [
+      "class C { private x = 1; save() { return { x: this.x } } }",
+      "class C { private z = 1; save() { return { z: this.z } } }",
+    ],
     "src/text.ts": ['get("gone");', 'get("fresh");'],
   };
   const repository = new Repository();

@@ -46,7 +46,7 @@ async function check(
     const address = (await pd.ready()).pd as string;
     const args = [
       "store",
-      "--pd",
+      "--pd-endpoints",
       address,
       "--addr",
       ANY,
