@@ -74,7 +74,7 @@ With RUTILE_BENCH_PROFILE=DIR the store processes of the server benches write CP
 profiles into DIR.
 --manual measures the tables of docs/reference/performance.md, and takes nothing else.
 
-Flags of the areas client, sql and steady:
+Flags of the areas client, sql and steady, of which network takes the first five and the last two:
   --quick              fewer and shorter rounds, and no series with 128 connections
   --rows A,B           only these rows; "all" adds those without a goal; a wrong name lists them
   --binding NAME       only librocksdb, or only npm

@@ -5,11 +5,11 @@ import { loadavg } from "node:os";
 /** The command lines of `npm run bench`, in the order of the page. */
 const LINES = [
   "network",
-  "embedded --quick --binding npm",
+  "embedded --binding npm",
   "client --quick --seconds 2 --binding npm --rows raw_get,txn_get,raw_insert,txn_insert,raw_replicated,txn_replicated",
   "steady --quick --rounds 1 --binding npm --rows far_put,new_replica,beyond_caches,large_store",
   "sql --quick --records 20000 --binding npm",
-  "queue/rate --quick",
+  "queue/rate",
   "backup/continuous --seconds 1 --rows writes,replay",
   "failover --hosts --rounds 3 --parallel 3",
   "failover --rounds 3 --parallel 3",
