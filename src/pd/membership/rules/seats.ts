@@ -52,12 +52,18 @@ interface Place {
   readonly presence: Presence | undefined;
 }
 
-function memberOf(host: HostRecord, { members, roster }: Seating): EtcdMember | undefined {
+/** A dropped member stays its host's until it is removed, also if the host has another address by then. */
+function memberOf(host: HostRecord, { heard, members, roster }: Seating): EtcdMember | undefined {
   if (host.state === "removed") return undefined;
   if (host.memberId !== "") return members.find(({ id }) => id === host.memberId);
   const isClaimed = (id: string): boolean => present(roster).some((it) => it.memberId === id);
-  return members.find(
-    ({ id, peerUrl }) => peerUrl === peerUrlOf(host.peerAddress) && !isClaimed(id),
+  const isDroppedBy = (by: HostRecord, id: string): boolean =>
+    heard.get(by.id)?.droppedMemberId === id;
+  const isFree = (id: string): boolean =>
+    !isClaimed(id) && !present(roster).some((it) => isDroppedBy(it, id));
+  return (
+    members.find(({ id }) => isDroppedBy(host, id) && !isClaimed(id)) ??
+    members.find(({ id, peerUrl }) => peerUrl === peerUrlOf(host.peerAddress) && isFree(id))
   );
 }
 

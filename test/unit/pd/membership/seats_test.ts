@@ -145,6 +145,17 @@ class World {
   }
 }
 
+function dropMember(box: Box): void {
+  box.droppedMemberId = box.facts.memberId;
+  box.facts = { ...box.facts, memberId: "" };
+}
+
+function tradeAddresses(box: Box, other: Box): void {
+  const { peerAddress } = box.facts;
+  box.facts = { ...box.facts, peerAddress: other.facts.peerAddress };
+  other.facts = { ...other.facts, peerAddress };
+}
+
 function seatsOf(world: World): string {
   return present(seated(world.seating))
     .map(({ seat }) => seat[0])
@@ -187,6 +198,16 @@ test("a spare host gets the vote before a live one gives it up, and the leader r
   assert.equal(world.settle(), ["add", "promote", "resign", "remove", "retire"]);
 });
 
+test("a host that drops its member at a new address gets another", () => {
+  const world = new World(true);
+  const [second, third] = [world.join(), world.join()];
+  world.settle();
+  tradeAddresses(second, third);
+  dropMember(third);
+  assert.equal(world.settle(), ["remove", "move", "add", "promote"]);
+  assert.is(seatsOf(world), "vvv");
+});
+
 test("whatever happens to hosts, no step costs the majority, and the votes end up right", () => {
   for (const seed of seedsFrom(1, 400)) {
     const prng = new Prng(BigInt(seed));
@@ -197,7 +218,7 @@ test("whatever happens to hosts, no step costs the majority, and the votes end u
       const [box, other] = [0, 1].map(() => staying[prng.below(staying.length)]) as [Box, Box];
       const { id, memberId } = box.facts;
       const isVoter = world.voters.some((it) => it.id === memberId);
-      const kind = prng.below(7);
+      const kind = prng.below(8);
       if (kind < 2) world.join();
       else if (kind === 2) box.isAlive = true;
       else if (kind === 3 && whyNotRemovable([id], world.seating) === undefined) {
@@ -206,13 +227,10 @@ test("whatever happens to hosts, no step costs the majority, and the votes end u
       } else if (kind > 3 && id !== world.leaderId) {
         const before = structuredClone(box);
         if (kind === 4) box.isAlive = false;
-        if (kind === 5 && box.isAlive)
-          Object.assign(box, { droppedMemberId: memberId, facts: { ...box.facts, memberId: "" } });
-        if (kind === 6 && box.isAlive && other.isAlive && other.facts.id !== world.leaderId) {
-          box.facts = { ...box.facts, peerAddress: other.facts.peerAddress };
-          other.facts = { ...other.facts, peerAddress: before.facts.peerAddress };
-        }
+        if ((kind === 5 || kind === 7) && box.isAlive) dropMember(box);
         if (!world.hasMajority()) Object.assign(box, before);
+        if (kind >= 6 && box.isAlive && other.isAlive && other.facts.id !== world.leaderId)
+          tradeAddresses(box, other);
         hasLostVoter ||= isVoter && kind > 4;
       }
       world.settle();
