@@ -110,7 +110,10 @@ export function linkPort(deps: PortsDeps, onAnswer: (path: string) => void): Dir
     stampsWrites: false,
     reaches: (address) => streamTo(address) !== undefined,
     async call(path, request, { signal, timeoutMs }, address) {
-      const stream = streamTo(address) as Stream<Uint8Array, Uint8Array>;
+      const stream = streamTo(address);
+      // A late write may find its store replaced.
+      if (stream === undefined)
+        return err({ kind: "unreachable", message: "no store", sent: false });
       const reply = await stream.send(path, request, timeoutMs, signal);
       if (reply.ok) onAnswer(path);
       return reply;
