@@ -24,7 +24,10 @@ import { rosterFromPb, rosterToPb } from "./wire.js";
 
 /** A member that fails to start so often in a row will not start. */
 const STARTS_MAX = 3;
-/** etcd ends so when a leader counts on entries that it lacks. Then it has also forgotten votes. */
+/**
+ * etcd ends so when a leader counts on entries that it lacks. Then it may also have forgotten votes. A heartbeat for
+ * the member that had its address can end it in the same way.
+ */
 const LOST_LOG = /tocommit\(\d+\) is out of range/;
 
 export class HostRoles {
@@ -205,7 +208,7 @@ export class HostRoles {
     const { disk } = this.ports;
     if (file === undefined || memberKey(file) !== this.runningKey) return;
     if (LOST_LOG.test(reason)) {
-      this.giveUpMember("is an old copy");
+      this.giveUpMember("is an old copy, or seems so after a trade of addresses");
       return;
     }
     if (failedStarts < STARTS_MAX) return;
