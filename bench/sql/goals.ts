@@ -3,9 +3,7 @@
  * goals. The same TiDB on its embedded store, which needs no network and syncs nothing, stands beside it.
  * The bench needs sysbench, and runs where the tests have built TiDB.
  */
-import { existsSync } from "node:fs";
-import { join } from "node:path";
-import { BINARIES } from "../../test/support/interop.js";
+import { isTidbBuilt } from "../../test/support/interop.js";
 import { hasProgram } from "../../test/support/requires.js";
 import { type GoalOptions, goalOptions } from "../goals/options.js";
 import {
@@ -138,7 +136,7 @@ export async function run(context: BenchContext): Promise<Report[]> {
   const options = goalOptions(context);
   const loads = new SqlLoads(options);
   const lines = chosenLines(rowsOf(loads), options);
-  if (!existsSync(join(BINARIES, "tidb-server"))) {
+  if (!isTidbBuilt()) {
     console.log("sql: SKIP, needs TiDB; `node build/js/test/interop/build.js` builds it");
     return [];
   }

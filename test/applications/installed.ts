@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type Test, test } from "uvu";
-import { ROOT } from "../support/interop.js";
+import { cacheFolderOf } from "../support/cache.js";
 import { requires } from "../support/requires.js";
 
 /** The version of SeaweedFS is in filer/go.mod. */
@@ -11,12 +11,12 @@ export const VERSIONS = { kubernetes: "1.34.3", python: "0.0.4", seaweedfs: "mod
 export type Application = keyof typeof VERSIONS;
 
 export function folderOf(application: Application): string {
-  return join(ROOT, "build/applications", application);
+  return cacheFolderOf(application, [VERSIONS[application]]);
 }
 
 /** Returns the file that is written at the end of an installation. */
 export function markOf(application: Application): string {
-  return join(folderOf(application), `installed-${VERSIONS[application]}`);
+  return join(folderOf(application), "installed");
 }
 
 /** Returns `test`, or `test.skip` if the application is missing. */

@@ -2,7 +2,6 @@
  * An unmodified kube-apiserver keeps its objects in PD's etcd port.
  * @full
  * @timeout 600
- * @seconds 60
  * @cluster
  */
 import { test } from "uvu";

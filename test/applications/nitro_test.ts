@@ -3,7 +3,6 @@
  * @full
  * @registry
  * @timeout 600
- * @seconds 40
  */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";

@@ -2,7 +2,6 @@
  * The unmodified `tikv-client` for Python.
  * @full
  * @timeout 600
- * @seconds 60
  * @cluster
  */
 import { join } from "node:path";

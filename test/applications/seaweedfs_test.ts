@@ -2,7 +2,6 @@
  * The unmodified TiKV store of SeaweedFS's filer, with the client-go that it asks for.
  * @full
  * @timeout 1200
- * @seconds 60
  * @cluster
  */
 import { test } from "uvu";

@@ -2,7 +2,6 @@
  * docs/deploy/kubernetes.yaml: a kube-apiserver accepts it, and its pods live through restarts with new addresses.
  * @full
  * @timeout 900
- * @seconds 120
  * @cluster
  */
 import { spawn, spawnSync } from "node:child_process";

@@ -3,7 +3,6 @@
  * memory with tiny pages and with the sizes of production.
  * @quick RUTILE_ENGINE=memory
  * @variants RUTILE_ENGINE=memory,librocksdb,rocksdb
- * @seconds 8
  */
 import { type Test, test } from "uvu";
 import { MIB } from "../../src/base/index.js";

@@ -3,7 +3,6 @@
  * and other readers go on. The model is a plain Map. The block cache holds nothing, or a little.
  * @quick RUTILE_ENGINE=memory
  * @variants RUTILE_ENGINE=memory,librocksdb,rocksdb
- * @seconds 4
  */
 
 import { deepStrictEqual, rejects } from "node:assert";

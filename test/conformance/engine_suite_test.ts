@@ -2,7 +2,6 @@
  * Runs the engine suite on each binding, one a process.
  * @quick RUTILE_ENGINE=memory
  * @variants RUTILE_ENGINE=memory,librocksdb,rocksdb
- * @seconds 18
  */
 import { test } from "uvu";
 import { harnessOfEnvironment } from "../support/engine/harness.js";

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Installs the hosts below build/hosts, on Debian for x64: test/hosts/install.sh [HOST…]
+# Installs the hosts below ~/.cache/rutile-tests/hosts, on Debian for x64: test/hosts/install.sh [HOST…]
 # A host stays as it is until its recipe changes. Wine and qemu come from the system's packages.
 set -euo pipefail
 sources=$(cd "$(dirname "$0")" && pwd)
-hosts=$sources/../../build/hosts
+hosts=${XDG_CACHE_HOME:-$HOME/.cache}/rutile-tests/hosts
 
 # Installs Debian's packages $2… unless the program $1 is there.
 system_program() {

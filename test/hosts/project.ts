@@ -15,12 +15,13 @@ import { dirname, join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import { type Test, test } from "uvu";
 import * as assert from "uvu/assert";
+import { CACHE } from "../support/cache.js";
 import { blocksOf, fileNameOf } from "../support/docs/pages.js";
 import { hasProgram, requires } from "../support/requires.js";
 import { tmpDir } from "../support/tmp.js";
 import { ROOT } from "../tidy/sources.js";
 
-export const HOSTS = join(ROOT, "build/hosts");
+export const HOSTS = join(CACHE, "hosts");
 export const MANUAL = "docs/guide/testing.md";
 
 /** No host reports to its makers, asks for its updates or fetches a package. */

@@ -3,7 +3,6 @@
  * @full
  * @registry
  * @timeout 900
- * @seconds 110
  */
 import { cpSync, readFileSync, realpathSync, rmSync } from "node:fs";
 import { join } from "node:path";

@@ -3,7 +3,6 @@
  * @full
  * @registry
  * @timeout 900
- * @seconds 85
  */
 import { appendFileSync, cpSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";

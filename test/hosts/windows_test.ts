@@ -3,7 +3,6 @@
  * @full
  * @registry
  * @timeout 900
- * @seconds 90
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { cpSync } from "node:fs";

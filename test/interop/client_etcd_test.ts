@@ -2,8 +2,6 @@
  * etcd's client library for Go, unmodified, against PD: sessions, mutexes, elections, transactions.
  * @full
  * @timeout 600
- * @seconds 30
- * @waits
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

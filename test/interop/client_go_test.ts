@@ -4,8 +4,6 @@
  * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @timeout 1200
- * @seconds 70
- * @waits
  */
 import { join } from "node:path";
 import { test } from "uvu";

@@ -5,8 +5,6 @@
  * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @timeout 1200
- * @seconds 70
- * @waits
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -3,7 +3,6 @@
  * three regions while transactions of every kind write to it. Its RawKVClient makes a bulk load.
  * @full
  * @registry
- * @seconds 20
  * @timeout 900
  */
 import { spawn } from "node:child_process";

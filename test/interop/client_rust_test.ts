@@ -3,8 +3,6 @@
  * @full
  * Whoever comes first builds it, which takes minutes; see build.ts.
  * @timeout 1200
- * @seconds 30
- * @waits
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -2,7 +2,6 @@
  * Random expressions, evaluated here in batches, row by row and as constants, and by TiDB's own evaluator
  * (test/interop/go/expressions, a module of 2021). Where the two are known to differ, a rule below says why.
  * @full
- * @seconds 60
  */
 import { spawnSync } from "node:child_process";
 import { test } from "uvu";

@@ -3,8 +3,6 @@
  * regions and timestamps.
  * @full
  * @timeout 600
- * @seconds 15
- * @waits
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -2,7 +2,6 @@
  * TiDB and client-go on three PDs: they find the leader through any member, and follow it when it dies.
  * @full
  * @timeout 1200
- * @seconds 50
  * @cluster
  */
 import { test } from "uvu";

@@ -2,7 +2,6 @@
  * Porcupine checks what programs of open() see of three stores under faults. Their calls go over the link.
  * @full
  * @timeout 900
- * @seconds 70
  * @cluster
  */
 import { test } from "uvu";

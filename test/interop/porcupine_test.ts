@@ -4,7 +4,6 @@
  * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @timeout 1800
- * @seconds 150
  * @cluster
  */
 import { test } from "uvu";

@@ -2,7 +2,6 @@
  * Clients of others by TLS: the unmodified Go client for raw keys, and Debian's etcdctl.
  * @full
  * @timeout 600
- * @waits
  */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";

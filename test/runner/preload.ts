@@ -1,4 +1,4 @@
-/** What run.ts loads before a test file if it was given a title, or SEED. */
+/** Loaded before each test file, to apply a chosen title and SEED. */
 import { register } from "node:module";
 import { isMainThread } from "node:worker_threads";
 

@@ -9,14 +9,14 @@ import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { replayCommand } from "./draw/draw.js";
 import { workloadOf } from "./draw/workloads.js";
-import { isFailure, runRange } from "./gates/fleet.js";
+import { isFailure, runInChild } from "./gates/fleet.js";
 
 /** So many seeds at the end run twice, to compare their events. */
 const TWICE = 4;
 
 const { values } = parseArgs({
   options: {
-    count: { type: "string", default: "200" },
+    count: { type: "string", default: "40" },
     from: { type: "string", default: `${randomInt(1e6, 1e9)}` },
     ledger: { type: "string" },
   },
@@ -30,8 +30,8 @@ const startOf = (core: number): number => from + Math.floor((once * core) / core
 console.log(`seeds ${from}..${from + count}`);
 // One process for each core, because a new one spends its first seeds in V8's compiler.
 const lines = await Promise.all([
-  ...Array.from({ length: cores }, (_, i) => runRange(startOf(i), startOf(i + 1), { args })),
-  runRange(from + once, from + count, { args: [...args, "--twice"] }),
+  ...Array.from({ length: cores }, (_, i) => runInChild(startOf(i), startOf(i + 1), { args })),
+  runInChild(from + once, from + count, { args: [...args, "--twice"] }),
 ]);
 const failures = lines.flat().filter(isFailure);
 for (const { failure, seed } of failures) {

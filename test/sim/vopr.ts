@@ -55,7 +55,7 @@ const SWEEP_US = 500_000;
 /** Within this time, stores that have just started watch each other. */
 const MEET_US = 2_500_000;
 
-const PRODUCTION: StoreKind = {
+export const PRODUCTION: StoreKind = {
   start: (env) => new SimStoreProcess(env),
   codec: new MessageCodec(sharedKernels()),
 };

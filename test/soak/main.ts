@@ -1,8 +1,12 @@
-/** `npm run soak`: the simulator and a cluster of processes, side by side. See docs/internals/contributing.md. */
+/**
+ * `npm run soak`: the simulator and a cluster of processes side by side, and then the whole matrix of tests. See
+ * docs/internals/contributing.md.
+ */
+import { spawnSync } from "node:child_process";
 import { parseArgs } from "node:util";
 import { headCommit } from "../support/commit.js";
 import { librocksdbLoads } from "../support/engine/librocksdb.js";
-import { buildGo } from "../support/interop.js";
+import { buildGo, ROOT } from "../support/interop.js";
 import { KEY_MODE_NAMES } from "../support/key_modes.js";
 import { hasProgram } from "../support/requires.js";
 import { tidbPresent } from "../support/tidb/server.js";
@@ -10,7 +14,7 @@ import { type Lane, Ledger } from "./ledger.js";
 import { soakProcesses } from "./processes.js";
 import { soakSimulator } from "./simulator.js";
 
-const USAGE = `npm run soak -- [--minutes 60] [--only simulator|processes] [--ledger FILE]
+const USAGE = `npm run soak -- [--minutes 60] [--only simulator|processes|matrix] [--ledger FILE]
                 [--modes V1,V1TTL,V2] [--engine NAME] [--think-ms 20] [--no-sql]`;
 
 function refuse(problem: string): never {
@@ -44,7 +48,8 @@ function amountOf(name: "minutes" | "think-ms"): number {
 }
 
 const lanes = (["simulator", "processes"] as const).filter((lane) => (flags.only ?? lane) === lane);
-if (lanes.length === 0) refuse(`there is no lane "${flags.only}"`);
+const hasMatrix = (flags.only ?? "matrix") === "matrix";
+if (lanes.length === 0 && !hasMatrix) refuse(`there is no lane "${flags.only}"`);
 const modes = flags.modes
   .split(",")
   .map(
@@ -74,5 +79,8 @@ const run = (lane: Lane): Promise<void> =>
 
 await Promise.all(lanes.map(run));
 for (const lane of lanes) console.log(ledger.summary(lane));
+const matrixFails =
+  hasMatrix &&
+  spawnSync("bash", [".ci/run", "matrix"], { cwd: ROOT, stdio: "inherit" }).status !== 0;
 // After a failure, SQL clients would go on trying to log in.
-process.exit(ledger.failures === 0 ? 0 : 1);
+process.exit(ledger.failures === 0 && !matrixFails ? 0 : 1);

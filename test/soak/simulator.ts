@@ -2,7 +2,7 @@
 import { constants } from "node:os";
 import { flagsOf, replayCommand } from "../sim/draw/draw.js";
 import { workloadOf } from "../sim/draw/workloads.js";
-import { isFailure, runRange } from "../sim/gates/fleet.js";
+import { isFailure, runInChild } from "../sim/gates/fleet.js";
 import { failedLine, type Ledger } from "./ledger.js";
 
 /** Runs one seed at least. */
@@ -20,7 +20,7 @@ export async function soakSimulator(ledger: Ledger, stopMs: number): Promise<voi
       checker: "",
       failure: "the simulator ended without a report",
     };
-    const [line = crashed] = await runRange(seed, seed + 1, { args, priority }).catch(() => []);
+    const [line = crashed] = await runInChild(seed, seed + 1, { args, priority }).catch(() => []);
     if (isFailure(line)) {
       const replay = replayCommand(BigInt(seed), kind);
       ledger.add(failedLine(lane, seed, `${replay}: ${line.failure}`));

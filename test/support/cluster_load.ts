@@ -19,12 +19,19 @@ export interface LoadOptions {
   readonly seed?: bigint;
   /** Distinguishes the keys of several loads on one cluster. */
   readonly name?: string;
-  /** Wait of a client between two operations; default none. */
+  /** Wait of a client between two operations. By default the clients work in bursts. */
   readonly thinkMs?: number;
 }
 
 /** After a failure a client waits before its next operation, so that it does not spin. */
 const PAUSE_MS = 20;
+/**
+ * In each period all clients work flat out for one burst, so that their operations overlap, and think for the rest
+ * of it. A test that waits for an election then leaves the cores to others.
+ */
+const PERIOD_MS = 250;
+const BURST_MS = 40;
+const THINK_MAX_MS = 200;
 const OPERATION_MS = 2000;
 /** Timeout of one attempt to find out whether service is back. */
 const PROBE_MS = 2000;
@@ -53,7 +60,7 @@ export class ClusterLoad {
   private readonly _acknowledged: string[] = [];
   private readonly loops: Promise<void>[] = [];
   private readonly opened: RawClient[] = [];
-  private readonly thinkMs: number;
+  private readonly thinkMs: number | undefined;
   private isStopped = false;
   private prober: RawClient | undefined;
   private values = 0;
@@ -66,7 +73,7 @@ export class ClusterLoad {
     const letter = (i: number): string => String.fromCharCode(97 + 4 * i);
     this._keys = Array.from({ length: keys }, (_, i) => `${letter(i)}-key${name}`);
     this.name = name;
-    this.thinkMs = options.thinkMs ?? 0;
+    this.thinkMs = options.thinkMs;
     this.prng = new Prng(seed);
   }
 
@@ -185,11 +192,19 @@ export class ClusterLoad {
         const outcome = await run(client, key, record.operation);
         this.history.complete(record, outcome, micros());
         seen.set(key, outcome.seen);
-        if (this.thinkMs > 0) await pause(this.thinkMs);
+        await this.think();
       } catch {
         await pause(PAUSE_MS);
       }
     }
+  }
+
+  private async think(): Promise<void> {
+    const phaseMs = performance.now() % PERIOD_MS;
+    const ms =
+      this.thinkMs ??
+      (phaseMs < BURST_MS ? 0 : Math.min(PERIOD_MS - phaseMs, this.prng.below(THINK_MAX_MS)));
+    if (ms > 0) await pause(ms);
   }
 
   private choose(expect: string | null): Operation {
@@ -207,7 +222,7 @@ export class ClusterLoad {
       try {
         await client.put(key, `own ${i}`, SHORT);
         this._acknowledged.push(key);
-        if (this.thinkMs > 0) await pause(this.thinkMs);
+        await this.think();
       } catch {
         await pause(PAUSE_MS);
       }

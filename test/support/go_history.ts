@@ -9,6 +9,8 @@ const TXN_KEYS = ["go-txn0", "go-txn1", "go-txn2", "go-txn3"];
 export class GoHistory {
   /** Answered operations of the workload that has the fewest. */
   acknowledged = 0;
+  /** The fewest members of PD that one of the clients knows. */
+  knownPds = 0;
   private readonly rawKeys: readonly string[];
   private readonly txnKeys: readonly string[];
   private child: ChildProcess | undefined;
@@ -42,6 +44,7 @@ export class GoHistory {
     this.child = child;
     this.verdict = verdictOf(child, (line) => {
       if (line.startsWith("DONE ")) this.acknowledged = Number(line.slice("DONE ".length));
+      if (line.startsWith("KNOWS ")) this.knownPds = Number(line.slice("KNOWS ".length));
     });
   }
 

@@ -1,15 +1,19 @@
 /** Runs a check program of test/interop, which prints "PASS name" or "FAIL name: reason" lines. */
-import { type ChildProcessWithoutNullStreams, execFile, spawn } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import {
+  type ChildProcessWithoutNullStreams,
+  execFile,
+  execFileSync,
+  spawn,
+} from "node:child_process";
+import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { CACHE, cached, cacheFolderOf } from "./cache.js";
 import { hasProgram } from "./requires.js";
 
 export const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
-
-export const BINARIES = join(ROOT, "build/interop");
 
 /** Without inlining Go compiles a quarter faster. Benches need it, so it is on unless this says so. */
 const INLINE = process.env.RUTILE_GO_INLINE === "off" ? " -l" : "";
@@ -19,13 +23,47 @@ const QUICK_GO = {
   GOGC: "600",
 };
 
-/** Runs a build in `folder` of test/interop, one at a time; rejects with its output when it fails. */
-async function build(folder: string, command: string, args: readonly string[]): Promise<void> {
-  mkdirSync(BINARIES, { recursive: true });
-  await promisify(execFile)("flock", [join(BINARIES, `.${basename(folder)}`), command, ...args], {
-    cwd: join(ROOT, "test/interop", folder),
-    env: { ...process.env, ...QUICK_GO },
+const SOURCE_FILE = /\.(go|mod|sum|rs|toml|xml)$/;
+const VERSION_FLAGS = { go: "version", cargo: "--version", mvn: "--version" };
+
+/** A build that runs in `folder` of test/interop. OUT in its arguments stands for the folder of its results. */
+interface Recipe {
+  readonly name: string;
+  readonly folder: string;
+  readonly tool: keyof typeof VERSION_FLAGS;
+  readonly args: readonly string[];
+}
+
+function inputsOf({ folder, tool, args }: Recipe): string[] {
+  const cwd = join(ROOT, "test/interop", folder);
+  const sources = readdirSync(cwd, { recursive: true, encoding: "utf8" })
+    .filter((path) => SOURCE_FILE.test(path))
+    .sort()
+    .flatMap((path) => [path, readFileSync(join(cwd, path), "utf8")]);
+  const version = execFileSync(tool, [VERSION_FLAGS[tool]], { encoding: "utf8" });
+  return [version, tool === "go" ? QUICK_GO.GOFLAGS : "", ...args, ...sources];
+}
+
+/** Returns the folder of its results; rejects with the tool's output. One build of a folder runs at a time. */
+function build(recipe: Recipe): Promise<string> {
+  const { name, folder, tool, args } = recipe;
+  return cached(name, inputsOf(recipe), (out) => {
+    const line = [
+      join(CACHE, `.${basename(folder)}`),
+      tool,
+      ...args.map((arg) => arg.replace("OUT", out)),
+    ];
+    const cwd = join(ROOT, "test/interop", folder);
+    return promisify(execFile)("flock", line, { cwd, env: { ...process.env, ...QUICK_GO } });
   });
+}
+
+function goRecipe(name: string, folder: string, ...args: string[]): Recipe {
+  return { name, folder, tool: "go", args: ["build", "-o", `OUT/${name}`, ...args] };
+}
+
+async function buildProgram(recipe: Recipe): Promise<string> {
+  return join(await build(recipe), recipe.name);
 }
 
 /** A line of the Go client. */
@@ -38,74 +76,58 @@ export type GoClient = "current" | "tidb-8.5";
 export type GoChecks = "calls" | "etcd" | "failover" | "history" | "pd" | "raw" | "txn";
 
 /** Builds checks unless they are up to date; returns the path. */
-export async function buildGo(client: GoClient, checks: GoChecks): Promise<string> {
-  const program = join(BINARIES, `client_go_${checks}_${client}`);
+export function buildGo(client: GoClient, checks: GoChecks): Promise<string> {
   const line = client === "current" ? [] : ["-modfile=tidb85.mod", "-tags", "tidb85"];
-  await build("go", "go", [
-    "build",
-    ...line,
-    "-o",
-    program,
-    checks === "raw" ? "." : `./${checks}`,
-  ]);
-  return program;
+  const path = checks === "raw" ? "." : `./${checks}`;
+  return buildProgram(goRecipe(`client_go_${checks}_${client}`, "go", ...line, path));
 }
 
 /** Builds etcd 3.6 from its Go module; returns the path. */
-export async function buildEtcd(): Promise<string> {
-  const program = join(BINARIES, "etcd_3_6");
-  await build("etcd", "go", ["build", "-o", program, "."]);
-  return program;
+export function buildEtcd(): Promise<string> {
+  return buildProgram(goRecipe("etcd_3_6", "etcd", "."));
 }
 
+/** Old libraries of TiDB link to private names of Go's runtime, which newer versions of Go protect. */
+const OLD_LINKING = "-ldflags=-w -checklinkname=0";
+
 /** Builds the program that evaluates expressions as TiDB does; returns the path. */
-export async function buildExpressions(): Promise<string> {
-  const program = join(BINARIES, "expressions");
-  // An old dependency reads private names of Go's runtime.
-  const old = ["-modfile=expressions.mod", "-ldflags=-w -checklinkname=0"];
-  await build("go", "go", ["build", ...old, "-o", program, "./expressions"]);
-  return program;
+export function buildExpressions(): Promise<string> {
+  const args = ["-modfile=expressions.mod", OLD_LINKING, "./expressions"];
+  return buildProgram(goRecipe("expressions", "go", ...args));
 }
 
 /** Builds the load generator of bench/client; returns the path. */
-export async function buildYcsb(): Promise<string> {
-  const program = join(BINARIES, "ycsb");
-  await build("../../bench/client/ycsb", "go", ["build", "-o", program, "."]);
-  return program;
+export function buildYcsb(): Promise<string> {
+  return buildProgram(goRecipe("ycsb", "../../bench/client/ycsb", "."));
 }
 
 /** Builds the checks with SeaweedFS's filer store, unless they are up to date; returns the path. */
-export async function buildFiler(): Promise<string> {
-  const program = join(BINARIES, "filer");
-  await build("../applications/filer", "go", ["build", "-tags", "tikv", "-o", program, "."]);
-  return program;
+export function buildFiler(): Promise<string> {
+  return buildProgram(goRecipe("filer", "../applications/filer", "-tags", "tikv", "."));
 }
 
 /** Builds the checks with the Rust client, unless they are up to date; returns the path. */
 export async function buildRust(): Promise<string> {
-  const target = join(BINARIES, "rust");
-  await build("rust", "cargo", ["build", "--quiet", "--target-dir", target]);
-  return join(target, "debug/rutile-interop");
+  const args = ["build", "--quiet", "--target-dir", "OUT"];
+  const out = await build({ name: "client_rust", folder: "rust", tool: "cargo", args });
+  return join(out, "debug/rutile-interop");
 }
 
-async function buildOfTidb(path: string): Promise<string> {
-  const program = join(BINARIES, basename(path));
-  // A library of it links to a function of Go's that newer Go versions protect.
-  await build("tidb", "go", ["build", "-ldflags=-w -checklinkname=0", "-o", program, path]);
-  return program;
-}
+/** The registry has no newer release that can be built from there alone: this one came before 5.1. */
+const TIDB = goRecipe("tidb-server", "tidb", OLD_LINKING, "github.com/pingcap/tidb/tidb-server");
 
-/**
- * Builds an unmodified TiDB, unless it is up to date; returns the path. The first build takes minutes.
- * The registry has no newer release that can be built from there alone: this one came before 5.1.
- */
+/** Builds an unmodified TiDB, unless it is up to date; returns the path. The first build takes minutes. */
 export function buildTidb(): Promise<string> {
-  return buildOfTidb("github.com/pingcap/tidb/tidb-server");
+  return buildProgram(TIDB);
+}
+
+export function isTidbBuilt(): boolean {
+  return hasProgram("go") && existsSync(cacheFolderOf(TIDB.name, inputsOf(TIDB)));
 }
 
 /** As `buildTidb`, for a program of the release of BR that this TiDB contains. */
 export function buildBrTool(name: "br" | "tidb-lightning"): Promise<string> {
-  return buildOfTidb(`github.com/pingcap/br/cmd/${name}`);
+  return buildProgram(goRecipe(name, "tidb", OLD_LINKING, `github.com/pingcap/br/cmd/${name}`));
 }
 
 /** Returns whether Java can run a source file, which takes a JDK, and Maven can fetch its libraries. */
@@ -115,15 +137,17 @@ export function hasJava(): boolean {
 
 /** Fetches tikv-client-java into Maven's cache, unless it is there; returns its class path. */
 export async function fetchJavaClient(): Promise<string> {
-  const file = join(BINARIES, "java_class_path");
-  const changedMs = statSync(join(ROOT, "test/interop/java/pom.xml")).mtimeMs;
-  const known =
-    existsSync(file) && statSync(file).mtimeMs > changedMs ? readFileSync(file, "utf8") : "";
-  if (known.split(":").every((jar) => existsSync(jar))) return known;
-  rmSync(file, { force: true });
   const goal = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath";
-  await build("java", "mvn", ["--batch-mode", "--quiet", goal, `-Dmdep.outputFile=${file}`]);
-  return readFileSync(file, "utf8");
+  const args = ["--batch-mode", "--quiet", goal, "-Dmdep.outputFile=OUT/class_path"];
+  const recipe: Recipe = { name: "client_java", folder: "java", tool: "mvn", args };
+  const out = await build(recipe);
+  const read = (): string => readFileSync(join(out, "class_path"), "utf8");
+  // Maven's cache may have been emptied since.
+  if (!read().split(":").every(existsSync)) {
+    rmSync(out, { recursive: true });
+    await build(recipe);
+  }
+  return read();
 }
 
 export interface CheckResult {

@@ -1,79 +1,101 @@
-/** The gate's choice of tests fits the tree: no folder is forgotten, and no row or filter is idle. */
+/** The sets of runs fit the tree and their time. */
 import { dirname } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { CALLED_FOR, calledFor } from "../runner/called_for.js";
-import { runsCalledFor, SETS } from "../runner/gate.js";
-import { type Choice, jobsFor } from "../runner/jobs.js";
-import { filesBelow } from "./sources.js";
+import { fullNameOf, matches, nameOf, type Run, TEST_FILES } from "../runner/runs.js";
+import { allRuns, GATE, NODES, PORTABLE, type SetName, setsUpTo } from "../runner/sets.js";
+import { type Cost, costOf, recordedCostOf, sumOf } from "../runner/times.js";
 
-function namesIn(part: Choice["part"]): string[] {
-  return jobsFor({ filters: [], title: undefined, part, stallMaxMs: 0 }).map(({ name }) => name);
+/** The recorded seconds with which 2 cores finish within 30 and 75 minutes, the build and the fresh seeds included. */
+const GATE_MAX: Cost = { wall: 4500, cpu: 2900 };
+const FULL_MAX: Cost = { wall: 13000, cpu: 13000 };
+
+const upTo = (last: SetName): Run[] => [...setsUpTo(last).values()].flat();
+const [QUICK, GATED, FULL, SOAK] = [upTo("quick"), upTo("gate"), upTo("full"), upTo("matrix")];
+
+const lacking = (runs: readonly Run[], filters: readonly string[]): string[] =>
+  filters.filter((filter) => !runs.some((run) => matches(run, [filter])));
+
+/** Returns the values of `keyOf` that some of `all` have, and none of `runs`. */
+function uncovered(
+  runs: readonly Run[],
+  all: readonly Run[],
+  keyOf: (run: Run) => string,
+): string[] {
+  const covered = new Set(runs.map(keyOf));
+  return [...new Set(all.map(keyOf))].filter((key) => !covered.has(key));
 }
 
-const [ALL, QUICK, REST] = [namesIn("all"), namesIn("quick"), namesIn("rest")];
-const finds = (names: readonly string[], filter: string): boolean =>
-  names.some((name) => name.includes(filter));
-
-test("every folder of src calls for tests beyond those of `npm test`", () => {
-  const forgotten = filesBelow("src", ".ts").filter(
-    (path) => !calledFor([path]).some((filter) => finds(REST, filter)),
+test("every file has a recorded time", () => {
+  const names = FULL.filter((run) => recordedCostOf(run) === undefined).map(
+    ({ file }) => file.path,
   );
-  assert.equal([...new Set(forgotten.map(dirname))], []);
+  assert.ok(names.length === 0, `run: node build/js/test/run.js --record ${names.join(" ")}`);
 });
 
-test("every filter matches a run, and every row decides for some file", () => {
-  const filters = [...CALLED_FOR.flatMap(([, tests]) => tests), ...SETS.portable];
-  assert.equal([...new Set(filters.filter((filter) => !finds(ALL, filter)))], []);
-  assert.equal(
-    [...SETS.always, ...SETS.overlapping].filter((filter) => !finds(REST, filter)),
-    [],
-  );
-  const paths = ["assembly", "bench", "docs", "proto", "src", "test"].flatMap((folder) =>
-    filesBelow(folder, ""),
-  );
-  const used = new Set(paths.map((path) => CALLED_FOR.find(([changed]) => changed.test(path))));
-  assert.equal(
-    CALLED_FOR.filter((row) => !used.has(row)).map(([changed]) => changed.source),
-    [],
-  );
+test("the recorded times of the gate and of the full gate are within their budgets", () => {
+  for (const [name, runs, max] of [
+    ["gate", GATED, GATE_MAX],
+    ["full gate", FULL, FULL_MAX],
+  ] as const) {
+    const sum = sumOf(runs.map(costOf));
+    for (const key of ["wall", "cpu"] as const) {
+      const over = Math.ceil(sum[key] - max[key]);
+      assert.ok(over <= 0, `the ${name} is ${over} s over its ${key} time: make a test cheaper`);
+    }
+  }
 });
 
-test("every simulation runs at each change, or at a change of its code", () => {
-  const called = [...SETS.always, ...calledFor(filesBelow("src", ".ts"))];
-  assert.equal(
-    REST.filter((name) => name.startsWith("sim/") && !called.some((each) => name.includes(each))),
-    [],
-  );
-  assert.ok(runsCalledFor(["src/client/locks/any.ts"]).includes("sim/gates/locks_test"));
-  assert.ok(runsCalledFor(["src/client/queue/any.ts"]).includes("sim/gates/queue_test"));
+test("every filter of a set matches a run", () => {
+  assert.equal(lacking(allRuns(), [...Object.values(GATE).flat(), ...PORTABLE]), []);
 });
 
-test("a changed test calls for itself, unless it is gone or another step runs it", () => {
-  const names = ["sim/gates/teeth", "sim/gates/txn", "tidy/gate", "unit/gone"];
-  assert.equal(runsCalledFor(["LICENSE", ...names.map((name) => `test/${name}_test.ts`)]), [
-    "sim/gates/teeth_test [0]",
-    "sim/gates/teeth_test [1]",
-  ]);
-});
-
-test("no change calls for a test whose programs only the full gate installs", () => {
-  const isFullOnly = (name: string): boolean => /^(hosts|applications)\//.test(name);
-  assert.ok(ALL.some(isFullOnly));
-  const paths = ["src", "test"].flatMap((folder) => filesBelow(folder, ".ts"));
-  assert.equal(runsCalledFor(paths).filter(isFullOnly), []);
-});
-
-test("every change tries hosts and a failover; `npm test` a lock, a queue, a restore and the simulator", () => {
-  for (const folder of ["integration/hosts/", "integration/failover/"])
-    assert.ok(finds(SETS.always, folder), folder);
-  for (const folder of [
+test("`npm test` tries a lock, a queue, a restore and the simulator", () => {
+  const folders = [
     "integration/locks/",
     "integration/queue/",
     "integration/tools/backup/",
     "sim/gates/",
-  ])
-    assert.ok(finds(QUICK, folder), folder);
+  ];
+  assert.equal(lacking(QUICK, folders), []);
+});
+
+test("the gate has a run of every subsystem, and upgrades from the last release", () => {
+  const own = allRuns().filter(({ file }) => /^(unit|integration)\//.test(file.path));
+  assert.equal(
+    uncovered(GATED, own, ({ file }) => dirname(file.path).split("/", 2).join("/")),
+    [],
+  );
+  const upgrades = allRuns().filter((run) => matches(run, ["procedures/upgrade_test"]));
+  assert.equal(GATE.upgrade, upgrades.slice(-1).map(nameOf));
+});
+
+test("the full gate has every file whole, every variant in each folder, and each binding on each Node", () => {
+  const whole = FULL.filter(({ file, variant }) => variant === undefined || variant !== file.quick);
+  assert.equal(
+    lacking(
+      whole,
+      TEST_FILES.map(({ path }) => path),
+    ),
+    [],
+  );
+  const varied = allRuns().filter(({ variant }) => variant?.variable !== "BUG_SHARD");
+  assert.equal(
+    uncovered(FULL, varied, ({ file, variant }) => `${dirname(file.path)} ${variant?.value}`),
+    [],
+  );
+  const bound = NODES.flatMap(allRuns).filter(
+    ({ variant }) => variant?.variable === "RUTILE_ENGINE",
+  );
+  assert.equal(
+    uncovered(FULL, bound, ({ node, variant }) => JSON.stringify([node, variant])),
+    [],
+  );
+});
+
+test("the soak has every variant of every file, and no run twice", () => {
+  assert.equal(uncovered(SOAK, allRuns(), nameOf), []);
+  assert.is(new Set(SOAK.map(fullNameOf)).size, SOAK.length);
 });
 
 test.run();

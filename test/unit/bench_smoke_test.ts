@@ -2,7 +2,7 @@
  * Every bench runs in smoke mode, and the harness refuses to compare different results.
  * @full
  * @timeout 1500
- * @seconds 100
+ * @alone
  */
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";

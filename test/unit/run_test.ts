@@ -1,4 +1,4 @@
-/** The test command: cases by title, its two parts, seeds, stack traces; it runs this file again. */
+/** The test command: cases by title, its sets, costs, seeds, stack traces; it runs this file again. */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,7 +6,11 @@ import { fileURLToPath } from "node:url";
 import { readConfigureGlobal } from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { type Choice, jobsFor } from "../runner/jobs.js";
+import { MEASURES_CPU } from "../runner/cpu.js";
+import { costsOf, execute } from "../runner/execute.js";
+import type { Job } from "../runner/jobs.js";
+import { matches, nameOf } from "../runner/runs.js";
+import { allRuns } from "../runner/sets.js";
 import { withSourcePositions } from "../runner/source_positions.js";
 import { IS_REPLAY, seedOf, seedsFrom } from "../support/seeds.js";
 import { tmpDir } from "../support/tmp.js";
@@ -42,24 +46,16 @@ test("a title that no case has is a failure that says so", () => {
   assert.equal(run(["--title", "no such title"]), expected);
 });
 
-test("--quick, --slow and --rest together leave out no run", () => {
-  const runsOf = (part: Choice["part"]) =>
-    jobsFor({ filters: [], title: undefined, part, stallMaxMs: 0 }).map(({ line, env }) => {
-      return JSON.stringify([line, env]);
-    });
-  const [all, quick, rest] = [runsOf("all"), runsOf("quick"), runsOf("rest")];
-  const slow = runsOf("slow");
-  assert.ok(slow.length > 0 && !slow.some((each) => quick.includes(each)));
-  assert.ok(quick.length < all.length && rest.length < all.length);
-  assert.equal(
-    all.filter((each) => !quick.includes(each) && !slow.includes(each) && !rest.includes(each)),
-    [],
-  );
-});
-
-function namesOf(...filters: string[]): string[] {
-  return jobsFor({ filters, title: undefined, part: "all", stallMaxMs: 0 }).map(({ name }) => name);
+/** Returns the rows that --list prints, without its heading. */
+function listOf(...args: string[]): string[] {
+  const { stdout } = spawnSync(process.execPath, [RUN, "--list", ...args], { encoding: "utf8" });
+  return stdout.trimEnd().split("\n").slice(1);
 }
+
+const namesOf = (...args: string[]): string[] =>
+  listOf(...args)
+    .slice(0, -1)
+    .map((row) => row.slice(18));
 
 test("a filter may name a variant, to choose it or to leave it out", () => {
   assert.equal(namesOf("tidb/sql_test [1]"), ["interop/tidb/sql_test [1]"]);
@@ -70,10 +66,40 @@ test("a filter that matches no run is a failure, also beside one that does", () 
   assert.equal(run(["unit/gone_test"]), [1, "no test file has unit/gone_test in its path"]);
 });
 
-test("--list runs nothing, and sums what the heads say", () => {
-  const [status, last, sum] = run(["--list", "sim/gates/teeth"]);
-  assert.equal([status, last], [0, "   3 s  unit/run_test"]);
-  assert.match(String(sum), /^3 runs, 803 s in sum, about \d+ s on \d cores$/);
+test("a set names the Node of its runs, and a filter beside --quick runs whole files", () => {
+  assert.equal(namesOf("--gate", "tidb/sql_test"), ["interop/tidb/sql_test [1] on Node 24"]);
+  assert.equal(namesOf("--quick", "tidb/sql_test"), namesOf("tidb/sql_test"));
+});
+
+test("--list sums the recorded times", () => {
+  const [one = 0, three = 0, sum = 0] = listOf("tidb/sql_test").map(Number.parseFloat);
+  assert.ok(one > 1 && Math.abs(one + three - sum) < 0.01);
+});
+
+const BUSY_SECONDS = 0.5;
+const NO_OPTIONS = { title: undefined, stallMaxMs: 0, nodes: new Map() };
+const jobOf = (...filters: string[]) =>
+  allRuns().filter((run) => matches(run, filters)) as unknown as Job;
+
+test("a child computes", () => {
+  const busy = `while (process.cpuUsage().user + process.cpuUsage().system < ${BUSY_SECONDS}e6);`;
+  assert.is(spawnSync(process.execPath, ["--eval", busy]).status, 0);
+});
+
+test("the CPU time of a run includes that of its children", async () => {
+  const { cost, passed } = await execute(jobOf("unit/run_test"), {
+    ...NO_OPTIONS,
+    title: "a child computes",
+  });
+  assert.equal([passed, cost.cpu >= BUSY_SECONDS], [1, MEASURES_CPU]);
+});
+
+test("files that share a process divide its cost", async () => {
+  const job = jobOf("unit/base/bytes_test", "unit/base/heap_test");
+  const outcome = await execute(job, NO_OPTIONS);
+  const costs = new Map(costsOf(outcome));
+  const [first = 0, second = 0] = job.map((run) => costs.get(nameOf(run))?.wall);
+  assert.ok(first > 0 && second > 0 && Math.abs(first + second - outcome.cost.wall) < 1e-6);
 });
 
 test("a stack trace points at the line of the source", () => {

@@ -1,7 +1,6 @@
 /**
  * `rutile/keyv` under Keyv 5 and 6: namespaces, stored pairs, the order of calls, and the end.
  * The fixtures are what each has stored through the adapter of commit f509179c.
- * @seconds 4
  */
 import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";

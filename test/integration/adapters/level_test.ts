@@ -1,7 +1,6 @@
 /**
  * `rutile/level` passes the test suite of abstract-level, and keeps its data in a directory.
  *
- * @seconds 15
  * @full
  */
 import { existsSync, writeFileSync } from "node:fs";

@@ -2,7 +2,7 @@
  * A restored cluster has everything that the old one had, or the backup has said what it leaves out.
  *
  * @full
- * @seconds 10
+ * @alone
  */
 import { join } from "node:path";
 import { test } from "uvu";

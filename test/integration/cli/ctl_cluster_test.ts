@@ -1,7 +1,6 @@
 /**
  * `rutile ctl` store, operator and raft against PD and stores that run.
  * @full
- * @seconds 20
  * @cluster
  */
 import { suite } from "uvu";

@@ -1,7 +1,7 @@
 /**
  * An import and its dry run refuse what the stores refuse, to the byte, and name the line.
  * @full
- * @seconds 10
+ * @alone
  */
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";

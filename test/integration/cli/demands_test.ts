@@ -1,7 +1,7 @@
 /**
  * A configuration that asks for what Rutile lacks makes no new member, and stops no existing one.
  *
- * @seconds 8
+ * @alone
  * @full
  */
 import { readdirSync } from "node:fs";

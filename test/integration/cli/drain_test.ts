@@ -1,7 +1,6 @@
 /**
  * `rutile ctl drain` refuses a store that the cluster needs. integration/procedures has the rolling restart.
  * @timeout 600
- * @seconds 15
  * @cluster
  * @full
  */

@@ -3,7 +3,7 @@
  * cases share a cluster of processes.
  * @full
  * @timeout 600
- * @seconds 45
+ * @alone
  */
 import { rmSync } from "node:fs";
 import { join } from "node:path";

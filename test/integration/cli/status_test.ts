@@ -2,7 +2,6 @@
  * `rutile ctl status`, its metric and `ctl page` on three hosts with TLS and an external etcd.
  * @full
  * @timeout 600
- * @seconds 40
  * @cluster
  */
 import { cpSync, rmSync, writeFileSync } from "node:fs";

@@ -2,7 +2,6 @@
  * Two stores of three are lost for good, and an operator recovers what is left.
  * @full
  * @timeout 600
- * @seconds 45
  * @cluster
  */
 import { test } from "uvu";

@@ -2,7 +2,6 @@
  * `rutile up`: one PD and stores as processes, their start, what they say, and every way to end.
  * @full
  * @timeout 600
- * @seconds 70
  * @cluster
  */
 

@@ -3,7 +3,7 @@
  * a call reads, writes or deletes is obeyed or refused, and any other one changes nothing.
  *
  * @full
- * @seconds 12
+ * @alone
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,8 +1,7 @@
 /**
  * Connecting to hosts that are busy, have no leader, or belong to two clusters.
  *
- * @seconds 10
- * @waits
+ * @alone
  */
 import { once } from "node:events";
 import { type AddressInfo, connect as connectTcp, createServer, type Socket } from "node:net";

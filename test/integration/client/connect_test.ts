@@ -2,8 +2,7 @@
  * connect() on real clusters of each key mode, and on addresses where no cluster is.
  *
  * @full
- * @seconds 15
- * @waits
+ * @alone
  */
 import dns from "node:dns";
 import { createServer as createHttpServer } from "node:http";

@@ -4,8 +4,7 @@
  *
  * @variants REQUEST_BATCH=on,off
  * @full
- * @seconds 10
- * @waits
+ * @alone
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -2,7 +2,7 @@
  * Limits on ranges, the expiry of counters and the options of a client, in each key mode.
  *
  * @full
- * @seconds 10
+ * @alone
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -4,7 +4,7 @@
  *
  * @variants REQUEST_BATCH=on,off
  * @full
- * @seconds 17
+ * @alone
  */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";

@@ -3,8 +3,7 @@
  * so neither a deadline nor a broken connection can be what saves them.
  *
  * @full
- * @seconds 15
- * @waits
+ * @alone
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -2,8 +2,7 @@
  * RawClient over a slow link: an answer of which parts arrive is waited for, one that does not come is
  * not; requests and answers are bounded by bytes.
  * @full
- * @seconds 15
- * @waits
+ * @alone
  */
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";

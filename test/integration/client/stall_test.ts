@@ -3,8 +3,7 @@
  * meanwhile. The server is another process, which is paused until the stall begins.
  *
  * @full
- * @seconds 8
- * @waits
+ * @alone
  */
 import { spawnSync } from "node:child_process";
 import { setImmediate as nextTurn } from "node:timers/promises";

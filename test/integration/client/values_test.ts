@@ -2,7 +2,7 @@
  * The view `values` on raw pairs and in transactions, in `ctl`, on the page, and in the packed program.
  *
  * @full
- * @seconds 6
+ * @alone
  */
 import { deepEqual, equal, match, rejects } from "node:assert/strict";
 import { execFileSync } from "node:child_process";

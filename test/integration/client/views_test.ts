@@ -3,7 +3,7 @@
  * raw pairs and transactions on one cluster of API V2.
  *
  * @full
- * @seconds 10
+ * @alone
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

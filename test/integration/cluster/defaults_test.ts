@@ -2,7 +2,6 @@
  * TiKV's ticks of a second: what operators have who change nothing.
  * @full
  * @timeout 400
- * @seconds 35
  * @cluster
  */
 import { suite } from "uvu";

@@ -3,7 +3,6 @@
  * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @cluster
- * @seconds 15
  */
 import { Client, credentials } from "@grpc/grpc-js";
 import { test } from "uvu";

@@ -3,7 +3,6 @@
  * rules.
  * @full
  * @cluster
- * @seconds 4
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -2,7 +2,6 @@
  * The hot paths run in WebAssembly: kernel_calls_total of three store processes under an ordinary
  * client shows key encoding, version scans, the codec of log entries and the aggregation of Readies.
  * @full
- * @seconds 8
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";

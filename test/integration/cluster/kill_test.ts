@@ -3,7 +3,6 @@
  * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @timeout 600
- * @seconds 55
  * @cluster
  */
 import { suite } from "uvu";

@@ -2,7 +2,6 @@
  * Stores come and go under load.
  * @full
  * @timeout 600
- * @seconds 50
  * @cluster
  */
 import { suite } from "uvu";

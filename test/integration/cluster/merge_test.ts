@@ -1,7 +1,6 @@
 /**
  * PD merges small regions of real stores under load.
  * @full
- * @seconds 60
  * @cluster
  */
 import { suite } from "uvu";

@@ -3,7 +3,6 @@
  * cluster of processes under load.
  * @full
  * @timeout 600
- * @seconds 20
  */
 import { cpSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";

@@ -2,7 +2,6 @@
  * Cuts between stores: clients still reach all of them.
  * @full
  * @timeout 400
- * @seconds 60
  * @cluster
  */
 import { suite } from "uvu";

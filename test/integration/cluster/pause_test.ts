@@ -2,7 +2,6 @@
  * The leader stands still (SIGSTOP) and wakes up again, with a lease that has ended.
  * @full
  * @timeout 400
- * @seconds 20
  * @cluster
  */
 import { suite } from "uvu";

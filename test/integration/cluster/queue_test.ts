@@ -3,7 +3,6 @@
  * leader learns where the head is, and a former leader notices jobs that have come back meanwhile.
  * @cluster
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
- * @seconds 10
  * @full
  */
 import { test } from "uvu";

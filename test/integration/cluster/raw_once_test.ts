@@ -2,7 +2,6 @@
  * Raw writes whose answers are lost take effect once, in each key mode. The stores are processes.
  * @full
  * @timeout 400
- * @seconds 25
  * @cluster
  */
 import { suite } from "uvu";

@@ -3,7 +3,6 @@
  * change of leader. One of the leaders has had to catch up.
  * @cluster
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
- * @seconds 8
  * @full
  */
 import { test } from "uvu";

@@ -3,7 +3,6 @@
  * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @timeout 600
- * @seconds 75
  * @cluster
  */
 import { suite } from "uvu";

@@ -2,7 +2,6 @@
  * Space in a cluster: transactional deletes and GC, a removed replica, merges of emptied Regions, PD's
  * count of keys, and `rutile ctl compact`.
  * @cluster
- * @seconds 15
  * @timeout 600
  * @full
  */

@@ -5,7 +5,6 @@
  * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @timeout 600
- * @seconds 80
  * @cluster
  */
 import { test } from "uvu";

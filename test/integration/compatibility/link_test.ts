@@ -2,7 +2,6 @@
  * Programs, PDs and stores from before the link, in each mix with today's. The link is used where both of its ends
  * have it, and calls answer the same everywhere.
  * @full
- * @seconds 25
  */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -20,7 +19,7 @@ import { tmpDir } from "../../support/tmp.js";
 const SEED = BigInt(seedOf(1));
 const STEPS = 40;
 const ANY = "127.0.0.1:0";
-const old = programOf("acddc42e");
+const old = await programOf("acddc42e");
 
 async function historyAt(opening: typeof open, place: string): Promise<unknown[]> {
   const db = await opening(place, PATIENT);

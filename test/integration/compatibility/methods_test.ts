@@ -2,8 +2,6 @@
  * The table of methods in docs/reference/compatibility.md against a running node: a method is listed as served if
  * and only if the node does not answer UNIMPLEMENTED. Every method of every listed service is asked.
  * @full
- * @seconds 25
- * @waits
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

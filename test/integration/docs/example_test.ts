@@ -2,7 +2,6 @@
  * The functions of the manual's example, in processes that compete and are killed; its store under the real
  * express-session; and its types.
  * @full
- * @seconds 40
  * @timeout 600
  */
 import { execFileSync } from "node:child_process";

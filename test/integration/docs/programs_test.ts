@@ -2,7 +2,6 @@
  * The programs of the manual run as a user's programs, and print what they promise after `// → `.
  * The js blocks of a page are one program each time that one imports a client or a Cluster.
  * @full
- * @seconds 20
  */
 import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

@@ -2,7 +2,6 @@
  * The command of docs/deploy/rutile.service, with the flags and the probes that its README gives three hosts.
  * @full
  * @timeout 600
- * @seconds 40
  * @cluster
  */
 import { relative } from "node:path";

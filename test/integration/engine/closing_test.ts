@@ -1,7 +1,6 @@
 /**
  * What a clean close leaves for the next start: no log to replay, and table files that it need not read.
  * @full
- * @seconds 15
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  */
 import { spawn } from "node:child_process";

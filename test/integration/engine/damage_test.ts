@@ -4,7 +4,6 @@
  * batches 1..n of test/support/engine/kill_sequence.ts, with n smaller than written only for a torn end of the log.
  * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
- * @seconds 20
  */
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

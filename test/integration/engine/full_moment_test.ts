@@ -3,7 +3,6 @@
  * opens again with all that was acknowledged.
  *
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
- * @seconds 60
  * @timeout 900
  * @full
  */

@@ -3,7 +3,6 @@
  * acknowledged as synced is lost, no batch is half there, and what is there is a prefix.
  * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
- * @seconds 21
  */
 import { join } from "node:path";
 import { test } from "uvu";

@@ -1,7 +1,6 @@
 /**
  * The lock of a directory lasts exactly as long as its owner, by whichever means the system offers.
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
- * @seconds 5
  */
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";

@@ -3,7 +3,6 @@
  * `SEED=1..10` runs more of them.
  * @full
  * @variants RUTILE_ENGINE=librocksdb,rocksdb
- * @seconds 20
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

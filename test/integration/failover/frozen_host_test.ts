@@ -1,8 +1,8 @@
 /**
  * The host with the leaders of the Region, of PD and of etcd freezes. Members and clients have default settings.
+ * sim/gates/failover_test.ts bounds how long that takes, in simulated time.
  * @full
  * @timeout 300
- * @seconds 15
  * @cluster
  */
 import { test } from "uvu";

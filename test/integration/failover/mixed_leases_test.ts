@@ -3,7 +3,6 @@
  * its successor has acknowledged a write, it must not answer a read. Timers are the defaults unless a case sets them.
  * @full
  * @timeout 600
- * @seconds 70
  * @cluster
  */
 import type { Client } from "@grpc/grpc-js";
@@ -107,7 +106,7 @@ async function beatsFlow(cluster: Cluster): Promise<void> {
 }
 
 const isLinux = requires("Linux", () => process.platform === "linux");
-const old = isLinux ? programOf(OLD) : undefined;
+const old = isLinux ? await programOf(OLD) : undefined;
 const onLinux = isLinux ? test : test.skip;
 const withOld = old === undefined ? test.skip : test;
 

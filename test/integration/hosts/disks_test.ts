@@ -2,7 +2,6 @@
  * The disk under a whole host hangs, is full, or is rolled back. At last three hosts become one directory again.
  * @full
  * @timeout 900
- * @seconds 90
  * @cluster
  */
 import { spawn } from "node:child_process";

@@ -2,7 +2,6 @@
  * What hosts refuse at a join, and what they wait for.
  * @full
  * @timeout 900
- * @seconds 130
  * @cluster
  */
 import { randomBytes } from "node:crypto";
@@ -203,7 +202,7 @@ scenario(
   },
 );
 
-const old = programOf("b517c8b1");
+const old = await programOf("b517c8b1");
 (old === undefined ? test.skip : withEtcd)(
   "a version without hosts takes none, and refuses their directories",
   () =>

@@ -3,7 +3,6 @@
  * @full
  * @variants ETCD=system,3.6
  * @timeout 900
- * @seconds 120
  * @cluster
  */
 import { existsSync, rmSync } from "node:fs";

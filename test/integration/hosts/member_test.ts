@@ -2,7 +2,6 @@
  * A host's own etcd: its upkeep, and its file as a recovery reads it.
  * @full
  * @variants ETCD=system,3.6
- * @seconds 10
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "uvu";

@@ -2,7 +2,6 @@
  * Hosts on IPv6, beside a proxy, whose authority changes.
  * @full
  * @timeout 900
- * @seconds 70
  * @cluster
  */
 import { cpSync, readFileSync, writeFileSync } from "node:fs";

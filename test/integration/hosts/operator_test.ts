@@ -3,7 +3,6 @@
  * wrong, and recovers while the others only stand still.
  * @full
  * @timeout 1200
- * @seconds 170
  * @cluster
  */
 import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";

@@ -2,7 +2,6 @@
  * `rutile pd` with the flags of TiKV's PD, and the etcd that it runs.
  * @full
  * @timeout 600
- * @seconds 70
  * @cluster
  */
 import { cpSync, rmSync } from "node:fs";

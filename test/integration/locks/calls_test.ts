@@ -2,7 +2,6 @@
  * lock() as a program uses it, in each place.
  *
  * @variants PLACE=memory,directory,librocksdb,cluster
- * @seconds 16
  */
 import { once } from "node:events";
 import { readFileSync } from "node:fs";

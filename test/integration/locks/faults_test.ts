@@ -1,8 +1,4 @@
-/**
- * Locks on a real store, with clients whose clocks and requests the test controls.
- *
- * @seconds 4
- */
+/** Locks on a real store, with clients whose clocks and requests the test controls. */
 import { readFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,8 +1,6 @@
 /**
  * Access rules in a running node: raw and transactional clients, PD, HTTP, and a token.
  * @full
- * @seconds 25
- * @waits
  */
 import { createHash } from "node:crypto";
 import { test } from "uvu";

@@ -1,7 +1,6 @@
 /**
  * What clients with the rights for one prefix can do to transactions and to GC, in a running node.
  * @full
- * @seconds 6
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

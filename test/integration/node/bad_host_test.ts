@@ -2,8 +2,6 @@
  * A host that is not as it should be: addresses that cannot be used, a PD that has no address, few
  * files, configuration files that are wrong. A full disk: full_disk_test.ts.
  * @full
- * @seconds 8
- * @waits
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

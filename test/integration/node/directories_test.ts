@@ -3,7 +3,6 @@
  * nothing. And the ways from one store to several.
  * @full
  * @timeout 900
- * @seconds 100
  * @cluster
  */
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";

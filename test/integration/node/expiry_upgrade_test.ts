@@ -2,7 +2,6 @@
  * A program that does not know expiry in transactions, beside one that does: it refuses such writes, and
  * directories, backups and exports that hold them. Until the first one, a directory can go back to it.
  * @full
- * @seconds 20
  */
 import { join } from "node:path";
 import { test } from "uvu";
@@ -89,7 +88,7 @@ async function upgradeFrom(old: Program): Promise<void> {
   ]);
 }
 
-const old = programOf("f8c8a979");
+const old = await programOf("f8c8a979");
 if (old === undefined) test.skip("from f8c8a979", () => {});
 else test("from f8c8a979, back, and forth for good", () => upgradeFrom(old));
 

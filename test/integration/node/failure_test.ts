@@ -1,8 +1,6 @@
 /**
  * What ends a running process: a failed write, a bug; and what must not: a broken terminal.
  * @full
- * @seconds 17
- * @waits
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,7 +1,4 @@
-/**
- * A store gives memory back that the allocator would keep.
- * @seconds 12
- */
+/** A store gives memory back that the allocator would keep. */
 import { execFileSync } from "node:child_process";
 import { test } from "uvu";
 import * as assert from "uvu/assert";

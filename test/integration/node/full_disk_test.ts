@@ -2,8 +2,6 @@
  * A disk that is full at the start, fills up, and is emptied: what the process, its log and clients say,
  * and that nothing acknowledged is lost.
  * @full
- * @seconds 12
- * @waits
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

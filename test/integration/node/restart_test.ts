@@ -1,7 +1,6 @@
 /**
  * What a supervisor sees when it starts a directory again: its own key mode, and exit 0 after a removal.
  * @full
- * @seconds 10
  */
 import { join } from "node:path";
 import { suite } from "uvu";

@@ -1,8 +1,6 @@
 /**
  * PD and stores as processes of their own: any order, waiting, coming back elsewhere, refusals.
  * @full
- * @seconds 25
- * @waits
  */
 import { cpSync } from "node:fs";
 import { join } from "node:path";

@@ -1,8 +1,6 @@
 /**
  * `rutile start` as a process: ready file and block, restart, ports, signals, bad directories.
  * @full
- * @seconds 30
- * @waits
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { request } from "node:http";

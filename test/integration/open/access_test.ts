@@ -1,7 +1,6 @@
 /**
  * Access rules cover the keys that programs write: text, bytes, arrays and the names of locks, in each key mode.
  * @full
- * @seconds 8
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

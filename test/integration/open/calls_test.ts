@@ -1,8 +1,6 @@
 /**
  * The single calls of open(): what they send, how they fare under contention and with lost answers, and
  * in which form keys come back.
- *
- * @seconds 6
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -2,7 +2,6 @@
  * The life of a directory: opened again and again, copied, removed, moved and replaced while it is open.
  *
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
- * @seconds 20
  * @full
  */
 import { cpSync, readdirSync, renameSync, rmSync } from "node:fs";

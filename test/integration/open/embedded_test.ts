@@ -1,8 +1,4 @@
-/**
- * Stores inside this process: who shares one, what is refused, and what runs in the background.
- *
- * @seconds 6
- */
+/** Stores inside this process: who shares one, what is refused, and what runs in the background. */
 
 import { existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";

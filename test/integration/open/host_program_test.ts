@@ -2,7 +2,6 @@
  * A store as a guest in a program: among its threads and fake timers, and when it ends without close().
  *
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
- * @seconds 25
  * @full
  */
 import { randomBytes } from "node:crypto";

@@ -1,7 +1,6 @@
 /**
  * Each tool takes and shows text, bytes and arrays, as raw and as transactional keys, in each key mode.
  * @full
- * @seconds 30
  * @timeout 500
  */
 import { join } from "node:path";

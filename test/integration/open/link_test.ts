@@ -4,7 +4,6 @@
  *
  * @full
  * @variants PLACE=V1,V2,cluster
- * @seconds 12
  */
 import { mock } from "node:test";
 import { test } from "uvu";

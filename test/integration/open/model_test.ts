@@ -4,7 +4,6 @@
  *
  * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
- * @seconds 8
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,8 +1,6 @@
 /**
  * Single calls on a store in this process: how many round trips they take, and that they act as on the
  * complete path, which `batchCommands: false` chooses.
- *
- * @seconds 4
  */
 
 import { mock } from "node:test";

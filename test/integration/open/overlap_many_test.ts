@@ -2,7 +2,6 @@
  * 20,000 calls at once, against a model. The adapters pass their calls on to the client, and get fewer.
  *
  * @variants PLACE=directory,memory,server
- * @seconds 25
  * @full
  */
 import { overlapSuite } from "../../support/open/overlap/suite.js";

@@ -4,7 +4,6 @@
  *
  * @full
  * @variants PLACE=directory,memory,server,librocksdb,cluster
- * @seconds 12
  */
 import { overlapSuite } from "../../support/open/overlap/suite.js";
 

@@ -1,7 +1,6 @@
 /**
  * The preloads of a program run once, whatever threads and processes the package starts.
  *
- * @seconds 6
  * @full
  */
 import { execFileSync } from "node:child_process";

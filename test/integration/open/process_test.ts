@@ -2,7 +2,6 @@
  * What open() does to the process of a user, and to a directory that other processes use too.
  *
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
- * @seconds 11
  * @full
  */
 import { readFileSync } from "node:fs";

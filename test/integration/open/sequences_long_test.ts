@@ -4,7 +4,6 @@
  * @full
  * @variants ISOLATION=snapshot,serializable,readCommitted
  * @timeout 1200
- * @seconds 80
  */
 import { test } from "uvu";
 import { open } from "../../../src/open/index.js";

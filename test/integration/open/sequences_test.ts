@@ -3,7 +3,6 @@
  *
  * @full
  * @variants PLACE=directory,server,librocksdb,cluster
- * @seconds 8
  */
 import { test } from "uvu";
 import { open } from "../../../src/open/index.js";

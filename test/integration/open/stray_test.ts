@@ -1,7 +1,6 @@
 /**
  * A raw pair that strays among the keys of open() hides none of them, and stays within reach itself.
  *
- * @seconds 8
  * @full
  */
 import { readFileSync } from "node:fs";

@@ -2,7 +2,6 @@
  * What the command line writes, open() reads; and the command line and the page show what open() writes.
  *
  * @full
- * @seconds 6
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

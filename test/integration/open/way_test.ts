@@ -2,7 +2,6 @@
  * The way of a small call does not grow by a tenth unnoticed. Whoever shortens it lowers its figure here.
  * @full
  * @timeout 900
- * @seconds 60
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

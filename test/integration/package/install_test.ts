@@ -4,7 +4,6 @@
  * @full
  * @registry
  * @timeout 900
- * @seconds 180
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import {

@@ -3,8 +3,7 @@
  * resolved first, live transactions and barriers hold it, and an outside leader switches it off.
  * @full
  * @timeout 600
- * @seconds 35
- * @waits
+ * @alone
  */
 
 import { Client, credentials } from "@grpc/grpc-js";

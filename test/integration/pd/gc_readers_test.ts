@@ -3,7 +3,7 @@
  * the cluster is held, so hours pass between two requests without a pause of the reader.
  * @full
  * @timeout 600
- * @seconds 25
+ * @alone
  */
 import { Client, credentials } from "@grpc/grpc-js";
 import { test } from "uvu";

@@ -3,7 +3,7 @@
  * snapshot of etcd, or from `pd recover`.
  * @full
  * @timeout 600
- * @seconds 20
+ * @alone
  */
 import { execFileSync } from "node:child_process";
 import { cpSync, rmSync } from "node:fs";

@@ -1,8 +1,7 @@
 /**
  * A PD that ends in any way finds its data again and repeats no timestamp and no id.
  * @full
- * @seconds 14
- * @waits
+ * @alone
  */
 
 import { once } from "node:events";

@@ -2,7 +2,6 @@
  * Disks that hang or are slow, under real processes with both bindings. No call of a client may fail.
  * @full
  * @timeout 600
- * @seconds 30
  * @cluster
  */
 import * as assert from "uvu/assert";

@@ -2,7 +2,6 @@
  * The procedure of docs/operate/cluster.md that makes a cluster of a program's directory.
  * @full
  * @timeout 600
- * @seconds 20
  * @cluster
  */
 import { join } from "node:path";

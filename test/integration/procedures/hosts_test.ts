@@ -4,13 +4,11 @@
  * on it all the time.
  * @full
  * @timeout 1800
- * @seconds 330
  * @cluster
  */
 import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import * as assert from "uvu/assert";
 import { methodInfo } from "../../../src/format/pb/index.js";
@@ -46,10 +44,8 @@ const REMOVE = lineOf(SET_UP, /host remove/);
 const URL = /open\("(rutile:.*?)"\)/.exec(SET_UP)?.[1] as string;
 const SEED = seedOf(Date.now() % 1e6);
 const THINK_MS = 200;
-/** As the manual says, TiDB and client-go ask for the voters once a minute. Not all of them log it. */
-const LEARNING_MS = 70_000;
 
-const old = etcdPresent() && tidbPresent() ? programOf("b517c8b1") : undefined;
+const old = etcdPresent() && tidbPresent() ? await programOf("b517c8b1") : undefined;
 const story = new Story("hosts", old !== undefined);
 const { machines } = story;
 const [first, second, third] = STARTS.map((line) => machines.of(line)) as [
@@ -123,7 +119,9 @@ procedure(["Three hosts"], async () => {
 
   await Promise.all([second.start(STARTS[1]), third.start(STARTS[2])]);
   await machines.voters(1, 2, 3);
-  await Promise.all([isWhole(), tidb.learnsOf(endpoints), sleep(LEARNING_MS)]);
+  // As the manual says, TiDB and client-go ask for the voters once a minute.
+  await Promise.all([isWhole(), tidb.learnsOf(endpoints)]);
+  await eventually("client-go knows all PDs", () => history.knownPds === endpoints.length);
   assert.is(await application.db.get("app/old"), "kept");
   assert.match(await application.db.put("other", "1").then(String, String), /may not|denied/i);
 

@@ -3,7 +3,6 @@
  * keys. Most of the time goes by until PD calls a store Disconnected.
  * @full
  * @timeout 1800
- * @seconds 70
  * @cluster
  */
 import { readdirSync, writeFileSync } from "node:fs";

@@ -3,7 +3,6 @@
  * both need PD's timestamps.
  * @full
  * @timeout 1800
- * @seconds 45
  * @cluster
  */
 import { execFile } from "node:child_process";

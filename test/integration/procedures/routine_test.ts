@@ -2,7 +2,6 @@
  * The everyday procedures of docs/operate, on raw keys with expiry times.
  * @full
  * @timeout 1800
- * @seconds 35
  * @cluster
  */
 import { randomBytes } from "node:crypto";

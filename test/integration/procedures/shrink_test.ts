@@ -3,7 +3,6 @@
  * addresses, under writes.
  * @full
  * @timeout 900
- * @seconds 120
  * @cluster
  */
 import * as assert from "uvu/assert";

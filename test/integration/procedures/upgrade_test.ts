@@ -3,9 +3,8 @@
  * with the stores first. In between, stores of both versions lead, send snapshots and are asked to merge.
  * Raw keys of API V2 are left out, because old stores lose writes to them when leaders change.
  * @full
- * @variants UPGRADE_FROM=74b8804,f8c8a979,f509179c,b517c8b1
+ * @variants UPGRADE_FROM=74b8804,f8c8a979,f509179c,b517c8b1,acddc42e,beb3ad37
  * @timeout 1200
- * @seconds 30
  * @cluster
  */
 import { test } from "uvu";
@@ -19,8 +18,8 @@ import { Site, until } from "../../support/procedures/site.js";
 
 const FROM = process.env.UPGRADE_FROM ?? "74b8804";
 const IS_OLDEST = FROM === "74b8804";
-/** Such a version tells PD that it understands merges. Regions do not sleep beside it: that needs beats. */
-const KNOWS_CAPABILITIES = ["f509179c", "b517c8b1"].includes(FROM);
+/** Such a version tells PD that it understands merges. */
+const KNOWS_CAPABILITIES = !IS_OLDEST && FROM !== "f8c8a979";
 const HIBERNATED = 'tikv_raftstore_hibernated_peer_state{state="hibernated"}';
 const ALIVE = 'rutile_raftstore_neighbours{state="alive"}';
 /** With this key a new leader puts marks into its logs, which old followers must skip. */
@@ -178,7 +177,7 @@ function storesFirst(old: Program): void {
   suite.run();
 }
 
-const old = programOf(FROM);
+const old = await programOf(FROM);
 if (old === undefined) {
   test.skip(`from ${FROM}`, () => {});
 } else {

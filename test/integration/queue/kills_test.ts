@@ -3,7 +3,6 @@
  *
  * @full
  * @timeout 600
- * @seconds 35
  */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -138,7 +137,7 @@ test("on a directory, the jobs of a dead process come back at once, and those of
   });
 });
 
-const old = programOf("acddc42e");
+const old = await programOf("acddc42e");
 
 (old ? test : test.skip)(
   "workers of acddc42e beside new ones lose no job, and hold no key for ever",

@@ -1,7 +1,4 @@
-/**
- * A test cluster as a new user meets it: its client, its ticks, and require().
- * @seconds 4
- */
+/** A test cluster as a new user meets it: its client, its ticks, and require(). */
 import { execFileSync } from "node:child_process";
 import { test } from "uvu";
 import * as assert from "uvu/assert";

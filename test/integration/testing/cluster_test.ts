@@ -3,7 +3,6 @@
  * nothing else.
  * @full
  * @variants CLUSTER_MODE=processes,inProcess
- * @seconds 40
  * @cluster
  */
 import { mkdirSync, writeFileSync } from "node:fs";

@@ -3,8 +3,6 @@
  * not start, was stopped on the way or twice. Typing errors in what it is told are refused by name.
  * @full
  * @variants CLUSTER_MODE=processes,inProcess
- * @seconds 15
- * @waits
  */
 import type { AddressInfo } from "node:net";
 import { createServer } from "node:net";

@@ -1,8 +1,4 @@
-/**
- * What a watch reports, for the keys of open() in both modes and for the raw pairs of V2.
- *
- * @seconds 6
- */
+/** What a watch reports, for the keys of open() in both modes and for the raw pairs of V2. */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";

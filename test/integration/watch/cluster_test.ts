@@ -3,7 +3,6 @@
  *
  * @full
  * @cluster
- * @seconds 16
  */
 import { mock } from "node:test";
 import { test } from "uvu";

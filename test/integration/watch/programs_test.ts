@@ -1,7 +1,6 @@
 /**
  * Programs of users that watch, each in a process of its own, against a plain `rutile start`.
  *
- * @seconds 8
  * @full
  */
 import { test } from "uvu";

@@ -4,7 +4,6 @@
  * @full
  * @variants STORES=1,3
  * @timeout 900
- * @seconds 90
  * @cluster
  */
 import { readdirSync } from "node:fs";

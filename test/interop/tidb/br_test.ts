@@ -2,7 +2,6 @@
  * The programs br and tidb-lightning, of the release that the tests' TiDB contains, on three stores.
  * @full
  * @timeout 1800
- * @seconds 70
  * @cluster
  */
 import { readFileSync, writeFileSync } from "node:fs";

@@ -1,7 +1,6 @@
 /**
  * Running a cluster from TiDB: SET CONFIG, and the tables of load, hardware, settings and logs.
  * @full
- * @seconds 25
  * @cluster
  */
 import { join } from "node:path";

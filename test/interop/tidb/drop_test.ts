@@ -2,7 +2,6 @@
  * A table of TiDB comes back from a continuous backup, as it was just before its DROP.
  * @full
  * @timeout 600
- * @seconds 40
  * @cluster
  */
 import { test } from "uvu";

@@ -3,7 +3,6 @@
  * is lost, and all tables agree.
  * @full
  * @timeout 1800
- * @seconds 60
  * @cluster
  */
 import { test } from "uvu";

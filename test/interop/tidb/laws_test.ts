@@ -1,7 +1,6 @@
 /**
  * The laws of the relay can fail: a sound store keeps them, and each fault planted in its answers breaks
  * the law that is meant for it. No TiDB runs here.
- * @seconds 5
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,7 +1,6 @@
 /**
  * The statements of the page about SQL answer as it says. A comment `-- → a b` promises a row.
  * @full
- * @seconds 20
  * @cluster
  */
 import { test } from "uvu";

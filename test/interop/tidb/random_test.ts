@@ -3,7 +3,6 @@
  * keeps the laws of the relay. `SEED=1..50` before the command runs other seeds; random.ts runs many.
  * @full
  * @timeout 1800
- * @seconds 80
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -4,7 +4,6 @@
  * @full
  * @timeout 1800
  * @variants STORES=1,3
- * @seconds 210
  * @cluster
  */
 import { join } from "node:path";

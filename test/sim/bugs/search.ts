@@ -6,7 +6,7 @@
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { isFailure, runRange } from "../gates/fleet.js";
+import { isFailure, runInChild } from "../gates/fleet.js";
 import { argumentsFor, type Bug } from "./bug.js";
 import { CATCHERS } from "./catchers.js";
 import { BUGS } from "./list.js";
@@ -31,7 +31,7 @@ export function readFound(): FoundBugs {
 export async function search(bug: Bug, from: number, to: number): Promise<Found | undefined> {
   const { name } = bug;
   for (let seed = from; seed < to; ) {
-    const lines = await runRange(seed, to, { args: ["--first", ...argumentsFor(bug)] });
+    const lines = await runInChild(seed, to, { args: ["--first", ...argumentsFor(bug)] });
     const last = lines.at(-1);
     if (last === undefined || !isFailure(last)) return undefined;
     // A crash of the program is no find: a checker has to say what is wrong.

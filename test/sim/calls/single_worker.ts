@@ -25,7 +25,7 @@ const HOLD_MAX_MS = 1_600;
 /** Keys that only one worker writes. */
 const OWN_KEYS = 4;
 
-class SingleCalls extends PairOperations<TextForm> {
+export class SingleCalls extends PairOperations<TextForm> {
   constructor(transactions: Transactions) {
     super(transactions.newPairs(), TEXT);
   }

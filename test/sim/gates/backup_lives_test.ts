@@ -3,8 +3,8 @@
  * they must find. SEED=0..2000 runs more.
  *
  * @full
+ * @alone
  * @timeout 1800
- * @seconds 50
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -3,8 +3,8 @@
  * must fail. Without the bug it passes, as a part of the suite.
  *
  * @full
+ * @variants BUG_SHARD=0,1,2,3,4,5,6,7,8,9
  * @timeout 900
- * @seconds 200
  */
 import { fileURLToPath } from "node:url";
 import { stripVTControlCharacters } from "node:util";
@@ -12,6 +12,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { runAsync } from "../../support/process/run_async.js";
 import { CATCHERS } from "../bugs/catchers.js";
+import { isInShard } from "./fleet.js";
 
 const CASE_TIMEOUT_MS = 300_000;
 /** With some bugs, a case waits for what never comes. Its wait gives up after this time. */
@@ -20,7 +21,7 @@ const CHOOSES_CASE = new URL("../../runner/preload.js", import.meta.url).href;
 /** In the environment, so that the processes that a case starts have the bug too. */
 const NODE_OPTIONS = `--import ${new URL("../bugs/preload.js", import.meta.url).href}`;
 
-for (const [bug, { file, title }] of CATCHERS) {
+for (const [bug, { file, title }] of [...CATCHERS].filter(isInShard)) {
   test(`${file} fails with ${bug}`, async () => {
     const program = fileURLToPath(new URL(`../../${file}_test.js`, import.meta.url));
     const env = {

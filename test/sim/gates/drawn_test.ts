@@ -5,14 +5,13 @@
  *
  * @full
  * @timeout 1200
- * @seconds 70
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ON_TWINS_ENV } from "../../diff/twins/index.js";
 import { flagsOf } from "../draw/draw.js";
 import { PROCEDURES } from "../options.js";
-import { DRAWN_GATE, type FleetLine, hashOf, isFailure, runRange } from "./fleet.js";
+import { DRAWN_GATE, type FleetLine, hashOf, isFailure, runInChild, runRange } from "./fleet.js";
 
 const runs: { readonly line: FleetLine; readonly args: readonly string[] }[] = [];
 
@@ -36,7 +35,7 @@ test("a seed with several PDs again, alone and on the twins of the kernels: the 
   const run = runs.findLast(({ line }) => !isFailure(line) && line.cluster.includes("PDs"));
   assert.ok(run);
   const seed = Number(run.line.seed);
-  const again = await runRange(seed, seed + 1, { args: run.args, env: ON_TWINS_ENV });
+  const again = await runInChild(seed, seed + 1, { args: run.args, env: ON_TWINS_ENV });
   assert.equal(again.map(hashOf), [hashOf(run.line)]);
 });
 

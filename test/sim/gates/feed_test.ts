@@ -4,7 +4,6 @@
  *
  * @full
  * @timeout 1200
- * @seconds 35
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -14,6 +13,7 @@ import {
   GATE_SEEDS,
   hashOf,
   isFailure,
+  runInChild,
   runRange,
   seedShare,
 } from "./fleet.js";
@@ -46,7 +46,7 @@ test("readers get every change in order, however their subscriptions end", async
     (name) => !lines.some((line) => !isFailure(line) && line.feed?.[name]),
   );
   assert.equal(missing, []);
-  assert.equal((await runRange(from, from + 1, FEED)).map(hashOf), lines.slice(0, 1).map(hashOf));
+  assert.equal((await runInChild(from, from + 1, FEED)).map(hashOf), lines.slice(0, 1).map(hashOf));
 });
 
 test.run();

@@ -1,14 +1,15 @@
-/** Runs seeds in child processes and collects their reports, which are JSON lines. */
+/** Runs seeds, in this process or in a child, and collects their reports. */
 import { spawn } from "node:child_process";
 import { setPriority } from "node:os";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import type { RunKind } from "../draw/draw.js";
 import type { SimReport } from "../report.js";
+import { jsonOf, parseFlags, runSeed } from "../seed_run.js";
 
 const MAIN = fileURLToPath(new URL("../main.js", import.meta.url));
 
-/** A line from a child: a report, with u64 as text, or a failure. */
+/** A line of --json: a report, with u64 as text, or a failure. */
 export type FleetLine =
   | (Omit<SimReport, "seed"> & { readonly seed: string; readonly poor: readonly string[] })
   | { readonly seed: string; readonly failure: string; readonly checker: string };
@@ -19,8 +20,20 @@ export function isFailure(
   return "failure" in line;
 }
 
-/** Runs seeds `[from, to)` in one child. */
-export function runRange(
+/** Runs seeds `[from, to)` in this process. A new one would spend its first seeds in V8's compiler. */
+export async function runRange(
+  from: number,
+  to: number,
+  { args = [] }: { readonly args?: readonly string[] } = {},
+): Promise<FleetLine[]> {
+  const lines: FleetLine[] = [];
+  for (let seed = from; seed < to; seed++)
+    lines.push(JSON.parse(jsonOf(await runSeed(BigInt(seed), parseFlags(args)))));
+  return lines;
+}
+
+/** Runs seeds `[from, to)` in one child: with a planted bug, on other kernels, or on another core. */
+export function runInChild(
   from: number,
   to: number,
   options: {
@@ -76,6 +89,14 @@ export function seedShare(seeds: number, shards = 1): SeedShare {
   const count = to - from;
   const againTo = (again: number): number => from + Math.ceil((count * again) / seeds);
   return { from, to, count, againTo };
+}
+
+const BUG_SHARDS = 10;
+
+/** A filter for the planted bugs of this run (`@variants BUG_SHARD=0,1…`); without the variable, for all. */
+export function isInShard(_bug: unknown, index: number): boolean {
+  const { BUG_SHARD } = process.env;
+  return BUG_SHARD === undefined || index % BUG_SHARDS === Number(BUG_SHARD);
 }
 
 /** Returns a text by which to compare two runs of the same seed. */

@@ -4,7 +4,6 @@
  *
  * @full
  * @timeout 1200
- * @seconds 80
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

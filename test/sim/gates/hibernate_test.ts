@@ -5,7 +5,6 @@
  * @full
  * @variants SIM_WORKLOAD=raw,txn
  * @timeout 1200
- * @seconds 30
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -3,7 +3,6 @@
  *
  * @full
  * @timeout 1200
- * @seconds 16
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,7 +1,4 @@
-/**
- * One simulated cluster under faults, for `npm test`. The other gates run many.
- * @seconds 5
- */
+/** One simulated cluster under faults, for `npm test`. The other gates run many. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { isFailure, runRange } from "./fleet.js";

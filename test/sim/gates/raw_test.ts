@@ -7,13 +7,20 @@
  * @full
  * @variants SIM_SHARD=0,1
  * @timeout 1800
- * @seconds 70
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ON_TWINS_ENV } from "../../diff/twins/index.js";
 import { FAULT_KINDS } from "../options.js";
-import { type FleetLine, GATE_SEEDS, hashOf, isFailure, runRange, seedShare } from "./fleet.js";
+import {
+  type FleetLine,
+  GATE_SEEDS,
+  hashOf,
+  isFailure,
+  runInChild,
+  runRange,
+  seedShare,
+} from "./fleet.js";
 
 const SEEDS = GATE_SEEDS.raw;
 const SHARDS = 2;
@@ -58,13 +65,13 @@ test("the seeds hold every property, none is poor, every kind of fault occurs", 
 
 test("some seeds again, in other processes: the same hashes", async () => {
   const twinsTo = share.againTo(ON_TWINS);
-  for (const line of await runRange(twinsTo, share.againTo(AGAIN))) {
+  for (const line of await runInChild(twinsTo, share.againTo(AGAIN))) {
     assert.is(hashOf(line), hashes.get(line.seed), `seed ${line.seed}`);
   }
 });
 
 test("some on the twins of the kernels: the same hashes", async () => {
-  for (const line of await runRange(share.from, share.againTo(ON_TWINS), { env: ON_TWINS_ENV })) {
+  for (const line of await runInChild(share.from, share.againTo(ON_TWINS), { env: ON_TWINS_ENV })) {
     assert.is(hashOf(line), hashes.get(line.seed), `seed ${line.seed}`);
   }
 });

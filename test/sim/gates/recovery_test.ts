@@ -4,7 +4,6 @@
  *
  * @full
  * @timeout 600
- * @seconds 45
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

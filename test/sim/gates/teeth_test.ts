@@ -3,9 +3,8 @@
  * Without the bugs, the same seeds pass: in the gates, or here.
  *
  * @full
- * @variants SIM_SHARD=0,1
+ * @variants BUG_SHARD=0,1,2,3,4,5,6,7,8,9
  * @timeout 2400
- * @seconds 400
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -13,15 +12,22 @@ import { argumentsFor, flagsFor } from "../bugs/bug.js";
 import { BUGS } from "../bugs/list.js";
 import { readFound } from "../bugs/search.js";
 import { flagsOf } from "../draw/draw.js";
-import { DRAWN_GATE, FEED_GATE, type FleetLine, GATE_SEEDS, isFailure, runRange } from "./fleet.js";
+import {
+  DRAWN_GATE,
+  FEED_GATE,
+  type FleetLine,
+  GATE_SEEDS,
+  isFailure,
+  isInShard,
+  runInChild,
+} from "./fleet.js";
 
 const BUGS_MIN = 12;
 const TXN_BUGS_MIN = 11;
-const SHARDS = 2;
 const found = readFound();
 
 async function runOne(seed: number, args: readonly string[]): Promise<FleetLine> {
-  return (await runRange(seed, seed + 1, { args }))[0] as FleetLine;
+  return (await runInChild(seed, seed + 1, { args }))[0] as FleetLine;
 }
 
 test("at least 12 bugs of regions and 11 of transactions have a seed that finds them", () => {
@@ -31,8 +37,6 @@ test("at least 12 bugs of regions and 11 of transactions have a seed that finds 
   assert.ok(ofTxns.length >= TXN_BUGS_MIN, `${ofTxns.length}`);
 });
 
-const shard = process.env.SIM_SHARD;
-const isMine = (_: unknown, i: number) => shard === undefined || i % SHARDS === Number(shard);
 const planted = BUGS.flatMap((bug) => {
   const seed = found[bug.name]?.seed;
   return seed === undefined
@@ -46,7 +50,7 @@ const planted = BUGS.flatMap((bug) => {
       ];
 });
 
-for (const { bug, seed } of planted.filter(isMine)) {
+for (const { bug, seed } of planted.filter(isInShard)) {
   test(`${bug.name} is found by seed ${seed}`, async () => {
     const line = await runOne(seed, argumentsFor(bug));
     assert.ok(isFailure(line), "the bug is not found");
@@ -67,7 +71,7 @@ const beyondGates = new Map(
     .filter(({ seed, workload }) => seed >= GATE_SEEDS[workload] && !isInDrawnGate(seed, workload))
     .map((run) => [[`seed ${run.seed}`, ...flagsFor(run.bug)].join(" "), run]),
 );
-for (const [name, { bug, seed }] of [...beyondGates].filter(isMine)) {
+for (const [name, { bug, seed }] of [...beyondGates].filter(isInShard)) {
   test(`${name} passes without a bug`, async () => {
     const line = await runOne(seed, flagsFor(bug));
     assert.is(isFailure(line) ? line.failure : "", "");

@@ -5,12 +5,11 @@
  *
  * @full
  * @timeout 1800
- * @seconds 100
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ON_TWINS_ENV } from "../../diff/twins/index.js";
-import { GATE_SEEDS, hashOf, isFailure, runRange, seedShare } from "./fleet.js";
+import { GATE_SEEDS, hashOf, isFailure, runInChild, runRange, seedShare } from "./fleet.js";
 
 const SEEDS = GATE_SEEDS.txn;
 const AGAIN = 2;
@@ -44,8 +43,8 @@ test("the seeds of transactions hold every property, and none is poor", async ()
 test("some seeds again, in other processes and on the twins: the same hashes", async () => {
   const twinsTo = share.againTo(ON_TWINS);
   const runs = [
-    ...(await runRange(share.from, twinsTo, { ...TXN, env: ON_TWINS_ENV })),
-    ...(await runRange(twinsTo, share.againTo(AGAIN), TXN)),
+    ...(await runInChild(share.from, twinsTo, { ...TXN, env: ON_TWINS_ENV })),
+    ...(await runInChild(twinsTo, share.againTo(AGAIN), TXN)),
   ];
   for (const line of runs) {
     assert.is(hashOf(line), hashes.get(line.seed), `seed ${line.seed}`);

@@ -1,12 +1,12 @@
-/** Programs of earlier commits, built from git's history into build/old and kept there. */
+/** Programs of earlier commits, built from git's history into the cache. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
-import { ROOT } from "../../tidy/sources.js";
+import { ROOT, textOf } from "../../tidy/sources.js";
+import { cached } from "../cache.js";
 import type { Program } from "./host.js";
 
-const CACHE = join(ROOT, "build/old");
 const MAIN = "build/js/src/cli/main.js";
 const ARCHIVE_BYTES_MAX = 256 << 20;
 
@@ -14,25 +14,31 @@ const ARCHIVE_BYTES_MAX = 256 << 20;
 const WITH_TWINS = ["74b8804", "f8c8a979"];
 
 /** Builds without checking types, and if possible without WebAssembly: both take long. */
-function build(commit: string, folder: string): void {
+function build(commit: string, folder: string, packages: string): void {
   const paths = ["package.json", "tsconfig.json", "asconfig.json", "assembly", "proto", "src"];
   const options = { cwd: ROOT, maxBuffer: ARCHIVE_BYTES_MAX };
   const archive = execFileSync("git", ["archive", commit, ...paths], options);
   execFileSync("tar", ["-x"], { cwd: folder, input: archive });
-  symlinkSync("../../../node_modules", join(folder, "node_modules"));
+  symlinkSync(join(packages, "node_modules"), join(folder, "node_modules"));
   execFileSync(process.execPath, ["proto/build.mjs"], { cwd: folder });
   if (!WITH_TWINS.includes(commit)) {
     const compiler = ["node_modules/assemblyscript/bin/asc.js", "assembly/index.ts"];
     const flags = ["--target", "release", "--outFile", "build/app/wasm/release.wasm"];
     execFileSync(process.execPath, [...compiler, ...flags], { cwd: folder });
   }
-  buildSync({
+  const shared = {
     absWorkingDir: folder,
-    entryPoints: ["src/**/*.ts", "assembly/*abi.ts"],
     outbase: ".",
     outdir: "build/js",
     target: "node20",
     logLevel: "error",
+  } as const;
+  buildSync({ ...shared, entryPoints: ["src/**/*.ts", "assembly/**/*abi.ts"] });
+  buildSync({
+    ...shared,
+    entryPoints: ["src/**/*.cts"],
+    format: "cjs",
+    outExtension: { ".js": ".cjs" },
   });
 }
 
@@ -41,22 +47,16 @@ function build(commit: string, folder: string): void {
  * undefined. That is no failure even under RUTILE_REQUIRE_ALL, because nothing can be installed to mend a
  * shallow clone.
  */
-export function programOf(commit: string): Program | undefined {
-  const folder = join(CACHE, commit);
-  const program = { main: join(folder, MAIN), env: { KERNEL: "js" } };
-  if (existsSync(program.main)) return program;
+export async function programOf(commit: string): Promise<Program | undefined> {
   if (spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: ROOT }).status !== 0) {
     console.log(`SKIP needs commit ${commit} in git's history`);
     return undefined;
   }
-  mkdirSync(CACHE, { recursive: true });
-  // The folder gets its name last, so that a build that was cut off is never used.
-  const unfinished = mkdtempSync(join(CACHE, "unfinished-"));
-  try {
-    build(commit, unfinished);
-    if (!existsSync(folder)) renameSync(unfinished, folder);
-  } finally {
-    rmSync(unfinished, { recursive: true, force: true });
-  }
-  return program;
+  // A copy, because the builds outlive this checkout.
+  const packages = await cached("packages", [textOf("package-lock.json")], (into) =>
+    execFileSync("cp", ["-a", join(ROOT, "node_modules"), into]),
+  );
+  const inputs = [packages, String(build)];
+  const folder = await cached(commit, inputs, (into) => build(commit, into, packages));
+  return { main: join(folder, MAIN), env: { KERNEL: "js" } };
 }

@@ -6,11 +6,14 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { eventually } from "../eventually.js";
 import { buildTidb } from "../interop.js";
+import { connectionsOf } from "../net/connections.js";
 import { hasProgram, requires } from "../requires.js";
 import { tmpDir } from "../tmp.js";
 import { SqlClient } from "./client.js";
 
 const LOG_SHOWN_BYTES = 3000;
+/** One for the schema, and one for the safe point. */
+const ETCD_CLIENTS = 2;
 const LOG_POLL_MS = 500;
 
 /** The built server: to learn that it is up to date takes a second. */
@@ -124,7 +127,10 @@ export class Tidb {
     return readFileSync(this.logFile, "utf8").slice(-LOG_SHOWN_BYTES);
   }
 
-  /** Waits until it knows all these PDs. It asks for the list once a minute, and logs a change as "info". */
+  /**
+   * Waits until it knows all these PDs. Its client of PD asks for the list once a minute, and logs a change as "info".
+   * Its clients of etcd log nothing, but each connects to every member that it knows.
+   */
   async learnsOf(pds: readonly string[]): Promise<void> {
     const lastChange = (): string =>
       readFileSync(this.logFile, "utf8")
@@ -132,7 +138,9 @@ export class Tidb {
         ?.at(-1) ?? "";
     await eventually("TiDB knows all PDs", () => {
       const [, known = ""] = lastChange().split("new-urls");
-      return pds.every((pd) => known.includes(pd)) || sleep(LOG_POLL_MS, false);
+      const isKnown = (pd: string): boolean =>
+        known.includes(pd) && connectionsOf(this.pid as number, pd) >= ETCD_CLIENTS;
+      return pds.every(isKnown) || sleep(LOG_POLL_MS, false);
     });
   }
 

@@ -1,6 +1,6 @@
 /**
  * Files without end are refused at a stated limit, in a process with little memory.
- * @seconds 5
+ * @alone
  */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";

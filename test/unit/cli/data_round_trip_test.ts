@@ -1,6 +1,6 @@
 /**
  * Whatever is exported can be imported: random pairs, and pairs at every limit, in all formats.
- * @seconds 6
+ * @alone
  */
 import { gzipSync } from "node:zlib";
 import { test } from "uvu";

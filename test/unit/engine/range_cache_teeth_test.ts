@@ -2,7 +2,7 @@
  * The model of the range cache finds planted bugs: one for each step of the argument in
  * src/engine/cache/README.md. Each runs in a thread of its own, without the file's asserts.
  * @full
- * @seconds 6
+ * @alone
  */
 import { once } from "node:events";
 import { register } from "node:module";

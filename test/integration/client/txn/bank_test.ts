@@ -3,7 +3,7 @@
  * on three, with splits, leader transfers, clients that die in the middle and a store that ends.
  *
  * @full
- * @seconds 40
+ * @alone
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";

@@ -3,7 +3,7 @@
  * deadlocks, heartbeats. One real store; clients lose requests where a test says so.
  *
  * @variants REQUEST_BATCH=on,off
- * @seconds 20
+ * @alone
  * @full
  */
 import { suite } from "uvu";

@@ -2,8 +2,7 @@
  * Transactions and a watch whose store is lost with its connections open, over TLS.
  *
  * @full
- * @seconds 8
- * @waits
+ * @alone
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

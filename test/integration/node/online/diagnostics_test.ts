@@ -1,7 +1,6 @@
 /**
  * Diagnostics and the level of the log in real processes: `rutile start`, and a PD that does not lead.
  * @full
- * @seconds 6
  */
 import { appendFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";

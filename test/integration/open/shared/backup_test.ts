@@ -1,7 +1,6 @@
 /**
  * `db.backup()`, and the directory that `rutile ctl --data-dir NEW restore` makes of it.
  *
- * @seconds 12
  * @full
  */
 import { existsSync, writeFileSync } from "node:fs";

@@ -1,7 +1,6 @@
 /**
  * `rutile ctl --data-dir`, on a directory that a program has, a server, or nobody.
  *
- * @seconds 12
  * @full
  */
 import { existsSync, readdirSync } from "node:fs";

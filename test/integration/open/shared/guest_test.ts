@@ -1,7 +1,6 @@
 /**
  * open() with `shared: true` on a directory that another process has.
  *
- * @seconds 12
  * @full
  */
 import { execFileSync } from "node:child_process";

@@ -3,7 +3,6 @@
  * ROUNDS=100 runs it for longer.
  *
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
- * @seconds 25
  * @full
  */
 import { test } from "uvu";

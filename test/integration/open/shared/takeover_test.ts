@@ -1,7 +1,6 @@
 /**
  * Who may take a shared directory over, and which directory.
  *
- * @seconds 6
  * @full
  */
 import { execFileSync } from "node:child_process";

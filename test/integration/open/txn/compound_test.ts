@@ -1,8 +1,4 @@
-/**
- * Increments, counts, batches and deleted ranges of transactions, on many keys. sequences_test.ts has rivals.
- *
- * @seconds 2
- */
+/** Increments, counts, batches and deleted ranges of transactions, on many keys. sequences_test.ts has rivals. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type Client, type JsonForm, open, type Transaction } from "../../../../src/open/index.js";

@@ -1,8 +1,4 @@
-/**
- * What the error of a write tells: its caller, its key, and a call on the client inside its own transaction.
- *
- * @seconds 3
- */
+/** What the error of a write tells: its caller, its key, and a call on the client inside its own transaction. */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,4 +1,4 @@
-/** The alert rules for Prometheus ask for metrics and labels that a running node has. @seconds 4 */
+/** The alert rules for Prometheus ask for metrics and labels that a running node has. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";

@@ -1,6 +1,6 @@
 /**
  * The page in a browser, over a live cluster: every view, the keyboard, both color schemes, a phone, text
- * that would like to be more than text, a store that dies, and 10,000 regions. @timeout 300 @seconds 35
+ * that would like to be more than text, a store that dies, and 10,000 regions. @timeout 300
  * @full
  */
 

@@ -1,4 +1,4 @@
-/** The dashboard for Grafana: its queries ask for metrics and labels that a running node has. @seconds 8 */
+/** The dashboard for Grafana: its queries ask for metrics and labels that a running node has. */
 import { readFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,6 +1,6 @@
 /**
  * What `up`, the page's server and `ctl` say about one cluster on disk, from its start to the loss of its
- * majority. The cases build on each other. @timeout 600 @seconds 15
+ * majority. The cases build on each other. @timeout 600
  * @full
  */
 import { test } from "uvu";

@@ -1,7 +1,6 @@
 /**
  * The page of a program's directory in a browser: its queues and locks, and what it does not say.
  * @full
- * @seconds 15
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

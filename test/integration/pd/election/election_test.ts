@@ -3,7 +3,7 @@
  * failover_test.ts has a real one.
  * @full
  * @timeout 600
- * @seconds 30
+ * @alone
  */
 
 import { once } from "node:events";

@@ -2,7 +2,7 @@
  * PD on a real etcd as operators run it: with users, with TLS, and until its quota is used up.
  * @full
  * @timeout 600
- * @seconds 12
+ * @alone
  */
 import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";

@@ -3,7 +3,6 @@
  * timestamp or id is given twice or out of order, and transactions go on. FAILOVERS=n sets the rounds.
  * @full
  * @timeout 3600
- * @seconds 40
  * @cluster
  */
 import { setTimeout as delay } from "node:timers/promises";

@@ -1,7 +1,7 @@
 /**
  * What PD finds out about the members of a real etcd, its own or an external one.
  * @full
- * @seconds 10
+ * @alone
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -3,7 +3,7 @@
  * advice that both give leads back to the whole cluster.
  * @full
  * @timeout 600
- * @seconds 18
+ * @alone
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

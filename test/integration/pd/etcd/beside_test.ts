@@ -1,6 +1,6 @@
 /**
  * Watches, leases, locks, elections and what operators ask: PD's port and Debian's etcd answer the
- * same requests alike. @waits
+ * same requests alike. @alone
  * @full
  */
 import { type ServiceError, status } from "@grpc/grpc-js";

@@ -2,7 +2,7 @@
  * Debian's etcdctl against PD's port: every command that works with keys, leases, locks, elections and
  * the state of a member. A snapshot of PD starts a real etcd.
  * @full
- * @waits
+ * @alone
  */
 
 import { spawn } from "node:child_process";

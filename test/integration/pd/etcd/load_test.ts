@@ -1,10 +1,9 @@
 /**
  * 1,000 watches and 10,000 leases. Clients that do not read hold up nobody and cost no memory; later
  * they go on where they were, or hear that the revision is compacted.
- * @waits
+ * @alone
  * @full
  * @timeout 600
- * @seconds 60
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

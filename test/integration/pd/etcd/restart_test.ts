@@ -1,6 +1,6 @@
 /**
  * The etcd API across restarts and versions: watches go on from their revision without loss, leases live
- * on with their keys, and nobody gets a history with a gap. @waits
+ * on with their keys, and nobody gets a history with a gap. @alone
  * @full
  */
 

@@ -2,7 +2,6 @@
  * Each way by which a transactional value that expires enters a directory raises its format. Commits and
  * flashbacks are no such ways: they copy an expiry that is there. Loads of ImportSST cannot name one.
  * @full
- * @seconds 15
  */
 import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";

@@ -2,7 +2,6 @@
  * What goes wrong around a backup or a restore: bad requests, bad files, changed regions, callers that leave.
  * @full
  * @variants RUTILE_ENGINE=librocksdb,rocksdb
- * @seconds 6
  */
 import { randomBytes } from "node:crypto";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";

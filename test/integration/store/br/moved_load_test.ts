@@ -2,7 +2,6 @@
  * Bulk loads on three stores whose region splits or gets a new leader. Every replica names a file, and the
  * Ingest says whether to write again.
  * @full
- * @seconds 6
  */
 import { randomBytes } from "node:crypto";
 import { Client, credentials } from "@grpc/grpc-js";

@@ -2,7 +2,6 @@
  * Backups and loads of raw pairs, in each key mode.
  * @full
  * @variants RUTILE_ENGINE=librocksdb,rocksdb,memory
- * @seconds 4
  */
 import { randomBytes } from "node:crypto";
 import { test } from "uvu";

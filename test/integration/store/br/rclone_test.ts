@@ -1,7 +1,6 @@
 /**
  * `rclone serve s3`, which names a document, answers a range and sorts a listing in ways of its own.
  * @full
- * @seconds 3
  */
 import { randomBytes } from "node:crypto";
 import { test } from "uvu";

@@ -1,7 +1,6 @@
 /**
  * Backups of a store and of `rutile ctl` on an S3 that fails, and with URLs that are mistyped.
  * @full
- * @seconds 10
  */
 import { randomBytes } from "node:crypto";
 import { readdirSync } from "node:fs";

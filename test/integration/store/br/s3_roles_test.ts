@@ -1,6 +1,5 @@
 /**
  * Roles for S3 in the built package: in the threads of both kinds of backup, from CommonJS, and without AWS's provider.
- * @seconds 8
  * @alone
  */
 import { execFile } from "node:child_process";

@@ -1,8 +1,6 @@
 /**
  * Backups on SeaweedFS: those of a store, and those of `rutile ctl`.
  * @full
- * @seconds 25
- * @waits
  */
 import { createHash, randomBytes } from "node:crypto";
 import { test } from "uvu";

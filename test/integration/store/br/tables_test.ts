@@ -2,7 +2,6 @@
  * Our files in RocksDB's tools, and theirs in our reader. The two backups that a real TiKV wrote are not in
  * this repository: RUTILE_TIKV_BACKUPS names their folder.
  * @full
- * @seconds 10
  */
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";

@@ -1,6 +1,5 @@
 /**
  * Targets and keys that cannot serve: a start, --config-check, `open` and `db.backup()` refuse them alike.
- * @seconds 8
  * @alone
  */
 import { rejects } from "node:assert/strict";

@@ -1,8 +1,6 @@
 /**
  * Backup and restore on three stores: followers, a change of leader, and values that expire.
  * @full
- * @seconds 8
- * @waits
  */
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";

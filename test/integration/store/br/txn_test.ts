@@ -2,7 +2,6 @@
  * Backups of transactional keys on one store, and their restore into another.
  * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb,memory
- * @seconds 10
  */
 import { createDecipheriv, createHash, randomBytes } from "node:crypto";
 import { readdirSync } from "node:fs";

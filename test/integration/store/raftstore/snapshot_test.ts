@@ -4,7 +4,6 @@
  * @full
  * @variants RUTILE_ENGINE=librocksdb,rocksdb
  * @timeout 400
- * @seconds 25
  */
 import { existsSync, mkdirSync, readdirSync, watch } from "node:fs";
 import { join } from "node:path";

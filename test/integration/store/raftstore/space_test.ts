@@ -2,8 +2,6 @@
  * The space of deleted data comes back, and the Region reports its new size: one store on disk, for
  * each way of deleting.
  * @variants ENGINE=rocksdb,librocksdb
- * @waits
- * @seconds 12
  * @timeout 600
  * @full
  */

@@ -1,7 +1,6 @@
 /**
  * A base goes on where it was, in every kind of place, and needs no right to delete.
  * @full
- * @seconds 15
  */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,7 +1,6 @@
 /**
  * A backup and an export read everything once, so they must leave the range cache alone.
  * @full
- * @seconds 20
  */
 import { join } from "node:path";
 import { test } from "uvu";

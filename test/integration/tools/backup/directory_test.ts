@@ -2,7 +2,6 @@
  * The continuous backup of a program's directory: what a close and a kill leave, other writers, damage,
  * retention, a target that is away, and encryption.
  * @full
- * @seconds 60
  */
 import { randomBytes } from "node:crypto";
 import {

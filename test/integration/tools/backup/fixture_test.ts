@@ -4,7 +4,6 @@
  * continuous_2_program has generations: the first, the second with its directory, and a branch.
  * `REWRITE=1` writes those that are missing, but for that of acddc42e.
  * @full
- * @seconds 30
  */
 import { cpSync, existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

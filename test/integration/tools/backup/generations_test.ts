@@ -2,7 +2,6 @@
  * A store that was restored from a target goes on there, beside strangers, copies and originals that come back.
  * @full
  * @timeout 600
- * @seconds 70
  */
 import { rmSync } from "node:fs";
 import { join } from "node:path";

@@ -1,7 +1,4 @@
-/**
- * Where the history of a store begins, and whose clock an age goes by.
- * @seconds 25
- */
+/** Where the history of a store begins, and whose clock an age goes by. */
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -1,7 +1,6 @@
 /**
  * backup.restore-if-empty: a lone store restores itself, and never starts empty beside a backup that it cannot read.
  * @full
- * @seconds 60
  * @timeout 900
  */
 import { randomBytes } from "node:crypto";

@@ -1,7 +1,6 @@
 /**
  * A disabled keyspace is backed up, and comes back disabled with its keys.
  * @full
- * @seconds 15
  */
 import { join } from "node:path";
 import { test } from "uvu";

@@ -1,7 +1,6 @@
 /**
  * Whatever a backup holds can be restored, also if a client with default options could not write it.
  * @full
- * @seconds 50
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -5,7 +5,6 @@
  * @variants TARGET=folder,seaweed
  * @full
  * @timeout 900
- * @seconds 60
  */
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";

@@ -2,7 +2,6 @@
  * What a long log in S3 costs in requests: a restore, the status, and a writer's audit.
  * @full
  * @timeout 600
- * @seconds 15
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

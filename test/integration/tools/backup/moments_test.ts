@@ -4,7 +4,6 @@
  * @full
  * @variants PLACE=directory,shared,hosts
  * @timeout 900
- * @seconds 120
  * @cluster
  */
 import { type ChildProcess, spawn } from "node:child_process";

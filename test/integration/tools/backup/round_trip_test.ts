@@ -1,7 +1,4 @@
-/**
- * The shortest way through both kinds of backup: a program writes, and a restore has what it wrote.
- * @seconds 5
- */
+/** The shortest way through both kinds of backup: a program writes, and a restore has what it wrote. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { open } from "../../../../src/open/index.js";

@@ -1,7 +1,6 @@
 /**
  * The continuous backup of a server in each key mode: raw keys, keyspaces, and the writes that the change feed misses.
  * @full
- * @seconds 40
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

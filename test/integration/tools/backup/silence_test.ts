@@ -3,7 +3,6 @@
  * metric. One that can do it says nothing.
  * @full
  * @timeout 600
- * @seconds 90
  */
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,7 +1,4 @@
-/**
- * Undos and imports beside the holders of locks and open workers, and the way back from an undo.
- * @seconds 25
- */
+/** Undos and imports beside the holders of locks and open workers, and the way back from an undo. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";

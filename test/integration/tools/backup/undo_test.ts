@@ -1,7 +1,6 @@
 /**
  * `rutile ctl undo`, `restore --prefix`, and the recipes of the manual.
  * @full
- * @seconds 30
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";

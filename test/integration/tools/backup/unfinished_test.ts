@@ -2,7 +2,6 @@
  * A restore that fails or is killed: nobody serves its directory, the command that is named goes on, and data that
  * was there stays.
  * @full
- * @seconds 60
  * @timeout 900
  */
 import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";

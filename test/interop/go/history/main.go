@@ -1,7 +1,8 @@
 // Records what unmodified client-go clients see while a test breaks the cluster, and lets porcupine
 // decide whether that history is linearizable.
 //
-// It prints "DONE n" with the number of answered operations while it runs. When its input ends, it
+// While it runs it prints "DONE n" with the number of answered operations, and "KNOWS n" with the
+// fewest members of PD that one of its clients knows. When its input ends, it
 // reads every key once more, prints "PASS name" or "FAIL name: reason" for the raw and for the
 // transactional history, and exits with 1 if one failed. With -recorded it only judges its input.
 package main
@@ -11,6 +12,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math"
 	"math/rand"
 	"os"
 	"strings"
@@ -37,6 +39,8 @@ type worker interface {
 	step(ctx context.Context, random *rand.Rand) error
 	// readAll records a read of every key, so that a lost write cannot stay unnoticed.
 	readAll(ctx context.Context) error
+	// knownPds returns the members of PD to which the client can turn.
+	knownPds() []string
 }
 
 type workload struct {
@@ -67,10 +71,14 @@ func work(w worker, random *rand.Rand, stopped *atomic.Bool) {
 func report(workloads []workload, stopped *atomic.Bool) {
 	for !stopped.Load() {
 		least := workloads[0].history.answered()
+		known := math.MaxInt
 		for _, load := range workloads {
 			least = min(least, load.history.answered())
+			for _, w := range load.workers {
+				known = min(known, len(w.knownPds()))
+			}
 		}
-		fmt.Printf("DONE %d\n", least)
+		fmt.Printf("DONE %d\nKNOWS %d\n", least, known)
 		time.Sleep(100 * time.Millisecond)
 	}
 }

@@ -130,3 +130,7 @@ func (w *rawWorker) write(asked operation, run func(answered *operation) error) 
 	}
 	return err
 }
+
+func (w *rawWorker) knownPds() []string {
+	return w.client.GetPDClient().GetServiceDiscovery().GetServiceURLs()
+}

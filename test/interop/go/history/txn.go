@@ -110,3 +110,7 @@ func prepare(ctx context.Context, txn *transaction.KVTxn, keys []string) (operat
 	}
 	return op, nil
 }
+
+func (w *txnWorker) knownPds() []string {
+	return w.client.GetPDClient().GetServiceDiscovery().GetServiceURLs()
+}

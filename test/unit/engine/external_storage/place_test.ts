@@ -1,6 +1,6 @@
 /**
  * The place of a backup, in a folder and in S3, with a key and without: listings by range, reads and their cost.
- * @seconds 5
+ * @alone
  */
 import { rejects } from "node:assert/strict";
 import { randomBytes } from "node:crypto";

@@ -1,6 +1,6 @@
 /**
  * S3 that fails in every way: what is reported as stored is stored, and what passes ends nothing.
- * @seconds 4
+ * @alone
  */
 import { rejects } from "node:assert/strict";
 import { createHash } from "node:crypto";

@@ -1,7 +1,6 @@
 /**
  * Where the keys for S3 come from. AWS's real provider talks to stand-ins on loopback for STS, the agent of a container
  * and the instance metadata, whose look-up is otherwise off.
- * @seconds 4
  * @alone
  */
 import { rejects } from "node:assert/strict";

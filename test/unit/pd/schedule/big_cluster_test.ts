@@ -3,7 +3,7 @@
  * its place, and the moves are not many more than needed. REGIONS=100000 runs a larger cluster.
  * @full
  * @timeout 600
- * @seconds 60
+ * @alone
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

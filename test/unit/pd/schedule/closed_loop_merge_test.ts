@@ -1,6 +1,6 @@
 /**
  * Small regions in a closed loop on virtual time: they merge until none is small, and then nothing moves.
- * @seconds 10
+ * @alone
  * @full
  */
 import { test } from "uvu";

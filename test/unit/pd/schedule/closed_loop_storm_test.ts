@@ -2,7 +2,7 @@
  * PD and fake stores through an hour of faults on virtual time: no invariant of a region breaks (the
  * fake stores assert them), and afterwards the cluster comes to rest, whole.
  * @full
- * @seconds 10
+ * @alone
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

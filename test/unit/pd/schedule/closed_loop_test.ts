@@ -1,6 +1,6 @@
 /**
  * PD and fake stores in a closed loop on virtual time: what the cluster comes to without a human.
- * @seconds 20
+ * @alone
  * @full
  */
 import { test } from "uvu";

@@ -1,6 +1,6 @@
 /**
  * A cluster that is only slow has no dead members and no broken links.
- * @waits
+ * @alone
  */
 import { once } from "node:events";
 import { createServer } from "node:http";

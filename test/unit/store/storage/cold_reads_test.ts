@@ -1,7 +1,7 @@
 /**
  * Requests on a disk that misses: they answer as from memory, in few fetches, and none reads the disk on
  * the event loop. Deadlines, terms and the locks in memory hold across the wait.
- * @seconds 4
+ * @alone
  */
 import { deepStrictEqual } from "node:assert";
 import { mock } from "node:test";

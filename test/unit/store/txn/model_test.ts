@@ -4,7 +4,7 @@
  * A failure names its seed; SEED=n runs that one alone.
  * @quick SEED=20260101..20260121
  * @timeout 600
- * @seconds 24
+ * @alone
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,7 +1,7 @@
 /**
  * The link on the ports of store and PD takes frames from strangers: its bounds, keyspaces, and damaged bytes.
  * @full
- * @seconds 12
+ * @alone
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, credentials, status } from "@grpc/grpc-js";

@@ -2,7 +2,7 @@
  * Every kind of read stays within the budget for bytes, in BatchCommands and as unary calls.
  * @variants REQUEST_BATCH=on,off
  * @full
- * @seconds 4
+ * @alone
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -2,7 +2,7 @@
  * Clients that give up early, by the thousand: what else runs on their connection goes on, on the
  * store's port and on PD's, and the server stays small.
  * @full
- * @seconds 15
+ * @alone
  */
 import { Client, credentials, type ServiceError } from "@grpc/grpc-js";
 import { test } from "uvu";

@@ -2,8 +2,7 @@
  * Large answers over a narrow link: who reads steadily is served however long it takes, pings of
  * both sides are answered meanwhile, and so are other calls.
  * @full
- * @seconds 15
- * @waits
+ * @alone
  */
 import { Client, credentials } from "@grpc/grpc-js";
 import { test } from "uvu";

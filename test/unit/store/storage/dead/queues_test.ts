@@ -1,7 +1,7 @@
 /**
  * The head of a queue costs the same after ten times the jobs. The cost is counted, and it is the clock too.
  * @full
- * @seconds 5
+ * @alone
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -2,7 +2,7 @@
  * The model of dead spans finds planted bugs: one for each step of the argument in src/store/storage/dead/README.md.
  * Each runs in a thread of its own, without the file's asserts.
  * @full
- * @seconds 20
+ * @alone
  */
 import { once } from "node:events";
 import { register } from "node:module";

@@ -1,0 +1,46 @@
+/**
+ * Chooses runs that have every file, and every pair of folder, variant and version of Node. Key modes are no
+ * variants: a test that depends on them tries each in one run.
+ */
+import { dirname } from "node:path";
+import type { Run } from "./runs.js";
+import { costOf } from "./times.js";
+
+/** The variants that say how the product runs. The others choose the inputs of one test. */
+const MODES = ["RUTILE_ENGINE", "REQUEST_BATCH", "PLACE"];
+/** One value stands for all: only the soak tries every planted bug. */
+const SAMPLED = "BUG_SHARD";
+
+function pairsOf({ file, variant, node }: Run): string[] {
+  const area = file.path.split("/").slice(0, -1).slice(0, 2).join("/");
+  const pairs = [`${area} ${node}`];
+  if (variant === undefined || variant.variable === SAMPLED) return pairs;
+  const setting = `${variant.variable}=${variant.value}`;
+  pairs.push(`${dirname(file.path)} ${setting}`);
+  return MODES.includes(variant.variable) ? [...pairs, `${setting} ${node}`] : pairs;
+}
+
+/** Returns runs of `matrix` that cover what `done` leaves open. A file runs first on the first Node of `matrix`. */
+export function coverPairwise(matrix: readonly Run[], done: readonly Run[]): Run[] {
+  const covered = new Set(done.flatMap(pairsOf));
+  const gainOf = (run: Run): number => pairsOf(run).filter((pair) => !covered.has(pair)).length;
+  const chosen: Run[] = [];
+  const chooseBest = (runs: readonly Run[], worth: (run: Run) => number): void => {
+    const best = runs.reduce((a, b) => (worth(b) > worth(a) ? b : a));
+    chosen.push(best);
+    for (const pair of pairsOf(best)) covered.add(pair);
+  };
+
+  // A run of @quick has only a part of its file's work.
+  const whole = new Set(
+    done.filter(({ file }) => file.quick === undefined).map(({ file }) => file),
+  );
+  for (const file of new Set(matrix.map((run) => run.file))) {
+    if (whole.has(file)) continue;
+    const runs = matrix.filter((run) => run.file === file && run.node === matrix[0]?.node);
+    chooseBest(runs, gainOf);
+  }
+  for (let open = matrix.filter(gainOf); open.length > 0; open = open.filter(gainOf))
+    chooseBest(open, (run) => gainOf(run) / (1 + costOf(run).wall));
+  return chosen;
+}
