@@ -101,7 +101,7 @@ export class Jobs {
     options: OperationOptions & { readonly retry?: number },
   ): Promise<T> {
     const own = { isolation: "snapshot", assertions: "strict", ...options } as const;
-    return this.#common.transactions.run(BYTES, work, own, true);
+    return this.#common.transactions.run(BYTES, work, own);
   }
 
   /** Runs `work`, which reads `key` before it writes, after the earlier calls of this client or transaction on it. */

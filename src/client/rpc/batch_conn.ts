@@ -44,7 +44,7 @@ export interface BatchTarget {
   channel(): Client;
   isSilent(): boolean;
   /** Is told the status with which the store, or the loss of its connection, has ended a stream. */
-  onEnd?(code: status): void;
+  onEnd?(code: status, hasAnswered: boolean): void;
 }
 
 /** How long a request may take, and what else ends it; see StoreRpc.send(). */
@@ -129,6 +129,8 @@ export class BatchConn<Q, A> {
   /** Ids of requests that are not sent yet. */
   #queue: number[] = [];
   #stream: DirectCall | undefined;
+  /** Whether the newest stream has brought an answer. */
+  #hasAnswered = false;
   #unsentMessages = 0;
   #nextId = 1;
   #timer: Timer | undefined;
@@ -245,6 +247,7 @@ export class BatchConn<Q, A> {
   }
 
   #open(): DirectCall | undefined {
+    this.#hasAnswered = false;
     this.#unsentMessages = 0;
     try {
       this.#stream = new DirectCall(this.#target.channel(), this.#dialect.path, new Metadata(), {
@@ -260,7 +263,7 @@ export class BatchConn<Q, A> {
 
   #onEnd(code: status, details: string): void {
     this.#stream = undefined;
-    this.#target.onEnd?.(code);
+    this.#target.onEnd?.(code, this.#hasAnswered);
     // A server that lacks the method has read none of its messages.
     const mayHaveRun = code !== status.UNIMPLEMENTED;
     this.#failAll(code === status.OK ? "the store ended the stream" : details, mayHaveRun);
@@ -270,6 +273,7 @@ export class BatchConn<Q, A> {
     this.#arrivals.onAnswer();
     try {
       this.#dialect.decode(message, this.#answer);
+      this.#hasAnswered = true;
     } catch (error) {
       this.dropStream();
       this.#onEnd(status.INTERNAL, `Response message parsing error: ${errorMessage(error)}`);

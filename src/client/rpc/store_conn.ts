@@ -134,8 +134,9 @@ export class StoreConn {
     tls: ClientTls | undefined,
     onQuiet: () => void,
   ) {
-    const onEnd = (code: status): void => {
-      if (!INTERRUPTIONS.has(code)) this.#linkRefusedMs = monotonicMs();
+    const onEnd = (code: status, hasAnswered: boolean): void => {
+      // A proxy may end an idle stream with any status.
+      if (!hasAnswered && !INTERRUPTIONS.has(code)) this.#linkRefusedMs = monotonicMs();
     };
     const connect = (open: typeof openChannel): Connection => {
       const arrivals = new Arrivals();

@@ -17,7 +17,9 @@ import { RunningCommits } from "./commit/running.js";
 import { Spares } from "./direct/spares.js";
 import { GcHold } from "./gc_hold.js";
 import { HistoryCheck } from "./history.js";
+import { fence } from "./lock/fence.js";
 import { OwnCalls } from "./order/own_calls.js";
+import { UndeterminedWrites } from "./order/undetermined.js";
 import { CallWindow } from "./order/window.js";
 
 const KEYS_LIMIT: ChunkLimit<Keyed> = {
@@ -43,6 +45,9 @@ export class TxnClientContext {
   readonly commits = new RunningCommits();
   readonly ownCalls = new OwnCalls();
   readonly spares = new Spares();
+  readonly undetermined = new UndeterminedWrites((startTs, keys, op) =>
+    fence({ startTs, keys, minCommitTs: 0n }, this, op),
+  );
   readonly window: CallWindow;
   readonly gcHold: GcHold;
   readonly history: HistoryCheck;

@@ -6,7 +6,7 @@
  * before its first await.
  */
 
-import { assert, withDefaults } from "../../base/index.js";
+import { withDefaults } from "../../base/index.js";
 import { mapKey } from "../arguments.js";
 import { ClientError, withCaller } from "../errors.js";
 import { fixedAs, type OptionRule } from "../option_rules.js";
@@ -32,7 +32,6 @@ import type { CommitInput } from "./commit/prewrite.js";
 import { commitTwoPhase } from "./commit/two_phase.js";
 import type { LatchedCall } from "./compound_writes.js";
 import type { TxnClientContext } from "./context.js";
-import { FirstRead } from "./direct/first_read.js";
 import { CommitUndeterminedError, KeyExistsError, TxnTooLargeError } from "./errors.js";
 import type { Entry, Expiry } from "./expiry.js";
 import type { Guard } from "./isolation/guard.js";
@@ -44,7 +43,7 @@ import type { HotKeys } from "./order/hot_keys.js";
 import { KeyLatches, type KeySpan } from "./order/latches.js";
 import { type ReadView, readMany, readOne } from "./own_reads.js";
 import { PessimisticLocks } from "./pessimistic.js";
-import { type Reader, SnapshotReader } from "./snapshot_reader.js";
+import { SnapshotReader } from "./snapshot_reader.js";
 import { UnionStore } from "./union_store.js";
 
 /**
@@ -55,19 +54,8 @@ import { UnionStore } from "./union_store.js";
  */
 export type TxnState = "active" | "committing" | "committed" | "rolledBack" | "undetermined";
 
-/** What a transaction has once it has its timestamp. */
-interface Start {
-  readonly snapshot: SnapshotReader;
-  readonly heartbeat: Heartbeat;
-  /** Stops holding GC back. */
-  readonly releaseGc: () => void;
-}
-
 export class OpenTransaction {
-  /** Whether its first call was a read of the snapshot; undefined before that call. */
-  hasReadFirst: boolean | undefined;
-  /** Whether the program has read start_ts. After "early" nothing is committed. */
-  startAsked: "no" | "inTime" | "early" = "no";
+  readonly startTs: bigint;
   readonly isPessimistic: boolean;
   /** Refuses options of a call that ask for another way to read or lock. */
   readonly rule: OptionRule;
@@ -78,11 +66,12 @@ export class OpenTransaction {
   readonly #hotKeys: HotKeys | undefined;
   readonly #guard: Guard | undefined;
   readonly #own = new UnionStore();
-  #start: Start | undefined;
-  /** The snapshot of a transaction that has begun without a timestamp. */
-  readonly #firstRead: FirstRead | undefined;
+  readonly #snapshot: SnapshotReader;
   readonly #beganMs: number;
   readonly #locked: LockedKeys | undefined;
+  readonly #heartbeat: Heartbeat;
+  /** Stops holding GC back. */
+  readonly #releaseGc: () => void;
   #state: TxnState = "active";
   #isStartRecent = false;
   #committed: Promise<bigint | undefined> | undefined;
@@ -95,18 +84,16 @@ export class OpenTransaction {
   readonly #changes = new Set<Promise<unknown>>();
   #atCommit: ((nowTs: bigint) => void)[] | undefined;
 
-  /**
-   * `startTs` is fresh; without it, the first read of an optimistic transaction brings one. The transaction gives way
-   * to those that wait in `hotKeys`.
-   */
+  /** `startTs` is fresh. The transaction gives way to those that wait in `hotKeys`. */
   constructor(
-    startTs: bigint | undefined,
+    startTs: bigint,
     options: BeginOptions,
     context: TxnClientContext,
     resolver: LockResolver,
     hotKeys?: HotKeys,
     guard?: Guard,
   ) {
+    this.startTs = startTs;
     this.isPessimistic = options.pessimistic ?? false;
     this.#isolation = options.isolation ?? context.options.isolation ?? "snapshot";
     this.rule = fixedAs(this.#isolation, this.isPessimistic);
@@ -119,50 +106,24 @@ export class OpenTransaction {
     this.#options = { ...options };
     this.#context = context;
     this.#resolver = resolver;
+    this.#snapshot = this.#readerAt(startTs);
+    this.#releaseGc = context.gcHold.add(this.#snapshot, startTs);
     this.#beganMs = context.parts.time.nowMs();
-    this.#latches = new KeyLatches(context.options.pendingMax);
-    if (startTs === undefined) {
-      assert(!this.isPessimistic, "a pessimistic transaction begins with a timestamp");
-      this.#firstRead = new FirstRead(context, (ts) => this.#begin(ts).snapshot);
-      return;
-    }
-    const { heartbeat } = this.#begin(startTs);
-    if (!this.isPessimistic) return;
     const elapsedMs = (): number => this.#elapsedMs();
+    this.#heartbeat = new Heartbeat(context, startTs, elapsedMs);
+    this.#latches = new KeyLatches(context.options.pendingMax);
+    if (!this.isPessimistic) return;
     this.#locked = new LockedKeys(new PessimisticLocks(startTs, context, resolver, elapsedMs), {
       context,
       own: this.#own,
       reads: this.#reads,
-      heartbeat,
+      heartbeat: this.#heartbeat,
       readerAt: (ts) => this.#readerAt(ts),
       giveWay: (keys) => hotKeys?.giveWay(keys, elapsedMs()),
       isSerializable,
       lockWaitMs: options.lockWaitMs ?? context.options.lockWaitMs,
     });
     context.ownCalls.addHolder(this.#locked.locks);
-  }
-
-  get hasStarted(): boolean {
-    return this.#start !== undefined;
-  }
-
-  get startTs(): bigint {
-    return this.#started.snapshot.ts;
-  }
-
-  /** Returns start_ts to the program. If there is none yet, the transaction ends, so that its function can run anew. */
-  shownStartTs(): bigint {
-    this.startAsked = this.startAsked === "early" || !this.hasStarted ? "early" : "inTime";
-    if (this.hasStarted) return this.startTs;
-    void this.rollback();
-    const text = "startTs was read before the first read of the transaction had brought it";
-    const remedy = "transaction() runs the function again, with a timestamp from its start.";
-    throw new ClientError("RUTILE:Client:TxnFinished", text, { remedy });
-  }
-
-  /** Takes the timestamp, unless the transaction has one or a read is bringing it. */
-  async start(): Promise<void> {
-    await this.#firstRead?.ready(this.#newOp({}));
   }
 
   get state(): TxnState {
@@ -208,7 +169,6 @@ export class OpenTransaction {
     write: (call: LatchedCall) => Promise<T>,
   ): Promise<T> {
     const [own, locked, options] = [this.#own, this.#locked, { ...given }];
-    this.hasReadFirst ??= false;
     const outer = this.readView(options);
     const run = (op: Backoffer): Promise<T> => {
       const view: ReadView = { ...outer, own: (_, _op, look) => look(own), newOp: () => op.fork() };
@@ -231,7 +191,6 @@ export class OpenTransaction {
     const returnValues = options.returnValues ?? false;
     const locked = this.#locked;
     if (locked === undefined) {
-      if (returnValues) this.hasReadFirst ??= true;
       this.#beginCall(options);
       for (const key of wires) this.#own.lock(key);
       return returnValues ? readMany(this.readView(options), wires) : [];
@@ -339,8 +298,6 @@ export class OpenTransaction {
   ): Promise<bigint | undefined> {
     try {
       if (this.#changes.size > 0 || this.#atCommit) await this.#completeWrites(op);
-      if (this.#start === undefined) await this.#firstRead?.ready(op);
-      if (this.startAsked === "early") throw this.#finished("rolledBack");
       const undone = this.#own.keepLocksOfUndoneInserts();
       if (undone.length > 0) await this.#checkAbsent(undone, op);
       const input = this.#commitInput(options, isSingleCall);
@@ -351,7 +308,7 @@ export class OpenTransaction {
       }
       if (!this.isPessimistic) await this.#hotKeys?.giveWay(input.mutations, this.#elapsedMs());
       const commit = (): Promise<bigint | undefined> => {
-        this.#started.heartbeat.start(input.primary, LOCK_TTL_MS / 2);
+        this.#heartbeat.start(input.primary, LOCK_TTL_MS / 2);
         return commitTwoPhase(input, this.#context, this.#resolver, op);
       };
       // A single call is in the window already, and those in it may wait for pessimistic locks.
@@ -404,24 +361,9 @@ export class OpenTransaction {
     if (taken !== undefined) throw new KeyExistsError(this.#context.parts.mode.fromWire(taken));
   }
 
-  get #started(): Start {
-    assert(this.#start !== undefined, "only reads come before the timestamp");
-    return this.#start;
-  }
-
-  #begin(ts: bigint): Start {
-    const context = this.#context;
-    const snapshot = this.#readerAt(ts);
-    const heartbeat = new Heartbeat(context, ts, () => this.#elapsedMs());
-    this.#start = { snapshot, heartbeat, releaseGc: context.gcHold.add(snapshot, ts) };
-    // A read that nobody has awaited may bring the timestamp after the end.
-    if (this.#state === "rolledBack") this.#end();
-    return this.#start;
-  }
-
   #end(): void {
-    this.#start?.heartbeat.stop();
-    this.#start?.releaseGc();
+    this.#heartbeat.stop();
+    this.#releaseGc();
     this.#context.ownCalls.removeHolder(this.#locked?.locks);
   }
 
@@ -494,9 +436,8 @@ export class OpenTransaction {
   }
 
   /** Returns the snapshot of a read that begins now. */
-  async #reader(op: Backoffer): Promise<Reader> {
-    if (this.#isolation !== "readCommitted")
-      return this.#start?.snapshot ?? (this.#firstRead as FirstRead);
+  async #reader(op: Backoffer): Promise<SnapshotReader> {
+    if (this.#isolation !== "readCommitted") return this.#snapshot;
     return this.#readerAt(await this.#context.timestamp(op));
   }
 
@@ -531,7 +472,6 @@ export class OpenTransaction {
   /** Returns the view through which one read reads. A read that has begun goes on after the end. */
   readView(options: OperationOptions): ReadView {
     this.#checkActive();
-    this.hasReadFirst ??= true;
     return {
       mode: this.#context.parts.mode,
       own: (span, op, look) => this.#step(span, op, () => look(this.#own)),
@@ -542,16 +482,12 @@ export class OpenTransaction {
   }
 
   #checkActive(): void {
-    if (this.#state !== "active") throw this.#finished(this.#state);
-  }
-
-  #finished(state: TxnState): ClientError {
-    return new ClientError("RUTILE:Client:TxnFinished", `the transaction is ${state}`);
+    if (this.#state === "active") return;
+    throw new ClientError("RUTILE:Client:TxnFinished", `the transaction is ${this.#state}`);
   }
 
   #beginCall(options: OperationOptions): Backoffer {
     this.#checkActive();
-    this.hasReadFirst ??= false;
     return this.#newOp(options);
   }
 

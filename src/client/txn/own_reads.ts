@@ -11,7 +11,7 @@ import type { KvPair, OperationOptions } from "../types.js";
 import type { Entry } from "./expiry.js";
 import type { ReadSet } from "./isolation/read_set.js";
 import type { KeySpan } from "./order/latches.js";
-import type { Reader } from "./snapshot_reader.js";
+import type { SnapshotReader } from "./snapshot_reader.js";
 import { mergeOwn, type OwnPair, UnionStore } from "./union_store.js";
 
 /** The sources of a read: own writes take precedence over the snapshot. */
@@ -22,7 +22,7 @@ export interface ReadView {
   /** Collects what is read from the snapshot, if the transaction needs to know. */
   readonly reads?: ReadSet | undefined;
   /** Returns the snapshot of a read that begins now. */
-  readonly reader: (op: Backoffer) => Promise<Reader>;
+  readonly reader: (op: Backoffer) => Promise<SnapshotReader>;
   /** Returns the retries of one request. */
   readonly newOp: () => Backoffer;
 }

@@ -46,12 +46,6 @@ export interface ReaderOptions {
   readonly ofTxn?: bigint;
 }
 
-/** What the reads of a transaction need of its snapshot. */
-export type Reader = Pick<
-  SnapshotReader,
-  "batchGet" | "get" | "getEntry" | "scanDeps" | "secondsLeft"
->;
-
 export class SnapshotReader {
   readonly ts: bigint;
   readonly #context: TxnClientContext;
@@ -140,12 +134,6 @@ export class SnapshotReader {
     };
   }
 
-  /** Takes note of a direct read of `keys` at its timestamp. */
-  noteExpiries(keys: readonly Uint8Array[], { expiries }: ReadAnswer): void {
-    const { onExpiry } = this.#options;
-    if (onExpiry) for (const [i, key] of keys.entries()) onExpiry(key, expiries[i] ?? 0n);
-  }
-
   #readDirect(
     keys: readonly Uint8Array[],
     op: Backoffer,
@@ -153,7 +141,9 @@ export class SnapshotReader {
     // A direct read passes no locks.
     if (keys.length === 0 || this.#nextAttempts() !== undefined) return undefined;
     return readDirect(this.#context, keys, op, this.ts)?.then((answer) => {
-      if (answer) this.noteExpiries(keys, answer);
+      const { onExpiry } = this.#options;
+      if (answer && onExpiry)
+        for (const [i, key] of keys.entries()) onExpiry(key, answer.expiries[i] ?? 0n);
       return answer;
     });
   }
@@ -306,10 +296,7 @@ export function byMapKey(
 }
 
 /** Returns what a direct read of one key has found. */
-export function entryIn({
-  expiries: [expiresTs = 0n],
-  values: [value],
-}: ReadAnswer): Entry | undefined {
+function entryIn({ expiries: [expiresTs = 0n], values: [value] }: ReadAnswer): Entry | undefined {
   return value && { value, expiry: expiryAt(expiresTs) };
 }
 

@@ -60,6 +60,7 @@ export let bytesViewOf: (
 export let innerOf: (txn: Transaction) => OpenTransaction;
 
 export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
+  readonly startTs: bigint;
   readonly isPessimistic: boolean;
   readonly #open: OpenTransaction;
   readonly #parts: TxnClientContext["parts"];
@@ -68,6 +69,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   /** Not for applications: begin() of a client returns transactions. */
   constructor(open: OpenTransaction, parts: TxnClientContext["parts"], coding: Coding<F>) {
     super(coding, parts, open.rule);
+    this.startTs = open.startTs;
     this.isPessimistic = open.isPessimistic;
     this.#open = open;
     this.#parts = parts;
@@ -82,11 +84,6 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
         ? new Transaction(given.#open, parts, BYTES)
         : undefined;
     innerOf = (txn) => txn.#open;
-  }
-
-  /** The timestamp of its snapshot, which also names it. */
-  get startTs(): bigint {
-    return this.#open.shownStartTs();
   }
 
   get state(): TxnState {

@@ -18,8 +18,6 @@ import {
 import { BACKOFFS, backoffMs } from "../region/backoff.js";
 import type { OperationOptions } from "../types.js";
 import { TxnClientContext } from "./context.js";
-import { hasDirectCalls } from "./direct/calls.js";
-import { Habits, habitKeyOf } from "./direct/habits.js";
 import { isRetryable, WriteConflictError } from "./errors.js";
 import { type Guard, splitGuard } from "./isolation/guard.js";
 import { LockResolver } from "./lock/resolver.js";
@@ -36,7 +34,6 @@ export class Transactions {
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
   readonly #hotKeys: HotKeys;
-  readonly #habits = new Habits();
   readonly #closing = new AbortController();
   #closed: Promise<void> | undefined;
 
@@ -95,29 +92,20 @@ export class Transactions {
     return new Transaction(await this.#open(options, guard), this.#context.parts, coding);
   }
 
-  /** `startsLate`: its first read brings the timestamp. */
-  async #open(
-    options: BeginOptions,
-    guard?: Guard,
-    hotKeys?: HotKeys,
-    startsLate = false,
-  ): Promise<OpenTransaction> {
+  async #open(options: BeginOptions, guard?: Guard, hotKeys?: HotKeys): Promise<OpenTransaction> {
     checkOptions(options, NO_EXPIRY, NO_RANGE, WITH_VALUES);
     if (this.#closed !== undefined)
       throw new ClientError("RUTILE:Client:Closed", "the client was closed");
     guard?.check();
-    checkOptions(options);
-    const op = this.#context.newOp(options);
-    const startTs = startsLate ? undefined : await this.#context.timestamp(op);
+    const startTs = await this.timestamp(options);
     return new OpenTransaction(startTs, options, this.#context, this.#resolver, hotKeys, guard);
   }
 
-  /** Runs `work` in a transaction and commits it; see TxnClient.transaction(). `isOwn`: this package has written it. */
+  /** Runs `work` in a transaction and commits it; see TxnClient.transaction(). */
   async run<F extends Form, T>(
     coding: Coding<F>,
     work: (txn: Transaction<F>) => Promise<T>,
     given: TransactionOptions,
-    isOwn = false,
   ): Promise<T> {
     const problem = problemOf("the work", work, FUNCTION);
     if (problem !== undefined) throw invalidArgument(problem);
@@ -125,34 +113,26 @@ export class Transactions {
     checkOptions(options);
     const retry = options.retry ?? RETRIES_DEFAULT;
     const { parts } = this.#context;
-    // A late start may cost a further run.
-    const habit = !isOwn && retry > 0 && this.#mayStartLate(options) ? habitKeyOf(work) : undefined;
     let latch: { readonly key: Uint8Array; readonly end: () => void } | undefined;
     let suspect: Suspect | undefined;
     try {
       for (let count = 0; ; count++) {
         const beganMs = parts.time.nowMs();
-        const isFirst = count === 0 && retry > 0;
-        const startsLate = isFirst && habit !== undefined && this.#habits.readsFirst(habit);
         const open = await this.#open(
           options,
           guard,
-          isFirst ? this.#hotKeys : undefined,
-          startsLate,
+          count === 0 && retry > 0 ? this.#hotKeys : undefined,
         );
         const txn = new Transaction(open, parts, coding);
         try {
-          const run = () =>
-            habit ? this.#habits.observe(habit, open, () => work(txn)) : work(txn);
-          const result = await (suspect?.follow(open.startTs, run) ?? run());
+          const result = await (suspect?.follow(txn.startTs, () => work(txn)) ?? work(txn));
           await (txn.state === "active" ? txn.commit() : open.awaitCommit());
-          if (open.startAsked !== "early") return result;
+          return result;
         } catch (error) {
           await txn.rollback();
-          if (open.startAsked === "early") continue;
           const key = error instanceof WriteConflictError && parts.mode.toWire(error.key);
           suspect = key ? this.#context.ownCalls.suspect(key, suspect) : undefined;
-          if (open.hasStarted) explainFailure(error, open.startTs, suspect);
+          explainFailure(error, txn.startTs, suspect);
           if (txn.state !== "rolledBack" || !isRetryable(error) || count >= retry) throw error;
           // No pause helps a function that is in its own way.
           if (suspect?.isProven) continue;
@@ -168,13 +148,6 @@ export class Transactions {
     } finally {
       latch?.end();
     }
-  }
-
-  #mayStartLate({
-    isolation = this.#context.options.isolation,
-    pessimistic,
-  }: BeginOptions): boolean {
-    return !pessimistic && isolation !== "readCommitted" && hasDirectCalls(this.#context);
   }
 
   /**

@@ -3,14 +3,14 @@
  * parts (parts.ts), whose order only this file knows. It never changes: a guest may be of another version. Any other
  * answer declines the call, which has had no effect then. A request that lacks a part throws MalformedWire. Hot path.
  */
-import { EMPTY_BYTES } from "../../base/index.js";
+import { EMPTY_BYTES, MIB } from "../../base/index.js";
 import { MalformedWire } from "../../format/pb/index.js";
 import { type Part, packParts, partsOf } from "./parts.js";
 import { leadingU64, u64Bytes } from "./timestamps.js";
 
 export const DIRECT = {
   read: "/link/Read",
-  /** A read at the present, whose answer names its timestamp, so that a transaction can go on there. */
+  /** A read at the present, whose answer names its timestamp, for the transactions of older clients. */
   begin: "/link/Begin",
   /** The same for the first page of a scan. What it has read is a kvrpcpb.ScanResponse. */
   scan: "/link/Scan",
@@ -25,6 +25,10 @@ export function isDirectWrite(path: string): boolean {
 
 /** The answer to a call that has had no effect. */
 export const DECLINED = EMPTY_BYTES;
+
+/** A read of several keys whose values have more bytes is declined with TOO_LARGE. */
+export const READ_BYTES_MAX = 8 * MIB;
+export const TOO_LARGE = Uint8Array.of(1);
 
 export const UPDATE = {
   /** Writes nothing. */

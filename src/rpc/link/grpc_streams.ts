@@ -11,7 +11,7 @@ import {
   status,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
-import { MIB } from "../../base/index.js";
+import { assert, MIB } from "../../base/index.js";
 import { methodInfo, serviceDefinition } from "../../format/pb/index.js";
 import { forwardCall, RequestReader } from "../grpc/index.js";
 import { answerFrame, FRAME, FrameSender, framesOf, type LinkFrame } from "./frames.js";
@@ -197,7 +197,9 @@ export class PortStream {
   }
 
   private answer(id: number, { onTaken }: LinkCaller, answer: LinkAnswer): void {
+    assert(this.calls > 0, "a call is answered once");
     this.calls--;
+    assert(this.calls > 0 || this.heldBytes === 0, "only unanswered calls hold their messages");
     if (!this.isOver) {
       if (onTaken !== undefined) this.takers.push(onTaken);
       this.out.add(answerFrame(id, answer));
@@ -223,6 +225,7 @@ export class PortStream {
   private countUnsent(bytes: number): void {
     const { onSlowReader, unsentBytesMax } = this.all.limits;
     this.unsentBytes += bytes;
+    assert(this.unsentBytes >= 0, "an answer leaves once");
     if (this.isSlow === this.unsentBytes > unsentBytesMax) return;
     this.isSlow = !this.isSlow;
     onSlowReader?.(this, this.isSlow);

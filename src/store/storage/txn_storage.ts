@@ -226,8 +226,9 @@ export class RaftTxnStorage implements TxnStorage {
     keys: readonly Uint8Array[],
     version: bigint,
     details: ExecDetails,
+    bytesMax?: number,
   ): TxnReply<readonly TxnPair[]> | Promise<TxnReply<readonly TxnPair[]>> {
-    return this.reads.batchGet(ctx, keys, version, details);
+    return this.reads.batchGet(ctx, keys, version, details, bytesMax);
   }
 
   bufferBatchGet(

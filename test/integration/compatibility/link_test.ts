@@ -20,10 +20,22 @@ const SEED = BigInt(seedOf(1));
 const STEPS = 40;
 const ANY = "127.0.0.1:0";
 const old = await programOf("acddc42e");
+/** The first version with the link. Its transactions begin with a direct call. */
+const linked = await programOf("beb3ad37");
+
+async function openOf({ main }: Program): Promise<typeof open> {
+  return (await import(pathToFileURL(join(main, "../../open/index.js")).href)).open;
+}
 
 async function historyAt(opening: typeof open, place: string): Promise<unknown[]> {
   const db = await opening(place, PATIENT);
   await db.batchDelete([..."abc"]);
+  for (const sum of [1, 2, 3]) {
+    const add = db.text.transaction(async (txn) =>
+      txn.put("a", `${Number((await txn.get("a")) ?? 0) + 1}`),
+    );
+    assert.is(await add.then(() => db.text.get("a")), `${sum}`);
+  }
   return historyOf(db.text, SEED, STEPS).finally(() => db.close());
 }
 
@@ -33,8 +45,7 @@ async function check(
   hasLink: boolean,
   settings = {},
 ) {
-  const entry = pathToFileURL(join((old as Program).main, "../../open/index.js"));
-  const { open: openOld } = (await import(entry.href)) as { open: typeof open };
+  const openOld = await openOf(old as Program);
   const expected = await historyAt(open, ":memory:");
   const pd = new Rutile(
     ["pd", "--client-urls", `http://${ANY}`, "--data-dir", tmpDir("pd")],
@@ -72,6 +83,12 @@ async function check(
       `a new program, SEED=${SEED}`,
     );
     assert.is(await usedLink(), hasLink);
+    const openLinked = await openOf(linked as Program);
+    assert.equal(
+      await historyAt(openLinked, `rutile://${address}`),
+      expected,
+      `a program of the first link, SEED=${SEED}`,
+    );
   } finally {
     await store?.stop();
     await pd.stop();
@@ -82,6 +99,7 @@ const withOld = old === undefined ? test.skip : test;
 withOld("a new PD and a new store", () => check(undefined, undefined, true));
 withOld("an old PD and a new store", () => check(old, undefined, true));
 withOld("a new PD and an old store", () => check(undefined, old, false));
+withOld("a store of the first link", () => check(undefined, linked, true));
 withOld("an old PD and an old store", () => check(old, old, false));
 withOld("a new store that serves no link", () =>
   check(undefined, undefined, false, { RUTILE_SERVER_ENABLE_REQUEST_BATCH: "false" }),

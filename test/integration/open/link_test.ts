@@ -6,6 +6,7 @@
  * @variants PLACE=V1,V2,cluster
  */
 import { mock } from "node:test";
+import { status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { err, Prng } from "../../../src/base/index.js";
@@ -90,7 +91,7 @@ function once(
   });
 }
 
-test("a single call is one round trip, and a transaction that reads and commits is two", async () => {
+test("a single call is one round trip, and a transaction that reads and commits is three", async () => {
   for (const [trips, work] of singleCalls(db)) await takes(trips, work);
 });
 
@@ -195,24 +196,71 @@ test("jobs keep the order of their adds, whether these go alone, together or in 
   );
 });
 
-test("a function that breaks with its habit of reading first still gets a true startTs", async () => {
-  const seen: bigint[] = [];
-  const stamp = (asksEarly: boolean) =>
-    db.transaction(async (txn) => {
-      const reading = txn.get("runs");
-      if (asksEarly) await txn.put("stamp", `${txn.startTs}`);
-      await txn.put("runs", `${Number((await reading) ?? 0) + 1}`);
-      if (asksEarly) seen.push(txn.startTs);
+test("a function runs once and has its startTs, whatever has run behind the same wrapper", async () => {
+  const queue = db.queue("wrapped");
+  let runs = 0;
+  const wrapped: Db["transaction"] = (work) =>
+    db.transaction((txn) => {
+      runs++;
+      return work(txn);
     });
-  await takes(2, () => stamp(false));
-  for (let i = 0; i < 2; i++) {
-    const [runs, before] = [Number(await db.get("runs")), await db.timestamp()];
-    await stamp(true);
-    const stored = BigInt((await db.get("stamp")) as string);
-    assert.equal(
-      [Number(await db.get("runs")), stored, stored > before],
-      [runs + 1, seen.at(-1), true],
-    );
+  for (let i = 0; i < 2; i++) await wrapped((txn) => txn.get("any"));
+  const before = await db.timestamp();
+  const startTs = await wrapped(async (txn) => {
+    void queue.add("job", { txn });
+    return txn.startTs;
+  });
+  assert.equal([runs, startTs > before, (await queue.counts()).waiting], [3, true, 1]);
+});
+
+test("an abandoned write never takes effect after a later write of its client", async () => {
+  const abandoned: Record<
+    string,
+    (key: string, options: { signal: AbortSignal }) => Promise<unknown>
+  > = {
+    put: (key, options) => db.put(key, "5", options),
+    batch: (key, options) =>
+      db.batchPut(
+        [`${key}~`, key].map((key) => ({ key, value: "5" })),
+        options,
+      ),
+    increment: (key, options) => db.increment(key, 5, options),
+    swap: (key, options) => db.compareAndSwap(key, undefined, "5", options),
+    transaction: (key, options) => db.transaction((txn) => txn.put(key, "5"), options),
+  };
+  const later: Record<string, readonly [(key: string) => Promise<unknown>, string?]> = {
+    put: [(key) => db.put(key, "1"), "1"],
+    delete: [(key) => db.delete(key)],
+    deleteRange: [(prefix) => db.deleteRange({ prefix })],
+    "a swap that fails": [(key) => db.compareAndDelete(key, "5")],
+    transaction: [(key) => db.transaction((txn) => txn.put(key, "1")), "1"],
+    pessimistic: [(key) => db.transaction((txn) => txn.delete(key), { pessimistic: true })],
+  };
+  for (const [first, write] of Object.entries(abandoned)) {
+    for (const [second, [overwrite, value]] of Object.entries(later)) {
+      const key = `${first}, then ${second}.`;
+      const giveUp = new AbortController();
+      let arrive: (() => Promise<unknown>) | undefined;
+      await takes(1, () => db.put("warm", ""));
+      const spy = mock.method(
+        StoreConn.prototype,
+        "call",
+        async function (this: StoreConn, ...[path, request, patience]: Call) {
+          arrive = () => call.call(this, path, request, { ...patience, signal: undefined });
+          giveUp.abort();
+          return LOST;
+        },
+      );
+      assert.match(
+        await write(key, { signal: giveUp.signal }).then(String, ({ code }) => code),
+        "Undetermined",
+        key,
+      );
+      spy.mock.restore();
+      await overwrite(key);
+      await arrive?.();
+      assert.is(await other.get(key), value, key);
+    }
   }
 });
 
@@ -237,6 +285,31 @@ test("a write does not pass the timestamp of an earlier call", async () => {
     assert.is(read, "after");
   }
 });
+
+test("a stream that a proxy ends after it has served does not turn the link off", async () => {
+  const writes = mock.method(DirectCall.prototype, "write");
+  await takes(1, () => db.get("any"));
+  const stream = writes.mock.calls.at(-1)?.this as DirectCall;
+  const { onEnd } = Reflect.get(stream, "events");
+  stream.cancel();
+  onEnd({ code: status.INTERNAL, details: "Received RST_STREAM with code 2" });
+  const direct = mock.method(StoreConn.prototype, "call");
+  await db.get("any");
+  assert.ok(direct.mock.callCount() > 0);
+});
+
+if (PLACE !== "cluster") {
+  test("puts of two clients in turn are one command each, and no conflicts", async () => {
+    const counts = async () =>
+      (await (await fetch(`http://${node.ready.status}/metrics`)).text()).match(
+        /^\w.*(conflict|command_total.*pessimistic).*/gm,
+      );
+    const before = await counts();
+    for (let i = 0; i < 10; i++) for (const each of [db, other]) await each.put("in turn", `${i}`);
+    assert.ok(before);
+    assert.equal(await counts(), before);
+  });
+}
 
 if (PLACE === "cluster") {
   test("calls are one round trip again after each change of leader", async () => {

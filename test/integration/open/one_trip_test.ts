@@ -42,8 +42,6 @@ for (const apiVersion of ["V1", "V2"] as const) {
   test(`${apiVersion}: a call is one round trip, and so are the gets of a turn`, () =>
     using({ apiVersion }, async (db) => {
       for (const [trips, work] of singleCalls(db)) {
-        // The first run of a transaction's function shows the client that it begins with a read.
-        if (trips > 1) assert.is(await tripsOf(work), 3, "the start, the read and the commit");
         assert.is(await tripsOf(work), trips, String(work));
       }
     }));

@@ -27,6 +27,14 @@ export const STALE_TIMESTAMP: Bug = {
 export const LINK_BUGS: readonly Bug[] = [
   STALE_TIMESTAMP,
   {
+    name: "abandoned_write_not_fenced",
+    what: "a direct write that its caller has given up replaces a later write of the same client",
+    file: "src/client/txn/single/writer.ts",
+    edits: [{ find: "undetermined.add(error.startTs, keys, true)", replace: "void 0" }],
+    workload: "single",
+    usesLink: true,
+  },
+  {
     name: "direct_write_not_fenced",
     what: "a direct write without an answer is repeated, although it may have been committed or may still arrive",
     file: "src/client/txn/direct/calls.ts",
@@ -50,8 +58,8 @@ export const LINK_BUGS: readonly Bug[] = [
     file: "src/store/server/link/direct.ts",
     edits: [
       {
-        find: "this.commits.runAt(nowTs, whole)",
-        replace: "this.commits.runAt(nowTs + (1n << 30n), whole)",
+        find: "isAtPresent ? nowTs :",
+        replace: "isAtPresent ? nowTs + (1n << 30n) :",
       },
     ],
     workload: "single",

@@ -18,6 +18,8 @@ const DELAYS_US = [20_000, 300_000, 2_000_000, 2_000_000, 8_000_000];
 /** A request that is not repeated within this time arrives all the same. */
 const UNREPEATED_US = 2_000_000;
 const LOST_ANSWER_US = 500_000;
+/** A direct write with this timeout is on a slow uplink: it arrives after its caller has given up. */
+export const IMPATIENT_MS = 50;
 const BROKEN = err({ kind: "unreachable", message: "the connection broke", sent: true } as const);
 
 /** Returns what a request has in common with its repeats, whose context and lock TTL may differ. */
@@ -76,10 +78,12 @@ export function latePort(
   onLate: () => void,
 ): DirectPort {
   const call: DirectPort["call"] = async (path, request, patience, address) => {
-    if (!isDirectWrite(path) || !prng.ratio(1, LATE_EVERY.prewrite))
+    const isOvertaken = patience.mostMs <= IMPATIENT_MS;
+    if (!isDirectWrite(path) || !(isOvertaken || prng.ratio(1, LATE_EVERY.prewrite)))
       return port.call(path, request, patience, address);
     const arrive = () => port.call(path, request, { ...patience, signal: undefined }, address);
-    if (prng.ratio(1, 2)) await arrive();
+    if (isOvertaken) await new Promise<void>((resolve) => host.after(IMPATIENT_MS + 1, resolve));
+    if (!isOvertaken && prng.ratio(1, 2)) await arrive();
     else
       host.afterUs(
         prng.below(prng.pick(DELAYS_US)),

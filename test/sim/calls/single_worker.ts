@@ -10,6 +10,7 @@ import { PairOperations } from "../../../src/client/pairs/operations.js";
 import { CommitUndeterminedError, isRetryable } from "../../../src/client/txn/errors.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
 import { STILL, TWINS } from "./keys.js";
+import { IMPATIENT_MS } from "./late_rpc.js";
 import { LONG_TTL_SECONDS } from "./model.js";
 import {
   CallsWorker,
@@ -33,6 +34,9 @@ export class SingleCalls extends PairOperations<TextForm> {
 
 export class SingleWorker extends CallsWorker {
   private readonly transactions: Transactions;
+  /** The keys that were written after an abandoned write, with the values that they must keep. */
+  private readonly overwritten = new Map<string, string | undefined>();
+  private abandoned = 0;
 
   constructor(deps: WorkerDeps) {
     // Most clients have the defaults; the others commit in each further way.
@@ -51,6 +55,7 @@ export class SingleWorker extends CallsWorker {
       [2, () => this.writeUnderLocks()],
       [3, () => this.twins()],
       [1, () => this.expire()],
+      [this.deps.options.usesLink ? 3 : 0, () => this.abandon()],
     ];
   }
 
@@ -99,6 +104,26 @@ export class SingleWorker extends CallsWorker {
       return written;
     });
     return (await Promise.all(results)).includes(true);
+  }
+
+  /** Gives a put up and writes its key again. Linearizability would let the put come last; a client's order does not. */
+  private async abandon(): Promise<boolean> {
+    const { model, number, prng } = this.deps;
+    const { overwritten, plain } = this;
+    const key = `l${number}-abandoned${this.abandoned++}.`;
+    await this.attempt(() => plain.put(key, "abandoned", { timeoutMs: IMPATIENT_MS }));
+    const [overwrite, value] = prng.pick<[() => Promise<void>, string?]>([
+      [() => plain.put(key, "later"), "later"],
+      [() => this.transactions.run(TEXT, (txn) => txn.put(key, "later"), {}), "later"],
+      [() => plain.delete(key)],
+      [() => plain.deleteRange({ prefix: key })],
+    ]);
+    return this.attempt(async () => {
+      await overwrite();
+      const expected = new Map(overwritten.set(key, value));
+      const found = await plain.batchGet([...expected.keys()]);
+      model.expect(`batchGet of ${[...expected.keys()]}`, found, [...expected.values()]);
+    });
   }
 
   private pause(ms = this.deps.prng.below(HOLD_MAX_MS)): Promise<void> {

@@ -10,10 +10,10 @@ import { DIRECT } from "../../../src/rpc/link/index.js";
 import { GATE_SEEDS, isFailure, runRange, seedShare } from "./fleet.js";
 
 const CALLS_MIN = 10;
-const { begin, read, scan, stamp, update, write } = DIRECT;
+const { read, scan, stamp, update, write } = DIRECT;
 const CALLS_OF = {
   single: [read, write, update, scan],
-  serializable: [begin, scan],
+  serializable: [read],
   queues: [stamp],
 };
 

@@ -31,7 +31,7 @@ export function singleCalls(db: Client["text"]): (readonly [number, () => Promis
     () => queue.add("job", { delayMs: 1000 }),
   ];
   const copy = () => db.transaction(async (txn) => txn.put("k1", `${await txn.get("k1")}`));
-  return [...single.map((work) => [1, work] as const), [2, copy]];
+  return [...single.map((work) => [1, work] as const), [3, copy]];
 }
 
 /** Returns all that random calls answer. */

@@ -30,6 +30,15 @@ export async function commitTwoPhase(
   resolver: LockResolver,
   op: Backoffer,
 ): Promise<bigint | undefined> {
+  const fencing = context.undetermined.isEmpty
+    ? undefined
+    : context.undetermined.fence(lockedKeysOf(input), "blind", op);
+  try {
+    if (fencing !== undefined) await fencing;
+  } catch (error) {
+    if (input.isPessimistic) await undo(input, input.mutations, context);
+    throw error;
+  }
   const sending = commitDirect(input, context, op);
   const direct = sending && (await sending);
   if (direct?.commitTs) return direct.commitTs;
@@ -42,7 +51,10 @@ export async function commitTwoPhase(
     if (progress.mayBeCommitted) {
       // Only stores that answer can be asked, and GC may have removed what they would answer from.
       const canAsk = progress.isRepeatRefused && !(error instanceof GcTooEarlyError);
-      if (!canAsk) throw new CommitUndeterminedError(input.startTs, error);
+      if (!canAsk) {
+        context.undetermined.add(input.startTs, lockedKeysOf(input), false);
+        throw new CommitUndeterminedError(input.startTs, error);
+      }
       const commitTs = await settle(input, context, op);
       if (commitTs !== undefined) return commitTs;
     }
@@ -72,6 +84,10 @@ export async function commitTwoPhase(
   }
 }
 
+function lockedKeysOf({ mutations }: CommitInput): Uint8Array[] {
+  return mutations.filter(leavesLock).map(({ key }) => key);
+}
+
 /** Tries one phase without a trip for the timestamp. A single call has tried already. */
 function commitDirect(
   input: CommitInput,
@@ -96,9 +112,14 @@ async function settle(
   context: TxnClientContext,
   op: Backoffer,
 ): Promise<bigint | undefined> {
-  const { mutations, startTs } = input;
-  const keys = mutations.filter(leavesLock).map(({ key }) => key);
-  const commitTs = await fenceOwn(startTs, keys, context, op);
+  const keys = lockedKeysOf(input);
+  let commitTs: bigint | undefined;
+  try {
+    commitTs = await fenceOwn(input.startTs, keys, context, op);
+  } catch (error) {
+    context.undetermined.add(input.startTs, keys, false);
+    throw error;
+  }
   if (commitTs === undefined || commitTs === 0n) return undefined;
   await new Committer(input, context).commitRest(commitTs);
   return commitTs;

@@ -4,13 +4,15 @@
  * or a changed region, has had no effect and is left to that path. Hot path.
  */
 
-import { keyInRange, MIB } from "../../../base/index.js";
+import { assert, equalBytes, keyInRange, MIB } from "../../../base/index.js";
 import {
   DIRECT,
   packRead,
   packWrite,
+  READ_BYTES_MAX,
   type ReadAnswer,
   readAnswerOf,
+  TOO_LARGE,
   type WriteAnswer,
   writeAnswerOf,
 } from "../../../rpc/link/index.js";
@@ -77,7 +79,7 @@ export function directRoute(
 }
 
 /** Returns the route of a direct read of `keys`, if their values are likely to fit into one answer. */
-export function readRoute(
+function readRoute(
   context: TxnClientContext,
   keys: readonly Uint8Array[],
 ): DirectRoute | undefined {
@@ -86,13 +88,15 @@ export function readRoute(
 }
 
 /** Returns what a read of `keys` has found; undefined if it was declined. */
-export function valuesIn(
+function valuesIn(
   { parts }: TxnClientContext,
   keys: readonly Uint8Array[],
   read: Uint8Array,
 ): ReadAnswer | undefined {
   const answer = readAnswerOf(read, keys.length);
   if (answer && keys.length > 1) parts.sizes.note(keys.length, read.length);
+  else if (!answer && equalBytes(read, TOO_LARGE))
+    parts.sizes.note(keys.length, 2 * READ_BYTES_MAX);
   return answer;
 }
 
@@ -175,7 +179,9 @@ export async function writeDirect(
   }
   const answer = writeAnswerOf(reply.value);
   if (answer?.spareTs !== undefined) spares.add(answer.spareTs, leaseTimeOf(parts.time));
-  return { commitTs: answer?.commitTs ?? 0n, answer };
+  const commitTs = answer?.commitTs ?? 0n;
+  assert(commitTs === 0n || commitTs > (startTs ?? 0n), "a write commits above its start_ts");
+  return { commitTs, answer };
 }
 
 /**

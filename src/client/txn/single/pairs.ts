@@ -18,7 +18,7 @@ import { traced } from "../../spans.js";
 import type { IncrementOptions, OperationOptions, PutOptions, ScanOptions } from "../../types.js";
 import type { TxnClientContext } from "../context.js";
 import { hasDirectCalls, readDirect } from "../direct/calls.js";
-import { FirstRead } from "../direct/first_read.js";
+import { FirstPage } from "../direct/first_page.js";
 import { mutationsOf } from "../direct/prewrite_bytes.js";
 import { expiryAfter } from "../expiry.js";
 import type { LockResolver } from "../lock/resolver.js";
@@ -238,7 +238,7 @@ export class TxnPairs implements PairAccess {
 
   async *#scan(plan: ScanPlan, reverse: boolean, newOp: () => Backoffer): ScanPages {
     let release = (): void => {};
-    const snapshot = new FirstRead(this.#context, (ts) => {
+    const snapshot = new FirstPage(this.#context, (ts) => {
       const held = this.#snapshotAt(ts);
       release = held.release;
       return held.reader;

@@ -14,7 +14,7 @@ import { ClientError } from "../../errors.js";
 import type { BeginOptions } from "../../options/txn.js";
 import { type Backoffer, beforeEnd } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
-import { isRetryable } from "../errors.js";
+import { CommitUndeterminedError, isRetryable } from "../errors.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { OpenTransaction } from "../open_transaction.js";
 import { checkPending, KeyLatches, type KeySpan } from "../order/latches.js";
@@ -74,16 +74,26 @@ export class SingleWriter {
     const callOp = this.#context.newOp(options);
     this.admit(0);
     if (this.#context.ownCalls.hasSuspects) this.#context.ownCalls.onWrite(span);
+    const { undetermined } = this.#context;
     const commit: Commit = (keys, work, shortcut, op = callOp) =>
       this.#context.window.run(op, () => {
         const complete = () => this.#commit(keys, options, work, op.fork());
         if (options.pessimistic || !(options.onePc ?? this.#context.options.onePc))
           return complete();
-        return shortcut?.(op)?.then((done) => (done ? done.result : complete())) ?? complete();
+        const onFailure = (error: unknown): never => {
+          // A write that its store has stamped has no start_ts here. It has arrived before any later one.
+          if (error instanceof CommitUndeterminedError && error.startTs !== 0n)
+            undetermined.add(error.startTs, keys, true);
+          throw error;
+        };
+        return (
+          shortcut?.(op)?.then((done) => (done ? done.result : complete()), onFailure) ?? complete()
+        );
       });
+    const run = (): Promise<T> => write(commit, callOp);
     return this.#latches.run(
       span,
-      () => write(commit, callOp),
+      () => undetermined.fence(span, "all", callOp)?.then(run) ?? run(),
       (ready) => beforeEnd(callOp, this.#context.parts.time, ready),
     );
   }

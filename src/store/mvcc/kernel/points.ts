@@ -84,11 +84,11 @@ export class KernelPoints {
     private readonly lockProbe = new LockProbe(),
   ) {}
 
-  /** Returns what a reader sees of each item; undefined = nothing. */
-  read(items: readonly PointItem[]): (ReadPair | undefined)[] {
+  /** Returns what a reader sees of each item; undefined = nothing, or not read after `bytesMax` of values. */
+  read(items: readonly PointItem[], bytesMax = Number.POSITIVE_INFINITY): (ReadPair | undefined)[] {
     const list = new PointList(items.length);
     for (const { key, ts } of items) list.add(key, ts);
-    const sink = new PointPairSink(items);
+    const sink = new PointPairSink(items, bytesMax);
     this.readInto(list, sink);
     return sink.pairs;
   }
@@ -264,7 +264,10 @@ export class KernelPoints {
 class PointPairSink implements PointSink {
   readonly pairs: (ReadPair | undefined)[];
 
-  constructor(private readonly items: readonly PointItem[]) {
+  constructor(
+    private readonly items: readonly PointItem[],
+    private leftBytes: number,
+  ) {
     this.pairs = new Array<ReadPair | undefined>(items.length).fill(undefined);
   }
 
@@ -273,10 +276,11 @@ class PointPairSink implements PointSink {
     const commitTs = view.getBigUint64(commitAt, true);
     const { key } = this.items[item] as PointItem;
     this.pairs[item] = { key, value, commitTs };
+    this.leftBytes -= length;
   }
 
   isFull(): boolean {
-    return false;
+    return this.leftBytes < 0;
   }
 
   onResults(): void {
@@ -289,6 +293,7 @@ class PointPairSink implements PointSink {
 
   pair(item: number, pair: ReadPair): void {
     this.pairs[item] = pair;
+    if ("value" in pair) this.leftBytes -= pair.value.length;
   }
 }
 

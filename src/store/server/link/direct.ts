@@ -2,7 +2,7 @@
  * Serves the direct calls of link/direct.ts, each at a timestamp that was taken after it arrived. A read that
  * meets anything unusual is declined, and the client asks again in the way that reports why. Hot path.
  */
-import { concatBytes, equalBytes, latin1, utf8 } from "../../../base/index.js";
+import { assert, concatBytes, equalBytes, latin1, utf8 } from "../../../base/index.js";
 import {
   decodeCounter,
   encodeArrayKey,
@@ -22,11 +22,13 @@ import {
   packReadAnswer,
   packWriteAnswer,
   pageRequestOf,
+  READ_BYTES_MAX,
   type ReadRequest,
   readOf,
   type StampedPair,
   stampRequestOf,
   type TimestampSource,
+  TOO_LARGE,
   UPDATE,
   updateOf,
   type WriteAnswer,
@@ -44,7 +46,16 @@ const TAG_MIN_COMMIT_TS = 0x50;
 const STAMPS_BYTES_MAX = 22;
 const STAMP_DIGITS = 16;
 
-export const SCAN = TXN_RPCS.find(({ method }) => method === "KvScan") as Rpc;
+/** A direct call waits for the read budget as one of these methods does. */
+const [GET, BATCH_GET, SCAN] = ["KvGet", "KvBatchGet", "KvScan"].map((name) =>
+  TXN_RPCS.find(({ method }) => method === name),
+) as [Rpc, Rpc, Rpc];
+
+/**
+ * Runs `read` once the budget has room. That comes after the wait for a timestamp: reads that are admitted and wait
+ * together would all find their values at once, however large those are.
+ */
+export type Admit = (rpc: Rpc, read: () => Answer<LinkAnswer>) => Answer<LinkAnswer>;
 
 /** The timestamps of a write. */
 interface WriteTimes {
@@ -61,20 +72,22 @@ export class DirectCalls {
     private readonly timestamps: TimestampSource,
   ) {}
 
-  read(bytes: Uint8Array): Answer<LinkAnswer> {
+  read(bytes: Uint8Array, admit: Admit): Answer<LinkAnswer> {
     const request = readOf(bytes);
-    if (request.ts !== undefined) return this.readAt(request, request.ts);
-    return this.atPresent(1, (ts) => this.readAt(request, ts));
+    const readAt = (ts: bigint) => admit(BATCH_GET, () => this.readAt(request, ts));
+    return request.ts === undefined ? this.atPresent(1, readAt) : readAt(request.ts);
   }
 
-  begin(bytes: Uint8Array): Answer<LinkAnswer> {
+  begin(bytes: Uint8Array, admit: Admit): Answer<LinkAnswer> {
     const request = readOf(bytes);
     return this.atPresent(1, (ts) =>
-      answered(this.readAt(request, ts), (read) => packFirstAnswer({ ts, read })),
+      admit(BATCH_GET, () =>
+        answered(this.readAt(request, ts), (read) => packFirstAnswer({ ts, read })),
+      ),
     );
   }
 
-  scan(bytes: Uint8Array, caller: LinkCaller): Answer<LinkAnswer> {
+  scan(bytes: Uint8Array, admit: Admit, caller: LinkCaller): Answer<LinkAnswer> {
     const { context: encoded, endKey, keyOnly, limit, reverse, startKey } = pageRequestOf(bytes);
     const { message: context } = this.commits.contextOf(encoded);
     return this.atPresent(1, (ts) => {
@@ -89,8 +102,10 @@ export class DirectCalls {
         version,
         sampleStep: 0,
       };
-      return answered(SCAN.run(this.context, request, caller), (read) =>
-        isStatus(read) ? read : packFirstAnswer({ ts, read }),
+      return admit(SCAN, () =>
+        answered(SCAN.run(this.context, request, caller), (read) =>
+          isStatus(read) ? read : packFirstAnswer({ ts, read }),
+        ),
       );
     });
   }
@@ -102,11 +117,11 @@ export class DirectCalls {
     );
   }
 
-  update(bytes: Uint8Array): Answer<LinkAnswer> {
+  update(bytes: Uint8Array, admit: Admit): Answer<LinkAnswer> {
     const { context, key, kind, life, operand, startTs, value } = updateOf(bytes);
     const { ctx, message } = this.commits.contextOf(context);
     const { txn } = this.context.storage;
-    return this.writing(startTs, (times) => {
+    const updateAt = (times: WriteTimes): Answer<LinkAnswer> => {
       const { nowTs, spareTs } = times;
       return answered(txn.get(ctx, keyFromRaw(key), nowTs, newExecDetails()), (reply) => {
         if (!reply.ok) return DECLINED;
@@ -122,7 +137,8 @@ export class DirectCalls {
         // Whatever is written after the read is a conflict.
         return this.commit(prewriteOf(message, [mutation]), times, true, seen);
       });
-    });
+    };
+    return this.writing(startTs, (times) => admit(GET, () => updateAt(times)));
   }
 
   stamp(bytes: Uint8Array): Answer<LinkAnswer> {
@@ -165,7 +181,7 @@ export class DirectCalls {
         return packReadAnswer({ values: [value], expiries: expiresTs ? [expiresTs] : [] });
       });
     }
-    return answered(txn.batchGet(ctx, keys, ts, newExecDetails()), (reply) =>
+    return answered(txn.batchGet(ctx, keys, ts, newExecDetails(), READ_BYTES_MAX), (reply) =>
       reply.ok ? valuesOf(keys, reply.value) : DECLINED,
     );
   }
@@ -178,9 +194,9 @@ export class DirectCalls {
     seen?: WriteAnswer["seen"],
   ): Promise<LinkAnswer> {
     const whole = stamped(prewrite, startTs, nowTs);
-    const isNamed = isAtPresent && startTs !== undefined;
-    const running = isNamed ? this.commits.runAt(nowTs, whole) : this.commits.run(whole);
-    return running.then((reply) => written(reply, spareTs, seen));
+    return this.commits
+      .run(whole, isAtPresent ? nowTs : undefined)
+      .then((reply) => written(reply, spareTs, seen));
   }
 }
 
@@ -238,10 +254,13 @@ function expiringFrom(body: Uint8Array, nowTs: bigint): Uint8Array {
 function valuesOf(keys: readonly Uint8Array[], pairs: readonly TxnPair[]): Uint8Array {
   const values = new Array<Part>(keys.length);
   const expiries: bigint[] = [];
-  let at = 0;
+  let [at, bytes] = [0, 0];
   for (const pair of pairs) {
     if ("error" in pair) return DECLINED;
-    while (!equalBytes(keys[at] as Uint8Array, pair.key)) at++;
+    bytes += pair.value.length;
+    if (bytes > READ_BYTES_MAX) return TOO_LARGE;
+    while (at < keys.length && !equalBytes(keys[at] as Uint8Array, pair.key)) at++;
+    assert(at < keys.length, "pairs come in the order of their keys");
     if (pair.expiresTs) expiries[at] = pair.expiresTs;
     values[at++] = pair.value;
   }

@@ -16,10 +16,10 @@ import type { ReadBudget } from "../admission/budget.js";
 import { watchHandlers } from "../feed/service.js";
 import { marksHandlers, type RecallMarks } from "../marks_service.js";
 import { readersHandlers } from "../readers_service.js";
-import { isStatus, onThrown, type Rpc, type RpcContext, type Served } from "../rpc.js";
+import { type Answer, isStatus, onThrown, type Rpc, type RpcContext, type Served } from "../rpc.js";
 import { TXN_RPCS } from "../txn/service.js";
 import { DirectCommits } from "./commits.js";
-import { DirectCalls, SCAN } from "./direct.js";
+import { type Admit, DirectCalls } from "./direct.js";
 
 export interface DirectRouteDeps extends RpcContext {
   readonly budget: ReadBudget;
@@ -34,12 +34,13 @@ export interface StoreRouteDeps extends DirectRouteDeps {
 /** Smaller answers are not counted until they are taken, which would cost a further message. */
 const HELD_BYTES_MIN = 16 * KIB;
 
-/** A direct read waits for the budget as this method does. */
-const BATCH_GET = TXN_RPCS.find(({ method }) => method === "KvBatchGet") as Rpc;
-
-type Serve = (request: Uint8Array, caller: LinkCaller) => Served | Promise<Served>;
-/** Returns the route of `serve`, which is admitted like `rpc`. */
-type Admitting = (rpc: Rpc, serve: Serve) => CallRoute;
+/** Runs `serve`, which must not fail, when a call of `rpc` would run. */
+type Admitting = (
+  rpc: Rpc,
+  request: Uint8Array,
+  caller: LinkCaller,
+  serve: () => Answer<Served>,
+) => Answer<Served>;
 
 /** Each client's reads have an account in `budget`. */
 function admitting(budget: ReadBudget): Admitting {
@@ -51,7 +52,7 @@ function admitting(budget: ReadBudget): Admitting {
     else gone.addEventListener("abort", () => account.close());
     return account;
   };
-  return (rpc, serve) => (request, caller) => {
+  return (rpc, request, caller, serve) => {
     const account = accounts.get(caller.gone) ?? openAccount(caller.gone);
     let atOnce: Served | undefined;
     let give = (served: Served): void => {
@@ -65,7 +66,7 @@ function admitting(budget: ReadBudget): Admitting {
       }
       give(served);
     };
-    account.admit(rpc, request.length, caller, () => serve(request, caller), answer);
+    account.admit(rpc, request.length, caller, serve, answer);
     return (
       atOnce ??
       new Promise((resolve) => {
@@ -78,42 +79,41 @@ function admitting(budget: ReadBudget): Admitting {
 /** Returns the routes of DIRECT. */
 export function directRoutes(
   context: DirectRouteDeps,
-  routeOf = admitting(context.budget),
+  admitted = admitting(context.budget),
 ): (readonly [string, CallRoute])[] {
   const { disk, kernels, storage, timestamps } = context;
   const direct = new DirectCalls(context, new DirectCommits(storage, kernels), timestamps);
-  const serving = (call: keyof typeof DIRECT): Serve => {
+  return (Object.keys(DIRECT) as (keyof typeof DIRECT)[]).map((call) => {
     const failed = (error: unknown): Served => onThrown(context, DIRECT[call], error);
-    return (request, caller) => {
+    const guarded = (serve: () => Answer<Served>): Answer<Served> => {
       if (disk?.isLeftOut) return DECLINED;
       try {
-        const answer = direct[call](request, caller);
+        const answer = serve();
         return answer instanceof Promise ? answer.catch(failed) : answer;
       } catch (error) {
         return failed(error);
       }
     };
-  };
-  return [
-    [DIRECT.read, routeOf(BATCH_GET, serving("read"))],
-    [DIRECT.begin, routeOf(BATCH_GET, serving("begin"))],
-    [DIRECT.scan, routeOf(SCAN, serving("scan"))],
-    [DIRECT.write, serving("write")],
-    [DIRECT.update, serving("update")],
-    [DIRECT.stamp, serving("stamp")],
-  ];
+    const route: CallRoute = (request, caller) => {
+      const admit: Admit = (rpc, read) => admitted(rpc, request, caller, () => guarded(read));
+      return guarded(() => direct[call](request, admit, caller));
+    };
+    return [DIRECT[call], route];
+  });
 }
 
 /** Returns all routes of the store of a directory. */
 export function storeRoutes(deps: StoreRouteDeps): Routes {
   const { budget, recallMarks, storage } = deps;
   const context = { isLinked: true, ...deps };
-  const routeOf = admitting(budget);
-  const served = (rpc: Rpc) =>
-    routeOf(rpc, (request, caller) => rpc.serve(context, request, caller));
+  const admitted = admitting(budget);
+  const served =
+    (rpc: Rpc): CallRoute =>
+    (request, caller) =>
+      admitted(rpc, request, caller, () => rpc.serve(context, request, caller));
   return [
     ...TXN_RPCS.map((rpc) => [`/tikvpb.Tikv/${rpc.method}`, served(rpc)] as const),
-    ...directRoutes(context, routeOf),
+    ...directRoutes(context, admitted),
     ...routesOf("rutilepb.ChangeFeed", watchHandlers(storage)),
     ...routesOf("rutilepb.Readers", readersHandlers(storage)),
     ...routesOf("rutilepb.StoreMarks", marksHandlers(storage, recallMarks)),

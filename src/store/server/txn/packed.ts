@@ -85,6 +85,7 @@ export class PackedPrewrite implements PrewriteRequest {
   constructor(
     readonly block: TxnBlock,
     context: kvrpcpb.Context,
+    readonly readTs?: bigint,
   ) {
     this.primary = block.bytesOf(TXN_PRIMARY);
     this.startTs = block.u64(TXN_START_TS);

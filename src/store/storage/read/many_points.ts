@@ -91,6 +91,7 @@ export class TxnPoints {
     point: ReadPoint,
     keys: readonly Uint8Array[],
     statistics: Statistics,
+    bytesMax: number,
   ): readonly (ReadPair | undefined)[] | undefined {
     const { isolation, ts } = point;
     if (keys.length < KEYS_MIN || isolation === "rcCheckTs") return undefined;
@@ -98,7 +99,10 @@ export class TxnPoints {
     const source = { snapshot, statistics };
     const points = new KernelPoints(this.kernels, source, { ...point, isolation }, this.lockProbe);
     try {
-      return points.read(keys.map((key) => ({ key, ts })));
+      return points.read(
+        keys.map((key) => ({ key, ts })),
+        bytesMax,
+      );
     } finally {
       points.close();
     }

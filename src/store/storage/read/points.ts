@@ -37,6 +37,25 @@ type UseGetter<T> = (getter: PointGetter, view: TxnSnapshot, point: ReadPoint) =
 
 const NOT_FOUND: TxnReply<GetResult> = ok({ value: undefined, commitTs: 0n });
 
+/** Keys whose values, which may be large, are read together under a bound. */
+const BOUNDED_KEYS = 8;
+
+function getUpTo(
+  getter: PointGetter,
+  keys: readonly Uint8Array[],
+  bytesMax: number,
+): (ReadPair | undefined)[] {
+  if (bytesMax === Number.POSITIVE_INFINITY) return getter.getMany(keys);
+  const pairs: (ReadPair | undefined)[] = [];
+  for (let bytes = 0; pairs.length < keys.length && bytes <= bytesMax; ) {
+    for (const pair of getter.getMany(keys.slice(pairs.length, pairs.length + BOUNDED_KEYS))) {
+      pairs.push(pair);
+      if (pair !== undefined && "value" in pair) bytes += pair.value.length;
+    }
+  }
+  return pairs;
+}
+
 export class TxnReads {
   constructor(
     private readonly deps: ReadPreparerDeps,
@@ -67,12 +86,13 @@ export class TxnReads {
     keys: readonly Uint8Array[],
     version: bigint,
     details: ExecDetails,
+    bytesMax = Number.POSITIVE_INFINITY,
   ): MaybePromise<TxnReply<readonly TxnPair[]>> {
     const run = new ReadRun(this.deps, "batch_get", ctx, keys, details);
     if (keys.length > TURN_KEYS_MAX) return this.scans.batchGet(run, keys, version);
     return this.point<readonly TxnPair[]>(run, version, (getter, view, point) => {
-      const fromKernel = this.points?.pairs(view, point, keys, details.statistics);
-      const pairs = fromKernel ?? getter.getMany(keys);
+      const fromKernel = this.points?.pairs(view, point, keys, details.statistics, bytesMax);
+      const pairs = fromKernel ?? getUpTo(getter, keys, bytesMax);
       return batchReply(pairs.filter((pair): pair is ReadPair => pair !== undefined));
     });
   }

@@ -213,6 +213,8 @@ export interface TxnStorage {
     keys: readonly Uint8Array[],
     version: bigint,
     details: ExecDetails,
+    /** Once the values have more bytes, the other keys may be left out. */
+    bytesMax?: number,
   ): TxnReply<readonly TxnPair[]> | Promise<TxnReply<readonly TxnPair[]>>;
   /**
    * Returns what the pipelined transaction `startTs` has written: an empty value for a key that it

@@ -54,13 +54,16 @@ export function checkNewerVersion(
     }
     const { commitTs, write } = found;
     const isRollback = write.type === WRITE_TYPE.rollback;
-    if (commitTs === props.startTs && (isRollback || write.hasOverlappedRollback)) {
-      return writeConflict(key, found, "selfRolledBack");
-    }
+    if (isRollbackOf(props.startTs, found)) return writeConflict(key, found, "selfRolledBack");
     if (newest) key.lastChange = nextLastChange(reader, mutation.key, found, props.startTs);
     newest = false;
     const reason = conflictReason(key);
-    if (reason !== undefined && commitTs > props.startTs) return writeConflict(key, found, reason);
+    if (reason !== undefined && commitTs > props.startTs) {
+      if (commitTs > (props.readTs ?? 0n)) return writeConflict(key, found, reason);
+      // The versions that are passed over may hide the record by which the client has given the write up.
+      const own = reader.seekWrite(mutation.key, props.startTs);
+      if (own && isRollbackOf(props.startTs, own)) return writeConflict(key, own, "selfRolledBack");
+    }
     if (isPessimistic(props) && commitTs > props.forUpdateTs) {
       if (!isRollback) return lockNotFound(key, "nonLockKeyConflict");
       // Rollbacks may be on keys whose lock the transaction holds elsewhere; they say nothing about
@@ -78,6 +81,12 @@ export function checkNewerVersion(
     );
     return constraint.ok ? ok(found) : constraint;
   }
+}
+
+function isRollbackOf(startTs: bigint, { commitTs, write }: Version): boolean {
+  return (
+    commitTs === startTs && (write.type === WRITE_TYPE.rollback || write.hasOverlappedRollback)
+  );
 }
 
 /** Returns why a newer version is a conflict; undefined: for_update_ts decides. */

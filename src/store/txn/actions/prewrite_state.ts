@@ -14,6 +14,8 @@ export interface PrewriteProps {
   readonly startTs: bigint;
   /** 0n: optimistic. */
   readonly forUpdateTs: bigint;
+  /** See PrewriteRequest. */
+  readonly readTs?: bigint | undefined;
   readonly commitKind: CommitKind;
   /** User key. */
   readonly primary: Uint8Array;

@@ -87,6 +87,7 @@ export function propsOf(
   return {
     startTs: request.startTs,
     forUpdateTs: request.forUpdateTs,
+    readTs: request.readTs,
     commitKind: commitKindOf(request),
     primary: request.primary,
     txnSize: request.txnSize,

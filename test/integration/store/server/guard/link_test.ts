@@ -16,6 +16,7 @@ import { whileServed } from "../../../../support/client/control_client.js";
 import { FRAME, FrameClient, grpcMessage } from "../../../../support/client/h2_frames.js";
 import { eventually } from "../../../../support/eventually.js";
 import { LogLines } from "../../../../support/log_lines.js";
+import { MetricValues } from "../../../../support/metrics/values.js";
 import { FakePd } from "../../../../support/pd/fake_pd.js";
 import { startRutile } from "../../../../support/process/rutile_process.js";
 import { seedOf } from "../../../../support/seeds.js";
@@ -112,6 +113,146 @@ test("each route keeps to the transactional keys of API V2, and to its cluster",
       );
     }
   }));
+
+async function putLarge(served: Served, key: Uint8Array): Promise<void> {
+  const mutations = [{ key, value: Buffer.alloc(MIB) }];
+  const request = { context: served.context, startVersion: fromBigInt(timestamps(1)) };
+  const writer = served.connect();
+  await unary(writer, "KvPrewrite", { ...request, mutations, primaryLock: key });
+  await unary(writer, "KvCommit", {
+    ...request,
+    keys: [key],
+    commitVersion: fromBigInt(timestamps(1)),
+  });
+}
+
+type Keys = readonly [Uint8Array, Uint8Array];
+/** Brings a guard into force, and returns what a request must have to meet it. */
+type Guard = (
+  served: Served,
+  disk: { isLeftOut: boolean },
+) => Promise<{ context?: kvrpcpb.IContext; keys?: Keys }>;
+
+const GUARDS: Record<string, Guard> = {
+  "another cluster": async () => ({ context: { clusterId: 12345 } }),
+  "another API version": async () => ({ context: { apiVersion: API_VERSION.V2 } }),
+  "another store": async ({ context }) => ({
+    context: { peer: { ...context.peer, storeId: 999 } },
+  }),
+  "another Region": async () => ({ context: { regionId: 999 } }),
+  "another epoch": async () => ({ context: { regionEpoch: { confVer: 1, version: 999 } } }),
+  "an old term": async () => ({ context: { term: 1 } }),
+  "long keys": async () => ({ keys: [Buffer.alloc(9000, "a"), Buffer.alloc(9000, "b")] }),
+  "a long log entry": async () => ({ keys: [Buffer.alloc(3000, "a"), Buffer.alloc(3000, "b")] }),
+  "a stalled disk": async (_, disk) => {
+    disk.isLeftOut = true;
+    return {};
+  },
+  "a flashback": async (served) => {
+    const [startKey, endKey] = KEYS;
+    const times = { version: fromBigInt(timestamps(1)), startTs: fromBigInt(timestamps(1)) };
+    await unary(served.connect(), "KvPrepareFlashbackToVersion", {
+      context: served.context,
+      startKey,
+      endKey,
+      ...times,
+    });
+    return {};
+  },
+};
+
+/** Returns whether TiKV's method for the work of a route serves a request. */
+async function methodServes(
+  name: DirectName,
+  client: Client,
+  context: kvrpcpb.IContext,
+  keys: Keys,
+): Promise<boolean> {
+  const version = fromBigInt(timestamps(2));
+  const [startKey, endKey] = keys;
+  const mutations = keys.map((key) => ({ key, value: utf8("1") }));
+  const answer: Promise<{ regionError: unknown; error?: unknown; errors?: unknown[] }> =
+    link.isDirectWrite(DIRECT[name])
+      ? unary(client, "KvPrewrite", {
+          context,
+          mutations,
+          primaryLock: startKey,
+          startVersion: version,
+          tryOnePc: true,
+        })
+      : name === "scan"
+        ? unary(client, "KvScan", { context, startKey, endKey, version, limit: 9 })
+        : unary(client, "KvBatchGet", { context, keys: [...keys], version });
+  return answer.then(
+    ({ error, errors, regionError }) => !(regionError ?? error ?? errors?.[0]),
+    () => false,
+  );
+}
+
+for (const [what, guard] of Object.entries(GUARDS)) {
+  test(`at ${what}, each route refuses what TiKV's method refuses`, () => {
+    const disk = { isLeftOut: false, watch: () => {} };
+    const storage = what === "a long log entry" ? { raftEntryMaxSizeBytes: 2048 } : {};
+    return serving({ serverDeps: { timestamps, disk: disk as never }, storage }, async (served) => {
+      const client = served.connect();
+      const calls = new LinkCalls(client);
+      await servesAll(served, calls);
+      const { context: wrong, keys = KEYS } = await guard(served, disk);
+      const context = { ...served.context, ...wrong };
+      let refused = 0;
+      for (const name of DIRECT_NAMES) {
+        const expected = await methodServes(name, client, context, keys);
+        const answers = await calls.call([
+          DIRECT[name],
+          requestOf(name, context, keys, timestamps(2)),
+        ]);
+        assert.equal(
+          answers.map((answer) => isServed(name, answer)),
+          [expected],
+          name,
+        );
+        refused += Number(!expected);
+      }
+      assert.ok(refused >= 3, "the guard is in force");
+    });
+  });
+}
+
+for (const enableRequestBatch of [true, false]) {
+  test(`each route that reads waits for the budget, and no answer is huge; kernels: ${enableRequestBatch}`, () => {
+    const metrics = new MetricValues();
+    // As from a PD on another host.
+    const serverDeps = {
+      metrics: metrics.registry,
+      timestamps: async (count: number) => timestamps(count),
+    };
+    return serving(
+      { serverDeps, server: { streamBufferedMaxBytes: MIB }, storage: { enableRequestBatch } },
+      async (served) => {
+        const delayed = () => metrics.scrape()["rutile_read_budget_reads_total delayed"] as number;
+        const calls = new LinkCalls(served.connect());
+        // The lanes learn to expect small answers.
+        await servesAll(served, calls);
+        for (const key of KEYS) await putLarge(served, key);
+        for (const name of ["read", "begin", "scan", "update"] as const) {
+          const before = delayed();
+          const answers = await calls.call(
+            ...Array.from({ length: 20 }, () => callOf(served, name)),
+          );
+          assert.ok(
+            answers.every(({ body }) => body.length > MIB),
+            name,
+          );
+          assert.ok(delayed() - before >= 10, `${name}: ${delayed() - before} waited`);
+        }
+        const context = kvrpcpb.Context.encode(served.context).finish();
+        const group = link.packRead({ context, ts: undefined, keys: Array(64).fill(KEYS[0]) });
+        const [answer] = await calls.call([DIRECT.read, group]);
+        assert.equal([...(answer?.body ?? [])], [...link.TOO_LARGE]);
+      },
+    );
+  });
+}
 
 test("the port serves no other route of a directory's link, and opens no stream", () =>
   serving({}, async (served) => {
@@ -220,16 +361,7 @@ test("a client that asks for much and reads nothing loses its stream", () =>
   serving(
     { server: { streamBufferedMaxBytes: MIB, slowReaderTimeoutMs: 500 } },
     async (served, logs) => {
-      const [key, value] = [utf8("a"), Buffer.alloc(MIB)];
-      const mutations = [{ key, value }];
-      const request = { context: served.context, startVersion: fromBigInt(timestamps(1)) };
-      const writer = served.connect();
-      await unary(writer, "KvPrewrite", { ...request, mutations, primaryLock: key });
-      await unary(writer, "KvCommit", {
-        ...request,
-        keys: [key],
-        commitVersion: fromBigInt(timestamps(1)),
-      });
+      await putLarge(served, utf8("a"));
       await whileServed(served, async () => {
         const client = await FrameClient.open(served.server.port, { settings: NO_WINDOW });
         await client.request(1, LINK_PATH);

@@ -1,0 +1,74 @@
+/**
+ * A scan whose first page brings its timestamp from the store, and so saves the trip to PD. Where no direct call can,
+ * PD is asked after all. Hot path.
+ *
+ * Invariant: all pages are read at one timestamp, which was taken after the scan began.
+ */
+import { assert } from "../../../base/index.js";
+import { kvrpcpb } from "../../../format/pb/index.js";
+import { DIRECT, firstAnswerOf, packPage } from "../../../rpc/link/index.js";
+import type { Backoffer } from "../../region/backoff.js";
+import { lastOfFull, type ReadPage, type ScanDeps, scanBounds } from "../../region/scan.js";
+import type { TxnClientContext } from "../context.js";
+import type { SnapshotReader } from "../snapshot_reader.js";
+import { mayCallDirect, noteFailure } from "./calls.js";
+
+export class FirstPage {
+  readonly #context: TxnClientContext;
+  readonly #begin: (ts: bigint) => SnapshotReader;
+  #reader: SnapshotReader | undefined;
+
+  /** `begin` is called once, with the timestamp. */
+  constructor(context: TxnClientContext, begin: (ts: bigint) => SnapshotReader) {
+    this.#context = context;
+    this.#begin = begin;
+  }
+
+  /** Returns the reader at the timestamp. */
+  async ready(op: Backoffer): Promise<SnapshotReader> {
+    return this.#reader ?? this.#beginAt(await this.#context.timestamp(op));
+  }
+
+  scanDeps(keyOnly: boolean, reverse: boolean, newOp: () => Backoffer): ScanDeps {
+    const { locator, sender, sizes } = this.#context.parts;
+    const readPage: ReadPage = async (region, range, limit, op) => {
+      const mayBeFirst = this.#reader === undefined && mayCallDirect(this.#context);
+      const route = mayBeFirst ? sender.directRoute(region) : undefined;
+      if (route !== undefined) {
+        const { endKey, startKey } = scanBounds(range, reverse);
+        const { context } = route;
+        const request = packPage({ context, startKey, endKey, limit, keyOnly, reverse });
+        const reply = await sender.sendDirect(route, DIRECT.scan, request, range.start, op);
+        const pairs = reply.ok ? this.#onAnswer(reply.value) : noteFailure(op, route, reply.error);
+        if (pairs !== undefined) {
+          const keys = pairs.map(({ key }) => key);
+          return { pairs, lastKey: lastOfFull(keys, limit) };
+        }
+      }
+      const reader = await this.ready(op);
+      return reader.scanDeps(keyOnly, reverse, newOp).readPage(region, range, limit, op);
+    };
+    return { locator, sizes: keyOnly ? undefined : sizes, newOp, readPage };
+  }
+
+  #onAnswer(bytes: Uint8Array): readonly kvrpcpb.KvPair[] | undefined {
+    const answer = firstAnswerOf(bytes);
+    if (answer === undefined) return undefined;
+    this.#context.onTimestamp(answer.ts);
+    this.#beginAt(answer.ts);
+    return pairsIn(answer.read);
+  }
+
+  #beginAt(ts: bigint): SnapshotReader {
+    assert(this.#reader === undefined, "a scan has one timestamp");
+    this.#reader = this.#begin(ts);
+    return this.#reader;
+  }
+}
+
+/** Returns undefined if the scan has met an error or a lock. */
+function pairsIn(read: Uint8Array): readonly kvrpcpb.KvPair[] | undefined {
+  const { error, pairs, regionError } = kvrpcpb.ScanResponse.decode(read);
+  const isPlain = error === null && regionError === null && pairs.every((it) => it.error === null);
+  return isPlain ? pairs : undefined;
+}
