@@ -9,7 +9,13 @@ import { type ScanCall, toBytes } from "./arguments.js";
 import { ClientError, type UserKey, userKeyOf } from "./errors.js";
 import { jsonText } from "./json_text.js";
 import type { KeyMode } from "./key_mode.js";
-import { readRecord } from "./records/recognize.js";
+import {
+  isLockKey,
+  mayBeRecord,
+  readRecord,
+  splitHeaded,
+  writeRecord,
+} from "./records/recognize.js";
 import type { BytesLike, KvPair } from "./types.js";
 import { isUndefined } from "./values/layout.js";
 import { readValue } from "./values/read.js";
@@ -56,6 +62,13 @@ export interface Coding<F extends Form> {
   readonly noValue: F["value"];
   /** Returns a copy of a value as bytes; `what` names it in an error. Throws InvalidArgument. */
   readonly bytes: (what: string, given: F["given"]) => Uint8Array;
+  /** As bytes(), for the value of a key. What value() has read from a queue or lock gets its stored form back. */
+  readonly stored: (
+    what: string,
+    given: F["given"],
+    wireKey: Uint8Array,
+    mode: KeyMode,
+  ) => Uint8Array;
   /** Returns whether `stored` reads as the value of which bytes() has made `given`. */
   readonly isSame: (stored: Uint8Array, given: Uint8Array) => boolean;
   /** In a view that can store undefined: returns whether `stored` reads as a missing key does. */
@@ -147,6 +160,7 @@ export const BYTES: Coding<BytesForm> = {
   value: (bytes) => new Uint8Array(bytes),
   noValue: EMPTY_BYTES,
   bytes: toBytes,
+  stored: toBytes,
   isSame: equalBytes,
 };
 
@@ -155,6 +169,7 @@ export const TEXT: Coding<TextForm> = {
   value: (bytes, key, mode) => read("UTF-8 text", key, mode, () => decodeText(bytes)),
   noValue: "",
   bytes: toBytes,
+  stored: toBytes,
   isSame: equalBytes,
 };
 
@@ -168,6 +183,11 @@ function isSameJson(stored: Uint8Array, given: Uint8Array): boolean {
   }
 }
 
+/** The values of jobs that a view could not read, and has given as bytes. */
+const UNREAD = new WeakSet<object>();
+/** By a record that a view has given: the bytes of its value, which the view might write in another way. */
+const READ_FROM = new WeakMap<object, Uint8Array>();
+
 /**
  * Returns how a view reads values with `parse`. Queues and locks lie among a program's keys, so every view reads
  * their records too. A job of another view has its bytes as its value.
@@ -180,7 +200,9 @@ function readerOf(
     try {
       return parse(bytes);
     } catch {
-      return new Uint8Array(bytes);
+      const copy = new Uint8Array(bytes);
+      UNREAD.add(copy);
+      return copy;
     }
   };
   return (bytes, wireKey, mode) => {
@@ -190,10 +212,29 @@ function readerOf(
       const key = mode.fromWire(wireKey);
       const record = readRecord(key, bytes, inRecord);
       if (record === undefined) throw undecodable(expected(cause), key, cause);
+      if (mayBeRecord(record)) READ_FROM.set(record, new Uint8Array(splitHeaded(bytes).bytes));
       return record;
     }
   };
 }
+
+/** The reverse of readerOf(), for the records of queues. */
+function writerOf(
+  write: Coding<Form>["bytes"],
+  isSame: Coding<Form>["isSame"],
+): Coding<Form>["stored"] {
+  return (what, given, wireKey, mode) => {
+    if (!mayBeRecord(given)) return write(what, given);
+    const inRecord = (value: unknown): Uint8Array => {
+      if (UNREAD.has(value as object)) return value as Uint8Array;
+      const [bytes, earlier] = [write(what, value), READ_FROM.get(given)];
+      return earlier !== undefined && isSame(earlier, bytes) ? earlier : bytes;
+    };
+    return writeRecord(userPart(wireKey, mode), given, inRecord) ?? write(what, given);
+  };
+}
+
+const writeJson: Coding<Form>["bytes"] = (what, given) => toBytes(what, jsonText(what, given));
 
 export const JSON_TEXT: Coding<JsonForm> = {
   key: textKey,
@@ -202,7 +243,8 @@ export const JSON_TEXT: Coding<JsonForm> = {
     () => "JSON",
   ),
   noValue: undefined,
-  bytes: (what, given) => toBytes(what, jsonText(what, given)),
+  bytes: writeJson,
+  stored: writerOf(writeJson, isSameJson),
   isSame: isSameJson,
 };
 
@@ -216,11 +258,17 @@ function isSameValue(stored: Uint8Array, given: Uint8Array): boolean {
   }
 }
 
+const storeValue = writerOf(writeValue, isSameValue);
+
 export const VALUES: Coding<ValuesForm> = {
   key: textKey,
   value: readerOf(readValue, (cause) => `CBOR of the view values (${errorMessage(cause)})`),
   noValue: undefined,
   bytes: writeValue,
+  stored: (what, given, wireKey, mode) =>
+    isLockKey(userPart(wireKey, mode))
+      ? writeJson(what, given)
+      : storeValue(what, given, wireKey, mode),
   isSame: isSameValue,
   isUndefined,
 };

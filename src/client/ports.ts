@@ -84,6 +84,8 @@ export interface ClientTime extends BackoffDeps, Timers {
   after(delayMs: number, callback: () => void, isUpkeep?: boolean): () => void;
   /** See Clock.suspendedMs. Without it, locks and jobs take no notice of a suspension. */
   suspendedMs?(): number;
+  /** Milliseconds since 1970. Without it, jobs go by PD's time alone. */
+  wallMs?(): number;
   /** Returns bytes that no other client draws. Without it, raw writes have no ids and may run twice. */
   randomBytes?(count: number): Uint8Array;
 }

@@ -6,6 +6,7 @@ import type { ClientTime } from "./ports.js";
 export const REAL_TIME: ClientTime = {
   nowMs: () => monotonicMs(),
   suspendedMs,
+  wallMs: Date.now,
   random: Math.random,
   randomBytes,
   after: (delayMs, callback, isUpkeep) => {

@@ -34,14 +34,15 @@ const ID_LENGTH = 20;
 /** Among the fields of /proc/PID/stat that follow the program's name. */
 const [STATE_FIELD, THREADS_FIELD, STARTED_FIELD] = [0, 17, 19];
 
+const hostIn = (name: string): string | undefined => name.split("@")[1];
 const differ = (a: string, b: string): boolean => a !== b && a !== UNKNOWN && b !== UNKNOWN;
 
 /** Returns whether the process of `other` has surely ended, or the store that was its only way to the data. */
 export function hasEnded(other: ProcessMark, own: ProcessMark, machine: Machine): boolean {
-  // Sockets lead to no other machine, so none but this one has clients of the present store.
-  if (differ(other.boot, own.boot)) return true;
+  // Another boot proves no restart, because a container may have a boot id of its own. Its scope means nothing here.
+  const isElsewhere = differ(other.boot, own.boot) && hostIn(other.name) !== hostIn(own.name);
   const pid = Number.parseInt(other.name, 10);
-  if (other.scope === own.scope && own.scope !== UNKNOWN && pid > 0) {
+  if (!isElsewhere && other.scope === own.scope && own.scope !== UNKNOWN && pid > 0) {
     // One that lives may not have heard yet that its store has failed.
     const started = machine.startOf(pid);
     return started === undefined || differ(started, other.started);
@@ -74,7 +75,7 @@ function startOf(pid: number): string | undefined {
 }
 
 function ownScope(): string {
-  if (process.platform !== "linux") return `${process.platform}:${processName().split("@")[1]}`;
+  if (process.platform !== "linux") return `${process.platform}:${hostIn(processName())}`;
   const numberOf = (kind: string): string =>
     orUnknown(() => readlinkSync(`/proc/self/ns/${kind}`).replace(/\D/g, ""));
   // A namespace of time shifts the starts that its processes read.

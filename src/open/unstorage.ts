@@ -19,7 +19,7 @@ export interface RutileDriverOptions extends OpenOptions {
    * Seconds until an item expires, unless its call has a `ttl`.
    * @default never
    */
-  readonly ttl?: number;
+  readonly ttl?: number | string;
   /**
    * As for open(). A framework runs several processes, and the old one beside the new while it reloads.
    * @default true
@@ -43,7 +43,7 @@ class Items {
   private readonly client: AdapterClient;
   private readonly prefix: ArrayKey;
   private readonly isLent: boolean;
-  private readonly ttl: number | undefined;
+  private readonly ttl: RutileDriverOptions["ttl"];
   private readonly watches = new Set<AbortController>();
 
   constructor({ base, driver: _, target, ttl, ...options }: RutileDriverOptions) {
@@ -74,7 +74,11 @@ class Items {
   }
 
   expiryOf(options: TransactionOptions | undefined): { readonly ttlSeconds: number } {
-    const seconds = options?.ttl ?? this.ttl ?? 0;
+    const given = options?.ttl ?? this.ttl ?? 0;
+    // A setting from the environment is a text. One that is no number stays as it is, for the client's message.
+    const seconds =
+      typeof given === "string" && !Number.isNaN(Number(given)) ? Number(given) : given;
+    if (seconds === Infinity) return { ttlSeconds: 0 };
     // A time that is over already must not turn into 0, which means never.
     return { ttlSeconds: seconds < 0 ? Number.MIN_VALUE : seconds };
   }

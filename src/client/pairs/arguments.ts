@@ -58,7 +58,8 @@ export function toWirePair<F extends Form>(
   if (coding.isUndefined !== undefined && !("value" in pair)) {
     throw invalidArgument(`${at} has no "value"; to store undefined, write value: undefined`);
   }
-  return { key: toWireKey(mode, key, `${at}.key`), value: coding.bytes(`${at}.value`, value), ttl };
+  const wire = toWireKey(mode, key, `${at}.key`);
+  return { key: wire, value: coding.stored(`${at}.value`, value, wire, mode), ttl };
 }
 
 function isMisnamed(name: string): boolean {

@@ -81,7 +81,11 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
     checkOptions(options);
     const wire = this.#key(key, options);
     try {
-      await this.#pairs.put(wire, this.#coding.bytes("the value", value), options);
+      await this.#pairs.put(
+        wire,
+        this.#coding.stored("the value", value, wire, this.#pairs.mode),
+        options,
+      );
     } catch (error) {
       throwToCaller(error);
     }
@@ -168,10 +172,11 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
     options: PutOptions = {},
   ): Promise<CasResult<F["value"]>> {
     checkOptions(options, WITH_VALUES);
+    const wire = this.#key(key, options);
     const swap = {
-      key: this.#key(key, options),
-      value: this.#coding.bytes("the value", value),
-      ...(expected === undefined ? this.#ifUndefined() : this.#ifEqual(expected)),
+      key: wire,
+      value: this.#coding.stored("the value", value, wire, this.#pairs.mode),
+      ...(expected === undefined ? this.#ifUndefined() : this.#ifEqual(expected, wire)),
     };
     return this.#swap(swap, options);
   }
@@ -184,7 +189,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   ): Promise<DeleteResult<F["value"]>> {
     checkOptions(options, WITH_VALUES);
     const wire = this.#key(key, options);
-    const swap = { key: wire, value: undefined, ...this.#ifEqual(expected) };
+    const swap = { key: wire, value: undefined, ...this.#ifEqual(expected, wire) };
     const { previous, swapped } = await this.#swap(swap, { ...options, ttlSeconds: 0 });
     return { deleted: swapped, previous };
   }
@@ -274,8 +279,8 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
     };
   }
 
-  #ifEqual(given: F["given"]): Condition {
-    const expected = this.#coding.bytes("the expected value", given);
+  #ifEqual(given: F["given"], wire: Uint8Array): Condition {
+    const expected = this.#coding.stored("the expected value", given, wire, this.#pairs.mode);
     return {
       expected,
       matches: (present) => present !== undefined && this.#coding.isSame(present, expected),

@@ -5,6 +5,7 @@ import { AddGroups } from "./add_groups.js";
 import { JobFinder, type JobName, type Located } from "./finder.js";
 import { dueAfter, type Jobs, type Within } from "./jobs.js";
 import { msOf, type StoredJob } from "./layout.js";
+import { LockingFinder } from "./locking_finder.js";
 import { RoundWrites } from "./round_writes.js";
 
 /** A larger job has a transaction of its own, so that its size cannot fail the adds beside it. */
@@ -50,11 +51,10 @@ export class JobChanges {
       );
     }
     const addOnce = async (txn: Transaction): Promise<string> => {
-      const holder = await new JobFinder(this.#jobs, txn).holderOf(key);
-      if (holder !== undefined && !job.replaces) return holder.job.id;
+      const finder = new LockingFinder(this.#jobs, txn, within);
       // A job that runs goes on, and only loses its key.
-      if (holder?.section === "waiting") await txn.delete(holder.key, operation);
-      return add(txn);
+      const holder = await (job.replaces ? finder.take({ key }) : finder.find({ key }));
+      return holder === undefined || job.replaces ? add(txn) : holder.job.id;
     };
     const latched = (): Promise<string> =>
       this.#jobs.latched(this.#jobs.layout.key("job-key", key), within, addOnce);
@@ -67,17 +67,15 @@ export class JobChanges {
     const latch =
       "key" in name ? jobs.layout.key("job-key", name.key) : jobs.layout.key("failed", name.id);
     return jobs.latched(latch, within, async (txn) => {
-      const finder = new JobFinder(jobs, txn);
-      const found = await ("key" in name ? finder.holderOf(name.key) : finder.living(name.id));
-      // An older worker has ended that job.
-      if (found === undefined && "key" in name && (await txn.get(latch))) await txn.delete(latch);
-      if (found?.section !== "waiting") return false;
-      await txn.delete(found.key, within.operation);
-      const [job] = await jobs.withOwnKeys(txn, [
-        "key" in name ? { ...found.job, key: name.key } : found.job,
-      ]);
-      await jobs.freeKey(txn, job as StoredJob);
-      return true;
+      const finder = new LockingFinder(jobs, txn, within);
+      const found = await finder.take(name);
+      if (found?.section === "active") return false;
+      const key = "key" in name ? name.key : found?.job.key;
+      const pointer = key === undefined ? undefined : await finder.pointerOf(key);
+      // A pointer without a job is left by an older worker that has ended the job.
+      if (pointer && (found === undefined || found.job.id === pointer.job))
+        await jobs.freeKey(txn, { key });
+      return found !== undefined;
     });
   }
 
@@ -118,7 +116,7 @@ export class JobChanges {
 
   async #enqueue(txn: Transaction, given: NewJob, within: Within): Promise<string> {
     const { atMs, bytes, delayMs, key } = given;
-    const job = { id: this.#jobs.newId(txn), attempts: 0, key, bytes };
+    const job = { id: this.#jobs.newId(txn), attempts: 0, key, atMs, bytes };
     const dueMs = Math.max(dueAfter(txn, delayMs), Math.ceil(atMs ?? 0));
     const place = this.#jobs.newId(txn);
     if (within.txn !== undefined && delayMs > 0) {

@@ -1,7 +1,8 @@
-/** The times of a schedule. */
-import { Cron } from "croner";
+/** The times of a schedule. The library sees only local times, because it errs where clocks change. */
+import { Cron, CronPattern } from "croner";
 import { errorMessage } from "../../base/index.js";
 import { invalidArgument } from "../errors.js";
+import { TimeZone } from "./time_zone.js";
 
 export interface Times {
   readonly cron: string;
@@ -10,23 +11,41 @@ export interface Times {
 
 const EXPECTED = 'expected five fields such as "0 3 * * *", or six with the seconds first';
 
-function checkTimeZone(timeZone: string): void {
-  try {
-    new Intl.DateTimeFormat("en", { timeZone });
-  } catch {
-    const expected = 'expected a name such as "Europe/Berlin" or "UTC"';
-    throw invalidArgument(`timeZone: there is no zone ${JSON.stringify(timeZone)}, ${expected}`);
-  }
+/** Lets "0/15" mean every 15 from 0 on. */
+const SYNTAX = { sloppyRanges: true };
+
+/** Returns the first local time of a pattern after another. */
+type NextLocal = (localMs: number) => number | undefined;
+
+/** Each time of day counts once, when the clocks first reach it. */
+function nextTimeOfDay(next: NextLocal, zone: TimeZone, afterMs: number): number | undefined {
+  let localMs = next(afterMs + zone.offsetAt(afterMs));
+  while (localMs !== undefined && zone.reaches(localMs) <= afterMs) localMs = next(localMs);
+  return localMs && zone.reaches(localMs);
+}
+
+/** Each instant counts at which the clocks show a time of the pattern. */
+function nextInstant(next: NextLocal, zone: TimeZone, afterMs: number): number | undefined {
+  const offset = zone.offsetAt(afterMs + 1);
+  const localMs = next(afterMs + offset);
+  if (localMs === undefined) return undefined;
+  const ms = localMs - offset;
+  return zone.offsetAt(ms) === offset
+    ? ms
+    : nextInstant(next, zone, zone.changeBetween(afterMs + 1, ms) - 1);
 }
 
 /** Returns the first time after `afterMs`; undefined if none is left. Throws InvalidArgument. */
 export function nextTime({ cron, timeZone }: Times, afterMs: number): number | undefined {
-  checkTimeZone(timeZone);
+  const zone = new TimeZone(timeZone);
   // The library would take such a text for a date.
   if (cron.includes(":"))
     throw invalidArgument(`cron: ${JSON.stringify(cron)} has a colon, ${EXPECTED}`);
   try {
-    return new Cron(cron, { timezone: timeZone }).nextRun(new Date(afterMs))?.getTime();
+    const pattern = new Cron(cron, { utcOffset: 0, ...SYNTAX });
+    const next: NextLocal = (localMs) => pattern.nextRun(new Date(localMs))?.getTime();
+    const hasEveryHour = new CronPattern(cron, undefined, SYNTAX).hour.every(Boolean);
+    return (hasEveryHour ? nextInstant : nextTimeOfDay)(next, zone, afterMs);
   } catch (error) {
     const why = errorMessage(error).replace(/^CronPattern: |\.$/g, "");
     throw invalidArgument(`cron: ${JSON.stringify(cron)} cannot be read (${why}), ${EXPECTED}`);

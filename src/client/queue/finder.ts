@@ -3,7 +3,7 @@
  * import move and end jobs without a look at it. So a key is taken only while its job can be found.
  */
 import { JOB_ID } from "../records/recognize.js";
-import type { Transaction } from "../txn/transaction.js";
+import type { KeyReads } from "../txn/key_reads.js";
 import type { Jobs } from "./jobs.js";
 import { addedMsOf, decodeJob, decodePointer, type Pointer, type StoredJob } from "./layout.js";
 import { pairsIn } from "./sections.js";
@@ -28,9 +28,9 @@ export function located(
 
 export class JobFinder {
   readonly #jobs: Jobs;
-  readonly #txn: Transaction;
+  readonly #txn: KeyReads;
 
-  constructor(jobs: Jobs, txn: Transaction) {
+  constructor(jobs: Jobs, txn: KeyReads) {
     this.#jobs = jobs;
     this.#txn = txn;
   }

@@ -4,6 +4,7 @@ import { BYTES } from "../coding.js";
 import { ClientError, invalidArgument } from "../errors.js";
 import type { Presence } from "../records/presence.js";
 import { CLOCK_STEP_MS, type TxnClientContext } from "../txn/context.js";
+import type { KeyReads } from "../txn/key_reads.js";
 import type { LockResolver } from "../txn/lock/resolver.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
 import { KeyLatches } from "../txn/order/latches.js";
@@ -74,6 +75,11 @@ export function dueAfter({ startTs }: Pick<Writer, "startTs">, delayMs: number):
 
 export function jobLost(id: string): ClientError {
   return new ClientError("RUTILE:Client:JobLost", `this run no longer has the job ${id}`);
+}
+
+/** Takes a job before and after withOwnKeys(). A replaced one must not run again after its successor. */
+export function isReplaced(claimed: StoredJob, checked: StoredJob): boolean {
+  return claimed.key !== checked.key;
 }
 
 export class Jobs {
@@ -177,7 +183,7 @@ export class Jobs {
   }
 
   /** For a job that ends, as withOwnKeys() has returned it. */
-  freeKey(txn: Writer, { key }: StoredJob): void | Promise<void> {
+  freeKey(txn: Writer, { key }: Pick<StoredJob, "key">): void | Promise<void> {
     if (key !== undefined) return txn.delete(this.layout.key("job-key", key));
   }
 
@@ -186,7 +192,7 @@ export class Jobs {
     void this.freeKey(writes, job);
   }
 
-  async leases(txn: Transaction): Promise<Lease[]> {
+  async leases(txn: KeyReads): Promise<Lease[]> {
     const pairs = await firstIn(txn, this.layout.leases, Infinity);
     return pairs.map(({ key, value }) => decodeLease(key, value));
   }
@@ -215,7 +221,7 @@ export class Jobs {
       if (!writes.admits(job)) return;
       writes.delete((claims[i] as KvPair).key);
       if (job.attempts >= attemptsMax) this.fail(writes, job);
-      else await this.putBack(writes, job);
+      else if (!isReplaced(found[i] as StoredJob, left)) await this.putBack(writes, job);
     }
     if (claims.length < BATCH_MAX) writes.delete(this.layout.key("lease", lease.worker));
   }

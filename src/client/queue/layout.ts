@@ -27,6 +27,8 @@ export interface StoredJob {
   readonly errorName?: string | undefined;
   readonly stack?: string | undefined;
   readonly key?: string | undefined;
+  /** The option `at` of its add. */
+  readonly atMs?: number | undefined;
   /** The schedule that has added it, and for which time. */
   readonly schedule?: string | undefined;
   readonly scheduledMs?: number | undefined;
@@ -52,6 +54,8 @@ export interface Pointer {
 export interface StoredSchedule {
   readonly cron: string;
   readonly timeZone: string;
+  /** The key of its jobs. */
+  readonly key?: string | undefined;
   /** The first time that has no job yet; undefined if none is left. */
   readonly nextMs: number | undefined;
   readonly bytes: Uint8Array;
@@ -100,8 +104,8 @@ const numberIn = (field: unknown): number | undefined =>
   typeof field === "number" ? field : undefined;
 
 function headOf(job: StoredJob): object {
-  const { attempts, error, errorName, id, key, schedule, scheduledMs, stack } = job;
-  return { id, attempts, error, errorName, key, schedule, scheduledMs, stack };
+  const { atMs, attempts, error, errorName, id, key, schedule, scheduledMs, stack } = job;
+  return { id, attempts, error, errorName, key, atMs, schedule, scheduledMs, stack };
 }
 
 export function encodeJob(job: StoredJob): Uint8Array {
@@ -122,6 +126,7 @@ export function decodeJob(stored: Uint8Array, spareId: () => string): StoredJob 
     errorName: textIn(head.errorName),
     stack: textIn(head.stack),
     key: textIn(head.key)?.toWellFormed(),
+    atMs: numberIn(head.atMs),
     schedule: textIn(head.schedule),
     scheduledMs: numberIn(head.scheduledMs),
     bytes,
@@ -150,15 +155,22 @@ export function decodePointer(stored: Uint8Array | undefined): Pointer | undefin
   return { job, dueMs: numberIn(dueMs) ?? 0, place: textIn(place)?.toWellFormed() ?? "" };
 }
 
-export function encodeSchedule({ bytes, cron, nextMs, timeZone }: StoredSchedule): Uint8Array {
-  return joinHeaded({ cron, timeZone, nextMs }, bytes);
+export function encodeSchedule({ bytes, cron, key, nextMs, timeZone }: StoredSchedule): Uint8Array {
+  return joinHeaded({ cron, timeZone, nextMs, key }, bytes);
 }
 
 /** A schedule that cannot be read has no time left. */
 export function decodeSchedule(stored: Uint8Array): StoredSchedule {
   const { bytes, head } = splitHeaded(stored);
   const [cron = "", timeZone = ""] = [textIn(head.cron), textIn(head.timeZone)];
-  return { cron, timeZone, nextMs: numberIn(head.nextMs), bytes };
+  const key = textIn(head.key)?.toWellFormed();
+  return {
+    cron,
+    timeZone,
+    ...(key !== undefined && { key }),
+    nextMs: numberIn(head.nextMs),
+    bytes,
+  };
 }
 
 export function lastPartOf(key: Uint8Array): string {
@@ -205,7 +217,7 @@ export class QueueLayout {
   /** Returns the most bytes that a job, its key, its bell and its pointer add to a transaction. */
   bytesToStore(job: StoredJob): number {
     const plain = 2 * this.keyBytesMax + PLAIN_BYTES_MAX + job.bytes.length;
-    if ((job.error ?? job.key ?? job.schedule) === undefined) return plain;
+    if ((job.error ?? job.key ?? job.atMs ?? job.schedule) === undefined) return plain;
     const pointer = job.key === undefined ? 0 : this.keyBytesMax + Buffer.byteLength(job.key);
     return plain + pointer + Buffer.byteLength(JSON.stringify(headOf(job)));
   }

@@ -28,7 +28,7 @@ import type { WorkPlan } from "./worker/rounds.js";
 const JOB_BYTES_MAX = MIB;
 const NAME_BYTES_MAX = 1024;
 /** The last time that a Date can hold. */
-const TIME_MAX_MS = 8.64e15;
+export const TIME_MAX_MS = 8.64e15;
 
 export const WORK_DEFAULTS: WorkPlan = {
   concurrency: 1,
@@ -120,8 +120,12 @@ export function toJobName(given: JobRef): JobName {
   return { key: key as string };
 }
 
-export function toTimes(given: ScheduleTimes): Times {
-  refuse(optionsProblem("the times", given, { cron: NAME, timeZone: NAME }));
+export function toTimes(given: ScheduleTimes): Times & Pick<ScheduleTimes, "key"> {
+  refuse(optionsProblem("the times", given, { cron: NAME, timeZone: NAME, key: NAME }));
   check("cron", given.cron, NAME);
-  return { cron: given.cron.trim(), timeZone: given.timeZone ?? "UTC" };
+  return {
+    cron: given.cron.trim(),
+    timeZone: given.timeZone ?? "UTC",
+    key: given.key ?? undefined,
+  };
 }

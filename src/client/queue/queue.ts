@@ -16,6 +16,7 @@ import {
   KINDS,
   NAME,
   STATE,
+  TIME_MAX_MS,
   toJobName,
   toNewJob,
   toTimes,
@@ -216,7 +217,9 @@ export class Queue<V = Uint8Array> {
       value: this.#valueOf(bytes),
       bytes,
       attempts,
-      ...(section === "waiting" && { dueAt: new Date(this.#jobs.layout.dueMsOf(key)) }),
+      ...(section === "waiting" && {
+        dueAt: new Date(Math.min(this.#jobs.layout.dueMsOf(key), TIME_MAX_MS)),
+      }),
       ...(error !== undefined && { error }),
       ...(errorName !== undefined && { errorName }),
       ...(stack !== undefined && { stack }),

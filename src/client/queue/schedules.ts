@@ -6,6 +6,7 @@ import { equalBytes } from "../../base/index.js";
 import { invalidArgument } from "../errors.js";
 import type { Transaction } from "../txn/transaction.js";
 import { nextTime, type Times } from "./cron.js";
+import { JobFinder } from "./finder.js";
 import type { Jobs } from "./jobs.js";
 import { decodeSchedule, encodeSchedule, lastPartOf, msOf, type StoredSchedule } from "./layout.js";
 import { countIn, firstIn } from "./sections.js";
@@ -25,7 +26,11 @@ export class Schedules {
   }
 
   /** A time that has come and has no job yet keeps its claim to one. Throws InvalidArgument. */
-  async declare(name: string, times: Times, bytes: Uint8Array): Promise<void> {
+  async declare(
+    name: string,
+    times: Times & Pick<StoredSchedule, "key">,
+    bytes: Uint8Array,
+  ): Promise<void> {
     const comingMs = nextTime(times, this.#nowMs);
     const key = this.#keyOf(name);
     const stored = await this.#txn.get(key);
@@ -56,8 +61,10 @@ export class Schedules {
       return scheduledMs;
     const nextMs = nextTime(schedule, this.#nowMs);
     const id = this.#jobs.newId(this.#txn);
-    const job = { id, attempts: 0, schedule: name, scheduledMs, bytes: schedule.bytes };
-    await this.#jobs.enqueue(this.#txn, job, this.#nowMs);
+    const { bytes, key } = schedule;
+    const job = { id, attempts: 0, key, schedule: name, scheduledMs, bytes };
+    const isTaken = key !== undefined && (await new JobFinder(this.#jobs, this.#txn).holderOf(key));
+    if (!isTaken) await this.#jobs.enqueue(this.#txn, job, this.#nowMs);
     await this.#txn.put(this.#keyOf(name), encodeSchedule({ ...schedule, nextMs }));
     return nextMs;
   }

@@ -1,7 +1,7 @@
 /** Reads the sections of a queue, past the keys of queues that lie inside of them. */
 import { nextKey } from "../../base/index.js";
 import { SCAN_PAGE_DEFAULT, SCAN_PAGE_MAX } from "../options.js";
-import type { Transaction } from "../txn/transaction.js";
+import type { KeyReads } from "../txn/key_reads.js";
 import type { KvPair } from "../types.js";
 import { isOwnKey, type SectionRange } from "./layout.js";
 
@@ -12,7 +12,7 @@ export interface SectionRead {
 }
 
 export async function* pairsIn(
-  txn: Transaction,
+  txn: KeyReads,
   section: SectionRange,
   read: SectionRead = {},
 ): AsyncGenerator<KvPair> {
@@ -23,7 +23,7 @@ export async function* pairsIn(
 
 /** Returns the first `limit` pairs. It asks for no more than that while it meets only its own. */
 export async function firstIn(
-  txn: Transaction,
+  txn: KeyReads,
   section: SectionRange,
   limit: number,
   read: SectionRead = {},
@@ -40,7 +40,7 @@ export async function firstIn(
 }
 
 export async function countIn(
-  txn: Transaction,
+  txn: KeyReads,
   section: SectionRange,
   limit: number,
 ): Promise<number> {

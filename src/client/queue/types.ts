@@ -38,9 +38,12 @@ export interface ScheduleTimes {
    * @default "UTC"
    */
   readonly timeZone?: string;
+  /** The key of its jobs. While a job with that key waits or runs, times are skipped. */
+  readonly key?: string | undefined;
 }
 
-export interface Schedule<V = Uint8Array> extends Required<ScheduleTimes> {
+export interface Schedule<V = Uint8Array> extends ScheduleTimes {
+  readonly timeZone: string;
   readonly name: string;
   /** Undefined if the view cannot decode `bytes`. */
   readonly value: V | undefined;

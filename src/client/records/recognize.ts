@@ -3,13 +3,14 @@
  * keys may have the same shape, so the value must agree. Pure. The layouts are in
  * src/client/queue/README.md and docs/guide/locks.md.
  */
-import { keyInRange, latin1, utf8Decode } from "../../base/index.js";
+import { keyInRange, latin1, utf8, utf8Decode } from "../../base/index.js";
 import {
   arrayPrefixRange,
   decodeArrayKey,
   type KeyPart,
   LOCK_PREFIX,
 } from "../../format/codec/index.js";
+import { jsonText } from "../json_text.js";
 
 export type Fields = Readonly<Record<string, unknown>>;
 
@@ -22,7 +23,11 @@ export interface Headed {
 const LINE_END = 0x0a;
 const STAMP = /^[0-9a-f]{16}$/;
 export const JOB_ID = /^[0-9a-f]{24}$/;
-const JOB = /^\{"id":"[0-9a-f]{24}","attempts":/;
+const JOB = {
+  first: ["id", "attempts"],
+  start: /^\{"id":"[0-9a-f]{24}","attempts":/,
+  isHeaded: true,
+} as const;
 /** Enough for the patterns of values. */
 const START_BYTES = 80;
 const OPENING_BRACE = 0x7b;
@@ -31,14 +36,19 @@ const isText = (part: KeyPart | undefined): boolean => typeof part === "string";
 const isNumber = (part: KeyPart | undefined): boolean => typeof part === "number";
 const isStamp = (part: KeyPart | undefined): boolean => STAMP.test(`${part}`);
 
-/** For each section of a queue: the parts that follow it in a key, and how a value begins. */
+/** For each section of a queue: the parts that follow it in a key, the first fields of a value, and how it begins. */
 const SECTIONS = {
-  waiting: { rest: [isNumber, isText], start: JOB, isHeaded: true },
-  active: { rest: [isStamp, isNumber], start: JOB, isHeaded: true },
-  failed: { rest: [(part?: KeyPart) => JOB_ID.test(`${part}`)], start: JOB, isHeaded: true },
-  lease: { rest: [isStamp], start: /^\{"untilMs":\d+,"firstClaim":\d+[,}]/, isHeaded: false },
-  "job-key": { rest: [isText], start: /^\{"job":"[0-9a-f]{24}"/, isHeaded: false },
-  "job-schedule": { rest: [isText], start: /^\{"cron":"/, isHeaded: true },
+  waiting: { rest: [isNumber, isText], ...JOB },
+  active: { rest: [isStamp, isNumber], ...JOB },
+  failed: { rest: [(part?: KeyPart) => JOB_ID.test(`${part}`)], ...JOB },
+  lease: {
+    rest: [isStamp],
+    first: ["untilMs", "firstClaim"],
+    start: /^\{"untilMs":\d+,"firstClaim":\d+[,}]/,
+    isHeaded: false,
+  },
+  "job-key": { rest: [isText], first: ["job"], start: /^\{"job":"[0-9a-f]{24}"/, isHeaded: false },
+  "job-schedule": { rest: [isText], first: ["cron"], start: /^\{"cron":"/, isHeaded: true },
 } as const;
 
 export type Section = keyof typeof SECTIONS;
@@ -73,7 +83,7 @@ export function queueRecordOf(key: Uint8Array, value: Uint8Array): QueuePlace | 
   return place && SECTIONS[place.section].start.test(start) ? place : undefined;
 }
 
-const ALL_LOCKS = arrayPrefixRange(LOCK_PREFIX);
+export const ALL_LOCKS = arrayPrefixRange(LOCK_PREFIX);
 
 /** Returns the name of the lock to which a key belongs. */
 export function lockNameOf(key: Uint8Array): Uint8Array | undefined {
@@ -124,4 +134,27 @@ export function readRecord(
   if (!SECTIONS[section].isHeaded) return parsed(stored);
   const { bytes, head } = splitHeaded(stored);
   return { ...head, value: read(bytes) };
+}
+
+/** Returns whether a value has a field of a queue's records. That rules out nearly all others. Hot path. */
+export function mayBeRecord(given: unknown): given is Fields {
+  if (typeof given !== "object" || given === null) return false;
+  return "attempts" in given || "cron" in given || "firstClaim" in given || "place" in given;
+}
+
+/** The reverse of readRecord() for a queue's pair; undefined if `given` is no record that belongs under `key`. */
+export function writeRecord(
+  key: Uint8Array,
+  given: Fields,
+  write: (value: unknown) => Uint8Array,
+): Uint8Array | undefined {
+  const section = queuePlaceOf(decodeArrayKey(key) ?? [])?.section;
+  if (section === undefined || SECTIONS[section].isHeaded !== "value" in given) return undefined;
+  const { value, ...fields } = given;
+  const { first, isHeaded, start } = SECTIONS[section];
+  if (!first.every((name) => /string|number/.test(typeof fields[name]))) return undefined;
+  const leading = Object.fromEntries(first.map((name) => [name, fields[name]]));
+  if (!start.test(JSON.stringify(leading))) return undefined;
+  const head = jsonText("the record of a queue", { ...leading, ...fields });
+  return isHeaded ? Buffer.concat([utf8(`${head}\n`), write(value)]) : utf8(head);
 }

@@ -4,7 +4,7 @@
  *
  * Invariant: a call that throws has written nothing, though it may keep locks.
  */
-import { compareBytes } from "../../base/index.js";
+import { compareBytes, nextKey } from "../../base/index.js";
 import { encodeCounter } from "../../format/codec/index.js";
 import type { WireRange } from "../key_mode.js";
 import type { LockOptions } from "../options/txn.js";
@@ -12,7 +12,7 @@ import { type Lifetimes, sumOf, ttlAfter } from "../pairs/sums.js";
 import { type Entry, type Expiry, expiryAfter } from "./expiry.js";
 import type { LockedKeys } from "./locked_keys.js";
 import { type ReadView, readEntry } from "./own_reads.js";
-import { keysIn } from "./range_keys.js";
+import { keysIn, sparedIn } from "./range_keys.js";
 import type { UnionStore } from "./union_store.js";
 
 /** The transaction, as a call has it while it holds its latches. */
@@ -55,10 +55,19 @@ export async function deleteFirst(
 ): Promise<void> {
   const deletes: KeyWrite[] = [];
   let bytes = 0;
-  for await (const { key } of keysIn(call.view, range, limit)) {
-    // A range that is too large must fail before it fills the memory.
-    bytes = call.checkSize(key, 0, bytes);
-    deletes.push({ key: new Uint8Array(key) });
+  const isSpared = sparedIn(range, call.view.mode);
+  let { start } = range;
+  for (let left = limit; left > 0; left = limit - deletes.length) {
+    let last = start;
+    for await (const { key } of keysIn(call.view, { start, end: range.end }, left)) {
+      [last, left] = [key, left - 1];
+      if (isSpared(key)) continue;
+      // A range that is too large must fail before it fills the memory.
+      bytes = call.checkSize(key, 0, bytes);
+      deletes.push({ key: new Uint8Array(key) });
+    }
+    if (left > 0) break;
+    start = nextKey(last);
   }
   await writeAll(call, deletes);
 }

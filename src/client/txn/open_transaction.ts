@@ -481,6 +481,17 @@ export class OpenTransaction {
     };
   }
 
+  /** Returns a view of the own writes over the present state. What it reads is not checked at the commit. */
+  async presentView(options: OperationOptions): Promise<ReadView> {
+    const view = this.readView(options);
+    const reader = new SnapshotReader(
+      await this.#context.timestamp(view.newOp()),
+      this.#context,
+      this.#resolver,
+    );
+    return { ...view, reads: undefined, reader: async () => reader };
+  }
+
   #checkActive(): void {
     if (this.#state === "active") return;
     throw new ClientError("RUTILE:Client:TxnFinished", `the transaction is ${this.#state}`);

@@ -1,6 +1,9 @@
 /** The keys that a transaction or snapshot sees in a range, for the calls that count or delete them. */
+
+import { equalBytes, keyInRange } from "../../base/index.js";
 import { BYTES, type BytesForm, type Coding } from "../coding.js";
-import type { WireRange } from "../key_mode.js";
+import type { KeyMode, WireRange } from "../key_mode.js";
+import { ALL_LOCKS, isLockKey } from "../records/recognize.js";
 import type { KvPair } from "../types.js";
 import { type ReadView, readRange } from "./own_reads.js";
 
@@ -22,4 +25,12 @@ export async function countKeys(view: ReadView, range: WireRange, limit: number)
   let count = 0;
   for await (const _ of keysIn(view, range, limit)) count++;
   return count;
+}
+
+/** Returns which keys deleteRange leaves: those of locks, which have holders, unless the range has nothing else. */
+export function sparedIn({ start, end }: WireRange, mode: KeyMode): (key: Uint8Array) => boolean {
+  const locks = mode.range(ALL_LOCKS.start, ALL_LOCKS.end);
+  const isAmong = (key: Uint8Array): boolean => keyInRange(key, locks.start, locks.end);
+  const isAimed = isAmong(start) && (isAmong(end) || equalBytes(end, locks.end));
+  return (key) => !isAimed && isAmong(key) && isLockKey(mode.fromWire(key));
 }

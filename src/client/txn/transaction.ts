@@ -149,7 +149,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
       checkOptions(options, this.#open.rule);
       const expiry = expiryAfter(options.ttlSeconds);
       const wire = this.#key(key, options);
-      const bytes = this.#coding.bytes("the value", value);
+      const bytes = this.#coding.stored("the value", value, wire, this.#parts.mode);
       return this.#write("Put", () => this.#open.put(wire, bytes, options, expiry));
     });
   }
@@ -185,7 +185,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
       checkOptions(options, this.#open.rule);
       const expiry = expiryAfter(options.ttlSeconds);
       const wire = this.#key(key, options);
-      const bytes = this.#coding.bytes("the value", value);
+      const bytes = this.#coding.stored("the value", value, wire, this.#parts.mode);
       return this.#write("Insert", () => this.#open.insert(wire, bytes, options, expiry));
     });
   }

@@ -61,6 +61,13 @@ each("bytes stay bytes, items expire, and mounts and a program's keys stay apart
   await eventually("the expiry", () => events.length === 3);
   assert.equal(events, ["update long", "update short:x", "remove short:x"]);
   assert.ok(Number((await cache.getMeta("long")).ttl) > 3000);
+  await cache.setItem("text", 1, { ttl: "600" });
+  await cache.setItem("endless", 1, { ttl: Infinity });
+  const [text, endless] = [await cache.getMeta("text"), await cache.getMeta("endless")];
+  assert.equal(
+    [Math.ceil(Number(text.ttl) / 600), endless.ttl, await cache.getItem("endless")],
+    [1, undefined, 1],
+  );
   await cache.clear();
   await cache.dispose();
   assert.equal(

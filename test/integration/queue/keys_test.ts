@@ -37,7 +37,7 @@ each("a key has one job while that waits or runs, however many add it", async (d
   assert.equal([keys, await db.count({ prefix: ["one"] })], [["k", "k"], 0]);
 });
 
-each("the last replacement wins, and a job that runs only loses its key", async (db) => {
+each("the last replacement wins, and a job that runs loses its key and its retries", async (db) => {
   const queue = db.json.queue<number>("replace");
   await Promise.all(upTo(10).map((i) => queue.add(i, { key: "k", replace: true })));
   assert.equal(await valuesIn(queue, "waiting"), [9]);
@@ -46,9 +46,9 @@ each("the last replacement wins, and a job that runs only loses its key", async 
   await reaches(queue, { active: 1 });
   const id = await queue.add(10, { key: "k", replace: true, ...LATER });
   open();
-  await reaches(queue, { delayed: 2 });
+  await reaches(queue, { delayed: 1 });
   assert.equal([(await queue.get({ key: "k" }))?.id, await queue.cancel({ key: "k" })], [id, true]);
-  assert.equal([await valuesIn(queue, "delayed"), await queue.cancel({ key: "k" })], [[9], false]);
+  assert.equal([await valuesIn(queue, "delayed"), await queue.cancel({ key: "k" })], [[], false]);
 });
 
 each(
@@ -221,6 +221,80 @@ each("each view scans and watches past the records of its queues and locks", asy
   }
 });
 
+each(
+  "a view writes back what it has scanned, and all queues and locks stay as they are",
+  async (db) => {
+    await db.json.queue(["back", "json"]).add({ to: "ada" }, { key: "k" });
+    await db.values.queue(["back", "values"]).add(Uint8Array.of(1, 2));
+    for (const text of ["no JSON", "1.0", ""]) await db.text.queue(["back", "text"]).add(text);
+    await db.json.queue(["back", "json"]).schedule("s", { cron: "0 0 1 1 *" }, [1]);
+    await using _ = await db.lock("back", { ttlSeconds: 3600 });
+    for (const range of [{ prefix: ["back"] }, { prefix: ["rutile"] }]) {
+      const stored = await db.scan(range).toArray();
+      for (const view of [db.json, db.values]) {
+        const pairs = await view.scan(range).toArray();
+        const ways = [
+          () => view.batchPut(pairs),
+          () => Promise.all(pairs.map(({ key, value }) => view.put(key, value))),
+          () =>
+            view.transaction((txn) =>
+              Promise.all(pairs.map(({ key, value }) => txn.put(key, value))),
+            ),
+          () =>
+            Promise.all(
+              pairs.map(async ({ key, value }) =>
+                assert.ok((await view.compareAndSwap(key, value, value)).swapped),
+              ),
+            ),
+        ];
+        for (const write of ways) {
+          await write();
+          assert.equal(await db.scan(range).toArray(), stored, String(write));
+        }
+      }
+    }
+    for await (const { key, value } of db.json.scan({ prefix: ["back", "json"] }))
+      await db.json.put(key, { version: 2, ...Object(value) });
+    assert.equal((await db.json.queue(["back", "json"]).get({ key: "k" }))?.value, { to: "ada" });
+  },
+);
+
+each("deleteRange leaves held locks, and does not count them for its limit", async (db) => {
+  await using lock = await db.lock("spared");
+  const range = { start: ["rutile"], end: ["rutile0", 9] };
+  for (const remove of [
+    (limit: number) => db.deleteRange({ ...range, limit }),
+    (limit: number) => db.transaction((txn) => txn.deleteRange({ ...range, limit })),
+  ]) {
+    await db.batchPut(upTo(3).map((i) => ({ key: ["rutile0", i], value: "" })));
+    await remove(2);
+    assert.is(await db.count({ prefix: ["rutile0"] }), 1);
+    await remove(Infinity);
+    assert.equal([await db.count({ prefix: ["rutile0"] }), await db.count(range)], [0, 2]);
+    await db.transaction((txn) => txn.put("guarded", ""), { lock });
+  }
+});
+
+each("a replaced job whose worker has died does not run again", async (db) => {
+  const queue = db.text.queue("dead");
+  const [worker, id] = ["0".repeat(16), "0".repeat(24)];
+  await db.put(["dead", "lease", worker], '{"untilMs":1,"firstClaim":0}');
+  await db.put(["dead", "active", worker, 0], `{"id":"${id}","attempts":1,"key":"k"}\nold`);
+  await db.put(["dead", "job-key", "k"], `{"job":"${id}"}`);
+  await queue.add("next", { key: "k", replace: true });
+  assert.ok(await queue.cancel({ key: "k" }));
+  const seen: string[] = [];
+  queue.work(({ value }) => seen.push(value));
+  await reaches(queue);
+  assert.equal(seen, []);
+});
+
+each("the longest delay is listed with a valid date", async (db) => {
+  const queue = db.text.queue("never");
+  await queue.add("", { delayMs: Number.MAX_SAFE_INTEGER });
+  assert.match(`${(await queue.list({ state: "delayed" }))[0]?.dueAt?.toJSON()}`, "+275760");
+});
+
 each("keys, schedules and errors are read, and written, as the fixture has them", async (db) => {
   const pairs: [KeyPart[], string][] = JSON.parse(
     readFileSync("test/fixtures/queue/keys_and_schedules.json", "utf8"),
@@ -255,7 +329,7 @@ each("keys, schedules and errors are read, and written, as the fixture has them"
     key: ["fresh", "job-schedule", "s"],
     value: '{"cron":"0 0 0 1 1 * 2100","timeZone":"UTC","nextMs":4102444800000}\n2',
   });
-  assert.is(job?.value, `{"id":"${id}","attempts":0,"key":"k"}\n1`);
+  assert.is(job?.value, `{"id":"${id}","attempts":0,"key":"k","atMs":9000000000000}\n1`);
 });
 
 each("wrong keys, times and states are refused by name", async (db) => {

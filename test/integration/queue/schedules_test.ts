@@ -42,6 +42,16 @@ async function catchUp(name: string): Promise<Job<unknown>[]> {
 const timesOf = (jobs: readonly Job<unknown>[]) =>
   jobs.map(({ schedule }) => schedule?.at.toJSON().slice(5, 16));
 
+test("while PD's time is ahead, as after a crash, a job still waits for its time", async () => {
+  const queue = db.queue("ahead");
+  const at = Date.now() + 500;
+  await queue.add(0, { at });
+  await leapTo(at + 3000);
+  const ranMs: number[] = [];
+  await using _ = queue.work(() => ranMs.push(Date.now()));
+  assert.ok((await eventually("its run", () => ranMs[0])) >= at);
+});
+
 test("each time has one job, through both changes of daylight saving time", async () => {
   // In Berlin, 02:30 is missing in the first of these nights, and comes twice in the second.
   const nights = { "2037-03-29": "03-29T01:00", "2037-10-25": "10-25T00:30" };
@@ -101,6 +111,27 @@ test("open workers hear of a schedule, and keep its times while they are busy", 
   }
   release();
   await Promise.all(workers.map((worker) => worker.close()));
+});
+
+test("a schedule with a key skips its times while its job runs", async () => {
+  const queue = db.queue("skips");
+  const { open: release, opened } = gate();
+  let runs = 0;
+  await using _ = queue.work(() => ++runs && opened);
+  await queue.schedule("s", { cron: "* * * * * *", key: "k" }, 0);
+  const tick = async (): Promise<void> => {
+    await leapTo(clock.nowMs() + 1000);
+    await eventually(
+      "the next time",
+      async () => Number((await queue.schedules())[0]?.nextAt) > clock.nowMs(),
+    );
+  };
+  for (const _ of upTo(3)) await tick();
+  release();
+  await reaches(queue);
+  await tick();
+  await reaches(queue);
+  assert.equal([runs, (await queue.schedules())[0]?.key], [2, "k"]);
 });
 
 test("wrong schedules are refused by name, and so is one too many", async () => {

@@ -46,7 +46,7 @@ export const QUEUE_BUGS: readonly Bug[] = [
     name: "queue_key_has_two_jobs",
     what: "an add that replaces leaves the old job waiting",
     file: "src/client/queue/changes.ts",
-    edits: [{ find: 'holder?.section === "waiting"', replace: "false" }],
+    edits: [{ find: "finder.take({ key })", replace: "finder.find({ key })" }],
     workload: "queues",
   },
   {

@@ -12,7 +12,7 @@ import { CLIENT_DEFAULTS } from "../../options.js";
 import { isGone } from "../../records/presence.js";
 import { CommitUndeterminedError } from "../../txn/errors.js";
 import { innerOf, type Transaction } from "../../txn/transaction.js";
-import { BATCH_MAX, dueAfter, type Jobs, LOOK_PAUSE_MIN_MS } from "../jobs.js";
+import { BATCH_MAX, dueAfter, isReplaced, type Jobs, LOOK_PAUSE_MIN_MS } from "../jobs.js";
 import {
   ABANDONED,
   encodeJob,
@@ -196,8 +196,7 @@ export class Rounds {
     const kept = new Set(this.held);
     for (const claim of ended) {
       const job = jobs[unfinished.indexOf(claim)];
-      if (!(job ? await this.#conclude(writes, job, claim.outcome as Outcome) : writes.admits()))
-        break;
+      if (!(job ? await this.#conclude(writes, job, claim) : writes.admits())) break;
       writes.delete(claim.key);
       kept.delete(claim);
     }
@@ -205,15 +204,18 @@ export class Rounds {
   }
 
   /** Moves a job on from its claim. Returns false if the round has no room for that. */
-  async #conclude(writes: RoundWrites, ran: StoredJob, outcome: Outcome): Promise<boolean> {
+  async #conclude(writes: RoundWrites, ran: StoredJob, claim: Claim): Promise<boolean> {
+    const outcome = claim.outcome as Outcome;
     const { attempts, backoffMaxMs, backoffMs } = this.#plan;
     const job = typeof outcome === "object" ? { ...ran, ...outcome.failure } : ran;
     if (!writes.admits(job)) return false;
     const waitMs = Math.min(backoffMs * 2 ** Math.min(job.attempts - 1, 64), backoffMaxMs);
-    if (outcome === "done") await this.#jobs.freeKey(writes, job);
+    if (typeof outcome === "object" && (outcome.isFinal || job.attempts >= attempts))
+      this.#jobs.fail(writes, job);
+    else if (outcome === "done" || isReplaced(claim.job, job))
+      await this.#jobs.freeKey(writes, job);
     else if (outcome === "handedBack")
       await this.#jobs.putBack(writes, { ...job, attempts: job.attempts - 1 });
-    else if (outcome.isFinal || job.attempts >= attempts) this.#jobs.fail(writes, job);
     else await this.#jobs.enqueue(writes, job, dueAfter(writes, waitMs));
     return true;
   }

@@ -22,6 +22,8 @@ interface Run {
 }
 
 const RESOURCE_TYPE = "RutileJob";
+/** After a crash, PD's time is up to its tso-save-interval ahead. A larger lead means that some clock is wrong. */
+const LEAD_MAX_MS = 5000;
 
 export function originOf({ key, schedule, scheduledMs }: StoredJob): JobOrigin {
   const at =
@@ -51,14 +53,17 @@ export class Runs {
     const { jobs, plan } = this.#setup;
     const controller = new AbortController();
     const onLimit = (): void => this.#timeOut(claim, controller);
+    const earlyMs = this.#earlyMs(claim.job);
     const hasLimit = plan.jobTimeoutMs < Infinity;
     const cancelLimit = hasLimit
-      ? jobs.context.parts.time.after(plan.jobTimeoutMs, onLimit, true)
+      ? jobs.context.parts.time.after(earlyMs + plan.jobTimeoutMs, onLimit, true)
       : undefined;
     this.#open.set(claim, { controller, cancelLimit });
     // enterWith() changes the resource in which it is called, so each run needs its own.
     this.#origin.runInAsyncScope(() =>
-      new AsyncResource(RESOURCE_TYPE).runInAsyncScope(() => void this.#run(claim, controller)),
+      new AsyncResource(RESOURCE_TYPE).runInAsyncScope(
+        () => void this.#run(claim, controller, earlyMs),
+      ),
     );
   }
 
@@ -73,9 +78,21 @@ export class Runs {
     this.abort();
   }
 
-  async #run(claim: Claim, controller: AbortController): Promise<void> {
+  /** Returns how long the wall clock needs to reach the time of a job that PD's time has reached. */
+  #earlyMs({ scheduledMs, atMs = scheduledMs }: StoredJob): number {
+    const wallMs = atMs === undefined ? undefined : this.#setup.jobs.context.parts.time.wallMs?.();
+    const leadMs = (atMs ?? 0) - (wallMs ?? Infinity);
+    // A timer may fire a millisecond early.
+    return leadMs > 0 && leadMs <= LEAD_MAX_MS ? leadMs + 1 : 0;
+  }
+
+  async #run(claim: Claim, controller: AbortController, earlyMs: number): Promise<void> {
     const { decode, handler, jobs } = this.#setup;
-    const { mode } = jobs.context.parts;
+    const { mode, time } = jobs.context.parts;
+    if (earlyMs > 0) {
+      await time.sleep(earlyMs, [controller.signal]);
+      if (controller.signal.aborted) return this.#end(claim, "handedBack");
+    }
     const { attempts: attempt, bytes, id } = claim.job;
     let isDecoded = false;
     try {

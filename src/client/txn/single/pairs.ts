@@ -22,6 +22,7 @@ import { FirstPage } from "../direct/first_page.js";
 import { mutationsOf } from "../direct/prewrite_bytes.js";
 import { expiryAfter } from "../expiry.js";
 import type { LockResolver } from "../lock/resolver.js";
+import { sparedIn } from "../range_keys.js";
 import { byMapKey, SnapshotReader } from "../snapshot_reader.js";
 import { TxnCounters } from "./counters.js";
 import { GetGroups } from "./get_groups.js";
@@ -147,14 +148,17 @@ export class TxnPairs implements PairAccess {
     this.#counters.endRounds();
     const deleteAll = async (commit: Commit, op: Backoffer): Promise<void> => {
       let { start } = range;
-      for (let left = limit; left > 0; left -= KEYS_AT_ONCE) {
+      const isSpared = sparedIn(range, this.mode);
+      for (let left = limit; left > 0; ) {
         const most = Math.min(left, KEYS_AT_ONCE);
-        const keys: Uint8Array[] = [];
+        const found: Uint8Array[] = [];
         for await (const page of this.#first({ start, end: range.end }, most, true, op)) {
-          for (const { key } of page) keys.push(key);
+          for (const { key } of page) found.push(key);
         }
+        const keys = found.filter((key) => !isSpared(key));
+        left -= keys.length;
         if (keys.length > 0) await commit(keys, writing([], keys), this.#writingDirect([], keys));
-        const last = keys[most - 1];
+        const last = found[most - 1];
         if (last === undefined) return;
         start = nextKey(last);
       }

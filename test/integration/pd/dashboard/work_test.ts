@@ -31,7 +31,7 @@ const HOSTILE = "<img src=x onerror=alert(1)>";
     for (const i of upTo(25)) await mails.add(`number ${i}.`);
     // The search passes over these, and so misses the queue among them.
     await db.json.batchPut(upTo(1100).map((i) => ({ key: ["user", i], value: i })));
-    await db.json.queue(["user", 2000]).add("hidden");
+    await db.json.queue(["user", 2000]).add("hidden".repeat(2000));
     await db.lock(["<b>leader</b>"]);
     db.lock(["<b>leader</b>"]).catch(() => {});
 
@@ -77,6 +77,11 @@ const HOSTILE = "<img src=x onerror=alert(1)>";
       await page.locator("input[name=queue]").fill('["user",2000]');
       await page.keyboard.press("Enter");
       await sees("hidden");
+      await page.setViewportSize({ width: 1200, height: 800 });
+      for (const column of ["Job", "Due"]) {
+        const box = await page.locator(`td[data-label=${column}] > div`).boundingBox();
+        assert.ok(Number(box?.height) < 30, `beside a long value, ${column} has one line`);
+      }
       assert.equal(problems, []);
     } finally {
       await Promise.all([browser.close(), served.kill()]);

@@ -49,21 +49,22 @@ const counted = (count: number, most: number): string =>
   `${whole(count)}${count >= most ? "+" : ""}`;
 const text = (given: string | undefined): Child =>
   given === undefined ? "–" : textLines(given.split("\n"));
-const time = (ms: number | undefined): string => (ms === undefined ? "–" : dateTime(ms));
+const time = (ms: number | undefined): Child =>
+  ms === undefined ? "–" : h("span", { class: "unbroken" }, dateTime(ms));
 
 function valueCell({ decoded, value, valueBytes }: ShownValue): Child {
   return h(
     "div",
-    { class: "value" },
+    { class: "value narrow" },
     decoded === undefined ? bytes(value, VALUE_BYTES, valueBytes) : text(decoded),
   );
 }
 
 function errorCell({ error, stack }: JobJson): Child {
   return [
-    text(error),
+    h("div", { class: "narrow" }, text(error)),
     stack !== undefined &&
-      h("details", {}, h("summary", {}, "Stack"), h("div", { class: "value" }, text(stack))),
+      h("details", {}, h("summary", {}, "Stack"), h("div", { class: "value narrow" }, text(stack))),
   ];
 }
 
@@ -71,7 +72,7 @@ const JOB_COLUMNS: readonly Column<JobJson>[] = [
   {
     title: "Job",
     cell: ({ id, key, schedule }) => [
-      text(id),
+      h("code", { class: "unbroken" }, id),
       key !== undefined && h("small", { class: "label" }, "key ", text(key)),
       schedule !== undefined && h("small", { class: "label" }, "schedule ", text(schedule)),
     ],

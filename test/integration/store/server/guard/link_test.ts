@@ -234,6 +234,8 @@ for (const enableRequestBatch of [true, false]) {
         // The lanes learn to expect small answers.
         await servesAll(served, calls);
         for (const key of KEYS) await putLarge(served, key);
+        // As KvScan, a scan is bounded by the read pool until its lane has seen a large answer.
+        await calls.call(callOf(served, "scan"));
         for (const name of ["read", "begin", "scan", "update"] as const) {
           const before = delayed();
           const answers = await calls.call(
