@@ -52,6 +52,28 @@ spec:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: { app: rutile }
+      # A removed host's data never serves again, so a new pod on its volume moves it aside and joins as a new host.
+      # This does not run when a container restarts, so the pod that was removed stays out.
+      initContainers:
+        - name: removed-aside
+          image: rutile
+          command:
+            - node
+            - -e
+            - |
+              const { id, roster } = fs.existsSync("pd/HOST") ? JSON.parse(fs.readFileSync("pd/HOST")) : {};
+              if (roster?.hosts.some((host) => host.id === id && host.state === "removed")) {
+                const aside = path.join("removed", id);
+                fs.mkdirSync(aside, { recursive: true });
+                const others = fs.readdirSync(".").filter((name) => !["lost+found", "pd", "removed"].includes(name));
+                for (const name of [...others, "pd"]) fs.renameSync(name, path.join(aside, name));
+              }
+          securityContext: &restricted
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/rutile }
       containers:
         - name: rutile
           image: rutile
@@ -79,10 +101,7 @@ spec:
           resources:
             requests: { cpu: "1", memory: 2Gi }
             limits: { memory: 2Gi }
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
+          securityContext: *restricted
           volumeMounts:
             - { name: data, mountPath: /var/lib/rutile }
             - { name: tmp, mountPath: /tmp }

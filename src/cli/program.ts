@@ -22,7 +22,7 @@ Exit codes: 0 stopped or done, 1 failed (one line on stderr says why), 2 wrong u
             130 or 143 ended by a second SIGINT or SIGTERM while stopping.`;
 
 /** Returns the program with the commands that `args` may name; parsing runs the command. */
-async function createProgram(args: readonly string[]): Promise<Command> {
+export async function createProgram(args: readonly string[]): Promise<Command> {
   const program = new Command("rutile")
     .description("A TiKV-compatible key-value store and placement driver.")
     .version(VERSION, "-V, --version", "print the version and exit")

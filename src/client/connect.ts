@@ -2,16 +2,17 @@
 
 import { setMaxListeners } from "node:events";
 import type { PdReply } from "../format/region/index.js";
+import { BACKUP_SERVICE_ID } from "../format/region/index.js";
 import { PdClient, type PdClientConfig } from "../pd_client/index.js";
 import type { Link } from "../rpc/link/index.js";
 import { ClientError, invalidArgument } from "./errors.js";
 import { type KeyMode, keyModeOf } from "./key_mode.js";
 import { checkEndpoints } from "./option_kinds.js";
 import {
-  ANY_KEYSPACE_STATE,
   type ApiVersionName,
   CLIENT_DEFAULTS,
   type ClientOptions,
+  FOR_BACKUPS,
 } from "./options.js";
 import type { ClientPd, ClientTime, PdPort, StoreRpc } from "./ports.js";
 import { numberedPd } from "./published_pd.js";
@@ -151,6 +152,7 @@ export async function openConnection(
   };
   const pd = new PdClient({
     endpoints: pdEndpoints,
+    callerComponent: FOR_BACKUPS in options ? BACKUP_SERVICE_ID : undefined,
     link,
     log,
     onQuiet,
@@ -197,7 +199,7 @@ function pdLimits({ pdTimeoutMs }: ClientOptions): Partial<PdClientConfig> {
 async function keyspaceIdOf(options: ClientOptions, pd: PdClient, op: Backoffer): Promise<number> {
   const name = options.keyspace;
   const meta = await untilAnswered(op, () => pd.loadKeyspace(name));
-  if (meta.enabled || ANY_KEYSPACE_STATE in options) return meta.id;
+  if (meta.enabled || FOR_BACKUPS in options) return meta.id;
   throw new ClientError("RUTILE:Client:PdRefused", `keyspace "${name}" is not enabled`);
 }
 

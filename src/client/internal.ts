@@ -9,7 +9,7 @@ export { CALL_KINDS } from "./option_kinds.js";
 export type { BackupOutcome, BackupSource, Backups, BackupTask } from "./options/backup.js";
 export { connectOptions } from "./options/connect.js";
 export { parseTarget } from "./options/target.js";
-export { ANY_KEYSPACE_STATE, CLIENT_DEFAULTS } from "./options.js";
+export { CLIENT_DEFAULTS, FOR_BACKUPS } from "./options.js";
 export { type CarriedJob, carried } from "./queue/carried.js";
 export { findQueues } from "./queue/catalog.js";
 export { stampOf } from "./queue/layout.js";

@@ -20,12 +20,7 @@ import { invalidArgument } from "./errors.js";
 import { LOGGER, loggerOver } from "./logger.js";
 import type { ConnectOptions } from "./options/connect.js";
 import type { LockKeysOptions, TransactionOptions } from "./options/txn.js";
-import {
-  ANY_KEYSPACE_STATE,
-  type ClientOptions,
-  type GivenOptions,
-  SCAN_PAGE_MAX,
-} from "./options.js";
+import { type ClientOptions, FOR_BACKUPS, type GivenOptions, SCAN_PAGE_MAX } from "./options.js";
 import type { KeyLike, PutOptions, ScanOptions } from "./types.js";
 
 /** The options of all calls. */
@@ -142,8 +137,7 @@ export function clientOptions<D extends ClientDefaults, C extends GivenOptions>(
   const problem = optionsProblem("the client's options", config, CONFIG_KINDS);
   if (problem !== undefined) throw invalidArgument(problem);
   const { log, ...others } = config;
-  const base =
-    ANY_KEYSPACE_STATE in config ? { [ANY_KEYSPACE_STATE]: true, ...defaults } : defaults;
+  const base = FOR_BACKUPS in config ? { [FOR_BACKUPS]: true, ...defaults } : defaults;
   return withDefaults(base, { ...others, log: log ? loggerOver(log) : undefined });
 }
 

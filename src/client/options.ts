@@ -123,10 +123,10 @@ export interface GivenRawOptions extends GivenOptions {
 }
 
 /**
- * As a key of a client's options, it admits a keyspace that is not enabled. Stores do not know the state of a
- * keyspace. For backups; not a part of the published client.
+ * As a key of a client's options, it admits a keyspace that is not enabled and a cluster that is half restored. Stores
+ * know of neither. Not a part of the published client.
  */
-export const ANY_KEYSPACE_STATE = Symbol("any state of the keyspace");
+export const FOR_BACKUPS = Symbol("for backups");
 
 /** Options with defaults for those that were not given. */
 export type Complete<G extends GivenOptions> = Required<

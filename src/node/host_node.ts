@@ -21,6 +21,7 @@ import {
   systemPorts,
 } from "../pd/membership/index.js";
 import { addressOf } from "../pd_client/index.js";
+import { awaitLeadersBackup } from "./continuous_backup/follower.js";
 import { continuousBackupOf } from "./continuous_backup/start.js";
 import type { ContinuousBackup } from "./continuous_backup/supervisor.js";
 import { type HostRole, hostSettings } from "./host_options.js";
@@ -120,7 +121,12 @@ function backupStarter(
         tls: tlsOptionOf(current().clientTls),
       }),
     });
-    env.shutdown.add("continuous backup", () => backup.stop(graceMs * BACKUP_GRACE_SHARE));
+    env.shutdown.add("continuous backup", async () => {
+      const limitMs = graceMs * BACKUP_GRACE_SHARE;
+      const endMs = env.clock.monotonicMs() + limitMs;
+      await awaitLeadersBackup(current(), limitMs);
+      await backup.stop(Math.max(0, endMs - env.clock.monotonicMs()));
+    });
   };
 }
 

@@ -115,7 +115,7 @@ export function hostSettings(
     name: isNamed ? values.name : (byHost ?? (values.join.length > 0 ? undefined : values.name)),
     hasStore: role.whyNotKeyMode !== undefined,
     whyNotKeyMode: role.whyNotKeyMode ?? (() => undefined),
-    join: values.join.map(withoutScheme),
+    join: refusal === undefined ? values.join.map(withoutScheme) : [],
     founders: founders.size > 1 ? founders : new Map(),
     mayBeKnown: dir !== "" && (host !== "" || !isLoopback(formatAddress(own))),
     forcesNewCluster: values["force-new-cluster"],

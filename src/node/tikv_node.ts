@@ -377,6 +377,7 @@ async function bindStatus(
       isStarted: running.store !== undefined,
       isConnectedToPd: running.store?.isConnectedToPd() ?? false,
       arePeersCaughtUp: running.store?.arePeersCaughtUp() ?? false,
+      canPeersVote: running.store?.canPeersVote() ?? false,
       isDiskStalled: running.store?.disk.isStalled ?? false,
       isStopping: env.shutdown.isRunning,
     }),

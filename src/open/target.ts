@@ -42,7 +42,8 @@ export function placeOf(target: OpenTarget): Place {
   const text: unknown = target instanceof URL ? target.href : target;
   // With one slash too few, an address would silently become a new, empty directory.
   const isMistyped =
-    typeof text === "string" && /^\s*(rutile:(?!\/\/|\d)|:memory(?!:$))/i.test(text);
+    typeof text === "string" &&
+    /^\s*(rutile:(?!\/\/|\d+\/?\s*(,|$))|rutile\/\/|:memory(?!:$))/i.test(text);
   if (typeof text !== "string" || text.trim() === "" || text.includes("\0") || isMistyped) {
     throw invalidArgument(invalidValueText("the target", text, EXPECTED));
   }

@@ -52,7 +52,10 @@ export class PdCaller {
       const leftMs = deadline - monotonicMs();
       if (leftMs <= 0) return err(unavailable("timed out", status.DEADLINE_EXCEEDED));
       const { member } = leader.value;
-      const request = build(requestHeader(leader.value));
+      const request = build({
+        callerComponent: this.options.callerComponent ?? null,
+        ...requestHeader(leader.value),
+      });
       member.expect();
       const reply = await callUnary(member.channel(), info, request, leftMs, options.signal);
       member.release();

@@ -7,7 +7,12 @@
 import { err, ok, withPortHint } from "../base/index.js";
 import { monotonicMs, sleep, startTimer, type Timer } from "../base/timers/index.js";
 import { type pdpb, toBigInt } from "../format/pb/index.js";
-import type { PdFailure, PdReply } from "../format/region/index.js";
+import {
+  type PdFailure,
+  type PdReply,
+  type Timeline,
+  whyOtherTimeline,
+} from "../format/region/index.js";
 import { callUnary } from "./channel.js";
 import { ClusterIds, GET_MEMBERS } from "./cluster_ids.js";
 import { memberInfo } from "./convert.js";
@@ -26,6 +31,7 @@ export interface Leader {
 interface Discovered {
   readonly members: readonly MemberInfo[];
   readonly leader: Leader;
+  readonly timeline: Timeline;
 }
 
 /** The pause before members are asked again, however many callers look for the leader. */
@@ -41,6 +47,7 @@ export class PdMembers {
   private addresses: readonly string[];
   private known: Discovered | undefined;
   private clusterId = 0n;
+  private timeline: Timeline = { epoch: 0, soleAddress: "" };
   /** The other cluster that answered last; each is logged once. */
   private foreignId = 0n;
   private discovery: Promise<PdReply<Discovered>> | undefined;
@@ -193,6 +200,10 @@ export class PdMembers {
       this.foreignId = clusterId;
       return err({ kind: "clusterMismatch", message });
     }
+    const timeline = { epoch: response.epoch, soleAddress: response.soleAddress };
+    const other = whyOtherTimeline(this.timeline, timeline);
+    if (other !== undefined)
+      return err(unavailable(`${other}; to use it all the same, restart this client`));
     const address = response.leader?.clientUrls.map(addressOf).find((url) => url !== undefined);
     const member = address === undefined ? undefined : this.member(address);
     if (address === undefined || member === undefined) {
@@ -201,13 +212,14 @@ export class PdMembers {
     if (member.isSilent) return err(unavailable(`its leader ${address} does not answer`));
     const leaderId = toBigInt(response.leader?.memberId ?? 0);
     const members = response.members.map((each) => memberInfo(each, leaderId));
-    return ok({ members, leader: { member, address, clusterId } });
+    return ok({ members, timeline, leader: { member, address, clusterId } });
   }
 
   /** Invariant: the cluster id never changes once it is known. */
   private adopt(found: Discovered): void {
     const before = this.known?.leader;
     this.clusterId = found.leader.clusterId;
+    this.timeline = found.timeline;
     const same = before?.member === found.leader.member;
     this.known = same && before !== undefined ? { ...found, leader: before } : found;
     const urls = found.members.flatMap((member) => member.clientUrls.map(addressOf));

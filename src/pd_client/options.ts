@@ -23,6 +23,8 @@ export interface PdClientOptions {
   readonly onQuiet?: () => void;
   /** Whether timestamps come over rutilepb.Link where PD serves it. Finding that out costs a trip. */
   readonly triesLink?: boolean;
+  /** Names the caller in the header of each unary request. */
+  readonly callerComponent?: string | undefined;
   /** Leads to PD in place of every address. The client closes it. */
   readonly link?: Link | undefined;
 }

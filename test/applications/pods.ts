@@ -1,5 +1,6 @@
 /** Plays the kubelet for the StatefulSet in ./set.json. ./hosts must be mounted as /etc/hosts. */
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import * as assert from "uvu/assert";
 import { eventually } from "../support/eventually.js";
@@ -44,6 +45,8 @@ class Pod {
       value.replace(/\$\((\w+)\)/g, (_, field) => fields[field] as string),
     ]);
     mkdirSync(this.name, { recursive: true });
+    for (const { command } of spec.template.spec.initContainers)
+      execFileSync(command[0], command.slice(1), { cwd: this.name });
     const env = { ...Object.fromEntries(variables), RUTILE_DATA_DIR: resolve(this.name) };
     this.process = new Rutile(container.args, { env });
     await this.passes(container.livenessProbe);
@@ -96,6 +99,13 @@ try {
     machines.must(`rutile ctl --pd ${list} host remove ${first.host}`),
   ]);
   await isWhole("a lost volume", application);
+
+  const last = pods.at(-1) as Pod;
+  await machines.must(`rutile ctl --pd ${list} host remove ${last.name}`);
+  await last.process?.exited;
+  await last.start();
+  await isWhole("scaling down and up", application);
+  assert.is(readdirSync(resolve(last.name, "removed")).length, 1);
   await application.finish().finally(() => application.close());
 } catch (error) {
   for (const { name, process } of pods) console.error(name, process?.stderr.slice(-3000));

@@ -53,6 +53,7 @@ export const GATE = {
   simulator: [
     "sim/gates/workloads_test",
     "sim/gates/backup_lives_test",
+    "sim/gates/history_lives_test",
     "sim/gates/hosts_lives_test",
   ],
   kills: [
@@ -90,7 +91,7 @@ export const GATE = {
     "integration/compatibility/methods_test",
   ],
   TiDB: ["interop/tidb/sql_test [1]"],
-  tarball: ["integration/package/install_test"],
+  tarball: ["integration/package/install_test [tarball]"],
   upgrade: ["integration/procedures/upgrade_test [beb3ad37]"],
 } as const;
 

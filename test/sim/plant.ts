@@ -23,6 +23,8 @@ export function plant(
   };
 }
 
+export const returning = (value: unknown) => (): Method => () => value;
+
 /** Runs the right method with other arguments. */
 export const withArgs =
   (change: (args: unknown[], self: Inside) => unknown[]) =>

@@ -24,11 +24,12 @@ export function textOf(path: string): string {
   return readFileSync(join(ROOT, path), "utf8");
 }
 
+export const COMMENT_OR_STRING =
+  /\/\*[\s\S]*?\*\/|\/\/[^\n]*|"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|`(?:[^`\\]|\\.)*`/g;
+
 /** Returns source text with comments and the contents of string literals blanked. */
 export function codeOf(path: string): string {
-  const pattern =
-    /\/\*[\s\S]*?\*\/|\/\/[^\n]*|"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|`(?:[^`\\]|\\.)*`/g;
-  return textOf(path).replace(pattern, (match) => match.replace(/[^\n]/g, " "));
+  return textOf(path).replace(COMMENT_OR_STRING, (match) => match.replace(/[^\n]/g, " "));
 }
 
 export interface Import {

@@ -24,7 +24,7 @@ import {
   restorePoint,
   type Session,
 } from "../../tools/backup/index.js";
-import { momentText, timeOf } from "../../tools/import_export/index.js";
+import { markRestoring, momentText, timeOf } from "../../tools/import_export/index.js";
 import { MOMENT_HELP, type Moment, parseMoment, timestampAt } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 import {
@@ -44,7 +44,7 @@ const RESTORE_HELP = `
 With --data-dir it makes a new directory: rutile ctl --data-dir ./data restore /backups/monday
 A continuous backup gives any moment: rutile ctl --data-dir ./data restore s3://backups/shop --at 2026-03-01T14:05:00Z
 
-To keep the id of a cluster of servers, run it twice: first with --pd-data-dir, before PD starts for the first time,
+To replace a cluster of servers, run it twice: first with --pd-data-dir, before PD starts for the first time,
 then without it, when PD and a store run.
 
 Example:
@@ -83,6 +83,15 @@ export function addRestoreCommand(ctl: Command, context: CtlContext): void {
     .action((given: string, flags: RestoreFlags) =>
       context.guard(() => run(context, given, flags)),
     );
+  ctl
+    .command("restore-abandon")
+    .description("lets a half-restored cluster serve as it is")
+    .action(() =>
+      context.guard(async () => {
+        await context.usePd((pd) => markRestoring(pd, false));
+        context.printOne("The cluster serves what it has.", { is_restoring: false });
+      }),
+    );
 }
 
 /** One run of the command. */
@@ -113,11 +122,11 @@ async function run(context: CtlContext, from: string, flags: RestoreFlags): Prom
     throw new InvalidArgumentError("--data-dir prepares its PD by itself; leave --pd-data-dir out");
   const { manifest } = await find();
   const { preparePdFor } = await import("../../node/restore/index.js");
-  await preparePdFor(
+  const clusterId = await preparePdFor(
     { dataDir: pdDataDir, library: context.options.engineLibrary ?? "" },
     manifest,
   );
-  context.printOne(`cluster ${manifest.clusterId}`, { cluster_id: manifest.clusterId });
+  context.printOne(`cluster ${clusterId}`, { cluster_id: `${clusterId}` });
 }
 
 /** No PD of the backup is at hand. But if its clock was ahead, the present is at least the newest moment. */
@@ -146,7 +155,7 @@ function fileFlags({ options }: CtlContext): string[] {
   return library === "" ? files : ["--engine-library", library, ...files];
 }
 
-/** Nothing marks a cluster, so only this command can say that it is half restored. */
+/** PD locates no key for other clients until the whole cluster is restored. A range is restored while it serves. */
 async function intoCluster(job: Run): Promise<void> {
   const { context, force, request } = job;
   const point = await job.find();
@@ -154,13 +163,19 @@ async function intoCluster(job: Run): Promise<void> {
   const { needs, variables, words } = restoreCommand({ ...request, flags }, point);
   const half = `the ${request.selection === undefined ? "cluster" : "range"} is half restored`;
   let state: string | undefined;
-  const begin = async (): Promise<void> => {
+  const isWhole = request.selection === undefined;
+  const begin = async ({ pd }: Session): Promise<void> => {
+    if (isWhole) await markRestoring(pd, true);
     state = `${half}; keep its clients away, and go on${needs} by \`${variables}rutile ctl ${words} --force\``;
   };
   const report = await tellingState(
     context,
     () => state,
-    () => write(job, point, force, begin),
+    async () => {
+      const written = await write(job, point, force, begin);
+      if (isWhole) await context.usePd((pd) => markRestoring(pd, false));
+      return written;
+    },
   );
   report();
 }

@@ -1,9 +1,11 @@
 /** `ctl host recover`: the calls by which the steps of recovery.ts reach a cluster. */
+
 import { status } from "@grpc/grpc-js";
 import { ToolError } from "../../base/index.js";
 import { methodInfo } from "../../format/pb/index.js";
 import { addressOf, type PdClient } from "../../pd_client/index.js";
 import { askHttp } from "../../rpc/tls/index.js";
+import { askPd, unlessMissing } from "../../tools/import_export/index.js";
 import type { CtlContext } from "../ctl/context.js";
 import { removeFailedStores } from "../ctl/unsafe.js";
 import {
@@ -46,7 +48,7 @@ export async function recoverHosts(
       const reply = await callHost(pd, address, RECOVER, request);
       if (reply.ok) return reply.value;
       if (reply.error.status !== status.UNIMPLEMENTED) return reply.error.message;
-      const advice = "use `rutile ctl unsafe remove-failed-stores` and `rutile ctl pd recover`";
+      const advice = "use `rutile ctl unsafe remove-failed-stores` and `rutile ctl pd recover --data-dir DIR STORES`";
       throw new ToolError(`the PD at ${address} does not run its own etcd; ${advice}`);
     },
     look: (address) => look(pd, address),
@@ -55,6 +57,12 @@ export async function recoverHosts(
     retire: async (verdict) => {
       await patiently(PATIENCE_MS, () => askToLeave(pd, [], false, verdict));
       await retireHosts(pd, verdict.lostIds, PATIENCE_MS);
+    },
+    backupGeneration: async () => {
+      const { generation } = Object(
+        await patiently(PATIENCE_MS, () => unlessMissing(askPd(pd, "GET", "backup/ledger"))),
+      );
+      return typeof generation === "string" ? Number(JSON.parse(generation).number) : undefined;
     },
     note: (text) => context.note(text),
   };

@@ -18,6 +18,8 @@ export interface RecoveryTools {
   giveUpStores(ids: readonly number[], isDryRun: boolean): Promise<readonly string[]>;
   /** Lets the roster keep the verdict, and then retires its hosts. */
   retire(verdict: { lostIds: string[]; lines: string[] }): Promise<void>;
+  /** Returns the generation that the continuous backup writes, if there is one. */
+  backupGeneration?(): Promise<number | undefined>;
   note(text: string): void;
 }
 
@@ -80,6 +82,14 @@ async function giveUpStores(
   return { ranges: ids.length === 0 ? [] : await tools.giveUpStores(ids, isDryRun), hadBegun };
 }
 
+function backupText(generation: number): string {
+  return (
+    `The continuous backup may have writes that the survivors lack. They stay in generation ${generation}, ` +
+    `and a new one begins. \`rutile ctl undo --from TARGET --generation ${generation} --at MOMENT\` lists ` +
+    "them, and `rutile ctl backup status TARGET` has the last moment."
+  );
+}
+
 function kept(ranges: readonly string[]): string[] {
   const more = ranges.length - KEPT_RANGES_MAX;
   return [...ranges.slice(0, KEPT_RANGES_MAX), ...(more > 0 ? [`and ${more} more ranges`] : [])];
@@ -107,6 +117,7 @@ export async function recover(tools: RecoveryTools, isConfirmed: boolean): Promi
   // Only a PD that leads can ask the stores.
   const canAsk = isConfirmed || !loss.isForced;
   if (canAsk) tools.note("Asking the surviving stores for their replicas; this can take a minute.");
+  const generation = canAsk ? await tools.backupGeneration?.() : undefined;
   const { hadBegun, ranges } = canAsk
     ? await giveUpStores(tools, loss, !isConfirmed)
     : { hadBegun: false, ranges: [] };
@@ -119,6 +130,7 @@ export async function recover(tools: RecoveryTools, isConfirmed: boolean): Promi
           `Lost: ${lost.join(", ") || "the data of etcd"}. Surviving: ${survivors.join(", ")}.`,
           ...named,
           ...(!canAsk || hadBegun || ranges.length > 0 ? LOST_WRITES : [NO_LOSS]),
+          ...(ranges.length > 0 && generation !== undefined ? [backupText(generation)] : []),
           ...(wasForced ? [LOST_SETTINGS] : []),
         ];
   if (isConfirmed)

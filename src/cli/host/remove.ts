@@ -50,7 +50,9 @@ export async function removeHost(
   const timeoutMs = context.options.timeout * 1000;
   const members = await patiently(timeoutMs, async () => mustPd(await pd.getMembers()));
   const roster = await patiently(PATIENCE_MS, () => askToLeave(pd, [], true));
-  const hosts = roster.filter(({ address, state }) => isNamed(address) && state !== "removed");
+  const byAddress = roster.filter(({ address }) => isNamed(address));
+  const meant = byAddress.length > 0 ? byAddress : roster.filter(({ name }) => name === named);
+  const hosts = meant.filter(({ state }) => state !== "removed");
   const allStores = await patiently(PATIENCE_MS, () => storesOf(pd));
   const stores = allStores.filter(({ address }) => isNamed(address) || hasStoreAt(hosts, address));
   const pds =
@@ -58,8 +60,7 @@ export async function removeHost(
       ? []
       : members.filter(({ clientUrls: [url = ""] }) => isNamed(addressOf(url) ?? url));
   if (hosts.length + stores.length + pds.length === 0) {
-    if (roster.some(({ address }) => isNamed(address)))
-      return [{ role: "host", address: named, state: "removed" }];
+    if (meant.length > 0) return [{ role: "host", address: named, state: "removed" }];
     const known = [...roster.filter(({ state }) => state !== "removed"), ...allStores].map((it) =>
       hostPartOf(it.address),
     );

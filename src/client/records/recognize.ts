@@ -149,12 +149,15 @@ export function writeRecord(
   write: (value: unknown) => Uint8Array,
 ): Uint8Array | undefined {
   const section = queuePlaceOf(decodeArrayKey(key) ?? [])?.section;
-  if (section === undefined || SECTIONS[section].isHeaded !== "value" in given) return undefined;
+  if (section === undefined) return undefined;
   const { value, ...fields } = given;
   const { first, isHeaded, start } = SECTIONS[section];
+  if (!isHeaded && "value" in given) return undefined;
   if (!first.every((name) => /string|number/.test(typeof fields[name]))) return undefined;
   const leading = Object.fromEntries(first.map((name) => [name, fields[name]]));
   if (!start.test(JSON.stringify(leading))) return undefined;
   const head = jsonText("the record of a queue", { ...leading, ...fields });
-  return isHeaded ? Buffer.concat([utf8(`${head}\n`), write(value)]) : utf8(head);
+  // A job with an empty value is valid JSON as a whole, so a view gives its head alone.
+  const tail = "value" in given ? [write(value)] : [];
+  return isHeaded ? Buffer.concat([utf8(`${head}\n`), ...tail]) : utf8(head);
 }

@@ -41,6 +41,7 @@ export function continuousBackupOf(
     intervalMs: config["backup.interval"],
     retentionMs: config["backup.retention"],
     gcHoldMs: config["backup.gc-hold-time"],
+    takesUnused: config["backup.restore-if-empty"],
   };
   const backup = new ContinuousBackup(plan, {
     logger: env.logger.child({ component: "backup", target: shown }),

@@ -23,7 +23,7 @@ export function sourceOf(from: string): Pick<RestoreCommand, "needs" | "source" 
   const location = parseLocation(from);
   if (location.kind === "local")
     return { source: resolve(location.path), variables: "", needs: "" };
-  const variables = Object.entries({ ENDPOINT_URL: location.endpoint, REGION: location.region })
+  const variables = Object.entries({ ENDPOINT_URL_S3: location.endpoint, REGION: location.region })
     .filter(([, value]) => value !== "")
     .map(([name, value]) => `AWS_${name}=${shellWord(withoutSecrets(value))} `);
   return {

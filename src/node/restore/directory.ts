@@ -4,11 +4,13 @@
  *
  * Invariant: only a directory whose mark is disposable is ever cleared, and nobody serves one that has a mark.
  */
+import { randomInt } from "node:crypto";
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { TikvError } from "../../base/index.js";
 import { lockDirectory } from "../../engine/index.js";
 import { tsPhysical } from "../../format/codec/index.js";
+import { restoredClusterId } from "../../format/region/index.js";
 import type { Manifest } from "../../tools/backup/index.js";
 import { keysOfMode } from "../key_mode.js";
 import { dataState, isNew, type NodeDirs } from "../layout.js";
@@ -41,13 +43,18 @@ export interface Filling {
   begin(isUnused: boolean): void;
 }
 
-/** Gives a PD that has never run the id of the backup's cluster, and ids and timestamps above its. */
-export function preparePdFor(place: PdPlace, manifest: Manifest): Promise<void> {
-  return prepareNewPd(place, {
-    clusterId: BigInt(manifest.clusterId),
+/**
+ * Gives a PD that has never run ids and timestamps above the backup's, and returns its cluster id. That is a new one, so
+ * no host, store or client of the original takes the restored cluster for its own.
+ */
+export async function preparePdFor(place: PdPlace, manifest: Manifest): Promise<bigint> {
+  const clusterId = restoredClusterId(BigInt(manifest.clusterId), Date.now(), randomInt(2 ** 32));
+  await prepareNewPd(place, {
+    clusterId,
     lastId: Number(manifest.nextId),
     untilMs: Number(tsPhysical(BigInt(manifest.timestamp))) + 1,
   });
+  return clusterId;
 }
 
 /** The caller holds the lock (lock.ts). `fill` resolves when all is written and its store has stopped. */

@@ -1,6 +1,6 @@
 /**
- * Gives PD, before its first start, the id of an earlier cluster, and ids and timestamps above all that
- * it had given out: stores and clients of the old cluster never see an id or timestamp twice.
+ * Gives PD, before its first start, a cluster id, and ids and timestamps above all that an earlier
+ * cluster had given out: stores and clients of the old cluster never see an id or timestamp twice.
  */
 import { mkdir } from "node:fs/promises";
 import { ToolError } from "../../base/index.js";

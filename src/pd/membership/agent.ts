@@ -254,7 +254,8 @@ export class HostAgent {
       await this.round().catch((error: unknown) => this.onFailure(error));
       const hasLeader = machine.hasHeardLeader && machine.leaderAddress(this.scene()) !== "";
       const restMs = hasLeader && !isSettling(machine.roster) ? ROUND_MS : QUICK_ROUND_MS;
-      await this.pause(machine.phase.kind === "sole" ? undefined : restMs);
+      const aloneMs = machine.isSoleOfList ? ROUND_MS : undefined;
+      await this.pause(machine.phase.kind === "sole" ? aloneMs : restMs);
     }
     await this.watchMember();
   }

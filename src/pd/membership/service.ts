@@ -84,6 +84,10 @@ export function hostHooks(
           return { hostId, isForced, lost: [...lost], survivors: [...survivors], verdict };
         }, deps),
     },
+    timeline: () => {
+      const { host, roster, soleList } = agent.report();
+      return { epoch: roster.epoch, soleAddress: soleList === undefined ? "" : host.address };
+    },
     mayLead: () => agent.mayLead(),
     facts: (patience) => agent.facts(patience),
     meetAll: () => agent.meetAll(),

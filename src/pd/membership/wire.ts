@@ -83,16 +83,18 @@ export function reportFromPb(report: rutilepb.HostReport | null): HostReport {
     revision: revision || undefined,
     stretchedMs: Math.min(report.stretchedMs, STRETCHED_MAX_MS) || undefined,
     foundingList: listOrNone(report.foundingList),
+    soleList: listOrNone(report.soleList),
     seen: listOrNone(report.seen),
   };
 }
 
 export function reportToPb(report: HostReport): rutilepb.IHostReport {
-  const { foundingList = [], roster, seen = [] } = report;
+  const { foundingList = [], roster, seen = [], soleList = [] } = report;
   return {
     ...report,
     roster: rosterToPb(roster),
     foundingList: [...foundingList],
+    soleList: [...soleList],
     seen: [...seen],
   };
 }

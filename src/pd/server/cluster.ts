@@ -69,7 +69,7 @@ import type { StoreProbe } from "./grpc/store_probe.js";
 import type { IdService } from "./id.js";
 import { MarkKeeper } from "./marks/keeper.js";
 import type { MeetHosts } from "./marks/removals.js";
-import { UnsafeRecovery } from "./recovery.js";
+import { type RecoveryDeps, UnsafeRecovery } from "./recovery.js";
 import { StoreRegistry } from "./registry.js";
 import type { ConfigChanges } from "./scheduling/config.js";
 import { ConfigManager } from "./scheduling/config_manager.js";
@@ -92,7 +92,7 @@ const AT_REST_REGIONS_MAX = 128;
 
 const BOOTSTRAPPED_BEFORE =
   "stores of this cluster exist, but PD's data is from before the cluster began: " +
-  "rebuild it from the stores with `rutile ctl pd recover`";
+  "rebuild it from the stores with `rutile ctl pd recover --data-dir DIR STORES`";
 
 const BURIAL_WAITS =
   "store seems empty, and becomes a tombstone once the leaders of all regions have reported";
@@ -118,6 +118,7 @@ export interface ClusterDeps {
   readonly sendOrder: OrderSink;
   /** Called with the error of a failed write; PD must stop. */
   readonly onFatal: (error: Error) => void;
+  readonly onLoss?: RecoveryDeps["onLoss"];
   readonly meetHosts?: MeetHosts | undefined;
 }
 

@@ -113,7 +113,7 @@ async function startOn(
   if (note !== undefined && loadClusterId(kv) === undefined) {
     const text = `the PD of ${options.dataDir} keeps the data of cluster ${note.clusterId} in etcd`;
     const advice =
-      "start it with --etcd-endpoints, or run `rutile ctl pd recover` if that data is lost";
+      "start it with --etcd-endpoints, or run `rutile ctl pd recover --data-dir DIR STORES` if that data is lost";
     throw new TikvError("RUTILE:Pd:Move", `${text}; ${advice}`);
   }
   const clusterId = await ownClusterId(kv, deps);

@@ -43,6 +43,8 @@ export interface RecoveryDeps {
   halt(isHalted: boolean): void;
   /** Resolves when the store can never register again. */
   bury(storeId: number): Promise<unknown>;
+  /** Awaited before a range goes on that may lack acknowledged writes. `id` is new each time. */
+  readonly onLoss?: ((id: string) => Promise<void>) | undefined;
 }
 
 interface Run {
@@ -164,7 +166,8 @@ export class UnsafeRecovery {
     this.note(`${losses.length} ranges have lost their majority`, losses);
     if (run.isDryRun) return this.end("Unsafe recovery Finished: a dry run, nothing is changed");
     run.hasBegun = true;
-    await Promise.all(run.failedIds.map((id) => this.deps.bury(id)));
+    const noted = losses.length > 0 && this.deps.onLoss?.(`recovery-${this.step}`);
+    await Promise.all([noted, ...run.failedIds.map((id) => this.deps.bury(id))]);
   }
 
   private async order(run: Run, survey: Survey): Promise<Run["orders"]> {

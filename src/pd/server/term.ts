@@ -7,8 +7,10 @@ import type { RequestListener } from "node:http";
 import { type Clock, Prng } from "../../base/index.js";
 import { startTimer } from "../../base/timers/index.js";
 import type { ServiceName } from "../../format/pb/index.js";
+import { newClusterId } from "../../format/region/index.js";
 import { EtcdStore, type Kv, loadClusterId, saveClusterId } from "../storage/index.js";
 import { BackupLedger } from "./backup/ledger.js";
+import { RestoringMark } from "./backup/restoring.js";
 import { backupHandlers } from "./backup/status.js";
 import { RaftCluster } from "./cluster.js";
 import type { PdDeps } from "./deps.js";
@@ -66,8 +68,7 @@ const TICK_AT_REST_MS = 500;
 export async function ownClusterId(kv: Kv, deps: PdDeps): Promise<bigint> {
   const known = loadClusterId(kv);
   if (known !== undefined) return known;
-  const seconds = BigInt(Math.floor(deps.clock.nowMs() / 1000));
-  const id = BigInt.asUintN(64, (seconds << 32n) | BigInt(deps.randomU32() >>> 0));
+  const id = newClusterId(deps.clock.nowMs(), deps.randomU32());
   await saveClusterId(kv, id);
   deps.logger.info("init cluster id", { cluster_id: id });
   return id;
@@ -115,6 +116,7 @@ export interface TermParts extends SharedState {
   readonly ids: IdService;
   readonly gc: GcManager;
   readonly backupLedger: BackupLedger;
+  readonly restoring: RestoringMark;
   readonly store: EtcdStore;
   readonly lessor: Lessor;
   readonly kvWriter: KvWriter;
@@ -133,7 +135,7 @@ function grpcServices(parts: TermParts): ClientPortServices["grpc"] {
   const streams = pdStreams({ ...parts, ...times, logger });
   const unary = <S extends ServiceName>(name: S, handlers: Handlers<S>) =>
     [name, unaryService(name, handlers, { clock, logger, metrics })] as const;
-  const [pdName, pdUnary] = unary("pdpb.PD", pdHandlers(parts));
+  const [pdName, pdUnary] = unary("pdpb.PD", pdHandlers(parts, deps.hosts?.timeline));
   const [keyspace, lookUps] = unary("keyspacepb.Keyspace", keyspaceHandlers(cluster, keyspaces));
   const groupHandlers = resourceGroupHandlers(resources);
   const [group, groupMethods] = unary("resource_manager.ResourceManager", groupHandlers);
@@ -207,6 +209,7 @@ export async function startTerm(
       prng: new Prng(seed),
       sendOrder: deps.sendOrder ?? ((order) => heartbeats.send(order)),
       meetHosts: deps.hosts?.meetAll,
+      onLoss: (id): Promise<void> => backupLedger.noteRecovery(id),
     },
   );
   const tso = new TsoService(
@@ -226,7 +229,16 @@ export async function startTerm(
   const own = { cluster, tso, ids, gc, store, lessor, kvWriter, heartbeats, metrics, ...shared };
   const messenger = new MarkMessenger(cluster, deps.tls?.client, deps.callStore);
   const backupLedger = new BackupLedger(deps.backup, { ...own, kv, clock, logger });
-  const parts: TermParts = { ...own, backupLedger, messenger, membership, options, deps };
+  const restoring = new RestoringMark(clusterId, kv, kvWriter);
+  const parts: TermParts = {
+    ...own,
+    backupLedger,
+    restoring,
+    messenger,
+    membership,
+    options,
+    deps,
+  };
   bindStateMetrics(deps.metrics, {
     cluster,
     gc,

@@ -167,8 +167,8 @@ function crowdedFinding(
     return { kind: "layout", text, advice: `Add ${more} ${ADD_HOSTS}.` };
   }
   const text = `One host has half of the voting replicas, or more, of ${regionsText(crowded)}.`;
-  let advice = "Wait while PD adds and moves replicas: `rutile ctl operator show` lists that work.";
-  if (replicasMax < HOSTS_MIN) advice = "Run `rutile ctl config set max-replicas 3`.";
+  let advice = "Wait while PD adds and moves replicas: `rutile ctl operator` lists that work.";
+  if (replicasMax < HOSTS_MIN) advice = "Run `rutile ctl config set replication.max-replicas=3`.";
   else if (staying.length > hosts)
     advice += " Stores that share a host need a label for it, named in `location-labels`.";
   return { kind: "layout", text, advice };

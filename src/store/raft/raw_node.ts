@@ -145,6 +145,11 @@ export class RawNode {
     return defiesRival(this.raft, request);
   }
 
+  /** Whether it refuses votes, and has not yet run for an election timeout. */
+  get refusesFirstVotes(): boolean {
+    return this.raft.voteGuard > 0 && this.raft.ticks < this.raft.options.electionTicks;
+  }
+
   /** Refuses votes for at least so many ticks. */
   refuseVotes(ticks: number): void {
     this.raft.voteGuard = Math.max(this.raft.voteGuard, ticks);

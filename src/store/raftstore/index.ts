@@ -1,4 +1,5 @@
 export { gapsBetween } from "../../format/region/index.js";
+export { isReadyToVote } from "./fsm/failover.js";
 export { checkKeyModeSwitch, describeKeyMode } from "./key_mode.js";
 export { loadRegions } from "./log/loader.js";
 export { Peer } from "./peer/peer.js";

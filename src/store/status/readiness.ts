@@ -7,6 +7,8 @@ export interface Readiness {
   readonly isConnectedToPd: boolean;
   /** Whether the replicas have applied their logs once since the start. */
   readonly arePeersCaughtUp: boolean;
+  /** Whether the loss of another store would be survived without a long pause. */
+  readonly canPeersVote: boolean;
   readonly isDiskStalled: boolean;
   readonly isStopping: boolean;
 }
@@ -20,6 +22,7 @@ export function obstacleOf(readiness: Readiness): string | undefined {
   if (readiness.isDiskStalled) return "the disk of the store is stalled: a synced write hangs";
   if (!readiness.isConnectedToPd) return "PD has not taken a heartbeat of the store yet";
   if (!readiness.arePeersCaughtUp) return "the replicas of the store still apply their logs";
+  if (!readiness.canPeersVote) return "the replicas of the store cannot vote yet";
   return undefined;
 }
 

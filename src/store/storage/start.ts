@@ -20,6 +20,7 @@ import {
   type BootstrapStep,
   type DiskHealth,
   enginePort,
+  isReadyToVote,
   openStore,
   type PdPort,
   type RaftstoreOptions,
@@ -107,6 +108,8 @@ export interface RunningStore {
   isConnectedToPd(): boolean;
   /** Whether all replicas had applied their logs at this call or an earlier one. */
   arePeersCaughtUp(): boolean;
+  /** Whether all replicas were ready to vote at this call or an earlier one. */
+  canPeersVote(): boolean;
   /** Makes changes take effect that were made in place in `storage` and `raftstore.replication` of the options. */
   reconfigure(): void;
   /** Leaves the regions to other stores, within `limitMs`. Call it before `stop`, while gRPC still serves. */
@@ -174,6 +177,7 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
   storage.start();
   let stopping: Promise<void> | undefined;
   let hasCaughtUp = false;
+  let canVote = false;
   return {
     storeId: store.storeId,
     clusterId: store.clusterId,
@@ -197,6 +201,10 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
         .delegates()
         .every((peer) => peer.dataReady && peer.rawNode.committed - peer.applied <= APPLY_LAG_MAX);
       return hasCaughtUp;
+    },
+    canPeersVote: () => {
+      canVote ||= store.delegates().every(isReadyToVote);
+      return canVote;
     },
     reconfigure: () => {
       storage.reconfigure();

@@ -41,3 +41,8 @@ export async function checkInHistory(pd: PdClient, at: bigint, fix: string): Pro
   const unit = "a small number is a timestamp, so give an age with its unit, such as 5m";
   throw new ToolError(`${parts.join(", ")}; ${at < FIRST_REAL_TS ? unit : fix}`);
 }
+
+/** Tells PD whether a restore is unfinished. An older PD serves meanwhile. */
+export async function markRestoring(pd: PdClient, isRestoring: boolean): Promise<void> {
+  await unlessMissing(askPd(pd, "POST", "backup/restoring", { isRestoring }));
+}

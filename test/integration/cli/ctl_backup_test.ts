@@ -11,6 +11,7 @@ import { toHex, utf8 } from "../../../src/base/index.js";
 import { RawClient, TxnClient } from "../../../src/client/index.js";
 import { backupPlace } from "../../../src/engine/external_storage/place.js";
 import { composeTs, keyFromRaw } from "../../../src/format/codec/index.js";
+import { isRestoredAfter } from "../../../src/format/region/index.js";
 import { openEtcd } from "../../../src/tools/backup/snapshot/etcd.js";
 import { verifiedBackup, writeManifest } from "../../../src/tools/backup/snapshot/manifest.js";
 import { runCtl } from "../../support/client/ctl.js";
@@ -136,7 +137,8 @@ test("API V2: keyspaces, both kinds of keys and PD's state come back; damage is 
 
     const dataDir = join(tmpDir("restored"), "data");
     const prepare = ["restore", folder, "--pd-data-dir", join(dataDir, "pd")];
-    assert.is(await ctl(node, ...prepare), `cluster ${before.clusterId}`);
+    const clusterId = (await ctl(node, ...prepare)).replace("cluster ", "");
+    assert.ok(isRestoredAfter(BigInt(clusterId), BigInt(before.clusterId)));
     assert.match(await refusal(node, ...prepare), /belongs to the cluster \d+; name an empty/);
     assert.is(await node.stop(), 0);
     node = await startRutile({ config: V2, dataDir });
@@ -152,7 +154,7 @@ test("API V2: keyspaces, both kinds of keys and PD's state come back; damage is 
     const after = await verifiedBackup(again);
     assert.ok(BigInt(after.timestamp) > BigInt(before.timestamp));
     assert.ok(BigInt(after.nextId) > BigInt(before.nextId));
-    assert.is(after.clusterId, before.clusterId);
+    assert.is(after.clusterId, clusterId);
     const [region] = JSON.parse(await ctl(node, "--json", "regions"));
     assert.ok(region.id > Number(before.nextId), "no id means two things");
     await ctl(node, ...v2, "put", "--txn", "k", "newer");

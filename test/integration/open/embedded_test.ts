@@ -71,6 +71,8 @@ test("what cannot be opened is refused with the reason, and creates nothing", as
   const cases: [unknown, unknown, RegExp][] = [
     [undefined, {}, /InvalidArgument: the target: given undefined, expected a directory/],
     ["", {}, /InvalidArgument: the target/],
+    ["rutile:127.0.0.1", {}, /InvalidArgument: the target/],
+    ["rutile//host", {}, /InvalidArgument: the target/],
     ["rutile:/host", {}, /InvalidArgument: the target/],
     [":memory", {}, /InvalidArgument: the target/],
     ["redis://host", {}, /begins with redis:\/\//],

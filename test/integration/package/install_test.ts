@@ -2,6 +2,7 @@
  * The package in somebody else's project: from a tarball and from git, served, used and type-checked.
  * And in the image of docs/deploy.
  * @full
+ * @variants SOURCE=tarball,image,git
  * @registry
  * @timeout 900
  */
@@ -31,6 +32,7 @@ import { textOf } from "../../tidy/sources.js";
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), "../../../../..");
 const TARBALL_BYTES_MAX = 12_500_000;
+const isFrom = (source: string): boolean => (process.env.SOURCE ?? source) === source;
 const registry = requires("npm and its registry", () => {
   return spawnSync("npm", ["view", "uvu", "name"], { timeout: 60_000 }).status === 0;
 });
@@ -247,7 +249,7 @@ function assertTakesPair(image: Image, { ready }: Container): void {
   );
 }
 
-if (registry) {
+if (registry && isFrom("tarball")) {
   test("a tarball holds what runs, and installs, serves and type-checks elsewhere", async () => {
     const tarball = packedTarball();
     const bytes = statSync(tarball).size;
@@ -266,7 +268,9 @@ if (registry) {
     await takeTour(project);
     assertAdapters(project);
   });
+}
 
+if (registry && isFrom("image")) {
   test("the Dockerfile's commands work for a user without rights, alone and as in compose.roles.yaml", async () => {
     const image = builtImage();
     await withContainers(async (running) => {
@@ -295,7 +299,7 @@ if (registry) {
   });
 }
 
-if (registry && etcdPresent()) {
+if (registry && isFrom("image") && etcdPresent()) {
   test("the Dockerfile's image runs compose.yaml as three hosts, of which any may fail", async () => {
     const image = builtImage();
     const machines = new Machines();
@@ -319,7 +323,7 @@ if (registry && etcdPresent()) {
   });
 }
 
-if (registry && requires("git", () => hasProgram("git"))) {
+if (registry && isFrom("git") && requires("git", () => hasProgram("git"))) {
   test("a dependency on the repository builds itself; without optional packages it serves", async () => {
     const repository = join(tmpDir("repository"), "rutile");
     mkdirSync(repository);

@@ -230,7 +230,9 @@ each(
     await db.json.queue(["back", "json"]).schedule("s", { cron: "0 0 1 1 *" }, [1]);
     await using _ = await db.lock("back", { ttlSeconds: 3600 });
     for (const range of [{ prefix: ["back"] }, { prefix: ["rutile"] }]) {
-      const stored = await db.scan(range).toArray();
+      const read = async () =>
+        (await db.scan(range).toArray()).map(({ value }) => Buffer.from(value).toString("latin1"));
+      const stored = await read();
       for (const view of [db.json, db.values]) {
         const pairs = await view.scan(range).toArray();
         const ways = [
@@ -249,7 +251,7 @@ each(
         ];
         for (const write of ways) {
           await write();
-          assert.equal(await db.scan(range).toArray(), stored, String(write));
+          assert.equal(await read(), stored, String(write));
         }
       }
     }

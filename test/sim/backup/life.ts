@@ -1,9 +1,9 @@
 /** The life of a continuous backup: what people and machines do to it, drawn from a seed. laws.ts judges each step. */
 
-import { HOUR_MS, NULL_LOGGER, Prng, ToolError } from "../../../src/base/index.js";
+import { HOUR_MS, Prng, ToolError } from "../../../src/base/index.js";
+import { isOfFamily, restoredClusterId } from "../../../src/format/region/index.js";
 import { msBetween } from "../../../src/tools/backup/continuous/rules/base_times.js";
 import { filesOf } from "../../../src/tools/backup/log/generations.js";
-import { recordText } from "../../../src/tools/backup/log/record.js";
 import { Bucket } from "./bucket.js";
 import { checkToldOrSafe, must, Witness } from "./laws.js";
 import { restoredFrom } from "./reader.js";
@@ -184,7 +184,10 @@ export class Life {
     if (heir === "anybody" || (isNewcomer && running.size === 0 && isIntact)) this.heir = store;
     // A stranger, or a restored copy beside the running original, changes nothing.
     else if (!isIntact || heir === undefined) this.heir = undefined;
-    else if (store.clusterId === heir.clusterId && !(isNewcomer && this.isSettled(heir)))
+    else if (
+      isOfFamily(BigInt(store.clusterId), BigInt(heir.clusterId)) &&
+      !(isNewcomer && this.isSettled(heir))
+    )
       this.heir = undefined;
     if (this.heir !== heir) newcomers.clear();
   }
@@ -299,12 +302,11 @@ export class Life {
     const span = main.spans.length > 0 && prng.ratio(1, 3) ? prng.pick(main.spans) : undefined;
     const restored = await restoredFrom(main.place, span?.firstTs, span?.generation);
     if (restored instanceof ToolError) return undefined;
-    const { manifest, source } = restored.point;
-    const store = this.newStore(manifest.clusterId);
-    store.skipPast(restored.ts);
-    for (const [key, value] of restored.pairs) store.write(key, value);
-    const origin = { id: store.name, momentTs: restored.ts, ...source };
-    await store.openLedger(undefined, NULL_LOGGER).setOrigin(recordText(origin));
+    const original = BigInt(restored.point.manifest.clusterId);
+    const store = this.newStore(
+      `${restoredClusterId(original, this.current.wallMs, this.made << 20)}`,
+    );
+    await store.restore(restored);
     this.newcomers.add(store);
     return store;
   }

@@ -18,7 +18,7 @@ export interface Restored {
   readonly pairs: Pairs;
 }
 
-const refusal = (error: unknown): Promise<ToolError> =>
+export const refusal = (error: unknown): Promise<ToolError> =>
   error instanceof ToolError ? Promise.resolve(error) : Promise.reject(error);
 
 export function statusOf(place: BackupPlace): Promise<Overview | ToolError> {
@@ -27,7 +27,7 @@ export function statusOf(place: BackupPlace): Promise<Overview | ToolError> {
     .catch(refusal);
 }
 
-async function read(point: RestorePoint): Promise<Restored> {
+export async function read(point: RestorePoint): Promise<Restored> {
   const pairs = new Map<string, string>();
   for (const { name } of point.manifest.files)
     for (const [key, value] of JSON.parse((await textIn(point.base, name)) ?? ""))

@@ -18,7 +18,8 @@ import { Scope, type Time } from "./time.js";
 export const GRACE_MS = 20_000;
 export const PIECE_MS = 700;
 
-export interface World extends Pick<ContinuousPlan, "gcHoldMs" | "intervalMs" | "retentionMs"> {
+export interface World
+  extends Pick<ContinuousPlan, "gcHoldMs" | "intervalMs" | "retentionMs" | "takesUnused"> {
   readonly time: Time;
   readonly prng: Prng;
   readonly basePieces: number;
@@ -94,7 +95,15 @@ export class Run {
     const { logger, store, world } = this;
     const { basePieces, gcHoldMs, intervalMs, latencyMs, prng, retentionMs, time } = world;
     const targetId = bucket.name;
-    const plan = { target: targetId, targetId, key, intervalMs, retentionMs, gcHoldMs };
+    const plan = {
+      target: targetId,
+      targetId,
+      key,
+      intervalMs,
+      retentionMs,
+      gcHoldMs,
+      takesUnused: world.takesUnused ?? false,
+    };
     const monotonicMs = (): number => time.nowMs - this.startMs;
     const startThread: SupervisorDeps["startThread"] = (_source, hear) => {
       this.threads++;

@@ -1,5 +1,5 @@
 /** A model of a store's directory: all versions of its keys, its GC, its clock, and the records of its PD. */
-import { HOUR_MS, type Logger } from "../../../src/base/index.js";
+import { BUILD_ID, HOUR_MS, type Logger, NULL_LOGGER } from "../../../src/base/index.js";
 import { composeTs, tsPhysical } from "../../../src/format/codec/index.js";
 import { BACKUP_SERVICE_ID } from "../../../src/format/region/index.js";
 import {
@@ -9,6 +9,8 @@ import {
 } from "../../../src/pd/server/backup/ledger.js";
 import type { KvChange } from "../../../src/pd/storage/index.js";
 import { PACE_AHEAD } from "../../../src/pd/tso/physical_clock.js";
+import { recordText } from "../../../src/tools/backup/log/record.js";
+import type { Restored } from "./reader.js";
 import type { Time } from "./time.js";
 
 const EPOCH_MS = Date.UTC(2026, 0);
@@ -37,6 +39,8 @@ export class Store {
   barrier: { readonly ts: bigint; readonly expiredAt: bigint } | undefined;
   /** Of its host's wall clock. */
   skewMs = 0;
+  /** Of the cluster for which it stands. */
+  storeCount = 1;
   private records = new Map<string, Uint8Array>();
   private last = { ts: 0n, physicalMs: 0, atMs: 0 };
 
@@ -62,8 +66,11 @@ export class Store {
     return this.last.ts;
   }
 
-  skipPast(ts: bigint): void {
+  async restore({ pairs, point, ts }: Restored): Promise<void> {
     this.last = { ts, physicalMs: Number(tsPhysical(ts)) + 1, atMs: this.time.nowMs };
+    for (const [key, value] of pairs) this.write(key, value);
+    const origin = { id: this.name, momentTs: ts, ...point.source };
+    await this.openLedger(undefined, NULL_LOGGER).setOrigin(recordText(origin));
   }
 
   write(key: string, value: string | undefined): bigint {
@@ -122,7 +129,10 @@ export class Store {
         settled: async () => {},
       },
       clock: { nowMs: () => this.wallMs },
-      cluster: { id: 1n, basic: { getStores: () => [] } },
+      cluster: {
+        id: 1n,
+        basic: { getStores: () => Array(this.storeCount).fill({ meta: { gitHash: BUILD_ID } }) },
+      },
       gc: {
         nowSeconds: BigInt(Math.floor(this.wallMs / 1000)),
         get unsettled() {

@@ -2,12 +2,14 @@
  * A store process on a simulated machine: production's store and storage, opened like a real store,
  * but with the simulator's ports.
  */
+
 import { status } from "@grpc/grpc-js";
 import { assert, NULL_METRICS } from "../../../src/base/index.js";
 import type { CfName } from "../../../src/engine/index.js";
 import type { Marks, StoreMemory } from "../../../src/format/region/index.js";
 import {
   enginePort,
+  isReadyToVote,
   type RaftEvents,
   type SnapshotManager,
 } from "../../../src/store/raftstore/index.js";
@@ -111,6 +113,11 @@ export class SimStoreProcess implements StoreProcess {
 
   viewStamp(): bigint | undefined {
     return this.storage?.viewStamp;
+  }
+
+  /** As /ready decides it. */
+  get canVote(): boolean {
+    return this.store?.delegates().every(isReadyToVote) ?? false;
   }
 
   peers(): readonly PeerView[] {

@@ -4,10 +4,8 @@ import { RosterKeeper } from "../../../src/pd/membership/keeper.js";
 import { HostMachine } from "../../../src/pd/membership/rules/machine.js";
 import type { HostReport } from "../../../src/pd/membership/rules/roster.js";
 import { HostSurvey } from "../../../src/pd/membership/survey.js";
-import { plant, withArgs } from "../plant.js";
+import { plant, returning, withArgs } from "../plant.js";
 import { Ctl } from "./ctl.js";
-
-const returning = (value: unknown) => () => () => value;
 
 function both(...plants: (() => () => void)[]): () => () => void {
   return () => {

@@ -68,10 +68,16 @@ export class Leader {
     return groups.find((group) => 2 * group.filter(votes).length > conf.voters.length) ?? [];
   }
 
+  /** The writes that the Region serves. */
+  get writes(): Set<number> {
+    return new Set(this.group().flatMap((it) => replicaOf(it).writes));
+  }
+
   /** Returns whether the write is acknowledged. */
   write(number: number): boolean {
     const group = this.group();
     this.replicate(group, this.conf, [number]);
+    if (group.length > 0) this.process.world.onWrite(this, number);
     return group.length > 0;
   }
 
@@ -114,8 +120,10 @@ export class Leader {
       for (const id of ids) this.setState(id, "removed");
       between();
       const voters = liveIds.slice(0, 1);
-      if (!hasMajority)
+      if (!hasMajority) {
         this.replicate(live, { voters, learners: [], version: conf.version + 1000 }, []);
+        this.process.world.onLoss(this);
+      }
     }
     return hasMajority ? [] : ['keys ["", ""): writes that only failed stores had are lost'];
   }

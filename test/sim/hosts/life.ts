@@ -8,27 +8,27 @@
 import { DAY_MS } from "../../../src/base/index.js";
 import { followAdvice } from "./advice.js";
 import { Ctl } from "./ctl.js";
-import { Leader, replicaOf } from "./data.js";
+import { Leader } from "./data.js";
 import { HostProcess } from "./process.js";
 import { Box, Disk, EPOCH_MS, World } from "./world.js";
 
-const STEPS = 8;
 const STEP_MS = 500;
 /** Hosts that can reach each other have met within this time. */
-const MEETING_MS = 25_000;
+export const MEETING_MS = 25_000;
 const ADVICE_ROUNDS = 30;
 
 export class Life {
   readonly world: World;
   /** What has happened, by kind. */
   readonly counts = new Map<string, number>();
-  private readonly isSameLine: boolean;
+  protected readonly steps: number = 8;
+  protected readonly isSameLine: boolean;
   /** The acknowledged writes, with the cluster that took each. */
   private written: { readonly number: number; readonly clusterId: string }[] = [];
   /** Those that hosts have acknowledged since the last recovery, which had given them up. */
   private readonly forked = new Set<number>();
   /** Whether a recovery has warned of a split. */
-  private mayBeSplit = false;
+  protected mayBeSplit = false;
   /** Since when at most one cluster has served, or hosts could not meet. */
   private excusedMs = 0;
   /** Nobody can correct the clock of an only voter. */
@@ -40,6 +40,10 @@ export class Life {
     this.world = new World(seed);
     this.isSameLine = this.world.prng.ratio(1, 2);
     this.world.onExit = (box, code) => this.judgeExit(box, code);
+  }
+
+  get story(): string[] {
+    return this.world.story;
   }
 
   /** Whether any host that runs has been part of a cluster. */
@@ -55,7 +59,9 @@ export class Life {
       time.after(STEP_MS, tick);
     };
     tick();
-    const story = this.story().catch((error: Error) => this.world.fail(`a crash: ${error.stack}`));
+    const story = this.play().catch(({ message, stack }: Error) =>
+      this.world.fail(/^law \d/.test(message) ? message : `a crash: ${stack}`),
+    );
     await time.until(story, DAY_MS);
     for (const process of this.world.running) process.kill();
     if (this.world.broken !== undefined) throw new Error(this.world.broken);
@@ -141,19 +147,19 @@ export class Life {
     return said;
   }
 
-  private newIp(): string {
+  protected newIp(): string {
     return `${this.generation}.${++this.addresses}`;
   }
 
-  private count(what: string): void {
+  protected count(what: string): void {
     this.counts.set(what, (this.counts.get(what) ?? 0) + 1);
   }
 
-  private get leaders(): Leader[] {
+  protected get leaders(): Leader[] {
     return this.world.running.filter(({ leads }) => leads).map((it) => new Leader(it));
   }
 
-  private tick(): void {
+  protected tick(): void {
     const { etcds, prng, running, time } = this.world;
     for (const etcd of etcds.filter(({ nodes }) => nodes.size > 0)) {
       etcd.step();
@@ -194,7 +200,7 @@ export class Life {
       this.world.fail(`law 1: ${box.ip} served a fork, and exits 0`);
   }
 
-  private write(): boolean {
+  protected write(): boolean {
     const { leaders } = this;
     const acknowledged = leaders.filter((leader) => {
       const number = this.world.next();
@@ -212,9 +218,9 @@ export class Life {
 
   private checkWrites(leader: Leader | undefined, claim: string): void {
     const group = leader?.group() ?? [];
-    const held = new Set(group.flatMap((it) => replicaOf(it).writes));
+    const held = leader?.writes;
     const lost = this.written.find(
-      (it) => it.clusterId === leader?.process.data?.clusterId && !held.has(it.number),
+      (it) => it.clusterId === leader?.process.data?.clusterId && !held?.has(it.number),
     );
     if (lost !== undefined && group.length > 0)
       this.world.fail(`law 1: write ${lost.number} is lost, and ${claim}`);
@@ -238,7 +244,7 @@ export class Life {
   }
 
   /** Returns false if no copy of PD's data is left, which only `ctl pd recover` mends. */
-  private async heal(): Promise<boolean> {
+  protected async heal(): Promise<boolean> {
     const { world } = this;
     for (let round = 0; round < ADVICE_ROUNDS && world.broken === undefined; round++) {
       await world.sleep(12_000);
@@ -259,16 +265,13 @@ export class Life {
     return false;
   }
 
-  private async story(): Promise<void> {
+  protected async play(): Promise<void> {
     const { boxes, prng } = this.world;
     boxes.push(...[1, 2, 3].map(() => new Box(this.newIp(), [])));
     this.giveLines();
-    for (const box of [...boxes].sort(() => prng.below(3) - 1)) {
-      this.start(box);
-      await this.world.sleep(prng.below(4000));
-    }
+    await this.found();
     if (prng.ratio(5, 6) && !(await this.heal())) return;
-    for (let step = 0; step < STEPS && this.world.broken === undefined; step++) {
+    for (let step = 0; step < this.steps && this.world.broken === undefined; step++) {
       const [name, act] = prng.pick(Object.entries(this.acts(prng.pick(boxes))));
       this.count(name);
       this.world.say(`-- ${name}`);
@@ -279,15 +282,27 @@ export class Life {
     if (await this.heal()) await this.checkYes();
   }
 
+  protected found(): Promise<void> {
+    return this.startInAnyOrder(this.world.boxes);
+  }
+
+  protected async startInAnyOrder(boxes: readonly Box[]): Promise<void> {
+    const { prng } = this.world;
+    for (const box of [...boxes].sort(() => prng.below(3) - 1)) {
+      this.start(box);
+      await this.world.sleep(prng.below(4000));
+    }
+  }
+
   /** The first three hosts get the lines of the manual, and further ones join them. */
-  private giveLines(): void {
+  protected giveLines(): void {
     const { boxes } = this.world;
     const list = boxes.slice(0, 3).map(({ address }) => address);
     for (const [at, box] of boxes.entries())
       box.join = this.isSameLine || at > 2 ? list : list.slice(0, Math.min(1, at));
   }
 
-  private acts(box: Box): Record<string, () => unknown> {
+  protected acts(box: Box): Record<string, () => unknown> {
     const { world } = this;
     const { boxes, prng } = world;
     const cutOff = (): void => {

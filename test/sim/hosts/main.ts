@@ -5,7 +5,4 @@
 import { runLives } from "../lives.js";
 import { Life } from "./life.js";
 
-await runLives((seed) => {
-  const life = new Life(seed);
-  return { live: () => life.live(), story: life.world.story, counts: life.counts };
-});
+await runLives((seed) => new Life(seed));

@@ -2,7 +2,7 @@
 import { Prng } from "../../../src/base/index.js";
 import type { HostFile } from "../../../src/pd/membership/rules/memory.js";
 import { Time } from "../backup/time.js";
-import type { PdData, Replica } from "./data.js";
+import type { Leader, PdData, Replica } from "./data.js";
 import type { Etcd, Folder } from "./etcd.js";
 import type { HostProcess } from "./process.js";
 
@@ -60,6 +60,9 @@ export class World {
   /** The first law that was broken. */
   broken: string | undefined;
   onExit = (_box: Box, _code: string): void => {};
+  onWrite = (_leader: Leader, _number: number): void => {};
+  /** A Region goes on without its majority. */
+  onLoss = (_leader: Leader): void => {};
   private count = 0;
 
   constructor(seed: number) {

@@ -2,9 +2,11 @@
  * The thread of backup.restore-if-empty. It runs a store without ports and without a continuous backup on the
  * directory, and writes the newest moment into it. Its starter holds the lock of the restore, and ends it.
  */
+
 import { join } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
 import { errorMessage, NULL_LOGGER, ToolError, withoutSecrets } from "../../../base/index.js";
+import { sleep } from "../../../base/timers/index.js";
 import { backupPlace, readBackupKey } from "../../../engine/external_storage/index.js";
 import { newestPoint, type RestorePoint, restoreAt } from "../../../tools/backup/index.js";
 import { embeddedConfig, startEmbedded } from "../../embedded.js";
@@ -32,7 +34,7 @@ async function findPoint(): Promise<RestorePoint | undefined> {
     throw new ToolError(
       `${place.pathOf()} is missing; mount it, or make the folder for a new backup`,
     );
-  const point = await newestPoint(place);
+  const point = await newestPoint(place, { note, sleep });
   if (point === undefined && hasMark(dirs.base))
     throw new ToolError(`${place.pathOf()} holds no backup any more`);
   const mode = point?.manifest.mode;

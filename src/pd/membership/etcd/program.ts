@@ -12,7 +12,8 @@ export interface EtcdProgram {
 const MINOR_MIN = 4;
 const VERSION_TIMEOUT_MS = 30_000;
 const INSTALL =
-  "install etcd 3.4 or newer (Debian and Ubuntu: `systemctl mask etcd && apt-get install etcd-server`; " +
+  "install etcd 3.4 or newer (from Debian 12 and Ubuntu 24.04 on: " +
+  "`systemctl mask etcd && apt-get install etcd-server`; " +
   "macOS: `brew install etcd`; others: https://etcd.io/docs/latest/install), or name the program in etcd.program";
 
 /**

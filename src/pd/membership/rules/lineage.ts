@@ -4,6 +4,7 @@
  * A recovery begins a new epoch. If the hosts that it gave up were only cut off, both sides have served, and
  * the cluster has forked. When they meet, both sides come to the same answer about which one stops.
  */
+import { isRestoredAfter } from "../../../format/region/index.js";
 import {
   type HostReport,
   isBanned,
@@ -52,7 +53,7 @@ function forkText(own: HostReport, { host, roster }: HostReport): string {
   return (
     `cluster ${roster.clusterId} has split at a recovery: ${others.join(", ")} went on without ` +
     `${own.host.address}, whose directory may have writes that they lack; to get those out, stop the other ` +
-    "side, delete the file CONFLICT on the hosts of this side, start them, and run `rutile ctl export`; " +
+    "side, delete the file CONFLICT on the hosts of this side, start them, and run `rutile ctl export FILE`; " +
     "to do without them, start this host on an empty directory"
   );
 }
@@ -72,6 +73,22 @@ export function secondClusterText(own: HostReport, caller: HostReport): string {
   );
 }
 
+/** Returns whether the cluster of `later` was restored after that of `earlier`, and has taken one of its addresses. */
+export function isReplacement(later: HostReport, earlier: HostReport): boolean {
+  return (
+    isRestoredAfter(BigInt(later.roster.clusterId), BigInt(earlier.roster.clusterId)) &&
+    present(earlier.roster).some(({ address }) => address === later.host.address)
+  );
+}
+
+export function replacedText(own: HostReport, other: HostReport): string {
+  return (
+    `cluster ${own.roster.clusterId} was restored from a backup as cluster ${other.roster.clusterId}, which runs at ` +
+    `${other.host.address}; this directory may have writes that the backup lacks; to keep the old cluster, stop ` +
+    `the restored one and delete the file CONFLICT; to join the restored one, ${rejoinAdvice(own, other)}`
+  );
+}
+
 /**
  * Returns whether the cluster of `own` was founded in the place of a host of the caller's, and has grown. A
  * caller without a leader may be a forgotten disk, and stops nobody. An id begins with the time of its founding.
@@ -81,6 +98,7 @@ export function isSecondCluster(own: HostReport, caller: HostReport): boolean {
     caller.roster.hosts.some((it) => it.address === address);
   return (
     caller.leader !== "" &&
+    !isReplacement(own, caller) &&
     BigInt(own.roster.clusterId) > BigInt(caller.roster.clusterId) &&
     isTheirs(own.host.address) &&
     own.roster.hosts.some(({ address, founds }) => founds && isTheirs(address))

@@ -11,7 +11,7 @@ export interface Loss {
 
 export const NO_COPY =
   "this host has no copy of PD's data; no host that answers has one: start one that has, or mend the network; " +
-  "if all are lost, rebuild it from the stores with `rutile ctl pd recover`";
+  "if all are lost, rebuild it from the stores with `rutile ctl pd recover --data-dir DIR STORES`";
 
 /**
  * `reports` are those of the hosts that answer, with `own` among them. `witnesses` has, by the id of a host,

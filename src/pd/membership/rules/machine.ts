@@ -6,12 +6,19 @@
  *       │ a host calls           ▲ all of --join are empty            ▼
  *       └──────────────────► joining ───── the leader admits it ─► running ─► ended
  *   a start with a file of a cluster: asking ─ all were asked ────────┘
+ *   a start with own data and --join: checking ─ no other host has data ─► sole
  */
 import { assert, clockGapText, err, ok, type Result } from "../../../base/index.js";
 import { clockGapMs } from "./clocks.js";
 import { Contacts } from "./contacts.js";
 import { foundingListOf, whyNotFounding } from "./founding.js";
-import { isSecondCluster, kinshipOf, secondClusterText } from "./lineage.js";
+import {
+  isReplacement,
+  isSecondCluster,
+  kinshipOf,
+  replacedText,
+  secondClusterText,
+} from "./lineage.js";
 import {
   amongFounders,
   founding,
@@ -39,7 +46,7 @@ import {
   votersOf,
   withNewsOf,
 } from "./roster.js";
-import { judgeCaller } from "./sole.js";
+import { isChecking, judgeCaller, whyGivingWay, whyUndecided } from "./sole.js";
 import { whyNotBeside, whyNotInCluster } from "./versions.js";
 
 /** A host that runs calls each address within a round and a call that has failed. */
@@ -49,6 +56,9 @@ const SEEN_MAX = 16;
 const SILENCE_ADVICE = "start that host, or mend the network to it";
 const HALF_JOINED =
   "this directory has begun to join a cluster; name its hosts with --join, or found one on an empty directory";
+const leaderlessText = (address: string): string =>
+  `the cluster of ${address} has no leader to admit this host; start its other hosts, or mend the network; ` +
+  "if their data is lost, run `rutile ctl host recover`";
 const NOT_ADMITTED: Admission = { isAdmitted: false };
 
 export class HostMachine {
@@ -76,7 +86,8 @@ export class HostMachine {
     const { founders, hasOwnCluster, join, mayBeKnown } = setup;
     this.file = file;
     const isAlone = join.length === 0 && founders.size === 0;
-    if (file === undefined && (hasOwnCluster || (isAlone && !mayBeKnown)))
+    if (file === undefined && hasOwnCluster && join.length > 0) this.phase = { kind: "checking" };
+    else if (file === undefined && (hasOwnCluster || (isAlone && !mayBeKnown)))
       this.phase = { kind: "sole" };
     else if (file === undefined && join.length === 0) this.phase = { kind: "listening" };
     else if (this.roster.clusterId !== "") this.phase = { kind: "asking" };
@@ -108,7 +119,12 @@ export class HostMachine {
 
   /** Whether its calls ask the leader for admission, and tell an empty host of the cluster. */
   get isJoining(): boolean {
-    return this.phase.kind !== "joining" || this.phase.mayJoin;
+    return this.phase.kind === "joining" ? this.phase.mayJoin : !this.isSoleOfList;
+  }
+
+  /** Whether it has data that nobody has joined, and so watches the hosts of --join for other data. */
+  get isSoleOfList(): boolean {
+    return ["checking", "sole"].includes(this.phase.kind) && this.setup.join.length > 0;
   }
 
   /** A voter knows it from etcd, and others from its last answer. Empty if it knows none. */
@@ -151,6 +167,7 @@ export class HostMachine {
       leadsEtcd: scene.member.isLeader,
       wallMs: scene.wallMs,
       foundingList: this.phase.kind === "joining" ? list : undefined,
+      soleList: this.isSoleOfList ? setup.join : undefined,
       seen: leader === "" ? this.heardAddresses(scene).slice(0, SEEN_MAX) : undefined,
       revision: scene.member.revision,
       isMisplaced: scene.member.isMisplaced,
@@ -160,6 +177,7 @@ export class HostMachine {
 
   /** Returns the addresses to call in this round. `isLate` tells whether a call to one is still under way. */
   targets(scene: Scene, isLate: (address: string) => boolean): Set<string> {
+    if (this.isSoleOfList) return new Set(this.setup.join.filter((it) => it !== scene.address));
     if (!["joining", "asking", "running"].includes(this.phase.kind)) return new Set();
     const { roster } = this;
     const leader = this.leaderAddress(scene);
@@ -214,7 +232,7 @@ export class HostMachine {
   warnings(scene: Scene): (readonly [message: string, reason: string])[] {
     const { kind } = this.phase;
     const hasLeader = this.leader !== undefined && this.leaderAddress(scene) !== "";
-    const waits = !hasLeader && ["joining", "asking", "running"].includes(kind);
+    const waits = !hasLeader && ["checking", "joining", "asking", "running"].includes(kind);
     const gapMs = this.clockGapMs(scene);
     const { host, roster } = this.report(scene);
     const reasons = {
@@ -259,6 +277,7 @@ export class HostMachine {
         this.phase = { kind: "running" };
       }
     } else if (phase.kind === "joining") this.foundIfAllAreEmpty(hasListened, scene);
+    else if (phase.kind === "checking") this.serveIfNoOtherDoes(hasListened, scene);
     else if (phase.kind === "asking" && this.hasAskedAll(scene)) this.phase = { kind: "running" };
     else if (phase.kind === "running") {
       const reports = [this.report(scene), ...this.contacts.reports(nowMs)];
@@ -275,7 +294,8 @@ export class HostMachine {
   /** Takes the call of another host. Returns the answer, or undefined if that is up to the leader's keeper. */
   onCall(caller: HostReport, isJoining: boolean, scene: Scene): Admission | undefined {
     const { kind } = this.phase;
-    if (caller.host.id === this.setup.id || kind === "ended") return NOT_ADMITTED;
+    if (caller.host.id === this.setup.id || kind === "ended" || kind === "checking")
+      return NOT_ADMITTED;
     if (kind === "sole" || kind === "moving") return this.answerAlone(caller, isJoining, scene);
     const hasCluster = caller.roster.clusterId !== "";
     if (kind === "listening" && hasCluster && isJoining) {
@@ -296,6 +316,7 @@ export class HostMachine {
   /** Takes the end of a call to `address`. */
   onAnswer(address: string, met: Result<Meeting, Obstacle>, scene: Scene): void {
     const { kind } = this.phase;
+    if (this.isSoleOfList) this.hearAlone(address, met.ok ? met.value.report : undefined, scene);
     if (kind !== "joining" && kind !== "asking" && kind !== "running") return;
     this.contacts.noteCall(address, met.ok ? met.value.report : undefined, scene.monotonicMs);
     if (met.ok && met.value.report.host.id === this.setup.id) {
@@ -423,6 +444,11 @@ export class HostMachine {
     const isDoubtful = recorded !== undefined && recorded !== scene.address;
     if (isDoubtful && this.contacts.reports(scene.monotonicMs).some(({ leader }) => leader !== ""))
       return false;
+    // Such a host may turn out to be the restore that replaces this cluster.
+    const answers = present(this.roster).flatMap(
+      ({ address }) => this.contacts.answerAt(address, scene.monotonicMs) ?? [],
+    );
+    if (answers.some(isChecking)) return false;
     return [...this.targets(scene, () => true)].every((address) => this.contacts.wasTried(address));
   }
 
@@ -443,6 +469,29 @@ export class HostMachine {
     if (obstacle !== undefined || list[0] !== address || !hasListened) return;
     this.file = undefined;
     this.phase = { kind: "sole" };
+  }
+
+  /** The others may come much later, so silence holds it up only for the time that a host needs to open its port. */
+  private serveIfNoOtherDoes(hasListened: boolean, scene: Scene): void {
+    const own = this.report(scene);
+    const obstacles = [...this.targets(scene, () => true)].map((address) => {
+      const other = this.contacts.answerAt(address, scene.monotonicMs);
+      if (other !== undefined)
+        return other.host.id === own.host.id ? undefined : whyUndecided(own, other);
+      return hasListened && this.contacts.wasTried(address)
+        ? undefined
+        : `${address} has not answered yet`;
+    });
+    const obstacle = obstacles.find(Boolean);
+    if (obstacle === undefined) this.phase = { kind: "sole" };
+    else this.obstacle = obstacle;
+  }
+
+  private hearAlone(address: string, other: HostReport | undefined, scene: Scene): void {
+    this.contacts.noteCall(address, other, scene.monotonicMs);
+    if (other === undefined || other.host.id === this.setup.id) return;
+    const text = whyGivingWay(this.report(scene), other);
+    if (text !== undefined) this.end({ kind: "conflict", text });
   }
 
   private answerAlone(caller: HostReport, isJoining: boolean, scene: Scene): Admission {
@@ -473,7 +522,8 @@ export class HostMachine {
     const { host, roster } = report;
     if (roster.clusterId === "") {
       const advice = "give all hosts a --join that names them all, or start the first without it";
-      if (this.phase.kind === "joining" && this.informant === undefined)
+      if (isChecking(report)) this.obstacle = `${host.address} has data, and is starting`;
+      else if (this.phase.kind === "joining" && this.informant === undefined)
         this.obstacle = `${host.address} has no cluster either; ${advice}`;
       return false;
     }
@@ -487,7 +537,10 @@ export class HostMachine {
       const { stretchedMs = 0 } = report;
       this.leader = { address: host.address, heardMs: scene.monotonicMs, stretchedMs };
       if (phase.kind !== "running") this.phase = { kind: "running" };
-    } else if (phase.kind === "joining") this.judgeCluster(roster);
+    } else if (phase.kind === "joining") {
+      if (report.leader === "") this.obstacle = leaderlessText(host.address);
+      this.judgeCluster(roster);
+    }
     return true;
   }
 
@@ -501,6 +554,8 @@ export class HostMachine {
         this.stranger = { report, atMs: scene.monotonicMs };
         if (isCaller && own.roster.clusterId !== "" && isSecondCluster(own, report))
           this.end({ kind: "conflict", text: secondClusterText(own, report) });
+        else if (this.isReplacedBy(own, report))
+          this.end({ kind: "conflict", text: replacedText(own, report) });
         return false;
       case "conflict":
         this.end(kinship);
@@ -521,6 +576,11 @@ export class HostMachine {
     }
     if (report.host.id !== this.setup.id) this.contacts.noteHost(report, scene.monotonicMs);
     return true;
+  }
+
+  /** A cluster that runs gives way only to a restore that other hosts have joined: one host alone may be a slip. */
+  private isReplacedBy(own: HostReport, other: HostReport): boolean {
+    return isReplacement(other, own) && (this.phase.kind === "asking" || other.roster.epoch > 0);
   }
 
   /** A store must know the key mode before it starts, or the first one to start would choose it. */

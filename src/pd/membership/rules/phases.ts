@@ -68,6 +68,8 @@ export interface Ending {
 export type Phase =
   /** Empty and without --join: it founds a cluster unless a host of one calls soon. */
   | { readonly kind: "listening"; readonly equipment?: Equipment }
+  /** It has data that nobody has joined, and serves only once no other host of --join does. */
+  | { readonly kind: "checking" }
   /** The only PD, with its data in the directory. `failure` is why the last move could not begin. */
   | { readonly kind: "sole"; readonly failure?: string }
   /** Still the only PD, while it starts the etcd that `roster` will have. */

@@ -90,6 +90,8 @@ export interface HostReport {
   readonly wallMs?: number | undefined;
   /** Of an empty host whose --join names itself: that list, sorted. */
   readonly foundingList?: readonly string[] | undefined;
+  /** Of a host that has data and that nobody has joined: its --join. Until it serves, it names no cluster. */
+  readonly soleList?: readonly string[] | undefined;
   /** Of a host without a leader: the addresses at which it hears other hosts. */
   readonly seen?: readonly string[] | undefined;
   /** How far the copy of its member of etcd has got. */

@@ -1,6 +1,6 @@
-/** What the only PD of a cluster makes of a host that calls it. Pure. */
-import { rejoinAdvice, secondClusterText } from "./lineage.js";
-import type { HostReport } from "./roster.js";
+/** What the only PD of a cluster makes of a host that calls it, and of one that answers its own call. Pure. */
+import { isReplacement, rejoinAdvice, secondClusterText } from "./lineage.js";
+import { type HostReport, present } from "./roster.js";
 
 export type SoleVerdict =
   | { readonly kind: "move" | "ignore" }
@@ -11,6 +11,8 @@ export function judgeCaller(own: HostReport, caller: HostReport, isJoining: bool
   const { clusterId, hosts } = caller.roster;
   if (!isJoining) return { kind: "ignore" };
   if (clusterId === "") return { kind: "move" };
+  // A host of the original that does not serve gives way to the restore.
+  if (caller.leader === "" && isReplacement(own, caller)) return { kind: "ignore" };
   // A member calls the address of a removed host only if its --join names it.
   if (clusterId !== own.roster.clusterId)
     return hosts.some(({ address }) => address === own.host.address)
@@ -20,4 +22,37 @@ export function judgeCaller(own: HostReport, caller: HostReport, isJoining: bool
   if (caller.leader === "" && caller.host.seat !== "voter") return { kind: "move" };
   const text = `this directory is a copy from before ${caller.host.address} joined its cluster`;
   return { kind: "stop", text: `${text}; ${rejoinAdvice(own, caller)}` };
+}
+
+/** Whether a host has data, and has yet to find out if it may serve. */
+export function isChecking({ roster, soleList }: HostReport): boolean {
+  return soleList !== undefined && roster.clusterId === "";
+}
+
+/**
+ * Returns why a host that nobody has joined must stop for another host of its --join. One that serves comes before one
+ * that checks, and of two equals the first by address. Both come to the same answer.
+ */
+export function whyGivingWay(own: HostReport, other: HostReport): string | undefined {
+  const isSole = other.roster.clusterId !== "" && other.roster.epoch === 0;
+  // A host whose --join lacks this one would never give way.
+  const isFirst =
+    other.host.address < own.host.address || !other.soleList?.includes(own.host.address);
+  const winsAlone = isChecking(own) ? isSole || (isChecking(other) && isFirst) : isSole && isFirst;
+  if (other.leader === "" && !winsAlone) return undefined;
+  return (
+    `${other.host.address} has data too, and only one host of --join may bring data into a cluster; to serve this ` +
+    `directory, stop the other hosts, empty theirs and delete the file CONFLICT; otherwise ${rejoinAdvice(own, other)}`
+  );
+}
+
+/** Returns why a host that checks cannot decide yet. */
+export function whyUndecided(own: HostReport, other: HostReport): string | undefined {
+  const { address, seat } = other.host;
+  if (isChecking(other))
+    return `${address} has data too, and has not given way; mend the network from it to this host`;
+  // A cluster that has this address calls it, and judgeCaller() decides.
+  const isKnown = present(other.roster).some((it) => it.address === own.host.address);
+  if (seat !== "voter" || isKnown) return undefined;
+  return `${address} belongs to a cluster that has no leader; stop that host, or start this one on an empty directory`;
 }

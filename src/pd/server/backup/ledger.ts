@@ -10,7 +10,7 @@
  */
 import { type Clock, LOGICAL_BITS, type Logger } from "../../../base/index.js";
 import { BACKUP_SERVICE_ID } from "../../../format/region/index.js";
-import { storesLacking } from "../../core/index.js";
+import { isRemoved, storesLacking } from "../../core/index.js";
 import { isExpired } from "../../gc/index.js";
 import { type Kv, keyPath, loadRecords, recordChange } from "../../storage/index.js";
 import type { RaftCluster } from "../cluster.js";
@@ -37,6 +37,8 @@ type Saved = {
   readonly windows: readonly UnloggedWindow[];
   /** When a backup was first asked for, if that was before `sinceMs`. */
   readonly firstMs?: number;
+  /** Names the last unsafe recovery that may have lost writes. The log before it belongs to another history. */
+  readonly recoveryId?: string | undefined;
 } & WriterMemory;
 
 /** What the writer leaves for the next one. PD reads only the timestamp. An older PD keeps all of it unread. */
@@ -71,12 +73,16 @@ export interface BackupRunner {
 }
 
 /** The JSON of GET /pd/api/v1/backup/ledger. */
-export type LedgerView = Pick<Saved, "claims" | "target" | "windows" | keyof WriterMemory> & {
+export type LedgerView = Pick<
+  Saved,
+  "claims" | "recoveryId" | "target" | "windows" | keyof WriterMemory
+> & {
   /** From which continuous backup the cluster was restored. */
   readonly origin?: string | undefined;
   /** The stores whose version gives no notices. */
   readonly silentStoreIds: readonly number[];
   readonly lastId: number;
+  readonly storeCount?: number;
 };
 
 export interface LedgerDeps {
@@ -168,6 +174,11 @@ export class BackupLedger {
     ]);
   }
 
+  /** Resolves when that is on disk. */
+  noteRecovery(recoveryId: string): Promise<void> {
+    return this.change(() => ({ recoveryId }));
+  }
+
   /** With `isNew`, the claims of another generation count no more. Resolves when that is on disk. */
   remember(memory: WriterMemory, target: string, isNew: boolean): Promise<void> {
     return this.change(() => ({ target, ...memory, ...(isNew && { claims: [] }) }));
@@ -220,6 +231,8 @@ export class BackupLedger {
       windows: isOlder ? [unheard, ...windows] : windows,
       silentStoreIds: storesLacking(stores, "backup-notices").lackingStoreIds,
       lastId: ids.lastGiven,
+      recoveryId: this.saved.recoveryId,
+      storeCount: stores.filter(({ meta }) => !isRemoved(meta)).length,
     };
   }
 

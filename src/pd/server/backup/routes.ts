@@ -47,6 +47,11 @@ export const BACKUP_ROUTES: Routes = {
     await backupLedger.remember({ base, generation, restorableTs }, target, isNew === true);
     return ok("It is kept.");
   },
+  "POST backup/restoring": async ({ restoring }, { body: { isRestoring } }) => {
+    if (typeof isRestoring !== "boolean") return fail(400, "isRestoring: expected true or false");
+    await restoring.set(isRestoring);
+    return ok("It is kept.");
+  },
   "POST backup/origin": async ({ backupLedger }, { body: { origin } }) => {
     if (!isRecord(origin)) return fail(400, "expected the origin of a restore");
     await backupLedger.setOrigin(origin);

@@ -114,7 +114,11 @@ export function electedServices(
   deps: PdDeps,
 ): ClientPortServices {
   const unaryDeps = { ...deps, metrics: pdMetrics(deps.metrics) };
-  const discovery = unaryService("pdpb.PD", discoveryHandlers(candidate), unaryDeps);
+  const discovery = unaryService(
+    "pdpb.PD",
+    discoveryHandlers(candidate, deps.hosts?.timeline),
+    unaryDeps,
+  );
   const grpc = [...REFUSED, ...PASSED_ON].map(
     (name) =>
       [name, { ...dispatched(name, candidate), ...(name === "pdpb.PD" && discovery) }] as const,

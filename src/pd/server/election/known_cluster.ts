@@ -12,7 +12,7 @@ export function clusterLost(etcd: EtcdOptions, expected: bigint, found: bigint):
   const target = found === 0n ? "" : " to an unused etcd.prefix";
   const text =
     `etcd at ${placeOf(etcd)} ${holds} cluster ${expected}; keep the stores running and bring back ` +
-    "etcd's data, or rebuild it from the stores with `rutile ctl pd recover` and then " +
+    "etcd's data, or rebuild it from the stores with `rutile ctl pd recover --data-dir DIR STORES` and then " +
     `\`rutile pd --move-to-etcd\`${target} (a separate new cluster needs another etcd.prefix)`;
   return new TikvError("RUTILE:Pd:Etcd", text);
 }

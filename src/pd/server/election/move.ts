@@ -64,7 +64,7 @@ export async function moveToEtcd(source: Kv, etcd: EtcdOptions, clock: Clock): P
     if (source.load(MOVE_DONE_PATH) !== undefined) {
       throw refusal(
         `the directory is outdated: its data has moved to ${place}, which has lost it since; ` +
-          "rebuild it from the stores with `rutile ctl pd recover`, and move that directory",
+          "rebuild it from the stores with `rutile ctl pd recover --data-dir DIR STORES`, and move that directory",
       );
     }
     const records: KvChange[] = [];

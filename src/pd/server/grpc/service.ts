@@ -4,6 +4,7 @@
  * but GetMembers and GetClusterInfo checks the cluster id.
  * Source: pd server/grpc_service.go, pkg/utils/grpcutil/cluster.go.
  */
+
 import { status } from "@grpc/grpc-js";
 import { compareBytes } from "../../../base/index.js";
 import {
@@ -14,10 +15,11 @@ import {
   toBigInt,
   toSafeNumber,
 } from "../../../format/pb/index.js";
-import { idFromPb, regionFromPb } from "../../../format/region/index.js";
+import { idFromPb, regionFromPb, type Timeline } from "../../../format/region/index.js";
 import { isRemoved, statsFromPb, statsToPb, storeFromPb, storeToPb } from "../../core/index.js";
 import type { EtcdStore } from "../../storage/index.js";
 import type { Timestamp, TsoAnswer } from "../../tso/index.js";
+import type { RestoringMark } from "../backup/restoring.js";
 import type { RaftCluster } from "../cluster.js";
 import type { GcManager } from "../gc_manager.js";
 import type { IdService } from "../id.js";
@@ -41,6 +43,7 @@ export interface PdServiceDeps extends TimestampDeps {
   readonly store: EtcdStore;
   readonly kvWriter: KvWriter;
   readonly membership: Membership;
+  readonly restoring: RestoringMark;
 }
 
 /** Returns a member as pdpb carries it. */
@@ -63,13 +66,13 @@ function timestampToPb(timestamp: Timestamp): pdpb.ITimestamp {
 }
 
 /** Returns the unary methods of pdpb.PD. */
-export function pdHandlers(deps: PdServiceDeps): Handlers<"pdpb.PD"> {
+export function pdHandlers(deps: PdServiceDeps, timeline?: () => Timeline): Handlers<"pdpb.PD"> {
   return {
-    ...discoveryHandlers(deps.membership),
+    ...discoveryHandlers(deps.membership, timeline),
     ...allocHandlers(deps),
     ...bootstrapHandlers(deps),
     ...storeHandlers(deps.cluster),
-    ...regionHandlers(deps.cluster),
+    ...regionHandlers(deps),
     ...scheduleHandlers(deps.cluster),
     ...gcHandlers(deps.cluster, deps.gc, deps.keyspaces),
     ...timestampHandlers(deps),
@@ -80,7 +83,10 @@ export function pdHandlers(deps: PdServiceDeps): Handlers<"pdpb.PD"> {
 export type Discovery = Pick<Membership, "all" | "clusterId" | "leader" | "obstacle">;
 
 /** Returns the methods by which clients find the leader; every member answers them. */
-export function discoveryHandlers(membership: Discovery): Handlers<"pdpb.PD"> {
+export function discoveryHandlers(
+  membership: Discovery,
+  timeline?: () => Timeline,
+): Handlers<"pdpb.PD"> {
   const header = (): pdpb.IResponseHeader => {
     if (membership.clusterId === 0n) throw statusError(status.UNAVAILABLE, "server not started");
     return okHeader(membership.clusterId);
@@ -100,6 +106,7 @@ export function discoveryHandlers(membership: Discovery): Handlers<"pdpb.PD"> {
         members: membership.all().map(memberToPb),
         leader,
         etcdLeader: leader,
+        ...timeline?.(),
       };
     },
     GetClusterInfo: () => ({ header: header(), serviceModes: [pdpb.ServiceMode.PD_SVC_MODE] }),
@@ -200,24 +207,28 @@ function storeHandlers(cluster: RaftCluster): Handlers<"pdpb.PD"> {
   };
 }
 
-function regionHandlers(cluster: RaftCluster): Handlers<"pdpb.PD"> {
+function regionHandlers({ cluster, restoring }: PdServiceDeps): Handlers<"pdpb.PD"> {
   const header = okHeader(cluster.id);
   const { basic } = cluster;
   /** A missing region is not an error: the answer then has only a header. */
   const answer = (region: ReturnType<typeof basic.getRegion>, needBuckets: boolean) =>
     region === undefined ? { header } : { header, ...regionAnswer(region, needBuckets) };
+  const byKey = <Q extends Pick<pdpb.GetRegionRequest, "header">, R extends { header?: unknown }>(
+    handler: (request: Q) => R,
+  ) =>
+    bootstrapped(cluster, (request: Q) => restoring.refusalOf(request.header) ?? handler(request));
   return {
-    GetRegion: bootstrapped(cluster, ({ regionKey, needBuckets }: pdpb.GetRegionRequest) =>
+    GetRegion: byKey(({ regionKey, needBuckets }: pdpb.GetRegionRequest) =>
       answer(basic.tree.search(regionKey), needBuckets),
     ),
-    GetPrevRegion: bootstrapped(cluster, ({ regionKey, needBuckets }: pdpb.GetRegionRequest) =>
+    GetPrevRegion: byKey(({ regionKey, needBuckets }: pdpb.GetRegionRequest) =>
       answer(basic.tree.searchPrev(regionKey), needBuckets),
     ),
     GetRegionByID: bootstrapped(cluster, ({ regionId, needBuckets }: pdpb.GetRegionByIDRequest) => {
       const id = toSafeNumber(regionId);
       return answer(id === undefined ? undefined : basic.getRegion(id), needBuckets);
     }),
-    ScanRegions: bootstrapped(cluster, (request: pdpb.ScanRegionsRequest) => {
+    ScanRegions: byKey((request: pdpb.ScanRegionsRequest) => {
       const found = basic.scanRegions(request.startKey, request.endKey, request.limit);
       const regions = Array.isArray(found) ? found.map((info) => scannedRegion(info, false)) : [];
       return {
@@ -227,7 +238,7 @@ function regionHandlers(cluster: RaftCluster): Handlers<"pdpb.PD"> {
         regions,
       };
     }),
-    BatchScanRegions: bootstrapped(cluster, (request: pdpb.BatchScanRegionsRequest) => {
+    BatchScanRegions: byKey((request: pdpb.BatchScanRegionsRequest) => {
       const found = batchScan(cluster, request);
       if (Array.isArray(found)) return { header, regions: found };
       return { header: errorHeader(cluster.id, found.type, found.message) };

@@ -33,7 +33,13 @@ export function pdStreams(deps: StreamDeps) {
         const wrong = mismatch(cluster.id, request.header);
         if (wrong !== undefined) out.fail(wrong);
         else if (!cluster.bootstrapped) out.send({ header: notBootstrapped(cluster.id) });
-        else out.send({ header, ...queryRegions(cluster.basic, request) });
+        else
+          out.send(
+            deps.restoring.refusalOf(request.header) ?? {
+              header,
+              ...queryRegions(cluster.basic, request),
+            },
+          );
       });
     },
     RegionHeartbeat: (

@@ -9,6 +9,7 @@ import { fromHex, type JsonObject, type Logger, utf8 } from "../../../base/index
 import { parseId, type Refusal, type StoreInfo } from "../../core/index.js";
 import type { Verdict } from "../../tolerance/index.js";
 import type { BackupLedger } from "../backup/ledger.js";
+import type { RestoringMark } from "../backup/restoring.js";
 import type { RaftCluster } from "../cluster.js";
 import type { GcManager } from "../gc_manager.js";
 import type { KeyspaceManager } from "../keyspace_manager.js";
@@ -25,6 +26,7 @@ export interface HttpDeps {
   readonly cluster: RaftCluster;
   readonly tso: TsoService;
   readonly gc: GcManager;
+  readonly restoring: RestoringMark;
   readonly backupLedger: BackupLedger;
   readonly keyspaces: KeyspaceManager;
   readonly placement: PlacementManager;

@@ -33,6 +33,7 @@ export const keyPath = {
     `${gcRoot(cluster, keyspace)}/txn_safe_point`,
   gcGlobalBarrierPrefix: (cluster: bigint) => `/pd/${cluster}/gc/global_gc_barrier/`,
   gcExternalLeader: (cluster: bigint) => `/pd/${cluster}/gc/external_leader`,
+  restoring: (cluster: bigint) => `/pd/${cluster}/restoring`,
   gcRestoredTs: (cluster: bigint) => `/pd/${cluster}/gc/restored_ts`,
   capabilityPrefix: (cluster: bigint) => `/pd/${cluster}/capabilities/`,
   rawLostTs: (cluster: bigint) => `/pd/${cluster}/raw_lost_ts`,

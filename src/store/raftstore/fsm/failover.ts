@@ -43,6 +43,14 @@ export function admitsPreVote(
   return !ctx.liveness.isAlive(storeId) || !peer.rawNode.defiesRival(request);
 }
 
+/**
+ * Returns whether a peer would help to replace a lost leader as soon as it ever will. After a restart it refuses votes
+ * until it has heard its leader and that leader's store. Beside an older version only the timeout ends that.
+ */
+export function isReadyToVote({ isHibernating, leaseTerms, rawNode }: Peer): boolean {
+  return leaseTerms.watchesLeader || isHibernating || !rawNode.refusesFirstVotes;
+}
+
 function onFollowerGone(peer: Peer, ctx: PeerContext, storeId: number): void {
   const storeOf = (id: number): number => peer.addressOf(id)?.storeId ?? 0;
   if (peer.rawNode.isQuorum((id) => ctx.liveness.isGone(storeOf(id)))) {

@@ -53,6 +53,11 @@ export class LeaseTerms {
       liveness.neighbour(storeId).onLeaseGranted(message.index);
   }
 
+  /** Whether this peer would notice the loss of its leader's store, and free its vote. */
+  get watchesLeader(): boolean {
+    return this.leaderStore?.state === "alive";
+  }
+
   /** Whether the support for the last leader has had a break since this peer heard it. */
   get hasLapsed(): boolean {
     if (this.leaderStore === undefined) return false;

@@ -9,6 +9,8 @@ export interface ContinuousPlan {
   readonly intervalMs: number;
   readonly retentionMs: number;
   readonly gcHoldMs: number;
+  /** Whether a new store may go on in a target that never had a moment, as after backup.restore-if-empty. */
+  readonly takesUnused?: boolean;
 }
 
 export type WriterOrder =

@@ -10,6 +10,7 @@ import {
   type Generation,
   generationsIn,
   type LogEnd,
+  neverHadMoment,
   type Origin,
 } from "../log/generations.js";
 import { recordOf, recordText } from "../log/record.js";
@@ -27,6 +28,10 @@ const FOLLOWS_MAX = 32;
 /** A living writer answers a question within its interval and this time. Nobody waits beyond the second value. */
 const ANSWER_MS = 2000;
 const ANSWER_MS_MAX = 12_000;
+
+export function answerMsOf(intervalMs: number): number {
+  return Math.min(intervalMs + ANSWER_MS, ANSWER_MS_MAX);
+}
 
 export interface Seated {
   readonly generation: Generation;
@@ -68,10 +73,28 @@ async function ownGeneration(
   return { number: 1, id, family: id, startTs: 0n, follows: [] };
 }
 
+/**
+ * An unsafe recovery may have lost writes that the log has. Returns the ledger of a store that was restored from its
+ * own generation then, so that a new one begins.
+ */
+async function sinceRecovery(deps: WriterDeps, ledger: LedgerView): Promise<LedgerView> {
+  const { recoveryId: id, restorableTs } = ledger;
+  const own = id === undefined ? undefined : await ownGeneration(deps, ledger);
+  if (id === undefined || own === undefined || own.recoveryId === id) return ledger;
+  const origin = {
+    id,
+    family: own.family,
+    generation: own.number,
+    momentTs: BigInt(restorableTs ?? own.startTs),
+  };
+  await deps.source.setOrigin(origin);
+  return { ...ledger, generation: undefined, claims: [], origin: recordText(origin) };
+}
+
 /** Throws ToolError if the target is not this store's. */
 export async function takeSeat(deps: WriterDeps): Promise<Seated> {
   const { place, plan, source, tell } = deps;
-  const ledger = await source.ledger();
+  const ledger = await sinceRecovery(deps, await source.ledger());
   const { claims } = ledger;
   const own = await ownGeneration(deps, ledger);
   const generations = await generationsIn(place);
@@ -86,11 +109,16 @@ export async function takeSeat(deps: WriterDeps): Promise<Seated> {
     end:
       own === undefined ? { number: 0, head: undefined } : await files.end(newestClaim(claims) - 1),
   });
-  if (seat.kind === "refuse") throw new ToolError(seat.reason);
+  if (seat.kind === "refuse") {
+    const isNew = plan.takesUnused === true && claims.length === 0 && generations.length > 0;
+    if (isNew && (await neverHadMoment(generations)))
+      return begin(deps, ledger, generations, undefined);
+    throw new ToolError(seat.reason);
+  }
   if (seat.kind === "gone") throw targetGone(place);
   if (seat.kind === "begin") {
     if (own !== undefined && seat.origin === undefined) await keepWayBack(deps, own, ledger);
-    return begin(deps, generations, seat.origin);
+    return begin(deps, ledger, generations, seat.origin);
   }
   const head = seat.kind === "resume" ? seat.head : noHead(seat.after);
   const successor = successorsOf(generations, seat.own, head.number).at(-1);
@@ -140,13 +168,19 @@ async function endsOf(generations: readonly FoundGeneration[]): Promise<LogEnd[]
 
 async function begin(
   { newId, place, source, tell }: WriterDeps,
+  { recoveryId }: LedgerView,
   generations: readonly FoundGeneration[],
   origin: Origin | undefined,
 ): Promise<Seated> {
   const id = newId();
   const generation: Generation = {
     number: (generations.at(-1)?.number ?? 0) + 1,
-    ...{ id, family: origin?.family ?? id, startTs: await source.now() },
+    ...{
+      id,
+      recoveryId,
+      family: origin?.family ?? generations[0]?.family ?? id,
+      startTs: await source.now(),
+    },
     follows: await endsOf(generations),
     ...{ originId: origin?.id, originGeneration: origin?.generation, originTs: origin?.momentTs },
   };
@@ -176,6 +210,5 @@ export async function askPredecessor(
   if (number !== end.segment || head?.intervalMs === undefined) return 0;
   await files.askFor(number + 1);
   // The age of that segment says nothing, because its clock is another host's.
-  const waitMs = Math.min(head.intervalMs + ANSWER_MS, ANSWER_MS_MAX);
-  return Math.max(0, waitMs - msBetween(startTs, await source.now()));
+  return Math.max(0, answerMsOf(head.intervalMs) - msBetween(startTs, await source.now()));
 }

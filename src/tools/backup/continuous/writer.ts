@@ -142,7 +142,9 @@ export class LogWriter {
     // Another member has led meanwhile, or the keyspaces have changed.
     const isKnown = ({ id }: { id: string }): boolean => seated.claims.some((it) => it.id === id);
     const isOvertaken = ledger.claims.some((it) => it.number > log.head.number && !isKnown(it));
-    if (isOvertaken || pd === undefined) throw new Outdated();
+    // The ledger is read after the changes, and knows of a recovery before a recovered range has any.
+    const isRecovered = ledger.recoveryId !== seated.generation.recoveryId;
+    if (isOvertaken || isRecovered || pd === undefined) throw new Outdated();
     const run = runBefore === tail.liveRun ? runBefore : undefined;
     const bytes = builder.isEmpty ? undefined : builder.bytes;
     const isAsked = (): Promise<boolean> => seated.files.isAskedFor(log.head.number + 1);
@@ -156,7 +158,8 @@ export class LogWriter {
       run,
       isForced: isWanted,
     });
-    if (next !== undefined) await this.append(following, next);
+    const hasSeveralStores = (ledger.storeCount ?? 0) > 1 || undefined;
+    if (next !== undefined) await this.append(following, { ...next, hasSeveralStores });
     await bases.onHead(log.head);
     const [silent] = ledger.silentStoreIds;
     const reason = `store ${silent} runs an older version, so only bases are taken; upgrade it`;
@@ -172,7 +175,10 @@ export class LogWriter {
     const { bases, log, seated } = following;
     const { monotonicMs, newId, plan, source } = this.deps;
     const intervalMs = this.catchUp === undefined ? plan.intervalMs : undefined;
-    const head: SegmentHead = { id: newId(), intervalMs, ...next };
+    const hasBase = (bases.state.restorableTs ?? bases.state.awaitedTs) !== undefined;
+    const isBeforeBase =
+      (!hasBase && (log.head.number === 0 || log.head.isBeforeBase)) || undefined;
+    const head: SegmentHead = { id: newId(), intervalMs, ...next, isBeforeBase };
     const bytes = await this.builder.finish(head);
     let isClaimed = false;
     const isOurs = await this.waits.persistently(async () => {

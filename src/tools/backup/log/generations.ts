@@ -39,6 +39,8 @@ export interface Generation {
   readonly originId?: string | undefined;
   readonly originGeneration?: number | undefined;
   readonly originTs?: bigint | undefined;
+  /** That of PD's ledger at its start. */
+  readonly recoveryId?: string | undefined;
 }
 
 /** What a store remembers of the restore that has filled it. */
@@ -149,4 +151,15 @@ export async function removeGeneration({ files, number }: FoundGeneration): Prom
   await files.removeSegmentsBelow(Number.POSITIVE_INFINITY);
   await files.place.remove(NAME);
   if (number > 1) await files.place.removeAll();
+}
+
+/** Returns whether all writers of a target have ended before their first base, so that it never had a moment. */
+export async function neverHadMoment(generations: readonly FoundGeneration[]): Promise<boolean> {
+  for (const { files, isDescribed, originTs } of generations) {
+    const { marks, problems } = await files.listBases();
+    if (!isDescribed || originTs !== undefined || marks.length + problems.length > 0) return false;
+    const { head, number } = await files.end();
+    if (number > 0 && head?.isBeforeBase !== true) return false;
+  }
+  return true;
 }

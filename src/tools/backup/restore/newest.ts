@@ -1,15 +1,88 @@
 /** The restore that a store gives itself before it serves (src/node/restore). */
+
+import { ToolError } from "../../../base/index.js";
 import type { BackupPlace } from "../../../engine/external_storage/index.js";
 import { PdClient } from "../../../pd_client/index.js";
-import { PATIENCE_MS, ProgressLine } from "../../import_export/index.js";
+import { momentText, PATIENCE_MS, ProgressLine } from "../../import_export/index.js";
+import { answerMsOf } from "../continuous/seating.js";
+import { type FoundGeneration, neverHadMoment } from "../log/generations.js";
 import { MANIFEST_NAME } from "../snapshot/manifest.js";
 import { continuousAt, type RestorePoint, restorePoint } from "./point.js";
 import { restore } from "./restore.js";
 
-/** Returns undefined only if the place has no trace of a backup. Throws if it has one that gives no moment. */
-export async function newestPoint(place: BackupPlace): Promise<RestorePoint | undefined> {
-  const hasBackup = (await continuousAt(place)).length > 0 || (await place.input(MANIFEST_NAME));
-  return hasBackup ? restorePoint(place, undefined) : undefined;
+/** The longest wait for another store to stop. A deploy that keeps it until this one is ready would wait for ever. */
+const OTHER_WRITER_WAIT_MS = 120_000;
+/** A store that stops may append for so long after the first of its closing segments. */
+const CLOSING_MS = 4000;
+
+export interface Waiting {
+  sleep(ms: number): Promise<void>;
+  note(text: string): void;
+}
+
+/** Returns the generations of a target once nobody writes the newest. Throws ToolError. */
+async function onceAbandoned(
+  place: BackupPlace,
+  { note, sleep }: Waiting,
+): Promise<readonly FoundGeneration[]> {
+  const busy = `another store still writes to ${place.pathOf()}`;
+  let lastEnd: string | undefined;
+  for (let [round, waitedMs] = [0, 0]; ; round++) {
+    const generations = await continuousAt(place);
+    const newest = generations.findLast(({ isBranch }) => !isBranch);
+    if (newest === undefined) return generations;
+    const { head, number } = await newest.files.end();
+    if (head?.hasSeveralStores)
+      throw new ToolError(
+        "it is the backup of several stores, which may still run; start with --join to replace a host, or restore it by rutile ctl restore",
+      );
+    // A writer without a segment has not named its interval.
+    const intervalMs = number === 0 ? Infinity : head?.intervalMs;
+    const end = `${newest.number}/${number}`;
+    if (end === lastEnd || (round === 0 && intervalMs === undefined)) return generations;
+    if (waitedMs >= OTHER_WRITER_WAIT_MS)
+      throw new ToolError(`${busy}; stop it before this one starts`);
+    if (round === 1) note(`${busy}, so the start waits until that has stopped`);
+    // Credentials that only read cannot ask, and their store begins no generation either.
+    if (intervalMs !== undefined) await newest.files.askFor(number + 1).catch(() => {});
+    const ms = intervalMs === undefined ? CLOSING_MS : answerMsOf(intervalMs);
+    await sleep(ms);
+    [lastEnd, waitedMs] = [end, waitedMs + ms];
+  }
+}
+
+/** Only a person can say which of two histories counts. Throws ToolError. */
+async function refuseNewerBranch(
+  generations: readonly FoundGeneration[],
+  { manifest }: RestorePoint,
+): Promise<void> {
+  for (const { files, number } of generations.filter(({ isBranch }) => isBranch)) {
+    const endTs = (await files.end()).head?.toTs ?? 0n;
+    if (endTs <= BigInt(manifest.timestamp)) continue;
+    const what = `generation ${number} is a branch that has gone on until ${momentText(endTs)}, beyond all others`;
+    throw new ToolError(
+      `${what}; choose one by the --generation of rutile ctl restore, and start that directory`,
+    );
+  }
+}
+
+/** Returns undefined only if the place never had a moment. Throws if it gives none, or if a store would lose writes. */
+export async function newestPoint(
+  place: BackupPlace,
+  waiting: Waiting,
+): Promise<RestorePoint | undefined> {
+  if ((await place.input(MANIFEST_NAME)) !== undefined) return restorePoint(place, undefined);
+  const generations = await onceAbandoned(place, waiting);
+  if (await neverHadMoment(generations)) {
+    if (generations.length > 0)
+      waiting.note(
+        `the store that began ${place.pathOf()} ended before its first base, so its writes are lost`,
+      );
+    return undefined;
+  }
+  const point = await restorePoint(place, undefined);
+  await refuseNewerBranch(generations, point);
+  return point;
 }
 
 /** Writes all of `point` into the empty store whose PD is at `address`. */

@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { ToolError } from "../../../base/index.js";
 import { SAVE_MS } from "../../../engine/external_storage/index.js";
 import { printKey } from "../../../format/codec/index.js";
+import { isOfFamily } from "../../../format/region/index.js";
 import type { PdClient } from "../../../pd_client/index.js";
 import {
   historyOf,
@@ -91,8 +92,8 @@ export async function restore(
       momentTs: BigInt(manifest.timestamp),
       ...point.source,
     });
-  const clusterId = `${await patiently(() => pd.clusterId())}`;
-  if (clusterId !== manifest.clusterId) {
+  const clusterId = await patiently(() => pd.clusterId());
+  if (!isOfFamily(clusterId, BigInt(manifest.clusterId))) {
     note(`the cluster has the id ${clusterId}, not ${manifest.clusterId}: restart its clients`);
   }
   return { files, changes };

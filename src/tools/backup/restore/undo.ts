@@ -3,12 +3,13 @@
  * writes the differences by ordinary calls. So it can be repeated, and a second run writes only what is left.
  * Locks stay as they are, and jobs have rules of their own (undo_jobs.ts).
  */
+
 import { createHash } from "node:crypto";
 import { equalBytes, type KeyRange, latin1, ToolError, toHex } from "../../../base/index.js";
 import { retry } from "../../../base/timers/index.js";
 import { GcTooEarlyError } from "../../../client/index.js";
 import { connectLikeRaw, scanWithExpiry } from "../../../client/internal.js";
-import { BACKUP_SERVICE_ID } from "../../../format/region/index.js";
+import { BACKUP_SERVICE_ID, isOfFamily } from "../../../format/region/index.js";
 import type { GcBarrier } from "../../../pd_client/index.js";
 import {
   checkInHistory,
@@ -245,7 +246,7 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
   const isLogged =
     access.mode === "V2" &&
     point?.log !== undefined &&
-    point.manifest.clusterId === `${await patiently(() => pd.clusterId())}` &&
+    isOfFamily(await patiently(() => pd.clusterId()), BigInt(point.manifest.clusterId)) &&
     barriers.some(({ id }) => id === BACKUP_SERVICE_ID);
   const keepsBefore = async ({ examples }: Differences): Promise<boolean> => {
     // The log of an idle cluster would not get there in time.

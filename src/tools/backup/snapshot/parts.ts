@@ -7,7 +7,7 @@ import type {
   RawClient,
   RawClientConfig,
 } from "../../../client/index.js";
-import { ANY_KEYSPACE_STATE } from "../../../client/internal.js";
+import { FOR_BACKUPS } from "../../../client/internal.js";
 import type { PdClient } from "../../../pd_client/index.js";
 import {
   hasRecords,
@@ -80,8 +80,8 @@ export function partsOf(
 }
 
 export function configOf({ config, mode }: Access, { cf, keyspace, kind }: Part): RawClientConfig {
-  const anyState = { [ANY_KEYSPACE_STATE]: true };
-  return { ...config, ...anyState, cf, keyspace, apiVersion: kind === "tidb" ? "V1" : mode };
+  const forBackups = { [FOR_BACKUPS]: true };
+  return { ...config, ...forBackups, cf, keyspace, apiVersion: kind === "tidb" ? "V1" : mode };
 }
 
 /** As configOf. Throws ToolError if nobody could ever read what is written. */

@@ -10,6 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { backupPlace } from "../../../../src/engine/external_storage/index.js";
+import { isRestoredAfter } from "../../../../src/format/region/index.js";
 import { type Client, open } from "../../../../src/open/index.js";
 import { verifiedBackup } from "../../../../src/tools/backup/index.js";
 import {
@@ -20,9 +21,16 @@ import {
   upload,
   withDb,
 } from "../../../support/backup/half_way.js";
-import { backedUp, type Config, pairsOf, restored } from "../../../support/backup/moments.js";
+import {
+  backedUp,
+  type Config,
+  pairsOf,
+  reaches,
+  restored,
+} from "../../../support/backup/moments.js";
 import { refusal, withBucket } from "../../../support/backup/s3_bucket.js";
 import { eventually } from "../../../support/eventually.js";
+import { LogLines } from "../../../support/log_lines.js";
 import { UserProgram } from "../../../support/open/program.js";
 import { ANY_PORTS, Rutile } from "../../../support/process/rutile.js";
 import { tmpDir } from "../../../support/tmp.js";
@@ -61,13 +69,13 @@ function tomlFile(target: string, top = "", storage = ""): string {
 }
 
 /** A manifest names the cluster. */
-async function clusterIdOf(db: Client): Promise<string> {
+async function clusterIdOf(db: Client): Promise<bigint> {
   const folder = newDir();
   await db.backup(folder);
-  return (await verifiedBackup(backupPlace(folder))).clusterId;
+  return BigInt((await verifiedBackup(backupPlace(folder))).clusterId);
 }
 
-test("an empty directory takes the newest moment, the key mode and the cluster's id, and only once", async () => {
+test("an empty directory takes the newest moment, the key mode and a new cluster id, and only once", async () => {
   const key = { "backup.key-path": keyFile() };
   const sealed = await Original.make(
     { ...key, "storage.api-version": 2 },
@@ -92,7 +100,7 @@ test("an empty directory takes the newest moment, the key mode and the cluster's
     { config },
   );
   assert.equal(await withDb(dir, pairsOf, { config, apiVersion: "V2" }), ["a=1", "b=2"]);
-  assert.is(await withDb(dir, clusterIdOf), await withDb(sealed.dir, clusterIdOf));
+  assert.ok(isRestoredAfter(await withDb(dir, clusterIdOf), await withDb(sealed.dir, clusterIdOf)));
   assert.ok(existsSync(join(dir, "notes.txt")));
 });
 
@@ -166,6 +174,25 @@ test("programs that share the directory wait beyond their time limit, and go on 
     }
   }));
 
+test("a container that starts before the last one stops waits for it, and the next has the writes of both", async () => {
+  const config = ifEmpty(copyOf(original.target));
+  const first = await open(newDir(), { config });
+  await first.put("early", "1");
+  await reaches(`${config["backup.continuous"]}`, await first.timestamp());
+  const log = new LogLines();
+  const second = withDb(newDir(), (db) => db.put("second", "1"), { config, log });
+  await eventually("the wait", () =>
+    /waits until that has stopped/.test(JSON.stringify(log.lines)),
+  );
+  await first.put("late", "1");
+  await first.close();
+  await second;
+  assert.equal(
+    await withDb(newDir(), pairsOf, { config }),
+    [...MOMENT, "early=1", "late=1", "second=1"].sort(),
+  );
+});
+
 test("rutile start restores itself, also with PD and the store in two places", async () => {
   const [pd, store] = [newDir(), newDir()];
   const config = tomlFile(copyOf(original.target), `data-dir = "${pd}"`, `data-dir = "${store}"`);
@@ -173,10 +200,8 @@ test("rutile start restores itself, also with PD and the store in two places", a
   const address = (await server.ready()).pd ?? "";
   try {
     assert.equal(await withDb(`rutile://${address}`, pairsOf, { config: {} }), MOMENT);
-    assert.is(
-      await withDb(`rutile://${address}`, clusterIdOf, { config: {} }),
-      await withDb(original.dir, clusterIdOf),
-    );
+    const id = await withDb(`rutile://${address}`, clusterIdOf, { config: {} });
+    assert.ok(isRestoredAfter(id, await withDb(original.dir, clusterIdOf)));
     assert.match(server.stderr, "restores the moment");
   } finally {
     await server.stop();

@@ -174,7 +174,7 @@ test("a stored mark is read, and a damaged one refuses and lets nothing be clear
   assert.equal(await pairsIn(dir), ["own=1"]);
 });
 
-test("a restore into a cluster says that it is half restored, and only then", () =>
+test("a restore into a cluster says that it is half restored, and no client is served until it ends or is abandoned", () =>
   withBucket(async (bucket, { requests, url }) => {
     const config = `[storage]\nreserve-space = "${SMALL["storage.reserve-space"]}"`;
     const { ready, stop } = await startRutile({ config });
@@ -185,6 +185,10 @@ test("a restore into a cluster says that it is half restored, and only then", ()
       const said = await refused("--pd", ready.pd, "restore", url).finally(release);
       assert.match(said, "the cluster is half restored");
       assert.not.match(await refused("--pd", ready.pd, "restore", url), "half restored");
+      const scan = ["--pd", ready.pd, "--timeout", "2", "scan", "--txn"];
+      assert.match(await refused(...scan), /has not finished.*`rutile ctl restore-abandon`/);
+      await done("--pd", ready.pd, "restore-abandon");
+      await done(...scan);
       upload(late, bucket);
       await goOn(said);
       assert.equal(await withDb(`rutile://${ready.pd}`, pairsOf, { config: {} }), MOMENT);

@@ -174,4 +174,18 @@ test("a folder fails with typed errors", async () => {
   await rejects(async () => chunks?.[Symbol.asyncIterator]().next(), FAILED);
 });
 
+test("the endpoint is the URL's, or else that of AWS_ENDPOINT_URL_S3, or else that of AWS_ENDPOINT_URL", () => {
+  const { env } = process;
+  const endpointOf = (url: string) => (parseLocation(url) as S3Location).endpoint;
+  try {
+    process.env = { AWS_ENDPOINT_URL: "http://127.0.0.1:1", AWS_ENDPOINT_URL_S3: "" };
+    assert.is(endpointOf("s3://bucket"), "http://127.0.0.1:1");
+    process.env.AWS_ENDPOINT_URL_S3 = "http://127.0.0.1:2";
+    assert.is(endpointOf("s3://bucket"), "http://127.0.0.1:2");
+    assert.is(endpointOf("s3://bucket?endpoint=http://127.0.0.1:3"), "http://127.0.0.1:3");
+  } finally {
+    process.env = env;
+  }
+});
+
 test.run();

@@ -209,7 +209,7 @@ test("stores on one host fail together", () => {
   const stores = facts.stores.map((store) => (store.id === 2 ? { ...store, host: "h1" } : store));
   assert.match(said({ ...facts, stores }), /^no\nOne host has half.*location-labels/);
   const single = { ...facts, regions: [regionOn(1, [1])], replicasMax: 1 };
-  assert.match(said(single), "max-replicas 3");
+  assert.match(said(single), "max-replicas=3");
 });
 
 test("disks and certificates count", () => {

@@ -15,6 +15,7 @@ const READY = {
   isStarted: true,
   isConnectedToPd: true,
   arePeersCaughtUp: true,
+  canPeersVote: true,
   isDiskStalled: false,
   isStopping: false,
 };
@@ -132,6 +133,7 @@ for (const [lack, status, ready] of [
   [{}, 200, /^200 $/],
   [{ isStarted: false }, 503, /^503 .*waits for PD/],
   [{ isConnectedToPd: false }, 200, /^503 PD has not taken a heartbeat/],
+  [{ canPeersVote: false }, 200, /^503 .*cannot vote yet/],
   [{ arePeersCaughtUp: false }, 200, /^503 .*apply their logs/],
   [{ isDiskStalled: true }, 200, /^503 the disk .* is stalled/],
   [{ isStopping: true }, 200, /^503 .*stopping/],

@@ -1,0 +1,49 @@
+/**
+ * The identity of a history: its cluster id, and the epoch of its hosts. A restore gives a new id, and a recovery of
+ * hosts a higher epoch. Pure.
+ *
+ * PERSISTED: a cluster id has these bits. All members and clients compare the whole, also TiKV's.
+ *
+ *     63            32 31      20 19       0
+ *     │ Unix seconds  │  random  │  family  │     a restore keeps the family, which is random at first
+ */
+const FAMILY = (1n << 20n) - 1n;
+
+const secondsOf = (clusterId: bigint): bigint => clusterId >> 32n;
+
+export function newClusterId(nowMs: number, randomU32: number): bigint {
+  return BigInt.asUintN(64, (BigInt(Math.floor(nowMs / 1000)) << 32n) | BigInt(randomU32 >>> 0));
+}
+
+/** Returns the id of a cluster that is restored from a backup of `original`. It is later, whatever the clock says. */
+export function restoredClusterId(original: bigint, nowMs: number, randomU32: number): bigint {
+  const laterMs = Math.max(nowMs, 1000 * Number(secondsOf(original) + 1n));
+  return (newClusterId(laterMs, randomU32) & ~FAMILY) | (original & FAMILY);
+}
+
+export function isOfFamily(one: bigint, other: bigint): boolean {
+  return (one & FAMILY) === (other & FAMILY);
+}
+
+/** Returns whether `later` was restored from `earlier`, directly or not, or after it from a common ancestor. */
+export function isRestoredAfter(later: bigint, earlier: bigint): boolean {
+  return isOfFamily(later, earlier) && secondsOf(later) > secondsOf(earlier);
+}
+
+/** What tells the histories of one cluster id apart. A PD that is no host says 0 and "". */
+export interface Timeline {
+  /** That of the roster, once a second host has joined. */
+  readonly epoch: number;
+  /** Until then: the address of the one host of a --join list that has the data. */
+  readonly soleAddress: string;
+}
+
+/** Returns why a client that has used `known` would lose its writes on `found`; undefined if it may go on there. */
+export function whyOtherTimeline(known: Timeline, found: Timeline): string | undefined {
+  if (found.epoch > 0)
+    return found.epoch < known.epoch ? "a recovery of its cluster has left it behind" : undefined;
+  if (found.soleAddress === "" || found.soleAddress === known.soleAddress) return undefined;
+  return known.epoch > 0 || known.soleAddress !== ""
+    ? "it serves a separate copy of the data"
+    : undefined;
+}
