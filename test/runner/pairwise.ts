@@ -6,15 +6,15 @@ import { dirname } from "node:path";
 import type { Run } from "./runs.js";
 import { costOf } from "./times.js";
 
-/** The variants that say how the product runs. The others choose the inputs of one test. */
-const MODES = ["RUTILE_ENGINE", "REQUEST_BATCH", "PLACE"];
-/** One value stands for all: only the soak tries every planted bug. */
-const SAMPLED = "BUG_SHARD";
+/** The variants that choose code whose behaviour may depend on the version of Node. */
+const MODES = ["RUTILE_ENGINE", "REQUEST_BATCH"];
+/** One value stands for all. Only the soak tries every bench, planted bug, shard of seeds and old version. */
+export const SAMPLED = ["BENCHES", "BUG_SHARD", "SIM_SHARD", "UPGRADE_FROM"];
 
 function pairsOf({ file, variant, node }: Run): string[] {
   const area = file.path.split("/").slice(0, -1).slice(0, 2).join("/");
-  const pairs = [`${area} ${node}`];
-  if (variant === undefined || variant.variable === SAMPLED) return pairs;
+  const pairs = file.tags.has("full") ? [] : [`${area} ${node}`];
+  if (variant === undefined || SAMPLED.includes(variant.variable)) return pairs;
   const setting = `${variant.variable}=${variant.value}`;
   pairs.push(`${dirname(file.path)} ${setting}`);
   return MODES.includes(variant.variable) ? [...pairs, `${setting} ${node}`] : pairs;

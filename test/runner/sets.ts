@@ -48,6 +48,8 @@ const OVERLAPPING = [
   "integration/open/overlap_many_test [directory]",
 ];
 
+const OLDEST_UPGRADE = "integration/procedures/upgrade_test [74b8804]";
+
 /** The long runs of the gate, by what they check. */
 export const GATE = {
   simulator: [
@@ -142,6 +144,7 @@ const WANTED: Record<SetName, (earlier: readonly Run[]) => Run[]> = {
     const fixed = [
       ...NODES.flatMap((node) => named(PORTABLE, node)),
       ...named(OVERLAPPING, OLDEST_NODE),
+      ...named([OLDEST_UPGRADE], NEWEST_NODE),
     ];
     return [...fixed, ...coverPairwise(matrix(), [...earlier, ...fixed])];
   },

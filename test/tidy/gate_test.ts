@@ -2,6 +2,7 @@
 import { dirname } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { SAMPLED } from "../runner/pairwise.js";
 import { fullNameOf, matches, nameOf, type Run, TEST_FILES } from "../runner/runs.js";
 import { allRuns, GATE, NODES, PORTABLE, type SetName, setsUpTo } from "../runner/sets.js";
 import { type Cost, costOf, recordedCostOf, sumOf } from "../runner/times.js";
@@ -79,7 +80,7 @@ test("the full gate has every file whole, every variant in each folder, and each
     ),
     [],
   );
-  const varied = allRuns().filter(({ variant }) => variant?.variable !== "BUG_SHARD");
+  const varied = allRuns().filter(({ variant }) => !SAMPLED.includes(variant?.variable ?? ""));
   assert.equal(
     uncovered(FULL, varied, ({ file, variant }) => `${dirname(file.path)} ${variant?.value}`),
     [],

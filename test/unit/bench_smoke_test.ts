@@ -1,10 +1,13 @@
 /**
  * Every bench runs in smoke mode, and the harness refuses to compare different results.
  * @full
+ * @variants BENCHES=core,others
  * @timeout 1500
  * @alone
  */
 import { spawnSync } from "node:child_process";
+import { readdirSync } from "node:fs";
+import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -27,6 +30,9 @@ import {
 } from "../../bench/harness.js";
 
 const MAIN = fileURLToPath(new URL("../../bench/main.js", import.meta.url));
+const CORE_AREAS = ["kernel", "server"];
+const IS_CORE = process.env.BENCHES !== "others";
+const AREAS = readdirSync(dirname(MAIN)).filter((name) => CORE_AREAS.includes(name) === IS_CORE);
 const KERNEL_BENCHES = [
   "crc64 pairs",
   "key append ts",
@@ -58,7 +64,7 @@ function bench(...args: string[]): { status: number | null; stdout: string; stde
 }
 
 test("all benches run and print figures with hashes", () => {
-  const { status, stdout, stderr } = bench("--smoke");
+  const { status, stdout, stderr } = bench("--smoke", ...AREAS);
   assert.is(status, 0, stderr);
   const reports = stdout
     .split("\n")
@@ -71,6 +77,7 @@ test("all benches run and print figures with hashes", () => {
     assert.ok(report.median >= 0 && report.p99 >= 0 && report.samples > 0, report.name);
     assert.ok(report.hash.length > 0, `${report.name} has a hash`);
   }
+  if (!IS_CORE) return;
   for (const name of KERNEL_BENCHES) {
     const rows = reports.filter((report) => report.area === "kernel" && report.name === name);
     assert.is(rows.length, 4 * 3 * 2, `${name}: sizes, copies, series`);
