@@ -8,9 +8,9 @@ import { err, ok, withPortHint } from "../base/index.js";
 import { monotonicMs, sleep, startTimer, type Timer } from "../base/timers/index.js";
 import { type pdpb, toBigInt } from "../format/pb/index.js";
 import {
+  type HostsTimeline,
   type PdFailure,
   type PdReply,
-  type Timeline,
   whyOtherTimeline,
 } from "../format/region/index.js";
 import { callUnary } from "./channel.js";
@@ -31,7 +31,7 @@ export interface Leader {
 interface Discovered {
   readonly members: readonly MemberInfo[];
   readonly leader: Leader;
-  readonly timeline: Timeline;
+  readonly timeline: HostsTimeline;
 }
 
 /** The pause before members are asked again, however many callers look for the leader. */
@@ -47,7 +47,7 @@ export class PdMembers {
   private addresses: readonly string[];
   private known: Discovered | undefined;
   private clusterId = 0n;
-  private timeline: Timeline = { epoch: 0, soleAddress: "" };
+  private timeline: HostsTimeline = { epoch: 0, soleAddress: "" };
   /** The other cluster that answered last; each is logged once. */
   private foreignId = 0n;
   private discovery: Promise<PdReply<Discovered>> | undefined;

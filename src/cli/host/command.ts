@@ -27,7 +27,10 @@ export function addHostCommands(ctl: Command, context: CtlContext): void {
   host
     .command("remove")
     .description("retires a live or dead host with its store, its PD and its member of etcd")
-    .argument("<address>", "its --host or --name; with the port of its PD if hosts share that")
+    .argument(
+      "<address>",
+      "its host name, its IP or the name of its PD; with the port of its PD if hosts share that",
+    )
     .option("--wait <seconds>", WAIT_HELP, countFrom(1), 3600)
     .addHelpText("after", REMOVE_HELP)
     .action((address: string, { wait }: { wait: number }) =>

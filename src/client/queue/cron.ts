@@ -2,7 +2,7 @@
 import { Cron, CronPattern } from "croner";
 import { errorMessage } from "../../base/index.js";
 import { invalidArgument } from "../errors.js";
-import { TimeZone } from "./time_zone.js";
+import { CronZone } from "./time_zone.js";
 
 export interface Times {
   readonly cron: string;
@@ -18,14 +18,14 @@ const SYNTAX = { sloppyRanges: true };
 type NextLocal = (localMs: number) => number | undefined;
 
 /** Each time of day counts once, when the clocks first reach it. */
-function nextTimeOfDay(next: NextLocal, zone: TimeZone, afterMs: number): number | undefined {
+function nextTimeOfDay(next: NextLocal, zone: CronZone, afterMs: number): number | undefined {
   let localMs = next(afterMs + zone.offsetAt(afterMs));
   while (localMs !== undefined && zone.reaches(localMs) <= afterMs) localMs = next(localMs);
   return localMs && zone.reaches(localMs);
 }
 
 /** Each instant counts at which the clocks show a time of the pattern. */
-function nextInstant(next: NextLocal, zone: TimeZone, afterMs: number): number | undefined {
+function nextInstant(next: NextLocal, zone: CronZone, afterMs: number): number | undefined {
   const offset = zone.offsetAt(afterMs + 1);
   const localMs = next(afterMs + offset);
   if (localMs === undefined) return undefined;
@@ -37,7 +37,7 @@ function nextInstant(next: NextLocal, zone: TimeZone, afterMs: number): number |
 
 /** Returns the first time after `afterMs`; undefined if none is left. Throws InvalidArgument. */
 export function nextTime({ cron, timeZone }: Times, afterMs: number): number | undefined {
-  const zone = new TimeZone(timeZone);
+  const zone = new CronZone(timeZone);
   // The library would take such a text for a date.
   if (cron.includes(":"))
     throw invalidArgument(`cron: ${JSON.stringify(cron)} has a colon, ${EXPECTED}`);

@@ -1,5 +1,5 @@
 /**
- * Finds a job for a call that decides by it, so that the decision still holds at the commit. A transaction of the call's
+ * Finds a job for a call that decides by it, so that the decision holds at the commit. A transaction of the call's
  * own has a fresh snapshot, which is enough. A caller's may be old, so it locks the pointer and reads the present.
  *
  * Invariant: while its pointer is locked, a job can only go from waiting to running.

@@ -5,7 +5,7 @@ import { invalidArgument } from "../errors.js";
 /** Above every offset, and below the time between two changes of one. */
 const DAY_MS = 24 * HOUR_MS;
 
-export class TimeZone {
+export class CronZone {
   readonly #format: Intl.DateTimeFormat;
 
   /** Throws InvalidArgument. */

@@ -14,6 +14,12 @@ export interface Keyed {
   readonly key: Uint8Array;
 }
 
+export type SendKeys = (
+  region: CachedRegion,
+  keys: Uint8Array[],
+  op: Backoffer,
+) => Promise<object | typeof RELOAD>;
+
 /** Most items and bytes of one request; a single item may be larger. */
 export interface ChunkLimit<T> {
   readonly itemsMax: number;

@@ -6,10 +6,9 @@ import { type ClientParts, newBackoffer, untilAnswered } from "../connect.js";
 import { invalidArgument } from "../errors.js";
 import { TXN_BATCH_BYTES_MAX, type TxnClientOptions } from "../options/txn.js";
 import { type Backoffer, beforeEnd } from "../region/backoff.js";
-import type { CachedRegion } from "../region/cache.js";
-import { type ChunkLimit, type Keyed, sendChunks } from "../region/chunks.js";
+import { type ChunkLimit, type Keyed, type SendKeys, sendChunks } from "../region/chunks.js";
 import { Gate } from "../region/gate.js";
-import type { Attempts, RELOAD } from "../region/request.js";
+import type { Attempts } from "../region/request.js";
 import type { OperationOptions } from "../types.js";
 import { Background } from "./commit/background.js";
 import { ExpirySupport } from "./commit/expiry_support.js";
@@ -158,11 +157,7 @@ export class TxnClientContext {
   sendKeys(
     keys: readonly Uint8Array[],
     op: Backoffer,
-    send: (
-      region: CachedRegion,
-      keys: Uint8Array[],
-      op: Backoffer,
-    ) => Promise<object | typeof RELOAD>,
+    send: SendKeys,
     settle = false,
   ): Promise<void> {
     const items = keys.map((key) => ({ key }));

@@ -31,7 +31,7 @@ export function isRestoredAfter(later: bigint, earlier: bigint): boolean {
 }
 
 /** What tells the histories of one cluster id apart. A PD that is no host says 0 and "". */
-export interface Timeline {
+export interface HostsTimeline {
   /** That of the roster, once a second host has joined. */
   readonly epoch: number;
   /** Until then: the address of the one host of a --join list that has the data. */
@@ -39,7 +39,7 @@ export interface Timeline {
 }
 
 /** Returns why a client that has used `known` would lose its writes on `found`; undefined if it may go on there. */
-export function whyOtherTimeline(known: Timeline, found: Timeline): string | undefined {
+export function whyOtherTimeline(known: HostsTimeline, found: HostsTimeline): string | undefined {
   if (found.epoch > 0)
     return found.epoch < known.epoch ? "a recovery of its cluster has left it behind" : undefined;
   if (found.soleAddress === "" || found.soleAddress === known.soleAddress) return undefined;

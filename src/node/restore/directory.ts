@@ -44,7 +44,7 @@ export interface Filling {
 }
 
 /**
- * Gives a PD that has never run ids and timestamps above the backup's, and returns its cluster id. That is a new one, so
+ * Gives a PD that has never run ids and timestamps above the backup's, and returns its cluster id. That is new, so
  * no host, store or client of the original takes the restored cluster for its own.
  */
 export async function preparePdFor(place: PdPlace, manifest: Manifest): Promise<bigint> {

@@ -217,7 +217,9 @@ export class HostRoles {
     const { epoch } = file.roster;
     // A learner, or a member that has never run, holds nothing that others count on.
     const isSpare = file.seat?.isVoter === false || (!file.token && !disk.hasMember(epoch));
-    if (isSpare) this.mind.tell((machine) => machine.onMemberLost());
+    // One that etcd has removed must not count as a voter, or no recovery would see the need for a new etcd.
+    if (isSpare || reason.includes("permanently removed"))
+      this.mind.tell((machine) => machine.onMemberLost());
     else if (failedStarts === STARTS_MAX) {
       const dir = disk.folderOf(epoch);
       const advice = `if ${dir} is damaged and the other voters run, move it aside and restart this host`;

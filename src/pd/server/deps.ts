@@ -5,7 +5,7 @@ import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { LogLevel } from "../../base/config/index.js";
 import type { Clock, Logger, MetricsRegistry } from "../../base/index.js";
 import type { Engine, EngineOptions } from "../../engine/index.js";
-import type { Timeline } from "../../format/region/index.js";
+import type { HostsTimeline } from "../../format/region/index.js";
 import { addressOf } from "../../pd_client/index.js";
 import type { AccessRules } from "../../rpc/access/index.js";
 import type { ServerTls } from "../../rpc/net/index.js";
@@ -30,7 +30,7 @@ export interface HostHooks {
   /** Asks the hosts how they are. Never rejects. */
   facts(patience: number): Promise<readonly HostFacts[]>;
   readonly meetAll: MeetHosts;
-  readonly timeline: () => Timeline;
+  readonly timeline: () => HostsTimeline;
   /** Returns how far `wallMs` of this host's clock is ahead of the others', or behind; 0 if it is near. */
   clockGapMs(wallMs: number): number;
 }

@@ -36,7 +36,7 @@ export interface PrewriteRequest {
   readonly lockTtlMs: bigint;
   /** 0n: the transaction is optimistic. */
   readonly forUpdateTs: bigint;
-  /** Of a direct write, which has read nothing earlier: an optimistic prewrite conflicts only with versions above it. */
+  /** Of a direct write, which has read nothing: an optimistic prewrite conflicts only with versions above it. */
   readonly readTs?: bigint | undefined;
   readonly txnSize: bigint;
   readonly minCommitTs: bigint;

@@ -31,8 +31,12 @@ async function put(key: string): Promise<bigint> {
 
 async function startAll(interval: string): Promise<void> {
   for (const [at, host] of hosts.entries()) {
-    host.env = { RUTILE_BACKUP_CONTINUOUS: target, RUTILE_BACKUP_INTERVAL: interval };
-    host.launch(`${sameLine(at + 1)} --name host-${at + 1}`);
+    host.env = {
+      RUTILE_BACKUP_CONTINUOUS: target,
+      RUTILE_BACKUP_INTERVAL: interval,
+      RUTILE_NAME: `host-${at + 1}`,
+    };
+    host.launch(sameLine(at + 1));
   }
   await machines.tolerant(`rutile ctl --pd ${HOSTS} status`);
 }
@@ -110,7 +114,7 @@ story.step("an old host is refused by the restored cluster, and keeps its data",
   assert.not.match(await done(...pd, "stores"), `${third.address}:`);
 });
 
-story.step("a host is removed by its --name", async () => {
+story.step("a host is removed by its name", async () => {
   const remove = ["--pd", first.address, "host", "remove"];
   assert.match(await refused(...remove, "host-7"), "has no host host-7");
   await done(...remove, "host-2");

@@ -1,5 +1,5 @@
 /**
- * Adds and cancels by key in overlapping transactions of every mode, against a model that runs the committed ones in the
+ * Adds and cancels by key in overlapping transactions of each mode, against a model that runs the committed ones in the
  * order of their commits.
  *
  * @variants PLACE=memory,directory,librocksdb,cluster

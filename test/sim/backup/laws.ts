@@ -16,6 +16,8 @@ import { type Restored, restoredFrom, statusOf } from "./reader.js";
 import type { Run, World } from "./run.js";
 import { type Store, textOf } from "./store.js";
 
+/** An audit, and the idle segment that it waits for, with some to spare. */
+export const NOTICE_INTERVALS = 140;
 /** A warning counts for so long; production repeats it before. */
 const TOLD_MS = 601_000;
 

@@ -5,7 +5,7 @@ import { isOfFamily, restoredClusterId } from "../../../src/format/region/index.
 import { msBetween } from "../../../src/tools/backup/continuous/rules/base_times.js";
 import { filesOf } from "../../../src/tools/backup/log/generations.js";
 import { Bucket } from "./bucket.js";
-import { checkToldOrSafe, must, Witness } from "./laws.js";
+import { checkToldOrSafe, must, NOTICE_INTERVALS, Witness } from "./laws.js";
 import { restoredFrom } from "./reader.js";
 import { type Config, PIECE_MS, Run, type World } from "./run.js";
 import { Store } from "./store.js";
@@ -15,8 +15,6 @@ export const STEPS = 50;
 const DAY_MS = 24 * HOUR_MS;
 const KEYS = 12;
 const STORES_MAX = 4;
-/** An audit, and the idle segment that it waits for, with some to spare. */
-const NOTICE_INTERVALS = 140;
 
 /** What a loss takes, given the names of the files from the oldest on. */
 const LOSSES: Readonly<Record<string, (paths: string[], prng: Prng) => string[]>> = {

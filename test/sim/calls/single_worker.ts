@@ -106,7 +106,7 @@ export class SingleWorker extends CallsWorker {
     return (await Promise.all(results)).includes(true);
   }
 
-  /** Gives a put up and writes its key again. Linearizability would let the put come last; a client's order does not. */
+  /** Gives a put up and writes its key again. Linearizability lets the put come last; a client's order does not. */
   private async abandon(): Promise<boolean> {
     const { model, number, prng } = this.deps;
     const { overwritten, plain } = this;

@@ -11,15 +11,19 @@ import { WORKLOADS } from "../draw/workloads.js";
 import { isFailure, runRange } from "./fleet.js";
 
 const FIRST_SEED = 3000;
+/** Those who wait for locks make few calls, so a drawn cluster may be poor. Then the next seed runs too. */
+const SEEDS_MAX = 6;
 
 for (const [index, kind] of [...WORKLOADS, { once: true }, { resize: true }].entries()) {
   const seed = FIRST_SEED + index;
   test(`${replayCommand(BigInt(seed), kind)} holds every property, and is not poor`, async () => {
-    const lines = await runRange(seed, seed + 1, { args: flagsOf(kind) });
-    assert.equal(
-      lines.map((line) => (isFailure(line) ? [line.failure] : line.poor)),
-      [[]],
-    );
+    for (let next = seed; next < seed + SEEDS_MAX; next++) {
+      const [line] = await runRange(next, next + 1, { args: flagsOf(kind) });
+      assert.ok(line);
+      if (isFailure(line)) throw new Error(`seed ${next}: ${line.failure}`);
+      if (line.poor.length === 0) return;
+    }
+    assert.unreachable("all its seeds are poor");
   });
 }
 

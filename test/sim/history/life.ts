@@ -7,7 +7,7 @@
  * Law 6: the hosts of a replaced cluster keep their data, and change nothing in the restored one.
  */
 import { ToolError } from "../../../src/base/index.js";
-import { checkToldOrSafe, must } from "../backup/laws.js";
+import { checkToldOrSafe, must, NOTICE_INTERVALS } from "../backup/laws.js";
 import { restoredFrom } from "../backup/reader.js";
 import { GRACE_MS, type Run } from "../backup/run.js";
 import type { Store } from "../backup/store.js";
@@ -35,6 +35,8 @@ export class Life extends HostsLife {
     await world.sleep(BACKED_UP_MS);
     await backups.witness.checkMoments(false);
     for (const run of backups.runs.values()) {
+      if (!(await backups.witness.gives(run.store, run.store.now())))
+        await world.sleep(NOTICE_INTERVALS * backups.setting.intervalMs);
       const isSafe = await checkToldOrSafe(backups.setting, backups.witness, run, run.store.now());
       this.count(isSafe ? "backed up at the end" : "told at the end");
     }

@@ -4,12 +4,18 @@
  * prewrite fails that arrives later.
  */
 import { fromBigInt, toBigInt } from "../../../format/pb/index.js";
+import type { ClientParts } from "../../connect.js";
 import type { Backoffer } from "../../region/backoff.js";
+import type { SendKeys } from "../../region/chunks.js";
 import { RELOAD } from "../../region/request.js";
-import type { TxnClientContext } from "../context.js";
 import { CommitUndeterminedError, GcTooEarlyError } from "../errors.js";
 import { errorOf } from "../key_error.js";
 import { lockView } from "./view.js";
+
+interface FenceDeps {
+  readonly parts: ClientParts;
+  sendKeys(keys: readonly Uint8Array[], op: Backoffer, send: SendKeys): Promise<void>;
+}
 
 export interface FencedTxn {
   readonly startTs: bigint;
@@ -34,7 +40,7 @@ interface Fate {
 
 export async function fence(
   { keys, minCommitTs, startTs }: FencedTxn,
-  context: TxnClientContext,
+  context: FenceDeps,
   op: Backoffer,
 ): Promise<Fate> {
   const { mode, sender } = context.parts;
@@ -66,7 +72,7 @@ export async function fence(
 export async function fenceOwn(
   startTs: bigint,
   keys: readonly Uint8Array[],
-  context: TxnClientContext,
+  context: FenceDeps,
   op: Backoffer,
 ): Promise<bigint | undefined> {
   try {

@@ -14,7 +14,7 @@ import type { Backoffer } from "../../region/backoff.js";
 import type { KeySpan } from "./latches.js";
 
 /** Above so many keys, each write first fences the oldest ones, and fails if it cannot. */
-export const UNDETERMINED_KEYS_MAX = 65_536;
+const UNDETERMINED_KEYS_MAX = 65_536;
 
 type Fence = (startTs: bigint, keys: readonly Uint8Array[], op: Backoffer) => Promise<unknown>;
 

@@ -73,11 +73,16 @@ export function secondClusterText(own: HostReport, caller: HostReport): string {
   );
 }
 
-/** Returns whether the cluster of `later` was restored after that of `earlier`, and has taken one of its addresses. */
-export function isReplacement(later: HostReport, earlier: HostReport): boolean {
+/**
+ * Returns whether the cluster of `later` was restored after that of `earlier`, and has taken one of its addresses. The
+ * address of a removed host may serve a trial, so it counts only if `isNamed`: the --join of `later` names `earlier`.
+ */
+export function isReplacement(later: HostReport, earlier: HostReport, isNamed = false): boolean {
+  const { host, roster } = earlier;
+  const hosts = isNamed || later.soleList?.includes(host.address) ? roster.hosts : present(roster);
   return (
-    isRestoredAfter(BigInt(later.roster.clusterId), BigInt(earlier.roster.clusterId)) &&
-    present(earlier.roster).some(({ address }) => address === later.host.address)
+    isRestoredAfter(BigInt(later.roster.clusterId), BigInt(roster.clusterId)) &&
+    hosts.some(({ address }) => address === later.host.address)
   );
 }
 
@@ -93,12 +98,16 @@ export function replacedText(own: HostReport, other: HostReport): string {
  * Returns whether the cluster of `own` was founded in the place of a host of the caller's, and has grown. A
  * caller without a leader may be a forgotten disk, and stops nobody. An id begins with the time of its founding.
  */
-export function isSecondCluster(own: HostReport, caller: HostReport): boolean {
+export function isSecondCluster(
+  own: HostReport,
+  caller: HostReport,
+  join: readonly string[],
+): boolean {
   const isTheirs = (address: string): boolean =>
     caller.roster.hosts.some((it) => it.address === address);
   return (
     caller.leader !== "" &&
-    !isReplacement(own, caller) &&
+    !isReplacement(own, caller, join.includes(caller.host.address)) &&
     BigInt(own.roster.clusterId) > BigInt(caller.roster.clusterId) &&
     isTheirs(own.host.address) &&
     own.roster.hosts.some(({ address, founds }) => founds && isTheirs(address))

@@ -552,9 +552,13 @@ export class HostMachine {
     switch (kinship.kind) {
       case "stranger":
         this.stranger = { report, atMs: scene.monotonicMs };
-        if (isCaller && own.roster.clusterId !== "" && isSecondCluster(own, report))
+        if (
+          isCaller &&
+          own.roster.clusterId !== "" &&
+          isSecondCluster(own, report, this.setup.join)
+        )
           this.end({ kind: "conflict", text: secondClusterText(own, report) });
-        else if (this.isReplacedBy(own, report))
+        else if (this.isReplacedBy(own, report, isCaller))
           this.end({ kind: "conflict", text: replacedText(own, report) });
         return false;
       case "conflict":
@@ -579,8 +583,11 @@ export class HostMachine {
   }
 
   /** A cluster that runs gives way only to a restore that other hosts have joined: one host alone may be a slip. */
-  private isReplacedBy(own: HostReport, other: HostReport): boolean {
-    return isReplacement(other, own) && (this.phase.kind === "asking" || other.roster.epoch > 0);
+  private isReplacedBy(own: HostReport, other: HostReport, isCaller: boolean): boolean {
+    return (
+      isReplacement(other, own, isCaller) &&
+      (this.phase.kind === "asking" || other.roster.epoch > 0)
+    );
   }
 
   /** A store must know the key mode before it starts, or the first one to start would choose it. */

@@ -15,7 +15,7 @@ import {
   toBigInt,
   toSafeNumber,
 } from "../../../format/pb/index.js";
-import { idFromPb, regionFromPb, type Timeline } from "../../../format/region/index.js";
+import { type HostsTimeline, idFromPb, regionFromPb } from "../../../format/region/index.js";
 import { isRemoved, statsFromPb, statsToPb, storeFromPb, storeToPb } from "../../core/index.js";
 import type { EtcdStore } from "../../storage/index.js";
 import type { Timestamp, TsoAnswer } from "../../tso/index.js";
@@ -66,7 +66,10 @@ function timestampToPb(timestamp: Timestamp): pdpb.ITimestamp {
 }
 
 /** Returns the unary methods of pdpb.PD. */
-export function pdHandlers(deps: PdServiceDeps, timeline?: () => Timeline): Handlers<"pdpb.PD"> {
+export function pdHandlers(
+  deps: PdServiceDeps,
+  timeline?: () => HostsTimeline,
+): Handlers<"pdpb.PD"> {
   return {
     ...discoveryHandlers(deps.membership, timeline),
     ...allocHandlers(deps),
@@ -85,7 +88,7 @@ export type Discovery = Pick<Membership, "all" | "clusterId" | "leader" | "obsta
 /** Returns the methods by which clients find the leader; every member answers them. */
 export function discoveryHandlers(
   membership: Discovery,
-  timeline?: () => Timeline,
+  timeline?: () => HostsTimeline,
 ): Handlers<"pdpb.PD"> {
   const header = (): pdpb.IResponseHeader => {
     if (membership.clusterId === 0n) throw statusError(status.UNAVAILABLE, "server not started");

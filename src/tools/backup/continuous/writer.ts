@@ -40,6 +40,11 @@ interface Following {
   readonly bases: BaseKeeper;
 }
 
+/** Whether the log has yet to say that the first base is there. Until then, its loss would look like a new backup. */
+function deniesBase({ bases, log }: Following): boolean {
+  return log.head.isBeforeBase === true && bases.state.restorableTs !== undefined;
+}
+
 export class LogWriter {
   private readonly waits: Waits;
   private builder = new SegmentBuilder();
@@ -108,6 +113,7 @@ export class LogWriter {
       const { catchUp } = this;
       if (catchUp !== undefined) catchUp.endTs ??= await this.now();
       wantedTs = [catchUp?.endTs ?? 0n, bases.state.awaitedTs ?? 0n].reduce(greater, wantedTs);
+      if (deniesBase(following)) wantedTs = greater(wantedTs, log.head.toTs + 1n);
       const isAwaited = wantedTs > log.head.toTs;
       if (isAwaited) tail.hurry(wantedTs);
       const isHurried = isAwaited || (catchUp !== undefined && catchUp.phase !== "over");
@@ -148,7 +154,9 @@ export class LogWriter {
     const run = runBefore === tail.liveRun ? runBefore : undefined;
     const bytes = builder.isEmpty ? undefined : builder.bytes;
     const isAsked = (): Promise<boolean> => seated.files.isAskedFor(log.head.number + 1);
-    const isWanted = isForced || bytes !== undefined || (await waits.persistently(isAsked));
+    const hasSeveralStores = (ledger.storeCount ?? 0) > 1 || undefined;
+    const hasNews = bytes !== undefined || hasSeveralStores !== log.head.hasSeveralStores;
+    const isWanted = isForced || hasNews || (await waits.persistently(isAsked));
     const next = log.step({
       nowMs: monotonicMs(),
       toTs,
@@ -158,7 +166,6 @@ export class LogWriter {
       run,
       isForced: isWanted,
     });
-    const hasSeveralStores = (ledger.storeCount ?? 0) > 1 || undefined;
     if (next !== undefined) await this.append(following, { ...next, hasSeveralStores });
     await bases.onHead(log.head);
     const [silent] = ledger.silentStoreIds;
@@ -175,9 +182,9 @@ export class LogWriter {
     const { bases, log, seated } = following;
     const { monotonicMs, newId, plan, source } = this.deps;
     const intervalMs = this.catchUp === undefined ? plan.intervalMs : undefined;
-    const hasBase = (bases.state.restorableTs ?? bases.state.awaitedTs) !== undefined;
-    const isBeforeBase =
-      (!hasBase && (log.head.number === 0 || log.head.isBeforeBase)) || undefined;
+    const hadNoBase =
+      log.head.number === 0 ? seated.generation.originTs === undefined : log.head.isBeforeBase;
+    const isBeforeBase = (hadNoBase && bases.state.restorableTs === undefined) || undefined;
     const head: SegmentHead = { id: newId(), intervalMs, ...next, isBeforeBase };
     const bytes = await this.builder.finish(head);
     let isClaimed = false;
@@ -228,6 +235,7 @@ export class LogWriter {
       tell({ kind: "caughtUp" });
     }
     if (catchUp.phase !== "chores" || !bases.isIdle || catchUp !== this.catchUp) return;
+    if (deniesBase(following)) return;
     catchUp.phase = "over";
     tell({ kind: "idle" });
   }

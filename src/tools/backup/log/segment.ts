@@ -60,7 +60,7 @@ export interface SegmentHead {
   readonly pdAfterTs?: bigint | undefined;
   /** The interval of a writer that means to go on. Absent if it is about to end. */
   readonly intervalMs?: number | undefined;
-  /** Set until the first base of its generation is written. It tells a backup that never had one from a loss. */
+  /** Set until a new store has its first base. It tells a backup that never had one from a loss. */
   readonly isBeforeBase?: true | undefined;
   /** Set if the cluster has more than one store. */
   readonly hasSeveralStores?: true | undefined;

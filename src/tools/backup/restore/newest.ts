@@ -34,7 +34,8 @@ async function onceAbandoned(
     const { head, number } = await newest.files.end();
     if (head?.hasSeveralStores)
       throw new ToolError(
-        "it is the backup of several stores, which may still run; start with --join to replace a host, or restore it by rutile ctl restore",
+        "it is the backup of several stores, which may still run; " +
+          "start with --join to replace a host, or restore it by rutile ctl restore",
       );
     // A writer without a segment has not named its interval.
     const intervalMs = number === 0 ? Infinity : head?.intervalMs;

@@ -174,7 +174,7 @@ test("programs that share the directory wait beyond their time limit, and go on 
     }
   }));
 
-test("a container that starts before the last one stops waits for it, and the next has the writes of both", async () => {
+test("a container that starts before the last one stops waits for it, and the next has all writes", async () => {
   const config = ifEmpty(copyOf(original.target));
   const first = await open(newDir(), { config });
   await first.put("early", "1");

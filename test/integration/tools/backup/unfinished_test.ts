@@ -174,7 +174,7 @@ test("a stored mark is read, and a damaged one refuses and lets nothing be clear
   assert.equal(await pairsIn(dir), ["own=1"]);
 });
 
-test("a restore into a cluster says that it is half restored, and no client is served until it ends or is abandoned", () =>
+test("a restore into a cluster says that it is half restored, and then no client is served", () =>
   withBucket(async (bucket, { requests, url }) => {
     const config = `[storage]\nreserve-space = "${SMALL["storage.reserve-space"]}"`;
     const { ready, stop } = await startRutile({ config });
