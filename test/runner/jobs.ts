@@ -10,6 +10,8 @@ const SHARING =
   /^(unit|compat|golden|diff|tidy|sim|integration\/(cli|client|rpc|pd(?!\/dashboard)|pd_client|store\/server))\//;
 /** Files that share a process. */
 const TOGETHER_MAX = 16;
+/** After a failure they all run again, so a process takes no more once it has so much to do. */
+const TOGETHER_SECONDS = 90;
 /** A job that mostly waits still needs a core now and then. */
 const CORES_MIN = 0.25;
 /** Clusters compute in bursts, and their elections suffer if too many bursts meet. */
@@ -25,6 +27,9 @@ export function jobNameOf([first, ...others]: Job): string {
 const mayShare = ({ file: { path, tags } }: Run): boolean =>
   SHARING.test(path) && !tags.has("alone") && !tags.has("cluster") && !tags.has("exclusive");
 
+const hasRoom = (runs: readonly Run[]): boolean =>
+  runs.length < TOGETHER_MAX && sumOf(runs.map(costOf)).wall < TOGETHER_SECONDS;
+
 /** Returns jobs in which the runs that may share a process do so, folder by folder. */
 export function joined(runs: readonly Run[]): Job[] {
   const jobs: Job[] = [];
@@ -37,7 +42,7 @@ export function joined(runs: readonly Run[]): Job[] {
       node,
     ]);
     const shared = open.get(kind);
-    if (shared !== undefined && shared.length < TOGETHER_MAX) shared.push(run);
+    if (shared !== undefined && hasRoom(shared)) shared.push(run);
     else {
       const job: [Run] = [run];
       jobs.push(job);

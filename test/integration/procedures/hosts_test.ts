@@ -183,10 +183,8 @@ procedure(["Remove or replace a host"], async () => {
   await machines.voters(1, 2, 3);
   // One try must do. Its verdict may be no, because replicas are on their way to the new hosts.
   const throughFifth = STATUS.replace(/--pd \S+/, `--pd 10.0.0.5 --timeout ${LIMIT_MS / 1000}`);
-  assert.match(
-    (await machines.run(throughFifth)).out,
-    /May any one host fail now\? .*10\.0\.0\.4 +up [^\n]*\n10\.0\.0\.5 +up /s,
-  );
+  const { out } = await machines.run(throughFifth);
+  assert.match(out, /May any one host fail now\? .*10\.0\.0\.4 +up [^\n]*\n10\.0\.0\.5 +up /s, out);
   await machines.tolerant(STATUS);
   await machines.must(REMOVE);
   assert.is((await third.ended()).code, 0);
