@@ -52,7 +52,8 @@ export interface Access {
 }
 
 /** Finds out what the cluster holds. */
-export async function accessTo(pd: PdClient, config: RawClientConfig): Promise<Access> {
+export async function accessTo(pd: PdClient, given: RawClientConfig): Promise<Access> {
+  const config = { ...given, [FOR_BACKUPS]: true };
   const mode = await storeMode(config);
   const hasTransactions = mode === "V2" || (mode === "V1" && (await hasRecords(config)));
   return { pd, config, mode, hasTransactions };
@@ -80,8 +81,7 @@ export function partsOf(
 }
 
 export function configOf({ config, mode }: Access, { cf, keyspace, kind }: Part): RawClientConfig {
-  const forBackups = { [FOR_BACKUPS]: true };
-  return { ...config, ...forBackups, cf, keyspace, apiVersion: kind === "tidb" ? "V1" : mode };
+  return { ...config, cf, keyspace, apiVersion: kind === "tidb" ? "V1" : mode };
 }
 
 /** As configOf. Throws ToolError if nobody could ever read what is written. */

@@ -19,7 +19,9 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { backupPlace } from "../../../../src/engine/external_storage/index.js";
 import { tsPhysical } from "../../../../src/format/codec/index.js";
+import { LogTarget } from "../../../../src/tools/backup/log/target.js";
 import {
   done,
   pairsOf,
@@ -101,6 +103,8 @@ test("with default settings a kill loses at most 10 s, and an idle program uploa
     JSON.stringify({ ...SMALL, "backup.continuous": shop.target }),
   );
   await reaches(shop.target);
+  const log = new LogTarget(backupPlace(shop.target));
+  await eventually("the log knows of the base", async () => !(await log.end()).head?.isBeforeBase);
   const idle = shop.files();
   await sleep(11_000);
   assert.equal(shop.files(), idle);

@@ -189,6 +189,10 @@ test("a restore into a cluster says that it is half restored, and then no client
       assert.match(await refused(...scan), /has not finished.*`rutile ctl restore-abandon`/);
       await done("--pd", ready.pd, "restore-abandon");
       await done(...scan);
+      const reads = readsOfKeys();
+      const again = trap(bucket, "refuse", LAST_FILE, () => readsOfKeys() > reads + 1);
+      await refused("--pd", ready.pd, "restore", "--force", url).finally(again.release);
+      assert.match(await refused(...scan), "has not finished");
       upload(late, bucket);
       await goOn(said);
       assert.equal(await withDb(`rutile://${ready.pd}`, pairsOf, { config: {} }), MOMENT);
