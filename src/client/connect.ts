@@ -2,7 +2,7 @@
 
 import { setMaxListeners } from "node:events";
 import type { PdReply } from "../format/region/index.js";
-import { BACKUP_SERVICE_ID } from "../format/region/index.js";
+import { OWN_CALLER } from "../format/region/index.js";
 import { PdClient, type PdClientConfig } from "../pd_client/index.js";
 import type { Link } from "../rpc/link/index.js";
 import { ClientError, invalidArgument } from "./errors.js";
@@ -152,7 +152,7 @@ export async function openConnection(
   };
   const pd = new PdClient({
     endpoints: pdEndpoints,
-    callerComponent: FOR_BACKUPS in options ? BACKUP_SERVICE_ID : undefined,
+    callerComponent: FOR_BACKUPS in options ? OWN_CALLER : undefined,
     link,
     log,
     onQuiet,

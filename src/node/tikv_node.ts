@@ -3,6 +3,7 @@
  * The stop of each part is added right after its start, so that a process that is stopped halfway
  * stops what it has started.
  */
+
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import type { Host } from "../base/config/index.js";
@@ -19,6 +20,7 @@ import {
 import { assert, formatSize, Prng } from "../base/index.js";
 import { type Kernels, loadKernels } from "../base/kernel/index.js";
 import { type Engine, markExpiryFormat, openEngine } from "../engine/index.js";
+import { OWN_CALLER } from "../format/region/index.js";
 import { PdClient, type PdClientConfig } from "../pd_client/index.js";
 import type { ClientTls } from "../rpc/tls/index.js";
 import { lowerPriorityOf } from "../store/jobs/index.js";
@@ -140,7 +142,13 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
   shutdown.add("samples of keys", async () => keyLoad.stop());
   const openStatus = () => bindStatus(config, { facts, keyLoad, live, running, tls }, env);
   const statusAddress = serve === undefined ? await openStatus() : config["server.status-addr"];
-  const pdConfig = { endpoints: pdEndpoints, log: logger, tls: tls?.client, triesLink: true };
+  const pdConfig = {
+    endpoints: pdEndpoints,
+    log: logger,
+    tls: tls?.client,
+    triesLink: true,
+    callerComponent: OWN_CALLER,
+  };
   const pd = openPd === undefined ? new PdClient(pdConfig) : openPd(pdConfig);
   shutdown.add("pd client", async () => pd.close());
   const placement = { address, statusAddress: statusAddress ?? "", dataDir };

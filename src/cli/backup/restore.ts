@@ -163,19 +163,14 @@ async function intoCluster(job: Run): Promise<void> {
   const { needs, variables, words } = restoreCommand({ ...request, flags }, point);
   const half = `the ${request.selection === undefined ? "cluster" : "range"} is half restored`;
   let state: string | undefined;
-  const isWhole = request.selection === undefined;
   const begin = async ({ pd }: Session): Promise<void> => {
-    if (isWhole) await markRestoring(pd, true);
+    if (request.selection === undefined) await markRestoring(pd, true);
     state = `${half}; keep its clients away, and go on${needs} by \`${variables}rutile ctl ${words} --force\``;
   };
   const report = await tellingState(
     context,
     () => state,
-    async () => {
-      const written = await write(job, point, force, begin);
-      if (isWhole) await context.usePd((pd) => markRestoring(pd, false));
-      return written;
-    },
+    () => write(job, point, force, begin),
   );
   report();
 }

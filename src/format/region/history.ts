@@ -30,6 +30,9 @@ export function isRestoredAfter(later: bigint, earlier: bigint): boolean {
   return isOfFamily(later, earlier) && secondsOf(later) > secondsOf(earlier);
 }
 
+/** The caller_component of members and of the tools of backups. PD serves them during a restore. */
+export const OWN_CALLER = "rutile-internal";
+
 /** What tells the histories of one cluster id apart. A PD that is no host says 0 and "". */
 export interface HostsTimeline {
   /** That of the roster, once a second host has joined. */

@@ -1,5 +1,7 @@
 /** Whether the stores that run can serve every key, for a `start` that other stores have joined. */
+
 import { methodInfo } from "../../format/pb/index.js";
+import { OWN_CALLER } from "../../format/region/index.js";
 import { callUnary, openChannel, PdClient } from "../../pd_client/index.js";
 import type { ClientTls } from "../../rpc/tls/index.js";
 import { majorityLack } from "./replicas.js";
@@ -25,7 +27,7 @@ export async function missingMajority(
   ownStore: string | null,
   tls: ClientTls | undefined,
 ): Promise<string | undefined> {
-  const pd = new PdClient({ endpoints: [pdAddress], tls });
+  const pd = new PdClient({ endpoints: [pdAddress], tls, callerComponent: OWN_CALLER });
   try {
     const stores = await pd.getAllStores();
     if (!stores.ok) return NO_PD;

@@ -1,8 +1,9 @@
 /** What `up` does between the start of its last store and saying that the cluster is ready. */
+
 import { EMPTY_BYTES, isJsonObject, utf8 } from "../../base/index.js";
 import { poll, sleep } from "../../base/timers/index.js";
 import { methodInfo } from "../../format/pb/index.js";
-import { type PdReply, storeNameKey } from "../../format/region/index.js";
+import { OWN_CALLER, type PdReply, storeNameKey } from "../../format/region/index.js";
 import {
   askPdAt,
   callUnary,
@@ -38,7 +39,11 @@ export interface SettleDeps {
  * gets `not_ready`: the cluster keeps running, so that `ctl` can mend it.
  */
 export async function settle(info: UpInfo, deps: SettleDeps): Promise<UpInfo> {
-  const pd = new PdClient({ endpoints: [info.pd as string], tls: deps.tls });
+  const pd = new PdClient({
+    endpoints: [info.pd as string],
+    tls: deps.tls,
+    callerComponent: OWN_CALLER,
+  });
   try {
     const stores = await withIds(pd, info.stores, deps.signal);
     await tellNames(pd, info.pd as string, stores, deps);

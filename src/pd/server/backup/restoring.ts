@@ -1,10 +1,10 @@
 /**
- * Whether a restore into the cluster has begun and not finished. Meanwhile PD locates keys only for the tools of
- * backups, so that no client of any kind begins to work on a part of the data.
+ * Whether a restore into the cluster has begun and not finished. Meanwhile PD locates keys only for members and
+ * the tools of backups, so that no client of any kind begins to work on a part of the data.
  */
 import { utf8 } from "../../../base/index.js";
 import { pdpb } from "../../../format/pb/index.js";
-import { BACKUP_SERVICE_ID } from "../../../format/region/index.js";
+import { OWN_CALLER } from "../../../format/region/index.js";
 import { type Kv, keyPath } from "../../storage/index.js";
 import { errorHeader } from "../grpc/header.js";
 import type { KvWriter } from "../kv_writer.js";
@@ -34,7 +34,7 @@ export class RestoringMark {
 
   /** Returns the answer to a request for Regions by their keys; undefined if it may be served. */
   refusalOf(header: pdpb.RequestHeader | null): { header: pdpb.IResponseHeader } | undefined {
-    if (!this.isSet || header?.callerComponent === BACKUP_SERVICE_ID) return undefined;
+    if (!this.isSet || header?.callerComponent === OWN_CALLER) return undefined;
     return { header: errorHeader(this.clusterId, pdpb.ErrorType.UNKNOWN, REFUSAL) };
   }
 }

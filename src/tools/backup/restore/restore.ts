@@ -9,6 +9,7 @@ import type { PdClient } from "../../../pd_client/index.js";
 import {
   historyOf,
   importPairs,
+  markRestoring,
   momentText,
   noteRestore,
   patiently,
@@ -92,6 +93,7 @@ export async function restore(
       momentTs: BigInt(manifest.timestamp),
       ...point.source,
     });
+  await markRestoring(pd, false);
   const clusterId = await patiently(() => pd.clusterId());
   if (!isOfFamily(clusterId, BigInt(manifest.clusterId))) {
     note(`the cluster has the id ${clusterId}, not ${manifest.clusterId}: restart its clients`);
