@@ -9,7 +9,7 @@ import { type Cost, costOf, recordedCostOf, sumOf } from "../runner/times.js";
 
 /** The recorded seconds with which 2 cores finish within 30 and 75 minutes, the build and the fresh seeds included. */
 const GATE_MAX: Cost = { wall: 4500, cpu: 2900 };
-const FULL_MAX: Cost = { wall: 13000, cpu: 13000 };
+const FULL_MAX: Cost = { wall: 16000, cpu: 13000 };
 
 const upTo = (last: SetName): Run[] => [...setsUpTo(last).values()].flat();
 const [QUICK, GATED, FULL, SOAK] = [upTo("quick"), upTo("gate"), upTo("full"), upTo("matrix")];

@@ -1,6 +1,5 @@
 /**
  * `rutile/keyv` on a directory. Keyv's own suite runs in test/hosts.
- * @full
  */
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { Keyv } from "keyv";

@@ -1,6 +1,5 @@
 /**
  * A backup that stops on its way has no manifest, so nobody takes it for a whole one.
- * @full
  */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";

@@ -1,6 +1,5 @@
 /**
  * A backup that was interrupted goes on where it stopped, and ends as if it had not been.
- * @full
  */
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,7 +1,6 @@
 /**
  * `rutile ctl` for transactions against a node: versions of a key, locks and their end, the line of
  * each store's /txn.
- * @full
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

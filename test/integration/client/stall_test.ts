@@ -2,7 +2,6 @@
  * A client whose own process stalls beyond its time-outs takes the answers that have arrived
  * meanwhile. The server is another process, which is paused until the stall begins.
  *
- * @full
  * @alone
  */
 import { spawnSync } from "node:child_process";

@@ -2,7 +2,6 @@
  * What connect()'s client adds to bytes: text and JSON, counters, batches, signals and disposal, for
  * raw pairs and transactions on one cluster of API V2.
  *
- * @full
  * @alone
  */
 import { test } from "uvu";

@@ -1,7 +1,6 @@
 /**
  * A store that is stopped hands over first, with Raft's default timers. unit/store/storage/handover_test.ts has the
  * rules.
- * @full
  * @cluster
  */
 import { test } from "uvu";

@@ -1,7 +1,6 @@
 /**
  * The hot paths run in WebAssembly: kernel_calls_total of three store processes under an ordinary
  * client shows key encoding, version scans, the codec of log entries and the aggregation of Readies.
- * @full
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,7 +1,6 @@
 /**
  * The command lines of the manual: each exists with its flags, and those with answers get them. Numbers
  * and the width of columns may differ.
- * @full
  */
 
 import { readFileSync } from "node:fs";

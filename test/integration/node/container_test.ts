@@ -1,6 +1,5 @@
 /**
  * What a container does to a process: ports with other numbers outside, few open files, little memory.
- * @full
  */
 import { once } from "node:events";
 import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";

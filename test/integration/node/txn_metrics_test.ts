@@ -1,7 +1,6 @@
 /**
  * The metrics of transactions over HTTP: a command moves those that TiKV's dashboards chart, and by
  * the right amount. The slow log of the same process.
- * @full
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

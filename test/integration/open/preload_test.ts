@@ -1,7 +1,5 @@
 /**
  * The preloads of a program run once, whatever threads and processes the package starts.
- *
- * @full
  */
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";

@@ -1,7 +1,6 @@
 /**
  * search-index on `rutile/level` in a directory: a real program, with thousands of calls at once. Its answers are
  * compared with those that it gives on LevelDB, and with a walk through the documents.
- * @full
  */
 import { deepEqual, ok } from "node:assert/strict";
 import { type EventEmitter, once } from "node:events";

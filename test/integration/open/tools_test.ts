@@ -1,7 +1,5 @@
 /**
  * What the command line writes, open() reads; and the command line and the page show what open() writes.
- *
- * @full
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,6 +1,5 @@
 /**
  * A PD whose disk fails, whose data is damaged, or whose port is taken.
- * @full
  */
 import { type ServiceError, status } from "@grpc/grpc-js";
 import { test } from "uvu";

@@ -1,6 +1,5 @@
 /**
  * Resource groups, as TiDB lists, makes and uses them; timestamps and settings that SQL nodes share.
- * @full
  */
 
 import { test } from "uvu";

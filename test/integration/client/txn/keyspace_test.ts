@@ -1,7 +1,6 @@
 /**
  * TxnClient on a store with API V2: keys live in a keyspace, and errors and scans name them without
  * its prefix. Raw keys of the same name are other keys.
- * @full
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,8 +1,6 @@
 /**
  * Region errors in the middle of transactions: each kind once for each command, from a store that is
  * otherwise well; and stores that stay away for longer than a client may retry.
- *
- * @full
  */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";

@@ -2,7 +2,6 @@
  * PD's port answers requests to etcd's KV service as etcd does: listed ones, and random ones from a
  * seed. What is expected here is what etcd 3.4.23 answers; where etcd is installed, it is asked too.
  * SEED=n and REQUESTS=n choose others. @alone
- * @full
  */
 import { createHash } from "node:crypto";
 import { test } from "uvu";

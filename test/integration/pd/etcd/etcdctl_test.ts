@@ -1,7 +1,6 @@
 /**
  * Debian's etcdctl against PD's port: every command that works with keys, leases, locks, elections and
  * the state of a member. A snapshot of PD starts a real etcd.
- * @full
  * @alone
  */
 

@@ -1,6 +1,5 @@
 /**
  * Merges over the wire: the checker by itself, its configuration, and what keeps regions apart.
- * @full
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,6 +1,5 @@
 /**
  * Placement rules and region labels through PD's HTTP API, as SQL nodes send them, and across restarts.
- * @full
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,7 +1,6 @@
 /**
  * Scheduling over the wire: orders on heartbeat streams, ids for splits, splits and scatters on
  * request, stores that leave, operators and their reasons over HTTP.
- * @full
  */
 
 import { test } from "uvu";

@@ -2,7 +2,6 @@
  * A put of 200 MiB is refused without being held: by the client before it sends, and by a store,
  * whose memory is measured, while the bytes arrive.
  * @alone
- * @full
  */
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";

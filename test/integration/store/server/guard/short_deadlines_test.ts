@@ -1,7 +1,6 @@
 /**
  * Clients that give up early, by the thousand: what else runs on their connection goes on, on the
  * store's port and on PD's, and the server stays small.
- * @full
  * @alone
  */
 import { Client, credentials, type ServiceError } from "@grpc/grpc-js";

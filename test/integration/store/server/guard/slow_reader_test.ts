@@ -2,7 +2,6 @@
  * Clients that ask for much and read little: what waits for them is bounded, they are closed, and
  * one that reads slowly is not.
  * @variants REQUEST_BATCH=on,off
- * @full
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";

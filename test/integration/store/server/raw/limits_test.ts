@@ -2,7 +2,6 @@
  * Odd arguments of raw commands over the wire, and reads that are far too large: the answers are
  * TiKV's, and other clients are served while they run.
  * @variants REQUEST_BATCH=on,off
- * @full
  */
 import type { Client } from "@grpc/grpc-js";
 import { test } from "uvu";

@@ -2,7 +2,6 @@
  * Transactional RPCs against three stores, straight to the wire: what each command answers when it
  * comes to the wrong place, replica reads, and a deadlock whose edges meet on another store.
  * @variants REQUEST_BATCH=on,off
- * @full
  */
 import { Client, credentials } from "@grpc/grpc-js";
 import { suite } from "uvu";

@@ -1,7 +1,6 @@
 /**
  * Snapshots between stores with all of raftstore: who lags behind a compacted log, or is new, gets
  * the region's data, whatever happens meanwhile.
- * @full
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
