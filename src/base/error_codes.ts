@@ -158,7 +158,8 @@ export const ERROR_CODES = {
   },
   "RUTILE:Host:Recover": {
     cause: "This host has no usable copy of PD's data, or a host that seems lost still runs.",
-    remedy: "Recover on another host, or rebuild PD from the stores with `rutile ctl pd recover --data-dir DIR STORES`.",
+    remedy:
+      "Recover on another host, or rebuild PD with `rutile ctl pd recover --data-dir DIR STORES`.",
   },
   "RUTILE:Pd:Etcd": {
     cause: "The etcd that holds PD's data does not answer, or refuses.",

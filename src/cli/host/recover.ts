@@ -48,7 +48,8 @@ export async function recoverHosts(
       const reply = await callHost(pd, address, RECOVER, request);
       if (reply.ok) return reply.value;
       if (reply.error.status !== status.UNIMPLEMENTED) return reply.error.message;
-      const advice = "use `rutile ctl unsafe remove-failed-stores` and `rutile ctl pd recover --data-dir DIR STORES`";
+      const advice =
+        "use `rutile ctl unsafe remove-failed-stores` and `rutile ctl pd recover --data-dir DIR STORES`";
       throw new ToolError(`the PD at ${address} does not run its own etcd; ${advice}`);
     },
     look: (address) => look(pd, address),
