@@ -31,6 +31,7 @@ export type Place =
 export const IN_MEMORY = ":memory:";
 
 const SCHEME = /^\s*[a-z][a-z0-9+.-]+:\/\//i;
+const HALF_SCHEME = /^\s*rutile(:|\/\/)/i;
 /** Addresses with their ports. A directory of such a name needs "./" before it, even if it exists. */
 const ADDRESSES = /^[^/\\]+:\d+\/?[\s,]*$/;
 const EXPECTED = `a directory, "${IN_MEMORY}" or "rutile://host:2379"`;
@@ -42,15 +43,17 @@ export function placeOf(target: OpenTarget): Place {
   const text: unknown = target instanceof URL ? target.href : target;
   // With one slash too few, an address would silently become a new, empty directory.
   const isMistyped =
-    typeof text === "string" &&
-    /^\s*(rutile:(?!\/\/|\d+\/?\s*(,|$))|rutile\/\/|:memory(?!:$))/i.test(text);
+    typeof text === "string" && /^\s*(rutile:(?!\/\/|\d)|:memory(?!:$))/i.test(text);
   if (typeof text !== "string" || text.trim() === "" || text.includes("\0") || isMistyped) {
     throw invalidArgument(invalidValueText("the target", text, EXPECTED));
   }
   if (/^file:\/\//i.test(text)) return { path: pathOf(text) };
   if (SCHEME.test(text) || ADDRESSES.test(text)) return clusterAt(text);
   const isAddresses = looksLikeAddresses(text);
-  const isMisspelt = insideQuotes(text) !== undefined || text.trim().toLowerCase() === IN_MEMORY;
+  const isMisspelt =
+    HALF_SCHEME.test(text) ||
+    insideQuotes(text) !== undefined ||
+    text.trim().toLowerCase() === IN_MEMORY;
   if (text === IN_MEMORY || !(isAddresses || isMisspelt)) return { path: text };
   if (isDirectory(text)) return { path: text, isDoubtful: true };
   if (isAddresses) return clusterAt(text);

@@ -33,6 +33,10 @@ test("or it is refused, with the way to a directory of that name", () => {
     "URL=rutile://host",
     "http:/host",
     "rutile//host:2379",
+    "rutile//host",
+    "rutile//10.0.0.1,10.0.0.2",
+    "rutile:10.0.0.1",
+    "rutile:10.0.0.1,10.0.0.2",
     '"/var/lib/data"',
     '":memory:"',
     ":MEMORY:",
@@ -63,7 +67,7 @@ test("a directory that exists opens, unless its name ends in a port", () => {
   const before = process.cwd();
   process.chdir(tmpDir("place"));
   try {
-    for (const path of ["10.0.0.1,10.0.0.2", "host:2379/shop"]) {
+    for (const path of ["10.0.0.1,10.0.0.2", "host:2379/shop", "rutile:10.0.0.1", "rutile//host"]) {
       mkdirSync(path, { recursive: true });
       assert.equal(placeOf(path), { path, isDoubtful: true });
     }
