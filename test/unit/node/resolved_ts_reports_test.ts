@@ -7,6 +7,7 @@ import { NODE_TIMERS } from "../../../src/base/timers/real.js";
 import { startResolvedTsReports } from "../../../src/node/resolved_ts_reports.js";
 
 const test = suite("reports of the resolved timestamp");
+const REAL_TIMERS = { ...NODE_TIMERS };
 let stop = () => {};
 
 test.before.each(() => {
@@ -16,6 +17,7 @@ test.before.each(() => {
 test.after.each(() => {
   stop();
   mock.timers.reset();
+  Object.assign(NODE_TIMERS, REAL_TIMERS);
 });
 
 function started() {
