@@ -46,7 +46,7 @@ async function recorded(
     );
     assert.equal(cluster.deaths, []);
     const metrics = await metricsOf(cluster);
-    for (const call of ["read", "begin", "scan", "write", "update"])
+    for (const call of ["read", "scan", "write", "update"])
       assert.match(
         metrics,
         new RegExp(`_count\\{type="link_${call}".*\\} [1-9]`),

@@ -152,8 +152,8 @@ export const TXN_BUGS: readonly Bug[] = [
     workload: "txn",
     edits: [
       {
-        find: "if (commitTs === props.startTs && (isRollback",
-        replace: "if (commitTs === 0n && (isRollback",
+        find: "if (isRollbackOf(props.startTs, found))",
+        replace: "if (false)",
       },
     ],
   },
