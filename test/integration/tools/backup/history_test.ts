@@ -113,7 +113,7 @@ test("a directory of an earlier version knows its creation", async () => {
     assert.match(await refused("--data-dir", dir, "undo", "--at", at, "--yes"), "its creation at");
 });
 
-test("an open watch ends when a restored server takes the place of its own", async () => {
+test("a client and its watch refuse a restored server in the place of their own", async () => {
   const [backup, dataDir] = [newDir(), newDir()];
   let node = await startRutile();
   const { pd, store } = node.ready;
@@ -127,7 +127,8 @@ test("an open watch ends when a restored server takes the place of its own", asy
     await Promise.all([done("--data-dir", dataDir, "restore", backup), sleep(HOLD_AFTER_MS)]);
     const args = ["start", "--pd-addr", pd, "--addr", store, "--status-addr", "127.0.0.1:0"];
     node = await startRutile({ args, dataDir });
-    assert.match(await failure(watch.next()), /WatchTooOld .*its restore/);
+    for (const said of [await failure(watch.next()), await failure(db.put("late", "1"))])
+      assert.match(said, /ClusterMismatch/, said);
   } finally {
     await db.close();
     await node.stop();
