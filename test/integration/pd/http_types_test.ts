@@ -180,6 +180,7 @@ const CASES: readonly Case[] = [
   ["GET backup/ledger", 404],
   ["POST backup/memory", 404, { generation: "g", target: "t" }],
   ["POST backup/origin", 400, {}],
+  ["POST backup/restoring", 400, {}],
   ["POST backup/claim", 404, { id: "a", number: 1, target: "t", toTs: "1" }],
   ["POST gc/leader", OWN, { leader: "builtin" }],
   ["POST gc/restored", OWN, {}],
