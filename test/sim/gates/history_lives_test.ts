@@ -19,6 +19,10 @@ test("hosts, containers and their backup keep one history", async () => {
   for (const seed of seedsFrom(0, LIVES)) await new Life(seed).live();
 });
 
+test("the rare lives pass, in which a kill or a second recovery comes at the worst moment", async () => {
+  for (const seed of [40, 44, 127, 158, 1934]) await new Life(seed).live();
+});
+
 test("a seed gives the same life again", async () => {
   const lives = [new Life(1), new Life(1)];
   for (const life of lives) await life.live();

@@ -89,9 +89,11 @@ export class Backups {
     return run;
   }
 
-  private storeOf({ process: { box, data, front }, stores }: Leader): Store {
+  private storeOf({ process: { box, data, front, node }, stores }: Leader): Store {
     const clusterId = data?.clusterId ?? "";
-    const timeline = `${clusterId}/${front === "sole" ? box.ip : box.disk.file?.roster.epoch}`;
+    // Both sides of a split may recover into the same epoch, each with an etcd of its own.
+    const etcd = this.world.etcds.findIndex((it) => it === node?.etcd);
+    const timeline = `${clusterId}/${front === "sole" ? box.ip : etcd}`;
     const store =
       this.stores.get(timeline) ??
       this.newest.get(clusterId)?.copy(timeline) ??
