@@ -92,7 +92,7 @@ export class Backups {
   private storeOf({ process: { box, data, front, node }, stores }: Leader): Store {
     const clusterId = data?.clusterId ?? "";
     // Both sides of a split may recover into the same epoch, each with an etcd of its own.
-    const etcd = this.world.etcds.findIndex((it) => it === node?.etcd);
+    const etcd = node && this.world.etcds.indexOf(node.etcd);
     const timeline = `${clusterId}/${front === "sole" ? box.ip : etcd}`;
     const store =
       this.stores.get(timeline) ??
