@@ -1,9 +1,6 @@
 /** Instants and the local times of a zone. A local time is given as the instant that reads the same in UTC. */
-import { HOUR_MS } from "../../base/index.js";
+import { DAY_MS } from "../../base/index.js";
 import { invalidArgument } from "../errors.js";
-
-/** Above every offset, and below the time between two changes of one. */
-const DAY_MS = 24 * HOUR_MS;
 
 export class CronZone {
   readonly #format: Intl.DateTimeFormat;
@@ -38,6 +35,7 @@ export class CronZone {
 
   /** Returns the first instant at which the clocks have reached a local time. */
   reaches(localMs: number): number {
+    // A day is above every offset, and below the time between two changes of one.
     const byOld = localMs - this.offsetAt(localMs - DAY_MS);
     const byNew = localMs - this.offsetAt(localMs + DAY_MS);
     return (
