@@ -16,7 +16,7 @@ import { RunningCommits } from "./commit/running.js";
 import { Spares } from "./direct/spares.js";
 import { GcHold } from "./gc_hold.js";
 import { HistoryCheck } from "./history.js";
-import { fence } from "./lock/fence.js";
+import { fence, fenceStamped } from "./lock/fence.js";
 import { OwnCalls } from "./order/own_calls.js";
 import { UndeterminedWrites } from "./order/undetermined.js";
 import { CallWindow } from "./order/window.js";
@@ -45,7 +45,7 @@ export class TxnClientContext {
   readonly ownCalls = new OwnCalls();
   readonly spares = new Spares();
   readonly undetermined = new UndeterminedWrites((startTs, keys, op) =>
-    fence({ startTs, keys, minCommitTs: 0n }, this, op),
+    startTs === 0n ? fenceStamped(this, op) : fence({ startTs, keys, minCommitTs: 0n }, this, op),
   );
   readonly window: CallWindow;
   readonly gcHold: GcHold;

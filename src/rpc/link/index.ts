@@ -19,7 +19,7 @@ export {
   type Routes,
   routesOf,
 } from "./routes.js";
-export { LinkServer } from "./server.js";
+export { FENCE_PATH, LinkServer } from "./server.js";
 export {
   leadingU64,
   TIMESTAMPS_PATH,

@@ -1,5 +1,8 @@
 /** The server's end of any number of links: passes each frame to the method that it names. */
+
 import { status } from "@grpc/grpc-js";
+import { EMPTY_BYTES } from "../../base/index.js";
+import { isDirectWrite } from "./direct.js";
 import {
   answerFrame,
   FRAME,
@@ -23,6 +26,9 @@ import {
 } from "./routes.js";
 import { ServedStream } from "./served_stream.js";
 
+/** This call is answered when all earlier direct writes of its link have ended. */
+export const FENCE_PATH = "/link/Fence";
+
 class ServedLink {
   private readonly out: FrameSender;
   private readonly gone = new AbortController();
@@ -30,6 +36,8 @@ class ServedLink {
   private readonly calls = new Map<number, LinkCaller>();
   private readonly untaken = new Map<number, LinkCaller>();
   private readonly streams = new Map<number, ServedStream>();
+  /** The answers of the direct writes that run, also of those that the client has given up. */
+  private readonly writes = new Set<Promise<LinkAnswer>>();
 
   constructor(
     private readonly pipe: Pipe,
@@ -65,13 +73,18 @@ class ServedLink {
 
   private call({ body, id, label }: LinkFrame): void {
     const caller: LinkCaller = { cancelled: false, gone: this.gone.signal, onTaken: undefined };
-    const answer = answerOf(this.routes, label, body, caller);
+    const answer =
+      label === FENCE_PATH
+        ? Promise.all(this.writes).then(() => EMPTY_BYTES)
+        : answerOf(this.routes, label, body, caller);
     if (!(answer instanceof Promise)) {
       this.answer(id, caller, answer);
       return;
     }
     this.calls.set(id, caller);
+    if (isDirectWrite(label)) this.writes.add(answer);
     void answer.then((later) => {
+      this.writes.delete(answer);
       if (this.calls.delete(id)) this.answer(id, caller, later);
       else caller.onTaken?.();
     });

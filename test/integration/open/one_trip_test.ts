@@ -8,10 +8,12 @@ import { status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { err, NULL_LOGGER, Prng } from "../../../src/base/index.js";
+import { sleep } from "../../../src/base/timers/index.js";
 import { connectInside } from "../../../src/client/internal.js";
 import { embeddedConfig, startEmbedded } from "../../../src/node/embedded.js";
 import { type Client, type OpenOptions, open } from "../../../src/open/index.js";
 import { DIRECT, Link, pipePair } from "../../../src/rpc/link/index.js";
+import { DirectCalls } from "../../../src/store/server/link/direct.js";
 import { rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { historyOf, LONG, singleCalls } from "../../support/open/call_history.js";
@@ -142,6 +144,32 @@ test("a write whose answer is lost is not sent again, and says that its outcome 
     assert.match(refusal, /^RUTILE:Client:CommitUndetermined.*aborted/);
     assert.is(spy.mock.calls.filter((it) => /write/i.test(it.arguments[0])).length, 1);
   }));
+
+test("a put that was given up in the store cannot pass a later deleteRange", async () => {
+  const node = await startEmbedded("", embeddedConfig({}), NULL_LOGGER);
+  const [own, other] = pipePair();
+  node.serve(other);
+  const store = { ...node, stampsWrites: true, release: node.stop };
+  const db = await connectInside(new Link(own), "V1", {}, store);
+  await db.put("first", "");
+  const abort = new AbortController();
+  const { write } = DirectCalls.prototype;
+  let late: unknown;
+  const spy = mock.method(
+    DirectCalls.prototype,
+    "write",
+    function (this: DirectCalls, ...args: Parameters<typeof write>) {
+      spy.mock.restore();
+      abort.abort();
+      late = sleep(200).then(() => write.apply(this, args));
+      return late;
+    },
+  );
+  assert.match(await rejection(db.put("a/1", "late", { signal: abort.signal })), "Undetermined");
+  await db.deleteRange({ prefix: "a/" });
+  await late;
+  assert.is(await db.get("a/1").finally(() => db.close()), undefined);
+});
 
 test("gets of one key that share a request return separate copies", async () => {
   const db = await open(":memory:");

@@ -10,15 +10,18 @@ import { assert, MIB } from "../../../base/index.js";
 import { leaseTimeOf } from "../../lease_time.js";
 import { CLIENT_DEFAULTS } from "../../options.js";
 import { isGone } from "../../records/presence.js";
+import { JOB_ID } from "../../records/recognize.js";
 import { CommitUndeterminedError } from "../../txn/errors.js";
 import { innerOf, type Transaction } from "../../txn/transaction.js";
 import { BATCH_MAX, dueAfter, isReplaced, type Jobs, LOOK_PAUSE_MIN_MS } from "../jobs.js";
 import {
   ABANDONED,
+  addedMsOf,
   encodeJob,
   encodeLease,
   type Failure,
   type Lease,
+  lastPartOf,
   msOf,
   NO_JOB,
   type StoredJob,
@@ -41,6 +44,9 @@ export interface Claim {
   readonly number: number;
   readonly key: Uint8Array;
   readonly job: StoredJob;
+  /** When it was due, and the delay or backoff that led up to that. */
+  readonly dueMs: number;
+  readonly delayMs: number;
   /** Undefined until its run has ended. */
   outcome: Outcome | undefined;
 }
@@ -239,7 +245,7 @@ export class Rounds {
         if (!writes.admits(job)) break;
         writes.take(keys[i] as Uint8Array);
         if (job.error === NO_JOB) this.#jobs.fail(writes, found);
-        else taken.push(this.#hold(writes, job));
+        else taken.push(this.#hold(writes, job, keys[i] as Uint8Array));
       }
       lookout.pass();
     }
@@ -249,11 +255,14 @@ export class Rounds {
     return taken;
   }
 
-  #hold(writes: RoundWrites, job: StoredJob): Claim {
+  #hold(writes: RoundWrites, job: StoredJob, waiting: Uint8Array): Claim {
     const number = this.#nextClaim++;
     const key = this.#jobs.layout.key("active", this.#worker, number);
     writes.put(key, encodeJob(job));
-    return { number, key, job, outcome: undefined };
+    const dueMs = this.#jobs.layout.dueMsOf(waiting);
+    const place = lastPartOf(waiting);
+    const delayMs = JOB_ID.test(place) ? Math.max(0, dueMs - addedMsOf(place)) : 0;
+    return { number, key, job, dueMs, delayMs, outcome: undefined };
   }
 
   /**

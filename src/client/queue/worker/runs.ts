@@ -53,7 +53,7 @@ export class Runs {
     const { jobs, plan } = this.#setup;
     const controller = new AbortController();
     const onLimit = (): void => this.#timeOut(claim, controller);
-    const earlyMs = this.#earlyMs(claim.job);
+    const earlyMs = this.#earlyMs(claim);
     const hasLimit = plan.jobTimeoutMs < Infinity;
     const cancelLimit = hasLimit
       ? jobs.context.parts.time.after(earlyMs + plan.jobTimeoutMs, onLimit, true)
@@ -79,11 +79,13 @@ export class Runs {
   }
 
   /** Returns how long the wall clock needs to reach the time of a job that PD's time has reached. */
-  #earlyMs({ scheduledMs, atMs = scheduledMs }: StoredJob): number {
-    const wallMs = atMs === undefined ? undefined : this.#setup.jobs.context.parts.time.wallMs?.();
-    const leadMs = (atMs ?? 0) - (wallMs ?? Infinity);
+  #earlyMs({ delayMs, dueMs, job: { scheduledMs, atMs = scheduledMs } }: Claim): number {
+    if (atMs === undefined && delayMs === 0) return 0;
+    const wallMs = this.#setup.jobs.context.parts.time.wallMs?.() ?? Infinity;
+    const leadTo = (ms = 0): number => (ms - wallMs <= LEAD_MAX_MS ? ms - wallMs : 0);
+    const leadMs = Math.max(leadTo(atMs), Math.min(leadTo(dueMs), delayMs));
     // A timer may fire a millisecond early.
-    return leadMs > 0 && leadMs <= LEAD_MAX_MS ? leadMs + 1 : 0;
+    return leadMs > 0 ? leadMs + 1 : 0;
   }
 
   async #run(claim: Claim, controller: AbortController, earlyMs: number): Promise<void> {

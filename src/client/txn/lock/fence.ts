@@ -3,7 +3,10 @@
  * is also a fence: a store that finds neither a lock nor a commit writes a rollback record, on which a
  * prewrite fails that arrives later.
  */
+
+import { EMPTY_BYTES } from "../../../base/index.js";
 import { fromBigInt, toBigInt } from "../../../format/pb/index.js";
+import { FENCE_PATH } from "../../../rpc/link/index.js";
 import type { ClientParts } from "../../connect.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { SendKeys } from "../../region/chunks.js";
@@ -81,5 +84,21 @@ export async function fenceOwn(
     return commitTs;
   } catch (error) {
     throw new CommitUndeterminedError(startTs, error);
+  }
+}
+
+/** Waits for the writes whose start_ts only the own store knows. No rollback record can stop those. */
+export async function fenceStamped({ parts }: FenceDeps, op: Backoffer): Promise<void> {
+  const { direct } = parts.rpc;
+  while (direct?.stampsWrites) {
+    const patience = {
+      timeoutMs: op.leftMs(),
+      mostMs: op.leftMs(),
+      signal: op.signal,
+      hasMoved: undefined,
+    };
+    const reply = await direct.call(FENCE_PATH, EMPTY_BYTES, patience, "");
+    if (reply.ok) return;
+    await op.wait("tikvRpc", reply.error.message);
   }
 }

@@ -81,9 +81,7 @@ export class SingleWriter {
         if (options.pessimistic || !(options.onePc ?? this.#context.options.onePc))
           return complete();
         const onFailure = (error: unknown): never => {
-          // A write that its store has stamped has no start_ts here. It has arrived before any later one.
-          if (error instanceof CommitUndeterminedError && error.startTs !== 0n)
-            undetermined.add(error.startTs, keys, true);
+          if (error instanceof CommitUndeterminedError) undetermined.add(error.startTs, keys, true);
           throw error;
         };
         return (

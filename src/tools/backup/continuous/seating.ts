@@ -173,6 +173,8 @@ async function begin(
   origin: Origin | undefined,
 ): Promise<Seated> {
   const id = newId();
+  // The operator has given the old hosts up. Whatever they still write makes no branch of this generation.
+  const abandoned = origin?.id === recoveryId ? origin?.generation : undefined;
   const generation: Generation = {
     number: (generations.at(-1)?.number ?? 0) + 1,
     ...{
@@ -181,7 +183,7 @@ async function begin(
       family: origin?.family ?? generations[0]?.family ?? id,
       startTs: await source.now(),
     },
-    follows: await endsOf(generations),
+    follows: (await endsOf(generations)).filter((end) => end.generation !== abandoned),
     ...{ originId: origin?.id, originGeneration: origin?.generation, originTs: origin?.momentTs },
   };
   const files = filesOf(place, generation.number);

@@ -7,6 +7,7 @@
  *
  * A generation replaces those that it follows, but only while they stay silent. If one of them appends a segment,
  * its store still lives, and the later generation is a *branch*. That needs no clock and no agreement.
+ * The generation that begins after an unsafe recovery replaces that of the lost hosts for good.
  */
 import { ToolError, utf8 } from "../../../base/index.js";
 import { type BackupPlace, textIn } from "../../../engine/external_storage/index.js";

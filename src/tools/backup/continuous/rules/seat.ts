@@ -82,6 +82,10 @@ export function isReplaced([first]: readonly Found[], newestTs: bigint | undefin
   return first !== undefined && msBetween(first.startTs, newestTs ?? 0n) > TAKEOVER_MS;
 }
 
+function isRecoveryOf(own: Generation, { originGeneration, originId, recoveryId }: Found): boolean {
+  return originGeneration === own.number && recoveryId !== undefined && recoveryId === originId;
+}
+
 /** Returns undefined if the target has no place of this store. */
 function ownSeat(facts: SeatFacts): Seat | undefined {
   const { claims, end, generations, isSameTarget, own, where } = facts;
@@ -95,6 +99,10 @@ function ownSeat(facts: SeatFacts): Seat | undefined {
       : (found?.id ?? "") === "" && (isOwnEnd || (isSameTarget && newest > 0));
   const hasStranger = generations.some(({ family }) => family !== own.family && family !== "");
   if (!isOwnFolder || hasStranger) return undefined;
+  if (generations.some((it) => isRecoveryOf(own, it))) {
+    const what = `this cluster was recovered without these hosts, and the survivors go on in ${where}`;
+    return { kind: "refuse", reason: `${what}; stop this store, or ${NEW_TARGET}` };
+  }
   // The upload of the newest claim may have failed.
   const successors = successorsOf(generations, own, newest - 1);
   if (successors.length > 0 && (found === undefined || isReplaced(successors, facts.newestTs))) {
