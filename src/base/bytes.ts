@@ -163,3 +163,11 @@ export function latin1(bytes: Uint8Array): string {
   if (bytes.length <= 64) return Reflect.apply(String.fromCharCode, undefined, bytes);
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
 }
+
+/** Returns the FNV-1a hash of `bytes[at, end)`, for tables that only need an even spread. */
+export function hashBytes(bytes: Uint8Array, at = 0, end = bytes.length): number {
+  let hash = 0x811c9dc5;
+  for (let i = at; i < end; i++) hash = Math.imul(hash ^ (bytes[i] as number), 0x01000193);
+  // Thirty bits are a small integer, which a Map holds without an object.
+  return hash >>> 2;
+}

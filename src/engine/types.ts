@@ -150,6 +150,11 @@ export interface Entries {
 
 /** An immutable view of all CFs at one moment; it does not see later writes. */
 export interface Snapshot extends MayBeCold {
+  /**
+   * Whether it has the write that was running when it was taken. Only a binding on which an absent key can be costly
+   * tells. Undefined also after a miss.
+   */
+  showsRunningWrite?(): boolean | undefined;
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined;
   /** Returns the value of each key, in the order given. */
   multiGet(cf: CfName, keys: readonly Uint8Array[]): (Uint8Array | undefined)[];

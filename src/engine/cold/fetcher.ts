@@ -14,6 +14,8 @@ import { RecentWrites } from "./recent_writes.js";
 export interface DiskSnapshot extends Snapshot {
   /** Reads from the binding's memory alone, with UNKNOWN or ARENA_UNKNOWN for the rest. Absent where it cannot. */
   readonly peek?: PointReads | undefined;
+  /** As in Snapshot. It reads by `lookUp`, if that is given. */
+  showsRunningWrite?(lookUp?: (key: Uint8Array) => Uint8Array | undefined): boolean | undefined;
 }
 
 /** The fetches of one snapshot. */

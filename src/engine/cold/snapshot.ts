@@ -160,6 +160,12 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
     return !this.isAttempting && this.source.provenEmpty(cf, start, end);
   }
 
+  showsRunningWrite(): boolean | undefined {
+    return this.source.showsRunningWrite?.(
+      this.isAttempting ? (key) => this.lookUp(key) : undefined,
+    );
+  }
+
   lend(): LentSnapshot | undefined {
     return this.source.lend?.();
   }

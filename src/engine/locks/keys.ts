@@ -13,6 +13,7 @@
  * Bounded: above LOCK_KEYS_BYTES_MAX the tree is dropped and reads iterate over the engine, until
  * many locks have been deleted and the tree is loaded again. Hot path.
  */
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import {
   assert,
@@ -29,6 +30,7 @@ import { MemoryTree } from "../memory/tree.js";
 import type { OpenHandles } from "../open_handles.js";
 import type { Snapshot } from "../types.js";
 import type { WritePort } from "../write_queue.js";
+import { LockChanges } from "./changes.js";
 import { LockSnapshot } from "./snapshot.js";
 import { LockValues } from "./values.js";
 
@@ -86,6 +88,8 @@ export class LockKeys {
   /** Number of locks that must still be deleted before a dropped tree is loaded again. */
   private deletesLeft = 0;
   private isWriting = false;
+  /** Of the write that is running. */
+  private changes: LockChanges | undefined;
   /** The slices that wait for the disk: their snapshots, and the ranges that have been deleted since. */
   private readonly waiting = new Map<Snapshot, KeyRange[]>();
   private readonly values = new LockValues();
@@ -114,7 +118,7 @@ export class LockKeys {
     // The order of the two does not matter: no write starts or ends within this turn.
     const inner = this.engineSnapshot();
     if (!this.loaded || this.tree === undefined) return inner;
-    return new LockSnapshot(inner, this.tree.freeze(), this.values, this.handles);
+    return new LockSnapshot(inner, this.tree.freeze(), this.values, this.handles, this.changes);
   }
 
   /** Returns a port that updates the tree with every write to `port`. */
@@ -194,9 +198,17 @@ export class LockKeys {
     const { tree } = this;
     this.values.beforeWrite(records);
     if (tree === undefined) return;
-    const put = (at: number, end: number): void =>
-      tree.set(records.bytes.slice(at, end), EMPTY_BYTES);
-    records.visitLocks({ put, delete: ignore, deleteRange: ignore });
+    const changes = new LockChanges(records.bytes);
+    records.visitLocks({
+      put: (at, end) => {
+        const { count } = tree;
+        tree.set(records.bytes.slice(at, end), EMPTY_BYTES);
+        changes.onPut(at, end, this.loaded && tree.count > count);
+      },
+      delete: (at, end) => changes.onDelete(at, end),
+      deleteRange: ignore,
+    });
+    this.changes = changes;
     this.checkBound(tree);
   }
 
@@ -205,6 +217,7 @@ export class LockKeys {
     for (const deleted of this.waiting.values()) addDeleted(deleted, records);
     const { bytes } = records;
     this.values.ended++;
+    this.changes = undefined;
     let deletes = 0;
     records.visitLocks({
       put: (at, end) => {

@@ -19,6 +19,7 @@ import type {
   LentSnapshot,
   Snapshot,
 } from "../types.js";
+import type { LockChanges } from "./changes.js";
 import { LockIter } from "./iter.js";
 import { bufferOn, type LockValues } from "./values.js";
 
@@ -40,6 +41,8 @@ export class LockSnapshot implements Snapshot {
     keys: TreeNode,
     private readonly values: LockValues,
     handles: OpenHandles,
+    /** Of the write that is running. */
+    private readonly changes?: LockChanges,
   ) {
     this.cold = inner.cold;
     this.state = values.ended;
@@ -128,12 +131,30 @@ export class LockSnapshot implements Snapshot {
   }
 
   /** Replaces each key by the engine's answer for it. */
-  private complete(known: readonly Known[]): readonly (string | Uint8Array | undefined)[] {
+  private complete(given: readonly Known[]): readonly (string | Uint8Array | undefined)[] {
+    const known = this.withoutAbsent(given);
     const keys = known.filter((each) => typeof each === "object");
     if (keys.length === 0) return known;
     const values = this.inner.multiGet("lock", keys);
     let next = 0;
     return known.map((each) => (typeof each === "object" ? values[next++] : each));
+  }
+
+  /** Answers the keys that only the other side of the running write has. */
+  private withoutAbsent(known: readonly Known[]): readonly Known[] {
+    if (this.changes === undefined) return known;
+    const { absentAfter, absentBefore } = this.changes;
+    const names = known.map((each) =>
+      typeof each === "object" ? latin1(cfKey("lock", each)) : "",
+    );
+    if (!names.some((name) => absentBefore.has(name) || absentAfter.has(name))) return known;
+    const misses = this.cold?.missCount;
+    const isAfter = this.inner.showsRunningWrite?.();
+    // After a miss any answer will do, and the keys must not be fetched yet.
+    if (isAfter === undefined)
+      return this.cold?.missCount === misses ? known : known.map(() => undefined);
+    const absent = isAfter ? absentAfter : absentBefore;
+    return known.map((each, i) => (absent.has(names[i] as string) ? undefined : each));
   }
 
   private mayHold(prefixedKey: Uint8Array): boolean {

@@ -9,24 +9,32 @@
  * applied; applying the batch again ends in the same state. Reads of the newest state may see that
  * prefix missing; snapshots do not.
  */
-import { assert, compareBytes, EMPTY_BYTES } from "../../base/index.js";
+import { assert, compareBytes, EMPTY_BYTES, equalBytes, hashBytes } from "../../base/index.js";
 import type { BatchIndex, RecordVisitor } from "../batch_index.js";
 import { UnsyncedRecords } from "../check/unsynced.js";
+import { batchNumberOf, END_MARKER_KEY, MARKER_KEY, SEPARATOR_KEYS } from "./markers.js";
 import type { NativeBatch, NativeDb } from "./native.js";
-import { Cursor, END_MARKER_KEY, MARKER_KEY } from "./pins.js";
+import { Cursor } from "./pins.js";
 
 /** Most keys in one native batch of a range delete. */
 const CHUNK_KEYS = 4096;
 /** A chunk ends when its keys have this many bytes. */
 const CHUNK_BYTES = 1 << 20;
 
+/** Keys that share a slot only cause needless seeks. */
+const CHANGE_SLOTS = 1 << 18;
+
 type View = (at: number, end: number) => Uint8Array;
 
 export class Applier {
   private readonly db: NativeDb;
   private readonly chunkKeys: number;
-  /** Starts at a random number and counts up: consecutive native writes carry different markers. */
-  private readonly marker: BigUint64Array;
+  /** The two numbers of the marker. */
+  private writes: number;
+  private batches: number;
+  /** By the hash of a key: the number of the last batch that has begun to change it. */
+  private readonly changes = new Uint32Array(CHANGE_SLOTS);
+  private inheritedMarker = EMPTY_BYTES;
   private readonly unsynced = new UnsyncedRecords();
   private _lastMarker = EMPTY_BYTES;
 
@@ -34,10 +42,15 @@ export class Applier {
    * `markerStart`: a random number, so that it differs from the last marker of the previous
    * process.
    */
-  constructor(db: NativeDb, markerStart: bigint, chunkKeys = CHUNK_KEYS) {
+  constructor(
+    db: NativeDb,
+    private readonly markerStart: number,
+    chunkKeys = CHUNK_KEYS,
+  ) {
     this.db = db;
     this.chunkKeys = chunkKeys;
-    this.marker = BigUint64Array.of(markerStart);
+    this.writes = markerStart;
+    this.batches = markerStart;
   }
 
   /** The marker of the last native write that has started. The array never changes. */
@@ -50,12 +63,23 @@ export class Applier {
    * read.
    */
   async mark(): Promise<void> {
-    const stored = await this.db.getMany([MARKER_KEY, END_MARKER_KEY]);
-    this._lastMarker = stored[0] ?? EMPTY_BYTES;
+    const constant = [END_MARKER_KEY, ...SEPARATOR_KEYS];
+    const stored = await this.db.getMany([MARKER_KEY, ...constant]);
+    this.inheritedMarker = stored[0] ?? EMPTY_BYTES;
+    this._lastMarker = this.inheritedMarker;
     if (!stored.includes(undefined)) return;
     const batch = this.db.batch();
-    batch.put(END_MARKER_KEY, new Uint8Array(0));
+    for (const key of constant) batch.put(key, EMPTY_BYTES);
     await this.write(batch, false);
+  }
+
+  /** Returns false if no batch has begun to change `key` since the state that has `marker`. */
+  mayHaveChanged(key: Uint8Array, marker: Uint8Array): boolean {
+    const ageOf = (number: number): number => (this.batches + 1 - number) >>> 0;
+    const state = equalBytes(marker, this.inheritedMarker)
+      ? this.markerStart
+      : batchNumberOf(marker);
+    return ageOf(this.changes[hashBytes(key) % CHANGE_SLOTS] as number) < ageOf(state);
   }
 
   /** Applies a batch. Rejects with the binding's error. */
@@ -63,9 +87,16 @@ export class Applier {
     const { buffer, byteOffset } = bytes;
     const batch = this.db.batch();
     const view: View = (at, end) => new Uint8Array(buffer, byteOffset + at, end - at);
+    const note = (at: number, end: number): void => this.noteChange(bytes, at, end);
+    index.visit({ put: note, delete: note, deleteRange: note });
     if (index.hasRanges) await this.addWithRanges(batch, index, view);
     else addByCf(batch, bytes, index, view);
+    this.batches++;
     await this.write(batch, sync);
+  }
+
+  private noteChange(bytes: Uint8Array, at: number, end: number): void {
+    this.changes[hashBytes(bytes, at, end) % CHANGE_SLOTS] = this.batches + 1;
   }
 
   /** A range has to wait for the disk, which a visitor cannot. So the records are listed first. */
@@ -111,7 +142,10 @@ export class Applier {
         const keys = await takeKeys(cursor, end, this.chunkKeys);
         const last = (await cursor.peek()) === undefined || isAtOrAfter(cursor.peekNow(), end);
         const target = last ? batch : this.db.batch();
-        for (const key of keys) target.delete(key);
+        for (const key of keys) {
+          this.noteChange(key, 0, key.length);
+          target.delete(key);
+        }
         if (last) return;
         await this.write(target, false);
       }
@@ -121,9 +155,11 @@ export class Applier {
   }
 
   private async write(batch: NativeBatch, sync: boolean): Promise<void> {
-    this.marker[0] = (this.marker[0] as bigint) + 1n;
+    const numbers = Buffer.allocUnsafe(8);
+    numbers.writeUInt32LE(++this.writes >>> 0, 0);
+    numbers.writeUInt32LE(this.batches >>> 0, 4);
     // The marker is the last record, so its value ends the batch in the log.
-    this._lastMarker = Buffer.concat([new Uint8Array(this.marker.buffer), this.unsynced.trailer()]);
+    this._lastMarker = Buffer.concat([numbers, this.unsynced.trailer()]);
     batch.put(MARKER_KEY, this._lastMarker);
     await this.db.write(batch, sync);
     this.unsynced.wrote(batch.records, sync);

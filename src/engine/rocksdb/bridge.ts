@@ -78,6 +78,8 @@ export type Call = Awaited extends infer M
   : never;
 
 export class RocksdbBridge {
+  /** The number before that of the first batch; see markers.ts. */
+  readonly firstMarker = randomBytes(4).readUInt32LE();
   private readonly worker: Worker;
   private readonly options: BridgeOptions;
   private readonly control: Int32Array;
@@ -111,7 +113,7 @@ export class RocksdbBridge {
       shared,
       writes: this.writeArea.memory,
       binding,
-      firstMarker: randomBytes(8).readBigUInt64LE(),
+      firstMarker: this.firstMarker,
     };
     this.worker = startWorker(workerUrl, {
       workerData: start,

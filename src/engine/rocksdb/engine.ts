@@ -9,7 +9,7 @@
 import { compareBytes, type KeyRange, MIB, TikvError } from "../../base/index.js";
 import { BatchRecords } from "../batch_records.js";
 import { RangeCache } from "../cache/range_cache.js";
-import { cfKey, cfUpperBound } from "../cf.js";
+import { CF_PREFIX, cfKey, cfUpperBound } from "../cf.js";
 import { Fetcher } from "../cold/fetcher.js";
 import { ColdSnapshot } from "../cold/snapshot.js";
 import { lockedError } from "../directory/holder.js";
@@ -42,7 +42,7 @@ import { WriteQueue } from "../write_queue.js";
 import { bindingFile, bindingWarning } from "./binary.js";
 import { RocksdbBridge } from "./bridge.js";
 import { FetchPort } from "./fetch_port.js";
-import { MARKER_KEY } from "./pins.js";
+import { MARKER_KEY } from "./markers.js";
 import { RecentProperties } from "./properties.js";
 import { type NativeOpenOptions, OP_APPROXIMATE_SIZE, PIN_NONE } from "./protocol.js";
 import { type RocksdbSnapshot, readMany, readManyArena, Snapshots } from "./snapshot.js";
@@ -109,7 +109,8 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   /** Reads of the newest state that pass the cache by. */
   private readonly uncached: PointReads = {
     get: (cf, key) => this.uncached.multiGet(cf, [key])[0],
-    multiGet: (cf, keys) => readMany(this.bridge, this.snapshots.frame, PIN_NONE, cf, keys),
+    multiGet: (cf, keys) =>
+      readMany(this.bridge, this.snapshots.frame, PIN_NONE, CF_PREFIX[cf], keys),
     multiGetArena: (request) => readManyArena(this.bridge, this.snapshots.frame, PIN_NONE, request),
   };
   readonly tables: TableFiles;
@@ -274,7 +275,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   }
 
   private async apply(records: BatchRecords, sync: boolean): Promise<void> {
-    const pin = this.snapshots.beforeWrite();
+    const pin = this.snapshots.beforeWrite(records.index.count === 0);
     await this.bridge.write(records, sync, pin);
     this.snapshots.afterWrite();
   }

@@ -101,9 +101,9 @@ export class FetchJobs {
       else keys.push(...need.only);
     }
     try {
-      // For a pin this brings the blocks into the cache, so that its seeks do not hold up the worker.
-      let values = await db.getParts(keys);
-      if (pin !== PIN_NONE) values = await pins.exclusively(pin, () => pins.getMany(pin, keys));
+      const values = await (pin === PIN_NONE
+        ? db.getParts(keys)
+        : pins.exclusively(pin, () => pins.getMany(pin, keys)));
       let next = 0;
       for (const reading of readings) {
         if (reading.need.kind === "point") reading.value = values[next++];

@@ -4,11 +4,12 @@
  * reads the newest state, and the answer counts if no write since its snapshot touches what it covers.
  * Otherwise the pin answers.
  */
-import { nextKey } from "../../base/index.js";
+import { equalBytes, nextKey } from "../../base/index.js";
 import type { Asked, DiskPort } from "../cold/fetcher.js";
 import { decodeAnswers, encodeNeeds, type Found, type JobAnswers, rangeOf } from "../cold/need.js";
 import type { RecentWrite } from "../cold/recent_writes.js";
 import type { RocksdbBridge } from "./bridge.js";
+import { MARKER_KEY } from "./markers.js";
 import { PIN_NONE } from "./protocol.js";
 import type { RocksdbSnapshot } from "./snapshot.js";
 
@@ -51,7 +52,7 @@ export class FetchPort implements DiskPort<RocksdbSnapshot> {
   /** Returns whether the newest state may differ from the snapshot: in what was found, or else at the key. */
   private isChanged({ need, order }: Job[number], found?: Found | Error): boolean {
     const writes = this.writesAfter(order.state);
-    if (writes === undefined) return true;
+    if (writes === undefined || equalBytes(need.key, MARKER_KEY)) return true;
     if (writes.length === 0 || found instanceof Error) return false;
     const range =
       found === undefined ? { start: need.key, end: nextKey(need.key) } : rangeOf(need, found);

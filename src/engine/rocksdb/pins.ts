@@ -8,19 +8,12 @@
  * pair is created until both iterators show the same marker.
  *
  * A seek for an absent key passes all deleted entries up to the next live one, and the lock CF holds
- * little else. So point reads ask the newest state while its marker is still that of the pin.
+ * little else. So point reads ask the newest state, and seek only the keys that were written since the pin.
  */
-import { assert, compareBytes, equalBytes, TikvError } from "../../base/index.js";
-import type { NativeDb, NativeIterator } from "./native.js";
 
-/** The key of the marker: below all CF prefixes, so that no read of a CF finds it. */
-export const MARKER_KEY = Uint8Array.of(0, 0x6d);
-/**
- * A key above all CF prefixes, written at the first opening. So every seek within the CFs finds a
- * key in both directions; if it finds none, a block was unreadable, even though the binding reports
- * no error.
- */
-export const END_MARKER_KEY = Uint8Array.of(0xfe, 0x6d);
+import { assert, compareBytes, EMPTY_BYTES, equalBytes, TikvError } from "../../base/index.js";
+import { MARKER_KEY } from "./markers.js";
+import type { NativeDb, NativeIterator } from "./native.js";
 
 /** Most attempts to open a pin during writes; usually one or two are enough. */
 const PIN_TRIES_MAX = 100;
@@ -120,8 +113,8 @@ export function unreadableBlock(): TikvError {
 export interface Pin {
   readonly forward: Cursor;
   readonly reverse: Cursor;
-  /** The marker of its state; undefined once the newest state is known to have another. */
-  marker: Uint8Array | undefined;
+  /** The marker of its state. */
+  marker: Uint8Array;
 }
 
 /** The methods of the database that pins use. */
@@ -135,7 +128,11 @@ export class Pins {
   /** For each pin that is in use: resolves when its last user is done. */
   private readonly lastUses = new Map<number, Promise<void>>();
 
-  constructor(db: PinnedDb) {
+  /** `mayHaveChanged` must know of a write before that starts. */
+  constructor(
+    db: PinnedDb,
+    private readonly mayHaveChanged: (key: Uint8Array, marker: Uint8Array) => boolean,
+  ) {
     this.db = db;
   }
 
@@ -147,7 +144,7 @@ export class Pins {
   /** Opens a pin at any time: retries until both iterators show the same marker. */
   async pinDuringWrite(id: number): Promise<void> {
     for (let tries = 0; tries < PIN_TRIES_MAX; tries++) {
-      const pin = this.take(undefined);
+      const pin = this.take(EMPTY_BYTES);
       let same = false;
       try {
         const markers = await Promise.all([markerOf(pin.forward), markerOf(pin.reverse)]);
@@ -182,16 +179,21 @@ export class Pins {
 
   /** Returns the values of `keys` in the state of a pin. */
   async getMany(id: number, keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
-    const pin = this.get(id);
-    const { marker } = pin;
-    if (marker !== undefined) {
-      // The binding reads all keys of one call from one state.
-      const values = await this.db.getMany([...keys, MARKER_KEY]);
-      const newest = values.pop();
-      if (newest !== undefined && equalBytes(newest, marker)) return values;
-      pin.marker = undefined;
+    const { forward, marker } = this.get(id);
+    // The binding reads all keys of one call from one state.
+    const values = await this.db.getMany([...keys, MARKER_KEY]);
+    if (equalBytes(values.pop() ?? EMPTY_BYTES, marker)) return values;
+    const changed: number[] = [];
+    for (const [i, key] of keys.entries()) {
+      if (equalBytes(key, MARKER_KEY)) values[i] = marker;
+      else if (this.mayHaveChanged(key, marker)) changed.push(i);
     }
-    return seekEach(pin.forward, keys);
+    const sought = await seekEach(
+      forward,
+      changed.map((i) => keys[i] as Uint8Array),
+    );
+    for (const [at, i] of changed.entries()) values[i] = sought[at];
+    return values;
   }
 
   async unpin(id: number): Promise<void> {
@@ -200,7 +202,7 @@ export class Pins {
     if (pin !== undefined) await endPin(pin);
   }
 
-  private take(marker: Uint8Array | undefined): Pin {
+  private take(marker: Uint8Array): Pin {
     const forward = new Cursor(this.db.iterator(false), false);
     return { forward, reverse: new Cursor(this.db.iterator(true), true), marker };
   }

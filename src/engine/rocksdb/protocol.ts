@@ -127,8 +127,8 @@ export interface WorkerStart {
   readonly writes: SharedArrayBuffer;
   /** The native library. */
   readonly binding: string;
-  /** A random number for the Applier, so that the worker need not load node:crypto. */
-  readonly firstMarker: bigint;
+  /** A random u32 for the Applier, so that the worker need not load node:crypto. */
+  readonly firstMarker: number;
 }
 
 /** Options of the binding's db_open that we set. */

@@ -18,6 +18,7 @@ import type { OpenHandles } from "../open_handles.js";
 import type { ArenaGet, ArenaGetResult, CfName, Iter, IterOptions, Snapshot } from "../types.js";
 import type { RocksdbBridge } from "./bridge.js";
 import { type PinOwner, type PinRef, RocksdbIter } from "./iter.js";
+import { batchNumberOf, MARKER_KEY } from "./markers.js";
 import { NOT_FOUND, OP_GET_MANY, OP_PIN, PIN_NONE } from "./protocol.js";
 
 /** Returns the values of `keys` in the state of `pin`; PIN_NONE: in the newest state. */
@@ -25,12 +26,12 @@ export function readMany(
   bridge: RocksdbBridge,
   frame: FrameWriter,
   pin: number,
-  cf: CfName,
+  prefix: number,
   keys: readonly Uint8Array[],
 ): (Uint8Array | undefined)[] {
   if (keys.length === 0) return [];
   frame.start().u32(OP_GET_MANY).u32(pin).u32(keys.length);
-  for (const key of keys) frame.prefixed(CF_PREFIX[cf], key);
+  for (const key of keys) frame.prefixed(prefix, key);
   const answer = new FrameReader(bridge.read(frame.frame()));
   frame.trim();
   const values = new Array<Uint8Array | undefined>(keys.length);
@@ -91,10 +92,13 @@ export class Snapshots implements PinOwner {
   /** The pin of the current state, if a snapshot uses it. */
   private current: PinRef | undefined;
   private isWriting = false;
+  /** The number of the last batch that has started; see markers.ts. */
+  lastBatch: number;
 
   /** Above `snapshotsMax` open snapshots `take` throws RUTILE:Engine:Busy. */
   constructor(bridge: RocksdbBridge, handles: OpenHandles, snapshotsMax: number) {
     this.bridge = bridge;
+    this.lastBatch = bridge.firstMarker;
     this.handles = handles;
     this.snapshotsMax = snapshotsMax;
   }
@@ -133,7 +137,8 @@ export class Snapshots implements PinOwner {
   }
 
   /** Must be called before a write is sent. Returns the pin that the worker must open first. */
-  beforeWrite(): number {
+  beforeWrite(isEmpty: boolean): number {
+    if (!isEmpty) this.lastBatch = (this.lastBatch + 1) >>> 0;
     const pin = this.current;
     this.current = undefined;
     this.isWriting = true;
@@ -166,12 +171,14 @@ export class Snapshots implements PinOwner {
 export class RocksdbSnapshot implements Snapshot {
   private readonly owner: Snapshots;
   private readonly pin: PinRef;
+  private readonly lastBatch: number;
   private iterators = 0;
   private closed = false;
 
   constructor(owner: Snapshots, pin: PinRef) {
     this.owner = owner;
     this.pin = pin;
+    this.lastBatch = owner.lastBatch;
     owner.handles.snapshots++;
   }
 
@@ -180,7 +187,7 @@ export class RocksdbSnapshot implements Snapshot {
   }
 
   multiGet(cf: CfName, keys: readonly Uint8Array[]): (Uint8Array | undefined)[] {
-    return readMany(this.owner.bridge, this.owner.frame, this.pinForPoints(), cf, keys);
+    return readMany(this.owner.bridge, this.owner.frame, this.pinForPoints(), CF_PREFIX[cf], keys);
   }
 
   multiGetArena(request: ArenaGet): ArenaGetResult {
@@ -193,6 +200,12 @@ export class RocksdbSnapshot implements Snapshot {
     return new RocksdbIter(this.owner, this.pin, cf, options, () => {
       this.iterators--;
     });
+  }
+
+  /** `lookUp` reads a key of the engine, and returns undefined if it has to be fetched first. */
+  showsRunningWrite(lookUp = (key: Uint8Array) => this.getWhole(key)): boolean | undefined {
+    const marker = lookUp(MARKER_KEY);
+    return marker && batchNumberOf(marker) === this.lastBatch;
   }
 
   /** Returns the number by which the worker knows its state. */
@@ -212,6 +225,11 @@ export class RocksdbSnapshot implements Snapshot {
     this.closed = true;
     this.owner.handles.snapshots--;
     this.owner.release(this.pin);
+  }
+
+  private getWhole(key: Uint8Array): Uint8Array | undefined {
+    const { bridge, frame } = this.owner;
+    return readMany(bridge, frame, this.pinForPoints(), key[0] as number, [key.subarray(1)])[0];
   }
 
   private pinForPoints(): number {

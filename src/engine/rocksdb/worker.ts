@@ -25,8 +25,9 @@ import { ALL_KEYS } from "../tables/files.js";
 import { Applier } from "./apply.js";
 import { isCorrected } from "./binary.js";
 import { FetchJobs } from "./fetch_job.js";
+import { END_MARKER_KEY } from "./markers.js";
 import { NativeDb } from "./native.js";
-import { type Cursor, END_MARKER_KEY, Pins } from "./pins.js";
+import { type Cursor, Pins } from "./pins.js";
 import {
   CONTROL_BYTES,
   CONTROL_WORDS,
@@ -74,9 +75,9 @@ const data = new Uint8Array(shared, CONTROL_BYTES);
 const answer = new FrameWriter();
 
 const db = new NativeDb();
-const pins = new Pins(db);
-const fetchJobs = new FetchJobs(db, pins, described);
 const applier = new Applier(db, firstMarker);
+const pins = new Pins(db, (key, marker) => applier.mayHaveChanged(key, marker));
+const fetchJobs = new FetchJobs(db, pins, described);
 
 let directory = "";
 let damageWatch: DamageWatch | undefined;

@@ -5,7 +5,7 @@
  *
  * The hashes of a command are sorted and taken in that order, so commands never deadlock.
  */
-import { assert } from "../../base/index.js";
+import { assert, hashBytes } from "../../base/index.js";
 
 /** The latches that one command needs. */
 export interface LatchRequest {
@@ -15,22 +15,12 @@ export interface LatchRequest {
   owned: number;
 }
 
-/** Returns the FNV-1a hash of a key; it only needs an even spread. */
-export function hashKey(key: Uint8Array): number {
-  let hash = 0x811c9dc5;
-  for (let i = 0; i < key.length; i++) {
-    hash = Math.imul(hash ^ (key[i] as number), 0x01000193);
-  }
-  // Thirty bits are a small integer, which a Map holds without an object.
-  return hash >>> 2;
-}
-
 /** Returns the request for a set of keys, in any order, duplicates allowed. */
 export function latchRequest(keys: readonly Uint8Array[]): LatchRequest {
   const [only] = keys;
-  if (only !== undefined && keys.length === 1) return { hashes: [hashKey(only)], owned: 0 };
+  if (only !== undefined && keys.length === 1) return { hashes: [hashBytes(only)], owned: 0 };
   const all = new Int32Array(keys.length);
-  for (let i = 0; i < keys.length; i++) all[i] = hashKey(keys[i] as Uint8Array);
+  for (let i = 0; i < keys.length; i++) all[i] = hashBytes(keys[i] as Uint8Array);
   all.sort();
   const hashes: number[] = [];
   for (let i = 0; i < all.length; i++) {

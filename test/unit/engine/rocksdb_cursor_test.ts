@@ -2,11 +2,13 @@
  * How a cursor of the npm RocksDB binding tells the end of the keys from a block it cannot read, and
  * how point reads on a pin avoid seeks, each of which passes all deleted entries ahead.
  */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { TikvError, utf8, utf8Decode } from "../../../src/base/index.js";
+import { MARKER_KEY } from "../../../src/engine/rocksdb/markers.js";
 import type { NativeChunk } from "../../../src/engine/rocksdb/native.js";
-import { Cursor, MARKER_KEY, Pins } from "../../../src/engine/rocksdb/pins.js";
+import { Cursor, Pins } from "../../../src/engine/rocksdb/pins.js";
 
 const NOTHING: NativeChunk = { reversedPairs: [], finished: true };
 
@@ -75,18 +77,22 @@ test("after an error the iterator is not moved on, but sought anew", async () =>
 });
 
 /** Returns a pin of the keys "b" and "y", whose values are "value", and the seeks that it makes. */
-function pinWith(newestMarker: string) {
+function pinWith(newestMarker: string, changed = /./) {
   const seeks: string[] = [];
   const newest = new Map([[utf8Decode(MARKER_KEY), newestMarker]]).set("b", "newest");
-  const pins = new Pins({
-    getMany: async (keys) =>
-      keys.map((key) => newest.get(utf8Decode(key))).map((it) => (it ? utf8(it) : undefined)),
-    iterator: () => ({
-      seek: (target) => void seeks.push(utf8Decode(target)),
-      next: async () => chunk(false, ["b", "y", "~"].find((key) => key >= `${seeks.at(-1)}`) ?? ""),
-      end: async () => {},
-    }),
-  });
+  const pins = new Pins(
+    {
+      getMany: async (keys) =>
+        keys.map((key) => newest.get(utf8Decode(key))).map((it) => (it ? utf8(it) : undefined)),
+      iterator: () => ({
+        seek: (target) => void seeks.push(utf8Decode(target)),
+        next: async () =>
+          chunk(false, ["b", "y", "~"].find((key) => key >= `${seeks.at(-1)}`) ?? ""),
+        end: async () => {},
+      }),
+    },
+    (key) => changed.test(utf8Decode(key)),
+  );
   pins.pin(1, utf8("pinned"));
   const get = async (keys: string): Promise<string> => {
     const values = await pins.getMany(1, [...keys].map(utf8));
@@ -105,6 +111,12 @@ test("an older pin is read by seeks, one for all ascending keys in a gap", async
   const { get, seeks } = pinWith("later");
   assert.is(await get("bcdeyzcb"), "value - - - value - - value");
   assert.equal(seeks, ["b", "c", "z", "c", "b"]);
+});
+
+test("an older pin seeks only the keys that were written since", async () => {
+  const { get, seeks } = pinWith("later", /b/);
+  assert.is(await get("abc"), "- value -");
+  assert.equal(seeks, ["b"]);
 });
 
 test.run();
