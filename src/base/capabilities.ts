@@ -20,6 +20,8 @@ export const CAPABILITIES = {
   hibernate: { isLasting: false },
   /** rutilepb.Link on the port of a store. Clients ask each store's record. */
   link: { isLasting: false },
+  /** Calls of the link across Regions, and those that lock and reserve keys. Clients ask each store's record. */
+  "link-txn": { isLasting: false },
   /** PrepareMerge, CommitMerge and RollbackMerge in a log, and the messages that go with them. */
   merge: { isLasting: true },
   /** Old versions and deletions of raw keys stay down to the GC safe point, for change feeds. */

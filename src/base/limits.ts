@@ -34,3 +34,6 @@ export const LIMITS = {
 } as const;
 
 assert(LIMITS.keySizeMaxBytes < LIMITS.raftEntrySizeMaxBytes, "a key fits into a raft entry");
+
+/** A store answers a request to reserve keys within this time, and ends a reservation that is not renewed within it. */
+export const RESERVATION_MS = 1000;

@@ -31,8 +31,12 @@ export class Spans {
     }
   }
 
-  /** Returns what `run` returns, in a span. */
-  async during<T>(operation: string, run: () => Promise<T>): Promise<T> {
+  /** Returns what `run` returns, in a span. That gets the attributes which `counts` returns at the end. */
+  async during<T>(
+    operation: string,
+    run: () => Promise<T>,
+    counts?: () => Record<string, number>,
+  ): Promise<T> {
     const span = this.#start(operation);
     try {
       return await run();
@@ -40,6 +44,7 @@ export class Spans {
       this.#fail(span, error);
       throw error;
     } finally {
+      for (const [name, count] of Object.entries(counts?.() ?? {})) span.setAttribute(name, count);
       span.end();
     }
   }

@@ -31,4 +31,9 @@ export { isStillStored } from "./tables/sample.js";
 export { LOADED, ThreadPool } from "./thread_pool.js";
 export type * from "./types.js";
 export { CF_NAMES, OPEN_TABLES_MAX } from "./types.js";
-export { mergedBytes, mergeRepresentations, WriteBatchBuilder } from "./write_batch.js";
+export {
+  mergedBytes,
+  mergeRepresentations,
+  pickRecords,
+  WriteBatchBuilder,
+} from "./write_batch.js";

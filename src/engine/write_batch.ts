@@ -161,6 +161,25 @@ export function mergeRepresentations(
   return merged;
 }
 
+/** Returns a representation with some records of another. `places` has where each begins and ends, in turn. */
+export function pickRecords(source: Uint8Array, places: readonly number[]): Uint8Array {
+  let size = WRITE_BATCH_HEADER;
+  for (let i = 0; i < places.length; i += 2)
+    size += (places[i + 1] as number) - (places[i] as number);
+  // From Node's pool: most are small.
+  const { buffer, byteOffset } = Buffer.allocUnsafe(size);
+  const picked = new Uint8Array(buffer, byteOffset, size).fill(0, 0, WRITE_BATCH_HEADER);
+  putCount(picked, places.length / 2);
+  for (let i = 0, end = WRITE_BATCH_HEADER; i < places.length; i += 2) {
+    const from = places[i];
+    while (places[i + 2] === places[i + 1]) i += 2;
+    const run = source.subarray(from, places[i + 1]);
+    picked.set(run, end);
+    end += run.length;
+  }
+  return picked;
+}
+
 function putCount(bytes: Uint8Array, count: number): void {
   for (let i = 0; i < 4; i++) bytes[WRITE_BATCH_COUNT_OFFSET + i] = count >>> (8 * i);
 }

@@ -1,5 +1,5 @@
 /** Lets adds that come together share a commit: a direct call where that is possible, or else a transaction. */
-import { hasDirectCalls } from "../txn/direct/calls.js";
+import { hasDirectCalls } from "../txn/direct/routes.js";
 import { innerOf, type Transaction } from "../txn/transaction.js";
 import type { OperationOptions } from "../types.js";
 import { BATCH_MAX, type Jobs } from "./jobs.js";

@@ -2,11 +2,13 @@
  * Adds jobs in one round trip. Their ids and keys come from a timestamp, which the store takes and fills in
  * (link/direct.ts). It writes what Jobs.enqueue() would write in a transaction of that timestamp. Hot path.
  */
+
 import { EMPTY_BYTES, utf8 } from "../../base/index.js";
 import { DIRECT, packStamp, type StampedPair } from "../../rpc/link/index.js";
 import type { Backoffer } from "../region/backoff.js";
 import { scanPages } from "../region/scan.js";
-import { directBytesMax, directRoute, undetermined, writeOnce } from "../txn/direct/calls.js";
+import { directBytesMax, undetermined, writeOnce } from "../txn/direct/calls.js";
+import { directRoute } from "../txn/direct/routes.js";
 import { fence } from "../txn/lock/fence.js";
 import { SnapshotReader } from "../txn/snapshot_reader.js";
 import { dueAfter, type Jobs } from "./jobs.js";

@@ -60,6 +60,7 @@ export interface Attempts {
 /** The same object for all direct calls on a region, while its leader stays. */
 export interface DirectRoute {
   readonly region: CachedRegion;
+  readonly storeId: number;
   readonly address: string;
   /** An encoded kvrpcpb.Context. */
   readonly context: Uint8Array;
@@ -205,8 +206,18 @@ export class RegionSender {
     if (address === undefined || rpc.direct.reaches?.(address) === false) return undefined;
     const made = this.#context(region, leader);
     if (made.route?.address !== address)
-      made.route = { region, address, context: kvrpcpb.Context.encode(made.context).finish() };
+      made.route = {
+        region,
+        storeId: leader.storeId,
+        address,
+        context: kvrpcpb.Context.encode(made.context).finish(),
+      };
     return made.route;
+  }
+
+  /** Whether the store of a route has the capability "link-txn". */
+  linksTransactions({ storeId }: DirectRoute): boolean {
+    return this.#deps.stores.has(storeId, "link-txn");
   }
 
   /** Makes a direct call once. `key` is one of its keys. Throws if `op` is over, and never rejects. Hot path. */

@@ -19,6 +19,7 @@ const UPGRADE_CHECK_MS = 60_000;
 interface StoreVersion {
   readonly "write-ids": boolean;
   readonly link: boolean;
+  readonly "link-txn": boolean;
   /** When to ask again if it lacks something; never for TiKV. */
   checkMs: number;
 }
@@ -71,7 +72,7 @@ export class StoreCache {
   }
 
   /** Returns whether a store whose address is known has a capability. */
-  has(storeId: number, capability: "link" | "write-ids"): boolean {
+  has(storeId: number, capability: Exclude<keyof StoreVersion, "checkMs">): boolean {
     const version = this.#versions.get(storeId);
     if (version === undefined || version[capability]) return version !== undefined;
     if (Number.isFinite(version.checkMs) && version.checkMs < this.#nowMs()) {
@@ -100,6 +101,7 @@ export class StoreCache {
     this.#versions.set(storeId, {
       "write-ids": understands(buildId, "write-ids"),
       link: understands(buildId, "link"),
+      "link-txn": understands(buildId, "link-txn"),
       checkMs: /^rutile-/.test(buildId) ? this.#nowMs() + UPGRADE_CHECK_MS : Infinity,
     });
   }

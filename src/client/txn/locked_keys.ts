@@ -6,14 +6,13 @@
 import { mapKey } from "../arguments.js";
 import type { LockKeysOptions, LockOptions } from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
-import type { Keyed } from "../region/chunks.js";
 import type { Heartbeat } from "./commit/heartbeat.js";
 import type { TxnClientContext } from "./context.js";
 import { KeyExistsError } from "./errors.js";
 import type { Entry } from "./expiry.js";
 import { changed, checkKey } from "./isolation/changes.js";
 import type { ReadSet } from "./isolation/read_set.js";
-import type { LockedValues, PessimisticLocks } from "./pessimistic.js";
+import type { LockedValues, LockRequest, PessimisticLocks } from "./pessimistic.js";
 import type { SnapshotReader } from "./snapshot_reader.js";
 import type { UnionStore } from "./union_store.js";
 
@@ -27,8 +26,6 @@ export interface LockedKeysDeps {
   readonly reads: ReadSet | undefined;
   readonly heartbeat: Heartbeat;
   readonly readerAt: (ts: bigint) => SnapshotReader;
-  /** Lets transactions go first that have lost on one of these keys. */
-  readonly giveWay: (keys: readonly Keyed[]) => Promise<void> | undefined;
   readonly isSerializable: boolean;
   /** For calls that name none. */
   readonly lockWaitMs: number;
@@ -52,7 +49,7 @@ export class LockedKeys {
   /** Locks keys; returns their newest values with `returnValues`, and otherwise none. */
   async lock(
     keys: readonly Uint8Array[],
-    options: LockKeysOptions,
+    options: LockKeysOptions & Pick<LockRequest, "ahead">,
     op: Backoffer,
   ): Promise<(Uint8Array | undefined)[]> {
     const known = await this.#lock(keys, options, false, op);
@@ -66,18 +63,11 @@ export class LockedKeys {
     op: Backoffer,
   ): Promise<Entry | undefined> {
     const { own, readerAt } = this.#deps;
-    await this.giveWay([key]);
     const [value] = await this.lock([key], { ...options, returnValues: true }, op);
     await this.checkNotStale(key, op);
     if (value === undefined) return undefined;
     if (own.get(key) !== undefined) return { value, expiry: own.expiryOf(key) };
     return readerAt(this.locks.forUpdateTs).getEntry(key, op);
-  }
-
-  /** Before a write of keys that were read without a lock, waits for transactions that have lost on them. */
-  giveWay(keys: readonly Uint8Array[]): Promise<void> | undefined {
-    const read = keys.filter((key) => !this.locks.has(key) && this.#deps.reads?.mayBeStale(key));
-    return this.#deps.giveWay(read.map((key) => ({ key })));
   }
 
   /** Locks the keys of a batch. Throws what `checkNotStale` throws. */
@@ -86,7 +76,6 @@ export class LockedKeys {
     options: LockOptions,
     op: Backoffer,
   ): Promise<void> {
-    await this.giveWay(keys);
     await this.#lock(keys, options, false, op);
     for (let at = 0; at < keys.length; at += CHECKS_AT_ONCE) {
       await Promise.all(
@@ -138,7 +127,7 @@ export class LockedKeys {
   /** Locks those of `wanted` that are not locked yet. */
   async #lock(
     wanted: readonly Uint8Array[],
-    options: LockKeysOptions,
+    options: LockKeysOptions & Pick<LockRequest, "ahead">,
     mustBeAbsent: boolean,
     op: Backoffer,
   ): Promise<LockedValues> {
@@ -151,6 +140,7 @@ export class LockedKeys {
       waitMs: options.lockWaitMs ?? lockWaitMs,
       returnValues: options.returnValues ?? false,
       mustBeAbsent,
+      ahead: options.ahead,
       isPushable: !isSerializable,
       onExpiry: reads?.onExpiry,
     };

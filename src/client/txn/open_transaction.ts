@@ -39,11 +39,11 @@ import { ReadSet } from "./isolation/read_set.js";
 import { SerialCheck } from "./isolation/serial_check.js";
 import type { LockResolver } from "./lock/resolver.js";
 import { LockedKeys } from "./locked_keys.js";
-import type { HotKeys } from "./order/hot_keys.js";
 import { KeyLatches, type KeySpan } from "./order/latches.js";
 import { type ReadView, readMany, readOne } from "./own_reads.js";
 import { PessimisticLocks } from "./pessimistic.js";
-import { SnapshotReader } from "./snapshot_reader.js";
+import { type KnownValues, SnapshotReader } from "./snapshot_reader.js";
+import type { Run, Turn } from "./turns/turn.js";
 import { UnionStore } from "./union_store.js";
 
 /**
@@ -54,7 +54,19 @@ import { UnionStore } from "./union_store.js";
  */
 export type TxnState = "active" | "committing" | "committed" | "rolledBack" | "undetermined";
 
-export class OpenTransaction {
+/** A getForUpdate also locks the keys of so many calls that wait behind it. */
+const LOCKS_AHEAD_MAX = 255;
+
+/** What a transaction may begin with. */
+export interface Opening {
+  readonly guard?: Guard | undefined;
+  /** Of a function that may run again. */
+  readonly turn?: Turn | undefined;
+  readonly known?: KnownValues | undefined;
+}
+
+export class OpenTransaction implements Run {
+  lastCallMs = 0;
   readonly startTs: bigint;
   readonly isPessimistic: boolean;
   /** Refuses options of a call that ask for another way to read or lock. */
@@ -63,7 +75,7 @@ export class OpenTransaction {
   readonly #resolver: LockResolver;
   readonly #options: BeginOptions;
   readonly #isolation: IsolationName;
-  readonly #hotKeys: HotKeys | undefined;
+  readonly #turn: Turn | undefined;
   readonly #guard: Guard | undefined;
   readonly #own = new UnionStore();
   readonly #snapshot: SnapshotReader;
@@ -80,18 +92,19 @@ export class OpenTransaction {
   readonly #reads: ReadSet | undefined;
   /** The end of the latest lock call; lock calls run one at a time. */
   #lastLocking: Promise<unknown> = Promise.resolve();
+  /** The keys of the latest lock calls, if those are getForUpdate without options. They share requests. */
+  #lockGroup: Uint8Array[] | undefined;
   /** Writes and lock calls whose end the caller has not seen. */
   readonly #changes = new Set<Promise<unknown>>();
   #atCommit: ((nowTs: bigint) => void)[] | undefined;
 
-  /** `startTs` is fresh. The transaction gives way to those that wait in `hotKeys`. */
+  /** `startTs` is fresh. */
   constructor(
     startTs: bigint,
     options: BeginOptions,
     context: TxnClientContext,
     resolver: LockResolver,
-    hotKeys?: HotKeys,
-    guard?: Guard,
+    { guard, known, turn }: Opening = {},
   ) {
     this.startTs = startTs;
     this.isPessimistic = options.pessimistic ?? false;
@@ -100,13 +113,13 @@ export class OpenTransaction {
     const isSerializable = this.#isolation === "serializable";
     const checksReads = isSerializable || (this.isPessimistic && this.#isolation === "snapshot");
     this.#reads = checksReads ? new ReadSet() : undefined;
-    this.#hotKeys = hotKeys;
+    this.#turn = turn;
     this.#guard = guard;
     // A copy: the caller may change its object for the next transaction.
     this.#options = { ...options };
     this.#context = context;
     this.#resolver = resolver;
-    this.#snapshot = this.#readerAt(startTs);
+    this.#snapshot = this.#readerAt(startTs, known);
     this.#releaseGc = context.gcHold.add(this.#snapshot, startTs);
     this.#beganMs = context.parts.time.nowMs();
     const elapsedMs = (): number => this.#elapsedMs();
@@ -119,7 +132,6 @@ export class OpenTransaction {
       reads: this.#reads,
       heartbeat: this.#heartbeat,
       readerAt: (ts) => this.#readerAt(ts),
-      giveWay: (keys) => hotKeys?.giveWay(keys, elapsedMs()),
       isSerializable,
       lockWaitMs: options.lockWaitMs ?? context.options.lockWaitMs,
     });
@@ -128,6 +140,15 @@ export class OpenTransaction {
 
   get state(): TxnState {
     return this.#state;
+  }
+
+  get firstReads(): readonly Uint8Array[] {
+    return this.#snapshot.firstReads;
+  }
+
+  guardedKeys(): readonly Uint8Array[] {
+    const written = this.#own.writes().map(({ key }) => key);
+    return this.#reads === undefined ? written : [...written, ...this.#reads.without(written).keys];
   }
 
   /** What is written here passes no check of sizes, waits for no earlier call and takes no lock. */
@@ -195,11 +216,17 @@ export class OpenTransaction {
       for (const key of wires) this.#own.lock(key);
       return returnValues ? readMany(this.readView(options), wires) : [];
     }
-    return this.#locking(wires, options, async (op) => {
-      const values = await locked.lock(wires, { ...options, returnValues }, op);
+    const isPlain = returnValues && wires.length === 1 && Object.keys(options).length === 1;
+    const group = (isPlain && this.#lockGroup) || [];
+    const place = isPlain ? group.push(wires[0] as Uint8Array) : 0;
+    const locking = this.#locking(wires, options, async (op) => {
+      const ahead = group.slice(place, place + LOCKS_AHEAD_MAX);
+      const values = await locked.lock(wires, { ...options, returnValues, ahead }, op);
       if (returnValues) this.#reads?.refresh(wires);
       return values;
     });
+    this.#lockGroup = isPlain ? group : undefined;
+    return locking;
   }
 
   /**
@@ -306,7 +333,7 @@ export class OpenTransaction {
         this.#state = "committed";
         return undefined;
       }
-      if (!this.isPessimistic) await this.#hotKeys?.giveWay(input.mutations, this.#elapsedMs());
+      if (!this.isPessimistic) await this.#turn?.beforeCommit(this, op);
       const commit = (): Promise<bigint | undefined> => {
         this.#heartbeat.start(input.primary, LOCK_TTL_MS / 2);
         return commitTwoPhase(input, this.#context, this.#resolver, op);
@@ -391,6 +418,8 @@ export class OpenTransaction {
       primary,
       isPessimistic: this.isPessimistic,
       forUpdateTs: this.#locked?.locks.forUpdateTs ?? 0n,
+      expectedLocks: this.#locked?.locks.expected,
+      onEndedBy: this.#turn?.onEndedBy,
       sizeBytes: this.#own.sizeBytes,
       elapsedMs: () => this.#elapsedMs(),
       assertions,
@@ -428,7 +457,6 @@ export class OpenTransaction {
     }
     return this.#locking([key], options, async (op) => {
       this.#checkSize(key, valueBytes);
-      if (this.#reads?.mayBeStale(key)) await locked.giveWay([key]);
       await (isInsert ? locked.lockAbsent(key, options, op) : locked.lock([key], options, op));
       await locked.checkNotStale(key, op);
       write();
@@ -441,9 +469,9 @@ export class OpenTransaction {
     return this.#readerAt(await this.#context.timestamp(op));
   }
 
-  #readerAt(ts: bigint): SnapshotReader {
+  #readerAt(ts: bigint, known?: KnownValues): SnapshotReader {
     const onExpiry = this.#isolation === "serializable" ? this.#reads?.onExpiry : undefined;
-    return new SnapshotReader(ts, this.#context, this.#resolver, { onExpiry });
+    return new SnapshotReader(ts, this.#context, this.#resolver, { onExpiry, known });
   }
 
   /** Runs `work` under the latches of `keys`, after all earlier lock calls have ended. */
@@ -454,6 +482,7 @@ export class OpenTransaction {
   ): Promise<T> {
     this.#checkActive();
     const before = this.#lastLocking;
+    this.#lockGroup = undefined;
     const locking = this.#latches.run(keys, async () => {
       await before;
       if (this.#state !== "committing") this.#checkActive();
@@ -503,6 +532,7 @@ export class OpenTransaction {
   }
 
   #newOp(options: OperationOptions): Backoffer {
+    this.lastCallMs = this.#context.parts.time.nowMs();
     const own = this.#options.signal;
     const timeoutMs =
       options.timeoutMs ?? this.#options.timeoutMs ?? this.#context.options.timeoutMs;

@@ -2,15 +2,23 @@
  * The locks of a pessimistic transaction. They are taken on the newest state; the store queues
  * requests for locked keys; a call that fails releases its locks again. Source: client-go
  * txnkv/transaction/pessimistic.go.
+ *
+ * A direct call locks fairly: its keys one after the other, each as soon as its turn comes (tikv#13298). A request by
+ * Region takes all its keys or none, and has to ask again after each wait.
  */
+
 import { assert } from "../../base/index.js";
 import { TS_MAX } from "../../format/codec/index.js";
 import { fromBigInt, fromMs, kvrpcpb, toBigInt } from "../../format/pb/index.js";
+import { DIRECT, lockAnswerOf, RESERVED_KEYS_MAX } from "../../rpc/link/index.js";
 import { mapKey } from "../arguments.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
 import { RELOAD } from "../region/request.js";
 import { freshAttempts, type TxnClientContext } from "./context.js";
+import { noteFailure } from "./direct/calls.js";
+import { withContext } from "./direct/prewrite_bytes.js";
+import { storeParts } from "./direct/routes.js";
 import { LockTimeoutError, WriteConflictError } from "./errors.js";
 import type { OnExpiry } from "./isolation/read_set.js";
 import { errorOf, locksOf } from "./key_error.js";
@@ -22,6 +30,8 @@ import type { LockView } from "./lock/view.js";
 export interface LockRequest {
   /** Distinct keys that are not locked yet; the first becomes the primary if there is none. */
   readonly keys: readonly Uint8Array[];
+  /** The keys of the next requests, which ask for the same. They may be locked along with a single key. */
+  readonly ahead?: readonly Uint8Array[] | undefined;
   readonly waitMs: number;
   readonly returnValues: boolean;
   readonly mustBeAbsent: boolean;
@@ -37,6 +47,8 @@ export type LockedValues = Map<string, Uint8Array | undefined>;
 const SERVER_WAITED_MS = 100;
 /** wait_timeout of a request that does not wait. */
 const NO_WAIT = -1;
+/** A request by Region that has met others so often goes on key by key. */
+const UNFAIR_TRIES = 2;
 
 export class PessimisticLocks {
   readonly startTs: bigint;
@@ -49,6 +61,14 @@ export class PessimisticLocks {
   #forUpdateTs: bigint;
   /** Whether locks up to for_update_ts are being released: new locks need a newer for_update_ts. */
   #isReleasing = false;
+  /** Keys that were locked for a request that has yet to come. */
+  readonly #ahead = new Map<
+    string,
+    { readonly key: Uint8Array; readonly value: Uint8Array | undefined }
+  >();
+  #expected: Map<string, bigint> | undefined;
+  /** Ends when the locks of the direct calls that were given up are released. */
+  #abandoned: Promise<unknown> | undefined;
 
   constructor(
     startTs: bigint,
@@ -72,6 +92,14 @@ export class PessimisticLocks {
     return this.#forUpdateTs;
   }
 
+  /**
+   * Set once a direct call has got no answer. Should that arrive after a lock was lost, it would take the lock again over
+   * a newer version. So the prewrite checks the for_update_ts of each later lock, which this has by map key.
+   */
+  get expected(): ReadonlyMap<string, bigint> | undefined {
+    return this.#expected;
+  }
+
   /** Map keys of the locked keys. */
   get keys(): ReadonlySet<string> {
     return new Set(this.#locked.keys());
@@ -92,6 +120,8 @@ export class PessimisticLocks {
     const primary = this.#primary ?? (request.keys[0] as Uint8Array);
     const values: LockedValues = new Map();
     const beganMs = this.#elapsedMs();
+    if (this.#abandoned !== undefined) await op.join(this.#abandoned);
+    this.#abandoned = undefined;
     if (this.#isReleasing) await this.#renew(op);
     try {
       const [first, ...others] = request.keys as [Uint8Array, ...Uint8Array[]];
@@ -101,7 +131,7 @@ export class PessimisticLocks {
       await this.#lockAll(left, primary, request, values, beganMs, op);
     } catch (error) {
       this.#isReleasing = true;
-      await this.#release(request.keys, this.#forUpdateTs);
+      await this.#release([...request.keys, ...this.#dropAhead()], this.#forUpdateTs);
       throw error;
     }
     for (const key of request.keys) this.#locked.set(mapKey(key), key);
@@ -111,12 +141,18 @@ export class PessimisticLocks {
 
   /** Removes all locks, in the background. */
   async release(): Promise<void> {
-    const keys = [...this.#locked.values()];
+    const keys = [...this.#locked.values(), ...this.#dropAhead()];
     this.#locked.clear();
     await this.#release(keys, TS_MAX);
   }
 
-  #lockAll(
+  #dropAhead(): Uint8Array[] {
+    const keys = Array.from(this.#ahead.values(), ({ key }) => key);
+    this.#ahead.clear();
+    return keys;
+  }
+
+  async #lockAll(
     keys: readonly Uint8Array[],
     primary: Uint8Array,
     request: LockRequest,
@@ -124,6 +160,19 @@ export class PessimisticLocks {
     beganMs: number,
     op: Backoffer,
   ): Promise<void> {
+    if (keys.length === 0) return;
+    const name = mapKey(keys[0] as Uint8Array);
+    const early = request.ahead && this.#ahead.get(name);
+    if (early !== undefined) {
+      this.#ahead.delete(name);
+      values.set(name, early.value);
+      return;
+    }
+    if (
+      keys.length === 1 &&
+      (await this.#lockFairly({ keys, primary, request, beganMs }, values, op))
+    )
+      return;
     const send = (
       region: CachedRegion,
       part: Uint8Array[],
@@ -140,27 +189,116 @@ export class PessimisticLocks {
     op: Backoffer,
   ): Promise<object | typeof RELOAD> {
     const attempts = freshAttempts();
-    for (;;) {
-      const leftMs = this.#leftMs(chunk);
+    for (let tries = 0; ; tries++) {
+      if (tries === UNFAIR_TRIES && (await this.#lockFairly(chunk, values, op))) return chunk;
+      const [leftMs, forUpdateTs] = [this.#leftMs(chunk), this.#forUpdateTs];
       const body = this.#body(chunk, leftMs);
       const sentMs = this.#elapsedMs();
       const { sender } = this.#context.parts;
       const response = await sender.send(region, "PessimisticLock", body, op, attempts);
       if (response === RELOAD) return RELOAD;
-      const expiresTs = firstExpiryIn(response);
-      if (expiresTs !== 0n) {
-        // A lock reads the newest state, and for a value that expires, that depends on the time.
-        await this.#renew(op);
-        if (expiresTs <= this.#forUpdateTs) continue;
-        chunk.request.onExpiry?.(chunk.keys[0] as Uint8Array, expiresTs);
-      }
+      if (await this.#hasExpired(response, chunk, op)) continue;
       if (response.errors.length === 0) {
+        for (const key of chunk.keys) this.#expected?.set(mapKey(key), forUpdateTs);
         if (chunk.request.returnValues) takeValues(chunk.keys, response, values);
         return response;
       }
       const hasWaited = this.#elapsedMs() - sentMs >= SERVER_WAITED_MS;
       await this.#onErrors(response.errors, chunk, hasWaited, op);
     }
+  }
+
+  /** Returns false if requests by Region must lock the keys. */
+  async #lockFairly(chunk: Chunk, values: LockedValues, op: Backoffer): Promise<boolean> {
+    const own = new Set(chunk.keys.map(mapKey));
+    const ahead =
+      chunk.request.ahead?.filter((key) => !this.has(key) && !own.has(mapKey(key))) ?? [];
+    for (let left = [...chunk.keys, ...ahead]; left.length > ahead.length; ) {
+      const sentMs = this.#elapsedMs();
+      const response = await this.#sendDirect(
+        { ...chunk, keys: left.slice(0, RESERVED_KEYS_MAX) },
+        op,
+      );
+      if (response === undefined) return false;
+      const locked = left.slice(0, response.notFounds.length);
+      takeValues(locked, response, values);
+      for (const key of locked)
+        if (!own.has(mapKey(key)))
+          this.#ahead.set(mapKey(key), { key, value: values.get(mapKey(key)) });
+      if (await this.#hasExpired(response, chunk, op)) {
+        // The requests of the other keys read them again.
+        for (const key of locked) this.#ahead.delete(mapKey(key));
+        continue;
+      }
+      left = left.slice(locked.length);
+      // A later request meets the error of its key itself.
+      if (response.errors.length > 0 && left.length > ahead.length)
+        await this.#onErrors(
+          response.errors,
+          chunk,
+          this.#elapsedMs() - sentMs >= SERVER_WAITED_MS,
+          op,
+        );
+    }
+    return true;
+  }
+
+  /** Asks for the first keys, as far as one store leads them. Returns undefined if that has not served the call. */
+  async #sendDirect(
+    chunk: Chunk,
+    op: Backoffer,
+  ): Promise<kvrpcpb.PessimisticLockResponse | undefined> {
+    const context = this.#context;
+    const [part] = (this.#expected ? undefined : storeParts(context, chunk.keys)) ?? [];
+    if (part === undefined) return undefined;
+    op.check();
+    const keys = chunk.keys.filter((_, i) => part.items[i] === i);
+    const waitMs = Math.min(this.#leftMs(chunk), op.leftMs());
+    const body = kvrpcpb.PessimisticLockRequest.encode(
+      this.#body({ ...chunk, keys }, waitMs),
+    ).finish();
+    // The store takes the locks whether or not the caller still waits, so the call outlasts a caller that may give up.
+    const mayGiveUp = op.signal !== undefined || op.leftMs() <= 2 * waitMs;
+    const sent = context.parts.sender
+      .sendDirect(
+        part.route,
+        DIRECT.lock,
+        withContext(part.route, body),
+        keys[0] as Uint8Array,
+        mayGiveUp ? context.backgroundOp() : op,
+      )
+      .then((reply) => {
+        if (!reply.ok && reply.error.sent) this.#expected ??= new Map();
+        return reply.ok ? lockAnswerOf(reply.value) : noteFailure(op, part.route, reply.error);
+      });
+    try {
+      const answer = await (mayGiveUp ? op.join(sent) : sent);
+      if (this.#expected !== undefined || answer?.forUpdateTs === 0n) await this.#renew(op);
+      if (answer?.forUpdateTs && answer.forUpdateTs > this.#forUpdateTs)
+        this.#forUpdateTs = answer.forUpdateTs;
+      return answer && kvrpcpb.PessimisticLockResponse.decode(answer.response);
+    } catch (error) {
+      const released = sent.then(async () => {
+        const undo = context.backgroundOp();
+        await rollbackPessimistic(context, keys, this.startTs, await context.timestamp(undo), undo);
+      });
+      this.#abandoned = Promise.allSettled([this.#abandoned, released]);
+      await context.background.run("release locks", () => released);
+      throw error;
+    }
+  }
+
+  /** A lock reads the newest state, and for a value that expires, that depends on the time. */
+  async #hasExpired(
+    response: kvrpcpb.PessimisticLockResponse,
+    { keys, request }: Chunk,
+    op: Backoffer,
+  ): Promise<boolean> {
+    const expiresTs = firstExpiryIn(response);
+    if (expiresTs === 0n) return false;
+    await this.#renew(op);
+    if (expiresTs > this.#forUpdateTs) request.onExpiry?.(keys[0] as Uint8Array, expiresTs);
+    return expiresTs <= this.#forUpdateTs;
   }
 
   #leftMs({ beganMs, request }: Chunk): number {

@@ -8,6 +8,7 @@ import { EMPTY_BYTES } from "../../base/index.js";
 import { TS_MAX } from "../../format/codec/index.js";
 import { fromBigInt, type kvrpcpb, toBigInt } from "../../format/pb/index.js";
 import type { Part, ReadAnswer } from "../../rpc/link/index.js";
+import { PREFETCHED_KEYS_MAX } from "../../rpc/link/index.js";
 import { mapKey } from "../arguments.js";
 import type { WireRange } from "../key_mode.js";
 import { TXN_BATCH_GET_KEYS_MAX } from "../options/txn.js";
@@ -36,7 +37,12 @@ const GET_LIMIT: ChunkLimit<Keyed> = {
 
 type PageOptions = Pick<kvrpcpb.ScanRequest, "limit" | "keyOnly" | "reverse" | "needExpiry">;
 
+/** By map key. */
+export type KnownValues = Map<string, { readonly value: Part; readonly expiresTs: bigint }>;
+
 export interface ReaderOptions {
+  /** What was read at the same timestamp. Each value answers one read, which then owns it. */
+  readonly known?: KnownValues | undefined;
   /** Is told of the values that gets find. */
   readonly onExpiry?: OnExpiry | undefined;
   /**
@@ -48,6 +54,8 @@ export interface ReaderOptions {
 
 export class SnapshotReader {
   readonly ts: bigint;
+  /** The keys of its first gets. */
+  readonly firstReads: Uint8Array[] = [];
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
   readonly #ignored = new Set<bigint>();
@@ -140,11 +148,28 @@ export class SnapshotReader {
   ): Promise<ReadAnswer | undefined> | undefined {
     // A direct read passes no locks.
     if (keys.length === 0 || this.#nextAttempts() !== undefined) return undefined;
-    return readDirect(this.#context, keys, op, this.ts)?.then((answer) => {
-      const { onExpiry } = this.#options;
-      if (answer && onExpiry)
-        for (const [i, key] of keys.entries()) onExpiry(key, answer.expiries[i] ?? 0n);
-      return answer;
+    if (this.firstReads.length + keys.length <= PREFETCHED_KEYS_MAX / 2)
+      this.firstReads.push(...keys);
+    return (this.#takeKnown(keys) ?? readDirect(this.#context, keys, op, this.ts))?.then(
+      (answer) => {
+        const { onExpiry } = this.#options;
+        if (answer && onExpiry)
+          for (const [i, key] of keys.entries()) onExpiry(key, answer.expiries[i] ?? 0n);
+        return answer;
+      },
+    );
+  }
+
+  #takeKnown(keys: readonly Uint8Array[]): Promise<ReadAnswer | undefined> | undefined {
+    const { known } = this.#options;
+    if (known === undefined || keys.length > known.size) return undefined;
+    const names = keys.map(mapKey);
+    const found = names.flatMap((name) => known.get(name) ?? []);
+    if (found.length < keys.length) return undefined;
+    for (const name of names) known.delete(name);
+    return Promise.resolve({
+      values: found.map(({ value }) => value),
+      expiries: found.map(({ expiresTs }) => expiresTs),
     });
   }
 

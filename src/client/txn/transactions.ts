@@ -2,7 +2,7 @@
 
 import { setMaxListeners } from "node:events";
 import { isDate } from "node:util/types";
-import { equalBytes, FUNCTION, invalidValueText, problemOf } from "../../base/index.js";
+import { FUNCTION, invalidValueText, problemOf } from "../../base/index.js";
 import { composeTs, TS_MAX } from "../../format/codec/index.js";
 import type { Coding, Form } from "../coding.js";
 import type { ClientParts } from "../connect.js";
@@ -15,25 +15,25 @@ import {
   type TransactionOptions,
   type TxnClientOptions,
 } from "../options/txn.js";
-import { BACKOFFS, backoffMs } from "../region/backoff.js";
 import type { OperationOptions } from "../types.js";
 import { TxnClientContext } from "./context.js";
 import { isRetryable, WriteConflictError } from "./errors.js";
 import { type Guard, splitGuard } from "./isolation/guard.js";
 import { LockResolver } from "./lock/resolver.js";
 import { OpenTransaction } from "./open_transaction.js";
-import { HotKeys } from "./order/hot_keys.js";
 import { explainFailure, type Suspect } from "./order/own_calls.js";
 import { TxnPairs } from "./single/pairs.js";
 import { Snapshot } from "./snapshot.js";
 import { Transaction } from "./transaction.js";
+import { ClientQueues, type Granted } from "./turns/reservation.js";
+import { Turn } from "./turns/turn.js";
 
 export class Transactions {
   /** The locks that the option `lock` accepts. */
   readonly guards = new WeakMap<Lock, Guard>();
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
-  readonly #hotKeys: HotKeys;
+  readonly #queues: ClientQueues;
   readonly #closing = new AbortController();
   #closed: Promise<void> | undefined;
 
@@ -41,7 +41,7 @@ export class Transactions {
     setMaxListeners(0, this.#closing.signal);
     this.#context = new TxnClientContext(parts, options, this.#closing.signal);
     this.#resolver = new LockResolver(this.#context);
-    this.#hotKeys = new HotKeys(options.pendingMax, parts.time);
+    this.#queues = new ClientQueues(options.pendingMax);
   }
 
   /** What a watch needs for timestamps, reads and the locks of dead writers. */
@@ -92,13 +92,23 @@ export class Transactions {
     return new Transaction(await this.#open(options, guard), this.#context.parts, coding);
   }
 
-  async #open(options: BeginOptions, guard?: Guard, hotKeys?: HotKeys): Promise<OpenTransaction> {
+  async #open(
+    options: BeginOptions,
+    guard?: Guard,
+    turn?: Turn,
+    granted?: Granted,
+  ): Promise<OpenTransaction> {
     checkOptions(options, NO_EXPIRY, NO_RANGE, WITH_VALUES);
     if (this.#closed !== undefined)
       throw new ClientError("RUTILE:Client:Closed", "the client was closed");
     guard?.check();
-    const startTs = await this.timestamp(options);
-    return new OpenTransaction(startTs, options, this.#context, this.#resolver, hotKeys, guard);
+    if (granted !== undefined) this.#context.onTimestamp(granted.ts);
+    const startTs = granted?.ts ?? (await this.timestamp(options));
+    return new OpenTransaction(startTs, options, this.#context, this.#resolver, {
+      guard,
+      turn,
+      known: granted?.known,
+    });
   }
 
   /** Runs `work` in a transaction and commits it; see TxnClient.transaction(). */
@@ -111,18 +121,31 @@ export class Transactions {
     if (problem !== undefined) throw invalidArgument(problem);
     const { guard, options } = splitGuard(given, this.guards);
     checkOptions(options);
+    const turn = new Turn(this.#context, this.#queues);
+    const runAll = (): Promise<T> => this.#runAll(coding, work, options, guard, turn);
+    const counts = () => ({
+      "rutile.transaction.runs": turn.runs,
+      "rutile.transaction.wait_ms": Math.round(turn.waitedMs),
+    });
+    return await (this.#context.parts.spans?.during("Transaction", runAll, counts) ?? runAll());
+  }
+
+  async #runAll<F extends Form, T>(
+    coding: Coding<F>,
+    work: (txn: Transaction<F>) => Promise<T>,
+    options: TransactionOptions,
+    guard: Guard | undefined,
+    turn: Turn,
+  ): Promise<T> {
     const retry = options.retry ?? RETRIES_DEFAULT;
-    const { parts } = this.#context;
-    let latch: { readonly key: Uint8Array; readonly end: () => void } | undefined;
+    const { ownCalls, parts } = this.#context;
     let suspect: Suspect | undefined;
+    let granted: Granted | undefined;
+    let open: OpenTransaction | undefined;
     try {
-      for (let count = 0; ; count++) {
-        const beganMs = parts.time.nowMs();
-        const open = await this.#open(
-          options,
-          guard,
-          count === 0 && retry > 0 ? this.#hotKeys : undefined,
-        );
+      for (;;) {
+        open = await this.#open(options, guard, retry > 0 ? turn : undefined, granted);
+        turn.onRun(open);
         const txn = new Transaction(open, parts, coding);
         try {
           const result = await (suspect?.follow(txn.startTs, () => work(txn)) ?? work(txn));
@@ -131,23 +154,32 @@ export class Transactions {
         } catch (error) {
           await txn.rollback();
           const key = error instanceof WriteConflictError && parts.mode.toWire(error.key);
-          suspect = key ? this.#context.ownCalls.suspect(key, suspect) : undefined;
+          suspect = key ? ownCalls.suspect(key, suspect) : undefined;
           explainFailure(error, txn.startTs, suspect);
-          if (txn.state !== "rolledBack" || !isRetryable(error) || count >= retry) throw error;
-          // No pause helps a function that is in its own way.
-          if (suspect?.isProven) continue;
-          const runMs = parts.time.nowMs() - beganMs;
-          // The queue keeps apart the transactions of this client, and the pause those of others.
-          if (!key || count > 0) await this.#pause(count, options);
-          if (!key || (latch !== undefined && equalBytes(latch.key, key))) continue;
-          latch?.end();
-          const op = this.#context.newOp({ ...options, timeoutMs: Infinity });
-          latch = { key, end: await this.#hotKeys.take(key, runMs, op) };
+          if (key) turn.onLost(key);
+          if (txn.state !== "rolledBack" || !isRetryable(error) || turn.runs > retry) throw error;
+          granted = await this.#awaitTurn(turn, open, suspect, options);
         }
       }
     } finally {
-      latch?.end();
+      turn.end(open?.state === "committed");
     }
+  }
+
+  /** Waits between two runs. `suspect` is set if the first of them has lost on a key. */
+  async #awaitTurn(
+    turn: Turn,
+    run: OpenTransaction,
+    suspect: Suspect | undefined,
+    options: OperationOptions,
+  ): Promise<Granted | undefined> {
+    const op = this.#context.newOp({ ...options, timeoutMs: Infinity });
+    // No wait helps a function that is in its own way.
+    if (suspect === undefined || suspect.isProven) turn.release();
+    if (suspect?.isProven) return undefined;
+    const granted = suspect && (await turn.next(run, op));
+    if (granted === undefined && (suspect === undefined || turn.runs > 1)) await turn.pause(op);
+    return granted;
   }
 
   /**
@@ -195,14 +227,5 @@ export class Transactions {
     await background.drain(Math.max(0, untilMs - parts.time.nowMs()));
     await gcHold.close();
     this.#closing.abort();
-  }
-
-  /**
-   * Waits before another run, longer each time, so that colliding transactions do not collide
-   * again.
-   */
-  async #pause(count: number, operation: OperationOptions): Promise<void> {
-    const ms = backoffMs(BACKOFFS.txnLockFast, count, this.#context.parts.time.random());
-    await this.#context.sleep(ms, this.#context.newOp(operation));
   }
 }

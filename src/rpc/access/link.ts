@@ -2,6 +2,7 @@
  * The calls inside a message of the link. Those that are refused get their own answers, so that the others and the
  * stream go on. A call that is in no table here needs "admin" for everything.
  */
+
 import { status } from "@grpc/grpc-js";
 import { concatBytes, errorMessage, type KeyRange } from "../../base/index.js";
 import { kvrpcpb } from "../../format/pb/index.js";
@@ -13,9 +14,13 @@ import {
   framesOf,
   LINK_MESSAGE,
   type LinkFrame,
+  packPrewritePart,
   packWrite,
   pageRequestOf,
+  prewritePartOf,
   readOf,
+  renewOf,
+  reserveOf,
   stampRequestOf,
   TIMESTAMPS_PATH,
   UPDATE,
@@ -26,7 +31,11 @@ import { needOf } from "./needs.js";
 import { type Need, onEverything, single } from "./rules.js";
 
 /** What a call needs, and its request as it was understood, if another reader could understand it otherwise. */
-type Judge = (request: Uint8Array) => { readonly need: Need; readonly body?: Uint8Array };
+type Judge = (request: Uint8Array) => {
+  readonly need: Need;
+  readonly also?: Need;
+  readonly body?: Uint8Array;
+};
 
 /** Above the first byte of every array. */
 const ABOVE_ARRAYS = Uint8Array.of(0xff);
@@ -34,16 +43,24 @@ const ABOVE_ARRAYS = Uint8Array.of(0xff);
 const like = (method: string, request: object): Need => needOf("tikvpb.Tikv", method, request);
 const read: Judge = (request) => ({ need: like("KvBatchGet", readOf(request)) });
 
+/** Judges the request of one of TiKV's methods. */
+function message<M extends object>(
+  method: string,
+  type: { decode(bytes: Uint8Array): M; encode(message: NoInfer<M>): { finish(): Uint8Array } },
+  bytes: Uint8Array,
+): { readonly need: Need; readonly body: Uint8Array } {
+  const decoded = type.decode(bytes);
+  return { need: like(method, decoded), body: type.encode(decoded).finish() };
+}
+
 const JUDGES: Readonly<Record<keyof typeof DIRECT, Judge>> = {
   read,
   begin: read,
   scan: (request) => ({ need: like("KvScan", pageRequestOf(request)) }),
   write: (request) => {
     const write = writeOf(request);
-    const decoded = kvrpcpb.PrewriteRequest.decode(write.prewrite);
-    const prewrite = kvrpcpb.PrewriteRequest.encode(decoded).finish();
-    const body = packWrite(write.startTs, { ...write, prewrite });
-    return { need: like("KvPrewrite", decoded), body };
+    const { body: prewrite, need } = message("KvPrewrite", kvrpcpb.PrewriteRequest, write.prewrite);
+    return { need, body: packWrite(write.startTs, { ...write, prewrite }) };
   },
   update: (request) => {
     const { key, kind } = updateOf(request);
@@ -56,6 +73,21 @@ const JUDGES: Readonly<Record<keyof typeof DIRECT, Judge>> = {
     );
     return { need: { right: "write", keys: witness ? [...keys, single(witness)] : keys } };
   },
+  prewrite: (request) => {
+    const part = prewritePartOf(request);
+    const { body: prewrite, need } = message("KvPrewrite", kvrpcpb.PrewriteRequest, part.prewrite);
+    return { need, body: packPrewritePart({ ...part, prewrite }) };
+  },
+  commit: (request) => message("KvCommit", kvrpcpb.CommitRequest, request),
+  lock: (request) => message("KvPessimisticLock", kvrpcpb.PessimisticLockRequest, request),
+  reserve: (request) => {
+    const { keys, reads } = reserveOf(request);
+    return {
+      need: { right: "write", keys: keys.map(single) },
+      also: like("KvBatchGet", { keys: [...keys, ...reads] }),
+    };
+  },
+  renew: (request) => ({ need: { right: "write", keys: [single(renewOf(request).key)] } }),
 };
 
 const BY_PATH = new Map<string, Judge>([
@@ -79,7 +111,9 @@ export function checkLink(
   for (const frame of frames.filter(({ kind }) => kind === FRAME.call)) {
     try {
       const judged = BY_PATH.get(frame.label)?.(frame.body);
-      const details = refusalOf(judged?.need ?? onEverything("admin"));
+      const details =
+        refusalOf(judged?.need ?? onEverything("admin")) ??
+        (judged?.also && refusalOf(judged.also));
       if (details === undefined) rest.push({ ...frame, body: judged?.body ?? frame.body });
       else answers.push(answerFrame(frame.id, { code: status.PERMISSION_DENIED, details }));
     } catch (error) {

@@ -1,11 +1,12 @@
 /**
  * Direct calls: the store takes their timestamps itself, so each is one round trip. Requests and answers are lists of
- * parts (parts.ts), whose order only this file knows. It never changes: a guest may be of another version. Any other
- * answer declines the call, which has had no effect then. A request that lacks a part throws MalformedWire. Hot path.
+ * parts (parts.ts), whose order only this file and direct_txn.ts know. It never changes: a guest may be of another
+ * version. Any other answer declines the call, which has had no effect then. A request that lacks a part throws
+ * MalformedWire. Hot path.
  */
+
 import { EMPTY_BYTES, MIB } from "../../base/index.js";
-import { MalformedWire } from "../../format/pb/index.js";
-import { type Part, packParts, partsOf } from "./parts.js";
+import { flagOf, needed, numberOf, type Part, packParts, partOf, partsOf } from "./parts.js";
 import { leadingU64, u64Bytes } from "./timestamps.js";
 
 export const DIRECT = {
@@ -17,10 +18,23 @@ export const DIRECT = {
   write: "/link/Write",
   update: "/link/Update",
   stamp: "/link/Stamp",
+  /** The calls from here on need the capability "link-txn", as do reads and writes with keys in several Regions. */
+  prewrite: "/link/Prewrite",
+  /** A kvrpcpb.CommitRequest, with a WriteAnswer. */
+  commit: "/link/Commit",
+  /** A kvrpcpb.PessimisticLockRequest, whose keys are locked one after the other. */
+  lock: "/link/Lock",
+  reserve: "/link/Reserve",
+  renew: "/link/Renew",
 } as const;
 
 export function isDirectWrite(path: string): boolean {
-  return path === DIRECT.write || path === DIRECT.update || path === DIRECT.stamp;
+  return (
+    path === DIRECT.write ||
+    path === DIRECT.update ||
+    path === DIRECT.stamp ||
+    path === DIRECT.prewrite
+  );
 }
 
 /** The answer to a call that has had no effect. */
@@ -131,16 +145,8 @@ export interface WriteAnswer {
   readonly seen:
     | { readonly value: Part; readonly expiresTs: bigint; readonly ts: bigint }
     | undefined;
-}
-
-const partOf = (number: bigint | undefined): Part =>
-  number === undefined ? undefined : u64Bytes(number);
-const flagOf = (isSet: boolean): Part => (isSet ? EMPTY_BYTES : undefined);
-const numberOf = (part: Part): bigint | undefined => part && leadingU64(part);
-
-function needed<T>(part: T | undefined): T {
-  if (part === undefined) throw new MalformedWire("a direct call lacks a part");
-  return part;
+  /** An encoded kvrpcpb.KeyError, if a newer version has refused the write. */
+  readonly conflict?: Part;
 }
 
 export function packRead({ context, keys, ts }: ReadRequest): Uint8Array {
@@ -252,9 +258,10 @@ export function stampRequestOf(bytes: Uint8Array): Started<StampRequest> {
   return { startTs: numberOf(start), context: needed(context), witness, delayMs, pairs };
 }
 
-export function packWriteAnswer({ commitTs, seen, spareTs }: WriteAnswer): Uint8Array {
+export function packWriteAnswer({ commitTs, conflict, seen, spareTs }: WriteAnswer): Uint8Array {
   const parts = [partOf(commitTs), partOf(spareTs)];
   if (seen) parts.push(seen.value, u64Bytes(seen.expiresTs), u64Bytes(seen.ts));
+  else if (conflict) parts.push(undefined, undefined, undefined, conflict);
   return packParts(parts);
 }
 
@@ -262,7 +269,12 @@ export function packWriteAnswer({ commitTs, seen, spareTs }: WriteAnswer): Uint8
 export function writeAnswerOf(bytes: Uint8Array): WriteAnswer | undefined {
   const parts = partsOf(bytes);
   if (parts === undefined) return undefined;
-  const [commit, spare, value, expiry, read] = parts;
+  const [commit, spare, value, expiry, read, conflict] = parts;
   const seen = read && { value, expiresTs: numberOf(expiry) ?? 0n, ts: leadingU64(read) };
-  return { commitTs: numberOf(commit), spareTs: numberOf(spare), seen };
+  return {
+    commitTs: numberOf(commit),
+    spareTs: numberOf(spare),
+    seen,
+    ...(conflict && { conflict }),
+  };
 }

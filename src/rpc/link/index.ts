@@ -1,4 +1,5 @@
 export * from "./direct.js";
+export * from "./direct_txn.js";
 export { answerFrame, batchOf, FRAME, framesOf, type LinkFrame } from "./frames.js";
 export { Gatherer } from "./gatherer.js";
 export {

@@ -4,8 +4,9 @@
  *     00 | for each part: varint of its length + 1, or 0 if it is missing | its bytes
  */
 
-import { varintSize } from "../../base/index.js";
+import { EMPTY_BYTES, varintSize } from "../../base/index.js";
 import { MalformedWire, WireReader, WireWriter } from "../../format/pb/index.js";
+import { leadingU64, u64Bytes } from "./timestamps.js";
 
 export type Part = Uint8Array | undefined;
 
@@ -38,4 +39,14 @@ export function partsOf(bytes: Uint8Array): Part[] | undefined {
     reader.at += Math.max(0, length);
   }
   return parts;
+}
+
+export const partOf = (number: bigint | undefined): Part =>
+  number === undefined ? undefined : u64Bytes(number);
+export const flagOf = (isSet: boolean): Part => (isSet ? EMPTY_BYTES : undefined);
+export const numberOf = (part: Part): bigint | undefined => part && leadingU64(part);
+
+export function needed<T>(part: T | undefined): T {
+  if (part === undefined) throw new MalformedWire("a direct call lacks a part");
+  return part;
 }

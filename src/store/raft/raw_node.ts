@@ -395,6 +395,11 @@ export class RawNode {
     return votersOutgoing.length === 0 && voters.length === 1 && voters[0] === this.raft.id;
   }
 
+  /** Leader: whether proposals of so many bytes stay within the limit of what is not committed. */
+  hasRoomFor(bytes: number): boolean {
+    return this.raft.uncommittedBytes + bytes <= this.raft.options.uncommittedSizeMaxBytes;
+  }
+
   /** Leader: returns the highest index that all recently active members are known to have. */
   slowestActiveMatch(): number {
     let match = this.raft.log.lastIndex();

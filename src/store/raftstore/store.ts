@@ -324,6 +324,10 @@ export class Store implements RegionRouter {
     return this.raft.router.send(regionId, message);
   }
 
+  sendJointly(lists: readonly (readonly WriteCommand[])[]): RouteResult {
+    return this.raft.router.sendControl({ kind: "jointWrites", lists });
+  }
+
   beforeHandover(write: (peer: ReadDelegate) => WriteCommand | undefined): void {
     this.storage.beforeHandover = write;
   }

@@ -5,6 +5,7 @@ export type { FeedAbort, FeedStream } from "./feed/stream.js";
 export { KeyLoad } from "./flow/key_load.js";
 export type { SstMeta } from "./import/downloads.js";
 export type { Importer, Load } from "./import/importer.js";
+export { isFinishing } from "./lock/commit_waits.js";
 export type { DeadlockHooks, OpenDeadlockTransport } from "./lock/deadlock.js";
 export { apiVersionOf, STORAGE_DEFAULTS, type StorageOptions } from "./options.js";
 export { type Query, REQUEST } from "./query_request.js";

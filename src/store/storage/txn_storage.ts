@@ -8,9 +8,11 @@ import {
   type Clock,
   compareBytes,
   type KeyRange,
+  keyInRange,
   type Logger,
   type MetricsRegistry,
   ok,
+  RESERVATION_MS,
   type Result,
   type Timers,
   toHex,
@@ -42,8 +44,12 @@ import {
 } from "../txn/index.js";
 import { keyFailure } from "./errors.js";
 import type { WriteQuota } from "./flow/write_quota.js";
+import { CommitWaits } from "./lock/commit_waits.js";
+import { ContendedKeys } from "./lock/contended_keys.js";
 import { DeadlockDriver, type OpenDeadlockTransport } from "./lock/deadlock.js";
+import { finishingIn, firstLock } from "./lock/first_lock.js";
 import { LockManagerMetrics } from "./lock/metrics.js";
+import { Reservations } from "./lock/reservations.js";
 import type { OnCommand, StorageMetrics } from "./metrics.js";
 import type { StorageOptions } from "./options.js";
 import { TxnPoints } from "./read/many_points.js";
@@ -54,11 +60,12 @@ import type { ReadPool } from "./read_pool.js";
 import { rangeFailure } from "./region/key_check.js";
 import type { KvEngine, RegionSnapshot } from "./region/kv_engine.js";
 import { judgeChecks } from "./region/read_check.js";
+import type { RegionSpan } from "./region/span.js";
 import type { UnloggedWrites } from "./region/unlogged.js";
 import type { Reply } from "./request.js";
 import type { SlowCommands } from "./slow_commands.js";
 import { acquireCapability, capabilityFor } from "./txn/capabilities.js";
-import { checkTxnRange, textOfInvalid } from "./txn/check.js";
+import { checkTxnKeySize, checkTxnRange, checkTxnVersion, textOfInvalid } from "./txn/check.js";
 import type { TxnDeps } from "./txn/deps.js";
 import { failed } from "./txn/errors.js";
 import { Flashbacks } from "./txn/flashback.js";
@@ -68,7 +75,7 @@ import { MaxTs } from "./txn/max_ts.js";
 import { type TxnGauges, TxnMetrics } from "./txn/metrics.js";
 import { Readers } from "./txn/readers.js";
 import { TxnScheduler } from "./txn/scheduler.js";
-import { COMMANDS_SHOWN, type TxnStatusSources } from "./txn/status.js";
+import { COMMANDS_SHOWN, CONTENDED_SHOWN, type TxnStatusSources } from "./txn/status.js";
 import type {
   ExecDetails,
   GetResult,
@@ -122,6 +129,9 @@ export class RaftTxnStorage implements TxnStorage {
   readonly jobs: JobScheduler;
   readonly readers: Readers;
   readonly scheduler: TxnScheduler;
+  readonly reservations: Reservations;
+  readonly commitWaits: CommitWaits;
+  private readonly contention: ContendedKeys;
   private readonly preparer: ReadPreparer;
   private readonly reads: TxnReads;
   private readonly points: TxnPoints;
@@ -180,8 +190,14 @@ export class RaftTxnStorage implements TxnStorage {
       manager,
       resume: (blocked, lockDeadlineMs) => this.scheduler.resume(blocked, lockDeadlineMs),
     });
+    this.contention = new ContendedKeys(deps.clock);
+    this.reservations = new Reservations(deps.timers, this.contention);
+    this.commitWaits = new CommitWaits(deps, (startTs) => this.reservations.exempt(startTs));
     this.scheduler = new TxnScheduler({
       ...shared,
+      reservations: this.reservations,
+      commitWaits: this.commitWaits,
+      contention: this.contention,
       kernels: deps.kernels,
       quota: deps.quota,
       commandOf: deps.commandOf ?? commandOf,
@@ -209,7 +225,7 @@ export class RaftTxnStorage implements TxnStorage {
     version: bigint,
     details: ExecDetails,
   ): TxnReply<GetResult> | Promise<TxnReply<GetResult>> {
-    return this.reads.get(ctx, key, version, details);
+    return this.patiently(ctx, () => this.reads.get(ctx, key, version, details));
   }
 
   getMany(
@@ -228,7 +244,7 @@ export class RaftTxnStorage implements TxnStorage {
     details: ExecDetails,
     bytesMax?: number,
   ): TxnReply<readonly TxnPair[]> | Promise<TxnReply<readonly TxnPair[]>> {
-    return this.reads.batchGet(ctx, keys, version, details, bytesMax);
+    return this.patiently(ctx, () => this.reads.batchGet(ctx, keys, version, details, bytesMax));
   }
 
   bufferBatchGet(
@@ -246,7 +262,48 @@ export class RaftTxnStorage implements TxnStorage {
     details: ExecDetails,
     encoder?: RowsEncoder,
   ): Promise<TxnReply<readonly TxnPair[]>> {
-    return this.scans.scan(ctx, request, details, encoder);
+    // Only a scan that has failed as a whole can run again: the encoder has taken nothing then.
+    const scan = () => this.scans.scan(ctx, request, details, encoder);
+    return Promise.resolve(
+      this.patiently(ctx, scan, (reply) => (reply.ok ? undefined : finishingIn(reply))),
+    );
+  }
+
+  /** A reader that knows of other locks resolves them itself, and may hold some that the writer waits for. */
+  private patiently<R extends TxnReply<GetResult | readonly TxnPair[]>>(
+    ctx: TxnContext,
+    read: () => R | Promise<R>,
+    lockIn: (reply: R) => LockInfo | undefined = finishingIn,
+  ): R | Promise<R> {
+    return ctx.isOwnClient && ctx.resolvedLocks.length === 0
+      ? this.commitWaits.around(read, lockIn)
+      : read();
+  }
+
+  across(ctx: TxnContext, keys: readonly Uint8Array[]): TxnContext | Promise<TxnContext> {
+    const region = this.deps.router.delegate(ctx.regionId)?.region;
+    if (region?.version !== ctx.version || ctx.replicaRead || ctx.staleRead) return ctx;
+    if (keys.every((key) => keyInRange(key, region.startKey, region.endKey))) return ctx;
+    const within = (span: RegionSpan | undefined): TxnContext =>
+      span === undefined || span.length === 1 ? { ...ctx, ...span?.[0]?.header } : { span, ...ctx };
+    const span = this.deps.kv.spanOf(keys);
+    return span instanceof Promise ? span.then(within) : within(span);
+  }
+
+  async whenUnlocked(given: TxnContext, keys: readonly Uint8Array[]): Promise<boolean> {
+    const { apiVersion: storage, maxKeySizeBytes } = this.options;
+    const check = { storage, request: given.apiVersion, command: "reserve" };
+    if (checkTxnVersion(check, keys) ?? checkTxnKeySize(keys, maxKeySizeBytes)) return false;
+    const ctx = await this.across(given, keys);
+    const look = () =>
+      this.scheduler.latches.with(keys, () => firstLock(this.deps.kv, this.memoryLocks, ctx, keys));
+    return (
+      await this.commitWaits.around(
+        look,
+        (it) => (it.ok ? it.value : undefined),
+        RESERVATION_MS / 2,
+      )
+    ).ok;
   }
 
   readRanges<T>(
@@ -406,6 +463,7 @@ export class RaftTxnStorage implements TxnStorage {
       oldestCommands: this.scheduler.oldest(COMMANDS_SHOWN),
       latches: { held, waiting },
       lockWaits: this.waits.entries(),
+      contended: this.contention.top(CONTENDED_SHOWN),
       detector: this.deadlocks.current,
       pessimisticLocks: { count: size, bytes },
     };
@@ -433,6 +491,7 @@ export class RaftTxnStorage implements TxnStorage {
   close(): void {
     this.maxTs.stop();
     this.waits.close();
+    this.reservations.close();
     this.deadlocks.close();
   }
 }

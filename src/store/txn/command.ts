@@ -21,6 +21,8 @@ export interface ProcessContext {
   readonly maxTsSynced: boolean;
   /** Returns the commit_ts of a transaction that this store has recently seen committed. */
   committedTs(startTs: bigint): bigint | undefined;
+  /** Returns a test that holds only for keys without a record from `ts` on; undefined if that is not known. */
+  readonly writtenBelow?: ((ts: bigint) => ((key: Uint8Array) => boolean) | undefined) | undefined;
 }
 
 /** When the client is answered. */

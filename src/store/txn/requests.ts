@@ -209,6 +209,7 @@ export type PessimisticLockKeyResult =
       readonly type: "lockedWithConflict";
       readonly value: Uint8Array | undefined;
       readonly conflictTs: bigint;
+      readonly expiresTs?: bigint;
     }
   | { readonly type: "failed"; readonly error: TxnError };
 

@@ -1,13 +1,14 @@
 /** A stranger's end of the link, and a request for each of its routes. */
+
 import type { Client, ClientDuplexStream, StatusObject } from "@grpc/grpc-js";
 import { EMPTY_BYTES, type Prng, utf8 } from "../../../src/base/index.js";
-import { kvrpcpb } from "../../../src/format/pb/index.js";
+import { fromBigInt, kvrpcpb } from "../../../src/format/pb/index.js";
 import * as link from "../../../src/rpc/link/index.js";
 
 export type DirectName = keyof typeof link.DIRECT;
 export const DIRECT_NAMES = Object.keys(link.DIRECT) as DirectName[];
 
-/** Returns a request that names two keys, or the range between them. An update names only the second. */
+/** Returns a request that names two keys, or the range between them. An update and a renewal name only the second. */
 export function requestOf(
   name: DirectName,
   wireContext: kvrpcpb.IContext,
@@ -21,6 +22,8 @@ export function requestOf(
   const whole = { context: wireContext, mutations, primaryLock: first, tryOnePc: true };
   const prewrite = kvrpcpb.PrewriteRequest.encode(whole).finish();
   const pairs = [{ prefix: key, suffix: EMPTY_BYTES, head: value, tail: value }];
+  const id = startTs ?? 1n;
+  const started = { context: wireContext, startVersion: fromBigInt(id) };
   return {
     read,
     begin: read,
@@ -44,7 +47,27 @@ export function requestOf(
         life: 1n << 50n,
       }),
     stamp: () => link.packStamp(startTs, { context, witness: first, delayMs: 0n, pairs }),
+    prewrite: () => {
+      const locks = { ...whole, tryOnePc: false, useAsyncCommit: true, secondaries: [key] };
+      const prewrite = kvrpcpb.PrewriteRequest.encode(locks).finish();
+      return link.packPrewritePart({ startTs: id, prewrite, takesTimestamp: true, isWhole: true });
+    },
+    commit: () =>
+      kvrpcpb.CommitRequest.encode({
+        ...started,
+        keys: [first, key],
+        commitVersion: fromBigInt(id + 1n),
+      }).finish(),
+    lock: () =>
+      kvrpcpb.PessimisticLockRequest.encode({ ...started, ...lockOf([first, key], id) }).finish(),
+    reserve: () => link.packReserve({ context, id, isLast: true, keys: [first], reads: [key] }),
+    renew: () => link.packRenew({ id, key, runTs: undefined, ends: true }),
   }[name]();
+}
+
+export function lockOf(keys: readonly Uint8Array[], ts: bigint): kvrpcpb.IPessimisticLockRequest {
+  const mutations = keys.map((key) => ({ op: kvrpcpb.Op.PessimisticLock, key }));
+  return { mutations, primaryLock: keys[0] ?? null, forUpdateTs: fromBigInt(ts), waitTimeout: -1 };
 }
 
 /** Returns `bytes` with a few changed, dropped, added or repeated. */

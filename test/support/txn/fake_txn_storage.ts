@@ -56,6 +56,16 @@ export class FakeTxnStorage implements TxnStorage {
     this.news.push(...news);
   }
 
+  readonly across: TxnStorage["across"] = (context) => context;
+  readonly whenUnlocked = async () => true;
+  readonly commitWaits: TxnStorage["commitWaits"] = { around: (run) => run() };
+  readonly reservations: TxnStorage["reservations"] = {
+    isEmpty: true,
+    reserve: async () => "refused",
+    renew: () => {},
+    release: () => {},
+  };
+
   readonly get = this.read("get");
   readonly batchGet = this.read("batchGet");
   readonly bufferBatchGet = this.later("bufferBatchGet");

@@ -5,6 +5,7 @@
 
 import { keyInRange, TikvError } from "../../../base/index.js";
 import { fromBigInt, fromMs, kvrpcpb, toBigInt } from "../../../format/pb/index.js";
+import { mapKey } from "../../arguments.js";
 import {
   type AssertionLevelName,
   PESSIMISTIC_PATIENCE_MS,
@@ -15,10 +16,11 @@ import type { CachedRegion } from "../../region/cache.js";
 import { type ChunkLimit, sendChunks } from "../../region/chunks.js";
 import { type MakeBody, RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
+import type { DirectOutcome } from "../direct/calls.js";
 import { WriteConflictError } from "../errors.js";
 import { expiresTsOf } from "../expiry.js";
 import type { SerialCheck } from "../isolation/serial_check.js";
-import { locksOf } from "../key_error.js";
+import { errorOf, locksOf } from "../key_error.js";
 import type { LockResolver } from "../lock/resolver.js";
 import type { LockView } from "../lock/view.js";
 import { ExpiryOrigin } from "./expiry_origin.js";
@@ -43,6 +45,8 @@ export interface CommitInput {
   readonly isPessimistic: boolean;
   /** 0n for optimistic transactions. */
   readonly forUpdateTs: bigint;
+  /** By map key: the for_update_ts that a lock must have; see PessimisticLocks. */
+  readonly expectedLocks?: ReadonlyMap<string, bigint> | undefined;
   /** Bytes of keys and values. */
   readonly sizeBytes: number;
   /** Returns the time since the transaction began. */
@@ -51,6 +55,15 @@ export interface CommitInput {
   readonly modes: { readonly onePc: boolean; readonly async: boolean };
   /** Of a serializable transaction. */
   readonly serialCheck?: SerialCheck | undefined;
+  /** Is told when a store has ended the transaction, and with it its reservation there. */
+  readonly onEndedBy?: ((storeId: number) => void) | undefined;
+}
+
+/** A call of by_store.ts, and what has become of it. */
+export interface DirectPrewrite extends DirectOutcome {
+  readonly mutations: readonly CommitMutation[];
+  readonly storeId: number;
+  readonly isOnePc: boolean;
 }
 
 const { PessimisticAction } = kvrpcpb.PrewriteRequest;
@@ -93,8 +106,10 @@ export class PrewritePhase {
     this.#origin = new ExpiryOrigin(input.mutations, input.sizeBytes, input.elapsedMs);
   }
 
-  /** Prewrites all keys. When it throws, it waits for no answer any more. */
-  async run(op: Backoffer): Promise<void> {
+  /** Prewrites all keys that direct calls have left. When it throws, it waits for no answer any more. */
+  async run(sent: readonly DirectPrewrite[], op: Backoffer): Promise<void> {
+    this.#takeOver(sent);
+    if (sent.length > 0 && sent.every(({ commitTs }) => commitTs !== 0n)) return;
     this.#context.gcHold.check(this.#input.startTs);
     const expiring = this.#input.mutations.find(({ expiry }) => expiry !== undefined);
     if (expiring !== undefined) {
@@ -121,7 +136,33 @@ export class PrewritePhase {
         this.#isRetry = true;
       }
     }
-    await this.#sendAll(this.#primaryFirst(), MUTATION_LIMIT, op);
+    const done = new Set(
+      sent.flatMap(({ commitTs, mutations }) => (commitTs === 0n ? [] : mutations)),
+    );
+    await this.#sendAll(
+      this.#primaryFirst().filter((it) => !done.has(it)),
+      MUTATION_LIMIT,
+      op,
+    );
+  }
+
+  /** Throws the conflict that a direct call has met. */
+  #takeOver(sent: readonly DirectPrewrite[]): void {
+    for (const { commitTs, doubt, isOnePc, mutations } of sent) {
+      const keys = mutations.map(({ key }) => key);
+      if (!isOnePc) this.progress.leaveOnePc();
+      if (commitTs !== 0n) this.progress.onDone(keys, commitTs, 0n);
+      if (doubt === undefined) continue;
+      this.progress.onOpen(keys);
+      this.#isRetry = true;
+    }
+    const conflict = sent.find(({ answer }) => answer?.conflict)?.answer?.conflict;
+    if (conflict)
+      throw errorOf(
+        kvrpcpb.KeyError.decode(conflict),
+        this.#input.startTs,
+        this.#context.parts.mode,
+      );
   }
 
   /** Whether values would lose too much of their lifetime if the locks were committed as they are. */
@@ -260,7 +301,7 @@ export class PrewritePhase {
       mutations: part.map((mutation) => toProto(mutation, this.#origin.ts)),
       primaryLock: primary,
       startVersion: fromBigInt(startTs),
-      lockTtl: this.#ttlMs(),
+      lockTtl: prewriteTtlMs(this.#input, this.#context.options.managedTtlMs),
       pessimisticActions: isPessimistic ? part.map(actionOf) : [],
       txnSize: mutations.length,
       forUpdateTs: fromBigInt(forUpdateTs),
@@ -270,6 +311,9 @@ export class PrewritePhase {
       secondaries: isAsync && hasPrimary ? this.#secondaries() : [],
       tryOnePc: mode === "onePc",
       assertionLevel: LEVELS[assertions],
+      ...(this.#input.expectedLocks && {
+        forUpdateTsConstraints: constraintsOf(part, this.#input.expectedLocks),
+      }),
     };
   }
 
@@ -277,13 +321,6 @@ export class PrewritePhase {
     const { mutations, primary } = this.#input;
     const locks = mutations.filter((mutation) => mutation.key !== primary && leavesLock(mutation));
     return locks.map(({ key }) => key);
-  }
-
-  #ttlMs(): number {
-    const { elapsedMs, isPessimistic, sizeBytes } = this.#input;
-    const { managedTtlMs } = this.#context.options;
-    if (isPessimistic) return fromMs(elapsedMs() + managedTtlMs);
-    return lockTtlMs(sizeBytes, elapsedMs(), managedTtlMs);
   }
 
   /**
@@ -306,6 +343,25 @@ export class PrewritePhase {
     if (waitMs > 0) await op.wait("txnLock", reason, 0, waitMs);
     else op.note(reason);
   }
+}
+
+export function prewriteTtlMs(
+  { elapsedMs, isPessimistic, sizeBytes }: CommitInput,
+  managedTtlMs: number,
+): number {
+  return isPessimistic
+    ? fromMs(elapsedMs() + managedTtlMs)
+    : lockTtlMs(sizeBytes, elapsedMs(), managedTtlMs);
+}
+
+function constraintsOf(
+  part: readonly CommitMutation[],
+  expected: ReadonlyMap<string, bigint>,
+): kvrpcpb.PrewriteRequest.IForUpdateTSConstraint[] {
+  return part.flatMap(({ key }, index) => {
+    const ts = expected.get(mapKey(key));
+    return ts === undefined ? [] : { index, expectedForUpdateTs: fromBigInt(ts) };
+  });
 }
 
 /**

@@ -2,6 +2,7 @@
  * The second phase: commits the locked keys. The caller waits for the primary; the other keys
  * follow in the background. Source: client-go txnkv/transaction/commit.go.
  */
+
 import { assert, keyInRange } from "../../../base/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../format/pb/index.js";
 import type { Backoffer } from "../../region/backoff.js";
@@ -11,6 +12,7 @@ import { type Attempts, RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
 import { CommitUndeterminedError, TxnAbortedError } from "../errors.js";
 import { errorOf } from "../key_error.js";
+import { commitByStore } from "./by_store.js";
 import { type CommitMutation, leavesLock } from "./plan.js";
 import { type CommitInput, MUTATION_LIMIT, type PrewritePhase } from "./prewrite.js";
 
@@ -127,9 +129,11 @@ export class Committer {
     const { locator, mode, sender } = this.#context.parts;
     const { concurrencyMax } = this.#context.options;
     const deps = { locator, op: this.#context.backgroundOp(), concurrencyMax };
-    await sendChunks(rest, COMMIT_LIMIT, deps, async (region, part, op) => {
-      const keys = part.map(({ key }) => key);
-      const body = this.#body(keys, commitTs, kvrpcpb.CommitRole.Secondary);
+    const bodyOf = (keys: Uint8Array[]) => this.#body(keys, commitTs, kvrpcpb.CommitRole.Secondary);
+    const left = await commitByStore(rest, bodyOf, this.#context, deps.op);
+    if (left.length === 0) return;
+    await sendChunks(left, COMMIT_LIMIT, deps, async (region, part, op) => {
+      const body = bodyOf(part.map(({ key }) => key));
       const response = await sender.send(region, "Commit", body, op, freshAttempts());
       if (response === RELOAD) return RELOAD;
       if (response.error !== null) throw errorOf(response.error, this.#input.startTs, mode);

@@ -3,20 +3,24 @@
  * the requests in prewrite.ts and second_phase.ts. Source: Percolator §2.2.
  */
 
-import { TS_MAX } from "../../../format/codec/index.js";
 import { fromBigInt } from "../../../format/pb/index.js";
 import { UNDO_WAIT_MS } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { sendChunks } from "../../region/chunks.js";
 import { RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
-import { type DirectOutcome, directWrite, writeDirect } from "../direct/calls.js";
 import { CommitUndeterminedError, GcTooEarlyError } from "../errors.js";
 import { errorOf } from "../key_error.js";
 import { fenceOwn } from "../lock/fence.js";
 import type { LockResolver } from "../lock/resolver.js";
+import { prewriteByStore } from "./by_store.js";
 import { type CommitMutation, leavesLock } from "./plan.js";
-import { type CommitInput, MUTATION_LIMIT, PrewritePhase } from "./prewrite.js";
+import {
+  type CommitInput,
+  type DirectPrewrite,
+  MUTATION_LIMIT,
+  PrewritePhase,
+} from "./prewrite.js";
 import { Committer } from "./second_phase.js";
 
 /**
@@ -33,20 +37,22 @@ export async function commitTwoPhase(
   const fencing = context.undetermined.isEmpty
     ? undefined
     : context.undetermined.fence(lockedKeysOf(input), "blind", op);
+  let sent: readonly DirectPrewrite[] = [];
   try {
     if (fencing !== undefined) await fencing;
+    const sending = prewriteByStore(input, context, op);
+    if (sending !== undefined) sent = await sending;
   } catch (error) {
     if (input.isPessimistic) await undo(input, input.mutations, context);
     throw error;
   }
-  const sending = commitDirect(input, context, op);
-  const direct = sending && (await sending);
-  if (direct?.commitTs) return direct.commitTs;
+  const [first] = sent;
+  if (first?.commitTs && sent.length === 1) input.onEndedBy?.(first.storeId);
+  if (first?.commitTs && first.isOnePc) return first.commitTs;
   const prewriter = new PrewritePhase(input, context, resolver);
   const { progress } = prewriter;
-  if (direct?.doubt !== undefined) progress.onOpen(input.mutations.map(({ key }) => key));
   try {
-    await prewriter.run(op);
+    await prewriter.run(sent, op);
   } catch (error) {
     if (progress.mayBeCommitted) {
       // Only stores that answer can be asked, and GC may have removed what they would answer from.
@@ -86,21 +92,6 @@ export async function commitTwoPhase(
 
 function lockedKeysOf({ mutations }: CommitInput): Uint8Array[] {
   return mutations.filter(leavesLock).map(({ key }) => key);
-}
-
-/** Tries one phase without a trip for the timestamp. A single call has tried already. */
-function commitDirect(
-  input: CommitInput,
-  context: TxnClientContext,
-  op: Backoffer,
-): Promise<DirectOutcome> | undefined {
-  const { isPessimistic, isSingleCall, modes, mutations, primary, serialCheck, startTs } = input;
-  if (!modes.onePc || isPessimistic || isSingleCall) return undefined;
-  if (serialCheck !== undefined && serialCheck.cap(TS_MAX) !== TS_MAX) return undefined;
-  const request = directWrite(context, mutations, primary);
-  if (request === undefined) return undefined;
-  context.gcHold.check(startTs);
-  return writeDirect(context, startTs, request, op);
 }
 
 /**

@@ -4,7 +4,8 @@
  * or a changed region, has had no effect and is left to that path. Hot path.
  */
 
-import { assert, equalBytes, keyInRange, MIB } from "../../../base/index.js";
+import { assert, equalBytes, MIB } from "../../../base/index.js";
+import type { Part } from "../../../rpc/link/index.js";
 import {
   DIRECT,
   packRead,
@@ -19,12 +20,14 @@ import {
 import { leaseTimeOf } from "../../lease_time.js";
 import { TXN_BATCH_GET_KEYS_MAX } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
+import type { CachedRegion } from "../../region/cache.js";
 import type { DirectRoute } from "../../region/request.js";
 import { ONE_PC_KEYS_MAX } from "../commit/plan.js";
 import type { TxnClientContext } from "../context.js";
 import { CommitUndeterminedError } from "../errors.js";
 import { fenceOwn } from "../lock/fence.js";
-import { type DirectMutation, prewriteBytes } from "./prewrite_bytes.js";
+import { type DirectMutation, type PrewriteTerms, prewriteBytes } from "./prewrite_bytes.js";
+import { directRoute, type StorePart, shareOf, storeParts } from "./routes.js";
 
 /** The records of a larger write may not fit into one entry of the log. */
 const WRITE_BYTES_MAX = 2 * MIB;
@@ -33,6 +36,8 @@ const WRITE_BYTES_MAX = 2 * MIB;
 export interface DirectWrite {
   readonly route: DirectRoute;
   readonly path: string;
+  /** Of a commit in one phase that has several. */
+  readonly regions?: ReadonlySet<CachedRegion> | undefined;
   /** One of its keys. */
   readonly key: Uint8Array;
   /** Returns the request. Without `startTs`, the store chooses one. */
@@ -51,40 +56,6 @@ export interface DirectOutcome {
   readonly answer?: WriteAnswer | undefined;
   /** Of a write whose answer was lost. */
   readonly startTs?: bigint;
-}
-
-export function hasDirectCalls({ options, parts }: TxnClientContext): boolean {
-  return parts.rpc.direct !== undefined && options.batchCommands;
-}
-
-/** Whether a direct call may begin. None may pass a watch that is beginning. */
-export function mayCallDirect(context: TxnClientContext): boolean {
-  return hasDirectCalls(context) && !context.holdsTimestamps;
-}
-
-/** Returns the route to the cached region that has all `keys`; undefined if no direct call can be made. */
-export function directRoute(
-  context: TxnClientContext,
-  keys: readonly Uint8Array[],
-): DirectRoute | undefined {
-  const first = keys[0];
-  if (first === undefined || !mayCallDirect(context)) return undefined;
-  const { locator, sender, time } = context.parts;
-  const region = locator.cache.find(first, time.nowMs());
-  if (region === undefined) return undefined;
-  for (let i = 1; i < keys.length; i++) {
-    if (!keyInRange(keys[i] as Uint8Array, region.startKey, region.endKey)) return undefined;
-  }
-  return sender.directRoute(region);
-}
-
-/** Returns the route of a direct read of `keys`, if their values are likely to fit into one answer. */
-function readRoute(
-  context: TxnClientContext,
-  keys: readonly Uint8Array[],
-): DirectRoute | undefined {
-  const fits = keys.length <= context.parts.sizes.fit(TXN_BATCH_GET_KEYS_MAX);
-  return fits ? directRoute(context, keys) : undefined;
 }
 
 /** Returns what a read of `keys` has found; undefined if it was declined. */
@@ -110,8 +81,41 @@ export function readDirect(
   op: Backoffer,
   ts?: bigint,
 ): Promise<ReadAnswer | undefined> | undefined {
-  const route = readRoute(context, keys);
-  if (route === undefined) return undefined;
+  if (keys.length > context.parts.sizes.fit(TXN_BATCH_GET_KEYS_MAX)) return undefined;
+  const route = directRoute(context, keys);
+  if (route !== undefined) return readFrom(context, route, keys, op, ts);
+  const parts = storeParts(context, keys);
+  if (parts?.[0] !== undefined && parts.length === 1)
+    return readFrom(context, parts[0].route, keys, op, ts);
+  // Several stores must read at one timestamp.
+  if (parts === undefined || ts === undefined) return undefined;
+  const reads = parts.map((part) => readFrom(context, part.route, shareOf(part, keys), op, ts));
+  return Promise.all(reads).then((answers) => joined(parts, answers));
+}
+
+function joined(
+  parts: readonly StorePart[],
+  answers: readonly (ReadAnswer | undefined)[],
+): ReadAnswer | undefined {
+  const [values, expiries]: [Part[], bigint[]] = [[], []];
+  for (const [at, { items }] of parts.entries()) {
+    const answer = answers[at];
+    if (answer === undefined) return undefined;
+    for (const [i, item] of items.entries()) {
+      values[item] = answer.values[i];
+      expiries[item] = answer.expiries[i] ?? 0n;
+    }
+  }
+  return { values, expiries };
+}
+
+function readFrom(
+  context: TxnClientContext,
+  route: DirectRoute,
+  keys: readonly Uint8Array[],
+  op: Backoffer,
+  ts: bigint | undefined,
+): Promise<ReadAnswer | undefined> {
   const request = packRead({ context: route.context, ts, keys });
   return context.parts.sender
     .sendDirect(route, DIRECT.read, request, keys[0] as Uint8Array, op)
@@ -134,14 +138,30 @@ export function directBytesMax({ options }: TxnClientContext): number {
   return Math.min(WRITE_BYTES_MAX, options.entryBytesMax, options.txnBytesMax);
 }
 
-/** Returns undefined if a direct write cannot commit these sorted mutations. Without `primary`, they are blind. */
+/** Returns the store's part if it has all keys, in Regions that have one replica: they share one atomic write there. */
+function solePart(
+  context: TxnClientContext,
+  mutations: readonly DirectMutation[],
+): StorePart | undefined {
+  const [part, other] =
+    storeParts(
+      context,
+      mutations.map(({ key }) => key),
+    ) ?? [];
+  const isSole = part !== undefined && [...part.regions].every(({ peers }) => peers.length === 1);
+  return isSole && other === undefined ? part : undefined;
+}
+
+/** Returns undefined if one phase cannot commit these sorted mutations. Without `terms`, they are blind. */
 export function directWrite(
   context: TxnClientContext,
   mutations: readonly DirectMutation[],
-  primary?: Uint8Array,
+  terms?: PrewriteTerms,
 ): DirectWrite | undefined {
   const first = (mutations[0] as DirectMutation).key;
-  const route = directRoute(context, [first, (mutations.at(-1) as DirectMutation).key]);
+  const inOne = directRoute(context, [first, (mutations.at(-1) as DirectMutation).key]);
+  const part = inOne ? undefined : solePart(context, mutations);
+  const route = inOne ?? part?.route;
   if (route === undefined) return undefined;
   let bytes = 0;
   let hasExpiries = false;
@@ -152,11 +172,12 @@ export function directWrite(
     hasExpiries = true;
   }
   if (bytes > directBytesMax(context) || mutations.length > ONE_PC_KEYS_MAX) return undefined;
-  const prewrite = prewriteBytes(route.context, mutations, primary ?? first);
-  const request = { prewrite, hasExpiries, isBlind: primary === undefined };
+  const prewrite = prewriteBytes(route.context, mutations, terms ?? { primary: first });
+  const request = { prewrite, hasExpiries, isBlind: terms === undefined };
   return {
     route,
     path: DIRECT.write,
+    regions: part?.regions,
     key: first,
     pack: (startTs) => packWrite(startTs, request),
     witnesses: () => mutations.map(({ key }) => key),
@@ -167,7 +188,7 @@ export function directWrite(
 export async function writeDirect(
   { lastAsked, parts, spares }: TxnClientContext,
   startTs: bigint | undefined,
-  { key, pack, path, route }: DirectWrite,
+  { key, pack, path, regions, route }: Omit<DirectWrite, "witnesses">,
   op: Backoffer,
 ): Promise<DirectOutcome> {
   // The store has its own way to PD, on which it could pass a read of this client that must not see the write.
@@ -181,6 +202,10 @@ export async function writeDirect(
   if (answer?.spareTs !== undefined) spares.add(answer.spareTs, leaseTimeOf(parts.time));
   const commitTs = answer?.commitTs ?? 0n;
   assert(commitTs === 0n || commitTs > (startTs ?? 0n), "a write commits above its start_ts");
+  // They may have got further replicas, of which no error of the complete path would tell.
+  if (answer?.commitTs === 0n && !answer.conflict)
+    for (const region of regions ?? [])
+      parts.locator.renew(region, region.startKey).catch(() => {});
   return { commitTs, answer };
 }
 

@@ -4,6 +4,7 @@
  *
  * Invariant: all pages are read at one timestamp, which was taken after the scan began.
  */
+
 import { assert } from "../../../base/index.js";
 import { kvrpcpb } from "../../../format/pb/index.js";
 import { DIRECT, firstAnswerOf, packPage } from "../../../rpc/link/index.js";
@@ -11,7 +12,8 @@ import type { Backoffer } from "../../region/backoff.js";
 import { lastOfFull, type ReadPage, type ScanDeps, scanBounds } from "../../region/scan.js";
 import type { TxnClientContext } from "../context.js";
 import type { SnapshotReader } from "../snapshot_reader.js";
-import { mayCallDirect, noteFailure } from "./calls.js";
+import { noteFailure } from "./calls.js";
+import { mayCallDirect } from "./routes.js";
 
 export class FirstPage {
   readonly #context: TxnClientContext;

@@ -7,7 +7,20 @@ import type { CommitMutation } from "../commit/plan.js";
 import { expiresTsOf, expiryAfter } from "../expiry.js";
 
 export type DirectMutation = Pick<CommitMutation, "expiry" | "key" | "op" | "value"> &
-  Partial<Pick<CommitMutation, "assertion">>;
+  Partial<Pick<CommitMutation, "assertion" | "isLocked">>;
+
+/** What the mutations of a request have in common. */
+export interface PrewriteTerms {
+  readonly primary: Uint8Array;
+  /** Not 0n if the transaction is pessimistic. */
+  readonly forUpdateTs?: bigint;
+  /** Of an async commit. Without them, the request asks for one phase. */
+  readonly locks?: {
+    readonly ttlMs: number;
+    readonly txnSize: number;
+    readonly secondaries: readonly Uint8Array[];
+  };
+}
 
 const { AssertionLevel, Op } = kvrpcpb;
 const REQUEST_TAG = {
@@ -15,10 +28,15 @@ const REQUEST_TAG = {
   mutation: 0x12,
   primary: 0x1a,
   lockTtl: 0x28,
+  actions: 0x3a,
   txnSize: 0x40,
+  forUpdateTs: 0x48,
+  asyncCommit: 0x58,
+  secondary: 0x62,
   onePc: 0x68,
   assertionLevel: 0x78,
 };
+const U64_FIELD_BYTES_MAX = 11;
 const MUTATION_TAG = { op: 0x08, key: 0x12, value: 0x1a, assertion: 0x20 };
 
 /** Returns one mutation for each key, in key order. `ttlSeconds` is for the pairs that have none of their own. */
@@ -51,8 +69,12 @@ function byKey(a: DirectMutation, b: DirectMutation): number {
 export function prewriteBytes(
   context: Uint8Array,
   mutations: readonly DirectMutation[],
-  primary: Uint8Array,
+  { forUpdateTs = 0n, locks, primary }: PrewriteTerms,
 ): Uint8Array {
+  const { secondaries = [], ttlMs = LOCK_TTL_MS, txnSize = mutations.length } = locks ?? {};
+  // DO_PESSIMISTIC_CHECK is 1.
+  const actions =
+    forUpdateTs === 0n ? undefined : Uint8Array.from(mutations, ({ isLocked }) => Number(isLocked));
   const level = mutations.some(({ assertion }) => assertion)
     ? AssertionLevel.Strict
     : AssertionLevel.Off;
@@ -60,9 +82,11 @@ export function prewriteBytes(
     fieldSize(level) +
     bytesSize(context.length) +
     bytesSize(primary.length) +
-    fieldSize(LOCK_TTL_MS) +
-    fieldSize(mutations.length) +
+    fieldSize(ttlMs) +
+    fieldSize(txnSize) +
     fieldSize(1);
+  if (actions) size += bytesSize(actions.length) + U64_FIELD_BYTES_MAX;
+  for (const { length } of secondaries) size += bytesSize(length);
   const expiring = mutations.map(expiringBytes);
   for (let i = 0; i < mutations.length; i++)
     size += bytesSize(expiring[i]?.length ?? plainSize(mutations[i] as DirectMutation));
@@ -74,11 +98,16 @@ export function prewriteBytes(
     else writePlain(writer, mutations[i] as DirectMutation);
   }
   writer.bytesField(REQUEST_TAG.primary, primary);
-  writer.field(REQUEST_TAG.lockTtl, LOCK_TTL_MS);
-  writer.field(REQUEST_TAG.txnSize, mutations.length);
-  writer.field(REQUEST_TAG.onePc, 1);
+  writer.field(REQUEST_TAG.lockTtl, ttlMs);
+  writer.field(REQUEST_TAG.txnSize, txnSize);
+  if (actions) {
+    writer.bytesField(REQUEST_TAG.actions, actions);
+    writer.u64Field(REQUEST_TAG.forUpdateTs, forUpdateTs);
+  }
+  writer.field(locks ? REQUEST_TAG.asyncCommit : REQUEST_TAG.onePc, 1);
+  for (const key of secondaries) writer.bytesField(REQUEST_TAG.secondary, key);
   writer.field(REQUEST_TAG.assertionLevel, level);
-  return writer.finish();
+  return writer.bytes.subarray(0, writer.at);
 }
 
 function plainSize({ assertion, key, op, value }: DirectMutation): number {
@@ -104,4 +133,15 @@ function expiringBytes({ expiry, key, op: plain, value }: DirectMutation): Uint8
     value,
     expiresTs: fromBigInt(expiresTsOf(expiry, 0n)),
   }).finish();
+}
+
+/** Adds the context of a route to an encoded request of any of TiKV's methods. */
+export function withContext(
+  { context }: { readonly context: Uint8Array },
+  body: Uint8Array,
+): Uint8Array {
+  const writer = new WireWriter(Buffer.allocUnsafe(bytesSize(context.length) + body.length));
+  writer.bytesField(REQUEST_TAG.context, context);
+  writer.append(body);
+  return writer.finish();
 }

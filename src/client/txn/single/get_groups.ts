@@ -1,8 +1,10 @@
 /** Lets the gets that are called before the next await share a direct read. Hot path. */
+
 import type { Backoffer } from "../../region/backoff.js";
 import type { DirectRoute } from "../../region/request.js";
 import type { TxnClientContext } from "../context.js";
-import { directRoute, readDirect } from "../direct/calls.js";
+import { readDirect } from "../direct/calls.js";
+import { directRoute } from "../direct/routes.js";
 import { WINDOW_CALLS } from "../order/window.js";
 
 /** Gets that share a request. Few, because the size of their values is not known at first. */
@@ -21,8 +23,8 @@ interface GetGroup {
 export class GetGroups {
   readonly #context: TxnClientContext;
   readonly #getAlone: GetAlone;
-  /** The groups that have not left yet, by their route. */
-  readonly #groups = new Map<DirectRoute, GetGroup>();
+  /** The groups that have not left yet, by their store, or their route if that reads one Region at a time. */
+  readonly #groups = new Map<DirectRoute | number, GetGroup>();
   #gets = 0;
 
   constructor(context: TxnClientContext, getAlone: GetAlone) {
@@ -35,11 +37,12 @@ export class GetGroups {
     const route = directRoute(this.#context, [key]);
     if (route === undefined || this.#gets >= WINDOW_CALLS) return undefined;
     const op = this.#context.newOp();
-    let group = this.#groups.get(route);
+    const target = this.#context.parts.sender.linksTransactions(route) ? route.storeId : route;
+    let group = this.#groups.get(target);
     if (group === undefined || group.keys.length >= this.#context.parts.sizes.fit(GROUP_MAX)) {
       group = { keys: [], ops: [], answers: [] };
-      this.#groups.set(route, group);
-      void this.#serve(route, group, op);
+      this.#groups.set(target, group);
+      void this.#serve(target, group, op);
     }
     const { answers, keys, ops } = group;
     this.#gets++;
@@ -49,9 +52,13 @@ export class GetGroups {
   }
 
   /** `op` is that of the first get, which ends first. The others then go on alone. */
-  async #serve(route: DirectRoute, { answers, keys, ops }: GetGroup, op: Backoffer): Promise<void> {
+  async #serve(
+    target: DirectRoute | number,
+    { answers, keys, ops }: GetGroup,
+    op: Backoffer,
+  ): Promise<void> {
     await undefined;
-    this.#groups.delete(route);
+    this.#groups.delete(target);
     let values: readonly Value[] | undefined;
     try {
       values = (await readDirect(this.#context, keys, op))?.values;

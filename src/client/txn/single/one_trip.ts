@@ -2,6 +2,7 @@
  * Single writes as direct calls. Each method returns undefined if it has had no effect, and the complete path
  * must do the work. Each throws CommitUndetermined if nobody can tell. Hot path.
  */
+
 import { COUNTER_BYTES_MAX, encodeCounter } from "../../../format/codec/index.js";
 import {
   ADDEND_LIMIT,
@@ -20,13 +21,13 @@ import {
   type DirectOutcome,
   type DirectWrite,
   directBytesMax,
-  directRoute,
   directWrite,
   undetermined,
   writeDirect,
   writeOnce,
 } from "../direct/calls.js";
 import type { DirectMutation } from "../direct/prewrite_bytes.js";
+import { directRoute } from "../direct/routes.js";
 import { expiresTsOf, expiryAt, secondsLeft } from "../expiry.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { SnapshotReader } from "../snapshot_reader.js";

@@ -17,9 +17,10 @@ import { pairsOf, type ScanPages, type ScanPlan, scanPages } from "../../region/
 import { traced } from "../../spans.js";
 import type { IncrementOptions, OperationOptions, PutOptions, ScanOptions } from "../../types.js";
 import type { TxnClientContext } from "../context.js";
-import { hasDirectCalls, readDirect } from "../direct/calls.js";
+import { readDirect } from "../direct/calls.js";
 import { FirstPage } from "../direct/first_page.js";
 import { mutationsOf } from "../direct/prewrite_bytes.js";
+import { hasDirectCalls } from "../direct/routes.js";
 import { expiryAfter } from "../expiry.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { sparedIn } from "../range_keys.js";

@@ -31,7 +31,7 @@ import type { Peer } from "../peer/peer.js";
  * of it, and in that moment the leader would give a learner a read index below what a reader of the
  * leader has already seen.
  */
-function decidesAlone({ applied, rawNode, ready, region, storage }: Peer): boolean {
+export function decidesAlone({ applied, rawNode, ready, region, storage }: Peer): boolean {
   return (
     region.peers.length === 1 &&
     ready.confChangeIndex <= applied &&

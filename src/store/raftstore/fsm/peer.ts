@@ -35,11 +35,20 @@ export class PeerFsm implements Fsm {
 /** Polls one peer. */
 export function handlePeer(slot: Slot<PeerFsm, PeerMsg>, ctx: PeerContext): void {
   const { peer } = slot.fsm;
-  peer.time.beginPoll(ctx.clock.monotonicMs(), ctx.clock.suspendedMs?.());
+  beginPoll(peer, ctx);
   for (let message = slot.receive(); message !== undefined; message = slot.receive()) {
     if (peer.isHibernating) wakeFor(peer, ctx, message);
     handleMessage(peer, ctx, message);
   }
+  endPoll(peer, ctx);
+}
+
+export function beginPoll(peer: Peer, { clock }: PeerContext): void {
+  peer.time.beginPoll(clock.monotonicMs(), clock.suspendedMs?.());
+}
+
+/** Proposes what has arrived, and handles the Readies. */
+export function endPoll(peer: Peer, ctx: PeerContext): void {
   peer.pace?.observe(peer.rawNode, peer.time.pollMs);
   if (!peer.writes.isEmpty && !holdsWrites(peer)) proposeWrites(peer, ctx);
   askReads(peer, ctx);

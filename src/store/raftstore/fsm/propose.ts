@@ -5,7 +5,7 @@
  * Source: tikv raftstore/store/fsm/peer.rs pre_propose_raft_command, propose_raft_command.
  */
 
-import { type Capability, concatBytes, EMPTY_BYTES, err, ok } from "../../../base/index.js";
+import { assert, type Capability, concatBytes, EMPTY_BYTES, err, ok } from "../../../base/index.js";
 import { BatchIndex } from "../../../engine/index.js";
 import {
   diskFull,
@@ -66,7 +66,8 @@ export function proposeWrites(peer: Peer, ctx: PeerContext): void {
   if (peer.writes.isEmpty) return;
   const accepted: WriteCommand[] = [];
   for (const command of peer.writes.take()) {
-    const problem = checkWrite(peer, ctx, command);
+    // The disk may have filled up since a joint write was checked, and no part may be refused alone.
+    const problem = command.isJoint ? undefined : checkWrite(peer, ctx, command);
     if (problem !== undefined) command.done(err(problem));
     else if (peer.barrier.conflicts("normal", peer.rawNode.term)) {
       hold(peer, "normal", command.header, command.done);
@@ -123,6 +124,10 @@ function proposeEntry(
   );
   const onCommitted = committedHook(peer, accepted);
   const index = onProposed(peer, proposed, done, { write, batchIndex, onCommitted });
+  assert(
+    index !== undefined || !accepted.some(({ isJoint }) => isJoint),
+    "Raft takes all parts of a joint write",
+  );
   if (index === undefined) return;
   peer.pace ??= new WritePace();
   peer.pace.onProposed(index, peer.time.pollMs);
@@ -145,7 +150,11 @@ function committedHook(
   };
 }
 
-function checkWrite(peer: Peer, ctx: PeerContext, command: WriteCommand): RegionError | undefined {
+export function checkWrite(
+  peer: Peer,
+  ctx: PeerContext,
+  command: WriteCommand,
+): RegionError | undefined {
   const { header, data, frees } = command;
   const problem =
     checkCommand(peer, ctx, header, "normal", "leader") ?? checkFlashback(header, peer.region);

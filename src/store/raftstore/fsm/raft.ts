@@ -4,6 +4,7 @@
  * Source: tikv raftstore/store/fsm/store.rs RaftPoller.
  */
 
+import { err } from "../../../base/index.js";
 import { CLOSING, regionNotFound } from "../../../format/region/index.js";
 import {
   type BatchMetrics,
@@ -72,7 +73,10 @@ export function newRaftSystem(
         answerAll(peer, error);
         for (const message of undelivered) answerMessage(message, error);
       },
-      onDropControl: () => {},
+      onDropControl: (_fsm, undelivered) => {
+        const lists = undelivered.flatMap((it) => (it.kind === "jointWrites" ? it.lists : []));
+        for (const { done } of lists.flat()) done(err(CLOSING));
+      },
     },
     clock: ctx.clock,
     runner,

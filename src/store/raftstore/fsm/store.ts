@@ -4,6 +4,7 @@
  * raftstore/fsm/create.ts.
  * Source: tikv raftstore/store/fsm/store.rs StoreFsmDelegate.
  */
+
 import { unreachable } from "../../../base/index.js";
 import { LATER } from "../../../engine/index.js";
 import { applyStateKey, raftStateKey, regionStateKey } from "../../../format/codec/index.js";
@@ -14,6 +15,7 @@ import { readRegionLocalState } from "../types/local_state.js";
 import type { StoreMsg } from "../types/messages.js";
 import { EXTRA_MESSAGE, emptyMessage, type RaftMessage } from "../wire/message.js";
 import { claimCreate, judgeUnknown } from "./create.js";
+import { proposeJointly } from "./joint_write.js";
 import { asksVote } from "./message.js";
 
 /** Most messages that wait for the records of their regions. Further ones are dropped, and Raft sends them again. */
@@ -37,6 +39,9 @@ export function handleStore(slot: Slot<StoreFsm, StoreMsg>, ctx: PeerContext): v
         break;
       case "recordsFetched":
         onRecordsFetched(slot.fsm, message.regionId, ctx);
+        break;
+      case "jointWrites":
+        proposeJointly(message.lists, ctx);
         break;
       case "beat":
         ctx.liveness.onBeat(message.message);

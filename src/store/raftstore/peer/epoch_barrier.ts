@@ -25,6 +25,10 @@ export class EpochBarrier {
   private changes: Change[] = [];
   private held = 0;
 
+  get isEmpty(): boolean {
+    return this.changes.length === 0;
+  }
+
   /** Notes that an admin command was proposed at `index`. */
   onProposed(kind: EpochCommand, term: number, index: number): void {
     if (!holdsOthers(kind)) return;

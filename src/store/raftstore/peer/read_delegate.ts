@@ -77,6 +77,8 @@ export interface RegionRouter {
    * this returns "sent".
    */
   send(regionId: number, message: PeerMsg): RouteResult;
+  /** As `send`, for lists of writes that each take effect whole or not at all; see fsm/joint_write.ts. */
+  sendJointly?(lists: readonly (readonly WriteCommand[])[]): RouteResult;
   /**
    * Sets a callback that runs in a leader's poll round before it gives up leadership or keys
    * (transfer, split). The write that it returns is proposed first. Absent where that never

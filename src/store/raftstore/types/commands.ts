@@ -28,6 +28,8 @@ export interface WriteCommand {
   readonly batchIndex?: BatchIndex;
   /** Accepted even while the disk is full, because deletes make room. */
   readonly frees: boolean;
+  /** Whether it is a part of a joint write (fsm/joint_write.ts). */
+  readonly isJoint?: boolean;
   /** Called when the write is in this leader's log; it may still be lost with the leader. */
   readonly onProposed?: (() => void) | undefined;
   /**

@@ -114,6 +114,7 @@ export interface Deleted {
 
 /** To the store FSM. */
 export type StoreMsg =
+  | { readonly kind: "jointWrites"; readonly lists: readonly (readonly WriteCommand[])[] }
   /** A message for a region that has no peer here. */
   | { readonly kind: "raftMessage"; readonly message: RaftMessage }
   /** The records of a region without a peer have come from the disk. */

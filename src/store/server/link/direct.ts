@@ -2,7 +2,8 @@
  * Serves the direct calls of link/direct.ts, each at a timestamp that was taken after it arrived. A read that
  * meets anything unusual is declined, and the client asks again in the way that reports why. Hot path.
  */
-import { assert, concatBytes, equalBytes, latin1, utf8 } from "../../../base/index.js";
+
+import { concatBytes, equalBytes, latin1, utf8 } from "../../../base/index.js";
 import {
   decodeCounter,
   encodeArrayKey,
@@ -11,51 +12,53 @@ import {
   keyFromRaw,
   tsPhysical,
 } from "../../../format/codec/index.js";
-import { fromBigInt, kvrpcpb, toBigInt, WireWriter } from "../../../format/pb/index.js";
+import {
+  fromBigInt,
+  kvrpcpb,
+  StrictReader,
+  toBigInt,
+  WireWriter,
+} from "../../../format/pb/index.js";
 import {
   ADDEND_LIMIT,
   DECLINED,
   type LinkAnswer,
   type LinkCaller,
+  NO_GRANT,
   type Part,
   packFirstAnswer,
   packReadAnswer,
   packWriteAnswer,
   pageRequestOf,
+  prewritePartOf,
   READ_BYTES_MAX,
+  RESERVED_KEYS_MAX,
   type ReadRequest,
   readOf,
+  renewOf,
+  reserveOf,
   type StampedPair,
   stampRequestOf,
   type TimestampSource,
-  TOO_LARGE,
   UPDATE,
   updateOf,
   type WriteAnswer,
   writeOf,
 } from "../../../rpc/link/index.js";
-import { newExecDetails, type TxnPair } from "../../storage/index.js";
+import { newExecDetails, type TxnContext } from "../../storage/index.js";
 import { unavailable } from "../grpc_status.js";
-import { type Answer, answered, isStatus, type Rpc, type RpcContext } from "../rpc.js";
-import { TXN_RPCS } from "../txn/service.js";
-import { type CommitReply, type DirectCommits, decoded } from "./commits.js";
+import { type Answer, answered, isStatus, type RpcContext } from "../rpc.js";
+import { keyErrorToProto } from "../txn/key_error.js";
+import { pessimisticLockRequest } from "../txn/requests.js";
+import { type CommitReply, commitTsOf, type DirectCommits, decoded } from "./commits.js";
+import { type Admit, BATCH_GET, GET, LOCK, readPairs, SCAN, valuesOf } from "./reads.js";
+import { lockInOrder, reserveKeys, type WaitingCall } from "./waits.js";
 
 const { Op } = kvrpcpb;
 const TAG_START_TS = 0x20;
 const TAG_MIN_COMMIT_TS = 0x50;
 const STAMPS_BYTES_MAX = 22;
 const STAMP_DIGITS = 16;
-
-/** A direct call waits for the read budget as one of these methods does. */
-const [GET, BATCH_GET, SCAN] = ["KvGet", "KvBatchGet", "KvScan"].map((name) =>
-  TXN_RPCS.find(({ method }) => method === name),
-) as [Rpc, Rpc, Rpc];
-
-/**
- * Runs `read` once the budget has room. That comes after the wait for a timestamp: reads that are admitted and wait
- * together would all find their values at once, however large those are.
- */
-export type Admit = (rpc: Rpc, read: () => Answer<LinkAnswer>) => Answer<LinkAnswer>;
 
 /** The timestamps of a write. */
 interface WriteTimes {
@@ -113,7 +116,11 @@ export class DirectCalls {
   write(bytes: Uint8Array): Answer<LinkAnswer> {
     const { hasExpiries, isBlind, prewrite, startTs } = writeOf(bytes);
     return this.writing(startTs, (times) =>
-      this.commit(hasExpiries ? expiringFrom(prewrite, times.nowTs) : prewrite, times, isBlind),
+      this.commitAtOnce(
+        hasExpiries ? expiringFrom(prewrite, times.nowTs) : prewrite,
+        times,
+        isBlind,
+      ),
     );
   }
 
@@ -135,7 +142,7 @@ export class DirectCalls {
           ? { op, key, value: next, expiresTs: fromBigInt(expiresTs) }
           : { op: Op.Del, key };
         // Whatever is written after the read is a conflict.
-        return this.commit(prewriteOf(message, [mutation]), times, true, seen);
+        return this.commitAtOnce(prewriteOf(message, [mutation]), times, true, seen);
       });
     };
     return this.writing(startTs, (times) => admit(GET, () => updateAt(times)));
@@ -151,8 +158,52 @@ export class DirectCalls {
       const mutations = pairs.map((pair) => completed(pair, dueMs, stamp));
       if (witness) mutations.unshift({ op: Op.Lock, key: witness });
       const seen = { value: undefined, expiresTs: 0n, ts: nowTs };
-      return this.commit(prewriteOf(message, mutations), times, false, seen);
+      return this.commitAtOnce(prewriteOf(message, mutations), times, false, seen);
     });
+  }
+
+  prewrite(bytes: Uint8Array): Answer<LinkAnswer> {
+    const { isWhole, prewrite, startTs, takesTimestamp } = prewritePartOf(bytes);
+    const above = (ts: bigint): Promise<LinkAnswer> =>
+      this.commits.run(stamped(prewrite, startTs, ts), undefined, isWhole).then(written);
+    return takesTimestamp ? this.atPresent(1, above) : above(0n);
+  }
+
+  async commit(bytes: Uint8Array): Promise<LinkAnswer> {
+    return packWriteAnswer({
+      commitTs: await this.commits.commit(bytes),
+      spareTs: undefined,
+      seen: undefined,
+    });
+  }
+
+  lock(bytes: Uint8Array, admit: Admit, caller: LinkCaller): Answer<LinkAnswer> {
+    const message = decoded(() => kvrpcpb.PessimisticLockRequest.decode(new StrictReader(bytes)));
+    const request = pessimisticLockRequest(message);
+    if (!request.ok || request.value.keys.length > RESERVED_KEYS_MAX) return DECLINED;
+    const call = this.waitingCall(this.commits.ctxOf(message.context), caller);
+    return admit(LOCK, () => lockInOrder(call, request.value));
+  }
+
+  reserve(bytes: Uint8Array, admit: Admit, caller: LinkCaller): Answer<LinkAnswer> {
+    const request = reserveOf(bytes);
+    return reserveKeys(
+      this.waitingCall(this.commits.contextOf(request.context).ctx, caller),
+      request,
+      admit,
+    );
+  }
+
+  renew(bytes: Uint8Array): LinkAnswer {
+    const { ends, id, key, runTs } = renewOf(bytes);
+    const { reservations } = this.context.storage.txn;
+    if (ends) reservations.release(id, keyFromRaw(key));
+    else reservations.renew(id, keyFromRaw(key), runTs);
+    return NO_GRANT;
+  }
+
+  private waitingCall(ctx: TxnContext, caller: LinkCaller): WaitingCall {
+    return { txn: this.context.storage.txn, timestamps: this.timestamps, ctx, caller };
   }
 
   /** Calls `use` with the largest of `count` new timestamps. Without them, the call is declined. */
@@ -181,13 +232,13 @@ export class DirectCalls {
         return packReadAnswer({ values: [value], expiries: expiresTs ? [expiresTs] : [] });
       });
     }
-    return answered(txn.batchGet(ctx, keys, ts, newExecDetails(), READ_BYTES_MAX), (reply) =>
-      reply.ok ? valuesOf(keys, reply.value) : DECLINED,
+    return answered(readPairs(txn, ctx, keys, ts, READ_BYTES_MAX), (pairs) =>
+      valuesOf(keys, pairs, READ_BYTES_MAX),
     );
   }
 
   /** `isAtPresent`: the write has read nothing before `nowTs`. */
-  private commit(
+  private commitAtOnce(
     prewrite: Uint8Array,
     { nowTs, spareTs, startTs }: WriteTimes,
     isAtPresent: boolean,
@@ -195,21 +246,27 @@ export class DirectCalls {
   ): Promise<LinkAnswer> {
     const whole = stamped(prewrite, startTs, nowTs);
     return this.commits
-      .run(whole, isAtPresent ? nowTs : undefined)
+      .run(whole, isAtPresent ? nowTs : undefined, true)
       .then((reply) => written(reply, spareTs, seen));
   }
 }
 
-function written(
-  reply: CommitReply,
-  spareTs: bigint | undefined,
-  seen: WriteAnswer["seen"],
-): LinkAnswer {
+function written(reply: CommitReply, spareTs?: bigint, seen?: WriteAnswer["seen"]): LinkAnswer {
   const failure =
     reply?.ok === false && reply.error.type === "region" ? reply.error.error : undefined;
   if (failure?.kind === "undetermined") return unavailable(failure.message);
-  // Should the store lock the keys instead, that commits nothing, and the locks expire.
-  return packWriteAnswer({ commitTs: reply?.ok ? reply.value.onePcCommitTs : 0n, spareTs, seen });
+  const error = reply?.ok === false && reply.error.type === "txn" ? reply.error.error : undefined;
+  const conflict =
+    error?.kind === "writeConflict"
+      ? kvrpcpb.KeyError.encode(keyErrorToProto(error)).finish()
+      : undefined;
+  // Should the store lock the keys for two phases instead, that commits nothing.
+  return packWriteAnswer({
+    commitTs: reply?.ok ? commitTsOf(reply.value) : 0n,
+    spareTs,
+    seen,
+    conflict,
+  });
 }
 
 function prewriteOf(context: kvrpcpb.Context, mutations: kvrpcpb.IMutation[]): Uint8Array {
@@ -248,23 +305,6 @@ function expiringFrom(body: Uint8Array, nowTs: bigint): Uint8Array {
     expiresTs: fromBigInt(expiryOf(toBigInt(expiresTs), nowTs)),
   }));
   return kvrpcpb.PrewriteRequest.encode({ ...request, mutations }).finish();
-}
-
-/** `pairs` are in the order of `keys`, and lack those that have no value. */
-function valuesOf(keys: readonly Uint8Array[], pairs: readonly TxnPair[]): Uint8Array {
-  const values = new Array<Part>(keys.length);
-  const expiries: bigint[] = [];
-  let [at, bytes] = [0, 0];
-  for (const pair of pairs) {
-    if ("error" in pair) return DECLINED;
-    bytes += pair.value.length;
-    if (bytes > READ_BYTES_MAX) return TOO_LARGE;
-    while (at < keys.length && !equalBytes(keys[at] as Uint8Array, pair.key)) at++;
-    assert(at < keys.length, "pairs come in the order of their keys");
-    if (pair.expiresTs) expiries[at] = pair.expiresTs;
-    values[at++] = pair.value;
-  }
-  return packReadAnswer({ values, expiries });
 }
 
 /** Returns the new value of a key; undefined deletes it, and false leaves it alone. */

@@ -19,7 +19,8 @@ import { readersHandlers } from "../readers_service.js";
 import { type Answer, isStatus, onThrown, type Rpc, type RpcContext, type Served } from "../rpc.js";
 import { TXN_RPCS } from "../txn/service.js";
 import { DirectCommits } from "./commits.js";
-import { type Admit, DirectCalls } from "./direct.js";
+import { DirectCalls } from "./direct.js";
+import type { Admit } from "./reads.js";
 
 export interface DirectRouteDeps extends RpcContext {
   readonly budget: ReadBudget;

@@ -3,7 +3,7 @@
  * server/context.ts.
  */
 
-import { equalBytes } from "../../../base/index.js";
+import { equalBytes, hashBytes, RecentMap } from "../../../base/index.js";
 import {
   CLIENT_SOURCE,
   kvrpcpb,
@@ -27,7 +27,7 @@ export function txnContext(context: kvrpcpb.Context | null, caller?: Caller): Tx
       committedLocks: [],
       fillCache: true,
       maxExecutionMs: 0,
-      setsBarriers: false,
+      isOwnClient: false,
       ...routing,
     };
   }
@@ -37,10 +37,14 @@ export function txnContext(context: kvrpcpb.Context | null, caller?: Caller): Tx
     committedLocks: context.committedLocks.map(toBigInt),
     fillCache: !context.notFillCache,
     maxExecutionMs: toNumberSaturating(context.maxExecutionDurationMs),
-    setsBarriers: context.requestSource === CLIENT_SOURCE,
+    isOwnClient: context.requestSource === CLIENT_SOURCE,
     ...routing,
   };
 }
+
+/** The contexts that a decoder remembers, and the longest of them. */
+const CONTEXTS_MAX = 1024;
+const CONTEXT_BYTES_MAX = 128;
 
 export interface DecodedContext {
   readonly message: kvrpcpb.Context;
@@ -48,22 +52,31 @@ export interface DecodedContext {
   readonly ctx: TxnContext;
 }
 
-/** Decodes contexts. Most requests have that of the one before. Hot path. */
+/** Decodes contexts. Most requests have that of the one before, or of another recent one. Hot path. */
 export class ContextDecoder {
   private bytes: Uint8Array | undefined;
   private last: DecodedContext | undefined;
+  private readonly recent = new RecentMap<number, { bytes: Uint8Array; decoded: DecodedContext }>(
+    CONTEXTS_MAX,
+  );
 
   constructor(private readonly store: { readonly clusterId: bigint }) {}
 
   /** Returns undefined if the context names another cluster, and throws if it is damaged. Keeps no view of it. */
   decode(encoded: Uint8Array): DecodedContext | undefined {
     if (this.bytes !== undefined && equalBytes(this.bytes, encoded)) return this.last;
+    const hash = hashBytes(encoded);
+    const known = this.recent.get(hash);
+    if (known !== undefined && equalBytes(known.bytes, encoded)) return known.decoded;
     const bytes = Buffer.from(encoded);
     const message = kvrpcpb.Context.decode(new StrictReader(bytes));
     this.last = isOtherCluster(message, this.store.clusterId)
       ? undefined
       : { message, ctx: txnContext(message) };
     this.bytes = bytes;
+    // TiDB's contexts differ from statement to statement.
+    if (this.last?.ctx.isOwnClient && bytes.length <= CONTEXT_BYTES_MAX)
+      this.recent.set(hash, { bytes, decoded: this.last });
     return this.last;
   }
 }

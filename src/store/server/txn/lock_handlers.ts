@@ -23,7 +23,7 @@ function firstError(results: Results): TxnError | undefined {
  * Returns the fields of normal mode: one value and one flag for each key, if requested. `results`
  * stays empty.
  */
-function legacyFields(results: Results): kvrpcpb.IPessimisticLockResponse {
+export function legacyFields(results: Results): kvrpcpb.IPessimisticLockResponse {
   const values: Uint8Array[] = [];
   const notFounds: boolean[] = [];
   let firstTs: bigint | undefined;

@@ -54,7 +54,7 @@ export class TxnPoints {
     const ends = [list.smallestKey, list.greatestKey];
     if (checkKeysInRegion(ends, peer.region) !== undefined) return false;
     if (!this.deps.maxTs.tryRaise(list.newestTs)) return false;
-    if (!ctx.setsBarriers) this.deps.readers.noteAll(list);
+    if (!ctx.isOwnClient) this.deps.readers.noteAll(list);
     const blocked = this.blocked(ctx, list);
     const run = new ReadRun(this.deps, TAG, ctx, [], details);
     const snapshot = kv.snapshot(peer);

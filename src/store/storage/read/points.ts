@@ -14,7 +14,7 @@ import {
 } from "../../mvcc/index.js";
 import type { MvccInfo } from "../../txn/index.js";
 import { TURN_KEYS_MAX } from "../read_pool.js";
-import { keysFailure } from "../region/key_check.js";
+import { keysFailure, placeFailure } from "../region/key_check.js";
 import { failed } from "../txn/errors.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
 import type { ExecDetails, GetResult, TxnContext, TxnPair, TxnReply } from "../txn/types.js";
@@ -126,7 +126,7 @@ export class TxnReads {
     const { ctx, tag, keys } = run;
     const refused = refuseRead(this.deps, tag, ctx, keys);
     if (refused !== undefined) return refused;
-    if (!ctx.setsBarriers) this.deps.readers.note(version);
+    if (!ctx.isOwnClient) this.deps.readers.note(version);
     const reply = atPresentIfNeeded(this.deps.maxTs, version, (ts) => this.pointAt(run, ts, use));
     if (reply instanceof Promise) return reply.then((settled) => run.end(settled));
     return run.end(reply);
@@ -143,7 +143,7 @@ export class TxnReads {
         version,
         { keys },
         {
-          outside: (peer) => keysFailure(keys, peer),
+          outside: (peer) => placeFailure(this.deps.kv, keys, peer, ctx.span),
           onBlocked: (lock) => answered<T>(failed({ kind: "keyIsLocked", lock })),
           use: (snapshot) => {
             run.onSnapshot(snapshot.peer);

@@ -115,7 +115,7 @@ export class ReadPreparer {
     const read = (peer: ReadDelegate): ReadReply<T> => {
       const refused = reader.outside(peer) ?? this.notSafe(ctx, ts, peer);
       if (refused !== undefined) return refused;
-      const snapshot = kv.snapshot(peer);
+      const snapshot = kv.snapshot(peer, ctx.span);
       const late = this.notSafe(ctx, ts, peer);
       if (late === undefined) return reader.use(snapshot);
       snapshot.close();

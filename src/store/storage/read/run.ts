@@ -82,7 +82,7 @@ export class ReadRun {
     }
     const { statistics } = details;
     const { processedKeys } = statistics.write;
-    this.peer?.onRead(processedKeys, statistics.processedSize);
+    this.countFlow(processedKeys, statistics.processedSize);
     this.sample(processedKeys, statistics.processedSize, keyAt);
     metrics.onKeysRead(tag, processedKeys);
     txnMetrics.onScanned(tag, statistics);
@@ -90,6 +90,15 @@ export class ReadRun {
     if (!reply.ok) metrics.onRefused(tag, reply.error);
     this.logIfSlow(keys, nowMs);
     return reply;
+  }
+
+  /** The Regions of a span get equal shares. */
+  private countFlow(keys: number, bytes: number): void {
+    const { span } = this.ctx;
+    if (span === undefined) this.peer?.onRead(keys, bytes);
+    else
+      for (const { peer } of span)
+        peer.onRead(Math.round(keys / span.length), Math.round(bytes / span.length));
   }
 
   /** Tells the heat map where `count` keys were read. */

@@ -25,7 +25,7 @@ import type { Failure } from "../errors.js";
 import type { ReadPool, SlicedRead, ThreadRead } from "../read_pool.js";
 import type { DiskWait } from "../region/disk_waits.js";
 import {
-  keysFailure,
+  placeFailure,
   rangesFailure,
   scanStartFailure,
   txnScanStartFailure,
@@ -160,7 +160,7 @@ export class TxnScans {
     version: bigint,
   ): Promise<TxnReply<readonly TxnPair[]>> {
     const place = { keys };
-    const outside = (peer: ReadDelegate) => keysFailure(keys, peer);
+    const outside = (peer: ReadDelegate) => placeFailure(this.deps.kv, keys, peer, run.ctx.span);
     const refused = refuseRead(this.deps, run.tag, run.ctx, keys);
     return this.pooled<readonly TxnPair[]>(run, version, { place, outside, refused }, (point) => {
       const blocked = this.preparer.blocked(run, point, place);
@@ -186,7 +186,7 @@ export class TxnScans {
       keys,
       details,
     );
-    const outside = (peer: ReadDelegate) => keysFailure(keys, peer);
+    const outside = (peer: ReadDelegate) => placeFailure(this.deps.kv, keys, peer, run.ctx.span);
     const refused = refuseRead(this.deps, run.tag, ctx, keys);
     const unlocked = { place: { keys: [] }, outside, refused };
     return this.pooled<readonly TxnPair[]>(run, 0n, unlocked, () => (snapshot) => {
@@ -249,7 +249,7 @@ export class TxnScans {
     if (place.refused !== undefined) return place.refused;
     const read = (at: bigint): Promise<TxnReply<T>> => this.pooledAt(run, at, place, begin);
     const reading = Promise.resolve(atPresentIfNeeded(this.deps.maxTs, ts, read));
-    return run.end(await (run.ctx.setsBarriers ? reading : this.deps.readers.during(ts, reading)));
+    return run.end(await (run.ctx.isOwnClient ? reading : this.deps.readers.during(ts, reading)));
   }
 
   private async pooledAt<T>(

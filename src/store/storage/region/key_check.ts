@@ -1,14 +1,27 @@
 /** Whether keys and ranges lie in a region, as the failures of requests. Keys are region keys. */
+
 import { compareBytes, equalBytes, toHex } from "../../../base/index.js";
 import { keyFromRaw, suitsBothKinds } from "../../../format/codec/index.js";
 import { keyNotInRegion, type Region } from "../../../format/region/index.js";
 import { checkKeysInRegion, type ReadDelegate } from "../../raftstore/index.js";
 import { type Failure, keyFailure, regionFailure } from "../errors.js";
+import type { KvEngine } from "./kv_engine.js";
+import type { RegionSpan } from "./span.js";
 
 /** Checks that encoded keys lie in the peer's region. */
 export function keysFailure(keys: readonly Uint8Array[], peer: ReadDelegate): Failure | undefined {
   const outside = checkKeysInRegion(keys, peer.region);
   return outside === undefined ? undefined : regionFailure(outside);
+}
+
+/** The same for a command that may have a span, which was found for exactly these keys. */
+export function placeFailure(
+  kv: Pick<KvEngine, "spanFailure">,
+  keys: readonly Uint8Array[],
+  peer: ReadDelegate,
+  span: RegionSpan | undefined,
+): Failure | undefined {
+  return span === undefined ? keysFailure(keys, peer) : kv.spanFailure(span);
 }
 
 /** Checks that a scan can start in the region: its first key is inside or is the region's end. */

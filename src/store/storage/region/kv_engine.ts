@@ -18,16 +18,19 @@ import {
   type WriteBatch,
 } from "../../../engine/index.js";
 import { dataEndKey, dataKey } from "../../../format/codec/index.js";
-import type { Region } from "../../../format/region/index.js";
+import type { KeySpan, Region } from "../../../format/region/index.js";
 import { appliedIndexOf, type ReadDelegate, type RequestHeader } from "../../raftstore/index.js";
 import type { RawCursor, RawPointReader, RawReader, RawScanLimits } from "../../raw/index.js";
 import type { LockInfo } from "../../txn/index.js";
 import type { DeadView, LiveScan } from "../dead/dead_spans.js";
+import type { Failure } from "../errors.js";
 import type { ReadReply, Reply } from "../request.js";
 import { RegionCursor } from "./cursor.js";
 import type { DiskWaits } from "./disk_waits.js";
 import type { ReadCheck } from "./read_check.js";
+import type { Changes, PartChanges, RegionSpan, SpanPart } from "./span.js";
 import type { WritePlace } from "./write_order.js";
+import type { WrittenVersions } from "./written_versions.js";
 
 /** A header, and which replica may answer. */
 export interface ReadHeader extends RequestHeader {
@@ -77,9 +80,6 @@ export interface LentRegion {
   readonly endKey: Uint8Array;
   readonly gcSafePoint: bigint;
 }
-
-/** The changes that a write makes. */
-export type Changes = Pick<WriteBatch, "bytes" | "index" | "sizeBytes">;
 
 /** The options and callbacks of a write. */
 export interface WriteKind {
@@ -131,8 +131,21 @@ export interface KvEngine {
   leased(header: RequestHeader): ReadDelegate | undefined;
   /** Point reads of the newest state, for `use` of `read`; the caller has checked the keys. */
   latest(): RawPointReader;
-  /** Takes a snapshot, for `use` of `read`. */
-  snapshot(peer: ReadDelegate): RegionSnapshot;
+  /** Takes a snapshot, for `use` of `read`. One of a span needs `spanFailure` first. */
+  snapshot(peer: ReadDelegate, span?: RegionSpan): RegionSnapshot;
+  /** Returns the Regions of keys, once their leases are renewed; undefined unless this store leads them all. */
+  spanOf(keys: readonly Uint8Array[]): RegionSpan | undefined | Promise<RegionSpan>;
+  /** Returns undefined if each Region of a span is unchanged, and can be read in this turn. */
+  spanFailure(span: RegionSpan): Failure | undefined;
+  readonly written: Pick<WrittenVersions, "below">;
+  /**
+   * As `write`, for all Regions or none. Refused unless each has one replica. `kindOf` gives the options of a part,
+   * whose bytes the write quota must hold already.
+   */
+  writeJointly(
+    parts: readonly PartChanges[],
+    kindOf: (part: SpanPart) => WriteKind,
+  ): Promise<Reply<void>>[];
   /** As Engine.snapshotForGets; undefined: `latest` never waits for a disk. */
   snapshotForGets(peer: ReadDelegate): RegionSnapshot | undefined;
   readonly waits: DiskWaits;
@@ -157,7 +170,7 @@ export interface KvEngine {
 export class BoundedSnapshot implements RegionSnapshot {
   readonly cold: ColdReads | undefined;
   /** As the region was when the snapshot was taken: it may be split while the snapshot lives. */
-  private readonly region: Region;
+  private readonly region: Pick<Region, "id" | "startKey" | "endKey">;
 
   constructor(
     readonly peer: ReadDelegate,
@@ -166,9 +179,11 @@ export class BoundedSnapshot implements RegionSnapshot {
     readonly gcSafePoint: bigint,
     /** Of that turn too. Absent: scans step over every entry. */
     private readonly dead?: DeadView,
+    span?: RegionSpan,
   ) {
     this.cold = inner.cold;
-    this.region = peer.region;
+    const { id, startKey } = (span?.[0]?.peer ?? peer).region;
+    this.region = { id, startKey, endKey: (span?.at(-1)?.peer ?? peer).region.endKey };
   }
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {
@@ -265,7 +280,7 @@ export function openLentRegion({
 function clip(
   lower: Uint8Array,
   upper: Uint8Array,
-  { startKey, endKey }: Region,
+  { startKey, endKey }: KeySpan,
 ): { lower: Uint8Array; upper: Uint8Array } {
   const low = dataKey(Buffer.compare(lower, startKey) < 0 ? startKey : lower);
   const open = upper.length === 0;

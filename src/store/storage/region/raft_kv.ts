@@ -9,7 +9,7 @@
  * Source: tikv src/server/raftkv/mod.rs, raftstore/store/worker/read.rs.
  */
 
-import { assert, type Clock, ok, type Timers } from "../../../base/index.js";
+import { assert, type Clock, err, ok, type Timers } from "../../../base/index.js";
 import {
   type BatchIndex,
   ENGINE_SUPPORTS,
@@ -31,6 +31,7 @@ import {
   type RegionRouter,
   type RequestHeader,
   type ServedBy,
+  type WriteCommand,
 } from "../../raftstore/index.js";
 import type { RawPointReader } from "../../raw/index.js";
 import type { DeadSpans } from "../dead/dead_spans.js";
@@ -46,9 +47,9 @@ import type { WriteQuota } from "../flow/write_quota.js";
 import type { StorageMetrics } from "../metrics.js";
 import type { ReadReply, Reply } from "../request.js";
 import { DiskWaits } from "./disk_waits.js";
+import { JointWrites } from "./joint_writes.js";
 import {
   BoundedSnapshot,
-  type Changes,
   type KvEngine,
   type LeaderCheck,
   type ReadHeader,
@@ -58,7 +59,15 @@ import {
 import { RawHistory } from "./raw_history.js";
 import { type Confirmed, ReadConfirms } from "./read_confirms.js";
 import { SiblingRegions } from "./siblings.js";
+import {
+  type Changes,
+  type PartChanges,
+  type RegionSpan,
+  SpanFinder,
+  type SpanPart,
+} from "./span.js";
 import { WriteBarriers } from "./write_barriers.js";
+import { WrittenVersions } from "./written_versions.js";
 
 export interface RaftKvOptions {
   readonly raftEntryMaxSizeBytes: number;
@@ -100,6 +109,9 @@ const DONE: Reply<void> = ok(undefined);
 export class RaftKv implements KvEngine {
   readonly rawHistory: RawHistory;
   readonly waits: DiskWaits;
+  readonly written = new WrittenVersions();
+  private readonly spans: SpanFinder;
+  private readonly joint: JointWrites;
   private readonly barriers = new WriteBarriers();
   private readonly confirms: ReadConfirms;
   private readonly siblings: SiblingRegions;
@@ -112,6 +124,8 @@ export class RaftKv implements KvEngine {
   ) {
     this.rawHistory = new RawHistory(deps.router);
     this.waits = new DiskWaits(deps);
+    this.spans = new SpanFinder(deps.router);
+    this.joint = new JointWrites(deps.router);
     this.confirms = new ReadConfirms(deps.router);
     this.siblings = new SiblingRegions(deps.router, options.rightDeriveWhenSplit);
   }
@@ -204,13 +218,30 @@ export class RaftKv implements KvEngine {
     };
   }
 
-  snapshot(peer: ReadDelegate): RegionSnapshot {
+  spanOf(keys: readonly Uint8Array[]): RegionSpan | undefined | Promise<RegionSpan> {
+    const span = this.spans.spanOf(keys);
+    if (span === undefined || span.every(({ peer }) => peer.canReadLocally())) return span;
+    return Promise.all(span.map(({ header }) => this.readAsLeader(header, () => DONE))).then(
+      () => span,
+    );
+  }
+
+  spanFailure(span: RegionSpan): Failure | undefined {
+    for (const { header, peer, term } of span) {
+      const isSame = peer.term === term && peer.region.version === header.version;
+      if (!isSame || !peer.canReadLocally()) return regionFailure(STALE);
+    }
+    return undefined;
+  }
+
+  snapshot(peer: ReadDelegate, span?: RegionSpan): RegionSnapshot {
     const { deadSpans, engine, router } = this.deps;
     return new BoundedSnapshot(
       peer,
       engine.snapshot(),
       router.gcSafePoint.value,
       deadSpans?.view(),
+      span,
     );
   }
 
@@ -251,6 +282,44 @@ export class RaftKv implements KvEngine {
       });
       if (mayGo) this.proposeInOrder(write);
     });
+  }
+
+  writeJointly(
+    parts: readonly PartChanges[],
+    kindOf: (part: SpanPart) => WriteKind,
+  ): Promise<Reply<void>>[] {
+    const writes: Admitted[] = [];
+    const replies = parts.map(
+      ({ changes, part }) =>
+        new Promise<Reply<void>>((resolve) => {
+          const [{ header, peer }, batchIndex, data] = [part, changes.index(), changes.bytes()];
+          writes.push({
+            peer,
+            kind: kindOf(part),
+            header,
+            data,
+            batchIndex,
+            isExclusive: false,
+            resolve,
+          });
+        }),
+    );
+    const go = (refusal?: Failure): void => {
+      const isBarred =
+        this.closed || writes.some(({ peer }) => this.barriers.isClosed(peer.regionId));
+      if (refusal === undefined && !isBarred)
+        this.joint.add(writes.map((it) => this.begin(it, true)));
+      else for (const { resolve } of writes) resolve(refusal ?? regionFailure(STALE));
+    };
+    if (
+      this.deps.flow.pass(
+        writes.reduce((sum, { data }) => sum + data.length, 0),
+        false,
+        go,
+      )
+    )
+      go();
+    return replies;
   }
 
   /**
@@ -359,39 +428,35 @@ export class RaftKv implements KvEngine {
 
   /** Sends a write to the region's peer, or keeps it until the region's barrier opens. */
   private propose(write: Admitted): void {
-    const { batchIndex, data, header, isExclusive, kind, peer, resolve } = write;
-    const { admitted, frees, onCommitted, onProposed } = kind;
-    const { regionId } = peer;
-    const { quota, router } = this.deps;
-    if (!isExclusive && this.barriers.isClosed(regionId)) {
+    const { regionId } = write.peer;
+    if (!write.isExclusive && this.barriers.isClosed(regionId)) {
       this.barriers.hold(regionId, () => this.propose(write));
       return;
     }
+    const command = this.begin(write, false);
+    const sent = this.deps.router.send(regionId, { kind: "write", command });
+    if (sent !== "sent") command.done(err(undelivered(sent, regionId)));
+  }
+
+  /** Counts a write as under way, until the command that this returns is answered. */
+  private begin(write: Admitted, isJoint: boolean): WriteCommand {
+    const { batchIndex, data, header, kind, peer, resolve } = write;
+    const { admitted, frees, onCommitted, onProposed } = kind;
     this.inFlight++;
-    this.barriers.begin(regionId);
+    this.barriers.begin(peer.regionId);
+    this.written.note(data, batchIndex);
+    this.deps.metrics.keyLoad?.onWritten(data, batchIndex);
+    peer.onWritten(batchIndex.count, data.length);
     let isAnswered = false;
-    const finish = (reply: Reply<void>): void => {
+    const done: WriteCommand["done"] = (result) => {
       assert(!isAnswered, "a write is answered once");
       isAnswered = true;
       this.inFlight--;
-      if (admitted !== true) quota.release(data.length);
-      resolve(reply);
-      this.barriers.end(regionId);
+      if (admitted !== true) this.deps.quota.release(data.length);
+      resolve(result.ok ? DONE : this.refusal(result.error, header));
+      this.barriers.end(peer.regionId);
+      if (isJoint) this.joint.onAnswered();
     };
-    this.deps.metrics.keyLoad?.onWritten(data, batchIndex);
-    const sent = router.send(regionId, {
-      kind: "write",
-      command: {
-        header,
-        data,
-        batchIndex,
-        frees,
-        onProposed,
-        onCommitted,
-        done: (result) => finish(result.ok ? DONE : this.refusal(result.error, header)),
-      },
-    });
-    if (sent === "sent") peer.onWritten(batchIndex.count, data.length);
-    else finish(regionFailure(undelivered(sent, header.regionId)));
+    return { header, data, batchIndex, frees, isJoint, onProposed, onCommitted, done };
   }
 }

@@ -1,4 +1,5 @@
 /** Dependencies that the parts of transactional storage share, and snapshots on the leader. */
+
 import { type Clock, type Logger, ok, type Timers } from "../../../base/index.js";
 import type { OpenVersionScan } from "../../mvcc/index.js";
 import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
@@ -6,6 +7,7 @@ import type { ConcurrencyManager } from "../../txn/index.js";
 import type { OnCommand, StorageMetrics } from "../metrics.js";
 import type { StorageOptions } from "../options.js";
 import type { KvEngine, RegionSnapshot } from "../region/kv_engine.js";
+import type { RegionSpan } from "../region/span.js";
 import type { ReadReply } from "../request.js";
 import type { SlowCommands } from "../slow_commands.js";
 import type { TxnMetrics } from "./metrics.js";
@@ -33,6 +35,8 @@ export interface LeaderSnapshot {
   readonly peer: ReadDelegate;
   readonly term: bigint;
   readonly snapshot: RegionSnapshot;
+  /** All Regions of the snapshot, if it has several. */
+  readonly span?: RegionSpan | undefined;
 }
 
 /**
@@ -40,7 +44,13 @@ export interface LeaderSnapshot {
  * this term is refused if another peer has led since the snapshot. The caller checks the keys.
  */
 export function openOnLeader(kv: KvEngine, ctx: TxnContext): ReadReply<LeaderSnapshot> {
-  return kv.readAsLeader(ctx, (peer) => ok({ peer, term: peer.term, snapshot: kv.snapshot(peer) }));
+  const { span } = ctx;
+  return kv.readAsLeader<LeaderSnapshot>(
+    ctx,
+    (peer) =>
+      (span && kv.spanFailure(span)) ??
+      ok({ peer, term: peer.term, span, snapshot: kv.snapshot(peer, span) }),
+  );
 }
 
 /** Deadline of requests that name none, ms: TiKV's DEFAULT_EXECUTION_DURATION_LIMIT. */

@@ -2,6 +2,7 @@
  * Decides which pessimistic locks stay in memory instead of being written, and writes them before a
  * leader hands over leadership or keys. The tables are in memory_locks.ts.
  */
+
 import type { Clock } from "../../../base/index.js";
 import { encodeLock } from "../../../format/codec/index.js";
 import type { MemoryLocks, Modify } from "../../mvcc/index.js";
@@ -15,6 +16,7 @@ import {
 import type { TxnOptions } from "../options/txn.js";
 import type { KvEngine } from "../region/kv_engine.js";
 import { addModifies } from "../region/modifies.js";
+import { headerInTerm, partOf } from "../region/span.js";
 import type { LeaderSnapshot } from "./deps.js";
 
 export interface MemoryLockDeps {
@@ -60,8 +62,15 @@ export class MemoryLockKeeper {
   }
 
   /** Returns the locks of a leader's region; undefined where there are none. */
-  viewOf(leader: LeaderView): MemoryLocks | undefined {
-    return this.tables.viewOf(leader);
+  viewOf(leader: LeaderView & Pick<LeaderSnapshot, "span">): MemoryLocks | undefined {
+    const { span } = leader;
+    if (span === undefined) return this.tables.viewOf(leader);
+    const views = span.map((part) => this.tables.viewOf(part));
+    if (views.every((view) => view === undefined)) return undefined;
+    return {
+      get: (key) => views[partOf(span, key, 0, key.length)]?.get(key),
+      range: (start, end) => views.flatMap((view) => view?.range(start, end) ?? []),
+    };
   }
 
   /** As `viewOf`, but a copy of the locks in `[start, end)`: later changes do not show in it. */
@@ -104,7 +113,7 @@ export class MemoryLockKeeper {
    */
   private handOver(peer: ReadDelegate): WriteCommand | undefined {
     const { clock, kv } = this.deps;
-    const { region, self, term } = peer;
+    const { term } = peer;
     const closed = this.tables.close({ peer, term }, clock.monotonicMs() + HANDOVER_MS);
     if (closed === undefined) return undefined;
     const { replaced, locks } = closed;
@@ -113,10 +122,8 @@ export class MemoryLockKeeper {
     });
     const batch = kv.newBatch();
     addModifies(batch, modifies);
-    const { confVer, version } = region;
-    const { id: peerId, storeId } = self;
     return {
-      header: { regionId: region.id, confVer, version, peerId, storeId, term },
+      header: headerInTerm(peer),
       data: batch.bytes(),
       frees: true,
       onProposed: replaced.onProposed,

@@ -30,6 +30,8 @@ interface Leadership {
   readonly version: number;
   synced: boolean;
   asked: boolean;
+  /** The timestamp that has synced it. */
+  sinceTs?: bigint | undefined;
 }
 
 /** Leaderships that are remembered; beyond that all are forgotten, and PD is asked again. */
@@ -122,6 +124,11 @@ export class MaxTs {
     return false;
   }
 
+  /** Of a Region that `isSynced`: no record of an earlier leader has a later timestamp. */
+  leadsSince({ regionId }: ReadDelegate): bigint {
+    return this.regions.get(regionId)?.sinceTs ?? TS_MAX;
+  }
+
   /** Forgets a region that left this store. */
   forget(regionId: number): void {
     this.regions.delete(regionId);
@@ -161,6 +168,7 @@ export class MaxTs {
       if (ts !== undefined) this.deps.concurrencyManager.updateMaxTs(ts);
       for (const leadership of batch) {
         leadership.synced = ts !== undefined;
+        leadership.sinceTs = ts;
         leadership.asked = false;
       }
       if (ts === undefined) this.retry();

@@ -1,7 +1,7 @@
 /**
  * Runs transactional commands. All take the same steps, in the order of this file:
  *
- *     admission → latches → snapshot → rules → write → answer
+ *     admission → reservations → latches → snapshot → rules → write → answer
  *
  * From the snapshot on, the steps are made for a group: prewrites or commits that arrived together,
  * have one context and found their latches free share one check of the context, one snapshot and one
@@ -39,7 +39,7 @@ import type {
   WaitOutcome,
   WriteOutcome,
 } from "../../txn/index.js";
-import { keysFailure } from "../region/key_check.js";
+import { placeFailure } from "../region/key_check.js";
 import type { Reply } from "../request.js";
 import { type Running, TxnAdmission } from "./admission.js";
 import { attemptKernels, type Round } from "./attempt_kernels.js";
@@ -66,7 +66,7 @@ import type {
   TxnReply,
   TxnStatusReport,
 } from "./types.js";
-import { changesOf, type WriteData, writeKindOf, writesOf } from "./write_data.js";
+import { changesOf, type WriteData, writeAcross, writeKindOf, writesOf } from "./write_data.js";
 
 /** Commands that share a snapshot; further commands form the next group. */
 const GROUP_COMMANDS_MAX = 256;
@@ -107,12 +107,14 @@ export class TxnScheduler {
     ctx: TxnContext,
     commands: readonly GroupedCommand<K>[],
   ): void {
-    const { maxTs, metrics } = this.deps;
+    const { maxTs, metrics, reservations } = this.deps;
     const latched: Member<K>[] = [];
     for (const command of commands) {
       const task = this.admission.admit<K>(ctx, command);
       if (task === undefined) continue;
       const state: CommandState<K> = { request: task.request };
+      if (!reservations.isEmpty && reservations.holdsBack(task, () => this.start(task, state)))
+        continue;
       const isRaised = task.raisedTs === 0n || maxTs.tryRaise(task.raisedTs);
       const isReady = isRaised && !mustScan(task, state);
       const release = isReady ? this.latches.tryTake(task.keys) : undefined;
@@ -235,10 +237,15 @@ export class TxnScheduler {
     };
     const { changing, cold } = round;
     const miss = this.readOver(leader, members, cold, (snapshot) => {
-      const maxTsSynced = maxTs.isSynced(leader);
+      const leaders = leader.span ?? [leader];
+      // Each Region that is not synced asks PD.
+      const maxTsSynced = !leaders.map((each) => maxTs.isSynced(each)).includes(false);
+      const below: ProcessContext["writtenBelow"] = (ts) =>
+        leaders.every(({ peer }) => maxTs.leadsSince(peer) < ts) ? kv.written.below(ts) : undefined;
       const contextOf = ({ task }: Member<K>): ProcessContext => {
         const { statistics } = task.details;
-        return { concurrencyManager, snapshot, statistics, maxTsSynced, committedTs };
+        const writtenBelow = maxTsSynced && task.ctx.isOwnClient ? below : undefined;
+        return { concurrencyManager, snapshot, statistics, maxTsSynced, committedTs, writtenBelow };
       };
       const rest = attemptKernels(kernels, members, contextOf, round);
       const unread = this.prefetch.read(snapshot, rest);
@@ -282,7 +289,11 @@ export class TxnScheduler {
     leader.snapshot.cold?.keepFetched();
     void kv.waits.wait(miss, deadlineMs).then((failure) => {
       const now = kv.check((members[0] as Member<K>).task.ctx);
-      const isLeading = now.ok && now.value === leader.peer && now.value.term === leader.term;
+      const isLeading =
+        now.ok &&
+        now.value === leader.peer &&
+        now.value.term === leader.term &&
+        !(leader.span && kv.spanFailure(leader.span));
       if (failure === undefined && isLeading && memoryLocks.handovers === handovers) return again();
       leader.snapshot.close();
       this.takeSnapshot(this.refuseSome(members, () => failure));
@@ -303,7 +314,9 @@ export class TxnScheduler {
     const waitedMs = clock.monotonicMs() - askedMs;
     const members = this.refuseSome(asking, ({ details, keys }) => {
       details.waitMs += waitedMs;
-      const refused = opened.ok ? keysFailure(keys, opened.value.peer) : opened;
+      const refused = opened.ok
+        ? placeFailure(this.deps.kv, keys, opened.value.peer, opened.value.span)
+        : opened;
       if (refused === undefined) return undefined;
       txnMetrics.onEngine("snapshot", waitedMs, refused);
       txnMetrics.onStage(tag, "snapshot_err");
@@ -387,6 +400,7 @@ export class TxnScheduler {
       if (!result.ok) {
         const { error } = result;
         txnMetrics.onRefused(task.command.tag, error);
+        if (error.kind === "writeConflict") this.deps.contention.note(error.key, "conflicts");
         return () => this.refuse(member, txnFailure(error, task.ctx.regionId));
       }
       const { value } = result;
@@ -429,6 +443,10 @@ export class TxnScheduler {
         this.fail(member, error);
       }
     };
+    if (leader.span !== undefined) {
+      writeAcross(this.deps, leader.span, data).then(onWritten, onThrown);
+      return;
+    }
     const { regionId, confVer, version, peerId, storeId, inFlashback } = first.task.ctx;
     assert(
       leader.term > 0n && leader.peer.regionId === regionId,
@@ -447,8 +465,11 @@ export class TxnScheduler {
    */
   private conclude<K extends TxnCommandKind>(member: Decided<K>, written: Reply<void>): void {
     const { outcome, release, task } = member;
-    const { lockWaits, nextTurn, txnMetrics } = this.deps;
+    const { commitWaits, lockWaits, nextTurn, txnMetrics } = this.deps;
     releaseGuards(member);
+    // A prewrite that has only met a lock must not wake those that wait for the same.
+    if (written !== UNCHANGED || outcome.released.length > 0)
+      commitWaits.onWritten(member.state.scannedKeys ?? task.keys);
     if (!written.ok) {
       this.refuse(member, fromFailure(written));
       return;
@@ -477,6 +498,8 @@ export class TxnScheduler {
     // must then find this request waiting.
     this.deps.lockWaits.wait({ ctx, request, wait, lockDeadlineMs, details, answer, fail });
     release();
+    this.deps.contention.note(wait.lock.key, "waits");
+    this.deps.reservations.exempt(wait.lock.lock.startTs);
   }
 
   /** Ends the members for which `failureOf` returns a reason. Returns the others. */

@@ -3,7 +3,9 @@
  * and `rutile ctl txn`. Timestamps are strings, since JSON's numbers do not hold them; keys are
  * hex, or "?" where they are redacted.
  */
+
 import { redact } from "../../../base/index.js";
+import type { ContendedKey } from "../lock/contended_keys.js";
 import type { ResolvedTsView } from "../resolved_ts/metrics.js";
 import type { Running } from "./admission.js";
 import type { TxnGauges } from "./metrics.js";
@@ -12,6 +14,7 @@ import type { LockWait } from "./types.js";
 /** Commands and lock waits that are listed, the oldest of each; all are counted. */
 export const COMMANDS_SHOWN = 64;
 const WAITS_SHOWN = 256;
+export const CONTENDED_SHOWN = 20;
 
 /** What the answer is made of. */
 export interface TxnStatusSources {
@@ -21,6 +24,7 @@ export interface TxnStatusSources {
   readonly oldestCommands: readonly Running[];
   readonly latches: { readonly held: number; readonly waiting: number };
   readonly lockWaits: readonly LockWait[];
+  readonly contended: readonly ContendedKey[];
   readonly detector: {
     readonly role: string;
     readonly edges: number;
@@ -56,6 +60,12 @@ export function txnStatus(from: TxnStatusSources): object {
       wait_for_txn: waitForTxn.toString(),
       key: redact(key),
       wait_ms: Math.round(waitMs),
+    })),
+    contended_keys: from.contended.map(({ conflicts, key, lastMs, waits }) => ({
+      key: redact(key),
+      conflicts,
+      waits,
+      quiet_ms: Math.max(0, Math.round(from.nowMs - lastMs)),
     })),
     deadlocks: { role: detector.role, edges: detector.edges, found: detector.metrics.deadlocks },
     prewrites_in_memory: { count: memoryLocks.count, min_ts: textOf(memoryLocks.minTs) },

@@ -1,6 +1,7 @@
 /**
  * Types of the scheduler: commands under way, requests that wait for a lock, and its dependencies.
  */
+
 import type { Kernels } from "../../../base/kernel/index.js";
 import type { KeyedLock, Modify } from "../../mvcc/index.js";
 import type {
@@ -15,6 +16,9 @@ import type {
   WriteOutcome,
 } from "../../txn/index.js";
 import type { WriteQuota } from "../flow/write_quota.js";
+import type { CommitWaits } from "../lock/commit_waits.js";
+import type { ContendedKeys } from "../lock/contended_keys.js";
+import type { Reservations } from "../lock/reservations.js";
 import type { TxnDeps } from "./deps.js";
 import type { MemoryLockKeeper } from "./lock_keeper.js";
 import type { MaxTs } from "./max_ts.js";
@@ -25,8 +29,11 @@ export interface SchedulerDeps extends TxnDeps {
   /** Bytes of the writes under way, raw ones included. */
   readonly quota: WriteQuota;
   readonly commandOf: <K extends TxnCommandKind>(kind: K) => TxnCommand<K>;
-  readonly maxTs: Pick<MaxTs, "isSynced" | "raise" | "tryRaise">;
+  readonly maxTs: Pick<MaxTs, "isSynced" | "leadsSince" | "raise" | "tryRaise">;
   readonly lockWaits: LockWaits;
+  readonly reservations: Reservations;
+  readonly commitWaits: CommitWaits;
+  readonly contention: ContendedKeys;
   readonly memoryLocks: MemoryLockKeeper;
 }
 

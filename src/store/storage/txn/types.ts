@@ -26,7 +26,10 @@ import type {
   TxnError,
   WaitForEntry,
 } from "../../txn/index.js";
+import type { CommitWaits } from "../lock/commit_waits.js";
+import type { Reservations } from "../lock/reservations.js";
 import type { Query } from "../query_request.js";
+import type { RegionSpan } from "../region/span.js";
 import type { Reply, RequestContext, TxnStorageError } from "../request.js";
 import type { Readers } from "./readers.js";
 
@@ -42,8 +45,13 @@ export interface TxnContext extends RequestContext {
   readonly fillCache: boolean;
   /** Milliseconds after which the request fails with "deadline is exceeded"; 0 = the default. */
   readonly maxExecutionMs: number;
-  /** Whether the client holds GC back by itself, so that the store need not (txn/readers.ts). */
-  readonly setsBarriers?: boolean;
+  /**
+   * Our own client holds GC back by itself, so that the store need not (txn/readers.ts). All its timestamps come from
+   * PD, and its requests wait here for commits that are finishing.
+   */
+  readonly isOwnClient?: boolean;
+  /** Set by `across` if the keys lie in several Regions. */
+  readonly span?: RegionSpan;
 }
 
 export type TxnReply<T> = Result<T, TxnStorageError>;
@@ -255,6 +263,15 @@ export interface TxnStorage {
   /** Returns what `run` must first acquire for a request. Only without that may it go to `scheduler`. */
   awaitsCapability(request: RequestOf<GroupedKind>): Capability | undefined;
   readonly scheduler: GroupScheduler;
+  /**
+   * Returns the context in which a batch get, prewrite or commit may have these keys, whichever Regions of this store
+   * they lie in. If there is none it returns `ctx`, and the command is refused.
+   */
+  across(ctx: TxnContext, keys: readonly Uint8Array[]): TxnContext | Promise<TxnContext>;
+  readonly reservations: Pick<Reservations, "isEmpty" | "reserve" | "renew" | "release">;
+  readonly commitWaits: Pick<CommitWaits, "around">;
+  /** Waits a short while until no write of the keys is under way, and none is locked. False: they are refused. */
+  whenUnlocked(ctx: TxnContext, keys: readonly Uint8Array[]): Promise<boolean>;
   readonly maxTs: { readonly pdClockMs: number };
   readonly readers: Pick<Readers, "oldest" | "watchedMs">;
   /**

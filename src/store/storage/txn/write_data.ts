@@ -2,13 +2,18 @@
  * Puts the changes of commands that run together into one batch, so that they are one entry of the
  * log and share its outcome; or into a few batches, by size. Hot path.
  */
-import { MIB, ok } from "../../../base/index.js";
+
+import { assert, MIB, ok } from "../../../base/index.js";
 import { WriteBatchBuilder } from "../../../engine/index.js";
-import type { ResponsePolicy, TxnCommandKind } from "../../txn/index.js";
+import { undetermined } from "../../../format/region/index.js";
+import type { ResponsePolicy, TxnCommandKind, TxnRequest } from "../../txn/index.js";
+import { regionFailure } from "../errors.js";
 import type { ReplacedLocks } from "../lock/memory_locks.js";
 import type { TxnOptions } from "../options/txn.js";
-import type { Changes, WriteKind } from "../region/kv_engine.js";
+import type { WriteKind } from "../region/kv_engine.js";
 import { addModifies, modifiesBytes } from "../region/modifies.js";
+import { type Changes, type RegionSpan, type SpanPart, splitChanges } from "../region/span.js";
+import type { Reply } from "../request.js";
 import type { LeaderSnapshot } from "./deps.js";
 import { answerOnce, type Decided, type SchedulerDeps } from "./task.js";
 
@@ -49,14 +54,54 @@ export function writesOf<K extends TxnCommandKind>(
       last = { frees, members: [], replaced: [], bytes: 0 };
       writes.push(last);
     }
-    const keys =
-      records?.replaced ?? modifies.filter(({ cf }) => cf === "lock").map(({ key }) => key);
-    const replaced = memoryLocks.replacedBy(leader, keys);
+    const replaced = leader.span ? undefined : memoryLocks.replacedBy(leader, lockKeysOf(member));
     if (replaced !== undefined) last.replaced.push(replaced);
     last.members.push(member);
     last.bytes += bytes;
   }
   return writes;
+}
+
+function lockKeysOf<K extends TxnCommandKind>({
+  modifies,
+  outcome,
+}: Decided<K>): readonly Uint8Array[] {
+  return (
+    outcome.records?.replaced ?? modifies.filter(({ cf }) => cf === "lock").map(({ key }) => key)
+  );
+}
+
+/**
+ * Writes the changes of a command to the Regions of its span. A commit in one phase is atomic. Locks and their commits
+ * need not be, so their outcome is unknown if only some Regions take them.
+ */
+export async function writeAcross<K extends TxnCommandKind>(
+  { kv, memoryLocks }: SchedulerDeps,
+  span: RegionSpan,
+  data: WriteData<K>,
+): Promise<Reply<void>> {
+  const [member] = data.members;
+  assert(member !== undefined && data.members.length === 1, "a command has its span to itself");
+  const parts = splitChanges(span, changesOf(data));
+  const keys = lockKeysOf(member);
+  const replaced: (ReplacedLocks | undefined)[] = [];
+  const kindOf = (part: SpanPart): WriteKind => {
+    const locks = memoryLocks.replacedBy(part, keys);
+    replaced.push(locks);
+    return { frees: data.frees, admitted: true, ...(locks && { onProposed: locks.onProposed }) };
+  };
+  const request: TxnRequest = member.task.request;
+  const replies = await Promise.all(
+    request.kind === "prewrite" && request.tryOnePc
+      ? kv.writeJointly(parts, kindOf)
+      : parts.map(({ changes, part }) => kv.write(part.peer, part.header, changes, kindOf(part))),
+  );
+  for (const [i, reply] of replies.entries()) replaced[i]?.onDone(reply.ok);
+  const isRefused = (reply: Reply<void>): boolean =>
+    !reply.ok && (reply.error.type !== "region" || reply.error.error.kind !== "undetermined");
+  if (replies.every((reply) => reply.ok) || replies.every(isRefused))
+    return replies[0] as Reply<void>;
+  return regionFailure(undetermined("not all Regions have confirmed the write"));
 }
 
 /** Returns the batch of a write. A kernel has built that of a single command already. */

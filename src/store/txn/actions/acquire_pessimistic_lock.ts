@@ -209,11 +209,9 @@ function resultOf(
   found: Value | undefined,
 ): PessimisticLockKeyResult {
   const value = found?.bytes;
-  if (conflictTs !== undefined) return { type: "lockedWithConflict", value, conflictTs };
-  if (returnValues) {
-    const expiresTs = found?.expiresTs ?? 0n;
-    return expiresTs === 0n ? { type: "value", value } : { type: "value", value, expiresTs };
-  }
+  const expiry = found?.expiresTs ? { expiresTs: found.expiresTs } : undefined;
+  if (conflictTs !== undefined) return { type: "lockedWithConflict", value, conflictTs, ...expiry };
+  if (returnValues) return { type: "value", value, ...expiry };
   if (checkExistence) return { type: "existence", exists: value !== undefined };
   return { type: "empty" };
 }

@@ -1,4 +1,5 @@
 /** A prewrite or commit in the form that the kernels read (assembly/store/txn_abi.ts). Hot path. */
+
 import { assert } from "../../../base/index.js";
 import type { Kernels } from "../../../base/kernel/index.js";
 import {
@@ -11,13 +12,17 @@ import {
   TXN_FLAGS,
   TXN_HEADER_BYTES,
   TXN_INSERTS,
+  TXN_IS_PRIMARY,
   TXN_KEYS,
   TXN_MESSAGE_BYTES,
   TXN_PAYLOAD_BYTES,
   TXN_ROW_BYTES,
+  TXN_ROW_FLAGS,
+  TXN_ROW_TYPE,
   TXN_ROWS,
   txnPack,
 } from "../../../base/kernel/index.js";
+import { WRITE_TYPE } from "../../../format/codec/index.js";
 import { shortLivedCopy } from "./short_lived.js";
 
 /** A request with more keys is decoded in slices, so that other requests are served in between. */
@@ -85,6 +90,13 @@ export class TxnBlock {
   /** The bytes of the keys, values and secondary keys. */
   get dataBytes(): number {
     return this.keyBytes + this.u32(TXN_PAYLOAD_BYTES);
+  }
+
+  /** Whether key number `index` is put or deleted, whatever it has held. */
+  overwrites(index: number): boolean {
+    const row = this.u32(TXN_ROWS) + index * TXN_ROW_BYTES;
+    const conditions = this.u32(row + TXN_ROW_FLAGS) & ~(TXN_EXPIRES | TXN_IS_PRIMARY);
+    return conditions === 0 && this.u32(row + TXN_ROW_TYPE) !== WRITE_TYPE.lock;
   }
 
   u32(field: number): number {

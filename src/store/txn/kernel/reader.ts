@@ -109,15 +109,20 @@ export class BlockReader {
   /**
    * Returns a table with the entry that a seek of each key finds. Where many keys lie in an empty range it
    * returns NO_TABLE, because the rules then check no versions. `seeker` opens a cursor of the write CF.
+   * A key that is overwritten and `isOld` cannot conflict, and gets no entry.
    */
-  newest(seeker: () => MvccCursor): number | undefined {
-    const { count, kernels, keyTable } = this;
-    const { input, scratch, u8: memory } = kernels.arena;
+  newest(seeker: () => MvccCursor, isOld?: (key: Uint8Array) => boolean): number | undefined {
+    const { block, count, kernels, keyTable } = this;
+    const { scratch } = kernels.arena;
     const found = scratch.reserve(count * ENTRY_ROW_BYTES);
     if (found === 0) return undefined;
     txnKeys(kernels, this.at, true, keyTable, this.keyBytes);
+    const doubtful: number[] = [];
+    for (let i = 0; i < count; i++) {
+      if (!(isOld?.(block.keys[i] as Uint8Array) && block.overwrites(i))) doubtful.push(i);
+    }
     let done = 0;
-    if (count >= RANGE_CHECK_MUTATIONS_MIN) {
+    if (count >= RANGE_CHECK_MUTATIONS_MIN && doubtful.length > count / 2) {
       const cursor = this.snapshot.cursor("write", versionsOf(this.block.keys));
       try {
         if (!cursor.seekToFirst()) return NO_TABLE;
@@ -126,17 +131,45 @@ export class BlockReader {
         cursor.close();
       }
     }
-    if (done === count) return found;
-    const sought = seeker().seekBlock?.({
+    const rest = done === 0 ? doubtful : doubtful.filter((item) => item >= done);
+    return this.seekEach(seeker, rest, found, done) ? found : undefined;
+  }
+
+  /** Fills the rows of `found` from number `from` on: those of `items` by seeks, and the others with no entry. */
+  private seekEach(
+    seeker: () => MvccCursor,
+    items: readonly number[],
+    found: number,
+    from: number,
+  ): boolean {
+    const { keyTable } = this;
+    const { input, u8: memory } = this.kernels.arena;
+    const rowOf = (item: number): number => found + item * ENTRY_ROW_BYTES;
+    const count = items.length;
+    for (let i = 0; i < count; i++) {
+      const slice = keyTable + (items[i] as number) * SLICE_BYTES;
+      memory.copyWithin(keyTable + i * SLICE_BYTES, slice, slice + SLICE_BYTES);
+    }
+    const request = {
       memory,
-      count: count - done,
-      keyTable: keyTable + done * SLICE_BYTES,
-      table: found + done * ENTRY_ROW_BYTES,
+      count,
+      keyTable,
+      table: rowOf(from),
       out: input.next,
       outEnd: input.end,
       versionsOnly: true,
-    });
-    return sought?.items === count - done ? found : undefined;
+    };
+    if (count > 0 && seeker().seekBlock?.(request).items !== count) return false;
+    // From the last on, so that no row is overwritten before it has moved.
+    let end = this.count;
+    for (let i = count - 1; i >= 0; i--) {
+      const item = items[i] as number;
+      memory.copyWithin(rowOf(item), rowOf(from + i), rowOf(from + i + 1));
+      memory.fill(0, rowOf(item + 1), rowOf(end));
+      end = item;
+    }
+    memory.fill(0, rowOf(from), rowOf(end));
+    return true;
   }
 
   /** Fills `found` from consecutive entries for as long as that pays. Returns the number of keys that are done. */

@@ -102,7 +102,9 @@ export class KernelWriter {
     const tables = tryRead(context, block, () => ({
       locks: reader.isUnlocked() ? NO_TABLE : reader.locks(),
       newest:
-        isPessimistic(request) || request.skipConstraintCheck ? NO_TABLE : reader.newest(seeker),
+        isPessimistic(request) || request.skipConstraintCheck
+          ? NO_TABLE
+          : reader.newest(seeker, context.writtenBelow?.(startTs)),
     }));
     if (tables === undefined || tables instanceof Miss) return tables;
     const { locks, newest } = tables;

@@ -8,6 +8,7 @@ export {
   type DetectorOptions,
   type DetectorRole,
 } from "./detector.js";
+export { KeyQueues, type Ticket } from "./key_queues.js";
 export {
   type DeadlockDetector,
   type DeadlockFound,

@@ -53,7 +53,7 @@ async function meet(
   };
   const op = { wait, fork: () => op, spentMs: 0 } as unknown as Backoffer;
   try {
-    await new PrewritePhase(input, context, resolver).run(op);
+    await new PrewritePhase(input, context, resolver).run([], op);
     return `locks at ${nowMs}`;
   } catch (error) {
     if (!(error instanceof WriteConflictError)) throw error;

@@ -23,6 +23,11 @@ const RIGHTS: Record<DirectName, "read" | "write"> = {
   write: "write",
   update: "write",
   stamp: "write",
+  prewrite: "write",
+  commit: "write",
+  lock: "write",
+  reserve: "write",
+  renew: "write",
 };
 
 function rulesFor(more: object, isV2: boolean): AccessRules {
@@ -75,7 +80,11 @@ for (const [mode, rules, own, others] of [
       assert.equal(answers, [false, RIGHTS[name] === "read", true], name);
       for (const other of others) {
         assert.not.ok(asks("write", own, other), `${name} with ${other} last`);
-        assert.is(asks("write", other, own), name === "update", `${name} with ${other} first`);
+        assert.is(
+          asks("write", other, own),
+          name === "update" || name === "renew",
+          `${name} with ${other} first`,
+        );
       }
     }
   });

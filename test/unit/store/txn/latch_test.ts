@@ -1,14 +1,10 @@
 /** Latches: FIFO per key, no circular waits, nothing left behind. */
+
 import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { utf8 } from "../../../../src/base/index.js";
-import {
-  hashKey,
-  Latches,
-  type LatchRequest,
-  latchRequest,
-} from "../../../../src/store/txn/index.js";
+import { hashBytes, utf8 } from "../../../../src/base/index.js";
+import { Latches, type LatchRequest, latchRequest } from "../../../../src/store/txn/index.js";
 import { seedOf } from "../../../support/seeds.js";
 
 const request = (...keys: string[]): LatchRequest => latchRequest(keys.map(utf8));
@@ -35,7 +31,7 @@ test("commands of other keys do not wait", () => {
 
 test("a key named twice needs one latch", () => {
   assert.is(request("a", "a", "b").hashes.length, 2);
-  assert.is(hashKey(utf8("a")), hashKey(utf8("a")));
+  assert.is(hashBytes(utf8("a")), hashBytes(utf8("a")));
 });
 
 test("random commands: holders never overlap, and all of them get through", () => {

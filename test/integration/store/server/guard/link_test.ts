@@ -3,6 +3,7 @@
  * @full
  * @alone
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, credentials, status } from "@grpc/grpc-js";
 import { test } from "uvu";
@@ -25,6 +26,7 @@ import {
   type DirectName,
   damaged,
   LinkCalls,
+  lockOf,
   requestOf,
 } from "../../../../support/server/link_calls.js";
 import {
@@ -70,7 +72,16 @@ const callOf = (served: Served, name: DirectName, keys: readonly [Uint8Array, Ui
 /** Returns whether a call has read or written. */
 function isServed(name: DirectName, { body, kind }: link.LinkFrame): boolean {
   if (kind !== link.FRAME.message) return false;
-  if (link.isDirectWrite(DIRECT[name])) return Boolean(link.writeAnswerOf(body)?.commitTs);
+  if (link.isDirectWrite(DIRECT[name]) || name === "commit")
+    return Boolean(link.writeAnswerOf(body)?.commitTs);
+  if (name === "reserve") return typeof link.grantOf(body) === "object";
+  if (name === "lock") {
+    const response = link.lockAnswerOf(body)?.response;
+    return (
+      response !== undefined &&
+      kvrpcpb.PessimisticLockResponse.decode(response).notFounds.length === 2
+    );
+  }
   const read = name === "read" ? body : link.firstAnswerOf(body)?.read;
   if (read === undefined) return false;
   if (name !== "scan") return link.readAnswerOf(read, 2) !== undefined;
@@ -78,17 +89,57 @@ function isServed(name: DirectName, { body, kind }: link.LinkFrame): boolean {
   return error === null && regionError === null;
 }
 
+/** A renewal has no context, and touches no data. */
+const DATA_NAMES = DIRECT_NAMES.filter((name) => name !== "renew");
+
+/** Runs `ask` as a new transaction, which has the locks that a commit needs, and leaves none behind. */
+async function asTransaction(
+  served: Served,
+  name: DirectName,
+  keys: Keys,
+  ask: (startTs: bigint) => Promise<boolean>,
+): Promise<boolean> {
+  const startTs = timestamps(2);
+  const client = served.connect();
+  const own = { context: served.context, startVersion: fromBigInt(startTs) };
+  const mutations = keys.map((key) => ({ key, value: utf8("1") }));
+  const ignore = (): void => {};
+  if (name === "commit")
+    await unary(client, "KvPrewrite", { ...own, mutations, primaryLock: keys[0] }).catch(ignore);
+  const isDone = await ask(startTs);
+  await unary(client, "KvBatchRollback", { ...own, keys: [...keys] }).catch(ignore);
+  await unary(client, "KVPessimisticRollback", {
+    ...own,
+    forUpdateTs: fromBigInt(timestamps(2)),
+    keys: [...keys],
+  }).catch(ignore);
+  return isDone;
+}
+
+const routeServes = (
+  served: Served,
+  calls: LinkCalls,
+  name: DirectName,
+  keys: Keys,
+  context = served.context,
+) =>
+  asTransaction(served, name, keys, async (id) => {
+    const answers = await calls.call([DIRECT[name], requestOf(name, context, keys, id)]);
+    await calls.call([
+      DIRECT.renew,
+      link.packRenew({ id, key: keys[0], runTs: undefined, ends: true }),
+    ]);
+    return answers.every((answer) => isServed(name, answer));
+  });
+
 /** Writes are declined until the store has seen a timestamp, and has agreed on expiries. */
 async function servesAll(
   served: Served,
   calls: LinkCalls,
   keys: readonly [Uint8Array, Uint8Array] = KEYS,
 ) {
-  for (const name of DIRECT_NAMES) {
-    await eventually(name, async () =>
-      (await calls.call(callOf(served, name, keys))).every((answer) => isServed(name, answer)),
-    );
-  }
+  for (const name of DATA_NAMES)
+    await eventually(name, () => routeServes(served, calls, name, keys));
 }
 
 test("each route keeps to the transactional keys of API V2, and to its cluster", () =>
@@ -98,7 +149,7 @@ test("each route keeps to the transactional keys of API V2, and to its cluster",
     await servesAll(served, calls, within("x\0\0\x01"));
     const v1 = { ...served.context, apiVersion: API_VERSION.V1 };
     const foreign = { ...served.context, clusterId: fromBigInt(12345n) };
-    for (const name of DIRECT_NAMES) {
+    for (const name of DATA_NAMES) {
       const answers = await calls.call(
         callOf(served, name, within("r\0\0\x01")),
         callOf(served, name, within("")),
@@ -167,8 +218,9 @@ async function methodServes(
   client: Client,
   context: kvrpcpb.IContext,
   keys: Keys,
+  ts: bigint,
 ): Promise<boolean> {
-  const version = fromBigInt(timestamps(2));
+  const version = fromBigInt(ts);
   const [startKey, endKey] = keys;
   const mutations = keys.map((key) => ({ key, value: utf8("1") }));
   const answer: Promise<{ regionError: unknown; error?: unknown; errors?: unknown[] }> =
@@ -180,9 +232,22 @@ async function methodServes(
           startVersion: version,
           tryOnePc: true,
         })
-      : name === "scan"
-        ? unary(client, "KvScan", { context, startKey, endKey, version, limit: 9 })
-        : unary(client, "KvBatchGet", { context, keys: [...keys], version });
+      : name === "commit"
+        ? unary(client, "KvCommit", {
+            context,
+            keys: [...keys],
+            startVersion: version,
+            commitVersion: fromBigInt(ts + 1n),
+          })
+        : name === "lock" || name === "reserve"
+          ? unary(client, "KvPessimisticLock", {
+              context,
+              startVersion: version,
+              ...lockOf(keys, ts),
+            })
+          : name === "scan"
+            ? unary(client, "KvScan", { context, startKey, endKey, version, limit: 9 })
+            : unary(client, "KvBatchGet", { context, keys: [...keys], version });
   return answer.then(
     ({ error, errors, regionError }) => !(regionError ?? error ?? errors?.[0]),
     () => false,
@@ -200,17 +265,11 @@ for (const [what, guard] of Object.entries(GUARDS)) {
       const { context: wrong, keys = KEYS } = await guard(served, disk);
       const context = { ...served.context, ...wrong };
       let refused = 0;
-      for (const name of DIRECT_NAMES) {
-        const expected = await methodServes(name, client, context, keys);
-        const answers = await calls.call([
-          DIRECT[name],
-          requestOf(name, context, keys, timestamps(2)),
-        ]);
-        assert.equal(
-          answers.map((answer) => isServed(name, answer)),
-          [expected],
-          name,
+      for (const name of DATA_NAMES) {
+        const expected = await asTransaction(served, name, keys, (ts) =>
+          methodServes(name, client, context, keys, ts),
         );
+        assert.is(await routeServes(served, calls, name, keys, context), expected, name);
         refused += Number(!expected);
       }
       assert.ok(refused >= 3, "the guard is in force");

@@ -1,0 +1,78 @@
+/** Finds the stores to which direct calls go, by the cached Regions alone. Hot path. */
+import { keyInRange } from "../../../base/index.js";
+import type { CachedRegion } from "../../region/cache.js";
+import type { DirectRoute } from "../../region/request.js";
+import type { TxnClientContext } from "../context.js";
+
+export function hasDirectCalls({ options, parts }: TxnClientContext): boolean {
+  return parts.rpc.direct !== undefined && options.batchCommands;
+}
+
+/** Whether a direct call may begin. None may pass a watch that is beginning. */
+export function mayCallDirect(context: TxnClientContext): boolean {
+  return hasDirectCalls(context) && !context.holdsTimestamps;
+}
+
+/** Returns the route to the cached region that has all `keys`; undefined if no direct call can be made. */
+export function directRoute(
+  context: TxnClientContext,
+  keys: readonly Uint8Array[],
+): DirectRoute | undefined {
+  const first = keys[0];
+  if (first === undefined || !mayCallDirect(context)) return undefined;
+  const { locator, sender, time } = context.parts;
+  const region = locator.cache.find(first, time.nowMs());
+  if (region === undefined) return undefined;
+  for (let i = 1; i < keys.length; i++) {
+    if (!keyInRange(keys[i] as Uint8Array, region.startKey, region.endKey)) return undefined;
+  }
+  return sender.directRoute(region);
+}
+
+/** The keys of a call that one store leads. */
+export interface StorePart {
+  /** That of the first key. The store finds the Regions of the others. */
+  readonly route: DirectRoute;
+  /** The positions of the keys in the call, ascending. */
+  readonly items: number[];
+  readonly regions: Set<CachedRegion>;
+}
+
+/** Divides keys among stores. Returns undefined unless all Regions are cached, and all stores have "link-txn". */
+export function storeParts(
+  context: TxnClientContext,
+  keys: readonly Uint8Array[],
+): StorePart[] | undefined {
+  if (keys.length === 0 || !mayCallDirect(context)) return undefined;
+  const { locator, sender, time } = context.parts;
+  const nowMs = time.nowMs();
+  const parts: StorePart[] = [];
+  let region: CachedRegion | undefined;
+  let part: StorePart | undefined;
+  for (const [item, key] of keys.entries()) {
+    if (
+      part === undefined ||
+      region === undefined ||
+      !keyInRange(key, region.startKey, region.endKey)
+    ) {
+      region = locator.cache.find(key, nowMs);
+      if (region === undefined) return undefined;
+      const storeId = region.leader?.storeId;
+      part = parts.find(({ route }) => route.storeId === storeId);
+      if (part === undefined) {
+        const route = sender.directRoute(region);
+        if (route === undefined || !sender.linksTransactions(route)) return undefined;
+        part = { route, items: [], regions: new Set() };
+        parts.push(part);
+      }
+      part.regions.add(region);
+    }
+    part.items.push(item);
+  }
+  return parts;
+}
+
+/** Returns a part's share of a list that is in the order of the keys. */
+export function shareOf<T>({ items }: StorePart, all: readonly T[]): readonly T[] {
+  return items.length === all.length ? all : items.map((item) => all[item] as T);
+}
