@@ -43,3 +43,12 @@ export function formatSize(bytes: number): string {
   }
   return "0B";
 }
+
+const ROUNDED_UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"] as const;
+
+/** Returns a size for people, with four digits at most: "931.5GiB". */
+export function roundedSize(bytes: number): string {
+  let [value, unit] = [bytes, 0];
+  for (; value >= KIB && unit < ROUNDED_UNITS.length - 1; unit++) value /= KIB;
+  return `${Number(value.toPrecision(4))}${ROUNDED_UNITS[unit]}`;
+}

@@ -1,7 +1,7 @@
 export { BatchIndex, representationCount } from "./batch_index.js";
 export { BatchRecords } from "./batch_records.js";
 export { rangeCacheLimits } from "./cache/limits.js";
-export { CF_PREFIX, cfKey, cfUpperBound } from "./cf.js";
+export { CF_PREFIX, type CfName, cfKey, cfUpperBound } from "./cf.js";
 export {
   attempt,
   type ColdReads,

@@ -2,7 +2,7 @@
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import type { open } from "../../../src/open/index.js";
+import type { Client, open } from "../../../src/open/index.js";
 
 export const PEERS = fileURLToPath(new URL("../../../../../bench/network/peers/", import.meta.url));
 export const VALUE = "v".repeat(100);
@@ -31,10 +31,16 @@ export interface Calls {
   onLoaded?(): Promise<unknown>;
 }
 
-async function rutile(build: string, place: string, options = {}): Promise<Calls> {
+type OwnTarget = Extract<Target, { kind: "rutile" }>;
+
+export async function clientOf({ build, options = {}, place }: OwnTarget): Promise<Client> {
   const url = pathToFileURL(join(build, "build/app/src/open/index.js")).href;
   const library = (await import(url)) as { open: typeof open };
-  const db = (await library.open(place, options)).text;
+  return library.open(place, options);
+}
+
+async function rutile(target: OwnTarget): Promise<Calls> {
+  const db = (await clientOf(target)).text;
   const queue = db.queue("jobs");
   return {
     get: (key) => db.get(key),
@@ -58,11 +64,19 @@ interface Row {
 }
 
 interface Session {
-  query(query: string | { name: string; text: string; values: string[] }): Promise<{ rows: Row[] }>;
+  query(
+    query: string | { name: string; text: string; values: unknown[] },
+  ): Promise<{ rows: Row[] }>;
+}
+
+interface Pool extends Session {
+  connect(): Promise<Session & { release(): void }>;
+  on(event: "error", listener: () => void): this;
+  end(): Promise<void>;
 }
 
 interface Pg {
-  Pool: new (options: object) => Session & { connect(): Promise<Session & { release(): void }> };
+  Pool: new (options: object) => Pool;
 }
 
 const SQL = {
@@ -74,11 +88,16 @@ const SQL = {
   swap: "update kv set v = case k when $1 then $4 else $2 end where k in ($1, $3)",
 };
 
-async function postgres(port: number): Promise<Calls> {
+export async function poolOf(port: number, settings = {}): Promise<Pool> {
   const { Pool } = createRequire(PEERS)("pg") as Pg;
   const place = { host: "127.0.0.1", port, user: "bench", database: "postgres" };
-  const pool = new Pool({ ...place, idleTimeoutMillis: 0 });
-  await pool.query("create table kv (k text primary key, v text)");
+  const pool = new Pool({ ...place, ...settings, idleTimeoutMillis: 0 });
+  await pool.query("create table if not exists kv (k text primary key, v text)");
+  return pool;
+}
+
+async function postgres(port: number): Promise<Calls> {
+  const pool = await poolOf(port);
   const ask = async (on: Session, name: keyof typeof SQL, ...values: string[]): Promise<Row[]> =>
     (await on.query({ name, text: SQL[name], values })).rows;
   return {
@@ -128,6 +147,6 @@ function etcd(port: number): Calls {
 }
 
 export async function callsOn(target: Target): Promise<Calls> {
-  if (target.kind === "rutile") return rutile(target.build, target.place, target.options);
+  if (target.kind === "rutile") return rutile(target);
   return target.kind === "postgres" ? postgres(target.port) : etcd(target.port);
 }

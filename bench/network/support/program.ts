@@ -1,6 +1,8 @@
 /** A program that uses one store. It loads its pairs, and then answers each Round on its input with Figures. */
+
 import { createInterface } from "node:readline";
 import { seededU32 } from "../../harness.js";
+import { timesOf } from "../../scale/support/timing.js";
 import { type Calls, callsOn, SCANNED, type Target, VALUE } from "./calls.js";
 
 export type CallName = Exclude<keyof Calls, "onLoaded">;
@@ -48,15 +50,8 @@ const WORK: Record<CallName, () => Promise<unknown> | undefined> = {
 };
 
 async function measure({ atOnce, call, ms }: Round): Promise<Figures> {
-  const times: number[] = [];
   const [beganMs, before] = [performance.now(), process.cpuUsage()];
-  await together(atOnce, async () => {
-    do {
-      const atMs = performance.now();
-      await WORK[call]();
-      times.push(performance.now() - atMs);
-    } while (performance.now() - beganMs < ms);
-  });
+  const times = await timesOf(atOnce, ms, WORK[call]);
   const { system, user } = process.cpuUsage(before);
   const perSecond = (1000 * times.length) / (performance.now() - beganMs);
   const medianUs = 1000 * (times.sort((a, b) => a - b)[times.length >> 1] as number);

@@ -28,8 +28,9 @@ function regionRow(region: LocatedRegion, live: ReadonlySet<number> | undefined)
   };
 }
 
-/** Where boundaries do not read as the keys of users, two more columns show those. */
+/** Where boundaries do not read as the keys of users, the table shows those, and JSON has both. */
 function regionRows(
+  { options }: CtlContext,
   regions: readonly LocatedRegion[],
   live: ReadonlySet<number> | undefined,
 ): Row[] {
@@ -41,6 +42,8 @@ function regionRows(
       to: printWireKey(wireKeyOf(endKey)),
     }),
   );
+  if (options.json !== true && options.hex !== true)
+    return named.map(({ from, to, ...row }) => ({ ...row, start: from, end: to }));
   return named.every(({ end, from, start, to }) => from === start && to === end) ? rows : named;
 }
 
@@ -120,7 +123,7 @@ export function addClusterCommands(ctl: Command, context: CtlContext): void {
         };
         const live = await noteOutage(context, pd);
         if (options.check === undefined) {
-          return regionRows(within(await allRegions(pd, options.limit + 1)), live);
+          return regionRows(context, within(await allRegions(pd, options.limit + 1)), live);
         }
         const path = `regions/check/${encodeURIComponent(options.check)}`;
         const found = (await askPd(pd, "GET", path)) as { readonly regions: { id: number }[] };
@@ -128,7 +131,7 @@ export function addClusterCommands(ctl: Command, context: CtlContext): void {
           mustPd(await pd.locateRegionById(id)),
         );
         const known = (await Promise.all(regions)).filter((region) => region !== undefined);
-        return regionRows(known, live);
+        return regionRows(context, known, live);
       }),
     );
   ctl
@@ -151,7 +154,7 @@ export function addClusterCommands(ctl: Command, context: CtlContext): void {
             : await pd.locateRegionById(id);
         const region = mustPd(reply);
         if (region === undefined) throw new ToolError("PD knows no such region");
-        return regionRows([region], await noteOutage(context, pd));
+        return regionRows(context, [region], await noteOutage(context, pd));
       });
     });
   ctl

@@ -1,7 +1,9 @@
 /** `rutile ctl` mvcc, locks, resolve-locks, txn: transactions and their locks. */
+
 import type { Command } from "commander";
-import { EMPTY_BYTES, errorMessage, LOGICAL_BITS, startsWith } from "../../base/index.js";
+import { EMPTY_BYTES, errorMessage, fromHex, LOGICAL_BITS, startsWith } from "../../base/index.js";
 import type { LockView, TxnAdmin } from "../../client/internal.js";
+import { wireKeyOf } from "../../format/codec/index.js";
 import { kvrpcpb, toBigInt } from "../../format/pb/index.js";
 import type { ClientTls } from "../../rpc/tls/index.js";
 import { ClusterKinds, mustPd, timeOf } from "../../tools/import_export/index.js";
@@ -9,7 +11,7 @@ import { noteNamedLocks } from "../work/lock.js";
 import { bytesOf, countFrom, keyOf, rangeOfKey, timestampOf } from "./arguments.js";
 import { ARRAY_HELP, type ArrayFlags, type Bounds, keyNamed, rangeNamed } from "./array_keys.js";
 import type { CtlContext } from "./context.js";
-import type { Row } from "./output.js";
+import { type Row, table } from "./output.js";
 
 const MVCC_HELP = `
 Prints the lock of a key, then its versions, the newest first. A version is visible to
@@ -94,15 +96,35 @@ export function addTxnCommands(ctl: Command, context: CtlContext): void {
     );
   ctl
     .command("txn")
-    .description("transactions on each store: commands, lock waits, GC, max_ts, resolved_ts")
+    .description(
+      "transactions on each store: commands, lock waits, GC, max_ts, resolved_ts, contended keys",
+    )
     .action(() =>
-      context.withPd(async (pd) => {
-        const stores = mustPd(await pd.getAllStores(false));
-        return Promise.all(
-          stores.map(({ id, statusAddress }) => storeRow(id, statusAddress, pd.tls)),
-        );
-      }),
+      context.guard(() =>
+        context.usePd(async (pd) => {
+          const stores = mustPd(await pd.getAllStores(false));
+          const reports = await Promise.all(
+            stores.map(({ id, statusAddress }) => reportOf(id, statusAddress, pd.tls)),
+          );
+          printReports(context, reports);
+        }),
+      ),
     );
+}
+
+function printReports(context: CtlContext, reports: readonly StoreReport[]): void {
+  const shown = reports.map(({ contended, row }) => ({
+    ...row,
+    contended_keys: contended.map(({ key, ...counts }) => ({
+      // Stores that redact their logs hide the key.
+      key: key === "?" ? key : context.showWireKey(wireKeyOf(fromHex(key))),
+      ...counts,
+    })),
+  }));
+  const keys = shown.flatMap(({ contended_keys }) => contended_keys);
+  keys.sort((a, b) => b.conflicts + b.waits - a.conflicts - a.waits);
+  const below = keys.length === 0 ? "" : `\n\nThe most contended keys:\n${table(keys)}`;
+  context.printOne(table(reports.map(({ row }) => row)) + below, shown);
 }
 
 async function resolve(context: CtlContext, admin: TxnAdmin, maxTs: bigint): Promise<void> {
@@ -174,7 +196,19 @@ export function mvccRows(info: kvrpcpb.IMvccInfo, { show, showWireKey }: CtlCont
   return rows;
 }
 
+interface StoreReport {
+  readonly row: Row;
+  readonly contended: readonly {
+    key: string;
+    conflicts: number;
+    waits: number;
+    quiet_ms: number;
+  }[];
+}
+
 interface TxnPage {
+  /** Older stores lack it. */
+  readonly contended_keys?: StoreReport["contended"];
   readonly commands: { readonly running: number };
   readonly latches: { readonly waiting: number };
   readonly lock_waits: readonly object[];
@@ -186,30 +220,33 @@ interface TxnPage {
 }
 
 /** Returns what a store's status page says about transactions. */
-async function storeRow(
+async function reportOf(
   store: number,
   statusAddress: string,
   tls: ClientTls | undefined,
-): Promise<Row> {
-  const row = (page: TxnPage | undefined, problem?: string): Row => ({
-    store,
-    running: page?.commands.running,
-    latch_waits: page?.latches.waiting,
-    lock_waits: page?.lock_waits.length,
-    memory_locks: page?.pessimistic_locks_in_memory.count,
-    detector: page?.deadlocks.role,
-    max_ts: page?.max_ts,
-    resolved_ts: page?.resolved_ts.min ?? undefined,
-    gc_safe_point: page?.gc.safe_point ?? undefined,
-    problem,
+): Promise<StoreReport> {
+  const report = (page: TxnPage | undefined, problem?: string): StoreReport => ({
+    contended: page?.contended_keys ?? [],
+    row: {
+      store,
+      running: page?.commands.running,
+      latch_waits: page?.latches.waiting,
+      lock_waits: page?.lock_waits.length,
+      memory_locks: page?.pessimistic_locks_in_memory.count,
+      detector: page?.deadlocks.role,
+      max_ts: page?.max_ts,
+      resolved_ts: page?.resolved_ts.min ?? undefined,
+      gc_safe_point: page?.gc.safe_point ?? undefined,
+      problem,
+    },
   });
-  if (statusAddress === "") return row(undefined, "no status address");
+  if (statusAddress === "") return report(undefined, "no status address");
   try {
     const { askHttp } = await import("../../rpc/tls/index.js");
     const answer = await askHttp(statusAddress, "/txn", {}, tls);
-    if (!answer.ok) return row(undefined, `${answer.status} ${answer.text}`);
-    return row(JSON.parse(answer.text) as TxnPage);
+    if (!answer.ok) return report(undefined, `${answer.status} ${answer.text}`);
+    return report(JSON.parse(answer.text) as TxnPage);
   } catch (error) {
-    return row(undefined, `${statusAddress}: ${errorMessage(error)}`);
+    return report(undefined, `${statusAddress}: ${errorMessage(error)}`);
   }
 }

@@ -1,4 +1,5 @@
 /** `rutile ctl` export, import: pairs into files and pipes, and from there. */
+
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { EMPTY_BYTES, toHex } from "../../base/index.js";
 import type { KeyRange } from "../../client/index.js";
@@ -20,6 +21,7 @@ import type { CtlContext } from "../ctl/context.js";
 import { readableIn } from "../ctl/moment.js";
 import { exportFromCluster } from "./export_command.js";
 import { addImportCommand } from "./import_command.js";
+import { addUsageCommand } from "./usage_command.js";
 
 interface DataFlags extends KeyRange<Uint8Array>, ArrayFlags {
   readonly format?: FormatName;
@@ -62,6 +64,7 @@ export function addDataCommands(ctl: Command, context: CtlContext): void {
       context.guard(() => runExport(context, path, flags)),
     );
   addImportCommand(ctl, context);
+  addUsageCommand(ctl, context);
 }
 
 function formatOption(): Option {

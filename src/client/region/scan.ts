@@ -1,6 +1,8 @@
 /** Scans over any number of regions, one page at a time, as async generators. */
+
 import { compareBytes, nextKey } from "../../base/index.js";
 import type { kvrpcpb } from "../../format/pb/index.js";
+import { toBigInt } from "../../format/pb/index.js";
 import type { WireRange } from "../key_mode.js";
 import { ABOVE_ALL_KEYS } from "../options.js";
 import type { AnswerSizes } from "./answer_sizes.js";
@@ -23,6 +25,8 @@ export interface Page {
   readonly pairs: readonly PagePair[];
   /** The last key that was read, if the range may hold more; undefined: it was read to its end. */
   readonly lastKey: Uint8Array | undefined;
+  /** Stands for pairs that the store has summed instead of sending them. */
+  readonly sum?: kvrpcpb.ScanSum;
 }
 
 export type PagePair = Pick<kvrpcpb.KvPair, "key" | "value"> &
@@ -80,7 +84,7 @@ async function* pagesForward(plan: ScanPlan, deps: ScanDeps): ScanPages {
     if (page === RELOAD) continue;
     op = undefined;
     yield page.pairs;
-    left -= page.pairs.length;
+    left -= page.sum ? Number(toBigInt(page.sum.totalKvs)) : page.pairs.length;
     size = Math.min(2 * size, plan.pageSizeMax ?? size);
     if (page.lastKey !== undefined) start = nextKey(page.lastKey);
     else if (part.end.length === 0) return;

@@ -2,6 +2,7 @@
  * A client for administration: lists locks, resolves those of ended transactions, shows all
  * versions of a key. Used by PD's GC leader and `rutile ctl`; not a part of the published client.
  */
+
 import type { kvrpcpb } from "../../format/pb/index.js";
 import {
   type ClientParts,
@@ -16,6 +17,8 @@ import { GcLocks, type GcLocksResult } from "./lock/gc_locks.js";
 import { LockResolver } from "./lock/resolver.js";
 import { lockPages } from "./lock/scan.js";
 import type { LockView } from "./lock/view.js";
+import { SnapshotReader } from "./snapshot_reader.js";
+import { type Usage, usageBelow } from "./sums/usage.js";
 
 export interface TxnAdmin {
   /**
@@ -33,6 +36,8 @@ export interface TxnAdmin {
   timestamp(): Promise<bigint>;
   /** Returns all stored versions of a user key, and its lock. */
   mvcc(key: Uint8Array): Promise<kvrpcpb.IMvccInfo>;
+  /** Returns keys and bytes by the next level below a prefix or an encoded array, in at most `limit` + 1 rows. */
+  usage(prefix: Uint8Array, limit: number): Promise<Usage[]>;
   /** Closes the client; pending operations reject. */
   close(): void;
 }
@@ -79,6 +84,14 @@ function adminOf(parts: ClientParts, options: TxnClientOptions): TxnAdmin {
       const op = context.newOp();
       const { info } = await sender.sendTo(wireKey, "MvccGetByKey", { key: wireKey }, op);
       return info ?? {};
+    },
+    async usage(prefix, limit) {
+      const reader = new SnapshotReader(
+        await context.timestamp(context.newOp()),
+        context,
+        resolver,
+      );
+      return usageBelow(context, reader, prefix, limit);
     },
     close: () => {
       closing.abort();

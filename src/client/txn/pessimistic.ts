@@ -93,7 +93,7 @@ export class PessimisticLocks {
   }
 
   /**
-   * Set once a direct call has got no answer. Should that arrive after a lock was lost, it would take the lock again over
+   * Set once a direct call is unanswered. Should it arrive after a lock was lost, it would take the lock again over
    * a newer version. So the prewrite checks the for_update_ts of each later lock, which this has by map key.
    */
   get expected(): ReadonlyMap<string, bigint> | undefined {

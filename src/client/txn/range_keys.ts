@@ -6,6 +6,7 @@ import type { KeyMode, WireRange } from "../key_mode.js";
 import { ALL_LOCKS, isLockKey } from "../records/recognize.js";
 import type { KvPair } from "../types.js";
 import { type ReadView, readRange } from "./own_reads.js";
+import { sumRange } from "./sums/range_sum.js";
 
 const PAGE_KEYS = 1024;
 const WIRE_KEYS: Coding<BytesForm> = { ...BYTES, key: (wireKey) => wireKey };
@@ -22,6 +23,11 @@ export function keysIn(view: ReadView, range: WireRange, limit: number): AsyncIt
 }
 
 export async function countKeys(view: ReadView, range: WireRange, limit: number): Promise<number> {
+  // Own writes and a read set need the keys themselves.
+  if (view.isSnapshot) {
+    const op = view.newOp();
+    return Number((await sumRange(await view.reader(op), "count", range, limit, op)).totalKvs);
+  }
   let count = 0;
   for await (const _ of keysIn(view, range, limit)) count++;
   return count;

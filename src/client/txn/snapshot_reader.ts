@@ -35,7 +35,9 @@ const GET_LIMIT: ChunkLimit<Keyed> = {
   sizeOf: ({ key }) => key.length,
 };
 
-type PageOptions = Pick<kvrpcpb.ScanRequest, "limit" | "keyOnly" | "reverse" | "needExpiry">;
+type PageOptions = Pick<kvrpcpb.ScanRequest, "limit" | "keyOnly" | "reverse" | "needExpiry"> &
+  SumOptions;
+type SumOptions = Pick<kvrpcpb.IScanRequest, "needSum" | "needEstimate">;
 
 /** By map key. */
 export type KnownValues = Map<string, { readonly value: Part; readonly expiresTs: bigint }>;
@@ -132,13 +134,14 @@ export class SnapshotReader {
     reverse: boolean,
     newOp: () => Backoffer,
     needExpiry = false,
+    sums?: SumOptions,
   ): ScanDeps {
     return {
       locator: this.#context.parts.locator,
       sizes: keyOnly ? undefined : this.#context.parts.sizes,
       newOp,
       readPage: (region, range, limit, op) =>
-        this.#readPage(region, range, { limit, keyOnly, reverse, needExpiry }, op),
+        this.#readPage(region, range, { limit, keyOnly, reverse, needExpiry, ...sums }, op),
     };
   }
 
@@ -244,6 +247,8 @@ export class SnapshotReader {
         await this.#pass([response.error], op);
         continue;
       }
+      const { sum } = response;
+      if (sum) return { pairs: [], sum, lastKey: sum.lastKey.length > 0 ? sum.lastKey : undefined };
       const keys = response.pairs.map(({ error, key }) => error?.locked?.key ?? key);
       const pairs = await this.#unlockedPairs(response.pairs, how, op);
       return { pairs, lastKey: lastOfFull(keys, how.limit) };

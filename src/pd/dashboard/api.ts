@@ -22,7 +22,7 @@ import type {
   Settings,
   ToleranceJson,
 } from "./web/types.js";
-import { jobsOf, locksOf, queuesOf } from "./work.js";
+import { jobsOf, locksOf, queuesOf, usageOf } from "./work.js";
 
 export interface ApiDeps {
   readonly view: PdView;
@@ -199,6 +199,12 @@ export const API: Readonly<Record<string, Ask>> = {
   changed,
   queues: (deps, query) => reading(deps, query, queuesOf),
   jobs,
+  usage(deps, query) {
+    const prefix = bytesIn(query, "prefix");
+    const read = (limit: number) =>
+      keyReader(deps).withAdmin(placeIn(query).keyspace, (admin) => admin.usage(prefix, limit));
+    return reading(deps, query, (client) => usageOf(client, read));
+  },
   locks: (deps, query) => reading(deps, query, locksOf),
   value: (deps, query) => keyReader(deps).value(placeIn(query), bytesIn(query, "key")),
 };

@@ -16,6 +16,7 @@ import {
   connectTxnAdmin,
   scanWithExpiry,
   secondsLeft,
+  type TxnAdmin,
   tlsOptionOf,
 } from "../../client/internal.js";
 import {
@@ -58,6 +59,8 @@ export interface KeyReader {
   value(place: KeyPlace, key: Uint8Array): Promise<ValueJson>;
   /** Waits a while for a change of transactional keys after `since`. Without it, the page only polls. */
   changed?(place: KeyPlace, range: KeyRange<Uint8Array>, since: bigint): Promise<ChangedJson>;
+  /** Runs `read` with an administrative client of a keyspace. */
+  withAdmin<T>(keyspace: string | undefined, read: (admin: TxnAdmin) => Promise<T>): Promise<T>;
   /** Runs `read` with a client of a keyspace. */
   withClient<T>(keyspace: string | undefined, read: (client: Client) => Promise<T>): Promise<T>;
 }
@@ -209,12 +212,16 @@ export class ClientKeyReader implements KeyReader {
   }
 
   private async versions(keyspace: string | undefined, key: Uint8Array): Promise<ValueJson> {
+    const info = await this.withAdmin(keyspace, (admin) => admin.mvcc(key));
+    return { valueBytes: 0, versions: versionsOf(info, key) };
+  }
+
+  async withAdmin<T>(
+    keyspace: string | undefined,
+    read: (admin: TxnAdmin) => Promise<T>,
+  ): Promise<T> {
     const admin = await connectTxnAdmin(this.config(keyspace));
-    try {
-      return { valueBytes: 0, versions: versionsOf(await admin.mvcc(key), key) };
-    } finally {
-      admin.close();
-    }
+    return read(admin).finally(() => admin.close());
   }
 
   async withClient<T>(

@@ -1,4 +1,5 @@
-/** Reads the queues and named locks of programs for the page, as any client does. */
+/** Reads queues, named locks and the usage by prefix for the dashboard, as any client does. */
+import { toHex } from "../../base/index.js";
 import {
   type Client,
   ClientError,
@@ -7,10 +8,10 @@ import {
   type ListedJob,
   type Transaction,
 } from "../../client/index.js";
-import { findQueues, lockUsers } from "../../client/internal.js";
+import { findQueues, lockUsers, type TxnAdmin } from "../../client/internal.js";
 import { encodeArrayKey, printKey } from "../../format/codec/index.js";
 import { previewOf, shownAlone } from "./values.js";
-import type { JobJson, JobsJson, LockJson, LocksJson, QueuesJson } from "./web/types.js";
+import type { JobJson, JobsJson, LockJson, LocksJson, QueuesJson, UsageJson } from "./web/types.js";
 
 /** PD's event loop does this work, so each answer has these bounds. */
 const SEARCH = { prefix: [], queuesMax: 50, keysEach: 1000, keysMax: 20_000 };
@@ -18,6 +19,7 @@ const COUNTED_IN_LIST = 1000;
 const COUNTED_ALONE = 10_000;
 const JOBS_MAX = 20;
 const LOCK_USERS_MAX = 200;
+const USAGE_GROUPS_MAX = 100;
 
 export interface JobsQuery {
   readonly name: KeyPart[];
@@ -100,4 +102,17 @@ export async function locksOf(client: Client): Promise<LocksJson> {
     return false;
   });
   return { users, isComplete: isCut !== true, hasKeyspaces: client.apiVersion === "V2" };
+}
+
+export async function usageOf(
+  client: Client,
+  read: (limit: number) => ReturnType<TxnAdmin["usage"]>,
+): Promise<UsageJson> {
+  const found = (await inTransaction(client, () => read(USAGE_GROUPS_MAX))) ?? [];
+  const groups = found.map((group) => ({
+    ...group,
+    name: printKey(group.name),
+    hex: toHex(group.name),
+  }));
+  return { groups, hasKeyspaces: client.apiVersion === "V2" };
 }

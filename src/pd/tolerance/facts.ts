@@ -71,6 +71,8 @@ export interface Facts {
   readonly regions: readonly Pick<RegionInfo, "meta" | "leader" | "downPeers" | "pendingPeers">[];
   /** `replication.max-replicas`. */
   readonly replicasMax: number;
+  /** A sentence on the bytes that have reached further replicas, while some are missing. */
+  readonly copyProgress?: string | undefined;
   readonly pds: readonly PdFacts[];
   /** Undefined for a PD that keeps its data itself. */
   readonly etcd: EtcdFacts | undefined;

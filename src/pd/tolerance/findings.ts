@@ -187,7 +187,11 @@ export function replicaFindings(facts: Facts, count: ReplicaCount): Finding[] {
     const advice = "Wait. If that lasts, check that the stores reach each other.";
     found.push({ kind: "behind", text, advice });
   }
-  return found;
+  const { copyProgress } = facts;
+  const waiting = copyProgress && found.find(({ advice }) => advice.startsWith("Wait"));
+  return found.map((it) =>
+    it === waiting ? { ...it, advice: `${it.advice} ${copyProgress}` } : it,
+  );
 }
 
 export function solePdFinding(host: string, { etcd }: Facts): Finding {

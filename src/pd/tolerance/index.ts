@@ -1,3 +1,4 @@
+export { CopyProgress } from "./copy_progress.js";
 export type {
   DiskTrouble,
   EtcdFacts,

@@ -21,8 +21,8 @@ const REST_PER_WORK = 3;
 const REST_MAX_MS = REST_PER_WORK * LONG_SLICE_MS;
 /** Timers cannot wait for less. A shorter rest is added to the next. */
 const REST_MIN_MS = 1;
-/** For so long after a request, another is expected. */
-const BUSY_MS = 100;
+/** For so long after a request, another is expected. Rarer requests leave the loop idle, so jobs need not rest. */
+const BUSY_MS = 10;
 /** A step counts as this long if the clock stands still, as in the simulator. */
 const UNMEASURED_STEP_MS = 0.5;
 

@@ -18,7 +18,8 @@ import {
   toHex,
 } from "../../base/index.js";
 import type { Kernels } from "../../base/kernel/index.js";
-import { dataEndKey, dataKey } from "../../format/codec/index.js";
+import type { CfName, Engine } from "../../engine/index.js";
+import { dataEndKey, dataKey, dataRange } from "../../format/codec/index.js";
 import type { JobScheduler } from "../jobs/index.js";
 import {
   openKernelScan,
@@ -47,11 +48,11 @@ import type { WriteQuota } from "./flow/write_quota.js";
 import { CommitWaits } from "./lock/commit_waits.js";
 import { ContendedKeys } from "./lock/contended_keys.js";
 import { DeadlockDriver, type OpenDeadlockTransport } from "./lock/deadlock.js";
-import { finishingIn, firstLock } from "./lock/first_lock.js";
 import { LockManagerMetrics } from "./lock/metrics.js";
 import { Reservations } from "./lock/reservations.js";
 import type { OnCommand, StorageMetrics } from "./metrics.js";
 import type { StorageOptions } from "./options.js";
+import { finishingIn, firstLock } from "./read/first_lock.js";
 import { TxnPoints } from "./read/many_points.js";
 import { TxnReads } from "./read/points.js";
 import { ReadPreparer, readPointOf, type SafeTsSource, unwrap } from "./read/prepare.js";
@@ -94,6 +95,7 @@ import type {
 
 export interface TxnStorageDeps {
   readonly kv: KvEngine;
+  readonly engine: Pick<Engine, "approximateSize" | "approximateSizeLater">;
   readonly kernels: Kernels;
   readonly router: RegionRouter;
   readonly unlogged: UnloggedWrites;
@@ -254,6 +256,11 @@ export class RaftTxnStorage implements TxnStorage {
     details: ExecDetails,
   ): Promise<TxnReply<readonly TxnPair[]>> {
     return this.scans.bufferBatchGet(ctx, keys, startTs, details);
+  }
+
+  async fileBytes(cf: CfName, { end, start }: KeyRange): Promise<number> {
+    const [{ engine }, range] = [this.deps, dataRange(start, end)];
+    return engine.approximateSizeLater?.(cf, range) ?? engine.approximateSize(cf, range);
   }
 
   scan(

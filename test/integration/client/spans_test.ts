@@ -57,7 +57,7 @@ test("operations have spans, with the code of an error and without keys", async 
     await (await client.snapshot()).get("secret");
     assert.equal(
       seen.map(({ attributes }) => attributes["db.operation.name"]),
-      ["RawPut", "Increment", "RawScan", "Increment", "Commit", "Get"],
+      ["RawPut", "Increment", "RawScan", "Increment", "Transaction", "Commit", "Get"],
     );
     for (const { attributes, ends, name } of seen) {
       assert.is(ends, 1, name);
@@ -65,6 +65,7 @@ test("operations have spans, with the code of an error and without keys", async 
     }
     assert.is(seen[3]?.attributes["error.type"], "RUTILE:Client:NotANumber");
     assert.is(seen[3]?.status?.code, 2);
+    assert.is(seen[4]?.attributes["rutile.transaction.runs"], 1);
     assert.not.match(JSON.stringify(seen), /secret/);
   } finally {
     trace.disable();

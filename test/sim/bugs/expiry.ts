@@ -42,7 +42,7 @@ export const EXPIRY_BUGS: readonly Bug[] = [
     what: "a pessimistic lock returns a value that has expired since its transaction began",
     file: "src/client/txn/pessimistic.ts",
     workload: "expiry",
-    edits: [{ find: "if (expiresTs !== 0n)", replace: "if (expiresTs < 0n)" }],
+    edits: [{ find: "if (expiresTs === 0n)", replace: "if (expiresTs >= 0n)" }],
   },
   {
     name: "gc_collects_living",

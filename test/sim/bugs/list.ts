@@ -4,6 +4,7 @@ import { LINK_BUGS } from "../calls/bugs.js";
 import { QUEUE_BUGS } from "../queue/bugs.js";
 import { APPLY_BUGS } from "./apply.js";
 import type { Bug } from "./bug.js";
+import { BY_STORE_BUGS } from "./by_store.js";
 import { CLIENT_BUGS } from "./client.js";
 import { COLD_BUGS } from "./cold.js";
 import { DEAD_SPAN_BUGS } from "./dead_spans.js";
@@ -32,6 +33,7 @@ export const BUGS: readonly Bug[] = [
   ...RECOVERY_BUGS,
   ...TXN_BUGS,
   ...SERIAL_BUGS,
+  ...BY_STORE_BUGS,
   ...EXPIRY_BUGS,
   ...DEAD_SPAN_BUGS,
   ...OPERATION_BUGS,

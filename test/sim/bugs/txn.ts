@@ -111,7 +111,9 @@ export const TXN_BUGS: readonly Bug[] = [
     what: "a kernel prewrites without the newest versions of the keys",
     file: "src/store/txn/kernel/writer.ts",
     workload: "txn",
-    edits: [{ find: "reader.newest(seeker)", replace: "NO_TABLE" }],
+    edits: [
+      { find: "reader.newest(seeker, context.writtenBelow?.(startTs))", replace: "NO_TABLE" },
+    ],
   },
   {
     name: "one_pc_below_reads",

@@ -20,6 +20,7 @@ export const WORKLOADS: readonly RunKind[] = [
   { serializable: true, link: true },
   { queues: true, link: true },
   { locks: true, link: true },
+  { txn: true, link: true },
 ];
 
 export function workloadOf(seed: bigint): RunKind {

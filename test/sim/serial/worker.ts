@@ -91,7 +91,6 @@ export class SerialWorker implements StepWorker {
       }
       return steps({ txn: text, operations: record.operations });
     };
-    // The client knows a function by its text. From its second run on, this one's first read brings the timestamp.
     const readingFirst = (txn: Transaction): Promise<void> =>
       run(txn, async (own) => {
         await this.step(own, liveKeys(prng, history.committed), prng.pick(FIRST_READS));

@@ -1,4 +1,5 @@
 /** Runs transactions of all workloads on simulated machines, with production's TxnClient. */
+
 import type { Prng } from "../../../src/base/index.js";
 import { TxnClient } from "../../../src/client/txn/txn_client.js";
 import type { SimCluster } from "../cluster/cluster.js";
@@ -9,6 +10,7 @@ import type { RunUntil, Workload, WorkloadCounts } from "../workload/workload.js
 import { clientConfig, newAccess } from "./client.js";
 import { OpenSnapshots, SimGc } from "./gc.js";
 import { clientPorts } from "./ports.js";
+import { Rivals } from "./rivals.js";
 import { Tokens } from "./tokens.js";
 import { TxnShared, TxnWorker } from "./worker.js";
 
@@ -28,6 +30,7 @@ export class TxnWorkload implements Workload {
   /** Only in a drawn cluster. */
   private readonly tokens: Tokens | undefined;
   private readonly movers: readonly TxnClient[];
+  private readonly rivals: Rivals | undefined;
   private readonly prng: Prng;
   private isStopping = false;
   private finals: ReadonlyMap<string, readonly number[]> = new Map();
@@ -41,6 +44,7 @@ export class TxnWorkload implements Workload {
     this.snapshots = snapshots;
     if (options.hasGc) this.gc = new SimGc(cluster, prng, options, snapshots);
     this.prng = prng;
+    if (options.usesLink && !options.hasGc) this.rivals = new Rivals(cluster, hosts, prng);
     this.tokens = options.drawn && new Tokens(prng, snapshots);
     this.movers = hosts
       .slice(0, options.drawn === undefined ? 0 : MOVERS)
@@ -73,11 +77,13 @@ export class TxnWorkload implements Workload {
           for (const worker of this.workers) worker.start();
           for (const number of this.movers.keys()) this.moveTokens(number);
           this.gc?.start();
+          this.rivals?.start((task) => first.once(task));
         } else host.afterUs(RETRY_US, () => this.start());
       });
   }
 
   stop(): void {
+    this.rivals?.stop();
     this.isStopping = true;
     for (const worker of this.workers) worker.stop();
   }
@@ -141,6 +147,7 @@ export class TxnWorkload implements Workload {
   check(): void {
     this.shared.check(this.finals);
     this.tokens?.check();
+    this.rivals?.check();
   }
 
   counts(): WorkloadCounts {

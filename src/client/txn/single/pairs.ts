@@ -4,7 +4,6 @@
  */
 
 import { nextKey } from "../../../base/index.js";
-import { crc64 } from "../../../base/kernel/index.js";
 import { mapKey } from "../../arguments.js";
 import type { KeyMode, WireRange } from "../../key_mode.js";
 import type { OptionRule } from "../../option_rules.js";
@@ -13,7 +12,7 @@ import type { WirePair } from "../../pairs/arguments.js";
 import type { CasResult, RawChecksum } from "../../pairs/types.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { Keyed } from "../../region/chunks.js";
-import { pairsOf, type ScanPages, type ScanPlan, scanPages } from "../../region/scan.js";
+import { type ScanPages, type ScanPlan, scanPages } from "../../region/scan.js";
 import { traced } from "../../spans.js";
 import type { IncrementOptions, OperationOptions, PutOptions, ScanOptions } from "../../types.js";
 import type { TxnClientContext } from "../context.js";
@@ -25,6 +24,7 @@ import { expiryAfter } from "../expiry.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { sparedIn } from "../range_keys.js";
 import { byMapKey, SnapshotReader } from "../snapshot_reader.js";
+import { sumRange } from "../sums/range_sum.js";
 import { TxnCounters } from "./counters.js";
 import { GetGroups } from "./get_groups.js";
 import { OneTrip } from "./one_trip.js";
@@ -168,25 +168,21 @@ export class TxnPairs implements PairAccess {
   }
 
   count(range: WireRange, limit: number, options: OperationOptions): Promise<number> {
-    return this.#traced("Count", async () => {
-      let count = 0;
-      for await (const page of this.#first(range, limit, true, this.#context.newOp(options)))
-        count += page.length;
-      return count;
-    });
+    return this.#read("Count", options, async (reader, op) =>
+      Number((await sumRange(reader, "count", range, limit, op)).totalKvs),
+    );
   }
 
-  /** Stores sum only raw pairs, so the client reads these and sums them in the same way. */
   checksum(range: WireRange, limit: number, options: OperationOptions): Promise<RawChecksum> {
-    return this.#traced("Checksum", async () => {
-      const op = this.#context.newOp(options);
-      const sum = { checksum: 0n, totalKvs: 0n, totalBytes: 0n };
-      for await (const { key, value } of pairsOf(this.#first(range, limit, false, op))) {
-        sum.checksum ^= crc64(key, value);
-        sum.totalKvs++;
-        sum.totalBytes += BigInt(key.length + value.length);
-      }
-      return sum;
+    return this.#read("Checksum", options, async (reader, op) => {
+      const { checksum, totalBytes, totalKvs } = await sumRange(
+        reader,
+        "checksum",
+        range,
+        limit,
+        op,
+      );
+      return { checksum, totalKvs, totalBytes };
     });
   }
 

@@ -60,6 +60,8 @@ export interface Wanted {
   readonly reads: readonly Uint8Array[];
   /** Whether it gives up after about RESERVATION_MS. */
   readonly isBrief: boolean;
+  /** Whether all stores must hold others back before the snapshot is taken. With several, that costs two more trips. */
+  readonly isStrict?: boolean;
 }
 
 interface Held {
@@ -128,8 +130,9 @@ export class Reservation {
       if (lane?.ready !== undefined && wanted.isBrief) return "waiting";
       if (lane?.ready !== undefined) await op.join(lane.ready);
       const changed: Uint8Array[] = [];
+      const last = wanted.isStrict && parts.length > 1 ? undefined : parts.at(-1);
       for (const part of parts) {
-        const [{ route }, keys, isLast] = [part, shareOf(part, wanted.keys), part === parts.at(-1)];
+        const [{ route }, keys, isLast] = [part, shareOf(part, wanted.keys), part === last];
         const reads = isLast ? this.#readsAt(route, wanted) : [];
         const grant = await this.#ask(
           route,
@@ -141,10 +144,13 @@ export class Reservation {
         changed.push(...keys.filter((_, i) => grant.changed[i] === 1));
         if (!isLast) continue;
         for (const held of this.#held.values())
-          if (held.route !== route) this.#tell(held, grant.ts, false);
+          if (held.route !== route) void this.#tell(held, grant.ts, false);
         return { ts: grant.ts, changed, known: knownValues([...keys, ...reads], grant.read) };
       }
-      return undefined;
+      await Promise.all([...this.#held.values()].map((held) => this.#tell(held, this.#id, false)));
+      const ts = await this.#context.timestamp(op);
+      for (const held of this.#held.values()) void this.#tell(held, ts, false);
+      return { ts, changed, known: undefined };
     } finally {
       lane?.leave();
     }
@@ -209,7 +215,7 @@ export class Reservation {
         this.release();
         return;
       }
-      for (const held of this.#held.values()) this.#tell(held, undefined, false);
+      for (const held of this.#held.values()) void this.#tell(held, undefined, false);
       this.#keep();
     };
     this.#cancelRenewal ??= this.#context.parts.time.after(RENEWAL_MS, renew);
@@ -224,19 +230,23 @@ export class Reservation {
     for (const [storeId, held] of this.#held) {
       if (storeId === exceptStoreId) continue;
       this.#held.delete(storeId);
-      this.#tell(held, undefined, true);
+      void this.#tell(held, undefined, true);
     }
   }
 
-  /** Nobody waits for the answer. If the call is lost, the reservation ends by itself. */
-  #tell({ key, route }: Held, runTs: bigint | undefined, ends: boolean): void {
+  /** It never rejects. If the call is lost, the reservation ends by itself. */
+  #tell(
+    { key, route }: Held,
+    runTs: bigint | undefined,
+    ends: boolean,
+  ): Promise<unknown> | undefined {
     const patience = {
       timeoutMs: RESERVATION_MS,
       mostMs: RESERVATION_MS,
       signal: undefined,
       hasMoved: undefined,
     };
-    void this.#context.parts.rpc.direct?.call(
+    return this.#context.parts.rpc.direct?.call(
       DIRECT.renew,
       packRenew({ id: this.#id, key, runTs, ends }),
       patience,

@@ -1,6 +1,6 @@
 /**
  * Decides which keys the runs of one `transaction()` reserve, and for how long. The second run has the keys that are
- * known to be contended, and each later one all that the last has used, so that no younger transaction can make it lose.
+ * known to be contended, and each later one all that the last has used, so that it loses to no younger transaction.
  *
  * A reservation only saves work, and the stores still decide. So it ends if its run seems to wait for something else: a
  * function may await a transaction that is behind it.
@@ -63,7 +63,7 @@ export class Turn {
     this.#sinceMs = this.#nowMs();
   }
 
-  /** Lets a first run on hot keys queue in place of a commit that would lose. Rejects with WriteConflict if it has lost. */
+  /** Lets a first run on hot keys queue before it commits. Rejects with WriteConflict if it has lost. */
   beforeCommit(run: Run, op: Backoffer): Promise<void> | undefined {
     const [{ hot }, nowMs] = [this.#queues, this.#nowMs()];
     if (this.runs > 1 || !hot.hasAny(nowMs) || op.leftMs() < HOLD_MAX_MS) return undefined;
@@ -102,7 +102,7 @@ export class Turn {
       bytes += key.length;
       if (keys.push(key) === RESERVED_KEYS_MAX || bytes > RESERVED_BYTES_MAX) break;
     }
-    return this.#take({ keys, reads: run.firstReads, isBrief: false }, op);
+    return this.#take({ keys, reads: run.firstReads, isBrief: false, isStrict: this.runs > 1 }, op);
   }
 
   /** Waits longer after each run, so that colliding transactions do not collide again. */

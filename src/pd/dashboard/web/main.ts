@@ -1,4 +1,5 @@
 /** Starts the page; index.html loads it. */
+
 import { App } from "./app.js";
 import { HEAT } from "./views/heat.js";
 import { KEYS } from "./views/keys.js";
@@ -11,6 +12,7 @@ import { SETTINGS } from "./views/settings.js";
 import { SLOW } from "./views/slow.js";
 import { TRAFFIC } from "./views/traffic.js";
 import { TRANSACTIONS } from "./views/transactions.js";
+import { USAGE } from "./views/usage.js";
 
 const VIEWS = {
   overview: OVERVIEW,
@@ -23,6 +25,7 @@ const VIEWS = {
   keys: KEYS,
   queues: QUEUES,
   locks: LOCKS,
+  usage: USAGE,
   settings: SETTINGS,
 };
 

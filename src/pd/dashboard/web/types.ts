@@ -206,6 +206,8 @@ export interface TxnJson {
     readonly key: string;
     readonly wait_ms: number;
   }[];
+  /** Older stores lack it. */
+  readonly contended_keys?: readonly ContendedJson[];
   readonly deadlocks: { readonly found: number };
   readonly max_ts: string;
   readonly resolved_ts: { readonly min: string | null };
@@ -373,4 +375,23 @@ export interface LocksJson {
 
 export interface ErrorJson {
   readonly error: string;
+}
+
+export interface ContendedJson {
+  readonly key: string;
+  readonly conflicts: number;
+  readonly waits: number;
+  readonly quiet_ms: number;
+}
+
+export interface UsageJson {
+  readonly hasKeyspaces: boolean;
+  readonly groups: readonly {
+    readonly kind: "prefix" | "key" | "rest";
+    readonly hex: string;
+    readonly name: string;
+    readonly keys: number;
+    readonly bytes: number;
+    readonly isEstimate: boolean;
+  }[];
 }

@@ -2,7 +2,7 @@
  * Stores, regions and members as PD's HTTP API shows them; field names are PD's, so that pd-ctl and
  * the Go client parse them. PURE. Source: pd pkg/response/{store,region}.go.
  */
-import { keyModeIn, toHex } from "../../../base/index.js";
+import { keyModeIn, roundedSize, toHex } from "../../../base/index.js";
 import { PEER_ROLE_NAMES, type PeerInfo } from "../../../format/region/index.js";
 import {
   isLearner,
@@ -19,17 +19,9 @@ import type { Member } from "../member.js";
 import { PD_VERSION } from "../options.js";
 import { type Json, omitEmpty } from "./json.js";
 
-const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"] as const;
-
 /** Returns a size as PD writes it: "931.5GiB". */
 export function sizeText(bytes: bigint): string {
-  let value = Number(bytes);
-  let unit = 0;
-  while (value >= 1024 && unit < UNITS.length - 1) {
-    value /= 1024;
-    unit++;
-  }
-  return `${Number(value.toPrecision(4))}${UNITS[unit]}`;
+  return roundedSize(Number(bytes));
 }
 
 /** Returns a duration as Go writes it: "1h2m3s", "1.5s", "50ms". */

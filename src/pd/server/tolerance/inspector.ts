@@ -5,6 +5,7 @@
 
 import { isDisconnected, isLowSpace, isRemoving } from "../../core/index.js";
 import {
+  CopyProgress,
   type EtcdFacts,
   type Facts,
   FINDING_KINDS,
@@ -46,6 +47,7 @@ export class Inspector {
   private running: Promise<Verdict> | undefined;
   private last: { readonly verdict: Verdict; readonly atMs: number } | undefined;
   private isStopped = false;
+  private readonly progress = new CopyProgress();
 
   constructor(
     private readonly parts: {
@@ -109,11 +111,15 @@ export class Inspector {
       deps.etcdFacts?.(patience),
       deps.hosts?.facts(patience),
     ]);
+    const stores = surveyed.flatMap((each) => this.storeFacts(each) ?? []);
+    const staying = new Set(stores.filter((it) => !it.isDown && !it.isLeaving).map(({ id }) => id));
+    const [regions, replicasMax] = [allRegions(cluster), cluster.config.maxReplicas];
     const verdict = verdictOf({
       nowMs: deps.clock.nowMs(),
-      stores: surveyed.flatMap((each) => this.storeFacts(each) ?? []),
-      regions: allRegions(cluster),
-      replicasMax: cluster.config.maxReplicas,
+      stores,
+      regions,
+      replicasMax,
+      copyProgress: this.progress.observe(regions, staying, replicasMax, deps.clock.monotonicMs()),
       pds,
       etcd: etcd?.isOwn ? withHealthOf(pds, etcd) : etcd,
       backup: this.backupFacts(pds),

@@ -45,7 +45,7 @@ export function decoded<T>(decode: () => T): T {
 
 export class DirectCommits {
   private readonly decoder: ContextDecoder;
-  /** By start_ts: the commits that the store has begun by itself. Their clients ask, and take over if one has failed. */
+  /** By start_ts: the commits that the store began itself. Their clients ask, and take over if one has failed. */
   private readonly finishing = new RecentMap<bigint, Promise<bigint>>(FINISHING_MAX);
   private readonly groups = new Map<TxnContext, GroupedCommand<"prewrite">[]>();
 

@@ -35,7 +35,7 @@ export interface WaitingCall {
 }
 
 /**
- * Locks the keys one after the other by TiKV's fair locking: a request that is woken takes the lock at once, whatever was
+ * Locks the keys in order, by TiKV's fair locking: a request that is woken takes the lock at once, whatever was
  * committed meanwhile. It stops at the first key that it cannot lock.
  */
 export async function lockInOrder(

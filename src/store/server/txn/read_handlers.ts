@@ -2,6 +2,7 @@
  * The reads of transactions, from protobuf to TxnStorage and back, for unary calls and
  * BatchCommands.
  */
+
 import { keyFromRaw, keyToRaw } from "../../../format/codec/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../format/pb/index.js";
 import { type GetResult, inSlices, type TxnPair, type TxnReply } from "../../storage/index.js";
@@ -13,6 +14,7 @@ import { keyErrorToProto, lockInfoToProto } from "./key_error.js";
 import { mvccInfoToProto } from "./mvcc_info.js";
 import { encodedBound, encodedKeys } from "./requests.js";
 import { failed, failedText, type TxnCall } from "./rpc.js";
+import { sumOf } from "./scan_sum.js";
 
 /** `not_found` distinguishes a missing key from an empty value. */
 export function kvGet(call: TxnCall, request: kvrpcpb.GetRequest): Answer<kvrpcpb.IGetResponse> {
@@ -114,8 +116,18 @@ export async function kvScan(
   };
   const { caller, details, storage } = call;
   const first = new EncodedRows();
-  const reply = await storage.scan(txnContext(context, caller), range, details, first);
+  const encoder = request.needSum ? undefined : first;
+  const reply = await storage.scan(txnContext(context, caller), range, details, encoder);
   if (!reply.ok) return failedPairs(reply.error);
+  if (request.needSum) {
+    const sum = await sumOf(
+      storage,
+      reply.value,
+      { start: range.startKey, end: range.endKey },
+      request,
+    );
+    if (sum !== undefined) return { sum };
+  }
   return encodedPairs(call, reply.value, { needCommitTs: false, needExpiry }, first.parts);
 }
 

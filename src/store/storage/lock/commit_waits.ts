@@ -7,7 +7,7 @@ import { keyFromRaw, LOCK_TYPE } from "../../../format/codec/index.js";
 import type { LockInfo } from "../../txn/index.js";
 
 /** After this time the writer may be dead, and the request's client has to resolve the lock. */
-export const COMMIT_WAIT_MS = 100;
+const COMMIT_WAIT_MS = 100;
 /** Further requests get the lock at once. */
 const WAITERS_MAX = 4096;
 

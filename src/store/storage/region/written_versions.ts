@@ -1,6 +1,6 @@
 /**
  * Remembers an upper bound of the timestamps of the records that this store has proposed for each key. A put or a
- * delete only has to know that its key has no record from its start_ts on, and this spares it the seek, which in a large
+ * delete only has to know that its key has no record from its start_ts on, and this saves the seek, which in a large
  * database is most of its cost. Earlier leaders' records are bounded by `MaxTs.leadsSince`. Pure. Hot path.
  *
  * Invariant: both slots of a key are at least the timestamp of each of its records. Rounding keeps that order.

@@ -1,5 +1,7 @@
 /** Logs and keeps commands that took long, with what they cost. */
+
 import { type Logger, redact } from "../../../base/index.js";
+import { printWireKey, wireKeyOf } from "../../../format/codec/index.js";
 import type { MvccCf, Statistics } from "../../mvcc/index.js";
 import { millis, type SlowCommands } from "../slow_commands.js";
 import type { ExecDetails, TxnContext } from "./types.js";
@@ -39,7 +41,11 @@ export function logIfSlow(
     write_scan: scanOf(statistics, "write"),
     default_scan: scanOf(statistics, "default"),
   };
-  logger.warn("slow command", fields);
+  const isShown = first !== undefined && fields.first_key !== "?";
+  logger.warn(
+    "slow command",
+    isShown ? { ...fields, first_key: printWireKey(wireKeyOf(first)) } : fields,
+  );
   slow.add(fields);
 }
 

@@ -5,6 +5,7 @@
  */
 
 import type { Capability, KeyRange, Result } from "../../../base/index.js";
+import type { CfName } from "../../../engine/index.js";
 import type { OpenPairs, ReadLocalRows, SavedRun } from "../../copr/index.js";
 import type { JobScheduler } from "../../jobs/index.js";
 import type {
@@ -241,6 +242,8 @@ export interface TxnStorage {
     details: ExecDetails,
     encoder?: RowsEncoder,
   ): Promise<TxnReply<readonly TxnPair[]>>;
+  /** Returns the engine's estimate of the bytes that a range of encoded keys takes in its files. */
+  fileBytes(cf: CfName, range: KeyRange): Promise<number>;
   /** Runs a job over ranges, within the budget of long reads. Errors of `open` reject the promise. */
   readRanges<T>(
     ctx: TxnContext,

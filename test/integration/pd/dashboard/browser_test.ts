@@ -36,6 +36,7 @@ const VIEWS = [
   ["keys", "<img src=x onerror=alert(1)>"],
   ["queues", "No queue has jobs"],
   ["locks", "No program holds a lock"],
+  ["usage", "marks an estimate"],
   ["settings", "tso-save-interval"],
 ] as const;
 

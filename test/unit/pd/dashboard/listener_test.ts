@@ -93,6 +93,7 @@ test("keys are hex; bad hex is refused before the reader sees it", () => {
       return { pairs: [] };
     },
     value: () => Promise.reject(new Error("a region has no leader")),
+    withAdmin: () => Promise.reject(new Error("not asked")),
     withClient: () => Promise.reject(new Error("not asked")),
   };
   const use = async (address: string): Promise<void> => {
@@ -164,6 +165,7 @@ test("64 requests run at a time; the next is refused until one has ended", () =>
   const keys: KeyReader = {
     list: () => new Promise((resolve) => waiting.push(() => resolve({ pairs: [] }))),
     value: () => Promise.reject(new Error("not asked")),
+    withAdmin: () => Promise.reject(new Error("not asked")),
     withClient: () => Promise.reject(new Error("not asked")),
   };
   const use = async (address: string): Promise<void> => {

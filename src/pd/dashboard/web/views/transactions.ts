@@ -5,7 +5,7 @@ import { storeName } from "../names.js";
 import type { View } from "../page.js";
 import { badge, type Column, namedKey, storeProblems, table } from "../parts.js";
 import { clock, duration, timeOfTs, whole } from "../text.js";
-import type { FromStores, TxnJson } from "../types.js";
+import type { ContendedJson, FromStores, TxnJson } from "../types.js";
 import { type Wait, type WaitTree, waitTrees } from "../waits.js";
 
 type Command = TxnJson["commands"]["oldest"][number] & { readonly store: number };
@@ -30,6 +30,13 @@ const COMMANDS: readonly Column<Command>[] = [
   { title: "Keys", isNumber: true, cell: ({ keys }) => whole(keys) },
   { title: "First key", cell: ({ first_key }) => logKey(first_key) },
   { title: "Running for", isNumber: true, cell: ({ age_ms }) => duration(age_ms) },
+];
+
+const CONTENDED: readonly Column<ContendedJson>[] = [
+  { title: "Key", cell: ({ key }) => logKey(key) },
+  { title: "Conflicts", isNumber: true, cell: ({ conflicts }) => whole(conflicts) },
+  { title: "Waits", isNumber: true, cell: ({ waits }) => whole(waits) },
+  { title: "Last", isNumber: true, cell: ({ quiet_ms }) => `${duration(quiet_ms)} ago` },
 ];
 
 const STORES: readonly Column<Known>[] = [
@@ -83,12 +90,22 @@ export const TRANSACTIONS: View = {
     const commands = known.flatMap(({ id, value }) =>
       value.commands.oldest.map((command) => ({ ...command, store: id })),
     );
+    const contended = known.flatMap(({ value }) => value.contended_keys ?? []);
+    contended.sort((a, b) => b.conflicts + b.waits - a.conflicts - a.waits);
     return [
       storeProblems(answers.stores),
       h("h2", {}, "Who waits for whom"),
       waits.length === 0
         ? h("p", { class: "empty" }, "No transaction waits for another.")
         : h("ul", { class: "tree" }, waitTrees(waits).map(tree)),
+      h("h2", {}, "The most contended keys"),
+      table(
+        "Contended keys",
+        CONTENDED,
+        contended,
+        (row) => contended.indexOf(row),
+        "No recent conflict.",
+      ),
       h("h2", {}, "Commands under way, the oldest first"),
       table(
         "Commands under way",

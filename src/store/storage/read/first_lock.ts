@@ -3,13 +3,13 @@
 import { ok } from "../../../base/index.js";
 import { keyToRaw, parseLock } from "../../../format/codec/index.js";
 import type { LockInfo, TxnError } from "../../txn/index.js";
+import { isFinishing } from "../lock/commit_waits.js";
 import { placeFailure } from "../region/key_check.js";
 import type { KvEngine } from "../region/kv_engine.js";
 import type { Reply } from "../request.js";
 import { openOnLeader } from "../txn/deps.js";
 import type { MemoryLockKeeper } from "../txn/lock_keeper.js";
 import type { GetResult, TxnContext, TxnPair, TxnReply } from "../txn/types.js";
-import { isFinishing } from "./commit_waits.js";
 
 /** Returns the lock of a finishing commit, if one has stopped a read. */
 export function finishingIn(reply: TxnReply<GetResult | readonly TxnPair[]>): LockInfo | undefined {

@@ -1,0 +1,171 @@
+/**
+ * A database that outgrows its caches, beside PostgreSQL: records of 400 bytes under random keys, each with an index
+ * entry. With `--hosts` it is then killed, backed up, restored and copied to further hosts, and must keep its checksum.
+ */
+import { deepStrictEqual, ok } from "node:assert";
+import { createHash, randomBytes, randomInt } from "node:crypto";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Client } from "../../src/open/index.js";
+import { runCtl } from "../../test/support/client/ctl.js";
+import { tmpDir } from "../../test/support/tmp.js";
+import { JoinedCluster } from "../failover/support/joined.js";
+import { BINDINGS, type Binding, goalOptions, positive, programOf } from "../goals/options.js";
+import type { BenchContext, Report } from "../harness.js";
+import { clientOf, poolOf } from "../network/support/calls.js";
+import { postgres } from "../network/support/servers.js";
+import { figure } from "../server/support/loads.js";
+import { UPSERT } from "./support/shop.js";
+import { timesOf } from "./support/timing.js";
+
+const [BATCH_RECORDS, LOADERS, CALLERS, VALUE_BYTES] = [500, 4, 32, 400];
+const NOISE = randomBytes(1 << 23).toString("hex");
+const ALL = { prefix: "t", timeoutMs: 3_600_000 };
+
+interface Pair {
+  readonly key: string;
+  readonly value: string;
+}
+interface Store {
+  get(key: string): Promise<string | undefined>;
+  batchPut(pairs: Pair[]): Promise<unknown>;
+}
+
+const keyOf = (table: string, n: number): string =>
+  `t${n % 10}/${table}/${createHash("md5")
+    .update(table + n)
+    .digest("hex")}`;
+
+function recordOf(n: number): Pair {
+  const at = randomInt(NOISE.length - VALUE_BYTES);
+  return {
+    key: keyOf("doc", n),
+    value: `${n} `.padEnd(VALUE_BYTES, NOISE.slice(at, at + VALUE_BYTES)),
+  };
+}
+
+const indexed = (n: number): Pair[] => [recordOf(n), { key: keyOf("by", n), value: `${n}` }];
+
+class Steps {
+  readonly reports: Report[] = [];
+
+  constructor(private readonly series: string) {}
+
+  /** Reports a rate if `work` returns how much it has done, and else its time. */
+  async measure(name: string, work: () => Promise<unknown>): Promise<void> {
+    const beganMs = performance.now();
+    const done = await work();
+    const seconds = (performance.now() - beganMs) / 1000;
+    const report =
+      typeof done === "number"
+        ? figure(name, this.series, [done / seconds], "-")
+        : figure(name, this.series, [seconds], "-", "s", "lower");
+    console.log(`${this.series}, ${name}: ${report.median.toFixed(1)} ${report.unit}`);
+    this.reports.push(report);
+  }
+}
+
+async function grow(steps: Steps, db: Store, records: number, ms: number): Promise<void> {
+  let next = 0;
+  const loadTo = async (end: number): Promise<number> => {
+    const first = next;
+    await timesOf(LOADERS, 0, async () => {
+      while (next < end)
+        await db.batchPut(Array.from({ length: BATCH_RECORDS }, () => indexed(next++)).flat());
+    });
+    return next - first;
+  };
+  await steps.measure("load", async () => {
+    for (let tenth = 1; tenth <= 10; tenth++)
+      await steps.measure(`load, tenth ${tenth}`, () => loadTo((records * tenth) / 10));
+  });
+  const get = async (n = randomInt(records)) =>
+    ok((await db.get(keyOf("doc", n)))?.startsWith(`${n} `));
+  const calls = {
+    "gets, cold": get,
+    "gets, warm": get,
+    updates: () => db.batchPut([recordOf(randomInt(records))]),
+    inserts: () => db.batchPut(indexed(next++)),
+  };
+  for (const [name, call] of Object.entries(calls))
+    await steps.measure(name, async () => (await timesOf(CALLERS, ms, call)).length);
+}
+
+async function operate(
+  steps: Steps,
+  cluster: JoinedCluster,
+  db: Client,
+  build: string,
+): Promise<void> {
+  const checksum = db.checksum(ALL);
+  await steps.measure("checksum", () => checksum);
+  await cluster.stores[0]?.kill();
+  await steps.measure("start after a kill", async () => cluster.stores[0]?.start());
+  await steps.measure("from one host to three", async () => {
+    await Promise.all([cluster.addStore(), cluster.addStore()]);
+    while ((await runCtl("--pd", cluster.endpoints.join(), "status")).code !== 0)
+      await timesOf(1, 2000, () => db.increment("light load").then(() => sleep(50)));
+  });
+  const [backup, place] = [join(tmpDir("growth"), "backup"), join(tmpDir("growth"), "restored")];
+  await steps.measure("backup", () => cluster.ctl("backup", backup));
+  await cluster.stores[0]?.kill();
+  deepStrictEqual(await db.checksum(ALL), await checksum);
+  await steps.measure("restore", async () => {
+    const { code, error } = await runCtl("--data-dir", place, "restore", backup);
+    ok(code === 0, error);
+  });
+  await using restored = await clientOf({ kind: "rutile", build, place });
+  deepStrictEqual(await restored.checksum(ALL), await checksum);
+}
+
+async function onPostgres(steps: Steps, records: number, ms: number): Promise<void> {
+  const served = await postgres();
+  if (served?.target.kind !== "postgres") return;
+  const pool = await poolOf(served.target.port);
+  const store: Store = {
+    get: async (key) =>
+      (await pool.query({ name: "get", text: "select v from kv where k = $1", values: [key] }))
+        .rows[0]?.v,
+    batchPut: (pairs) =>
+      pool.query({
+        name: "put",
+        text: UPSERT,
+        values: [pairs.map((it) => it.key), pairs.map((it) => it.value)],
+      }),
+  };
+  await grow(steps, store, records, ms).finally(() =>
+    pool
+      .on("error", () => {})
+      .end()
+      .then(served.stop),
+  );
+}
+
+export async function run(context: BenchContext): Promise<Report[]> {
+  const { flags = {}, mode } = context;
+  const {
+    builds: [build = ""],
+    hasPeers,
+  } = goalOptions(context);
+  const records = positive("records", flags.records ?? (mode === "smoke" ? 5000 : 3_000_000));
+  const ms = mode === "smoke" ? 0 : 1000 * positive("seconds", flags.seconds ?? 15);
+  const [peer, own] = [new Steps("PostgreSQL"), new Steps("Rutile")];
+  if (hasPeers) await onPostgres(peer, records, ms);
+  const env = { RUTILE_ENGINE_BINDING: BINDINGS[(flags.binding ?? "npm") as Binding] };
+  const cluster = new JoinedCluster({ program: { main: programOf(build), env } }, 1);
+  try {
+    await cluster.start();
+    await using db = await clientOf({
+      kind: "rutile",
+      build,
+      place: `rutile://${cluster.endpoints}`,
+    });
+    await grow(own, db.text, records, ms);
+    await own.measure("count of a tenth, keys", () => db.count({ ...ALL, prefix: "t9/" }));
+    await own.measure("ctl usage", () => cluster.ctl("usage"));
+    if (flags.hosts) await operate(own, cluster, db, build);
+  } finally {
+    await cluster.close();
+  }
+  return [...peer.reports, ...own.reports];
+}

@@ -1,0 +1,50 @@
+/** Sums a range in the stores. Where one returns pairs, as TiKV does or after a lock, the client sums those. */
+import { crc64 } from "../../../base/kernel/index.js";
+import { toBigInt } from "../../../format/pb/index.js";
+import type { WireRange } from "../../key_mode.js";
+import type { RawChecksum } from "../../pairs/types.js";
+import type { Backoffer } from "../../region/backoff.js";
+import { RELOAD } from "../../region/request.js";
+import { type ReadPage, scanPages } from "../../region/scan.js";
+import type { SnapshotReader } from "../snapshot_reader.js";
+
+const PAGE_KEYS = 8192;
+
+export interface RangeSum extends RawChecksum {
+  readonly isEstimate: boolean;
+}
+
+/** Sums the first `limit` pairs. A count reads no values, and an estimate only a sample of each Region. */
+export async function sumRange(
+  reader: SnapshotReader,
+  kind: "count" | "checksum" | "estimate",
+  range: WireRange,
+  limit: number,
+  op: Backoffer,
+): Promise<RangeSum> {
+  const keyOnly = kind === "count";
+  const needs = { needSum: true, needEstimate: kind === "estimate" };
+  const deps = reader.scanDeps(keyOnly, false, () => op.fork(), false, needs);
+  const total = { checksum: 0n, totalKvs: 0n, totalBytes: 0n, isEstimate: false };
+  const readPage: ReadPage = async (...request) => {
+    const page = await deps.readPage(...request);
+    if (page === RELOAD || page.sum === undefined) return page;
+    const [kvs, bytes] = [toBigInt(page.sum.totalKvs), toBigInt(page.sum.totalBytes)];
+    // The store holds a page in memory, so pages of large values are short here too.
+    if (kvs > 0n) deps.sizes?.note(Number(kvs), Number(bytes));
+    total.checksum ^= toBigInt(page.sum.checksum);
+    total.totalKvs += kvs;
+    total.totalBytes += bytes;
+    total.isEstimate ||= page.sum.isEstimate;
+    return page;
+  };
+  const plan = { range, limit, keyOnly, pageSize: PAGE_KEYS / 8, pageSizeMax: PAGE_KEYS };
+  for await (const pairs of scanPages(plan, { ...deps, readPage }, false)) {
+    total.totalKvs += BigInt(pairs.length);
+    for (const { key, value } of keyOnly ? [] : pairs) {
+      total.checksum ^= crc64(key, value);
+      total.totalBytes += BigInt(key.length + value.length);
+    }
+  }
+  return total;
+}

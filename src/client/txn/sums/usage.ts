@@ -1,0 +1,84 @@
+/** Keys and bytes by prefix, one level at a time, as `du` shows a directory. */
+
+import {
+  compareBytes,
+  EMPTY_BYTES,
+  type KeyRange,
+  nextKey,
+  prefixNext,
+} from "../../../base/index.js";
+import { arrayPrefixRange, decodeArrayKey, encodeArrayKey } from "../../../format/codec/index.js";
+import { earlierEnd } from "../../region/locator.js";
+import { isEmptyRange, scanForward } from "../../region/scan.js";
+import type { TxnClientContext } from "../context.js";
+import type { SnapshotReader } from "../snapshot_reader.js";
+import { sumRange } from "./range_sum.js";
+
+const SEPARATORS = new Set(Buffer.from("/:!"));
+
+export interface Usage {
+  /** "prefix": the keys that begin with `name`. "key": that key alone. "rest": all further keys, from `name` on. */
+  readonly kind: "prefix" | "key" | "rest";
+  readonly name: Uint8Array;
+  readonly keys: number;
+  /** Of keys and values, without compression and old versions. */
+  readonly bytes: number;
+  readonly isEstimate: boolean;
+}
+
+type Group = Pick<Usage, "kind" | "name"> & { readonly end: Uint8Array };
+
+/** A level ends with the next part of an array, or with the next separator of a text. */
+function groupOf(key: Uint8Array, prefix: Uint8Array): Group {
+  const alone: Group = { kind: "key", name: key, end: nextKey(key) };
+  const parts = decodeArrayKey(key);
+  if (parts !== undefined) {
+    const level = parts.slice(0, (decodeArrayKey(prefix)?.length ?? 0) + 1);
+    if (level.length === parts.length) return alone;
+    return { kind: "prefix", name: encodeArrayKey(level), end: arrayPrefixRange(level).end };
+  }
+  const at = key.findIndex((byte, i) => i >= Math.max(1, prefix.length) && SEPARATORS.has(byte));
+  const name = key.subarray(0, at + 1);
+  return at < 0 ? alone : { kind: "prefix", name, end: prefixNext(name) };
+}
+
+function rangeBelow(prefix: Uint8Array): KeyRange {
+  const parts = decodeArrayKey(prefix);
+  if (parts !== undefined) return arrayPrefixRange(parts);
+  return {
+    start: prefix,
+    end: prefix.every((byte) => byte === 0xff) ? EMPTY_BYTES : prefixNext(prefix),
+  };
+}
+
+/** Returns the first `limit` groups below a prefix or an encoded array, and the rest; the largest first. */
+export async function usageBelow(
+  context: TxnClientContext,
+  reader: SnapshotReader,
+  prefix: Uint8Array,
+  limit: number,
+): Promise<Usage[]> {
+  const { mode } = context.parts;
+  const deps = reader.scanDeps(true, false, () => context.newOp());
+  const found: Usage[] = [];
+  for (let left = rangeBelow(prefix); found.length <= limit && !isEmptyRange(left); ) {
+    const plan = { range: mode.range(left.start, left.end), limit: 1, pageSize: 1, keyOnly: true };
+    const { value: first } = await scanForward(plan, deps).next();
+    if (!first) break;
+    const key = mode.fromWire(first.key);
+    const { end, ...group }: Group =
+      found.length < limit ? groupOf(key, prefix) : { kind: "rest", name: key, end: left.end };
+    const sum = await sumRange(
+      reader,
+      "estimate",
+      mode.range(key, earlierEnd(end, left.end)),
+      Infinity,
+      context.newOp(),
+    );
+    const keys = Number(sum.totalKvs);
+    const bytes = Number(sum.totalBytes) - keys * (first.key.length - key.length);
+    found.push({ ...group, keys, bytes, isEstimate: sum.isEstimate });
+    left = { ...left, start: end };
+  }
+  return found.sort((a, b) => b.bytes - a.bytes || compareBytes(a.name, b.name));
+}

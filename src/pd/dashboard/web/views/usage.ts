@@ -1,0 +1,68 @@
+/** Keys and bytes by prefix. */
+import {
+  type Answered,
+  answerTo,
+  ask,
+  keyspaceChoice,
+  keyspaceIn,
+  keyspaceNames,
+  withheld,
+} from "../answers.js";
+import { h } from "../dom.js";
+import { hrefOf, type Page, type Query, type View } from "../page.js";
+import { type Column, table, textLines } from "../parts.js";
+import { size, whole } from "../text.js";
+import type { UsageJson } from "../types.js";
+
+type Group = UsageJson["groups"][number];
+
+let found: Answered<UsageJson> | undefined;
+let keyspaces: readonly string[] = [];
+
+const queryOf = (page: Page): Query => ({
+  ...keyspaceIn(page),
+  prefix: page.query.get("prefix") ?? undefined,
+});
+const mark = ({ isEstimate }: Group): string => (isEstimate ? "~" : "");
+
+function columnsOf(page: Page): Column<Group>[] {
+  const cell = ({ hex, kind, name }: Group) => {
+    const text = textLines([kind === "rest" ? `(all from ${name} on)` : name]);
+    return kind === "prefix"
+      ? h("a", { href: hrefOf("usage", { ...keyspaceIn(page), prefix: hex }) }, text)
+      : text;
+  };
+  return [
+    { title: "Prefix", cell },
+    { title: "Keys", isNumber: true, cell: (group) => mark(group) + whole(group.keys) },
+    { title: "Size", isNumber: true, cell: (group) => mark(group) + size(group.bytes) },
+  ];
+}
+
+export const USAGE: View = {
+  title: "Usage",
+  everyMs: 60_000,
+  async load(page) {
+    if (page.overview?.keyBrowser === false) return;
+    found = await ask<UsageJson>(page, "usage", queryOf(page));
+    keyspaces = await keyspaceNames(page, found.answer);
+  },
+  draw(page) {
+    const usage = answerTo(queryOf(page), found);
+    if (usage === undefined)
+      return withheld(page, "Prefixes") ?? h("p", { class: "empty" }, "Asking the stores …");
+    const note =
+      "Transactional keys and their values, without compression and old versions. ~ marks an estimate.";
+    return [
+      keyspaceChoice(page, "usage", keyspaces),
+      table(
+        "Usage by prefix",
+        columnsOf(page),
+        usage.groups,
+        ({ hex, kind }) => kind + hex,
+        "No transactional keys.",
+      ),
+      h("p", { class: "muted small" }, note),
+    ];
+  },
+};

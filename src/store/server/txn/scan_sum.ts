@@ -1,0 +1,58 @@
+/** Sums the pairs of a scan in the store, for `count`, `checksum` and `ctl usage`. */
+
+import { type KeyRange, KIB, prefixNext } from "../../../base/index.js";
+import { crc64 } from "../../../base/kernel/index.js";
+import { keyToRaw, SHORT_VALUE_MAX_BYTES } from "../../../format/codec/index.js";
+import { fromBigInt, type kvrpcpb } from "../../../format/pb/index.js";
+import { inSlices, type TxnPair, type TxnStorage } from "../../storage/index.js";
+
+type FoundPair = Extract<TxnPair, { value: unknown }>;
+
+/** The engine measures files in blocks, so a smaller sample says little about the rest. */
+const SAMPLE_BYTES_MIN = 64 * KIB;
+
+/** `range` is that of the request, in encoded keys. Returns undefined if a pair has an error. */
+export async function sumOf(
+  storage: TxnStorage,
+  pairs: readonly TxnPair[],
+  range: KeyRange,
+  { keyOnly, limit, needEstimate, reverse }: kvrpcpb.ScanRequest,
+): Promise<kvrpcpb.IScanSum | undefined> {
+  if (!pairs.every((pair): pair is FoundPair => "value" in pair)) return undefined;
+  let [bytes, longBytes, checksum] = [0, 0, 0n];
+  await inSlices(storage.jobs, pairs, (part) => {
+    for (const { key, value } of part) {
+      const wireKey = keyToRaw(key);
+      bytes += wireKey.length + value.length;
+      if (value.length > SHORT_VALUE_MAX_BYTES) longBytes += value.length;
+      if (!keyOnly && !needEstimate) checksum ^= crc64(wireKey, value);
+    }
+  });
+  const sum = { totalKvs: pairs.length, totalBytes: bytes, checksum: fromBigInt(checksum) };
+  const last = pairs[limit - 1];
+  if (last === undefined) return sum;
+  const partial = { ...sum, lastKey: keyToRaw(last.key) };
+  if (!needEstimate || reverse) return partial;
+
+  const sampled = { start: range.start, end: prefixNext(last.key) };
+  const measure = async (cf: "write" | "default") => {
+    const [part, whole] = await Promise.all([
+      storage.fileBytes(cf, sampled),
+      storage.fileBytes(cf, range),
+    ]);
+    return { whole, scale: part < SAMPLE_BYTES_MIN ? undefined : Math.max(1, whole / part) };
+  };
+  const [versions, values] = await Promise.all([measure("write"), measure("default")]);
+  const scale = versions.scale ?? values.scale;
+  if (scale === undefined) return partial;
+  // Long values may begin only after the sample.
+  const allLong =
+    values.scale === undefined
+      ? Math.max(values.whole, longBytes * scale)
+      : longBytes * values.scale;
+  return {
+    totalKvs: Math.round(pairs.length * scale),
+    totalBytes: Math.round((bytes - longBytes) * scale + allLong),
+    isEstimate: true,
+  };
+}

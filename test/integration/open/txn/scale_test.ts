@@ -1,0 +1,186 @@
+/** Transactions across Regions and on hot keys, and sums in the stores. These tests count work, not time. */
+
+import { mock } from "node:test";
+import { suite } from "uvu";
+import * as assert from "uvu/assert";
+import { crc64 } from "../../../../src/base/kernel/index.js";
+import { sleep } from "../../../../src/base/timers/index.js";
+import { RegionSender } from "../../../../src/client/region/request.js";
+import { kvrpcpb } from "../../../../src/format/pb/index.js";
+import { type Client, open } from "../../../../src/open/index.js";
+import { DIRECT } from "../../../../src/rpc/link/index.js";
+import type { Cluster } from "../../../../src/testing/index.js";
+import { PATIENT } from "../../../support/client/cluster.js";
+import { runCtl } from "../../../support/client/ctl.js";
+import { eventually } from "../../../support/eventually.js";
+import { boundaryAt, KEY_MODES } from "../../../support/key_modes.js";
+import { startTxnCluster } from "../../../support/txn/cluster.js";
+
+const times = <T>(length: number, make: (i: number) => T): T[] =>
+  Array.from({ length }, (_, i) => make(i));
+const pairsOf = (keys: readonly string[], value: string) => keys.map((key) => ({ key, value }));
+
+for (const [mode, stores] of [
+  ["V1", 1],
+  ["V2", 3],
+] as const) {
+  const test = suite(`${mode} on ${stores}`);
+  const warnings: string[] = [];
+  let cluster: Cluster;
+  let clients: Client["text"][];
+  let db: Client["text"];
+  const ctl = async (...args: string[]) => {
+    const { code, error, out } = await runCtl("--pd", cluster.pdEndpoints.join(), ...args);
+    assert.is(code, 0, error);
+    return out;
+  };
+
+  test.before(async () => {
+    ({ cluster } = await startTxnCluster({ stores, config: KEY_MODES[mode] }));
+    for (const key of ["h", "p/250", "s/2"]) await cluster.splitAt(boundaryAt(mode, "txn", key));
+    const quiet = () => {};
+    const logger = {
+      debug: quiet,
+      info: quiet,
+      error: quiet,
+      warn: (...line: unknown[]) => warnings.push(JSON.stringify(line)),
+    };
+    clients = await Promise.all(
+      times(
+        4,
+        async () =>
+          (await open(`rutile://${cluster.pdEndpoints}`, { ...PATIENT, log: logger })).text,
+      ),
+    );
+    db = clients[0] as Client["text"];
+  });
+  test.after.each(() => mock.restoreAll());
+  test.after(() => Promise.all(clients.map((it) => it.close())).then(() => cluster.stop()));
+
+  test("the Regions of one store share one read and one request that commits", async () => {
+    const keys = ["a", "i", "z"];
+    const spy = mock.method(RegionSender.prototype, "sendDirect");
+    await eventually("all leaders are known", async () => {
+      for (const { id } of await cluster.regions()) await cluster.transferLeader(id, 0);
+      spy.mock.resetCalls();
+      await db.transaction(async (txn) =>
+        txn.batchPut(pairsOf(keys, `${(await txn.batchGet(keys)).length}`)),
+      );
+      const paths = spy.mock.calls.map((it) => it.arguments[1]);
+      return paths.join() === [DIRECT.read, stores === 1 ? DIRECT.write : DIRECT.prewrite].join();
+    });
+    assert.equal(await clients[1]?.batchGet(keys), ["3", "3", "3"]);
+    for (const [i, { id }] of (await cluster.regions()).entries())
+      await cluster.transferLeader(id, i % stores);
+  });
+
+  for (const options of [{}, { pessimistic: true }, { isolation: "serializable" }] as const) {
+    const how = JSON.stringify(options);
+
+    test(`${how}: 32 callers on hot keys take turns`, async () => {
+      const keys = ["c/hot", "t/hot"];
+      await db.batchDelete(keys);
+      let runs = 0;
+      await Promise.all(
+        times(32, async (caller) => {
+          for (let i = 0; i < 4; i++)
+            await clients[caller % 4]?.transaction((txn) => {
+              runs++;
+              return txn.increment("c/hot").then(() => txn.increment("t/hot"));
+            }, options);
+        }),
+      );
+      assert.equal(await db.batchGet(keys), ["128", "128"]);
+      assert.ok(runs <= 3 * 128, `${runs} runs`);
+    });
+
+    test(`${how}: a migration of 500 keys commits by its third run beside a writer`, async () => {
+      await db.batchPut(
+        pairsOf(
+          times(500, (i) => `p/${i}`),
+          "0",
+        ),
+      );
+      let [runs, isDone] = [0, false];
+      const writer = (async () => {
+        for (let i = 0; !isDone; i++) await clients[1]?.put(`p/${(i * 37) % 500}`, "live");
+      })();
+      await db
+        .transaction(async (txn) => {
+          runs++;
+          const pairs = await txn.scan({ prefix: "p/" }).toArray();
+          await sleep(50);
+          await txn.batchPut(pairs.map(({ key, value }) => ({ key, value: `${value}+` })));
+        }, options)
+        .finally(() => {
+          isDone = true;
+        });
+      await writer;
+      assert.ok(runs <= 3, `${runs} runs`);
+    });
+  }
+
+  test("a function that hangs keeps its turn only briefly, and the log names its key", async () => {
+    let runs = 0;
+    await db.transaction(async (txn) => {
+      await txn.put("slow", "mine");
+      if (++runs < 3) await clients[1]?.put("slow", "theirs");
+      if (runs === 2) await sleep(1000);
+    });
+    assert.is(await db.get("slow"), "mine");
+    assert.match(warnings.at(-1) ?? "", /slow.*"runs":3,"wait_ms":\d+/);
+  });
+
+  test("ctl lists contended keys and Regions as the user wrote them", async () => {
+    assert.match(await ctl("txn"), /The most contended keys:\nkey +conflicts +waits.*c\/hot/s);
+    assert.match(await ctl("regions"), /p\/250 +(txn\/0 )?s\/2 /);
+  });
+
+  test("stores count and checksum, also past a lock and up to a limit", async () => {
+    const pairs = times(5000, (i) => ({ key: `s/${i}`, value: "v".repeat(1 + (i % 400)) }));
+    await db.batchPut(pairs);
+    const prefix = mode === "V2" ? "x\0\0\0" : "";
+    const checksum = pairs.reduce(
+      (sum, it) => sum ^ crc64(Buffer.from(prefix + it.key + it.value)),
+      0n,
+    );
+    const locker = await db.begin({ pessimistic: true });
+    await locker.put("s/3", "never");
+    await eventually("no pair crosses the wire", async () => {
+      const spy = mock.method(kvrpcpb.ScanResponse, "decode");
+      assert.is((await db.checksum({ prefix: "s/" })).checksum, checksum);
+      for (const limit of [1, 1024, 3000, 9999])
+        assert.is(await db.count({ prefix: "s/", limit }), Math.min(limit, 5000));
+      spy.mock.restore();
+      return (
+        spy.mock.callCount() > 0 && spy.mock.calls.every(({ result }) => result?.pairs.length === 0)
+      );
+    });
+    await locker.rollback();
+  });
+
+  test("ctl usage groups texts and arrays by their next level", async () => {
+    await db.batchPut(pairsOf(["u/a/1", "u/a/2/x", "u/b:1", "u/c"], "12345"));
+    for (const key of [
+      ["u", 1, "a"],
+      ["u", 1, "b"],
+      ["u", 2],
+    ])
+      await db.put(key, "v");
+    const usage = async (...args: string[]) =>
+      JSON.parse(await ctl("--json", "usage", ...args)).map((row: object) =>
+        Object.values(row).join(" "),
+      );
+    assert.equal(await usage("u/"), [
+      "u/a/ prefix 2 22 false",
+      "u/b: prefix 1 10 false",
+      "u/c key 1 8 false",
+    ]);
+    assert.equal((await usage("u/", "--limit", "1"))[1], "u/b:1 rest 2 18 false");
+    assert.equal(await usage('["u"]'), ['["u",1] prefix 2 32 false', '["u",2] key 1 13 false']);
+    assert.equal(await usage("none"), []);
+    assert.match(await ctl("usage"), /^size +keys +prefix\n\S+iB +~?\d{4} +s\/\n/);
+  });
+
+  test.run();
+}
