@@ -47,8 +47,8 @@ export async function run({ flags, mode }: BenchContext): Promise<Report[]> {
         sides.map((side) => ({ params: { workers }, ...side })),
       );
       const figures = await paired(`run, concurrency ${atOnce}`, teams, rounds, async (team) => {
-        await fill(team, jobs);
-        return drain(team, jobs, team.params.workers, atOnce);
+        await fill(team, many);
+        return drain(team, many, team.params.workers, atOnce);
       });
       reports.push(...figures);
     }

@@ -7,10 +7,10 @@ import { fullNameOf, matches, nameOf, type Run, TEST_FILES } from "../runner/run
 import { allRuns, GATE, NODES, PORTABLE, type SetName, setsUpTo } from "../runner/sets.js";
 import { type Cost, costOf, recordedCostOf, sumOf } from "../runner/times.js";
 
-/** The recorded seconds with which 2 cores finish within 30 minutes, the build included. */
-const GATE_MAX: Cost = { wall: 4500, cpu: 2900 };
-/** This only keeps it from growing: 75 minutes would allow 7,500 s of CPU time. */
-const FULL_MAX: Cost = { wall: 17000, cpu: 11000 };
+/** The recorded seconds with which 2 cores finish within 30 minutes, also at 0.6 of the recorded speed. */
+const GATE_MAX: Cost = { wall: 2700, cpu: 1550 };
+/** The same for 75 minutes, at the recorded speed. */
+const FULL_MAX: Cost = { wall: 12500, cpu: 6800 };
 
 const upTo = (last: SetName): Run[] => [...setsUpTo(last).values()].flat();
 const [QUICK, GATED, FULL, SOAK] = [upTo("quick"), upTo("gate"), upTo("full"), upTo("matrix")];

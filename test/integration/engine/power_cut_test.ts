@@ -27,6 +27,11 @@ each("open() keeps each acknowledged transaction, and its timestamps go on", asy
     await cutPower("transactions", { seed, rounds: 2, cuts: CUTS / 4 });
 });
 
+each("a commit across Regions is whole or absent", async () => {
+  for (const seed of seedsFrom(1, 1))
+    await cutPower("across Regions", { seed, rounds: 1, cuts: CUTS / 2 });
+});
+
 each("the cuts find a missing sync", async () => {
   const cuts = cutPower("missing sync", { seed: 1, rounds: 10, cuts: 24 });
   assert.match(await cuts.then(() => "nothing", errorMessage), /write \d+ is lost/);

@@ -165,4 +165,17 @@ test("wrong schedules are refused by name, and so is one too many", async () => 
   );
 });
 
+test("no job runs early while PD's time is ahead, as after a kill", async () => {
+  let leadMs = 0;
+  const { cluster, stop } = await startTxnCluster({ nowMs: () => Date.now() + leadMs });
+  const own = await open(`rutile://${cluster.pdEndpoints}`, PATIENT);
+  const [queue, dueMs, ranMs] = [own.text.queue("early"), Date.now() + 1500, [] as number[]];
+  await queue.add("at", { at: new Date(dueMs) });
+  await queue.add("delayed", { delayMs: 1600 });
+  leadMs = 3000;
+  queue.work(() => void ranMs.push(Date.now()), { concurrency: 2 });
+  await eventually("both have run", () => ranMs.length === 2).finally(() => own.close().then(stop));
+  assert.ok(Math.min(...ranMs) >= dueMs, `${dueMs - Math.min(...ranMs)} ms early`);
+});
+
 test.run();

@@ -2,9 +2,9 @@
 
 import { LINK_BUGS } from "../calls/bugs.js";
 import { QUEUE_BUGS } from "../queue/bugs.js";
+import { BY_STORE_BUGS } from "../txn/bugs.js";
 import { APPLY_BUGS } from "./apply.js";
 import type { Bug } from "./bug.js";
-import { BY_STORE_BUGS } from "./by_store.js";
 import { CLIENT_BUGS } from "./client.js";
 import { COLD_BUGS } from "./cold.js";
 import { DEAD_SPAN_BUGS } from "./dead_spans.js";

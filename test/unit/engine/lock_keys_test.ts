@@ -143,4 +143,45 @@ test("keys are loaded again off the loop, without those that are deleted meanwhi
   fixture.check("loaded");
 });
 
+test("a snapshot during a write asks the engine for no lock that only the other state has", async () => {
+  for (const isAfter of [false, true]) {
+    const engine = openMemoryEngine(fatal);
+    let [asked, during] = [0, () => {}];
+    const locks = new LockKeys(
+      new OpenHandles(),
+      () => {
+        const snapshot = engine.snapshot();
+        const real = snapshot.multiGet.bind(snapshot);
+        const multiGet: typeof real = (cf, keys) => {
+          asked += keys.length;
+          return real(cf, keys);
+        };
+        return Object.assign(snapshot, { multiGet, showsRunningWrite: () => isAfter });
+      },
+      1 << 20,
+    );
+    await locks.load();
+    const apply = async (bytes: Uint8Array) => {
+      if (!isAfter) during();
+      await engine.writeBytes(bytes, { sync: false });
+      if (isAfter) during();
+    };
+    const queue = new WriteQueue(locks.watch({ apply, syncLog: async () => {} }), fatal);
+    const [first, second] = [new WriteBatchBuilder(), new WriteBatchBuilder()];
+    first.put("lock", keyOf(0), utf8("old"));
+    await queue.submit(first.bytes(), { sync: false });
+    second.delete("lock", keyOf(0));
+    second.put("lock", keyOf(1), utf8("new"));
+    let found: boolean[] = [];
+    during = () => {
+      const snapshot = locks.snapshot();
+      found = snapshot.multiGet("lock", [keyOf(0), keyOf(1)]).map(Boolean);
+      snapshot.close();
+    };
+    await queue.submit(second.bytes(), { sync: false });
+    assert.equal(found, [!isAfter, isAfter]);
+    assert.ok(asked <= 1, `${asked} keys`);
+  }
+});
+
 test.run();

@@ -118,7 +118,7 @@ export class Reservations {
     });
   }
 
-  /** Keeps a granted reservation of the encoded `key` for another RESERVATION_MS. With `runTs`, it holds others back. */
+  /** Keeps a granted reservation of the encoded `key` for RESERVATION_MS more. With `runTs`, it holds others back. */
   renew(id: bigint, key: Uint8Array, runTs: bigint | undefined): void {
     const own = this.queues.holderOf(latin1(key));
     if (own?.id !== id) return;

@@ -20,10 +20,7 @@ const times = <T>(length: number, make: (i: number) => T): T[] =>
   Array.from({ length }, (_, i) => make(i));
 const pairsOf = (keys: readonly string[], value: string) => keys.map((key) => ({ key, value }));
 
-for (const [mode, stores] of [
-  ["V1", 1],
-  ["V2", 3],
-] as const) {
+function suiteOf(mode: "V1" | "V2", stores: number) {
   const test = suite(`${mode} on ${stores}`);
   const warnings: string[] = [];
   let cluster: Cluster;
@@ -66,7 +63,9 @@ for (const [mode, stores] of [
       await db.transaction(async (txn) =>
         txn.batchPut(pairsOf(keys, `${(await txn.batchGet(keys)).length}`)),
       );
-      const paths = spy.mock.calls.map((it) => it.arguments[1]);
+      const paths = spy.mock.calls
+        .map((it) => it.arguments[1])
+        .filter((path) => path !== DIRECT.commit);
       return paths.join() === [DIRECT.read, stores === 1 ? DIRECT.write : DIRECT.prewrite].join();
     });
     assert.equal(await clients[1]?.batchGet(keys), ["3", "3", "3"]);
@@ -182,5 +181,8 @@ for (const [mode, stores] of [
     assert.match(await ctl("usage"), /^size +keys +prefix\n\S+iB +~?\d{4} +s\/\n/);
   });
 
-  test.run();
+  return test;
 }
+
+suiteOf("V1", 1).run();
+suiteOf("V2", 3).run();

@@ -3,12 +3,14 @@
  *   node workloads.js NAME DIRECTORY SEED      binding: RUTILE_ENGINE
  * Each workload continues numbered writes, and prints a line for each that is promised to be durable.
  */
+
 import { writeSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { KIB, MIB, Prng } from "../../../../src/base/index.js";
 import { type Engine, openEngine } from "../../../../src/engine/index.js";
 import type { Client } from "../../../../src/open/index.js";
+import { eventually } from "../../eventually.js";
 import { bindingOfEnvironment } from "../harness.js";
 import { sequenceBatch, wholeBatches } from "../kill_sequence.js";
 
@@ -83,10 +85,16 @@ function batches(
 async function withClient(
   dir: string,
   work: (db: Client, last: number) => Promise<void>,
+  shared = false,
 ): Promise<void> {
   const { open } = await import("../../../../src/open/index.js");
   const config = { "engine.binding": bindingOfEnvironment(), "storage.reserve-space": "0KiB" };
-  const db = await open(dir, { config, timeoutMs: PATIENCE_MS, connectTimeoutMs: PATIENCE_MS });
+  const db = await open(dir, {
+    config,
+    shared,
+    timeoutMs: PATIENCE_MS,
+    connectTimeoutMs: PATIENCE_MS,
+  });
   try {
     await work(db, (await db.json.get<number>(["last"])) ?? 0);
   } finally {
@@ -121,11 +129,34 @@ const transactions: Workload = {
     }),
 };
 
+/** The same, with `last` and the rows in different Regions. */
+const acrossRegions: Workload = {
+  ...transactions,
+  async write(dir, prng) {
+    const { runCtl } = await import("../../client/ctl.js");
+    await withClient(
+      dir,
+      async () => {
+        const ctl = (...words: string[]) => runCtl("--data-dir", dir, "--json", ...words);
+        await eventually("two Regions", async () => {
+          const [first, second] = JSON.parse((await ctl("regions")).out);
+          if (!second)
+            await ctl("operator", "add", "--txn", "split-region", `${first.id}`, '["row"]');
+          return second !== undefined;
+        });
+      },
+      true,
+    );
+    await transactions.write(dir, prng);
+  },
+};
+
 export const WORKLOADS = {
   batches: batches(true),
   "synced batches": batches(true, [1], ["with"]),
   "missing sync": batches(false),
   transactions,
+  "across Regions": acrossRegions,
 };
 export type WorkloadName = keyof typeof WORKLOADS;
 export const PROGRAM = fileURLToPath(import.meta.url);

@@ -1,17 +1,18 @@
 /** Bugs of commits that span the Regions of a store, and of reservations. */
-import type { Bug } from "./bug.js";
+import type { Bug } from "../bugs/bug.js";
 
 const OVER_LINK = { workload: "txn", usesLink: true } as const;
 
 export const BY_STORE_BUGS: readonly Bug[] = [
   {
     name: "joint_write_torn",
-    what: "a commit across Regions writes its first part although another is refused",
+    what: "a commit across Regions is acknowledged with only its first part",
     file: "src/store/raftstore/fsm/joint_write.ts",
     edits: [
       {
-        find: "firstProblem(commands, bytes, ctx);",
-        replace: "firstProblem(commands.slice(0, 1), bytes, ctx);",
+        find: "addWrite(peer, ctx, command);",
+        replace:
+          "addWrite(ctx.peers.get(commands[0].header.regionId), ctx, { ...commands[0], done: command.done });",
       },
     ],
     ...OVER_LINK,

@@ -1,0 +1,32 @@
+/** The bytes copied to new replicas, and the time left. */
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { CopyProgress } from "../../../../src/pd/tolerance/index.js";
+
+/** A Region of 100 MiB with so many replicas, of which the last `pending` still wait for their snapshots. */
+function region(length: number, pending = 0): never {
+  const peers = Array.from({ length }, (_, i) => ({ id: 10 + i, storeId: 1 + i }));
+  return {
+    meta: { peers },
+    downPeers: [],
+    pendingPeers: peers.slice(length - pending),
+    stats: { approximateSizeMiB: 100n },
+  } as never;
+}
+
+test("only replicas that have caught up count, and each copy has its own rate", () => {
+  const progress = new CopyProgress();
+  const at = (seconds: number, ...regions: never[]) =>
+    progress.observe(regions, new Set([1, 2, 3]), 3, 1000 * seconds);
+  assert.is(
+    at(0, region(2, 1), region(1)),
+    "0B of about 400MiB are copied; ask again for the time left.",
+  );
+  assert.is(at(10, region(3, 1), region(1)), "100MiB of about 400MiB are copied, about 30 s left.");
+  assert.is(at(40, region(3), region(4)), undefined);
+  assert.match(at(9000, region(2), region(2)) ?? "", "ask again");
+  assert.match(at(9300, region(3), region(2)) ?? "", "about 5 min left");
+  assert.is(progress.observe([region(1)], new Set([1]), 3, 0), undefined);
+});
+
+test.run();
