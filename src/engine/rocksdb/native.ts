@@ -228,7 +228,13 @@ export class NativeDb {
   }
 
   iterator(reverse: boolean): NativeIterator {
-    const options = { reverse, highWaterMark: ITERATOR_CHUNK_BYTES, ...this.common } as const;
+    const { keyAsBuffer } = this.common;
+    const options = {
+      reverse,
+      highWaterMark: ITERATOR_CHUNK_BYTES,
+      keyAsBuffer,
+      valueAsBuffer: keyAsBuffer,
+    };
     return new NativeIterator(native.iterator_init(this.handle, options));
   }
 
