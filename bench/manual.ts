@@ -5,7 +5,7 @@ import { loadavg } from "node:os";
 /** The command lines of `npm run bench`, in the order of the page. */
 const LINES = [
   "network",
-  "scale --hosts",
+  "scale/contention --seconds 2",
   "embedded --binding npm",
   "client --quick --seconds 2 --binding npm --rows raw_get,txn_get,raw_insert,txn_insert,raw_replicated,txn_replicated",
   "steady --quick --rounds 1 --binding npm --rows far_put,new_replica,beyond_caches,large_store",

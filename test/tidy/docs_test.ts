@@ -107,7 +107,14 @@ test("the README has every page in its table, and takes its figures from the pag
   const figures = speed.match(/(?<=\| )\d[^|]*(?= \|)/g) ?? [];
   assert.ok(figures.length > 0, "the README has headline figures");
   const measured = textOf("docs/reference/performance.md");
-  assert.is(figures.filter((figure) => !measured.includes(`| ${figure} |`)).join("\n"), "");
+  assert.is(
+    figures
+      .filter(
+        (figure) => !measured.includes(`| ${figure} |`) && !measured.includes(`| ${figure} (`),
+      )
+      .join("\n"),
+    "",
+  );
 });
 
 test("npm scripts exist", () => {
