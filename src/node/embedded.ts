@@ -19,7 +19,7 @@ import { newPortlessAddresses } from "../rpc/tls/index.js";
 import { storeRoutes } from "../store/server/index.js";
 import { continuousBackupOf } from "./continuous_backup/start.js";
 import type { ContinuousBackup } from "./continuous_backup/supervisor.js";
-import { type NodeDoor, openNodeDoor } from "./door.js";
+import { type NodeIpc, openNodeIpc } from "./ipc_server.js";
 import { IN_MEMORY, type NodeDirs, nodeDirs, refuseHost } from "./layout.js";
 import type { RootLogger } from "./log/logger.js";
 import { OldLocks } from "./old_locks.js";
@@ -29,8 +29,8 @@ import { checkDataDir } from "./process/startup_checks.js";
 import { refuseUnfinished } from "./restore/mark.js";
 import { ENGINE_DIR, startTikvNode, type TikvNode } from "./tikv_node.js";
 
-export interface EmbeddedNode extends NodeDoor {
-  /** It has no port, and works in this thread and behind the door. */
+export interface EmbeddedNode extends NodeIpc {
+  /** It has no port, and works in this thread and behind the IPC server. */
   readonly pdAddress: string;
   readonly keyMode: TikvNode["keyMode"];
   readonly engineWarning: TikvNode["engineWarning"];
@@ -118,7 +118,7 @@ export async function startEmbedded(
   });
   let backup: ContinuousBackup | undefined;
   const stop = async (): Promise<void> => {
-    // Not a step of the shutdown, at whose start the door closes.
+    // Not a step of the shutdown, at whose start the IPC server closes.
     await backup?.stop(failure.signal.aborted ? 0 : graceMs);
     await env.shutdown.run();
   };
@@ -204,15 +204,15 @@ async function startRoles(
     await Promise.all([pd.listen(), store.listen()]);
   };
   const oldLocks = new OldLocks(links, store.keyMode, env);
-  // Before the door opens: no new transaction may be taken for an old one.
+  // Before the IPC server opens: no new transaction may be taken for an old one.
   if (dir !== "") await oldLocks.resolve(() => true);
   const serve = (pipe: Pipe): void => links.serve(oldLocks.following(pipe));
-  const door = await openNodeDoor({ ...node, dir, addresses, makeWay, listen, serve }, env);
+  const ipcServer = await openNodeIpc({ ...node, dir, addresses, makeWay, listen, serve }, env);
   backup?.start({
     leads: () => !env.signal.aborted,
-    source: async () => ({ way: await door.pass() }),
+    source: async () => ({ way: await ipcServer.pass() }),
   });
-  return { ...node, ...door, pdAddress: addresses.pd };
+  return { ...node, ...ipcServer, pdAddress: addresses.pd };
 }
 
 /** Counts from when the engines are open, which takes as long as their logs are. */

@@ -7,9 +7,9 @@ import { type Loaded, type LogOptions, logOptions } from "../base/config/index.j
 import { requireWebAssembly } from "../base/kernel/index.js";
 import { sleep } from "../base/timers/index.js";
 import { checkDemands } from "./demands.js";
-import { openServerDoor } from "./door.js";
 import { startHostNode } from "./host_node.js";
 import { wantsOthers } from "./host_options.js";
+import { openServerIpc } from "./ipc_server.js";
 import { joinedKeyMode, whyNotKeyMode } from "./key_mode.js";
 import { dataState, hasHostFile, IN_MEMORY, type NodeDirs, nodeDirs } from "./layout.js";
 import { missingMajority } from "./local/majority.js";
@@ -95,7 +95,7 @@ export async function runStart(
     if (store !== undefined) agent?.setStore(store.address, store.keyMode);
     // The lock of PD stands for the whole directory only if PD lies in it.
     const isWhole = dirs.base !== "" && resolve(dirs.pd) === resolve(dirs.base, "pd");
-    if (isWhole) await openServerDoor(dirs.base, pd.advertisedAddress, env);
+    if (isWhole) await openServerIpc(dirs.base, pd.advertisedAddress, env);
     startBackup(graceMs);
     warnOfOpenPorts(values, env.logger);
     const storePart =

@@ -5,7 +5,7 @@ import { type Logger, TikvError } from "../base/index.js";
 import type { ConnectOptions } from "../client/index.js";
 import { type BackupSource, BY_NAME, invalidArgument, type Presence } from "../client/internal.js";
 import type { LeaseRequest } from "../node/internal.js";
-import { readCard, unlessLocked } from "../rpc/ipc/index.js";
+import { readOwnerFile, unlessLocked } from "../rpc/ipc/index.js";
 import { Link } from "../rpc/link/index.js";
 import { presenceIn } from "./presence.js";
 import { Guest, leaseAlone, visitOrLease } from "./shared.js";
@@ -48,7 +48,7 @@ export async function holdStore(
     );
   }
   // Any other guest needs no thread. Wrong keys must show here, and not when this process takes over.
-  if (Object.keys(keys).length > 0 || readCard(dir)?.pid === `${process.pid}`) {
+  if (Object.keys(keys).length > 0 || readOwnerFile(dir)?.pid === `${process.pid}`) {
     const leased = await unlessLocked(sharing.lease);
     if (leased.ok) return asOwner(leased.value, owning);
   }

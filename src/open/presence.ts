@@ -6,7 +6,7 @@
  */
 import { readFileSync, readlinkSync } from "node:fs";
 import { type Presence, processName } from "../client/internal.js";
-import { readCard } from "../rpc/ipc/index.js";
+import { readOwnerFile } from "../rpc/ipc/index.js";
 
 export interface ProcessMark {
   readonly name: string;
@@ -97,7 +97,7 @@ function thisProcess(): ProcessMark {
 
 /** `serves`: whether the client's store runs in this process. Once it does, the client ends with that store. */
 export function presenceIn(dir: string, serves: () => boolean): Presence {
-  const store = (): string => readCard(dir)?.key.slice(-ID_LENGTH) ?? UNKNOWN;
+  const store = (): string => readOwnerFile(dir)?.key.slice(-ID_LENGTH) ?? UNKNOWN;
   let own: ProcessMark | undefined;
   let ownStore: string | undefined;
   const mark = (): string => {

@@ -5,12 +5,12 @@
  */
 import { err, errorMessage, ok, type Result, TikvError } from "../base/index.js";
 import {
+  IpcClient,
   isLocked,
   KnownStore,
-  readCard,
+  readOwnerFile,
   SocketPipe,
   unlessLocked,
-  Visitor,
   visitOrOwn,
 } from "../rpc/ipc/index.js";
 import { Link, type Pipe } from "../rpc/link/index.js";
@@ -46,7 +46,7 @@ export function visitOrLease(
 }
 
 async function visit(dir: string, signal?: AbortSignal): Promise<Result<Visit, string>> {
-  const entry = await new Visitor(dir).enter("link", signal);
+  const entry = await new IpcClient(dir).enter("link", signal);
   if (!entry.ok) return entry;
   const { owner, socket } = entry.value;
   if (owner.kind === "program") {
@@ -65,7 +65,7 @@ async function visit(dir: string, signal?: AbortSignal): Promise<Result<Visit, s
 export async function leaseAlone(sharing: Sharing, signal?: AbortSignal): Promise<Lease> {
   const leased = await unlessLocked(sharing.lease);
   if (leased.ok) return leased.value;
-  if ((readCard(sharing.dir)?.kind ?? "program") === "program") throw leased.error;
+  if ((readOwnerFile(sharing.dir)?.kind ?? "program") === "program") throw leased.error;
   const found = await visitOrLease(sharing, signal);
   if ("release" in found) return found;
   found.pipe.close();

@@ -21,7 +21,7 @@ export interface Lease {
   readonly keyMode: Extract<FromNode, { kind: "opened" }>["keyMode"];
   /** Fires with the cause when the node has failed. */
   readonly failed: AbortSignal;
-  /** Returns what lets another thread through the node's door. */
+  /** Returns what lets another thread through the node's IPC server. */
   readonly pass: () => Promise<Pass>;
   /** Resolves when the directory is free, unless other clients have it. Idempotent. */
   readonly release: () => Promise<void>;

@@ -16,6 +16,8 @@ const OWN_PACKAGE = "rutilepb";
 /** Whether a field or an enum value of this package and number is one that Rutile has added. */
 const isOwn = (scope: string, number: number): boolean =>
   /^(kvrpcpb|cdcpb|pdpb|raft_cmdpb)\./.test(scope) && number >= 1001 && number <= 1099;
+/** The types of such fields. */
+const OWN_MESSAGES = ["kvrpcpb.ScanSum"];
 const SETS = ["kvproto", "tipb", "etcd"] as const;
 
 function table(name: string): string[][] {
@@ -83,6 +85,7 @@ function isPackable(field: protobuf.Field): boolean {
 function factsOfFiles(): string[] {
   const facts: string[] = [];
   for (const type of types) {
+    if (OWN_MESSAGES.includes(nameOf(type))) continue;
     facts.push(`message ${nameOf(type)}`);
     for (const field of type.fieldsArray) {
       if (isOwn(nameOf(type), field.id)) continue;
@@ -191,7 +194,8 @@ test("files have the syntax, the package and the imports of the tables", () => {
       assert.match(text, `package ${pkg};`, `${file} package`);
       const found = [...text.matchAll(/^import "(?:tipb\/)?(.+)";$/gm)].map((match) => match[1]);
       assert.equal(found, imports.split(" ").filter(Boolean), `${file} imports`);
-      assert.is([...text.matchAll(/^ *message /gm)].length, Number(messages), `${file} messages`);
+      const own = OWN_MESSAGES.filter((name) => name.startsWith(`${pkg}.`));
+      assert.is([...text.matchAll(/^ *message /gm)].length - own.length, Number(messages), `${file} messages`);
       assert.is([...text.matchAll(/ = \d+( \[.*\])?;$/gm)].length >= Number(fields), true, file);
       compared++;
     }

@@ -5,7 +5,7 @@ import { formatDuration } from "../duration.js";
 export function aliveText(address: string, witness: string, asked: string): string {
   return (
     `${address} is not lost: it answers ${witness}, but not ${asked}; ` +
-    "mend the network between the hosts, or stop that host to give it up"
+    "fix the network between the hosts, or stop that host to give it up"
   );
 }
 

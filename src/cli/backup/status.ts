@@ -90,7 +90,7 @@ async function look(
   for (const text of forks) context.note(text);
   for (const { end, lastTs } of spans)
     if (end !== undefined) context.note(`moments end at ${timeOf(lastTs)}: ${end}`);
-  // A health check is about the newest moment. A loss that a new base has mended lasts for the whole retention.
+  // A health check is about the newest moment. A loss that a new base has fixed lasts for the whole retention.
   const isMended =
     maxAge !== undefined && newest !== undefined && !problems.includes(newest.end ?? "");
   if (isMended) for (const text of problems) context.note(text);

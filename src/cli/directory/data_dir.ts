@@ -9,10 +9,10 @@ import { refuseUnfinished } from "../../node/restore/internal.js";
 import { type Lease, leaseNode } from "../../open/internal.js";
 import {
   type Entry,
+  IpcClient,
   KnownStore,
   OwnerRoutes,
   type Service,
-  Visitor,
   visitOrOwn,
 } from "../../rpc/ipc/index.js";
 
@@ -33,7 +33,7 @@ export function holdsData(path: string): boolean {
 
 export class DataDir {
   private readonly dir: string;
-  private readonly visitor: Visitor;
+  private readonly ipcClient: IpcClient;
   private readonly routes = new OwnerRoutes((service) => this.enter(service));
   private readonly closing = new AbortController();
   private node: Promise<Lease> | undefined;
@@ -53,7 +53,7 @@ export class DataDir {
   ) {
     this.check(path);
     this.dir = realpathSync(path);
-    this.visitor = new Visitor(this.dir);
+    this.ipcClient = new IpcClient(this.dir);
   }
 
   /** Returns host:port of the directory's PD, which works in this thread until close(). */
@@ -87,11 +87,11 @@ export class DataDir {
     const own = async (): Promise<Entry> => {
       const node = await this.ownNode();
       node.failed.throwIfAborted();
-      const entry = await new Visitor(await node.pass()).enter(service, signal);
+      const entry = await new IpcClient(await node.pass()).enter(service, signal);
       if (!entry.ok) throw this.givenUp();
       return entry.value;
     };
-    const ways = { visit: () => this.visitor.enter(service, signal), own, known: this.known };
+    const ways = { visit: () => this.ipcClient.enter(service, signal), own, known: this.known };
     return visitOrOwn(this.dir, ways, { patienceMs: this.timeoutMs, signal, advice: ADVICE });
   }
 

@@ -91,6 +91,6 @@ export class AddGroups {
       const given = stampable();
       return given && addStamped(jobs, given.values, given.delayMs, op);
     };
-    return jobs.addOrder.run(jobs.layout.bells.start, op, direct, transact);
+    return jobs.addOrder.run(jobs.layout.notifications.start, op, direct, transact);
   }
 }

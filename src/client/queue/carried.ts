@@ -17,7 +17,7 @@ export interface CarriedJob {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   /** Open workers find the job only if this key is deleted, with that pair or after it. */
-  readonly bell: Uint8Array;
+  readonly notification: Uint8Array;
 }
 
 /** Returns what a pair is to a queue; undefined if it is neither a lease nor a job that waits or runs. */
@@ -32,7 +32,7 @@ export function carried(key: Uint8Array, value: Uint8Array): CarriedJob | "lease
     queue: arrayPrefixRange(name),
     key: layout.key("waiting", dueMs, place),
     value: stored,
-    bell: layout.key("bell", dueMs, place),
+    notification: layout.key("bell", dueMs, place),
   });
   if (section === "waiting") return waiting(Number(first), `${last}`, value);
   // The claim has counted a run that no longer counts. Its place is the same each time, and that of no other job.

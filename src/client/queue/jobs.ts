@@ -198,12 +198,12 @@ export class Jobs {
   }
 
   /**
-   * Scans over the jobs and bells that are gone. A store learns only from scans which ranges it can pass in one
+   * Scans over the jobs and notifications that are gone. A store learns only from scans which ranges it can pass in one
    * step, and those of a worker begin behind them. Without this, the next worker would step over all of them.
    */
   async sweep(signal: AbortSignal): Promise<void> {
     const head = { limit: 1, keyOnly: true };
-    for (const { end, start } of [this.layout.bells, this.layout.waiting])
+    for (const { end, start } of [this.layout.notifications, this.layout.waiting])
       await this.transact((txn) => txn.scan({ start, end }, head).toArray(), { signal });
   }
 

@@ -189,7 +189,7 @@ export function isOwnKey({ lastPartAt }: SectionRange, key: Uint8Array): boolean
 }
 
 export class QueueLayout {
-  readonly bells: KeyRange;
+  readonly notifications: KeyRange;
   readonly failed: SectionRange;
   readonly leases: SectionRange;
   readonly schedules: SectionRange;
@@ -205,7 +205,7 @@ export class QueueLayout {
       end: this.key(section, "a"),
       lastPartAt: this.key(section).length,
     });
-    this.bells = { start: this.key("bell", 0), end: this.key("bell", Infinity) };
+    this.notifications = { start: this.key("bell", 0), end: this.key("bell", Infinity) };
     this.failed = ofStamps("failed");
     this.leases = ofStamps("lease");
     const schedules = arrayPrefixRange([...name, "job-schedule"]);
@@ -214,7 +214,7 @@ export class QueueLayout {
     this.keyBytesMax = this.waiting.start.length + KEY_REST_BYTES_MAX;
   }
 
-  /** Returns the most bytes that a job, its key, its bell and its pointer add to a transaction. */
+  /** Returns the most bytes that a job, its key, its notification and its pointer add to a transaction. */
   bytesToStore(job: StoredJob): number {
     const plain = 2 * this.keyBytesMax + PLAIN_BYTES_MAX + job.bytes.length;
     if ((job.error ?? job.key ?? job.atMs ?? job.schedule) === undefined) return plain;
@@ -237,9 +237,9 @@ export class QueueLayout {
     return { start, end: this.key("active", worker, Infinity) };
   }
 
-  /** Returns the key just before the waiting jobs that a bell announces. */
-  placeOf(bell: Uint8Array): Uint8Array {
-    return concatBytes(this.key("waiting"), bell.subarray(this.key("bell").length));
+  /** Returns the key just before the waiting jobs that a notification announces. */
+  placeOf(notification: Uint8Array): Uint8Array {
+    return concatBytes(this.key("waiting"), notification.subarray(this.key("bell").length));
   }
 
   dueMsOf(waiting: Uint8Array): number {

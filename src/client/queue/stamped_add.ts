@@ -26,12 +26,15 @@ export async function addStamped(
 ): Promise<string[] | undefined> {
   const { context, layout } = jobs;
   const { mode } = context.parts;
-  const [bells, waiting] = [mode.toWire(layout.key("bell")), mode.toWire(layout.key("waiting"))];
+  const [notifications, waiting] = [
+    mode.toWire(layout.key("bell")),
+    mode.toWire(layout.key("waiting")),
+  ];
   const size = values.reduce(
     (sum, bytes) => sum + layout.bytesToStore({ id: "", attempts: 0, bytes }),
     0,
   );
-  const route = directRoute(context, [bells, mode.toWire(layout.waiting.end)]);
+  const route = directRoute(context, [notifications, mode.toWire(layout.waiting.end)]);
   if (route === undefined || size > directBytesMax(context)) return undefined;
   const unstamped = values.map(() => jobs.newId({ startTs: 0n }));
   const pairs = values.map((bytes, i): StampedPair => {
@@ -40,9 +43,9 @@ export async function addStamped(
     const [head, tail] = [stored.subarray(0, ID_AT), stored.subarray(ID_AT + STAMP_DIGITS)];
     return { prefix: waiting, suffix: utf8(id.slice(STAMP_DIGITS)), head, tail };
   });
-  pairs.unshift({ prefix: bells, suffix: EMPTY_BYTES, head: undefined, tail: EMPTY_BYTES });
+  pairs.unshift({ prefix: notifications, suffix: EMPTY_BYTES, head: undefined, tail: EMPTY_BYTES });
   const laterMs = dueAfter({ startTs: 0n }, delayMs);
-  // A bell that is not rung. No other transaction has this key.
+  // A notification key that is never written. No other transaction has this key.
   const witnessOf = (ts: bigint): Uint8Array =>
     mode.toWire(layout.key("bell", msOf(ts), stampOf(ts)));
   const pack = (startTs: bigint | undefined): Uint8Array => {

@@ -13,7 +13,7 @@ import type { OperationOptions } from "../types.js";
 import { Background } from "./commit/background.js";
 import { ExpirySupport } from "./commit/expiry_support.js";
 import { RunningCommits } from "./commit/running.js";
-import { Spares } from "./direct/spares.js";
+import { PrefetchedTimestamps } from "./direct/prefetched_timestamps.js";
 import { GcHold } from "./gc_hold.js";
 import { HistoryCheck } from "./history.js";
 import { fence, fenceStamped } from "./lock/fence.js";
@@ -43,7 +43,7 @@ export class TxnClientContext {
   readonly background: Background;
   readonly commits = new RunningCommits();
   readonly ownCalls = new OwnCalls();
-  readonly spares = new Spares();
+  readonly prefetched = new PrefetchedTimestamps();
   readonly undetermined = new UndeterminedWrites((startTs, keys, op) =>
     startTs === 0n ? fenceStamped(this, op) : fence({ startTs, keys, minCommitTs: 0n }, this, op),
   );

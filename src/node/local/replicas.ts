@@ -6,7 +6,7 @@ import type { LocatedRegion } from "../../pd_client/index.js";
 /** What is missing. A change of `text` is progress. */
 export interface Lack {
   readonly text: string;
-  /** Whether it cannot be mended by the stores that run. */
+  /** Whether it cannot be fixed by the stores that run. */
   readonly isFinal: boolean;
 }
 

@@ -36,7 +36,7 @@ export interface SettleDeps {
 /**
  * Waits until every Region has a leader and all the voters that the stores allow, and tells PD the names
  * of the stores. Returns `info` with their ids. If the voters do not come, as on a full disk, `info`
- * gets `not_ready`: the cluster keeps running, so that `ctl` can mend it.
+ * gets `not_ready`: the cluster keeps running, so that `ctl` can fix it.
  */
 export async function settle(info: UpInfo, deps: SettleDeps): Promise<UpInfo> {
   const pd = new PdClient({

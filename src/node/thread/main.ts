@@ -48,7 +48,7 @@ async function serveClient({ makesWay, port, wantsLog, ...wanted }: LeaseRequest
     // For cached_script.ts.
     (process as NodeJS.EventEmitter).emit("rutile:started");
     await left;
-    for (; lingers > 0 && (await node.hasVisitors()); lingers--) await sleep(POLL_MS);
+    for (; lingers > 0 && (await node.hasIpcClients()); lingers--) await sleep(POLL_MS);
     node.failed.removeEventListener("abort", onFailure);
   }
   await lease?.release();

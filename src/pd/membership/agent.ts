@@ -6,13 +6,13 @@
 import { formatAddress } from "../../base/config/index.js";
 import { TikvError } from "../../base/index.js";
 import type { HostFacts } from "../index.js";
+import { Driver, errorOf } from "./driver.js";
 import { RosterKeeper } from "./keeper.js";
-import { errorOf, Mind } from "./mind.js";
 import type { Call, HostDeps, HostPorts, HostSettings } from "./ports.js";
 import { HostRoles } from "./roles.js";
 import type { Loss } from "./rules/loss.js";
 import { HostMachine } from "./rules/machine.js";
-import type { HostSetup, MemberView, Scene } from "./rules/phases.js";
+import type { HostSetup, Inputs, MemberView } from "./rules/phases.js";
 import {
   type HostRecord,
   type HostReport,
@@ -51,7 +51,7 @@ function setupOf(settings: HostSettings, id: string): HostSetup {
 export class HostAgent {
   private readonly setup: HostSetup;
   private readonly machine: HostMachine;
-  private readonly mind: Mind;
+  private readonly driver: Driver;
   private readonly roles: HostRoles;
   private readonly survey: HostSurvey;
   private keeper: RosterKeeper | undefined;
@@ -78,10 +78,10 @@ export class HostAgent {
     const file = ports.disk.readFile();
     this.setup = setupOf(settings, file?.id ?? ports.newId());
     this.machine = new HostMachine(this.setup, file);
-    const [scene, onChange] = [() => this.scene(), () => this.wake()];
-    this.mind = new Mind(this.machine, scene, ports.disk, onChange, deps);
-    this.roles = new HostRoles(this.mind, this.setup, ports, deps);
-    this.survey = new HostSurvey(this.mind, ports.network);
+    const [inputs, onChange] = [() => this.inputs(), () => this.wake()];
+    this.driver = new Driver(this.machine, inputs, ports.disk, onChange, deps);
+    this.roles = new HostRoles(this.driver, this.setup, ports, deps);
+    this.survey = new HostSurvey(this.driver, ports.network);
     deps.signal.addEventListener("abort", () => this.wake());
   }
 
@@ -91,7 +91,7 @@ export class HostAgent {
 
   /** The key mode of the cluster's hosts; empty if none has told it, and undefined if this is the only one. */
   get keyMode(): string | undefined {
-    return this.mind.file && keyModeOf(this.machine.roster);
+    return this.driver.file && keyModeOf(this.machine.roster);
   }
 
   /** The PDs of the other hosts that can lead. */
@@ -148,12 +148,12 @@ export class HostAgent {
   }
 
   report(): HostReport {
-    return this.machine.report(this.scene());
+    return this.machine.report(this.inputs());
   }
 
   /** Answers another host. */
   async receive({ isJoining, isProbing, probeMs, report }: Call): Promise<Meeting> {
-    const answer = this.mind.tell((machine, scene) => machine.onCall(report, isJoining, scene));
+    const answer = this.driver.tell((machine, inputs) => machine.onCall(report, isJoining, inputs));
     const admission = answer ?? (await this.leading?.admit(report)) ?? { isAdmitted: false };
     const links = isProbing ? await this.survey.links(probeMs) : undefined;
     return { report: this.report(), admission, links };
@@ -176,7 +176,7 @@ export class HostAgent {
 
   /** Returns how far the wall clock is ahead of the voters', or behind if negative; 0 if it is near. Hot path. */
   clockGapMs(wallMs: number): number {
-    if (this.mind.file === undefined) return 0;
+    if (this.driver.file === undefined) return 0;
     const baseMs = wallMs - this.deps.clock.monotonicMs();
     if (Math.abs(baseMs - this.compared.baseMs) > LEAP_MS) this.compareClocks();
     return this.compared.gapMs;
@@ -214,7 +214,7 @@ export class HostAgent {
     return loss;
   }
 
-  private scene(): Scene {
+  private inputs(): Inputs {
     const { address, member, sole, voter } = this.roles;
     const { clock } = this.deps;
     return {
@@ -252,7 +252,7 @@ export class HostAgent {
     const { machine } = this;
     while (!this.deps.signal.aborted) {
       await this.round().catch((error: unknown) => this.onFailure(error));
-      const hasLeader = machine.hasHeardLeader && machine.leaderAddress(this.scene()) !== "";
+      const hasLeader = machine.hasHeardLeader && machine.leaderAddress(this.inputs()) !== "";
       const restMs = hasLeader && !isSettling(machine.roster) ? ROUND_MS : QUICK_ROUND_MS;
       const aloneMs = machine.isSoleOfList ? ROUND_MS : undefined;
       await this.pause(machine.phase.kind === "sole" ? aloneMs : restMs);
@@ -271,14 +271,14 @@ export class HostAgent {
 
   private callOthers(): void {
     const { machine } = this;
-    this.mind.tell((_, scene) => machine.onTick(scene));
-    const scene = this.scene();
-    const targets = machine.targets(scene, (address) => this.calling.has(address));
+    this.driver.tell((_, inputs) => machine.onTick(inputs));
+    const inputs = this.inputs();
+    const targets = machine.targets(inputs, (address) => this.calling.has(address));
     this.ports.network.keepOnly(targets);
     for (const address of targets) this.call(address, true);
-    for (const address of machine.lookouts(scene)) this.call(address, false);
+    for (const address of machine.lookouts(inputs)) this.call(address, false);
     this.compareClocks();
-    const warnings = new Map(machine.warnings(scene));
+    const warnings = new Map(machine.warnings(inputs));
     for (const message of this.loggedMs.keys())
       if (message !== NO_ROLE && !warnings.has(message)) this.loggedMs.delete(message);
     for (const [message, reason] of warnings) this.warnAtTimes(message, reason);
@@ -296,8 +296,8 @@ export class HostAgent {
       .then((met) => {
         this.calling.delete(address);
         if (this.deps.signal.aborted) return;
-        this.mind.tell((machine, scene) =>
-          isTarget ? machine.onAnswer(address, met, scene) : machine.onLook(address, met, scene),
+        this.driver.tell((machine, inputs) =>
+          isTarget ? machine.onAnswer(address, met, inputs) : machine.onLook(address, met, inputs),
         );
         this.tellStandby();
       })
@@ -305,9 +305,9 @@ export class HostAgent {
   }
 
   private compareClocks(): void {
-    const scene = this.scene();
-    const baseMs = scene.wallMs - scene.monotonicMs;
-    this.compared = { baseMs, gapMs: this.machine.clockGapMs(scene) };
+    const inputs = this.inputs();
+    const baseMs = inputs.wallMs - inputs.monotonicMs;
+    this.compared = { baseMs, gapMs: this.machine.clockGapMs(inputs) };
   }
 
   private onFailure(error: unknown): void {
@@ -330,7 +330,7 @@ export class HostAgent {
     roles.standby?.follow({
       clusterId: BigInt(machine.roster.clusterId),
       voters: votersOf(machine.roster),
-      leaderAddress: machine.leaderAddress(this.scene()),
+      leaderAddress: machine.leaderAddress(this.inputs()),
       obstacle: machine.obstacle,
       stretchedMs: machine.stretchedMs,
     });
@@ -353,7 +353,7 @@ export class HostAgent {
     const { keeper } = this;
     const admission = await keeper.admit(this.report());
     if (this.leading === keeper)
-      this.mind.tell((machine, scene) => machine.onOwnAdmission(admission, scene));
+      this.driver.tell((machine, inputs) => machine.onOwnAdmission(admission, inputs));
     await keeper.round();
   }
 

@@ -11,13 +11,13 @@ import {
   type Pd,
   type StandbyPd,
 } from "../index.js";
+import { type Driver, errorOf } from "./driver.js";
 import { OWN_PREFIX } from "./etcd/member.js";
 import { ROSTER_KEY } from "./keeper.js";
-import { errorOf, type Mind } from "./mind.js";
 import type { Front, HostDeps, HostPorts, Member, PdFronts } from "./ports.js";
 import { NO_COPY } from "./rules/loss.js";
 import { type HostFile, memberKey } from "./rules/memory.js";
-import type { Equipment, HostSetup } from "./rules/phases.js";
+import type { EtcdConfig, HostSetup } from "./rules/phases.js";
 import { type HostRecord, recordOf } from "./rules/roster.js";
 import { Serial } from "./serial.js";
 import { rosterFromPb, rosterToPb } from "./wire.js";
@@ -43,7 +43,7 @@ export class HostRoles {
   private readonly serial = new Serial();
 
   constructor(
-    private readonly mind: Mind,
+    private readonly driver: Driver,
     private readonly setup: HostSetup,
     private readonly ports: HostPorts,
     private readonly deps: HostDeps,
@@ -57,8 +57,8 @@ export class HostRoles {
   /** Starts and stops what it takes to match the machine. After a failure it may be called again. */
   follow(): Promise<void> {
     return this.serially(async () => {
-      if (this.mind.machine.phase.kind === "moving") await this.beginMove();
-      const { file, machine } = this.mind;
+      if (this.driver.machine.phase.kind === "moving") await this.beginMove();
+      const { file, machine } = this.driver;
       if (machine.phase.kind !== "running" || file === undefined) return this.openPort();
       if (this.runningKey !== memberKey(file)) await this.stopMember();
       if (file.task === "restore" && this.member === undefined)
@@ -72,7 +72,7 @@ export class HostRoles {
 
   /** Gives up a voter whose folder is gone. Started anew, it would have forgotten its votes. */
   checkMemberData(): void {
-    const { roster, seat } = this.mind.file ?? {};
+    const { roster, seat } = this.driver.file ?? {};
     if (
       !roster ||
       !seat?.isVoter ||
@@ -85,25 +85,25 @@ export class HostRoles {
 
   /** Tells the machine what its member knows of the hosts, if that has a copy. Throws if it was removed. */
   readStoredRoster(): void {
-    const { file } = this.mind;
+    const { file } = this.driver;
     if (file?.seat === undefined || !this.ports.disk.hasMember(file.roster.epoch)) return;
     const stored = this.ports.disk.readCopy(file.roster.epoch).get(ROSTER_KEY);
     if (stored === undefined) return;
     const roster = rosterFromPb(rutilepb.Roster.decode(stored));
-    this.mind.tell((machine) => machine.onStoredRoster(roster));
+    this.driver.tell((machine) => machine.onStoredRoster(roster));
     this.throwIfEnded();
   }
 
   /** Commits to a new etcd without `lost`, if the copy of this host can fill it. Rejects with RUTILE:Host:Recover. */
   refound(lost: readonly HostRecord[]): Promise<void> {
-    const { epoch } = this.mind.machine.roster;
+    const { epoch } = this.driver.machine.roster;
     return this.serially(async () => {
       this.throwIfEnded();
-      if (this.mind.machine.roster.epoch > epoch) return;
+      if (this.driver.machine.roster.epoch > epoch) return;
       // The front must stay for the answer, and with it the member. Without a majority that writes nothing.
       if (!this.ports.disk.readCopy(epoch).has(ROSTER_KEY))
         throw new TikvError("RUTILE:Host:Recover", NO_COPY);
-      this.mind.tell((machine, scene) => machine.onRefounding(lost, scene));
+      this.driver.tell((machine, inputs) => machine.onRefounding(lost, inputs));
     });
   }
 
@@ -116,7 +116,7 @@ export class HostRoles {
   }
 
   private throwIfEnded(): void {
-    const { phase } = this.mind.machine;
+    const { phase } = this.driver.machine;
     if (phase.kind === "ended") throw errorOf(phase.ending);
   }
 
@@ -128,16 +128,16 @@ export class HostRoles {
   }
 
   /** Rejects if this host could not run a member of etcd. */
-  private async equip(): Promise<Equipment> {
+  private async equip(): Promise<EtcdConfig> {
     const { etcd } = this.ports;
     return { etcdMinor: await etcd.find(), peerPort: await etcd.peerPort() };
   }
 
   private async openPort(): Promise<void> {
-    const { machine } = this.mind;
-    if (machine.needsEquipment) {
-      const equipment = await this.equip();
-      this.mind.tell(() => machine.onEquipped(equipment));
+    const { machine } = this.driver;
+    if (machine.needsEtcdConfig) {
+      const etcdConfig = await this.equip();
+      this.driver.tell(() => machine.onEquipped(etcdConfig));
     }
     const { kind } = machine.phase;
     if (kind === "sole") this.sole ??= await this.open("sole", () => this.ports.fronts.sole());
@@ -147,7 +147,7 @@ export class HostRoles {
   /** Starts an etcd beside the sole PD, and only then commits to it. A failure changes nothing. */
   private async beginMove(): Promise<void> {
     const { disk } = this.ports;
-    const { machine } = this.mind;
+    const { machine } = this.driver;
     const begin = async (): Promise<Result<HostFile, string>> => {
       const plan = machine.planMove(await this.equip());
       if (!plan.ok) return plan;
@@ -164,7 +164,7 @@ export class HostRoles {
     };
     const begun = await begin().catch((error: unknown) => err(errorMessage(error)));
     if (!begun.ok) this.deps.logger.warn("a host cannot join", { reason: begun.error });
-    this.mind.tell(() => machine.onMoveBegun(begun));
+    this.driver.tell(() => machine.onMoveBegun(begun));
   }
 
   /** The folder of the epoch before stays, as the last copy of what that etcd held. */
@@ -180,14 +180,14 @@ export class HostRoles {
         [...copy].filter(([key]) => !isElectionKey(key.slice(OWN_PREFIX.length))),
       );
     }
-    this.mind.tell((machine) => machine.onTaskDone());
+    this.driver.tell((machine) => machine.onTaskDone());
     this.deps.logger.info("pd keeps its data in a new etcd", { epoch: file.roster.epoch });
   }
 
   private async startMember(file: HostFile): Promise<Member> {
     const key = memberKey(file);
     assert(key !== undefined, "a member has a seat");
-    const current = (): HostFile | undefined => this.mind.file;
+    const current = (): HostFile | undefined => this.driver.file;
     this.member = await this.ports.etcd.start({
       name: this.setup.name,
       peerAddress: this.setup.peerAddress(file.peerPort),
@@ -200,11 +200,11 @@ export class HostRoles {
 
   private giveUpMember(state: string): void {
     this.deps.logger.warn(`the data of this host's etcd ${state}; the host asks for a new member`);
-    this.mind.tell((machine) => machine.onMemberLost());
+    this.driver.tell((machine) => machine.onMemberLost());
   }
 
   private onMemberExit(reason: string, failedStarts: number): void {
-    const { file } = this.mind;
+    const { file } = this.driver;
     const { disk } = this.ports;
     if (file === undefined || memberKey(file) !== this.runningKey) return;
     if (LOST_LOG.test(reason)) {
@@ -219,7 +219,7 @@ export class HostRoles {
     const isSpare = file.seat?.isVoter === false || (!file.token && !disk.hasMember(epoch));
     // One that etcd has removed must not count as a voter, or no recovery would see the need for a new etcd.
     if (isSpare || reason.includes("permanently removed"))
-      this.mind.tell((machine) => machine.onMemberLost());
+      this.driver.tell((machine) => machine.onMemberLost());
     else if (failedStarts === STARTS_MAX) {
       const dir = disk.folderOf(epoch);
       const advice = `if ${dir} is damaged and the other voters run, move it aside and restart this host`;

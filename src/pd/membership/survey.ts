@@ -1,7 +1,7 @@
 /** Questions to all hosts at once: how they and their links are, and which are lost. */
 import { TikvError } from "../../base/index.js";
 import { type HostFacts, hostOf } from "../index.js";
-import type { Mind } from "./mind.js";
+import type { Driver } from "./driver.js";
 import { type HostPorts, PROBE_TIMEOUT_MS } from "./ports.js";
 import { clockGapMs } from "./rules/clocks.js";
 import { assessLoss, type Loss } from "./rules/loss.js";
@@ -29,15 +29,15 @@ function votersFirst(hosts: readonly HostRecord[]): HostRecord[] {
 
 export class HostSurvey {
   constructor(
-    private readonly mind: Mind,
+    private readonly driver: Driver,
     private readonly network: HostPorts["network"],
   ) {}
 
   /** Tries the ways that this host's PD, member and store take to the others. */
   async links(askedMs = 0): Promise<Links> {
     const timeoutMs = Math.max(PROBE_TIMEOUT_MS, Math.min(askedMs, PROBE_TIMEOUT_MAX_MS));
-    const { machine, scene } = this.mind;
-    const own = machine.report(scene()).host;
+    const { machine, inputs } = this.driver;
+    const own = machine.report(inputs()).host;
     const reachedIds: string[] = [];
     const unreached: string[] = [];
     const probe = async (role: "etcd" | "store", address: string): Promise<void> => {
@@ -47,7 +47,7 @@ export class HostSurvey {
       if ((await this.ask(host, 0, timeoutMs)) === undefined) unreached.push(host.address);
       else reachedIds.push(host.id);
     };
-    const hosts = votersFirst(machine.others(scene())).slice(0, PROBED_MAX);
+    const hosts = votersFirst(machine.others(inputs())).slice(0, PROBED_MAX);
     await Promise.all(
       hosts.flatMap((host) => [
         meet(host),
@@ -60,8 +60,8 @@ export class HostSurvey {
 
   /** Lets the machine hear every other host that answers, and returns the rest. */
   async meetAll(): Promise<HostRecord[]> {
-    const { machine, scene } = this.mind;
-    const hosts = machine.others(scene());
+    const { machine, inputs } = this.driver;
+    const hosts = machine.others(inputs());
     const answers = await Promise.all(hosts.map((host) => this.ask(host, 0, MEET_ALL_MS)));
     return hosts.filter((_, at) => answers[at] === undefined);
   }
@@ -69,8 +69,8 @@ export class HostSurvey {
   /** For the verdict whether a host may fail. A copy of PD's data has got at least to `revision`. */
   async facts(revision: number, patience: number): Promise<HostFacts[]> {
     const all = await this.askAll(PROBED_MAX, patience);
-    const { machine, scene } = this.mind;
-    const hosts = present(machine.report(scene()).roster);
+    const { machine, inputs } = this.driver;
+    const hosts = present(machine.report(inputs()).roster);
     const clockOf = ({ atMs, report }: Surveyed): number[] =>
       report.wallMs === undefined ? [] : [report.wallMs - atMs];
     const ofVoters = all.filter(({ report }) => isVoter(report.host)).flatMap(clockOf);
@@ -102,7 +102,7 @@ export class HostSurvey {
   /** Rejects with RUTILE:Host:Recover if this host cannot go on for those that are lost. */
   async loss(): Promise<Loss> {
     const all = await this.askAll(Number.POSITIVE_INFINITY, 1);
-    const own = this.mind.machine.report(this.mind.scene());
+    const own = this.driver.machine.report(this.driver.inputs());
     const witnesses = new Map(
       all.flatMap(({ links, report }) =>
         report.host.id === own.host.id
@@ -120,13 +120,13 @@ export class HostSurvey {
   private async askAll(most: number, patience: number): Promise<Surveyed[]> {
     const probeMs = Math.ceil(PROBE_TIMEOUT_MS * patience);
     const surveyMs = Math.ceil(SURVEY_TIMEOUT_MS * patience);
-    const { machine, scene } = this.mind;
-    const hosts = votersFirst(machine.others(scene())).slice(0, most);
+    const { machine, inputs } = this.driver;
+    const hosts = votersFirst(machine.others(inputs())).slice(0, most);
     const [links, ...answers] = await Promise.all([
       this.links(probeMs),
       ...hosts.map((host, at) => this.ask(host, at < PROBED_MAX ? probeMs : 0, surveyMs)),
     ]);
-    const now = scene();
+    const now = inputs();
     const admission = { isAdmitted: false } as const;
     const own = { report: machine.report(now), admission, links, atMs: now.monotonicMs };
     return [own, ...answers.filter((answer) => answer !== undefined)];
@@ -141,15 +141,15 @@ export class HostSurvey {
     probeMs: number,
     timeoutMs: number,
   ): Promise<Surveyed | undefined> {
-    const { mind } = this;
-    const report = mind.machine.report(mind.scene());
+    const { driver } = this;
+    const report = driver.machine.report(driver.inputs());
     const met = await this.network.meet(
       address,
       { report, isJoining: false, isProbing: probeMs > 0, probeMs },
       timeoutMs,
     );
     if (!met.ok || met.value.report.host.id !== id) return undefined;
-    mind.tell((machine, scene) => machine.onLook(address, met, scene));
-    return { ...met.value, atMs: mind.scene().monotonicMs };
+    driver.tell((machine, inputs) => machine.onLook(address, met, inputs));
+    return { ...met.value, atMs: driver.inputs().monotonicMs };
   }
 }

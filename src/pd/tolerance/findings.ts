@@ -126,7 +126,7 @@ export function ownFindings({ clockGapMs, host, unreached }: HostFacts, facts: F
   const found: Finding[] = [];
   if (broken.length > 0) {
     const text = `Host ${host} does not reach ${broken.join(", ")}.`;
-    found.push({ kind: "link", text, advice: "Mend the network or the firewall between them." });
+    found.push({ kind: "link", text, advice: "Fix the network or the firewall between them." });
   }
   if (clockGapMs !== 0) {
     const text = `The clock of ${host} is ${clockGapText(clockGapMs)}.`;
@@ -143,7 +143,7 @@ export function majorityFindings({ lost }: ReplicaCount): Finding[] {
   if (lost === 0) return [];
   const text = `Keys cannot be read or written: no majority of replicas runs for ${regionsText(lost)}.`;
   const advice =
-    "Start the hosts that are down, or mend the network. If they are lost for good, run `rutile ctl host recover`.";
+    "Start the hosts that are down, or fix the network. If they are lost for good, run `rutile ctl host recover`.";
   return [{ kind: "majority", text, advice }];
 }
 

@@ -81,13 +81,13 @@ function etcdService({ endpoints, isOwn, members }: EtcdFacts, others: readonly 
   const well = voters.filter(isWell);
   const majority = majorityOf(voters.length);
   const outvoted = neededAmong(well, majority);
-  const doors = neededAmong(endpoints.filter(isWell), 1).filter(
+  const entryPoints = neededAmong(endpoints.filter(isWell), 1).filter(
     (host) => others.includes(host) && !outvoted.includes(host),
   );
-  const needed = [...outvoted, ...doors];
+  const needed = [...outvoted, ...entryPoints];
   const layout = [
     ...neededAmong(voters, majority).map((host) => crowdedEtcdFinding(host, isOwn)),
-    ...doors.map(soleEndpointFinding),
+    ...entryPoints.map(soleEndpointFinding),
   ];
   return { needed, isSafe: well.length >= majority && needed.length === 0, layout };
 }

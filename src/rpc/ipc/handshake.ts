@@ -2,9 +2,9 @@
  * The four lines of JSON with which each connection begins. The sides alternate, so no byte of what
  * follows arrives with a line.
  *
- *   visitor  { nonce }
- *   owner    { signature, version, protocols, knock }   it has signed the nonce with the key of its card
- *   visitor  { service, ticket }                        it has a ticket, or has made the files of `knock`
+ *   client  { nonce }
+ *   owner    { signature, version, protocols, knock }   it has signed the nonce with the key of its owner file
+ *   client  { service, ticket }                        it has a ticket, or has made the files of `knock`
  *   owner    { ticket, kind, pdAddress, keyMode } or { refused }
  *
  * Every version must keep the first two lines: by them, two that cannot work together find that out.
@@ -36,7 +36,7 @@ export interface Pass {
   readonly ticket: string;
 }
 
-export const KNOCK_PREFIX = ".knock-";
+export const PROOF_PREFIX = ".knock-";
 const LINE_BYTES_MAX = 4096;
 const NEWLINE = 0x0a;
 

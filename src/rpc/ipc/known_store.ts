@@ -1,8 +1,8 @@
-/** Tells a visitor whether a path still leads to the store that it has met there. */
+/** Tells a client whether a path still leads to the store that it has met there. */
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessage, TikvError } from "../../base/index.js";
-import { directoryIdentity } from "./card.js";
+import { directoryIdentity } from "./owner_file.js";
 import { engineFolders, LOCK_FILE, unlessMissing } from "./store_files.js";
 
 /** Holds the random name of a database. Some versions of RocksDB write it anew at each start. */

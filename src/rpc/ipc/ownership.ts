@@ -10,7 +10,7 @@ const PAUSE_MAX_MS = 250;
 export const SINCE_THE_WAIT = ", which has come first";
 
 export interface Ways<T> {
-  /** Asks the owner; fails with the reason of Visitor.enter(). */
+  /** Asks the owner; fails with the reason of IpcClient.enter(). */
   visit(): Promise<Result<T, string>>;
   /** Opens the directory; throws RUTILE:Engine:Locked if another has it. */
   own(): Promise<T>;

@@ -1,10 +1,10 @@
 /**
  * Who may use the files of a store. A socket does not tell who is at its other end, but a file that
- * the visitor has made does. The right to make one is not enough: in a sticky directory everybody has it.
+ * the client has made does. The right to make one is not enough: in a sticky directory everybody has it.
  */
 import { accessSync, constants, lstatSync, type Stats, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { KNOCK_PREFIX } from "./handshake.js";
+import { PROOF_PREFIX } from "./handshake.js";
 import { engineFolders, LOCK_FILE, unlessMissing } from "./store_files.js";
 
 /** These are also the bits of one class in a file's mode. */
@@ -41,7 +41,7 @@ function ownsStore(dir: string, uid: number): boolean {
 
 function grants([path, rights]: Need, uid: number, isMember: IsMember): boolean {
   const file = unlessMissing(() => statSync(path));
-  // An owner that has lost its files closes the door by itself.
+  // An owner that has lost its files closes the IPC server by itself.
   if (file === undefined) return true;
   const allows = (shift: number): boolean => ((file.mode >> shift) & rights) === rights;
   if (file.uid === uid) return allows(USER_SHIFT);
@@ -62,8 +62,8 @@ export function isOfStranger(dir: string, name: string): boolean {
   return closedTo(dir, lstatSync(join(dir, name)).uid, () => true) !== undefined;
 }
 
-/** Returns the folders in which visitors make files. */
-export function knockFolders(dir: string): string[] {
+/** Returns the folders in which clients make files. */
+export function proofFolders(dir: string): string[] {
   return [dir, ...engineFolders(dir)];
 }
 
@@ -77,8 +77,8 @@ function madeFile(path: string): Stats | undefined {
   }
 }
 
-/** The empty files by which one visitor shows who it is. */
-export class Knock {
+/** The empty files by which one client shows who it is. */
+export class AccessProof {
   /** Whoever is done with them removes them. */
   readonly files: readonly string[];
   private readonly first: string;
@@ -90,9 +90,9 @@ export class Knock {
     name: string,
     ownerKind: string,
   ) {
-    const file = KNOCK_PREFIX + name.replace(/\W/g, "");
+    const file = PROOF_PREFIX + name.replace(/\W/g, "");
     this.first = join(dir, file);
-    this.files = knockFolders(dir).map((folder) => join(folder, file));
+    this.files = proofFolders(dir).map((folder) => join(folder, file));
     this.guardsStore = ownerKind !== "server";
   }
 
@@ -100,7 +100,7 @@ export class Knock {
   make(): void {
     const { dir, files, first } = this;
     writeFileSync(first, "", { flag: "wx" });
-    // An owner that starts clears such files away; the visitor is then refused, and comes again.
+    // An owner that starts clears such files away; the client is then refused, and comes again.
     const uid = madeFile(first)?.uid;
     if (!this.guardsStore || uid === undefined) return;
     // Not by opening them: a process that closes LOCK loses RocksDB's lock.
@@ -110,7 +110,7 @@ export class Knock {
     this.checkRights(uid);
   }
 
-  /** Returns whether the visitor has knocked. Throws if it has, but may not use the store's files. */
+  /** Returns whether the client has made its files. Throws if it has, but may not use the store's files. */
   isHeard(): boolean {
     const uid = madeFile(this.first)?.uid;
     if (uid !== undefined && this.guardsStore) this.checkRights(uid);

@@ -2,7 +2,7 @@
 import type { Socket } from "node:net";
 import { isPortless, routePortless } from "../tls/index.js";
 import type { Owner, Service } from "./handshake.js";
-import type { Entry } from "./visitor.js";
+import type { Entry } from "./ipc_client.js";
 
 export class OwnerRoutes {
   /** By PD's address, which is new with each owner. Clients may still hold the former ones. */

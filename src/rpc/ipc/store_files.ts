@@ -1,4 +1,4 @@
-/** The files of a store that the door looks at. `src/node/layout.ts` says what a directory holds. */
+/** The files of a store that the IPC server looks at. `src/node/layout.ts` says what a directory holds. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 

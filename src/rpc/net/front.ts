@@ -25,7 +25,7 @@ import { type ServerTls, TlsAcceptor } from "./tls_acceptor.js";
 export const LOOPBACK = "127.0.0.1";
 
 export interface FrontOptions {
-  /** With a portless host, connections come through the door of a directory. */
+  /** With a portless host, connections come through the IPC server of a directory. */
   readonly host: string;
   /** 0 = any free port, which `Front.port` then returns. */
   readonly port: number;

@@ -8,22 +8,22 @@ import { type KeyChange, txnChangeWriter, txnWriter, type Writer } from "./sides
  * calls `onLock` for each: an old lease would give a lock a second holder, and take its token back.
  */
 export function liveTxnWriter(client: TxnClient, onLock: () => void): Writer {
-  const [pairWriter, bellWriter] = [txnWriter(client), txnChangeWriter(client)];
+  const [pairWriter, notificationWriter] = [txnWriter(client), txnChangeWriter(client)];
   const write = async (given: readonly DataPair[]): Promise<void> => {
     const { carried, isLockKey } = await import("../../client/internal.js");
     const pairs: DataPair[] = [];
-    const bells: KeyChange[] = [];
+    const notifications: KeyChange[] = [];
     for (const pair of given) {
       const job = carried(pair.key, pair.value);
       if (isLockKey(pair.key)) onLock();
       else if (job === undefined) pairs.push(pair);
       else if (job !== "lease") {
         pairs.push({ ...pair, key: job.key, value: job.value });
-        bells.push({ key: job.bell, value: undefined, expiresTs: 0n });
+        notifications.push({ key: job.notification, value: undefined, expiresTs: 0n });
       }
     }
     await pairWriter.write(pairs);
-    if (bells.length > 0) await bellWriter.write(bells);
+    if (notifications.length > 0) await notificationWriter.write(notifications);
   };
   return {
     most: pairWriter.most,

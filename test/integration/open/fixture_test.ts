@@ -16,7 +16,7 @@ import * as assert from "uvu/assert";
 import { lockOnWindows } from "../../../src/engine/directory/windows.js";
 import { isNotedUnlocked } from "../../../src/engine/locks/unlocked_note.js";
 import { open } from "../../../src/open/index.js";
-import { directoryIdentity, readCard, socketPath } from "../../../src/rpc/ipc/card.js";
+import { directoryIdentity, readOwnerFile, socketPath } from "../../../src/rpc/ipc/owner_file.js";
 import { rejection } from "../../support/client/cluster.js";
 import { tmpDir } from "../../support/tmp.js";
 import { ROOT } from "../../tidy/sources.js";
@@ -29,13 +29,13 @@ function copy(): string {
 
 test("OWNER names the same socket, but only in its own directory, and a dead owner stops nobody", async () => {
   const dir = copy();
-  assert.is(readCard(dir), undefined);
+  assert.is(readOwnerFile(dir), undefined);
   const stored = JSON.parse(readFileSync(join(dir, "OWNER"), "utf8"));
-  const card = { ...stored, directory: directoryIdentity(dir) };
-  writeFileSync(join(dir, "OWNER"), JSON.stringify(card));
-  assert.equal(readCard(dir), card);
+  const ownerFile = { ...stored, directory: directoryIdentity(dir) };
+  writeFileSync(join(dir, "OWNER"), JSON.stringify(ownerFile));
+  assert.equal(readOwnerFile(dir), ownerFile);
   assert.is(
-    socketPath(card.key, card.scope),
+    socketPath(ownerFile.key, ownerFile.scope),
     "\0rutile-fdb3a74f2c30ecc9d20a62248165b18a".padEnd(108, "-"),
   );
   const db = await open(dir, { shared: true });

@@ -11,7 +11,6 @@ const EXEMPT: Readonly<Record<string, string>> = {
   Tasks: "each of its rows is a procedure",
   Capabilities: "the procedure Upgrade tries them",
   "Stores of 0.1.0": "it names faults of that version",
-  "What older versions lack": "it names limits of those versions",
   "Backups and exports": "it names limits of older versions",
   "open it from elsewhere while PD listens on loopback": "ssh does the work",
 };

@@ -207,10 +207,10 @@ each("the stored layout is read, and written, as the fixture has it", async (db)
 
   const changes = db.text.watch({ prefix: ["new"] });
   const id = await db.json.queue("new").add("v");
-  const [bell, job] = [(await changes.next()).value, (await changes.next()).value];
+  const [notification, job] = [(await changes.next()).value, (await changes.next()).value];
   const stamp = id.slice(0, 16);
   const dueMs = Number(BigInt(`0x${stamp}`) >> 18n);
-  assert.equal([bell?.type, bell?.key], ["delete", ["new", "bell", dueMs, stamp]]);
+  assert.equal([notification?.type, notification?.key], ["delete", ["new", "bell", dueMs, stamp]]);
   assert.match(`${job?.key}`, new RegExp(`^new,waiting,${dueMs},${stamp}[0-9a-f]{8}$`));
   assert.is(job?.value, `{"id":"${id}","attempts":0}\n"v"`);
 });

@@ -110,7 +110,7 @@ test("a lone add and a round take one timestamp and one write, and few rounds re
     }),
   ));
 
-test("a busy worker lets the store see the jobs and bells that it has left behind", () =>
+test("a busy worker lets the store see the jobs and notifications that it has left behind", () =>
   onStore({}, (_, cluster) =>
     onWire(cluster, true, async (wired, wire) => {
       await Promise.all(upTo(1100).map(() => wired.add("")));

@@ -1,5 +1,5 @@
 /**
- * The gate: the first seeds, which find most planted bugs (teeth_test.ts). No run may be
+ * The gate: the first seeds, which find most planted bugs (mutation_test.ts). No run may be
  * poor, and every kind of fault must occur in each shard. Some seeds run again in other processes,
  * some of those with the kernels' JavaScript twins, and must give the same hashes. SIM_SEEDS=n runs
  * fewer seeds, and then does not require every kind of fault.

@@ -19,7 +19,7 @@ export const BUGS: Readonly<Record<string, () => () => void>> = {
   "a host with data does not heed its --join": plant(
     HostMachine,
     "hearAlone",
-    withArgs(([address, , scene]) => [address, undefined, scene]),
+    withArgs(([address, , inputs]) => [address, undefined, inputs]),
   ),
   "a container does not wait for the last one": headsWithout("intervalMs"),
   "a container takes an idle store for a dead one": plant(

@@ -30,7 +30,7 @@ export async function followAdvice(life: Life, status: string): Promise<string> 
   const logged = world.running.filter(({ warning }) => world.time.nowMs - warning.atMs < 6000);
   const said = [status, ...logged.map(({ warning }) => warning.text)].join("\n");
   const stopped = world.boxes.filter(({ isGone, process }) => !isGone && process === undefined);
-  if (/mend the network|reach each other|read its log/i.test(said) && world.cuts.size > 0) {
+  if (/fix the network|reach each other|read its log/i.test(said) && world.cuts.size > 0) {
     life.mend();
     return "";
   }

@@ -63,10 +63,10 @@ export const BUGS: Readonly<Record<string, () => () => void>> = {
     HostMachine,
     "foundIfAllAreEmpty",
     () =>
-      function (hasListened, scene) {
+      function (hasListened, inputs) {
         const { join } = this.setup as { join: string[] };
-        const isFirst = join[0] === (scene as { address: string }).address;
-        if (hasListened && isFirst && this.informant === undefined)
+        const isFirst = join[0] === (inputs as { address: string }).address;
+        if (hasListened && isFirst && this.seedPeer === undefined)
           Object.assign(this, { file: undefined, phase: { kind: "sole" } });
       },
   ),

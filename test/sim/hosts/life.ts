@@ -255,7 +255,7 @@ export class Life {
         return true;
       }
       const said = await followAdvice(this, status);
-      if (/mend the network/.test(said)) this.mend();
+      if (/fix the network/.test(said)) this.mend();
       if (/ctl pd recover/.test(said)) {
         this.count("lives that end at ctl pd recover");
         return false;

@@ -4,9 +4,9 @@ import type { Bug } from "../bugs/bug.js";
 export const QUEUE_BUGS: readonly Bug[] = [
   {
     name: "queue_misses_late_commits",
-    what: "a bell wakes a worker, but does not lower the key at which its scans begin",
-    file: "src/client/queue/worker/lookout.ts",
-    edits: [{ find: "this.#floor = lower(this.#floor, this.#rung);", replace: "" }],
+    what: "a notification wakes a worker, but does not lower the key at which its scans begin",
+    file: "src/client/queue/worker/job_selector.ts",
+    edits: [{ find: "this.#floor = lower(this.#floor, this.#notified);", replace: "" }],
     workload: "queues",
   },
   {

@@ -13,7 +13,7 @@ const RECOVER =
   "If most hosts are lost for good, run `rutile ctl host recover` on one that is left.";
 
 export const NO_LEADER_ADVICE =
-  "Start the hosts that are down, and those of etcd. If they run, name them all in `--pd`, and mend the " +
+  "Start the hosts that are down, and those of etcd. If they run, name them all in `--pd`, and fix the " +
   `network between them. ${RECOVER}`;
 
 function withoutLeader(misses: ReadonlyMap<string, HttpFailure>): Verdict {

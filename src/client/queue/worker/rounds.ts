@@ -29,7 +29,7 @@ import {
 } from "../layout.js";
 import { RoundWrites } from "../round_writes.js";
 import type { WorkOptions } from "../types.js";
-import { Lookout } from "./lookout.js";
+import { JobSelector } from "./job_selector.js";
 
 export type WorkPlan = Required<Omit<WorkOptions, "signal">>;
 
@@ -67,7 +67,7 @@ const CLAIM_BYTES_MAX = 4 * MIB;
 const RENEWALS_PER_LEASE = 3;
 
 export class Rounds {
-  readonly lookout: Lookout;
+  readonly selector: JobSelector;
   /** In the order of their numbers; at most `concurrency`. */
   held: readonly Claim[] = [];
   /** By the own clock, which here is the client's lease time, as is #lookAtMs. */
@@ -86,7 +86,7 @@ export class Rounds {
   #timeoutMs = 0;
 
   constructor(jobs: Jobs, plan: WorkPlan) {
-    this.lookout = new Lookout(jobs.layout);
+    this.selector = new JobSelector(jobs.layout);
     this.#jobs = jobs;
     this.#plan = plan;
   }
@@ -100,7 +100,7 @@ export class Rounds {
     const renewAtMs =
       kind === "leased" ? this.renewedAtMs + this.#plan.leaseMs / RENEWALS_PER_LEASE : Infinity;
     if (this.#roomBeside(held) === 0) return renewAtMs;
-    return this.lookout.hasRung ? 0 : Math.min(renewAtMs, this.#lookAtMs);
+    return this.selector.isNotified ? 0 : Math.min(renewAtMs, this.#lookAtMs);
   }
 
   /** Whether this worker could tell the death of another before its lease ends. */
@@ -118,8 +118,8 @@ export class Rounds {
     const beganMs = this.#nowMs();
     const state = this.#state;
     assert(state.kind !== "idle" || this.held.length === 0, "a worker holds jobs under a lease");
-    if (this.lookout.hasRung) this.#lookAtMs = 0;
-    this.lookout.hear();
+    if (this.selector.isNotified) this.#lookAtMs = 0;
+    this.selector.lowerFloor();
     const endedEarly = this.#ended().length;
     let taken: readonly Claim[] = [];
     const round = async (txn: Transaction) => {
@@ -142,7 +142,7 @@ export class Rounds {
       const { held, isRenewed } = await this.#jobs.transact(round, { retry: 0, timeoutMs });
       if (state.kind !== "settling") this.#timeoutMs /= 2;
       if (isRenewed) this.renewedAtMs = beganMs;
-      this.lookout.onCommit();
+      this.selector.onCommit();
       this.held = held;
       this.#state = { kind: held.length > 0 || state.kind === "settling" ? "leased" : "idle" };
       return taken;
@@ -150,10 +150,10 @@ export class Rounds {
       if (this.#nowMs() - beganMs > timeoutMs / 2)
         this.#timeoutMs = Math.min(4 * timeoutMs, CLIENT_DEFAULTS.timeoutMs);
       const doubtful = error instanceof CommitUndeterminedError ? taken : [];
-      const isAtStake = this.held.length + doubtful.length + this.lookout.chosen.length > 0;
+      const isAtStake = this.held.length + doubtful.length + this.selector.chosen.length > 0;
       if (state.kind !== "settling" && isAtStake) this.#state = { kind: "settling", doubtful };
       this.#lookAtMs = 0;
-      this.lookout.forget();
+      this.selector.forget();
       throw error;
     }
   }
@@ -228,11 +228,11 @@ export class Rounds {
 
   async #claim(txn: Transaction, writes: RoundWrites, room: number): Promise<Claim[]> {
     if (room === 0 || writes.isFull || this.#lookAtMs > this.#nowMs()) return [];
-    const { lookout } = this;
-    lookout.advanceTo(msOf(txn.startTs));
-    const lookAtMs = lookout.chosen.length === 0 ? await this.#look(txn, writes) : 0;
-    const keys = lookout.chosen.slice(0, room);
-    const values = await lookout.values(txn, room);
+    const { selector } = this;
+    selector.advanceTo(msOf(txn.startTs));
+    const lookAtMs = selector.chosen.length === 0 ? await this.#look(txn, writes) : 0;
+    const keys = selector.chosen.slice(0, room);
+    const values = await selector.values(txn, room);
     const taken: Claim[] = [];
     let bytes = 0;
     for (const [i, stored] of values.entries()) {
@@ -247,11 +247,11 @@ export class Rounds {
         if (job.error === NO_JOB) this.#jobs.fail(writes, found);
         else taken.push(this.#hold(writes, job, keys[i] as Uint8Array));
       }
-      lookout.pass();
+      selector.pass();
     }
-    this.#lookAtMs = lookout.chosen.length === 0 ? lookAtMs : 0;
+    this.#lookAtMs = selector.chosen.length === 0 ? lookAtMs : 0;
     // Another worker is ahead on these keys, or the jobs of a dead one have filled the round.
-    if (taken.length === 0 && keys.length > 0) lookout.forget();
+    if (taken.length === 0 && keys.length > 0) selector.forget();
     return taken;
   }
 
@@ -277,7 +277,7 @@ export class Rounds {
       const rank = others.filter(({ worker }) => worker < this.#worker).length;
       return { rank, busy: others.length + 1 };
     });
-    const dueMs = await this.lookout.look(txn, nowMs, share);
+    const dueMs = await this.selector.look(txn, nowMs, share);
     const ended = others.find((lease) => lease.untilMs <= nowMs || this.#isDead(lease));
     this.#others = others;
     if (ended !== undefined) {

@@ -1,4 +1,4 @@
-/** One worker: listens for bells, begins rounds when they are needed, and runs the handler on what they claim. */
+/** One worker: listens for notifications, begins rounds when they are needed, and runs the handler on their jobs. */
 
 import { ClientError } from "../../errors.js";
 import { atLeaseTime, LEASE_LOOK_MS, leaseTimeOf } from "../../lease_time.js";
@@ -89,18 +89,18 @@ export class OpenWorker {
 
   #listen(watches: Watches): Promise<void> {
     const { context, layout } = this.#setup.jobs;
-    const ring = (place: Uint8Array): void => {
-      this.#rounds.lookout.ring(place);
+    const notify = (place: Uint8Array): void => {
+      this.#rounds.selector.notify(place);
       this.#alarm.ring();
     };
     const onBegin = (): void => {
       this.#isListening = true;
       // Jobs may have come anywhere while nobody listened.
-      ring(layout.waiting.start);
+      notify(layout.waiting.start);
     };
-    const onChange = ({ key }: Change): void => ring(layout.placeOf(key));
-    const bells = { range: layout.bells, initial: false, onBegin, onChange };
-    return listen(bells, watches, context, this.#stopped.signal);
+    const onChange = ({ key }: Change): void => notify(layout.placeOf(key));
+    const notifications = { range: layout.notifications, initial: false, onBegin, onChange };
+    return listen(notifications, watches, context, this.#stopped.signal);
   }
 
   async #work(): Promise<void> {

@@ -186,7 +186,7 @@ export function directWrite(
 
 /** Sends a write once, as the transaction `startTs`. */
 export async function writeDirect(
-  { lastAsked, parts, spares }: TxnClientContext,
+  { lastAsked, parts, prefetched }: TxnClientContext,
   startTs: bigint | undefined,
   { key, pack, path, regions, route }: Omit<DirectWrite, "witnesses">,
   op: Backoffer,
@@ -199,7 +199,7 @@ export async function writeDirect(
     return { commitTs: 0n, ...(reply.error.sent && { doubt: reply.error.message }) };
   }
   const answer = writeAnswerOf(reply.value);
-  if (answer?.spareTs !== undefined) spares.add(answer.spareTs, leaseTimeOf(parts.time));
+  if (answer?.spareTs !== undefined) prefetched.add(answer.spareTs, leaseTimeOf(parts.time));
   const commitTs = answer?.commitTs ?? 0n;
   assert(commitTs === 0n || commitTs > (startTs ?? 0n), "a write commits above its start_ts");
   // They may have got further replicas, of which no error of the complete path would tell.
@@ -221,7 +221,7 @@ export async function writeOnce(
   const { rpc, time } = context.parts;
   const startTs = rpc.direct?.stampsWrites
     ? undefined
-    : (context.spares.take(leaseTimeOf(time)) ?? (await context.timestamp(op)));
+    : (context.prefetched.take(leaseTimeOf(time)) ?? (await context.timestamp(op)));
   const outcome = await writeDirect(context, startTs, write, op);
   if (outcome.doubt === undefined) return outcome;
   if (startTs === undefined) throw undetermined(op, outcome.doubt);

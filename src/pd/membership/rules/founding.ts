@@ -21,7 +21,7 @@ export function whyNotFounding(
   for (const address of list.filter((it) => it !== own)) {
     const report = answerAt(address);
     if (report === undefined)
-      return `${address} does not answer; start it, or mend the network: a new cluster needs all hosts of --join`;
+      return `${address} does not answer; start it, or fix the network: a new cluster needs all hosts of --join`;
     if (report.roster.clusterId !== "" || report.soleList !== undefined)
       return `${address} has a cluster already`;
     if (report.foundingList?.join() !== list.join())

@@ -14,7 +14,7 @@ import {
   removeCommand,
 } from "./roster.js";
 
-export type Kinship =
+export type Relation =
   /** `stranger`: of another cluster. `behind`: it has no say. `ahead`: this host follows it into a new etcd. */
   | { readonly kind: "stranger" | "behind" | "same" | "ahead" | "removed" }
   /** This host must stop, and has data that the other side lacks. */
@@ -115,7 +115,7 @@ export function isSecondCluster(
 }
 
 /** `other` has a cluster. */
-export function kinshipOf(own: HostReport, other: HostReport): Kinship {
+export function relationOf(own: HostReport, other: HostReport): Relation {
   const { id } = own.host;
   const { roster } = other;
   const isNew = own.roster.clusterId === "";

@@ -10,7 +10,7 @@ export interface Loss {
 }
 
 export const NO_COPY =
-  "this host has no copy of PD's data; no host that answers has one: start one that has, or mend the network; " +
+  "this host has no copy of PD's data; no host that answers has one: start one that has, or fix the network; " +
   "if all are lost, rebuild it from the stores with `rutile ctl pd recover --data-dir DIR STORES`";
 
 /**

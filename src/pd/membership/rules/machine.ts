@@ -15,7 +15,7 @@ import { foundingListOf, whyNotFounding } from "./founding.js";
 import {
   isReplacement,
   isSecondCluster,
-  kinshipOf,
+  relationOf,
   replacedText,
   secondClusterText,
 } from "./lineage.js";
@@ -27,7 +27,7 @@ import {
   withoutSeat,
   withSeat,
 } from "./memory.js";
-import type { Ending, Equipment, HostSetup, Phase, Scene } from "./phases.js";
+import type { Ending, EtcdConfig, HostSetup, Inputs, Phase } from "./phases.js";
 import { RELOCATION_WAIT_MS, relocatorOf } from "./relocation.js";
 import {
   type Admission,
@@ -53,11 +53,11 @@ import { whyNotBeside, whyNotInCluster } from "./versions.js";
 const GREETING_WAIT_MS = 4000;
 /** A report names so many hosts that its sender hears. */
 const SEEN_MAX = 16;
-const SILENCE_ADVICE = "start that host, or mend the network to it";
+const SILENCE_ADVICE = "start that host, or fix the network to it";
 const HALF_JOINED =
   "this directory has begun to join a cluster; name its hosts with --join, or found one on an empty directory";
 const leaderlessText = (address: string): string =>
-  `the cluster of ${address} has no leader to admit this host; start its other hosts, or mend the network; ` +
+  `the cluster of ${address} has no leader to admit this host; start its other hosts, or fix the network; ` +
   "if their data is lost, run `rutile ctl host recover`";
 const NOT_ADMITTED: Admission = { isAdmitted: false };
 
@@ -75,7 +75,7 @@ export class HostMachine {
     | { readonly address: string; readonly heardMs: number; readonly stretchedMs: number }
     | undefined;
   /** The last host that knew the cluster. */
-  private informant: HostReport | undefined;
+  private seedPeer: HostReport | undefined;
   /** The last host of another cluster that it has met. */
   private stranger: { readonly report: HostReport; readonly atMs: number } | undefined;
 
@@ -111,10 +111,10 @@ export class HostMachine {
   }
 
   /** Whether it waits for `onEquipped`. What is missing for a join shows before anybody is asked. */
-  get needsEquipment(): boolean {
+  get needsEtcdConfig(): boolean {
     const { kind } = this.phase;
     if (kind !== "listening") return kind === "joining" && this.file === undefined;
-    return this.setup.founders.size > 0 && this.phase.equipment === undefined;
+    return this.setup.founders.size > 0 && this.phase.etcdConfig === undefined;
   }
 
   /** Whether its calls ask the leader for admission, and tell an empty host of the cluster. */
@@ -128,16 +128,16 @@ export class HostMachine {
   }
 
   /** A voter knows it from etcd, and others from its last answer. Empty if it knows none. */
-  leaderAddress({ monotonicMs, votersLeader }: Scene): string {
+  leaderAddress({ monotonicMs, votersLeader }: Inputs): string {
     const { leader } = this;
     const isFresh =
       leader !== undefined && monotonicMs - leader.heardMs < SILENT_MS + leader.stretchedMs;
     return votersLeader ?? (isFresh ? leader.address : "");
   }
 
-  report(scene: Scene): HostReport {
+  report(inputs: Inputs): HostReport {
     const { file, setup } = this;
-    const { address, etcdMinor, keyMode, soleClusterId, storeAddress } = scene;
+    const { address, etcdMinor, keyMode, soleClusterId, storeAddress } = inputs;
     const list = foundingListOf(setup.join, address);
     const seat = file?.seat;
     const host: HostRecord = {
@@ -158,45 +158,45 @@ export class HostMachine {
       soleClusterId === undefined
         ? NO_ROSTER
         : { clusterId: soleClusterId, epoch: 0, hosts: [host] };
-    const leader = this.leaderAddress(scene);
+    const leader = this.leaderAddress(inputs);
     return {
       host,
-      roster: scene.keptRoster ?? file?.roster ?? alone,
+      roster: inputs.keptRoster ?? file?.roster ?? alone,
       leader,
       droppedMemberId: file?.droppedMemberId ?? "",
-      leadsEtcd: scene.member.isLeader,
-      wallMs: scene.wallMs,
+      leadsEtcd: inputs.member.isLeader,
+      wallMs: inputs.wallMs,
       foundingList: this.phase.kind === "joining" ? list : undefined,
       soleList: this.isSoleOfList ? setup.join : undefined,
-      seen: leader === "" ? this.heardAddresses(scene).slice(0, SEEN_MAX) : undefined,
-      revision: scene.member.revision,
-      isMisplaced: scene.member.isMisplaced,
-      stretchedMs: scene.stretchedMs,
+      seen: leader === "" ? this.heardAddresses(inputs).slice(0, SEEN_MAX) : undefined,
+      revision: inputs.member.revision,
+      isMisplaced: inputs.member.isMisplaced,
+      stretchedMs: inputs.stretchedMs,
     };
   }
 
   /** Returns the addresses to call in this round. `isLate` tells whether a call to one is still under way. */
-  targets(scene: Scene, isLate: (address: string) => boolean): Set<string> {
-    if (this.isSoleOfList) return new Set(this.setup.join.filter((it) => it !== scene.address));
+  targets(inputs: Inputs, isLate: (address: string) => boolean): Set<string> {
+    if (this.isSoleOfList) return new Set(this.setup.join.filter((it) => it !== inputs.address));
     if (!["joining", "asking", "running"].includes(this.phase.kind)) return new Set();
     const { roster } = this;
-    const leader = this.leaderAddress(scene);
+    const leader = this.leaderAddress(inputs);
     const isLost = leader !== this.leader?.address || isLate(leader);
     // Voters compare their clocks. An empty host that would found a cluster learns of this one first.
     const isRegular = ({ founds, id, seat }: HostRecord): boolean =>
       founds ||
       (seat === "voter" && this.file?.seat?.isVoter === true) ||
-      scene.keptRoster?.silentIds?.includes(id) === true;
+      inputs.keptRoster?.silentIds?.includes(id) === true;
     const hosts = present(roster).filter((host) => isLost || isRegular(host));
-    const searched = isLost ? this.hints(scene) : [];
+    const searched = isLost ? this.hints(inputs) : [];
     const targets = new Set([...this.setup.join, ...hosts.map(({ address }) => address)]);
     for (const address of [leader, ...searched]) targets.add(address);
-    for (const own of ["", scene.address]) targets.delete(own);
+    for (const own of ["", inputs.address]) targets.delete(own);
     return targets;
   }
 
   /** Returns the addresses of ended hosts that the leader looks at now and then: they may serve a fork. */
-  lookouts({ keptRoster }: Scene): string[] {
+  lookouts({ keptRoster }: Inputs): string[] {
     if (keptRoster?.origin === undefined) return [];
     const taken = new Set(present(keptRoster).map(({ address }) => address));
     const ended = new Set(keptRoster.hosts.map(({ address }) => address));
@@ -204,8 +204,8 @@ export class HostMachine {
   }
 
   /** Returns where the other hosts are, as far as this one knows. */
-  others(scene: Scene): HostRecord[] {
-    const heard = this.contacts.reports(scene.monotonicMs).map(({ host }) => host);
+  others(inputs: Inputs): HostRecord[] {
+    const heard = this.contacts.reports(inputs.monotonicMs).map(({ host }) => host);
     return present(this.roster)
       .filter(({ id }) => id !== this.setup.id)
       .map((host) => ({
@@ -215,7 +215,7 @@ export class HostMachine {
   }
 
   /** Returns how far its wall clock is ahead of the voters', or behind if negative; 0 if it is near. */
-  clockGapMs({ monotonicMs, wallMs }: Scene): number {
+  clockGapMs({ monotonicMs, wallMs }: Inputs): number {
     const clocks = votersOf(this.roster).flatMap(
       ({ id }) => (id === this.setup.id ? wallMs : this.contacts.clockOf(id, monotonicMs)) ?? [],
     );
@@ -229,16 +229,16 @@ export class HostMachine {
   }
 
   /** Returns what is wrong with it at this moment, as messages with their reasons. */
-  warnings(scene: Scene): (readonly [message: string, reason: string])[] {
+  warnings(inputs: Inputs): (readonly [message: string, reason: string])[] {
     const { kind } = this.phase;
-    const hasLeader = this.leader !== undefined && this.leaderAddress(scene) !== "";
+    const hasLeader = this.leader !== undefined && this.leaderAddress(inputs) !== "";
     const waits = !hasLeader && ["checking", "joining", "asking", "running"].includes(kind);
-    const gapMs = this.clockGapMs(scene);
-    const { host, roster } = this.report(scene);
+    const gapMs = this.clockGapMs(inputs);
+    const { host, roster } = this.report(inputs);
     const reasons = {
       "this host waits for its cluster": waits ? this.obstacle : undefined,
       "a host of another cluster has a known address":
-        kind === "joining" ? undefined : this.strangerAt(scene.monotonicMs),
+        kind === "joining" ? undefined : this.strangerAt(inputs.monotonicMs),
       "this host gets no member of etcd":
         host.seat === "none" ? whyNotBeside(host, roster) : undefined,
       "the clock of this host is wrong, so its PD does not lead":
@@ -255,15 +255,15 @@ export class HostMachine {
     return phase.kind === "running" && nowMs - (phase.strandedMs ?? nowMs) >= RELOCATION_WAIT_MS;
   }
 
-  onEquipped(equipment: Equipment): void {
+  onEquipped(etcdConfig: EtcdConfig): void {
     const { phase } = this;
-    if (phase.kind === "listening") this.phase = { ...phase, equipment };
-    else if (this.needsEquipment) this.file = this.blankFile(equipment);
+    if (phase.kind === "listening") this.phase = { ...phase, etcdConfig };
+    else if (this.needsEtcdConfig) this.file = this.blankFile(etcdConfig);
   }
 
-  onTick(scene: Scene): void {
+  onTick(inputs: Inputs): void {
     const { phase } = this;
-    const { monotonicMs: nowMs } = scene;
+    const { monotonicMs: nowMs } = inputs;
     this.contacts.forgetOld(
       nowMs,
       votersOf(this.roster).map(({ id }) => id),
@@ -272,59 +272,59 @@ export class HostMachine {
     const hasListened = nowMs - this.openMs >= GREETING_WAIT_MS;
     if (phase.kind === "listening" && hasListened) {
       if (this.setup.founders.size === 0) this.phase = { kind: "sole" };
-      else if (phase.equipment !== undefined) {
-        this.file = amongFounders(this.blankFile(phase.equipment), this.setup.founders);
+      else if (phase.etcdConfig !== undefined) {
+        this.file = amongFounders(this.blankFile(phase.etcdConfig), this.setup.founders);
         this.phase = { kind: "running" };
       }
-    } else if (phase.kind === "joining") this.foundIfAllAreEmpty(hasListened, scene);
-    else if (phase.kind === "checking") this.serveIfNoOtherDoes(hasListened, scene);
-    else if (phase.kind === "asking" && this.hasAskedAll(scene)) this.phase = { kind: "running" };
+    } else if (phase.kind === "joining") this.foundIfAllAreEmpty(hasListened, inputs);
+    else if (phase.kind === "checking") this.serveIfNoOtherDoes(hasListened, inputs);
+    else if (phase.kind === "asking" && this.hasAskedAll(inputs)) this.phase = { kind: "running" };
     else if (phase.kind === "running") {
-      const reports = [this.report(scene), ...this.contacts.reports(nowMs)];
+      const reports = [this.report(inputs), ...this.contacts.reports(nowMs)];
       const isChosen = relocatorOf(this.roster, reports) === this.setup.id;
       this.phase = {
         kind: "running",
         strandedMs: isChosen ? (phase.strandedMs ?? nowMs) : undefined,
       };
-      if (this.leader !== undefined && this.leaderAddress(scene) !== "")
+      if (this.leader !== undefined && this.leaderAddress(inputs) !== "")
         this.obstacle = "its leader does not answer";
     }
   }
 
   /** Takes the call of another host. Returns the answer, or undefined if that is up to the leader's keeper. */
-  onCall(caller: HostReport, isJoining: boolean, scene: Scene): Admission | undefined {
+  onCall(caller: HostReport, isJoining: boolean, inputs: Inputs): Admission | undefined {
     const { kind } = this.phase;
     if (caller.host.id === this.setup.id || kind === "ended" || kind === "checking")
       return NOT_ADMITTED;
-    if (kind === "sole" || kind === "moving") return this.answerAlone(caller, isJoining, scene);
+    if (kind === "sole" || kind === "moving") return this.answerAlone(caller, isJoining, inputs);
     const hasCluster = caller.roster.clusterId !== "";
     if (kind === "listening" && hasCluster && isJoining) {
       this.phase = { kind: "joining", mayJoin: false };
     } else if (this.roster.clusterId === "" && (this.setup.join.length > 0 || !isJoining)) {
       // A host that was told where to join believes nobody else.
-      if (hasCluster && isJoining) this.stranger = { report: caller, atMs: scene.monotonicMs };
+      if (hasCluster && isJoining) this.stranger = { report: caller, atMs: inputs.monotonicMs };
       return NOT_ADMITTED;
     }
-    const isOurs = hasCluster && this.learn(caller, scene, isJoining);
+    const isOurs = hasCluster && this.learn(caller, inputs, isJoining);
     const isWelcome = isJoining && (isOurs || !hasCluster);
-    const kept = scene.keptRoster;
+    const kept = inputs.keptRoster;
     return isWelcome && kept !== undefined && !isBanned(kept, caller.host.id)
       ? undefined
       : NOT_ADMITTED;
   }
 
   /** Takes the end of a call to `address`. */
-  onAnswer(address: string, met: Result<Meeting, Obstacle>, scene: Scene): void {
+  onAnswer(address: string, met: Result<Meeting, Obstacle>, inputs: Inputs): void {
     const { kind } = this.phase;
-    if (this.isSoleOfList) this.hearAlone(address, met.ok ? met.value.report : undefined, scene);
+    if (this.isSoleOfList) this.hearAlone(address, met.ok ? met.value.report : undefined, inputs);
     if (kind !== "joining" && kind !== "asking" && kind !== "running") return;
-    this.contacts.noteCall(address, met.ok ? met.value.report : undefined, scene.monotonicMs);
+    this.contacts.noteCall(address, met.ok ? met.value.report : undefined, inputs.monotonicMs);
     if (met.ok && met.value.report.host.id === this.setup.id) {
       const other = met.value.report.host.address;
-      if (other !== scene.address && this.isRecordedAt(other)) this.endAsClone(other);
+      if (other !== inputs.address && this.isRecordedAt(other)) this.endAsClone(other);
       return;
     }
-    const isOurs = met.ok && this.hear(met.value, scene);
+    const isOurs = met.ok && this.hear(met.value, inputs);
     const admission = met.ok ? met.value.admission : { isAdmitted: false, obstacle: met.error };
     if (isOurs && admission.isAdmitted) return;
     if (this.leader?.address === address) this.leader = undefined;
@@ -332,36 +332,37 @@ export class HostMachine {
     if (obstacle === undefined) return;
     const recorded = isOurs ? recordOf(met.value.report.roster, this.setup.id)?.address : undefined;
     if (obstacle.isFinal && kind === "joining") this.giveUp(obstacle.text);
-    else if (obstacle.isFinal && recorded !== undefined && recorded !== scene.address)
+    else if (obstacle.isFinal && recorded !== undefined && recorded !== inputs.address)
       this.endAsClone(recorded);
     // What a leader says or fails to say counts for more than the silence of others.
-    else if (met.ok || kind !== "joining" || this.isLastResort(address, scene))
+    else if (met.ok || kind !== "joining" || this.isLastResort(address, inputs))
       this.obstacle =
         met.ok || obstacle.isFinal ? obstacle.text : `${obstacle.text}; ${SILENCE_ADVICE}`;
   }
 
   /** Takes the end of a call that has asked for no admission. */
-  onLook(address: string, met: Result<Meeting, Obstacle>, scene: Scene): void {
+  onLook(address: string, met: Result<Meeting, Obstacle>, inputs: Inputs): void {
     const report = met.ok ? met.value.report : undefined;
-    this.contacts.noteCall(address, report, scene.monotonicMs);
+    this.contacts.noteCall(address, report, inputs.monotonicMs);
     const { clusterId } = this.roster;
     if (this.phase.kind === "running" && clusterId !== "" && report?.roster.clusterId === clusterId)
-      this.learn(report, scene, false);
+      this.learn(report, inputs, false);
   }
 
   /** Takes the answer of its own keeper. */
-  onOwnAdmission(admission: Admission, scene: Scene): void {
-    if (this.phase.kind === "running") this.hear({ admission, report: this.report(scene) }, scene);
+  onOwnAdmission(admission: Admission, inputs: Inputs): void {
+    if (this.phase.kind === "running")
+      this.hear({ admission, report: this.report(inputs) }, inputs);
   }
 
   /** Returns the file with which the sole PD's data moves into etcd, or why it cannot. */
-  planMove(equipment: Equipment): Result<HostFile, string> {
+  planMove(etcdConfig: EtcdConfig): Result<HostFile, string> {
     const { phase } = this;
     assert(phase.kind === "moving", "only a sole PD moves, and only for a caller");
     const { callerMinor, roster } = phase;
-    const misfit = callerMinor && whyNotInCluster(callerMinor, equipment.etcdMinor);
+    const misfit = callerMinor && whyNotInCluster(callerMinor, etcdConfig.etcdMinor);
     if (misfit) return err(misfit);
-    const file = { ...this.blankFile(equipment), roster };
+    const file = { ...this.blankFile(etcdConfig), roster };
     return ok(founding(file, this.setup.peerAddress(file.peerPort), "move"));
   }
 
@@ -382,12 +383,12 @@ export class HostMachine {
   }
 
   /** Commits to a new etcd from this host's copy, without the hosts `lost`. */
-  onRefounding(lost: readonly HostRecord[], scene: Scene): void {
+  onRefounding(lost: readonly HostRecord[], inputs: Inputs): void {
     const { file, setup } = this;
     assert(file !== undefined, "a host with a copy of PD's data has a file");
-    const others = this.others(scene);
+    const others = this.others(inputs);
     const hosts = file.roster.hosts.map((host) => others.find(({ id }) => id === host.id) ?? host);
-    const roster = refounded({ ...file.roster, hosts }, setup.id, lost, scene.wallMs);
+    const roster = refounded({ ...file.roster, hosts }, setup.id, lost, inputs.wallMs);
     this.file = founding({ ...file, roster }, setup.peerAddress(file.peerPort), "restore");
     this.phase = { kind: "running" };
   }
@@ -401,7 +402,7 @@ export class HostMachine {
     this.file &&= withMemberDropped(this.file);
   }
 
-  private blankFile({ peerPort }: Equipment): HostFile {
+  private blankFile({ peerPort }: EtcdConfig): HostFile {
     return withoutSeat({ id: this.setup.id, peerPort }, NO_ROSTER);
   }
 
@@ -410,26 +411,26 @@ export class HostMachine {
     return stranger && nowMs - stranger.atMs < SILENT_MS ? stranger.report.host.address : undefined;
   }
 
-  private isLastResort(address: string, scene: Scene): boolean {
-    return address === this.informant?.leader || this.heardAddresses(scene).length === 0;
+  private isLastResort(address: string, inputs: Inputs): boolean {
+    return address === this.seedPeer?.leader || this.heardAddresses(inputs).length === 0;
   }
 
-  private heardAddresses({ monotonicMs }: Scene): string[] {
+  private heardAddresses({ monotonicMs }: Inputs): string[] {
     return this.contacts.reports(monotonicMs).map(({ host }) => host.address);
   }
 
   /** Where else to ask. Hosts that have all moved know each other only from their calls. */
-  private hints(scene: Scene): string[] {
-    const { informant } = this;
-    if (informant === undefined) return [];
-    const { host, leader, roster } = informant;
-    const seen = this.contacts.reports(scene.monotonicMs).flatMap((it) => it.seen ?? []);
+  private hints(inputs: Inputs): string[] {
+    const { seedPeer } = this;
+    if (seedPeer === undefined) return [];
+    const { host, leader, roster } = seedPeer;
+    const seen = this.contacts.reports(inputs.monotonicMs).flatMap((it) => it.seen ?? []);
     const listed = present(roster).map(({ address }) => address);
-    return [leader, host.address, ...listed, ...this.heardAddresses(scene), ...seen];
+    return [leader, host.address, ...listed, ...this.heardAddresses(inputs), ...seen];
   }
 
   private isRecordedAt(address: string): boolean {
-    return [this.roster, this.informant?.roster ?? NO_ROSTER].some(
+    return [this.roster, this.seedPeer?.roster ?? NO_ROSTER].some(
       (roster) => recordOf(roster, this.setup.id)?.address === address,
     );
   }
@@ -438,28 +439,30 @@ export class HostMachine {
    * The others may have given this host up, and then it must not form a majority with another such host. If it
    * has a new address, it may be the clone of a host that runs, which only the leader can tell.
    */
-  private hasAskedAll(scene: Scene): boolean {
-    const { informant } = this;
-    const recorded = recordOf(informant?.roster ?? NO_ROSTER, this.setup.id)?.address;
-    const isDoubtful = recorded !== undefined && recorded !== scene.address;
-    if (isDoubtful && this.contacts.reports(scene.monotonicMs).some(({ leader }) => leader !== ""))
+  private hasAskedAll(inputs: Inputs): boolean {
+    const { seedPeer } = this;
+    const recorded = recordOf(seedPeer?.roster ?? NO_ROSTER, this.setup.id)?.address;
+    const isDoubtful = recorded !== undefined && recorded !== inputs.address;
+    if (isDoubtful && this.contacts.reports(inputs.monotonicMs).some(({ leader }) => leader !== ""))
       return false;
     // Such a host may turn out to be the restore that replaces this cluster.
     const answers = present(this.roster).flatMap(
-      ({ address }) => this.contacts.answerAt(address, scene.monotonicMs) ?? [],
+      ({ address }) => this.contacts.answerAt(address, inputs.monotonicMs) ?? [],
     );
     if (answers.some(isChecking)) return false;
-    return [...this.targets(scene, () => true)].every((address) => this.contacts.wasTried(address));
+    return [...this.targets(inputs, () => true)].every((address) =>
+      this.contacts.wasTried(address),
+    );
   }
 
-  private foundIfAllAreEmpty(hasListened: boolean, scene: Scene): void {
-    const { address, monotonicMs: nowMs } = scene;
+  private foundIfAllAreEmpty(hasListened: boolean, inputs: Inputs): void {
+    const { address, monotonicMs: nowMs } = inputs;
     const list = foundingListOf(this.setup.join, address);
     if (list === undefined) return;
     const lack = whyNotFounding(list, address, (at) => this.contacts.answerAt(at, nowMs));
     // A host that has seen a cluster is told by that what it waits for.
-    if (this.informant !== undefined && lack !== undefined) return;
-    const witness = this.informant?.host.address ?? this.strangerAt(nowMs);
+    if (this.seedPeer !== undefined && lack !== undefined) return;
+    const witness = this.seedPeer?.host.address ?? this.strangerAt(nowMs);
     const obstacle =
       witness === undefined
         ? lack
@@ -472,10 +475,10 @@ export class HostMachine {
   }
 
   /** The others may come much later, so silence holds it up only for the time that a host needs to open its port. */
-  private serveIfNoOtherDoes(hasListened: boolean, scene: Scene): void {
-    const own = this.report(scene);
-    const obstacles = [...this.targets(scene, () => true)].map((address) => {
-      const other = this.contacts.answerAt(address, scene.monotonicMs);
+  private serveIfNoOtherDoes(hasListened: boolean, inputs: Inputs): void {
+    const own = this.report(inputs);
+    const obstacles = [...this.targets(inputs, () => true)].map((address) => {
+      const other = this.contacts.answerAt(address, inputs.monotonicMs);
       if (other !== undefined)
         return other.host.id === own.host.id ? undefined : whyUndecided(own, other);
       return hasListened && this.contacts.wasTried(address)
@@ -487,23 +490,23 @@ export class HostMachine {
     else this.obstacle = obstacle;
   }
 
-  private hearAlone(address: string, other: HostReport | undefined, scene: Scene): void {
-    this.contacts.noteCall(address, other, scene.monotonicMs);
+  private hearAlone(address: string, other: HostReport | undefined, inputs: Inputs): void {
+    this.contacts.noteCall(address, other, inputs.monotonicMs);
     if (other === undefined || other.host.id === this.setup.id) return;
-    const text = whyGivingWay(this.report(scene), other);
+    const text = whyGivingWay(this.report(inputs), other);
     if (text !== undefined) this.end({ kind: "conflict", text });
   }
 
-  private answerAlone(caller: HostReport, isJoining: boolean, scene: Scene): Admission {
+  private answerAlone(caller: HostReport, isJoining: boolean, inputs: Inputs): Admission {
     const { phase } = this;
-    const own = this.report(scene);
+    const own = this.report(inputs);
     if (own.roster.clusterId === "") return NOT_ADMITTED;
     const verdict = judgeCaller(own, caller, isJoining);
     if (verdict.kind === "stop") this.end({ kind: "conflict", text: verdict.text });
     if (verdict.kind !== "move") return NOT_ADMITTED;
     const answer = (text: string, isFinal: boolean): Admission => ({
       isAdmitted: false,
-      obstacle: { text: `${scene.address}${text}`, isFinal },
+      obstacle: { text: `${inputs.address}${text}`, isFinal },
     });
     if (this.setup.isInMemory)
       return answer(": its data is in memory; start it without --memory", true);
@@ -518,24 +521,24 @@ export class HostMachine {
   }
 
   /** Takes what an answer says. Returns whether it is of this host's cluster. */
-  private hear({ admission, report }: Meeting, scene: Scene): boolean {
+  private hear({ admission, report }: Meeting, inputs: Inputs): boolean {
     const { host, roster } = report;
     if (roster.clusterId === "") {
       const advice = "give all hosts a --join that names them all, or start the first without it";
       if (isChecking(report)) this.obstacle = `${host.address} has data, and is starting`;
-      else if (this.phase.kind === "joining" && this.informant === undefined)
+      else if (this.phase.kind === "joining" && this.seedPeer === undefined)
         this.obstacle = `${host.address} has no cluster either; ${advice}`;
       return false;
     }
-    if (!this.learn(report, scene, false)) return false;
+    if (!this.learn(report, inputs, false)) return false;
     const { file, phase } = this;
     // The leader of another etcd has no say.
-    const hasSay = this.informant === report;
+    const hasSay = this.seedPeer === report;
     if (file === undefined || !hasSay) return true;
     if (admission.isAdmitted) {
-      this.file = withSeat({ ...file, roster }, admission.seat, scene.hasMember);
+      this.file = withSeat({ ...file, roster }, admission.seat, inputs.hasMember);
       const { stretchedMs = 0 } = report;
-      this.leader = { address: host.address, heardMs: scene.monotonicMs, stretchedMs };
+      this.leader = { address: host.address, heardMs: inputs.monotonicMs, stretchedMs };
       if (phase.kind !== "running") this.phase = { kind: "running" };
     } else if (phase.kind === "joining") {
       if (report.leader === "") this.obstacle = leaderlessText(host.address);
@@ -545,13 +548,13 @@ export class HostMachine {
   }
 
   /** Takes what any host with a cluster may say: where the others are, a new etcd, the end of this host. */
-  private learn(report: HostReport, scene: Scene, isCaller: boolean): boolean {
-    const own = this.report(scene);
-    const kinship = kinshipOf(own, report);
+  private learn(report: HostReport, inputs: Inputs, isCaller: boolean): boolean {
+    const own = this.report(inputs);
+    const relation = relationOf(own, report);
     const { file } = this;
-    switch (kinship.kind) {
+    switch (relation.kind) {
       case "stranger":
-        this.stranger = { report, atMs: scene.monotonicMs };
+        this.stranger = { report, atMs: inputs.monotonicMs };
         if (
           isCaller &&
           own.roster.clusterId !== "" &&
@@ -562,7 +565,7 @@ export class HostMachine {
           this.end({ kind: "conflict", text: replacedText(own, report) });
         return false;
       case "conflict":
-        this.end(kinship);
+        this.end(relation);
         return false;
       case "removed":
         this.file = file && { ...file, roster: report.roster };
@@ -570,15 +573,15 @@ export class HostMachine {
         return false;
       case "ahead":
         this.file = file && withoutSeat(file, report.roster);
-        this.informant = report;
+        this.seedPeer = report;
         break;
       case "same":
-        this.informant = report;
+        this.seedPeer = report;
         break;
       case "behind":
         break;
     }
-    if (report.host.id !== this.setup.id) this.contacts.noteHost(report, scene.monotonicMs);
+    if (report.host.id !== this.setup.id) this.contacts.noteHost(report, inputs.monotonicMs);
     return true;
   }
 

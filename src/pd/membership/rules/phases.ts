@@ -22,7 +22,7 @@ export interface HostSetup {
 }
 
 /** What a host needs to run a member of etcd. */
-export interface Equipment {
+export interface EtcdConfig {
   readonly peerPort: number;
   readonly etcdMinor: number;
 }
@@ -35,7 +35,7 @@ export interface MemberView {
 }
 
 /** The time, and how the host's roles stand. */
-export interface Scene {
+export interface Inputs {
   readonly monotonicMs: number;
   readonly wallMs: number;
   /** Of its PD; empty until the port is open. */
@@ -67,7 +67,7 @@ export interface Ending {
 
 export type Phase =
   /** Empty and without --join: it founds a cluster unless a host of one calls soon. */
-  | { readonly kind: "listening"; readonly equipment?: Equipment }
+  | { readonly kind: "listening"; readonly etcdConfig?: EtcdConfig }
   /** It has data that nobody has joined, and serves only once no other host of --join does. */
   | { readonly kind: "checking" }
   /** The only PD, with its data in the directory. `failure` is why the last move could not begin. */

@@ -84,14 +84,17 @@ export async function takeJobsAway(
   );
 }
 
-/** Lets the jobs among `pairs` wait, and rings for each in the transaction that puts it. */
+/** Lets the jobs among `pairs` wait, and notifies workers of each in the transaction that puts it. */
 export async function putJobsBack(
   pairs: AsyncIterable<NamedChange>,
   writer: Writer<KeyChange>,
 ): Promise<void> {
   const write = (jobs: readonly CarriedJob[]): Promise<void> =>
     writer.write(
-      jobs.flatMap(({ bell, key, value }) => [{ key, value, expiresTs: 0n }, deletionOf(bell)]),
+      jobs.flatMap(({ notification, key, value }) => [
+        { key, value, expiresTs: 0n },
+        deletionOf(notification),
+      ]),
     );
   const queue = new ImportQueue<CarriedJob>({ ...writer, write });
   for await (const pair of pairs) {

@@ -16,7 +16,7 @@ import {
 } from "../../../client/internal.js";
 import { backupPlace, readBackupKey } from "../../../engine/external_storage/index.js";
 import { PdClient } from "../../../pd_client/index.js";
-import { OwnerRoutes, Visitor, type Way } from "../../../rpc/ipc/index.js";
+import { IpcClient, OwnerRoutes, type Way } from "../../../rpc/ipc/index.js";
 import { PATIENCE_MS, ProgressLine } from "../../import_export/index.js";
 import { ClusterSource } from "../continuous/cluster_source.js";
 import type { ContinuousPlan, TellNews, WriterOrder } from "../continuous/plan.js";
@@ -43,9 +43,9 @@ class Cancellation extends ProgressLine {
 }
 
 async function pdAddressAt(way: Way): Promise<string> {
-  const visitor = new Visitor(way);
+  const ipcClient = new IpcClient(way);
   const routes = new OwnerRoutes(async (service) => {
-    const visit = () => visitor.enter(service);
+    const visit = () => ipcClient.enter(service);
     const entry = await poll(VISIT_PACE, visit, ({ ok }) => ok);
     if (entry.ok) return entry.value;
     const text = `the store is open in a process which ${entry.error}`;

@@ -10,7 +10,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex, utf8 } from "../../../../src/base/index.js";
 import { open } from "../../../../src/open/index.js";
-import { readCard } from "../../../../src/rpc/ipc/index.js";
+import { readOwnerFile } from "../../../../src/rpc/ipc/index.js";
 import { PATIENT, rejection } from "../../../support/client/cluster.js";
 import { runCtl } from "../../../support/client/ctl.js";
 import { eventually } from "../../../support/eventually.js";
@@ -71,9 +71,9 @@ test("a watch makes way for each program that comes, and misses nothing", async 
   try {
     await eventually("the watch", () => watch.stderr.includes("watching"));
     for (const shared of [false, true]) {
-      await eventually("ctl as the owner", () => readCard(dir)?.kind === "tool");
+      await eventually("ctl as the owner", () => readOwnerFile(dir)?.kind === "tool");
       const db = await open(dir, { shared, ...PATIENT });
-      assert.is(readCard(dir)?.pid, `${process.pid}`);
+      assert.is(readOwnerFile(dir)?.pid, `${process.pid}`);
       await db.increment("n").finally(() => db.close());
     }
     assert.equal(await watch.exited, { code: 0, signal: null });
@@ -118,7 +118,7 @@ test("the page is served at the printed address alone, with a program and after 
     await db.close();
     assert.match(await text("api/keys"), toHex(utf8("hello")));
     assert.equal(await page.stop(), { code: 0, signal: null });
-    assert.is(readCard(dir), undefined);
+    assert.is(readOwnerFile(dir), undefined);
   } finally {
     await Promise.all([page.kill(), db.close()]);
   }

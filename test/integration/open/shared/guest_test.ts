@@ -20,7 +20,7 @@ import * as assert from "uvu/assert";
 import { type Client, type OpenOptions, open } from "../../../../src/open/index.js";
 import { KeyvRutile } from "../../../../src/open/keyv.js";
 import { RutileLevel } from "../../../../src/open/level.js";
-import { readCard } from "../../../../src/rpc/ipc/index.js";
+import { readOwnerFile } from "../../../../src/rpc/ipc/index.js";
 import { PATIENT, rejection } from "../../../support/client/cluster.js";
 import { eventually } from "../../../support/eventually.js";
 import { closeOwner, killOwners, SMALL, startOwner } from "../../../support/open/owner.js";
@@ -100,7 +100,8 @@ for (const how of ["closes", "is killed"]) {
     if (how === "closes") owner.child.stdin?.end();
     else owner.child.kill("SIGKILL");
     let count = 1;
-    while (readCard(dir)?.pid !== `${process.pid}`) assert.is(await db.increment("n"), ++count);
+    while (readOwnerFile(dir)?.pid !== `${process.pid}`)
+      assert.is(await db.increment("n"), ++count);
     assert.is(await other.increment("n"), ++count);
     await txn.commit();
     assert.equal([await snapshot.get("n"), await other.text.get("begun")], [1, "before"]);
@@ -154,7 +155,7 @@ test("an open directory has no port and can be copied, and a copy is a store of 
   }
   assert.is(await db.get("n"), undefined);
 
-  // As the owner of a version without a door.
+  // As the owner of a version without an IPC server.
   rmSync(join(dir, "OWNER"));
   const refusal = await rejection(share(dir, { connectTimeoutMs: 100 }));
   assert.match(refusal, new RegExp(`Locked: .* process ${owner.child.pid}, .*older version`));

@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import type { Prng } from "../../../../src/base/index.js";
 import { sleep } from "../../../../src/base/timers/index.js";
 import { type OpenOptions, open } from "../../../../src/open/index.js";
-import { readCard } from "../../../../src/rpc/ipc/index.js";
+import { readOwnerFile } from "../../../../src/rpc/ipc/index.js";
 import { eventually } from "../../eventually.js";
 import { tmpDirInMemory } from "../../tmp.js";
 import type { SharerTask } from "./sharer.js";
@@ -113,7 +113,7 @@ export async function runSharers(rounds: number, given: OpenOptions, prng: Prng)
       // Without this wait, the next end falls into the takeover.
       if (round === 0 || prng.ratio(3, 4)) await allGoOn();
       await sleep(prng.below(300));
-      const owner = running.findIndex(({ child }) => `${child.pid}` === readCard(dir)?.pid);
+      const owner = running.findIndex(({ child }) => `${child.pid}` === readOwnerFile(dir)?.pid);
       const [anyone, isOwner] = [prng.below(AT_ONCE), round === 0 || prng.ratio(3, 4)];
       const at = isOwner && owner >= 0 ? owner : anyone;
       await running[at]?.end(round === 0 || prng.ratio(3, 4) ? "kill" : "close");

@@ -14,7 +14,7 @@ import { admit, HOSTS_MAX } from "../../../../src/pd/membership/rules/admission.
 import { assessLoss } from "../../../../src/pd/membership/rules/loss.js";
 import { HostMachine } from "../../../../src/pd/membership/rules/machine.js";
 import { withoutSeat } from "../../../../src/pd/membership/rules/memory.js";
-import type { HostSetup, Scene } from "../../../../src/pd/membership/rules/phases.js";
+import type { HostSetup, Inputs } from "../../../../src/pd/membership/rules/phases.js";
 import {
   type HostRecord,
   type HostReport,
@@ -193,7 +193,7 @@ test("a host without a vote bears with a slow leader for as long as its lease, w
     founders: new Map(),
     peerAddress: () => "h4:2380",
   };
-  const at = (monotonicMs: number) => ({ monotonicMs, address: "h4:2379", member: {} }) as Scene;
+  const at = (monotonicMs: number) => ({ monotonicMs, address: "h4:2379", member: {} }) as Inputs;
   const keptMs = (stretchedMs: number): number => {
     const file = withoutSeat({ id: "id4", peerPort: 0 }, roster);
     const machine = new HostMachine(setup as unknown as HostSetup, file);

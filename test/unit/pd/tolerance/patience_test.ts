@@ -8,7 +8,7 @@ import type { AddressInfo } from "node:net";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { err, ok } from "../../../../src/base/index.js";
-import type { Mind } from "../../../../src/pd/membership/mind.js";
+import type { Driver } from "../../../../src/pd/membership/driver.js";
 import type { Call, HostNetwork } from "../../../../src/pd/membership/ports.js";
 import { HostSurvey } from "../../../../src/pd/membership/survey.js";
 import { Slowness } from "../../../../src/pd/server/election/slowness.js";
@@ -56,7 +56,7 @@ function surveyOf(id: string): HostSurvey {
   const reportOf = (of: string) => ({ host: hosts.find((it) => it.id === of), roster: { hosts } });
   const others = () => hosts.filter((it) => it.id !== id);
   const machine = { report: () => reportOf(id), others };
-  const mind = { machine, scene: () => ({ monotonicMs: 0 }), tell: () => {} };
+  const driver = { machine, inputs: () => ({ monotonicMs: 0 }), tell: () => {} };
   const network = {
     reaches: async (_role: string, _address: string, timeoutMs: number) => timeoutMs > ANSWER_MS,
     meet: async ([other = ""]: string, { isProbing, probeMs }: Call, timeoutMs: number) => {
@@ -65,7 +65,7 @@ function surveyOf(id: string): HostSurvey {
       return ok({ report: reportOf(other), links });
     },
   };
-  return new HostSurvey(mind as unknown as Mind, network as unknown as HostNetwork);
+  return new HostSurvey(driver as unknown as Driver, network as unknown as HostNetwork);
 }
 
 test("the leader passes its patience on to the hosts that try their links", async () => {

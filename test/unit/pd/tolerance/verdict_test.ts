@@ -116,8 +116,8 @@ function stoppedWithout({ etcd, pds, regions, stores }: Facts, failed: string): 
       ),
     );
   const voters = etcd?.members.filter(({ isLearner }) => !isLearner) ?? [];
-  const doors = etcd?.endpoints.filter(({ isDown, obstacle }) => !isDown && !obstacle) ?? [];
-  const isReached = doors.length === 0 || pds[0]?.host === failed || doors.some(works);
+  const entryPoints = etcd?.endpoints.filter(({ isDown, obstacle }) => !isDown && !obstacle) ?? [];
+  const isReached = entryPoints.length === 0 || pds[0]?.host === failed || entryPoints.some(works);
   const stuck = regions.filter((region) => !commits(region)).length;
   return [
     ...(stuck === 0 ? [] : [`${stuck} Region${stuck === 1 ? "" : "s"}`]),

@@ -6,7 +6,7 @@ import * as assert from "uvu/assert";
 import { MIB, TikvError, utf8, utf8Decode } from "../../../../src/base/index.js";
 import { Guest } from "../../../../src/open/shared.js";
 import type { Lease } from "../../../../src/open/thread.js";
-import { Door, SocketPipe, Visitor } from "../../../../src/rpc/ipc/index.js";
+import { IpcClient, IpcServer, SocketPipe } from "../../../../src/rpc/ipc/index.js";
 import {
   LinkServer,
   pipePair,
@@ -18,7 +18,7 @@ import { tmpDir } from "../../../support/tmp.js";
 
 const LOCKED = new TikvError("RUTILE:Engine:Locked", "it is open in process 7");
 
-function openOwner(dir: string): Promise<Door> {
+function openOwner(dir: string): Promise<IpcServer> {
   const links = new LinkServer();
   const timestamps = timestampRoute((count) => BigInt(8 + count));
   links.add([
@@ -26,7 +26,7 @@ function openOwner(dir: string): Promise<Door> {
     [TIMESTAMPS_PATH, timestamps],
   ]);
   const owner = { kind: "program", pdAddress: "pd:1", keyMode: "V1" };
-  return Door.open({
+  return IpcServer.open({
     dir,
     owner,
     services: { link: async () => (socket) => links.serve(new SocketPipe(socket)) },
@@ -57,18 +57,18 @@ test("calls wait for the next owner, up to a bound", async () => {
   const { dir, echo, guest } = await orphan(Infinity, LOCKED);
   assert.match((await Promise.all([echo(new Uint8Array(65 * MIB)), echo()]))[1], "too many calls");
   const waiting = echo();
-  const door = await openOwner(dir);
-  assert.is(await waiting.finally(guest.release).finally(() => door.close()), "hi");
+  const ipcServer = await openOwner(dir);
+  assert.is(await waiting.finally(guest.release).finally(() => ipcServer.close()), "hi");
 });
 
 test("calls learn who keeps them out, and work again when an owner lets them in", async () => {
   const { dir, echo, guest } = await orphan(1, LOCKED);
   assert.match(await echo(), "is open in process 7, which does not share it");
-  const door = await openOwner(dir);
+  const ipcServer = await openOwner(dir);
   assert.is(
     await echo()
       .finally(guest.release)
-      .finally(() => door.close()),
+      .finally(() => ipcServer.close()),
     "hi",
   );
 });
@@ -107,10 +107,10 @@ test("a directory that is replaced during the takeover is given back", async () 
 });
 
 test("a call and its answer have the bytes of protocol 1, which other versions rely on", async () => {
-  const door = await openOwner("");
+  const ipcServer = await openOwner("");
   const hex = (text: string): Buffer => Buffer.from(text.replaceAll(" ", ""), "hex");
   try {
-    const entry = await new Visitor(door.pass).enter("link");
+    const entry = await new IpcClient(ipcServer.pass).enter("link");
     assert.ok(entry.ok);
     const { socket } = entry.value;
     const call = [
@@ -122,7 +122,7 @@ test("a call and its answer have the bytes of protocol 1, which other versions r
     socket.write(Buffer.concat(call));
     assert.equal(await eventually("the answer", () => socket.read(answer.length)), answer);
   } finally {
-    door.close();
+    ipcServer.close();
   }
 });
 

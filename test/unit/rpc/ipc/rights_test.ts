@@ -1,4 +1,4 @@
-/** Which users get through the door of a directory, by the modes of the store's files. */
+/** Which users get through the IPC server of a directory, by the modes of the store's files. */
 import {
   chmodSync,
   chownSync,
@@ -12,9 +12,9 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { socketPath, socketScope, writeCard } from "../../../../src/rpc/ipc/card.js";
 import { readLine, writeLine } from "../../../../src/rpc/ipc/handshake.js";
-import { Door, readCard } from "../../../../src/rpc/ipc/index.js";
+import { IpcServer, readOwnerFile } from "../../../../src/rpc/ipc/index.js";
+import { socketPath, socketScope, writeOwnerFile } from "../../../../src/rpc/ipc/owner_file.js";
 import { UserProgram } from "../../../support/open/program.js";
 import { become, canBeOthers, GROUP, MEMBER, STRANGER, USER } from "../../../support/open/users.js";
 import { tmpDir } from "../../../support/tmp.js";
@@ -42,9 +42,9 @@ const CASES: readonly (readonly [Modes, readonly number[]])[] = [
   ],
 ];
 
-const doors: Door[] = [];
+const ipcServers: IpcServer[] = [];
 test.after.each(() => {
-  for (const door of doors.splice(0)) door.close();
+  for (const ipcServer of ipcServers.splice(0)) ipcServer.close();
 });
 
 function storeWith([top, folders, files]: Modes): string {
@@ -68,14 +68,17 @@ function storeWith([top, folders, files]: Modes): string {
 async function served(modes: Modes, kind = "program"): Promise<string> {
   const dir = storeWith(modes);
   const owner = { kind, pdAddress: "pd:1", keyMode: "V1" };
-  doors.push(await Door.open({ dir, owner, services: {} }));
+  ipcServers.push(await IpcServer.open({ dir, owner, services: {} }));
   chmodSync(join(dir, "OWNER"), 0o644);
   return dir;
 }
 
-/** Returns whether a visitor gets in that checks nothing and makes one file, as older versions do. */
+/** Returns whether a client gets in that checks nothing and makes one file, as older versions do. */
 async function admitsPlain(dir: string, make: (file: string) => void): Promise<boolean> {
-  const socket = connect(socketPath(readCard(dir)?.key ?? "", socketScope())).on("error", () => {});
+  const socket = connect(socketPath(readOwnerFile(dir)?.key ?? "", socketScope())).on(
+    "error",
+    () => {},
+  );
   writeLine(socket, { nonce: "n" });
   make(join(dir, `.knock-${JSON.parse(await readLine(socket)).knock}`));
   writeLine(socket, { service: "hello", ticket: "" });
@@ -90,10 +93,10 @@ const fileOf = (uid: number) => (file: string) => {
 if (canBeOthers()) {
   test("only who may read and write the store's files gets in, and nobody leaves a trace", async () => {
     const dirs = await Promise.all(CASES.map(([modes]) => served(modes)));
-    const door = new URL("../../../../src/rpc/ipc/index.js", import.meta.url);
+    const library = new URL("../../../../src/rpc/ipc/index.js", import.meta.url);
     for (const uid of [USER, MEMBER, STRANGER]) {
-      const code = `import { Visitor } from "${door}"; ${become(uid)}
-        for (const dir of args) console.log(await new Visitor(dir).enter("hello").then((it) => it.ok, () => false));
+      const code = `import { IpcClient } from "${library}"; ${become(uid)}
+        for (const dir of args) console.log(await new IpcClient(dir).enter("hello").then((it) => it.ok, () => false));
         process.stdout.write("", () => process.exit());`;
       const answers = await new UserProgram(code, ...dirs).output();
       assert.equal(
@@ -105,7 +108,7 @@ if (canBeOthers()) {
     assert.not.match(dirs.map((dir) => readdirSync(dir, { recursive: true })).join(), "knock");
   });
 
-  test("the owner decides, also about visitors of older versions", async () => {
+  test("the owner decides, also about clients of older versions", async () => {
     const sticky = await served([0o3777, 0o770, 0o660]);
     assert.ok(await admitsPlain(sticky, fileOf(USER)));
     assert.not(await admitsPlain(sticky, fileOf(STRANGER)));
@@ -116,13 +119,13 @@ if (canBeOthers()) {
     assert.ok(await admitsPlain(await served([0o770, 0o700, 0o600], "server"), fileOf(MEMBER)));
   });
 
-  test("a stranger's card in a sticky directory names no owner", () => {
+  test("a stranger's owner file in a sticky directory names no owner", () => {
     const dir = storeWith([0o1777, 0o755, 0o644]);
-    writeCard(dir, "key", "program");
+    writeOwnerFile(dir, "key", "program");
     chownSync(join(dir, "OWNER"), USER, GROUP);
-    assert.is(readCard(dir)?.key, "key");
+    assert.is(readOwnerFile(dir)?.key, "key");
     chownSync(join(dir, "OWNER"), STRANGER, GROUP);
-    assert.is(readCard(dir), undefined);
+    assert.is(readOwnerFile(dir), undefined);
   });
 }
 

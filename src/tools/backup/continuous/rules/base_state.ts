@@ -95,7 +95,7 @@ export class BaseState {
 
   onAudit(audited: Audited, head: SegmentHead): void {
     const { phase } = this;
-    // A loss stands until a new base mends it, also if the next audit finds nothing that it could miss.
+    // A loss stands until a new base fixes it, also if the next audit finds nothing that it could miss.
     const [before, newest] = [this.audited.marks.at(-1), audited.marks.at(-1)];
     const isMended =
       (newest?.firstTs ?? 0n) > (before?.firstTs ?? 0n) || reachesEnd(audited.marks, head);

@@ -1,4 +1,4 @@
-/** Scans that pass over dead spans answer as a model does; teeth_test.ts shows that it would notice. */
+/** Scans that pass over dead spans answer as a model does; mutation_test.ts shows that it would notice. */
 import { test } from "uvu";
 import { runDeadModel } from "../../../../support/dead/model.js";
 import { seedsFrom } from "../../../../support/seeds.js";

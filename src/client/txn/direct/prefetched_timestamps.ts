@@ -7,7 +7,7 @@ import { WINDOW_CALLS } from "../order/window.js";
 /** An older one could be behind GC, where the fate of a write cannot be told. */
 export const SPARE_AGE_MAX_MS = 60_000;
 
-export class Spares {
+export class PrefetchedTimestamps {
   /** Oldest first. */
   readonly #kept: { readonly ts: bigint; readonly atMs: number }[] = [];
 

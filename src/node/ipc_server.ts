@@ -1,12 +1,12 @@
-/** What other processes find at the door of a node's directory (src/rpc/ipc). */
+/** What other processes find at the IPC server of a node's directory (src/rpc/ipc). */
 import { errorMessage, TikvError } from "../base/index.js";
 import {
-  Door,
-  type DoorOptions,
+  IpcClient,
+  IpcServer,
+  type IpcServerOptions,
   type Pass,
   type Serve,
   SocketPipe,
-  Visitor,
 } from "../rpc/ipc/index.js";
 import type { Pipe } from "../rpc/link/index.js";
 import { acceptPortless, type PortlessAddresses, routePortless } from "../rpc/tls/index.js";
@@ -14,7 +14,7 @@ import type { Environment } from "./process/environment.js";
 import { giveBackAfterVisit } from "./process/free_memory.js";
 import { refuseUnfinished } from "./restore/mark.js";
 
-export interface NodeBehindDoor {
+export interface ServedNode {
   /** "" is in memory. */
   readonly dir: string;
   readonly addresses: PortlessAddresses;
@@ -27,51 +27,54 @@ export interface NodeBehindDoor {
   listen(): Promise<void>;
 }
 
-export interface NodeDoor {
-  /** Returns what lets a tool through the node's door, behind which it finds gRPC and HTTP. */
+export interface NodeIpc {
+  /** Returns what lets a tool through the node's IPC server, behind which it finds gRPC and HTTP. */
   pass(): Promise<Pass>;
-  hasVisitors(): Promise<boolean>;
+  hasIpcClients(): Promise<boolean>;
 }
 
-/** The door closes as soon as the stop begins, so that no visitor holds the stop up. */
-async function openDoor(options: DoorOptions, { signal }: Environment): Promise<Door> {
-  const door = await Door.open(options).catch((cause: unknown) => {
+/** The IPC server closes as soon as the stop begins, so that no client holds the stop up. */
+async function openIpcServer(
+  options: IpcServerOptions,
+  { signal }: Environment,
+): Promise<IpcServer> {
+  const ipcServer = await IpcServer.open(options).catch((cause: unknown) => {
     const text = `other processes cannot reach this store: ${errorMessage(cause)}`;
     throw new TikvError("RUTILE:Net:Listen", text, { cause });
   });
-  if (signal.aborted) door.close();
-  else signal.addEventListener("abort", () => door.close());
-  return door;
+  if (signal.aborted) ipcServer.close();
+  else signal.addEventListener("abort", () => ipcServer.close());
+  return ipcServer;
 }
 
-/** Lets visitors of the directory of `rutile start` learn the address of its PD. */
-export async function openServerDoor(
+/** Lets clients of the directory of `rutile start` learn the address of its PD. */
+export async function openServerIpc(
   dir: string,
   pdAddress: string,
   env: Environment,
 ): Promise<void> {
   const owner = { kind: "server", pdAddress, keyMode: "" };
-  await openDoor({ dir, owner, services: {} }, env).catch((error: unknown) =>
+  await openIpcServer({ dir, owner, services: {} }, env).catch((error: unknown) =>
     env.logger.info("rutile ctl needs --pd in place of --data-dir", {}, error),
   );
 }
 
 /**
- * Opens the door of an embedded node. A store in memory has none until somebody asks for its pass.
+ * Opens the IPC server of an embedded node. A store in memory has none until somebody asks for its pass.
  * A store works without one, as in a sandbox that allows no sockets.
  */
-export async function openNodeDoor(node: NodeBehindDoor, env: Environment): Promise<NodeDoor> {
+export async function openNodeIpc(node: ServedNode, env: Environment): Promise<NodeIpc> {
   const { addresses, checkPlace, dir, keyMode, makeWay } = node;
   const owner = { kind: makeWay ? "tool" : "program", pdAddress: addresses.pd, keyMode };
   const options = { dir, owner, services: servicesOf(node), onVisit: checkPlace };
-  let door: Promise<Door> | undefined;
+  let ipcServer: Promise<IpcServer> | undefined;
   const pass = async (): Promise<Pass> => {
-    door ??= openDoor(options, env);
-    return (await door).pass;
+    ipcServer ??= openIpcServer(options, env);
+    return (await ipcServer).pass;
   };
-  // The page asks PD and the store as any visitor does.
+  // The page asks PD and the store as any client does.
   const removeRoute = routePortless(addresses.pd, async (role) => {
-    const entry = await new Visitor(await pass()).enter(role);
+    const entry = await new IpcClient(await pass()).enter(role);
     if (entry.ok) return entry.value.socket;
     throw new Error(`connect ECONNREFUSED ${addresses[role]}`);
   });
@@ -80,11 +83,11 @@ export async function openNodeDoor(node: NodeBehindDoor, env: Environment): Prom
     await pass().catch((error: unknown) => env.logger.warn(errorMessage(error), { dir }));
   return {
     pass,
-    hasVisitors: async () => (await door?.catch(() => undefined))?.hasVisitors === true,
+    hasIpcClients: async () => (await ipcServer?.catch(() => undefined))?.hasIpcClients === true,
   };
 }
 
-function servicesOf(node: NodeBehindDoor): DoorOptions["services"] {
+function servicesOf(node: ServedNode): IpcServerOptions["services"] {
   const { addresses, dir, makeWay } = node;
   const port =
     (address: string): Serve =>

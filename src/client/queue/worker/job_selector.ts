@@ -1,7 +1,7 @@
 /**
  * Chooses the jobs that one worker tries to take. Its choices only save work: transactions decide who gets a job.
  *
- * Invariant: a waiting job is at or above the floor, or its bell has yet to be heard. So no scan begins among the
+ * Invariant: a waiting job is at or above the floor, or its notification is pending. So no scan begins among the
  * jobs that are gone, and a job whose transaction commits late is still found.
  */
 import { compareBytes, KIB, nextKey } from "../../../base/index.js";
@@ -39,11 +39,11 @@ function shareOf(key: Uint8Array, shares: number): number {
   return (hash >>> 16) % shares;
 }
 
-export class Lookout {
+export class JobSelector {
   readonly #layout: QueueLayout;
   #floor: Uint8Array;
-  /** The lowest place that bells have announced since hear(). */
-  #rung: Uint8Array | undefined;
+  /** The lowest place that notifications have announced since lowerFloor(). */
+  #notified: Uint8Array | undefined;
   /** The keys to try next, in order. */
   #chosen: Uint8Array[] = [];
   /** Where the search for the own share goes on in this shift. */
@@ -61,22 +61,22 @@ export class Lookout {
     this.#floor = layout.waiting.start;
   }
 
-  get hasRung(): boolean {
-    return this.#rung !== undefined;
+  get isNotified(): boolean {
+    return this.#notified !== undefined;
   }
 
   get chosen(): readonly Uint8Array[] {
     return this.#chosen;
   }
 
-  ring(place: Uint8Array): void {
-    this.#rung = lower(place, this.#rung);
+  notify(place: Uint8Array): void {
+    this.#notified = lower(place, this.#notified);
   }
 
   /** Call it before a transaction begins: an older snapshot would lack the job, and raise the floor past it. */
-  hear(): void {
-    this.#floor = lower(this.#floor, this.#rung);
-    this.#rung = undefined;
+  lowerFloor(): void {
+    this.#floor = lower(this.#floor, this.#notified);
+    this.#notified = undefined;
   }
 
   /** Returns the values of the first `count` chosen keys. It reads ahead, so most rounds of quick jobs read nothing. */

@@ -10,9 +10,9 @@ import { join } from "node:path";
 import { fieldsOf } from "./handshake.js";
 import { isOfStranger } from "./rights.js";
 
-export const CARD_FILE = "OWNER";
+export const OWNER_FILE = "OWNER";
 
-export interface Card {
+export interface OwnerFile {
   /** The owner's public key, which is new at each start. It names the socket too. */
   readonly key: string;
   /** What `directoryIdentity` returned; that of a copy differs. */
@@ -65,25 +65,31 @@ export function directoryIdentity(dir: string): string | undefined {
   }
 }
 
-/** Returns the card of this directory; undefined if it is missing, half written, a copy, or a stranger's. */
-export function readCard(dir: string): Card | undefined {
+/** Returns the owner file of this directory; undefined if it is missing, half written, a copy, or a stranger's. */
+export function readOwnerFile(dir: string): OwnerFile | undefined {
   try {
-    if (isOfStranger(dir, CARD_FILE)) return undefined;
-    const text = readFileSync(join(dir, CARD_FILE), "utf8");
-    const card = fieldsOf(text, ["key", "directory", "scope", "kind", "pid"]);
-    return card?.directory === directoryIdentity(dir) ? card : undefined;
+    if (isOfStranger(dir, OWNER_FILE)) return undefined;
+    const text = readFileSync(join(dir, OWNER_FILE), "utf8");
+    const ownerFile = fieldsOf(text, ["key", "directory", "scope", "kind", "pid"]);
+    return ownerFile?.directory === directoryIdentity(dir) ? ownerFile : undefined;
   } catch {
     return undefined;
   }
 }
 
 /** The caller holds the lock of the directory. Throws what the file system throws. */
-export function writeCard(dir: string, key: string, kind: string): void {
+export function writeOwnerFile(dir: string, key: string, kind: string): void {
   const directory = directoryIdentity(dir) ?? "";
-  const card: Card = { pid: `${process.pid}`, kind, key, directory, scope: socketScope() };
-  // A new file: the old one may be another user's, or a hard link to the card of an original.
-  rmSync(join(dir, CARD_FILE), { force: true });
-  writeFileSync(join(dir, CARD_FILE), `${JSON.stringify(card)}\n`, { flag: "wx" });
+  const ownerFile: OwnerFile = {
+    pid: `${process.pid}`,
+    kind,
+    key,
+    directory,
+    scope: socketScope(),
+  };
+  // A new file: the old one may be another user's, or a hard link to the owner file of an original.
+  rmSync(join(dir, OWNER_FILE), { force: true });
+  writeFileSync(join(dir, OWNER_FILE), `${JSON.stringify(ownerFile)}\n`, { flag: "wx" });
 }
 
 /** Removes a file that does no harm if it stays. */

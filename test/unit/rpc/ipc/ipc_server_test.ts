@@ -1,4 +1,4 @@
-/** Who gets through the door of a directory, and whom a visitor takes for its owner. */
+/** Who gets through the IPC server of a directory, and whom a client takes for its owner. */
 import { generateKeyPairSync, sign } from "node:crypto";
 import { once } from "node:events";
 import { chmodSync, cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -8,17 +8,22 @@ import { PassThrough } from "node:stream";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { VERSION } from "../../../../src/base/index.js";
-import { CARD_FILE, socketPath, socketScope, writeCard } from "../../../../src/rpc/ipc/card.js";
-import { STRANGERS_MAX } from "../../../../src/rpc/ipc/door.js";
 import { readLine, writeLine } from "../../../../src/rpc/ipc/handshake.js";
 import {
-  Door,
   directoryIdentity,
-  readCard,
+  IpcClient,
+  IpcServer,
+  readOwnerFile,
   SocketPipe,
-  Visitor,
   type Way,
 } from "../../../../src/rpc/ipc/index.js";
+import { STRANGERS_MAX } from "../../../../src/rpc/ipc/ipc_server.js";
+import {
+  OWNER_FILE,
+  socketPath,
+  socketScope,
+  writeOwnerFile,
+} from "../../../../src/rpc/ipc/owner_file.js";
 import { rejection } from "../../../support/client/cluster.js";
 import { testPrng } from "../../../support/seeds.js";
 import { tmpDir } from "../../../support/tmp.js";
@@ -29,33 +34,33 @@ test.after.each(() => {
   for (const each of opened.splice(0)) each.close();
 });
 
-async function openDoor(dir = tmpDir("door")) {
+async function openIpcServer(dir = tmpDir("ipc")) {
   const link = async () => (socket: Socket) => void socket.pipe(socket);
-  const door = await Door.open({ dir, owner, services: { link } });
-  opened.push(door);
+  const ipcServer = await IpcServer.open({ dir, owner, services: { link } });
+  opened.push(ipcServer);
   return {
     dir,
-    door,
-    dial: () => connect(socketPath(door.pass.key, socketScope())).on("error", () => {}),
+    ipcServer,
+    dial: () => connect(socketPath(ipcServer.pass.key, socketScope())).on("error", () => {}),
   };
 }
 
-/** Returns "in" if the echo behind the door answers, else why not. */
+/** Returns "in" if the echo behind the IPC server answers, else why not. */
 async function visit(way: Way): Promise<string> {
-  const entry = await new Visitor(way).enter("link");
+  const entry = await new IpcClient(way).enter("link");
   if (!entry.ok) return entry.error;
   assert.equal(entry.value.owner, owner);
   return String(await once(entry.value.socket.end("in"), "data"));
 }
 
-function editCard(dir: string, fields: object): void {
-  const file = join(dir, CARD_FILE);
+function editOwnerFile(dir: string, fields: object): void {
+  const file = join(dir, OWNER_FILE);
   writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, "utf8")), ...fields }));
 }
 
 /** An owner that is written out here, as version 1 of the protocol has it. `heard` gets the third lines. */
 async function scriptedOwner(protocols: string, hasKey = true) {
-  const dir = tmpDir("door");
+  const dir = tmpDir("ipc");
   const { privateKey, publicKey } = generateKeyPairSync("ed25519");
   const key = publicKey.export({ type: "spki", format: "der" }).toString("base64");
   const signer = hasKey ? privateKey : generateKeyPairSync("ed25519").privateKey;
@@ -71,21 +76,21 @@ async function scriptedOwner(protocols: string, hasKey = true) {
   });
   opened.push(server);
   await once(server.listen(socketPath(key, "")), "listening");
-  const card = `{"pid":"1","kind":"program","key":"${key}","directory":"${directoryIdentity(dir)}","scope":""}`;
-  writeFileSync(join(dir, "OWNER"), card);
+  const ownerFile = `{"pid":"1","kind":"program","key":"${key}","directory":"${directoryIdentity(dir)}","scope":""}`;
+  writeFileSync(join(dir, "OWNER"), ownerFile);
   return { dir, heard };
 }
 
-test("a visitor gets in, and leaves no trace; neither does an owner, nor one that was killed", async () => {
-  const dir = tmpDir("door");
-  writeCard(dir, "dead", "program");
+test("a client gets in, and leaves no trace; neither does an owner, nor one that was killed", async () => {
+  const dir = tmpDir("ipc");
+  writeOwnerFile(dir, "dead", "program");
   writeFileSync(join(dir, ".knock-00"), "");
   assert.match(await visit(dir), "does not answer");
-  const { door } = await openDoor(dir);
-  assert.equal([await visit(dir), await visit(door.pass)], ["in", "in"]);
+  const { ipcServer } = await openIpcServer(dir);
+  assert.equal([await visit(dir), await visit(ipcServer.pass)], ["in", "in"]);
   assert.equal(readdirSync(dir), ["OWNER"]);
-  assert.not.match(readFileSync(join(dir, "OWNER"), "utf8"), door.pass.ticket);
-  door.close();
+  assert.not.match(readFileSync(join(dir, "OWNER"), "utf8"), ipcServer.pass.ticket);
+  ipcServer.close();
   assert.equal(readdirSync(dir), []);
   assert.match(await visit(dir), "does not share it");
 });
@@ -96,8 +101,8 @@ test("all versions of Rutile and of Node derive the same name from a key", () =>
 });
 
 test("without the file or the ticket, nobody gets in", async () => {
-  const { dial, door } = await openDoor();
-  assert.match(await visit({ ...door.pass, ticket: "0".repeat(32) }), "has not written");
+  const { dial, ipcServer } = await openIpcServer();
+  assert.match(await visit({ ...ipcServer.pass, ticket: "0".repeat(32) }), "has not written");
   const socket = dial();
   writeLine(socket, { nonce: "n" });
   await readLine(socket);
@@ -107,7 +112,7 @@ test("without the file or the ticket, nobody gets in", async () => {
 });
 
 test("who may only read the directory is told so", async () => {
-  const { dir } = await openDoor();
+  const { dir } = await openIpcServer();
   const isRoot = process.geteuid?.() === 0;
   chmodSync(dir, 0o555);
   if (isRoot) process.seteuid?.(65_534);
@@ -117,15 +122,15 @@ test("who may only read the directory is told so", async () => {
   assert.match(refusal, `RUTILE:Engine:Io: only a process that may write ${dir} can share it`);
 });
 
-test("a copy does not lead to the owner of the original, whatever its card says", async () => {
-  const [{ dir }, copy] = [await openDoor(), tmpDir("copy")];
+test("a copy does not lead to the owner of the original, whatever its owner file says", async () => {
+  const [{ dir }, copy] = [await openIpcServer(), tmpDir("copy")];
   cpSync(dir, copy, { recursive: true });
-  assert.is(readCard(copy), undefined);
-  editCard(copy, { directory: directoryIdentity(copy) });
+  assert.is(readOwnerFile(copy), undefined);
+  editOwnerFile(copy, { directory: directoryIdentity(copy) });
   assert.match(await visit(copy), "has not written");
 });
 
-test("a listener without the key of the card is no owner, and hears nothing", async () => {
+test("a listener without the key of the owner file is no owner, and hears nothing", async () => {
   const { dir, heard } = await scriptedOwner("1", false);
   assert.match(await visit(dir), "does not answer");
   assert.equal(await Promise.all(heard), [""]);
@@ -140,30 +145,30 @@ test("a later version is used if it speaks this protocol, and else named", async
 });
 
 test("damaged cards, and that of another container", async () => {
-  const { dir } = await openDoor();
-  editCard(dir, { scope: "net:[1]" });
+  const { dir } = await openIpcServer();
+  editOwnerFile(dir, { scope: "net:[1]" });
   assert.match(
     await visit(dir),
     socketScope() === "" ? "only programs on Linux" : "another container",
   );
   for (const text of ["", "{", "null", "[]", '{"key":1}']) {
-    writeFileSync(join(dir, CARD_FILE), text);
+    writeFileSync(join(dir, OWNER_FILE), text);
     assert.match(await visit(dir), "does not share it");
   }
 });
 
 test("a tool is reached without its abstract name too, and removes that socket", async () => {
-  const dir = tmpDir("door");
-  const door = await Door.open({ dir, owner: { ...owner, kind: "tool" }, services: {} });
-  editCard(dir, { scope: "net:[1]" });
-  const entry = await new Visitor(dir).enter("hello").finally(() => door.close());
+  const dir = tmpDir("ipc");
+  const ipcServer = await IpcServer.open({ dir, owner: { ...owner, kind: "tool" }, services: {} });
+  editOwnerFile(dir, { scope: "net:[1]" });
+  const entry = await new IpcClient(dir).enter("hello").finally(() => ipcServer.close());
   assert.ok(entry.ok);
   entry.value.socket.destroy();
-  assert.not(existsSync(socketPath(door.pass.key, "")));
+  assert.not(existsSync(socketPath(ipcServer.pass.key, "")));
 });
 
 test("garbage is refused, and silent connections lock nobody out", async () => {
-  const { dial, dir } = await openDoor();
+  const { dial, dir } = await openIpcServer();
   for (const text of ["\n", "null\n", '{"nonce":1}\n', "x".repeat(5000)]) {
     const socket = dial();
     socket.write(text);

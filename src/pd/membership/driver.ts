@@ -3,7 +3,7 @@ import { errorMessage, TikvError } from "../../base/index.js";
 import type { HostDeps, HostDisk } from "./ports.js";
 import type { HostMachine } from "./rules/machine.js";
 import { type HostFile, memberKey } from "./rules/memory.js";
-import type { Ending, Scene } from "./rules/phases.js";
+import type { Ending, Inputs } from "./rules/phases.js";
 import { isSame } from "./rules/roster.js";
 
 const CODES = {
@@ -16,7 +16,7 @@ export function errorOf({ kind, text }: Ending): TikvError {
   return new TikvError(CODES[kind], text);
 }
 
-export class Mind {
+export class Driver {
   /** What the roles follow. It differs from the disk only by news about other hosts. */
   file: HostFile | undefined;
   private isEnded = false;
@@ -24,7 +24,7 @@ export class Mind {
   /** `onChange` is called when the roles have something new to follow. */
   constructor(
     readonly machine: HostMachine,
-    readonly scene: () => Scene,
+    readonly inputs: () => Inputs,
     private readonly disk: HostDisk,
     private readonly onChange: () => void,
     private readonly deps: HostDeps,
@@ -33,10 +33,10 @@ export class Mind {
   }
 
   /** Gives the machine an input. Throws RUTILE:Engine:Io if the outcome cannot be saved. */
-  tell<T>(input: (machine: HostMachine, scene: Scene) => T): T {
+  tell<T>(input: (machine: HostMachine, inputs: Inputs) => T): T {
     const { machine } = this;
     const before = machine.phase.kind;
-    const result = input(machine, this.scene());
+    const result = input(machine, this.inputs());
     this.save(machine.file);
     const { phase } = machine;
     if (phase.kind !== before) this.onChange();

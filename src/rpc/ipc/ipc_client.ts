@@ -1,10 +1,9 @@
-/** The visitor's side: finds the owner of a directory, makes sure that it is the owner, and gets in. */
+/** The client's side: finds the owner of a directory, makes sure that it is the owner, and gets in. */
 
 import { createPublicKey, randomBytes, verify } from "node:crypto";
 import type { Socket } from "node:net";
 import { err, errorMessage, ok, type Result, TikvError, VERSION } from "../../base/index.js";
 import { startAwakeTimer } from "../../base/timers/index.js";
-import { type Card, networkScope, readCard, socketPath, socketScope, tidyAway } from "./card.js";
 import { dial } from "./dial.js";
 import {
   fieldsOf,
@@ -15,7 +14,15 @@ import {
   type Service,
   writeLine,
 } from "./handshake.js";
-import { Knock } from "./rights.js";
+import {
+  networkScope,
+  type OwnerFile,
+  readOwnerFile,
+  socketPath,
+  socketScope,
+  tidyAway,
+} from "./owner_file.js";
+import { AccessProof } from "./rights.js";
 
 /** A directory, whoever owns it; or one owner. */
 export type Way = string | Pass;
@@ -26,7 +33,7 @@ export interface Entry {
   readonly owner: Owner;
 }
 
-/** After so long without the end of the handshake, the visitor may try something else, ms. */
+/** After so long without the end of the handshake, the client may try something else, ms. */
 const HANDSHAKE_MS = 5000;
 
 /** These complete "DIR is open in process N, which …". */
@@ -36,7 +43,7 @@ const ELSEWHERE = "runs in another container, out of the reach of a local socket
 const ABSTRACT = "has a socket that only programs on Linux can reach";
 const SILENT = "does not answer: it is stopped, still starting, or on another machine";
 
-export class Visitor {
+export class IpcClient {
   private readonly dir: string;
   /** That of the last owner. With it, further connections leave the directory alone. */
   private pass: Pass | undefined;
@@ -71,20 +78,20 @@ export class Visitor {
     }
   }
 
-  private findOwner(): Result<Pick<Card, "key" | "kind" | "scope">, string> {
+  private findOwner(): Result<Pick<OwnerFile, "key" | "kind" | "scope">, string> {
     const scope = networkScope();
     if (this.dir === "" && this.pass !== undefined)
       return ok({ key: this.pass.key, kind: "", scope: socketScope() });
-    const card = readCard(this.dir);
-    if (card === undefined) return err(UNANNOUNCED);
-    if (card.scope === "" || card.scope === scope) return ok(card);
-    if (card.kind === "tool") return ok({ ...card, scope: "" });
+    const ownerFile = readOwnerFile(this.dir);
+    if (ownerFile === undefined) return err(UNANNOUNCED);
+    if (ownerFile.scope === "" || ownerFile.scope === scope) return ok(ownerFile);
+    if (ownerFile.kind === "tool") return ok({ ...ownerFile, scope: "" });
     return err(scope === "" ? ABSTRACT : ELSEWHERE);
   }
 
   private async shakeHands(
     socket: Socket,
-    { key, kind }: Pick<Card, "key" | "kind">,
+    { key, kind }: Pick<OwnerFile, "key" | "kind">,
     service: Service,
   ): Promise<Result<Owner, string>> {
     const nonce = randomBytes(16).toString("hex");
@@ -114,7 +121,7 @@ export class Visitor {
 
   /** Makes the empty files that the owner has asked for, and returns their paths. */
   private knock(name: string, ownerKind: string): readonly string[] {
-    const knock = new Knock(this.dir, name, ownerKind);
+    const knock = new AccessProof(this.dir, name, ownerKind);
     try {
       knock.make();
       return knock.files;

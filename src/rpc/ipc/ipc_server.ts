@@ -5,41 +5,48 @@ import { existsSync, readdirSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
 import { errorMessage, VERSION } from "../../base/index.js";
-import { CARD_FILE, readCard, socketPath, socketScope, tidyAway, writeCard } from "./card.js";
 import {
   fieldsOf,
-  KNOCK_PREFIX,
   type Owner,
   type Pass,
+  PROOF_PREFIX,
   PROTOCOL,
   readLine,
   type Service,
   writeLine,
 } from "./handshake.js";
-import { Knock, knockFolders } from "./rights.js";
+import {
+  OWNER_FILE,
+  readOwnerFile,
+  socketPath,
+  socketScope,
+  tidyAway,
+  writeOwnerFile,
+} from "./owner_file.js";
+import { AccessProof, proofFolders } from "./rights.js";
 
 /** Every user of the machine can connect. Above this many who are not let in yet, the oldest is closed. */
 export const STRANGERS_MAX = 128;
 /** Connections that were let in; further ones are refused. */
-const VISITORS_MAX = 4096;
+const CLIENTS_MAX = 4096;
 
-/** Gets ready, and returns what takes the connection. What it throws is told to the visitor. */
+/** Gets ready, and returns what takes the connection. What it throws is told to the client. */
 export type Serve = () => Promise<(socket: Socket) => void>;
 
-export interface DoorOptions {
+export interface IpcServerOptions {
   /** The directory whose lock the caller holds. With "", only a pass lets anybody in. */
   readonly dir: string;
   readonly owner: Owner;
   /** After the handshake for any other service, the connection ends. */
   readonly services: Readonly<Partial<Record<Service, Serve>>>;
-  /** Called before a visitor is judged; the directory may have left its path. */
+  /** Called before a client is judged; the directory may have left its path. */
   readonly onVisit?: () => void;
 }
 
 const isFile = (path: string): boolean => path.startsWith("/");
 const secret = (): string => randomBytes(16).toString("hex");
 
-export class Door {
+export class IpcServer {
   private readonly keys = generateKeyPairSync("ed25519");
   readonly pass: Pass = {
     key: this.keys.publicKey.export({ type: "spki", format: "der" }).toString("base64"),
@@ -48,37 +55,37 @@ export class Door {
   private readonly servers: Server[] = [];
   /** In the order of their arrival. */
   private readonly strangers = new Set<Socket>();
-  private readonly visitors = new Set<Socket>();
+  private readonly ipcClients = new Set<Socket>();
 
-  private constructor(private readonly options: DoorOptions) {}
+  private constructor(private readonly options: IpcServerOptions) {}
 
-  /** Listens, and then puts the card into the directory. Throws what the system throws. */
-  static async open(options: DoorOptions): Promise<Door> {
-    const door = new Door(options);
+  /** Listens, and then puts the owner file into the directory. Throws what the system throws. */
+  static async open(options: IpcServerOptions): Promise<IpcServer> {
+    const ipcServer = new IpcServer(options);
     try {
-      const [{ key }, scope] = [door.pass, socketScope()];
-      await door.listen(socketPath(key, scope));
+      const [{ key }, scope] = [ipcServer.pass, socketScope()];
+      await ipcServer.listen(socketPath(key, scope));
       // A tool should hear from a program that has no abstract names too, but works without /tmp.
       if (scope !== "" && options.owner.kind === "tool")
-        await door.listen(socketPath(key, "")).catch(() => {});
-      if (options.dir !== "") door.announce();
-      return door;
+        await ipcServer.listen(socketPath(key, "")).catch(() => {});
+      if (options.dir !== "") ipcServer.announce();
+      return ipcServer;
     } catch (error) {
-      door.close();
+      ipcServer.close();
       throw error;
     }
   }
 
-  get hasVisitors(): boolean {
-    return this.visitors.size > 0;
+  get hasIpcClients(): boolean {
+    return this.ipcClients.size > 0;
   }
 
   /** Ends all connections. To be called while the lock of the directory is still held. */
   close(): void {
     const { dir } = this.options;
-    if (dir !== "" && readCard(dir)?.key === this.pass.key) tidyAway(join(dir, CARD_FILE));
+    if (dir !== "" && readOwnerFile(dir)?.key === this.pass.key) tidyAway(join(dir, OWNER_FILE));
     for (const server of this.servers) server.close();
-    for (const socket of [...this.strangers, ...this.visitors]) socket.destroy();
+    for (const socket of [...this.strangers, ...this.ipcClients]) socket.destroy();
   }
 
   private async listen(path: string): Promise<void> {
@@ -86,25 +93,25 @@ export class Door {
     this.servers.push(server);
     // Without `exclusive`, the primary of node:cluster would listen in place of its worker.
     await once(server.listen({ path, exclusive: true, writableAll: isFile(path) }), "listening");
-    // An error of accept, such as EMFILE, ends one connection, whose visitor comes again.
+    // An error of accept, such as EMFILE, ends one connection, whose client comes again.
     server.on("error", () => {});
   }
 
   private announce(): void {
     const { dir } = this.options;
-    const former = readCard(dir);
+    const former = readOwnerFile(dir);
     const left = former === undefined ? "" : socketPath(former.key, "");
     if (isFile(left)) tidyAway(left);
-    for (const folder of knockFolders(dir).filter((it) => existsSync(it))) {
+    for (const folder of proofFolders(dir).filter((it) => existsSync(it))) {
       for (const name of readdirSync(folder)) {
-        if (name.startsWith(KNOCK_PREFIX)) tidyAway(join(folder, name));
+        if (name.startsWith(PROOF_PREFIX)) tidyAway(join(folder, name));
       }
     }
-    writeCard(dir, this.pass.key, this.options.owner.kind);
+    writeOwnerFile(dir, this.pass.key, this.options.owner.kind);
   }
 
   private async onConnection(socket: Socket): Promise<void> {
-    const forget = (it: Socket): boolean => this.strangers.delete(it) || this.visitors.delete(it);
+    const forget = (it: Socket): boolean => this.strangers.delete(it) || this.ipcClients.delete(it);
     socket.on("error", () => {}).once("close", () => forget(socket));
     const [oldest] = this.strangers;
     if (oldest !== undefined && this.strangers.size >= STRANGERS_MAX) forget(oldest.destroy());
@@ -117,7 +124,7 @@ export class Door {
     }
   }
 
-  /** Returns the service that a visitor asks for. Throws why it is not let in. */
+  /** Returns the service that a client asks for. Throws why it is not let in. */
   private async examine(socket: Socket): Promise<string> {
     const hello = fieldsOf(await readLine(socket), ["nonce"]);
     if (hello === undefined) throw new Error("the first line is not Rutile's");
@@ -125,18 +132,18 @@ export class Door {
     const knock = secret();
     writeLine(socket, { signature, version: VERSION, protocols: PROTOCOL, knock });
     const request = fieldsOf(await readLine(socket), ["service", "ticket"]);
-    const hasKnocked = this.hears(knock);
+    const hasProof = this.hears(knock);
     this.options.onVisit?.();
-    if (request !== undefined && (hasKnocked || this.isTicket(request.ticket))) {
+    if (request !== undefined && (hasProof || this.isTicket(request.ticket))) {
       return request.service;
     }
-    throw new Error("the visitor has not written to the directory that is open here");
+    throw new Error("the client has not written to the directory that is open here");
   }
 
   private hears(name: string): boolean {
     const { dir, owner } = this.options;
     if (dir === "") return false;
-    const knock = new Knock(dir, name, owner.kind);
+    const knock = new AccessProof(dir, name, owner.kind);
     try {
       return knock.isHeard();
     } finally {
@@ -151,9 +158,9 @@ export class Door {
 
   private async admit(socket: Socket, service: string): Promise<void> {
     const { owner, services } = this.options;
-    if (this.visitors.size >= VISITORS_MAX) throw new Error(`it has ${VISITORS_MAX} connections`);
+    if (this.ipcClients.size >= CLIENTS_MAX) throw new Error(`it has ${CLIENTS_MAX} connections`);
     if (!this.strangers.delete(socket)) return;
-    this.visitors.add(socket);
+    this.ipcClients.add(socket);
     const serve = Object.hasOwn(services, service) ? services[service as Service] : undefined;
     const take = await serve?.();
     if (socket.destroyed) return;
