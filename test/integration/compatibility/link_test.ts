@@ -12,7 +12,7 @@ import { PATIENT } from "../../support/client/cluster.js";
 import { historyOf } from "../../support/open/call_history.js";
 import type { Program } from "../../support/procedures/host.js";
 import { programOf } from "../../support/procedures/old_builds.js";
-import { Rutile } from "../../support/process/rutile.js";
+import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
 import { seedOf } from "../../support/seeds.js";
 import { tmpDir } from "../../support/tmp.js";
 
@@ -104,5 +104,32 @@ withOld("an old PD and an old store", () => check(old, old, false));
 withOld("a new store that serves no link", () =>
   check(undefined, undefined, false, { RUTILE_SERVER_ENABLE_REQUEST_BATCH: "false" }),
 );
+
+withOld("clients that reserve nothing commit beside an unbroken queue for their key", async () => {
+  const server = new Rutile(["start", ...ANY_PORTS, "--data-dir", tmpDir("hot")]);
+  const place = `rutile://${(await server.ready()).pd}`;
+  const db = await open(place, PATIENT);
+  let [commits, isDone] = [0, false];
+  const add = (on: typeof db) =>
+    on.transaction((txn) => txn.increment("hot")).then(() => commits++);
+  const queue = Promise.all(
+    Array.from({ length: 6 }, async () => {
+      while (!isDone) await add(db);
+    }),
+  );
+  try {
+    // The older one speaks only TiKV's protocol.
+    for (const program of [old, linked]) {
+      await using older = await (await openOf(program as Program))(place, PATIENT);
+      for (let i = 0; i < 5; i++) await add(older);
+    }
+    isDone = true;
+    await queue;
+    assert.is(await db.text.get("hot"), `${commits}`);
+  } finally {
+    isDone = true;
+    await queue.finally(() => db.close()).finally(() => server.stop());
+  }
+});
 
 test.run();

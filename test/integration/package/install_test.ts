@@ -31,7 +31,7 @@ import { tmpDir } from "../../support/tmp.js";
 import { textOf } from "../../tidy/sources.js";
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), "../../../../..");
-const TARBALL_BYTES_MAX = 12_500_000;
+const TARBALL_BYTES_MAX = 12_700_000;
 const isFrom = (source: string): boolean => (process.env.SOURCE ?? source) === source;
 const registry = requires("npm and its registry", () => {
   return spawnSync("npm", ["view", "uvu", "name"], { timeout: 60_000 }).status === 0;

@@ -5,6 +5,7 @@
  * A reservation is no lock: it is not replicated, and the rules of transactions decide as they would without it. So it
  * can end at any time, and every wait has a bound.
  */
+
 import {
   assert,
   latin1,
@@ -14,8 +15,9 @@ import {
   type Timers,
 } from "../../../base/index.js";
 import { keyToRaw } from "../../../format/codec/index.js";
-import { KeyQueues, type Ticket, type TxnRequest } from "../../txn/index.js";
+import { KeyQueues, type PrewriteRequest, type Ticket, type TxnRequest } from "../../txn/index.js";
 import type { ContendedKeys } from "./contended_keys.js";
+import { OpenTurn, OpenTurns } from "./open_turns.js";
 
 /** A command that has waited so long goes on. */
 const HOLD_BACK_MAX_MS = 10_000;
@@ -67,7 +69,8 @@ interface Command {
 }
 
 export class Reservations {
-  private readonly queues = new KeyQueues<Reservation>();
+  private readonly queues = new KeyQueues<Reservation | OpenTurn>();
+  private readonly openTurns: OpenTurns<Reservation>;
   /** By `id`, and by `runTs`. */
   private readonly byTs = new Map<bigint, Reservation>();
   /** Admission bounds them. */
@@ -80,7 +83,9 @@ export class Reservations {
   constructor(
     private readonly timers: Timers,
     private readonly contention: Pick<ContendedKeys, "note">,
-  ) {}
+  ) {
+    this.openTurns = new OpenTurns(this.queues, timers, (next) => this.grant(next));
+  }
 
   get isEmpty(): boolean {
     return this.byTs.size === 0;
@@ -112,6 +117,7 @@ export class Reservations {
       this.byTs.set(id, own);
       if (this.queues.enter(own)) this.grant(own);
       if (earlier !== undefined) this.end(earlier);
+      this.openTurns.onServed(keys, id);
       if (own.isGranted) return;
       this.extend(own);
       if (wanted !== undefined) this.contention.note(keyToRaw(wanted), "waits");
@@ -120,7 +126,7 @@ export class Reservations {
 
   /** Keeps a granted reservation of the encoded `key` for RESERVATION_MS more. With `runTs`, it holds others back. */
   renew(id: bigint, key: Uint8Array, runTs: bigint | undefined): void {
-    const own = this.queues.holderOf(latin1(key));
+    const own = this.holderOf(key);
     if (own?.id !== id) return;
     this.extend(own);
     if (runTs === undefined) return;
@@ -164,6 +170,16 @@ export class Reservations {
     return true;
   }
 
+  /** Calls `answer` when a command may learn of its write conflict; see open_turns.ts. */
+  onConflict({ keys, request }: Command, answer: () => void): void {
+    if (!this.isEmpty && this.isUnreserved(request)) this.openTurns.onLoss(request, keys, answer);
+    else answer();
+  }
+
+  onWritten({ keys, request }: Command): void {
+    if (!this.openTurns.isEmpty && this.isUnreserved(request)) this.openTurns.onServed(keys);
+  }
+
   /** Holds a transaction back no more. Somebody waits for its lock, and that may be the holder of a reservation. */
   exempt(startTs: bigint): void {
     if (this.isEmpty) return;
@@ -174,17 +190,31 @@ export class Reservations {
   close(): void {
     this.isClosed = true;
     this.endAll(() => true);
+    this.openTurns.close();
+  }
+
+  private holderOf(key: Uint8Array): Reservation | undefined {
+    const holder = this.queues.holderOf(latin1(key));
+    return holder instanceof OpenTurn ? undefined : holder;
+  }
+
+  private isUnreserved(request: TxnRequest): request is PrewriteRequest {
+    return request.kind === "prewrite" && !this.byTs.has(request.startTs);
   }
 
   private olderHolder(keys: readonly Uint8Array[], age: bigint): Reservation | undefined {
     for (const key of keys) {
-      const holder = this.queues.holderOf(latin1(key));
+      const holder = this.holderOf(key);
       if (holder?.isGranted && holder.isRunning && holder.id < age) return holder;
     }
     return undefined;
   }
 
-  private grant(own: Reservation): void {
+  private grant(own: Reservation | OpenTurn): void {
+    if (own instanceof OpenTurn) {
+      this.openTurns.onGranted(own);
+      return;
+    }
     own.isGranted = true;
     this.extend(own);
     own.answer("granted");

@@ -400,8 +400,13 @@ export class TxnScheduler {
       if (!result.ok) {
         const { error } = result;
         txnMetrics.onRefused(task.command.tag, error);
-        if (error.kind === "writeConflict") this.deps.contention.note(error.key, "conflicts");
-        return () => this.refuse(member, txnFailure(error, task.ctx.regionId));
+        const failure = txnFailure(error, task.ctx.regionId);
+        if (error.kind !== "writeConflict") return () => this.refuse(member, failure);
+        this.deps.contention.note(error.key, "conflicts");
+        return () => {
+          this.deps.reservations.onConflict(task, () => this.end(task, failure));
+          member.release();
+        };
       }
       const { value } = result;
       if (value.type === "wait") return () => this.wait(member, value);
@@ -474,6 +479,7 @@ export class TxnScheduler {
       this.refuse(member, fromFailure(written));
       return;
     }
+    if (written !== UNCHANGED) this.deps.reservations.onWritten(task);
     for (const status of outcome.knownStatus) this.statusCache.note(status);
     if (outcome.type === "write") this.end(task, ok(outcome.response));
     // Before the latches go: a request that is woken to lock gets them first.

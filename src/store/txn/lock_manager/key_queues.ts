@@ -35,6 +35,10 @@ export class KeyQueues<T extends Ticket> {
     return this.queues.get(name)?.holder;
   }
 
+  oldestWaiterOf(name: string): T | undefined {
+    return this.queues.get(name)?.waiting[0];
+  }
+
   /** Returns whether the ticket holds its keys at once. */
   enter(ticket: T): boolean {
     for (const name of ticket.names) {

@@ -59,4 +59,30 @@ test("a dead holder loses its turn at once, and a frozen one after a second", as
   assert.ok(reservations.isEmpty);
 });
 
+test("a loser that reserves nothing gets an open turn, and unused ones are rare", async () => {
+  const { news, reservations, reserve, time } = table();
+  const command = (startTs: bigint) =>
+    ({ keys, request: { kind: "prewrite", startTs, tryOnePc: true } }) as never;
+  const pass = (...ids: bigint[]) => {
+    for (const id of ids) reservations.release(id);
+    return news();
+  };
+  for (let id = 1n; id <= 7n; id++) reserve(id);
+  const told: bigint[] = [];
+  const lose = (startTs: bigint) =>
+    reservations.onConflict(command(startTs), () => told.push(startTs));
+  lose(20n);
+  assert.equal(told, []);
+  assert.equal(await pass(1n, 2n), ["1 granted", "2 granted"]);
+  assert.equal(told, [20n]);
+  reservations.onWritten(command(21n));
+  lose(22n);
+  assert.equal(await pass(3n, 4n), ["3 granted", "4 granted"]);
+  time.advance(100);
+  lose(23n);
+  assert.equal(await pass(5n, 6n), ["5 granted", "6 granted", "7 granted"]);
+  time.advance(500);
+  assert.equal(told, [20n, 22n, 23n], "a long holder delays no answer for long");
+});
+
 test.run();
