@@ -195,7 +195,11 @@ test("files have the syntax, the package and the imports of the tables", () => {
       const found = [...text.matchAll(/^import "(?:tipb\/)?(.+)";$/gm)].map((match) => match[1]);
       assert.equal(found, imports.split(" ").filter(Boolean), `${file} imports`);
       const own = OWN_MESSAGES.filter((name) => name.startsWith(`${pkg}.`));
-      assert.is([...text.matchAll(/^ *message /gm)].length - own.length, Number(messages), `${file} messages`);
+      assert.is(
+        [...text.matchAll(/^ *message /gm)].length - own.length,
+        Number(messages),
+        `${file} messages`,
+      );
       assert.is([...text.matchAll(/ = \d+( \[.*\])?;$/gm)].length >= Number(fields), true, file);
       compared++;
     }

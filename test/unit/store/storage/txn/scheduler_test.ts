@@ -287,7 +287,9 @@ test("a slow command is logged with what it cost", async () => {
       assert.match(String(line?.fields["write_scan"]), /^(get|seek) \d+/);
       const { commands } = setup.storage.slowCommands() as { commands: object[] };
       assert.is(line?.fields["first_key"], "k");
-      assert.equal(commands, [{ ...line?.fields, first_key: "6B00000000000000F8", ended_ms: setup.clock.nowMs() }]);
+      assert.equal(commands, [
+        { ...line?.fields, first_key: "6B00000000000000F8", ended_ms: setup.clock.nowMs() },
+      ]);
     },
     {},
     log,
