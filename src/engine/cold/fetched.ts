@@ -2,13 +2,23 @@
  * What has been fetched for one snapshot: values of keys, and spans of entries. Nothing but the
  * snapshot's own progress removes them, so a read that runs again finds them whatever the caches do.
  */
-import { compareBytes, compareParts, type KeyRange, lowerBound, MIB } from "../../base/index.js";
+import {
+  compareBytes,
+  compareParts,
+  copyPart,
+  type KeyRange,
+  lowerBound,
+  MIB,
+} from "../../base/index.js";
 import { type Found, type Need, PLACES, rangeOf, sizeOf } from "./need.js";
 
 /** What a snapshot keeps of the reads that it has finished. */
 const KEPT_BYTES = MIB;
 /** The bytes of the objects of one answer, about. */
 const ANSWER_BYTES = 256;
+
+/** Returns the bytes between two places of an answer. They share a copy: an array costs more to allocate than to fill. */
+type PartCopier = (at: number, end: number) => Uint8Array;
 
 /** All entries of a range, numbered in the order of their keys from `first` up to `limit`. */
 export class FetchedSpan implements KeyRange {
@@ -49,6 +59,28 @@ export class FetchedSpan implements KeyRange {
   /** Returns a view. */
   value(entry: number): Uint8Array {
     return this.found.bytes.subarray(this.place(entry, 2), this.place(entry, 3));
+  }
+
+  /** Copies the entries from one number to another, in either order, in one piece. */
+  copyOf(one: number, other: number): PartCopier {
+    const base = Math.min(this.place(one, 0), this.place(other, 0));
+    const { buffer } = new Uint8Array(
+      this.found.bytes.subarray(base, Math.max(this.place(one, 3), this.place(other, 3))),
+    );
+    return (at, end) => new Uint8Array(buffer, at - base, end - at);
+  }
+
+  /** As `copyOf`, for a caller that asks for each key once and for no value. */
+  copyOfKeys(one: number, other: number): PartCopier {
+    let [bytes, used] = [0, 0];
+    for (let entry = Math.min(one, other); entry <= Math.max(one, other); entry++)
+      bytes += this.place(entry, 1) - this.place(entry, 0);
+    const copy = new Uint8Array(bytes);
+    return (at, end) => {
+      copyPart(this.found.bytes, at, end - at, copy, used);
+      used += end - at;
+      return copy.subarray(used - (end - at), used);
+    };
   }
 
   private compare(entry: number, key: Uint8Array): number {

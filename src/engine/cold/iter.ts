@@ -98,21 +98,28 @@ export class ColdIter implements Iter {
     const keys: Uint8Array[] = [];
     const values: Uint8Array[] = [];
     let bytes = 0;
-    for (; this.valid && keys.length < maxItems && bytes < maxBytes; this.move(reverse)) {
-      const [key, value] = [this.keyView(), this.valueView()];
-      keys.push(key);
-      values.push(value);
-      bytes += key.length + value.length;
+    const hasValues = this.options.keysOnly !== true;
+    while (this.span !== undefined && keys.length < maxItems && bytes < maxBytes) {
+      const { entry: from, span } = this;
+      const step = reverse ? -1 : 1;
+      const most = Math.min(
+        maxItems - keys.length,
+        reverse ? from + 1 - this.first : this.limit - from,
+      );
+      let count = 0;
+      for (let at = from; count < most && bytes < maxBytes; at += step, count++) {
+        bytes += span.place(at, 1) - span.place(at, 0) - 1;
+        if (hasValues) bytes += span.place(at, 3) - span.place(at, 2);
+      }
+      this.entry = from + step * (count - 1);
+      const partOf = hasValues ? span.copyOf(from, this.entry) : span.copyOfKeys(from, this.entry);
+      for (let at = from; count > 0; at += step, count--) {
+        keys.push(partOf(span.place(at, 0) + 1, span.place(at, 1)));
+        values.push(hasValues ? partOf(span.place(at, 2), span.place(at, 3)) : EMPTY_BYTES);
+      }
+      this.move(reverse);
     }
-    // The entries share one copy, because allocating an array costs more than filling it.
-    const copy = new Uint8Array(bytes);
-    let end = 0;
-    const copyOf = (view: Uint8Array): Uint8Array => {
-      copy.set(view, end);
-      end += view.length;
-      return copy.subarray(end - view.length, end);
-    };
-    return { keys: keys.map(copyOf), values: values.map(copyOf) };
+    return { keys, values };
   }
 
   takeArena(request: ArenaTake): ArenaTakeResult {

@@ -36,7 +36,7 @@ class NeedReading {
     this.bytes += key.length + value.length;
   }
 
-  /** Adds a chunk of `NativeDb.iteratorFor`. */
+  /** Adds a native chunk. A forward one must lie within the bound. */
   addChunk(parts: Part[], finished: boolean): void {
     if (this.need.kind === "forward") {
       while (parts.length > 0) this.add(parts.pop() as Part, parts.pop() as Part);
@@ -155,6 +155,14 @@ export class FetchJobs {
 
 async function readPinned(cursor: Cursor, reading: NeedReading): Promise<void> {
   await cursor.seek(reading.need.key, !cursor.reverse);
+  const { bound, items } = reading.need;
+  const fits = (count: number, lastKey: Uint8Array): boolean =>
+    reading.pairs.length / 2 + count <= items && compareBytes(lastKey, bound) < 0;
+  while (!cursor.reverse && reading.wantsMore) {
+    const chunk = await cursor.takeChunk(fits);
+    if (chunk === undefined) break;
+    reading.addChunk(chunk, false);
+  }
   while (reading.wantsMore) {
     const key = cursor.peekNow() ?? (await cursor.peek());
     if (reading.reaches(key)) reading.add(key, cursor.take());

@@ -97,7 +97,7 @@ function promised(start: (done: Done) => void): Promise<void> {
 
 /** The entries of one native `next`, last one first: readers take them from the end. */
 export interface NativeChunk {
-  readonly reversedPairs: Bytes[];
+  readonly reversedPairs: Part[];
   readonly finished: boolean;
 }
 
@@ -120,12 +120,12 @@ export class NativeIterator {
     return new Promise((resolve, reject) => {
       this.nextParts((error, reversedPairs, finished) => {
         if (error !== undefined) reject(error);
-        else resolve({ reversedPairs: withBytes(reversedPairs), finished });
+        else resolve({ reversedPairs, finished });
       });
     });
   }
 
-  /** Like `next`, without a copy or a promise. */
+  /** Like `next`, without a promise. */
   nextParts(done: OnChunk): void {
     native.iterator_next(this.handle, (error, reversedPairs, finished) =>
       done(error ? readable(error) : undefined, reversedPairs, finished),
@@ -220,7 +220,7 @@ export class NativeDb {
     };
     const iterator = new NativeIterator(native.iterator_init(this.handle, options));
     const found = await iterator.next().then(
-      ({ reversedPairs }) => reversedPairs.at(-1),
+      ({ reversedPairs }) => withBytes(reversedPairs).at(-1),
       () => undefined,
     );
     await iterator.end();

@@ -14,6 +14,7 @@
 import { assert, compareBytes, EMPTY_BYTES, equalBytes, TikvError } from "../../base/index.js";
 import { MARKER_KEY } from "./markers.js";
 import type { NativeDb, NativeIterator } from "./native.js";
+import { type Part, withBytes } from "./text_bytes.js";
 
 /** Most attempts to open a pin during writes; usually one or two are enough. */
 const PIN_TRIES_MAX = 100;
@@ -29,7 +30,8 @@ export type NativeCursor = Pick<NativeIterator, "seek" | "next" | "end">;
 export class Cursor {
   readonly reverse: boolean;
   private readonly native: NativeCursor;
-  private pairs: Uint8Array[] = [];
+  /** All strings or all bytes. */
+  private pairs: Part[] = [];
   private finished = false;
   /** Whether nothing was read since the last native seek. */
   private sought = false;
@@ -57,25 +59,42 @@ export class Cursor {
     this.lastKey = undefined;
     if (inclusive) return;
     if (!(await this.fill())) return;
-    const first = this.pairs[this.pairs.length - 1] as Uint8Array;
+    const first = this.peekNow() as Uint8Array;
     if (equalBytes(first, start)) this.pairs.length -= 2;
   }
 
   /** Returns the key of the next entry without moving; undefined at the end. */
   async peek(): Promise<Uint8Array | undefined> {
-    return (await this.fill()) ? this.pairs[this.pairs.length - 1] : undefined;
+    return (await this.fill()) ? this.peekNow() : undefined;
   }
 
   /** Returns the key of the next entry if it has already been read ahead. */
   peekNow(): Uint8Array | undefined {
-    return this.pairs[this.pairs.length - 1];
+    if (typeof this.pairs[0] === "string") this.pairs = withBytes(this.pairs);
+    return this.pairs[this.pairs.length - 1] as Uint8Array | undefined;
   }
 
   /** Moves past the entry that `peek` returned, and returns its value. */
   take(): Uint8Array {
     assert(this.pairs.length >= 2, "peek() returned an entry before take()");
-    this.lastKey = this.pairs.pop();
+    this.lastKey = this.pairs.pop() as Uint8Array;
     return this.pairs.pop() as Uint8Array;
+  }
+
+  /**
+   * Moves past all entries of a native chunk if `accepts` their number and last key. Returns them as the binding
+   * made them, last one first, which saves a long scan a copy and two objects for each.
+   */
+  async takeChunk(
+    accepts: (count: number, lastKey: Uint8Array) => boolean,
+  ): Promise<Part[] | undefined> {
+    if (!(await this.fill())) return undefined;
+    const { pairs } = this;
+    const lastKey = withBytes(pairs.slice(1, 2))[0] as Uint8Array;
+    if (!accepts(pairs.length / 2, lastKey)) return undefined;
+    this.lastKey = lastKey;
+    this.pairs = [];
+    return pairs;
   }
 
   end(): Promise<void> {
