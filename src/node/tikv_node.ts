@@ -396,6 +396,7 @@ async function bindStatus(
     leaderless: () => running.store?.leaderless(),
     disk: () => running.store?.disk,
     diskUsage: () => running.store?.diskUsage(),
+    incomingBytes: () => running.store?.incomingBytes(),
     keyLoad: (direction) => keyLoad.report(direction),
     regionMeta: (id) => running.store?.regionMeta(id),
     txn: () => running.store?.txnStatus(),

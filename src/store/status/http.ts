@@ -61,6 +61,8 @@ export interface StatusSources {
   disk(): { readonly isStalled: boolean; readonly slowScore: number } | undefined;
   /** Returns how full the disk is, under TiKV's names; undefined until the store has started. */
   diskUsage(): string | undefined;
+  /** Returns the bytes of received snapshots that are not applied yet; undefined until the store has started. */
+  incomingBytes(): number | undefined;
   /** Returns the JSON of the sampled keys of the last hour. */
   keyLoad(direction: "read" | "written"): unknown;
   /** Returns the JSON of a region, or undefined if it is not on this store. */
@@ -179,7 +181,12 @@ async function answerOf(
   if (path === "/disk") {
     const disk = sources.disk();
     return storeAnswer(
-      disk && { stalled: disk.isStalled, slow_score: disk.slowScore, usage: sources.diskUsage() },
+      disk && {
+        stalled: disk.isStalled,
+        slow_score: disk.slowScore,
+        usage: sources.diskUsage(),
+        incoming_snapshot_bytes: sources.incomingBytes(),
+      },
     );
   }
   if (path === "/key-load") {

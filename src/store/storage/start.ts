@@ -90,6 +90,8 @@ export interface RunningStore {
   readonly disk: DiskHealth;
   /** Returns how full the disk is, under TiKV's names. */
   diskUsage(): string;
+  /** See SnapshotManager.incomingBytes. */
+  incomingBytes(): number;
   /** Regions of this store, ordered by id. */
   regions(): Region[];
   /** Ids of the regions whose replica here knows no leader. */
@@ -184,6 +186,7 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
     storage,
     disk: store.watchdog,
     diskUsage: () => store.disk.usage(),
+    incomingBytes: () => store.snapshots.incomingBytes(),
     regions: () => store.delegates().map((peer) => peer.region),
     leaderless: () =>
       store.delegates().flatMap((peer) => (peer.leader === undefined ? [peer.regionId] : [])),

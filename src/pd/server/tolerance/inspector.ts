@@ -112,7 +112,11 @@ export class Inspector {
       deps.hosts?.facts(patience),
     ]);
     const stores = surveyed.flatMap((each) => this.storeFacts(each) ?? []);
-    const staying = new Set(stores.filter((it) => !it.isDown && !it.isLeaving).map(({ id }) => id));
+    const staying = new Map(
+      stores
+        .filter((it) => !it.isDown && !it.isLeaving)
+        .map(({ id }) => [id, surveyed.find(({ store }) => store.id === id)?.incomingBytes ?? 0]),
+    );
     const [regions, replicasMax] = [allRegions(cluster), cluster.config.maxReplicas];
     const verdict = verdictOf({
       nowMs: deps.clock.nowMs(),

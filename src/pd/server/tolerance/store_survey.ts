@@ -27,6 +27,8 @@ interface Probe {
   /** "unknown": it has no status address, or has left the cluster. */
   readonly health: "answers" | "silent" | "unknown";
   readonly disk?: DiskTrouble | undefined;
+  /** Of snapshots that it has received and not applied yet. */
+  readonly incomingBytes?: number;
   /** Why it is not ready. */
   readonly obstacle?: string | undefined;
   readonly certificateEndMs?: number | undefined;
@@ -51,6 +53,7 @@ interface DiskJson {
   readonly stalled: boolean;
   readonly slow_score: number;
   readonly usage?: string;
+  readonly incoming_snapshot_bytes?: number;
 }
 
 function troubleOf({ slow_score, stalled, usage }: DiskJson): DiskTrouble | undefined {
@@ -114,13 +117,16 @@ export class StoreSurvey {
       askTwice(address, "/status", this.tls, limitMs),
       ask(address, "/ready", this.tls, limitMs),
       this.read(address, "/leaderless", limitMs, (ids: number[]) => new Set(ids)),
-      this.read(address, "/disk", limitMs, troubleOf),
+      this.read(address, "/disk", limitMs, (json: DiskJson) => ({
+        disk: troubleOf(json),
+        incomingBytes: Number(json.incoming_snapshot_bytes) || 0,
+      })),
     ]);
     return {
       health: answer?.ok ? "answers" : "silent",
       obstacle: ready?.status === 503 ? ready.text.slice(0, OBSTACLE_CHARS_MAX) : undefined,
       leaderless: leaderless ?? new Set(),
-      disk,
+      ...disk,
       certificateEndMs,
     };
   }

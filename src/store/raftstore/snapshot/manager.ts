@@ -71,8 +71,8 @@ const EXPIRY_CHECK_MS = 10_000;
 export class RegionSnapshots implements SnapshotManager {
   readonly metrics = new SnapshotMetrics();
   private readonly outgoing: OutgoingSnapshots;
-  /** Names of the files being received. */
-  private readonly receiving = new Set<string>();
+  /** The files being received, by name. */
+  private readonly receiving = new Map<string, SnapshotReceiver>();
   /** Complete files, by name. */
   private readonly received = new Map<string, { readonly sizeBytes: number; atMs: number }>();
   private readonly applying = new Map<number, string>();
@@ -187,6 +187,13 @@ export class RegionSnapshots implements SnapshotManager {
     };
   }
 
+  incomingBytes(): number {
+    return [...this.receiving.values()].reduce(
+      (sum, { sizeBytes }) => sum + sizeBytes,
+      this.receivedBytes(),
+    );
+  }
+
   /** Ends all work, so that the engine can be closed. The next start repeats what was being applied. */
   close(): void {
     this.cancelExpiry?.();
@@ -216,9 +223,8 @@ export class RegionSnapshots implements SnapshotManager {
     // point came from PD.
     this.deps.gcSafePoint.raise(data.value.gcSafePoint);
     this.deps.writeMemory.close(data.value.closedWrites);
-    this.receiving.add(name);
     const here = this.received.has(name);
-    return new SnapshotReceiver(
+    const receiver = new SnapshotReceiver(
       { key, region },
       {
         limit: this.receiveLimit,
@@ -227,6 +233,8 @@ export class RegionSnapshots implements SnapshotManager {
         onEnd: (result) => this.onReceived(name, here, result),
       },
     );
+    this.receiving.set(name, receiver);
+    return receiver;
   }
 
   private onReceived(

@@ -32,7 +32,8 @@ export class SnapshotReceiver implements SnapshotSink {
   private readonly reader: StreamReader;
   private readonly queue: Uint8Array[] = [];
   private queuedBytes = 0;
-  private sizeBytes = 0;
+  /** What has been received so far. */
+  sizeBytes = 0;
   private appending = false;
   private problem: string | undefined;
   private state: "open" | "finishing" | "ended" = "open";

@@ -152,4 +152,6 @@ export interface SnapshotManager {
    */
   release(key: SnapKey): void;
   stats(): SnapshotStats;
+  /** Returns the bytes of snapshots that have arrived, whole or in part, and are not applied yet. */
+  incomingBytes(): number;
 }

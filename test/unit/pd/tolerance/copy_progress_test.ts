@@ -14,10 +14,13 @@ function region(length: number, pending = 0): never {
   } as never;
 }
 
+const storesWith = (...incomingMiB: number[]) =>
+  new Map(incomingMiB.map((size, i) => [1 + i, size << 20]));
+
 test("only replicas that have caught up count, and each copy has its own rate", () => {
   const progress = new CopyProgress();
   const at = (seconds: number, ...regions: never[]) =>
-    progress.observe(regions, new Set([1, 2, 3]), 3, 1000 * seconds);
+    progress.observe(regions, storesWith(0, 0, 0), 3, 1000 * seconds);
   assert.is(
     at(0, region(2, 1), region(1)),
     "0B of about 400MiB are copied; ask again for the time left.",
@@ -26,7 +29,16 @@ test("only replicas that have caught up count, and each copy has its own rate", 
   assert.is(at(40, region(3), region(4)), undefined);
   assert.match(at(9000, region(2), region(2)) ?? "", "ask again");
   assert.match(at(9300, region(3), region(2)) ?? "", "about 5 min left");
-  assert.is(progress.observe([region(1)], new Set([1]), 3, 0), undefined);
+  assert.is(progress.observe([region(1)], storesWith(0), 3, 0), undefined);
+});
+
+test("snapshots count while they are on their way, up to the sizes of their Regions", () => {
+  const progress = new CopyProgress();
+  const at = (seconds: number, size: number) =>
+    progress.observe([region(2, 1), region(2, 1)], storesWith(0, size, size), 3, 1000 * seconds);
+  at(0, 0);
+  assert.is(at(10, 75), "100MiB of about 400MiB are copied, about 30 s left.");
+  assert.match(at(20, 900) ?? "", /^133MiB/);
 });
 
 test.run();
