@@ -6,15 +6,18 @@
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @timeout 1200
  */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { librocksdbLoads } from "../support/engine/librocksdb.js";
 import { buildGo, runChecks } from "../support/interop.js";
+import { besideQueue, HOT_KEY } from "../support/open/hot_counter.js";
 import { startRutile, THREE_STORES } from "../support/process/rutile_process.js";
 import { hasProgram, requires } from "../support/requires.js";
 
 const BINDING = process.env.RUTILE_ENGINE ?? "rocksdb";
 const CHECKS = 16;
+const HOT_CHECKS = 6;
 const ROWS = 5000;
 const IS_NPM = BINDING === "rocksdb";
 const CLIENTS = [
@@ -29,6 +32,11 @@ async function checkClient(program: string, stores: 1 | 3, batch: boolean): Prom
   const node = await startRutile({ config: CONFIG, ...(stores === 3 && THREE) });
   try {
     const args = ["-pd", node.ready.pd, `-batch=${batch}`, "-rows", String(ROWS)];
+    await besideQueue(`rutile://${node.ready.pd}`, async () => {
+      const { failed, passed } = await runChecks(program, [...args, "-hot", HOT_KEY]);
+      assert.equal([failed, passed.length], [[], HOT_CHECKS]);
+      return HOT_CHECKS;
+    });
     const result = await runChecks(program, args);
     assert.equal(result.failed, [], `${result.failed.join("\n")}\n${node.output()}`);
     assert.is(result.passed.length, CHECKS);

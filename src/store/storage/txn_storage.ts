@@ -193,7 +193,7 @@ export class RaftTxnStorage implements TxnStorage {
       resume: (blocked, lockDeadlineMs) => this.scheduler.resume(blocked, lockDeadlineMs),
     });
     this.contention = new ContendedKeys(deps.clock);
-    this.reservations = new Reservations(deps.timers, this.contention);
+    this.reservations = new Reservations(deps.timers, deps.clock, this.contention);
     this.commitWaits = new CommitWaits(deps, (startTs) => this.reservations.exempt(startTs));
     this.scheduler = new TxnScheduler({
       ...shared,

@@ -3,13 +3,16 @@
  * have it, and calls answer the same everywhere.
  * @full
  */
+
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { sleep } from "../../../src/base/timers/index.js";
 import { open } from "../../../src/open/index.js";
 import { PATIENT } from "../../support/client/cluster.js";
 import { historyOf } from "../../support/open/call_history.js";
+import { besideQueue, HOT_KEY } from "../../support/open/hot_counter.js";
 import type { Program } from "../../support/procedures/host.js";
 import { programOf } from "../../support/procedures/old_builds.js";
 import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
@@ -108,27 +111,18 @@ withOld("a new store that serves no link", () =>
 withOld("clients that reserve nothing commit beside an unbroken queue for their key", async () => {
   const server = new Rutile(["start", ...ANY_PORTS, "--data-dir", tmpDir("hot")]);
   const place = `rutile://${(await server.ready()).pd}`;
-  const db = await open(place, PATIENT);
-  let [commits, isDone] = [0, false];
-  const add = (on: typeof db) =>
-    on.transaction((txn) => txn.increment("hot")).then(() => commits++);
-  const queue = Promise.all(
-    Array.from({ length: 6 }, async () => {
-      while (!isDone) await add(db);
-    }),
-  );
+  const thinkMs = [0, 0, 400, 0, 0];
   try {
     // The older one speaks only TiKV's protocol.
-    for (const program of [old, linked]) {
-      await using older = await (await openOf(program as Program))(place, PATIENT);
-      for (let i = 0; i < 5; i++) await add(older);
-    }
-    isDone = true;
-    await queue;
-    assert.is(await db.text.get("hot"), `${commits}`);
+    for (const program of [old, linked])
+      await besideQueue(place, async () => {
+        await using older = await (await openOf(program as Program))(place, PATIENT);
+        for (const ms of thinkMs)
+          await older.transaction((txn) => txn.increment(HOT_KEY).then(() => sleep(ms)));
+        return thinkMs.length;
+      });
   } finally {
-    isDone = true;
-    await queue.finally(() => db.close()).finally(() => server.stop());
+    await server.stop();
   }
 });
 

@@ -85,7 +85,7 @@ export class Rivals {
       this.acknowledged++;
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      if (error instanceof WriteConflictError && runs === RUNS_MAX && role !== "foreign")
+      if (error instanceof WriteConflictError && runs === RUNS_MAX)
         this.problems.push(`the ${role} program starves at ${host.localUs} us: ${error.message}`);
     }
   }

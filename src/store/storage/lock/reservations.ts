@@ -8,13 +8,14 @@
 
 import {
   assert,
+  type Clock,
   latin1,
   MIB,
   RESERVATION_MS,
   RecentMap,
   type Timers,
 } from "../../../base/index.js";
-import { keyToRaw } from "../../../format/codec/index.js";
+import { keyToRaw, tsPhysical } from "../../../format/codec/index.js";
 import { KeyQueues, type PrewriteRequest, type Ticket, type TxnRequest } from "../../txn/index.js";
 import type { ContendedKeys } from "./contended_keys.js";
 import { OpenTurn, OpenTurns } from "./open_turns.js";
@@ -78,13 +79,16 @@ export class Reservations {
   private readonly exempted = new RecentMap<bigint, true>(EXEMPT_MAX);
   private readonly clients = new WeakSet<AbortSignal>();
   private bytes = 0;
+  /** PD's time minus the monotonic clock, by the timestamp of the last run. */
+  private offsetMs = 0;
   private isClosed = false;
 
   constructor(
     private readonly timers: Timers,
+    private readonly clock: Pick<Clock, "turnMs">,
     private readonly contention: Pick<ContendedKeys, "note">,
   ) {
-    this.openTurns = new OpenTurns(this.queues, timers, (next) => this.grant(next));
+    this.openTurns = new OpenTurns(this.queues, timers, clock, (next) => this.grant(next));
   }
 
   get isEmpty(): boolean {
@@ -133,6 +137,7 @@ export class Reservations {
     own.isRunning = true;
     if (own.runTs !== id || this.byTs.has(runTs)) return;
     own.runTs = runTs;
+    this.offsetMs = Number(tsPhysical(runTs)) - this.clock.turnMs();
     this.byTs.set(runTs, own);
     // On another connection, a command of the run may have come first.
     this.resumeAllOf(runTs);
@@ -171,9 +176,11 @@ export class Reservations {
   }
 
   /** Calls `answer` when a command may learn of its write conflict; see open_turns.ts. */
-  onConflict({ keys, request }: Command, answer: () => void): void {
-    if (!this.isEmpty && this.isUnreserved(request)) this.openTurns.onLoss(request, keys, answer);
-    else answer();
+  onConflict({ keys, request, startedMs }: Command, answer: () => void): void {
+    if (!this.isEmpty && this.isUnreserved(request)) {
+      const beganMs = Number(tsPhysical(request.readTs ?? request.startTs)) - this.offsetMs;
+      this.openTurns.onLoss({ request, keys, beganMs, arrivedMs: startedMs }, answer);
+    } else answer();
   }
 
   onWritten({ keys, request }: Command): void {

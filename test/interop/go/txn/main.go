@@ -51,7 +51,11 @@ func main() {
 	die := flag.String("die", "", "end at this point of a commit")
 	prefix := flag.String("prefix", "", "prefix of the keys of -die")
 	only := flag.String("only", "", "run the checks whose name contains this")
+	hot := flag.String("hot", "", "only contend for the counter under this key")
 	flag.Parse()
+	if *hot != "" {
+		checks = hotChecks([]byte(*hot))
+	}
 
 	if !*batch {
 		config.UpdateGlobal(func(c *config.Config) { c.TiKVClient.MaxBatchSize = 0 })

@@ -1,17 +1,20 @@
 /** The order of reservations, and their end when a client dies or freezes. */
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { RESERVATION_MS, utf8 } from "../../../../../src/base/index.js";
-import { keyFromRaw } from "../../../../../src/format/codec/index.js";
+import { composeTs, keyFromRaw } from "../../../../../src/format/codec/index.js";
 import { Reservations } from "../../../../../src/store/storage/lock/reservations.js";
+import { FakeClock } from "../../../../support/time/fake_clock.js";
 import { FakeTimers } from "../../../../support/time/fake_timers.js";
 
 const keys = [keyFromRaw(utf8("hot"))];
 
 function table() {
-  const time = new FakeTimers();
-  const reservations = new Reservations(time, { note() {} });
+  const clock = new FakeClock();
+  const time = new FakeTimers(clock);
+  const reservations = new Reservations(time, clock, { note() {} });
   const events: string[] = [];
   const reserve = (id: bigint) => {
     const client = new AbortController();
@@ -27,6 +30,7 @@ function table() {
     );
   };
   return {
+    clock,
     time,
     reservations,
     reserve,
@@ -84,5 +88,33 @@ test("a loser that reserves nothing gets an open turn, and unused ones are rare"
   time.advance(500);
   assert.equal(told, [20n, 22n, 23n], "a long holder delays no answer for long");
 });
+
+for (const [title, beganMs, lengthMs] of [
+  ["a loser that has retried gets the time of two attempts", 0, 1500],
+  ["a slow attempt that is no retry gets the usual turn", 400, 100],
+] as const) {
+  test(`${title}, wherever its hot key is`, async () => {
+    const { clock, news, reservations, reserve, time } = table();
+    const all = [...Array.from({ length: 200 }, (_, i) => keyFromRaw(utf8(`cold${i}`))), ...keys];
+    const tsAt = (ms: number) => composeTs(BigInt(10_000 + ms), 0n);
+    const lose = (ms: number) => {
+      const request = { kind: "prewrite", startTs: tsAt(ms), tryOnePc: true };
+      reservations.onConflict({ keys: all, request, startedMs: clock.turnMs() } as never, () => {});
+    };
+    reserve(1n);
+    reservations.renew(1n, keys[0] as Uint8Array, tsAt(0));
+    lose(-700);
+    reservations.release(1n);
+    for (const ms of [100, 400, 200]) time.advance(ms);
+    reserve(2n);
+    lose(beganMs);
+    reservations.release(2n);
+    time.advance(lengthMs - 1);
+    reserve(3n);
+    assert.equal(await news(), ["1 granted", "2 granted"]);
+    time.advance(1);
+    assert.equal(await news(), ["3 granted"]);
+  });
+}
 
 test.run();
