@@ -2,19 +2,24 @@
  * A database that outgrows its caches, beside PostgreSQL: records of 400 bytes under random keys, each with an index
  * entry. With `--hosts` it is then killed, backed up, restored and copied to further hosts, and must keep its checksum.
  */
+
 import { deepStrictEqual, ok } from "node:assert";
 import { createHash, randomBytes, randomInt } from "node:crypto";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { PEER_ROLE } from "../../src/format/region/index.js";
 import type { Client } from "../../src/open/index.js";
 import { runCtl } from "../../test/support/client/ctl.js";
 import { tmpDir } from "../../test/support/tmp.js";
 import { JoinedCluster } from "../failover/support/joined.js";
+import { chosen } from "../failover/support/options.js";
 import { BINDINGS, type Binding, goalOptions, positive, programOf } from "../goals/options.js";
 import type { BenchContext, Report } from "../harness.js";
 import { clientOf, poolOf } from "../network/support/calls.js";
 import { postgres } from "../network/support/servers.js";
 import { figure } from "../server/support/loads.js";
+import { peakMib } from "../steady/support/value_servers.js";
 import { UPSERT } from "./support/shop.js";
 import { timesOf } from "./support/timing.js";
 
@@ -56,11 +61,28 @@ class Steps {
     const beganMs = performance.now();
     const done = await work();
     const seconds = (performance.now() - beganMs) / 1000;
-    const report =
+    this.add(
       typeof done === "number"
         ? figure(name, this.series, [done / seconds], "-")
-        : figure(name, this.series, [seconds], "-", "s", "lower");
-    console.log(`${this.series}, ${name}: ${report.median.toFixed(1)} ${report.unit}`);
+        : figure(name, this.series, [seconds], "-", "s", "lower"),
+    );
+  }
+
+  noteMemory(when: string, { stores }: JoinedCluster): void {
+    this.add(
+      figure(
+        `most memory of a host, ${when}`,
+        this.series,
+        [Math.max(...stores.map(peakMib))],
+        "-",
+        "MiB",
+        "lower",
+      ),
+    );
+  }
+
+  private add(report: Report): void {
+    console.log(`${this.series}, ${report.name}: ${report.median.toFixed(1)} ${report.unit}`);
     this.reports.push(report);
   }
 }
@@ -91,31 +113,59 @@ async function grow(steps: Steps, db: Store, records: number, ms: number): Promi
     await steps.measure(name, async () => (await timesOf(CALLERS, ms, call)).length);
 }
 
+/** Adds two hosts, and makes 20 calls a second until `isDone`. */
+async function addHosts(
+  cluster: JoinedCluster,
+  db: Client,
+  isDone: () => Promise<boolean>,
+): Promise<void> {
+  await Promise.all([cluster.addStore(), cluster.addStore()]);
+  while (!(await isDone()))
+    await timesOf(1, 2000, () => db.increment("light load").then(() => sleep(50)));
+}
+
+async function isEven(cluster: JoinedCluster): Promise<boolean> {
+  const voters = (await cluster.regions())
+    .flatMap(({ peers }) => peers)
+    .filter(({ role }) => role === PEER_ROLE.voter);
+  const counts = cluster.stores.map(
+    ({ id }) => voters.filter(({ storeId }) => storeId === id).length,
+  );
+  return Math.min(...counts) >= Math.floor(Math.max(...counts) / 2);
+}
+
 async function operate(
   steps: Steps,
   cluster: JoinedCluster,
   db: Client,
   build: string,
+  rows: readonly string[],
 ): Promise<void> {
   const checksum = db.checksum(ALL);
   await steps.measure("checksum", () => checksum);
   await cluster.stores[0]?.kill();
   await steps.measure("start after a kill", async () => cluster.stores[0]?.start());
-  await steps.measure("from one host to three", async () => {
-    await Promise.all([cluster.addStore(), cluster.addStore()]);
-    while ((await runCtl("--pd", cluster.endpoints.join(), "status")).code !== 0)
-      await timesOf(1, 2000, () => db.increment("light load").then(() => sleep(50)));
-  });
-  const [backup, place] = [join(tmpDir("growth"), "backup"), join(tmpDir("growth"), "restored")];
-  await steps.measure("backup", () => cluster.ctl("backup", backup));
+  if (rows.includes("backup")) {
+    const folder = tmpDir("growth");
+    const [backup, place] = [join(folder, "backup"), join(folder, "restored")];
+    await steps.measure("backup", () => cluster.ctl("backup", backup));
+    await steps.measure("restore", async () => {
+      const { code, error } = await runCtl("--data-dir", place, "restore", backup);
+      ok(code === 0, error);
+    });
+    const restored = await clientOf({ kind: "rutile", build, place });
+    deepStrictEqual(await restored.checksum(ALL).finally(() => restored.close()), await checksum);
+    await rm(folder, { recursive: true });
+  }
+  const mayFail = async () => (await runCtl("--pd", cluster.endpoints.join(), "status")).code === 0;
+  await steps.measure("from one host to three", () => addHosts(cluster, db, mayFail));
+  if (rows.includes("five"))
+    await steps.measure("until five hosts are even", () =>
+      addHosts(cluster, db, async () => (await isEven(cluster)) && mayFail()),
+    );
+  steps.noteMemory("while copying", cluster);
   await cluster.stores[0]?.kill();
   deepStrictEqual(await db.checksum(ALL), await checksum);
-  await steps.measure("restore", async () => {
-    const { code, error } = await runCtl("--data-dir", place, "restore", backup);
-    ok(code === 0, error);
-  });
-  await using restored = await clientOf({ kind: "rutile", build, place });
-  deepStrictEqual(await restored.checksum(ALL), await checksum);
 }
 
 async function onPostgres(steps: Steps, records: number, ms: number): Promise<void> {
@@ -163,7 +213,15 @@ export async function run(context: BenchContext): Promise<Report[]> {
     await grow(own, db.text, records, ms);
     await own.measure("count of a tenth, keys", () => db.count({ ...ALL, prefix: "t9/" }));
     await own.measure("ctl usage", () => cluster.ctl("usage"));
-    if (flags.hosts) await operate(own, cluster, db, build);
+    own.noteMemory("alone", cluster);
+    if (flags.hosts)
+      await operate(
+        own,
+        cluster,
+        db,
+        build,
+        chosen("rows", flags.rows ?? "all", { backup: true, five: true }),
+      );
   } finally {
     await cluster.close();
   }

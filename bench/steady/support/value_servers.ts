@@ -38,7 +38,7 @@ export function startValueServer(side: Side): Promise<ValueServer> {
 }
 
 /** Returns the most memory that a server has had; 0 on other systems than Linux. */
-export function peakMib({ pid }: ValueServer): number {
+export function peakMib({ pid }: Pick<ValueServer, "pid">): number {
   if (process.platform !== "linux") return 0;
   return Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) / 1024;
 }
