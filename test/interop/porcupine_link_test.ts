@@ -1,5 +1,5 @@
 /**
- * Porcupine checks what programs of open() see of three stores under faults. Their calls go over the link.
+ * Porcupine checks what programs of open() see of one store and of three under faults. Their calls go over the link.
  * @full
  * @timeout 900
  * @cluster
@@ -31,8 +31,10 @@ async function recorded(
   mode: "V1" | "V2",
   binding: string,
   work: (faults: TxnFaults) => Promise<void>,
+  stores = 3,
 ): Promise<CheckResult> {
   const cluster = new Cluster({
+    stores,
     config: { ...QUICK, ...KEY_MODES[mode], "engine.binding": binding },
   });
   const load = new RecordedCalls();
@@ -67,38 +69,46 @@ for (const [mode, binding] of [
   ["V2", "librocksdb"],
 ] as const) {
   const present = hasGo && (binding === "rocksdb" || requires(binding, librocksdbLoads));
-  (present ? test : test.skip)(
-    `${mode} on ${binding}: direct calls under faults are linearizable`,
-    async () => {
-      const verdict = await recorded(mode, binding, async (faults) => {
-        await faults.round([0, 0]);
-        await faults.furtherRound();
-        await faults.passLeadersAround();
-      });
-      assert.equal(
-        verdict,
-        { passed: ["recorded"], failed: [] },
-        `seed ${SEED}: ${verdict.failed}`,
-      );
-    },
-  );
+  for (const stores of [1, 3])
+    (present ? test : test.skip)(
+      `${mode} on ${binding}, ${stores} stores: direct calls under faults are linearizable`,
+      async () => {
+        const work = async (faults: TxnFaults) => {
+          if (stores === 1) return faults.roundOfOneStore().then(() => faults.roundOfOneStore());
+          await faults.round([0, 0]);
+          await faults.furtherRound();
+          await faults.passLeadersAround();
+        };
+        const verdict = await recorded(mode, binding, work, stores);
+        assert.equal(
+          verdict,
+          { passed: ["recorded"], failed: [] },
+          `seed ${SEED}: ${verdict.failed}`,
+        );
+      },
+    );
 }
 
-(hasGo ? test : test.skip)(
-  "porcupine refuses the history of stores with stale timestamps",
-  async () => {
-    process.env.RUTILE_NODE_OPTIONS = `--import ${new URL("../sim/bugs/preload.js", import.meta.url).href}`;
-    process.env.PLANTED_BUG = STALE_TIMESTAMP.name;
-    try {
-      const { failed } = await recorded("V1", "rocksdb", async (faults) => {
-        await faults.passLeadersAround();
-        await faults.passLeadersAround();
-      });
-      assert.match(failed.join(), /^recorded: the \d+ operations on the keys are not linearizable/);
-    } finally {
-      delete process.env.RUTILE_NODE_OPTIONS;
-    }
-  },
-);
+for (const [bug, stores, step] of [
+  [STALE_TIMESTAMP.name, 3, "passLeadersAround"],
+  ["joint_write_torn", 1, "roundOfOneStore"],
+] as const)
+  (hasGo ? test : test.skip)(
+    `porcupine refuses the history of ${stores} stores with the bug ${bug}`,
+    async () => {
+      process.env.RUTILE_NODE_OPTIONS = `--import ${new URL("../sim/bugs/preload.js", import.meta.url).href}`;
+      process.env.PLANTED_BUG = bug;
+      try {
+        const twice = (faults: TxnFaults) => faults[step]().then(() => faults[step]());
+        const { failed } = await recorded("V1", "rocksdb", twice, stores);
+        assert.match(
+          failed.join(),
+          /^recorded: the \d+ operations on the keys are not linearizable/,
+        );
+      } finally {
+        delete process.env.RUTILE_NODE_OPTIONS;
+      }
+    },
+  );
 
 test.run();

@@ -18,9 +18,11 @@ if (isMainThread) {
   if (!(process.versions.deno && process.argv[2] === "rocksdb")) await leaveOpen(true);
   // A store at rest writes now and then, so a thread may end during a write all the same.
   let db;
-  for (let tries = 0; db === undefined && tries < 3; tries++) {
+  for (let tries = 1; db === undefined; tries++) {
     // `shared` waits until the directory is free: Deno's terminate() does not.
-    db = await open(await leaveOpen(false), { ...options, shared: true }).catch(() => undefined);
+    db = await open(await leaveOpen(false), { ...options, shared: true }).catch((error) => {
+ if (tries === 3) throw error;
+});
   }
   console.log(await db.text.get("key"));
   await db.close();

@@ -7,6 +7,7 @@ import type { WallClock } from "../time/wall_clock.js";
 
 /** Operations that have to be answered after each step. */
 const PROGRESS = 25;
+const STEPS_AFTER_CRASH = 20;
 const LOST_SHARE = 0.1;
 const DELAY_MS = 30;
 const PD_CUT_MS = 2000;
@@ -77,6 +78,16 @@ export class TxnFaults {
     cluster.heal();
     await this.progress();
     this.note("PD cut");
+    await this.merge();
+  }
+
+  /** For a cluster of one store: splits at all keys, a crash, and a merge. */
+  async roundOfOneStore(): Promise<void> {
+    const { cluster, keys } = this.deps;
+    for (const _ of keys) await this.split();
+    await cluster.kill(0);
+    await cluster.restart(0);
+    for (let i = 0; i < STEPS_AFTER_CRASH; i++) await this.progress();
     await this.merge();
   }
 
