@@ -141,6 +141,10 @@ async function pageOf(
   return page;
 }
 
+export function summedPage(sum: kvrpcpb.ScanSum): Page {
+  return { pairs: [], sum, lastKey: sum.lastKey.length > 0 ? sum.lastKey : undefined };
+}
+
 /** Returns the last key of a full page, undefined if the page is not full. */
 export function lastOfFull(keys: readonly Uint8Array[], limit: number): Uint8Array | undefined {
   return keys.length >= limit ? keys.at(-1) : undefined;

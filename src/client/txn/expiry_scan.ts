@@ -24,7 +24,7 @@ export async function* scanWithExpiry(
   const plan = { range: toWireRange(mode, range), limit: Infinity, pageSize, keyOnly: false };
   const isReadOnly = await own(plan.range, newOp(), (writes) => writes.isReadOnly);
   assert(isReadOnly, "no own write hides a stored pair");
-  const deps = (await reader(newOp())).scanDeps(false, false, newOp, true);
+  const deps = (await reader(newOp())).scanDeps(false, false, newOp, { needExpiry: true });
   for await (const { expiresTs, key, value } of scanForward(plan, deps)) {
     yield { key: mode.fromWire(key), value, expiresTs: toBigInt(expiresTs ?? 0) };
   }

@@ -10,7 +10,7 @@ import type { Heartbeat } from "./commit/heartbeat.js";
 import type { TxnClientContext } from "./context.js";
 import { KeyExistsError } from "./errors.js";
 import type { Entry } from "./expiry.js";
-import { changed, checkKey } from "./isolation/changes.js";
+import { changed, checkKeys } from "./isolation/changes.js";
 import type { ReadSet } from "./isolation/read_set.js";
 import type { LockedValues, LockRequest, PessimisticLocks } from "./pessimistic.js";
 import type { SnapshotReader } from "./snapshot_reader.js";
@@ -108,7 +108,11 @@ export class LockedKeys {
     // A lock at start_ts has shown that there is no newer version.
     if (forUpdateTs !== startTs) {
       const { mode } = context.parts;
-      await checkKey(key, { earlier: readerAt(startTs), later: readerAt(forUpdateTs), mode }, op);
+      await checkKeys(
+        [key],
+        { earlier: readerAt(startTs), later: readerAt(forUpdateTs), mode },
+        op,
+      );
     }
     this.#unchanged.set(mapKey(key), key);
   }

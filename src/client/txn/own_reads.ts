@@ -17,8 +17,6 @@ import { mergeOwn, type OwnPair, UnionStore } from "./union_store.js";
 /** The sources of a read: own writes take precedence over the snapshot. */
 export interface ReadView {
   readonly mode: KeyMode;
-  /** Set where there can be neither own writes nor a read set. */
-  readonly isSnapshot?: boolean;
   /** Returns what `look` finds in the own writes that were called before this read, and in no later one. */
   readonly own: <T>(span: KeySpan, op: Backoffer, look: (own: UnionStore) => T) => T | Promise<T>;
   /** Collects what is read from the snapshot, if the transaction needs to know. */

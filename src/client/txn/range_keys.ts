@@ -23,14 +23,28 @@ export function keysIn(view: ReadView, range: WireRange, limit: number): AsyncIt
 }
 
 export async function countKeys(view: ReadView, range: WireRange, limit: number): Promise<number> {
-  // Own writes and a read set need the keys themselves.
-  if (view.isSnapshot) {
-    const op = view.newOp();
-    return Number((await sumRange(await view.reader(op), "count", range, limit, op)).totalKvs);
-  }
+  if (view.reads === undefined || limit === Infinity) return countInStores(view, range, limit);
+  // The read set needs the key at which the limit is reached.
   let count = 0;
   for await (const _ of keysIn(view, range, limit)) count++;
   return count;
+}
+
+async function countInStores(view: ReadView, range: WireRange, limit: number): Promise<number> {
+  const op = view.newOp();
+  const own = await view.own(range, op, (writes) => {
+    view.reads?.cover({ range, reverse: false });
+    return writes.range(range, false);
+  });
+  const reader = await view.reader(op);
+  const { totalKvs } = await sumRange(reader, "count", range, limit + own.length, op);
+  if (own.length === 0) return Number(totalKvs);
+  const replaced = await reader.batchGet(
+    own.map(({ key }) => key),
+    op,
+  );
+  const puts = own.filter(({ value }) => value !== undefined);
+  return Math.min(limit, Number(totalKvs) - replaced.size + puts.length);
 }
 
 /** Returns which keys deleteRange leaves: those of locks, which have holders, unless the range has nothing else. */

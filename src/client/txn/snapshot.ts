@@ -83,7 +83,7 @@ export class Snapshot<F extends Form = BytesForm> extends KeyReads<F> {
   protected override readView(options: OperationOptions): ReadView {
     return {
       mode: this.#context.parts.mode,
-      isSnapshot: true,
+
       own: (_span, _op, look) => look(NOTHING_WRITTEN),
       reader: async () => this.#reader,
       newOp: () => this.#context.newOp(options),

@@ -17,7 +17,14 @@ import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
 import { type ChunkLimit, type Keyed, sendChunks } from "../region/chunks.js";
 import { type Attempts, RELOAD } from "../region/request.js";
-import { lastOfFull, type Page, type PagePair, type ScanDeps, scanBounds } from "../region/scan.js";
+import {
+  lastOfFull,
+  type Page,
+  type PagePair,
+  type ScanDeps,
+  scanBounds,
+  summedPage,
+} from "../region/scan.js";
 import { freshAttempts, type TxnClientContext } from "./context.js";
 import { readDirect } from "./direct/calls.js";
 import { WriteConflictError } from "./errors.js";
@@ -35,9 +42,13 @@ const GET_LIMIT: ChunkLimit<Keyed> = {
   sizeOf: ({ key }) => key.length,
 };
 
-type PageOptions = Pick<kvrpcpb.ScanRequest, "limit" | "keyOnly" | "reverse" | "needExpiry"> &
-  SumOptions;
-type SumOptions = Pick<kvrpcpb.IScanRequest, "needSum" | "needEstimate">;
+export type ScanNeeds = Pick<kvrpcpb.IScanRequest, "needExpiry" | "needSum" | "needEstimate">;
+type PageOptions = Pick<kvrpcpb.ScanRequest, "limit" | "keyOnly" | "reverse"> & ScanNeeds;
+
+interface PairSink {
+  readonly needs?: Pick<kvrpcpb.IBatchGetRequest, "needExpiry" | "needCommitTs">;
+  readonly take: (pair: kvrpcpb.KvPair) => void;
+}
 
 /** By map key. */
 export type KnownValues = Map<string, { readonly value: Part; readonly expiresTs: bigint }>;
@@ -92,9 +103,12 @@ export class SnapshotReader {
     return found && { value: found.value, expiry: expiryAt(toBigInt(found.expiresTs)) };
   }
 
-  /** As `get`, with all that the store tells about the version. */
-  getVersion(key: Uint8Array, op: Backoffer): Promise<kvrpcpb.GetResponse | undefined> {
-    return this.#get(key, { needExpiry: true, needCommitTs: true }, op);
+  /** As `batchGet`, with all that the store tells about each version. */
+  async versions(keys: readonly Uint8Array[], op: Backoffer): Promise<Map<string, kvrpcpb.KvPair>> {
+    const found = new Map<string, kvrpcpb.KvPair>();
+    const needs = { needExpiry: true, needCommitTs: true };
+    await this.#getByRegion(keys, { needs, take: (pair) => found.set(mapKey(pair.key), pair) }, op);
+    return found;
   }
 
   /** Returns the seconds that a value has left for this reader; 0: it never expires. */
@@ -110,6 +124,11 @@ export class SnapshotReader {
     const answer = direct && (await direct);
     if (answer) return byMapKey(keys, answer.values);
     const found = new Map<string, Uint8Array>();
+    await this.#getByRegion(keys, { take: ({ key, value }) => found.set(mapKey(key), value) }, op);
+    return found;
+  }
+
+  async #getByRegion(keys: readonly Uint8Array[], sink: PairSink, op: Backoffer): Promise<void> {
     const { locator, sizes } = this.#context.parts;
     const { concurrencyMax } = this.#context.options;
     const items = keys.map((key) => ({ key }));
@@ -118,11 +137,10 @@ export class SnapshotReader {
       this.#batchGet(
         region,
         part.map(({ key }) => key),
-        found,
+        sink,
         partOp,
       ),
     );
-    return found;
   }
 
   /**
@@ -133,15 +151,14 @@ export class SnapshotReader {
     keyOnly: boolean,
     reverse: boolean,
     newOp: () => Backoffer,
-    needExpiry = false,
-    sums?: SumOptions,
+    needs: ScanNeeds = {},
   ): ScanDeps {
     return {
       locator: this.#context.parts.locator,
       sizes: keyOnly ? undefined : this.#context.parts.sizes,
       newOp,
       readPage: (region, range, limit, op) =>
-        this.#readPage(region, range, { limit, keyOnly, reverse, needExpiry, ...sums }, op),
+        this.#readPage(region, range, { limit, keyOnly, reverse, ...needs }, op),
     };
   }
 
@@ -178,7 +195,7 @@ export class SnapshotReader {
 
   async #get(
     key: Uint8Array,
-    needs: Pick<kvrpcpb.IGetRequest, "needExpiry" | "needCommitTs">,
+    needs: Pick<kvrpcpb.IGetRequest, "needExpiry">,
     op: Backoffer,
   ): Promise<kvrpcpb.GetResponse | undefined> {
     const { sender } = this.#context.parts;
@@ -198,7 +215,7 @@ export class SnapshotReader {
   async #batchGet(
     region: CachedRegion,
     keys: readonly Uint8Array[],
-    found: Map<string, Uint8Array>,
+    { needs, take }: PairSink,
     op: Backoffer,
   ): Promise<object | typeof RELOAD> {
     const { sender, sizes } = this.#context.parts;
@@ -207,6 +224,7 @@ export class SnapshotReader {
     for (;;) {
       const body = {
         keys: left,
+        ...needs,
         version: fromBigInt(this.ts),
         ...(onExpiry && { needExpiry: true }),
       };
@@ -215,10 +233,11 @@ export class SnapshotReader {
       const errors: kvrpcpb.KeyError[] = response.error === null ? [] : [response.error];
       const locked: Uint8Array[] = [];
       let bytes = 0;
-      for (const { error, expiresTs, key, value } of response.pairs) {
+      for (const pair of response.pairs) {
+        const { error, expiresTs, key, value } = pair;
         if (error === null) {
           onExpiry?.(key, toBigInt(expiresTs));
-          found.set(mapKey(key), value);
+          take(pair);
           bytes += key.length + value.length;
           continue;
         }
@@ -247,8 +266,7 @@ export class SnapshotReader {
         await this.#pass([response.error], op);
         continue;
       }
-      const { sum } = response;
-      if (sum) return { pairs: [], sum, lastKey: sum.lastKey.length > 0 ? sum.lastKey : undefined };
+      if (response.sum) return summedPage(response.sum);
       const keys = response.pairs.map(({ error, key }) => error?.locked?.key ?? key);
       const pairs = await this.#unlockedPairs(response.pairs, how, op);
       return { pairs, lastKey: lastOfFull(keys, how.limit) };
@@ -258,7 +276,7 @@ export class SnapshotReader {
   /** Returns the pairs of a page; locked keys are read again, each by itself, after their locks. */
   async #unlockedPairs(
     pairs: readonly kvrpcpb.KvPair[],
-    { keyOnly, needExpiry }: PageOptions,
+    { keyOnly, needExpiry = false }: PageOptions,
     op: Backoffer,
   ): Promise<PagePair[]> {
     const errors = pairs.map(({ error }) => error).filter((error) => error !== null);

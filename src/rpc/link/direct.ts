@@ -81,6 +81,8 @@ export interface PageRequest {
   readonly limit: number;
   readonly keyOnly: boolean;
   readonly reverse: boolean;
+  /** Older stores ignore it, and return the pairs. */
+  readonly needSum: boolean;
 }
 
 /** The answer to DIRECT.begin or DIRECT.scan. No other call gets its timestamp. */
@@ -170,13 +172,21 @@ export function readAnswerOf(bytes: Uint8Array, count: number): ReadAnswer | und
 }
 
 export function packPage(request: PageRequest): Uint8Array {
-  const { context, endKey, keyOnly, limit, reverse, startKey } = request;
+  const { context, endKey, keyOnly, limit, needSum, reverse, startKey } = request;
   const count = u64Bytes(BigInt(limit));
-  return packParts([context, startKey, endKey, count, flagOf(keyOnly), flagOf(reverse)]);
+  return packParts([
+    context,
+    startKey,
+    endKey,
+    count,
+    flagOf(keyOnly),
+    flagOf(reverse),
+    flagOf(needSum),
+  ]);
 }
 
 export function pageRequestOf(bytes: Uint8Array): PageRequest {
-  const [context, startKey, endKey, limit, keyOnly, reverse] = needed(partsOf(bytes));
+  const [context, startKey, endKey, limit, keyOnly, reverse, needSum] = needed(partsOf(bytes));
   return {
     context: needed(context),
     startKey: needed(startKey),
@@ -184,6 +194,7 @@ export function pageRequestOf(bytes: Uint8Array): PageRequest {
     limit: Number(BigInt.asUintN(32, needed(numberOf(limit)))),
     keyOnly: keyOnly !== undefined,
     reverse: reverse !== undefined,
+    needSum: needSum !== undefined,
   };
 }
 

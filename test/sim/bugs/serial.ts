@@ -13,7 +13,7 @@ export const SERIAL_BUGS: readonly Bug[] = [
     name: "read_keys_not_checked",
     what: "a serializable commit does not check the keys that it has read",
     file: "src/client/txn/isolation/serial_check.ts",
-    edits: [{ find: "checkKey(key, times, op)", replace: "undefined" }],
+    edits: [{ find: "checkKeys(keys, times, op)", replace: "undefined" }],
     workload: "serializable",
   },
   {

@@ -34,6 +34,7 @@ export function requestOf(
         endKey: key,
         limit: 9,
         keyOnly: false,
+        needSum: false,
         reverse: false,
       }),
     write: () => link.packWrite(startTs, { prewrite, hasExpiries: true, isBlind: true }),

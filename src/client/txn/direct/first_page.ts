@@ -9,9 +9,16 @@ import { assert } from "../../../base/index.js";
 import { kvrpcpb } from "../../../format/pb/index.js";
 import { DIRECT, firstAnswerOf, packPage } from "../../../rpc/link/index.js";
 import type { Backoffer } from "../../region/backoff.js";
-import { lastOfFull, type ReadPage, type ScanDeps, scanBounds } from "../../region/scan.js";
+import {
+  lastOfFull,
+  type Page,
+  type ReadPage,
+  type ScanDeps,
+  scanBounds,
+  summedPage,
+} from "../../region/scan.js";
 import type { TxnClientContext } from "../context.js";
-import type { SnapshotReader } from "../snapshot_reader.js";
+import type { ScanNeeds, SnapshotReader } from "../snapshot_reader.js";
 import { noteFailure } from "./calls.js";
 import { mayCallDirect } from "./routes.js";
 
@@ -31,7 +38,14 @@ export class FirstPage {
     return this.#reader ?? this.#beginAt(await this.#context.timestamp(op));
   }
 
-  scanDeps(keyOnly: boolean, reverse: boolean, newOp: () => Backoffer): ScanDeps {
+  /** As SnapshotReader.scanDeps. */
+  scanDeps(
+    keyOnly: boolean,
+    reverse: boolean,
+    newOp: () => Backoffer,
+    needs: Pick<ScanNeeds, "needSum"> = {},
+  ): ScanDeps {
+    const needSum = needs.needSum ?? false;
     const { locator, sender, sizes } = this.#context.parts;
     const readPage: ReadPage = async (region, range, limit, op) => {
       const mayBeFirst = this.#reader === undefined && mayCallDirect(this.#context);
@@ -39,26 +53,25 @@ export class FirstPage {
       if (route !== undefined) {
         const { endKey, startKey } = scanBounds(range, reverse);
         const { context } = route;
-        const request = packPage({ context, startKey, endKey, limit, keyOnly, reverse });
+        const request = packPage({ context, startKey, endKey, limit, keyOnly, reverse, needSum });
         const reply = await sender.sendDirect(route, DIRECT.scan, request, range.start, op);
-        const pairs = reply.ok ? this.#onAnswer(reply.value) : noteFailure(op, route, reply.error);
-        if (pairs !== undefined) {
-          const keys = pairs.map(({ key }) => key);
-          return { pairs, lastKey: lastOfFull(keys, limit) };
-        }
+        const page = reply.ok
+          ? this.#onAnswer(reply.value, limit)
+          : noteFailure(op, route, reply.error);
+        if (page !== undefined) return page;
       }
       const reader = await this.ready(op);
-      return reader.scanDeps(keyOnly, reverse, newOp).readPage(region, range, limit, op);
+      return reader.scanDeps(keyOnly, reverse, newOp, needs).readPage(region, range, limit, op);
     };
     return { locator, sizes: keyOnly ? undefined : sizes, newOp, readPage };
   }
 
-  #onAnswer(bytes: Uint8Array): readonly kvrpcpb.KvPair[] | undefined {
+  #onAnswer(bytes: Uint8Array, limit: number): Page | undefined {
     const answer = firstAnswerOf(bytes);
     if (answer === undefined) return undefined;
     this.#context.onTimestamp(answer.ts);
     this.#beginAt(answer.ts);
-    return pairsIn(answer.read);
+    return pageIn(answer.read, limit);
   }
 
   #beginAt(ts: bigint): SnapshotReader {
@@ -69,8 +82,17 @@ export class FirstPage {
 }
 
 /** Returns undefined if the scan has met an error or a lock. */
-function pairsIn(read: Uint8Array): readonly kvrpcpb.KvPair[] | undefined {
-  const { error, pairs, regionError } = kvrpcpb.ScanResponse.decode(read);
+function pageIn(read: Uint8Array, limit: number): Page | undefined {
+  const { error, pairs, regionError, sum } = kvrpcpb.ScanResponse.decode(read);
   const isPlain = error === null && regionError === null && pairs.every((it) => it.error === null);
-  return isPlain ? pairs : undefined;
+  if (!isPlain) return undefined;
+  return sum
+    ? summedPage(sum)
+    : {
+        pairs,
+        lastKey: lastOfFull(
+          pairs.map(({ key }) => key),
+          limit,
+        ),
+      };
 }

@@ -1,12 +1,17 @@
 /** Finds what has changed between two timestamps, by reading at both. */
+
 import { compareBytes, equalBytes } from "../../../base/index.js";
 import { toBigInt } from "../../../format/pb/index.js";
+import { mapKey } from "../../arguments.js";
 import type { KeyMode, WireRange } from "../../key_mode.js";
 import { SCAN_PAGE_DEFAULT } from "../../options.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { type PagePair, scanForward } from "../../region/scan.js";
 import { WriteConflictError } from "../errors.js";
 import type { SnapshotReader } from "../snapshot_reader.js";
+
+/** Both values of so many keys are in memory together. */
+const KEYS_AT_ONCE = 64;
 
 export interface TwoTimes {
   readonly earlier: SnapshotReader;
@@ -28,12 +33,22 @@ function isSame(a: Version | undefined, b: Version | undefined): boolean {
 }
 
 /** Throws WriteConflict if a key was written, was deleted or has expired. */
-export async function checkKey(key: Uint8Array, times: TwoTimes, op: Backoffer): Promise<void> {
-  const [before, after] = await Promise.all([
-    times.earlier.getVersion(key, op.fork()),
-    times.later.getVersion(key, op.fork()),
-  ]);
-  if (!isSame(before, after)) throw changed(key, after, times.mode);
+export async function checkKeys(
+  keys: readonly Uint8Array[],
+  times: TwoTimes,
+  op: Backoffer,
+): Promise<void> {
+  for (let at = 0; at < keys.length; at += KEYS_AT_ONCE) {
+    const part = keys.slice(at, at + KEYS_AT_ONCE);
+    const [before, after] = await Promise.all([
+      times.earlier.versions(part, op.fork()),
+      times.later.versions(part, op.fork()),
+    ]);
+    for (const key of part) {
+      const version = after.get(mapKey(key));
+      if (!isSame(before.get(mapKey(key)), version)) throw changed(key, version, times.mode);
+    }
+  }
 }
 
 /** The same for all keys of a range, also those that have come into it. */
@@ -42,7 +57,7 @@ export async function checkRange(range: WireRange, times: TwoTimes, op: Backoffe
   const scan = (reader: SnapshotReader) =>
     scanForward(
       plan,
-      reader.scanDeps(false, false, () => op.fork(), true),
+      reader.scanDeps(false, false, () => op.fork(), { needExpiry: true }),
     );
   const [earlier, later] = [scan(times.earlier), scan(times.later)];
   for (;;) {

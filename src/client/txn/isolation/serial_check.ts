@@ -11,7 +11,7 @@ import type { Backoffer } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { SnapshotReader } from "../snapshot_reader.js";
-import { changed, checkKey, checkRange } from "./changes.js";
+import { changed, checkKeys, checkRange } from "./changes.js";
 import type { Guard } from "./guard.js";
 import type { OpenReads } from "./read_set.js";
 
@@ -62,7 +62,7 @@ export class SerialCheck {
     this.#guard?.check();
     this.#guard?.confirm(await times.later.get(this.#guard.key, op));
     const checks = [
-      ...keys.map((key) => () => checkKey(key, times, op)),
+      () => checkKeys(keys, times, op),
       ...ranges.map((range) => () => checkRange(range, times, op)),
     ];
     while (checks.length > 0) {

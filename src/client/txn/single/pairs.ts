@@ -167,23 +167,17 @@ export class TxnPairs implements PairAccess {
     return this.#traced("DeleteRange", () => this.#writer.latched(range, options, deleteAll));
   }
 
-  count(range: WireRange, limit: number, options: OperationOptions): Promise<number> {
-    return this.#read("Count", options, async (reader, op) =>
-      Number((await sumRange(reader, "count", range, limit, op)).totalKvs),
+  async count(range: WireRange, limit: number, options: OperationOptions): Promise<number> {
+    return Number(
+      (await this.#traced("Count", () => this.#sum("count", range, limit, options))).totalKvs,
     );
   }
 
-  checksum(range: WireRange, limit: number, options: OperationOptions): Promise<RawChecksum> {
-    return this.#read("Checksum", options, async (reader, op) => {
-      const { checksum, totalBytes, totalKvs } = await sumRange(
-        reader,
-        "checksum",
-        range,
-        limit,
-        op,
-      );
-      return { checksum, totalKvs, totalBytes };
-    });
+  async checksum(range: WireRange, limit: number, options: OperationOptions): Promise<RawChecksum> {
+    const { checksum, totalBytes, totalKvs } = await this.#traced("Checksum", () =>
+      this.#sum("checksum", range, limit, options),
+    );
+    return { checksum, totalKvs, totalBytes };
   }
 
   /** Refuses new writes, and waits for those that have begun, at most closeTimeoutMs. */
@@ -237,13 +231,19 @@ export class TxnPairs implements PairAccess {
     );
   }
 
-  async *#scan(plan: ScanPlan, reverse: boolean, newOp: () => Backoffer): ScanPages {
+  /** Returns a snapshot that begins with its first page, and that GC does not pass until `release`. */
+  #pagedSnapshot(): { snapshot: FirstPage; release: () => void } {
     let release = (): void => {};
     const snapshot = new FirstPage(this.#context, (ts) => {
       const held = this.#snapshotAt(ts);
       release = held.release;
       return held.reader;
     });
+    return { snapshot, release: () => release() };
+  }
+
+  async *#scan(plan: ScanPlan, reverse: boolean, newOp: () => Backoffer): ScanPages {
+    const { release, snapshot } = this.#pagedSnapshot();
     try {
       const op = newOp();
       if (this.#oneTrip === undefined) await snapshot.ready(op);
@@ -251,6 +251,19 @@ export class TxnPairs implements PairAccess {
     } finally {
       release();
     }
+  }
+
+  async #sum(
+    kind: "count" | "checksum",
+    range: WireRange,
+    limit: number,
+    options: OperationOptions,
+  ): Promise<RawChecksum> {
+    const op = this.#context.newOp(options);
+    const { release, snapshot } = this.#pagedSnapshot();
+    return this.#context.window.run(op, () =>
+      sumRange(snapshot, kind, range, limit, op).finally(release),
+    );
   }
 
   /** Yields the first `limit` pairs of a range. All its pages share the time of `op`. */

@@ -16,7 +16,7 @@ export interface RangeSum extends RawChecksum {
 
 /** Sums the first `limit` pairs. A count reads no values, and an estimate only a sample of each Region. */
 export async function sumRange(
-  reader: SnapshotReader,
+  reader: Pick<SnapshotReader, "scanDeps">,
   kind: "count" | "checksum" | "estimate",
   range: WireRange,
   limit: number,
@@ -24,7 +24,7 @@ export async function sumRange(
 ): Promise<RangeSum> {
   const keyOnly = kind === "count";
   const needs = { needSum: true, needEstimate: kind === "estimate" };
-  const deps = reader.scanDeps(keyOnly, false, () => op.fork(), false, needs);
+  const deps = reader.scanDeps(keyOnly, false, () => op.fork(), needs);
   const total = { checksum: 0n, totalKvs: 0n, totalBytes: 0n, isEstimate: false };
   const readPage: ReadPage = async (...request) => {
     const page = await deps.readPage(...request);

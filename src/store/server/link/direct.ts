@@ -91,7 +91,15 @@ export class DirectCalls {
   }
 
   scan(bytes: Uint8Array, admit: Admit, caller: LinkCaller): Answer<LinkAnswer> {
-    const { context: encoded, endKey, keyOnly, limit, reverse, startKey } = pageRequestOf(bytes);
+    const {
+      context: encoded,
+      endKey,
+      keyOnly,
+      limit,
+      needSum,
+      reverse,
+      startKey,
+    } = pageRequestOf(bytes);
     const { message: context } = this.commits.contextOf(encoded);
     return this.atPresent(1, (ts) => {
       const version = fromBigInt(ts);
@@ -103,6 +111,7 @@ export class DirectCalls {
         keyOnly,
         reverse,
         version,
+        needSum,
         sampleStep: 0,
       };
       return admit(SCAN, () =>

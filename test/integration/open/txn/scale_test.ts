@@ -6,6 +6,7 @@ import * as assert from "uvu/assert";
 import { crc64 } from "../../../../src/base/kernel/index.js";
 import { sleep } from "../../../../src/base/timers/index.js";
 import { RegionSender } from "../../../../src/client/region/request.js";
+import { TxnClientContext } from "../../../../src/client/txn/context.js";
 import { kvrpcpb } from "../../../../src/format/pb/index.js";
 import { type Client, open } from "../../../../src/open/index.js";
 import { DIRECT } from "../../../../src/rpc/link/index.js";
@@ -150,12 +151,27 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
       assert.is((await db.checksum({ prefix: "s/" })).checksum, checksum);
       for (const limit of [1, 1024, 3000, 9999])
         assert.is(await db.count({ prefix: "s/", limit }), Math.min(limit, 5000));
+      const txn = await db.begin();
+      await txn.batchDelete(["s/1", "s/4999", "s/none"]);
+      await txn.batchPut(pairsOf(["s/2", "s/new"], "own"));
+      for (const limit of [2, 4998, 4999, 5000])
+        assert.is(await txn.count({ prefix: "s/", limit }), Math.min(limit, 4999));
+      await txn.rollback();
       spy.mock.restore();
       return (
         spy.mock.callCount() > 0 && spy.mock.calls.every(({ result }) => result?.pairs.length === 0)
       );
     });
     await locker.rollback();
+  });
+
+  test("a small count takes one trip", async () => {
+    const spy = mock.method(TxnClientContext.prototype, "timestamp");
+    await eventually("no trip to PD", async () => {
+      spy.mock.resetCalls();
+      assert.is(await db.count({ prefix: "s/10" }), 111);
+      return spy.mock.callCount() === 0;
+    });
   });
 
   test("ctl usage groups texts and arrays by their next level", async () => {

@@ -97,7 +97,7 @@ test("a scan without an end, or in reverse, needs the whole range that it reads"
       V1,
       "read",
       link.DIRECT.scan,
-      link.packPage({ context: utf8(""), limit: 1, keyOnly: true, ...range }),
+      link.packPage({ context: utf8(""), limit: 1, keyOnly: true, needSum: true, ...range }),
     );
   };
   assert.equal(

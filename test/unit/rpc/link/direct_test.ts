@@ -75,7 +75,7 @@ test("writes and updates", () => {
 test("first reads, pages, blind writes and stamped pairs", () => {
   both({ ts: 5n, read: V }, `00 ${u64(5)} 02bb`, direct.packFirstAnswer, direct.firstAnswerOf);
   both(
-    { context: C, startKey: K, endKey: V, limit: 9, keyOnly: false, reverse: true },
+    { context: C, startKey: K, endKey: V, limit: 9, keyOnly: false, needSum: true, reverse: true },
     `00 02cc 02aa 02bb ${u64(9)} 00 01`,
     direct.packPage,
     direct.pageRequestOf,
