@@ -1,4 +1,4 @@
-/** Lets adds that come together share a commit: a direct call where that is possible, or else a transaction. */
+/** Groups concurrent adds into one commit: a direct call if possible, otherwise a transaction. */
 import { hasDirectCalls } from "../txn/direct/routes.js";
 import { innerOf, type Transaction } from "../txn/transaction.js";
 import type { OperationOptions } from "../types.js";
@@ -9,7 +9,7 @@ type Add = (txn: Transaction) => Promise<string>;
 
 interface AddGroup {
   readonly adds: Add[];
-  /** Of those that are due at once. */
+  /** The values of the jobs that are due immediately. */
   readonly values: Uint8Array[];
   readonly ids: Promise<string[]>;
   bytes: number;

@@ -1,8 +1,8 @@
 /**
  * Gives the adds of a client their timestamps, and so their places in a queue, in the order of their calls.
  *
- * PD keeps the order of the transactions that ask it, but a store's timestamp could pass one of those or fall behind.
- * So a direct add runs only while no other add to its queue does, and later ones wait for its answer.
+ * PD keeps the order of the transactions that ask it, but a store's timestamp could be out of order with theirs. So a
+ * direct add runs only while no other add to its queue does, and later ones wait for its answer.
  */
 import { mapKey } from "../arguments.js";
 import type { Backoffer } from "../region/backoff.js";
@@ -35,7 +35,7 @@ export class AddOrder {
       try {
         // The adds that are called before the next await may still join this one.
         await (ready && op.join(ready));
-        // With others behind it too, transactions are faster, because they need not wait for each other.
+        // If more adds are pending, transactions are faster, because they run concurrently.
         const added = this.#running.get(name) === 1 ? await direct() : undefined;
         if (added !== undefined) return added;
         transaction = transact();

@@ -1,6 +1,6 @@
 /**
- * Carries the keys of queues into another time or store, for an undo or an import. A claim and a lease belong to a
- * worker that knows nothing of that. So a job that ran comes back as a waiting one, and leases stay behind.
+ * Converts the keys of queues for an undo or an import. Claims and leases belong to workers that do not know of the
+ * restored data. So an active job is restored as a waiting one, and leases are dropped.
  */
 import type { KeyRange } from "../../base/index.js";
 import { arrayPrefixRange } from "../../format/codec/index.js";
@@ -13,14 +13,14 @@ export interface CarriedJob {
   readonly id: string;
   /** All keys of its queue. */
   readonly queue: KeyRange;
-  /** The pair by which it waits. */
+  /** The pair that stores it as a waiting job. */
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   /** Open workers find the job only if this key is deleted, with that pair or after it. */
   readonly notification: Uint8Array;
 }
 
-/** Returns what a pair is to a queue; undefined if it is neither a lease nor a job that waits or runs. */
+/** Classifies a pair; undefined if it is neither a lease nor a job that waits or runs. */
 export function carried(key: Uint8Array, value: Uint8Array): CarriedJob | "lease" | undefined {
   const { queue: name = [], rest: [first, last] = [], section } = queueRecordOf(key, value) ?? {};
   if (section === "lease") return section;
@@ -35,7 +35,7 @@ export function carried(key: Uint8Array, value: Uint8Array): CarriedJob | "lease
     notification: layout.key("bell", dueMs, place),
   });
   if (section === "waiting") return waiting(Number(first), `${last}`, value);
-  // The claim has counted a run that no longer counts. Its place is the same each time, and that of no other job.
+  // The attempt that the claim counted is undone. The job's place is deterministic and unique.
   const place = `${first}r${Number(last).toString(36).padStart(7, "0")}`;
   return waiting(0, place, encodeJob({ ...job, attempts: Math.max(0, job.attempts - 1) }));
 }

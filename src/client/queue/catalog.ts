@@ -1,4 +1,4 @@
-/** Finds the queues of a store by their keys, for `rutile ctl` and the page. A queue without any leaves no trace. */
+/** Finds the queues of a store by their keys, for `rutile ctl` and the dashboard. A queue without keys is not found. */
 import { compareBytes, equalBytes, type KeyRange, latin1 } from "../../base/index.js";
 import {
   ARRAY_KEYS,
@@ -14,14 +14,14 @@ export interface QueueSearch {
   /** Only queues whose names begin with these parts. */
   readonly prefix: readonly KeyPart[];
   readonly queuesMax: number;
-  /** After so many keys with one first part, it passes the others; after `keysMax` in all, it ends. */
+  /** The search skips a first part after this many keys, and stops after `keysMax` in all. */
   readonly keysEach: number;
   readonly keysMax: number;
 }
 
 export interface FoundQueues {
   readonly names: KeyPart[][];
-  /** False if a limit has kept it from some keys. */
+  /** False if a limit made the search skip keys. */
   readonly isComplete: boolean;
 }
 
@@ -45,7 +45,7 @@ class KeyWalk {
       from = await this.#readOn({ start: from, end });
   }
 
-  /** Reads until it can leap. Returns where to go on. */
+  /** Scans until a range can be skipped. Returns the key at which to resume. */
   async #readOn(range: KeyRange): Promise<Uint8Array | undefined> {
     const { keysMax, queuesMax } = this.#limits;
     for await (const { key } of this.#txn.scan(range, { keyOnly: true, pageSize: PAGE_KEYS })) {
@@ -60,14 +60,14 @@ class KeyWalk {
       if (found && name) this.names.set(name, found.queue);
       const passed = found
         ? arrayPrefixRange([...found.queue, found.section])
-        : this.#crowdOf(parts);
+        : this.#rangeToSkip(parts);
       if (passed !== undefined) return passed.end;
     }
     return undefined;
   }
 
-  /** Returns the keys with the same first part, once they have had their share. */
-  #crowdOf(parts: readonly KeyPart[]): KeyRange | undefined {
+  /** Returns the range of the keys with the same first part, once `keysEach` of them have been read. */
+  #rangeToSkip(parts: readonly KeyPart[]): KeyRange | undefined {
     const { keysEach, prefix } = this.#limits;
     if (parts.length <= prefix.length || keysEach === Infinity) return undefined;
     const range = arrayPrefixRange(parts.slice(0, prefix.length + 1));
@@ -79,7 +79,7 @@ class KeyWalk {
   }
 }
 
-/** It reads the keys of all arrays, and leaps over the jobs. */
+/** Scans all array keys, skipping the jobs. */
 export async function findQueues(txn: Transaction, limits: QueueSearch): Promise<FoundQueues> {
   const search = new KeyWalk(txn, limits);
   await search.run(limits.prefix.length > 0 ? arrayPrefixRange(limits.prefix) : ARRAY_KEYS);

@@ -28,7 +28,7 @@ export class JobChanges {
     this.#groups = new AddGroups(jobs);
   }
 
-  /** Returns the id of the new job, or of the one that has its key and stays. */
+  /** Returns the id of the new job, or of the existing job with the same key if that is kept. */
   add(job: NewJob, within: Within): Promise<string> {
     const { operation, txn: given } = within;
     const { bytes, key } = job;

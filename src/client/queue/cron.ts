@@ -1,4 +1,4 @@
-/** The times of a schedule. The library sees only local times, because it errs where clocks change. */
+/** The times of a schedule. The library sees only local times, because it mishandles daylight saving transitions. */
 import { Cron, CronPattern } from "croner";
 import { errorMessage } from "../../base/index.js";
 import { invalidArgument } from "../errors.js";

@@ -1,6 +1,6 @@
 /**
  * Finds one job by its id or its key. A pointer only shortens the search: workers of older versions, an undo and an
- * import move and end jobs without a look at it. So a key is taken only while its job can be found.
+ * import move and end jobs without updating it. So a key is taken only while its job can be found.
  */
 import { JOB_ID } from "../records/recognize.js";
 import type { KeyReads } from "../txn/key_reads.js";
@@ -42,7 +42,7 @@ export class JobFinder {
     );
   }
 
-  /** Returns the job that has a key: it waits or runs. */
+  /** Returns the waiting or active job that has a key. */
   async holderOf(key: string): Promise<Located | undefined> {
     const pointer = decodePointer(await this.#txn.get(this.#jobs.layout.key("job-key", key)));
     return pointer && ((await this.#pointedAt(pointer)) ?? this.living(pointer.job));

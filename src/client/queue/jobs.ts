@@ -31,7 +31,7 @@ import {
 import { RoundWrites } from "./round_writes.js";
 import { firstIn } from "./sections.js";
 
-/** By its id, the key of the last job of a page. With it the next page needs no search, also if that job has gone. */
+/** Pagination cursors: the key of a page's last job, by job id. They save a search, even if that job is gone. */
 type Bookmarks = RecentMap<string, Uint8Array>;
 
 /** What all queues of a client share. */
@@ -39,7 +39,7 @@ export interface Common {
   readonly transactions: Transactions;
   readonly presence: Presence;
   readonly bookmarks: Bookmarks;
-  /** Of the calls that have transactions of their own. */
+  /** Serialize the calls that run in their own transactions. */
   readonly latches: KeyLatches;
   readonly addOrder: AddOrder;
   readonly nextSerial: () => number;
@@ -61,9 +61,9 @@ interface Writer {
 /** The most jobs that one transaction takes, ends or puts back. The others wait for the next one. */
 export const BATCH_MAX = 64;
 
-/** The cluster's time moves in steps, so a job may not be due yet when the own clock says so. */
+/** The cluster's time moves in steps, so a job may not be due yet when the local clock says so. */
 export const LOOK_PAUSE_MIN_MS = 20;
-/** Each conflict means that another call on the key has succeeded, so a call may outlast many. */
+/** Each conflict means that another call on the key has succeeded, so a call may retry many times. */
 const KEYED_RETRIES = 256;
 
 const LATCHES_OF_CALLERS = new WeakMap<OpenTransaction, KeyLatches>();
@@ -101,7 +101,7 @@ export class Jobs {
     this.#common = common;
   }
 
-  /** The client's own isolation does not apply: a serializable look at the queue would lose to each add. */
+  /** The client's isolation level does not apply: a serializable scan of the queue would conflict with every add. */
   transact<T>(
     work: (txn: Transaction) => Promise<T>,
     options: OperationOptions & { readonly retry?: number },
@@ -124,7 +124,7 @@ export class Jobs {
     const open = innerOf(txn);
     const latches = LATCHES_OF_CALLERS.get(open) ?? new KeyLatches(this.context.options.pendingMax);
     LATCHES_OF_CALLERS.set(open, latches);
-    // As one change, so that a commit does not pass it unnoticed.
+    // Registered as one change, so that a commit cannot overtake it.
     return open.change(() => latches.run([key], () => work(txn)));
   }
 
@@ -133,7 +133,7 @@ export class Jobs {
     const txn = bytesViewOf(given, this.context.parts);
     if (txn !== undefined) return txn;
     throw invalidArgument(
-      invalidValueText("txn", given, "a transaction of the client that has made this queue"),
+      invalidValueText("txn", given, "a transaction of the client that created this queue"),
     );
   }
 
@@ -145,7 +145,7 @@ export class Jobs {
     return decodeJob(stored, () => this.newId(txn));
   }
 
-  /** Lets a job wait, and tells the workers where. If it has a key, that must be its own or free. */
+  /** Stores a waiting job and notifies the workers. If the job has a key, no other job may hold that key. */
   async enqueue(
     txn: Writer,
     job: StoredJob,
@@ -166,7 +166,7 @@ export class Jobs {
     ]);
   }
 
-  /** Lets a job that has not run to its end wait again, ahead of those that were added after it. */
+  /** Requeues an interrupted job, ahead of those that were added after it. */
   putBack(writes: RoundWrites, job: StoredJob): Promise<void> {
     return this.enqueue(writes, job, Math.min(addedMsOf(job.id), msOf(writes.startTs)));
   }
@@ -198,8 +198,8 @@ export class Jobs {
   }
 
   /**
-   * Scans over the jobs and notifications that are gone. A store learns only from scans which ranges it can pass in one
-   * step, and those of a worker begin behind them. Without this, the next worker would step over all of them.
+   * Scans over deleted jobs and notifications. A store learns its dead spans only from scans, and a worker's usual
+   * scans start after them. Without this, the next worker would step over every tombstone.
    */
   async sweep(signal: AbortSignal): Promise<void> {
     const head = { limit: 1, keyOnly: true };
@@ -207,7 +207,7 @@ export class Jobs {
       await this.transact((txn) => txn.scan({ start, end }, head).toArray(), { signal });
   }
 
-  /** Puts the jobs of a lease that has ended back. */
+  /** Requeues the jobs of an expired lease. */
   async recover(
     txn: Transaction,
     writes: RoundWrites,

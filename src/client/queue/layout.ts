@@ -40,11 +40,11 @@ export interface Lease {
   readonly untilMs: number;
   /** The worker holds no claim with a lower number. */
   readonly firstClaim: number;
-  /** The worker's mark (../records/presence.ts). */
+  /** Identifies the worker's process (../records/presence.ts). */
   readonly process: string | undefined;
 }
 
-/** Names the job that has a key, and where that has last begun to wait. */
+/** An index entry: the job that has a key, and its latest position among the waiting jobs. */
 export interface Pointer {
   readonly job: string;
   readonly dueMs: number;
@@ -137,7 +137,7 @@ export function encodeLease({ firstClaim, process, untilMs }: Lease): Uint8Array
   return utf8(JSON.stringify({ untilMs, firstClaim, process }));
 }
 
-/** A lease that cannot be read has ended. */
+/** An unreadable lease counts as expired. */
 export function decodeLease(key: Uint8Array, stored: Uint8Array): Lease {
   const fields = fieldsOf(stored);
   const [untilMs, firstClaim] = [Number(fields.untilMs) || 0, Number(fields.firstClaim) || 0];

@@ -65,7 +65,7 @@ export class Listing {
       : layout.dueBetween(this.#futureMs, Infinity);
   }
 
-  /** For a job that no longer waits it returns a place that is not behind its own, so no other job is left out. */
+  /** For a job that no longer waits, returns a position at or before its former one, so that no job is skipped. */
   async #placeOf(id: string | undefined): Promise<Uint8Array | undefined> {
     if (id === undefined) return undefined;
     const { bookmarks, layout } = this.#jobs;

@@ -1,6 +1,6 @@
 /**
- * Finds a job for a call that decides by it, so that the decision holds at the commit. A transaction of the call's
- * own has a fresh snapshot, which is enough. A caller's may be old, so it locks the pointer and reads the present.
+ * Finds a job such that the result is still valid at commit time. A call's own transaction has a fresh snapshot, which
+ * is enough. A caller's may be old, so it locks the pointer and reads the latest version.
  *
  * Invariant: while its pointer is locked, a job can only go from waiting to running.
  */
@@ -12,7 +12,7 @@ import { JobFinder, type JobName, type Located } from "./finder.js";
 import type { Jobs, Within } from "./jobs.js";
 import { decodePointer, type Pointer } from "./layout.js";
 
-class PresentReads extends KeyReads {
+class LatestReads extends KeyReads {
   readonly #view: ReadView;
 
   constructor({ context }: Jobs, view: ReadView) {
@@ -47,7 +47,7 @@ export class LockingFinder {
     const { operation, txn } = this.#within;
     if (txn !== undefined && "key" in name)
       await txn.lockKeys([this.#jobs.layout.key("job-key", name.key)], operation);
-    const present = txn && new PresentReads(this.#jobs, await innerOf(txn).presentView(operation));
+    const present = txn && new LatestReads(this.#jobs, await innerOf(txn).presentView(operation));
     const finder = new JobFinder(this.#jobs, present ?? this.#txn);
     return "key" in name ? finder.holderOf(name.key) : finder.living(name.id);
   }
@@ -58,7 +58,7 @@ export class LockingFinder {
     for (;;) {
       const found = await this.find(name);
       if (found?.section !== "waiting") return found;
-      // An optimistic delete conflicts with a worker's claim. A pessimistic one would pass over it.
+      // An optimistic delete conflicts with a worker's claim. A pessimistic one would miss that conflict.
       if (txn.isPessimistic) {
         // The pointer first, as in a call by key.
         if ("id" in name && found.job.key !== undefined) await this.pointerOf(found.job.key);

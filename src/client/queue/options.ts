@@ -112,7 +112,7 @@ export function toNewJob(bytes: Uint8Array, { at, delayMs, key, replace }: AddOp
 export function toJobName(given: JobRef): JobName {
   if (typeof given === "string") return { id: given };
   const { id, key } = Object(given) as { readonly id?: unknown; readonly key?: unknown };
-  // A job of list() or of a handler may have both, and its id says more.
+  // A job of list() or of a handler may have both, and the id is more specific.
   if (typeof id === "string") return { id };
   if (isGiven(id) || !isGiven(key))
     refuse(invalidValueText("the job", given, "its id, { id } or { key }"));

@@ -1,4 +1,4 @@
-/** The published face of a queue: checks arguments, and gives values the form of a view. */
+/** The public API of a queue: validates arguments, and encodes and decodes values as its view does. */
 import { FUNCTION, type OptionKinds, TEXT, withDefaults } from "../../base/index.js";
 import { type Coding, type Form, UndecodableError } from "../coding.js";
 import { isGiven } from "../option_rules.js";
@@ -129,7 +129,7 @@ export class Queue<V = Uint8Array> {
     }));
   }
 
-  /** Counts the jobs at one moment, by reading their keys. */
+  /** Counts the jobs in one snapshot, by reading their keys. */
   async counts(options: CountsOptions = {}): Promise<QueueCounts> {
     return this.#read(options, KINDS.counts, (txn) =>
       new Listing(this.#jobs, txn).counts(Math.floor(options.limit ?? Infinity)),

@@ -80,7 +80,7 @@ export class Queues {
     this.#watches?.abort(reason);
   }
 
-  /** Gives the workers closeTimeoutMs, recalls their handlers, and calls `closeRest`; without workers, at once. */
+  /** Gives the workers closeTimeoutMs, aborts their handlers, and calls `closeRest`; without workers, at once. */
   async closeBefore(closeRest: () => Promise<void>): Promise<void> {
     this.#isClosed = true;
     if (this.#workers.size > 0) {

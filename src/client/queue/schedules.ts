@@ -1,6 +1,6 @@
 /**
  * The stored schedules of a queue. Each names its next time. The transaction that adds the job for that time also
- * moves it on, so a time gets one job however many processes try.
+ * advances it, so a time gets one job however many processes try.
  */
 import { equalBytes } from "../../base/index.js";
 import { invalidArgument } from "../errors.js";
@@ -25,7 +25,7 @@ export class Schedules {
     this.#nowMs = msOf(txn.startTs);
   }
 
-  /** A time that has come and has no job yet keeps its claim to one. Throws InvalidArgument. */
+  /** A time that is due and has no job yet still gets one. Throws InvalidArgument. */
   async declare(
     name: string,
     times: Times & Pick<StoredSchedule, "key">,
@@ -52,7 +52,7 @@ export class Schedules {
     return pairs.map(({ key, value }) => ({ name: lastPartOf(key), ...decodeSchedule(value) }));
   }
 
-  /** Adds one job if times have come, however many they are. Returns the next time. Throws InvalidArgument. */
+  /** Adds one job if any times are due, however many. Returns the next time. Throws InvalidArgument. */
   async fire(name: string): Promise<number | undefined> {
     const stored = await this.#txn.get(this.#keyOf(name));
     const schedule = stored && decodeSchedule(stored);
@@ -75,7 +75,7 @@ export class Schedules {
 
   async #checkNew({ cron }: Times, comingMs: number | undefined): Promise<void> {
     if (comingMs === undefined)
-      throw invalidArgument(`cron: ${JSON.stringify(cron)} names no time to come`);
+      throw invalidArgument(`cron: ${JSON.stringify(cron)} matches no future time`);
     if ((await countIn(this.#txn, this.#jobs.layout.schedules, SCHEDULES_MAX)) < SCHEDULES_MAX)
       return;
     const advice = "let one schedule add the jobs of many, or add each with the option at";

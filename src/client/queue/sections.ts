@@ -1,4 +1,4 @@
-/** Reads the sections of a queue, past the keys of queues that lie inside of them. */
+/** Scans the sections of a queue, skipping the keys of nested queues. */
 import { nextKey } from "../../base/index.js";
 import { SCAN_PAGE_DEFAULT, SCAN_PAGE_MAX } from "../options.js";
 import type { KeyReads } from "../txn/key_reads.js";

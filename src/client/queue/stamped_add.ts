@@ -108,7 +108,7 @@ async function stampOfLost(
     for (const { key } of page) {
       const place = lastPartOf(mode.fromWire(key));
       if (!place.endsWith(serial)) continue;
-      // Other clients count alike.
+      // Other clients use the same serial numbers.
       const fate = await fence({ startTs, keys: [key], minCommitTs: 0n }, context, op);
       if (fate.commitTs === commitTs) return place.slice(0, STAMP_DIGITS);
     }

@@ -1,4 +1,4 @@
-/** What the users of a queue give and get. */
+/** The public types of queues. */
 import type { Transaction } from "../txn/transaction.js";
 import type { OperationOptions } from "../types.js";
 
@@ -87,7 +87,7 @@ export interface WorkOptions {
   readonly signal?: AbortSignal;
 }
 
-/** How a job has come about. */
+/** Where a job came from. */
 export interface JobOrigin {
   /** The option of add(). */
   readonly key?: string;
@@ -155,7 +155,7 @@ export interface FailedOptions extends OperationOptions {
    * @default 100
    */
   readonly limit?: number;
-  /** Goes on behind the job with this id. */
+  /** Continues after the job with this id. */
   readonly after?: string | undefined;
 }
 

@@ -1,4 +1,4 @@
-/** The sleep of a loop that events can end. */
+/** An interruptible sleep for a loop. */
 import type { ClientTime } from "../../ports.js";
 
 export class Alarm {
@@ -9,7 +9,7 @@ export class Alarm {
     this.#time = time;
   }
 
-  /** Has no effect while the loop is awake, so that must look at its state just before it sleeps. */
+  /** Has no effect while the loop is awake, so the loop must check its state just before it sleeps. */
   readonly ring = (): void => this.#wake?.();
 
   async sleep(ms: number): Promise<void> {

@@ -2,12 +2,12 @@
 import { inspect, types } from "node:util";
 import { type Failure, plainFailure } from "../layout.js";
 
-/** Fails its job for good, whatever attempts are left. */
+/** Fails its job permanently, whatever attempts are left. */
 export class UnrecoverableError extends Error {
   override readonly name: string = "UnrecoverableError";
 }
 
-/** In letters. The errors of a chain share the stack's. */
+/** In characters. The errors of a chain share the limit of the stack. */
 const [NAME_MAX, MESSAGE_MAX, STACK_MAX] = [100, 2000, 8000];
 const ERRORS_MAX = 8;
 const BRIEFLY = { depth: 2, maxArrayLength: 10, maxStringLength: 500, breakLength: Infinity };
@@ -46,7 +46,7 @@ function stackOf(link: unknown): string {
 
 const cut = (text: string, length: number): string => text.slice(0, length).toWellFormed();
 
-/** A handler can throw anything, even what refuses to become a text. */
+/** A handler can throw anything, even a value that cannot be converted to a string. */
 export function failureOf(thrown: unknown): Failure {
   try {
     const chain = chainOf(thrown);

@@ -1,8 +1,8 @@
 /**
  * Chooses the jobs that one worker tries to take. Its choices only save work: transactions decide who gets a job.
  *
- * Invariant: a waiting job is at or above the floor, or its notification is pending. So no scan begins among the
- * jobs that are gone, and a job whose transaction commits late is still found.
+ * Invariant: a waiting job is at or above the floor (the low-water mark of scans), or its notification is pending. So
+ * no scan begins among deleted jobs, and a job whose transaction commits late is still found.
  */
 import { compareBytes, KIB, nextKey } from "../../../base/index.js";
 import type { Transaction } from "../../txn/transaction.js";
@@ -10,14 +10,14 @@ import { BATCH_MAX } from "../jobs.js";
 import type { QueueLayout } from "../layout.js";
 import { firstIn } from "../sections.js";
 
-/** Busy workers swap their shares so often, so that the share of a slow or dead one does not fall behind. */
+/** Busy workers rotate their shares at this interval, so that the share of a slow or dead one does not starve. */
 const SHIFT_MS = 1000;
-/** The keys that one look reads for each busy worker, and at most. */
+/** The keys that one scan reads for each busy worker, and at most. */
 const LOOK_KEYS = 256;
 const LOOK_KEYS_MAX = 4096;
-/** The end of a key, in which the keys of neighbours differ. */
+/** The length of the hashed suffix, in which adjacent keys differ. */
 const HASHED_BYTES = 16;
-/** Within a shift, each read of values is AHEAD_GROWTH times as large as the last, up to about AHEAD_BYTES. */
+/** Between rotations, each read of values is AHEAD_GROWTH times as large as the last, up to about AHEAD_BYTES. */
 const AHEAD_GROWTH = 4;
 const AHEAD_BYTES = 256 * KIB;
 
@@ -46,14 +46,14 @@ export class JobSelector {
   #notified: Uint8Array | undefined;
   /** The keys to try next, in order. */
   #chosen: Uint8Array[] = [];
-  /** Where the search for the own share goes on in this shift. */
+  /** Where the scan for this worker's share resumes, until the next rotation. */
   #onward: Uint8Array | undefined;
   #shift = 0;
   #busy = 1;
   /** Those of the first chosen keys. The value under a waiting key never changes, but the key may be gone by now. */
   #values: (Uint8Array | undefined)[] = [];
   #ahead = 0;
-  /** Set if the look of this round has chosen all jobs below this key. */
+  /** Set if the scan of this round has chosen all jobs below this key. */
   #chosenUpTo: Uint8Array | undefined;
 
   constructor(layout: QueueLayout) {
@@ -104,7 +104,7 @@ export class JobSelector {
     this.#chosenUpTo = undefined;
   }
 
-  /** Makes the next look begin at the head. */
+  /** Makes the next scan begin at the head. */
   forget(): void {
     this.#chosen = [];
     this.#values = [];

@@ -1,4 +1,4 @@
-/** A worker's watch, which begins again after each failure that may pass. */
+/** A worker's watch, which restarts after each transient failure. */
 import type { KeyRange } from "../../../base/index.js";
 import { BYTES } from "../../coding.js";
 import type { TxnClientContext } from "../../txn/context.js";

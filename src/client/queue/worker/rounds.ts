@@ -1,9 +1,9 @@
 /**
- * The transactions of one worker. A round stores the outcomes of runs, claims further jobs and renews the lease, all
- * in one commit. One round runs at a time.
+ * The transactions of one worker. A round stores the outcomes of runs, claims further jobs and renews the lease, all in
+ * one commit. One round runs at a time.
  *
- * Invariant: a round that claims, or settles a doubt, writes the lease. So it conflicts with whoever ends that
- * lease, and once it has committed, no earlier round with an unknown outcome can still commit.
+ * Invariant: a round that claims, or resolves an unknown commit outcome, writes the lease. So it conflicts with whoever
+ * ends that lease, and once it has committed, no earlier round with an unknown outcome can still commit.
  */
 
 import { assert, MIB } from "../../../base/index.js";
@@ -33,7 +33,7 @@ import { JobSelector } from "./job_selector.js";
 
 export type WorkPlan = Required<Omit<WorkOptions, "signal">>;
 
-/** A job that is handed back has not run to its end, by no fault of its own. */
+/** A job is handed back if it was interrupted, rather than failed. */
 export type Outcome =
   | "done"
   | "handedBack"
@@ -70,7 +70,7 @@ export class Rounds {
   readonly selector: JobSelector;
   /** In the order of their numbers; at most `concurrency`. */
   held: readonly Claim[] = [];
-  /** By the own clock, which here is the client's lease time, as is #lookAtMs. */
+  /** By the local clock (the client's lease time), as is #lookAtMs. */
   renewedAtMs = 0;
   /** In each state, a worker that closes claims nothing. */
   isClosing = false;
@@ -78,7 +78,7 @@ export class Rounds {
   readonly #plan: WorkPlan;
   #lookAtMs = 0;
   #worker = "";
-  /** The leases of the other workers at the last look. */
+  /** The leases of the other workers at the last scan. */
   #others: readonly Lease[] = [];
   #nextClaim = 0;
   #state: State = { kind: "idle" };
@@ -91,7 +91,7 @@ export class Rounds {
     this.#plan = plan;
   }
 
-  /** When the next round is needed, by the own clock. */
+  /** When the next round is needed, by the local clock. */
   get nextAtMs(): number {
     const { held } = this;
     const { kind } = this.#state;
@@ -103,12 +103,12 @@ export class Rounds {
     return this.selector.isNotified ? 0 : Math.min(renewAtMs, this.#lookAtMs);
   }
 
-  /** Whether this worker could tell the death of another before its lease ends. */
+  /** Whether this worker can detect the death of another before that one's lease expires. */
   get hasNeighbours(): boolean {
     return this.#others.length > 0 && this.#jobs.presence.hasEnded !== undefined;
   }
 
-  /** Asks for a look if the process of another worker has ended. */
+  /** Requests a scan if the process of another worker has exited. */
   lookAtNeighbours(): void {
     if (this.#lookAtMs > 0 && this.#others.some((lease) => this.#isDead(lease))) this.#lookAtMs = 0;
   }
@@ -170,7 +170,7 @@ export class Rounds {
     return this.held.filter(({ outcome }) => outcome !== undefined);
   }
 
-  /** Such a job may have killed its worker, or only have run beside one that did. Its last run tells which. */
+  /** A possible poison job: it killed its worker, or ran beside one that did. Its last attempt tells which. */
   #isSuspect({ attempts, error }: StoredJob): boolean {
     return error === ABANDONED && attempts >= this.#plan.attempts;
   }
@@ -192,7 +192,7 @@ export class Rounds {
     writes: RoundWrites,
     ended: readonly Claim[],
   ): Promise<Claim[]> {
-    // A handler may end after it has finished its job, or lost it. That matters unless its claim alone is to go.
+    // A handler may end after it has finished its job, or lost it. That matters unless only its claim is deleted.
     const open = ended.filter(({ job, outcome }) => outcome !== "done" || job.key !== undefined);
     const unfinished = await this.#stillHeld(txn, open);
     const jobs = await this.#jobs.withOwnKeys(
@@ -209,7 +209,7 @@ export class Rounds {
     return [...kept];
   }
 
-  /** Moves a job on from its claim. Returns false if the round has no room for that. */
+  /** Moves a claimed job to its next state. Returns false if the round has no room for that. */
   async #conclude(writes: RoundWrites, ran: StoredJob, claim: Claim): Promise<boolean> {
     const outcome = claim.outcome as Outcome;
     const { attempts, backoffMaxMs, backoffMs } = this.#plan;
@@ -239,7 +239,7 @@ export class Rounds {
       if (stored !== undefined) {
         const found = this.#jobs.decode(txn, stored);
         const job = { ...found, attempts: found.attempts + 1 };
-        // A suspect fills a round by itself.
+        // A possible poison job fills a round by itself.
         bytes += this.#isSuspect(job) ? Infinity : stored.length;
         if (bytes > CLAIM_BYTES_MAX && taken.length > 0) break;
         if (!writes.admits(job)) break;
@@ -266,7 +266,7 @@ export class Rounds {
   }
 
   /**
-   * Returns when to look again, by the own clock, if this round takes all that is chosen. Leases and waiting jobs
+   * Returns when to look again, by the local clock, if this round takes all that is chosen. Leases and waiting jobs
    * come from one snapshot, so a worker that goes to sleep has a timer for every job.
    */
   async #look(txn: Transaction, writes: RoundWrites): Promise<number> {

@@ -131,7 +131,12 @@ export class Runs {
     if (typeof claim.outcome !== "object" || claim.outcome.failure !== failure) return;
     const { attempts: attempt, id } = claim.job;
     const { error: message, stack } = failure;
-    this.#setup.jobs.context.options.log.warn("a job has thrown", { id, attempt, message, stack });
+    this.#setup.jobs.context.options.log.warn("a job handler threw an error", {
+      id,
+      attempt,
+      message,
+      stack,
+    });
   }
 
   /** The first outcome counts. */

@@ -1,4 +1,4 @@
-/** Adds the jobs of a queue's schedules when their times come. Each worker has one, also while it is busy. */
+/** Adds the jobs of a queue's schedules when they are due. Each worker has one, also while it is busy. */
 import { ClientError } from "../../errors.js";
 import { isRetryable } from "../../txn/errors.js";
 import { pauseAfter } from "../../watch/patience.js";
@@ -10,14 +10,14 @@ import { Schedules } from "../schedules.js";
 import { Alarm } from "./alarm.js";
 import { listen } from "./listener.js";
 
-/** PD's clock decides. The own one drifts from it, and stands still with a suspended machine. */
+/** PD's clock decides. The local one drifts from it, and stops while the machine is suspended. */
 const SLEEP_MAX_MS = 60_000;
 
 export class Timetable {
   readonly #jobs: Jobs;
   readonly #alarm: Alarm;
   readonly #signal: AbortSignal;
-  /** By name. They only say when to look: a transaction decides. */
+  /** By name. These are only hints for when to check: a transaction decides. */
   readonly #nextMs = new Map<string, { readonly atMs: number }>();
 
   constructor(jobs: Jobs, signal: AbortSignal) {
@@ -91,7 +91,7 @@ export class Timetable {
         this.#warn(error, name);
         return undefined;
       });
-    // What the watch has told meanwhile may be newer.
+    // The watch may have reported a newer time meanwhile.
     if (this.#nextMs.get(name) === known) this.#note(name, nextMs);
   }
 

@@ -12,13 +12,13 @@ import { type Claim, Rounds } from "./rounds.js";
 import { Runs, type WorkerSetup } from "./runs.js";
 import { Timetable } from "./timetable.js";
 
-/** A longer wait is cut into parts, since the own clock drifts from that of the cluster. */
+/** A longer wait is cut into parts, since the local clock drifts from that of the cluster. */
 const SLEEP_MAX_MS = 3_600_000;
-/** A worker without jobs that has lost a race leaves the next ones to the winner for up to so long. */
+/** The longest backoff of a worker without jobs that has lost a race. */
 const GIVE_WAY_MS = 50;
 /** The jobs that a worker takes between two sweeps. */
 const SWEEP_JOBS = 1024;
-/** In this time, handlers that are recalled end, and their jobs are handed back. */
+/** The grace period in which aborted handlers can end, and their jobs are requeued. */
 const HAND_BACK_MS = 2000;
 
 export class OpenWorker {
@@ -73,7 +73,11 @@ export class OpenWorker {
     if (this.#stopped.signal.aborted) return;
     this.#cancelStop = parts.time.after(ms, () => {
       const jobs = this.#rounds.held.length;
-      if (jobs > 0) options.log.warn("a worker leaves jobs to the end of its lease", { jobs });
+      if (jobs > 0)
+        options.log.warn(
+          "a worker left unfinished jobs; they are requeued when its lease expires",
+          { jobs },
+        );
       this.#stop();
     });
   }
@@ -95,7 +99,7 @@ export class OpenWorker {
     };
     const onBegin = (): void => {
       this.#isListening = true;
-      // Jobs may have come anywhere while nobody listened.
+      // Jobs may have been added at any position while the watch was down.
       notify(layout.waiting.start);
     };
     const onChange = ({ key }: Change): void => notify(layout.placeOf(key));
@@ -151,7 +155,7 @@ export class OpenWorker {
     if (this.#rounds.held.length === 0) return;
     const endMs = this.#rounds.renewedAtMs + plan.leaseMs;
     this.#cancelLeaseEnd = atLeaseTime(time, endMs, () => this.#runs.abort());
-    // A handler may close its own worker, and the jobs beside it are no longer to begin.
+    // A handler may close its own worker, and then the remaining jobs must not start.
     for (const claim of taken) {
       if (this.#rounds.isClosing) claim.outcome = "handedBack";
       else this.#runs.begin(claim);
