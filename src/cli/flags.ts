@@ -203,7 +203,7 @@ function numberOf(text: string): bigint | string {
   return /^\d{1,9}$/.test(text) ? BigInt(text) : text;
 }
 
-/** An empty flag comes from a variable that a script has not set. It must not found a cluster. */
+/** An empty flag comes from a variable that a script has not set. It must not bootstrap a cluster. */
 function moreHosts(text: string, before: readonly string[] = []): readonly string[] {
   if (text.trim() !== "") return [...before, text];
   throw new InvalidArgumentError("It is empty. Name hosts of the cluster, or leave the flag out.");

@@ -167,7 +167,7 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
     throw invalidArgument("backup: connect() makes none; use open(), or rutile ctl backup");
   }
 
-  /** Returns the newest moment of the continuous backup, and its fault if it has one. For health checks. */
+  /** Returns the newest point in time of the continuous backup, and its fault if it has one. For health checks. */
   backupStatus(): Promise<BackupStatus> {
     return backupStatusOf(this.#shared.pd);
   }

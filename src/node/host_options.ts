@@ -2,8 +2,8 @@
 
 import {
   formatAddress,
-  foundersOf,
   type Host,
+  initialMembersOf,
   isUnspecified,
   type Loaded,
   membershipProblem,
@@ -35,8 +35,8 @@ function hostOf(urls: readonly string[]): Host | undefined {
 
 /** Returns whether the keys ask for other PDs. */
 export function wantsOthers(values: PdConfig): boolean {
-  const founders = foundersOf(values["initial-cluster"]);
-  return values.join.length > 0 || founders === undefined || founders.size > 1;
+  const initialMembers = initialMembersOf(values["initial-cluster"]);
+  return values.join.length > 0 || initialMembers === undefined || initialMembers.size > 1;
 }
 
 /** Returns why this directory cannot do what the keys of membership ask. */
@@ -67,9 +67,11 @@ function peerAddresses(
   listen: Host,
   own: Host,
 ): Pick<HostSettings, "peerAdvertised" | "peerListen"> {
-  const founder = parseAddress(foundersOf(values["initial-cluster"])?.get(values.name) ?? "");
+  const initialPeer = parseAddress(
+    initialMembersOf(values["initial-cluster"])?.get(values.name) ?? "",
+  );
   const advertised =
-    hostOf(values["advertise-peer-urls"]) ?? (wantsOthers(values) ? founder : undefined);
+    hostOf(values["advertise-peer-urls"]) ?? (wantsOthers(values) ? initialPeer : undefined);
   const port = advertised?.port ?? (listen.port === 0 ? 0 : listen.port + 1);
   const peerListen = hostOf(values["peer-urls"]) ?? { host: listen.host, port };
   const isNamed = values["peer-urls"].length > 0 && !isUnspecified(formatAddress(peerListen));
@@ -102,12 +104,12 @@ export function hostSettings(
     throw new TikvError("RUTILE:Host:Join", refusal);
   // An upgrade must not take a cluster down whose file has always had such keys.
   if (refusal !== undefined) logger.error(`join and initial-cluster have no effect: ${refusal}`);
-  const founders = foundersOf(values["initial-cluster"]) ?? new Map<string, string>();
+  const initialMembers = initialMembersOf(values["initial-cluster"]) ?? new Map<string, string>();
   const host = values["server.host"];
   const byHost =
     host === "" ? undefined : `pd-${host}${own.port === PD_PORT ? "" : `-${own.port}`}`;
   // A file that was printed with the defaults gives all hosts the same name.
-  const isNamed = given.has("name") && (values.name !== "pd" || founders.size > 1);
+  const isNamed = given.has("name") && (values.name !== "pd" || initialMembers.size > 1);
   return {
     ...peerAddresses(values, listen, own),
     dir,
@@ -116,7 +118,7 @@ export function hostSettings(
     hasStore: role.whyNotKeyMode !== undefined,
     whyNotKeyMode: role.whyNotKeyMode ?? (() => undefined),
     join: refusal === undefined ? values.join.map(withoutScheme) : [],
-    founders: founders.size > 1 ? founders : new Map(),
+    initialMembers: initialMembers.size > 1 ? initialMembers : new Map(),
     mayBeKnown: dir !== "" && (host !== "" || !isLoopback(formatAddress(own))),
     forcesNewCluster: values["force-new-cluster"],
     etcdProgram: values["etcd.program"],

@@ -72,7 +72,7 @@ export async function openNodeIpc(node: ServedNode, env: Environment): Promise<N
     ipcServer ??= openIpcServer(options, env);
     return (await ipcServer).pass;
   };
-  // The page asks PD and the store as any client does.
+  // The dashboard asks PD and the store as any client does.
   const removeRoute = routePortless(addresses.pd, async (role) => {
     const entry = await new IpcClient(await pass()).enter(role);
     if (entry.ok) return entry.value.socket;

@@ -1,4 +1,4 @@
-/** The page of the cluster that PD's port serves: its parts and their configuration. */
+/** The dashboard that PD's port serves: its parts and their configuration. */
 import type { RequestListener } from "node:http";
 import type { PdConfig } from "../base/config/index.js";
 import { ClientKeyReader, pageListener, StoreHttp } from "../pd/dashboard/index.js";

@@ -62,7 +62,7 @@ export async function runStart(
   await startAndAnnounce(env, async () => {
     // While PD opens its directory, Node 22 would fail by itself, with a message that names no remedy.
     requireWebAssembly();
-    await restoreIfLone(dirs, config, env);
+    await restoreIfSingle(dirs, config, env);
     const { given } = config;
     const role = {
       ...{ dir: dirs.pd, flag: "--pd-addr", joinsByFlag: run.joinsByFlag === true },
@@ -113,7 +113,7 @@ export async function runStart(
 }
 
 /** A host of a cluster gets its data from the others, and never from a backup. */
-async function restoreIfLone(
+async function restoreIfSingle(
   dirs: NodeDirs,
   config: Loaded<"start">,
   env: Environment,

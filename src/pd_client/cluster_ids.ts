@@ -1,6 +1,6 @@
 /**
  * Finds out whether the addresses that a client was given belong to one cluster. Discovery takes the first
- * answer, and the first may well come from a replaced host that has founded an empty cluster of its own.
+ * answer, and the first may well come from a replaced host that has bootstrapped an empty cluster of its own.
  */
 import type { Client } from "@grpc/grpc-js";
 import { startAwakeTimer, startTimer, type Timer } from "../base/timers/index.js";

@@ -57,7 +57,7 @@ export class Line {
   }
 
   /** Returns a function that tells whether a call which begins now has had a connection to leave on. */
-  witness(): () => boolean {
+  trackConnection(): () => boolean {
     const { handshakes, state } = this;
     return () => state === connectivityState.READY || this.handshakes !== handshakes;
   }

@@ -2,9 +2,9 @@
 import { formatDuration } from "../duration.js";
 
 /** Returns the refusal to give up a host that runs. */
-export function aliveText(address: string, witness: string, asked: string): string {
+export function aliveText(address: string, observer: string, asked: string): string {
   return (
-    `${address} is not lost: it answers ${witness}, but not ${asked}; ` +
+    `${address} is not lost: it answers ${observer}, but not ${asked}; ` +
     "fix the network between the hosts, or stop that host to give it up"
   );
 }

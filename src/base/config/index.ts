@@ -1,7 +1,7 @@
 export { ACCESS_RIGHTS, type AccessRight, type AccessRule } from "./access.js";
 export { cpuCoresQuota, systemText, unescapedPath } from "./cgroup.js";
 export { type LogLevel, type LogOptions, logOptions } from "./log.js";
-export { foundersOf, MEMBERSHIP_FIELDS, membershipProblem } from "./membership.js";
+export { initialMembersOf, MEMBERSHIP_FIELDS, membershipProblem } from "./membership.js";
 export { blockCacheBytes, usableMemoryBytes } from "./memory.js";
 export { checkPd, PD_FIELDS, type PdConfig } from "./pd.js";
 export { configToJson, defaultsOf, printConfig, printGiven } from "./print.js";

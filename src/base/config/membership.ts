@@ -118,16 +118,16 @@ export function spellOut(values: readonly FlagValue[], fields: Fields): FlagValu
 }
 
 /** Returns the peer addresses of `initial-cluster` by name; undefined if it is malformed. */
-export function foundersOf(given: string): Map<string, string> | undefined {
-  const founders = new Map<string, string>();
+export function initialMembersOf(given: string): Map<string, string> | undefined {
+  const initialMembers = new Map<string, string>();
   for (const entry of given.split(",").filter((it) => it.trim() !== "")) {
     const [, name, peer = ""] =
       /^\s*([^=\s]+)\s*=\s*(?:https?:\/\/)?(\S+?)\/?\s*$/.exec(entry) ?? [];
     if (name === undefined || parseAddress(peer) === undefined) return undefined;
     // A member with several URLs is listed once for each.
-    if (!founders.has(name)) founders.set(name, peer);
+    if (!initialMembers.has(name)) initialMembers.set(name, peer);
   }
-  return founders;
+  return initialMembers;
 }
 
 type MembershipValues = Values<typeof MEMBERSHIP_FIELDS>;
@@ -137,12 +137,12 @@ export function membershipProblem(
   values: MembershipValues & { readonly name: string },
 ): string | undefined {
   const given = values["initial-cluster"];
-  const founders = foundersOf(given);
-  if (founders === undefined)
+  const initialMembers = initialMembersOf(given);
+  if (initialMembers === undefined)
     return `initial-cluster: given ${quote(given)}, expected NAME=http://HOST:PORT, joined by commas`;
-  if (founders.size > 0 && values.join.length > 0)
+  if (initialMembers.size > 0 && values.join.length > 0)
     return "join and initial-cluster are both set; keep one of them";
-  if (founders.size > 1 && !founders.has(values.name))
+  if (initialMembers.size > 1 && !initialMembers.has(values.name))
     return `initial-cluster does not list this PD; give it one of those names with --name, or use --join`;
   return undefined;
 }

@@ -24,8 +24,13 @@ import {
   restorePoint,
   type Session,
 } from "../../tools/backup/index.js";
-import { markRestoring, momentText, timeOf } from "../../tools/import_export/index.js";
-import { MOMENT_HELP, type Moment, parseMoment, timestampAt } from "../ctl/arguments.js";
+import { markRestoring, pointInTimeText, timeOf } from "../../tools/import_export/index.js";
+import {
+  POINT_IN_TIME_HELP,
+  type PointInTime,
+  parsePointInTime,
+  timestampAt,
+} from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 import {
   addRangeFlags,
@@ -58,7 +63,7 @@ const SIGNALS = ["SIGINT", "SIGTERM"] as const;
 const OWN_NAMES = ["pd", MARK_FILE + NEW_SUFFIX, "RUTILE_LOCK"];
 
 interface RestoreFlags extends KeyFlags, RangeFlags {
-  readonly at?: Moment;
+  readonly at?: PointInTime;
   readonly generation?: number;
   readonly force?: boolean;
   readonly pdDataDir?: string;
@@ -71,8 +76,8 @@ export function addRestoreCommand(ctl: Command, context: CtlContext): void {
     .argument("<dir>", "directory of the backup, or s3://…")
     .option(
       "--at <moment>",
-      `of a continuous backup: ${MOMENT_HELP} (default: the newest)`,
-      parseMoment,
+      `of a continuous backup: ${POINT_IN_TIME_HELP} (default: the newest)`,
+      parsePointInTime,
     )
     .option(...GENERATION_FLAG)
     .option("--pd-data-dir <dir>", "only prepares the directory of a PD that has never run")
@@ -99,7 +104,7 @@ interface Run {
   readonly context: CtlContext;
   readonly request: RestoreRequest;
   readonly force: boolean;
-  /** Takes --at, or else the given moment, or else the newest. */
+  /** Takes --at, or else the given point in time, or else the newest. */
   find(otherwise?: bigint): Promise<RestorePoint>;
 }
 
@@ -129,19 +134,19 @@ async function run(context: CtlContext, from: string, flags: RestoreFlags): Prom
   context.printOne(`cluster ${clusterId}`, { cluster_id: `${clusterId}` });
 }
 
-/** No PD of the backup is at hand. But if its clock was ahead, the present is at least the newest moment. */
+/** No PD of the backup is at hand. But if its clock was ahead, the present is at least the newest point in time. */
 async function timestampFor(
   context: CtlContext,
   place: BackupPlace,
-  moment: Moment,
+  time: PointInTime,
 ): Promise<bigint> {
-  if (moment.kind !== "age") return moment.ts;
+  if (time.kind !== "age") return time.ts;
   const ownTs = composeTs(BigInt(Date.now()), 0n);
   const { newest } = await overviewOf(await continuousAt(place), false);
-  if (newest === undefined || newest.lastTs <= ownTs) return timestampAt(moment, ownTs);
+  if (newest === undefined || newest.lastTs <= ownTs) return timestampAt(time, ownTs);
   const newestText = `the newest moment, ${timeOf(newest.lastTs)},`;
   context.note(`${newestText} is ahead of this machine's clock; the age counts back from it`);
-  return timestampAt(moment, newest.lastTs);
+  return timestampAt(time, newest.lastTs);
 }
 
 /** Returns the flags of ctl that name files, for the command that goes on. */
@@ -182,7 +187,7 @@ async function intoDirectory(job: Run, path: string): Promise<void> {
   if (existsSync(path) && !holdsData(path) && !hasMark(path) && readdirSync(path).some(isOther))
     throw new ToolError(`--data-dir: ${path} holds other files; name a new or empty directory`);
   const former = readMark(path);
-  // Among other keys, only the same moment leaves nothing of the first attempt.
+  // Among other keys, only the same point in time leaves nothing of the first attempt.
   const isPinned =
     former?.isDisposable === false && former.source === sourceOf(request.from).source;
   const point = await job.find(isPinned ? BigInt(former.at) : undefined);
@@ -274,8 +279,8 @@ function write(
       reportFiles(context, { ...point.manifest, files });
       for (const text of point.notes) note(text);
       if (point.log === undefined) return;
-      const moment = momentText(BigInt(point.manifest.timestamp));
-      context.printBelow(`Restored the moment ${moment}. Changes after this base: ${changes}.`);
+      const time = pointInTimeText(BigInt(point.manifest.timestamp));
+      context.printBelow(`Restored the moment ${time}. Changes after this base: ${changes}.`);
     };
   });
 }

@@ -43,7 +43,7 @@ export function addStatusCommands(backup: Command, context: CtlContext): void {
   add("verify", "checks the files of a backup");
 }
 
-function momentsRow(firstTs: bigint, lastTs: bigint) {
+function spanRow(firstTs: bigint, lastTs: bigint) {
   return {
     from: timeOf(firstTs),
     to: timeOf(lastTs),
@@ -52,7 +52,7 @@ function momentsRow(firstTs: bigint, lastTs: bigint) {
   };
 }
 
-/** A moment in the future shows a wrong clock, behind which a dead backup would look fresh. */
+/** A point in time in the future shows a wrong clock, behind which a dead backup would look fresh. */
 function checkAge(newestTs: bigint, maxAgeMs: number): void {
   const ageMs = Date.now() - Number(tsPhysical(newestTs));
   const what = `the newest moment, ${timeOf(newestTs)},`;
@@ -77,23 +77,23 @@ async function look(
   if (generations.length === 0) {
     if (readsAll) return reportFiles(context, await verifiedBackup(place));
     const ts = BigInt((await readManifest(place)).timestamp);
-    context.print([{ ...momentsRow(ts, ts), bases: 1 }]);
+    context.print([{ ...spanRow(ts, ts), bases: 1 }]);
     return maxAge === undefined ? undefined : checkAge(ts, maxAge);
   }
   const { forks, newest, problems, spans } = await overviewOf(generations, readsAll);
   context.print(
     spans.map(({ bases, firstTs, generation, isBranch, lastTs }) => ({
-      ...momentsRow(firstTs, lastTs),
+      ...spanRow(firstTs, lastTs),
       ...{ bases, generation, branch: isBranch },
     })),
   );
   for (const text of forks) context.note(text);
   for (const { end, lastTs } of spans)
     if (end !== undefined) context.note(`moments end at ${timeOf(lastTs)}: ${end}`);
-  // A health check is about the newest moment. A loss that a new base has fixed lasts for the whole retention.
-  const isMended =
+  // A health check is about the newest point in time. A loss that a new base has fixed lasts for the whole retention.
+  const isFixed =
     maxAge !== undefined && newest !== undefined && !problems.includes(newest.end ?? "");
-  if (isMended) for (const text of problems) context.note(text);
+  if (isFixed) for (const text of problems) context.note(text);
   else if (problems.length > 0) throw new ToolError(problems.join("; "));
   if (newest === undefined) throw new ToolError(`${place.pathOf()} has no complete base yet`);
   if (maxAge !== undefined) checkAge(newest.lastTs, maxAge);

@@ -3,11 +3,11 @@ import { type Command, InvalidArgumentError } from "commander";
 import { EMPTY_BYTES } from "../../base/index.js";
 import { HIGHEST_LIMITS } from "../../node/restore/internal.js";
 import { restorePoint, type Undone, undo } from "../../tools/backup/index.js";
-import { momentText, timeOf } from "../../tools/import_export/index.js";
-import { MOMENT_HELP, type Moment, parseMoment } from "../ctl/arguments.js";
+import { pointInTimeText, timeOf } from "../../tools/import_export/index.js";
+import { POINT_IN_TIME_HELP, type PointInTime, parsePointInTime } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
-import { timestampIn } from "../ctl/moment.js";
 import { table } from "../ctl/output.js";
+import { timestampIn } from "../ctl/point_in_time.js";
 import {
   addRangeFlags,
   GENERATION_FLAG,
@@ -33,7 +33,7 @@ Examples:
 const NO_WAY_BACK = "only a backup that holds the keys as they are now can undo this undo";
 
 interface UndoFlags extends KeyFlags, RangeFlags {
-  readonly at?: Moment;
+  readonly at?: PointInTime;
   readonly from?: string;
   readonly generation?: number;
   readonly txn: boolean;
@@ -44,7 +44,7 @@ export function addUndoCommand(ctl: Command, context: CtlContext): void {
   const command = ctl
     .command("undo")
     .description("makes a range of keys what it was at a moment")
-    .option("--at <moment>", MOMENT_HELP, parseMoment);
+    .option("--at <moment>", POINT_IN_TIME_HELP, parsePointInTime);
   addRangeFlags(command)
     .option(
       "--from <backup>",
@@ -81,11 +81,11 @@ async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
           isConfirmed: yes,
           note,
         },
-        from: place && ((moment) => restorePoint(place, moment, generation)),
+        from: place && ((time) => restorePoint(place, time, generation)),
         spelling: `${at?.text} ${place?.pathOf()} ${generation ?? ""}`.trimEnd(),
-        onBegin: (moment, before) => {
+        onBegin: (time, before) => {
           const wayBack = before === undefined ? NO_WAY_BACK : `--at ${before} undoes this undo`;
-          note(`goes back to ${momentText(moment)}; ${wayBack}`);
+          note(`goes back to ${pointInTimeText(time)}; ${wayBack}`);
         },
       },
       session,
@@ -107,7 +107,7 @@ function report(
     ...(rows.length === 0
       ? []
       : [table(rows), total > rows.length ? `and ${total - rows.length} more\n` : ""]),
-    `Keys that differ${isDone ? "ed" : ""} from ${momentText(at)}: ${numbers}.`,
+    `Keys that differ${isDone ? "ed" : ""} from ${pointInTimeText(at)}: ${numbers}.`,
   ];
   if (jobs.past + jobs.present > 0)
     lines.push(`Jobs: the ${jobs.past} of that moment wait again, in place of ${jobs.present}.`);
@@ -117,16 +117,16 @@ function report(
     );
   const wayBack = isReversible
     ? `The same command with --at ${before} undoes it.`
-    : `To undo it, name by --from a backup that holds the keys as of ${momentText(before)}.`;
+    : `To undo it, name by --from a backup that holds the keys as of ${pointInTimeText(before)}.`;
   lines.push(isDone ? `Done. ${wayBack}` : `Nothing was written. To do it, give --at ${at} --yes.`);
-  const moments = {
+  const times = {
     at: `${at}`,
     time: timeOf(at),
     undone_by_at: isDone && isReversible ? `${before}` : undefined,
   };
   context.printOne(lines.join("\n"), {
     written: isDone,
-    ...moments,
+    ...times,
     ...counts,
     jobs,
     examples: rows,

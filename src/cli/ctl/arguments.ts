@@ -75,10 +75,11 @@ export function timestampOf(text: string): bigint {
   throw new InvalidArgumentError("Expected a timestamp, as ctl tso prints it.");
 }
 
-export const MOMENT_HELP = "a timestamp, a date such as 2026-03-01T14:05:00Z, or an age such as 5m";
+export const POINT_IN_TIME_HELP =
+  "a timestamp, a date such as 2026-03-01T14:05:00Z, or an age such as 5m";
 
-/** A moment as the user gave it. An age is a moment only beside a present; see timestampAt. */
-export type Moment = { readonly text: string } & (
+/** A point in time as the user gave it. An age is a point in time only beside a present; see timestampAt. */
+export type PointInTime = { readonly text: string } & (
   | { readonly kind: "timestamp" | "time"; readonly ts: bigint }
   | { readonly kind: "age"; readonly ms: number }
 );
@@ -102,7 +103,7 @@ function timeOfDate(text: string): number {
 }
 
 /** Unix time must not pass for a timestamp: as one, it lies in 1970. */
-export function parseMoment(given: string): Moment {
+export function parsePointInTime(given: string): PointInTime {
   const text = given.trim();
   const isNumber = /^\d+$/.test(text);
   if (isNumber && (text.length < 10 || BigInt(text) >= FIRST_REAL_TS))
@@ -111,13 +112,15 @@ export function parseMoment(given: string): Moment {
   if (ms !== undefined && ms <= Date.now()) return { text, kind: "age", ms };
   const atMs = isNumber ? Number(text) * (UNIX_UNITS[text.length] ?? Number.NaN) : timeOfDate(text);
   if (atMs >= 0) return { text, kind: "time", ts: composeTs(BigInt(atMs), 0n) };
-  throw new InvalidArgumentError(`Expected ${MOMENT_HELP}, or Unix seconds or milliseconds.`);
+  throw new InvalidArgumentError(
+    `Expected ${POINT_IN_TIME_HELP}, or Unix seconds or milliseconds.`,
+  );
 }
 
-/** Returns the timestamp of a moment; an age counts back from `nowTs`. */
-export function timestampAt(moment: Moment, nowTs: bigint): bigint {
-  if (moment.kind !== "age") return moment.ts;
-  const ageTs = composeTs(BigInt(Math.ceil(moment.ms)), 0n);
+/** Returns the timestamp of a point in time; an age counts back from `nowTs`. */
+export function timestampAt(time: PointInTime, nowTs: bigint): bigint {
+  if (time.kind !== "age") return time.ts;
+  const ageTs = composeTs(BigInt(Math.ceil(time.ms)), 0n);
   return ageTs < nowTs ? nowTs - ageTs : 0n;
 }
 

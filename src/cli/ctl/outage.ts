@@ -1,6 +1,6 @@
 /**
  * What `rutile ctl` adds to PD's records of stores and Regions. These keep a dead leader for as long as
- * no other is elected, so it asks the page of the cluster, which asks the stores.
+ * no other is elected, so it asks the dashboard, which asks the stores.
  */
 import { fromHex } from "../../base/index.js";
 import { printWireKey } from "../../format/codec/index.js";
@@ -31,7 +31,7 @@ function keyText(hex: string, ifEmpty: string): string {
 
 /**
  * Notes disks in trouble, and which keys cannot be read because Regions lack a majority. Returns the ids of
- * the stores that run; undefined if no Region lacks one, or if the page does not answer this client.
+ * the stores that run; undefined if no Region lacks one, or if the dashboard does not answer this client.
  */
 export async function noteOutage(
   context: CtlContext,

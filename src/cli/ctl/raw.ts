@@ -23,9 +23,9 @@ import {
   bytesOf,
   countFrom,
   keyOf,
-  MOMENT_HELP,
-  type Moment,
-  parseMoment,
+  POINT_IN_TIME_HELP,
+  type PointInTime,
+  parsePointInTime,
   rangeOfKey,
 } from "./arguments.js";
 import {
@@ -37,8 +37,8 @@ import {
   rangeNamed,
 } from "./array_keys.js";
 import type { CtlContext } from "./context.js";
-import { readableIn } from "./moment.js";
 import { bytesText, decodedText, linesText, type Row, shownKey, wholeText } from "./output.js";
+import { readableIn } from "./point_in_time.js";
 
 interface SideFlags extends ArrayFlags {
   /** True with --txn, false with --no-txn, undefined without either. */
@@ -46,7 +46,7 @@ interface SideFlags extends ArrayFlags {
 }
 
 interface ReadFlags extends SideFlags {
-  readonly at?: Moment;
+  readonly at?: PointInTime;
 }
 
 interface GetFlags extends ReadFlags {
@@ -74,7 +74,7 @@ Examples:
   rutile ctl put picture --raw < picture.png && rutile ctl get picture --raw > copy.png`;
 
 const TXN_HELP = "a transactional key, as those of open() are";
-const AT_HELP = `with --txn: as of ${MOMENT_HELP} (default: now)`;
+const AT_HELP = `with --txn: as of ${POINT_IN_TIME_HELP} (default: now)`;
 
 const NO_TXN_HELP = "raw keys, without looking whether there are transactional ones";
 /** Most long values of transactions that a scan of raw keys passes in API V1. */
@@ -89,8 +89,8 @@ interface Site {
   readonly kinds: () => Promise<ClusterKinds>;
 }
 
-async function siteOf(context: CtlContext, { at: moment, txn }: ReadFlags): Promise<Site> {
-  const at = moment && (await context.usePd((pd) => readableIn(context, pd, moment)));
+async function siteOf(context: CtlContext, { at: time, txn }: ReadFlags): Promise<Site> {
+  const at = time && (await context.usePd((pd) => readableIn(context, pd, time)));
   const config = await (txn === true ? context.clientOptions() : context.rawOptions());
   let asked: Promise<ClusterKinds> | undefined;
   return { config, at, kinds: () => (asked ??= ClusterKinds.of(config, at)) };
@@ -321,7 +321,7 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .option("--txn", TXN_HELP)
     .option("--no-txn", NO_TXN_HELP)
     .option("--array", ARRAY_HELP)
-    .option("--at <moment>", AT_HELP, parseMoment)
+    .option("--at <moment>", AT_HELP, parsePointInTime)
     .action((key: Uint8Array, flags: GetFlags) => get(context, key, flags));
   ctl
     .command("put")
@@ -377,7 +377,7 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .option("--txn", "transactional keys")
     .option("--no-txn", NO_TXN_HELP)
     .option("--array", ARRAY_HELP)
-    .option("--at <moment>", AT_HELP, parseMoment)
+    .option("--at <moment>", AT_HELP, parsePointInTime)
     .action((start = EMPTY_BYTES, end = EMPTY_BYTES, flags: ScanFlags) =>
       scan(context, { start, end, prefix: flags.prefix ?? EMPTY_BYTES }, flags),
     );

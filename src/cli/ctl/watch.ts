@@ -4,11 +4,18 @@ import { EMPTY_BYTES } from "../../base/index.js";
 import type { Change, Client } from "../../client/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import { mustPd } from "../../tools/import_export/index.js";
-import { bytesOf, countFrom, keyOf, MOMENT_HELP, type Moment, parseMoment } from "./arguments.js";
+import {
+  bytesOf,
+  countFrom,
+  keyOf,
+  POINT_IN_TIME_HELP,
+  type PointInTime,
+  parsePointInTime,
+} from "./arguments.js";
 import { type Bounds, isSpelledAsArray, keyNamed, rangeNamed } from "./array_keys.js";
 import type { CtlContext } from "./context.js";
-import { timestampIn } from "./moment.js";
 import { decodedText, shownKey, wholeText } from "./output.js";
+import { timestampIn } from "./point_in_time.js";
 
 const WATCH_HELP = `
 Prints one line of JSON for each change, in the order of the commits, until it is interrupted. Keys and
@@ -21,7 +28,7 @@ Examples:
 
 interface WatchFlags extends Partial<Bounds> {
   readonly initial?: boolean;
-  readonly since?: Moment;
+  readonly since?: PointInTime;
   readonly limit?: number;
   readonly txn?: boolean;
   readonly array?: boolean;
@@ -39,7 +46,11 @@ export function addWatchCommand(ctl: Command, context: CtlContext): void {
     .option("--start <key>", "first key", bytesOf)
     .option("--end <key>", "end, exclusive", bytesOf)
     .option("--initial", "begin with the pairs that are there")
-    .option("--since <moment>", `the changes after ${MOMENT_HELP} (default: now)`, parseMoment)
+    .option(
+      "--since <moment>",
+      `the changes after ${POINT_IN_TIME_HELP} (default: now)`,
+      parsePointInTime,
+    )
     .option("--limit <count>", "end after so many lines", countFrom(1))
     .option("--txn", "transactional keys, as those of open() are (the default)")
     .option("--no-txn", "raw keys, which needs API V2")
@@ -79,7 +90,7 @@ async function use(
 }
 
 /** A time before the creation of a store means all its changes; only a timestamp can stem from another store. */
-async function sinceIn(context: CtlContext, pd: PdClient, since: Moment): Promise<bigint> {
+async function sinceIn(context: CtlContext, pd: PdClient, since: PointInTime): Promise<bigint> {
   const ts = await timestampIn(context, pd, since);
   if (since.kind === "timestamp") return ts;
   const { createdTs, restoredTs } = mustPd(await pd.getHistory());

@@ -15,10 +15,15 @@ import {
   savedTotals,
   totalsText,
 } from "../../tools/import_export/index.js";
-import { bytesOf, MOMENT_HELP, type Moment, parseMoment } from "../ctl/arguments.js";
+import {
+  bytesOf,
+  POINT_IN_TIME_HELP,
+  type PointInTime,
+  parsePointInTime,
+} from "../ctl/arguments.js";
 import { ARRAY_HELP, type ArrayFlags, rangeNamed } from "../ctl/array_keys.js";
 import type { CtlContext } from "../ctl/context.js";
-import { readableIn } from "../ctl/moment.js";
+import { readableIn } from "../ctl/point_in_time.js";
 import { exportFromCluster } from "./export_command.js";
 import { addImportCommand } from "./import_command.js";
 import { addUsageCommand } from "./usage_command.js";
@@ -26,7 +31,7 @@ import { addUsageCommand } from "./usage_command.js";
 interface DataFlags extends KeyRange<Uint8Array>, ArrayFlags {
   readonly format?: FormatName;
   readonly txn?: boolean;
-  readonly at?: Moment;
+  readonly at?: PointInTime;
   /** False with --no-ttl. */
   readonly ttl?: boolean;
 }
@@ -53,7 +58,11 @@ export function addDataCommands(ctl: Command, context: CtlContext): void {
       "transactional keys, as of one timestamp (default: if raw ones are absent or stray)",
     )
     .option("--no-txn", "raw keys, also if there are only transactional ones")
-    .option("--at <moment>", `with --txn: as of ${MOMENT_HELP} (default: now)`, parseMoment)
+    .option(
+      "--at <moment>",
+      `with --txn: as of ${POINT_IN_TIME_HELP} (default: now)`,
+      parsePointInTime,
+    )
     .option("--no-ttl", "leaves expiry times out")
     .option("--start <key>", "first key; 0x… for hex", bytesOf)
     .option("--end <key>", "end, exclusive", bytesOf)

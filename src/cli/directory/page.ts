@@ -1,4 +1,4 @@
-/** `rutile ctl page`: the address of the page. Where a browser could not open PD's, it serves the page. */
+/** `rutile ctl page`: the address of the dashboard. Where a browser could not open PD's, it serves the dashboard. */
 import { type Command, InvalidArgumentError } from "commander";
 import { PORT_MAX } from "../../base/index.js";
 import { leaderUrl } from "../../tools/import_export/index.js";

@@ -1,4 +1,4 @@
-/** Serves PD's page on loopback, for a browser that cannot reach PD or has no certificate for it. */
+/** Serves PD's dashboard on loopback, for a browser that cannot reach PD or has no certificate for it. */
 import { randomBytes, timingSafeEqual } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";

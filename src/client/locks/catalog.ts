@@ -1,4 +1,4 @@
-/** The locks of a store, for `rutile ctl` and the page. */
+/** The locks of a store, for `rutile ctl` and the dashboard. */
 import { EMPTY_BYTES, equalBytes } from "../../base/index.js";
 import { decodeArrayKey, keysOfLock, keysOfLocks, tsPhysical } from "../../format/codec/index.js";
 import { nameIn } from "../records/presence.js";

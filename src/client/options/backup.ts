@@ -28,11 +28,13 @@ export interface BackupResult {
 
 /** How the continuous backup fares. */
 export interface BackupStatus {
-  /** The newest moment that can be restored; undefined if there is none yet. */
+  /** The newest point in time that can be restored; undefined if there is none yet. */
   readonly timestamp: bigint | undefined;
   /** The same, to the millisecond. */
   readonly time: Date | undefined;
-  /** The backup has all commits that are older. Without a moment, it counts from when the backup was turned on. */
+  /**
+   * The backup has all commits that are older. Without a point in time, it counts from when the backup was turned on.
+   */
   readonly lagMs: number;
   /** What is wrong, and what to do; undefined while the backup is sound and in time. */
   readonly fault: string | undefined;

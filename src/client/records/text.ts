@@ -1,4 +1,4 @@
-/** Prints the pairs of queues and locks for people: in `rutile ctl` and on the page. */
+/** Prints the pairs of queues and locks for people: in `rutile ctl` and on the dashboard. */
 import type { InspectOptions } from "node:util";
 import { utf8Decode } from "../../base/index.js";
 import { quoteKey, textOrHex } from "../../format/codec/index.js";

@@ -284,7 +284,7 @@ export class StoreConn {
     let failure: SendFailure = { kind: "aborted", message: "aborted", sent: false };
     if (!signal.aborted) {
       const channel = this.#use(line);
-      const mayHaveLeft = line.witness();
+      const mayHaveLeft = line.trackConnection();
       const reply = await callUnary(channel, unaryMethod(command), request, leftMs, signal);
       if (reply.ok) {
         arrivals.onAnswer();

@@ -1,4 +1,4 @@
-/** Prints stored values for people: in `rutile ctl` and on the page. */
+/** Prints stored values for people: in `rutile ctl` and on the dashboard. */
 import { type InspectOptions, inspect } from "node:util";
 import { markedValue } from "./read.js";
 

@@ -1,4 +1,4 @@
-/** The names that `rutile up` gives its stores, so that the page calls them as the terminal does. */
+/** The names that `rutile up` gives its stores, so that the dashboard calls them as the terminal does. */
 import { utf8 } from "../../base/index.js";
 
 /**

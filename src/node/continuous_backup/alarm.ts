@@ -1,7 +1,7 @@
 /**
  * Knows how far a continuous backup is behind, and decides when to say so. Pure.
  *
- * Ages go by PD's time, in which the moments are measured. Waits go by the monotonic clock, so that neither a
+ * Ages go by PD's time, in which the points in time are measured. Waits go by the monotonic clock, so that neither a
  * start after a long rest nor a leap of the clock counts as a fault before the writer has had its chance.
  */
 
@@ -34,7 +34,7 @@ export class BackupAlarm {
   private restorableTs: bigint | undefined;
   /** Up to when all commits are in the backup, by PD's time. */
   private currentMs = 0;
-  /** When the backup was first asked for. It stands for the newest moment as long as there is none. */
+  /** When the backup was first asked for. It stands for the newest point in time as long as there is none. */
   private sinceMs = 0;
   /** When the backup was last in time. */
   private inTimeMs = 0;

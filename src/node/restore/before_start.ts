@@ -20,7 +20,7 @@ export interface Starting {
   readonly signal?: AbortSignal;
 }
 
-/** Hosts share one file, so a member that is no lone store passes the key over. `why` says what it is. */
+/** Hosts share one file, so a member that is not a single store ignores the setting. `why` says what it is. */
 export function warnOfNoRestore(values: PdConfig, why: string, logger: Logger): void {
   if (values[RESTORE_IF_EMPTY])
     logger.warn(`${RESTORE_IF_EMPTY} is ignored: it is for a lone store, and ${why}`);
@@ -73,7 +73,7 @@ export async function restoreBeforeStart(
   return true;
 }
 
-/** Another program that has found no backup starts empty and begins one, which then has no moment yet. */
+/** Another program that has found no backup starts empty and begins one, which then has no point in time yet. */
 function unlessTaken(dirs: NodeDirs): (error: unknown) => void {
   return (error) => {
     if (hasMark(dirs.base) || isNew(dirs)) throw error;

@@ -45,7 +45,7 @@ function rangeFlags(selection: RestoreRequest["selection"]): string[] {
   ];
 }
 
-/** It names the moment by its timestamp: the newest one moves on, and so does an age. */
+/** It names the point in time by its timestamp: the newest one moves on, and so does an age. */
 export function restoreCommand(
   { flags, from, keyFile, selection }: RestoreRequest,
   { manifest, source }: RestorePoint,

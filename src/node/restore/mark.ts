@@ -14,19 +14,19 @@ export const MARK_FILE = "RESTORING";
 export interface RestoreMark {
   /** The backup, without secrets. */
   readonly source: string;
-  /** The timestamp of its moment. */
+  /** The timestamp of its point in time. */
   readonly at: string;
   /** Equal for two restores that write the same keys and values. */
   readonly content: string;
-  /** What stands before "rutile ctl" and after its --data-dir in the command that goes on, quoted for a shell. */
+  /** What stands before "rutile ctl" and after its --data-dir in the command that continues, quoted for a shell. */
   readonly variables: string;
-  /** Empty if ctl cannot go on. */
+  /** Empty if ctl cannot continue. */
   readonly words: string;
   /** What the command needs besides, such as keys. */
   readonly needs: string;
   /** Whether the directory holds only what the restore has written, so that the next one may clear it. */
   readonly isDisposable: boolean;
-  /** Whether backup.restore-if-empty has begun it. Otherwise somebody has chosen the moment. */
+  /** Whether backup.restore-if-empty has begun it. Otherwise somebody has chosen the point in time. */
   readonly isAutomatic: boolean;
 }
 

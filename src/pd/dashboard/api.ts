@@ -1,4 +1,4 @@
-/** GET /dashboard/api/NAME: what the page shows, as JSON. Its types are web/types.ts. */
+/** GET /dashboard/api/NAME: what the dashboard shows, as JSON. Its types are web/types.ts. */
 import { fromHex } from "../../base/index.js";
 import type { Client } from "../../client/index.js";
 import { type KeyKind, parseArrayKey } from "../../format/codec/index.js";
@@ -82,7 +82,7 @@ async function heat({ http, keys, view }: ApiDeps, query: URLSearchParams): Prom
   const isHour = oneOf(query, "last", ["hour", "day"]) === "hour";
   const whole = regionHeat(view.heatMap(kind));
   const rows = whole.keys.length;
-  // Samples are keys, which the page must not show where the browser of keys is off.
+  // Samples are keys, which the dashboard must not show where the browser of keys is off.
   if (keys === undefined || !isHour || rows === 0 || rows >= DIVIDED_ROWS) return whole;
   const path = `/key-load?of=${kind.startsWith("read") ? "read" : "written"}`;
   const { stores } = await http.all<KeyLoadJson>(view.stores(), path);

@@ -1,4 +1,4 @@
-/** The files of the page, which src/packaging/app.mjs gathers in build/app/page. */
+/** The files of the dashboard, which src/packaging/app.mjs gathers in build/app/page. */
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { sep } from "node:path";

@@ -1,5 +1,5 @@
 /**
- * Reads keys and values for the page, as any client does: raw ones, and the committed state of
+ * Reads keys and values for the dashboard, as any client does: raw ones, and the committed state of
  * transactional ones, past their locks. It writes nothing.
  */
 import { EMPTY_BYTES, fromHex, MIB, TikvError, toHex, utf8Decode } from "../../base/index.js";
@@ -57,7 +57,7 @@ export interface KeyReader {
   list(place: KeyPlace, query: KeyQuery): Promise<KeysJson>;
   /** Returns the value of a raw key, or all versions of a transactional one. */
   value(place: KeyPlace, key: Uint8Array): Promise<ValueJson>;
-  /** Waits a while for a change of transactional keys after `since`. Without it, the page only polls. */
+  /** Waits a while for a change of transactional keys after `since`. Without it, the dashboard only polls. */
   changed?(place: KeyPlace, range: KeyRange<Uint8Array>, since: bigint): Promise<ChangedJson>;
   /** Runs `read` with an administrative client of a keyspace. */
   withAdmin<T>(keyspace: string | undefined, read: (admin: TxnAdmin) => Promise<T>): Promise<T>;
@@ -75,9 +75,9 @@ const SEARCH_PAIRS = 10_000;
 const SEARCH_BYTES = 16 * MIB;
 const TIMEOUT_MS = 5000;
 const VERSIONS_MAX = 200;
-/** A wait for a change lasts until the page would ask for the list anyway. */
+/** A wait for a change lasts until the dashboard would ask for the list anyway. */
 const FOLLOW_MS = 10_000;
-/** Further waits end at once, so that they leave room for the page's other requests. */
+/** Further waits end at once, so that they leave room for the dashboard's other requests. */
 const FOLLOWERS_MAX = 16;
 
 export interface KeyReaderDeps {

@@ -1,4 +1,4 @@
-/** Serves the page: its files and its JSON. GET only. PD's port has refused other web sites already. */
+/** Serves the dashboard: its files and its JSON. GET only. PD's port has refused other web sites already. */
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { errorMessage, type Logger } from "../../base/index.js";
 import { jsonText } from "../index.js";

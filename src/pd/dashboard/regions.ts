@@ -1,4 +1,4 @@
-/** Chooses, orders and pages regions for the page. PURE. */
+/** Chooses, orders and pages regions for the dashboard. PURE. */
 import { compareBytes, concatBytes, toHex, utf8 } from "../../base/index.js";
 import {
   DEFAULT_KEYSPACE_ID,

@@ -1,4 +1,4 @@
-/** Asks stores over HTTP on behalf of the page, which browsers let talk to its own server only. */
+/** Asks stores over HTTP on behalf of the dashboard, which browsers let talk to its own server only. */
 import { errorMessage, MIB } from "../../base/index.js";
 import { askHttp, type ClientTls } from "../../rpc/tls/index.js";
 import type { PdView, StoreView } from "../index.js";

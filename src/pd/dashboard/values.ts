@@ -1,4 +1,4 @@
-/** What the page gets of a value: its first bytes, and its text if `values`, a queue or a lock has written it. */
+/** What the dashboard gets of a value: its first bytes, and its text if `values`, a queue or a lock has written it. */
 import type { InspectOptions } from "node:util";
 import { KIB, toHex } from "../../base/index.js";
 import { recordText, valueText } from "../../client/internal.js";

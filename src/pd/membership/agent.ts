@@ -1,6 +1,6 @@
 /**
- * A host among others: the driver of rules/machine.ts. In each round it calls the hosts that the machine names,
- * lets the roles follow, and does the leader's work if its PD leads. It decides nothing about the host itself.
+ * The membership agent of a host, which drives rules/machine.ts. In each round it calls the hosts that the machine
+ * names, reconciles the roles, and does the leader's work if its PD leads. It decides nothing about the host itself.
  */
 
 import { formatAddress } from "../../base/config/index.js";
@@ -23,7 +23,7 @@ import {
   SILENT_MS,
   votersOf,
 } from "./rules/roster.js";
-import { isSettling } from "./rules/seats.js";
+import { isSettling } from "./rules/voters.js";
 import { HostSurvey } from "./survey.js";
 
 const ROUND_MS = 1000;
@@ -34,9 +34,9 @@ const MEET_TIMEOUT_MS = 2000;
 const LOG_MS = 5000;
 /** How long a stop waits for the handover of etcd. */
 const YIELD_MS = 1000;
-/** A wall clock that has leapt by less is not compared again before the next round. */
+/** A wall clock that has jumped by less is not compared again before the next round. */
 const LEAP_MS = 1000;
-/** The next round tries again after these. */
+/** Transient errors, which the next round retries. */
 const PASSING = ["RUTILE:Pd:Etcd", "RUTILE:Net:Listen", "RUTILE:Host:EtcdProgram"];
 const NO_ROLE = "this host cannot take its role yet";
 const NO_MEMBER: MemberView = { isLeader: false };
@@ -57,11 +57,11 @@ export class HostAgent {
   private keeper: RosterKeeper | undefined;
   private store = { storeAddress: "", keyMode: "" };
   private member = NO_MEMBER;
-  /** The member that was found at its address. That stays so, and its file may be large. */
+  /** The member whose address has been verified. Cached, because it cannot change and the file may be large. */
   private placedId = "";
   /** The addresses to which a call of a round is under way. */
   private readonly calling = new Set<string>();
-  /** The wall clock less the monotonic one when it was last compared, and how wrong it was. */
+  /** At the last comparison: the wall clock minus the monotonic clock, and the clock skew. */
   private compared = { baseMs: Number.NEGATIVE_INFINITY, gapMs: 0 };
   /** By message. */
   private readonly loggedMs = new Map<string, number>();
@@ -89,7 +89,7 @@ export class HostAgent {
     return this.setup.id;
   }
 
-  /** The key mode of the cluster's hosts; empty if none has told it, and undefined if this is the only one. */
+  /** The key mode of the cluster's hosts; empty if none has reported it, and undefined if this is the only one. */
   get keyMode(): string | undefined {
     return this.driver.file && keyModeOf(this.machine.roster);
   }
@@ -108,7 +108,7 @@ export class HostAgent {
     return isCurrent ? keeper : undefined;
   }
 
-  /** Resolves once PD's port serves a cluster. It waits for other hosts, and says so. */
+  /** Resolves once PD's port serves a cluster. It waits for other hosts, and logs that. */
   async start(): Promise<void> {
     const { machine, ports, roles } = this;
     const conflict = ports.disk.readConflict();
@@ -159,7 +159,7 @@ export class HostAgent {
     return { report: this.report(), admission, links };
   }
 
-  /** Asks the hosts how they are. It is empty unless this one leads several. */
+  /** Collects the health of the hosts. Empty unless this host leads a cluster of several. */
   async facts(patience: number): Promise<HostFacts[]> {
     const keeper = this.leading;
     return keeper === undefined ? [] : this.survey.facts(keeper.revision, patience);
@@ -182,14 +182,14 @@ export class HostAgent {
     return this.compared.gapMs;
   }
 
-  /** Whether its PD may take or keep the lead. */
+  /** Whether its PD may take or keep leadership. */
   mayLead(): boolean {
     return this.machine.hasComparedClocks && this.clockGapMs(this.deps.clock.nowMs()) === 0;
   }
 
   /**
-   * Asks all hosts which are lost; if confirmed and needed, founds a new etcd on this one. With `silentIds`,
-   * the caller has found those silent too, and no other host may be given up.
+   * Asks all hosts which are lost; if confirmed and needed, bootstraps a new etcd on this one. With `silentIds`, the
+   * caller has found those unreachable too, and no other host may be given up.
    */
   async recover(isConfirmed: boolean, silentIds?: readonly string[]): Promise<Loss> {
     if (this.roles.sole !== undefined) {
@@ -207,7 +207,7 @@ export class HostAgent {
       throw new TikvError("RUTILE:Host:Recover", text);
     }
     if (isConfirmed && loss.isForced) {
-      await this.roles.refound(loss.lost);
+      await this.roles.rebootstrap(loss.lost);
       const lost = loss.lost.map(({ address }) => address);
       this.deps.logger.warn("pd goes on from this host's copy of its data", { lost });
     }
@@ -239,7 +239,7 @@ export class HostAgent {
       );
   }
 
-  /** Ends early if the roles have something new to follow. Without `ms` only that ends it. */
+  /** Ends early if the roles need reconciling. Without `ms` only that ends it. */
   private pause(ms: number | undefined): Promise<void> {
     return new Promise<void>((resolve) => {
       this.wake = resolve;
@@ -276,7 +276,7 @@ export class HostAgent {
     const targets = machine.targets(inputs, (address) => this.calling.has(address));
     this.ports.network.keepOnly(targets);
     for (const address of targets) this.call(address, true);
-    for (const address of machine.lookouts(inputs)) this.call(address, false);
+    for (const address of machine.splitBrainProbes(inputs)) this.call(address, false);
     this.compareClocks();
     const warnings = new Map(machine.warnings(inputs));
     for (const message of this.loggedMs.keys())
@@ -316,7 +316,7 @@ export class HostAgent {
     else this.warnAtTimes(NO_ROLE, error.message);
   }
 
-  /** Logs what has been true for a while, and again at intervals. A start or an election logs nothing. */
+  /** Logs a condition once it has persisted, and again at intervals. A start or an election logs nothing. */
   private warnAtTimes(message: string, reason: string): void {
     const nowMs = this.deps.clock.monotonicMs();
     const sinceMs = nowMs - (this.loggedMs.get(message) ?? Number.NEGATIVE_INFINITY);
@@ -338,7 +338,7 @@ export class HostAgent {
 
   private async relocate(): Promise<void> {
     this.roles.readStoredRoster();
-    await this.roles.refound([]);
+    await this.roles.rebootstrap([]);
     this.deps.logger.warn("all voters have new addresses, so pd goes on in a new etcd");
   }
 
@@ -357,7 +357,7 @@ export class HostAgent {
     await keeper.round();
   }
 
-  /** Notes how its member is, and gives up the lead of etcd if this host leaves or stops. Never rejects. */
+  /** Polls its etcd member, and transfers etcd leadership if this host leaves or stops. Never rejects. */
   private async watchMember(): Promise<void> {
     const { member } = this.roles;
     if (member === undefined) return;
@@ -377,7 +377,7 @@ export class HostAgent {
     if (successor !== undefined) await member.api.handOver(successor.memberId).catch(() => {});
   }
 
-  /** A member that has started without a majority answers nothing, so its file must tell. */
+  /** A member that has started without a majority does not respond, so its database file is read instead. */
   private storedPlace(host: HostRecord, epoch: number): Partial<MemberView> {
     if (this.placedId === host.memberId) return {};
     const stored = this.ports.disk.readMembers(epoch);

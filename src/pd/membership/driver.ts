@@ -1,4 +1,4 @@
-/** Feeds a host's machine, and makes its decisions durable before anything acts on them. */
+/** Feeds inputs to a host's state machine, and persists its decisions before anything acts on them. */
 import { errorMessage, TikvError } from "../../base/index.js";
 import type { HostDeps, HostDisk } from "./ports.js";
 import type { HostMachine } from "./rules/machine.js";
@@ -17,11 +17,11 @@ export function errorOf({ kind, text }: Ending): TikvError {
 }
 
 export class Driver {
-  /** What the roles follow. It differs from the disk only by news about other hosts. */
+  /** The desired state of the roles. It differs from the file on disk only by updates about other hosts. */
   file: HostFile | undefined;
   private isEnded = false;
 
-  /** `onChange` is called when the roles have something new to follow. */
+  /** `onChange` is called when the roles need reconciling. */
   constructor(
     readonly machine: HostMachine,
     readonly inputs: () => Inputs,
@@ -53,7 +53,7 @@ export class Driver {
     if (isSame(file, before)) return;
     const clusterId = file?.roster.clusterId ?? "";
     if (clusterId !== "" && before?.roster.clusterId === "") disk.noteCluster(clusterId);
-    // A member that joins begins with nothing.
+    // A joining member starts without data.
     if (file?.seat !== undefined && file.token === undefined && before?.seat === undefined)
       disk.wipeMember(file.roster.epoch);
     const own = (it: HostFile | undefined): unknown =>
@@ -62,7 +62,7 @@ export class Driver {
     try {
       disk.writeFile(file);
     } catch (error) {
-      // A full disk must not stop a host over news that the leader will tell it again.
+      // A full disk must not stop a host over an update that the leader will send again.
       if (!isNews) throw error;
       this.deps.logger.warn("this host cannot note the others", { err: errorMessage(error) });
     }

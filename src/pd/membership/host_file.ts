@@ -1,8 +1,8 @@
 /**
- * What a host remembers in PD's directory. A directory without it has never been part of several hosts.
+ * A host's persistent state in PD's directory. A directory without it has never been part of several hosts.
  *
- * PERSISTED: the file HOST, as JSON; the member of etcd has the folder `etcd-EPOCH` beside it. The file
- * CONFLICT has one line: why the host does not start.
+ * PERSISTED: the file HOST, as JSON; the etcd member has the folder `etcd-EPOCH` beside it. The file CONFLICT has
+ * one line: why the host does not start.
  */
 
 import { existsSync, readFileSync, rmSync } from "node:fs";
@@ -11,7 +11,7 @@ import { errorMessage, isJsonObject, TikvError } from "../../base/index.js";
 import { replaceFileSync, syncParents } from "../../base/os/index.js";
 import { rutilepb } from "../../format/pb/index.js";
 import { type HostFile, TASKS } from "./rules/memory.js";
-import { rosterFromPb, seatFromPb } from "./wire.js";
+import { assignmentFromPb, rosterFromPb } from "./wire.js";
 
 const NAME = "HOST";
 const FORMAT = 1;
@@ -31,12 +31,12 @@ function parse(text: string): HostFile {
   const hasTexts = typeof id === "string" && typeof droppedMemberId === "string";
   if (!hasTexts || typeof peerPort !== "number" || !isJsonObject(roster) || task !== json.task)
     throw new Error("a field is missing or wrong");
-  // The way through the codec checks the types of the fields.
+  // A round trip through the codec checks the types of the fields.
   const { Roster, Seat } = rutilepb;
   return {
     ...{ id, peerPort, droppedMemberId, task },
     roster: rosterFromPb(Roster.decode(Roster.encode(roster).finish())),
-    seat: seatFromPb(isJsonObject(seat) ? Seat.decode(Seat.encode(seat).finish()) : null),
+    seat: assignmentFromPb(isJsonObject(seat) ? Seat.decode(Seat.encode(seat).finish()) : null),
     token: typeof token === "string" ? token : undefined,
   };
 }

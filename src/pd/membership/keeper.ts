@@ -22,14 +22,14 @@ import {
   withState,
 } from "./rules/roster.js";
 import {
+  assignmentOf,
+  type MembershipStep,
   nextStep,
   type Presence,
-  type Seating,
-  type SeatStep,
-  seated,
-  seatOf,
+  rosterWithRoles,
+  type Topology,
   whyNotRemovable,
-} from "./rules/seats.js";
+} from "./rules/voters.js";
 import { Serial } from "./serial.js";
 import { rosterFromPb, rosterToPb } from "./wire.js";
 
@@ -47,7 +47,7 @@ interface Heard {
   readonly report: HostReport;
   readonly heardMs: number;
   readonly memberSinceMs: number;
-  /** Since when another address has claimed its id. */
+  /** When another address first claimed its id. */
   readonly contestedMs?: number | undefined;
 }
 
@@ -63,7 +63,7 @@ export class RosterKeeper {
   private readonly startMs: number;
   private failingSinceMs: number | undefined;
 
-  /** `kept` is the roster for an etcd that has none yet. */
+  /** `kept` is the initial roster, used if etcd has none yet. */
   private constructor(
     private kept: Roster,
     own: HostReport,
@@ -98,24 +98,27 @@ export class RosterKeeper {
     return Number(toBigInt(this.stored?.revision ?? 0));
   }
 
-  /** With the seats and the silences of today. */
+  /** With the current etcd roles and unreachable hosts. */
   get roster(): Roster {
-    const seating = this.seating();
-    // Until it can tell, a new leader keeps the word of the last: a fork is known by it.
+    const topology = this.topology();
+    // A new leader inherits the list of unreachable hosts until it has its own: split-brain detection needs it.
     const silentIds = present(this.kept)
       .map(({ id }) => id)
-      .filter((id) => !seating.heard.has(id) && (this.hasWaited || this.wereSilent.includes(id)));
-    return { ...seated(seating), silentIds: silentIds.length === 0 ? undefined : silentIds };
+      .filter((id) => !topology.heard.has(id) && (this.hasWaited || this.wereSilent.includes(id)));
+    return {
+      ...rosterWithRoles(topology),
+      silentIds: silentIds.length === 0 ? undefined : silentIds,
+    };
   }
 
-  /** A new leader changes nothing until it has heard all hosts, or knows them to be silent. */
+  /** A new leader changes nothing until every host has reported or timed out. */
   get hasHeardAll(): boolean {
-    const { heard } = this.seating();
+    const { heard } = this.topology();
     return this.hasWaited || present(this.roster).every(({ id }) => heard.has(id));
   }
 
   silentAddresses(): string[] {
-    const { heard } = this.seating();
+    const { heard } = this.topology();
     return present(this.kept).flatMap(({ address, id }) => (heard.has(id) ? [] : [address]));
   }
 
@@ -139,10 +142,10 @@ export class RosterKeeper {
       memberSinceMs: isSameMember ? before.memberSinceMs : heardMs,
       contestedMs: before?.report.host.address === host.address ? before.contestedMs : undefined,
     });
-    return { isAdmitted: true, seat: seatOf(host, this.seating()) };
+    return { isAdmitted: true, seat: assignmentOf(host, this.topology()) };
   }
 
-  /** Lets hosts leave. Returns why they cannot, and then changes nothing. */
+  /** Starts removing hosts. If that is not possible, returns the reason and changes nothing. */
   remove(
     ids: readonly string[],
     isCheck: boolean,
@@ -150,7 +153,7 @@ export class RosterKeeper {
   ): Promise<string | undefined> {
     return this.serial.run(async () => {
       const named = present(this.roster).filter(({ id }) => ids.includes(id));
-      const refusal = named.length === 0 ? undefined : whyNotRemovable(ids, this.seating());
+      const refusal = named.length === 0 ? undefined : whyNotRemovable(ids, this.topology());
       if (refusal !== undefined || isCheck) return refusal;
       const left = withState(named.reduce(withHost, this.kept), ids, "leaving");
       await this.write({ ...left, verdict: verdict ?? left.verdict });
@@ -158,15 +161,15 @@ export class RosterKeeper {
     });
   }
 
-  /** Makes all steps that can be made. */
+  /** Applies every membership change that is possible now. */
   round(): Promise<void> {
     return this.serial.run(async () => {
       await this.read();
       if (!this.hasHeardAll) return;
       for (
-        let step = nextStep(this.seating());
+        let step = nextStep(this.topology());
         step && this.pd.leads();
-        step = nextStep(this.seating())
+        step = nextStep(this.topology())
       ) {
         if (!(await this.attempt(step))) break;
         await this.read();
@@ -182,8 +185,8 @@ export class RosterKeeper {
   }
 
   /**
-   * A known id at a new address is a host that has moved, or a clone of its directory. It waits until the old
-   * address is silent, and is refused if that goes on reporting.
+   * A known id at a new address is a host that has moved, or a clone of its directory. It waits until the old address
+   * is silent, and is refused if that keeps reporting.
    */
   private twinOf({ host }: HostReport): Obstacle | undefined {
     const recorded = this.kept.hosts.find(({ id }) => id === host.id)?.address;
@@ -199,12 +202,12 @@ export class RosterKeeper {
     return { text: `the leader waits until this host is silent at ${recorded}`, isFinal };
   }
 
-  /** The leader reports in its rounds, which may wait for etcd. It runs all the same. */
+  /** The leader always counts as alive, although its own reports may be delayed by etcd. */
   private isFresh({ heardMs, report }: Heard): boolean {
     return report.host.id === this.ownId || this.deps.clock.monotonicMs() - heardMs < SILENT_MS;
   }
 
-  private seating(): Seating {
+  private topology(): Topology {
     const nowMs = this.deps.clock.monotonicMs();
     const heard = new Map<string, Presence>();
     for (const [id, entry] of this.heard) {
@@ -251,7 +254,7 @@ export class RosterKeeper {
     return { text: `PD cannot change its configuration: ${failure}`, isFinal: false };
   }
 
-  private async attempt(step: SeatStep): Promise<boolean> {
+  private async attempt(step: MembershipStep): Promise<boolean> {
     const { clock, logger } = this.deps;
     const subject = "member" in step ? step.member.peerUrl : step.host.address;
     try {
@@ -271,8 +274,8 @@ export class RosterKeeper {
   }
 
   /**
-   * The member that is asked judges the cluster's health by its own notes on connections, and renews them
-   * only when it connects. If each voter's PD sees the leader through its own member, those notes are wrong.
+   * The member that is asked judges the cluster's health by its cached connection states, which it refreshes only when
+   * it connects. If each voter's PD sees the leader through its own member, that cache is stale.
    */
   private async letAnotherTry(): Promise<void> {
     const others = votersOf(this.roster).filter(({ id }) => id !== this.ownId);
@@ -281,7 +284,7 @@ export class RosterKeeper {
     if (successor !== undefined && areWell) await this.pd.resign(successor.name);
   }
 
-  private make(step: SeatStep): Promise<void> {
+  private make(step: MembershipStep): Promise<void> {
     switch (step.kind) {
       case "add":
         return this.api.addLearner(peerUrlOf(step.host.peerAddress));

@@ -49,7 +49,7 @@ export class Meetings {
     open.calls--;
     const isLate = !reply.ok && reply.error.status === status.DEADLINE_EXCEEDED;
     open.late = isLate ? open.late + 1 : 0;
-    // TCP waits ever longer for a host that has lost power, and a name may have a new address by now.
+    // TCP keeps backing off for a host that has lost power, and a name may have a new address by now.
     const isBroken = isLate ? open.late >= LATE_CALLS_MAX : !reply.ok;
     if (isBroken && this.channels.get(address) === open) this.hangUp(address);
     if (!reply.ok) return err(obstacleOf(address, reply.error));

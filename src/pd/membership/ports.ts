@@ -15,10 +15,10 @@ export interface HostSettings
   extends Omit<HostSetup, "id" | "isInMemory" | "name" | "peerAddress"> {
   /** PD's directory; empty in memory. */
   readonly dir: string;
-  /** Undefined lets a host that joins draw one. */
+  /** If undefined, a joining host generates one. */
   readonly name: string | undefined;
   readonly forcesNewCluster: boolean;
-  /** Port 0 takes a free one for good. */
+  /** Port 0 picks a free port, which is then persisted. */
   readonly peerListen: Host;
   /** Port 0 stands for the port that it listens on. */
   readonly peerAdvertised: Host;
@@ -44,7 +44,7 @@ export interface PdFronts {
   move(etcd: EtcdOptions): Promise<void>;
 }
 
-/** PD's directory. A member of etcd has a folder there for each epoch. */
+/** PD's directory. An etcd member has a folder there for each epoch. */
 export interface HostDisk {
   /** Throws RUTILE:Host:File. */
   readFile(): HostFile | undefined;
@@ -52,7 +52,7 @@ export interface HostDisk {
   writeFile(file: HostFile | undefined): void;
   readConflict(): string | undefined;
   writeConflict(text: string): void;
-  /** Keeps versions that know no hosts from founding a cluster in this directory. */
+  /** Keeps versions without membership support from bootstrapping a cluster in this directory. */
   noteCluster(clusterId: string): void;
   folderOf(epoch: number): string;
   hasMember(epoch: number): boolean;
@@ -63,7 +63,7 @@ export interface HostDisk {
   readMembers(epoch: number): StoredMembers | undefined;
 }
 
-/** A member of etcd that is kept running. */
+/** An etcd member that is kept running. */
 export interface Member {
   readonly api: Omit<EtcdApi, "close" | "defragment" | "disarm">;
   /** How PD reaches it. */
@@ -76,15 +76,15 @@ export interface Member {
 export interface MemberOrder {
   readonly name: string;
   readonly peerAddress: string;
-  /** The file as it is at the time of the call; it has a seat at the start. */
+  /** The current host file; it has an assigned member at the start. */
   file(): HostFile;
-  /** Gets the last words of a member that has ended by itself, and how many in a row have failed to start. */
+  /** Called with the last error of a member that exited unexpectedly, and the number of consecutive failed starts. */
   onExit(reason: string, failedStarts: number): void;
 }
 
-/** The program etcd. */
+/** The etcd binary. */
 export interface HostEtcd {
-  /** Of the program as it was found last. */
+  /** The minor version of the binary when it was last checked. */
   readonly minor: number | undefined;
   /** Returns its minor version. Rejects with RUTILE:Host:EtcdProgram. */
   find(): Promise<number>;
@@ -113,7 +113,7 @@ export interface HostNetwork {
   close(): void;
 }
 
-/** All that a host reaches outside itself. system.ts has the real ones, and the simulator others. */
+/** A host's I/O interfaces. system.ts has the real implementations; the simulator has its own. */
 export interface HostPorts {
   readonly fronts: PdFronts;
   readonly disk: HostDisk;
@@ -128,6 +128,6 @@ export interface HostDeps {
   readonly logger: Logger;
   /** Aborted when the process stops. */
   readonly signal: AbortSignal;
-  /** Ends the process, in order if the error is RUTILE:Host:Removed. */
+  /** Ends the process, gracefully if the error is RUTILE:Host:Removed. */
   readonly onFatal: (error: unknown) => void;
 }

@@ -1,6 +1,6 @@
 /**
- * Runs what a host's machine calls for: a front on PD's port, and a member of etcd. The file is written
- * first and the roles follow it, so a start after a kill takes the same way as a running host.
+ * Reconciles a host's roles with its state machine: a front end on PD's port, and an etcd member. The host file is
+ * written first and the roles follow it, so crash recovery uses the same code path as normal operation.
  */
 import { assert, err, errorMessage, type Result, TikvError } from "../../base/index.js";
 import { rutilepb } from "../../format/pb/index.js";
@@ -22,11 +22,11 @@ import { type HostRecord, recordOf } from "./rules/roster.js";
 import { Serial } from "./serial.js";
 import { rosterFromPb, rosterToPb } from "./wire.js";
 
-/** A member that fails to start so often in a row will not start. */
+/** After this many consecutive failed starts, the failure counts as permanent. */
 const STARTS_MAX = 3;
 /**
- * etcd ends so when a leader counts on entries that it lacks. Then it may also have forgotten votes. A heartbeat for
- * the member that had its address can end it in the same way.
+ * etcd exits with this message when a leader expects entries that it lacks. Then it may also have forgotten votes. A
+ * heartbeat for the member that had its address can end it in the same way.
  */
 const LOST_LOG = /tocommit\(\d+\) is out of range/;
 
@@ -70,7 +70,7 @@ export class HostRoles {
     });
   }
 
-  /** Gives up a voter whose folder is gone. Started anew, it would have forgotten its votes. */
+  /** Drops a voter whose data directory is gone. If restarted, it would have forgotten its votes. */
   checkMemberData(): void {
     const { roster, seat } = this.driver.file ?? {};
     if (
@@ -83,7 +83,7 @@ export class HostRoles {
     this.giveUpMember("is gone");
   }
 
-  /** Tells the machine what its member knows of the hosts, if that has a copy. Throws if it was removed. */
+  /** Gives the state machine the roster stored in its etcd member, if any. Throws if this host was removed. */
   readStoredRoster(): void {
     const { file } = this.driver;
     if (file?.seat === undefined || !this.ports.disk.hasMember(file.roster.epoch)) return;
@@ -95,15 +95,15 @@ export class HostRoles {
   }
 
   /** Commits to a new etcd without `lost`, if the copy of this host can fill it. Rejects with RUTILE:Host:Recover. */
-  refound(lost: readonly HostRecord[]): Promise<void> {
+  rebootstrap(lost: readonly HostRecord[]): Promise<void> {
     const { epoch } = this.driver.machine.roster;
     return this.serially(async () => {
       this.throwIfEnded();
       if (this.driver.machine.roster.epoch > epoch) return;
-      // The front must stay for the answer, and with it the member. Without a majority that writes nothing.
+      // The front end and the member must stay up to send the answer. Without a quorum the member writes nothing.
       if (!this.ports.disk.readCopy(epoch).has(ROSTER_KEY))
         throw new TikvError("RUTILE:Host:Recover", NO_COPY);
-      this.driver.tell((machine, inputs) => machine.onRefounding(lost, inputs));
+      this.driver.tell((machine, inputs) => machine.onRebootstrap(lost, inputs));
     });
   }
 
@@ -127,8 +127,8 @@ export class HostRoles {
     });
   }
 
-  /** Rejects if this host could not run a member of etcd. */
-  private async equip(): Promise<EtcdConfig> {
+  /** Rejects if this host could not run an etcd member. */
+  private async prepareEtcd(): Promise<EtcdConfig> {
     const { etcd } = this.ports;
     return { etcdMinor: await etcd.find(), peerPort: await etcd.peerPort() };
   }
@@ -136,8 +136,8 @@ export class HostRoles {
   private async openPort(): Promise<void> {
     const { machine } = this.driver;
     if (machine.needsEtcdConfig) {
-      const etcdConfig = await this.equip();
-      this.driver.tell(() => machine.onEquipped(etcdConfig));
+      const etcdConfig = await this.prepareEtcd();
+      this.driver.tell(() => machine.onEtcdConfig(etcdConfig));
     }
     const { kind } = machine.phase;
     if (kind === "sole") this.sole ??= await this.open("sole", () => this.ports.fronts.sole());
@@ -149,7 +149,7 @@ export class HostRoles {
     const { disk } = this.ports;
     const { machine } = this.driver;
     const begin = async (): Promise<Result<HostFile, string>> => {
-      const plan = machine.planMove(await this.equip());
+      const plan = machine.planMove(await this.prepareEtcd());
       if (!plan.ok) return plan;
       const { epoch } = plan.value.roster;
       disk.wipeMember(epoch);
@@ -186,7 +186,7 @@ export class HostRoles {
 
   private async startMember(file: HostFile): Promise<Member> {
     const key = memberKey(file);
-    assert(key !== undefined, "a member has a seat");
+    assert(key !== undefined, "a member has an assignment");
     const current = (): HostFile | undefined => this.driver.file;
     this.member = await this.ports.etcd.start({
       name: this.setup.name,

@@ -1,4 +1,4 @@
-/** Runs asynchronous work one piece after the other. Its users have a bounded number of callers. */
+/** Runs asynchronous tasks one at a time, in order. Callers must bound the number that wait. */
 export class Serial {
   private last: Promise<unknown> = Promise.resolve();
 

@@ -21,7 +21,7 @@ async function keeperOf(
   return keeper;
 }
 
-/** Turns what may go wrong into a status. */
+/** Maps errors to gRPC statuses. */
 async function answering<T>(
   work: () => Promise<T>,
   { onFatal }: Pick<HostDeps, "onFatal">,
@@ -46,7 +46,7 @@ export function hostHooks(
     handlers: {
       Meet: (request, callerName) =>
         answering(async () => {
-          // Rules do not help here: they are optional, and TiDB has all rights.
+          // Access rules do not help here: they are optional, and TiDB has all rights.
           if (memberName !== undefined && callerName?.() !== memberName) {
             const text = `only a certificate named "${memberName}" may join; give all hosts the same --certs`;
             throw statusError(status.PERMISSION_DENIED, text);

@@ -1,4 +1,4 @@
-/** Questions to all hosts at once: how they and their links are, and which are lost. */
+/** Polls all hosts in parallel for their health and connectivity, and finds the lost ones. */
 import { TikvError } from "../../base/index.js";
 import { type HostFacts, hostOf } from "../index.js";
 import type { Driver } from "./driver.js";
@@ -7,7 +7,7 @@ import { clockGapMs } from "./rules/clocks.js";
 import { assessLoss, type Loss } from "./rules/loss.js";
 import { type HostRecord, type Links, type Meeting, present } from "./rules/roster.js";
 
-/** A host tries its links to so many others, and the leader asks so many to. Voters come first. */
+/** The most hosts that one host probes, and that the leader asks to probe. Voters come first. */
 const PROBED_MAX = 16;
 /** The most that another host can ask for. */
 const PROBE_TIMEOUT_MAX_MS = 10_000;
@@ -33,7 +33,7 @@ export class HostSurvey {
     private readonly network: HostPorts["network"],
   ) {}
 
-  /** Tries the ways that this host's PD, member and store take to the others. */
+  /** Probes the connections from this host's PD, etcd member and store to the others. */
   async links(askedMs = 0): Promise<Links> {
     const timeoutMs = Math.max(PROBE_TIMEOUT_MS, Math.min(askedMs, PROBE_TIMEOUT_MAX_MS));
     const { machine, inputs } = this.driver;
@@ -58,7 +58,7 @@ export class HostSurvey {
     return { reachedIds, unreached };
   }
 
-  /** Lets the machine hear every other host that answers, and returns the rest. */
+  /** Passes each answer of another host to the state machine, and returns the hosts that do not answer. */
   async meetAll(): Promise<HostRecord[]> {
     const { machine, inputs } = this.driver;
     const hosts = machine.others(inputs());
@@ -66,7 +66,7 @@ export class HostSurvey {
     return hosts.filter((_, at) => answers[at] === undefined);
   }
 
-  /** For the verdict whether a host may fail. A copy of PD's data has got at least to `revision`. */
+  /** Input for the fault-tolerance check. A copy of PD's data counts if it has reached `revision`. */
   async facts(revision: number, patience: number): Promise<HostFacts[]> {
     const all = await this.askAll(PROBED_MAX, patience);
     const { machine, inputs } = this.driver;
@@ -88,7 +88,7 @@ export class HostSurvey {
       });
     return all.map((surveyed) => {
       const { links, report } = surveyed;
-      // An older version does not say how far its member has got.
+      // An older version does not report its member's revision.
       const isCopied = report.wallMs === undefined || (report.revision ?? 0) >= revision;
       return {
         host: hostOf(report.host.address),
@@ -99,11 +99,11 @@ export class HostSurvey {
     });
   }
 
-  /** Rejects with RUTILE:Host:Recover if this host cannot go on for those that are lost. */
+  /** Rejects with RUTILE:Host:Recover if this host cannot recover the cluster. */
   async loss(): Promise<Loss> {
     const all = await this.askAll(Number.POSITIVE_INFINITY, 1);
     const own = this.driver.machine.report(this.driver.inputs());
-    const witnesses = new Map(
+    const reachedBy = new Map(
       all.flatMap(({ links, report }) =>
         report.host.id === own.host.id
           ? []
@@ -111,12 +111,12 @@ export class HostSurvey {
       ),
     );
     const reports = all.map(({ report }) => report);
-    const loss = assessLoss(own.roster, own, reports, witnesses);
+    const loss = assessLoss(own.roster, own, reports, reachedBy);
     if (!loss.ok) throw new TikvError("RUTILE:Host:Recover", loss.error);
     return loss.value;
   }
 
-  /** Returns the answers of this host and of at most `most` others, who have `patience` times the usual time. */
+  /** Returns the answers of this host and of at most `most` others, with the timeout multiplied by `patience`. */
   private async askAll(most: number, patience: number): Promise<Surveyed[]> {
     const probeMs = Math.ceil(PROBE_TIMEOUT_MS * patience);
     const surveyMs = Math.ceil(SURVEY_TIMEOUT_MS * patience);
@@ -133,8 +133,8 @@ export class HostSurvey {
   }
 
   /**
-   * Returns undefined unless that very host answers. With a `probeMs` above 0 it tries its links first.
-   * A failure tells the machine nothing, since the time is short.
+   * Returns undefined unless the host with that id answers. With `probeMs` above 0 it probes its connections first. A
+   * failure is not passed to the state machine, because the timeout is short.
    */
   private async ask(
     { address, id }: HostRecord,

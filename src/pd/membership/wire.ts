@@ -4,15 +4,15 @@ import { MalformedWire, type rutilepb } from "../../format/pb/index.js";
 import { STRETCHED_MAX_MS } from "../index.js";
 import {
   type Admission,
+  ETCD_ROLES,
   HOST_STATES,
   type HostRecord,
   type HostReport,
   type LossVerdict,
   type Meeting,
+  type MemberAssignment,
   NO_ROSTER,
   type Roster,
-  SEAT_KINDS,
-  type Seat,
 } from "./rules/roster.js";
 
 function oneOf<T extends string>(known: readonly T[], given: string): T {
@@ -37,7 +37,7 @@ function hostFromPb(host: rutilepb.HostRecord): HostRecord {
     memberId,
     etcdMinor: host.etcdMinor || undefined,
   };
-  return { ...facts, state: oneOf(HOST_STATES, host.state), seat: oneOf(SEAT_KINDS, host.seat) };
+  return { ...facts, state: oneOf(HOST_STATES, host.state), seat: oneOf(ETCD_ROLES, host.seat) };
 }
 
 const listOrNone = (list: readonly string[]): readonly string[] | undefined =>
@@ -103,7 +103,7 @@ export function meetingFromPb(answer: rutilepb.MeetResponse): Meeting {
   const { isAdmitted, isRefused, obstacle: text, reachedIds, report, seat, unreached } = answer;
   const obstacle = text === "" ? undefined : { text, isFinal: isRefused };
   const admission: Admission = isAdmitted
-    ? { isAdmitted, seat: seatFromPb(seat) }
+    ? { isAdmitted, seat: assignmentFromPb(seat) }
     : { isAdmitted, obstacle };
   return { report: reportFromPb(report), admission, links: { reachedIds, unreached } };
 }
@@ -119,7 +119,7 @@ export function meetingToPb({ admission, links, report }: Meeting): rutilepb.IMe
   return { ...told, obstacle: admission.obstacle?.text, isRefused: admission.obstacle?.isFinal };
 }
 
-export function seatFromPb(seat: rutilepb.Seat | null): Seat | undefined {
+export function assignmentFromPb(seat: rutilepb.Seat | null): MemberAssignment | undefined {
   if (seat === null) return undefined;
   return { memberId: seat.memberId, initialCluster: seat.initialCluster, isVoter: seat.isVoter };
 }

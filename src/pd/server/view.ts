@@ -1,5 +1,5 @@
 /**
- * What PD knows, for the page: read-only, with ids as numbers. The page itself is `src/pd/dashboard`, because
+ * What PD knows, for the dashboard: read-only, with ids as numbers. The dashboard itself is `src/pd/dashboard`, because
  * it is also a client of the stores.
  */
 import { type Clock, EMPTY_BYTES, utf8Decode } from "../../base/index.js";

@@ -1,4 +1,4 @@
-/** What the verdict is made from: the members of a cluster as they are at one moment. */
+/** What the verdict is made from: the members of a cluster as they are at one point in time. */
 import type { RegionInfo } from "../core/index.js";
 
 export type DiskTrouble = "stalled" | "full" | "nearly full" | "slow";
@@ -59,7 +59,7 @@ export interface HostFacts {
 }
 
 interface BackupLag {
-  /** The age of the newest moment that is safe in the continuous backup. */
+  /** The age of the newest point in time that is safe in the continuous backup. */
   readonly lagMs: number;
   readonly reason: string;
 }

@@ -1,4 +1,4 @@
-/** May any one host fail now? The one function behind `rutile ctl status`, the page and the metric. */
+/** May any one host fail now? The one function behind `rutile ctl status`, the dashboard and the metric. */
 import { majorityOf } from "../../base/index.js";
 import { type EtcdFacts, type Facts, hostsOf, isWell, type MemberFacts } from "./facts.js";
 import {

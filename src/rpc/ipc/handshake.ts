@@ -12,7 +12,7 @@
 import type { Socket } from "node:net";
 import { isJsonObject } from "../../base/index.js";
 
-/** Stands for the last two lines and for the batches of a link. An owner lists all that it speaks. */
+/** The version of the last two lines and of a link's batches. An owner lists all versions that it supports. */
 export const PROTOCOL = "1";
 
 /**
@@ -21,7 +21,7 @@ export const PROTOCOL = "1";
  */
 export type Service = "link" | "pd" | "store" | "status" | "hello";
 
-/** What an owner tells those whom it lets in. */
+/** What an owner sends to an authenticated client. */
 export interface Owner {
   /** "program" after open(), "tool" for `rutile ctl`, "server" for `rutile start`. */
   readonly kind: string;
@@ -30,7 +30,7 @@ export interface Owner {
   readonly keyMode: string;
 }
 
-/** Lets its holder in without a directory, for as long as this owner lives. */
+/** Authenticates its holder without access to the directory, for the lifetime of this owner. */
 export interface Pass {
   readonly key: string;
   readonly ticket: string;

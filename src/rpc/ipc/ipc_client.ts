@@ -1,4 +1,4 @@
-/** The client's side: finds the owner of a directory, makes sure that it is the owner, and gets in. */
+/** The IPC client: finds the owner of a directory, verifies its identity, and authenticates to it. */
 
 import { createPublicKey, randomBytes, verify } from "node:crypto";
 import type { Socket } from "node:net";
@@ -33,7 +33,7 @@ export interface Entry {
   readonly owner: Owner;
 }
 
-/** After so long without the end of the handshake, the client may try something else, ms. */
+/** The handshake timeout, ms. */
 const HANDSHAKE_MS = 5000;
 
 /** These complete "DIR is open in process N, which …". */
@@ -45,7 +45,7 @@ const SILENT = "does not answer: it is stopped, still starting, or on another ma
 
 export class IpcClient {
   private readonly dir: string;
-  /** That of the last owner. With it, further connections leave the directory alone. */
+  /** Issued by the last owner. With it, further connections do not touch the directory. */
   private pass: Pass | undefined;
 
   constructor(way: Way) {
@@ -54,8 +54,8 @@ export class IpcClient {
   }
 
   /**
-   * Returns a connection to the owner, or why there is none at the moment. Throws TikvError if waiting
-   * would not help: the versions do not fit, or this process may not use the store's files.
+   * Returns a connection to the owner, or why there is none at the moment. Throws TikvError if waiting would not help:
+   * the versions are incompatible, or this process may not use the store's files.
    */
   async enter(service: Service, signal?: AbortSignal): Promise<Result<Entry, string>> {
     const found = this.findOwner();
@@ -105,7 +105,7 @@ export class IpcClient {
       throw new TikvError("RUTILE:Engine:Locked", `${what}; ${fix}`);
     }
     const ticket = this.pass?.key === key ? this.pass.ticket : "";
-    const files = ticket === "" ? this.knock(proof.knock, kind) : [];
+    const files = ticket === "" ? this.proveAccess(proof.knock, kind) : [];
     writeLine(socket, { service, ticket });
     const line = await readLine(socket);
     files.forEach(tidyAway);
@@ -120,13 +120,13 @@ export class IpcClient {
   }
 
   /** Makes the empty files that the owner has asked for, and returns their paths. */
-  private knock(name: string, ownerKind: string): readonly string[] {
-    const knock = new AccessProof(this.dir, name, ownerKind);
+  private proveAccess(name: string, ownerKind: string): readonly string[] {
+    const proof = new AccessProof(this.dir, name, ownerKind);
     try {
-      knock.make();
-      return knock.files;
+      proof.make();
+      return proof.files;
     } catch (cause) {
-      knock.files.forEach(tidyAway);
+      proof.files.forEach(tidyAway);
       const who = `only a process that may write ${this.dir} can share it`;
       const what = `${who}, and only if it may read and write the store's files: ${errorMessage(cause)}`;
       const fix = "run as the user of those files, or give your group these rights on all of them";

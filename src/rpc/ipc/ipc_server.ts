@@ -1,4 +1,4 @@
-/** The owner's side: listens, and lets in whoever shows that it may read and write the store's files. */
+/** The IPC server: accepts clients that prove read and write access to the store's files. */
 import { generateKeyPairSync, randomBytes, sign, timingSafeEqual } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, readdirSync } from "node:fs";
@@ -25,21 +25,21 @@ import {
 } from "./owner_file.js";
 import { AccessProof, proofFolders } from "./rights.js";
 
-/** Every user of the machine can connect. Above this many who are not let in yet, the oldest is closed. */
-export const STRANGERS_MAX = 128;
-/** Connections that were let in; further ones are refused. */
+/** Any local user can connect. Above this many unauthenticated connections, the oldest is closed. */
+export const UNAUTHENTICATED_MAX = 128;
+/** The most authenticated connections; further ones are refused. */
 const CLIENTS_MAX = 4096;
 
-/** Gets ready, and returns what takes the connection. What it throws is told to the client. */
+/** Prepares a service, and returns its connection handler. An error is sent to the client. */
 export type Serve = () => Promise<(socket: Socket) => void>;
 
 export interface IpcServerOptions {
-  /** The directory whose lock the caller holds. With "", only a pass lets anybody in. */
+  /** The directory whose lock the caller holds. With "", clients need a Pass. */
   readonly dir: string;
   readonly owner: Owner;
   /** After the handshake for any other service, the connection ends. */
   readonly services: Readonly<Partial<Record<Service, Serve>>>;
-  /** Called before a client is judged; the directory may have left its path. */
+  /** Called before a client is authenticated; the directory may have been moved. */
   readonly onVisit?: () => void;
 }
 
@@ -54,7 +54,7 @@ export class IpcServer {
   };
   private readonly servers: Server[] = [];
   /** In the order of their arrival. */
-  private readonly strangers = new Set<Socket>();
+  private readonly unauthenticated = new Set<Socket>();
   private readonly ipcClients = new Set<Socket>();
 
   private constructor(private readonly options: IpcServerOptions) {}
@@ -65,7 +65,7 @@ export class IpcServer {
     try {
       const [{ key }, scope] = [ipcServer.pass, socketScope()];
       await ipcServer.listen(socketPath(key, scope));
-      // A tool should hear from a program that has no abstract names too, but works without /tmp.
+      // A tool also listens on a file, for programs without abstract sockets. It still works without /tmp.
       if (scope !== "" && options.owner.kind === "tool")
         await ipcServer.listen(socketPath(key, "")).catch(() => {});
       if (options.dir !== "") ipcServer.announce();
@@ -85,7 +85,7 @@ export class IpcServer {
     const { dir } = this.options;
     if (dir !== "" && readOwnerFile(dir)?.key === this.pass.key) tidyAway(join(dir, OWNER_FILE));
     for (const server of this.servers) server.close();
-    for (const socket of [...this.strangers, ...this.ipcClients]) socket.destroy();
+    for (const socket of [...this.unauthenticated, ...this.ipcClients]) socket.destroy();
   }
 
   private async listen(path: string): Promise<void> {
@@ -93,7 +93,7 @@ export class IpcServer {
     this.servers.push(server);
     // Without `exclusive`, the primary of node:cluster would listen in place of its worker.
     await once(server.listen({ path, exclusive: true, writableAll: isFile(path) }), "listening");
-    // An error of accept, such as EMFILE, ends one connection, whose client comes again.
+    // An error of accept, such as EMFILE, ends one connection, whose client reconnects.
     server.on("error", () => {});
   }
 
@@ -111,11 +111,13 @@ export class IpcServer {
   }
 
   private async onConnection(socket: Socket): Promise<void> {
-    const forget = (it: Socket): boolean => this.strangers.delete(it) || this.ipcClients.delete(it);
+    const forget = (it: Socket): boolean =>
+      this.unauthenticated.delete(it) || this.ipcClients.delete(it);
     socket.on("error", () => {}).once("close", () => forget(socket));
-    const [oldest] = this.strangers;
-    if (oldest !== undefined && this.strangers.size >= STRANGERS_MAX) forget(oldest.destroy());
-    this.strangers.add(socket);
+    const [oldest] = this.unauthenticated;
+    if (oldest !== undefined && this.unauthenticated.size >= UNAUTHENTICATED_MAX)
+      forget(oldest.destroy());
+    this.unauthenticated.add(socket);
     try {
       await this.admit(socket, await this.examine(socket));
     } catch (error) {
@@ -124,7 +126,7 @@ export class IpcServer {
     }
   }
 
-  /** Returns the service that a client asks for. Throws why it is not let in. */
+  /** Returns the service that a client asks for. Throws if access is denied. */
   private async examine(socket: Socket): Promise<string> {
     const hello = fieldsOf(await readLine(socket), ["nonce"]);
     if (hello === undefined) throw new Error("the first line is not Rutile's");
@@ -132,7 +134,7 @@ export class IpcServer {
     const knock = secret();
     writeLine(socket, { signature, version: VERSION, protocols: PROTOCOL, knock });
     const request = fieldsOf(await readLine(socket), ["service", "ticket"]);
-    const hasProof = this.hears(knock);
+    const hasProof = this.verifiesProof(knock);
     this.options.onVisit?.();
     if (request !== undefined && (hasProof || this.isTicket(request.ticket))) {
       return request.service;
@@ -140,14 +142,14 @@ export class IpcServer {
     throw new Error("the client has not written to the directory that is open here");
   }
 
-  private hears(name: string): boolean {
+  private verifiesProof(name: string): boolean {
     const { dir, owner } = this.options;
     if (dir === "") return false;
-    const knock = new AccessProof(dir, name, owner.kind);
+    const proof = new AccessProof(dir, name, owner.kind);
     try {
-      return knock.isHeard();
+      return proof.isProven();
     } finally {
-      knock.files.forEach(tidyAway);
+      proof.files.forEach(tidyAway);
     }
   }
 
@@ -159,7 +161,7 @@ export class IpcServer {
   private async admit(socket: Socket, service: string): Promise<void> {
     const { owner, services } = this.options;
     if (this.ipcClients.size >= CLIENTS_MAX) throw new Error(`it has ${CLIENTS_MAX} connections`);
-    if (!this.strangers.delete(socket)) return;
+    if (!this.unauthenticated.delete(socket)) return;
     this.ipcClients.add(socket);
     const serve = Object.hasOwn(services, service) ? services[service as Service] : undefined;
     const take = await serve?.();

@@ -1,4 +1,4 @@
-/** Tells a client whether a path still leads to the store that it has met there. */
+/** Checks that a path still refers to the store that a client first opened there. */
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessage, TikvError } from "../../base/index.js";
@@ -13,9 +13,9 @@ const LINUX_O_PATH = 0o10000000;
 export class KnownStore {
   private readonly folders: readonly string[];
   private readonly locks: readonly string[];
-  /** Linux gives the number of a removed file to the next one, unless it is still open. */
+  /** Linux reuses the inode number of a removed file, unless it is still open. */
   private readonly fds: number[] = [];
-  /** By these, even an older copy of the same store differs. */
+  /** Inode numbers, which differ even for an older copy of the same store. */
   private readonly numbers: string;
   /** These show files that were overwritten in place. */
   private readonly names: string;

@@ -24,7 +24,7 @@ export interface OwnerFile {
   readonly pid: string;
 }
 
-/** Node 20 fills a shorter name up with zeros and later versions do not, so they would not meet. */
+/** Node 20 pads a shorter name with zeros and later versions do not, so they could not connect. */
 const ABSTRACT_NAME_BYTES = 108;
 
 /**
@@ -65,7 +65,7 @@ export function directoryIdentity(dir: string): string | undefined {
   }
 }
 
-/** Returns the owner file of this directory; undefined if it is missing, half written, a copy, or a stranger's. */
+/** Returns the owner file of this directory; undefined if it is missing, half written, a copy, or untrusted. */
 export function readOwnerFile(dir: string): OwnerFile | undefined {
   try {
     if (isOfStranger(dir, OWNER_FILE)) return undefined;

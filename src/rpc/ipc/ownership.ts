@@ -1,4 +1,4 @@
-/** Waits until a directory can be had in one of two ways: from its owner, or as its owner. */
+/** Waits until this process can either connect to the owner of a directory or become its owner. */
 import { err, errorMessage, ok, type Result, TikvError } from "../../base/index.js";
 import { sleep, startAwakeTimer } from "../../base/timers/index.js";
 import type { KnownStore } from "./known_store.js";
@@ -6,7 +6,7 @@ import type { KnownStore } from "./known_store.js";
 const PAUSE_MIN_MS = 10;
 const PAUSE_MAX_MS = 250;
 
-/** In the refusal of an opening that may have waited long for a restore. The owner that it has met is a new one. */
+/** Marks the error of an open that may have waited long for a restore: the owner that it found is a new one. */
 export const SINCE_THE_WAIT = ", which has come first";
 
 export interface Ways<T> {
@@ -14,14 +14,14 @@ export interface Ways<T> {
   visit(): Promise<Result<T, string>>;
   /** Opens the directory; throws RUTILE:Engine:Locked if another has it. */
   own(): Promise<T>;
-  /** Who has been here must neither make a new store in place of this one, nor go on in another. */
+  /** Set once the store has been opened: the client must then neither create a new one nor switch to another. */
   readonly known: KnownStore | undefined;
 }
 
 export interface Waiting {
   readonly patienceMs: number;
   readonly signal: AbortSignal | undefined;
-  /** What to do when the patience has run out. */
+  /** The advice in the error after a timeout. */
   readonly advice: string;
 }
 
@@ -29,7 +29,7 @@ export function isLocked(error: unknown): boolean {
   return error instanceof TikvError && error.code === "RUTILE:Engine:Locked";
 }
 
-/** Returns whom the error of a locked directory names. */
+/** Returns the holder that the error of a locked directory names. */
 export function holderIn(locked: unknown): string {
   return / is open in (process \d+)/.exec(errorMessage(locked))?.[1] ?? "another process or thread";
 }
@@ -67,7 +67,7 @@ export async function visitOrOwn<T>(
       }
       const text = `${dir} is open in ${holderIn(owned.error)}, which ${visit.error}; ${advice}`;
       if (isLate) throw new TikvError("RUTILE:Engine:Locked", text);
-      // At random: two that claim the directory at the same moment may both be refused.
+      // Jitter: two processes that try the lock simultaneously may both be refused.
       await sleep(pauseMs * (0.5 + Math.random()));
     }
   } finally {

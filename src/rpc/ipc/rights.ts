@@ -1,6 +1,6 @@
 /**
- * Who may use the files of a store. A socket does not tell who is at its other end, but a file that
- * the client has made does. The right to make one is not enough: in a sticky directory everybody has it.
+ * Access control for the files of a store. A socket does not tell who is at its other end, but a file that the client
+ * has made does. The right to make one is not enough: in a sticky directory everybody has it.
  */
 import { accessSync, constants, lstatSync, type Stats, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -18,8 +18,8 @@ type Need = readonly [path: string, rights: number];
 type IsMember = (gid: number) => boolean;
 
 /**
- * Returns what it takes to open the store. RocksDB writes no old file but LOCK. It makes CURRENT anew at
- * each start, so that file stands for all that the present owner makes.
+ * Returns the permissions needed to open the store. RocksDB writes no old file but LOCK. It makes CURRENT anew at each
+ * start, so that file stands for all that the present owner makes.
  */
 function needsOf(dir: string): Need[] {
   const [pd, store] = engineFolders(dir);
@@ -45,12 +45,12 @@ function grants([path, rights]: Need, uid: number, isMember: IsMember): boolean 
   if (file === undefined) return true;
   const allows = (shift: number): boolean => ((file.mode >> shift) & rights) === rights;
   if (file.uid === uid) return allows(USER_SHIFT);
-  // There nobody can replace the files of another.
+  // In a sticky directory, users cannot replace each other's files.
   if (file.isDirectory() && (file.mode & STICKY) !== 0) return false;
   return allows(isMember(file.gid) ? GROUP_SHIFT : 0);
 }
 
-/** Returns a path of the store on which a user lacks a right. */
+/** Returns a path of the store on which a user lacks a permission. */
 function closedTo(dir: string, uid: number, isMember: IsMember): string | undefined {
   if (ownsStore(dir, uid)) return undefined;
   return needsOf(dir).find((need) => !grants(need, uid, isMember))?.[0];
@@ -77,7 +77,7 @@ function madeFile(path: string): Stats | undefined {
   }
 }
 
-/** The empty files by which one client shows who it is. */
+/** The empty files by which a client proves its identity. */
 export class AccessProof {
   /** Whoever is done with them removes them. */
   readonly files: readonly string[];
@@ -96,11 +96,11 @@ export class AccessProof {
     this.guardsStore = ownerKind !== "server";
   }
 
-  /** Makes the files. Throws why this process would not get in, or could not take over. */
+  /** Creates the files. Throws if this process would be denied access, or could not take over. */
   make(): void {
     const { dir, files, first } = this;
     writeFileSync(first, "", { flag: "wx" });
-    // An owner that starts clears such files away; the client is then refused, and comes again.
+    // A starting owner deletes such files; the client is then refused, and retries.
     const uid = madeFile(first)?.uid;
     if (!this.guardsStore || uid === undefined) return;
     // Not by opening them: a process that closes LOCK loses RocksDB's lock.
@@ -111,15 +111,15 @@ export class AccessProof {
   }
 
   /** Returns whether the client has made its files. Throws if it has, but may not use the store's files. */
-  isHeard(): boolean {
+  isProven(): boolean {
     const uid = madeFile(this.first)?.uid;
     if (uid !== undefined && this.guardsStore) this.checkRights(uid);
     return uid !== undefined;
   }
 
   /**
-   * The group of a file proves nothing, because it may be inherited. But who makes a file in the folder
-   * of another that is closed to the public is in its group, or on its access list.
+   * The group of a file proves nothing, because it may be inherited. But a user who can create a file in another's
+   * folder that is not world-writable is in its group, or on its access list.
    */
   private checkRights(uid: number): void {
     const groups = this.files

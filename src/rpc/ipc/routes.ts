@@ -1,4 +1,4 @@
-/** Leads the connections of this thread's clients to whoever owns a directory at the time. */
+/** Routes the connections of this thread's clients to the current owner of a directory. */
 import type { Socket } from "node:net";
 import { isPortless, routePortless } from "../tls/index.js";
 import type { Owner, Service } from "./handshake.js";

@@ -1,8 +1,8 @@
 /**
  * Direct calls: the store takes their timestamps itself, so each is one round trip. Requests and answers are lists of
- * parts (parts.ts), whose order only this file and direct_txn.ts know. It never changes: a guest may be of another
- * version. Any other answer declines the call, which has had no effect then. A request that lacks a part throws
- * MalformedWire. Hot path.
+ * parts (parts.ts), whose order only this file and direct_txn.ts know. It never changes: a client of a shared directory
+ * may be of another version. Any other answer declines the call, which has had no effect then. A request that lacks a
+ * part throws MalformedWire. Hot path.
  */
 
 import { EMPTY_BYTES, MIB } from "../../base/index.js";
@@ -11,7 +11,7 @@ import { leadingU64, u64Bytes } from "./timestamps.js";
 
 export const DIRECT = {
   read: "/link/Read",
-  /** A read at the present, whose answer names its timestamp, for the transactions of older clients. */
+  /** A read at a new timestamp, whose answer names its timestamp, for the transactions of older clients. */
   begin: "/link/Begin",
   /** The same for the first page of a scan. What it has read is a kvrpcpb.ScanResponse. */
   scan: "/link/Scan",
@@ -61,7 +61,7 @@ export const ADDEND_LIMIT = 1e15;
 export interface ReadRequest {
   /** An encoded kvrpcpb.Context. */
   readonly context: Uint8Array;
-  /** Undefined: the present. */
+  /** Undefined: a new timestamp. */
   readonly ts: bigint | undefined;
   readonly keys: readonly Uint8Array[];
 }
@@ -97,7 +97,7 @@ export interface WriteRequest {
   readonly prewrite: Uint8Array;
   /** Whether that has expiries, which count from the present. */
   readonly hasExpiries: boolean;
-  /** Whether it depends on no read. Then its start_ts only names it, and a version above that is no conflict. */
+  /** Whether it depends on no read. Then its start_ts only identifies it, and a version above that is no conflict. */
   readonly isBlind: boolean;
 }
 
@@ -109,7 +109,7 @@ export interface UpdateRequest {
   readonly kind: number | undefined;
   readonly operand: Part;
   readonly value: Part;
-  /** The time to live, as a difference of timestamps. 0n: for ever; undefined: the key keeps its expiry. */
+  /** The time to live, as a difference of timestamps. 0n: forever; undefined: the key keeps its expiry. */
   readonly life: bigint | undefined;
 }
 
@@ -128,7 +128,10 @@ export interface StampedPair {
 /** Writes such pairs in one transaction. The answer has the timestamp in `seen`. */
 export interface StampRequest {
   readonly context: Uint8Array;
-  /** Gets a record that changes nothing. A client that does not know the other keys can ask this one for their fate. */
+  /**
+   * Gets a record that changes nothing. A client that does not know the other keys can check this one for the outcome
+   * of the transaction.
+   */
   readonly witness: Part;
   readonly delayMs: bigint;
   readonly pairs: readonly StampedPair[];
@@ -141,7 +144,7 @@ export type Started<R> = R & { readonly startTs: bigint | undefined };
 export interface WriteAnswer {
   /** 0n: nothing is committed; undefined: an update has found nothing to write. */
   readonly commitTs: bigint | undefined;
-  /** A timestamp that nobody else gets, for a caller that has brought one. */
+  /** A unique prefetched timestamp, for a caller that supplied one. */
   readonly spareTs: bigint | undefined;
   /** What an update has read, and at which timestamp. */
   readonly seen:

@@ -1,4 +1,4 @@
-/** The direct calls (direct.ts) of transactions that span stores, lock keys or take turns. */
+/** The direct calls (direct.ts) of transactions that span stores, lock keys or reserve them. */
 import { flagOf, needed, numberOf, type Part, packParts, partOf, partsOf } from "./parts.js";
 
 /** One store's part of an async commit. Its WriteAnswer has min_commit_ts in place of commit_ts. */
@@ -6,7 +6,7 @@ export interface PrewritePart {
   readonly startTs: bigint;
   /** A PrewriteRequest without start_ts and min_commit_ts. */
   readonly prewrite: Uint8Array;
-  /** Whether the store raises min_commit_ts above the present. One part is enough. */
+  /** Whether the store raises min_commit_ts above the current timestamp. One part is enough. */
   readonly takesTimestamp: boolean;
   /** Whether it has all keys of the transaction. Then the store commits the locks itself. */
   readonly isWhole: boolean;

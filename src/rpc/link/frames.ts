@@ -15,9 +15,9 @@ export const FRAME = {
   open: 2,
   /** The answer to a call, or a message of a stream. The label WANTS_TAKEN asks for `taken`. */
   message: 3,
-  /** To the server: the client has taken a message. */
+  /** To the server: the client has consumed a message. */
   taken: 4,
-  /** To the server: nobody waits any more. To the client: a status of gRPC as the label, and its text. */
+  /** To the server: a cancellation. To the client: a status of gRPC as the label, and its text. */
   end: 5,
 } as const;
 
@@ -31,7 +31,7 @@ export interface LinkFrame {
 }
 
 const HEAD_BYTES = 10;
-/** A batch that has reached this size leaves at once. */
+/** A batch that has reached this size is sent immediately. */
 const BATCH_BYTES = MIB;
 
 /** Returns the frames of a batch, whose bodies are views of it; undefined if it is cut short or has too many. */
@@ -92,7 +92,7 @@ export class FrameSender {
     this.add({ kind, id, label, body });
   }
 
-  /** The body must not change until it has left. */
+  /** The body must not change until it has been sent. */
   add(frame: LinkFrame): void {
     this.frames.push(frame);
     this.bytes += sizeOf(frame);
@@ -100,7 +100,7 @@ export class FrameSender {
     else this.gatherer.onAdded();
   }
 
-  /** Sends what waits. */
+  /** Sends the buffered frames. */
   flush(): void {
     const { frames } = this;
     if (frames.length === 0) return;

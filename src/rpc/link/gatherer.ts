@@ -1,8 +1,8 @@
 const RESOLVED = Promise.resolve();
 
 /**
- * Calls back when a round of microtasks has added nothing. So what a program calls together leaves together, and
- * a single call waits for no timer and no turn of the event loop. Hot path.
+ * Calls back when a round of microtasks has added nothing. So concurrent calls are sent in one batch, and a single call
+ * waits for no timer and no turn of the event loop. Hot path.
  */
 export class Gatherer {
   private isScheduled = false;

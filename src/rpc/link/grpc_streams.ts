@@ -1,6 +1,6 @@
 /**
- * The link on a port: each message of rutilepb.Link/Open is a batch. Its clients are strangers, so it carries only
- * calls, believes no `taken`, and bounds all that a client can make it hold. Hot path.
+ * The link on a port: each message of rutilepb.Link/Open is a batch. Its clients are untrusted, so it carries only
+ * calls, ignores `taken`, and bounds all that a client can make it hold. Hot path.
  *
  * It takes its streams over before grpc-js wraps them into objects. The interceptors before it see every message.
  */
@@ -50,9 +50,9 @@ export interface LinkStreamLimits {
   /** Unanswered calls of one stream, and of all. Above, a stream is not read. */
   readonly streamCallsMax: number;
   readonly callsMax: number;
-  /** The same for the bytes of answers that have not left. */
+  /** The same for the bytes of answers that are unsent. */
   readonly unsentBytesMax: number;
-  /** Is told when a stream passes that last bound, and when it is back within it or has ended. */
+  /** Called when a stream passes that last bound, and when it is back within it or has ended. */
   readonly onSlowReader?: (stream: PortStream, isSlow: boolean) => void;
 }
 
@@ -61,7 +61,7 @@ export class LinkStreams {
   /** Calls without an answer, also those whose client has gone. */
   calls = 0;
   readonly open = new Set<PortStream>();
-  /** Those that are not read because of `callsMax`. */
+  /** The streams that are paused because of `callsMax`. */
   readonly crowded = new Set<PortStream>();
   private finishing: LinkStatus | undefined;
 
@@ -108,7 +108,7 @@ class PortCaller implements LinkCaller {
 }
 
 export class PortStream {
-  /** Of the messages that have left whole. */
+  /** Of the messages that were sent completely. */
   sentBytes = 0;
   private readonly out = new FrameSender((batch) => this.send(batch));
   private readonly gone = new AbortController();

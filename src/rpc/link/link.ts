@@ -61,7 +61,7 @@ export class Link {
     if (pipe !== undefined) this.attach(pipe);
   }
 
-  /** Goes on over `pipe`. What is pending on an earlier one fails. */
+  /** Switches to `pipe`. What is pending on an earlier one fails. */
   attach(pipe: Pipe): void {
     if (this.isClosed) {
       pipe.close();
@@ -147,7 +147,7 @@ export class Link {
   }
 
   private add(pending: Pending): number {
-    // Ids stay small integers. When they start over, an old stream may still have one.
+    // Ids stay small integers. When they wrap around, an old stream may still have one.
     do this.lastId = (this.lastId + 1) & 0x3fff_ffff;
     while (this.pending.has(this.lastId));
     this.pending.set(this.lastId, pending);

@@ -1,4 +1,4 @@
-/** The methods that a link serves, and how the handlers that are written for grpc-js become such. */
+/** The methods that a link serves, and adapters for handlers written for grpc-js. */
 import type { Duplex } from "node:stream";
 import { status, type UntypedServiceImplementation } from "@grpc/grpc-js";
 import { errorMessage } from "../../base/index.js";
@@ -15,7 +15,7 @@ export type LinkAnswer = Uint8Array | LinkStatus;
 export interface LinkCaller {
   /** Whether nobody waits for the answer any more. */
   cancelled: boolean;
-  /** The same for all calls of a client. It fires when that has gone. */
+  /** Shared by all calls of a client. It fires when the client disconnects. */
   readonly gone: AbortSignal;
   /** A route may set it before it answers. Called when the answer is taken or dropped, until `gone`. */
   onTaken: (() => void) | undefined;

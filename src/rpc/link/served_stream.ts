@@ -4,13 +4,13 @@ import { status } from "@grpc/grpc-js";
 import { errorMessage, MIB } from "../../base/index.js";
 import type { LinkStatus, StreamRoute } from "./routes.js";
 
-/** While the client has not taken so many bytes, the handler's next write waits. */
+/** The flow-control window: with this many unacknowledged bytes, the handler's next write waits. */
 const UNTAKEN_BYTES_MAX = MIB;
 /** A client that has sent more messages than these without the handler reading them loses its stream. */
 const UNREAD_MAX = 65_536;
 
 export class ServedStream extends Duplex {
-  /** The sizes of the messages that the client has not taken, oldest first. */
+  /** The sizes of the messages that the client has not acknowledged, oldest first. */
   private readonly untaken: number[] = [];
   private untakenBytes = 0;
   private onRoom: (() => void) | undefined;

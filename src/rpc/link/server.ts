@@ -36,7 +36,7 @@ class ServedLink {
   private readonly calls = new Map<number, LinkCaller>();
   private readonly untaken = new Map<number, LinkCaller>();
   private readonly streams = new Map<number, ServedStream>();
-  /** The answers of the direct writes that run, also of those that the client has given up. */
+  /** The answers of the direct writes that run, including those that the client has abandoned. */
   private readonly writes = new Set<Promise<LinkAnswer>>();
 
   constructor(

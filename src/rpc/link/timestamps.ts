@@ -3,7 +3,7 @@ import { MalformedWire } from "../../format/pb/index.js";
 import type { CallRoute, LinkAnswer, LinkStatus } from "./routes.js";
 
 /**
- * The request is a count and the answer the largest of so many timestamps, each as u64Bytes(). On a port, the id of
+ * The request is a count and the answer the largest of this many timestamps, each as u64Bytes(). On a port, the id of
  * the cluster follows the count.
  */
 export const TIMESTAMPS_PATH = "/link/Timestamps";

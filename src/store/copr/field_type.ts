@@ -121,7 +121,7 @@ export function fspOf({ decimal }: FieldType): number {
   return decimal === UNSPECIFIED ? 0 : Math.max(0, Math.min(6, decimal));
 }
 
-/** Returns the kind of moment that a type holds. */
+/** Returns the kind of datetime that a type holds. */
 export function timeKindOf({ tp }: FieldType): "date" | "datetime" | "timestamp" {
   if (tp === TYPE.date || tp === TYPE.newDate) return "date";
   return tp === TYPE.timestamp ? "timestamp" : "datetime";

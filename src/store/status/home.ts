@@ -1,4 +1,4 @@
-/** GET / of a store: what its port answers, and where the page of the cluster is. PURE. */
+/** GET / of a store: what its port answers, and where the dashboard is. PURE. */
 
 /** What the answer names. */
 export interface HomeFacts {

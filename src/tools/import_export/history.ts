@@ -1,10 +1,10 @@
-/** Where the past of a cluster begins, for the commands that take a moment, and for a restore. */
+/** Where the past of a cluster begins, for the commands that take a point in time, and for a restore. */
 import { ToolError } from "../../base/index.js";
 import { composeTs, FIRST_REAL_TS } from "../../format/codec/index.js";
 import type { History, PdClient } from "../../pd_client/index.js";
 import { patiently } from "./patience.js";
 import { askPd, PdRefusal, unlessMissing } from "./pd_http.js";
-import { momentText } from "./time.js";
+import { pointInTimeText } from "./time.js";
 
 /** Returns 0n if PD does not know it, or the user may not ask. */
 async function bootstrapTs(pd: PdClient): Promise<bigint> {
@@ -31,13 +31,13 @@ export async function checkInHistory(pd: PdClient, at: bigint, fix: string): Pro
   const { createdTs, restoredTs } = await historyOf(pd);
   const firstTs = restoredTs > createdTs ? restoredTs : createdTs;
   if (at >= firstTs && at >= FIRST_REAL_TS) return;
-  const parts = [`${momentText(at)} is before the history of this store`];
+  const parts = [`${pointInTimeText(at)} is before the history of this store`];
   if (firstTs > 0n) {
     const start = firstTs === restoredTs ? "restore" : "creation";
-    parts.push(`which begins with its ${start} at ${momentText(firstTs)}`);
+    parts.push(`which begins with its ${start} at ${pointInTimeText(firstTs)}`);
   }
   const collected = await patiently(() => pd.getGcSafePoint());
-  if (collected > firstTs) parts.push(`and GC has reached ${momentText(collected)}`);
+  if (collected > firstTs) parts.push(`and GC has reached ${pointInTimeText(collected)}`);
   const unit = "a small number is a timestamp, so give an age with its unit, such as 5m";
   throw new ToolError(`${parts.join(", ")}; ${at < FIRST_REAL_TS ? unit : fix}`);
 }

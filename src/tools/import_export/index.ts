@@ -36,6 +36,6 @@ export {
   withTtlReader,
   withTxnClient,
 } from "./sides.js";
-export { momentText, timeOf } from "./time.js";
+export { pointInTimeText, timeOf } from "./time.js";
 export { type SavedTotals, savedTotals, summedTotals, totalsText } from "./totals.js";
 export { hasRecords, rawPairs, withRawOnly } from "./versions.js";

@@ -7,7 +7,7 @@ export function timeOf(ts: bigint): string | undefined {
   return ts === 0n || Number.isNaN(date.getTime()) ? undefined : date.toISOString();
 }
 
-/** Returns a moment for a message. The number is exact, and the time only to the millisecond. */
-export function momentText(ts: bigint): string {
+/** Returns a point in time for a message. The number is exact, and the time only to the millisecond. */
+export function pointInTimeText(ts: bigint): string {
   return `${ts} (${timeOf(ts) ?? "no time"})`;
 }

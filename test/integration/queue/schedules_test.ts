@@ -146,7 +146,7 @@ test("wrong schedules are refused by name, and so is one too many", async () => 
       "s",
       { cron: "61 * * * *" },
     ],
-    ['cron: "0 0 30 2 *" names no time', "s", { cron: "0 0 30 2 *" }],
+    ['cron: "0 0 30 2 *" matches no future time', "s", { cron: "0 0 30 2 *" }],
     ['cron: "2099-01-01T00:00:00" has a colon', "s", { cron: "2099-01-01T00:00:00" }],
     ['timeZone: there is no zone "Berlin"', "s", { cron: "* * * * *", timeZone: "Berlin" }],
   ];

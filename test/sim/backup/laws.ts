@@ -26,7 +26,7 @@ export function must(isTrue: boolean, law: string): asserts isTrue {
 }
 
 /** What the laws remember of one target. */
-export class Witness {
+export class Oracle {
   /** The stores that have written to it. */
   readonly writers = new Set<Store>();
   /** That of its files. */
@@ -117,12 +117,12 @@ export class Witness {
 /** Law 2 for a run that has had its time for all commits up to `ts`. Returns whether they are restorable. */
 export async function checkToldOrSafe(
   { time }: World,
-  witness: Witness,
+  oracle: Oracle,
   run: Run,
   ts: bigint,
   alsoHeard: Run["warnings"] = [],
 ): Promise<boolean> {
-  if (await witness.gives(run.store, ts)) return true;
+  if (await oracle.gives(run.store, ts)) return true;
   const isTold = [...run.warnings, ...alsoHeard].some(({ atMs }) => time.nowMs - atMs < TOLD_MS);
   must(isTold, `law 2: ${run.store.name} is not restorable, and nobody is told`);
   return false;

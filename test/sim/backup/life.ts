@@ -5,7 +5,7 @@ import { isOfFamily, restoredClusterId } from "../../../src/format/region/index.
 import { msBetween } from "../../../src/tools/backup/continuous/rules/base_times.js";
 import { filesOf } from "../../../src/tools/backup/log/generations.js";
 import { Bucket } from "./bucket.js";
-import { checkToldOrSafe, must, NOTICE_INTERVALS, Witness } from "./laws.js";
+import { checkToldOrSafe, must, NOTICE_INTERVALS, Oracle } from "./laws.js";
 import { restoredFrom } from "./reader.js";
 import { type Config, PIECE_MS, Run, type World } from "./run.js";
 import { Store } from "./store.js";
@@ -35,9 +35,9 @@ export class Life {
   private readonly time = new Time();
   private readonly prng: Prng;
   private readonly world: World;
-  private readonly main: Witness;
+  private readonly main: Oracle;
   /** Where a slip in the setting leads. */
-  private readonly other: Witness;
+  private readonly other: Oracle;
   private stores: Store[] = [];
   private readonly running = new Map<Store, Run>();
   /** The store that its user takes for the real one. */
@@ -67,10 +67,10 @@ export class Life {
       retentionMs: prng.pick([60_000, HOUR_MS, 7 * DAY_MS, 7 * DAY_MS]),
       gcHoldMs: prng.pick([HOUR_MS, DAY_MS, DAY_MS]),
       say: (text) => this.story.push(`${this.time.nowMs} ${text}`),
-      onClaim: (store, bucket) => this.witnessOf(bucket).writers.add(store),
+      onClaim: (store, bucket) => this.oracleOf(bucket).writers.add(store),
     };
-    this.main = new Witness(this.world, new Bucket("main", prng.ratio(1, 2)));
-    this.other = new Witness(this.world, new Bucket("other", false));
+    this.main = new Oracle(this.world, new Bucket("main", prng.ratio(1, 2)));
+    this.other = new Oracle(this.world, new Bucket("other", false));
     this.main.key = prng.ratio(1, 8) ? new Uint8Array(32).fill(1) : undefined;
     this.current = this.newStore();
   }
@@ -129,7 +129,7 @@ export class Life {
     this.counts.set(what, (this.counts.get(what) ?? 0) + 1);
   }
 
-  private witnessOf(bucket: Bucket): Witness {
+  private oracleOf(bucket: Bucket): Oracle {
     return bucket === this.main.bucket ? this.main : this.other;
   }
 
@@ -197,15 +197,15 @@ export class Life {
 
   /** Laws 2 and 3. */
   private async judge(run: Run, ts: bigint, hasEnded: boolean): Promise<void> {
-    const witness = this.witnessOf(run.config?.bucket ?? this.main.bucket);
+    const oracle = this.oracleOf(run.config?.bucket ?? this.main.bucket);
     // An original that comes back may displace a store in the instant of that one's end. Then the original warns.
     const heard = [...this.running.values()].flatMap(({ warnings }) =>
       warnings.filter(({ text }) => text.includes("takes its target back")),
     );
-    const isSafe = await checkToldOrSafe(this.world, witness, run, ts, hasEnded ? heard : []);
+    const isSafe = await checkToldOrSafe(this.world, oracle, run, ts, hasEnded ? heard : []);
     this.note(isSafe ? "  restorable" : "  told");
-    const { rights } = witness.bucket;
-    if (run.store !== this.heir || witness !== this.main) return;
+    const { rights } = oracle.bucket;
+    if (run.store !== this.heir || oracle !== this.main) return;
     if (rights === "none" || rights === "reads") return;
     // New bases are paced while a run goes on.
     must(isSafe || (this.hasCause && !hasEnded), `law 3: ${run.store.name} is not backed up`);

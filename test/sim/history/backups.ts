@@ -3,7 +3,7 @@ import { DAY_MS, Prng, type ToolError } from "../../../src/base/index.js";
 import { restoredClusterId } from "../../../src/format/region/index.js";
 import { newestPoint } from "../../../src/tools/backup/index.js";
 import { Bucket } from "../backup/bucket.js";
-import { Witness } from "../backup/laws.js";
+import { Oracle } from "../backup/laws.js";
 import { type Restored, read, refusal } from "../backup/reader.js";
 import { type World as BackupWorld, Run } from "../backup/run.js";
 import { Store } from "../backup/store.js";
@@ -16,7 +16,7 @@ export const numbersOf = (store: Store): number[] => store.versions.map(({ key }
 
 export class Backups {
   readonly setting: BackupWorld;
-  readonly witness: Witness;
+  readonly oracle: Oracle;
   readonly runs = new Map<HostProcess, Run>();
   /** By timeline. */
   private readonly stores = new Map<string, Store>();
@@ -29,15 +29,15 @@ export class Backups {
       ...{ time: world.time, prng, basePieces: 2, latencyMs: 30, takesUnused: true },
       ...{ intervalMs: world.prng.pick([1000, 5000, 5000]), retentionMs: DAY_MS, gcHoldMs: DAY_MS },
       say: (text) => world.say(text),
-      onClaim: (store) => this.witness.writers.add(store),
+      onClaim: (store) => this.oracle.writers.add(store),
     };
-    this.witness = new Witness(this.setting, new Bucket("backup", false));
+    this.oracle = new Oracle(this.setting, new Bucket("backup", false));
     world.onWrite = (leader, number) => this.storeOf(leader).write(`${number}`, "");
     world.onLoss = (leader) => this.onLoss(leader);
   }
 
   run(store: Store): Run {
-    return new Run(this.setting, store, { bucket: this.witness.bucket, key: undefined });
+    return new Run(this.setting, store, { bucket: this.oracle.bucket, key: undefined });
   }
 
   /** Lets those leaders write whose Region serves, and no others. */
@@ -71,8 +71,8 @@ export class Backups {
   }
 
   private pointAtStart(): ReturnType<typeof newestPoint> {
-    const { witness, world } = this;
-    return newestPoint(witness.place, {
+    const { oracle, world } = this;
+    return newestPoint(oracle.place, {
       sleep: (ms) => world.sleep(ms),
       note: (text) => world.say(text),
     });
@@ -108,7 +108,7 @@ export class Backups {
     const { ledger, store } = this.runOf(leader);
     const { writes } = leader;
     // The moments before the loss have existed.
-    this.witness.writers.add(store.copy(store.name));
+    this.oracle.writers.add(store.copy(store.name));
     store.versions = store.versions.filter(({ key }) => writes.has(Number(key)));
     void ledger.noteRecovery(`${this.world.next()}`);
   }

@@ -33,11 +33,11 @@ export class Life extends HostsLife {
     const { backups, world } = this;
     await super.play();
     await world.sleep(BACKED_UP_MS);
-    await backups.witness.checkMoments(false);
+    await backups.oracle.checkMoments(false);
     for (const run of backups.runs.values()) {
-      if (!(await backups.witness.gives(run.store, run.store.now())))
+      if (!(await backups.oracle.gives(run.store, run.store.now())))
         await world.sleep(NOTICE_INTERVALS * backups.setting.intervalMs);
-      const isSafe = await checkToldOrSafe(backups.setting, backups.witness, run, run.store.now());
+      const isSafe = await checkToldOrSafe(backups.setting, backups.oracle, run, run.store.now());
       this.count(isSafe ? "backed up at the end" : "told at the end");
     }
   }
@@ -53,7 +53,7 @@ export class Life extends HostsLife {
       if (this.world.cuts.size > 0 || (await this.desk().status()) !== "Yes.") return;
       await this.world.sleep(BACKED_UP_MS);
       const [run] = this.backups.runs.values();
-      if (run !== undefined && (await this.backups.witness.gives(run.store, run.store.now())))
+      if (run !== undefined && (await this.backups.oracle.gives(run.store, run.store.now())))
         await act();
     };
     return {
@@ -147,7 +147,7 @@ export class Life extends HostsLife {
     const [first, ...old] = world.running.map(({ box }) => box) as [Box, ...Box[]];
     this.write();
     for (const { process } of world.boxes) process?.kill();
-    const restored = await restoredFrom(backups.witness.place);
+    const restored = await restoredFrom(backups.oracle.place);
     must(!(restored instanceof ToolError), `law 1: ${restored}`);
     const fresh = [first, new Box(this.newIp(), []), new Box(this.newIp(), [])];
     world.boxes.splice(0, Infinity, ...fresh);
@@ -190,7 +190,7 @@ export class Life extends HostsLife {
     await world.sleep(2 * BACKED_UP_MS);
     for (const { store } of backups.runs.values())
       must(
-        await backups.witness.gives(store, store.now()),
+        await backups.oracle.gives(store, store.now()),
         "law 1: the backup does not give the recovered cluster",
       );
     this.count("lagging survivors");

@@ -5,7 +5,7 @@ import { type Box, Disk, ipOf } from "./world.js";
 
 /** Does what the last words of a stopped host say, or else starts it. */
 function revive(life: Life, box: Box): void {
-  const words = box.lastWords;
+  const words = box.lastError;
   const minor = /install etcd 3\.(\d)/.exec(words)?.[1];
   if (minor !== undefined) box.etcdMinor = Number(minor);
   else if (/Removed|aside|empty directory/.test(words)) {

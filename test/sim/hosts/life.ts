@@ -32,7 +32,7 @@ export class Life {
   /** Since when at most one cluster has served, or hosts could not meet. */
   private excusedMs = 0;
   /** Nobody can correct the clock of an only voter. */
-  private readonly loneVoters = new Set<Box>();
+  private readonly singleVoters = new Set<Box>();
   private addresses = 0;
   private generation = 0;
 
@@ -174,8 +174,8 @@ export class Life {
     for (const { process } of leaders) {
       const aheadMs =
         process.wallMs - process.hooks.clockGapMs(process.wallMs) - EPOCH_MS - time.nowMs;
-      if ((process.node?.etcd.voters.length ?? 0) < 2) this.loneVoters.add(process.box);
-      if (aheadMs > DAY_MS && !this.loneVoters.has(process.box))
+      if ((process.node?.etcd.voters.length ?? 0) < 2) this.singleVoters.add(process.box);
+      if (aheadMs > DAY_MS && !this.singleVoters.has(process.box))
         this.world.fail(`law 1: the timestamps of ${process.box.ip} follow its wrong clock`);
     }
     if (leaders.length < 2 || this.world.cuts.size > 0) this.excusedMs = time.nowMs;
@@ -399,8 +399,8 @@ export class Life {
         const recoveries = this.counts.get("recoveries");
         const wereAll = boxes
           .slice(0, 3)
-          .every((it) => it.disk.replica && !it.lastWords && !it.isGone);
-        for (const it of boxes) if (!it.lastWords) this.start(it);
+          .every((it) => it.disk.replica && !it.lastError && !it.isGone);
+        for (const it of boxes) if (!it.lastError) this.start(it);
         await world.sleep(40_000);
         if (wereAll && recoveries === this.counts.get("recoveries") && !this.write())
           world.fail("law 3: hosts with new addresses do not find each other");

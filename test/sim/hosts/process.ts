@@ -68,7 +68,7 @@ export class HostProcess {
     this.agent = new HostAgent(this.settings(), ports, deps);
     this.hooks = hostHooks(this.agent, undefined, { ...deps, ...ports });
     box.process = this;
-    box.lastWords = "";
+    box.lastError = "";
     this.agent.start().then(() => this.runStore(), deps.onFatal);
   }
 
@@ -120,8 +120,8 @@ export class HostProcess {
     if (this.box.process !== this) return;
     if (!(error instanceof TikvError)) this.world.fail(`a crash: ${(error as Error).stack}`);
     const code = error instanceof TikvError ? error.code : "";
-    this.box.lastWords = `${code}: ${errorMessage(error)}`;
-    this.world.say(`  ${this.box.ip} exits: ${this.box.lastWords}`);
+    this.box.lastError = `${code}: ${errorMessage(error)}`;
+    this.world.say(`  ${this.box.ip} exits: ${this.box.lastError}`);
     this.world.onExit(this.box, code);
     this.kill();
   }
@@ -162,7 +162,7 @@ export class HostProcess {
         mayBeKnown: true,
         forcesNewCluster: false,
       },
-      ...{ join, founders: new Map(), whyNotKeyMode: () => undefined },
+      ...{ join, initialMembers: new Map(), whyNotKeyMode: () => undefined },
       hasOwnCluster: disk.pd !== undefined && disk.file === undefined,
       ...{ peerListen: { host: ip, port: 2380 }, peerAdvertised: { host: ip, port: 0 } },
       ...{ etcdProgram: "etcd", leaseMs: 1500, tls: undefined },

@@ -33,7 +33,7 @@ export class Box {
   etcdMinor = 4;
   process: HostProcess | undefined;
   /** The error with which its last process has ended. */
-  lastWords = "";
+  lastError = "";
 
   constructor(
     public ip: string,

@@ -1,6 +1,6 @@
 /**
  * The thread of backup.restore-if-empty. It runs a store without ports and without a continuous backup on the
- * directory, and writes the newest moment into it. Its starter holds the lock of the restore, and ends it.
+ * directory, and writes the newest point in time into it. Its starter holds the lock of the restore, and ends it.
  */
 
 import { join } from "node:path";

@@ -7,7 +7,7 @@ import { badge, withAddresses } from "./parts.js";
 import { isTroubled, toleranceBadge, toleranceNotice, verdictFor } from "./tolerance.js";
 import type { ErrorJson, KeyNames, LoadJson, OverviewJson, ToleranceJson } from "./types.js";
 
-/** How often the page checks what is due. */
+/** How often the dashboard checks what is due. */
 const TICK_MS = 250;
 /** A dead store shows within 5 s: this, and the time in which it must answer the server. */
 const OVERVIEW_MS = 2000;

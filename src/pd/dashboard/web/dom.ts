@@ -1,6 +1,6 @@
 /**
  * Builds elements and brings a part of the document up to date. Text only ever becomes text: there is no
- * HTML from strings in the page, and its Content-Security-Policy refuses it.
+ * HTML from strings in the dashboard, and its Content-Security-Policy refuses it.
  */
 
 export type Child = Node | string | number | undefined | false | readonly Child[];

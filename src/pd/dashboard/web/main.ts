@@ -1,4 +1,4 @@
-/** Starts the page; index.html loads it. */
+/** Starts the dashboard; index.html loads it. */
 
 import { App } from "./app.js";
 import { HEAT } from "./views/heat.js";

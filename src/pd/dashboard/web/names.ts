@@ -1,4 +1,4 @@
-/** What the page calls stores and keys. Most answers name a store by its id only; the overview has the names. */
+/** What the dashboard calls stores and keys. Most answers name a store by its id only; the overview has the names. */
 import type { KeyNames, StoreJson } from "./types.js";
 
 let names: ReadonlyMap<number, string | undefined> = new Map();

@@ -10,7 +10,7 @@ function isEverything({ ranges: [first] }: UnavailableJson): boolean {
   return first?.start === "" && first.end === "";
 }
 
-/** Returns the few words for the head of the page. */
+/** Returns the few words for the head of the dashboard. */
 export function outageTitle(unavailable: UnavailableJson): string {
   return isEverything(unavailable) ? "Keys cannot be read" : "Some keys cannot be read";
 }

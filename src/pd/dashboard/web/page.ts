@@ -1,4 +1,4 @@
-/** What a view is, and what the page gives to it. */
+/** What a view is, and what the dashboard gives to it. */
 import type { Child } from "./dom.js";
 import type { LoadJson, OverviewJson } from "./types.js";
 

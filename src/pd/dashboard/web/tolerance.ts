@@ -22,7 +22,7 @@ function titleOf({ may_fail }: ToleranceJson): string {
   return may_fail ? "Any one host may fail" : "Not safe against the loss of a host";
 }
 
-/** Returns the few words for the head of the page. */
+/** Returns the few words for the head of the dashboard. */
 export function toleranceBadge(verdict: ToleranceJson): Child {
   const ifNot = isTroubled(verdict) ? "warn" : "plain";
   return badge(verdict.may_fail ? "good" : ifNot, titleOf(verdict));

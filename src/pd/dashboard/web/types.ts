@@ -1,5 +1,5 @@
 /**
- * What the page asks its server for: the JSON of GET /dashboard/api/NAME. Keys and values are hex, since
+ * What the dashboard asks its server for: the JSON of GET /dashboard/api/NAME. Keys and values are hex, since
  * they are any bytes; timestamps and other 64-bit numbers are text.
  */
 

@@ -1,4 +1,4 @@
-/** The calls by which a host tends its own member of etcd. Each is sent once, unlike those of PD's data. */
+/** The calls by which a host administers its etcd member. Each is sent once, unlike those of PD's data. */
 import { TikvError, utf8 } from "../../../base/index.js";
 import {
   etcdserverpb,
@@ -44,14 +44,14 @@ export class EtcdApi {
     this.link = new EtcdLink({ ...options, prefix: "" });
   }
 
-  /** Reads through the majority. So what this member says afterwards is up to date. */
+  /** A linearizable read, so this member's later answers are up to date. */
   async get(key: string): Promise<Versioned | undefined> {
     // An etcd above its quota answers this, but may refuse even a transaction that only reads.
     const [pair] = (await this.call(RANGE, { key: utf8(key) })).kvs;
     return pair && { value: pair.value, revision: pair.modRevision };
   }
 
-  /** Writes only if the key is as it was `seen`. */
+  /** Compare-and-swap: writes only if the key is unchanged since it was `seen`. */
   async replace(name: string, seen: Versioned | undefined, value: Uint8Array): Promise<Versioned> {
     const { header, succeeded } = await this.call(TXN, {
       compare: [this.link.isUnchanged(name, seen && { modRevision: seen.revision })],

@@ -1,4 +1,4 @@
-/** Keeps the program etcd running as a child, and passes its warnings on. */
+/** Supervises etcd as a child process, and forwards its warnings. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
@@ -18,7 +18,7 @@ const RESTART_MIN_MS = 100;
 const RESTART_MAX_MS = 5000;
 /** A child that has run so long did not fail at its start. */
 const STARTED_MS = 10_000;
-/** Enough to hand the lead over, which is all that a stop is good for. */
+/** Long enough to transfer leadership, which is the only purpose of a graceful stop. */
 const STOP_MS = 2000;
 /** etcd repeats a warning about a lost member every few seconds. */
 const REPEAT_MS = 60_000;
@@ -42,7 +42,7 @@ const HARMLESS = new RegExp(
 export interface ChildDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Gets the last words of a child that has ended by itself, and how many in a row have failed to start. */
+  /** Called with the last error of a child that exited unexpectedly, and the number of consecutive failed starts. */
   readonly onExit: (reason: string, failedStarts: number) => void;
 }
 
@@ -55,7 +55,7 @@ export class EtcdChild {
   private isStopped = false;
   private isRenewing = false;
   private failedStarts = 0;
-  private lastWords = "";
+  private lastError = "";
   private readonly warnedMs = new Map<string, number>();
 
   /** `again` gives the command for each later start, or rejects if the program has changed and must not start. */
@@ -73,7 +73,7 @@ export class EtcdChild {
     await this.end();
   }
 
-  /** Ends the program, which then starts again. */
+  /** Restarts the process. */
   async renew(): Promise<void> {
     this.isRenewing = this.child !== undefined;
     await this.end();
@@ -109,14 +109,14 @@ export class EtcdChild {
       detached: !IS_WINDOWS,
     });
     this.child = child;
-    this.lastWords = "";
+    this.lastError = "";
     const startMs = clock.monotonicMs();
     const tie = child.stdio?.[3] as Writable | undefined;
     tie?.on("error", () => {});
     if (child.stderr)
       createInterface({ input: child.stderr as Readable }).on("line", (line) => this.pass(line));
     child.on("error", (error) => {
-      this.lastWords = errorMessage(error);
+      this.lastError = errorMessage(error);
     });
     child.on("exit", () => tie?.end("\n"));
     this.ended = new Promise((resolve) => {
@@ -130,7 +130,7 @@ export class EtcdChild {
         }
         const hasStarted = clock.monotonicMs() - startMs > STARTED_MS;
         this.failedStarts = hasStarted ? 0 : this.failedStarts + 1;
-        const reason = signal ?? (this.lastWords || `exit code ${code}`);
+        const reason = signal ?? (this.lastError || `exit code ${code}`);
         logger.warn("etcd has ended, and starts again", { reason });
         this.launchAfter(Math.min(RESTART_MAX_MS, RESTART_MIN_MS * 2 ** this.failedStarts));
         this.deps.onExit(reason, this.failedStarts);
@@ -141,10 +141,10 @@ export class EtcdChild {
   private pass(line: string): void {
     const entry = entryOf(line);
     // A panic or a wrong flag is plain text, whose first line says the most.
-    if (entry === undefined) this.lastWords ||= line.trim();
+    if (entry === undefined) this.lastError ||= line.trim();
     if (entry === undefined || HARMLESS.test(entry.text) || this.isStopped) return;
     const { detail, isFatal, text } = entry;
-    if (isFatal) this.lastWords = `${text}: ${detail}`;
+    if (isFatal) this.lastError = `${text}: ${detail}`;
     const nowMs = this.deps.clock.monotonicMs();
     if (nowMs - (this.warnedMs.get(text) ?? Number.NEGATIVE_INFINITY) < REPEAT_MS) return;
     if (this.warnedMs.size >= TOPICS_MAX) this.warnedMs.clear();

@@ -1,5 +1,5 @@
 /**
- * Reads the newest values from the file of a member of etcd that does not run. A member without a majority
+ * Reads the newest values from the file of an etcd member that does not run. A member without a majority
  * answers no request, and etcd's own --force-new-cluster fails in several releases if a learner has ever joined.
  * Source: etcd server/storage/mvcc/revision.go.
  */
@@ -29,7 +29,7 @@ export function readDatabase(path: string): Map<string, Uint8Array> {
   return values;
 }
 
-/** Returns undefined if the file is missing or damaged, which is etcd's to report. */
+/** Returns undefined if the file is missing or damaged, which etcd itself reports. */
 export function readMembers(path: string): StoredMembers | undefined {
   try {
     const file = readFileSync(path);

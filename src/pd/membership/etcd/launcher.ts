@@ -1,10 +1,10 @@
-/** Starts a host's members of etcd, and only with a program whose version fits. */
+/** Starts a host's etcd members, after checking that the binary's version is compatible. */
 import { assert, TikvError } from "../../../base/index.js";
 import type { HostDeps, HostDisk, HostEtcd, HostSettings, Member, MemberOrder } from "../ports.js";
 import type { HostFile } from "../rules/memory.js";
 import { peerUrlOf, votersOf } from "../rules/roster.js";
-import { OWN_MEMBER } from "../rules/seats.js";
 import { whyNotOnData } from "../rules/versions.js";
+import { OWN_MEMBER } from "../rules/voters.js";
 import { freeAddress, OwnMember } from "./member.js";
 import { askPeer } from "./peer.js";
 import { type EtcdProgram, findEtcd } from "./program.js";
@@ -33,7 +33,7 @@ export class EtcdLauncher implements HostEtcd {
   async start(order: MemberOrder): Promise<Member> {
     const { name, onExit, peerAddress } = order;
     const file = order.file();
-    assert(file.seat !== undefined, "a member has a seat");
+    assert(file.seat !== undefined, "a member has an assignment");
     const { leaseMs, peerListen, tls } = this.settings;
     const named = (entry: string): string =>
       entry.startsWith(`${OWN_MEMBER}=`) ? name + entry.slice(OWN_MEMBER.length) : entry;

@@ -1,6 +1,6 @@
 /**
- * A host's member of etcd. Only this process can use it: it serves on loopback, and trusts an authority
- * that is made for this start and has signed one certificate. So it needs no port beside the peers' port.
+ * A host's etcd member. Only this process can use it: it serves on loopback, and trusts a CA that is generated for
+ * this start and has signed one certificate. So it needs no port beside the peers' port.
  */
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
@@ -39,9 +39,9 @@ export interface MemberSettings
   readonly dir: string;
   readonly peerListen: Host;
   readonly leaseMs: number;
-  /** Looks at the program again for a restart. Rejects if it has changed, and must not start. */
+  /** Checks the binary again before a restart. Rejects if it has changed and must not start. */
   readonly findAgain?: () => Promise<EtcdProgram>;
-  /** The authority of the peers as it is today, and a wait after its change, so that members restart one by one. */
+  /** The current peer CA, and a delay after it changes, so that members restart one by one. */
   readonly authority?: { text(): string | undefined; delayMs(): number } | undefined;
 }
 
@@ -72,7 +72,7 @@ export function freeAddress(wanted: Host): Promise<Host> {
 
 function writeOwnCertificates(dir: string): TlsFiles {
   const nowMs = Date.now();
-  // A clock that is set must not lock a PD out of its own etcd.
+  // A clock adjustment must not lock a PD out of its own etcd.
   const valid = { from: new Date(0), until: new Date(nowMs + 36_500 * DAY_MS) };
   const authority = issueAuthority({ name: "etcd of this host", ...valid });
   const { cert, key } = issueCertificate(authority, { name: "pd", hosts: [LOOPBACK], ...valid });
@@ -126,7 +126,7 @@ export class OwnMember implements Member {
     const again = async (): Promise<Command> => commandOf((await findAgain?.()) ?? program);
     this.child = new EtcdChild(commandOf(program), again, { ...deps, onExit });
     this.watch = authority && this.watchAuthority(authority, deps);
-    // A member that does not answer is PD's to report, and the next round tries again.
+    // PD reports an unresponsive member, and the next round retries.
     this.upkeep = startInterval(() => void tend(this.api).catch(() => {}), UPKEEP_MS);
   }
 
@@ -158,7 +158,7 @@ export class OwnMember implements Member {
     await this.child.stop();
   }
 
-  /** etcd reads its certificate for each connection, but its authority only at the start. */
+  /** etcd reads its certificate for each connection, but its CA only at the start. */
   private watchAuthority(
     { text, delayMs }: NonNullable<MemberSettings["authority"]>,
     { clock, logger }: ChildDeps,

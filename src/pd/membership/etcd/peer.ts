@@ -1,4 +1,4 @@
-/** Asks another host's member of etcd at the port of its peers, the way that this host's member takes. */
+/** Queries another host's etcd member on its peer port, over the same route as this host's member. */
 import { request } from "node:https";
 import { text } from "node:stream/consumers";
 import { withDeadline } from "../../../base/timers/index.js";

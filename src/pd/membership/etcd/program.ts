@@ -1,4 +1,4 @@
-/** The program etcd: whether it is there, and the flags that Rutile gives it. */
+/** Locates the etcd binary, and builds its flags. */
 import { execFile } from "node:child_process";
 import { GIB, TikvError } from "../../../base/index.js";
 import type { TlsFiles } from "../../../rpc/tls/index.js";
@@ -68,7 +68,7 @@ export interface MemberPlan {
   /** Undefined for a member that joins. */
   readonly token: string | undefined;
   readonly clientTls: TlsFiles;
-  /** Without them, members encrypt but let everybody in, as the other ports do. */
+  /** Without them, members encrypt but do not authenticate, as the other ports do. */
   readonly peerTls: PeerTls | undefined;
 }
 
@@ -86,7 +86,8 @@ function peerFlags(tls: PeerTls | undefined, { minor }: EtcdProgram): string[] {
   return [
     ...tlsFlags("peer-", tls.files),
     `--peer-cert-allowed-cn=${tls.name}`,
-    // The name decides. A host's connections may come from another address than the one that it listens on.
+    // Peers are authenticated by common name. A host's connections may come from another address than the one that it
+    // listens on.
     `--${minor < 6 ? "experimental-" : ""}peer-skip-client-san-verification`,
   ];
 }

@@ -1,4 +1,4 @@
-/** Whether the leader takes a host into its roster. Pure. */
+/** Decides whether the leader admits a host to the roster. Pure. */
 import { err, ok, type Result } from "../../../base/index.js";
 import {
   type HostFacts,
@@ -10,17 +10,17 @@ import {
 } from "./roster.js";
 import { whyNotBeside } from "./versions.js";
 
-/** Bounds the roster, which is one value in etcd and part of every meeting. */
+/** Bounds the roster, which is one value in etcd and part of every Meet call. */
 export const HOSTS_MAX = 500;
 
-/** Returns the roster with the host as it is today. */
+/** Returns the roster with the host's current record. */
 export function admit(roster: Roster, facts: HostFacts): Result<Roster, Obstacle> {
   const known = roster.hosts.find(({ id }) => id === facts.id);
   const others = present(roster).filter((host) => host !== known);
   const twin = others.find(
     ({ address, peerAddress }) => address === facts.address || peerAddress === facts.peerAddress,
   );
-  // Known hosts may trade addresses, and the names that follow from them.
+  // Known hosts may swap addresses, and the names that follow from them.
   if (known === undefined && twin !== undefined) {
     const text =
       `${twin.address} belongs to a host of this cluster whose data this directory does not have; ` +

@@ -1,11 +1,11 @@
 /**
- * Whose wall clock is wrong. Pure.
+ * Detects clock skew. Pure.
  *
- * Timestamps follow the clock of the leading PD and never go back, so a clock that is ahead lets keys expire
- * for good. The voters' median counts as right. Of two in the middle it is the earlier, which does less harm.
+ * Timestamps follow the clock of the leading PD and never go back, so a clock that is ahead expires keys irreversibly.
+ * The voters' median counts as right. Of two in the middle it is the earlier, which does less harm.
  */
 
-/** Far more than a message takes, and than clocks differ that are kept in time. */
+/** Far above message latency, and above the skew of synchronized clocks. */
 const CLOCK_GAP_MAX_MS = 10_000;
 
 /** Returns how far `ms` is ahead of the voters' clocks, or behind them if negative; 0 if it is near. */

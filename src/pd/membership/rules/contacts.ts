@@ -1,4 +1,4 @@
-/** What a host has lately heard of others. Pure; times are monotonic. */
+/** The recent reports of other hosts. Pure; times are monotonic. */
 import { type HostReport, SILENT_MS } from "./roster.js";
 
 const KEPT_MS = 10_000;
@@ -28,7 +28,7 @@ export class Contacts {
     this.tried.set(address, { report, atMs });
   }
 
-  /** Keeps the last word of the hosts `keptIds`, however old: it tells their clocks. */
+  /** Keeps the last report of the hosts `keptIds`, however old, to estimate their clocks. */
   forgetOld(nowMs: number, keptIds: readonly string[]): void {
     for (const [id, { atMs }] of this.heard)
       if (nowMs - atMs > KEPT_MS && !keptIds.includes(id)) this.heard.delete(id);
@@ -57,7 +57,7 @@ export class Contacts {
     );
   }
 
-  /** Returns what the wall clock of a host shows by now. */
+  /** Estimates the current wall clock of a host. */
   clockOf(id: string, nowMs: number): number | undefined {
     const { atMs = 0, report } = this.heard.get(id) ?? {};
     return report?.wallMs === undefined ? undefined : report.wallMs + (nowMs - atMs);

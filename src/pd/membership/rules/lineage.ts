@@ -1,8 +1,8 @@
 /**
- * What a host makes of the roster that another one has. Pure.
+ * Compares this host's roster with that of another, to detect split-brain. Pure.
  *
- * A recovery begins a new epoch. If the hosts that it gave up were only cut off, both sides have served, and
- * the cluster has forked. When they meet, both sides come to the same answer about which one stops.
+ * A recovery begins a new epoch. If the hosts that it declared lost were only partitioned, both sides have served, and
+ * the cluster has forked. When they reconnect, both sides reach the same decision about which one stops.
  */
 import { isRestoredAfter } from "../../../format/region/index.js";
 import {
@@ -15,27 +15,27 @@ import {
 } from "./roster.js";
 
 export type Relation =
-  /** `stranger`: of another cluster. `behind`: it has no say. `ahead`: this host follows it into a new etcd. */
+  /** `stranger`: of another cluster. `behind`: it is ignored. `ahead`: this host follows it into a new etcd. */
   | { readonly kind: "stranger" | "behind" | "same" | "ahead" | "removed" }
   /** This host must stop, and has data that the other side lacks. */
   | { readonly kind: "conflict"; readonly text: string };
 
-const bansFounderOf = (roster: Roster, { origin }: Roster): boolean =>
+const bansOriginOf = (roster: Roster, { origin }: Roster): boolean =>
   origin !== undefined && isBanned(roster, origin.founderId);
 
-/** Returns whether `one` goes on in the place of `other`. It is false both ways for the same etcd. */
+/** Returns whether `one` replaces `other`. It is false both ways for the same etcd. */
 function supersedes(one: HostReport, other: HostReport): boolean {
   const [mine, theirs] = [one.roster, other.roster];
   if (mine.epoch < theirs.epoch)
-    // The recovery of a host that a serving cluster had ended before does not count.
-    return one.leader !== "" && bansFounderOf(mine, theirs) && !bansFounderOf(theirs, mine);
+    // A recovery does not count if its host had already been expelled from a cluster that still serves.
+    return one.leader !== "" && bansOriginOf(mine, theirs) && !bansOriginOf(theirs, mine);
   if (mine.epoch > theirs.epoch) return !supersedes(other, one);
   if (mine.origin === undefined || theirs.origin === undefined) return false;
   const earlierMs = theirs.origin.atMs - mine.origin.atMs;
   return earlierMs === 0 ? mine.origin.founderId < theirs.origin.founderId : earlierMs > 0;
 }
 
-/** Returns whether the side of `own` may have acknowledged writes after it lost sight of the other. */
+/** Returns whether the side of `own` may have acknowledged writes after it lost contact with the other. */
 function hasServedApart(own: HostReport, other: HostReport): boolean {
   const { roster } = own;
   const founderId = other.roster.origin?.founderId ?? other.host.id;
@@ -58,7 +58,7 @@ function forkText(own: HostReport, { host, roster }: HostReport): string {
   );
 }
 
-/** Returns how a host whose directory has no place in the caller's cluster gets one. */
+/** Returns advice on how a host whose directory does not belong to the caller's cluster can join it. */
 export function rejoinAdvice({ host }: HostReport, caller: HostReport): string {
   const former = present(caller.roster).find(({ address }) => address === host.address);
   const retire =
@@ -75,7 +75,8 @@ export function secondClusterText(own: HostReport, caller: HostReport): string {
 
 /**
  * Returns whether the cluster of `later` was restored after that of `earlier`, and has taken one of its addresses. The
- * address of a removed host may serve a trial, so it counts only if `isNamed`: the --join of `later` names `earlier`.
+ * address of a removed host may be reused for a trial restore, so it counts only if `isNamed`: the --join of `later`
+ * names `earlier`.
  */
 export function isReplacement(later: HostReport, earlier: HostReport, isNamed = false): boolean {
   const { host, roster } = earlier;
@@ -95,8 +96,8 @@ export function replacedText(own: HostReport, other: HostReport): string {
 }
 
 /**
- * Returns whether the cluster of `own` was founded in the place of a host of the caller's, and has grown. A
- * caller without a leader may be a forgotten disk, and stops nobody. An id begins with the time of its founding.
+ * Returns whether the cluster of `own` was bootstrapped in the place of a host of the caller's, and has grown. A caller
+ * without a leader may be running on a stale disk, and never stops another host. An id begins with its bootstrap time.
  */
 export function isSecondCluster(
   own: HostReport,

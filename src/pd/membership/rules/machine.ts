@@ -1,6 +1,6 @@
 /**
- * All that a host decides about itself: whether it founds, joins, waits or stops, whom it calls, and what its
- * file says. Pure: ../agent.ts brings time, answers and the state of the roles, and carries out the rest.
+ * A host's state machine. It decides whether it bootstraps, joins, waits or stops, whom it calls, and what its
+ * file says. Pure: ../agent.ts supplies time, answers and the state of the roles, and carries out the rest.
  *
  *   listening ─ nobody calls ─► sole ─ a host asks to join ─► moving ─┐
  *       │ a host calls           ▲ all of --join are empty            ▼
@@ -9,9 +9,9 @@
  *   a start with own data and --join: checking ─ no other host has data ─► sole
  */
 import { assert, clockGapText, err, ok, type Result } from "../../../base/index.js";
+import { bootstrapListOf, whyNotBootstrapping } from "./bootstrap.js";
 import { clockGapMs } from "./clocks.js";
 import { Contacts } from "./contacts.js";
-import { foundingListOf, whyNotFounding } from "./founding.js";
 import {
   isReplacement,
   isSecondCluster,
@@ -20,12 +20,12 @@ import {
   secondClusterText,
 } from "./lineage.js";
 import {
-  amongFounders,
-  founding,
+  asInitialMember,
+  bootstrapping,
   type HostFile,
+  withAssignment,
   withMemberDropped,
-  withoutSeat,
-  withSeat,
+  withoutAssignment,
 } from "./memory.js";
 import type { Ending, EtcdConfig, HostSetup, Inputs, Phase } from "./phases.js";
 import { RELOCATION_WAIT_MS, relocatorOf } from "./relocation.js";
@@ -40,8 +40,8 @@ import {
   type Obstacle,
   present,
   type Roster,
+  rebootstrapped,
   recordOf,
-  refounded,
   SILENT_MS,
   votersOf,
   withNewsOf,
@@ -51,7 +51,7 @@ import { whyNotBeside, whyNotInCluster } from "./versions.js";
 
 /** A host that runs calls each address within a round and a call that has failed. */
 const GREETING_WAIT_MS = 4000;
-/** A report names so many hosts that its sender hears. */
+/** The most reachable hosts that a report lists. */
 const SEEN_MAX = 16;
 const SILENCE_ADVICE = "start that host, or fix the network to it";
 const HALF_JOINED =
@@ -83,9 +83,9 @@ export class HostMachine {
     private readonly setup: HostSetup,
     file: HostFile | undefined,
   ) {
-    const { founders, hasOwnCluster, join, mayBeKnown } = setup;
+    const { initialMembers, hasOwnCluster, join, mayBeKnown } = setup;
     this.file = file;
-    const isAlone = join.length === 0 && founders.size === 0;
+    const isAlone = join.length === 0 && initialMembers.size === 0;
     if (file === undefined && hasOwnCluster && join.length > 0) this.phase = { kind: "checking" };
     else if (file === undefined && (hasOwnCluster || (isAlone && !mayBeKnown)))
       this.phase = { kind: "sole" };
@@ -105,16 +105,16 @@ export class HostMachine {
     return this.leader !== undefined;
   }
 
-  /** For how long the other PDs bear with its leader while the cluster is slow, and so does this host; else 0. */
+  /** The extended leader timeout of the other PDs while the cluster is slow, which this host adopts; else 0. */
   get stretchedMs(): number {
     return this.leader?.stretchedMs ?? 0;
   }
 
-  /** Whether it waits for `onEquipped`. What is missing for a join shows before anybody is asked. */
+  /** Whether it waits for `onEtcdConfig`. Prerequisites of a join are checked before any host is called. */
   get needsEtcdConfig(): boolean {
     const { kind } = this.phase;
     if (kind !== "listening") return kind === "joining" && this.file === undefined;
-    return this.setup.founders.size > 0 && this.phase.etcdConfig === undefined;
+    return this.setup.initialMembers.size > 0 && this.phase.etcdConfig === undefined;
   }
 
   /** Whether its calls ask the leader for admission, and tell an empty host of the cluster. */
@@ -122,7 +122,7 @@ export class HostMachine {
     return this.phase.kind === "joining" ? this.phase.mayJoin : !this.isSoleOfList;
   }
 
-  /** Whether it has data that nobody has joined, and so watches the hosts of --join for other data. */
+  /** Whether it is a single host with data, and so checks that no other host of --join has data. */
   get isSoleOfList(): boolean {
     return ["checking", "sole"].includes(this.phase.kind) && this.setup.join.length > 0;
   }
@@ -138,7 +138,7 @@ export class HostMachine {
   report(inputs: Inputs): HostReport {
     const { file, setup } = this;
     const { address, etcdMinor, keyMode, soleClusterId, storeAddress } = inputs;
-    const list = foundingListOf(setup.join, address);
+    const list = bootstrapListOf(setup.join, address);
     const seat = file?.seat;
     const host: HostRecord = {
       id: setup.id,
@@ -182,7 +182,7 @@ export class HostMachine {
     const { roster } = this;
     const leader = this.leaderAddress(inputs);
     const isLost = leader !== this.leader?.address || isLate(leader);
-    // Voters compare their clocks. An empty host that would found a cluster learns of this one first.
+    // Voters compare their clocks. An empty host that would bootstrap a cluster learns of this one first.
     const isRegular = ({ founds, id, seat }: HostRecord): boolean =>
       founds ||
       (seat === "voter" && this.file?.seat?.isVoter === true) ||
@@ -195,8 +195,8 @@ export class HostMachine {
     return targets;
   }
 
-  /** Returns the addresses of ended hosts that the leader looks at now and then: they may serve a fork. */
-  lookouts({ keptRoster }: Inputs): string[] {
+  /** Returns the addresses of expelled hosts, which the leader probes periodically to detect split-brain. */
+  splitBrainProbes({ keptRoster }: Inputs): string[] {
     if (keptRoster?.origin === undefined) return [];
     const taken = new Set(present(keptRoster).map(({ address }) => address));
     const ended = new Set(keptRoster.hosts.map(({ address }) => address));
@@ -228,7 +228,7 @@ export class HostMachine {
     return others.length === 0 || others.some(({ id }) => this.contacts.knows(id));
   }
 
-  /** Returns what is wrong with it at this moment, as messages with their reasons. */
+  /** Returns the current warnings, as messages with their reasons. */
   warnings(inputs: Inputs): (readonly [message: string, reason: string])[] {
     const { kind } = this.phase;
     const hasLeader = this.leader !== undefined && this.leaderAddress(inputs) !== "";
@@ -249,13 +249,13 @@ export class HostMachine {
     );
   }
 
-  /** Returns whether this host is to found a new etcd, because all voters have new addresses. */
+  /** Returns whether this host is to bootstrap a new etcd, because all voters have new addresses. */
   isRelocating(nowMs: number): boolean {
     const { phase } = this;
     return phase.kind === "running" && nowMs - (phase.strandedMs ?? nowMs) >= RELOCATION_WAIT_MS;
   }
 
-  onEquipped(etcdConfig: EtcdConfig): void {
+  onEtcdConfig(etcdConfig: EtcdConfig): void {
     const { phase } = this;
     if (phase.kind === "listening") this.phase = { ...phase, etcdConfig };
     else if (this.needsEtcdConfig) this.file = this.blankFile(etcdConfig);
@@ -271,9 +271,9 @@ export class HostMachine {
     this.openMs ??= nowMs;
     const hasListened = nowMs - this.openMs >= GREETING_WAIT_MS;
     if (phase.kind === "listening" && hasListened) {
-      if (this.setup.founders.size === 0) this.phase = { kind: "sole" };
+      if (this.setup.initialMembers.size === 0) this.phase = { kind: "sole" };
       else if (phase.etcdConfig !== undefined) {
-        this.file = amongFounders(this.blankFile(phase.etcdConfig), this.setup.founders);
+        this.file = asInitialMember(this.blankFile(phase.etcdConfig), this.setup.initialMembers);
         this.phase = { kind: "running" };
       }
     } else if (phase.kind === "joining") this.foundIfAllAreEmpty(hasListened, inputs);
@@ -291,7 +291,7 @@ export class HostMachine {
     }
   }
 
-  /** Takes the call of another host. Returns the answer, or undefined if that is up to the leader's keeper. */
+  /** Handles a call from another host. Returns the answer, or undefined if that is up to the leader's keeper. */
   onCall(caller: HostReport, isJoining: boolean, inputs: Inputs): Admission | undefined {
     const { kind } = this.phase;
     if (caller.host.id === this.setup.id || kind === "ended" || kind === "checking")
@@ -301,7 +301,7 @@ export class HostMachine {
     if (kind === "listening" && hasCluster && isJoining) {
       this.phase = { kind: "joining", mayJoin: false };
     } else if (this.roster.clusterId === "" && (this.setup.join.length > 0 || !isJoining)) {
-      // A host that was told where to join believes nobody else.
+      // A host with --join trusts only the hosts in that list.
       if (hasCluster && isJoining) this.stranger = { report: caller, atMs: inputs.monotonicMs };
       return NOT_ADMITTED;
     }
@@ -313,7 +313,7 @@ export class HostMachine {
       : NOT_ADMITTED;
   }
 
-  /** Takes the end of a call to `address`. */
+  /** Handles the result of a call to `address`. */
   onAnswer(address: string, met: Result<Meeting, Obstacle>, inputs: Inputs): void {
     const { kind } = this.phase;
     if (this.isSoleOfList) this.hearAlone(address, met.ok ? met.value.report : undefined, inputs);
@@ -334,13 +334,13 @@ export class HostMachine {
     if (obstacle.isFinal && kind === "joining") this.giveUp(obstacle.text);
     else if (obstacle.isFinal && recorded !== undefined && recorded !== inputs.address)
       this.endAsClone(recorded);
-    // What a leader says or fails to say counts for more than the silence of others.
+    // A leader's answer, or its absence, takes precedence over timeouts of other hosts.
     else if (met.ok || kind !== "joining" || this.isLastResort(address, inputs))
       this.obstacle =
         met.ok || obstacle.isFinal ? obstacle.text : `${obstacle.text}; ${SILENCE_ADVICE}`;
   }
 
-  /** Takes the end of a call that has asked for no admission. */
+  /** Handles the result of a call that did not request admission. */
   onLook(address: string, met: Result<Meeting, Obstacle>, inputs: Inputs): void {
     const report = met.ok ? met.value.report : undefined;
     this.contacts.noteCall(address, report, inputs.monotonicMs);
@@ -349,7 +349,7 @@ export class HostMachine {
       this.learn(report, inputs, false);
   }
 
-  /** Takes the answer of its own keeper. */
+  /** Handles the answer of its own keeper. */
   onOwnAdmission(admission: Admission, inputs: Inputs): void {
     if (this.phase.kind === "running")
       this.hear({ admission, report: this.report(inputs) }, inputs);
@@ -363,10 +363,10 @@ export class HostMachine {
     const misfit = callerMinor && whyNotInCluster(callerMinor, etcdConfig.etcdMinor);
     if (misfit) return err(misfit);
     const file = { ...this.blankFile(etcdConfig), roster };
-    return ok(founding(file, this.setup.peerAddress(file.peerPort), "move"));
+    return ok(bootstrapping(file, this.setup.peerAddress(file.peerPort), "move"));
   }
 
-  /** The etcd of `planMove` serves, or has failed. The next host that asks hears why. */
+  /** The etcd of `planMove` serves, or has failed. The next host that asks gets the reason. */
   onMoveBegun(begun: Result<HostFile, string>): void {
     if (this.phase.kind !== "moving") return;
     this.phase = begun.ok ? { kind: "running" } : { kind: "sole", failure: begun.error };
@@ -374,7 +374,7 @@ export class HostMachine {
     if (begun.ok) this.file = begun.value;
   }
 
-  /** Takes the roster that its member of etcd holds. The last leader may have had no time to tell of a change. */
+  /** Handles the roster that its etcd member holds. The last leader may have had no time to announce a change. */
   onStoredRoster(stored: Roster): void {
     const { file } = this;
     if (file === undefined || stored.epoch !== file.roster.epoch) return;
@@ -383,13 +383,13 @@ export class HostMachine {
   }
 
   /** Commits to a new etcd from this host's copy, without the hosts `lost`. */
-  onRefounding(lost: readonly HostRecord[], inputs: Inputs): void {
+  onRebootstrap(lost: readonly HostRecord[], inputs: Inputs): void {
     const { file, setup } = this;
     assert(file !== undefined, "a host with a copy of PD's data has a file");
     const others = this.others(inputs);
     const hosts = file.roster.hosts.map((host) => others.find(({ id }) => id === host.id) ?? host);
-    const roster = refounded({ ...file.roster, hosts }, setup.id, lost, inputs.wallMs);
-    this.file = founding({ ...file, roster }, setup.peerAddress(file.peerPort), "restore");
+    const roster = rebootstrapped({ ...file.roster, hosts }, setup.id, lost, inputs.wallMs);
+    this.file = bootstrapping({ ...file, roster }, setup.peerAddress(file.peerPort), "restore");
     this.phase = { kind: "running" };
   }
 
@@ -403,7 +403,7 @@ export class HostMachine {
   }
 
   private blankFile({ peerPort }: EtcdConfig): HostFile {
-    return withoutSeat({ id: this.setup.id, peerPort }, NO_ROSTER);
+    return withoutAssignment({ id: this.setup.id, peerPort }, NO_ROSTER);
   }
 
   private strangerAt(nowMs: number): string | undefined {
@@ -436,8 +436,8 @@ export class HostMachine {
   }
 
   /**
-   * The others may have given this host up, and then it must not form a majority with another such host. If it
-   * has a new address, it may be the clone of a host that runs, which only the leader can tell.
+   * The others may have declared this host lost, and then it must not form a majority with another such host. If it has
+   * a new address, it may be the clone of a host that runs, which only the leader can tell.
    */
   private hasAskedAll(inputs: Inputs): boolean {
     const { seedPeer } = this;
@@ -457,16 +457,16 @@ export class HostMachine {
 
   private foundIfAllAreEmpty(hasListened: boolean, inputs: Inputs): void {
     const { address, monotonicMs: nowMs } = inputs;
-    const list = foundingListOf(this.setup.join, address);
+    const list = bootstrapListOf(this.setup.join, address);
     if (list === undefined) return;
-    const lack = whyNotFounding(list, address, (at) => this.contacts.answerAt(at, nowMs));
-    // A host that has seen a cluster is told by that what it waits for.
+    const lack = whyNotBootstrapping(list, address, (at) => this.contacts.answerAt(at, nowMs));
+    // A host that has seen a cluster gets its reason for waiting from that cluster.
     if (this.seedPeer !== undefined && lack !== undefined) return;
-    const witness = this.seedPeer?.host.address ?? this.strangerAt(nowMs);
+    const clusterHost = this.seedPeer?.host.address ?? this.strangerAt(nowMs);
     const obstacle =
-      witness === undefined
+      clusterHost === undefined
         ? lack
-        : `${witness} has a cluster; add that host to --join, or stop it and restart this one`;
+        : `${clusterHost} has a cluster; add that host to --join, or stop it and restart this one`;
     this.obstacle = obstacle ?? `${list[0]} is about to found it`;
     // Further hosts that --join does not name get the time to call.
     if (obstacle !== undefined || list[0] !== address || !hasListened) return;
@@ -474,7 +474,7 @@ export class HostMachine {
     this.phase = { kind: "sole" };
   }
 
-  /** The others may come much later, so silence holds it up only for the time that a host needs to open its port. */
+  /** The others may start much later, so it waits for them only as long as a host needs to open its port. */
   private serveIfNoOtherDoes(hasListened: boolean, inputs: Inputs): void {
     const own = this.report(inputs);
     const obstacles = [...this.targets(inputs, () => true)].map((address) => {
@@ -520,7 +520,7 @@ export class HostMachine {
     return answer(" starts its etcd", false);
   }
 
-  /** Takes what an answer says. Returns whether it is of this host's cluster. */
+  /** Processes an answer. Returns whether it comes from this host's cluster. */
   private hear({ admission, report }: Meeting, inputs: Inputs): boolean {
     const { host, roster } = report;
     if (roster.clusterId === "") {
@@ -532,11 +532,11 @@ export class HostMachine {
     }
     if (!this.learn(report, inputs, false)) return false;
     const { file, phase } = this;
-    // The leader of another etcd has no say.
+    // The leader of another etcd is ignored.
     const hasSay = this.seedPeer === report;
     if (file === undefined || !hasSay) return true;
     if (admission.isAdmitted) {
-      this.file = withSeat({ ...file, roster }, admission.seat, inputs.hasMember);
+      this.file = withAssignment({ ...file, roster }, admission.seat, inputs.hasMember);
       const { stretchedMs = 0 } = report;
       this.leader = { address: host.address, heardMs: inputs.monotonicMs, stretchedMs };
       if (phase.kind !== "running") this.phase = { kind: "running" };
@@ -547,7 +547,7 @@ export class HostMachine {
     return true;
   }
 
-  /** Takes what any host with a cluster may say: where the others are, a new etcd, the end of this host. */
+  /** Processes the report of any host with a cluster: addresses, a new etcd, or the removal of this host. */
   private learn(report: HostReport, inputs: Inputs, isCaller: boolean): boolean {
     const own = this.report(inputs);
     const relation = relationOf(own, report);
@@ -572,7 +572,7 @@ export class HostMachine {
         this.endAsRemoved(report.roster);
         return false;
       case "ahead":
-        this.file = file && withoutSeat(file, report.roster);
+        this.file = file && withoutAssignment(file, report.roster);
         this.seedPeer = report;
         break;
       case "same":
@@ -585,7 +585,7 @@ export class HostMachine {
     return true;
   }
 
-  /** A cluster that runs gives way only to a restore that other hosts have joined: one host alone may be a slip. */
+  /** A running cluster yields only to a restore that other hosts have joined: a single host may be a mistake. */
   private isReplacedBy(own: HostReport, other: HostReport, isCaller: boolean): boolean {
     return (
       isReplacement(other, own, isCaller) &&

@@ -1,4 +1,4 @@
-/** The states of a host's machine (machine.ts), and what it is told. Pure. */
+/** The states and inputs of a host's state machine (machine.ts). Pure. */
 import type { Roster } from "./roster.js";
 
 /** What stays the same while the process runs. */
@@ -11,8 +11,8 @@ export interface HostSetup {
   readonly isInMemory: boolean;
   /** host:port of the PDs that it joins. */
   readonly join: readonly string[];
-  /** The peer addresses of several founders, by their names. */
-  readonly founders: ReadonlyMap<string, string>;
+  /** The peer addresses of the initial members, by name, if there are several. */
+  readonly initialMembers: ReadonlyMap<string, string>;
   /** Whether hosts elsewhere may know its address from an earlier directory. */
   readonly mayBeKnown: boolean;
   /** `peerPort` counts if the configuration leaves the port open. */
@@ -21,20 +21,20 @@ export interface HostSetup {
   whyNotKeyMode(mode: string): string | undefined;
 }
 
-/** What a host needs to run a member of etcd. */
+/** What a host needs to run an etcd member. */
 export interface EtcdConfig {
   readonly peerPort: number;
   readonly etcdMinor: number;
 }
 
-/** How a host's member of etcd was when it was last asked. */
+/** The last polled status of a host's etcd member. */
 export interface MemberView {
   readonly isLeader: boolean;
   readonly revision?: number | undefined;
   readonly isMisplaced?: boolean | undefined;
 }
 
-/** The time, and how the host's roles stand. */
+/** The time, and the state of the host's roles. */
 export interface Inputs {
   readonly monotonicMs: number;
   readonly wallMs: number;
@@ -58,23 +58,23 @@ export interface Inputs {
 
 export interface Ending {
   /**
-   * `removed`: as an operator has asked. `refused`: it cannot join, and is as empty as it was. `conflict`: its
-   * data contradicts the cluster's, so it starts again only once somebody has decided.
+   * `removed`: as an operator has asked. `refused`: it cannot join, and is as empty as it was. `conflict`: its data
+   * contradicts the cluster's, so it starts again only after an operator has resolved that.
    */
   readonly kind: "removed" | "refused" | "conflict";
   readonly text: string;
 }
 
 export type Phase =
-  /** Empty and without --join: it founds a cluster unless a host of one calls soon. */
+  /** Empty and without --join: it bootstraps a cluster unless a host of one calls soon. */
   | { readonly kind: "listening"; readonly etcdConfig?: EtcdConfig }
-  /** It has data that nobody has joined, and serves only once no other host of --join does. */
+  /** It is a single host with data, and serves only after checking that no other host of --join does. */
   | { readonly kind: "checking" }
   /** The only PD, with its data in the directory. `failure` is why the last move could not begin. */
   | { readonly kind: "sole"; readonly failure?: string }
   /** Still the only PD, while it starts the etcd that `roster` will have. */
   | { readonly kind: "moving"; readonly roster: Roster; readonly callerMinor: number | undefined }
-  /** Empty. With `mayJoin` it has seen the cluster, and found that it fits. */
+  /** Empty. With `mayJoin` it has seen the cluster, and found that it is compatible. */
   | { readonly kind: "joining"; readonly mayJoin: boolean }
   /** It has a cluster, and starts its member only once it has asked the others. */
   | { readonly kind: "asking" }

@@ -1,31 +1,31 @@
-/** The hosts of a cluster, as its leading PD keeps them in etcd and tells them to each host. Pure. */
+/** The hosts of a cluster, as its leading PD keeps them in etcd and sends them to each host. Pure. */
 
 /** PERSISTED. A lost host may never return, but keeps its address until its store is removed too. */
 export const HOST_STATES = ["up", "leaving", "lost", "removed"] as const;
 export type HostState = (typeof HOST_STATES)[number];
 
-/** A host's part in etcd. Only a voter runs a PD that can lead. */
-export const SEAT_KINDS = ["none", "learner", "voter"] as const;
-export type SeatKind = (typeof SEAT_KINDS)[number];
+/** A host's role in etcd. Only a voter runs a PD that can lead. */
+export const ETCD_ROLES = ["none", "learner", "voter"] as const;
+export type EtcdRole = (typeof ETCD_ROLES)[number];
 
 /** What a host says about itself. */
 export interface HostFacts {
-  /** Drawn once for a data directory, so an empty disk at an old address is another host. */
+  /** Generated once for a data directory, so an empty disk at an old address is another host. */
   readonly id: string;
-  /** Of its PD and of its member of etcd. */
+  /** Of its PD and of its etcd member. */
   readonly name: string;
   /** host:port of its PD. */
   readonly address: string;
-  /** host:port on which its member of etcd talks to the others. */
+  /** host:port on which its etcd member talks to the others. */
   readonly peerAddress: string;
   /** False for `rutile pd`. */
   readonly hasStore: boolean;
   /** Both are empty until its store has started once. */
   readonly storeAddress: string;
   readonly keyMode: string;
-  /** Whether it would found a cluster if it came back empty. */
+  /** Whether it would bootstrap a cluster if it came back empty. */
   readonly founds: boolean;
-  /** Of its member of etcd, in hex; empty if it has none or does not know it yet. */
+  /** Of its etcd member, in hex; empty if it has none or does not know it yet. */
   readonly memberId: string;
   /** The 6 of its etcd 3.6.1. Absent if it has no etcd, or is of a version that does not say. */
   readonly etcdMinor?: number | undefined;
@@ -33,17 +33,17 @@ export interface HostFacts {
 
 export interface HostRecord extends HostFacts {
   readonly state: HostState;
-  readonly seat: SeatKind;
+  readonly seat: EtcdRole;
 }
 
-/** The recovery or relocation that has begun an epoch. It tells two apart that began the same one. */
+/** The recovery or relocation that has begun an epoch. It distinguishes two that began the same one. */
 export interface Origin {
   readonly founderId: string;
   /** By that host's wall clock. */
   readonly atMs: number;
 }
 
-/** What a recovery has said about lost writes. A repeat could not find that out again. */
+/** A recovery's report on lost writes. It is stored because a repeated run could not compute it again. */
 export interface LossVerdict {
   readonly lostIds: readonly string[];
   readonly lines: readonly string[];
@@ -52,12 +52,12 @@ export interface LossVerdict {
 export interface Roster {
   /** In decimal; empty for a host that belongs to no cluster yet. */
   readonly clusterId: string;
-  /** Grows whenever the cluster gets a new etcd. Members of an earlier one are worthless. */
+  /** Grows whenever the cluster gets a new etcd. Members of an earlier one are obsolete. */
   readonly epoch: number;
   readonly hosts: readonly HostRecord[];
   readonly origin?: Origin | undefined;
   readonly verdict?: LossVerdict | undefined;
-  /** The hosts without which the leader serves. Hosts keep it, and etcd does not. */
+  /** The hosts that the leader does not hear from. Stored by hosts, not in etcd. */
   readonly silentIds?: readonly string[] | undefined;
 }
 
@@ -70,15 +70,15 @@ export interface EtcdMember {
   readonly isLearner: boolean;
 }
 
-/** A host's member of etcd, as the leader assigns it. */
-export interface Seat {
+/** A host's etcd member, as the leader assigns it. */
+export interface MemberAssignment {
   readonly memberId: string;
   /** For etcd's flag of that name. */
   readonly initialCluster: string;
   readonly isVoter: boolean;
 }
 
-/** What hosts tell each other when they meet. Older versions leave out all that is optional. */
+/** The status that hosts exchange in a Meet call. Older versions leave out all that is optional. */
 export interface HostReport {
   readonly host: HostRecord;
   readonly roster: Roster;
@@ -94,7 +94,7 @@ export interface HostReport {
   readonly soleList?: readonly string[] | undefined;
   /** Of a host without a leader: the addresses at which it hears other hosts. */
   readonly seen?: readonly string[] | undefined;
-  /** How far the copy of its member of etcd has got. */
+  /** The revision of its etcd member. */
   readonly revision?: number | undefined;
   /** Whether etcd knows its member under an address that it no longer has. */
   readonly isMisplaced?: boolean | undefined;
@@ -104,19 +104,19 @@ export interface HostReport {
 
 export interface Obstacle {
   readonly text: string;
-  /** Otherwise the host waits, because the cluster may still change its mind. */
+  /** Otherwise the host waits, because the refusal may be temporary. */
   readonly isFinal: boolean;
 }
 
 /** The leader's answer to a host. */
 export type Admission =
-  | { readonly isAdmitted: true; readonly seat: Seat | undefined }
+  | { readonly isAdmitted: true; readonly seat: MemberAssignment | undefined }
   | { readonly isAdmitted: false; readonly obstacle?: Obstacle | undefined };
 
-/** What a host has found when it tried its links. */
+/** The result of a host's connectivity probes. */
 export interface Links {
   readonly reachedIds: readonly string[];
-  /** Addresses of PDs, members of etcd and stores. */
+  /** Addresses of PDs, etcd members and stores. */
   readonly unreached: readonly string[];
 }
 
@@ -132,7 +132,7 @@ export const SILENT_MS = 3000;
 
 export const NO_ROSTER: Roster = { clusterId: "", epoch: 0, hosts: [] };
 
-/** So many removed hosts are remembered, to tell them if they come back. */
+/** This many removed hosts are remembered, to tell them if they come back. */
 const REMOVED_MAX = 32;
 
 /** Returns the hosts that hold their address. */
@@ -159,7 +159,7 @@ export function isSame(one: unknown, other: unknown): boolean {
   return true;
 }
 
-/** Returns whether the cluster has ended this host for good. */
+/** Returns whether the cluster has permanently expelled this host. */
 export function isBanned({ hosts }: Roster, id: string): boolean {
   return hosts.some((host) => host.id === id && ["lost", "removed"].includes(host.state));
 }
@@ -180,7 +180,7 @@ export function withHost(roster: Roster, host: HostRecord): Roster {
 export function withState(roster: Roster, ids: readonly string[], state: HostState): Roster {
   const changed = present(roster).filter(({ id }) => ids.includes(id));
   const rest = roster.hosts.filter((host) => !changed.includes(host));
-  // The latest change stands last, so the oldest removals are forgotten first.
+  // The latest change comes last, so the oldest removals are forgotten first.
   const hosts = [...rest, ...changed.map((host) => ({ ...host, state }))];
   const forgotten = hosts.filter((host) => host.state === "removed").slice(0, -REMOVED_MAX);
   return { ...roster, hosts: hosts.filter((host) => !forgotten.includes(host)) };
@@ -194,7 +194,7 @@ export function withNewsOf(roster: Roster, stored: Roster): Roster {
 }
 
 /** Returns the roster of a new etcd whose only member is on the host `id`. */
-export function refounded(
+export function rebootstrapped(
   roster: Roster,
   id: string,
   lost: readonly HostRecord[],
@@ -210,7 +210,7 @@ export function refounded(
   return { clusterId, epoch: epoch + 1, hosts, origin: { founderId: id, atMs }, verdict };
 }
 
-/** Returns the URL of a member of etcd. Members always use TLS, so that certificates can be added later. */
+/** Returns the URL of an etcd member. Members always use TLS, so that certificates can be added later. */
 export function peerUrlOf(peerAddress: string): string {
   return `https://${peerAddress}`;
 }

@@ -1,17 +1,17 @@
-/** What the only PD of a cluster makes of a host that calls it, and of one that answers its own call. Pure. */
+/** How the only PD of a cluster handles a host that calls it, or that answers its call. Pure. */
 import { isReplacement, rejoinAdvice, secondClusterText } from "./lineage.js";
 import { type HostReport, present } from "./roster.js";
 
 export type SoleVerdict =
   | { readonly kind: "move" | "ignore" }
-  /** It serves in the place of a host of several, and must stop before clients take it for them. */
+  /** It has the address of a host of a larger cluster, and must stop before clients mistake it for that. */
   | { readonly kind: "stop"; readonly text: string };
 
 export function judgeCaller(own: HostReport, caller: HostReport, isJoining: boolean): SoleVerdict {
   const { clusterId, hosts } = caller.roster;
   if (!isJoining) return { kind: "ignore" };
   if (clusterId === "") return { kind: "move" };
-  // A host of the original that does not serve gives way to the restore.
+  // A host of the original cluster that is not serving yields to the restored one.
   if (caller.leader === "" && isReplacement(own, caller)) return { kind: "ignore" };
   // A member calls the address of a removed host only if its --join names it.
   if (clusterId !== own.roster.clusterId)
@@ -30,12 +30,12 @@ export function isChecking({ roster, soleList }: HostReport): boolean {
 }
 
 /**
- * Returns why a host that nobody has joined must stop for another host of its --join. One that serves comes before one
- * that checks, and of two equals the first by address. Both come to the same answer.
+ * Returns why a single host with data must yield to another host of its --join. A serving host wins over one that is
+ * still checking; ties go to the lower address. Both hosts reach the same decision.
  */
 export function whyGivingWay(own: HostReport, other: HostReport): string | undefined {
   const isSole = other.roster.clusterId !== "" && other.roster.epoch === 0;
-  // A host whose --join lacks this one would never give way.
+  // A host whose --join lacks this one would never yield.
   const isFirst =
     other.host.address < own.host.address || !other.soleList?.includes(own.host.address);
   const winsAlone = isChecking(own) ? isSole || (isChecking(other) && isFirst) : isSole && isFirst;

@@ -6,7 +6,7 @@
  */
 import { type EtcdMember, type HostFacts, present, type Roster } from "./roster.js";
 
-/** What the folder of a member says. */
+/** The membership stored in a member's data directory. */
 export interface StoredMembers {
   /** Undefined while the members have not agreed on one. */
   readonly clusterMinor: number | undefined;
@@ -26,14 +26,14 @@ export function whyNotInCluster(minor: number, clusterMinor: number): string | u
 /** Returns why `host` cannot get a member beside those of `roster`. */
 export function whyNotBeside({ etcdMinor, id }: HostFacts, roster: Roster): string | undefined {
   const others = present(roster).filter((it) => it.id !== id);
-  // The founder of an etcd learns the id of its member later.
-  const seated = others.filter(({ memberId }) => memberId !== "");
-  const minors = (seated.length > 0 ? seated : others).flatMap((it) => it.etcdMinor ?? []);
+  // The initial member of an etcd learns the id of its member later.
+  const withMember = others.filter(({ memberId }) => memberId !== "");
+  const minors = (withMember.length > 0 ? withMember : others).flatMap((it) => it.etcdMinor ?? []);
   if (etcdMinor === undefined || minors.length === 0) return undefined;
   return whyNotInCluster(etcdMinor, Math.min(...minors));
 }
 
-/** Returns why etcd 3.`minor` must not start on the folder of a member. `voterIds` are those of today. */
+/** Returns why etcd 3.`minor` must not start on the folder of a member. `voterIds` are the current voters. */
 export function whyNotOnData(
   minor: number,
   { clusterMinor, members }: Omit<StoredMembers, "revision">,

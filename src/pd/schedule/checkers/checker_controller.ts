@@ -14,11 +14,11 @@ import type { Operator } from "../operator.js";
 import type { OperatorController } from "../operator_controller.js";
 import { isHeldAtOneVoter } from "../place.js";
 import { type CheckContext, reported } from "./context.js";
-import { LoneVoterChecker } from "./lone_voter.js";
 import { checkMerge, type MergeContext } from "./merge.js";
 import { type CheckReason, CheckReasons } from "./reasons.js";
 import { checkRules } from "./rule.js";
 import { checkShrink, shrinkingPeers } from "./shrink.js";
+import { SingleVoterChecker } from "./single_voter.js";
 
 /** What all reasons have that name a limit. */
 const LIMIT = /\blimit\b/;
@@ -27,7 +27,7 @@ export class CheckerController {
   private readonly operators: OperatorController;
   private readonly context: CheckContext;
   private readonly merging: MergeContext;
-  private readonly loneVoters: LoneVoterChecker;
+  private readonly singleVoters: SingleVoterChecker;
   private readonly splitTimes: SplitTimes;
   /** Why regions are not repaired. */
   private readonly repairs = new CheckReasons();
@@ -47,7 +47,7 @@ export class CheckerController {
     });
     this.splitTimes = new SplitTimes(cluster.nowMs());
     this.context = into(this.repairs);
-    this.loneVoters = new LoneVoterChecker(this.context);
+    this.singleVoters = new SingleVoterChecker(this.context);
     this.merging = { ...into(this.merges), operators, hot, splitTimes: this.splitTimes };
   }
 
@@ -99,11 +99,11 @@ export class CheckerController {
 
   private repair(region: RegionInfo): Operator | undefined {
     const isHeld = isHeldAtOneVoter(this.context, region);
-    if (!isHeld) this.loneVoters.forget(region.meta.id);
+    if (!isHeld) this.singleVoters.forget(region.meta.id);
     if (this.operators.allows("replica")) {
       const leaving = shrinkingPeers(this.context, region);
       if (leaving.length > 0) return checkShrink(this.context, region, leaving);
-      return isHeld ? this.loneVoters.check(region) : checkRules(this.context, region);
+      return isHeld ? this.singleVoters.check(region) : checkRules(this.context, region);
     }
     this.context.metrics.checker("replica_checker", "exceed-limit");
     this.context.explain(region, "replica_checker", "replica-schedule-limit is reached");

@@ -43,7 +43,7 @@ type Saved = {
 
 /** What the writer leaves for the next one. PD reads only the timestamp. An older PD keeps all of it unread. */
 export type WriterMemory = {
-  /** The newest moment that could be restored. */
+  /** The newest point in time that could be restored. */
   readonly restorableTs?: string | undefined;
   readonly generation?: string | undefined;
   readonly base?: string | undefined;

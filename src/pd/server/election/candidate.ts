@@ -164,7 +164,7 @@ export class Candidate implements Membership, MemberCondition {
     const expected = known.id === 0n ? awaitedId : known.id;
     if (found === expected) return;
     if (found === 0n && awaitedId === 0n) await election.setAwaited(expected);
-    // A member of etcd that has lost its data may have founded an etcd of its own beside the others.
+    // A member of etcd that has lost its data may have bootstrapped an etcd of its own beside the others.
     link.moveOn();
     throw clusterLost(link.options, expected, found);
   }

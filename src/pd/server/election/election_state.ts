@@ -123,7 +123,7 @@ export class ElectionState {
     });
   }
 
-  /** Tells the PDs that never saw this cluster not to found one in its place. */
+  /** Tells the PDs that never saw this cluster not to bootstrap one in its place. */
   async setAwaited(clusterId: bigint): Promise<void> {
     const { link } = this;
     const value = Buffer.alloc(8);

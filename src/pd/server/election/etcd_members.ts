@@ -64,7 +64,7 @@ export class EtcdMembers {
   private current = 0;
   /** How long the last two answers took. The shorter counts, since one may have waited for an election. */
   private tookMs: readonly [number, number] = [0, 0];
-  /** Whether the etcd with this id may get copies: a member that lost its data may have founded another. */
+  /** Whether the etcd with this id may get copies: a member that lost its data may have bootstrapped another. */
   private isRightEtcd = (_id: bigint): boolean => true;
 
   /** `probe` is a small read that needs a majority. */

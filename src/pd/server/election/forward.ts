@@ -106,7 +106,7 @@ export class Forwarder {
     else onward.once("data", (answer: object) => reply?.(null, answer));
   }
 
-  /** Passes on the page too, because a browser may not be able to reach the leader's address. */
+  /** Passes on the dashboard too, because a browser may not be able to reach the leader's address. */
   http(
     request: IncomingMessage,
     response: ServerResponse,

@@ -1,5 +1,5 @@
 /**
- * The cluster that this PD belongs to. Invariant: once it is known, this PD neither founds nor serves
+ * The cluster that this PD belongs to. Invariant: once it is known, this PD neither bootstraps nor serves
  * another one, whatever etcd holds.
  */
 import { errorMessage, type Logger, TikvError } from "../../../base/index.js";

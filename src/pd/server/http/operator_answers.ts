@@ -1,4 +1,4 @@
-/** Operators as the HTTP API and the page show them. Source: pd pkg/schedule/operator. */
+/** Operators as the HTTP API and the dashboard show them. Source: pd pkg/schedule/operator. */
 import { pdpb } from "../../../format/pb/index.js";
 import {
   type Operator,

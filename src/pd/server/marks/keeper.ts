@@ -49,7 +49,7 @@ export class MarkKeeper {
   private state: MarkedState | undefined;
   /** Invariant: a generation only grows. */
   private readonly generations: Map<number, number>;
-  /** Whether the loaded data had stores; a PD that has founded its cluster is no copy. */
+  /** Whether the loaded data had stores; a PD that has bootstrapped its cluster is no copy. */
   private readonly mayBeCopy: boolean;
 
   /** Call it once `basic` is loaded, and before anything is saved. */

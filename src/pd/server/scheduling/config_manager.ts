@@ -14,7 +14,7 @@ import {
 } from "../../storage/index.js";
 import { type ConfigChanges, changedConfig } from "./config.js";
 import {
-  type Moment,
+  type ClockReading,
   TemporaryConfig,
   type TemporaryItem,
   type TemporaryValue,
@@ -86,7 +86,7 @@ export class ConfigManager {
     return temporaryConfigChange(this.clusterId, this.temporary.saved());
   }
 
-  private now(): Moment {
+  private now(): ClockReading {
     const { clock } = this.deps;
     return { wallMs: clock.nowMs(), monotonicMs: clock.monotonicMs() };
   }

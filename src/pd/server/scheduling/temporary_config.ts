@@ -53,7 +53,7 @@ export interface TemporaryValue {
 }
 
 /** Both clocks at one moment. */
-export interface Moment {
+export interface ClockReading {
   readonly wallMs: number;
   readonly monotonicMs: number;
 }
@@ -77,7 +77,7 @@ export class TemporaryConfig {
   private readonly items = new Map<string, Item>();
 
   /** Restores the saved items that have not expired. */
-  constructor(saved: Readonly<Record<string, TemporaryItem>>, now: Moment) {
+  constructor(saved: Readonly<Record<string, TemporaryItem>>, now: ClockReading) {
     for (const [key, item] of Object.entries(saved)) {
       const leftMs = Math.min(item.ttl_ms, item.expires_at - now.wallMs);
       if (leftMs > 0) this.items.set(key, { ...item, untilMs: now.monotonicMs + leftMs });
@@ -106,7 +106,7 @@ export class TemporaryConfig {
     config: ScheduleConfig,
     changes: ConfigChanges,
     ttlMs: number,
-    now: Moment,
+    now: ClockReading,
   ): string | undefined {
     for (const [key, value] of Object.entries(changes)) {
       const checked = withValue(config, key, value);

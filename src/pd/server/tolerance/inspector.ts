@@ -133,7 +133,7 @@ export class Inspector {
     return verdict;
   }
 
-  /** A lone PD without the setting may be that of a tool, which has opened a program's directory. */
+  /** A single PD without the setting may be that of a tool, which has opened a program's directory. */
   private backupFacts(pds: readonly PdFacts[]): Facts["backup"] {
     if (this.parts.backupLedger.isOrphaned) return pds.length > 1 ? "orphaned" : undefined;
     const { fault, lagMs = 0 } = this.deps.backup?.health() ?? {};

@@ -185,7 +185,7 @@ export function readDatum(bytes: Uint8Array, at: number, type: FieldType, zone: 
   }
 }
 
-/** Returns the moment of a packed number; a timestamp is stored in UTC. */
+/** Returns the datetime of a packed number; a timestamp is stored in UTC. */
 export function storedTime(packed: Int, type: FieldType, zone: TimeZone): Time {
   const kind = timeKindOf(type);
   const time = unpackTime(packed, kind, kind === "date" ? 0 : fspOf(type));
@@ -193,7 +193,7 @@ export function storedTime(packed: Int, type: FieldType, zone: TimeZone): Time {
 }
 
 /**
- * Returns a moment as the kind that its column declares. IF and its kin yield timestamps and datetimes
+ * Returns a datetime as the kind that its column declares. IF and its kin yield timestamps and datetimes
  * in one column, and TiDB goes by the column when it decides whether a value is in UTC.
  */
 export function declaredTime(time: Time, type: FieldType): Time {

@@ -118,7 +118,7 @@ export function nanosOfInterval(interval: Interval, unit: string): number | unde
   return isMonths || Math.abs(nanos) > DURATION_MAX ? undefined : nanos;
 }
 
-/** Returns the moment `interval` later, `sign` -1: earlier; undefined: it is before 0 or after 9999. */
+/** Returns the datetime `interval` later, `sign` -1: earlier; undefined: it is before 0 or after 9999. */
 export function addInterval(time: Time, interval: Interval, sign: number): Time | undefined {
   const micros = time.micro + sign * interval.micros;
   const carried = Math.floor(micros / MICROS);

@@ -15,8 +15,8 @@ export interface ParsedDuration {
 
 /** Days, hours, minutes, seconds and a fraction; or digits without colons. */
 const DURATION = /^(?:(\d+)\s+)?(\d+)(?:\s*:\s*(\d+))?(?:\s*:\s*(\d+))?\s*(?:\.(\d*))?/;
-/** A text that may be a moment: a date with a clock, or 12 or 14 digits. */
-const MOMENT = /^(?:\d{12}(?!\d)|\d{14}(?!\d)|\d+[!-/:-@[-`{-~]\d+[!-/:-@[-`{-~]\d+[ T])/;
+/** A text that may be a datetime: a date with a clock, or 12 or 14 digits. */
+const DATETIME_TEXT = /^(?:\d{12}(?!\d)|\d{14}(?!\d)|\d+[!-/:-@[-`{-~]\d+[!-/:-@[-`{-~]\d+[ T])/;
 /** From this length on, what follows a duration makes it none. */
 const CUT_LENGTH_MAX = 12;
 const HOURS_MAX = 838;
@@ -29,10 +29,10 @@ export function parseDuration(text: string, fsp: number): ParsedDuration | undef
   const match = DURATION.exec(rest);
   if (match === null) return undefined;
   const isCut = match[0].length < rest.length;
-  const isMoment = MOMENT.test(rest);
-  const clock = isCut && (isMoment || rest.length >= CUT_LENGTH_MAX) ? undefined : clockOf(match);
+  const isDatetime = DATETIME_TEXT.test(rest);
+  const clock = isCut && (isDatetime || rest.length >= CUT_LENGTH_MAX) ? undefined : clockOf(match);
   if (clock === undefined) {
-    const time = isMoment ? parseTime(rest, "datetime", fsp, TimeZone.utc) : undefined;
+    const time = isDatetime ? parseTime(rest, "datetime", fsp, TimeZone.utc) : undefined;
     return time === undefined ? undefined : { nanos: clockNanos(time), problem: undefined };
   }
   if (clock.minutes > 59 || clock.seconds > 59) return undefined;

@@ -18,7 +18,7 @@ export function fullYear(year: number, digits: number): number {
   return year + (year < 70 ? 2000 : 1900);
 }
 
-/** Returns the moment as its kind has it; undefined: it is none of that kind. */
+/** Returns the datetime as its kind has it; undefined: it is none of that kind. */
 function checked(time: Time, kind: TimeKind, fsp: number, zone: TimeZone): Time | undefined {
   return kind === "timestamp" && !isTimestamp(time, zone) ? undefined : time.as(kind, fsp);
 }
@@ -113,14 +113,14 @@ function withFraction(
   return roundTime(new Time(Time.of(fields, kind, 6).core, micro, kind, 6), fsp);
 }
 
-/** What a text is without a type: a date without a clock, or a moment. */
+/** What a text is without a type: a date without a clock, or a datetime. */
 function kindOfParts({ digits }: Parts): TimeKind {
   if (digits.length !== 1) return digits.length === 3 ? "date" : "datetime";
   return [5, 6, 8].includes((digits[0] as string).length) ? "date" : "datetime";
 }
 
 /**
- * Reads a moment; undefined: the text is none. A zone suffix is converted to `zone`. Without a kind the
+ * Reads a datetime; undefined: the text is none. A zone suffix is converted to `zone`. Without a kind the
  * text decides.
  */
 export function parseTime(
@@ -147,7 +147,7 @@ export function parseTime(
 }
 
 /**
- * Reads YYYYMMDD, YYMMDD, and both with HHMMSS; undefined: the number is no moment. Without a kind the
+ * Reads YYYYMMDD, YYMMDD, and both with HHMMSS; undefined: the number is no datetime. Without a kind the
  * length decides.
  */
 export function timeOfNumber(

@@ -14,7 +14,7 @@ export const MICROS = 1_000_000;
 const EPOCH_DAYS = 719_528;
 export const YEAR_MAX = 9999;
 
-/** The fields of a moment. */
+/** The fields of a datetime. */
 export interface TimeFields {
   readonly year: number;
   readonly month: number;
@@ -76,7 +76,7 @@ export class Time {
     return { year, month, day, hour, minute, second, micro };
   }
 
-  /** Returns the same moment as another kind; a date loses its clock. */
+  /** Returns the same datetime as another kind; a date loses its clock. */
   as(kind: TimeKind, fsp = this.fsp): Time {
     if (kind !== "date") return new Time(this.core, this.micro, kind, fsp);
     return new Time(this.core - (this.core % 2 ** 17), 0, kind, 0);
@@ -185,7 +185,7 @@ export function daysInMonth(year: number, month: number): number {
   return month === 2 && isLeapYear(year) ? 29 : (MONTH_DAYS[month - 1] ?? 31);
 }
 
-/** Whether the fields are a moment that MySQL stores; missing months and days are allowed. */
+/** Whether the fields are a datetime that MySQL stores; missing months and days are allowed. */
 export function isValidTime(fields: TimeFields): boolean {
   const { year, month, day, hour, minute, second, micro } = fields;
   if (year < 0 || year > YEAR_MAX || month > 12 || hour > 23 || minute > 59 || second > 59)

@@ -124,7 +124,7 @@ export class IndexScan implements Executor {
     this.source = open({ desc: scan.desc === true, keyOnly: false, decoder: this.decoder });
   }
 
-  /** Returns a decoder, if all columns are numbers or moments of the index, or the integer handle. */
+  /** Returns a decoder, if all columns are numbers or datetimes of the index, or the integer handle. */
   private decoderOf(): ColumnDecoder | undefined {
     const { ids, indexColumns, types, wanted } = this;
     const columns: (DecodedColumn | undefined)[] = [];

@@ -99,7 +99,7 @@ function collect(collector: Collector, values: Strings): void {
 
 /**
  * Returns datums in the form by which TiDB looks a value up in the count-min sketch: a text as its sort
- * key, integers, moments and durations with a varying length.
+ * key, integers, datetimes and durations with a varying length.
  */
 function askedForms(datums: Strings, type: FieldType): Strings {
   const keys = hashedForms(datums, type);

@@ -18,7 +18,7 @@ import type { Peer } from "../peer/peer.js";
 import { sendMessages } from "../peer/send.js";
 
 /** Once in each election timeout without a leader, asks the voters to compare their logs with this one. */
-export function askWitnesses(peer: Peer, ctx: PeerContext): void {
+export function askEndorsers(peer: Peer, ctx: PeerContext): void {
   const { leaderContact, newerPeers, peerId, rawNode, region, time } = peer;
   if ((time.ticks - leaderContact.lastTick) % ctx.options.raftElectionTimeoutTicks !== 0) return;
   if (missedIndex(peer) === undefined) return;
@@ -34,16 +34,16 @@ export function askWitnesses(peer: Peer, ctx: PeerContext): void {
       context: newerPeers.question(region),
     }));
   sendMessages(peer, ctx, questions);
-  addWitness(peer, ctx, peerId);
+  addEndorser(peer, ctx, peerId);
 }
 
-/** Counts the answer to a pre-vote, if `askWitnesses` has asked for it. */
+/** Counts the answer to a pre-vote, if `askEndorsers` has asked for it. */
 export function onPreVoteResponse(peer: Peer, ctx: PeerContext, answer: Message): void {
-  if (peer.newerPeers.isWitness(peer.region, answer)) addWitness(peer, ctx, answer.from);
+  if (peer.newerPeers.isEndorser(peer.region, answer)) addEndorser(peer, ctx, answer.from);
 }
 
-function addWitness(peer: Peer, ctx: PeerContext, id: number): void {
-  const index = peer.newerPeers.addWitness(peer.region, id) ? missedIndex(peer) : undefined;
+function addEndorser(peer: Peer, ctx: PeerContext, id: number): void {
+  const index = peer.newerPeers.addEndorser(peer.region, id) ? missedIndex(peer) : undefined;
   if (index === undefined) return;
   ctx.logger.info("a missed commit is made up", { region_id: peer.regionId, index });
   peer.rawNode.commitWithoutLeader(index);

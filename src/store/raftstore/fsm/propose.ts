@@ -238,7 +238,7 @@ export function proposeAdmin(peer: Peer, ctx: PeerContext, request: AdminRequest
     proposeWrites(peer, ctx);
   }
   const problem =
-    checkCommand(peer, ctx, header, kind, "leader") ?? checkAdminMoment(peer, ctx, command);
+    checkCommand(peer, ctx, header, kind, "leader") ?? checkAdminTiming(peer, ctx, command);
   if (problem !== undefined) {
     done(err(problem));
     return;
@@ -267,7 +267,7 @@ export function proposeAdmin(peer: Peer, ctx: PeerContext, request: AdminRequest
 }
 
 /** Checks an admin command against the current state of this leader. */
-function checkAdminMoment(
+function checkAdminTiming(
   peer: Peer,
   ctx: PeerContext,
   command: AdminCommand,

@@ -16,7 +16,7 @@ import { retryReads } from "../peer/reads.js";
 import { askMembers } from "../peer/send.js";
 import { compactIndexOf } from "../workers/raftlog_gc.js";
 import { leaveLapsedLeader } from "./failover.js";
-import { askWitnesses } from "./missed_commit.js";
+import { askEndorsers } from "./missed_commit.js";
 import { proposeAdmin } from "./propose.js";
 
 /** Called every raft-base-tick-interval. */
@@ -27,7 +27,7 @@ export function onTick(peer: Peer, ctx: PeerContext): void {
   peer.hibernation.onTick(peer.rawNode.lastIndex);
   peer.rawNode.tick();
   leaveLapsedLeader(peer, ctx);
-  askWitnesses(peer, ctx);
+  askEndorsers(peer, ctx);
   retryReads(peer);
   const { options } = ctx;
   answerOrphans(peer, options.raftElectionTimeoutTicks);

@@ -1,5 +1,5 @@
 /**
- * What a peer knows of a change of peers that others have applied and it has not. Pure. A witness is a
+ * What a peer knows of a change of peers that others have applied and it has not. Pure. An endorser is a
  * voter whose log was no newer than this peer's after that change was committed; see src/store/raftstore/rules.md.
  */
 import { assert, equalBytes, utf8 } from "../../../base/index.js";
@@ -9,7 +9,7 @@ import { confStateOf } from "../region/conf_state.js";
 
 export class NewerPeers {
   private heardConfVer = 0;
-  private witnesses: { readonly confVer: number; readonly ids: Set<number> } | undefined;
+  private endorsers: { readonly confVer: number; readonly ids: Set<number> } | undefined;
 
   /** Notes the epoch of a message. */
   onHeard({ confVer }: RegionEpoch): void {
@@ -23,19 +23,19 @@ export class NewerPeers {
 
   /** Returns the context of a pre-vote. An answer that repeats it was given after the commit. */
   question(region: Region): Uint8Array {
-    assert(this.existFor(region), "witnesses are asked only after the commit");
+    assert(this.existFor(region), "endorsers are asked only after the commit");
     return utf8(`Outdated ${region.confVer}`);
   }
 
-  isWitness(region: Region, { context, reject }: Message): boolean {
+  isEndorser(region: Region, { context, reject }: Message): boolean {
     return !reject && this.existFor(region) && equalBytes(context, this.question(region));
   }
 
-  /** Returns whether every quorum of the region has a witness, with this one. */
-  addWitness(region: Region, id: number): boolean {
+  /** Returns whether every quorum of the region has an endorser, with this one. */
+  addEndorser(region: Region, id: number): boolean {
     const { confVer } = region;
-    if (this.witnesses?.confVer !== confVer) this.witnesses = { confVer, ids: new Set() };
-    const ids = this.witnesses.ids.add(id);
+    if (this.endorsers?.confVer !== confVer) this.endorsers = { confVer, ids: new Set() };
+    const ids = this.endorsers.ids.add(id);
     const { voters, votersOutgoing } = confStateOf(region);
     return jointVote(voters, votersOutgoing, (voter) => !ids.has(voter)) === "lost";
   }

@@ -12,7 +12,7 @@ import type {
   IterOptions,
   Snapshot,
 } from "../../../engine/index.js";
-import { before, beyond, isEmpty, type Moment, partFor } from "./span.js";
+import { before, beyond, isEmpty, partFor, type ReadPoint } from "./span.js";
 import type { SpanList } from "./span_list.js";
 
 /** A stretch ends after so many spans that are too new for its reader, who may never get that far. */
@@ -24,11 +24,11 @@ export class SkippingIter implements Iter {
   private stretch: KeyRange;
   private inner: Iter | undefined;
 
-  /** `reader` has the moment of `snapshot`. Both bounds of `options` are keys. */
+  /** `reader` has the read point of `snapshot`. Both bounds of `options` are keys. */
   constructor(
     private readonly snapshot: Snapshot,
     private readonly list: SpanList,
-    private readonly reader: Moment,
+    private readonly reader: ReadPoint,
     private readonly options: IterOptions,
   ) {
     this.bounds = { start: options.lower, end: options.upper };

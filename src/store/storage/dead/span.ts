@@ -2,15 +2,15 @@
 import { compareBytes, compareParts, type KeyRange, overlap } from "../../../base/index.js";
 
 /** What decides whether a claim holds for a read. */
-export interface Moment {
+export interface ReadPoint {
   /** The findings that surveys had added when its snapshot was taken. */
   readonly findings: number;
   /** Its timestamp, or for raw keys its second. */
   readonly time: bigint;
 }
 
-/** No read at this moment or a later one finds a key in the range. */
-export interface Claim extends KeyRange, Moment {
+/** No read at this read point or a later one finds a key in the range. */
+export interface Claim extends KeyRange, ReadPoint {
   /** About the microseconds that a scan saves. It decides only what is worth keeping. */
   readonly weight: number;
   /** The joins that have led to it. */
@@ -50,7 +50,7 @@ export function beyond(range: KeyRange, place: KeyRange, reverse: boolean): KeyR
 /** Returns the first part of a span, within `range`, that a reader may pass over. */
 export function partFor(
   span: DeadSpan,
-  reader: Moment,
+  reader: ReadPoint,
   range: KeyRange,
   reverse: boolean,
 ): KeyRange | undefined {

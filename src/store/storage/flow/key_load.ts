@@ -1,5 +1,5 @@
 /**
- * Which keys this store has read and written in the last hour, as a sample: the heat map of the page
+ * Which keys this store has read and written in the last hour, as a sample: the heat map of the dashboard
  * shows from it where in a Region the load is. Hot path: a key that is not drawn costs a subtraction.
  *
  * Bounded: each minute keeps fewer than SAMPLES_MAX samples of reads and as many of writes. When they are

@@ -15,7 +15,7 @@ import { isBacked, otherVoters, untilEnough } from "./quorums.js";
 import type { TsResolver } from "./resolver.js";
 
 /** The store of some followers. It has one question at a time, so none pile up while it is silent. */
-class Witness {
+class FollowerStore {
   /** Its stamp before it confirmed all leaders. A store of an older version has none. */
   private stamp: bigint | undefined;
   private last: Promise<unknown> = Promise.resolve();
@@ -55,7 +55,7 @@ interface Proof {
   readonly sleepers: readonly { readonly peer: ReadDelegate; readonly region: Region }[];
   /** One of them for each combination of stores that their voters have. */
   readonly quorums: readonly Pick<ReadDelegate, "region" | "self">[];
-  readonly witnesses: readonly Witness[];
+  readonly followerStores: readonly FollowerStore[];
 }
 
 export class LeaderSet {
@@ -75,7 +75,7 @@ export class LeaderSet {
     const { proof } = this;
     if (proof?.ownStamp !== viewStamp() || leaseTimeMs(clock) >= proof.leasedUntilMs)
       return this.prove();
-    if (proof.witnesses.length === 0) return true;
+    if (proof.followerStores.length === 0) return true;
     // Leases save the round trip.
     if (proof.sleepers.every(({ peer }) => !peer.isHibernating && peer.canReadLocally()))
       return this.prove();
@@ -97,18 +97,26 @@ export class LeaderSet {
       } else if (peer.canReadLocally()) leasedUntilMs = Math.min(leasedUntilMs, peer.leaseUntilMs);
       else return false;
     }
-    const witnesses = [...questions.byStore].map(([id, leaders]) => new Witness(id, leaders, port));
+    const followerStores = [...questions.byStore].map(
+      ([id, leaders]) => new FollowerStore(id, leaders, port),
+    );
     const ownStamp = viewStamp();
-    this.proof = { ownStamp, leasedUntilMs, sleepers, witnesses, quorums: [...quorums.values()] };
-    return witnesses.length === 0 || this.confirm(this.proof);
+    this.proof = {
+      ownStamp,
+      leasedUntilMs,
+      sleepers,
+      followerStores,
+      quorums: [...quorums.values()],
+    };
+    return followerStores.length === 0 || this.confirm(this.proof);
   }
 
-  private async confirm({ ownStamp, quorums, sleepers, witnesses }: Proof): Promise<boolean> {
+  private async confirm({ ownStamp, quorums, sleepers, followerStores }: Proof): Promise<boolean> {
     const following = new Set<number>();
     const isEnough = (): boolean =>
       quorums.every((leader) => isBacked(leader, (id) => following.has(id)));
-    const questions = witnesses.map(async (witness) => {
-      if (await witness.follows()) following.add(witness.storeId);
+    const questions = followerStores.map(async (followerStore) => {
+      if (await followerStore.follows()) following.add(followerStore.storeId);
     });
     await untilEnough(questions, isEnough);
     // The majorities must be those of the members that the regions had while they slept.

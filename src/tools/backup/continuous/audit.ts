@@ -1,5 +1,5 @@
 /**
- * Checks that the target still has what a restore of the newest moment needs. The cost is bounded, because the
+ * Checks that the target still has what a restore of the newest point in time needs. The cost is bounded, because the
  * log after the newest base is: a listing of it, the files of one base by name, and a few reads.
  */
 import { ToolError } from "../../../base/index.js";
@@ -7,11 +7,11 @@ import { fetchAll } from "../log/ahead.js";
 import { describe, type FoundGeneration, generationsIn } from "../log/generations.js";
 import type { SegmentHead } from "../log/segment.js";
 import { type BaseMark, type LogTarget, orDamage } from "../log/target.js";
-import { missingSegments, newestMoment, notFollowing } from "../restore/moments.js";
+import { missingSegments, newestRestorable, notFollowing } from "../restore/spans.js";
+import { type Attachment, newestAfter, Outdated, targetGone } from "./attach.js";
 import type { Audited } from "./rules/base_state.js";
 import { reachesEnd } from "./rules/base_times.js";
-import { isReplaced, successorsOf, whyPassedOver } from "./rules/seat.js";
-import { newestAfter, Outdated, type Seated, targetGone } from "./seating.js";
+import { isReplaced, successorsOf, whyPassedOver } from "./rules/position.js";
 import type { WriterDeps } from "./source.js";
 
 export interface Audit extends Audited {
@@ -22,7 +22,7 @@ export interface Audit extends Audited {
 
 async function checkedGenerations(
   { place }: WriterDeps,
-  { files, generation: own }: Seated,
+  { files, generation: own }: Attachment,
   head: SegmentHead,
 ): Promise<readonly FoundGeneration[]> {
   let generations = await generationsIn(place);
@@ -64,13 +64,13 @@ async function lackOfLog(
 /** `known` is the newest base that the writer knows, or true if it knows only of one. Throws Outdated. */
 export async function audit(
   deps: WriterDeps,
-  seated: Seated,
+  attachment: Attachment,
   head: SegmentHead,
   known: BaseMark | boolean,
 ): Promise<Audit> {
-  const { files, generation } = seated;
-  const generations = await checkedGenerations(deps, seated, head);
-  // After a loss of the log, a copy of the directory may have gone on at other numbers.
+  const { files, generation } = attachment;
+  const generations = await checkedGenerations(deps, attachment, head);
+  // After a loss of the log, a copy of the directory may have continued with other segment numbers.
   if ((await files.numberAfter(head.number)) !== undefined) throw new Outdated();
   const passedOver = whyPassedOver(generations, generation, head.number);
   const { marks, problems } = await files.listBases(
@@ -86,6 +86,6 @@ export async function audit(
     if (reachesEnd(marks, head)) loss ??= await lackOfLog(files, newest, head);
   }
   const isWhole = loss === undefined && reachesEnd(marks, head);
-  const newestTs = isWhole ? head.toTs : await newestMoment(files, marks);
+  const newestTs = isWhole ? head.toTs : await newestRestorable(files, marks);
   return { generations, passedOver, marks, loss, newestTs };
 }

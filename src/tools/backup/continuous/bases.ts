@@ -1,14 +1,14 @@
-/** The work beside the log: audits, bases and pruning. rules/base_state.ts decides. */
+/** Background work: audits, bases and pruning. rules/base_state.ts decides. */
 import { errorMessage } from "../../../base/index.js";
 import { foldersOf } from "../log/generations.js";
 import { recordText } from "../log/record.js";
 import type { SegmentHead } from "../log/segment.js";
 import { baseNameAt, isDamage } from "../log/target.js";
+import type { Attachment } from "./attach.js";
 import { type Audit, audit } from "./audit.js";
 import type { Obstacle } from "./plan.js";
 import { pruneOthers, pruneOwn } from "./pruning.js";
 import { BaseState, type BegunBase } from "./rules/base_state.js";
-import type { Seated } from "./seating.js";
 import type { WriterDeps } from "./source.js";
 import type { Waits } from "./waits.js";
 
@@ -27,9 +27,9 @@ export class BaseKeeper {
   constructor(
     private readonly deps: WriterDeps,
     private readonly waits: Waits,
-    private readonly seated: Seated,
+    private readonly attachment: Attachment,
   ) {
-    this.state = new BaseState(deps.plan, seated.begun);
+    this.state = new BaseState(deps.plan, attachment.begun);
   }
 
   get isIdle(): boolean {
@@ -47,9 +47,9 @@ export class BaseKeeper {
 
   /** Throws what the target throws, and Outdated. */
   async audit(head: SegmentHead, newest = this.last?.marks.at(-1)): Promise<void> {
-    const { deps, seated, state } = this;
-    const known = newest ?? (this.last === undefined && seated.wasRestorable);
-    this.last = await audit(deps, seated, head, known);
+    const { deps, attachment, state } = this;
+    const known = newest ?? (this.last === undefined && attachment.wasRestorable);
+    this.last = await audit(deps, attachment, head, known);
     state.onAudit(this.last, head);
     await this.remember();
     this.dueMs.audit = deps.monotonicMs() + AUDIT_INTERVALS * deps.plan.intervalMs;
@@ -57,10 +57,10 @@ export class BaseKeeper {
 
   /** Call it when `head` is the last segment, and this writer has appended it. */
   async onHead(head: SegmentHead): Promise<void> {
-    const { deps, dueMs, waits, seated, state } = this;
+    const { deps, dueMs, waits, attachment, state } = this;
     const mark = state.onHead(head);
     if (mark !== undefined) {
-      await waits.persistently(() => seated.files.addMark(mark));
+      await waits.persistently(() => attachment.files.addMark(mark));
       await waits.persistently(() => this.audit(head, mark));
       deps.tell({ kind: "note", text: "the continuous backup has a new base", detail: mark.name });
       dueMs.prune = 0;
@@ -70,7 +70,7 @@ export class BaseKeeper {
     if (!this.isPruning && deps.monotonicMs() >= dueMs.prune) void this.prune(head);
   }
 
-  /** Ends the work on a base in good order. It goes on when it is due again. */
+  /** Suspends the work on a base cleanly. It resumes when the base is due again. */
   async interrupt(): Promise<void> {
     this.writing?.end.abort();
     await this.writing?.ended;
@@ -78,7 +78,7 @@ export class BaseKeeper {
 
   private remember(): Promise<void> {
     const { begun, restorableTs } = this.state;
-    const generation = recordText(this.seated.generation);
+    const generation = recordText(this.attachment.generation);
     const base = begun && recordText(begun);
     return this.deps.source.remember({ generation, base, restorableTs, isNew: false });
   }
@@ -106,7 +106,7 @@ export class BaseKeeper {
 
   private async copy({ member: _, ...base }: BegunBase, signal: AbortSignal): Promise<void> {
     const { monotonicMs, source } = this.deps;
-    const { generation } = this.seated;
+    const { generation } = this.attachment;
     try {
       const folders = [...foldersOf(generation.number), "bases", base.name];
       const { files, timestamp } = await source.writeBase(folders, signal);
@@ -126,7 +126,7 @@ export class BaseKeeper {
 
   private async prune(head: SegmentHead): Promise<void> {
     const { monotonicMs, plan, tell } = this.deps;
-    const { files, generation } = this.seated;
+    const { files, generation } = this.attachment;
     this.isPruning = true;
     this.dueMs.prune = monotonicMs() + PRUNE_INTERVALS * plan.intervalMs;
     try {

@@ -1,15 +1,15 @@
-/** What a node tells the writer of its continuous backup, and what it hears. */
+/** The messages between a node and the writer of its continuous backup. */
 
 export interface ContinuousPlan {
   /** An absolute path, or s3://…. */
   readonly target: string;
-  /** Stands for the target in PD's ledger. */
+  /** Identifies the target in PD's ledger. */
   readonly targetId: string;
   readonly key: Uint8Array | undefined;
   readonly intervalMs: number;
   readonly retentionMs: number;
   readonly gcHoldMs: number;
-  /** Whether a new store may go on in a target that never had a moment, as after backup.restore-if-empty. */
+  /** Whether a new store may take over a target that was never restorable, as after backup.restore-if-empty. */
   readonly takesUnused?: boolean;
 }
 
@@ -32,9 +32,9 @@ export interface Obstacle {
 export type ContinuousNews =
   | {
       readonly kind: "progress";
-      /** The newest moment that can be restored. */
+      /** The newest point in time that can be restored. */
       readonly restorableTs: bigint | undefined;
-      /** The same, or a later moment if nothing has changed since. */
+      /** The same, or a later point in time if nothing has changed since. */
       readonly currentTs: bigint | undefined;
       readonly obstacle: Obstacle | undefined;
     }
@@ -44,7 +44,7 @@ export type ContinuousNews =
   | { readonly kind: "caughtUp" }
   /** After that: no base is being written, and nothing is being pruned. */
   | { readonly kind: "idle" }
-  /** The last message. A new writer must go on. */
+  /** The last message. A new writer must take over. */
   | { readonly kind: "ended"; readonly failure?: string | undefined };
 
 export type TellNews = (news: ContinuousNews) => void;

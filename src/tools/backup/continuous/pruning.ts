@@ -27,7 +27,7 @@ export async function pruneOwn(
   await files.removeSegmentsBelow(firstKeptSegment(kept, head.number));
 }
 
-/** Call it only while the end of the own log can be restored. */
+/** Call it only while the end of this generation's log can be restored. */
 export async function pruneOthers(
   generations: readonly FoundGeneration[],
   ownNumber: number,

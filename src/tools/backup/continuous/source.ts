@@ -8,12 +8,12 @@ import type { Manifest } from "../snapshot/manifest.js";
 import type { PdState } from "../snapshot/pd_state.js";
 import type { ContinuousPlan, TellNews } from "./plan.js";
 
-/** The cluster does not answer for now. */
+/** The cluster is temporarily unavailable. */
 export class SourceAway extends Error {}
 
 /** The changes of a cluster since a timestamp. */
 export interface Tail {
-  /** Stays the same while all changes come as they are made. */
+  /** Stays the same while all changes arrive live, without a rescan. */
   readonly liveRun: string | undefined;
   /** Adds the changes up to the timestamp that it returns; undefined if the cluster has no change feed. */
   collect(builder: SegmentBuilder): bigint | undefined;
@@ -46,7 +46,7 @@ export interface Source {
   follow(since: bigint): Promise<Tail | undefined>;
   /** Returns undefined if the cluster has other parts than the tail follows. */
   state(): Promise<PdState | undefined>;
-  /** Writes a base into these folders of the target, or goes on with it. It may throw anything. */
+  /** Writes a base into these folders of the target, or continues with it. It may throw anything. */
   writeBase(folders: readonly string[], signal: AbortSignal): Promise<Manifest>;
 }
 

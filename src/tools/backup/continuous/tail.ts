@@ -47,7 +47,7 @@ export class FeedTail {
     }
   }
 
-  /** Stays the same while all changes come as they are made; see OpenWatch.liveRun. */
+  /** Stays the same while all changes arrive live; see OpenWatch.liveRun. */
   get liveRun(): string | undefined {
     const runs = this.followed.map(({ watch }) => watch.liveRun);
     return runs.includes(undefined) ? undefined : runs.join();

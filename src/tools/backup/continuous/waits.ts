@@ -1,7 +1,7 @@
-/** How the writer waits: for its next look, for the end of a pause, and for a target or cluster that is away. */
+/** How the writer waits: for its next poll, for the end of a pause, and for a target or cluster that is unavailable. */
 import { errorMessage, TikvError } from "../../../base/index.js";
+import { Outdated } from "./attach.js";
 import type { WriterOrder } from "./plan.js";
-import { Outdated } from "./seating.js";
 import { SourceAway, type WriterDeps } from "./source.js";
 
 const RETRY_MS = 1000;
@@ -39,7 +39,7 @@ export class Waits {
     });
   }
 
-  /** Resolves after `ms`, whatever the orders are meanwhile, but for "stop". */
+  /** Resolves after `ms`. Only the order "stop" interrupts it. */
   async sleep(ms: number): Promise<void> {
     const { monotonicMs } = this.deps;
     for (const endMs = monotonicMs() + ms; monotonicMs() < endMs; await this.unpaused())

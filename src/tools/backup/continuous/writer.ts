@@ -1,7 +1,7 @@
 /**
- * Writes the log of a continuous backup: it gathers the cluster's changes, and appends a segment at each
- * interval in which there were some. It only carries out what rules/ decides, and reaches the world through
- * WriterDeps alone, so that a seed can replay it. Not here: audits, bases and retention (bases.ts).
+ * Writes the log of a continuous backup: it gathers the cluster's changes, and appends a segment at each interval in
+ * which there were some. It only carries out what rules/ decides, and does all I/O through WriterDeps, so that a seed
+ * can replay it. Not here: audits, bases and retention (bases.ts).
  *
  * Invariants:
  * - A segment is appended only after the one before it was seen in the target.
@@ -11,10 +11,10 @@ import { errorMessage, KIB, MIB, ToolError } from "../../../base/index.js";
 import { BackupKeyError } from "../../../engine/external_storage/index.js";
 import { SegmentBuilder, type SegmentHead } from "../log/segment.js";
 import { orDamage } from "../log/target.js";
+import { type Attachment, askPredecessor, attach, Outdated, targetGone } from "./attach.js";
 import { BaseKeeper } from "./bases.js";
 import type { WriterOrder } from "./plan.js";
 import { greater, LogState } from "./rules/log_state.js";
-import { askPredecessor, Outdated, type Seated, takeSeat, targetGone } from "./seating.js";
 import type { Tail, WriterDeps } from "./source.js";
 import { Waits } from "./waits.js";
 
@@ -32,9 +32,9 @@ interface CatchUp {
   phase: "log" | "chores" | "over";
 }
 
-/** What the writer has when it follows the cluster. */
+/** The writer's state while it follows the change feed. */
 interface Following {
-  readonly seated: Seated;
+  readonly attachment: Attachment;
   readonly log: LogState;
   readonly tail: Tail;
   readonly bases: BaseKeeper;
@@ -63,7 +63,7 @@ export class LogWriter {
     this.waits.obey(order);
   }
 
-  /** Resolves after it has told "ended". */
+  /** Resolves after it has reported "ended". */
   async run(): Promise<void> {
     const error = await this.follow()
       .then((following) => this.keepLog(following))
@@ -78,14 +78,14 @@ export class LogWriter {
   private async follow(): Promise<Following> {
     const { deps, waits } = this;
     const { source, tell } = deps;
-    const seated = await waits.persistently(() => takeSeat(deps));
-    const { generation, head } = seated;
+    const attachment = await waits.persistently(() => attach(deps));
+    const { generation, head } = attachment;
     if (head.number === 0)
       await waits.sleep(await waits.persistently(() => askPredecessor(deps, generation)));
-    const bases = new BaseKeeper(deps, waits, seated);
+    const bases = new BaseKeeper(deps, waits, attachment);
     this.bases = bases;
     await waits.persistently(async () => {
-      await seated.files.log.removeUnfinished().catch(() => {});
+      await attachment.files.log.removeUnfinished().catch(() => {});
       await bases.audit(head);
     });
     const { restorableTs } = bases.state;
@@ -98,7 +98,7 @@ export class LogWriter {
       await this.holdGc(bases, fromTs);
       const tail = await waits.persistently(() => source.follow(fromTs));
       if (tail !== undefined)
-        return { seated, bases, tail, log: new LogState(head, fromTs, deps.plan.intervalMs) };
+        return { attachment, bases, tail, log: new LogState(head, fromTs, deps.plan.intervalMs) };
       const detail = "GC has passed the end of its log";
       tell({ kind: "note", text: "the continuous backup needs a new base", detail });
     }
@@ -133,7 +133,7 @@ export class LogWriter {
 
   /** Appends a segment up to `toTs` if there is a reason. */
   private async step(following: Following, toTs: bigint, isForced: boolean): Promise<void> {
-    const { bases, log, seated, tail } = following;
+    const { bases, log, attachment, tail } = following;
     const { builder, deps, waits } = this;
     const { monotonicMs, source, tell } = deps;
     if (!log.beginStep(monotonicMs(), toTs)) {
@@ -146,14 +146,15 @@ export class LogWriter {
       Promise.all([source.ledger(), source.state()]),
     );
     // Another member has led meanwhile, or the keyspaces have changed.
-    const isKnown = ({ id }: { id: string }): boolean => seated.claims.some((it) => it.id === id);
+    const isKnown = ({ id }: { id: string }): boolean =>
+      attachment.claims.some((it) => it.id === id);
     const isOvertaken = ledger.claims.some((it) => it.number > log.head.number && !isKnown(it));
     // The ledger is read after the changes, and knows of a recovery before a recovered range has any.
-    const isRecovered = ledger.recoveryId !== seated.generation.recoveryId;
+    const isRecovered = ledger.recoveryId !== attachment.generation.recoveryId;
     if (isOvertaken || isRecovered || pd === undefined) throw new Outdated();
     const run = runBefore === tail.liveRun ? runBefore : undefined;
     const bytes = builder.isEmpty ? undefined : builder.bytes;
-    const isAsked = (): Promise<boolean> => seated.files.isAskedFor(log.head.number + 1);
+    const isAsked = (): Promise<boolean> => attachment.files.isAskedFor(log.head.number + 1);
     const hasSeveralStores = (ledger.storeCount ?? 0) > 1 || undefined;
     const hasNews = bytes !== undefined || hasSeveralStores !== log.head.hasSeveralStores;
     const isWanted = isForced || hasNews || (await waits.persistently(isAsked));
@@ -179,11 +180,11 @@ export class LogWriter {
   }
 
   private async append(following: Following, next: Omit<SegmentHead, "id">): Promise<void> {
-    const { bases, log, seated } = following;
+    const { bases, log, attachment } = following;
     const { monotonicMs, newId, plan, source } = this.deps;
     const intervalMs = this.catchUp === undefined ? plan.intervalMs : undefined;
     const hadNoBase =
-      log.head.number === 0 ? seated.generation.originTs === undefined : log.head.isBeforeBase;
+      log.head.number === 0 ? attachment.generation.originTs === undefined : log.head.isBeforeBase;
     const isBeforeBase = (hadNoBase && bases.state.restorableTs === undefined) || undefined;
     const head: SegmentHead = { id: newId(), intervalMs, ...next, isBeforeBase };
     const bytes = await this.builder.finish(head);
@@ -194,7 +195,7 @@ export class LogWriter {
       if (bases.isAuditDue) await bases.audit(log.head);
       if (!isClaimed) await source.claim(head, bases.state.restorableTs);
       isClaimed = true;
-      return seated.files.append(head, bytes);
+      return attachment.files.append(head, bytes);
     });
     if (!isOurs) throw new Outdated();
     log.onAppended(head, monotonicMs());
@@ -204,7 +205,7 @@ export class LogWriter {
   }
 
   /** Throws Outdated unless the last segment is still there. */
-  private async checkHead({ log: { head }, seated: { files } }: Following): Promise<void> {
+  private async checkHead({ log: { head }, attachment: { files } }: Following): Promise<void> {
     const { place } = this.deps;
     if (head.id === "") return;
     const found =
@@ -216,7 +217,7 @@ export class LogWriter {
     if (!found) throw (await place.exists()) ? new Outdated() : targetGone(place);
   }
 
-  /** Tells how far the order "catchUp" has come. */
+  /** Reports the progress of the order "catchUp". */
   private async advance(following: Following, catchUp: CatchUp): Promise<void> {
     const { bases, log } = following;
     const { tell } = this.deps;

@@ -1,4 +1,4 @@
-/** Runs requests to a target ahead of their use, so that a long log does not cost a round trip for each file. */
+/** Prefetches from a target, so that a long log does not cost a round trip for each file. */
 
 /** An S3 place holds up to 8 MiB for each read that has begun. */
 export const AHEAD_MAX = 32;

@@ -1,13 +1,13 @@
 /**
- * The generations of a target. A store that was restored from a target goes on there in a new generation, which
+ * The generations of a target. A store that was restored from a target continues there in a new generation, which
  * has bases and a log of its own (target.ts). PERSISTED.
  *
  *   generation.json, log/, bases/   generation 1
  *   generations/NUMBER/…            the same for each later one
  *
- * A generation replaces those that it follows, but only while they stay silent. If one of them appends a segment,
- * its store still lives, and the later generation is a *branch*. That needs no clock and no agreement.
- * The generation that begins after an unsafe recovery replaces that of the lost hosts for good.
+ * A generation replaces those that it follows, but only while they write nothing. If one of them appends a segment,
+ * its store is still running, and the later generation is a *branch*. That needs no clock and no agreement.
+ * The generation that begins after an unsafe recovery replaces that of the lost hosts permanently.
  */
 import { ToolError, utf8 } from "../../../base/index.js";
 import { type BackupPlace, textIn } from "../../../engine/external_storage/index.js";
@@ -34,7 +34,7 @@ export interface Generation {
   /** The id of the first generation. */
   readonly family: string;
   readonly startTs: bigint;
-  /** The generations that were no branches when this one began, the newest first. */
+  /** The generations that were not branches when this one began, the newest first. */
   readonly follows: readonly LogEnd[];
   /** The restore from which its store came: its id, and what it has restored. */
   readonly originId?: string | undefined;
@@ -61,7 +61,7 @@ export interface FoundGeneration extends Generation {
   readonly isBranch: boolean;
 }
 
-/** Returns the way from a target to the folder of a generation. */
+/** Returns the path from a target to the folder of a generation. */
 export function foldersOf(number: number): readonly string[] {
   return number === 1 ? [] : [FOLDER, `${number}`.padStart(NUMBER_DIGITS, "0")];
 }
@@ -70,7 +70,7 @@ export function filesOf(place: BackupPlace, number: number): LogTarget {
   return new LogTarget(foldersOf(number).reduce((outer, name) => outer.below(name), place));
 }
 
-/** S3 lists all files of inner folders too, so each request asks for one name and then leaps over its folder. */
+/** S3 lists all files of inner folders too, so each request asks for one name and then skips its folder. */
 async function laterNumbers(place: BackupPlace): Promise<number[]> {
   const numbers: number[] = [];
   for (let after = "0"; ; ) {
@@ -154,8 +154,10 @@ export async function removeGeneration({ files, number }: FoundGeneration): Prom
   if (number > 1) await files.place.removeAll();
 }
 
-/** Returns whether all writers of a target have ended before their first base, so that it never had a moment. */
-export async function neverHadMoment(generations: readonly FoundGeneration[]): Promise<boolean> {
+/** Returns whether all writers of a target have ended before their first base, so that it was never restorable. */
+export async function wasNeverRestorable(
+  generations: readonly FoundGeneration[],
+): Promise<boolean> {
   for (const { files, isDescribed, originTs } of generations) {
     const { marks, problems } = await files.listBases();
     if (!isDescribed || originTs !== undefined || marks.length + problems.length > 0) return false;

@@ -1,5 +1,5 @@
 /**
- * One file of the log: all changes of a stretch of time. PERSISTED; docs/operate/backup.md has the bytes. A change that
+ * One file of the log: all changes of a time interval. PERSISTED; docs/operate/backup.md has the bytes. A change that
  * an older program would misread needs a new number.
  */
 import { promisify } from "node:util";
@@ -49,16 +49,16 @@ export interface SegmentHead {
   readonly toTs: bigint;
   /** The log lacks no change from here to `toTs`. Invariant: it never falls from one segment to the next. */
   readonly wholeSinceTs: bigint;
-  /** If `wholeSinceTs` has risen with this segment: up to here the log before it goes on. */
+  /** If `wholeSinceTs` has risen with this segment: up to here the log before it is valid. */
   readonly breakTs?: bigint | undefined;
   /** The keys and values of all segments so far. */
   readonly logBytes: number;
   /** No id above it was given out. */
   readonly lastId: number;
-  /** PD's state, if that may have changed at some moment after `pdAfterTs`. */
+  /** PD's state, if that may have changed at some point in time after `pdAfterTs`. */
   readonly pd?: PdState | undefined;
   readonly pdAfterTs?: bigint | undefined;
-  /** The interval of a writer that means to go on. Absent if it is about to end. */
+  /** The interval of a writer that means to continue. Absent if it is about to end. */
   readonly intervalMs?: number | undefined;
   /** Set until a new store has its first base. It tells a backup that never had one from a loss. */
   readonly isBeforeBase?: true | undefined;

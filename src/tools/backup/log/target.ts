@@ -2,9 +2,9 @@
  * The files of one generation of a continuous backup. PERSISTED.
  *
  *   log/NUMBER.seg       a segment
- *   log/NUMBER.ask       a restored store asks whether the writer lives; it answers with this segment
+ *   log/NUMBER.ask       a restored store asks whether the writer runs; it answers with this segment
  *   bases/base-TS/       a base: an ordinary backup
- *   bases/base-TS.json   where the log goes on from it; without this mark, a base does not count
+ *   bases/base-TS.json   where the log continues from it; without this mark, a base does not count
  *
  * Invariant: no file is ever replaced by another one under the same name.
  */
@@ -25,7 +25,7 @@ const OF_LOG = /^(\d{12})\.(?:seg|ask)$/;
 const BASE = /^(base-\d{18,})(\.json$|\/|$)/;
 /** One page of S3's listing. */
 const PAGE_NAMES = 1000;
-/** Of a base's files, so many are asked for their size. The others need only be listed. */
+/** Of a base's files, this many are asked for their size. The others need only be listed. */
 const SIZES_MAX = 16;
 
 export interface BaseMark {
@@ -39,12 +39,12 @@ export interface BaseMark {
   readonly isWhole: boolean;
   /** That of its manifest. */
   readonly snapshotTs: bigint;
-  /** It was complete by then. This is the first moment that it gives together with the log. */
+  /** It was complete by then. This is the first point in time that it restores together with the log. */
   readonly firstTs: bigint;
   /** Its own keys and values, and SegmentHead.logBytes at its start. */
   readonly bytes: number;
   readonly logBytes: number;
-  /** A copy of generation.json, which as the oldest file is the first that a lifecycle rule takes. */
+  /** A copy of generation.json, which as the oldest file is the first that a lifecycle rule deletes. */
   readonly generation?: string | undefined;
 }
 
@@ -166,7 +166,7 @@ export class LogTarget {
     );
   }
 
-  /** Asks the writer to show that it lives, by appending the segment `number`. */
+  /** A liveness probe: asks the writer to append the segment `number`. */
   async askFor(number: number): Promise<void> {
     await this.log.createNew(questionName(number), EMPTY_BYTES);
   }

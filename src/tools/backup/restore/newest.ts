@@ -1,16 +1,16 @@
-/** The restore that a store gives itself before it serves (src/node/restore). */
+/** The automatic restore before a store starts serving (src/node/restore). */
 
 import { ToolError } from "../../../base/index.js";
 import type { BackupPlace } from "../../../engine/external_storage/index.js";
 import { PdClient } from "../../../pd_client/index.js";
-import { momentText, PATIENCE_MS, ProgressLine } from "../../import_export/index.js";
-import { answerMsOf } from "../continuous/seating.js";
-import { type FoundGeneration, neverHadMoment } from "../log/generations.js";
+import { PATIENCE_MS, ProgressLine, pointInTimeText } from "../../import_export/index.js";
+import { answerMsOf } from "../continuous/attach.js";
+import { type FoundGeneration, wasNeverRestorable } from "../log/generations.js";
 import { MANIFEST_NAME } from "../snapshot/manifest.js";
 import { continuousAt, type RestorePoint, restorePoint } from "./point.js";
 import { restore } from "./restore.js";
 
-/** The longest wait for another store to stop. A deploy that keeps it until this one is ready would wait for ever. */
+/** The longest wait for another store to stop. A deploy that keeps it until this one is ready would wait forever. */
 const OTHER_WRITER_WAIT_MS = 120_000;
 /** A store that stops may append for so long after the first of its closing segments. */
 const CLOSING_MS = 4000;
@@ -44,7 +44,7 @@ async function onceAbandoned(
     if (waitedMs >= OTHER_WRITER_WAIT_MS)
       throw new ToolError(`${busy}; stop it before this one starts`);
     if (round === 1) note(`${busy}, so the start waits until that has stopped`);
-    // Credentials that only read cannot ask, and their store begins no generation either.
+    // Read-only credentials cannot write a probe, and their store begins no generation either.
     if (intervalMs !== undefined) await newest.files.askFor(number + 1).catch(() => {});
     const ms = intervalMs === undefined ? CLOSING_MS : answerMsOf(intervalMs);
     await sleep(ms);
@@ -52,7 +52,7 @@ async function onceAbandoned(
   }
 }
 
-/** Only a person can say which of two histories counts. Throws ToolError. */
+/** Only an operator can choose between two diverged histories. Throws ToolError. */
 async function refuseNewerBranch(
   generations: readonly FoundGeneration[],
   { manifest }: RestorePoint,
@@ -60,21 +60,24 @@ async function refuseNewerBranch(
   for (const { files, number } of generations.filter(({ isBranch }) => isBranch)) {
     const endTs = (await files.end()).head?.toTs ?? 0n;
     if (endTs <= BigInt(manifest.timestamp)) continue;
-    const what = `generation ${number} is a branch that has gone on until ${momentText(endTs)}, beyond all others`;
+    const what = `generation ${number} is a branch that has gone on until ${pointInTimeText(endTs)}, beyond all others`;
     throw new ToolError(
       `${what}; choose one by the --generation of rutile ctl restore, and start that directory`,
     );
   }
 }
 
-/** Returns undefined only if the place never had a moment. Throws if it gives none, or if a store would lose writes. */
+/**
+ * Returns undefined only if the target was never restorable. Throws if it no longer is, or if a store would lose
+ * writes.
+ */
 export async function newestPoint(
   place: BackupPlace,
   waiting: Waiting,
 ): Promise<RestorePoint | undefined> {
   if ((await place.input(MANIFEST_NAME)) !== undefined) return restorePoint(place, undefined);
   const generations = await onceAbandoned(place, waiting);
-  if (await neverHadMoment(generations)) {
+  if (await wasNeverRestorable(generations)) {
     if (generations.length > 0)
       waiting.note(
         `the store that began ${place.pathOf()} ended before its first base, so its writes are lost`,

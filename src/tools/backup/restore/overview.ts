@@ -1,9 +1,9 @@
 /** What `rutile ctl backup status` and `verify` show of a continuous backup. */
-import { momentText } from "../../import_export/index.js";
+import { pointInTimeText } from "../../import_export/index.js";
 import type { FoundGeneration } from "../log/generations.js";
-import { type MomentSpan, survey } from "./moments.js";
+import { type RestorableSpan, survey } from "./spans.js";
 
-export interface GenerationSpan extends MomentSpan {
+export interface GenerationSpan extends RestorableSpan {
   readonly generation: number;
   readonly isBranch: boolean;
 }
@@ -23,7 +23,7 @@ function forkText({ isBranch, number, originGeneration, originTs }: FoundGenerat
   const from =
     originTs === undefined
       ? "has lost its description"
-      : `goes on from the moment ${momentText(originTs)} of generation ${originGeneration}`;
+      : `goes on from the moment ${pointInTimeText(originTs)} of generation ${originGeneration}`;
   const branch = `. It is a branch, because an earlier one has gone on too; only --generation ${number} restores it`;
   return `generation ${number} ${from}${isBranch ? branch : ""}`;
 }

@@ -1,22 +1,22 @@
 /**
- * Finds the files that give the state of a moment, in a backup of either kind, and checks all of them. It never
- * returns another moment than the one that was asked for.
+ * Finds and verifies the files needed to restore a point in time, in a backup of either kind. It never substitutes
+ * another point in time for the requested one.
  */
 import { MIB, ToolError } from "../../../base/index.js";
 import type { BackupPlace } from "../../../engine/external_storage/index.js";
-import { momentText } from "../../import_export/index.js";
+import { pointInTimeText } from "../../import_export/index.js";
 import { AHEAD_MAX, fetchedAhead, numbersFrom } from "../log/ahead.js";
 import { type FoundGeneration, generationsIn, type Origin } from "../log/generations.js";
 import type { ChangeBlock, SegmentHead } from "../log/segment.js";
 import { type BaseList, type BaseMark, isDamage, type LogTarget, orDamage } from "../log/target.js";
 import { MANIFEST_NAME, type Manifest, verifiedBackup } from "../snapshot/manifest.js";
-import { GAP_TEXT, notFollowing, reachOf } from "./moments.js";
+import { GAP_TEXT, notFollowing, reachOf } from "./spans.js";
 
-/** About so many bytes of keys and values are fetched ahead of a replay. */
+/** About this many bytes of keys and values are fetched ahead of a replay. */
 const AHEAD_BYTES = 32 * MIB;
 
 export interface RestorePoint {
-  /** That of the base, with the timestamp, PD's state and the ids of the moment. */
+  /** That of the base, with the timestamp, PD's state and the ids of the point in time. */
   readonly manifest: Manifest;
   readonly base: BackupPlace;
   readonly log?: {
@@ -25,12 +25,12 @@ export interface RestorePoint {
     readonly baseTs: bigint;
     readonly first: number;
     readonly last: number;
-    /** About so many bytes of keys and values. */
+    /** About this many bytes of keys and values. */
     readonly bytes: number;
   };
-  /** Of a continuous backup. A store that is restored from it may go on there. */
+  /** Of a continuous backup. A store that is restored from it may continue there. */
   readonly source?: Pick<Origin, "family" | "generation">;
-  /** What the user must know of this moment. */
+  /** Notes for the user about this restore point. */
   readonly notes: readonly string[];
 }
 
@@ -39,7 +39,7 @@ export async function continuousAt(place: BackupPlace): Promise<readonly FoundGe
   return (await place.input(MANIFEST_NAME)) === undefined ? generationsIn(place) : [];
 }
 
-/** Without `at`, it takes the newest moment. Without `generation`, it passes branches over. Throws ToolError. */
+/** Without `at`, it takes the newest point in time. Without `generation`, it skips branches. Throws ToolError. */
 export async function restorePoint(
   place: BackupPlace,
   at: bigint | undefined,
@@ -52,7 +52,9 @@ export async function restorePoint(
   if (generation !== undefined)
     throw new ToolError(`${place.pathOf()} is an ordinary backup; leave --generation out`);
   if (at === undefined || at === own) return { manifest, base: place, notes: [] };
-  throw new ToolError(`${place.pathOf()} holds only the moment ${momentText(own)}; leave --at out`);
+  throw new ToolError(
+    `${place.pathOf()} holds only the moment ${pointInTimeText(own)}; leave --at out`,
+  );
 }
 
 const givesUpTo =
@@ -60,7 +62,7 @@ const givesUpTo =
   ({ firstTs, snapshotTs }: BaseMark): boolean =>
     at === undefined || firstTs <= at || snapshotTs === at;
 
-/** Takes the newest generation that had a base at the moment. */
+/** Takes the newest generation that had a base at the requested time. */
 async function pointAmong(
   place: BackupPlace,
   generations: readonly FoundGeneration[],
@@ -123,7 +125,7 @@ async function pointInLog(
       `${target.place.pathOf()} has no complete base yet, or has lost its bases, so no moment can be restored`,
     );
   throw new ToolError(
-    `${momentText(at)} is before the oldest moment of the backup, ${momentText(oldest.firstTs)}`,
+    `${pointInTimeText(at)} is before the oldest moment of the backup, ${pointInTimeText(oldest.firstTs)}`,
   );
 }
 
@@ -153,7 +155,7 @@ async function* checkedHeads(
   }
 }
 
-/** Reads the log from a base to the moment. */
+/** Reads the log from a base to the point in time. */
 async function walk(
   target: LogTarget,
   mark: BaseMark,
@@ -167,7 +169,9 @@ async function walk(
   let [reachedTs, pd, isBroken] = [mark.fromTs, manifest.pd, false];
   const goodTs = (): bigint => (reachedTs < mark.firstTs ? mark.snapshotTs : reachedTs);
   const failure = ({ message }: ToolError): ToolError =>
-    new ToolError(`${message}. The last good moment is ${momentText(goodTs())}; give it as --at`);
+    new ToolError(
+      `${message}. The last good moment is ${pointInTimeText(goodTs())}; give it as --at`,
+    );
   for await (const head of checkedHeads(target, mark.number)) {
     if (head instanceof ToolError) throw failure(head);
     const stray = notFollowing(target, head, last.id);
@@ -184,7 +188,7 @@ async function walk(
       ? `${GAP_TEXT}. rutile ctl backup status shows all moments`
       : "the backup ends there";
     throw new ToolError(
-      `${momentText(at)} cannot be restored. The last moment before it is ${momentText(goodTs())}: ${why}`,
+      `${pointInTimeText(at)} cannot be restored. The last moment before it is ${pointInTimeText(goodTs())}: ${why}`,
     );
   }
   const notes =
@@ -210,7 +214,7 @@ async function walk(
   };
 }
 
-/** Calls `take` with the changes that lead from the base to the moment, in the order of their timestamps. */
+/** Calls `take` with the changes that lead from the base to the point in time, in the order of their timestamps. */
 export async function eachLogged(
   { log, manifest }: RestorePoint,
   take: (block: ChangeBlock) => Promise<void> | void,

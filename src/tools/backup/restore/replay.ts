@@ -6,7 +6,7 @@ import { type Access, changingPart } from "../snapshot/parts.js";
 import { eachLogged, type RestorePoint } from "./point.js";
 import { isSelected, type KeySelection, selectsPart } from "./selection.js";
 
-/** Of so many bytes of changes, only the last one of each key is written. Two such rounds are in memory. */
+/** Of this many bytes of changes, only the last one of each key is written. Two such rounds are in memory. */
 const ROUND_BYTES = 8 * MIB;
 const CHANGE_OVERHEAD_BYTES = 64;
 

@@ -1,4 +1,4 @@
-/** `rutile ctl restore`: a moment of a backup into an empty cluster, or a range of it into an empty range. */
+/** `rutile ctl restore`: a point in time of a backup into an empty cluster, or a range of it into an empty range. */
 
 import { randomUUID } from "node:crypto";
 import { ToolError } from "../../../base/index.js";
@@ -10,9 +10,9 @@ import {
   historyOf,
   importPairs,
   markRestoring,
-  momentText,
   noteRestore,
   patiently,
+  pointInTimeText,
   savedTotals,
 } from "../../import_export/index.js";
 import type { Session } from "../snapshot/backup.js";
@@ -131,11 +131,11 @@ async function restoreFile(
     throw new ToolError(`${file.name} changed while it was read`);
   }
   if (hasClientKeys && log !== undefined)
-    note(`the keys of PD's etcd API have no log; they are those of ${momentText(log.baseTs)}`);
+    note(`the keys of PD's etcd API have no log; they are those of ${pointInTimeText(log.baseTs)}`);
   return { ...file, ...savedTotals(totals) };
 }
 
-/** Takes ids until new ones are above those of the backup, so that no id ever means two things. */
+/** Allocates ids until they exceed those of the backup, so that no id is reused. */
 async function passIds(pd: PdClient, nextId: number): Promise<void> {
   for (let id = 0; id < nextId; ) {
     const count = id === 0 ? 1 : Math.min(nextId - id, IDS_AT_ONCE);
@@ -144,8 +144,8 @@ async function passIds(pd: PdClient, nextId: number): Promise<void> {
 }
 
 /**
- * Returns whether a range of a backup founds this cluster. In one that has a life of its own, the range comes by
- * ordinary writes, and the past of all keys stays true.
+ * Returns whether a restored range is this cluster's first data. In a cluster with its own history, the range arrives
+ * as ordinary writes, and the history of all keys stays valid.
  */
 async function isFirstContent(access: Access, point: RestorePoint): Promise<boolean> {
   const { pd } = access;

@@ -17,7 +17,7 @@ export function isSelected(selection: KeySelection | undefined, key: Uint8Array)
   return keyInRange(key, selection.range.start, selection.range.end) && !isLockKey(key);
 }
 
-/** A keyspace that was archived by the moment of the point takes no keys. */
+/** A keyspace that was archived at the restore point takes no keys. */
 export function selectsPart(
   { manifest }: RestorePoint,
   selection: KeySelection | undefined,

@@ -1,7 +1,7 @@
 /**
- * `rutile ctl undo`: makes a range what it was at a moment. It compares that state with the present one, and
- * writes the differences by ordinary calls. So it can be repeated, and a second run writes only what is left.
- * Locks stay as they are, and jobs have rules of their own (undo_jobs.ts).
+ * `rutile ctl undo`: reverts a range to a point in time. It compares that state with the present one, and writes the
+ * differences by ordinary calls. So it can be repeated, and a second run writes only what is left. Locks stay as they
+ * are, and jobs have rules of their own (undo_jobs.ts).
  */
 
 import { createHash } from "node:crypto";
@@ -16,8 +16,8 @@ import {
   checkTransactional,
   ImportQueue,
   type KeyChange,
-  momentText,
   patiently,
+  pointInTimeText,
   secondsOfTs,
   snapshotAt,
   type Writer,
@@ -41,9 +41,9 @@ import {
 
 const PAGE = 1024;
 const EXAMPLES_MAX = 10;
-/** For so long after its start, GC keeps the moment of an undo, and the same command goes on with it. */
+/** For this long after an undo starts, GC keeps its target time, and the same command resumes it. */
 const RESUME_SECONDS = 3600n;
-/** For so long after its end, GC keeps the moment before it, however long the undo took. */
+/** For this long after an undo ends, GC keeps the state before it, however long the undo took. */
 const UNDO_SECONDS = 600;
 const BARRIERS = "rutile-undo-";
 /** The default interval of a log is 5 s. */
@@ -53,16 +53,18 @@ const KEYS_AT_ONCE = 256;
 
 export interface UndoOrder extends KeySelection {
   readonly isTxn: boolean;
-  /** Undefined: the newest moment of the backup. */
+  /** Undefined: the newest point in time of the backup. */
   readonly at: bigint | undefined;
-  /** Returns the moment from a backup. Without it, the cluster's old versions serve. */
+  /** Returns the restore point from a backup. Without it, the cluster's old versions are used. */
   readonly from: ((at: bigint | undefined) => Promise<RestorePoint>) | undefined;
-  /** The moment and the backup as the user has spelled them: an age means another moment at each run. */
+  /** The point in time and the backup as the user has spelled them: an age means another point in time at each run. */
   readonly spelling: string;
   /** Without it nothing is written. */
   readonly isConfirmed: boolean;
   readonly note: (text: string) => void;
-  /** Called before the first write, with the moment to go back to and the one that undoes this undo, if any does. */
+  /**
+   * Called before the first write, with the point in time to go back to and the one that undoes this undo, if any does.
+   */
   readonly onBegin: (at: bigint, before: bigint | undefined) => void;
 }
 
@@ -71,9 +73,9 @@ export type UndoAction = "restore" | "change" | "delete";
 export interface Undone {
   readonly at: bigint;
   readonly before: bigint;
-  /** Whether the same order with the moment `before` undoes it. */
+  /** Whether the same order with the point in time `before` undoes it. */
   readonly isReversible: boolean;
-  /** The jobs that wait or run, at the moment and before the undo. `counts` leaves them out. */
+  /** The waiting and active jobs, at the target time and before the undo. `counts` excludes them. */
   readonly jobs: { readonly past: number; readonly present: number };
   readonly counts: Readonly<Record<UndoAction, number>>;
   readonly examples: readonly { readonly action: UndoAction; readonly key: Uint8Array }[];
@@ -85,11 +87,11 @@ type Differences = Pick<Undone, "counts" | "examples" | "jobs">;
 interface Sides {
   readonly past: PairSource;
   readonly present: PairSource;
-  /** Returns a newer present. */
+  /** Reads the current state again, at a newer timestamp. */
   readonly readAnew: () => Promise<PairSource>;
 }
 
-/** Runs `work` with a function that opens a moment, by default the present. Raw keys have no other. */
+/** Runs `work` with a function that opens a snapshot, by default the latest. Raw keys have no other. */
 function reading<T>(
   access: Access,
   part: Part,
@@ -180,18 +182,18 @@ async function writeDifferences(
   return { ...found, jobs: { ...found.jobs, present: count } };
 }
 
-/** Returns how the ids of this command's barriers begin. The two moments follow. */
+/** Returns how the ids of this command's barriers begin. The two points in time follow. */
 function barrierPrefix({ isTxn, keyspace, range, spelling }: UndoOrder): string {
   const command = JSON.stringify([isTxn, keyspace, toHex(range.start), toHex(range.end), spelling]);
   return `${BARRIERS}${createHash("sha256").update(command).digest("hex").slice(0, 16)}-`;
 }
 
-/** Where an undo goes. */
+/** The target of an undo. */
 interface Course {
   readonly at: bigint;
   /** Undefined: the cluster's old versions serve. */
   readonly point: RestorePoint | undefined;
-  /** The moment before the first write of an interrupted run. */
+  /** The point in time before the first write of an interrupted run. */
   readonly before: bigint | undefined;
 }
 
@@ -200,9 +202,9 @@ async function courseOf(order: UndoOrder, barriers: readonly GcBarrier[]): Promi
   const begun = barriers.find(({ id }) => id.startsWith(prefix));
   const [begunAt, before] = begun?.id.slice(prefix.length).split("-").map(BigInt) ?? [];
   if (begunAt !== undefined)
-    order.note(`goes on with the undo to ${momentText(begunAt)}, which was interrupted`);
+    order.note(`goes on with the undo to ${pointInTimeText(begunAt)}, which was interrupted`);
   const at = begunAt ?? order.at;
-  // The moment before an undo is one of this cluster, which the backup may never get.
+  // The point in time before an undo is one of this cluster, which the backup may never get.
   const undoesUndo = barriers.some(({ id }) => id.startsWith(BARRIERS) && id.endsWith(`-${at}`));
   const isKept = order.isTxn && (undoesUndo || (begun !== undefined && begun.ts === at));
   if (order.from === undefined || isKept) return { at: at ?? 0n, point: undefined, before };
@@ -211,15 +213,18 @@ async function courseOf(order: UndoOrder, barriers: readonly GcBarrier[]): Promi
 }
 
 /**
- * A store stamps raw writes from a supply of timestamps, so those of an undo could lie before the moment that is to
- * undo it. The start of a watch makes each store of the range take a new supply.
+ * A store assigns prefetched timestamps to raw writes, so those of an undo could precede the point in time that reverts
+ * it. Starting a watch makes each store of the range fetch new timestamps.
  */
 async function renewStamps(access: Access, part: Part, range: KeyRange): Promise<void> {
   const client = await connectLikeRaw(configOf(access, part));
   await client.watch(range).ready.finally(() => client.close());
 }
 
-/** Returns whether the backup of the order holds a moment that has just passed, as the cluster's own log soon does. */
+/**
+ * Returns whether the backup of the order holds a point in time that has just passed, as the cluster's own log soon
+ * does.
+ */
 async function getsLogged({ from }: UndoOrder, ts: bigint): Promise<boolean> {
   if (from === undefined) return false;
   const isTooEarly = (error: unknown): boolean => error instanceof ToolError;
@@ -284,9 +289,9 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
     );
   } catch (error) {
     if (!(error instanceof GcTooEarlyError) || point !== undefined) throw error;
-    const oldest = `the oldest moment in the cluster is ${momentText(error.gcSafePoint)}`;
+    const oldest = `the oldest moment in the cluster is ${pointInTimeText(error.gcSafePoint)}`;
     throw new ToolError(
-      `GC has passed ${momentText(at)}, and ${oldest}; name a continuous backup by --from`,
+      `GC has passed ${pointInTimeText(at)}, and ${oldest}; name a continuous backup by --from`,
     );
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The queues in the range of an undo. Workers go on meanwhile, and the undo would overwrite what a job writes. So all
- * jobs are taken away before the other keys go back, and those of the moment are put back last.
+ * The queues in the range of an undo. Workers keep running meanwhile, and the undo would overwrite what a job writes.
+ * So all jobs are deleted before the other keys are reverted, and those of the target time are restored last.
  */
 import { compareBytes, type KeyRange, ToolError } from "../../../base/index.js";
 import { isRetryable } from "../../../client/index.js";
@@ -8,12 +8,12 @@ import { type CarriedJob, carried, isLockKey, stampOf } from "../../../client/in
 import { ImportQueue, type KeyChange, type Writer } from "../../import_export/index.js";
 import type { NamedChange } from "./past.js";
 
-/** Reads the pairs of one moment. */
+/** Reads the pairs of one point in time. */
 export type PairSource = (range: KeyRange) => AsyncIterable<NamedChange>;
 
 /** A worker can claim a job before a pass deletes it. That leaves only a few for the next pass. */
 const PASSES_MAX = 100;
-/** A new job may be the successor of an old one. After so many passes, a program is taken to keep adding. */
+/** A new job may be the successor of an old one. After this many passes, a program is taken to keep adding. */
 const PASSES_FOR_NEW = 20;
 
 export const deletionOf = (key: Uint8Array): KeyChange => ({
@@ -22,7 +22,7 @@ export const deletionOf = (key: Uint8Array): KeyChange => ({
   expiresTs: 0n,
 });
 
-/** Returns undefined for a pair that goes back like any other. Locks and the leases of workers belong to the living. */
+/** Returns undefined for an ordinary pair. Locks and worker leases belong to running processes, and stay. */
 export function roleOf({ key, value }: KeyChange): CarriedJob | "stays" | undefined {
   const found = value && carried(key, value);
   return found === "lease" || isLockKey(key) ? "stays" : found;
@@ -49,7 +49,7 @@ export class JobTally {
 
 /**
  * Deletes the jobs that wait or run, until none is left, or else none from before `beganTs`. Returns their number at
- * first, and the present of the last pass, after which no such job can finish.
+ * first, and the snapshot of the last pass, after which no such job can finish.
  */
 export async function takeJobsAway(
   range: KeyRange,
@@ -84,7 +84,7 @@ export async function takeJobsAway(
   );
 }
 
-/** Lets the jobs among `pairs` wait, and notifies workers of each in the transaction that puts it. */
+/** Requeues the jobs among `pairs`, and notifies workers of each in the transaction that puts it. */
 export async function putJobsBack(
   pairs: AsyncIterable<NamedChange>,
   writer: Writer<KeyChange>,

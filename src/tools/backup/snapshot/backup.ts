@@ -42,7 +42,7 @@ export interface BackupOptions {
   readonly saveMs?: number;
   /** Encrypts the backup. */
   readonly key?: Uint8Array | undefined;
-  /** For the base of a continuous backup: the way from `where` to its folder. */
+  /** For the base of a continuous backup: the path from `where` to its folder. */
   readonly folders?: readonly string[];
   /** Whether a complete backup of this cluster in the folder is the result, and no reason to refuse. */
   readonly takesFinished?: boolean;

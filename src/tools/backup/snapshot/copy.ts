@@ -103,7 +103,7 @@ async function writeFile(
   };
 }
 
-/** Takes size and SHA-256 of a file as it is written. Only one that went on in its middle is read back. */
+/** Takes size and SHA-256 of a file as it is written. Only one that was resumed midway is read back. */
 class Digest {
   private readonly hash = createHash("sha256");
   private size = 0;

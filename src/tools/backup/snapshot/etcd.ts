@@ -14,7 +14,7 @@ const TIMEOUT_MS = 30_000;
 const ZERO = Uint8Array.of(0);
 /** Where PD itself keeps Regions and stores, which belong to one cluster. */
 const OF_PD = /^\/pd\/(cluster_id$|\d+\/)/;
-/** Writing it takes the lead of GC from PD, which a restore must not do. */
+/** Writing it takes GC leadership from PD, which a restore must not do. */
 const SAVED_SAFE_POINT = utf8("/tidb/store/gcworker/saved_safe_point");
 
 const RESOURCE_CONTROLLER = utf8("resource_group/controller");
@@ -50,7 +50,7 @@ export async function openEtcd(pd: PdClient, leaveOut: LeaveOut = () => {}): Pro
   return {
     timestamp: undefined,
     async *read() {
-      // All pages show the same moment; 0 is the present one.
+      // All pages are read at the same revision; 0 is the current one.
       let revision = 0n;
       let leased = 0;
       for (let key = ZERO; ; ) {

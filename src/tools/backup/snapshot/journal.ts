@@ -31,7 +31,7 @@ export interface PartProgress {
   readonly name: string;
   /** Complete, and in the order of their keys. */
   readonly files: readonly BackupFile[];
-  /** Where the part goes on, in hex; missing if it is finished. */
+  /** Where the part continues, in hex; missing if it is finished. */
   readonly next?: string | undefined;
   /** What this part leaves out. */
   readonly leftOut: readonly string[];
@@ -70,9 +70,9 @@ export class BackupJournal {
   ) {}
 
   /**
-   * Runs `work` with the journal of a directory that no other backup writes meanwhile. Throws
-   * ToolError unless it is empty, missing, or has an unfinished backup of the same cluster. Nobody looks
-   * after the folder of a base, so there neither a lost journal nor a forgotten lock is an obstacle.
+   * Runs `work` with the journal of a directory that no other backup writes meanwhile. Throws ToolError unless it is
+   * empty, missing, or has an unfinished backup of the same cluster. No operator maintains the folder of a base, so
+   * there neither a lost journal nor a stale lock is an obstacle.
    */
   static async in<T>(
     place: BackupPlace,

@@ -16,7 +16,7 @@ export const MANIFEST_NAME = "manifest.json";
 const BR_META_NAME = "backupmeta";
 /**
  * Format 2 adds files of the kind "tidb", and format 3 transactional pairs that expire, which an older
- * program would restore for ever. Format 4 adds parts in several files, of which an older undo would read only the
+ * program would restore forever. Format 4 adds parts in several files, of which an older undo would read only the
  * first, the keys of disabled keyspaces, which an older restore would skip, and large pairs. A backup
  * gets the lowest number that covers what it holds.
  */

@@ -3,5 +3,5 @@
 /** Records something that the cluster has and the backup does not; completes "left out: …". */
 export type LeaveOut = (what: string) => void;
 
-/** Runs one step of a restore; if PD refuses it, records `what` with the reason and goes on. */
+/** Runs one step of a restore; if PD refuses it, records `what` with the reason and continues. */
 export type Attempt = (what: string, work: () => Promise<unknown>) => Promise<void>;

@@ -1,6 +1,6 @@
 /**
- * Cuts the pairs of a part into pieces, each for a file of its own. A file in S3 or with a key cannot go on in
- * its middle, and a finished piece is never read again.
+ * Cuts the pairs of a part into pieces, each for a file of its own. An encrypted file or one in S3 cannot be resumed
+ * midway, and a finished piece is never read again.
  */
 import { MIB, nextKey } from "../../../base/index.js";
 import type { DataPair, Reader } from "../../import_export/index.js";

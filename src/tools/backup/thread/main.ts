@@ -31,7 +31,7 @@ const S3_TRIES = 2;
 const asked = new AbortController();
 parentPort?.once("message", () => asked.abort());
 
-/** Shows nothing. It is called after each batch, where a backup can end in good order. */
+/** Shows nothing. It is called after each batch, where a backup can stop cleanly. */
 class Cancellation extends ProgressLine {
   constructor(private readonly signal?: AbortSignal) {
     super();

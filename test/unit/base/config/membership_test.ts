@@ -5,7 +5,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import {
   defaultsOf,
-  foundersOf,
+  initialMembersOf,
   loadConfig,
   loadProgramKeys,
   printConfig,
@@ -99,13 +99,13 @@ test("a folder of certificates stands for its three files", () => {
 
 test("founders are read as PD writes them", () => {
   assert.equal(
-    [...(foundersOf("a=http://h:1, a=http://h:2,b=https://[::1]:3/,") ?? [])],
+    [...(initialMembersOf("a=http://h:1, a=http://h:2,b=https://[::1]:3/,") ?? [])],
     [
       ["a", "h:1"],
       ["b", "[::1]:3"],
     ],
   );
-  assert.equal(["a", "a=h", "=h:1"].map(foundersOf), [undefined, undefined, undefined]);
+  assert.equal(["a", "a=h", "=h:1"].map(initialMembersOf), [undefined, undefined, undefined]);
 });
 
 test("a program cannot join", () => {

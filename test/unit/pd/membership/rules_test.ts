@@ -13,7 +13,7 @@ import {
 import { admit, HOSTS_MAX } from "../../../../src/pd/membership/rules/admission.js";
 import { assessLoss } from "../../../../src/pd/membership/rules/loss.js";
 import { HostMachine } from "../../../../src/pd/membership/rules/machine.js";
-import { withoutSeat } from "../../../../src/pd/membership/rules/memory.js";
+import { withoutAssignment } from "../../../../src/pd/membership/rules/memory.js";
 import type { HostSetup, Inputs } from "../../../../src/pd/membership/rules/phases.js";
 import {
   type HostRecord,
@@ -21,7 +21,7 @@ import {
   isBanned,
   NO_ROSTER,
   type Roster,
-  refounded,
+  rebootstrapped,
   withState,
 } from "../../../../src/pd/membership/rules/roster.js";
 import { judgeCaller } from "../../../../src/pd/membership/rules/sole.js";
@@ -133,7 +133,7 @@ test("a survivor founds a new etcd only without a majority, and only from a copy
     "a learner's copy of PD's data; run the command on h1:2379",
   );
   assert.is(assess(learner), "id1,id2,id3 true");
-  const after = refounded(roster, "id1", [host(2), host(3, { hasStore: false })]);
+  const after = rebootstrapped(roster, "id1", [host(2), host(3, { hasStore: false })]);
   assert.equal(
     after.hosts.map(({ seat, state }) => `${state} ${seat}`),
     ["up voter", "up none", "lost none", "removed none"],
@@ -190,12 +190,12 @@ test("a host without a vote bears with a slow leader for as long as its lease, w
     id: "id4",
     name: "pd4",
     join: [],
-    founders: new Map(),
+    initialMembers: new Map(),
     peerAddress: () => "h4:2380",
   };
   const at = (monotonicMs: number) => ({ monotonicMs, address: "h4:2379", member: {} }) as Inputs;
   const keptMs = (stretchedMs: number): number => {
-    const file = withoutSeat({ id: "id4", peerPort: 0 }, roster);
+    const file = withoutAssignment({ id: "id4", peerPort: 0 }, roster);
     const machine = new HostMachine(setup as unknown as HostSetup, file);
     const sent = reportToPb({ ...report(host(1), roster, "h1:2379"), stretchedMs });
     const heard = reportFromPb(

@@ -17,7 +17,7 @@ import {
   SocketPipe,
   type Way,
 } from "../../../../src/rpc/ipc/index.js";
-import { STRANGERS_MAX } from "../../../../src/rpc/ipc/ipc_server.js";
+import { UNAUTHENTICATED_MAX } from "../../../../src/rpc/ipc/ipc_server.js";
 import {
   OWNER_FILE,
   socketPath,
@@ -174,7 +174,7 @@ test("garbage is refused, and silent connections lock nobody out", async () => {
     socket.write(text);
     assert.match(await readLine(socket), "refused");
   }
-  const silent = Array.from({ length: STRANGERS_MAX }, dial);
+  const silent = Array.from({ length: UNAUTHENTICATED_MAX }, dial);
   assert.is(await visit(dir), "in");
   assert.is(await readLine(silent[0] as Socket), "");
 });

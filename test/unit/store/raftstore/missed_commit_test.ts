@@ -147,20 +147,20 @@ test("a change that has lost its place in the log is not committed", async () =>
   await mustServe(cluster);
 });
 
-test("a pre-vote that may have been granted before the commit is no witness", () => {
+test("a pre-vote that may have been granted before the commit is not an endorser", () => {
   const [first, second] = [firstRegion(4), { ...firstRegion(4), confVer: 2 }];
   const newer = new NewerPeers();
   newer.onHeard({ confVer: 3, version: 1 });
   const plain = newMessage(MessageType.RequestPreVoteResponse, 11);
   const answer = { ...plain, context: newer.question(first) };
-  assert.ok(newer.isWitness(first, answer));
-  assert.not.ok(newer.isWitness(first, plain));
-  assert.not.ok(newer.isWitness(second, answer));
+  assert.ok(newer.isEndorser(first, answer));
+  assert.not.ok(newer.isEndorser(first, plain));
+  assert.not.ok(newer.isEndorser(second, answer));
   assert.equal(
-    [11, 99, 12].map((id) => newer.addWitness(first, id)),
+    [11, 99, 12].map((id) => newer.addEndorser(first, id)),
     [false, false, true],
   );
-  assert.not.ok(newer.addWitness(second, 11));
+  assert.not.ok(newer.addEndorser(second, 11));
 });
 
 test.run();

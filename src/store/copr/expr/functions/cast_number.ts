@@ -142,7 +142,7 @@ define("CastStringAsInt", ["string"], "int", (call) => {
   };
 });
 
-/** Returns the digits of a moment, rounded to seconds. */
+/** Returns the digits of a datetime, rounded to seconds. */
 const timeToInt = (time: Time): number => (roundTime(time, 0) ?? time).toNumber();
 
 define("CastTimeAsInt", ["time"], "int", () => timeToInt);
@@ -235,7 +235,7 @@ define("CastStringAsReal", ["string"], "real", (call) => {
   return (text) => fittedReal(ctx, clip(textToReal(ctx, textOf(text))), type);
 });
 
-/** Returns the digits of a moment with its fraction. */
+/** Returns the digits of a datetime with its fraction. */
 function timeToDecimal(time: Time): Decimal {
   const micros = BigInt(time.toNumber()) * 1_000_000n + BigInt(time.micro);
   return new Decimal(intOf(micros), 6).round(time.fsp);

@@ -1,4 +1,4 @@
-/** Casts to moments and durations. */
+/** Casts to datetimes and durations. */
 import type { Decimal } from "../../datum/decimal.js";
 import { roundDuration } from "../../datum/duration.js";
 import type { Int } from "../../datum/integer.js";

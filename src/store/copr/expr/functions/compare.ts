@@ -137,7 +137,7 @@ for (const [word, sign] of [
   });
 }
 
-/** GREATEST and LEAST of texts that are compared as moments; one that is none makes the result NULL. */
+/** GREATEST and LEAST of texts that are compared as datetimes; one that is none makes the result NULL. */
 for (const [word, sign] of [
   ["Greatest", 1],
   ["Least", -1],

@@ -242,7 +242,7 @@ define("TimestampDiff", ["string", "time", "time"], "int", ({ ctx }) => (unitTex
   return Math.trunc(whole / interval.months) + 0;
 });
 
-/** Seconds of the last moment that UNIX_TIMESTAMP knows, in the year 3001. */
+/** Seconds of the last datetime that UNIX_TIMESTAMP knows, in the year 3001. */
 const UNIX_MAX = 32_536_771_199;
 
 /** Returns microseconds since 1970; 0 outside of the range. A time that clocks skipped is their change. */

@@ -124,7 +124,7 @@ function ofReal(value: number): Time | undefined {
   return new Time(time.core, micro, time.kind, 6);
 }
 
-/** Reads the digits of a moment and its fraction. */
+/** Reads the digits of a datetime and its fraction. */
 function ofParts(value: Decimal): Time | undefined {
   const whole = value.round(0, "cut");
   const time = timeOfNumber(whole.unscaled, undefined, 6);
@@ -194,7 +194,7 @@ for (const [word, sign] of [
 const shownOf = (value: Value): string =>
   value instanceof Uint8Array ? textOf(value) : String(value);
 
-/** Returns the moment that lies `nanos` after the last midnight in the request's zone. */
+/** Returns the datetime that lies `nanos` after the last midnight in the request's zone. */
 export function todayPlus({ ctx, type }: Pick<Call, "ctx" | "type">, nanos: number): Time {
   const now = Math.floor(ctx.nowMicros / MICROS);
   const local = now + ctx.zone.offsetAt(now);
@@ -202,14 +202,14 @@ export function todayPlus({ ctx, type }: Pick<Call, "ctx" | "type">, nanos: numb
   return later(midnight, nanos, type.tp === 0 ? "datetime" : timeKindOf(type), fspOf(type));
 }
 
-/** Returns the moment `nanos` after some seconds since 1970. */
+/** Returns the datetime `nanos` after some seconds since 1970. */
 function later(seconds: number, nanos: number, kind: Time["kind"], fsp: number): Time {
   const micros = Math.round(nanos / 1000);
   const whole = Math.floor(micros / MICROS);
   return Time.of(fieldsOfSeconds(seconds + whole, micros - whole * MICROS), kind, fsp);
 }
 
-/** ADDTIME on a moment; null when it leaves the calendar. */
+/** ADDTIME on a datetime; null when it leaves the calendar. */
 function shifted(time: Time, nanos: number): Time | null {
   if (time.isIncomplete) return null;
   return addInterval(time, { months: 0, seconds: 0, micros: nanos / 1000 }, 1) ?? null;
@@ -218,11 +218,11 @@ function shifted(time: Time, nanos: number): Time | null {
 /** A result of ADDTIME that is text shows a fraction only if it has one. */
 const fspOfText = (fraction: number): number => (fraction === 0 ? 0 : 6);
 
-function momentText(time: Time | null): Uint8Array | null {
+function pointInTimeText(time: Time | null): Uint8Array | null {
   return time === null ? null : bytesOf(time.as("datetime", fspOfText(time.micro)).toString());
 }
 
-/** Reads the second argument of ADDTIME; a moment is none. */
+/** Reads the second argument of ADDTIME; a datetime is none. */
 function shiftOf(text: Uint8Array): number | null {
   const given = textOf(text);
   return /^\d+-\d+-\d+/.test(given.trim()) ? null : (parseDuration(given, 6)?.nanos ?? null);
@@ -257,7 +257,7 @@ for (const [word, sign] of [
         const given = textOf(text);
         if (/^\s*\d+-\d+-\d+/.test(given)) {
           const time = parseTime(given, "datetime", 6, ctx.zone);
-          return time === undefined ? null : momentText(shifted(time, sign * change));
+          return time === undefined ? null : pointInTimeText(shifted(time, sign * change));
         }
         const parsed = parseDuration(given, 6);
         if (parsed === undefined) return null;
@@ -268,7 +268,7 @@ for (const [word, sign] of [
 }
 define("AddDateAndString", ["time", "string"], "string", () => (date, text) => {
   const change = shiftOf(text);
-  return change === null ? null : momentText(shifted(date.as("datetime", 0), change));
+  return change === null ? null : pointInTimeText(shifted(date.as("datetime", 0), change));
 });
 
 const NULLS: readonly (readonly [SigName, keyof Values])[] = [
@@ -282,12 +282,12 @@ for (const [name, kind] of NULLS) {
 }
 
 const difference = (a: number, b: number): number => clampDuration(a - b);
-/** Reads both sides of TIMEDIFF; a duration and a moment do not mix. */
+/** Reads both sides of TIMEDIFF; a duration and a datetime do not mix. */
 function differenceOfTexts(a: Uint8Array, b: Uint8Array, { zone }: EvalContext): number | null {
   const [left, right] = [textOf(a).trim(), textOf(b).trim()];
-  const isMoment = (text: string): boolean => /^\d+-\d+-\d+/.test(text);
-  if (isMoment(left) !== isMoment(right)) return null;
-  if (isMoment(left)) {
+  const isDatetime = (text: string): boolean => /^\d+-\d+-\d+/.test(text);
+  if (isDatetime(left) !== isDatetime(right)) return null;
+  if (isDatetime(left)) {
     const [from, to] = [left, right].map((text) => parseTime(text, "datetime", 6, zone));
     if (from === undefined || to === undefined) return null;
     const seconds = wallSeconds(from) - wallSeconds(to);

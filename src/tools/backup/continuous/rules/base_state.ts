@@ -10,15 +10,15 @@ import type { BaseMark } from "../../log/target.js";
 import type { Obstacle } from "../plan.js";
 import { pauseMs, reachesEnd, type Timing, wantsBase } from "./base_times.js";
 
-/** If unlogged writes go on for so many intervals, a base is taken during them. */
+/** If unlogged writes continue for this many intervals, a base is taken during them. */
 const PATIENT_INTERVALS = 12;
-/** The wait after a failed base doubles up to so many intervals. */
+/** The wait after a failed base doubles up to this many intervals. */
 const RETRY_INTERVALS_MAX = 64;
 
-/** What is known of a base from its beginning. PERSISTED in PD's ledger, so that the next run goes on with it. */
+/** What is known of a base from its beginning. PERSISTED in PD's ledger, so that the next run continues with it. */
 export interface BegunBase
   extends Pick<BaseMark, "fromTs" | "isWhole" | "logBytes" | "name" | "number" | "previousId"> {
-  /** Only this member goes on with it: one that has lost the lead may still be writing into its folder. */
+  /** Only this member resumes it: a former leader may still be writing into its folder. */
   readonly member: string;
 }
 
@@ -31,7 +31,7 @@ export interface Audited {
   readonly marks: readonly BaseMark[];
   /** What the newest base or its log lacks. */
   readonly loss: string | undefined;
-  /** The newest moment that the files give. */
+  /** The latest point in time that the files can restore. */
   readonly newestTs: bigint | undefined;
 }
 
@@ -69,7 +69,7 @@ export class BaseState {
     return this.phase.kind === "written" ? this.phase.mark.firstTs : undefined;
   }
 
-  /** GC must keep this for a base to go on. A base that fails for ever must not hold GC for ever. */
+  /** GC must keep this for a base to resume. A base that fails forever must not hold GC forever. */
   get heldTs(): bigint | undefined {
     return this.hasFailedAgain ? undefined : this.begun?.fromTs;
   }
@@ -95,11 +95,11 @@ export class BaseState {
 
   onAudit(audited: Audited, head: SegmentHead): void {
     const { phase } = this;
-    // A loss stands until a new base fixes it, also if the next audit finds nothing that it could miss.
+    // A loss is reported until a new base fixes it, even if the next audit finds nothing missing.
     const [before, newest] = [this.audited.marks.at(-1), audited.marks.at(-1)];
-    const isMended =
+    const isFixed =
       (newest?.firstTs ?? 0n) > (before?.firstTs ?? 0n) || reachesEnd(audited.marks, head);
-    const loss = audited.loss ?? (isMended ? undefined : this.audited.loss);
+    const loss = audited.loss ?? (isFixed ? undefined : this.audited.loss);
     this.audited = { ...audited, loss };
     this.restorableTs_ = audited.newestTs;
     if (phase.kind === "none" || phase.kind === "writing") return;
@@ -115,7 +115,7 @@ export class BaseState {
     return phase.mark;
   }
 
-  /** Returns what to do for a base now: to begin one after `head`, or to go on with that. */
+  /** Returns what to do for a base now: to begin one after `head`, or to resume one. */
   due(head: SegmentHead, nowMs: number, isCatchingUp: boolean): "begin" | BegunBase | undefined {
     const { audited, phase, timing } = this;
     if (phase.kind === "writing" || phase.kind === "written") return undefined;
@@ -160,7 +160,7 @@ export class BaseState {
     if (mayBeSpoilt && this.hasFailedAgain) this.phase = { kind: "none" };
   }
 
-  /** One failure may be a change of PD's leader, which costs neither a warning nor the files so far. */
+  /** One failure may be a change of PD's leader, so it logs no warning and keeps the files. */
   private get hasFailedAgain(): boolean {
     return (this.failure?.count ?? 0) > 1;
   }

@@ -5,10 +5,10 @@ import type { SegmentHead } from "../../log/segment.js";
 import type { BaseMark } from "../../log/target.js";
 import type { ContinuousPlan } from "../plan.js";
 
-/** A restore replays at most so many segments, and about so many bytes or twice those of its base. */
+/** A restore replays at most this many segments, and about this many bytes or twice those of its base. */
 const SEGMENTS_MAX = 20_000;
 const LOG_BYTES_MIN = GIB;
-/** So many bases may follow each other at once within PACE_INTERVALS. Each further one waits four times as long. */
+/** This many bases may follow each other at once within PACE_INTERVALS. Each further one waits four times as long. */
 const FREE_BASES = 3;
 const PACE_INTERVALS = 4320;
 

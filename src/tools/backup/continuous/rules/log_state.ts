@@ -9,7 +9,7 @@ import type { LedgerView } from "../../../../pd/index.js";
 import type { SegmentHead } from "../../log/segment.js";
 import type { PdState } from "../../snapshot/pd_state.js";
 
-/** An idle log gets an empty segment after so many intervals, so that their moments can be restored. */
+/** An idle log gets an empty segment after this many intervals, so that their points in time can be restored. */
 const IDLE_INTERVALS = 12;
 
 export const greater = (a: bigint, b: bigint): bigint => (a > b ? a : b);
@@ -17,7 +17,7 @@ export const greater = (a: bigint, b: bigint): bigint => (a > b ? a : b);
 /** Barriers move all the time, and a base has them. */
 const settingsOf = ({ barriers: _, ...settings }: PdState): string => JSON.stringify(settings);
 
-/** Stands for the segment `number`, which is lost, or for the time before the first. */
+/** A placeholder for the segment `number`, which is lost, or for the time before the first. */
 export function noHead(number: number): SegmentHead {
   const times = { fromTs: 0n, toTs: 0n, wholeSinceTs: 0n };
   return { number, id: "", previousId: "", logBytes: 0, lastId: 0, ...times };
@@ -38,7 +38,7 @@ export interface StepFacts {
 
 export class LogState {
   private head_: SegmentHead;
-  /** Above the end of the last segment if GC has taken what lies between. */
+  /** Above the end of the last segment if GC has deleted what lies between. */
   private fromTs_: bigint;
   private wholeSinceTs: bigint;
   /** The run of the tail when the ledger last showed no unlogged write ahead. */
@@ -100,7 +100,7 @@ export class LogState {
       ...{ number: last.number + 1, previousId: last.id, lastId: ledger.lastId },
       ...{ fromTs, toTs, wholeSinceTs: this.wholeSinceTs, logBytes: last.logBytes + (bytes ?? 0) },
       ...(isNewState ? { pd, pdAfterTs: greater(settings.untilTs, fromTs) } : {}),
-      // After a gap, the log before it does not go on.
+      // After a gap, the earlier log cannot be continued.
       breakTs: fromTs === last.toTs ? breakTs : undefined,
     };
   }
@@ -111,9 +111,9 @@ export class LogState {
   }
 
   /**
-   * Raises `wholeSinceTs` beyond the unlogged writes of the ledger. If it does, it returns up to where the log
-   * before them holds. That is their beginning only if the changes came live: a later scan of the stores
-   * would miss those that a range delete has taken.
+   * Raises `wholeSinceTs` beyond the unlogged writes of the ledger. If it does, it returns up to where the log before
+   * them is valid. That is their beginning only if the changes came live: a later scan of the stores would miss those
+   * that a range delete has removed.
    */
   private noteUnlogged({ ledger, run, toTs }: StepFacts): bigint | undefined {
     const known = ledger.windows.map(({ fromTs, untilTs }) => ({

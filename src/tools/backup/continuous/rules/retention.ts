@@ -1,10 +1,10 @@
-/** Which files of a continuous backup no moment within the retention needs. Pure. */
+/** Decides which files of a continuous backup are not needed within the retention period. Pure. */
 import type { FoundGeneration } from "../../log/generations.js";
 import type { BaseMark } from "../../log/target.js";
 import { msBetween, type Timing } from "./base_times.js";
-import { TAKEOVER_MS } from "./seat.js";
+import { TAKEOVER_MS } from "./position.js";
 
-/** Returns the oldest base that the moments within the retention need. Undefined: all are needed. */
+/** Returns the oldest base that the points in time within the retention need. Undefined: all are needed. */
 export function oldestNeeded(
   marks: readonly BaseMark[],
   nowTs: bigint,
@@ -27,8 +27,8 @@ export function firstKeptSegment(
 type Found = Pick<FoundGeneration, "isBranch" | "number" | "startTs">;
 
 /**
- * Returns the other generations that may go if `isOver` holds for their end. Only the newest generation that is
- * no branch removes others, so a copy never prunes an original that writes.
+ * Returns the other generations that may be deleted if `isOver` holds for their end. Only the newest generation that is
+ * not a branch removes others, so a copy never prunes an original that writes.
  */
 export function replacedGenerations<G extends Found>(
   generations: readonly G[],
@@ -44,7 +44,7 @@ export function replacedGenerations<G extends Found>(
   );
 }
 
-/** Returns whether a moment of another generation is old enough to go. */
+/** Returns whether a timestamp of another generation is old enough to be pruned. */
 export function isOver(ts: bigint, nowTs: bigint, { retentionMs }: Timing): boolean {
   return msBetween(ts, nowTs) >= Math.max(retentionMs, TAKEOVER_MS);
 }

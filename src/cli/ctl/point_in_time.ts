@@ -1,8 +1,8 @@
-/** Turns the moment of a flag into a timestamp of the cluster, whose time may differ from this machine's. */
+/** Turns the point in time of a flag into a timestamp of the cluster, whose time may differ from this machine's. */
 import { tsPhysical } from "../../format/codec/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import { checkInHistory, mustPd, timeOf } from "../../tools/import_export/index.js";
-import { type Moment, timestampAt } from "./arguments.js";
+import { type PointInTime, timestampAt } from "./arguments.js";
 import type { CtlContext } from "./context.js";
 
 /** A smaller difference between the clocks is not worth a note. */
@@ -12,24 +12,24 @@ const SKEW_NOTED_MS = 60_000;
 export async function timestampIn(
   context: CtlContext,
   pd: PdClient,
-  moment: Moment,
+  time: PointInTime,
 ): Promise<bigint> {
-  if (moment.kind === "timestamp") return moment.ts;
+  if (time.kind === "timestamp") return time.ts;
   const nowTs = mustPd(await pd.getTimestamps(1));
   if (Math.abs(Number(tsPhysical(nowTs)) - Date.now()) > SKEW_NOTED_MS) {
     const clocks = `PD's time is ${timeOf(nowTs)}, and this machine's ${new Date().toISOString()}`;
     context.note(`${clocks}; ages and dates go by PD's`);
   }
-  return timestampAt(moment, nowTs);
+  return timestampAt(time, nowTs);
 }
 
-/** As timestampIn, for a moment whose keys are read. Throws ToolError if it is older than the store. */
+/** As timestampIn, for a point in time whose keys are read. Throws ToolError if it is older than the store. */
 export async function readableIn(
   context: CtlContext,
   pd: PdClient,
-  moment: Moment,
+  time: PointInTime,
 ): Promise<bigint> {
-  const at = await timestampIn(context, pd, moment);
+  const at = await timestampIn(context, pd, time);
   const fix = "a backup has earlier moments: rutile ctl restore --at, or rutile ctl undo --from";
   await checkInHistory(pd, at, fix);
   return at;

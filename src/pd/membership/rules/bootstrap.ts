@@ -1,19 +1,19 @@
 /**
- * Who founds a cluster if all hosts have the same --join. Pure.
+ * Who bootstraps a cluster if all hosts have the same --join. Pure.
  *
  * Only the first of the sorted list does, and only once each of the others answers that it is empty and has
- * that list. So a host that replaces one of a cluster never founds another, however long it is alone.
+ * that list. So a host that replaces one of a cluster never bootstraps another, however long it is alone.
  */
 import type { HostReport } from "./roster.js";
 
-/** Returns the list by which the host at `address` may found a cluster; undefined if `join` does not name it. */
-export function foundingListOf(join: readonly string[], address: string): string[] | undefined {
+/** Returns the list by which the host at `address` may bootstrap a cluster; undefined if `join` does not name it. */
+export function bootstrapListOf(join: readonly string[], address: string): string[] | undefined {
   const list = [...new Set(join)].sort();
   return list.length > 1 && list.includes(address) ? list : undefined;
 }
 
-/** Returns what the hosts of `list` wait for; undefined if its first one may found. */
-export function whyNotFounding(
+/** Returns what the hosts of `list` wait for; undefined if its first one may bootstrap. */
+export function whyNotBootstrapping(
   list: readonly string[],
   own: string,
   answerAt: (address: string) => HostReport | undefined,

@@ -7,23 +7,23 @@ import type { FoundGeneration, Generation, Origin } from "../../log/generations.
 import type { SegmentHead } from "../../log/segment.js";
 import { msBetween } from "./base_times.js";
 
-/** A store whose generation has had a successor for so long does not get it back. Till then it is not pruned. */
+/** A store cannot reclaim a generation that has had a successor for this long. Until then it is not pruned. */
 export const TAKEOVER_MS = 24 * HOUR_MS;
 
 const NEW_TARGET = "give this store a new folder or prefix in backup.continuous";
 
 type Found = Omit<FoundGeneration, "files">;
 
-export interface SeatFacts {
+export interface PositionFacts {
   /** The target, for messages. */
   readonly where: string;
   /** False for a folder that is missing. */
   readonly exists: boolean;
   readonly isOrdinaryBackup: boolean;
   readonly generations: readonly Found[];
-  /** The end of the newest generation that is no branch. */
+  /** The end of the newest generation that is not a branch. */
   readonly newestTs: bigint | undefined;
-  /** What the ledger says, and what stands for it if an older version wrote the log. */
+  /** The generation in the ledger, or its substitute if an older version wrote the log. */
   readonly own: Generation | undefined;
   readonly claims: readonly { readonly number: number; readonly id: string }[];
   readonly isSameTarget: boolean;
@@ -32,18 +32,18 @@ export interface SeatFacts {
   readonly end: { readonly number: number; readonly head: SegmentHead | undefined };
 }
 
-export type Seat =
-  /** The log goes on after the last segment. */
+export type WritePosition =
+  /** The log continues after the last segment. */
   | { readonly kind: "resume"; readonly own: Generation; readonly head: SegmentHead }
   /** The segments up to `after` were this store's, and the last ones are lost. 0: there was none. */
   | { readonly kind: "leap"; readonly own: Generation; readonly after: number }
   /** A new generation begins; without an origin, the first. */
   | { readonly kind: "begin"; readonly origin: Origin | undefined }
-  /** It may come back. */
+  /** The target is missing, perhaps temporarily. */
   | { readonly kind: "gone" }
   | { readonly kind: "refuse"; readonly reason: string };
 
-export const newestClaim = (claims: SeatFacts["claims"]): number =>
+export const newestClaim = (claims: PositionFacts["claims"]): number =>
   Math.max(0, ...claims.map(({ number }) => number));
 
 /** Returns the generations that have replaced `own`, whose last segment is `written`. */
@@ -60,7 +60,7 @@ export function successorsOf(
 }
 
 /**
- * Returns why a restore passes `own` over, although it goes on after the segment `written`; undefined if it is the
+ * Returns why a restore skips `own`, although it continues after the segment `written`; undefined if it is the
  * generation that a restore takes.
  */
 export function whyPassedOver(
@@ -77,7 +77,7 @@ export function whyPassedOver(
   return successor && `generation ${successor.number} has replaced this store's. ${fix}`;
 }
 
-/** Returns whether the successors have written for so long that they are the real store. */
+/** Returns whether the successors have written for so long that they are authoritative. */
 export function isReplaced([first]: readonly Found[], newestTs: bigint | undefined): boolean {
   return first !== undefined && msBetween(first.startTs, newestTs ?? 0n) > TAKEOVER_MS;
 }
@@ -86,8 +86,8 @@ function isRecoveryOf(own: Generation, { originGeneration, originId, recoveryId 
   return originGeneration === own.number && recoveryId !== undefined && recoveryId === originId;
 }
 
-/** Returns undefined if the target has no place of this store. */
-function ownSeat(facts: SeatFacts): Seat | undefined {
+/** Returns undefined if the target has no position for this store. */
+function ownPosition(facts: PositionFacts): WritePosition | undefined {
   const { claims, end, generations, isSameTarget, own, where } = facts;
   if (own === undefined) return undefined;
   const found = generations.find(({ number }) => number === own.number);
@@ -116,12 +116,12 @@ function ownSeat(facts: SeatFacts): Seat | undefined {
   return { kind: "leap", own, after: end.number === 0 && newest === 1 ? 0 : newest };
 }
 
-export function seatOf(facts: SeatFacts): Seat {
+export function positionOf(facts: PositionFacts): WritePosition {
   const { claims, generations, origin, own, where } = facts;
   if (facts.isOrdinaryBackup)
     return { kind: "refuse", reason: `${where} holds an ordinary backup; ${NEW_TARGET}` };
-  const seat = ownSeat(facts);
-  if (seat !== undefined) return seat;
+  const position = ownPosition(facts);
+  if (position !== undefined) return position;
   if (generations.length === 0) return { kind: "begin", origin: undefined };
   // One restore begins one generation. A copy of its directory that has fallen behind begins no other.
   const isSpent = origin?.id === own?.originId && claims.length > 0;

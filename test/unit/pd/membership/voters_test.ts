@@ -12,15 +12,15 @@ import {
   withState,
 } from "../../../../src/pd/membership/rules/roster.js";
 import {
+  assignmentOf,
+  type MembershipStep,
   nextStep,
   type Presence,
+  rosterWithRoles,
   SETTLED_MS,
-  type Seating,
-  type SeatStep,
-  seated,
-  seatOf,
+  type Topology,
   whyNotRemovable,
-} from "../../../../src/pd/membership/rules/seats.js";
+} from "../../../../src/pd/membership/rules/voters.js";
 import { seedsFrom } from "../../../support/seeds.js";
 
 interface Box {
@@ -43,7 +43,7 @@ class World {
     this.report();
   }
 
-  get seating(): Seating {
+  get topology(): Topology {
     const heard = new Map<string, Presence>();
     for (const { droppedMemberId, facts, isAlive } of this.boxes)
       if (isAlive)
@@ -94,17 +94,17 @@ class World {
         assert.ok(admitted.ok);
         this.roster = admitted.value;
         const given =
-          seatOf({ ...box.facts, state: "up", seat: "none" }, this.seating)?.memberId ?? "";
+          assignmentOf({ ...box.facts, state: "up", seat: "none" }, this.topology)?.memberId ?? "";
         box.facts = { ...box.facts, memberId: given === box.droppedMemberId ? "" : given };
       }
     }
   }
 
   /** Returns the steps that it took. */
-  settle(): SeatStep["kind"][] {
-    const steps: SeatStep["kind"][] = [];
+  settle(): MembershipStep["kind"][] {
+    const steps: MembershipStep["kind"][] = [];
     for (this.report(); ; this.report()) {
-      const step = nextStep(this.seating);
+      const step = nextStep(this.topology);
       if (step === undefined) return steps;
       assert.ok(steps.push(step.kind) < 50, `the steps do not end: ${steps}`);
       this.make(step);
@@ -112,7 +112,7 @@ class World {
     }
   }
 
-  private make(step: SeatStep): void {
+  private make(step: MembershipStep): void {
     const others = this.members.filter((it) => !("member" in step) || it.id !== step.member.id);
     if (step.kind === "add" || step.kind === "move") {
       const peerUrl = peerUrlOf(step.host.peerAddress);
@@ -157,7 +157,7 @@ function tradeAddresses(box: Box, other: Box): void {
 }
 
 function seatsOf(world: World): string {
-  return present(seated(world.seating))
+  return present(rosterWithRoles(world.topology))
     .map(({ seat }) => seat[0])
     .join("");
 }
@@ -221,7 +221,7 @@ test("whatever happens to hosts, no step costs the majority, and the votes end u
       const kind = prng.below(8);
       if (kind < 2) world.join();
       else if (kind === 2) box.isAlive = true;
-      else if (kind === 3 && whyNotRemovable([id], world.seating) === undefined) {
+      else if (kind === 3 && whyNotRemovable([id], world.topology) === undefined) {
         world.roster = withState(world.roster, [id], "leaving");
         hasLostVoter ||= isVoter;
       } else if (kind > 3 && id !== world.leaderId) {

@@ -1,7 +1,7 @@
 /** Who may write to the target of a continuous backup. The lives of test/sim/backup check the other rules. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { seatOf } from "../../../../src/tools/backup/continuous/rules/seat.js";
+import { positionOf } from "../../../../src/tools/backup/continuous/rules/position.js";
 
 test("old hosts take a target back from a restored store, but not from their recovered cluster", () => {
   const own = { number: 1, id: "old", family: "f", follows: [] };
@@ -13,7 +13,7 @@ test("old hosts take a target back from a restored store, but not from their rec
     newestTs: 1n,
   };
   const kindBeside = (successor: object) =>
-    seatOf({ ...facts, generations: [own, successor] } as never).kind;
+    positionOf({ ...facts, generations: [own, successor] } as never).kind;
   assert.is(kindBeside(next), "resume");
   assert.is(kindBeside({ ...next, recoveryId: "o" }), "refuse");
 });

@@ -1,8 +1,8 @@
-/** Finds a store's place in its target, or begins a generation there. rules/seat.ts decides. */
+/** Finds a store's write position in its target, or begins a generation there. rules/position.ts decides. */
 import { TikvError, ToolError } from "../../../base/index.js";
 import type { BackupPlace } from "../../../engine/external_storage/index.js";
 import type { LedgerView } from "../../../pd/index.js";
-import { momentText } from "../../import_export/index.js";
+import { pointInTimeText } from "../../import_export/index.js";
 import {
   describe,
   type FoundGeneration,
@@ -10,8 +10,8 @@ import {
   type Generation,
   generationsIn,
   type LogEnd,
-  neverHadMoment,
   type Origin,
+  wasNeverRestorable,
 } from "../log/generations.js";
 import { recordOf, recordText } from "../log/record.js";
 import type { SegmentHead } from "../log/segment.js";
@@ -20,12 +20,12 @@ import { MANIFEST_NAME } from "../snapshot/manifest.js";
 import type { BegunBase } from "./rules/base_state.js";
 import { msBetween } from "./rules/base_times.js";
 import { noHead } from "./rules/log_state.js";
-import { newestClaim, seatOf, successorsOf } from "./rules/seat.js";
+import { newestClaim, positionOf, successorsOf } from "./rules/position.js";
 import type { WriterDeps } from "./source.js";
 
-/** A generation names so many of those before it. */
+/** The most predecessors that a generation lists. */
 const FOLLOWS_MAX = 32;
-/** A living writer answers a question within its interval and this time. Nobody waits beyond the second value. */
+/** A live writer answers a probe within its interval plus this time. The second value caps the wait. */
 const ANSWER_MS = 2000;
 const ANSWER_MS_MAX = 12_000;
 
@@ -33,18 +33,18 @@ export function answerMsOf(intervalMs: number): number {
   return Math.min(intervalMs + ANSWER_MS, ANSWER_MS_MAX);
 }
 
-export interface Seated {
+export interface Attachment {
   readonly generation: Generation;
   readonly files: LogTarget;
-  /** The last segment, or what stands for it. */
+  /** The last segment, or a placeholder. */
   readonly head: SegmentHead;
   readonly begun: BegunBase | undefined;
-  /** Whether the ledger knows of a moment that could be restored. */
+  /** Whether the ledger knows of a point in time that could be restored. */
   readonly wasRestorable: boolean;
   readonly claims: LedgerView["claims"];
 }
 
-/** What a writer knows is out of date, and a new one must look again. That is no fault by itself. */
+/** The writer's state is stale, and a new writer must reload it. This alone is not a failure. */
 export class Outdated extends Error {}
 
 export function targetGone(place: BackupPlace): TikvError {
@@ -52,7 +52,7 @@ export function targetGone(place: BackupPlace): TikvError {
   return new TikvError("RUTILE:ExternalStorage:Failed", text);
 }
 
-/** Returns the end of the newest generation that is no branch, if that is later than `own`. */
+/** Returns the end of the newest generation that is not a branch, if that is later than `own`. */
 export async function newestAfter(
   generations: readonly FoundGeneration[],
   own: Generation | undefined,
@@ -92,14 +92,14 @@ async function sinceRecovery(deps: WriterDeps, ledger: LedgerView): Promise<Ledg
 }
 
 /** Throws ToolError if the target is not this store's. */
-export async function takeSeat(deps: WriterDeps): Promise<Seated> {
+export async function attach(deps: WriterDeps): Promise<Attachment> {
   const { place, plan, source, tell } = deps;
   const ledger = await sinceRecovery(deps, await source.ledger());
   const { claims } = ledger;
   const own = await ownGeneration(deps, ledger);
   const generations = await generationsIn(place);
   const files = filesOf(place, own?.number ?? 1);
-  const seat = seatOf({
+  const position = positionOf({
     ...{ where: place.pathOf(), generations, own, claims },
     exists: await place.exists(),
     isOrdinaryBackup: (await place.input(MANIFEST_NAME)) !== undefined,
@@ -109,19 +109,19 @@ export async function takeSeat(deps: WriterDeps): Promise<Seated> {
     end:
       own === undefined ? { number: 0, head: undefined } : await files.end(newestClaim(claims) - 1),
   });
-  if (seat.kind === "refuse") {
+  if (position.kind === "refuse") {
     const isNew = plan.takesUnused === true && claims.length === 0 && generations.length > 0;
-    if (isNew && (await neverHadMoment(generations)))
+    if (isNew && (await wasNeverRestorable(generations)))
       return begin(deps, ledger, generations, undefined);
-    throw new ToolError(seat.reason);
+    throw new ToolError(position.reason);
   }
-  if (seat.kind === "gone") throw targetGone(place);
-  if (seat.kind === "begin") {
-    if (own !== undefined && seat.origin === undefined) await keepWayBack(deps, own, ledger);
-    return begin(deps, ledger, generations, seat.origin);
+  if (position.kind === "gone") throw targetGone(place);
+  if (position.kind === "begin") {
+    if (own !== undefined && position.origin === undefined) await keepWayBack(deps, own, ledger);
+    return begin(deps, ledger, generations, position.origin);
   }
-  const head = seat.kind === "resume" ? seat.head : noHead(seat.after);
-  const successor = successorsOf(generations, seat.own, head.number).at(-1);
+  const head = position.kind === "resume" ? position.head : noHead(position.after);
+  const successor = successorsOf(generations, position.own, head.number).at(-1);
   if (successor !== undefined) {
     const text = "the continuous backup takes its target back from a restored store";
     const fix = "if that is the real store, give it a new target and stop this one";
@@ -129,10 +129,10 @@ export async function takeSeat(deps: WriterDeps): Promise<Seated> {
     tell({ kind: "warning", text, detail });
   }
   const begun = recordOf<BegunBase>(ledger.base);
-  const canGoOn = begun?.member === source.member && seat.kind === "resume";
+  const canGoOn = begun?.member === source.member && position.kind === "resume";
   const wasRestorable = ledger.restorableTs !== undefined;
   return {
-    generation: seat.own,
+    generation: position.own,
     files,
     head,
     begun: canGoOn ? begun : undefined,
@@ -141,7 +141,7 @@ export async function takeSeat(deps: WriterDeps): Promise<Seated> {
   };
 }
 
-/** A store that leaves its target, as by a slip in the setting, may return to it like a restored one. */
+/** A store that leaves its target, for example through a mistyped setting, may return to it like a restored one. */
 async function keepWayBack(
   { newId, source }: WriterDeps,
   { family, number }: Generation,
@@ -171,9 +171,9 @@ async function begin(
   { recoveryId }: LedgerView,
   generations: readonly FoundGeneration[],
   origin: Origin | undefined,
-): Promise<Seated> {
+): Promise<Attachment> {
   const id = newId();
-  // The operator has given the old hosts up. Whatever they still write makes no branch of this generation.
+  // The operator has declared the old hosts lost. Their further writes do not make this generation a branch.
   const abandoned = origin?.id === recoveryId ? origin?.generation : undefined;
   const generation: Generation = {
     number: (generations.at(-1)?.number ?? 0) + 1,
@@ -187,12 +187,12 @@ async function begin(
     ...{ originId: origin?.id, originGeneration: origin?.generation, originTs: origin?.momentTs },
   };
   const files = filesOf(place, generation.number);
-  // The ledger first: a generation that its store does not remember would stay empty for ever.
+  // The ledger first: a generation that its store does not remember would stay empty forever.
   const memory = { generation: recordText(generation), base: undefined, restorableTs: undefined };
   await source.remember({ isNew: true, ...memory });
   await describe(files, generation);
   if (origin !== undefined) {
-    const detail = `generation ${generation.number}, from the moment ${momentText(origin.momentTs)}`;
+    const detail = `generation ${generation.number}, from the moment ${pointInTimeText(origin.momentTs)}`;
     tell({ kind: "note", text: "the continuous backup goes on in a new generation", detail });
   }
   return { generation, files, head: noHead(0), begun: undefined, wasRestorable: false, claims: [] };

@@ -1,12 +1,12 @@
-/** Which moments one generation of a continuous backup can restore, and whether all its files are sound. */
+/** Which points in time one generation of a continuous backup can restore, and whether all its files are sound. */
 import { ToolError } from "../../../base/index.js";
 import { fetchedAhead } from "../log/ahead.js";
 import type { SegmentHead } from "../log/segment.js";
 import { type BaseMark, type LogTarget, orDamage } from "../log/target.js";
 import { verifiedBackup } from "../snapshot/manifest.js";
 
-/** Each moment from the first to the last can be restored. */
-export interface MomentSpan {
+/** Each point in time from the first to the last can be restored. */
+export interface RestorableSpan {
   readonly firstTs: bigint;
   readonly lastTs: bigint;
   readonly bases: number;
@@ -15,7 +15,7 @@ export interface MomentSpan {
 }
 
 export interface Survey {
-  readonly spans: readonly MomentSpan[];
+  readonly spans: readonly RestorableSpan[];
   /** Files that are missing or damaged. */
   readonly problems: readonly string[];
 }
@@ -27,7 +27,7 @@ export const GAP_TEXT =
   "the log lacks changes after it: a range delete, a bulk load or raw keys of API V1 have bypassed it, " +
   "or the backup was away for longer than it holds GC back";
 
-/** Returns up to where a segment carries a base on. It may be less than its end, or nothing. */
+/** Returns the timestamp to which a segment can roll a base forward: possibly before its end, or none. */
 export function reachOf(mark: BaseMark, head: SegmentHead): bigint | undefined {
   if (!mark.isWhole) return undefined;
   return head.wholeSinceTs <= mark.fromTs ? head.toTs : head.breakTs;
@@ -93,7 +93,7 @@ async function spanOf(
   mark: BaseMark,
   lastNumber: number,
   faults: Faults,
-): Promise<MomentSpan> {
+): Promise<RestorableSpan> {
   const fault = [...faults.keys()].reduce(
     (least, number) => (number >= mark.number ? Math.min(least, number) : least),
     Number.POSITIVE_INFINITY,
@@ -110,9 +110,9 @@ async function spanOf(
   }
   lastTs = breakTs ?? lastTs;
   const { firstTs, snapshotTs } = mark;
-  const moments =
+  const times =
     lastTs < firstTs ? { firstTs: snapshotTs, lastTs: snapshotTs } : { firstTs, lastTs };
-  return { ...moments, bases: 1, end };
+  return { ...times, bases: 1, end };
 }
 
 async function numbersFor(target: LogTarget, marks: readonly BaseMark[]): Promise<number[]> {
@@ -128,7 +128,7 @@ export async function survey(target: LogTarget, readsAll: boolean): Promise<Surv
     ...(await missingSegments(target, marks, numbers)),
   ]);
   const problems = [...ofMarks, ...faults.values()];
-  const spans: MomentSpan[] = [];
+  const spans: RestorableSpan[] = [];
   const add = async (mark: BaseMark): Promise<void> => {
     const lack = await target.lackOf(mark);
     if (lack !== undefined) throw new ToolError(lack);
@@ -146,7 +146,7 @@ export async function survey(target: LogTarget, readsAll: boolean): Promise<Surv
 }
 
 /** Returns the end of the last span of `survey`, and looks only at the files that it needs. */
-export async function newestMoment(
+export async function newestRestorable(
   target: LogTarget,
   marks: readonly BaseMark[],
 ): Promise<bigint | undefined> {

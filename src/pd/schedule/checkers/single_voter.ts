@@ -1,5 +1,5 @@
 /**
- * Lone-voter checker, for `replication.avoid-two-voters`: a region goes from one voter to three in one
+ * Single-voter checker, for `replication.avoid-two-voters`: a region goes from one voter to three in one
  * step. Two voters stop when either store does, so they are weaker than one. New replicas stay learners
  * until two of them have caught up. It takes the place of the other checkers of replicas, and never
  * moves the voter. PURE.
@@ -22,7 +22,7 @@ interface Wait {
   readonly sinceMs: number;
 }
 
-export class LoneVoterChecker {
+export class SingleVoterChecker {
   private readonly waits = new Map<Id, Wait>();
 
   constructor(private readonly context: CheckContext) {}

@@ -1,5 +1,5 @@
 /**
- * Which hosts have a member of etcd, and the next step towards that. Pure.
+ * Which hosts have an etcd member, and the next step towards that. Pure.
  *
  * Voters are added in pairs, because two survive no more losses than one and fail twice as often. A spare
  * host waits as a learner, which holds a copy and counts for no majority. etcd up to 3.5 has one learner
@@ -9,24 +9,24 @@
 import { isMajority } from "../../../base/index.js";
 import {
   type EtcdMember,
+  type EtcdRole,
   type HostRecord,
   type HostReport,
+  type MemberAssignment,
   peerUrlOf,
   present,
   type Roster,
-  type Seat,
-  type SeatKind,
   votersOf,
 } from "./roster.js";
 import { whyNotBeside } from "./versions.js";
 
-/** A host that the leader hears. */
+/** A host that reports to the leader. */
 export interface Presence extends Pick<HostReport, "droppedMemberId" | "leadsEtcd"> {
-  /** For how long it has run the member that it runs today. */
+  /** The uptime of its current member. */
   readonly memberAgeMs: number;
 }
 
-export interface Seating {
+export interface Topology {
   readonly roster: Roster;
   readonly members: readonly EtcdMember[];
   /** By the ids of hosts. */
@@ -35,7 +35,7 @@ export interface Seating {
   readonly leaderId: string;
 }
 
-export type SeatStep =
+export type MembershipStep =
   /** With `resign`, the leading PD hands over to `host`. */
   | { readonly kind: "add" | "retire" | "resign"; readonly host: HostRecord }
   | { readonly kind: "promote" | "remove"; readonly member: EtcdMember }
@@ -52,8 +52,8 @@ interface Place {
   readonly presence: Presence | undefined;
 }
 
-/** A dropped member stays its host's until it is removed, also if the host has another address by then. */
-function memberOf(host: HostRecord, { heard, members, roster }: Seating): EtcdMember | undefined {
+/** A dropped member belongs to its host until it is removed, even if the host has another address by then. */
+function memberOf(host: HostRecord, { heard, members, roster }: Topology): EtcdMember | undefined {
   if (host.state === "removed") return undefined;
   if (host.memberId !== "") return members.find(({ id }) => id === host.memberId);
   const isClaimed = (id: string): boolean => present(roster).some((it) => it.memberId === id);
@@ -67,15 +67,15 @@ function memberOf(host: HostRecord, { heard, members, roster }: Seating): EtcdMe
   );
 }
 
-function kindOf(member: EtcdMember | undefined): SeatKind {
+function kindOf(member: EtcdMember | undefined): EtcdRole {
   if (member === undefined) return "none";
   return member.isLearner ? "learner" : "voter";
 }
 
-/** Returns the roster with the seats of today. A founder that has never reported stands in it as its member. */
-export function seated(seating: Seating): Roster {
-  const { members, roster } = seating;
-  const own = roster.hosts.map((host) => memberOf(host, seating));
+/** Returns the roster with current etcd roles. An initial host that never reported is listed by its member. */
+export function rosterWithRoles(topology: Topology): Roster {
+  const { members, roster } = topology;
+  const own = roster.hosts.map((host) => memberOf(host, topology));
   const hosts = roster.hosts.map((host, at) => ({ ...host, seat: kindOf(own[at]) }));
   const strangers = members
     .filter((member) => !own.includes(member))
@@ -97,23 +97,23 @@ export function seated(seating: Seating): Roster {
 }
 
 /** Returns the member that `host` is to run. */
-export function seatOf(host: HostRecord, seating: Seating): Seat | undefined {
-  const own = memberOf(host, seating);
+export function assignmentOf(host: HostRecord, topology: Topology): MemberAssignment | undefined {
+  const own = memberOf(host, topology);
   if (own === undefined) return undefined;
   const nameOf = (member: EtcdMember): string => (member === own ? OWN_MEMBER : `m${member.id}`);
-  const initialCluster = seating.members.map((it) => `${nameOf(it)}=${it.peerUrl}`).join();
+  const initialCluster = topology.members.map((it) => `${nameOf(it)}=${it.peerUrl}`).join();
   return { memberId: own.id, initialCluster, isVoter: !own.isLearner };
 }
 
-/** Stands for a host's own name in the `initialCluster` of its seat, because the name may change. */
+/** A placeholder for a host's own name in its `initialCluster`, because the name may change. */
 export const OWN_MEMBER = "self";
 
-function placesOf(seating: Seating): Place[] {
-  const whole = { ...seating, roster: seated(seating) };
+function placesOf(topology: Topology): Place[] {
+  const whole = { ...topology, roster: rosterWithRoles(topology) };
   return present(whole.roster).map((host) => ({
     host,
     member: memberOf(host, whole),
-    presence: seating.heard.get(host.id),
+    presence: topology.heard.get(host.id),
   }));
 }
 
@@ -124,8 +124,8 @@ const hasDropped = ({ member, presence }: Place): boolean =>
 const isWell = (place: Place): boolean => place.presence !== undefined && !hasDropped(place);
 
 /** Returns why the hosts `ids` cannot leave; undefined if they can. */
-export function whyNotRemovable(ids: readonly string[], seating: Seating): string | undefined {
-  const rest = placesOf(seating).filter((place) => stays(place) && !ids.includes(place.host.id));
+export function whyNotRemovable(ids: readonly string[], topology: Topology): string | undefined {
+  const rest = placesOf(topology).filter((place) => stays(place) && !ids.includes(place.host.id));
   if (rest.length === 0) return "it is the last host; stop it instead";
   const voters = rest.filter(isVoter);
   // A sole voter waits for a successor.
@@ -134,8 +134,8 @@ export function whyNotRemovable(ids: readonly string[], seating: Seating): strin
   return `PD would have no majority without it; start or remove ${silent.join(" and ")} first`;
 }
 
-/** Takes out the members that can never serve again, and lets the others follow their hosts' addresses. */
-function repair(places: readonly Place[]): SeatStep | undefined {
+/** Removes the members that can never serve again, and updates the addresses of the others. */
+function repair(places: readonly Place[]): MembershipStep | undefined {
   for (const place of places) {
     const { host, member, presence } = place;
     if (member === undefined) {
@@ -143,11 +143,11 @@ function repair(places: readonly Place[]): SeatStep | undefined {
     } else if (hasDropped(place) || (!stays(place) && (member.isLearner || !presence))) {
       return { kind: "remove", member };
     } else if (presence !== undefined && member.peerUrl !== peerUrlOf(host.peerAddress)) {
-      // Some releases of etcd give a learner the vote when its address changes (etcd#21694).
+      // Some releases of etcd promote a learner when its address changes (etcd#21694).
       if (member.isLearner) return { kind: "remove", member };
       const holder = places.find((it) => it.member?.peerUrl === peerUrlOf(host.peerAddress));
       if (holder === undefined) return { kind: "move", member, host };
-      // Two members cannot have one URL even for a moment, so one of those that have traded joins anew.
+      // Two members cannot share a URL even briefly, so after an address swap one of them rejoins.
       const rest = places.filter((it) => it !== place && isVoter(it));
       if (holder.presence !== undefined && !presence.leadsEtcd && isMajority(rest, isWell))
         return { kind: "remove", member };
@@ -156,8 +156,12 @@ function repair(places: readonly Place[]): SeatStep | undefined {
   return undefined;
 }
 
-/** Takes the vote from a host that runs. It gives up its leads first, so that nobody has to elect. */
-function unseat(place: Place, voters: readonly Place[], leaderId: string): SeatStep | undefined {
+/** Removes the voter of a running host. It transfers its leaderships first, to avoid an election. */
+function removeVoter(
+  place: Place,
+  voters: readonly Place[],
+  leaderId: string,
+): MembershipStep | undefined {
   const successor = voters.find(isWell)?.host;
   if (successor === undefined || place.member === undefined || !isMajority(voters, isWell))
     return undefined;
@@ -166,34 +170,34 @@ function unseat(place: Place, voters: readonly Place[], leaderId: string): SeatS
 }
 
 /** Returns the next change; undefined if there is none, or none can be made yet. */
-export function nextStep(seating: Seating): SeatStep | undefined {
-  const places = placesOf(seating);
+export function nextStep(topology: Topology): MembershipStep | undefined {
+  const places = placesOf(topology);
   const repaired = repair(places);
   if (repaired !== undefined) return repaired;
   const staying = places.filter(stays);
   const voters = staying.filter(isVoter);
   const learner = staying.find(({ member }) => member?.isLearner === true);
-  const fits = ({ host }: Place): boolean => whyNotBeside(host, seating.roster) === undefined;
+  const fits = ({ host }: Place): boolean => whyNotBeside(host, topology.roster) === undefined;
   const spares = staying.filter((it) => it.member === undefined && isWell(it) && fits(it));
-  const seats = Math.max(VOTERS, staying.filter(({ host }) => !host.hasStore).length);
-  const hasRoom = voters.length < seats;
+  const votersWanted = Math.max(VOTERS, staying.filter(({ host }) => !host.hasStore).length);
+  const hasRoom = voters.length < votersWanted;
   const isReplaced = learner?.presence === undefined && spares.length > 0;
   if (learner?.member !== undefined && (!hasRoom || isReplaced))
     return { kind: "remove", member: learner.member };
 
   const able = voters.length + spares.length + (learner !== undefined && isWell(learner) ? 1 : 0);
-  const most = Math.min(seats, able);
+  const most = Math.min(votersWanted, able);
   const wanted = most % 2 === 1 ? most : most - 1;
   // etcd adds no member while a voter is silent.
   const canGrow = places.filter(isVoter).every(isWell);
   const leaver = places.find((place) => isVoter(place) && !stays(place));
   if (leaver !== undefined && voters.length > 0 && (voters.length >= wanted || !canGrow))
-    return unseat(leaver, voters, seating.leaderId);
+    return removeVoter(leaver, voters, topology.leaderId);
   if (!canGrow) return undefined;
   if (learner?.member === undefined)
     return hasRoom && spares[0] !== undefined ? { kind: "add", host: spares[0].host } : undefined;
   if (voters.length >= wanted || learner.host.memberId === "") return undefined;
-  // With the first of a pair the cluster is weaker, until etcd lets the second in.
+  // After the first promotion of a pair, the cluster is less fault-tolerant until the second.
   const isFirstOfPair = voters.length % 2 === 1;
   const isSettled = ({ presence }: Place): boolean => (presence?.memberAgeMs ?? 0) >= SETTLED_MS;
   const isDue = !isFirstOfPair || [learner, ...voters].every(isSettled);

@@ -2,12 +2,12 @@
 import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { parseMoment, timestampAt } from "../../../src/cli/ctl/arguments.js";
+import { parsePointInTime, timestampAt } from "../../../src/cli/ctl/arguments.js";
 import { formatTime } from "../../../src/node/log/format.js";
 
 const AT_MS = Date.UTC(2026, 2, 1, 14, 5);
 const momentOf = (text: string): bigint =>
-  timestampAt(parseMoment(text), BigInt(Date.now()) << 18n);
+  timestampAt(parsePointInTime(text), BigInt(Date.now()) << 18n);
 const msOf = (text: string): number => Number(momentOf(text) >> 18n);
 
 test("timestamps stay as they are", () => {
@@ -39,9 +39,9 @@ test("Unix time, dates and ages name the same moment", () => {
 
 test("an age counts back from the present that is given, and other moments ignore it", () => {
   const nowTs = (BigInt(AT_MS) << 18n) + 7n;
-  assert.is(timestampAt(parseMoment("0s"), nowTs), nowTs);
-  assert.is(timestampAt(parseMoment("5m"), nowTs), nowTs - (300_000n << 18n));
-  assert.is(timestampAt(parseMoment(`${AT_MS}`), 9n), nowTs - 7n);
+  assert.is(timestampAt(parsePointInTime("0s"), nowTs), nowTs);
+  assert.is(timestampAt(parsePointInTime("5m"), nowTs), nowTs - (300_000n << 18n));
+  assert.is(timestampAt(parsePointInTime(`${AT_MS}`), 9n), nowTs - 7n);
 });
 
 test("what would silently be another moment is refused", () => {
