@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EMPTY_BYTES, NULL_LOGGER, NULL_METRICS, Prng, utf8 } from "../../src/base/index.js";
 import { type Kernels, loadKernels } from "../../src/base/kernel/index.js";
+import { realTimers } from "../../src/base/timers/index.js";
 import { type Engine, openEngine, WriteBatchBuilder } from "../../src/engine/index.js";
 import {
   applyStateKey,
@@ -15,7 +16,6 @@ import {
   regionStateKey,
 } from "../../src/format/codec/index.js";
 import type { Region } from "../../src/format/region/index.js";
-import { realTimers } from "../../src/node/process/real_timers.js";
 import {
   enginePort,
   MemorySnapDisk,

@@ -19,7 +19,7 @@ export interface Clock {
   turnMs(): number;
 }
 
-/** Waiting, injected as well. The real one is node/process/real_timers.ts. */
+/** Waiting, injected as well. The real one is timers/real_timers.ts. */
 export interface Timers {
   /**
    * Calls back once, after at least `delayMs` of monotonic time, never from inside `after`.

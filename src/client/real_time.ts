@@ -1,6 +1,13 @@
 /** The machine's clock, timers and random numbers. */
 import { randomBytes } from "node:crypto";
-import { monotonicMs, offAbort, onAbort, startTimer, suspendedMs } from "../base/timers/index.js";
+import {
+  callAfter,
+  monotonicMs,
+  offAbort,
+  onAbort,
+  startTimer,
+  suspendedMs,
+} from "../base/timers/index.js";
 import type { ClientTime } from "./ports.js";
 
 export const REAL_TIME: ClientTime = {
@@ -9,11 +16,7 @@ export const REAL_TIME: ClientTime = {
   wallMs: Date.now,
   random: Math.random,
   randomBytes,
-  after: (delayMs, callback, isUpkeep) => {
-    const timer = startTimer(callback, delayMs);
-    if (isUpkeep) timer.unref();
-    return () => timer.stop();
-  },
+  after: callAfter,
   sleep: (ms, signals) =>
     new Promise((resolve) => {
       const done = (): void => {

@@ -7,9 +7,8 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { DAY_MS, errorMessage, TikvError } from "../base/index.js";
-import { replaceFileSync } from "../base/os/index.js";
+import { makeDirectory, replaceFileSync } from "../base/os/index.js";
 import { type Issued, issueAuthority, issueCertificate, readPemTexts } from "../rpc/tls/index.js";
-import { makeDir } from "./process/make_dir.js";
 
 export interface FolderOptions {
   readonly dir: string;
@@ -70,7 +69,7 @@ function authorityIn(dir: string): Issued {
 /** Writes or renews the certificates. Throws RUTILE:Tls:Files. */
 export function writeCertificates({ clients, days, dir, hosts }: FolderOptions): void {
   try {
-    makeDir(dir);
+    makeDirectory(dir);
     const authority = authorityIn(dir);
     for (const name of new Set([SERVER_NAME, ...clients])) {
       const path = keyFile(dir, name);

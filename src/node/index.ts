@@ -14,7 +14,6 @@ export { movePdToEtcd } from "./pd_move.js";
 export { startPdNode } from "./pd_node.js";
 export { type Environment, memberEnvironment, type RunOptions } from "./process/environment.js";
 export type { ReadyInfo } from "./process/ready_file.js";
-export { realTimers } from "./process/real_timers.js";
 export { runPd, runStore } from "./process/run.js";
 export { runStart } from "./start.js";
 export { ENGINE_DIR, startTikvNode, type TikvNodeOptions } from "./tikv_node.js";

@@ -19,6 +19,7 @@ import {
 } from "../base/config/index.js";
 import { assert, formatSize, Prng } from "../base/index.js";
 import { type Kernels, loadKernels } from "../base/kernel/index.js";
+import { realTimers } from "../base/timers/index.js";
 import { type Engine, markExpiryFormat, openEngine } from "../engine/index.js";
 import { OWN_CALLER } from "../format/region/index.js";
 import { PdClient, type PdClientConfig } from "../pd_client/index.js";
@@ -58,7 +59,6 @@ import { LiveConfig } from "./online/live_config.js";
 import type { Environment } from "./process/environment.js";
 import { addLeaving } from "./process/leaving.js";
 import { advertised, listenOn } from "./process/ports.js";
-import { realTimers } from "./process/real_timers.js";
 import { checkDataDir } from "./process/startup_checks.js";
 import { startResolvedTsReports } from "./resolved_ts_reports.js";
 import {

@@ -3,7 +3,7 @@
  * reads, so the silence is its own fault and must not count against the other side. These limits
  * therefore run in steps, each with a timer of its own: a stall of any length uses up one step.
  */
-import type { Timers } from "../index.js";
+import { realTimers } from "./real_timers.js";
 import { startTimer, type Timer } from "./timer.js";
 
 /** The number of steps in a limit. */
@@ -20,15 +20,6 @@ export function startAwakeTimer(callback: () => void, delayMs: number): Pick<Tim
   return { stop: () => timer.stop() };
 }
 
-/** Real timers that let the process end. */
-const IN_BACKGROUND: Timers = {
-  after: (delayMs, callback) => {
-    const timer = startTimer(callback, delayMs);
-    timer.unref();
-    return () => timer.stop();
-  },
-};
-
 /**
  * The same limit for many items, with one timer for all. An item expires at most one step later
  * than its limit, and never earlier.
@@ -43,7 +34,7 @@ export class AwakeTimeouts<T> {
   constructor(
     private readonly timeoutMs: number,
     private readonly onExpired: (item: T) => void,
-    private readonly timers = IN_BACKGROUND,
+    private readonly timers = realTimers,
   ) {}
 
   /** Starts the limit of an item that has none running. */

@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type Clock, MIB, NULL_LOGGER, NULL_METRICS, ToolError } from "../../base/index.js";
+import { realTimers } from "../../base/timers/index.js";
 import { type Engine, openEngine } from "../../engine/index.js";
 import { DATA_MAX_KEY, DATA_MIN_KEY } from "../../format/codec/index.js";
 import { methodInfo, toBigInt } from "../../format/pb/index.js";
@@ -12,7 +13,7 @@ import {
   type StoreMemory,
   storeMemoryFromPb,
 } from "../../format/region/index.js";
-import { ENGINE_DIR, REAL_CLOCK, realTimers } from "../../node/index.js";
+import { ENGINE_DIR, REAL_CLOCK } from "../../node/index.js";
 import { addressOf } from "../../pd_client/index.js";
 import { JobScheduler } from "../../store/jobs/index.js";
 import { loadRegions, readStoreIdent, readStoreMemory } from "../../store/raftstore/index.js";

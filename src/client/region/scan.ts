@@ -1,6 +1,6 @@
 /** Scans over any number of regions, one page at a time, as async generators. */
 
-import { compareBytes, nextKey } from "../../base/index.js";
+import { compareBytes, keyInRange, nextKey } from "../../base/index.js";
 import type { kvrpcpb } from "../../format/pb/index.js";
 import { toBigInt } from "../../format/pb/index.js";
 import type { WireRange } from "../key_mode.js";
@@ -131,10 +131,7 @@ async function pageOf(
   let bytes = 0;
   for (const { key, value } of page.pairs) {
     bytes += key.length + value.length;
-    const inside =
-      compareBytes(key, range.start) >= 0 &&
-      (range.end.length === 0 || compareBytes(key, range.end) < 0);
-    if (!inside)
+    if (!keyInRange(key, range.start, range.end))
       throw op.error("RUTILE:Client:Protocol", "a scan returned a key outside its range");
   }
   if (page.pairs.length > 0) deps.sizes?.note(page.pairs.length, bytes);

@@ -32,7 +32,13 @@ import {
   type SendReply,
   type Waiting,
 } from "./batch_conn.js";
-import { type AnyResponse, type CommandName, isBatched, unaryMethod } from "./commands.js";
+import {
+  type AnyResponse,
+  type CommandName,
+  isBatched,
+  isRawWrite,
+  unaryMethod,
+} from "./commands.js";
 import { COMMANDS_DIALECT, LINK_DIALECT } from "./dialects.js";
 import type { DirectReply } from "./direct_port.js";
 import { type FeedCall, type FeedListener, openFeedCall } from "./feed_call.js";
@@ -52,15 +58,6 @@ const BATCHED_BYTES_MAX = 16 * MIB;
 
 /** What the main connection can always send at once: a window is renewed when half of it is used. */
 const MAIN_BYTES_MAX = HTTP2_WINDOW_BYTES / 2;
-/** They all take the same connection, so that a small one does not overtake a large one. */
-const RAW_WRITES: ReadonlySet<CommandName> = new Set([
-  "RawPut",
-  "RawBatchPut",
-  "RawCompareAndSwap",
-  "RawDelete",
-  "RawBatchDelete",
-  "RawDeleteRange",
-]);
 
 /** Leaves room for the head of its frame. */
 const LINKED_BYTES_MAX = LINK_MESSAGE.bytesMax - KIB;
@@ -317,7 +314,8 @@ export class StoreConn {
   }
 
   #connectionFor(command: CommandName, bytes: number): Connection {
-    const isUpload = RAW_WRITES.has(command) || (command === "Prewrite" && !this.#fitsMain(bytes));
+    // All raw writes take the same connection, so that a small one does not overtake a large one.
+    const isUpload = isRawWrite(command) || (command === "Prewrite" && !this.#fitsMain(bytes));
     return isUpload ? this.#upload : this.#main;
   }
 

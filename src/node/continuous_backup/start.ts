@@ -4,11 +4,11 @@ import { resolve } from "node:path";
 import type { PdConfig } from "../../base/config/index.js";
 import { errorMessage } from "../../base/index.js";
 import { startWorker } from "../../base/os/index.js";
+import { realTimers } from "../../base/timers/index.js";
 import type { BackupSource } from "../../client/internal.js";
 import { backupPlace, parseLocation, readBackupKey } from "../../engine/external_storage/index.js";
 import type { ContinuousNews, ContinuousPlan } from "../../tools/backup/index.js";
 import type { Environment } from "../process/environment.js";
-import { realTimers } from "../process/real_timers.js";
 import { ContinuousBackup, type WriterThread } from "./supervisor.js";
 
 function startThread(

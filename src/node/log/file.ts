@@ -8,7 +8,7 @@ import { basename, dirname, extname, join } from "node:path";
 import { destination } from "pino";
 import type { LogOptions } from "../../base/config/index.js";
 import { type Clock, DAY_MS, errorMessage, TikvError } from "../../base/index.js";
-import { makeDir } from "../process/make_dir.js";
+import { makeDirectory } from "../../base/os/index.js";
 
 export interface LogSink {
   write(line: string): void;
@@ -40,7 +40,7 @@ class FileSink implements LogSink {
     this.clock = clock;
     const { filename } = options;
     try {
-      makeDir(dirname(filename));
+      makeDirectory(dirname(filename));
       closeSync(openSync(filename, "a"));
       this.sizeBytes = statSync(filename).size;
     } catch (cause) {

@@ -10,6 +10,7 @@ import {
   isJsonObject,
   type JsonObject,
   type Logger,
+  Serial,
 } from "../../base/index.js";
 import type { OnlineKey } from "../../store/status/index.js";
 import {
@@ -44,7 +45,7 @@ export class LiveConfig {
   private changes: Changes;
   private readonly watchers: ((before: TikvConfig) => void)[] = [];
   /** Requests run one after the other. The connections of the status port bound how many wait. */
-  private last: Promise<unknown> = Promise.resolve();
+  private readonly serial = new Serial();
   private isClosed = false;
 
   private constructor(
@@ -100,15 +101,13 @@ export class LiveConfig {
    * takes effect.
    */
   change(request: JsonObject, persist: boolean): Promise<string | undefined> {
-    const changing = this.last.then(() => this.apply(request, persist && this.dataDir !== ""));
-    this.last = changing.catch(() => {});
-    return changing;
+    return this.serial.run(() => this.apply(request, persist && this.dataDir !== ""));
   }
 
   /** Resolves when nothing more will be written into the directory. */
   async close(): Promise<void> {
     this.isClosed = true;
-    await this.last;
+    await this.serial.settled();
   }
 
   private async apply(request: JsonObject, persist: boolean): Promise<string | undefined> {

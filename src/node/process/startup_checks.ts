@@ -2,14 +2,14 @@
 import { accessSync, closeSync, constants, openSync, unlinkSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessage, TikvError } from "../../base/index.js";
+import { makeDirectory } from "../../base/os/index.js";
 import { noSpaceError } from "../../engine/index.js";
-import { makeDir } from "./make_dir.js";
 
 /** Creates `path` if missing and writes into it. Errs with RUTILE:Engine:Io, naming path and flag. */
 export function checkDataDir(path: string): void {
   const probe = join(path, `.write-probe-${process.pid}`);
   try {
-    makeDir(path);
+    makeDirectory(path);
     accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK);
     closeSync(openSync(probe, "w"));
     unlinkSync(probe);

@@ -2,7 +2,7 @@
  * Reconciles a host's roles with its state machine: a front end on PD's port, and an etcd member. The host file is
  * written first and the roles follow it, so crash recovery uses the same code path as normal operation.
  */
-import { assert, err, errorMessage, type Result, TikvError } from "../../base/index.js";
+import { assert, err, errorMessage, type Result, Serial, TikvError } from "../../base/index.js";
 import { rutilepb } from "../../format/pb/index.js";
 import {
   advertisedAddressOf,
@@ -19,7 +19,6 @@ import { NO_COPY } from "./rules/loss.js";
 import { type HostFile, memberKey } from "./rules/memory.js";
 import type { EtcdConfig, HostSetup } from "./rules/phases.js";
 import { type HostRecord, recordOf } from "./rules/roster.js";
-import { Serial } from "./serial.js";
 import { rosterFromPb, rosterToPb } from "./wire.js";
 
 /** After this many consecutive failed starts, the failure counts as permanent. */

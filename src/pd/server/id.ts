@@ -2,7 +2,7 @@
  * Drives the id allocator: saves a window before it hands out the ids in it. The rules are in
  * ../id.
  */
-import { assert } from "../../base/index.js";
+import { assert, Serial } from "../../base/index.js";
 import { IdAllocator } from "../id/index.js";
 import { type Kv, loadAllocId, saveAllocId } from "../storage/index.js";
 
@@ -16,7 +16,7 @@ export class IdService {
   private readonly kv: Kv;
   private readonly clusterId: bigint;
   /** Requests run one after another: two must not save windows at the same time. */
-  private last: Promise<unknown> = Promise.resolve();
+  private readonly serial = new Serial();
   private guard = (): void => {};
   private onSaved = (): void => {};
 
@@ -54,20 +54,16 @@ export class IdService {
 
   /** Takes `count` (>= 1) consecutive ids; resolves with the largest, undefined if none is left. */
   alloc(count: number): Promise<number | undefined> {
-    const next = this.last.then(() => this.allocNow(count));
-    this.last = next.catch(() => undefined);
-    return next;
+    return this.serial.run(() => this.allocNow(count));
   }
 
   /** Saves the next window, so that `take` has ids. */
   reserve(): Promise<void> {
-    const next = this.last.then(async () => {
+    return this.serial.run(async () => {
       // A leap during the save leaves the new window behind.
       do await this.save(this.allocator.nextEnd);
       while (this.allocator.savedEnd < this.allocator.lastGiven);
     });
-    this.last = next.catch(() => undefined);
-    return next;
   }
 
   /** Takes one id synchronously; undefined if none is left until the next window is saved. */

@@ -2,8 +2,8 @@
 import type { ServerInterceptor, UntypedServiceImplementation } from "@grpc/grpc-js";
 import { NULL_METRICS } from "../../../src/base/index.js";
 import { loadKernels } from "../../../src/base/kernel/index.js";
+import { realTimers } from "../../../src/base/timers/index.js";
 import { type MethodName, methodsOf, serviceDefinition } from "../../../src/format/pb/index.js";
-import { realTimers } from "../../../src/node/process/real_timers.js";
 import {
   RAFT_TRANSPORT_DEFAULTS,
   type RaftTransport,

@@ -1,6 +1,6 @@
 /** The dependencies of a single store, beside its engine, its clock and PD. */
 import { Prng } from "../../../src/base/index.js";
-import { realTimers } from "../../../src/node/process/real_timers.js";
+import { realTimers } from "../../../src/base/timers/index.js";
 import {
   MemorySnapDisk,
   MemorySnapFiles,

@@ -1,6 +1,6 @@
 /** A scheduler for parts that are tested without their store. */
 import { type Clock, NULL_LOGGER, NULL_METRICS, type Timers } from "../../../src/base/index.js";
-import { realTimers } from "../../../src/node/process/real_timers.js";
+import { realTimers } from "../../../src/base/timers/index.js";
 import { JobScheduler } from "../../../src/store/jobs/index.js";
 import { FakeClock } from "./fake_clock.js";
 

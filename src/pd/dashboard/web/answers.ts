@@ -1,6 +1,6 @@
 /** What the views of users' data share: answers that know their questions, and the choice of a keyspace. */
 import { type Child, h } from "./dom.js";
-import { hrefOf, type Page, type Query } from "./page.js";
+import { hrefOf, type Page, type Query, type View } from "./page.js";
 import { choice } from "./parts.js";
 import type { KeyspacesJson } from "./types.js";
 
@@ -46,4 +46,28 @@ export function keyspaceChoice(page: Page, view: string, names: readonly string[
     isChosen: text === chosen,
   }));
   return names.length > 1 && h("div", { class: "controls" }, choice("Keyspace", links));
+}
+
+/** Returns `load` and `draw` of the view `name`, which shows the answer of that API route for one keyspace. */
+export function keyspaceView<T extends { readonly hasKeyspaces: boolean }>(
+  name: string,
+  things: string,
+  queryOf: (page: Page) => Query,
+  drawAnswer: (answer: T, page: Page) => readonly Child[],
+): Pick<View, "load" | "draw"> {
+  let found: Answered<T> | undefined;
+  let keyspaces: readonly string[] = [];
+  return {
+    async load(page) {
+      if (page.overview?.keyBrowser === false) return;
+      found = await ask<T>(page, name, queryOf(page));
+      keyspaces = await keyspaceNames(page, found.answer);
+    },
+    draw(page) {
+      const answer = answerTo(queryOf(page), found);
+      if (answer === undefined)
+        return withheld(page, things) ?? h("p", { class: "empty" }, "Asking the stores …");
+      return [keyspaceChoice(page, name, keyspaces), ...drawAnswer(answer, page)];
+    },
+  };
 }

@@ -8,6 +8,7 @@ import type { Region } from "../../../format/region/index.js";
 import { MessageType } from "../../raft/index.js";
 import type { DropReason } from "../peer/metrics.js";
 import { mayCreatePeer } from "../peer/send.js";
+import { isEpochStale } from "../region/epoch.js";
 import type { StoreMeta } from "../shared/meta.js";
 import {
   PEER_STATE,
@@ -16,7 +17,7 @@ import {
   type RegionLocalState,
 } from "../types/local_state.js";
 import { EXTRA_MESSAGE, type RaftMessage } from "../wire/message.js";
-import { asksVote, isEpochBehind } from "./message.js";
+import { asksVote } from "./message.js";
 
 export type CreateVerdict =
   | { readonly kind: "create" }
@@ -68,7 +69,7 @@ export function judgeUnknown(
     const { target } = state.merge;
     return isMember ? { kind: "merged", region, target } : { kind: "tombstone", region };
   }
-  if (isEpochBehind(epoch, region)) {
+  if (isEpochStale(epoch, region)) {
     if (message.extra === EXTRA_MESSAGE.CheckStalePeer || (isMember && asksVote(message.message))) {
       if (isMember) return { kind: "sendRegion", region };
     }

@@ -5,7 +5,7 @@
  */
 
 import { unreachable } from "../../../base/index.js";
-import type { PeerInfo, Region, RegionEpoch } from "../../../format/region/index.js";
+import type { PeerInfo, Region } from "../../../format/region/index.js";
 import { type Message, MessageType, Role, type Snapshot } from "../../raft/index.js";
 import { onHibernateRequest, onHibernateResponse } from "../hibernate/agree.js";
 import { checkTaken } from "../merge/source.js";
@@ -16,16 +16,12 @@ import type { DropReason } from "../peer/metrics.js";
 import type { Peer } from "../peer/peer.js";
 import { judgedContext } from "../peer/read_queue.js";
 import { messageBase } from "../peer/send.js";
+import { isEpochStale } from "../region/epoch.js";
 import { isMarkedApplying, reportsApplying } from "../snapshot/applying.js";
 import type { SnapKey } from "../types/snapshot.js";
 import { EXTRA_MESSAGE, type RaftMessage } from "../wire/message.js";
 import { admitsPreVote } from "./failover.js";
 import { onPreVoteResponse } from "./missed_commit.js";
-
-/** Returns whether `epoch` is older than `other` in any field. */
-export function isEpochBehind(epoch: RegionEpoch, other: RegionEpoch): boolean {
-  return epoch.version < other.version || epoch.confVer < other.confVer;
-}
 
 /** Returns whether a message asks for a vote. */
 export function asksVote(message: Message | undefined): boolean {
@@ -60,10 +56,10 @@ export function judgeMessage(
   if (toPeer.storeId !== own.storeId) return { kind: "drop", reason: "mismatch_store_id" };
   const ownEpoch = own.region;
   if (isTombstone) {
-    const goes = toPeer.id === own.peerId && isEpochBehind(ownEpoch, epoch);
+    const goes = toPeer.id === own.peerId && isEpochStale(ownEpoch, epoch);
     return goes ? { kind: "removed" } : { kind: "drop", reason: "stale_msg" };
   }
-  if (isEpochBehind(epoch, ownEpoch) && !hasPeer(own.region, fromPeer)) {
+  if (isEpochStale(epoch, ownEpoch) && !hasPeer(own.region, fromPeer)) {
     return { kind: "staleSender", getsTombstone: asksVote(message.message) };
   }
   if (toPeer.id < own.peerId) return { kind: "drop", reason: "stale_msg" };

@@ -9,7 +9,7 @@
  * written stays visible until the write is applied: otherwise it would be missed while its
  * replacement is in the log and not yet in the engine.
  */
-import { assert, compareBytes, equalBytes, latin1 } from "../../../base/index.js";
+import { assert, compareBytes, equalBytes, keyInRange, latin1 } from "../../../base/index.js";
 import { LOCK_TYPE, type Lock, parseLock } from "../../../format/codec/index.js";
 import type { Region } from "../../../format/region/index.js";
 import type { MemoryLocks, Modify } from "../../mvcc/index.js";
@@ -97,7 +97,7 @@ export class PessimisticLockTables {
     const all = locksBetween(table, start, end);
     return {
       get: (key) => all.find((held) => compareBytes(held.key, key) === 0)?.lock,
-      range: (from, to) => all.filter(({ key }) => isBetween(key, from, to)),
+      range: (from, to) => all.filter(({ key }) => keyInRange(key, from, to)),
     };
   }
 
@@ -275,16 +275,12 @@ function sizeOf(key: Uint8Array, { primary }: Lock): number {
   return key.length + primary.length + ENTRY_OVERHEAD_BYTES;
 }
 
-function isBetween(key: Uint8Array, start: Uint8Array, end: Uint8Array): boolean {
-  return compareBytes(key, start) >= 0 && (end.length === 0 || compareBytes(key, end) < 0);
-}
-
 function locksBetween(
   table: Table,
   start: Uint8Array,
   end: Uint8Array,
 ): { readonly key: Uint8Array; readonly lock: Lock }[] {
   return [...table.entries.values()]
-    .filter(({ key }) => isBetween(key, start, end))
+    .filter(({ key }) => keyInRange(key, start, end))
     .sort((a, b) => compareBytes(a.key, b.key));
 }

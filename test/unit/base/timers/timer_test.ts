@@ -2,11 +2,15 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { DAY_MS, NULL_LOGGER } from "../../../../src/base/index.js";
-import { startInterval, startTimer, TIMER_MAX_MS } from "../../../../src/base/timers/index.js";
+import {
+  realTimers,
+  startInterval,
+  startTimer,
+  TIMER_MAX_MS,
+} from "../../../../src/base/timers/index.js";
 import { NODE_TIMERS } from "../../../../src/base/timers/real.js";
 import { REAL_TIME } from "../../../../src/client/real_time.js";
 import { GcLeader } from "../../../../src/node/gc_leader.js";
-import { realTimers } from "../../../../src/node/process/real_timers.js";
 import type { PdGc } from "../../../../src/pd/index.js";
 
 /** Node's timers in virtual time: a delay that they do not take is 1 ms, as in Node. */

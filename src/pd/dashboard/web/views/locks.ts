@@ -1,21 +1,10 @@
 /** The named locks of programs: who holds each, and who waits. */
-import {
-  type Answered,
-  answerTo,
-  ask,
-  keyspaceChoice,
-  keyspaceIn,
-  keyspaceNames,
-  withheld,
-} from "../answers.js";
+import { keyspaceIn, keyspaceView } from "../answers.js";
 import { h } from "../dom.js";
 import type { View } from "../page.js";
 import { badge, type Column, table, textLines } from "../parts.js";
 import { dateTime, duration } from "../text.js";
 import type { LockJson, LocksJson } from "../types.js";
-
-let found: Answered<LocksJson> | undefined;
-let keyspaces: readonly string[] = [];
 
 const time = (ms: number | undefined): string => (ms === undefined ? "–" : dateTime(ms));
 
@@ -38,19 +27,9 @@ const COLUMNS: readonly Column<LockJson>[] = [
 export const LOCKS: View = {
   title: "Locks",
   everyMs: 2000,
-  async load(page) {
-    if (page.overview?.keyBrowser === false) return;
-    found = await ask<LocksJson>(page, "locks", keyspaceIn(page));
-    keyspaces = await keyspaceNames(page, found.answer);
-  },
-  draw(page) {
-    const locks = answerTo(keyspaceIn(page), found);
-    if (locks === undefined)
-      return withheld(page, "Locks") ?? h("p", { class: "empty" }, "Asking the stores …");
-    const { isComplete, users } = locks;
+  ...keyspaceView<LocksJson>("locks", "Locks", keyspaceIn, ({ isComplete, users }) => {
     const none = "No program holds a lock of lock(), or waits for one.";
     return [
-      keyspaceChoice(page, "locks", keyspaces),
       table("Locks", COLUMNS, users, (user) => users.indexOf(user), none),
       h(
         "p",
@@ -60,5 +39,5 @@ export const LOCKS: View = {
         " lists all locks, and frees one.",
       ),
     ];
-  },
+  }),
 };

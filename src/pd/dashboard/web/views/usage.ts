@@ -1,13 +1,5 @@
 /** Keys and bytes by prefix. */
-import {
-  type Answered,
-  answerTo,
-  ask,
-  keyspaceChoice,
-  keyspaceIn,
-  keyspaceNames,
-  withheld,
-} from "../answers.js";
+import { keyspaceIn, keyspaceView } from "../answers.js";
 import { h } from "../dom.js";
 import { hrefOf, type Page, type Query, type View } from "../page.js";
 import { type Column, table, textLines } from "../parts.js";
@@ -15,9 +7,6 @@ import { size, whole } from "../text.js";
 import type { UsageJson } from "../types.js";
 
 type Group = UsageJson["groups"][number];
-
-let found: Answered<UsageJson> | undefined;
-let keyspaces: readonly string[] = [];
 
 const queryOf = (page: Page): Query => ({
   ...keyspaceIn(page),
@@ -42,19 +31,10 @@ function columnsOf(page: Page): Column<Group>[] {
 export const USAGE: View = {
   title: "Usage",
   everyMs: 60_000,
-  async load(page) {
-    if (page.overview?.keyBrowser === false) return;
-    found = await ask<UsageJson>(page, "usage", queryOf(page));
-    keyspaces = await keyspaceNames(page, found.answer);
-  },
-  draw(page) {
-    const usage = answerTo(queryOf(page), found);
-    if (usage === undefined)
-      return withheld(page, "Prefixes") ?? h("p", { class: "empty" }, "Asking the stores …");
+  ...keyspaceView<UsageJson>("usage", "Prefixes", queryOf, (usage, page) => {
     const note =
       "Transactional keys and their values, without compression and old versions. ~ marks an estimate.";
     return [
-      keyspaceChoice(page, "usage", keyspaces),
       table(
         "Usage by prefix",
         columnsOf(page),
@@ -64,5 +44,5 @@ export const USAGE: View = {
       ),
       h("p", { class: "muted small" }, note),
     ];
-  },
+  }),
 };

@@ -3,7 +3,7 @@ import { mkdirSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 
 /** Creates `path` and its missing parents; throws the operating system's error. */
-export function makeDir(path: string): void {
+export function makeDirectory(path: string): void {
   try {
     mkdirSync(path);
   } catch (error) {
@@ -11,7 +11,7 @@ export function makeDir(path: string): void {
     if (code === "EEXIST" && statSync(path).isDirectory()) return;
     const parent = dirname(path);
     if (code !== "ENOENT" || parent === path) throw error;
-    makeDir(parent);
+    makeDirectory(parent);
     mkdirSync(path);
   }
 }

@@ -7,4 +7,9 @@ export class Serial {
     this.last = result.catch(() => {});
     return result;
   }
+
+  /** Resolves when all tasks so far have ended. Never rejects. */
+  settled(): Promise<unknown> {
+    return this.last;
+  }
 }
