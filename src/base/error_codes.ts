@@ -77,12 +77,12 @@ export const ERROR_CODES = {
     remedy: "Release open snapshots and iterators before closing.",
   },
   "RUTILE:ExternalStorage:NotAllowed": {
-    cause: "The place of a backup is malformed, or the store's configuration does not allow it.",
+    cause: "The location of a backup is malformed, or the store's configuration does not allow it.",
     remedy: "Correct it, or add it to backup.allowed-folders or backup.allowed-endpoints.",
   },
   "RUTILE:ExternalStorage:Failed": {
     cause: "A file of a backup cannot be written or read, in a folder or in S3.",
-    remedy: "Check the place that the message names, the keys for it and its free space.",
+    remedy: "Check the location that the message names, its credentials and its free space.",
   },
   "KV:SstImporter:WrongKeyPrefix": {
     cause:
@@ -103,7 +103,7 @@ export const ERROR_CODES = {
   },
   "RUTILE:Tls:Files": {
     cause: "A certificate or private key cannot be used; the message names the file.",
-    remedy: "Do what the message says; rutile cert makes a set that fits together.",
+    remedy: "Do what the message says; rutile cert creates a matching set.",
   },
   "RUTILE:Kernel:Unavailable": {
     cause: "The WebAssembly kernels cannot be loaded, or KERNEL has an unknown value.",
@@ -127,8 +127,8 @@ export const ERROR_CODES = {
   },
   "RUTILE:Start:Unsupported": {
     cause:
-      "A new member's configuration asks for secrecy, durability or membership by a key that Rutile does not use.",
-    remedy: "Follow the advice in the message, and leave that key out.",
+      "A new member's configuration asks for security, durability or membership by a setting that Rutile does not use.",
+    remedy: "Follow the advice in the message, and remove that setting.",
   },
   "RUTILE:Start:Child": {
     cause: "A process that this one started ended before it served requests.",
@@ -136,11 +136,11 @@ export const ERROR_CODES = {
   },
   "RUTILE:Host:EtcdProgram": {
     cause:
-      "A host has no program etcd of version 3.4 or newer, or one that does not fit the others.",
+      "A host has no etcd binary of version 3.4 or newer, or one that is incompatible with the others.",
     remedy: "Install etcd, or name the program in etcd.program.",
   },
   "RUTILE:Host:Join": {
-    cause: "This host and the cluster that it joins do not fit together.",
+    cause: "This host and the cluster that it joins are incompatible.",
     remedy: "Do what the message says, and run the same command again.",
   },
   "RUTILE:Host:File": {
@@ -148,12 +148,12 @@ export const ERROR_CODES = {
     remedy: "Start the version that wrote it, or retire this host and join with a new --data-dir.",
   },
   "RUTILE:Host:Removed": {
-    cause: "This host was removed from its cluster, or was given up as lost.",
+    cause: "This host was removed from its cluster, or was declared lost.",
     remedy: "Keep this directory, and join with a new --data-dir.",
   },
   "RUTILE:Host:Conflict": {
     cause:
-      "This host's directory is a copy of another, has a second cluster, or was on the other side of a split.",
+      "This host's directory is a copy of another, has a second cluster, or was on the other side of a split-brain.",
     remedy: "Keep the directory, and do what the message says.",
   },
   "RUTILE:Host:Recover": {
@@ -263,7 +263,7 @@ export const ERROR_CODES = {
   "KV:Storage:TxnNotFound": {
     cause:
       "The transaction no longer has a lock: it was committed, or another client rolled it back.",
-    remedy: "Run the transaction again; keep it shorter than its locks live.",
+    remedy: "Run the transaction again; keep it shorter than the TTL of its locks.",
   },
   "KV:Storage:AssertionFailed": {
     cause: "A key existed or was missing, contrary to what the transaction knew.",
@@ -332,13 +332,13 @@ export const ERROR_CODES = {
     remedy: "Read the key to see whether the write happened.",
   },
   "RUTILE:Client:Undecodable": {
-    cause: "A key is no text, or a value is not the text or JSON that the call asked for.",
+    cause: "A key is not text, or a value is not the text or JSON that the call asked for.",
     remedy: "Read it as bytes: without .text, .json or .values.",
   },
   "RUTILE:Client:WatchTooOld": {
     cause:
       "GC has deleted changes that a watch would have to report, or they are older than the store.",
-    remedy: "Begin anew with initial: true; to resume from further back, raise PD's gc.life-time.",
+    remedy: "Start over with initial: true; to resume from further back, raise PD's gc.life-time.",
   },
   "RUTILE:Client:JobLost": {
     cause: "A job is finished already, or the lease of its worker has ended.",
@@ -353,7 +353,7 @@ export const ERROR_CODES = {
     remedy: "Stop the work that it protects, and take the lock again.",
   },
   "RUTILE:Client:NotANumber": {
-    cause: "A value that was to be incremented is no whole number, or the sum is too large.",
+    cause: "A value that was to be incremented is not an integer, or the sum is too large.",
     remedy: "Use another key, or put a number of decimal digits within ±9,007,199,254,740,991.",
   },
   "RUTILE:Client:InvalidArgument": {
@@ -365,12 +365,12 @@ export const ERROR_CODES = {
     remedy: "Await some before sending more, or raise the option that the message names.",
   },
   "RUTILE:Client:Refused": {
-    cause: "A store refused the request for good.",
+    cause: "A store refused the request permanently.",
     remedy: "Read the store's text in the message.",
   },
   "RUTILE:Client:Protocol": {
     cause: "A server answered something that the protocol does not allow.",
-    remedy: "Check that the versions of client and servers fit; report it.",
+    remedy: "Check that the versions of client and servers are compatible; report it.",
   },
   "RUTILE:Client:Closed": {
     cause: "The client was closed.",

@@ -16,11 +16,11 @@ const DAYS_DEFAULT = 825;
 
 const HELP = `
 Writes to --dir, each file readable by this user only:
-  ca.pem, ca-key.pem            the authority; keep ca-key.pem away from servers
+  ca.pem, ca-key.pem            the CA; keep ca-key.pem away from servers
   server.pem, server-key.pem    for PD and all stores
   NAME.pem, NAME-key.pem        for each client; NAME is its common name
 
-Run it again to renew the certificates or to change --hosts: the authority and all private keys stay,
+Run it again to renew the certificates or to change --hosts: the CA and all private keys stay,
 and running processes take the new files without a restart.
 
 Example:
@@ -32,7 +32,7 @@ export function registerCert(program: Command): void {
   program
     .command("cert")
     .description("make or renew TLS certificates for a small cluster")
-    .option("--dir <dir>", "where to write them", "certs")
+    .option("--dir <dir>", "output directory", "certs")
     .option(
       "--hosts <names,...>",
       "names and IP addresses under which servers are reached",
@@ -52,7 +52,9 @@ function hostsOf(text: string): readonly string[] {
   if (hosts.every((host) => HOST.test(host) && (!host.includes(":") || isIP(host) === 6))) {
     return hosts;
   }
-  throw new InvalidArgumentError("Expected names or IP addresses without ports, joined by commas.");
+  throw new InvalidArgumentError(
+    "Expected names or IP addresses without ports, separated by commas.",
+  );
 }
 
 /** A name is also a file's, and an authority or server must not be overwritten by a client. */

@@ -66,7 +66,7 @@ const STORE_FLAGS: readonly KeyFlag[] = [
   {
     flags: "--advertise-addr <host:port>",
     key: "server.advertise-addr",
-    help: "what clients connect to (default: --addr)",
+    help: "address advertised to clients (default: --addr)",
   },
   {
     flags: "--status-addr <host:port>",
@@ -85,7 +85,7 @@ const ETCD_FLAG: KeyFlag = {
   flags: "--etcd-endpoints <urls>",
   key: "etcd.endpoints",
   parse: moreEtcds,
-  help: "keep PD's data in this external etcd, so that several PDs can stand in for each other",
+  help: "keep PD's data in this external etcd, for failover between several PDs",
 };
 
 const HOST_FLAGS: readonly KeyFlag[] = [
@@ -97,7 +97,7 @@ const HOST_FLAGS: readonly KeyFlag[] = [
   {
     flags: "--certs <dir>",
     key: "security.certs-dir",
-    help: "turn TLS on with a folder of `rutile cert`",
+    help: "enable TLS with a directory written by `rutile cert`",
   },
 ];
 
@@ -106,17 +106,17 @@ const JOIN_FLAGS: readonly KeyFlag[] = [
     flags: "--join <hosts>",
     key: "join",
     parse: moreHosts,
-    help: "hosts of the cluster to join, with commas; needs the program etcd",
+    help: "hosts of the cluster to join, separated by commas; requires the etcd binary",
   },
   {
     flags: "--peer-urls <url>",
     key: "peer-urls",
-    help: "where this host's etcd talks to the others (default: the port after PD's)",
+    help: "listen URL for etcd peer traffic (default: the port after PD's)",
   },
   {
     flags: "--advertise-peer-urls <url>",
     key: "advertise-peer-urls",
-    help: "what the others' etcd connects to (default: that port, at PD's advertised host)",
+    help: "peer URL advertised to the other etcd members (default: that port, at PD's advertised host)",
   },
 ];
 
@@ -134,7 +134,7 @@ const KEY_FLAGS = {
     {
       flags: "--advertise-client-urls <urls>",
       key: "advertise-client-urls",
-      help: "what clients of PD connect to (default: --pd-addr)",
+      help: "URLs advertised to clients of PD (default: --pd-addr)",
     },
     ...STORE_FLAGS,
     ...KEY_MODE_FLAGS,
@@ -172,19 +172,19 @@ const KEY_FLAGS = {
     {
       flags: "--advertise-client-urls <url>",
       key: "advertise-client-urls",
-      help: "what clients connect to (default: --client-urls)",
+      help: "address advertised to clients (default: --client-urls)",
     },
     ...HOST_FLAGS,
     ...JOIN_FLAGS,
     {
       flags: "--initial-cluster <name=url,...>",
       key: "initial-cluster",
-      help: "PDs that found a cluster together, with their peer URLs",
+      help: "PDs that bootstrap a cluster together, with their peer URLs",
     },
     {
       flags: "--force-new-cluster",
       key: "force-new-cluster",
-      help: "without a majority, give up the other PDs and go on from this one's data; pass it once",
+      help: "without a quorum, remove the other PDs and continue from this one's data; pass it once",
     },
     ETCD_FLAG,
     ...LOG_FLAGS,
@@ -225,7 +225,7 @@ export type FlagSet = keyof typeof KEY_FLAGS;
 /** Adds the flags of `role` and those that every server command has. */
 export function addFlags(command: Command, role: FlagSet): void {
   const configHelp =
-    "TOML file with TiKV's and PD's keys; variables such as RUTILE_LOG_LEVEL override it, flags override both";
+    "TOML file with TiKV's and PD's settings; variables such as RUTILE_LOG_LEVEL override it, flags override both";
   command.option("-C, --config <file>", configHelp, pathOf);
   const base = BASE_DIRS[role];
   if (base !== undefined) {
@@ -249,7 +249,7 @@ export function addFlags(command: Command, role: FlagSet): void {
     )
     .option("--stop-with-stdin", "stop when standard input ends, as with SIGTERM")
     .option("--config-check", "check the configuration and exit: 0 = valid, 1 = not")
-    .option("--print-default-config", "print every key with its default and exit");
+    .option("--print-default-config", "print every setting with its default and exit");
 }
 
 /** Returns the values that flags gave to configuration keys. */

@@ -158,7 +158,7 @@ export function toExpirySeconds(seconds: number | null): number {
   if (seconds === 0 && !hasWarnedOfZero) {
     hasWarnedOfZero = true;
     const advice = "Write expire(key, null) to keep a key, and delete(key) to end it";
-    const text = `expire(key, 0) keeps the key for ever, where Redis deletes it. ${advice}`;
+    const text = `expire(key, 0) keeps the key forever, where Redis deletes it. ${advice}`;
     process.emitWarning(text, WARNING_NAME);
   }
   if (seconds === null || TTL_SECONDS.accepts(seconds)) return seconds ?? 0;

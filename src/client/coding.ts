@@ -116,7 +116,7 @@ function textKey(wireKey: Uint8Array, mode: KeyMode): string {
   const text = textOf(userPart(wireKey, mode));
   if (text !== undefined) return text;
   const key = mode.fromWire(wireKey);
-  throw new UndecodableError(`the key ${quoteKey(key)} is no UTF-8 text`, key, undefined);
+  throw new UndecodableError(`the key ${quoteKey(key)} is not UTF-8 text`, key, undefined);
 }
 
 /** Returns what `read` returns; throws Undecodable, which names the key, if `read` throws. */

@@ -42,7 +42,7 @@ export const FROM_FIRST: OptionRule = ({ limit, reverse }) =>
 /** For calls on a range that have no direction in which they could go on behind a key. */
 export const NO_AFTER: OptionRule = ({ after }) =>
   isGiven(after)
-    ? "after: only scan and reverseScan go on behind a key; give start or end"
+    ? "after: only scan and reverseScan continue after a key; give start or end"
     : undefined;
 
 /** For expire(), whose seconds are an argument. */
@@ -52,7 +52,7 @@ export const NO_TTL_OPTION: OptionRule = ({ ttlSeconds }) =>
 /** For calls that name no keys, and that begin or end other calls. */
 export const NO_RANGE: OptionRule = (options) => {
   const name = RANGE_NAMES.find((candidate) => isGiven(options[candidate]));
-  return name && `${name}: this call cannot be kept to some keys; give it to the calls that can`;
+  return name && `${name}: this call cannot be limited to some keys; give it to the calls that can`;
 };
 
 /** Returns the rule for calls of a transaction or snapshot, whose way to read and lock is fixed. */

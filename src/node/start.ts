@@ -120,13 +120,13 @@ async function restoreIfSingle(
 ): Promise<void> {
   const { values } = config;
   if (wantsOthers(values) || values["etcd.endpoints"].length > 0 || hasHostFile(dirs.pd)) {
-    warnOfNoRestore(values, "this host is one of a cluster", env.logger);
+    warnOfNoRestore(values, "this host is a member of a cluster", env.logger);
     await awaitRestore(dirs.base, env);
   } else await restoreBeforeStart(dirs, config, env);
 }
 
 function removalText({ pd }: NodeDirs): string {
-  const text = "the store of this process was removed from the cluster, and PD goes on alone";
+  const text = "the store of this process was removed from the cluster, and PD continues alone";
   return pd === "" ? text : `${text}; rutile pd --data-dir ${pd} runs it too`;
 }
 

@@ -22,7 +22,7 @@ import { type OpenOptions, pathOf } from "./target.js";
 
 /** How long an interrupted backup has to close its files, ms. */
 const CANCEL_MS = 2000;
-const RESUME = "The same call goes on with it.";
+const RESUME = "The same call resumes it.";
 
 /** Where backups are being written. Their lock files keep out only other processes. */
 const targets = new Set<string>();

@@ -53,7 +53,7 @@ async function visit(dir: string, signal?: AbortSignal): Promise<Result<Visit, s
     return ok({ pipe: new SocketPipe(socket), keyMode: owner.keyMode as Lease["keyMode"] });
   }
   socket.destroy();
-  if (owner.kind === "tool") return err("is rutile ctl, and has not made way yet");
+  if (owner.kind === "tool") return err("is rutile ctl, and has not released it yet");
   const text = `${dir} is served by rutile start; open "rutile://${owner.pdAddress}", or stop the server`;
   throw new TikvError("RUTILE:Engine:Locked", text);
 }

@@ -147,7 +147,7 @@ export class RegionHeartbeats {
       return;
     }
     const order = converted(() => regionOrder(response));
-    if (!order.ok) log.warn("PD's order makes no sense", { reason: order.error.message });
+    if (!order.ok) log.warn("PD's command is invalid", { reason: order.error.message });
     else if (order.value !== undefined) this._onOrder(order.value);
   }
 

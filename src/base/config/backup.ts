@@ -37,13 +37,13 @@ function places(
 
 export const BACKUP_FIELDS = {
   "backup.allowed-folders": places(
-    'Folders in which BR may have this store write and read files. While server.addr is a loopback address, "auto" ' +
-      "stands for the working directory, the home directory and that of temporary files.",
+    'Directories that BR may read and write through this store. While server.addr is a loopback address, "auto" ' +
+      "stands for the working directory, the home directory and the temporary directory.",
     (entry) =>
       entry === "" || entry.includes("://") ? 'folders, such as ["/mnt/backups"]' : undefined,
   ),
   "backup.allowed-endpoints": places(
-    'Endpoints of S3 that BR may have this store call, such as "https://*.amazonaws.com". While server.addr is a ' +
+    'S3 endpoints that BR may access through this store, such as "https://*.amazonaws.com". While server.addr is a ' +
       'loopback address, "auto" stands for all loopback addresses.',
     (entry) =>
       ENDPOINT.test(entry) && URL.canParse(entry.replace("*.", ""))
@@ -51,35 +51,35 @@ export const BACKUP_FIELDS = {
         : 'endpoints, such as ["http://minio:9000", "https://*.amazonaws.com"]',
   ),
   "backup.num-threads": online(
-    int(2, 1, 1024, "Regions that are backed up at a time, each by a thread."),
+    int(2, 1, 1024, "Number of Regions backed up concurrently, one per thread."),
   ),
   "backup.sst-max-size": size(
     "144MiB",
     "1B",
     "1PiB",
-    "Bytes of pairs after which a backup begins new files.",
+    "Data size at which a backup starts a new file.",
   ),
   "import.num-threads": online(
-    int(2, 1, 1024, "Files of a restore that are read at a time, each by a thread."),
+    int(2, 1, 1024, "Number of files that a restore reads concurrently, one per thread."),
   ),
 } as const;
 
 export const CONTINUOUS_FIELDS = {
   "backup.continuous": text(
     "",
-    "A folder or s3://BUCKET/PREFIX that gets every change, so that any moment can be restored.",
+    "Target of the continuous backup, for point-in-time recovery: a directory or s3://BUCKET/PREFIX.",
   ),
   "backup.retention": duration(
     "7d",
     "1s",
     "3650d",
-    "How far back the continuous backup keeps its moments.",
+    "Retention period of the continuous backup: how far back it can restore.",
   ),
   "backup.interval": duration(
     "5s",
     "100ms",
     "1h",
-    "How often the continuous backup uploads what has changed.",
+    "How often the continuous backup uploads changes.",
   ),
   "backup.gc-hold-time": duration(
     "24h",
@@ -92,6 +92,6 @@ export const CONTINUOUS_FIELDS = {
   ),
   "backup.restore-if-empty": bool(
     false,
-    "Whether a lone store on an empty directory restores the newest moment of backup.continuous before it serves.",
+    "Whether a single store with an empty directory restores the latest state of backup.continuous at startup.",
   ),
 } as const;

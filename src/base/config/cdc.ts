@@ -12,31 +12,31 @@ export const CDC_FIELDS = {
     "512MiB",
     "1KiB",
     "1TiB",
-    "Bytes of unsent events and tracked locks of all change feeds; above, the subscriptions that " +
-      "take the most end as congested. If not set, at most 1/8 of the memory.",
+    "Memory quota for unsent events and tracked locks of all change feeds; above it, " +
+      "the largest subscriptions end as congested. If not set, at most 1/8 of the memory.",
   ),
   "cdc.incremental-scan-concurrency": int(
     6,
     1,
     32,
-    "New subscriptions that scan for their missed changes at a time; the others wait.",
+    "Maximum concurrent incremental scans of new subscriptions; the others wait.",
   ),
   "cdc.incremental-scan-concurrency-limit": int(
     10_000,
     1,
     1_000_000,
-    "New subscriptions that scan or wait for it; above, the answer is ServerIsBusy.",
+    "Maximum running and queued incremental scans; above it, requests fail with ServerIsBusy.",
   ),
   "cdc.incremental-scan-speed-limit": size(
     "128MiB",
     "1KiB",
     "1TiB",
-    "Bytes that the scans of all new subscriptions read in a second.",
+    "Read rate limit of all incremental scans, in bytes per second.",
   ),
   "cdc.incremental-fetch-speed-limit": size(
     "512MiB",
     "1KiB",
     "1TiB",
-    "Bytes of rows that the scans of all new subscriptions send in a second.",
+    "Send rate limit of all incremental scans, in bytes per second.",
   ),
 } as const;

@@ -10,58 +10,63 @@ export const LIMIT_FIELDS = {
     10_000,
     1,
     1_000_000,
-    "Open connections; more are closed at once. A low limit of open files allows fewer.",
+    "Maximum open connections; further ones are closed immediately. A low limit of open files allows fewer.",
   ),
   "limits.sniff-timeout": duration(
     "10s",
     "10ms",
     "1m",
-    "Time for the first bytes of a connection.",
+    "Timeout for the first bytes of a connection.",
   ),
-  "limits.header-list-size": size("16KiB", "1KiB", "1MiB", "Headers of one request."),
+  "limits.header-list-size": size("16KiB", "1KiB", "1MiB", "Maximum header size of a request."),
   "limits.receive-message-size": size(
     "0B",
     "0B",
     "2GiB",
     "Largest request message; 0B = no limit but the memory, as in TiKV.",
   ),
-  "limits.request-timeout": duration("30s", "10ms", "1h", "Time for one request to arrive whole."),
+  "limits.request-timeout": duration(
+    "30s",
+    "10ms",
+    "1h",
+    "Timeout for receiving a complete request.",
+  ),
   "limits.batch-requests-max": int(
     LIMITS.batchCommandsRequestsMax,
     1,
     1_000_000,
-    "Commands in one BatchCommands message.",
+    "Maximum commands in one BatchCommands message.",
   ),
   "limits.batch-stream-inflight-max": int(
     16_384,
     1,
     10_000_000,
-    "Unanswered commands of one stream of BatchCommands or the link; above, the store stops reading it.",
+    "Maximum pending commands of one stream of BatchCommands or the link; above it, the store stops reading it.",
   ),
   "limits.batch-total-inflight-max": int(
     131_072,
     1,
     100_000_000,
-    "Unanswered commands of all BatchCommands streams, and of all links; above, the store stops reading them.",
+    "Maximum pending commands of all BatchCommands streams, and of all links; above it, the store stops reading them.",
   ),
   "limits.stream-buffered-size": size(
     "4MiB",
     "1KiB",
     "1GiB",
-    "Responses that wait for one client; above, its reads and its stream wait.",
+    "Maximum buffered responses for one client; above it, its reads and its stream wait.",
   ),
   "limits.read-budget-size": size(
     "256MiB",
     "1KiB",
     "64GiB",
-    "Bytes of responses that all reads share. If waiting reads ask for more, the answer is ServerIsBusy. " +
+    "Memory budget for the responses of all reads. If waiting reads ask for more, the answer is ServerIsBusy. " +
       "If not set, at most 1/8 of the memory.",
   ),
   "limits.connection-buffered-size": size(
     "256MiB",
     "1KiB",
     "64GiB",
-    "Responses that a connection leaves unread; above, its new requests are refused. " +
+    "Maximum unread responses of a connection; above it, its new requests are refused. " +
       "If not set, at most 1/8 of the memory.",
   ),
   "limits.slow-reader-timeout": duration(
@@ -74,7 +79,7 @@ export const LIMIT_FIELDS = {
     500,
     1,
     1_000_000,
-    "Calls that a client may cancel in a burst; above, its connection takes no new ones. At most 500.",
+    "Calls that a client may cancel in a burst; above it, its connection takes no new ones. At most 500.",
   ),
   "limits.reset-rate": int(
     33,

@@ -11,7 +11,7 @@ export const LOG_FIELDS = {
     oneOf(
       LOG_LEVELS,
       "info",
-      "Lowest level that is written. Without a log file, the default of rutile start is warn.",
+      "Minimum log level. Without a log file, the default of rutile start is warn.",
       {
         aliases: { warning: "warn", critical: "error", fatal: "error" },
       },
@@ -20,14 +20,9 @@ export const LOG_FIELDS = {
   "log.format": oneOf(["text", "json"], "text", "TiKV's unified log format, or JSON lines."),
   "log.enable-timestamp": bool(true, "Whether lines begin with the time."),
   "log.file.filename": text("", "Log file; empty writes to stderr. SIGHUP reopens it."),
-  "log.file.max-size": int(
-    300,
-    1,
-    4096,
-    "Size in MiB at which the file is renamed and a new one begins.",
-  ),
-  "log.file.max-days": int(0, 0, 36_500, "Days after which renamed files are removed; 0 = never."),
-  "log.file.max-backups": int(0, 0, 100_000, "Renamed files to keep; 0 = all."),
+  "log.file.max-size": int(300, 1, 4096, "Size in MiB at which the log file is rotated."),
+  "log.file.max-days": int(0, 0, 36_500, "Days after which rotated files are removed; 0 = never."),
+  "log.file.max-backups": int(0, 0, 100_000, "Number of rotated files to keep; 0 = all."),
 } as const;
 
 /** What the logger needs. */

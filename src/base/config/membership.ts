@@ -46,38 +46,35 @@ export const SHORTHAND_FIELDS = {
     "Name or IP of this host: it sets all addresses, with their default ports.",
   ),
   "security.certs-dir": filePath(
-    "A folder of `rutile cert`: it sets the authority, certificate and key.",
+    "A directory written by `rutile cert`: it sets the CA, certificate and key.",
   ),
 } as const;
 
 export const MEMBERSHIP_FIELDS = {
   join: pdAddresses(
     [],
-    "Hosts or PDs of the cluster to join. Empty hosts found one only if all of them have this list.",
+    "Hosts or PDs of the cluster to join. Empty hosts bootstrap one only if all of them have this list.",
     "urls",
   ),
   "peer-urls": addresses(
     [],
-    "Where this host's etcd talks to the others; empty = the port after that of client-urls.",
+    "Listen URL for etcd peer traffic; empty = the port after that of client-urls.",
     "urls",
   ),
   "advertise-peer-urls": addresses(
     [],
-    "What the others' etcd connects to; empty = that port at the host of advertise-client-urls.",
+    "Peer URL advertised to the other etcd members; empty = that port at the host of advertise-client-urls.",
     "urls",
   ),
   "initial-cluster": text(
     "",
-    "PDs that found a cluster together: NAME=PEER-URL, joined by commas.",
+    "PDs that bootstrap a cluster together: NAME=PEER-URL, separated by commas.",
   ),
   "force-new-cluster": bool(
     false,
-    "Whether this PD gives up the others if it finds no majority. Set it for one start only.",
+    "Whether this PD removes the other members if it finds no quorum. Set it for one start only.",
   ),
-  "etcd.program": text(
-    "etcd",
-    "The program that runs this host's member of etcd; a bare name is looked for in PATH.",
-  ),
+  "etcd.program": text("etcd", "Path of the etcd binary; a bare name is looked up in PATH."),
 } as const;
 
 function spelledOut({ key, value }: FlagValue): Readonly<Record<string, string>> {
@@ -139,7 +136,7 @@ export function membershipProblem(
   const given = values["initial-cluster"];
   const initialMembers = initialMembersOf(given);
   if (initialMembers === undefined)
-    return `initial-cluster: given ${quote(given)}, expected NAME=http://HOST:PORT, joined by commas`;
+    return `initial-cluster: given ${quote(given)}, expected NAME=http://HOST:PORT, separated by commas`;
   if (initialMembers.size > 0 && values.join.length > 0)
     return "join and initial-cluster are both set; keep one of them";
   if (initialMembers.size > 1 && !initialMembers.has(values.name))

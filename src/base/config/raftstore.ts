@@ -33,21 +33,26 @@ export const RAFTSTORE_FIELDS = {
     "1500ms",
     "1ms",
     "1d",
-    "Silence after which another store counts as gone, and the Regions that it led elect at once. If " +
+    "Time without contact after which a store counts as failed, and the Regions that it led hold elections. If " +
       "the tick, the election timeout or the lease is set, the default is the election timeout.",
   ),
-  "raftstore.raft-max-size-per-msg": size("1MiB", "1B", "3GiB", "Entries in one append message."),
+  "raftstore.raft-max-size-per-msg": size(
+    "1MiB",
+    "1B",
+    "3GiB",
+    "Maximum size of the entries in one append message.",
+  ),
   "raftstore.raft-max-inflight-msgs": int(
     256,
     1,
     16_384,
-    "Append messages to one peer without an answer.",
+    "Maximum in-flight append messages to one peer.",
   ),
   "raftstore.raft-log-gc-tick-interval": online(
     duration("3s", "1ms", "1d", "How often logs are truncated."),
   ),
   "raftstore.raft-log-gc-threshold": online(
-    int(50, 1, COUNT_MAX, "Fewest entries that are truncated, once all replicas have them."),
+    int(50, 1, COUNT_MAX, "Minimum number of entries to truncate, once all replicas have them."),
   ),
   "raftstore.raft-log-gc-count-limit": online(
     int(
@@ -119,13 +124,13 @@ export const RAFTSTORE_FIELDS = {
     "10m",
     "1ms",
     "30d",
-    "Silence after which a peer is reported to PD as down.",
+    "Time without contact after which a peer is reported to PD as down.",
   ),
   "raftstore.leader-transfer-max-log-lag": int(
     128,
     1,
     COUNT_MAX,
-    "Entries that a peer may lack and still become leader by a transfer.",
+    "Maximum log lag, in entries, of the target of a leader transfer.",
   ),
   "raftstore.merge-max-log-gap": int(
     10,
@@ -139,12 +144,17 @@ export const RAFTSTORE_FIELDS = {
     "1h",
     "How often a Region that is being merged asks its neighbour to take over.",
   ),
-  "raftstore.messages-per-tick": int(4096, 1, COUNT_MAX, "Messages of one Region in one round."),
+  "raftstore.messages-per-tick": int(
+    4096,
+    1,
+    COUNT_MAX,
+    "Maximum messages processed for one Region in one round.",
+  ),
   "raftstore.notify-capacity": int(
     40_960,
     1,
     COUNT_MAX,
-    "Messages that wait for one Region, above which requests are answered with ServerIsBusy.",
+    "Queued messages of one Region, above which requests are answered with ServerIsBusy.",
   ),
   "raftstore.store-pool-size": int(
     2,
@@ -152,7 +162,7 @@ export const RAFTSTORE_FIELDS = {
     POOL_MAX,
     "Rounds that Raft runs for each round of work with low priority. In TiKV these are threads.",
   ),
-  "raftstore.store-max-batch-size": int(256, 1, BATCH_MAX, "Regions in one round of Raft."),
+  "raftstore.store-max-batch-size": int(256, 1, BATCH_MAX, "Maximum Regions in one Raft batch."),
   "raftstore.store-reschedule-duration": duration(
     "5s",
     "1ms",
@@ -165,7 +175,7 @@ export const RAFTSTORE_FIELDS = {
     POOL_MAX,
     "Rounds that apply entries for each round with low priority. In TiKV these are threads.",
   ),
-  "raftstore.apply-max-batch-size": int(256, 1, BATCH_MAX, "Regions in one round of applying."),
+  "raftstore.apply-max-batch-size": int(256, 1, BATCH_MAX, "Maximum Regions in one apply batch."),
   "raftstore.apply-reschedule-duration": duration(
     "5s",
     "1ms",
@@ -182,11 +192,11 @@ export const RAFTSTORE_FIELDS = {
     1024,
     0,
     COUNT_MAX,
-    "Most log entries that a Region with one replica applies in place of writing them to its " +
+    "Maximum log entries that a Region with one replica applies in place of writing them to its " +
       "log; 0 = none. Nothing is visible or acknowledged before it is on disk.",
   ),
   "coprocessor.region-split-size": online(
-    size("256MiB", "1B", "1TiB", "Size of the parts of a split."),
+    size("256MiB", "1B", "1TiB", "Target size of the Regions that a split creates."),
   ),
   "coprocessor.region-max-size": online(
     size(
@@ -201,7 +211,7 @@ export const RAFTSTORE_FIELDS = {
       2_560_000,
       1,
       COUNT_MAX,
-      "Keys of the parts of a split; the default is 10,000 for each MiB of region-split-size.",
+      "Target key count of the Regions that a split creates; the default is 10,000 for each MiB of region-split-size.",
     ),
   ),
   "coprocessor.region-max-keys": online(
@@ -212,7 +222,7 @@ export const RAFTSTORE_FIELDS = {
       "Keys above which a Region is split; the default is 3/2 of region-split-keys.",
     ),
   ),
-  "coprocessor.batch-split-limit": online(int(10, 1, 1000, "Most parts that one split adds.")),
+  "coprocessor.batch-split-limit": online(int(10, 1, 1000, "Maximum Regions that one split adds.")),
 } as const;
 
 type RaftValues = Values<typeof RAFTSTORE_FIELDS>;

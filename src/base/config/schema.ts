@@ -153,7 +153,7 @@ export function texts(doc: string): Field<readonly string[]> {
       typeof value === "string" ? value.split(",").filter((item) => item !== "") : value;
     const fits =
       Array.isArray(given) && given.every((item) => typeof item === "string" && item !== "");
-    return fits ? ok(given as string[]) : err('a list of texts, such as ["client", "tidb"]');
+    return fits ? ok(given as string[]) : err('a list of strings, such as ["client", "tidb"]');
   };
   return field({ parse, format: (list) => `[${list.map(quote).join(", ")}]` }, [], doc);
 }
@@ -289,7 +289,7 @@ export function addresses(
   doc: string,
   form: "list" | "urls",
 ): Field<readonly string[]> {
-  const expected = form === "list" ? ADDRESS_LIST : 'URLs "http://HOST:PORT", joined by commas';
+  const expected = form === "list" ? ADDRESS_LIST : 'URLs "http://HOST:PORT", separated by commas';
   const parse = (value: TomlValue): Result<readonly string[], string> => {
     const given = typeof value === "string" ? (value === "" ? [] : value.split(",")) : value;
     if (!Array.isArray(given)) return err(expected);
@@ -317,7 +317,7 @@ export function pdAddresses(
   const expected =
     form === "list"
       ? ADDRESS_LIST
-      : 'hosts such as "10.0.0.1" or "10.0.0.1:2379", joined by commas';
+      : 'hosts such as "10.0.0.1" or "10.0.0.1:2379", separated by commas';
   const parse = (value: TomlValue): Result<readonly string[], string> => {
     // PD writes `join = ""` for a member that joins nobody.
     const given = typeof value === "string" ? (value === "" ? [] : [value]) : value;

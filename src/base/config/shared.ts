@@ -7,8 +7,7 @@ import { bool, filePath, oneOf, texts } from "./schema.js";
 const ENGINE_BINDINGS = ["auto", "librocksdb", "rocksdb", "memory"] as const;
 
 /** PD and TiKV name the key of the authorities differently. */
-export const CA_DOC =
-  "Certificates of the authorities (PEM) that sign those of clients and other members.";
+export const CA_DOC = "CA certificates (PEM) used to verify clients and other members.";
 
 export const SHARED_FIELDS = {
   ...SHORTHAND_FIELDS,
@@ -18,7 +17,7 @@ export const SHARED_FIELDS = {
     "librocksdb = the system's library; rocksdb = the npm binding; memory = nothing is written to disk; " +
       "auto = librocksdb if it loads, else rocksdb.",
   ),
-  "engine.library": filePath("The file of librocksdb; empty = look for it."),
+  "engine.library": filePath("Path of librocksdb; empty = search for it."),
   "security.redact-info-log": bool(false, "Whether the log shows ? instead of keys."),
   "security.cert-path": filePath(
     "This process's certificate (PEM), for the connections that it accepts and makes; empty = no TLS.",
@@ -28,6 +27,6 @@ export const SHARED_FIELDS = {
     "Common names of certificates that clients may use; empty = all that the CA has signed.",
   ),
   "security.access-rules": accessRules(
-    "Tables that each let one client read, write or administer keys with a prefix; none = no restrictions.",
+    "Access rules, each of which lets one client read, write or administer keys with a prefix; none = no restrictions.",
   ),
 } as const;

@@ -37,15 +37,15 @@ export const TIKV_FIELDS = {
   ...TXN_FIELDS,
   ...CDC_FIELDS,
   ...BACKUP_FIELDS,
-  "server.addr": address("127.0.0.1:20160", "Where gRPC listens; port 0 takes any free port."),
+  "server.addr": address("127.0.0.1:20160", "Listen address for gRPC; port 0 takes any free port."),
   "server.advertise-addr": address(
     "",
-    "Address for clients; empty = server.addr, with the port that was bound.",
+    "Address advertised to clients; empty = server.addr, with the port that was bound.",
     true,
   ),
   "server.status-addr": address(
     "127.0.0.1:20180",
-    "Where the status page, /metrics and /config are served; empty = nowhere.",
+    "Where the status page, /metrics and /config are served; empty = disabled.",
     true,
   ),
   "server.advertise-status-addr": address(
@@ -54,12 +54,22 @@ export const TIKV_FIELDS = {
     true,
   ),
   "server.status-allowed-hosts": names(
-    "Names with a dot by which browsers may reach the status port, besides those of the store's addresses.",
+    "Dotted host names by which browsers may reach the status port, besides those of the store's addresses.",
   ),
   "server.labels": labels('Location of this store for PD, such as { zone = "z1", host = "h1" }.'),
-  "server.grpc-concurrent-stream": int(1024, 1, 1_000_000, "Open streams a connection may have."),
-  "server.grpc-keepalive-time": duration("10s", "1s", "1d", "Idle time before a ping is sent."),
-  "server.grpc-keepalive-timeout": duration("3s", "1ms", "1h", "Wait for the ping's answer."),
+  "server.grpc-concurrent-stream": int(
+    1024,
+    1,
+    1_000_000,
+    "Maximum concurrent streams per connection.",
+  ),
+  "server.grpc-keepalive-time": duration(
+    "10s",
+    "1s",
+    "1d",
+    "Idle time before a keepalive ping is sent.",
+  ),
+  "server.grpc-keepalive-timeout": duration("3s", "1ms", "1h", "Timeout of a keepalive ping."),
   "server.enable-request-batch": bool(
     true,
     "Whether requests that arrive together are served together; false = one by one, and without the link.",
@@ -68,7 +78,7 @@ export const TIKV_FIELDS = {
     "20s",
     "0s",
     "10m",
-    "How long a stop may take to hand leaders over and finish requests.",
+    "How long a graceful shutdown may take to transfer leaders and finish requests.",
   ),
   "storage.data-dir": directory("./rutile-data/store", "Directory of the store's data."),
   "storage.api-version": intOf(
@@ -127,7 +137,7 @@ export const TIKV_FIELDS = {
     "256MiB",
     "1MiB",
     "64GiB",
-    "Most memory for the cached key ranges. If not set, at most 1/16 of the memory.",
+    "Maximum memory for the cached key ranges. If not set, at most 1/16 of the memory.",
   ),
   "rocksdb.defaultcf.write-buffer-size": size(
     "128MiB",
@@ -135,12 +145,17 @@ export const TIKV_FIELDS = {
     "16GiB",
     "Size of a memtable. If not set, at most 1/32 of the memory.",
   ),
-  "raftstore.capacity": size("0B", "0B", "1PiB", "Data a store may hold; 0B = the whole disk."),
+  "raftstore.capacity": size(
+    "0B",
+    "0B",
+    "1PiB",
+    "Storage capacity of the store; 0B = the whole disk.",
+  ),
   "raftstore.disk-stall-timeout": duration(
     "3s",
     "100ms",
     "1d",
-    "Time in which the disk ends no synced write, after which the store gives up its leaders.",
+    "Time without a completed synced write after which the store gives up its leaders.",
   ),
   "raftstore.inspect-interval": duration(
     "100ms",
@@ -169,7 +184,7 @@ export const TIKV_FIELDS = {
     duration("20s", "10ms", "1d", "How often the timestamp for stale reads advances."),
   ),
   "pd.endpoints": pdAddresses(["127.0.0.1:2379"], "PD's client addresses.", "list"),
-  "pd.retry-interval": duration("300ms", "1ms", "1h", "Wait between attempts to reach PD."),
+  "pd.retry-interval": duration("300ms", "1ms", "1h", "Interval between attempts to reach PD."),
   ...SHARED_FIELDS,
   "security.ca-path": filePath(CA_DOC),
 } as const;

@@ -7,7 +7,7 @@ export const TXN_FIELDS = {
     "256MiB",
     "1MiB",
     "1TiB",
-    "Bytes of transactional commands that run or wait; above, the answer is ServerIsBusy. " +
+    "Bytes of transactional commands that run or wait; above it, requests fail with ServerIsBusy. " +
       "If not set, at most 1/8 of the memory.",
   ),
   "storage.enable-async-apply-prewrite": bool(
@@ -91,7 +91,12 @@ export const TXN_FIELDS = {
     ),
   ),
   "pessimistic-txn.in-memory-peer-size-limit": online(
-    size("512KiB", "0B", "1TiB", "Bytes of a region's locks in memory; above, locks are written."),
+    size(
+      "512KiB",
+      "0B",
+      "1TiB",
+      "Bytes of a region's locks in memory; above it, locks are written.",
+    ),
   ),
   "pessimistic-txn.in-memory-instance-size-limit": online(
     size(

@@ -89,7 +89,7 @@ class Validation {
     this.unusedKeys.push({ key, value, where });
     const text = this.others.has(key)
       ? `${key} is used by another command, not by this one`
-      : `${key} is a key of TiKV or PD that Rutile does not use`;
+      : `${key} is a setting of TiKV or PD that Rutile does not use`;
     this.warnings.push({ where, text });
   }
 
@@ -102,7 +102,8 @@ class Validation {
     }
     const names = [...Object.keys(this._fields), ...this.unused, ...this.sections];
     const near = nearestName(key, names);
-    const hint = near === undefined ? "expected a key of --print-default-config" : undefined;
+    const hint =
+      near === undefined ? "expected a setting listed by --print-default-config" : undefined;
     const text = `unknown key ${key} (given ${showValue(value)}); ${hint ?? `did you mean ${near}?`}`;
     this.problems.push({ where, text });
   }

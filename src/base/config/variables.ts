@@ -82,7 +82,7 @@ const SHORT_WORD_MAX = 5;
 function unknownVariable(name: string): string | undefined {
   if (SERVICE_LINK.test(name)) return undefined;
   const unused = [...KNOWN_KEYS].find((key) => variableOf(key) === name);
-  if (unused !== undefined) return `${unused} is a key of TiKV or PD that Rutile does not use`;
+  if (unused !== undefined) return `${unused} is a setting of TiKV or PD that Rutile does not use`;
   const rest = name.slice(PREFIX.length);
   const names = [...KEYS.keys()].map((known) => known.slice(PREFIX.length));
   // The name of a section alone is no attempt at a key.
@@ -90,10 +90,10 @@ function unknownVariable(name: string): string | undefined {
   // Any short word is near NAME or LEASE.
   const misspelt = rest.length > SHORT_WORD_MAX ? nearestName(rest, names) : undefined;
   const near = names.find((known) => known.endsWith(`_${rest}`)) ?? misspelt;
-  if (near !== undefined) return `sets no key; did you mean ${PREFIX}${near}?`;
+  if (near !== undefined) return `matches no setting; did you mean ${PREFIX}${near}?`;
   const section = `${rest.split("_", 1)[0]?.toLowerCase()}.`;
   const isInSection = [...KEYS.values()].some((key) => key.startsWith(section));
-  return isInSection ? "sets no key; --print-default-config lists the keys" : undefined;
+  return isInSection ? "matches no setting; --print-default-config lists the settings" : undefined;
 }
 
 /**

@@ -16,18 +16,18 @@ import { addUndoCommand } from "./undo.js";
 
 const BACKUP_HELP = `
 Holds all raw keys, all transactional keys as of one timestamp, and what PD keeps: keyspaces, configuration,
-schedulers, placement rules, region labels, GC barriers, and the keys of its etcd API. It names what it leaves out.
-An interrupted backup goes on when the same command runs again.
+schedulers, placement rules, region labels, GC barriers, and the keys of its etcd API. It reports what it omits.
+An interrupted backup resumes when the same command runs again.
 In place of a directory, name s3://BUCKET/PREFIX, with BR's parameters such as ?endpoint=http://minio:9000.
-The keys come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from access-key and secret-access-key there.
+Credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from access-key and secret-access-key there.
 Roles and profiles need the package @aws-sdk/credential-provider-node.
-For a backup that restores any moment, set backup.continuous in the configuration.
+For point-in-time recovery, set backup.continuous in the configuration.
 
 Examples:
   rutile ctl backup /backups/monday
   rutile ctl backup 's3://backups/monday?region=eu-west-1'
-  rutile ctl backup verify /backups/monday       whether each file is as it was written
-  rutile ctl backup status s3://backups/shop     the moments that a continuous backup can restore
+  rutile ctl backup verify /backups/monday       check the integrity of each file
+  rutile ctl backup status s3://backups/shop     the points in time that a continuous backup can restore
   rutile ctl restore /backups/monday             into a new cluster with the same key mode`;
 
 /** Adds the commands to `ctl`. */

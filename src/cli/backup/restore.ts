@@ -47,7 +47,8 @@ import {
 
 const RESTORE_HELP = `
 With --data-dir it makes a new directory: rutile ctl --data-dir ./data restore /backups/monday
-A continuous backup gives any moment: rutile ctl --data-dir ./data restore s3://backups/shop --at 2026-03-01T14:05:00Z
+A continuous backup restores any point in time:
+  rutile ctl --data-dir ./data restore s3://backups/shop --at 2026-03-01T14:05:00Z
 
 To replace a cluster of servers, run it twice: first with --pd-data-dir, before PD starts for the first time,
 then without it, when PD and a store run.
@@ -72,16 +73,16 @@ interface RestoreFlags extends KeyFlags, RangeFlags {
 export function addRestoreCommand(ctl: Command, context: CtlContext): void {
   const command = ctl
     .command("restore")
-    .description("writes a backup into an empty cluster")
+    .description("restores a backup into an empty cluster")
     .argument("<dir>", "directory of the backup, or s3://…")
     .option(
-      "--at <moment>",
+      "--at <time>",
       `of a continuous backup: ${POINT_IN_TIME_HELP} (default: the newest)`,
       parsePointInTime,
     )
     .option(...GENERATION_FLAG)
     .option("--pd-data-dir <dir>", "only prepares the directory of a PD that has never run")
-    .option("--force", "also into a cluster with keys: those of the backup replace them")
+    .option("--force", "restore into a non-empty cluster, overwriting keys that the backup has")
     .option(...KEY_FLAG);
   addRangeFlags(command)
     .addHelpText("after", RESTORE_HELP)
@@ -144,7 +145,7 @@ async function timestampFor(
   const ownTs = composeTs(BigInt(Date.now()), 0n);
   const { newest } = await overviewOf(await continuousAt(place), false);
   if (newest === undefined || newest.lastTs <= ownTs) return timestampAt(time, ownTs);
-  const newestText = `the newest moment, ${timeOf(newest.lastTs)},`;
+  const newestText = `the newest point in time, ${timeOf(newest.lastTs)},`;
   context.note(`${newestText} is ahead of this machine's clock; the age counts back from it`);
   return timestampAt(time, newest.lastTs);
 }
@@ -280,7 +281,7 @@ function write(
       for (const text of point.notes) note(text);
       if (point.log === undefined) return;
       const time = pointInTimeText(BigInt(point.manifest.timestamp));
-      context.printBelow(`Restored the moment ${time}. Changes after this base: ${changes}.`);
+      context.printBelow(`Restored to ${time}. Changes after this base: ${changes}.`);
     };
   });
 }

@@ -14,7 +14,7 @@ import type { CtlContext } from "../ctl/context.js";
 
 export const GENERATION_FLAG = [
   "--generation <number>",
-  "of a continuous backup, as backup status shows it (default: the newest that is no branch)",
+  "of a continuous backup, as backup status shows it (default: the newest that is not a branch)",
   countFrom(1),
 ] as const;
 
@@ -32,7 +32,7 @@ export function keyOfFlags({ keyFile }: KeyFlags): Uint8Array | undefined {
 }
 
 export function placeOfFlags(given: string, flags: KeyFlags): BackupPlace {
-  if (given.trim() === "") throw new InvalidArgumentError("the place of the backup is empty");
+  if (given.trim() === "") throw new InvalidArgumentError("the backup location is empty");
   return backupPlace(given, { key: keyOfFlags(flags) });
 }
 
@@ -61,7 +61,7 @@ export function addRangeFlags(command: Command): Command {
   return command
     .option(
       "--prefix <key>",
-      `only keys that begin with it: text, 0x… or an array such as '["user"]'`,
+      `only keys with this prefix: text, 0x… or an array such as '["user"]'`,
       nonEmpty(prefixRangeOf),
     )
     .option("--start <key>", "first key", nonEmpty(spelledKeyOf))

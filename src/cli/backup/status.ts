@@ -35,9 +35,9 @@ export function addStatusCommands(backup: Command, context: CtlContext): void {
       .action((given: string, flags: LookFlags) =>
         context.guard(() => look(context, given, flags, name === "verify")),
       );
-  add("status", "shows the moments that a backup can restore").option(
+  add("status", "shows the points in time that a backup can restore").option(
     "--max-age <age>",
-    "exit 1 unless a restore gives a moment of at most this age, such as 5m",
+    "exit 1 unless the newest restorable point in time is at most this old, such as 5m",
     ageOf,
   );
   add("verify", "checks the files of a backup");
@@ -55,7 +55,7 @@ function spanRow(firstTs: bigint, lastTs: bigint) {
 /** A point in time in the future shows a wrong clock, behind which a dead backup would look fresh. */
 function checkAge(newestTs: bigint, maxAgeMs: number): void {
   const ageMs = Date.now() - Number(tsPhysical(newestTs));
-  const what = `the newest moment, ${timeOf(newestTs)},`;
+  const what = `the newest point in time, ${timeOf(newestTs)},`;
   if (ageMs > maxAgeMs)
     throw new ToolError(
       `${what} is ${Math.ceil(ageMs / 1000)} s old; the store's warnings say why`,
@@ -89,7 +89,7 @@ async function look(
   );
   for (const text of forks) context.note(text);
   for (const { end, lastTs } of spans)
-    if (end !== undefined) context.note(`moments end at ${timeOf(lastTs)}: ${end}`);
+    if (end !== undefined) context.note(`the restorable period ends at ${timeOf(lastTs)}: ${end}`);
   // A health check is about the newest point in time. A loss that a new base has fixed lasts for the whole retention.
   const isFixed =
     maxAge !== undefined && newest !== undefined && !problems.includes(newest.end ?? "");

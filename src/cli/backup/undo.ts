@@ -23,8 +23,8 @@ import {
 const HELP = `
 Without --yes it only says what it would change. It writes ordinary transactions while the cluster serves, so
 watches see them. The cluster keeps old versions for gc.life-time; --from reaches further back.
-An undo that was interrupted goes on when the same command runs again within an hour.
-Locks stay as they are. Jobs that waited or ran at the moment wait again.
+An undo that was interrupted resumes when the same command runs again within an hour.
+Locks stay as they are. Jobs that were waiting or active at that time are requeued.
 
 Examples:
   rutile ctl undo --prefix '["user"]' --at 5m
@@ -43,12 +43,12 @@ interface UndoFlags extends KeyFlags, RangeFlags {
 export function addUndoCommand(ctl: Command, context: CtlContext): void {
   const command = ctl
     .command("undo")
-    .description("makes a range of keys what it was at a moment")
-    .option("--at <moment>", POINT_IN_TIME_HELP, parsePointInTime);
+    .description("reverts a range of keys to a point in time")
+    .option("--at <time>", POINT_IN_TIME_HELP, parsePointInTime);
   addRangeFlags(command)
     .option(
       "--from <backup>",
-      "takes the moment from this directory or s3://…; without --at, its newest",
+      "read from the backup in this directory or s3://…; without --at, its latest state",
     )
     .option(...GENERATION_FLAG)
     .option(...KEY_FLAG)
@@ -61,11 +61,11 @@ export function addUndoCommand(ctl: Command, context: CtlContext): void {
 async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
   const { at, from, generation, txn, yes = false } = flags;
   if (from === undefined && at === undefined)
-    throw new InvalidArgumentError("give the moment by --at, such as --at 5m");
+    throw new InvalidArgumentError("specify the point in time with --at, such as --at 5m");
   if (from === undefined && !txn)
     throw new InvalidArgumentError("raw keys have no old versions; name a backup by --from");
   if (from === undefined && generation !== undefined)
-    throw new InvalidArgumentError("--generation is one of a backup; name that by --from");
+    throw new InvalidArgumentError("--generation applies to a backup; specify one with --from");
   const range = rangeOfFlags(flags) ?? { start: EMPTY_BYTES, end: EMPTY_BYTES };
   const place = from === undefined ? undefined : placeOfFlags(from, flags);
   await context.endpoints(HIGHEST_LIMITS);
@@ -110,7 +110,7 @@ function report(
     `Keys that differ${isDone ? "ed" : ""} from ${pointInTimeText(at)}: ${numbers}.`,
   ];
   if (jobs.past + jobs.present > 0)
-    lines.push(`Jobs: the ${jobs.past} of that moment wait again, in place of ${jobs.present}.`);
+    lines.push(`Jobs: the ${jobs.past} from that time are requeued, replacing ${jobs.present}.`);
   if (!isDone && !isReversible)
     lines.push(
       "Raw keys have no old versions. To be able to undo this undo, run rutile ctl backup first.",

@@ -29,7 +29,7 @@ function partsOf(given: Uint8Array): KeyPart[] {
   const parts = given.length === 0 ? [] : parseArrayKey(utf8Decode(given));
   if (parts !== undefined) return parts;
   const expected = `expected texts, numbers, bigints, booleans or bytes, such as '["user",10]'`;
-  throw new InvalidArgumentError(`--array: ${bytesText(given)} is no array; ${expected}`);
+  throw new InvalidArgumentError(`--array: ${bytesText(given)} is not an array; ${expected}`);
 }
 
 /** Returns the key that an argument names: `given` itself, or the bytes of its array. */

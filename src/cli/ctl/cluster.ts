@@ -159,7 +159,7 @@ export function addClusterCommands(ctl: Command, context: CtlContext): void {
     });
   ctl
     .command("tso")
-    .description("takes a timestamp, or explains one")
+    .description("allocates a timestamp, or decodes one")
     .argument("[timestamp]", "timestamp to explain", timestampOf)
     .action((timestamp: bigint | undefined) => {
       if (timestamp !== undefined) return context.print([tsoRow(timestamp)]);

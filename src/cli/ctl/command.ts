@@ -43,7 +43,7 @@ Examples:
   rutile ctl watch hello                                 its changes while they happen
   rutile ctl queue && rutile ctl lock                    the queues and named locks of programs
   rutile ctl export pairs.jsonl                          pairs into a file, and from there by ctl import
-  rutile ctl undo --prefix '["user"]' --at 5m            what would bring these keys back to five minutes ago
+  rutile ctl undo --prefix '["user"]' --at 5m            preview reverting these keys by five minutes
   rutile ctl mvcc account/alice                          versions of a transactional key, and its lock
   rutile ctl locks && rutile ctl resolve-locks           locks of transactions; resolve those of dead ones
   rutile ctl txn                                         running and waiting transactions, store by store
@@ -54,9 +54,9 @@ Examples:
 
 const COMMANDS_BY_TASK = {
   "Read and write keys:": [addRawCommands, addWatchCommand],
-  "Look after jobs and locks of programs:": [addQueueCommands, addLockCommands],
+  "Manage queues and named locks:": [addQueueCommands, addLockCommands],
   "Copy, back up and undo:": [addDataCommands, addBackupCommands],
-  "See how the cluster is:": [addStatusCommand, addPageCommand, addClusterCommands],
+  "Inspect the cluster:": [addStatusCommand, addPageCommand, addClusterCommands],
   "Change hosts, stores and settings:": [
     addHostCommands,
     addMemberCommands,
@@ -70,7 +70,7 @@ const COMMANDS_BY_TASK = {
     addGcCommands,
     addCompactCommand,
   ],
-  "Look into transactions and replicas:": [addTxnCommands, addRaftCommand, addReplicaCommands],
+  "Inspect transactions and replicas:": [addTxnCommands, addRaftCommand, addReplicaCommands],
   "Recover from a loss:": [addRecoverCommand, addUnsafeCommands],
 };
 
@@ -103,15 +103,18 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
       ),
     )
     .addOption(
-      new Option("--api-version <version>", "how the stores keep keys; auto = ask them")
+      new Option("--api-version <version>", "key mode of the stores; auto = detect it")
         .choices(API_VERSIONS)
         .default("auto"),
     )
     .option("--keyspace <name>", "API V2: the keyspace", "DEFAULT")
     .option("--cf <name>", "column family", "")
-    .option("--timeout <seconds>", "longest time for one request", secondsOf, 10)
-    .option("--certs <dir>", "a folder of rutile cert, in place of the next three; turns TLS on")
-    .option("--cacert <file>", "certificates of the cluster's authority (PEM); turns TLS on")
+    .option("--timeout <seconds>", "timeout of one request", secondsOf, 10)
+    .option(
+      "--certs <dir>",
+      "a directory written by rutile cert, instead of the next three flags; turns TLS on",
+    )
+    .option("--cacert <file>", "CA certificates of the cluster (PEM); turns TLS on")
     .option("--cert <file>", "this client's certificate (PEM)")
     .option("--key <file>", "the private key of --cert (PEM); before the command", keepAll)
     .option("--json", "one JSON document instead of a table")

@@ -133,7 +133,7 @@ async function drain(context: CtlContext, pd: PdClient, id: number, waitMs: numb
 export function addDrainCommands(ctl: Command, context: CtlContext): void {
   ctl
     .command("drain")
-    .description("moves all leaders off a store and waits until it can stop without being missed")
+    .description("moves all leaders off a store and waits until it can be stopped safely")
     .argument("<store>", "store id", idOf)
     .option("--wait <seconds>", "longest wait", countFrom(0), WAIT_SECONDS)
     .action((id: number, { wait }: { wait: number }) =>
@@ -144,7 +144,7 @@ export function addDrainCommands(ctl: Command, context: CtlContext): void {
     );
   ctl
     .command("undrain")
-    .description("lets leaders back to a store after drain")
+    .description("allows leaders on a drained store again")
     .argument("<store>", "store id", idOf)
     .action((id: number) =>
       context.withPd(async (pd) => {

@@ -31,7 +31,7 @@ export function addGcCommands(ctl: Command, context: CtlContext): void {
     .description("keeps snapshots at and above a timestamp readable")
     .argument("<id>", "name of the barrier")
     .argument("<timestamp>", "not below the txn safe point", timestampOf)
-    .option("--ttl <seconds>", "how long; without it until it is deleted", countFrom(1))
+    .option("--ttl <seconds>", "time to live; without it, until it is deleted", countFrom(1))
     .action((id: string, timestamp: bigint, { ttl }: { ttl?: number }) =>
       context.withPd(async (pd) => {
         const ttlSeconds = ttl === undefined ? undefined : BigInt(ttl);
@@ -50,7 +50,7 @@ export function addGcCommands(ctl: Command, context: CtlContext): void {
       }),
     );
   gc.command("leader")
-    .description("shows what leads GC, or chooses it")
+    .description("shows or sets the GC leader")
     .argument("[leader]", "builtin (PD itself) or external")
     .action((leader: string | undefined) => {
       if (leader !== undefined) {

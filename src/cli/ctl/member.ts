@@ -37,21 +37,21 @@ export function addMemberCommands(ctl: Command, context: CtlContext): void {
     .action(() => context.withPd(healthRows));
   member
     .command("delete")
-    .description("forgets a member that has stopped for good")
+    .description("removes a member that has stopped permanently")
     .argument("<name>", "its name")
     .action((name: string) => send("DELETE", `members/name/${encodeURIComponent(name)}`));
-  const leader = member.command("leader").description("shows or changes the member that leads");
+  const leader = member.command("leader").description("shows or changes the PD leader");
   leader
     .command("show")
-    .description("the member that leads")
+    .description("the PD leader")
     .action(() => context.withPd(async (pd) => (await memberRows(pd)).filter((row) => row.leader)));
   leader
     .command("resign")
-    .description("lets any other member lead")
+    .description("transfers leadership to any other member")
     .action(() => send("POST", "leader/resign"));
   leader
     .command("transfer")
-    .description("lets this member lead")
+    .description("transfers leadership to this member")
     .argument("<name>", "its name")
     .action((name: string) => send("POST", `leader/transfer/${encodeURIComponent(name)}`));
 }

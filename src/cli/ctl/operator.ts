@@ -94,7 +94,7 @@ export function addOperatorCommands(ctl: Command, context: CtlContext): void {
     .action(list("operators"));
   operator
     .command("history")
-    .description("operators that have ended, and how")
+    .description("finished operators and their outcomes")
     .action(list("operators/records"));
   operator
     .command("why")
@@ -150,7 +150,7 @@ export function addOperatorCommands(ctl: Command, context: CtlContext): void {
     );
   operator
     .command("cancel")
-    .description("ends the operator of a Region")
+    .description("cancels the operator of a Region")
     .argument("<region>", "region id", idOf)
     .action((region: number) =>
       sendToPd(context, "DELETE", async () => ({ path: `operators/${region}` })),

@@ -30,7 +30,8 @@ export async function readableIn(
   time: PointInTime,
 ): Promise<bigint> {
   const at = await timestampIn(context, pd, time);
-  const fix = "a backup has earlier moments: rutile ctl restore --at, or rutile ctl undo --from";
+  const fix =
+    "a backup has earlier points in time: rutile ctl restore --at, or rutile ctl undo --from";
   await checkInHistory(pd, at, fix);
   return at;
 }

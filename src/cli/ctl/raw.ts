@@ -76,7 +76,7 @@ Examples:
 const TXN_HELP = "a transactional key, as those of open() are";
 const AT_HELP = `with --txn: as of ${POINT_IN_TIME_HELP} (default: now)`;
 
-const NO_TXN_HELP = "raw keys, without looking whether there are transactional ones";
+const NO_TXN_HELP = "raw keys, without checking for transactional ones";
 /** Most long values of transactions that a scan of raw keys passes in API V1. */
 const PASSED_MAX = 100_000;
 
@@ -321,7 +321,7 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .option("--txn", TXN_HELP)
     .option("--no-txn", NO_TXN_HELP)
     .option("--array", ARRAY_HELP)
-    .option("--at <moment>", AT_HELP, parsePointInTime)
+    .option("--at <time>", AT_HELP, parsePointInTime)
     .action((key: Uint8Array, flags: GetFlags) => get(context, key, flags));
   ctl
     .command("put")
@@ -370,14 +370,19 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .description("prints the pairs of [start, end)")
     .argument("[start]", "first key; none: from the beginning", bytesOf)
     .argument("[end]", "end, exclusive; none: to the end", bytesOf)
-    .option("--prefix <key>", "only keys that begin with it", bytesOf)
-    .option("--limit <count>", "most pairs; a note says when there are more", countFrom(0), 100)
-    .option("--reverse", "from the last to the first")
+    .option("--prefix <key>", "only keys with this prefix", bytesOf)
+    .option(
+      "--limit <count>",
+      "maximum number of pairs; a note says when there are more",
+      countFrom(0),
+      100,
+    )
+    .option("--reverse", "in reverse key order")
     .option("--keys-only", "without values")
     .option("--txn", "transactional keys")
     .option("--no-txn", NO_TXN_HELP)
     .option("--array", ARRAY_HELP)
-    .option("--at <moment>", AT_HELP, parsePointInTime)
+    .option("--at <time>", AT_HELP, parsePointInTime)
     .action((start = EMPTY_BYTES, end = EMPTY_BYTES, flags: ScanFlags) =>
       scan(context, { start, end, prefix: flags.prefix ?? EMPTY_BYTES }, flags),
     );

@@ -24,8 +24,8 @@ const CURRENT: Reading = ["checksum", "region.applied_index", "gc.safe_point"];
 const AT_MARK: Reading = ["check.checksum", "check.index", "check.safe_point"];
 
 const CHECK_HELP = `
-Each replica reads its data and sums it up. If the Region is being written, all do so at one
-place of its log. Exit code 0: all are equal.
+Each replica computes a checksum of its data. If the Region is being written, all do so at one
+index of its log. Exit code 0: all are equal.
 Replace a replica that differs from the others: rutile ctl operator add remove-peer REGION STORE.`;
 
 interface Replica {
@@ -116,7 +116,7 @@ export function addReplicaCommands(ctl: Command, context: CtlContext): void {
     .command("consistency-check")
     .description("compares the data of a Region's replicas")
     .argument("[region]", "region id; none: all, one after the other", idOf)
-    .option("--tries <count>", "most readings of a Region", countFrom(1), 5)
+    .option("--tries <count>", "maximum attempts per Region", countFrom(1), 5)
     .addHelpText("after", CHECK_HELP)
     .action((id: number | undefined, { tries }: { tries: number }) =>
       withDebug(context, async (debug, pd) => {

@@ -60,7 +60,9 @@ async function list(context: CtlContext, pd: PdClient): Promise<void> {
 
 /** Adds `scheduler` to `ctl`. */
 export function addSchedulerCommands(ctl: Command, context: CtlContext): void {
-  const scheduler = ctl.command("scheduler").description("what balances the cluster");
+  const scheduler = ctl
+    .command("scheduler")
+    .description("manages the schedulers that balance the cluster");
   const pause = (name: string, delay: number): Promise<void> =>
     sendToPd(context, "POST", async () => ({
       path: `schedulers/${encodeURIComponent(name)}`,
@@ -83,7 +85,7 @@ export function addSchedulerCommands(ctl: Command, context: CtlContext): void {
     );
   scheduler
     .command("remove")
-    .description("ends a scheduler, also across restarts of PD")
+    .description("removes a scheduler, also across restarts of PD")
     .argument("<name>", "name")
     .action((name: string) =>
       sendToPd(context, "DELETE", async () => ({ path: `schedulers/${encodeURIComponent(name)}` })),

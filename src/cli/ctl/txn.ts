@@ -88,7 +88,7 @@ export function addTxnCommands(ctl: Command, context: CtlContext): void {
     );
   ctl
     .command("resolve-locks")
-    .description("ends dead transactions that left locks")
+    .description("resolves the locks of dead transactions")
     .option("--before <timestamp>", "those that began at or before it (default: now)", timestampOf)
     .addHelpText("after", RESOLVE_HELP)
     .action((flags: { before?: bigint }) =>

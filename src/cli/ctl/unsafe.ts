@@ -93,11 +93,11 @@ export function addUnsafeCommands(ctl: Command, context: CtlContext): void {
     .command("unsafe")
     .description("last resorts, which may lose data")
     .command("remove-failed-stores")
-    .description("lets Regions serve again whose majority was on stores that are lost for good")
+    .description("recovers Regions whose quorum was on permanently lost stores")
     .argument("[stores]", "store ids, separated by commas", idsOf)
     .option("--auto-detect", "all stores that are disconnected")
-    .option("--yes", "do it, and accept the loss")
-    .option("--wait <seconds>", "longest time for the recovery", countFrom(1), 600)
+    .option("--yes", "confirm, and accept the data loss")
+    .option("--wait <seconds>", "timeout of the recovery", countFrom(1), 600)
     .addHelpText("after", HELP)
     .action((stores: number[] | undefined, { autoDetect, wait, yes }: Flags) => {
       const body = { stores, "auto-detect": autoDetect, "dry-run": yes !== true, timeout: wait };

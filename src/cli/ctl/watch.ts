@@ -19,7 +19,7 @@ import { timestampIn } from "./point_in_time.js";
 
 const WATCH_HELP = `
 Prints one line of JSON for each change, in the order of the commits, until it is interrupted. Keys and
-values are text, or hex after 0x. A key that expires is a "delete". To go on later without a gap, give
+values are text, or hex after 0x. A key that expires is a "delete". To resume later without a gap, give
 the "checkpoint" of the last line to --since.
 
 Examples:
@@ -41,17 +41,17 @@ export function addWatchCommand(ctl: Command, context: CtlContext): void {
   ctl
     .command("watch")
     .description("changes of a key, a prefix or a range while they happen, as JSON Lines")
-    .argument("[key]", "one key; none: all keys that the flags leave", keyOf)
-    .option("--prefix <bytes>", "keys that begin with it", bytesOf)
+    .argument("[key]", "one key; none: all keys that the flags select", keyOf)
+    .option("--prefix <bytes>", "keys with this prefix", bytesOf)
     .option("--start <key>", "first key", bytesOf)
     .option("--end <key>", "end, exclusive", bytesOf)
-    .option("--initial", "begin with the pairs that are there")
+    .option("--initial", "report the existing pairs first")
     .option(
-      "--since <moment>",
+      "--since <time>",
       `the changes after ${POINT_IN_TIME_HELP} (default: now)`,
       parsePointInTime,
     )
-    .option("--limit <count>", "end after so many lines", countFrom(1))
+    .option("--limit <count>", "exit after this many lines", countFrom(1))
     .option("--txn", "transactional keys, as those of open() are (the default)")
     .option("--no-txn", "raw keys, which needs API V2")
     .option("--array", `keys are arrays such as '["user",10]' (default: if they are spelled so)`)

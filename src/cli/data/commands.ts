@@ -37,7 +37,7 @@ interface DataFlags extends KeyRange<Uint8Array>, ArrayFlags {
 }
 
 const EXPORT_HELP = `
-FILE appears when it is complete; until then it is FILE.part. A killed export goes on when the same
+FILE appears when it is complete; until then it is FILE.part. A killed export resumes when the same
 command runs again. With --txn the file shows all keys at one timestamp, without it each key when it was read.
 
 Examples:
@@ -51,7 +51,7 @@ export function addDataCommands(ctl: Command, context: CtlContext): void {
   ctl
     .command("export")
     .description("writes pairs into a file")
-    .argument("<file>", "where to; - for standard output")
+    .argument("<file>", "output file; - for standard output")
     .addOption(formatOption())
     .option(
       "--txn",
@@ -59,14 +59,14 @@ export function addDataCommands(ctl: Command, context: CtlContext): void {
     )
     .option("--no-txn", "raw keys, also if there are only transactional ones")
     .option(
-      "--at <moment>",
+      "--at <time>",
       `with --txn: as of ${POINT_IN_TIME_HELP} (default: now)`,
       parsePointInTime,
     )
-    .option("--no-ttl", "leaves expiry times out")
+    .option("--no-ttl", "omits expiry times")
     .option("--start <key>", "first key; 0x… for hex", bytesOf)
     .option("--end <key>", "end, exclusive", bytesOf)
-    .option("--prefix <key>", "only keys that begin with it", bytesOf)
+    .option("--prefix <key>", "only keys with this prefix", bytesOf)
     .option("--array", ARRAY_HELP)
     .addHelpText("after", EXPORT_HELP)
     .action((path: string, flags: DataFlags) =>

@@ -97,7 +97,7 @@ export async function exportFromCluster(
     shareBefore: progress.isShown ? await shares(config, pd, kinds, range, isTxn) : () => undefined,
     saveMs: SAVE_MS,
     progress,
-    onResume: (pairs) => context.note(`goes on after ${pairs} pairs`),
+    onResume: (pairs) => context.note(`resumes after ${pairs} pairs`),
     onEmptyKey: () =>
       context.note("left out: the pair with the empty key, which no import can write"),
   };

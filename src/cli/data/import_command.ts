@@ -34,8 +34,8 @@ const SIZES_WAIT_MS = 2000;
 
 const HELP = `
 Reads CSV and TSV, JSON Lines, a JSON array, the output of etcdctl get -w json, and binary exports; each
-also packed with gzip. A file to write by hand: {"key":"a","value":"1"} on each line, or CSV that begins
-with "key,value". Existing keys get the values of the file, other keys stay. A killed import goes on when
+optionally compressed with gzip. A file to write by hand: {"key":"a","value":"1"} on each line, or CSV that begins
+with "key,value". Existing keys get the values of the file, other keys stay. A killed import resumes when
 the same command runs again.
 
 Examples:
@@ -62,8 +62,8 @@ export function addImportCommand(ctl: Command, context: CtlContext): void {
     )
     .option("--txn", "as transactional keys (default: the kind that the file names, else raw)")
     .option("--no-txn", "as raw keys, also if the file says that they are transactional")
-    .option("--no-ttl", "lets pairs live for ever that would expire")
-    .option("--array", `the keys are texts that spell arrays, such as ["user",10,7n]`)
+    .option("--no-ttl", "imports pairs without their expiry")
+    .option("--array", `parse the keys as arrays, such as ["user",10,7n]`)
     .option("--dry-run", "checks the file against the cluster's limits, and writes nothing")
     .addHelpText("after", HELP)
     .action((path: string, flags: ImportFlags) =>

@@ -124,7 +124,7 @@ function modeProblem(
   if (pair.expires === 0 || isTxn) return undefined;
   // A pair that has expired is not written at all.
   if (mode !== "V1" || pair.expires <= Date.now() / 1000) return undefined;
-  const fix = "give --no-ttl to keep it for ever, or use a cluster that was started with --ttl";
+  const fix = "give --no-ttl to keep it forever, or use a cluster that was started with --ttl";
   return `the pair ${quoted(pair.key)} expires, but TTL is not enabled on the stores; ${fix}`;
 }
 

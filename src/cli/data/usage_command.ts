@@ -19,8 +19,13 @@ export function addUsageCommand(ctl: Command, context: CtlContext): void {
   ctl
     .command("usage")
     .description("keys and bytes by prefix, the largest first")
-    .argument("[prefix]", "only keys that begin with it", bytesOf)
-    .option("--limit <count>", "most groups; further keys share one row", countFrom(1), 100)
+    .argument("[prefix]", "only keys with this prefix", bytesOf)
+    .option(
+      "--limit <count>",
+      "maximum number of groups; further keys share one row",
+      countFrom(1),
+      100,
+    )
     .option("--array", ARRAY_HELP)
     .addHelpText("after", HELP)
     .action((given = EMPTY_BYTES, flags: ArrayFlags & { readonly limit: number }) =>

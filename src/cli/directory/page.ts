@@ -5,8 +5,8 @@ import { leaderUrl } from "../../tools/import_export/index.js";
 import type { CtlContext } from "../ctl/context.js";
 
 const HELP = `
-For a directory, with TLS, or with --port, it serves the page on 127.0.0.1 until Ctrl-C. Whoever knows
-the address can read all keys. Otherwise it prints the address of PD's own page.
+For a directory, with TLS, or with --port, it serves the dashboard on 127.0.0.1 until Ctrl-C. Whoever knows
+the address can read all keys. Otherwise it prints the address of PD's own dashboard.
 
 Examples:
   rutile ctl --data-dir ./data page
@@ -21,7 +21,7 @@ function portOf(text: string): number {
 export function addPageCommand(ctl: Command, context: CtlContext): void {
   ctl
     .command("page")
-    .description("the address of the page for a browser; serves it for a directory or with TLS")
+    .description("prints the URL of the dashboard; serves it for a directory or with TLS")
     .option("--port <port>", "serve it on this port; 0 = any free one", portOf)
     .addHelpText("after", HELP)
     .action(({ port }: { port?: number }) => context.guard(() => showPage(context, port)));

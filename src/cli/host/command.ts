@@ -5,19 +5,19 @@ import type { CtlContext } from "../ctl/context.js";
 
 const REMOVE_HELP = `
 It moves the host's replicas and its vote to other hosts, or does without them if there are none.
-A host that runs then exits 0. It refuses if data or a majority would be lost. If it is cut off, repeat it.
+A host that runs then exits 0. It refuses if data or a majority would be lost. If interrupted, run it again.
 
 Example:
   rutile ctl --pd 10.0.0.1 host remove 10.0.0.3`;
 
 const RECOVER_HELP = `
 Name a surviving host with --pd. Without --yes it only says what may be lost.
-If a lost host can still be started, start it instead. If it is cut off, repeat it.
+If a lost host can still be started, start it instead. If interrupted, run it again.
 
 Example:
   rutile ctl --pd 10.0.0.1 host recover`;
 
-const WAIT_HELP = "longest time to wait; the removal goes on afterwards";
+const WAIT_HELP = "how long to wait; the removal continues afterwards";
 
 /** Adds the commands to `ctl`. */
 export function addHostCommands(ctl: Command, context: CtlContext): void {
@@ -40,8 +40,8 @@ export function addHostCommands(ctl: Command, context: CtlContext): void {
     );
   host
     .command("recover")
-    .description("serves again after a majority of the hosts is lost for good")
-    .option("--yes", "do it, and accept the loss")
+    .description("recovers the cluster after the permanent loss of a majority of its hosts")
+    .option("--yes", "confirm, and accept the data loss")
     .addHelpText("after", RECOVER_HELP)
     .action(({ yes }: { yes?: true }) =>
       context.guard(() =>

@@ -34,9 +34,9 @@ const LOST_WRITES = [
 ];
 const NO_LOSS = "No range has lost its majority, so no write is lost.";
 const LOST_SETTINGS =
-  "PD goes on from this host's copy, which may lack the last changes of its settings.";
+  "PD continues from this host's copy, which may lack the last changes of its settings.";
 const SPLIT =
-  "If the lost hosts still run behind a broken network, the cluster splits in two, and what they take is lost too.";
+  "If the lost hosts still run behind a network partition, the result is split-brain, and their writes are lost too.";
 /** The roster is part of every meeting of hosts. */
 const KEPT_RANGES_MAX = 10;
 
@@ -85,8 +85,8 @@ async function giveUpStores(
 function backupText(generation: number): string {
   return (
     `The continuous backup may have writes that the survivors lack. They stay in generation ${generation}, ` +
-    `and a new one begins. \`rutile ctl undo --from TARGET --generation ${generation} --at MOMENT\` lists ` +
-    "them, and `rutile ctl backup status TARGET` has the last moment."
+    `and a new one begins. \`rutile ctl undo --from TARGET --generation ${generation} --at TIME\` lists ` +
+    "them, and `rutile ctl backup status TARGET` shows the latest time."
   );
 }
 
@@ -140,7 +140,7 @@ export async function recover(tools: RecoveryTools, isConfirmed: boolean): Promi
     ...(!canAsk && lost.length > 0 ? [SPLIT] : []),
     isConfirmed
       ? "The cluster serves again. The lost hosts can join with empty directories."
-      : "Nothing has changed. If a lost host can still be started, start it. To give them up for good, add --yes.",
+      : "Nothing has changed. If a lost host can still be started, start it. To remove them permanently, add --yes.",
   ];
   return { text: lines.join("\n"), facts: { ...facts, ranges } };
 }

@@ -22,13 +22,13 @@ export function addRecoverCommand(ctl: Command, context: CtlContext): void {
     .command("pd")
     .description("rebuilds a placement driver whose data is lost")
     .command("recover")
-    .description("writes PD's data anew, from the stores")
+    .description("rebuilds PD's data from the stores")
     .argument("<store...>", "each store: host:port if it runs, else its data directory")
     // For the help: the value arrives at the flag of ctl that has the same name.
     .option(DATA_DIR, "the new directory of PD (required)")
     .option(
       "--lost <id>",
-      "a store that is gone for good; repeat the flag",
+      "a store that is permanently gone; repeat the flag",
       (text, before: number[]) => [...before, idOf(text)],
       [],
     )

@@ -14,11 +14,11 @@ A holder renews its lock at least every 10 s. The locks that transactions put on
 
 Examples:
   rutile ctl lock                                    all holders and waiters
-  rutile ctl lock free '["leader"]'                  takes a lock from its holder`;
+  rutile ctl lock free '["leader"]'                  forcibly releases a lock`;
 
 const FREE_HELP = `
 The next waiter gets the lock at once. Transactions that the holder guards with it fail from then on, but
-a living holder hears of the loss only at its next renewal, up to 10 s later, and one that cannot reach
+a live holder learns of the loss only at its next renewal, up to 10 s later, and one that cannot reach
 the store only when its lease ends. So stop it first if you can.`;
 
 const NAME_HELP = `the lock's name: text, 0x… for hex, or an array such as '["leader"]'`;
@@ -39,9 +39,9 @@ export function addLockCommands(ctl: Command, context: CtlContext): void {
     );
   group
     .command("free")
-    .description("takes a lock from its holder")
+    .description("forcibly releases a lock")
     .argument("<name>", NAME_HELP, keyOf)
-    .option("--token <token>", "only if the holder still has this token", tokenOf)
+    .option("--token <token>", "only if the holder still has this fencing token", tokenOf)
     .addHelpText("after", FREE_HELP)
     .action((name: Uint8Array, { token }: { token?: string }) =>
       context.withClient((client) => free(context, client, name, token)),

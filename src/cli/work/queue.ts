@@ -182,7 +182,7 @@ interface Change {
 
 const CHANGES: Readonly<Record<string, Change>> = {
   retry: {
-    description: "lets failed jobs run again, with all their attempts",
+    description: "retries failed jobs, and resets their attempts",
     done: "retried",
     needs: "no failed job has",
     apply: (queue, id) => queue.retry(id),

@@ -23,7 +23,7 @@ export async function storedIn(view: ViewName | undefined, given: Uint8Array): P
     value = JSON.parse(utf8Decode(given).replace(/^\uFEFF/, ""));
   } catch {
     throw new InvalidArgumentError(
-      `--view values: the value is no JSON; a text needs its quotes, as in '"Ada"'`,
+      `--view values: the value is not JSON; a text needs its quotes, as in '"Ada"'`,
     );
   }
   return VALUES.bytes("the value", value);

@@ -66,5 +66,5 @@ export async function readLease(
   const value = await txn.get(key);
   const lease = leaseIn(value);
   if (value === undefined || lease !== undefined) return lease;
-  throw new UndecodableError(`the value of ${quoteKey(key)} is no lease of a lock`, key, undefined);
+  throw new UndecodableError(`the value of ${quoteKey(key)} is not a lock lease`, key, undefined);
 }

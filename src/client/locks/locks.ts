@@ -150,7 +150,7 @@ export class Locks {
         return await claim.leave(closing);
       } catch (error) {
         if (!isPassing(error) || claim.time.nowMs() >= untilMs) {
-          return options.log.warn("a lock is left to run out", { lock: claim.keys.shown }, error);
+          return options.log.warn("a lock is left to expire", { lock: claim.keys.shown }, error);
         }
         await claim.pause(failures, closing);
       }

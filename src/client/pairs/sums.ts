@@ -74,7 +74,7 @@ function numberOf(value: Uint8Array | undefined): number {
   if (value === undefined) return 0;
   const number = counterIn(value);
   if (number !== undefined) return number;
-  throw notANumber(`the value (${value.length} bytes) is no whole number`);
+  throw notANumber(`the value (${value.length} bytes) is not an integer`);
 }
 
 function notANumber(message: string): ClientError {

@@ -93,7 +93,7 @@ export async function sumRange(
 ): Promise<RawChecksum> {
   const { cf } = requests.options;
   if (!isDefaultCf(cf)) {
-    throw invalidArgument(`cf: stores sum the default column family only, not "${cf}"`);
+    throw invalidArgument(`cf: stores checksum the default column family only, not "${cf}"`);
   }
   if (!Number.isFinite(limit)) return sumAll(requests, range, options);
   const step = stepsOf(requests, options);

@@ -77,7 +77,7 @@ export const LINK_DIALECT: Dialect<Uint8Array, Uint8Array> = {
     ),
   decode(message, answer) {
     const frames = framesOf(message);
-    if (frames === undefined) throw new Error("a batch is cut short");
+    if (frames === undefined) throw new Error("a batch is truncated");
     for (const { body, id, kind, label } of frames) {
       if (kind === FRAME.message) answer(id, () => ok(body));
       if (kind !== FRAME.end) continue;

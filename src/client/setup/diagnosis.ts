@@ -34,7 +34,7 @@ const SOCKET_ERRORS: Readonly<Record<string, Diagnosis>> = {
   EHOSTUNREACH: { reason: "no route to the host", outlook: "absent" },
 };
 
-const NOT_PD = `something answers that is no PD, whose port is ${PD_PORT} by default`;
+const NOT_PD = `the server is not a PD, whose port is ${PD_PORT} by default`;
 const STORE = `this is the port of a store: give PD's, ${PD_PORT} by default`;
 /** What every client of gRPC sends first, and the type of the frame with which a server begins. */
 const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";

@@ -2,7 +2,7 @@
 import { ClientError } from "../errors.js";
 import { type HistoryStart, historyText } from "../txn/errors.js";
 
-const BEFORE_HISTORY = { remedy: "Begin anew with initial: true." };
+const BEFORE_HISTORY = { remedy: "Start over with initial: true." };
 
 /** The store lacks changes that a watch would have to report: GC has deleted them, or the store is newer. */
 export class WatchTooOldError extends ClientError {

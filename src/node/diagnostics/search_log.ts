@@ -115,7 +115,7 @@ function rotatedFiles(filename: string, startMs: number): string[] {
 /** Yields the open files of a log, oldest first; each is closed when the next is asked for. */
 function* filesOf({ log: { filename }, startMs }: LogSearch): Generator<number> {
   if (statSync(filename, { throwIfNoEntry: false })?.isFile() === false)
-    throw new InvalidTask(`the log ${filename} is no regular file, so it cannot be searched`);
+    throw new InvalidTask(`the log ${filename} is not a regular file, so it cannot be searched`);
   // The newest comes first here: if it is rotated meanwhile, this still reads it, and only once.
   const newest = openIfThere(filename);
   try {

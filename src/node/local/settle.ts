@@ -95,7 +95,8 @@ async function tellNames(
   );
   channel.close();
   const failed = replies.find((reply) => !reply.ok);
-  if (failed?.ok === false) onNotice(`the page shows stores by id only: ${failed.error.message}`);
+  if (failed?.ok === false)
+    onNotice(`the dashboard shows stores by id only: ${failed.error.message}`);
 }
 
 /** Returns what is still missing when waiting has no more use. */

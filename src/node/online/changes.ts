@@ -49,7 +49,7 @@ function whyNotOnline(key: string): string {
     return `${key} cannot change while the store runs; set it in the configuration file and restart the store`;
   }
   if ([...KNOWN_KEYS].includes(key))
-    return `${key} is a key of TiKV or PD that a store of Rutile does not use`;
+    return `${key} is a setting of TiKV or PD that a store of Rutile does not use`;
   const shown = key.slice(0, SHOWN_CHARS);
   const near = nearestName(shown, Object.keys(FIELDS));
   const hint =

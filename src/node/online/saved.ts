@@ -72,7 +72,7 @@ export async function loadChanges(
     if (!parsed.ok) drop(key, parsed.error);
     else if (parsed.value === undefined) drop(key, "it has no value");
     else if (JSON.stringify(then) !== JSON.stringify(configuredJson(configured, key)))
-      drop(key, "the configuration of this key has been edited since");
+      drop(key, "the configured value of this setting has been edited since");
     else changes.set(key, parsed.value);
   }
   // An edit of another key can contradict some changes: those that the problem names go first.

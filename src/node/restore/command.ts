@@ -16,7 +16,7 @@ export interface RestoreRequest {
 
 export type RestoreCommand = Omit<RestoreMark, "isAutomatic" | "isDisposable">;
 
-const NEEDS_KEYS = ", with the keys of S3 in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY,";
+const NEEDS_KEYS = ", with the S3 credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY,";
 
 /** No message shows the query of a URL, so variables stand for the parameters that find the bucket. */
 export function sourceOf(from: string): Pick<RestoreCommand, "needs" | "source" | "variables"> {

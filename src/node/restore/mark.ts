@@ -79,7 +79,7 @@ export function unfinishedText(dir: string, mark: RestoreMark): string {
   return [
     `${dir} holds a restore that has not finished`,
     ...(isDisposable ? [] : [asItIs]),
-    ...(isAutomatic ? ["a start with backup.restore-if-empty goes on with it"] : []),
+    ...(isAutomatic ? ["a start with backup.restore-if-empty resumes it"] : []),
     ...(words === "" ? [] : [`unless it still runs, go on${needs} by \`${command}\``]),
     ...(words === "" && !isAutomatic ? ["or run the restore again with --force"] : []),
   ].join("; ");

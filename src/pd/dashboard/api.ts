@@ -71,7 +71,7 @@ function bytesIn(query: URLSearchParams, name: string): Uint8Array {
 
 function keyReader({ keys }: ApiDeps): KeyReader {
   if (keys !== undefined) return keys;
-  throw new BadRequest("the browser of keys is off: dashboard.enable-key-browser = false", 403);
+  throw new BadRequest("the key browser is disabled: dashboard.enable-key-browser = false", 403);
 }
 
 const KINDS: readonly KeyKind[] = ["raw", "txn"];

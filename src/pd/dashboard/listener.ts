@@ -40,7 +40,7 @@ class PageServer {
   async serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const [path = "/", query = ""] = (request.url ?? "/").split("?", 2);
     if (request.method !== "GET" && request.method !== "HEAD") {
-      this.fail(response, 405, "the page is read-only: GET is the only method");
+      this.fail(response, 405, "the dashboard is read-only: GET is the only method");
     } else if (path === "/" || path === PAGE_PATH.slice(0, -1)) {
       send(response, 302, { location: PAGE_PATH }, "");
     } else if (path.startsWith(API_PATH)) {

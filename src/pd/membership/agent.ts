@@ -203,13 +203,13 @@ export class HostAgent {
       loss = await this.ports.sleep(SILENT_MS).then(() => this.survey.loss());
     const unasked = silentIds && loss.lost.find(({ id }) => !silentIds.includes(id));
     if (unasked !== undefined) {
-      const text = `${unasked.address} has just fallen silent too; run the command again`;
+      const text = `${unasked.address} has just become unreachable too; run the command again`;
       throw new TikvError("RUTILE:Host:Recover", text);
     }
     if (isConfirmed && loss.isForced) {
       await this.roles.rebootstrap(loss.lost);
       const lost = loss.lost.map(({ address }) => address);
-      this.deps.logger.warn("pd goes on from this host's copy of its data", { lost });
+      this.deps.logger.warn("pd continues from this host's copy of its data", { lost });
     }
     return loss;
   }
@@ -339,7 +339,7 @@ export class HostAgent {
   private async relocate(): Promise<void> {
     this.roles.readStoredRoster();
     await this.roles.rebootstrap([]);
-    this.deps.logger.warn("all voters have new addresses, so pd goes on in a new etcd");
+    this.deps.logger.warn("all voters have new addresses, so pd continues in a new etcd");
   }
 
   private async lead(): Promise<void> {

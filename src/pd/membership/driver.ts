@@ -64,7 +64,9 @@ export class Driver {
     } catch (error) {
       // A full disk must not stop a host over an update that the leader will send again.
       if (!isNews) throw error;
-      this.deps.logger.warn("this host cannot note the others", { err: errorMessage(error) });
+      this.deps.logger.warn("this host cannot save the list of hosts", {
+        err: errorMessage(error),
+      });
     }
     this.file = file;
     if (!isNews) this.onChange();

@@ -258,7 +258,7 @@ export class RosterKeeper {
     const subject = "member" in step ? step.member.peerUrl : step.host.address;
     try {
       await this.make(step);
-      logger.info("the members of etcd change", { step: step.kind, subject });
+      logger.info("etcd membership is changing", { step: step.kind, subject });
       this.failingSinceMs = undefined;
       return true;
     } catch (error) {
@@ -266,7 +266,7 @@ export class RosterKeeper {
       if (clock.monotonicMs() - this.failingSinceMs < STUCK_MS) return false;
       this.failingSinceMs = undefined;
       const advice = "hosts must reach each other at their peer URLs";
-      logger.warn("the members of etcd cannot change", { step: step.kind, subject, advice }, error);
+      logger.warn("etcd membership cannot be changed", { step: step.kind, subject, advice }, error);
       if (errorMessage(error).includes("unhealthy cluster")) await this.letAnotherTry();
       return false;
     }

@@ -207,7 +207,7 @@ export class HostRoles {
     const { disk } = this.ports;
     if (file === undefined || memberKey(file) !== this.runningKey) return;
     if (LOST_LOG.test(reason)) {
-      this.giveUpMember("is an old copy, or seems so after a trade of addresses");
+      this.giveUpMember("is an old copy, or seems so after an address swap");
       return;
     }
     if (failedStarts < STARTS_MAX) return;

@@ -54,7 +54,7 @@ export function verdictToPb(verdict: LossVerdict | undefined): rutilepb.ILossVer
 export function rosterFromPb(roster: rutilepb.Roster | null): Roster {
   if (roster === null) return NO_ROSTER;
   const { clusterId, epoch, origin } = roster;
-  if (!/^\d{0,20}$/.test(clusterId)) throw new MalformedWire("a cluster id is no number");
+  if (!/^\d{0,20}$/.test(clusterId)) throw new MalformedWire("a cluster id is not a number");
   return {
     clusterId,
     epoch,
@@ -74,7 +74,7 @@ export function reportFromPb(report: rutilepb.HostReport | null): HostReport {
   if (report?.host == null || report.host.id === "")
     throw new MalformedWire("a report has no host");
   const { droppedMemberId, isMisplaced, leader, leadsEtcd, revision, wallMs } = report;
-  if (!Number.isFinite(wallMs + revision)) throw new MalformedWire("a time is no number");
+  if (!Number.isFinite(wallMs + revision)) throw new MalformedWire("a time is not a number");
   return {
     ...{ leader, droppedMemberId, leadsEtcd, isMisplaced },
     host: hostFromPb(report.host),

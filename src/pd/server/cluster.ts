@@ -514,7 +514,7 @@ export class RaftCluster {
   }
 
   private bury(store: StoreInfo): Promise<undefined> {
-    this.deps.logger.warn("store is gone for good", { store_id: store.meta.id });
+    this.deps.logger.warn("store is permanently gone", { store_id: store.meta.id });
     this.limits.forget(store.meta.id);
     this.awaitedBurials.delete(store.meta.id);
     return this.putChangedStore(buriedStore(store), this.endShrink(store.meta.id));

@@ -70,7 +70,10 @@ function lossesOf(rescues: readonly Rescue[]): string[] {
       const keys = `keys ["${toHex(startKey)}", "${toHex(endKey)}")`;
       if (from === undefined) return `${keys}: ALL DATA IS LOST, no replica is left`;
       const { region, storeId } = from;
-      return `${keys}: region ${region.id} goes on from store ${storeId}; writes that only failed stores had are lost`;
+      return (
+        `${keys}: region ${region.id} continues from store ${storeId}; ` +
+        "writes that only failed stores had are lost"
+      );
     }),
   );
 }
@@ -125,7 +128,7 @@ export class UnsafeRecovery {
       ...(missing.some((id) => this.deps.basic.getStore(id)?.meta.gitHash === "")
         ? ["a store of an older version of Rutile may not know how to report: upgrade it first"]
         : []),
-      `regions that may still help themselves: ${run.undecided.join(", ") || "none"}`,
+      `regions that may still recover without help: ${run.undecided.join(", ") || "none"}`,
     ]);
   }
 

@@ -143,7 +143,7 @@ export function majorityFindings({ lost }: ReplicaCount): Finding[] {
   if (lost === 0) return [];
   const text = `Keys cannot be read or written: no majority of replicas runs for ${regionsText(lost)}.`;
   const advice =
-    "Start the hosts that are down, or fix the network. If they are lost for good, run `rutile ctl host recover`.";
+    "Start the hosts that are down, or fix the network. If they are permanently lost, run `rutile ctl host recover`.";
   return [{ kind: "majority", text, advice }];
 }
 

@@ -50,7 +50,7 @@ export const LINK_WIRE: TsoWire = {
   },
   replies(message) {
     const frames = framesOf(message);
-    if (frames === undefined) throw new Error("a batch is cut short");
+    if (frames === undefined) throw new Error("a batch is truncated");
     return frames.map(({ body, id, kind, label }) =>
       kind === FRAME.message
         ? ok({ count: id, largest: leadingU64(body) })

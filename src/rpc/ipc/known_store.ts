@@ -58,7 +58,9 @@ export class KnownStore {
     } catch (cause) {
       this.close();
       const what = `cannot read the store in ${this.dir}: ${errorMessage(cause)}`;
-      throw new TikvError("RUTILE:Engine:Io", `${what}; check the rights to its files`, { cause });
+      throw new TikvError("RUTILE:Engine:Io", `${what}; check the permissions of its files`, {
+        cause,
+      });
     }
   }
 }

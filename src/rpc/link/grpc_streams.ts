@@ -34,7 +34,7 @@ const HELD_BYTES_MAX = 64 * MIB;
 
 const BROKEN = {
   code: status.INVALID_ARGUMENT,
-  details: `a batch of the link is cut short, or has more than ${LINK_MESSAGE.framesMax} frames`,
+  details: `a batch of the link is truncated, or has more than ${LINK_MESSAGE.framesMax} frames`,
 };
 
 /** For addService(). Its handler is reached only where no interceptor takes the stream: on a PD that does not lead. */

@@ -34,7 +34,7 @@ export function partsOf(bytes: Uint8Array): Part[] | undefined {
     if (parts.length === PARTS_MAX) throw new MalformedWire(`more than ${PARTS_MAX} parts`);
     const length = reader.number() - 1;
     if (length < -1 || length > reader.end - reader.at)
-      throw new MalformedWire("a part is cut short");
+      throw new MalformedWire("a part is truncated");
     parts.push(length < 0 ? undefined : new Uint8Array(buffer, byteOffset + reader.at, length));
     reader.at += Math.max(0, length);
   }

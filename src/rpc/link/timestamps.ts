@@ -21,7 +21,7 @@ export function u64Bytes(value: bigint): Uint8Array {
 
 /** Returns the number at the start of `bytes`. Throws MalformedWire if they are too few. */
 export function leadingU64(bytes: Uint8Array): bigint {
-  if (bytes.length < U64_BYTES) throw new MalformedWire("a number is cut short");
+  if (bytes.length < U64_BYTES) throw new MalformedWire("a number is truncated");
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length).getBigUint64(0, true);
 }
 

@@ -40,7 +40,7 @@ export function homePage({ address, isSecure, pdEndpoints }: HomeFacts): string 
 <meta name="color-scheme" content="light dark">
 <title>Rutile store ${escaped(address)}</title>
 <h1>Rutile store ${escaped(address)}</h1>
-<p>The page of the cluster is on PD: ${pages.join(", ")}
+<p>The cluster's dashboard is on PD: ${pages.join(", ")}
 <p>This store answers ${PATHS.map(link).join(", ")}
 </html>
 `;

@@ -110,7 +110,7 @@ async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promis
   const savedTs = saved?.timestamp === undefined ? undefined : BigInt(saved.timestamp);
   const reader = await plan.open(savedTs).catch((error: unknown) => {
     if (savedTs === undefined || !(error instanceof GcTooEarlyError)) throw error;
-    const fix = `delete ${plan.path}.part.json and begin anew`;
+    const fix = `delete ${plan.path}.part.json and start over`;
     throw new ToolError(
       `GC has passed ${savedTs}, the timestamp of this export, or a restore lies after it; ${fix}`,
     );

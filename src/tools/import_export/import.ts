@@ -62,7 +62,7 @@ class Journal {
     const file = `${path}.import.json`;
     const found = (await readJsonObject(file)) as { identity?: string; written?: number };
     const written = found?.identity === own ? (found.written ?? 0) : 0;
-    if (written > 0) note(`goes on after ${written} pairs`);
+    if (written > 0) note(`resumes after ${written} pairs`);
     return new Journal(file, own, plan, written);
   }
 
@@ -75,7 +75,7 @@ class Journal {
       });
     } catch (error) {
       this.isBroken = true;
-      this.plan.note(`if this import is killed, it begins anew: ${errorMessage(error)}`);
+      this.plan.note(`if this import is killed, it starts over: ${errorMessage(error)}`);
     }
     this.savedMs = Date.now();
   }

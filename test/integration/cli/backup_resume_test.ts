@@ -72,7 +72,7 @@ test("interrupted within each part, it reads nothing twice and keeps its timesta
   assert.ok(readdirSync(folder).includes("tidb.bin.part.json"));
   const notes: string[] = [];
   assert.is(await backUpSome(folder, Infinity, notes), 2, "TiDB's second key, and etcd's");
-  assert.match(notes.join(), /^goes on with the backup that began at \d{4}-/);
+  assert.match(notes.join(), /^resumes the backup that began at \d{4}-/);
   const resumed = await verifiedBackup(folder);
   assert.equal([sums(resumed), resumed.timestamp], [sums(whole), timestamp]);
   assert.is(statSync(join(folder, "raw-0.bin")).ino, ino);
@@ -124,7 +124,7 @@ test("when GC has passed its timestamp, it begins anew and says so", async () =>
   pd.close();
   const notes: string[] = [];
   await backUpSome(folder, Infinity, notes);
-  assert.match(notes.join("\n"), /^begins anew: GC has passed/m);
+  assert.match(notes.join("\n"), /^starts over: GC has passed/m);
   const fresh = await verifiedBackup(folder);
   assert.equal(sums(fresh), sums(whole));
   assert.ok(BigInt(fresh.timestamp) > BigInt(saved.timestamp));

@@ -85,7 +85,10 @@ test("a value that does not fit its view names the key, in transactions too", as
   }
   await client.transaction((txn) => txn.delete("bad"));
   await client.put(Uint8Array.of(0xfe), "x");
-  assert.match(await rejection(listOf(client.text.scan({ start: "z" }))), /the key 0xfe is no UTF/);
+  assert.match(
+    await rejection(listOf(client.text.scan({ start: "z" }))),
+    /the key 0xfe is not UTF/,
+  );
   await client.delete(Uint8Array.of(0xfe));
 });
 

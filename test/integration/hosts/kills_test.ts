@@ -77,7 +77,7 @@ async function killAt(step: string, machine: Machine, isDue: () => unknown): Pro
         "etcd runs again",
         () => second.etcdPid !== undefined && second.etcdPid !== etcdPid,
       );
-      await second.logs(/etcd has ended, and starts again.*SIGKILL/);
+      await second.logs(/etcd exited and is restarting.*SIGKILL/);
 
       const { memberId } = third.file?.seat ?? {};
       await third.kill();

@@ -118,7 +118,7 @@ story.step("hosts that meet a fork fail, and give up their data as they say", as
   for (const other of others) other.signal("SIGSTOP");
   await first.launch().logs(/waits for its cluster/);
   const recovery = ctl("host recover --yes", [4]);
-  assert.match(await machines.must(recovery), /splits in two/);
+  assert.match(await machines.must(recovery), /split-brain/);
   assert.match(await machines.must(recovery), /nothing to recover.*Acknowledged writes/s);
 
   for (const other of others) other.signal("SIGCONT");

@@ -210,7 +210,7 @@ test("the stored layout is that of the fixture, whose holder and waiter are resp
     assert.is(await db.text.get(Buffer.from(key, "hex")), value.replaceAll('"1"', `"${token}"`));
   }
   await db.json.put(keysOf("junk", "lease"), 5);
-  assert.match(await rejection(db.lock("junk")), /Undecodable.*no lease/);
+  assert.match(await rejection(db.lock("junk")), /Undecodable.*not a lock lease/);
 });
 
 test.run();

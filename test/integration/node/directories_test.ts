@@ -200,7 +200,7 @@ test("PD goes on when the store of start is removed, also after a restart", asyn
     assert.is(info.store === null, isRestart);
     const other = await serve("store", otherDir, "--pd-endpoints", pd);
     if (!isRestart) await removeStore(pd, 1);
-    await eventually("the end of the store", () => server.stderr.includes("PD goes on alone"));
+    await eventually("the end of the store", () => server.stderr.includes("PD continues alone"));
     await assertServes(url);
     assert.is((await fetch(`http://${pd}/metrics`)).status, 200);
     await other.stop();

@@ -56,7 +56,7 @@ async function assertArrays(db: Client, ctl: Ctl): Promise<void> {
   assert.equal([await out("get", "[1]"), await out("get", "--array", "[1]")], ["text", "array"]);
   assert.is(await db.text.get("[1]"), "text");
   const wrong = await ctl("get", "--array", "[user]");
-  assert.equal([wrong.code, /\[user\] is no array/.test(wrong.error)], [2, true]);
+  assert.equal([wrong.code, /\[user\] is not an array/.test(wrong.error)], [2, true]);
 }
 
 async function assertPage(pd: string): Promise<void> {

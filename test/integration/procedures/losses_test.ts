@@ -139,7 +139,10 @@ procedure(["Stores lost for good"], async () => {
   const spares = await Promise.all([site.addStore(), site.addStore()]);
   for (const each of lost) await site.hasState(each, "Disconnected");
   const command = ["unsafe", "remove-failed-stores", lost.map(({ id }) => id).join()];
-  await site.shows(new RegExp(`goes on from store ${survivor.id}.*nothing is changed`), ...command);
+  await site.shows(
+    new RegExp(`continues from store ${survivor.id}.*nothing is changed`),
+    ...command,
+  );
   await site.shows(/Unsafe recovery Finished"/, ...command, "--yes");
   await site.shows(/Unsafe recovery Finished"/, "unsafe", "remove-failed-stores", "show");
   await site.replicated();

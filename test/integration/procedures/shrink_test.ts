@@ -69,7 +69,7 @@ async function recoverOn(survivor: Host): Promise<void> {
   const ids = lost.map(({ id }) => id);
   await until("PD answers", () => askPd(pd, "GET", "stores"));
   const losses = await removeFailedStores(pd, ids, { isDryRun: true });
-  assert.match(losses.join(), `goes on from store ${survivor.id}`);
+  assert.match(losses.join(), `continues from store ${survivor.id}`);
   assert.not.match(losses.join(), "ALL DATA IS LOST");
   assert.equal(await removeFailedStores(pd, ids, { isDryRun: false }), losses);
   for (const store of lost) await site.hasState(store, "Tombstone");

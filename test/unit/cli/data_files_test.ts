@@ -106,7 +106,7 @@ const REFUSED: readonly (readonly [string, Content, RegExp, ColumnChoice?])[] = 
   ["a.csv", SHOP, /^line 3: no column key; the columns are "Art", "Name", "Keep"\. .*--key-column/],
   ["a.csv", SHOP, /^line 3: no column value.*--row-as-json/, { keyColumn: "Art" }],
   ["a.csv", "key,value\n", /^line 1: no column "life"/, { ttlColumn: "life" }],
-  ["a.csv", "key,a,a\n", /^line 1: the column "a" is there twice/, { rowAsJson: true }],
+  ["a.csv", "key,a,a\n", /^line 1: the column "a" appears twice/, { rowAsJson: true }],
   ["a.csv", 'key,value,ttl\na,"1\n2",\nb,2,3.000\n', /^line 4: ttl is "3.000"/],
   ["a.csv", "key,value,ttl\na,1,0.5\n", /^line 2: ttl is "0.5"/],
   ["a.csv", Buffer.from("key,value\na,1\nb,\ud800\n", "utf16le"), /^line 3: the text is not UTF/],
@@ -129,7 +129,7 @@ const REFUSED: readonly (readonly [string, Content, RegExp, ColumnChoice?])[] = 
   ["a.tgz", gzipSync(`${"a.csv".padEnd(257, "\0")}ustar\0`), /tar archive/],
   ["a.zst", Buffer.from("28b52ffd", "hex"), /zstd/],
   ["a.csv", "<!DOCTYPE html>\n<html>", /HTML page/],
-  ["a.png", latin1("\x89PNG\r\n\x1a\n\0\0\0\rIHDR"), /no text file/],
+  ["a.png", latin1("\x89PNG\r\n\x1a\n\0\0\0\rIHDR"), /neither a text file/],
 ];
 
 test("a refusal names the line and the cause, or the kind of file", async () => {

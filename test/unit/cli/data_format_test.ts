@@ -173,7 +173,7 @@ const WRONG: readonly (readonly [FormatName, string, string])[] = [
   ["csv", "name,age\nx,1\n", "line 1: no column key"],
   ["csv", "key,value,\na,1,5\n", "line 2: cell 3 has no column in the header"],
   ["csv", "key\na\n", "line 1: no column value"],
-  ["csv", "key,value,key\na,1,b\n", "line 1: the column key is there twice"],
+  ["csv", "key,value,key\na,1,b\n", "line 1: the column key appears twice"],
   ["csv", "key,value\na,1\nb\n", "line 3: there is no value"],
   ["csv", "key,value\n,1\n", "line 2: there is no key"],
   ["csv", "key,value\na,1,5\n", "line 2: cell 3 has no column in the header"],
@@ -187,7 +187,7 @@ const WRONG: readonly (readonly [FormatName, string, string])[] = [
   ["jsonl", '{"key":"a","key64":"YQ==","value":""}', "line 1: both key and key64 are given"],
   ["jsonl", '{"key":"\\ud800","value":""}', "line 1: key has half of a surrogate pair"],
   ["jsonl", '{"key":"a","value":"","ttl":-2}', 'line 1: ttl is "-2"'],
-  ["binary", '{"key":"a","value":"1"}', "this is no binary export"],
+  ["binary", '{"key":"a","value":"1"}', "this is not a binary export"],
 ];
 
 test("what cannot be read is refused with line and cause", async () => {

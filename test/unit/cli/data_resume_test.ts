@@ -160,7 +160,7 @@ test("an import that was killed goes on, and prints what the export printed", as
   writeFileSync(`${path}.import.json`, JSON.stringify({ ...savedBeside(path), written: 90 }));
   most = COUNT * 2;
   assert.is(totalsText(await run(), 1), totalsText(totals, 1));
-  assert.equal(notes, ["goes on after 90 pairs"]);
+  assert.equal(notes, ["resumes after 90 pairs"]);
   assert.equal(
     written.slice(100),
     PAIRS.slice(90).map(({ key }) => Buffer.from(key).toString()),

@@ -51,7 +51,7 @@ const LACKS: readonly Lack[] = [
     isAboutFiles: true,
     text:
       "Rutile writes its files in plain text; " +
-      "put the directory on an encrypted volume, and remove the key",
+      "put the directory on an encrypted volume, and remove the setting",
   },
   {
     keys: { "security.cert-allowed-san": isSet },
@@ -66,7 +66,7 @@ const LACKS: readonly Lack[] = [
     members: ["pd"],
     isAboutFiles: false,
     isMetBy: ["security.cacert-path"],
-    text: "that is a store's key, and PD lets in clients without a certificate; set security.cacert-path",
+    text: "that is a store's setting, and PD accepts clients without a certificate; set security.cacert-path",
   },
   {
     keys: {
@@ -77,7 +77,7 @@ const LACKS: readonly Lack[] = [
     },
     members: ["store"],
     isAboutFiles: true,
-    text: "Rutile keeps its logs with the data; put --data-dir on a disk that suits both, and remove the key",
+    text: "Rutile keeps its logs with the data; put --data-dir on a disk that suits both, and remove the setting",
   },
   {
     keys: {
@@ -87,13 +87,13 @@ const LACKS: readonly Lack[] = [
     },
     members: ["store"],
     isAboutFiles: true,
-    text: "Rutile starts with a log whose last write a crash has torn; remove the key if that is enough",
+    text: "Rutile starts with a log whose last write a crash has torn; remove the setting if that is enough",
   },
   {
     keys: { "rocksdb.create-if-missing": isNot("true"), "raftdb.create-if-missing": isNot("true") },
     members: ["store"],
     isAboutFiles: true,
-    text: "Rutile makes a database where it finds none; check --data-dir, and remove the key",
+    text: "Rutile makes a database where it finds none; check --data-dir, and remove the setting",
   },
   {
     keys: { "replication-mode.replication-mode": isNot("majority") },
@@ -101,7 +101,7 @@ const LACKS: readonly Lack[] = [
     isAboutFiles: false,
     text:
       "Rutile acknowledges a write that any majority has; " +
-      "spread the replicas over three sites by replication.location-labels, and remove the key",
+      "spread the replicas over three sites by replication.location-labels, and remove the setting",
   },
   {
     keys: { "replication.strictly-match-label": isNot("false") },
@@ -109,14 +109,14 @@ const LACKS: readonly Lack[] = [
     isAboutFiles: false,
     text:
       "Rutile takes this setting only while PD runs; " +
-      "remove the key, and run rutile ctl config set replication.strictly-match-label=true",
+      "remove the setting, and run rutile ctl config set replication.strictly-match-label=true",
   },
   {
     keys: { "initial-cluster-state": isNot("new") },
     members: ["pd"],
     isAboutFiles: false,
     isMetBy: ["etcd.endpoints", "join"],
-    text: "a PD that was added by hand would found a cluster of its own; start it with --join instead",
+    text: "a PD that was added by hand would bootstrap a cluster of its own; start it with --join instead",
   },
 ];
 

@@ -51,7 +51,7 @@ function checkKeysOfPd(changes: Pairs): void {
     Object.hasOwn(TIKV_FIELDS, key) && !Object.hasOwn(PD_FIELDS, key);
   const [key] = changes.find(isOfStores) ?? [];
   if (key !== undefined)
-    throw new InvalidArgumentError(`${key} is a key of stores: add --store all, or --store ID`);
+    throw new InvalidArgumentError(`${key} is a store setting: add --store all, or --store ID`);
 }
 
 interface SetOptions {
@@ -84,22 +84,26 @@ export function addConfigCommands(ctl: Command, context: CtlContext): void {
   config
     .command("show", { isDefault: true })
     .description("keys and values")
-    .addOption(storeOption("the keys that these stores can change while they run"))
+    .addOption(storeOption("the settings that these stores can change at runtime"))
     .action(({ store }: { store?: StoreChoice }) =>
       store === undefined ? context.withPd(show) : showStores(context, store),
     );
   config
     .command("set")
-    .description("changes keys permanently, also across restarts")
+    .description("changes settings persistently, across restarts")
     .argument("<changes...>", "key=value, such as replication.max-replicas=5", pairsOf)
     .addOption(storeOption("change these stores and not PD").conflicts("ttl"))
     .option("--no-persist", "with --store: only until the store restarts")
-    .option("--ttl <seconds>", "only for so long; then PD's permanent values return", countFrom(1))
+    .option(
+      "--ttl <seconds>",
+      "only for this long; then PD's permanent values return",
+      countFrom(1),
+    )
     .action((changes: Pairs, options: SetOptions) => set(context, changes, options));
   config
     .command("reset")
-    .description("gives keys of stores their configured values back")
-    .argument("<keys...>", "keys that were changed")
+    .description("resets store settings to their configured values")
+    .argument("<keys...>", "settings that were changed")
     .addOption(storeOption("the stores").makeOptionMandatory())
     .action((keys: string[], { store }: { store: StoreChoice }) =>
       changeStores(context, store, Object.fromEntries(keys.map((key) => [key, null])), true),

@@ -31,7 +31,7 @@ async function ask(
   try {
     const answer = await askHttp(address, path, { ...request, signal: late.signal }, pd.tls);
     if (answer.status === 404)
-      return err("its version cannot change keys while it runs; upgrade it");
+      return err("its version cannot change settings at runtime; upgrade it");
     return answer.ok ? ok(answer.text) : err(answer.text.trim());
   } catch (error) {
     const why = late.signal.aborted ? `no answer within ${timeout} s` : errorMessage(error);

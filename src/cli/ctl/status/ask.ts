@@ -10,7 +10,7 @@ const RETRY_MS = 200;
 /** What a PD answers while it knows no leader. */
 const NO_LEADER = 503;
 const RECOVER =
-  "If most hosts are lost for good, run `rutile ctl host recover` on one that is left.";
+  "If most hosts are permanently lost, run `rutile ctl host recover` on one that is left.";
 
 export const NO_LEADER_ADVICE =
   "Start the hosts that are down, and those of etcd. If they run, name them all in `--pd`, and fix the " +
@@ -21,7 +21,7 @@ function withoutLeader(misses: ReadonlyMap<string, HttpFailure>): Verdict {
   const [at = "", refusal] =
     [...misses].find(([, { status }]) => status !== undefined && status !== NO_LEADER) ?? [];
   if (refusal?.status === 404) {
-    const text = `what answers at ${at} is no PD, or one that cannot tell; check the address, or upgrade it`;
+    const text = `what answers at ${at} is not a PD, or one that cannot tell; check the address, or upgrade it`;
     throw new ToolError(withPortHint(at, text));
   }
   if (refusal?.reason.includes("expects TLS"))

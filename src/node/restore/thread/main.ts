@@ -73,7 +73,7 @@ async function restoreIfThereIsBackup(): Promise<void> {
   const full = restoreCommand({ from, keyFile, flags }, point);
   const isForCtl = join(dirs.pd) === join(dirs.base, "pd");
   const command = isForCtl ? full : { ...full, words: "" };
-  note(`the directory is empty, so the store restores the moment ${full.at} of ${full.source}`);
+  note(`the directory is empty, so the store restores the state at ${full.at} of ${full.source}`);
   for (const text of point.notes) note(text);
   const job = { dirs, engine, manifest, command, isAutomatic: true, force: false, note };
   await restoreDirectory(job, (filling) => fill(point, filling));
@@ -83,7 +83,7 @@ async function restoreIfThereIsBackup(): Promise<void> {
 function failureOf(error: unknown): string {
   const why = withoutSecrets(errorMessage(error));
   if (hasMark(dirs.base))
-    return `the restore of ${dirs.base} has not finished: ${why}; the next start goes on with it`;
+    return `the restore of ${dirs.base} has not finished: ${why}; the next start resumes it`;
   const onPurpose = `to begin empty on purpose, start once without ${RESTORE_IF_EMPTY}`;
   return `${dirs.base} is empty, and its backup cannot be restored: ${why}; ${onPurpose}`;
 }

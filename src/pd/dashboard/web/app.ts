@@ -151,7 +151,7 @@ export class App implements Page {
     return h(
       "p",
       { class: "notice bad", role: "alert" },
-      withAddresses(`${failure}. The page keeps trying.`),
+      withAddresses(`${failure}. The dashboard keeps trying.`),
     );
   }
 

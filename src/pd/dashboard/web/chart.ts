@@ -88,7 +88,7 @@ export function lineChart(options: ChartOptions): Child {
     at !== undefined && s("line", { class: "cursor", x1: cursorX, x2: cursorX, y1: 0, y2: HEIGHT }),
   );
   const handlers = { onpointermove, onkeydown, onpointerleave: leave, onblur: leave };
-  const label = `${title}; the arrow keys choose a moment`;
+  const label = `${title}; the arrow keys choose a point in time`;
   return h(
     "section",
     { class: "chart", "data-key": title },

@@ -131,7 +131,7 @@ export class EtcdChild {
         const hasStarted = clock.monotonicMs() - startMs > STARTED_MS;
         this.failedStarts = hasStarted ? 0 : this.failedStarts + 1;
         const reason = signal ?? (this.lastError || `exit code ${code}`);
-        logger.warn("etcd has ended, and starts again", { reason });
+        logger.warn("etcd exited and is restarting", { reason });
         this.launchAfter(Math.min(RESTART_MAX_MS, RESTART_MIN_MS * 2 ** this.failedStarts));
         this.deps.onExit(reason, this.failedStarts);
       });

@@ -171,7 +171,7 @@ export class OwnMember implements Member {
       sameMs = nowMs;
       if (found === trusted) return;
       trusted = found;
-      logger.info("etcd starts again, to read the new authority");
+      logger.info("etcd is restarting to load the new CA");
       void this.child.renew();
     }, AUTHORITY_POLL_MS);
   }

@@ -55,7 +55,7 @@ const GREETING_WAIT_MS = 4000;
 const SEEN_MAX = 16;
 const SILENCE_ADVICE = "start that host, or fix the network to it";
 const HALF_JOINED =
-  "this directory has begun to join a cluster; name its hosts with --join, or found one on an empty directory";
+  "this directory has begun to join a cluster; name its hosts with --join, or bootstrap one on an empty directory";
 const leaderlessText = (address: string): string =>
   `the cluster of ${address} has no leader to admit this host; start its other hosts, or fix the network; ` +
   "if their data is lost, run `rutile ctl host recover`";
@@ -370,7 +370,7 @@ export class HostMachine {
   onMoveBegun(begun: Result<HostFile, string>): void {
     if (this.phase.kind !== "moving") return;
     this.phase = begun.ok ? { kind: "running" } : { kind: "sole", failure: begun.error };
-    this.obstacle = "PD's data is on its way into etcd";
+    this.obstacle = "PD's data is being migrated to etcd";
     if (begun.ok) this.file = begun.value;
   }
 
@@ -467,7 +467,7 @@ export class HostMachine {
       clusterHost === undefined
         ? lack
         : `${clusterHost} has a cluster; add that host to --join, or stop it and restart this one`;
-    this.obstacle = obstacle ?? `${list[0]} is about to found it`;
+    this.obstacle = obstacle ?? `${list[0]} is about to bootstrap it`;
     // Further hosts that --join does not name get the time to call.
     if (obstacle !== undefined || list[0] !== address || !hasListened) return;
     this.file = undefined;

@@ -50,7 +50,7 @@ export function whyGivingWay(own: HostReport, other: HostReport): string | undef
 export function whyUndecided(own: HostReport, other: HostReport): string | undefined {
   const { address, seat } = other.host;
   if (isChecking(other))
-    return `${address} has data too, and has not given way; fix the network from it to this host`;
+    return `${address} has data too, and has not yielded; fix the network from it to this host`;
   // A cluster that has this address calls it, and judgeCaller() decides.
   const isKnown = present(other.roster).some((it) => it.address === own.host.address);
   if (seat !== "voter" || isKnown) return undefined;

@@ -77,7 +77,7 @@ function unfit(context: MergeContext, region: RegionInfo): Obstacle | undefined 
     return { event: "special-peer", reason: "has replicas that are down or lag behind" };
   }
   if (hot.isHot(id, degree, nowMs)) {
-    return { event: "hot-region", reason: "is read or written much" };
+    return { event: "hot-region", reason: "is a read or write hotspot" };
   }
   const label = [MERGE_LABEL, "schedule"].find(
     (key) => cluster.placement.label(region.meta, key) === "deny",

@@ -25,7 +25,7 @@ import { needsOf, standbys, storeForNeeds } from "./needs.js";
 
 const NAME = "shrink_checker";
 const RECOVER =
-  "If they are lost for good, run `rutile ctl host recover` on a host of `rutile start`, " +
+  "If they are permanently lost, run `rutile ctl host recover` on a host of `rutile start`, " +
   "or `rutile ctl unsafe remove-failed-stores`";
 
 type IsAlive = (storeId: Id) => boolean;

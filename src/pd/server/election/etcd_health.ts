@@ -164,10 +164,10 @@ export class EtcdHealth {
     const clients = this.deps.tls?.client.certificates.current().texts.ca;
     const { ca, cert = ca } = this.link.options.tls?.certificates.current().texts ?? {};
     if (clients === undefined || cert === undefined || !isSignedBy(cert, clients)) return;
-    this.deps.logger.warn("etcd shares the authority of the cluster's clients", {
+    this.deps.logger.warn("etcd shares the CA of the cluster's clients", {
       risk: "unless etcd's users keep it out, an application's certificate can write PD's records",
       advice:
-        "give etcd an authority of its own, and set etcd.ca-path, etcd.cert-path and " +
+        "give etcd its own CA, and set etcd.ca-path, etcd.cert-path and " +
         "etcd.key-path (docs/operate/security.md, An external etcd)",
     });
   }

@@ -43,7 +43,7 @@ export class KnownCluster {
     try {
       writeClusterNote(this.dataDir, { clusterId, prefix: this.prefix });
     } catch (error) {
-      this.logger.warn("pd cannot note its cluster in its data directory", {
+      this.logger.warn("pd cannot record its cluster in its data directory", {
         err: errorMessage(error),
       });
     }

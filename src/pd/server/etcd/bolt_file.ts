@@ -172,7 +172,7 @@ export function boltEntries(file: Buffer, name: string): BoltEntry[] {
       (it) => it.length === META_BYTES && it.readBigUInt64LE(56) === fnv1a(it.subarray(0, 56)),
     )
     .sort((a, b) => Number(b.readBigUInt64LE(48) - a.readBigUInt64LE(48)));
-  if (meta === undefined) throw new Error("it is no database of etcd");
+  if (meta === undefined) throw new Error("it is not an etcd database");
   const bucket = entriesOf(meta.subarray(16)).find(({ key }) => utf8Decode(key) === name);
   return bucket === undefined ? [] : entriesOf(Buffer.from(bucket.value));
 }

@@ -109,7 +109,8 @@ export class MarkKeeper {
       ids.skipPast(counters.idEnd);
       this.state?.leap(counters);
       const fields = { store_id: storeId, ids_from: ids.lastGiven + 1 };
-      if (!wasKnown) logger.warn("pd runs on an old copy of its data; its numbers leap", fields);
+      if (!wasKnown)
+        logger.warn("pd runs on an old copy of its data; its counters skip ahead", fields);
     }
     if (!rollCall.hasHeard(storeId)) {
       this.state?.adopt(marks);
@@ -171,7 +172,7 @@ export class MarkKeeper {
     ids.skipPast(floor);
     assert(ids.lastGiven >= id, "an id that a store knows is never handed out");
     const fields = { id, ids_from: floor + 1 };
-    logger.warn("a store knows an id that pd has not handed out; ids leap", fields);
+    logger.warn("a store knows an id that pd has not handed out; ids skip ahead", fields);
   }
 
   private leapIfSilent(): void {
@@ -179,6 +180,6 @@ export class MarkKeeper {
     if (floor === undefined) return;
     this.deps.ids.skipPast(floor);
     const fields = { store_ids: this.rollCall.silentStores.join(","), ids_from: floor + 1 };
-    this.deps.logger.info("not all stores have said which ids they know; ids leap", fields);
+    this.deps.logger.info("not all stores have said which ids they know; ids skip ahead", fields);
   }
 }

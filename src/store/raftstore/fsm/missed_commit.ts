@@ -45,7 +45,7 @@ export function onPreVoteResponse(peer: Peer, ctx: PeerContext, answer: Message)
 function addEndorser(peer: Peer, ctx: PeerContext, id: number): void {
   const index = peer.newerPeers.addEndorser(peer.region, id) ? missedIndex(peer) : undefined;
   if (index === undefined) return;
-  ctx.logger.info("a missed commit is made up", { region_id: peer.regionId, index });
+  ctx.logger.info("recovered a missed commit", { region_id: peer.regionId, index });
   peer.rawNode.commitWithoutLeader(index);
 }
 

@@ -14,7 +14,7 @@ export function onOrder(peer: Peer, ctx: PeerContext, order: RegionOrder): void 
   const message = messageOfOrder(order, peer, (result) => {
     if (result.ok) return;
     const fields = { region_id: peer.regionId, err: result.error.message };
-    ctx.logger.info("an order from pd was not carried out", fields);
+    ctx.logger.info("a command from pd was not executed", fields);
   });
   if (message?.kind === "admin") proposeAdmin(peer, ctx, message.request);
   else if (message !== undefined) onSplitRequest(peer, ctx, message.request);

@@ -153,7 +153,7 @@ export class StoreCapabilities {
       this.deps.marks.noteUse(name);
       return true;
     } catch (error) {
-      const message = `this store cannot note it in its data directory: ${errorMessage(error)}`;
+      const message = `this store cannot record it in its data directory: ${errorMessage(error)}`;
       this.failure = { kind: "unavailable", message };
       return false;
     }

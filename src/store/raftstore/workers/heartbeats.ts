@@ -293,7 +293,7 @@ export class Heartbeats {
     const now = this.deps.clock.monotonicMs();
     if (now - this.lastLogMs >= this.options.logIntervalMs) {
       this.lastLogMs = now;
-      this.deps.logger.warn("pd did not take a heartbeat", {
+      this.deps.logger.warn("pd did not accept a heartbeat", {
         request: what,
         err: failure.message,
         ...(failure.kind === "clusterMismatch" && {

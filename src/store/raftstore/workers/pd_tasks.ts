@@ -132,7 +132,8 @@ export class PdTasks {
   /** Reports the regions of a split to PD, in key order. A lost report is not repeated. */
   reportSplit(regions: readonly Region[]): void {
     this.deps.pd.reportBatchSplit(regions).then((reply) => {
-      if (!reply.ok) this.log("pd did not take the report of a split", regions[0]?.id, reply.error);
+      if (!reply.ok)
+        this.log("pd did not accept the report of a split", regions[0]?.id, reply.error);
     });
   }
 

@@ -153,7 +153,7 @@ export class DeadlockClient implements DeadlockTransport {
     if (attempt !== this.attempt) return;
     this.attempt = undefined;
     release(attempt);
-    this.deps.logger.warn("no way to the leader of deadlock detection", { reason });
+    this.deps.logger.warn("cannot reach the leader of deadlock detection", { reason });
     this.hooks.onDisconnected();
   }
 }

@@ -106,7 +106,8 @@ export class ConsistencyCheck {
       this.mark(regionId, utf8(`${index} ${safePoint} ${checksum}`));
       return { index, safePoint, checksum };
     } catch (error) {
-      if (!this.isStopped) logger.error("cannot sum up a region", { region_id: regionId }, error);
+      if (!this.isStopped)
+        logger.error("cannot compute the checksum of a region", { region_id: regionId }, error);
       return undefined;
     }
   }
@@ -120,7 +121,7 @@ export class ConsistencyCheck {
     }
     this.outcomes.inc(1, { type: "verify", result });
     if (result !== "mismatch") return;
-    const advice = `rutile ctl consistency-check ${regionId} shows which one is alone`;
+    const advice = `rutile ctl consistency-check ${regionId} shows which replica differs`;
     this.deps.logger.error("replica differs from its leader", {
       region_id: regionId,
       index,

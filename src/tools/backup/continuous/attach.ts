@@ -48,7 +48,7 @@ export interface Attachment {
 export class Outdated extends Error {}
 
 export function targetGone(place: BackupPlace): TikvError {
-  const text = `${place.pathOf()} is gone; mount it again, or make an empty folder there to begin anew`;
+  const text = `${place.pathOf()} is gone; mount it again, or make an empty folder there to start over`;
   return new TikvError("RUTILE:ExternalStorage:Failed", text);
 }
 
@@ -192,8 +192,8 @@ async function begin(
   await source.remember({ isNew: true, ...memory });
   await describe(files, generation);
   if (origin !== undefined) {
-    const detail = `generation ${generation.number}, from the moment ${pointInTimeText(origin.momentTs)}`;
-    tell({ kind: "note", text: "the continuous backup goes on in a new generation", detail });
+    const detail = `generation ${generation.number}, from the state at ${pointInTimeText(origin.momentTs)}`;
+    tell({ kind: "note", text: "the continuous backup continues in a new generation", detail });
   }
   return { generation, files, head: noHead(0), begun: undefined, wasRestorable: false, claims: [] };
 }

@@ -138,7 +138,7 @@ export class LogWriter {
     const { monotonicMs, source, tell } = deps;
     if (!log.beginStep(monotonicMs(), toTs)) {
       const reason =
-        "the change feed stands still, as behind a long transaction or a Region without a leader";
+        "the change feed is stalled, for example by a long transaction or a Region without a leader";
       return tell({ kind: "waits", reason, isFault: false });
     }
     const runBefore = tail.liveRun;

@@ -60,7 +60,7 @@ async function refuseNewerBranch(
   for (const { files, number } of generations.filter(({ isBranch }) => isBranch)) {
     const endTs = (await files.end()).head?.toTs ?? 0n;
     if (endTs <= BigInt(manifest.timestamp)) continue;
-    const what = `generation ${number} is a branch that has gone on until ${pointInTimeText(endTs)}, beyond all others`;
+    const what = `generation ${number} is a branch that continued until ${pointInTimeText(endTs)}, beyond all others`;
     throw new ToolError(
       `${what}; choose one by the --generation of rutile ctl restore, and start that directory`,
     );

@@ -23,8 +23,8 @@ function forkText({ isBranch, number, originGeneration, originTs }: FoundGenerat
   const from =
     originTs === undefined
       ? "has lost its description"
-      : `goes on from the moment ${pointInTimeText(originTs)} of generation ${originGeneration}`;
-  const branch = `. It is a branch, because an earlier one has gone on too; only --generation ${number} restores it`;
+      : `continues from the state at ${pointInTimeText(originTs)} of generation ${originGeneration}`;
+  const branch = `. It is a branch, because an earlier one has continued too; only --generation ${number} restores it`;
   return `generation ${number} ${from}${isBranch ? branch : ""}`;
 }
 

@@ -53,7 +53,7 @@ export async function restorePoint(
     throw new ToolError(`${place.pathOf()} is an ordinary backup; leave --generation out`);
   if (at === undefined || at === own) return { manifest, base: place, notes: [] };
   throw new ToolError(
-    `${place.pathOf()} holds only the moment ${pointInTimeText(own)}; leave --at out`,
+    `${place.pathOf()} holds only the state at ${pointInTimeText(own)}; leave --at out`,
   );
 }
 
@@ -119,13 +119,13 @@ async function pointInLog(
   }
   const [oldest] = marks;
   if (passed.length > 0)
-    throw new ToolError(`${passed.join("; ")}; no other base gives that moment`);
+    throw new ToolError(`${passed.join("; ")}; no other base covers that point in time`);
   if (oldest === undefined || at === undefined)
     throw new ToolError(
-      `${target.place.pathOf()} has no complete base yet, or has lost its bases, so no moment can be restored`,
+      `${target.place.pathOf()} has no complete base yet, or has lost its bases, so nothing can be restored`,
     );
   throw new ToolError(
-    `${pointInTimeText(at)} is before the oldest moment of the backup, ${pointInTimeText(oldest.firstTs)}`,
+    `${pointInTimeText(at)} is before the oldest point in time of the backup, ${pointInTimeText(oldest.firstTs)}`,
   );
 }
 
@@ -170,7 +170,7 @@ async function walk(
   const goodTs = (): bigint => (reachedTs < mark.firstTs ? mark.snapshotTs : reachedTs);
   const failure = ({ message }: ToolError): ToolError =>
     new ToolError(
-      `${message}. The last good moment is ${pointInTimeText(goodTs())}; give it as --at`,
+      `${message}. The last good point in time is ${pointInTimeText(goodTs())}; give it as --at`,
     );
   for await (const head of checkedHeads(target, mark.number)) {
     if (head instanceof ToolError) throw failure(head);
@@ -185,15 +185,16 @@ async function walk(
   }
   if (at !== undefined && reachedTs < at) {
     const why = isBroken
-      ? `${GAP_TEXT}. rutile ctl backup status shows all moments`
+      ? `${GAP_TEXT}. rutile ctl backup status shows what can be restored`
       : "the backup ends there";
     throw new ToolError(
-      `${pointInTimeText(at)} cannot be restored. The last moment before it is ${pointInTimeText(goodTs())}: ${why}`,
+      `${pointInTimeText(at)} cannot be restored. ` +
+        `The last point in time before it is ${pointInTimeText(goodTs())}: ${why}`,
     );
   }
   const notes =
     at === undefined && isBroken
-      ? [`this is the newest moment, although the cluster went on: ${GAP_TEXT}`]
+      ? [`this is the newest point in time, although the cluster went on: ${GAP_TEXT}`]
       : [];
   if (reachedTs < mark.firstTs) {
     const alone = baseAlone(manifest, base);

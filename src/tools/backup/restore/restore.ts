@@ -27,7 +27,7 @@ import { isSelected, type KeySelection, selectsPart } from "./selection.js";
 
 const IDS_AT_ONCE = 1_000_000;
 const NO_HISTORY =
-  "this PD cannot record the restore, so earlier moments seem to have no keys; undo to them only with --from";
+  "this PD cannot record the restore, so earlier points in time seem to have no keys; undo to them only with --from";
 
 export interface RestoreOptions {
   /** Whether the cluster, or the selected range, may hold keys already. */
@@ -165,7 +165,7 @@ async function checkEmpty(
   const what = await anyKey(access, point, selection);
   if (what === undefined) return;
   if (selection !== undefined) {
-    const fix = "rutile ctl undo --from makes it what it was, and --force writes over its keys";
+    const fix = "rutile ctl undo --from reverts it, and --force overwrites its keys";
     throw new ToolError(`the range is not empty, it has the ${what}; ${fix}`);
   }
   const fix = "restore into a new cluster, or over these keys with --force";

@@ -25,7 +25,7 @@ type Faults = ReadonlyMap<number, string>;
 
 export const GAP_TEXT =
   "the log lacks changes after it: a range delete, a bulk load or raw keys of API V1 have bypassed it, " +
-  "or the backup was away for longer than it holds GC back";
+  "or the backup was down for longer than it holds GC back";
 
 /** Returns the timestamp to which a segment can roll a base forward: possibly before its end, or none. */
 export function reachOf(mark: BaseMark, head: SegmentHead): bigint | undefined {

@@ -202,7 +202,7 @@ async function courseOf(order: UndoOrder, barriers: readonly GcBarrier[]): Promi
   const begun = barriers.find(({ id }) => id.startsWith(prefix));
   const [begunAt, before] = begun?.id.slice(prefix.length).split("-").map(BigInt) ?? [];
   if (begunAt !== undefined)
-    order.note(`goes on with the undo to ${pointInTimeText(begunAt)}, which was interrupted`);
+    order.note(`resumes the undo to ${pointInTimeText(begunAt)}, which was interrupted`);
   const at = begunAt ?? order.at;
   // The point in time before an undo is one of this cluster, which the backup may never get.
   const undoesUndo = barriers.some(({ id }) => id.startsWith(BARRIERS) && id.endsWith(`-${at}`));
@@ -289,7 +289,7 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
     );
   } catch (error) {
     if (!(error instanceof GcTooEarlyError) || point !== undefined) throw error;
-    const oldest = `the oldest moment in the cluster is ${pointInTimeText(error.gcSafePoint)}`;
+    const oldest = `the oldest point in time in the cluster is ${pointInTimeText(error.gcSafePoint)}`;
     throw new ToolError(
       `GC has passed ${pointInTimeText(at)}, and ${oldest}; name a continuous backup by --from`,
     );

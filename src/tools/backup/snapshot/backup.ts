@@ -123,7 +123,7 @@ async function finishedIn(place: BackupPlace, clusterId: string): Promise<Manife
 async function checkPresent(place: BackupPlace, files: readonly BackupFile[]): Promise<void> {
   const [lost] = await lostFiles(place, files);
   if (lost === undefined) return;
-  const fix = "make sure that nothing else writes or deletes there, and back up into a new place";
+  const fix = "make sure that nothing else writes or deletes there, and back up to a new location";
   throw new ToolError(`${place.pathOf(lost.name)} was removed or changed; ${fix}`);
 }
 
@@ -131,18 +131,18 @@ async function resumeOrBegin(run: Run, began: bigint): Promise<Manifest> {
   const { access, journal, note } = run;
   const { resumesAt } = journal;
   if (resumesAt !== undefined) {
-    note(`goes on with the backup that began at ${timeOf(resumesAt)}`);
+    note(`resumes the backup that began at ${timeOf(resumesAt)}`);
     try {
       return await copyAt(run, resumesAt);
     } catch (error) {
       if (!(error instanceof GcTooEarlyError)) throw error;
       note(
-        "begins anew: GC has passed the timestamp of the unfinished backup, or a restore lies after it",
+        "starts over: GC has passed the timestamp of the unfinished backup, or a restore lies after it",
       );
     }
   } else if (journal.isBegun) {
     note(
-      "begins anew: the cluster has other keyspaces or kinds of keys than the unfinished backup",
+      "starts over: the cluster has other keyspaces or kinds of keys than the unfinished backup",
     );
   }
   const ts = access.hasTransactions ? await patiently(() => access.pd.getTimestamps(1)) : began;

@@ -170,7 +170,7 @@ export const BINARY_DECODER: Decoder = async function* decode(chunks) {
   const reader = new ExactReader(chunks[Symbol.asyncIterator]());
   const head = await reader.take(HEAD.length);
   if (!head.subarray(0, MAGIC.length).equals(MAGIC)) {
-    throw new DataError("this is no binary export; name its format with --format");
+    throw new DataError("this is not a binary export; name its format with --format");
   }
   if (head[MAGIC.length] !== FORMAT_NUMBER) {
     const known = `this version reads ${FORMAT_NUMBER}`;

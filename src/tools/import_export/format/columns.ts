@@ -57,7 +57,7 @@ export function layoutOf(names: readonly string[], choice: ColumnChoice): Layout
   const take = (field: Field, list: readonly string[], name: string): boolean => {
     const at = list.indexOf(name);
     if (at < 0) return false;
-    if (list.includes(name, at + 1)) throw new DataError(`the column ${name} is there twice`);
+    if (list.includes(name, at + 1)) throw new DataError(`the column ${name} appears twice`);
     layout.set(field, at);
     return true;
   };

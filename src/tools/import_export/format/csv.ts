@@ -118,7 +118,7 @@ class Rows {
     if (missing !== undefined) throw new DataError(missingText(missing, "column", names, options));
     if (options.rowAsJson === true) {
       const twice = names.toSorted().find((name, i, sorted) => name === sorted[i + 1]);
-      if (twice !== undefined) throw new DataError(`the column ${quoted(twice)} is there twice`);
+      if (twice !== undefined) throw new DataError(`the column ${quoted(twice)} appears twice`);
     }
     noteUnread(names, layout, "column", options, this.notes);
     return { names, layout, plain: names.map(plainName) };

@@ -92,7 +92,7 @@ function keyOf(fields: Fields): Uint8Array | undefined {
   if (parts === undefined) {
     if (!isArray) return bytesOf(fields, "key");
     const expected = `texts, booleans and numbers that a double holds, such as ["user",10]`;
-    throw new DataError(`the key ${quoted(text)} is no array of ${expected}`);
+    throw new DataError(`the key ${quoted(text)} is not an array of ${expected}`);
   }
   const key = encodeArrayKey(parts);
   if (equalBytes(key, bytesOf({ key64 }, "key") ?? key)) return key;

@@ -159,7 +159,8 @@ export class JsonReader {
     // A text of millions of numbers is mostly one of single digits.
     if (record.length === wordStart + 1 && first >= code("0") && first <= code("9")) return;
     const word = record.text(wordStart, record.length);
-    if (!WORD.test(word)) throw this.noJson(`${quoted(word)} is no number, and text needs quotes`);
+    if (!WORD.test(word))
+      throw this.noJson(`${quoted(word)} is not a number, and text needs quotes`);
   }
 
   /** Returns whether the byte completes an object. */

@@ -47,7 +47,7 @@ test("a refusal names each wrong key and what to do, and nothing changes", () =>
         { "server.addr": "127.0.0.1:1" },
         /server.addr cannot change while the store runs; set it in the conf/,
       ],
-      [{ "raftstore.prevote": true }, /raftstore.prevote is a key of TiKV or PD that/],
+      [{ "raftstore.prevote": true }, /raftstore.prevote is a setting of TiKV or PD that/],
       [{ "log.levle": "info" }, /unknown key "log.levle"; did you mean log.level/],
       [{ constructor: 1, log: { level: "info" } }, /unknown key "constructor".*unknown key "log"/],
       [{ "log.level": "constructor" }, /log.level: given "constructor", expected one of/],
@@ -175,7 +175,7 @@ test("ctl config with --store: set, show, reset, and their mistakes", () =>
         /store \d+: nothing is changed: server.addr cannot change/,
       ],
       [["--store", "999", `${SLOW}=1s`], 1, /no such store/],
-      [[`${SLOW}=1s`], 2, /is a key of stores: add --store all/],
+      [[`${SLOW}=1s`], 2, /is a store setting: add --store all/],
       [["--no-persist", "log.level=info"], 2, /needs --store/],
     ] as const) {
       const ran = await ctl("set", ...args);

@@ -251,7 +251,7 @@ test("a request that fails is reported, and tried again", async (context) => {
   const page = await open(context, "overview");
   await shows(page, "Store 1");
   await page.route("**/api/**", (route) => route.abort());
-  await page.locator("[role=alert]", { hasText: "The page keeps trying" }).waitFor();
+  await page.locator("[role=alert]", { hasText: "The dashboard keeps trying" }).waitFor();
   await shows(page, "Store 1");
   await page.unroute("**/api/**");
   await page.locator("[role=alert]").waitFor({ state: "detached" });

@@ -65,7 +65,7 @@ const HOSTILE = "<img src=x onerror=alert(1)>";
       await click("Keys");
       await sees('"key":"<b>key</b>"', "<b>no route</b>");
       await click("Queues");
-      await sees(HOSTILE, "The search has passed over some keys");
+      await sees(HOSTILE, "The search has skipped some keys");
       await click(HOSTILE);
       await sees("Waiting 25", "number 19.", "<b>nightly</b>", "0 3 1 1 * in UTC");
       await click("Next");

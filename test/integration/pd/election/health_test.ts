@@ -114,7 +114,7 @@ test("an external etcd's certificate counts, and the clients' authority is warne
     return [...lines];
   };
   try {
-    assert.match(warnings(authority, options).join(), /^etcd shares the authority/);
+    assert.match(warnings(authority, options).join(), /^etcd shares the CA/);
     assert.equal(warnings(authority, { ...options, isOwn: true }), []);
     assert.equal(warnings(new TestAuthority(), options), []);
     await eventually("the end of etcd's certificate", async () => {

@@ -125,7 +125,7 @@ check(
       await interruptBackup(url, pd);
       const resumed = await runCtl("--pd", pd, "backup", url);
       assert.is(resumed.code, 0, resumed.error);
-      assert.match(resumed.error, /goes on with the backup/);
+      assert.match(resumed.error, /resumes the backup/);
       const again = await runCtl("--pd", pd, "backup", url);
       assert.match(again.error, "s3://backups/ctl/monday/ is not empty");
     });

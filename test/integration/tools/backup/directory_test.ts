@@ -80,7 +80,7 @@ test("a close loses nothing, also the first one, and a moment comes back with it
   );
   assert.match(
     await refused("--data-dir", `${twin}2`, "restore", shop.target, "--at", "1h"),
-    /before the oldest moment/,
+    /before the oldest point in time/,
   );
   assert.not.ok(existsSync(`${twin}2`));
   assert.equal(
@@ -187,7 +187,7 @@ test("a missing or damaged file is named with the last good moment, and nothing 
     else writeFileSync(second, content);
     const said = await refused("--data-dir", never, "restore", shop.target);
     const [, good = ""] =
-      /\.seg (?:is \w+|holds segment 1)\. The last good moment is (\d+) /.exec(said) ?? [];
+      /\.seg (?:is \w+|holds segment 1)\. The last good point in time is (\d+) /.exec(said) ?? [];
     assert.ok(said.includes(second) && BigInt(good) >= first, said);
     assert.ok((await refused("backup", "verify", shop.target)).includes(second));
     assert.not.ok(existsSync(never));

@@ -46,12 +46,12 @@ test("after each lost disk the same setting goes on, and all earlier moments sta
 
   assert.equal(await generationsOf(shop), ["1", "2", "3"]);
   assert.equal(
-    shop.warnings().filter((text) => !/restores the moment|this is generation/.test(text)),
+    shop.warnings().filter((text) => !/restores the state at|this is generation/.test(text)),
     [],
   );
   assert.match(
     await done("backup", "verify", shop.target),
-    `generation 2 goes on from the moment ${good}`,
+    `generation 2 continues from the state at ${good}`,
   );
   assert.equal(await restored(shop.target), ["a=good", "b=second life", "c=third life"]);
   assert.equal(await restored(shop.target, "--at", `${first?.last}`), ["a=mistake"]);

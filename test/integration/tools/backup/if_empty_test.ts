@@ -154,7 +154,7 @@ test("programs that share the directory wait beyond their time limit, and go on 
       await held.reached();
       programs[0]?.child.kill("SIGKILL");
       await programs.pop()?.ended;
-      assert.match(await failureOf(open(dir)), "a start with backup.restore-if-empty goes on");
+      assert.match(await failureOf(open(dir)), "a start with backup.restore-if-empty resumes");
       const objects = new Map(bucket.objects);
       bucket.objects.clear();
       assert.match(await failureOf(open(dir, { config: ifEmpty(url) })), "no backup any more");
@@ -202,7 +202,7 @@ test("rutile start restores itself, also with PD and the store in two places", a
     assert.equal(await withDb(`rutile://${address}`, pairsOf, { config: {} }), MOMENT);
     const id = await withDb(`rutile://${address}`, clusterIdOf, { config: {} });
     assert.ok(isRestoredAfter(id, await withDb(original.dir, clusterIdOf)));
-    assert.match(server.stderr, "restores the moment");
+    assert.match(server.stderr, "restores the state at");
   } finally {
     await server.stop();
   }
@@ -234,7 +234,7 @@ test("where the key cannot apply, it is refused or ignored with a warning", asyn
   try {
     for (const member of [pd, host])
       await eventually("the warning", () => member.stderr.includes("restore-if-empty is ignored"));
-    assert.not.match(pd.stderr + host.stderr, "restores the moment");
+    assert.not.match(pd.stderr + host.stderr, "restores the state at");
   } finally {
     await Promise.all([pd.kill(), host.kill()]);
   }

@@ -160,7 +160,7 @@ test("the lag outlives a restart, and --max-age and backupStatus() agree with th
     await sleep(3000);
     assert.match(
       await refused("backup", "status", url, "--max-age", "2s"),
-      /the newest moment, .* s old/,
+      /the newest point in time, .* s old/,
     );
     bucket.serve = () => refusal(503, "SlowDown");
     const config = `backup.continuous = ${JSON.stringify(url)}\n`;

@@ -102,7 +102,7 @@ for (const mode of ["V1", "V2"] as const) {
       await allRan();
       assert.match(
         await ctl("undo", "--at", `${at}`),
-        "the 3 of that moment wait again, in place of 1",
+        "the 3 from that time are requeued, replacing 1",
       );
       for (const command of [
         ["undo", "--at", `${at}`, "--yes"],

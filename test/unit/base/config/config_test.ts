@@ -68,7 +68,7 @@ const BAD: readonly (readonly [string, string, readonly string[]])[] = [
     "a key like no other",
     "quux-frobnicate-all = true\n",
     [
-      "f.toml:1: unknown key quux-frobnicate-all (given true); expected a key of --print-default-config",
+      "f.toml:1: unknown key quux-frobnicate-all (given true); expected a setting listed by --print-default-config",
     ],
   ],
   [
@@ -247,7 +247,7 @@ const BAD: readonly (readonly [string, string, readonly string[]])[] = [
     "several problems at once: all are told, in order",
     "unknown-a = 1\n[log]\nlevel = 7\n[storage]\nenable-ttl = 1\n",
     [
-      "f.toml:1: unknown key unknown-a (given 1); expected a key of --print-default-config",
+      "f.toml:1: unknown key unknown-a (given 1); expected a setting listed by --print-default-config",
       'f.toml:3: log.level: given 7, expected one of "debug", "info", "warn", "error"',
       "f.toml:5: storage.enable-ttl: given 1, expected true or false",
     ],
@@ -276,9 +276,9 @@ test("keys of TiKV and PD that are not used get one warning each and start", () 
   );
   assert.equal(checked.problems, []);
   assert.equal(checked.warnings.map(formatProblem), [
-    "f.toml:2: raftstore.prevote is a key of TiKV or PD that Rutile does not use",
-    "f.toml:4: rocksdb.writecf.block-size is a key of TiKV or PD that Rutile does not use",
-    "f.toml:6: schedule.high-space-ratio is a key of TiKV or PD that Rutile does not use",
+    "f.toml:2: raftstore.prevote is a setting of TiKV or PD that Rutile does not use",
+    "f.toml:4: rocksdb.writecf.block-size is a setting of TiKV or PD that Rutile does not use",
+    "f.toml:6: schedule.high-space-ratio is a setting of TiKV or PD that Rutile does not use",
   ]);
 });
 

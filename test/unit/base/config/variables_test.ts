@@ -91,12 +91,12 @@ test("a name that was meant as a key gets a warning; those of other programs do 
   const warned = (...names: string[]): string[] =>
     load("pd", Object.fromEntries(names.map((name) => [name, "1"]))).warnings.map(formatProblem);
   assert.equal(warned("RUTILE_LOG_LEVL", "RUTILE_API_VERSION", "RUTILE_SECURITY_CA_PATH"), [
-    "RUTILE_LOG_LEVL: sets no key; did you mean RUTILE_LOG_LEVEL?",
-    "RUTILE_API_VERSION: sets no key; did you mean RUTILE_STORAGE_API_VERSION?",
+    "RUTILE_LOG_LEVL: matches no setting; did you mean RUTILE_LOG_LEVEL?",
+    "RUTILE_API_VERSION: matches no setting; did you mean RUTILE_STORAGE_API_VERSION?",
     "RUTILE_SECURITY_CA_PATH: security.ca-path is used by another command, not by this one",
   ]);
   assert.match(warned("RUTILE_RAFTSTORE_PREVOTE")[0] ?? "", "that Rutile does not use");
-  assert.match(warned("RUTILE_STORAGE_X")[0] ?? "", "sets no key");
+  assert.match(warned("RUTILE_STORAGE_X")[0] ?? "", "matches no setting");
   const kubernetes = ["PORT", "PD_SERVICE_HOST", "PD_PORT_2379_TCP_ADDR"];
   const tests = ["ENGINE", "BASE", "BASE_LOADS", "GO_INLINE", "REQUIRE_ALL", "RAFT_VECTORS"];
   const tools = ["TEST_TITLE", "TEST_WORKER", "BENCH_MODE", "BENCH_BINDING", "BENCH_PROFILE"];

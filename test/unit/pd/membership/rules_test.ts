@@ -155,7 +155,7 @@ test("a host's file of format 1 reads whole, and a damaged or newer one is named
     ["[]", /no object/],
     [text.replace('"format": 1', '"format": 2'), /format 2/],
     [text.replace('"up"', '"upp"'), /"upp"/],
-    [text.replace(/"clusterId": "\d+"/, '"clusterId": "x"'), /no number/],
+    [text.replace(/"clusterId": "\d+"/, '"clusterId": "x"'), /not a number/],
   ] as const) {
     writeFileSync(path, wrong);
     assert.throws(

@@ -72,7 +72,7 @@ const CASES: readonly Case[] = [
     regions: { 1: { pending: [3] }, 3: { down: [2] } },
     reason: /^small, but region 3 has replicas that .*; region 1 has replicas that/,
   },
-  { name: "hot", hot: [2], reason: /it is read or written much$/ },
+  { name: "hot", hot: [2], reason: /it is a read or write hotspot$/ },
   { name: "a hot neighbour: the other", hot: [3], into: 1 },
   { name: "merge_option=deny", placement: { label: deny("merge_option", 2) }, reason: /=deny$/ },
   { name: "schedule=deny", placement: { label: deny("schedule", 2) }, reason: /schedule=deny$/ },

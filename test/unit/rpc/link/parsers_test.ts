@@ -50,7 +50,7 @@ test("parts come back as they were, never reach beyond their bytes, and are boun
     );
     const bytes = packParts(parts);
     assert.equal(partsOf(bytes), parts, `SEED=${SEED}`);
-    if (parts.at(-1)?.length) assert.throws(() => partsOf(bytes.subarray(0, -1)), /cut short/);
+    if (parts.at(-1)?.length) assert.throws(() => partsOf(bytes.subarray(0, -1)), /truncated/);
   }
   assert.is(partsOf(new Uint8Array(1 + 65_536))?.length, 65_536);
   assert.throws(() => partsOf(new Uint8Array(2 + 65_536)), /more than 65536 parts/);

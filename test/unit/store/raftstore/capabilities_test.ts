@@ -218,7 +218,7 @@ test("a store uses a lasting capability only after it has noted that on its disk
   const capabilities = capabilitiesUnder(pd, onInUse);
   const heldBack = await capabilities.acquire("txn-expiry");
   assert.equal([heldBack?.isPassing, capabilities.allows("txn-expiry")], [true, false]);
-  assert.match(heldBack?.message ?? "", "cannot note it in its data directory: no space left");
+  assert.match(heldBack?.message ?? "", "cannot record it in its data directory: no space left");
   isFull = false;
   assert.is(await capabilities.acquire("txn-expiry"), undefined);
   assert.is(await capabilities.acquire("merge"), undefined);

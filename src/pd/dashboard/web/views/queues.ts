@@ -130,7 +130,7 @@ function drawQueues(page: Page, { countedMax, isComplete, queues }: QueuesJson):
       h(
         "p",
         { class: "muted small" },
-        "The search has passed over some keys. Name a queue that is missing, or run ",
+        "The search has skipped some keys. Name a queue that is missing, or run ",
         h("code", {}, "rutile ctl queue"),
         ".",
       ),

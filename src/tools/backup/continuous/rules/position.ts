@@ -70,7 +70,7 @@ export function whyPassedOver(
 ): string | undefined {
   const { number } = own;
   const fix = `Only --generation ${number} restores this store; give it a target of its own`;
-  const why = "the store from which it was restored has gone on writing there";
+  const why = "the store from which it was restored has continued writing there";
   if (generations.some((it) => it.number === number && it.isBranch))
     return `this store writes generation ${number}, which is a branch: ${why}. ${fix}`;
   const successor = successorsOf(generations, own, written + 1).at(-1);
