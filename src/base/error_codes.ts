@@ -103,7 +103,7 @@ export const ERROR_CODES = {
   },
   "RUTILE:Tls:Files": {
     cause: "A certificate or private key cannot be used; the message names the file.",
-    remedy: "Do what the message says; rutile cert creates a matching set.",
+    remedy: "Do what the message says; rutile cert makes a matching set.",
   },
   "RUTILE:Kernel:Unavailable": {
     cause: "The WebAssembly kernels cannot be loaded, or KERNEL has an unknown value.",

@@ -23,7 +23,6 @@ export * from "./nearest.js";
 export * from "./prng.js";
 export * from "./result.js";
 export * from "./secrets.js";
-export { Serial } from "./serial.js";
 export * from "./size.js";
 export { SpareBuffers } from "./spare_buffers.js";
 export * from "./u64.js";

@@ -5,6 +5,7 @@ export { monotonicMs, setImmediate, suspendedMs } from "./real.js";
 export { REAL_CLOCK } from "./real_clock.js";
 export { callAfter, realTimers } from "./real_timers.js";
 export { poll, retry } from "./repeat.js";
+export { Serial } from "./serial.js";
 export {
   runningTimers,
   sleep,

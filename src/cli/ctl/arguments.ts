@@ -78,7 +78,7 @@ export function timestampOf(text: string): bigint {
 export const POINT_IN_TIME_HELP =
   "a timestamp, a date such as 2026-03-01T14:05:00Z, or an age such as 5m";
 
-/** A point in time as the user gave it. An age is a point in time only beside a present; see timestampAt. */
+/** A point in time as the user gave it. An age is relative to the current time; see timestampAt. */
 export type PointInTime = { readonly text: string } & (
   | { readonly kind: "timestamp" | "time"; readonly ts: bigint }
   | { readonly kind: "age"; readonly ms: number }

@@ -33,7 +33,7 @@ export interface BackupStatus {
   /** The same, to the millisecond. */
   readonly time: Date | undefined;
   /**
-   * The backup has all commits that are older. Without a point in time, it counts from when the backup was turned on.
+   * The backup has all commits that are older. If none is restorable, it counts from when the backup was turned on.
    */
   readonly lagMs: number;
   /** What is wrong, and what to do; undefined while the backup is sound and in time. */

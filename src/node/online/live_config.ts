@@ -10,8 +10,8 @@ import {
   isJsonObject,
   type JsonObject,
   type Logger,
-  Serial,
 } from "../../base/index.js";
+import { Serial } from "../../base/timers/index.js";
 import type { OnlineKey } from "../../store/status/index.js";
 import {
   type Changes,

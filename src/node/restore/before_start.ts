@@ -75,7 +75,7 @@ export async function restoreBeforeStart(
   return true;
 }
 
-/** Another program that has found no backup starts empty and begins one, which then has no point in time yet. */
+/** Another program that has found no backup starts empty and begins one, which then is not restorable yet. */
 function unlessTaken(dirs: NodeDirs): (error: unknown) => void {
   return (error) => {
     if (hasMark(dirs.base) || isNew(dirs)) throw error;

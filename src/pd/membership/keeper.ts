@@ -1,5 +1,6 @@
 /** The leading PD's part: it keeps the roster in etcd, admits hosts, and changes etcd's members. */
-import { type Clock, errorMessage, type Logger, Serial } from "../../base/index.js";
+import { type Clock, errorMessage, type Logger } from "../../base/index.js";
+import { Serial } from "../../base/timers/index.js";
 import { rutilepb, toBigInt } from "../../format/pb/index.js";
 import type { ElectedPd } from "../index.js";
 import type { Versioned } from "./etcd/api.js";

@@ -2,7 +2,8 @@
  * Reconciles a host's roles with its state machine: a front end on PD's port, and an etcd member. The host file is
  * written first and the roles follow it, so crash recovery uses the same code path as normal operation.
  */
-import { assert, err, errorMessage, type Result, Serial, TikvError } from "../../base/index.js";
+import { assert, err, errorMessage, type Result, TikvError } from "../../base/index.js";
+import { Serial } from "../../base/timers/index.js";
 import { rutilepb } from "../../format/pb/index.js";
 import {
   advertisedAddressOf,

@@ -2,7 +2,8 @@
  * Drives the id allocator: saves a window before it hands out the ids in it. The rules are in
  * ../id.
  */
-import { assert, Serial } from "../../base/index.js";
+import { assert } from "../../base/index.js";
+import { Serial } from "../../base/timers/index.js";
 import { IdAllocator } from "../id/index.js";
 import { type Kv, loadAllocId, saveAllocId } from "../storage/index.js";
 

@@ -313,7 +313,7 @@ test("region heartbeats go over one stream; orders come back; a new PD gets a ne
   client.onReportsLost(() => lost++);
   const report = reportOf(2);
   must(await client.regionHeartbeat(report));
-  await eventually("PD's command", () => orders.length === 1);
+  await eventually("PD's order", () => orders.length === 1);
   assert.is(toBigInt(pd.heartbeats[0]?.leader?.storeId ?? 0), 1n);
   assert.is(toBigInt(pd.heartbeats[0]?.header?.clusterId ?? 0), CLUSTER_ID);
   assert.is(lost, 0);

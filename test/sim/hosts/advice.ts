@@ -38,7 +38,8 @@ export async function followAdvice(life: Life, status: string): Promise<string> 
   for (const { box, warning } of logged) {
     const minor = /install etcd 3\.(\d)/.exec(warning.text)?.[1];
     if (minor !== undefined) life.restart(Object.assign(box, { etcdMinor: Number(minor) }));
-    if (/found one on an empty directory/.test(warning.text) && !life.hasMembers) life.replace(box);
+    if (/bootstrap one on an empty directory/.test(warning.text) && !life.hasMembers)
+      life.replace(box);
     const named = /(\S+:2379) has a cluster; add that host to --join/.exec(warning.text)?.[1];
     if (named === undefined) continue;
     box.join = [...box.join, named.replace(/.*"/, "")];

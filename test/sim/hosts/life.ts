@@ -118,7 +118,7 @@ export class Life {
     const { world } = this;
     const before = world.running.filter((it) => ctl.reached(it.box.address) !== undefined);
     const note = (text: string): void => {
-      this.mayBeSplit ||= /split-brain/.test(text);
+      this.mayBeSplit ||= /the result is split-brain/.test(text);
     };
     const said = await ctl.recover(note, cutAt);
     world.say(`recover: ${said}`);

@@ -1,5 +1,5 @@
 /**
- * Who bootstraps a cluster if all hosts have the same --join. Pure.
+ * Decides which host bootstraps a cluster if all hosts have the same --join. Pure.
  *
  * Only the first of the sorted list does, and only once each of the others answers that it is empty and has
  * that list. So a host that replaces one of a cluster never bootstraps another, however long it is alone.

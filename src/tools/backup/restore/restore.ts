@@ -165,7 +165,7 @@ async function checkEmpty(
   const what = await anyKey(access, point, selection);
   if (what === undefined) return;
   if (selection !== undefined) {
-    const fix = "rutile ctl undo --from reverts it, and --force overwrites its keys";
+    const fix = "`rutile ctl undo --from TARGET` reverts it, and --force overwrites its keys";
     throw new ToolError(`the range is not empty, it has the ${what}; ${fix}`);
   }
   const fix = "restore into a new cluster, or over these keys with --force";
