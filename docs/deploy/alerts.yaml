@@ -44,7 +44,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: A certificate has ended, or ends within 14 days
+          summary: A certificate has expired, or expires within 14 days
           description: "`rutile ctl status` names its host."
       - alert: RutileBackupLags
         expr: max(rutile_backup_lag_seconds) > 300 or max(rutile_host_findings{kind="backup"}) > 0
@@ -59,4 +59,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has more to do than one core allows"
-          description: Add a host, or look for a hot range of keys on the page.
+          description: Add a host, or look for a hot range of keys on the dashboard.

@@ -30,7 +30,7 @@ services:
     command: ["pd"]
     environment:
       RUTILE_ADVERTISE_CLIENT_URLS: http://pd:2379
-    # For the page, at http://127.0.0.1:2379/. There is no TLS, so only this host may reach it.
+    # For the dashboard, at http://127.0.0.1:2379/. There is no TLS, so only this host may reach it.
     ports: ["127.0.0.1:2379:2379"]
     volumes: ["pd:/var/lib/rutile"]
     healthcheck:

@@ -26,7 +26,7 @@ services:
   host-1:
     <<: *host
     command: ["start", "--data-dir", "/var/lib/rutile", "--host", "host-1", "--join", "host-1,host-2,host-3"]
-    # For the page, at http://127.0.0.1:2379/. There is no TLS, so only this machine may reach it.
+    # For the dashboard, at http://127.0.0.1:2379/. There is no TLS, so only this machine may reach it.
     ports: ["127.0.0.1:2379:2379"]
     volumes: ["store-1:/var/lib/rutile"]
     healthcheck:

@@ -39,7 +39,7 @@ spec:
     metadata:
       labels: { app: rutile }
     spec:
-      # Their variables, such as RUTILE_PORT, would be taken for configuration keys.
+      # Their variables, such as RUTILE_PORT, would be taken for settings.
       enableServiceLinks: false
       # The first process of the pod then reaps those that etcd leaves behind.
       shareProcessNamespace: true

@@ -8,7 +8,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { blocksOf, fileNameOf, PAGES, TOUR } from "../../support/docs/pages.js";
+import { blocksOf, fileNameOf, PAGES, promised, TOUR } from "../../support/docs/pages.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 import { ROOT } from "../../tidy/sources.js";
 
@@ -30,11 +30,6 @@ function programsOf(page: string): Program[] {
     else last.text += text;
   }
   return programs;
-}
-
-/** Returns what the program says that it prints, one entry a line. */
-function promised(program: string): string[] {
-  return program.split("\n").flatMap((line) => line.split("// → ")[1]?.split(" → ") ?? []);
 }
 
 /** One cluster for all programs, with raw pairs that can expire, and transactions. */

@@ -23,13 +23,13 @@ const PD_LINE = /^rutile pd --data-dir (\S+) --client-urls http:\/\/(\S+)$/m;
 const STORE_LINE =
   /^rutile store --data-dir (\S+) --addr \S+ --status-addr \S+ --pd-endpoints (\S+)$/gm;
 
-procedure(["Roles as processes of their own"], async () => {
+procedure(["PD and stores as separate processes"], async () => {
   const data = join(site.dir, "data");
   const embedded = await open(data, PATIENCE);
   await embedded.text.batchPut(USERS, { ttlSeconds: 86_400 });
   await embedded.close();
 
-  const section = sectionOf("docs/operate/cluster.md", "Roles as processes of their own");
+  const section = sectionOf("docs/operate/cluster.md", "PD and stores as separate processes");
   const [, pdDir = "", pdAddress] = PD_LINE.exec(section) ?? [];
   site.pds.push(new Host("pd", "pd", join(site.dir, pdDir), THIS_PROGRAM, {}));
   await site.pd.start();

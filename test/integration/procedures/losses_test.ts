@@ -129,7 +129,7 @@ procedure(["A damaged directory", "replace a dead host", "States of a store"], a
   await site.hasState(damaged, "Tombstone");
 });
 
-procedure(["Stores lost for good"], async () => {
+procedure(["Permanently lost stores"], async () => {
   const [survivor, ...lost] = site.runningStores as [Host, Host, Host];
   // The survivor has every acknowledged write, so the recovery may lose none.
   await site.load.pause();

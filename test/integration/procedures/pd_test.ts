@@ -134,7 +134,7 @@ if (requires("etcd", () => hasProgram("etcd") && hasProgram("etcdctl"))) {
     },
   );
 
-  procedure(["change the leader", "watch it"], async () => {
+  procedure(["change the leader", "monitor the leader"], async () => {
     const first = await leader();
     await until("another PD leads", async () => {
       await site.ctl("member", "leader", "resign");

@@ -61,7 +61,7 @@ procedure(["add a store"], async () => {
   await until("PD moves replicas to it", async () => (await site.share(added)).replicas > 0);
 });
 
-procedure(["keep a store after all"], async () => {
+procedure(["cancel the removal of a store"], async () => {
   // Otherwise the removal may be over before the next command.
   await set("schedule.replica-schedule-limit=0", "schedule.region-schedule-limit=0");
   await site.ctl("store", "delete", store(0).id);
@@ -85,7 +85,7 @@ procedure(["remove a store", "remove a store faster"], async () => {
   await site.replicated();
 });
 
-procedure(["change PD's configuration", "find out why a Region gets nothing"], async () => {
+procedure(["change PD's configuration", "find out why a Region is not scheduled"], async () => {
   await set("replication.max-replicas=5");
   await site.pd.restart();
   await site.shows(/"replication.max-replicas","value":"?5/, "config");
@@ -94,7 +94,7 @@ procedure(["change PD's configuration", "find out why a Region gets nothing"], a
   await site.replicated();
 });
 
-procedure(["Schedulers", "let balancing rest"], async () => {
+procedure(["Schedulers", "pause rebalancing"], async () => {
   const chosen = store(0);
   const leaders = async () => (await site.share(chosen)).leaders;
   await site.ctl("scheduler", "add", "evict-leader-scheduler", chosen.id);
@@ -140,7 +140,7 @@ procedure(["Idle Regions"], async () => {
   await site.replicated();
 });
 
-procedure(["Look into replicas"], async () => {
+procedure(["Inspect replicas"], async () => {
   const verdicts = await site.ctl("consistency-check");
   assert.equal(new Set(verdicts.map(({ result }) => result)), new Set(["equal"]));
   const key = utf8("k");
@@ -159,7 +159,11 @@ procedure(["Look into replicas"], async () => {
 });
 
 procedure(
-  ["Watch it", "hide keys and values", "open it by a name with a dot, such as that of a proxy"],
+  [
+    "Dashboard and metrics",
+    "hide keys and values",
+    "open it by a name with a dot, such as that of a proxy",
+  ],
   async () => {
     const { pd } = site;
     const [keys, proxy] = ["/dashboard/api/keys?kind=raw", "rutile.example.org"];

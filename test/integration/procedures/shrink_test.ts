@@ -151,7 +151,7 @@ procedure(["replace a disk of one of three stores"], async () => {
   await site.replicated();
 });
 
-procedure(["Stores lost for good"], async () => {
+procedure(["Permanently lost stores"], async () => {
   await recoverOn(running()[0]);
   await recoverOn(running()[1]);
   await site.addStore();

@@ -36,6 +36,11 @@ export function fileNameOf({ text }: CodeBlock): string | undefined {
   return /^\/\/ (\S+\.[cm]?js)\n/.exec(text)?.[1];
 }
 
+/** Returns what the program says that it prints, one entry a line. */
+export function promised(program: string): string[] {
+  return program.split("\n").flatMap((line) => line.split("// → ")[1]?.split(" → ") ?? []);
+}
+
 /** Returns the text of a page below a second-level heading, up to the next one. */
 export function sectionOf(page: string, heading: string): string {
   const text = readFileSync(join(ROOT, page), "utf8");

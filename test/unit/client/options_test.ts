@@ -23,13 +23,13 @@ function shown(name: string, value: unknown): string {
   return value < 1024 * MIB ? `${value / MIB} MiB` : `${value / MIB / 1024} GiB`;
 }
 
-function assertRows(page: string, options: object): void {
-  const rows = sectionOf(page, "Options").split("\n");
+function assertRows(heading: string, options: object): void {
+  const rows = sectionOf("docs/reference/client-options.md", heading).split("\n");
   for (const [name, value] of Object.entries(options)) {
     const start = `| \`${name}\` | ${shown(name, value)} | `;
     assert.ok(
       rows.some((row) => row.startsWith(start)),
-      `${page} lacks or has another: ${start}`,
+      `${heading} lacks or has another: ${start}`,
     );
   }
 }
@@ -42,7 +42,7 @@ function ownOf(defaults: object): object {
 
 test("raw clients", () => {
   const connectTimeoutMs = CONNECT_TIMEOUT_MS;
-  assertRows("docs/guide/client.md", {
+  assertRows("Connection options", {
     ...RAW_CLIENT_DEFAULTS,
     apiVersion: "auto",
     connectTimeoutMs,
@@ -50,7 +50,7 @@ test("raw clients", () => {
 });
 
 test("transactional clients", () => {
-  assertRows("docs/guide/transactions.md", ownOf(TXN_CLIENT_DEFAULTS));
+  assertRows("Transaction options", ownOf(TXN_CLIENT_DEFAULTS));
 });
 
 /** Returns what `@default` says of each option in a file: the text up to a semicolon. */

@@ -1,0 +1,55 @@
+// Run with `node main.mjs`. An arrow shows what a line prints.
+import { open } from "rutile";
+import * as shop from "./shop.mjs";
+
+const db = (await open(":memory:")).values;
+
+// A unique index: only one of these sign-ups succeeds.
+await Promise.all([
+  shop.signUp(db, "Ada", "ada@example.com"),
+  shop.signUp(db, "Ada", "ADA@example.com"),
+]);
+console.log(await db.count({ prefix: ["user"] })); // → 1
+const adaId = await db.get(shop.emailKey("ada@example.com"));
+
+// Pagination, with one user on each page.
+await shop.signUp(db, "Ada", "lovelace@example.com");
+const { next } = await shop.usersByName(db, undefined, 1);
+console.log((await shop.usersByName(db, next, 1)).users[0].email); // → lovelace@example.com
+
+// A rate limit.
+const attempts = [1, 2, 3, 4].map(() => shop.mayTryLogIn(db, "ada@example.com"));
+console.log(await Promise.all(attempts)); // → [ true, true, true, false ]
+
+// Sessions.
+const token = await shop.startSession(db, adaId);
+const ada = await shop.userOf(db, token);
+console.log(ada.name, ada.joined instanceof Date, ada.roles.has("customer")); // → Ada true true
+await shop.logOutEverywhere(db, adaId);
+console.log(await shop.userOf(db, token)); // → undefined
+
+// A cart.
+await shop.addToCart(db, adaId, [
+  { name: "tea", cents: 450n },
+  { name: "cup", cents: 1200n },
+]);
+
+// A double click orders once.
+await Promise.all([shop.checkOut(db, adaId), shop.checkOut(db, adaId)]);
+console.log((await shop.bookings(db).counts()).waiting); // → 1
+
+// A worker books the order, and a watch sees the result.
+const worker = shop.bookings(db).work((job) => shop.book(db, job));
+for await (const change of db.watch(["revenue"], { initial: true })) {
+  console.log(change.value); // → 1650n
+  break;
+}
+
+// A report under a lock.
+await Promise.all([shop.writeReport(db), shop.writeReport(db)]);
+const { users, cents } = await db.get(["report"]);
+console.log(users, cents); // → 2 1650n
+
+// Graceful shutdown.
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => shop.shutDown(db, worker));
+await shop.shutDown(db, worker); // a real shop serves requests here
