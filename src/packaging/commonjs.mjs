@@ -5,8 +5,9 @@
  * Threads and child processes run the ES modules in every case.
  */
 import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { dirname, join, relative } from "node:path";
 import { build } from "esbuild";
+import { relativeImport } from "./imports.mjs";
 
 const ROOT = join(import.meta.dirname, "../..");
 const APP = join(ROOT, "build/app");
@@ -31,7 +32,7 @@ const FILE_BY_FILE = {
   name: "file-by-file",
   setup({ onResolve }) {
     onResolve({ filter: /^/ }, ({ importer, path }) =>
-      importer.startsWith(APP) && path !== JOINED ? { path, external: true } : undefined,
+      importer.startsWith(APP) && path !== JOINED ? { path: relativeImport(path, relative(APP, importer)), external: true } : undefined,
     );
   },
 };
@@ -50,10 +51,9 @@ const { outputFiles } = await build({
   plugins: [FILE_BY_FILE],
 });
 
-const scope = JSON.stringify({ type: "commonjs", imports: manifest.imports }).replaceAll("./build/app/", "./");
 const files = new Map([
   ...outputFiles.map(({ contents, path }) => [path, contents]),
-  [join(OUT, "package.json"), Buffer.from(scope)],
+  [join(OUT, "package.json"), Buffer.from('{ "type": "commonjs" }\n')],
   [join(OUT, `LICENSE.${JOINED}`), await readFile(join(ROOT, "node_modules", JOINED, "LICENSE"))],
 ]);
 

@@ -69,7 +69,7 @@ function npm(cwd: string, ...args: string[]): string {
   return execFileSync("npm", [...args, ...flags], { cwd, env: USERS_ENV, encoding: "utf8" }).trim();
 }
 
-const tarball = lazy(() => {
+export const tarball = lazy(() => {
   const folder = tmpDir("tarball");
   // The runner renews only the ES modules.
   npm(ROOT, "run", "build:commonjs");

@@ -22,3 +22,10 @@ export function requires(name: string, present: () => boolean): boolean {
 export function hasProgram(program: string): boolean {
   return spawnSync("sh", ["-c", `command -v ${program}`]).status === 0;
 }
+
+/** Returns whether npm can install packages; skips visibly if not. */
+export function registryPresent(): boolean {
+  return requires("npm and its registry", () => {
+    return spawnSync("npm", ["view", "uvu", "name"], { timeout: 60_000 }).status === 0;
+  });
+}

@@ -26,16 +26,14 @@ import { takeTour } from "../../support/docs/tour.js";
 import { eventually } from "../../support/eventually.js";
 import { etcdPresent, Machines, sameLine } from "../../support/hosts/machines.js";
 import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
-import { hasProgram, requires } from "../../support/requires.js";
+import { hasProgram, registryPresent, requires } from "../../support/requires.js";
 import { tmpDir } from "../../support/tmp.js";
 import { textOf } from "../../tidy/sources.js";
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), "../../../../..");
 const TARBALL_BYTES_MAX = 12_700_000;
 const isFrom = (source: string): boolean => (process.env.SOURCE ?? source) === source;
-const registry = requires("npm and its registry", () => {
-  return spawnSync("npm", ["view", "uvu", "name"], { timeout: 60_000 }).status === 0;
-});
+const registry = registryPresent();
 
 /** Runs a program to its end; throws with what it printed when it fails. */
 function run(cwd: string, program: string, ...args: string[]): string {
