@@ -54,6 +54,7 @@ export interface Shared {
   readonly close: () => Promise<void>;
 }
 
+/** What open() and connect() return. Keys and values are bytes; `text`, `json` and `values` are other views. */
 export class Client<F extends Form = BytesForm> extends PairOperations<F> {
   readonly #shared: Shared;
   readonly #coding: Coding<F>;

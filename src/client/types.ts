@@ -20,6 +20,7 @@ export type ArrayKey = readonly KeyPart[];
 export type KeyLike = BytesLike | ArrayKey;
 
 export interface OperationOptions {
+  /** Aborts the operation. */
   readonly signal?: AbortSignal;
   /**
    * Longest time for this operation, ms.

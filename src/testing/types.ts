@@ -37,7 +37,9 @@ export interface RequestFilter {
 
 /** Two parties; a missing one stands for PD, all stores and the clients. */
 export interface LinkFilter {
+  /** One end of the link; with `oneWay`, the sender. */
   readonly from?: Party | undefined;
+  /** The other end; with `oneWay`, the receiver. */
   readonly to?: Party | undefined;
   /** Whether only the direction from `from` to `to` is affected; default: both directions. */
   readonly oneWay?: boolean | undefined;

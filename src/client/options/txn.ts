@@ -120,10 +120,15 @@ export interface BeginOptions {
    * @default false
    */
   readonly pessimistic?: boolean;
+  /** Whether a small transaction is committed as soon as all its keys are locked. */
   readonly asyncCommit?: boolean;
+  /** Whether a small transaction within one region is committed by a single request. */
   readonly onePc?: boolean;
+  /** The isolation level. */
   readonly isolation?: IsolationName;
+  /** Which assertions about keys the stores check. */
   readonly assertions?: AssertionLevelName;
+  /** Longest wait for each lock of a pessimistic transaction, ms; 0: no wait. */
   readonly lockWaitMs?: number;
   /** The transaction commits only while this lock is held; otherwise it throws LockLost. */
   readonly lock?: Lock;

@@ -160,6 +160,7 @@ export interface FailedOptions extends OperationOptions {
 }
 
 export interface ListOptions extends FailedOptions {
+  /** The state of the jobs to return. */
   readonly state: JobState;
 }
 

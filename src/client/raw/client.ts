@@ -13,6 +13,7 @@ import { RawRequests } from "./requests.js";
 
 /** The required and the optional options of a RawClient. */
 export interface RawClientConfig extends GivenRawOptions {
+  /** The addresses of PD, such as "host:2379"; at least one. */
   readonly pdEndpoints: readonly string[];
 }
 

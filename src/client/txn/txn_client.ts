@@ -21,6 +21,7 @@ import { Transactions } from "./transactions.js";
 
 /** The required and the optional options of a TxnClient. */
 export interface TxnClientConfig extends GivenTxnOptions {
+  /** The addresses of PD, such as "host:2379"; at least one. */
   readonly pdEndpoints: readonly string[];
 }
 
