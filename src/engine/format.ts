@@ -8,10 +8,10 @@
  * PERSISTED: the file's name and both lines.
  */
 
-import { accessSync, constants, existsSync, mkdirSync, readFileSync, statSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { accessSync, constants, existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { TikvError, VERSION } from "../base/index.js";
-import { replaceFileSync, syncParents } from "../base/os/index.js";
+import { makeDirectory, replaceFileSync, syncParents } from "../base/os/index.js";
 
 const FORMAT_FILE = "RUTILE_FORMAT";
 /** CF prefixes in one RocksDB column family; CRC32c, table format 4, Snappy. */
@@ -53,23 +53,6 @@ export function prepareMarker(path: string): void {
 export function markExpiryFormat(path: string): void {
   const isMarked = readMarker(path)?.startsWith(`rutile-engine-format ${FORMAT_EXPIRY}\n`);
   if (isMarked !== true) writeMarker(path, FORMAT_EXPIRY);
-}
-
-/**
- * Creates a directory and its parents. Does not use `recursive: true`, which never returns if an
- * existing parent refuses with ENOENT, as /proc does.
- */
-function makeDirectory(path: string): void {
-  try {
-    mkdirSync(path);
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === "EEXIST" && statSync(path).isDirectory()) return;
-    const parent = dirname(path);
-    if (code !== "ENOENT" || parent === path || existsSync(parent)) throw error;
-    makeDirectory(parent);
-    mkdirSync(path);
-  }
 }
 
 function checkMarker(path: string, marker: string): void {

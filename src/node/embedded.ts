@@ -60,7 +60,7 @@ export interface EmbeddedHooks {
   readonly beforeStart?: ((dirs: NodeDirs, env: Environment) => Promise<boolean>) | undefined;
 }
 
-/** Keys of the configuration file, as a program gives them. */
+/** Settings of the config file, as a program gives them. */
 export type ProgramKeys = Parameters<typeof loadProgramKeys>[0];
 
 /** Keys for ports, for other processes and for other directories. */

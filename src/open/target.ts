@@ -10,7 +10,7 @@ export type OpenTarget = string | URL | readonly string[];
 
 export interface OpenOptions extends Omit<ConnectOptions, "pdEndpoints" | "cf" | "atomic"> {
   /**
-   * For a directory and ":memory:": keys of the configuration file, such as
+   * For a directory and ":memory:": settings of the config file, such as
    * `{ "gc.life-time": "1h" }`. A cluster has its own configuration, and ignores this one.
    * @default none
    */

@@ -14,7 +14,7 @@ const LAZY = {
   "@grpc/grpc-js": ["Client", "Metadata", "Server", "ServerCredentials", "ServerInterceptingCall", "credentials"],
   "@rgrove/parse-xml": ["parseXml", "XmlElement"],
   cborg: ["encode", "Token", "Tokenizer", "Type"],
-  croner: ["CronDate", "CronPattern"],
+  croner: ["Cron", "CronPattern"],
   "node:child_process": ["execFile", "spawn", "spawnSync"],
   "node:http": ["createServer", "request"],
   "node:http2": ["connect", "constants", "createSecureServer", "createServer"],

@@ -11,7 +11,7 @@ export interface ClusterOptions {
    * "processes".
    */
   readonly mode?: "processes" | "inProcess";
-  /** Keys of the configuration file, such as { "storage.enable-ttl": true }. */
+  /** Settings of the config file, such as { "storage.enable-ttl": true }. */
   readonly config?: Readonly<Record<string, ConfigValue>>;
   /**
    * Whether Raft's tick is short, so that a lost leader is replaced within a second or two; default

@@ -1,5 +1,5 @@
 /**
- * `[limits]`: bounds against hostile or broken clients that TiKV has no keys for. They are keys so
+ * `[limits]`: bounds against hostile or broken clients that TiKV has no credentials for. They are keys so
  * that a test, or an operator under attack, can lower them.
  */
 import { LIMITS } from "../index.js";

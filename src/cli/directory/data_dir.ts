@@ -16,7 +16,7 @@ import {
   visitOrOwn,
 } from "../../rpc/ipc/index.js";
 
-/** Keys of the configuration file. */
+/** Settings of the config file. */
 export type ConfigKeys = Readonly<Record<string, string | number | boolean>>;
 
 /** How long the directory is left to a program that has asked for it, ms. */

@@ -1,4 +1,4 @@
-/** PERSISTED: the keys and values of a lock, which docs/guide/locks.md lists. Timestamps in JSON are decimal texts. */
+/** PERSISTED: the keys and values of a lock (docs/reference/formats.md). Timestamps in JSON are decimal texts. */
 import { encodeArrayKey, type KeyPart, LOCK_PREFIX, quoteKey } from "../../format/codec/index.js";
 import { type JsonForm, UndecodableError } from "../coding.js";
 import type { Transaction } from "../txn/transaction.js";

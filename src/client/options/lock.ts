@@ -15,7 +15,7 @@ export interface AcquireOptions {
 
 /** A lock that this client has taken. It renews itself until it is released or lost. */
 export interface Lock extends AsyncDisposable {
-  /** Greater than the token of every earlier holder. */
+  /** The fencing token: greater than that of every earlier holder. */
   readonly token: bigint;
   /**
    * Aborts with a LockLostError when the lock is released or lost, before another can have it. Reading

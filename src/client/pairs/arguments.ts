@@ -139,7 +139,7 @@ export function rangeCall(
 }
 
 /** Throws InvalidArgument for a key in place of a range: it could mean a prefix, a start, or itself. */
-export function checkNoLoneKey(given: readonly unknown[]): void {
+export function checkNoSingleKey(given: readonly unknown[]): void {
   const [first] = given;
   if (given.length !== 1 || first === "" || !(isBytes(first) || isArrayKey(first))) return;
   const expected = "an object such as { prefix } or { start, end }";

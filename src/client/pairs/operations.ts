@@ -33,7 +33,7 @@ import type {
 import type { PairAccess, Swap } from "./access.js";
 import {
   checkIncrement,
-  checkNoLoneKey,
+  checkNoSingleKey,
   rangeCall,
   toCoveredPairs,
   toDeletedRange,
@@ -243,7 +243,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   async count(
     ...given: RangeArguments<OrNull<SummedRange>> | [range?: OrNull<SummedRange>]
   ): Promise<number> {
-    checkNoLoneKey(given);
+    checkNoSingleKey(given);
     const call = rangeCall(given, this.#pairs.readRule);
     return this.#pairs.count(toReadRange(this.#pairs.mode, call), limitOf(call), call);
   }
@@ -253,7 +253,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
    * their count and total bytes. With `limit`, it covers the first so many pairs.
    */
   async checksum(...given: RangeArguments<OrNull<SummedRange>>): Promise<RawChecksum> {
-    checkNoLoneKey(given);
+    checkNoSingleKey(given);
     const call = rangeCall(given, WITH_VALUES, this.#pairs.readRule, FROM_FIRST);
     return this.#pairs.checksum(toReadRange(this.#pairs.mode, call), limitOf(call), call);
   }

@@ -1,5 +1,5 @@
 /** The times of a schedule. The library sees only local times, because it mishandles daylight saving transitions. */
-import { CronDate, CronPattern } from "croner";
+import { Cron, CronPattern } from "croner";
 import { errorMessage } from "../../base/index.js";
 import { invalidArgument } from "../errors.js";
 import { CronZone } from "./time_zone.js";
@@ -42,10 +42,9 @@ export function nextTime({ cron, timeZone }: Times, afterMs: number): number | u
   if (cron.includes(":"))
     throw invalidArgument(`cron: ${JSON.stringify(cron)} has a colon, ${EXPECTED}`);
   try {
-    const pattern = new CronPattern(cron, undefined, SYNTAX);
-    const next: NextLocal = (localMs) =>
-      new CronDate(new Date(localMs), 0).increment(pattern, {}, false)?.getTime();
-    const hasEveryHour = pattern.hour.every(Boolean);
+    const pattern = new Cron(cron, { utcOffset: 0, ...SYNTAX });
+    const next: NextLocal = (localMs) => pattern.nextRun(new Date(localMs))?.getTime();
+    const hasEveryHour = new CronPattern(cron, undefined, SYNTAX).hour.every(Boolean);
     return (hasEveryHour ? nextInstant : nextTimeOfDay)(next, zone, afterMs);
   } catch (error) {
     const why = errorMessage(error).replace(/^CronPattern: |\.$/g, "");

@@ -46,16 +46,21 @@ export async function addStamped(
   pairs.unshift({ prefix: notifications, suffix: EMPTY_BYTES, head: undefined, tail: EMPTY_BYTES });
   const laterMs = dueAfter({ startTs: 0n }, delayMs);
   // A notification key that is never written. No other transaction has this key.
-  const witnessOf = (ts: bigint): Uint8Array =>
+  const fenceKeyOf = (ts: bigint): Uint8Array =>
     mode.toWire(layout.key("bell", msOf(ts), stampOf(ts)));
   const pack = (startTs: bigint | undefined): Uint8Array => {
-    const witness = startTs === undefined ? undefined : witnessOf(startTs);
-    return packStamp(startTs, { context: route.context, witness, delayMs: BigInt(laterMs), pairs });
+    const fenceKey = startTs === undefined ? undefined : fenceKeyOf(startTs);
+    return packStamp(startTs, {
+      context: route.context,
+      fenceKey,
+      delayMs: BigInt(laterMs),
+      pairs,
+    });
   };
-  const witnesses = (startTs: bigint): Uint8Array[] => [witnessOf(startTs)];
+  const fenceKeys = (startTs: bigint): Uint8Array[] => [fenceKeyOf(startTs)];
   context.commits.begin();
   try {
-    const write = { route, path: DIRECT.stamp, key: waiting, pack, witnesses };
+    const write = { route, path: DIRECT.stamp, key: waiting, pack, fenceKeys };
     const {
       answer,
       commitTs,

@@ -1,7 +1,7 @@
 /**
  * Recognizes the pairs of queues and locks among a program's own, so that views and tools can read them. A program's
  * keys may have the same shape, so the value must agree. Pure. The layouts are in
- * src/client/queue/README.md and docs/guide/locks.md.
+ * src/client/queue/README.md and docs/reference/formats.md.
  */
 import { keyInRange, latin1, utf8, utf8Decode } from "../../base/index.js";
 import {

@@ -138,14 +138,14 @@ export function historyText(start: HistoryStart, ts: bigint): string {
 
 const BEFORE_HISTORY = {
   remedy:
-    "Read a later moment, or take this one from a backup: rutile ctl restore --at, or rutile ctl undo --from.",
+    "Read a later point in time, or take this one from a backup: rutile ctl restore --at, or rutile ctl undo --from.",
 };
 
 /** The store lacks the state that a snapshot or transaction reads: GC has passed it, or the store is newer. */
 export class GcTooEarlyError extends ClientError {
   override readonly name = "GcTooEarlyError";
   readonly startTs: bigint;
-  /** The earliest moment that can be read. */
+  /** The earliest point in time that can be read. */
   readonly gcSafePoint: bigint;
   readonly historyStart: HistoryStart;
 

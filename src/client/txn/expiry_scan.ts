@@ -1,4 +1,4 @@
-/** Scans transactional pairs together with their expiries, for exports, backups and the page. */
+/** Scans transactional pairs together with their expiries, for exports, backups and the dashboard. */
 import { assert } from "../../base/index.js";
 import { toBigInt } from "../../format/pb/index.js";
 import { toWireRange } from "../arguments.js";

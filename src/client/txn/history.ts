@@ -1,5 +1,5 @@
 /**
- * Refuses the moments of another life of the data. A restore writes each key anew, so at an earlier timestamp a
+ * Refuses timestamps from before the history of the data. A restore writes each key anew, so at an earlier timestamp a
  * store would show no keys, and from there a watch would miss deletions and report puts that nobody made.
  */
 import { FIRST_REAL_TS } from "../../format/codec/index.js";

@@ -3,7 +3,7 @@
 import { limitOf, type ScanCall, toCoveredKey, toCoveredKeys, toReadRange } from "../arguments.js";
 import type { BytesForm, Coding, Form } from "../coding.js";
 import { checkOptions, type OptionRule, WITH_VALUES } from "../option_rules.js";
-import { checkNoLoneKey, rangeCall } from "../pairs/arguments.js";
+import { checkNoSingleKey, rangeCall } from "../pairs/arguments.js";
 import type { RangeArguments, SummedRange } from "../pairs/types.js";
 import { Scans, scanOf } from "../scans.js";
 import { type Spans, traced } from "../spans.js";
@@ -77,7 +77,7 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
   async count(
     ...given: RangeArguments<OrNull<SummedRange>> | [range?: OrNull<SummedRange>]
   ): Promise<number> {
-    checkNoLoneKey(given);
+    checkNoSingleKey(given);
     const call = rangeCall(given, this.#rule);
     const view = this.readView(call);
     const range = toReadRange(view.mode, call);

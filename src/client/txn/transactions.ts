@@ -58,11 +58,10 @@ export class Transactions {
   /** Returns a snapshot at `ts`, by default at a fresh timestamp. Throws GcTooEarly. */
   async snapshot<F extends Form>(
     coding: Coding<F>,
-    moment: bigint | Date | undefined,
+    time: bigint | Date | undefined,
     options: OperationOptions,
   ): Promise<Snapshot<F>> {
-    const ts =
-      isDate(moment) && moment.getTime() >= 0 ? composeTs(BigInt(moment.getTime()), 0n) : moment;
+    const ts = isDate(time) && time.getTime() >= 0 ? composeTs(BigInt(time.getTime()), 0n) : time;
     if (ts !== undefined && (typeof ts !== "bigint" || ts < 0n || ts > TS_MAX)) {
       throw invalidArgument(
         invalidValueText("the timestamp", ts, "a bigint, as timestamp() returns, or a Date"),
@@ -74,11 +73,11 @@ export class Transactions {
     if (at !== ts || at === TS_MAX) return Snapshot.at(at, this.#context, this.#resolver, coding);
     const op = this.#context.newOp(options);
     await this.#context.reach(at, op);
-    // GC goes first: where it has passed the start of history, its error names the earliest moment.
+    // GC goes first: where it has passed the start of history, its error names the earliest point in time.
     const snapshot = await Snapshot.at(at, this.#context, this.#resolver, coding);
     try {
       // At 0 every store is empty.
-      if (at !== 0n) await this.#context.history.check(at, op, isDate(moment));
+      if (at !== 0n) await this.#context.history.check(at, op, isDate(time));
       return snapshot;
     } catch (error) {
       snapshot.close();

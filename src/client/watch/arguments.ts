@@ -31,7 +31,7 @@ export interface WatchOptions<B extends KeyLike = KeyLike> extends KeyRange<B> {
   readonly initial?: boolean;
   /**
    * Reports the changes after this timestamp, such as the `checkpoint` or `checkpointText` of an earlier watch.
-   * @default the moment of the call
+   * @default the time of the call
    */
   readonly since?: bigint | string | undefined;
   /** Ends the watch. The loop over it then ends without an error. */

@@ -89,7 +89,7 @@ function kindOf(status: number, code: string): Problem["kind"] {
 function adviceOf(status: number, code: string): string | undefined {
   if (code === "RequestTimeTooSkewed") return "set the clock of this machine";
   if (code === "ExpiredToken") return "take a new session token";
-  if (status === 401 || status === 403) return "check the keys and their rights";
+  if (status === 401 || status === 403) return "check the credentials and their permissions";
   if (status === 412) return "the object was replaced while it was read";
   const isElsewhere = (status >= 300 && status < 400) || code === "AuthorizationHeaderMalformed";
   return isElsewhere ? "check the region and the endpoint" : undefined;

@@ -128,7 +128,9 @@ export class S3Keys {
       return ok(this.latest);
     } catch (error) {
       const reason = withoutSecrets(errorMessage(error)).slice(0, REASON_LENGTH_MAX);
-      return err(`AWS's provider has no keys for ${namedSource() ?? "this machine"}: ${reason}`);
+      return err(
+        `AWS's provider has no credentials for ${namedSource() ?? "this machine"}: ${reason}`,
+      );
     } finally {
       endWait();
     }

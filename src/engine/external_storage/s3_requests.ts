@@ -1,4 +1,5 @@
 /** Requests to one bucket of S3: their addresses, signatures, deadlines and repetitions. */
+
 import { createHash } from "node:crypto";
 import { isIP } from "node:net";
 import {
@@ -12,7 +13,7 @@ import {
   type Result,
   type Timers,
 } from "../../base/index.js";
-import { offAbort, onAbort, startTimer } from "../../base/timers/index.js";
+import { callAfter, offAbort, onAbort } from "../../base/timers/index.js";
 import { notAllowed, storageFailure } from "./errors.js";
 import { networkProblem, type Problem, passing, problemOf, type S3Answer } from "./s3_answers.js";
 import { type Keys, S3Keys } from "./s3_keys.js";
@@ -39,14 +40,6 @@ const DOCUMENT_BYTES_MAX = 64 * KIB;
 /** A shorter key is a placeholder, and hiding it would take letters out of every word. */
 const KEY_LENGTH_MIN = 4;
 const PROBLEM_LENGTH_MAX = 300;
-
-/** They keep the process alive: during a wait, a command may have nothing else that does. */
-const REAL_TIMERS: Timers = {
-  after(delayMs, callback) {
-    const timer = startTimer(callback, delayMs);
-    return () => timer.stop();
-  },
-};
 
 export interface S3Deps {
   /** Ends requests and waits that are under way. */
@@ -146,7 +139,7 @@ export class S3Requests {
 
   constructor(
     private readonly location: S3Location,
-    { signal, timers = REAL_TIMERS, triesMax = TRIES_MAX, usesProvider = false }: S3Deps,
+    { signal, timers = { after: callAfter }, triesMax = TRIES_MAX, usesProvider = false }: S3Deps,
   ) {
     const { bucket, forcePathStyle } = location;
     const { host, hostname, origin, pathname, protocol } = endpointOf(location);
@@ -208,7 +201,8 @@ export class S3Requests {
         // Keys that follow an unsigned try may be too old themselves.
         mayRenew = keys === undefined && renewed.ok;
         if (renewed.ok && renewed.value) continue;
-        if (!renewed.ok) keysAdvice = `${keys ? "" : "the request had no keys; "}${renewed.error}`;
+        if (!renewed.ok)
+          keysAdvice = `${keys ? "" : "the request had no credentials; "}${renewed.error}`;
       }
       if (problem.kind === "final" || tries >= (this.hasAnswered ? triesMax : DOUBTFUL_TRIES_MAX)) {
         const advice = (problem.blames && keysAdvice) ?? problem.advice;

@@ -67,11 +67,11 @@ const JUDGES: Readonly<Record<keyof typeof DIRECT, Judge>> = {
     return { need: { right: kind === UPDATE.look ? "read" : "write", keys: [single(key)] } };
   },
   stamp: (request) => {
-    const { pairs, witness } = stampRequestOf(request);
+    const { pairs, fenceKey } = stampRequestOf(request);
     const keys = pairs.map(
       ({ prefix }): KeyRange => ({ start: prefix, end: concatBytes(prefix, ABOVE_ARRAYS) }),
     );
-    return { need: { right: "write", keys: witness ? [...keys, single(witness)] : keys } };
+    return { need: { right: "write", keys: fenceKey ? [...keys, single(fenceKey)] : keys } };
   },
   prewrite: (request) => {
     const part = prewritePartOf(request);

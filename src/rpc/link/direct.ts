@@ -132,7 +132,7 @@ export interface StampRequest {
    * Gets a record that changes nothing. A client that does not know the other keys can check this one for the outcome
    * of the transaction.
    */
-  readonly witness: Part;
+  readonly fenceKey: Part;
   readonly delayMs: bigint;
   readonly pairs: readonly StampedPair[];
 }
@@ -255,21 +255,21 @@ export function updateOf(bytes: Uint8Array): Started<UpdateRequest> {
 }
 
 export function packStamp(startTs: bigint | undefined, request: StampRequest): Uint8Array {
-  const parts = [partOf(startTs), request.context, request.witness, u64Bytes(request.delayMs)];
+  const parts = [partOf(startTs), request.context, request.fenceKey, u64Bytes(request.delayMs)];
   for (const { head, prefix, suffix, tail } of request.pairs)
     parts.push(prefix, suffix, head, tail);
   return packParts(parts);
 }
 
 export function stampRequestOf(bytes: Uint8Array): Started<StampRequest> {
-  const [start, context, witness, delay, ...rest] = needed(partsOf(bytes));
+  const [start, context, fenceKey, delay, ...rest] = needed(partsOf(bytes));
   const pairs: StampedPair[] = [];
   for (let at = 0; at < rest.length; at += 4) {
     const [prefix, suffix, head, tail] = rest.slice(at, at + 4);
     pairs.push({ prefix: needed(prefix), suffix: needed(suffix), head, tail: needed(tail) });
   }
   const delayMs = needed(numberOf(delay));
-  return { startTs: numberOf(start), context: needed(context), witness, delayMs, pairs };
+  return { startTs: numberOf(start), context: needed(context), fenceKey, delayMs, pairs };
 }
 
 export function packWriteAnswer({ commitTs, conflict, seen, spareTs }: WriteAnswer): Uint8Array {

@@ -43,7 +43,7 @@ export interface DirectWrite {
   /** Returns the request. Without `startTs`, the store chooses one. */
   pack(startTs: bigint | undefined): Uint8Array;
   /** Returns the keys that tell its fate. */
-  witnesses(startTs: bigint): readonly Uint8Array[];
+  fenceKeys(startTs: bigint): readonly Uint8Array[];
 }
 
 /** What has become of a direct write. */
@@ -180,7 +180,7 @@ export function directWrite(
     regions: part?.regions,
     key: first,
     pack: (startTs) => packWrite(startTs, request),
-    witnesses: () => mutations.map(({ key }) => key),
+    fenceKeys: () => mutations.map(({ key }) => key),
   };
 }
 
@@ -188,7 +188,7 @@ export function directWrite(
 export async function writeDirect(
   { lastAsked, parts, prefetched }: TxnClientContext,
   startTs: bigint | undefined,
-  { key, pack, path, regions, route }: Omit<DirectWrite, "witnesses">,
+  { key, pack, path, regions, route }: Omit<DirectWrite, "fenceKeys">,
   op: Backoffer,
 ): Promise<DirectOutcome> {
   // The store has its own way to PD, on which it could pass a read of this client that must not see the write.
@@ -225,7 +225,7 @@ export async function writeOnce(
   const outcome = await writeDirect(context, startTs, write, op);
   if (outcome.doubt === undefined) return outcome;
   if (startTs === undefined) throw undetermined(op, outcome.doubt);
-  const commitTs = await fenceOwn(startTs, write.witnesses(startTs), context, op);
+  const commitTs = await fenceOwn(startTs, write.fenceKeys(startTs), context, op);
   return { commitTs: commitTs ?? 0n, startTs };
 }
 

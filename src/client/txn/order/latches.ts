@@ -37,7 +37,7 @@ export class KeyLatches {
   /** The last call on all other keys; it may have ended. */
   readonly #sorted = new RangeMap<Call>();
   /** Enters the keys of the only call into #recent. They need no names until a second call comes. */
-  #nameLone: (() => void) | undefined;
+  #nameSingle: (() => void) | undefined;
   /** The size of #sorted when ended calls were last removed. */
   #sweptSize = 0;
 
@@ -62,8 +62,8 @@ export class KeyLatches {
       names = span.map(mapKey);
       return this.#takeKeys(names, call);
     };
-    this.#nameLone?.();
-    this.#nameLone = this.isIdle ? take : undefined;
+    this.#nameSingle?.();
+    this.#nameSingle = this.isIdle ? take : undefined;
     const earlier = this.isIdle
       ? []
       : take().filter((other) => other !== undefined && this.#calls.has(other));
@@ -72,7 +72,7 @@ export class KeyLatches {
     const end = (): void => {
       for (const name of names) if (this.#recent.get(name) === call) this.#recent.delete(name);
       this.#calls.delete(call);
-      if (this.#nameLone === take) this.#nameLone = undefined;
+      if (this.#nameSingle === take) this.#nameSingle = undefined;
       else if (this.isIdle) this.#sweep();
       resolve();
     };

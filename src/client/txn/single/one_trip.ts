@@ -119,7 +119,7 @@ export class OneTrip {
     const life = ttl === undefined ? undefined : expiresTsOf({ afterSeconds: ttl }, 0n);
     const request = { context: route.context, key, kind, operand, value, life };
     const pack = (startTs: bigint | undefined): Uint8Array => packUpdate(startTs, request);
-    return { route, path: DIRECT.update, key, pack, witnesses: () => [key] };
+    return { route, path: DIRECT.update, key, pack, fenceKeys: () => [key] };
   }
 
   #update(key: Uint8Array, update: Update, op: Backoffer): Promise<DirectOutcome> | undefined {

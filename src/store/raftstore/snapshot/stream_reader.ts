@@ -9,6 +9,7 @@ import {
   concatBytes,
   EMPTY_BYTES,
   equalBytes,
+  keyInRange,
   VARINT32_BYTES_MAX,
   varintEnd,
   varintNumber,
@@ -216,9 +217,7 @@ export class StreamReader {
     if (this.lastKey !== undefined && compareBytes(this.lastKey, key) >= 0) {
       throw new Damage("keys out of order");
     }
-    const inside =
-      compareBytes(key, startKey) >= 0 && (endKey.length === 0 || compareBytes(key, endKey) < 0);
-    if (!inside) throw new Damage("a key outside of the region");
+    if (!keyInRange(key, startKey, endKey)) throw new Damage("a key outside of the region");
     this.lastKey = key;
     this.entriesCount++;
     this.dataBytes += key.length + valueBytes;

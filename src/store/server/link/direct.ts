@@ -158,14 +158,14 @@ export class DirectCalls {
   }
 
   stamp(bytes: Uint8Array): Answer<LinkAnswer> {
-    const { context, delayMs, pairs, startTs, witness } = stampRequestOf(bytes);
+    const { context, delayMs, pairs, startTs, fenceKey } = stampRequestOf(bytes);
     const { message } = this.commits.contextOf(context);
     return this.writing(startTs, (times) => {
       const { nowTs } = times;
       const stamp = nowTs.toString(16).padStart(STAMP_DIGITS, "0");
       const dueMs = Number(tsPhysical(nowTs) + delayMs);
       const mutations = pairs.map((pair) => completed(pair, dueMs, stamp));
-      if (witness) mutations.unshift({ op: Op.Lock, key: witness });
+      if (fenceKey) mutations.unshift({ op: Op.Lock, key: fenceKey });
       const seen = { value: undefined, expiresTs: 0n, ts: nowTs };
       return this.commitAtOnce(prewriteOf(message, mutations), times, false, seen);
     });

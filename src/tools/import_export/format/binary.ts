@@ -1,6 +1,6 @@
 /**
  * The binary format: a head, then blocks of compressed pairs, each with its own checksum, then a block
- * with the totals. docs/operate/data.md describes it byte by byte. PERSISTED: a change needs a new number.
+ * with the totals. docs/reference/formats.md describes it byte by byte. PERSISTED: a change needs a new number.
  */
 
 import { promisify } from "node:util";

@@ -74,7 +74,7 @@ check(
       const [refused] = await from.backUp({ storageBackend: wrong });
       assert.match(
         refused?.error?.msg ?? "",
-        /failed to put object s3:\/\/backups\/.*HTTP 403.*check the keys/,
+        /failed to put object s3:\/\/backups\/.*HTTP 403.*check the credentials/,
       );
       const missing = await to.download({ name: "missing.sst" }, { storageBackend });
       assert.match(
@@ -146,7 +146,7 @@ check(
     for (const [place, message] of [
       [url, "s3://backups/ctl/monday/txn-0.bin has 5 bytes"],
       [s3.url("br"), "is a backup of BR"],
-      [url.replace("s3cr3t", "s3cr3tWrong"), "check the keys"],
+      [url.replace("s3cr3t", "s3cr3tWrong"), "check the credentials"],
     ] as const) {
       const { code, error } = await runCtl("backup", "verify", place);
       assert.is(code, 1);

@@ -189,7 +189,7 @@ test("throttling is borne for minutes, a wrong endpoint for seconds, and a refus
     [refusal(503, "SlowDown"), /SlowDown: no \(14 tries\)/, 110, 225],
     [{ status: 429, headers: { "retry-after": 9999 } }, /14 tries/, 13 * 32, 13 * 32],
     [{ status: 200, body: "<html/>" }, /no ETag \(5 tries\); check the endpoint/, 1, 4],
-    [refusal(403, "no & XML"), /HTTP 403; check the keys/, 0, 0],
+    [refusal(403, "no & XML"), /HTTP 403; check the credentials/, 0, 0],
     [refusal(403, "RequestTimeTooSkewed"), /set the clock/, 0, 0],
     [refusal(400, "Bad", "ACCESS SECRET TOKEN\n"), /Bad: … … …$/, 0, 0],
     [refusal(501, "NotImplemented", "a\nb"), /NotImplemented: a\\u000ab$/, 0, 0],

@@ -132,12 +132,12 @@ test("a request of BR gets no role of the store", () =>
 test("without keys, the refusal says what was tried; a later request tries again", () =>
   withAccount(async (account) => {
     const code = "RUTILE:ExternalStorage:Failed";
-    const message = /AccessDenied.*had no keys; AWS's provider has no keys for this machine/;
+    const message = /AccessDenied.*had no credentials; AWS's provider has no credentials for this machine/;
     await rejects(backupPlace(account.url).list(), { code, message });
     const file = fileWith("");
     Object.assign(process.env, { AWS_PROFILE: "late", AWS_SHARED_CREDENTIALS_FILE: file });
     const place = backupPlace(account.url);
-    await rejects(place.list(), /no keys for AWS_PROFILE/);
+    await rejects(place.list(), /no credentials for AWS_PROFILE/);
     account.valid.add("LATE");
     fileWith(profile("late", "LATE"), file);
     await place.list();
@@ -147,7 +147,7 @@ test("a right that a role lacks is refused at once, without a look-up", () =>
   withAccount(async (account) => {
     Object.assign(process.env, container(account));
     account.denied = "delete";
-    await rejects(backupPlace(account.url).remove("a"), /AccessDenied: no; check the keys/);
+    await rejects(backupPlace(account.url).remove("a"), /AccessDenied: no; check the credentials/);
     assert.equal([account.signers, account.issued], [["ROLE1"], 1]);
   }));
 

@@ -90,7 +90,7 @@ test("first reads, pages, blind writes and stamped pairs", () => {
     {
       startTs: 3n,
       context: C,
-      witness: K,
+      fenceKey: K,
       delayMs: 4n,
       pairs: [{ prefix: K, suffix: C, head: undefined, tail: V }],
     },
