@@ -15,6 +15,8 @@ const SHIFT_MS = 1000;
 /** The keys that one scan reads for each busy worker, and at most. */
 const LOOK_KEYS = 256;
 const LOOK_KEYS_MAX = 4096;
+/** Beside other workers, most keys of a look are theirs and a conflict discards the rest. So looks start small, and double. */
+const LOOK_KEYS_FIRST = 32;
 /** The length of the hashed suffix, in which adjacent keys differ. */
 const HASHED_BYTES = 16;
 /** Between rotations, each read of values is AHEAD_GROWTH times as large as the last, up to about AHEAD_BYTES. */
@@ -50,6 +52,7 @@ export class JobSelector {
   #onward: Uint8Array | undefined;
   #shift = 0;
   #busy = 1;
+  #lookKeys = LOOK_KEYS_FIRST;
   /** Those of the first chosen keys. The value under a waiting key never changes, but the key may be gone by now. */
   #values: (Uint8Array | undefined)[] = [];
   #ahead = 0;
@@ -109,6 +112,7 @@ export class JobSelector {
     this.#chosen = [];
     this.#values = [];
     this.#ahead = 0;
+    this.#lookKeys = LOOK_KEYS_FIRST;
     this.#chosenUpTo = undefined;
     this.#onward = undefined;
   }
@@ -120,8 +124,15 @@ export class JobSelector {
   }
 
   /** Chooses keys. Returns when to look again if this round takes all of them. */
-  async look(txn: Transaction, nowMs: number, share: Promise<Share>): Promise<number> {
-    const limit = Math.min(LOOK_KEYS * this.#busy, LOOK_KEYS_MAX);
+  async look(
+    txn: Transaction,
+    nowMs: number,
+    share: Promise<Share>,
+    room: number,
+  ): Promise<number> {
+    const each = this.#busy === 1 ? LOOK_KEYS : Math.min(LOOK_KEYS, this.#lookKeys * room);
+    const limit = Math.min(each * this.#busy, LOOK_KEYS_MAX);
+    this.#lookKeys = Math.min(2 * this.#lookKeys, LOOK_KEYS);
     const isAtHead = this.#onward === undefined;
     const start = this.#onward ?? this.#floor;
     const range = { ...this.#layout.waiting, start };
@@ -133,6 +144,8 @@ export class JobSelector {
     const future = this.#layout.key("waiting", nowMs + 1);
     const due = keys.filter((key) => compareBytes(key, future) < 0);
     const own = due.filter((key) => shareOf(key, busy) === (rank + this.#shift) % busy);
+    if (own.length === 0 && due.length === limit && each < LOOK_KEYS)
+      return this.look(txn, nowMs, share, room);
     if (isAtHead) this.#floor = lower(future, first);
     // A worker whose share is empty helps the others.
     this.#chosen = isAtHead && own.length === 0 ? due : own;

@@ -230,7 +230,7 @@ export class Rounds {
     if (room === 0 || writes.isFull || this.#lookAtMs > this.#nowMs()) return [];
     const { selector } = this;
     selector.advanceTo(msOf(txn.startTs));
-    const lookAtMs = selector.chosen.length === 0 ? await this.#look(txn, writes) : 0;
+    const lookAtMs = selector.chosen.length === 0 ? await this.#look(txn, writes, room) : 0;
     const keys = selector.chosen.slice(0, room);
     const values = await selector.values(txn, room);
     const taken: Claim[] = [];
@@ -269,7 +269,7 @@ export class Rounds {
    * Returns when to look again, by the local clock, if this round takes all that is chosen. Leases and waiting jobs
    * come from one snapshot, so a worker that goes to sleep has a timer for every job.
    */
-  async #look(txn: Transaction, writes: RoundWrites): Promise<number> {
+  async #look(txn: Transaction, writes: RoundWrites, room: number): Promise<number> {
     const nowMs = msOf(txn.startTs);
     let others: Lease[] = [];
     const share = this.#jobs.leases(txn).then((leases) => {
@@ -277,7 +277,7 @@ export class Rounds {
       const rank = others.filter(({ worker }) => worker < this.#worker).length;
       return { rank, busy: others.length + 1 };
     });
-    const dueMs = await this.selector.look(txn, nowMs, share);
+    const dueMs = await this.selector.look(txn, nowMs, share, room);
     const ended = others.find((lease) => lease.untilMs <= nowMs || this.#isDead(lease));
     this.#others = others;
     if (ended !== undefined) {
