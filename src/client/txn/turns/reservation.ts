@@ -23,6 +23,8 @@ import { KeyLatches, type LatchEntry } from "../order/latches.js";
 import type { KnownValues } from "../snapshot_reader.js";
 import { HotKeys } from "./hot_keys.js";
 
+/** A commit waits for a reservation only while it has more time left. */
+export const COMMIT_TIME_MS = 10_000;
 const RENEWAL_MS = RESERVATION_MS / 4;
 /** So many transactions of a client wait for one key in its store. The others wait here, at no cost. */
 const LANES = 128;
@@ -58,7 +60,7 @@ export interface Wanted {
   readonly keys: readonly Uint8Array[];
   /** Further keys that the run is likely to read. */
   readonly reads: readonly Uint8Array[];
-  /** Whether it gives up after about RESERVATION_MS. */
+  /** Whether the wait is part of a commit: it ends at COMMIT_TIME_MS, or in this client after RESERVATION_MS. */
   readonly isBrief: boolean;
   /** Whether all stores must hold others back before the snapshot is taken. With several, that costs two more trips. */
   readonly isStrict?: boolean;
@@ -182,7 +184,7 @@ export class Reservation {
       );
       const grant = reply.ok ? grantOf(reply.value) : undefined;
       if (typeof grant === "object") this.#keep();
-      if (grant !== "waiting" || isBrief) return grant;
+      if (grant !== "waiting" || (isBrief && op.leftMs() < COMMIT_TIME_MS)) return grant;
     }
   }
 

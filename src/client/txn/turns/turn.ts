@@ -13,7 +13,13 @@ import { mapKey } from "../../arguments.js";
 import { BACKOFFS, type Backoffer, backoffMs } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
 import { WriteConflictError } from "../errors.js";
-import { type ClientQueues, type Granted, Reservation, type Wanted } from "./reservation.js";
+import {
+  type ClientQueues,
+  COMMIT_TIME_MS,
+  type Granted,
+  Reservation,
+  type Wanted,
+} from "./reservation.js";
 
 /** A run keeps its turn without a call for this time, and so many times that of the shortest earlier run. */
 const IDLE_MS = 200;
@@ -66,7 +72,7 @@ export class Turn {
   /** Lets a first run on hot keys queue before it commits. Rejects with WriteConflict if it has lost. */
   beforeCommit(run: Run, op: Backoffer): Promise<void> | undefined {
     const [{ hot }, nowMs] = [this.#queues, this.#nowMs()];
-    if (this.runs > 1 || !hot.hasAny(nowMs) || op.leftMs() < HOLD_MAX_MS) return undefined;
+    if (this.runs > 1 || !hot.hasAny(nowMs) || op.leftMs() < COMMIT_TIME_MS) return undefined;
     const keys = hot.among(run.guardedKeys(), nowMs);
     if (keys.length === 0) return undefined;
     return this.#take({ keys, reads: run.firstReads, isBrief: true }, op).then((granted) => {
