@@ -6,6 +6,7 @@ import { loadavg } from "node:os";
 const LINES = [
   "network",
   "scale/contention --seconds 2",
+  "scale/growth --hosts",
   "embedded --binding npm",
   "client --quick --seconds 2 --binding npm --rows raw_get,txn_get,raw_insert,txn_insert,raw_replicated,txn_replicated",
   "steady --quick --rounds 1 --binding npm --rows far_put,new_replica,beyond_caches,large_store",

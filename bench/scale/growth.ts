@@ -25,7 +25,8 @@ import { timesOf } from "./support/timing.js";
 
 const [BATCH_RECORDS, LOADERS, CALLERS, VALUE_BYTES] = [500, 4, 32, 400];
 const NOISE = randomBytes(1 << 23).toString("hex");
-const ALL = { prefix: "t", timeoutMs: 3_600_000 };
+const TENANTS = 10;
+const rangeOf = (tenant: number) => ({ prefix: `t${tenant}/`, timeoutMs: 3_600_000 });
 
 interface Pair {
   readonly key: string;
@@ -37,7 +38,7 @@ interface Store {
 }
 
 const keyOf = (table: string, n: number): string =>
-  `t${n % 10}/${table}/${createHash("md5")
+  `t${n % TENANTS}/${table}/${createHash("md5")
     .update(table + n)
     .digest("hex")}`;
 
@@ -50,6 +51,9 @@ function recordOf(n: number): Pair {
 }
 
 const indexed = (n: number): Pair[] => [recordOf(n), { key: keyOf("by", n), value: `${n}` }];
+
+const checksumsOf = (db: Client) =>
+  Promise.all(Array.from({ length: TENANTS }, (_, tenant) => db.checksum(rangeOf(tenant))));
 
 class Steps {
   readonly reports: Report[] = [];
@@ -141,7 +145,7 @@ async function operate(
   build: string,
   rows: readonly string[],
 ): Promise<void> {
-  const checksum = db.checksum(ALL);
+  const checksum = checksumsOf(db);
   await steps.measure("checksum", () => checksum);
   await cluster.stores[0]?.kill();
   await steps.measure("start after a kill", async () => cluster.stores[0]?.start());
@@ -154,7 +158,7 @@ async function operate(
       ok(code === 0, error);
     });
     const restored = await clientOf({ kind: "rutile", build, place });
-    deepStrictEqual(await restored.checksum(ALL).finally(() => restored.close()), await checksum);
+    deepStrictEqual(await checksumsOf(restored).finally(() => restored.close()), await checksum);
     await rm(folder, { recursive: true });
   }
   const mayFail = async () => (await runCtl("--pd", cluster.endpoints.join(), "status")).code === 0;
@@ -165,7 +169,7 @@ async function operate(
     );
   steps.noteMemory("while copying", cluster);
   await cluster.stores[0]?.kill();
-  deepStrictEqual(await db.checksum(ALL), await checksum);
+  deepStrictEqual(await checksumsOf(db), await checksum);
 }
 
 async function onPostgres(steps: Steps, records: number, ms: number): Promise<void> {
@@ -211,7 +215,7 @@ export async function run(context: BenchContext): Promise<Report[]> {
       place: `rutile://${cluster.endpoints}`,
     });
     await grow(own, db.text, records, ms);
-    await own.measure("count of a tenth, keys", () => db.count({ ...ALL, prefix: "t9/" }));
+    await own.measure("count of a tenth, keys", () => db.count(rangeOf(0)));
     await own.measure("ctl usage", () => cluster.ctl("usage"));
     own.noteMemory("alone", cluster);
     if (flags.hosts)

@@ -17,7 +17,7 @@ func hotChecks(key []byte) (all []check) {
 		for _, think := range []time.Duration{0, 400 * time.Millisecond} {
 			all = append(all, check{fmt.Sprintf("%s after %v", name, think), func(ctx context.Context, s *suite) error {
 				for attempt := 1; ; attempt++ {
-					err := increment(ctx, s, key, how, think)
+					err := addOne(ctx, s, key, how, think)
 					if !tikverr.IsErrWriteConflict(err) || attempt == attemptsMax {
 						return err
 					}
@@ -28,7 +28,7 @@ func hotChecks(key []byte) (all []check) {
 	return all
 }
 
-func increment(ctx context.Context, s *suite, key []byte, how mode, think time.Duration) error {
+func addOne(ctx context.Context, s *suite, key []byte, how mode, think time.Duration) error {
 	txn, err := s.client.Begin()
 	if err != nil {
 		return err
