@@ -220,18 +220,22 @@ export class RegionSender {
     return this.#deps.stores.has(storeId, "link-txn");
   }
 
-  /** Makes a direct call once. `key` is one of its keys. Throws if `op` is over, and never rejects. Hot path. */
+  /**
+   * Makes a direct call once. `key` is one of its keys, and `waitMs` how long a sound store may keep it waiting.
+   * Throws if `op` is over, and never rejects. Hot path.
+   */
   sendDirect(
     { address, region }: DirectRoute,
     path: string,
     request: Uint8Array,
     key: Uint8Array,
     op: Backoffer,
+    waitMs = 0,
   ): Promise<DirectReply> {
     const { mode, requestTimeoutMs, rpc } = this.#deps;
     op.check();
     const mostMs = op.leftMs();
-    const timeoutMs = Math.min(requestTimeoutMs, mostMs);
+    const timeoutMs = Math.min(requestTimeoutMs + waitMs, mostMs);
     const hasMoved = this.hasMoved(region, address, () =>
       requestProbe("Get", { key }, region, mode),
     );

@@ -25,6 +25,8 @@ import { HotKeys } from "./hot_keys.js";
 
 /** A commit waits for a reservation only while it has more time left. */
 export const COMMIT_TIME_MS = 10_000;
+/** A store waits in the queue, and then for the locks of the last holder. */
+const STORE_WAIT_MS = 1.5 * RESERVATION_MS;
 const RENEWAL_MS = RESERVATION_MS / 4;
 /** So many transactions of a client wait for one key in its store. The others wait here, at no cost. */
 const LANES = 128;
@@ -181,6 +183,7 @@ export class Reservation {
         packReserve(request),
         key,
         op,
+        STORE_WAIT_MS,
       );
       const grant = reply.ok ? grantOf(reply.value) : undefined;
       if (typeof grant === "object") this.#keep();
