@@ -36,6 +36,9 @@ interface Discovered {
 
 /** The pause before members are asked again, however many callers look for the leader. */
 const ASK_PAUSE_MS = 50;
+/** A cluster of fewer members may be growing. A client survives the loss of its first PD only if it knows the others. */
+const TOLERANT_MEMBERS = 3;
+const GROWING_REFRESH_MS = 5000;
 
 export class PdMembers {
   /** Called with each leader that discovery finds. */
@@ -134,7 +137,12 @@ export class PdMembers {
   private schedule(): void {
     this.timer?.stop();
     if (this.closed) return;
-    this.timer = startTimer(() => void this.discover(), this.options.memberRefreshMs);
+    const { link, memberRefreshMs } = this.options;
+    const mayGrow = link === undefined && this.addresses.length < TOLERANT_MEMBERS;
+    this.timer = startTimer(
+      () => void this.discover(),
+      mayGrow ? Math.min(GROWING_REFRESH_MS, memberRefreshMs) : memberRefreshMs,
+    );
     this.timer.unref();
   }
 

@@ -118,6 +118,16 @@ test("a call moves to the new leader when the old one died", async () => {
   b.stop();
 });
 
+test("the client of a single PD looks for further members sooner than its interval", () =>
+  withPd(
+    async (pd, client) => {
+      must(await client.allocId());
+      const asked = pd.count("GetMembers");
+      await eventually("it asks again", () => pd.count("GetMembers") > asked);
+    },
+    { memberRefreshMs: 3_600_000 },
+  ));
+
 test("timestamps follow a leader that another call has discovered", () =>
   withPd(async (pd, client) => {
     const next = await ScriptedPd.start(pd.cluster);
