@@ -169,7 +169,12 @@ async function operate(
     );
   steps.noteMemory("while copying", cluster);
   await cluster.stores[0]?.kill();
-  deepStrictEqual(await checksumsOf(db), await checksum);
+  await using others = await clientOf({
+    kind: "rutile",
+    build,
+    place: `rutile://${cluster.endpoints}`,
+  });
+  deepStrictEqual(await checksumsOf(others), await checksum);
 }
 
 async function onPostgres(steps: Steps, records: number, ms: number): Promise<void> {

@@ -2,7 +2,7 @@
  * Draws the cluster of a seed: its key mode, replicas and configuration. The seeds below DRAWN_FROM
  * keep one plain cluster (API V1, three replicas, one PD), because planted bugs have their seeds there.
  */
-import { MIB, type Prng } from "../../../src/base/index.js";
+import { assert, MIB, type Prng } from "../../../src/base/index.js";
 import type { ApiVersionName } from "../../../src/client/options.js";
 import { withFeed } from "../feed/options.js";
 import { withDisaster } from "../nemesis/disaster.js";
@@ -86,7 +86,14 @@ const LOSES_EVERY = 10;
 
 /** Returns the options of a run. */
 export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
-  if (kind.link === true) return { ...runOptions(seed, { ...kind, link: false }), usesLink: true };
+  if (kind.link === true) {
+    const options = runOptions(seed, { ...kind, link: false });
+    assert(
+      options.drawn !== undefined,
+      `the plain cluster serves no link: take a seed from ${DRAWN_FROM} on`,
+    );
+    return { ...options, usesLink: true };
+  }
   if (kind.late === true)
     return { ...runOptions(seed, { ...kind, late: false }), deliversLate: true };
   if (kind.once === true) {

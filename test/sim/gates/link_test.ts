@@ -4,23 +4,29 @@
  * @full
  * @timeout 1200
  */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { DIRECT } from "../../../src/rpc/link/index.js";
+import { DRAWN_FROM } from "../options.js";
 import { GATE_SEEDS, isFailure, runRange, seedShare } from "./fleet.js";
 
 const CALLS_MIN = 10;
-const { read, scan, stamp, update, write } = DIRECT;
+const { read, reserve, scan, stamp, update, write } = DIRECT;
 const CALLS_OF = {
   single: [read, write, update, scan],
   serializable: [read],
   queues: [stamp],
+  txn: [reserve],
 };
 
 for (const [workload, paths] of Object.entries(CALLS_OF)) {
   test(`the laws of --${workload} hold over the link`, async () => {
     const { from, to } = seedShare(GATE_SEEDS.link);
-    for (const line of await runRange(from, to, { args: [`--${workload}`, "--link"] })) {
+    const first = workload === "txn" ? Number(DRAWN_FROM) : 0;
+    for (const line of await runRange(first + from, first + to, {
+      args: [`--${workload}`, "--link"],
+    })) {
       const replay = `npm run sim -- --${workload} --link --seed ${line.seed}`;
       if (isFailure(line)) throw new Error(`${replay}: ${line.failure}`);
       const rare = paths.filter((path) => (line.directCalls[path] ?? 0) < CALLS_MIN);
