@@ -36,7 +36,7 @@ interface Discovered {
 
 /** The pause before members are asked again, however many callers look for the leader. */
 const ASK_PAUSE_MS = 50;
-/** A cluster of fewer members may be growing. A client survives the loss of its first PD only if it knows the others. */
+/** A smaller cluster may be growing. A client survives the loss of its first PD only if it knows the others. */
 const TOLERANT_MEMBERS = 3;
 const GROWING_REFRESH_MS = 5000;
 

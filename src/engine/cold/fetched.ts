@@ -17,7 +17,7 @@ const KEPT_BYTES = MIB;
 /** The bytes of the objects of one answer, about. */
 const ANSWER_BYTES = 256;
 
-/** Returns the bytes between two places of an answer. They share a copy: an array costs more to allocate than to fill. */
+/** Returns the bytes between two places of an answer. They share a copy, because allocations are expensive. */
 type PartCopier = (at: number, end: number) => Uint8Array;
 
 /** All entries of a range, numbered in the order of their keys from `first` up to `limit`. */

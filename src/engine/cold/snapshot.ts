@@ -37,7 +37,9 @@ const AHEAD_DEFAULT = 2;
 
 /** From so many neighbours on, a seek and some steps cost less than a get for each. */
 const NEIGHBOURS_MIN = 6;
-/** Old values between the keys cost a further fetch. Other scans will meet them too, so this many use gets. */
+/** A span may pass some old values between its keys. */
+const SPAN_ITEMS_PER_KEY = 2;
+/** More old values cost a further fetch. Other scans will meet them too, so this many use gets. */
 const HINTS_IGNORED = 16;
 
 /** The first keys of a table show whether the binding has the others in memory. */
@@ -249,7 +251,7 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
       reverse: false,
       bound: nextKey(arenaKey(request, count - 1)),
       skipMax: 0,
-      ahead: { items: count, bytes: outEnd - out },
+      ahead: { items: SPAN_ITEMS_PER_KEY * count, bytes: outEnd - out },
       after: undefined,
     });
     return arenaGetByPlace(request, () => madeUp(first));

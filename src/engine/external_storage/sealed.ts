@@ -1,5 +1,5 @@
 /**
- * Encrypts and authenticates the files of a backup with AES-256-GCM. PERSISTED; docs/reference/formats.md has the bytes.
+ * Encrypts and authenticates the files of a backup with AES-256-GCM. PERSISTED: docs/reference/formats.md.
  *
  * Each file has a key of its own, derived from the user's key, a random salt and the file's name. The nonce
  * of a chunk is its number and whether it is the last. So a file that was cut, reordered or renamed fails.

@@ -15,7 +15,7 @@ const SHIFT_MS = 1000;
 /** The keys that one scan reads for each busy worker, and at most. */
 const LOOK_KEYS = 256;
 const LOOK_KEYS_MAX = 4096;
-/** Beside other workers, most keys of a look are theirs and a conflict discards the rest. So looks start small, and double. */
+/** Beside other workers, scans start small and double: most keys are theirs, and a conflict discards the rest. */
 const LOOK_KEYS_FIRST = 32;
 /** The length of the hashed suffix, in which adjacent keys differ. */
 const HASHED_BYTES = 16;

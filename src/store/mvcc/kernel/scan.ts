@@ -57,6 +57,9 @@ const LOCK_ROWS_MAX = 256;
 const WRITE_BYTES_MAX = 256 * 1024;
 const LOCK_BYTES_MAX = 64 * 1024;
 const CALL_ROWS_MAX = 1024;
+/** The long values of so many rows are read as one span, also with a few old ones between them: versions per row. */
+const DENSE_ROWS_MIN = 32;
+const DENSE_VERSIONS_MAX = 1.5;
 /** For the skipped key and alignment. */
 const SPARE_BYTES = 64;
 /** From this many entries of one key on, a seek is cheaper than reading the rest. */
@@ -256,7 +259,9 @@ class KernelVersionScan implements VersionScan {
     const count = call.get(MVCC_ROWS_DONE);
     // Each row was decided by its first entry, and there were no others.
     if (call.get(MVCC_LOOKED_AT) !== count || locks.length > 0) this.sawOthers = true;
-    const hasValues = call.loadLong(!this.range.reverse && this.sawNewest);
+    const isDense =
+      count >= DENSE_ROWS_MIN && call.get(MVCC_LOOKED_AT) <= DENSE_VERSIONS_MAX * count;
+    const hasValues = call.loadLong(!this.range.reverse && (this.sawNewest || isDense));
     if (!hasValues && rows.canWait === true && rows.length + locks.length === 0) {
       this.kept = writes.keep();
       return;

@@ -1,5 +1,5 @@
 /**
- * One file of the log: all changes of a time interval. PERSISTED; docs/reference/formats.md has the bytes. A change that
+ * One file of the log: all changes of a time interval. PERSISTED: docs/reference/formats.md. A change that
  * an older program would misread needs a new number.
  */
 import { promisify } from "node:util";

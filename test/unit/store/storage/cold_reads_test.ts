@@ -247,10 +247,12 @@ test("a scan fetches its long values as one span, and finds them among those of 
       return counts.needs;
     };
     assert.is(await needsOfScan(), 2);
+    await write(setup, names.slice(0, 4), LONG, 10n);
+    assert.ok((await needsOfScan()) <= 5, "a few other versions do not turn the span into gets");
     // The scan ignores locks, so it does not expect their values.
     mustOk(await run(setup, prewriteOf(20n, mutations(LONG.toUpperCase()))));
-    assert.is(await needsOfScan(), 2 + 20);
-    assert.is(await needsOfScan(), 1 + 40);
+    assert.ok((await needsOfScan()) <= 10, "only the keys beyond the span are gets");
+    assert.ok((await needsOfScan()) > 40, "the next scan takes no span");
   });
 });
 
