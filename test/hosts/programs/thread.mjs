@@ -7,9 +7,9 @@ import { open } from "rutile";
 
 if (isMainThread) {
   const options = { config: { "engine.binding": process.argv[2] } };
-  const leaveOpen = async (writes) => {
+  const leaveOpen = async (writes, restMs = 0) => {
     const directory = mkdtempSync("thread-");
-    const worker = new Worker(new URL(import.meta.url), { workerData: { directory, options, writes } });
+    const worker = new Worker(new URL(import.meta.url), { workerData: { directory, options, restMs, writes } });
     await once(worker, "message");
     await worker.terminate();
     return directory;
@@ -20,7 +20,7 @@ if (isMainThread) {
   let db;
   for (let tries = 1; db === undefined; tries++) {
     // `shared` waits until the directory is free: Deno's terminate() does not.
-    db = await open(await leaveOpen(false), { ...options, shared: true }).catch((error) => {
+    db = await open(await leaveOpen(false, 300 * tries ** 3), { ...options, shared: true }).catch((error) => {
  if (tries === 3) throw error;
 });
   }
@@ -29,7 +29,9 @@ if (isMainThread) {
 } else {
   const db = await open(workerData.directory, workerData.options);
   await db.put("key", "kept");
-  await sleep(300);
+  // The first reads of the disk start a thread, which takes seconds on a busy machine. A put does not wait for them.
+  await db.count();
+  await sleep(workerData.restMs);
   parentPort.postMessage("written");
   while (workerData.writes) await db.put("more", new Uint8Array(100_000));
 }

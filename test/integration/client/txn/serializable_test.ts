@@ -156,7 +156,7 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
         for (const name of written) await txn.put(p + name, "2");
         wire.log.length = 0;
         await txn.commit();
-        return written === "" ? wire.log.length : wire.sent("Get");
+        return written === "" ? wire.log.length : wire.sent("Get") + wire.sent("BatchGet");
       };
       assert.equal([await readsOf(""), await readsOf("bd")], [0, 0]);
       assert.ok(wire.of("Prewrite").at(-1)?.tryOnePc);

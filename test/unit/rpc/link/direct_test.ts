@@ -76,10 +76,12 @@ test("first reads, pages, blind writes and stamped pairs", () => {
   both({ ts: 5n, read: V }, `00 ${u64(5)} 02bb`, direct.packFirstAnswer, direct.firstAnswerOf);
   both(
     { context: C, startKey: K, endKey: V, limit: 9, keyOnly: false, needSum: true, reverse: true },
-    `00 02cc 02aa 02bb ${u64(9)} 00 01`,
+    `00 02cc 02aa 02bb ${u64(9)} 00 01 01`,
     direct.packPage,
     direct.pageRequestOf,
   );
+  const ofOlderClient = Buffer.from(`00 02cc 02aa 02bb ${u64(9)} 00 01`.replaceAll(" ", ""), "hex");
+  assert.is(direct.pageRequestOf(ofOlderClient).needSum, false);
   both(
     { startTs: 3n, prewrite: V, hasExpiries: false, isBlind: true },
     `00 ${u64(3)} 02bb 00 01`,
