@@ -69,7 +69,7 @@ test("the loss is said first; then all keys are served again, and replicated", a
   const dry = await unsafe("--auto-detect");
   assert.match(
     dry.stdout,
-    /\["", "6d"\): region \d+ goes on.*\["6d", ""\): ALL DATA IS LOST.*nothing is changed/is,
+    /\["", "6d"\): region \d+ continues.*\["6d", ""\): ALL DATA IS LOST.*nothing is changed/is,
   );
   assert.is((await cluster.regions())[1]?.id, id);
   const done = await unsafe(`${idOf(1)},${idOf(2)}`, "--yes");

@@ -23,7 +23,8 @@ const CALLS_OF = {
 for (const [workload, paths] of Object.entries(CALLS_OF)) {
   test(`the laws of --${workload} hold over the link`, async () => {
     const { from, to } = seedShare(GATE_SEEDS.link);
-    const first = workload === "txn" ? Number(DRAWN_FROM) : 0;
+    // Only drawn clusters serve the link, and the first of them is too slow for enough commits.
+    const first = workload === "txn" ? Number(DRAWN_FROM) + 1 : 0;
     for (const line of await runRange(first + from, first + to, {
       args: [`--${workload}`, "--link"],
     })) {

@@ -131,6 +131,28 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
     assert.match(warnings.at(-1) ?? "", /slow.*"runs":3,"wait_ms":\d+/);
   });
 
+  test("a first run on a hot key keeps its place for longer than one request waits", async () => {
+    const spy = mock.method(RegionSender.prototype, "sendDirect");
+    const requests = () => spy.mock.calls.filter((it) => it.arguments[1] === DIRECT.reserve).length;
+    // On a busy machine, the key may cool or the holder lose its turn.
+    await eventually("the newcomer asks again in its first run", async () => {
+      let [runs, hasAskedAgain, newcomer] = [0, false, Promise.resolve()];
+      await db.transaction(async (txn) => {
+        await txn.put("queue", "holder");
+        if (++runs === 1) await clients[1]?.put("queue", "theirs");
+        if (runs !== 2) return;
+        const before = requests();
+        newcomer = db.transaction((other) => other.put("queue", "newcomer"));
+        for (let i = 0; i < 40 && !hasAskedAgain; i++) {
+          await txn.get("queue").then(() => sleep(50));
+          hasAskedAgain = requests() >= before + 2;
+        }
+      });
+      await newcomer;
+      return hasAskedAgain;
+    });
+  });
+
   test("ctl lists contended keys and Regions as the user wrote them", async () => {
     assert.match(await ctl("txn"), /The most contended keys:\nkey +conflicts +waits.*c\/hot/s);
     assert.match(await ctl("regions"), /p\/250 +(txn\/0 )?s\/2 /);
