@@ -62,7 +62,7 @@ export interface Wanted {
   readonly keys: readonly Uint8Array[];
   /** Further keys that the run is likely to read. */
   readonly reads: readonly Uint8Array[];
-  /** Whether the wait is part of a commit: it ends at COMMIT_TIME_MS, or in this client after RESERVATION_MS. */
+  /** Whether the wait is part of a commit: it ends after RESERVATION_MS, or in a single store at COMMIT_TIME_MS. */
   readonly isBrief: boolean;
   /** Whether all stores must hold others back before the snapshot is taken. With several, that costs two more trips. */
   readonly isStrict?: boolean;
@@ -187,7 +187,10 @@ export class Reservation {
       );
       const grant = reply.ok ? grantOf(reply.value) : undefined;
       if (typeof grant === "object") this.#keep();
-      if (grant !== "waiting" || (isBrief && op.leftMs() < COMMIT_TIME_MS)) return grant;
+      // A long wait at one of several stores would keep the keys of the others from everybody.
+      const isOnlyStore = request.isLast && this.#held.size === 1;
+      const mayWaitOn = !isBrief || (isOnlyStore && op.leftMs() >= COMMIT_TIME_MS);
+      if (grant !== "waiting" || !mayWaitOn) return grant;
     }
   }
 
