@@ -13,7 +13,11 @@ export { CLIENT_DEFAULTS, FOR_BACKUPS } from "./options.js";
 export { type CarriedJob, carried } from "./queue/carried.js";
 export { findQueues } from "./queue/catalog.js";
 export { stampOf } from "./queue/layout.js";
-export { connectTtlScanner, type PairWithTtl } from "./raw/ttl_scanner.js";
+export {
+  connectExportScanner,
+  type ExportScanner,
+  type PairWithTtl,
+} from "./raw/export_scanner.js";
 export { BY_NAME, type Presence, processName } from "./records/presence.js";
 export { isLockKey } from "./records/recognize.js";
 export { recordText } from "./records/text.js";
@@ -27,7 +31,7 @@ export {
 export { openTls, tlsOptionOf } from "./tls.js";
 export { connectTxnAdmin, type TxnAdmin, txnAdminOver } from "./txn/admin.js";
 export { secondsLeft } from "./txn/expiry.js";
-export { type PairWithExpiry, scanWithExpiry } from "./txn/expiry_scan.js";
+export { type PairWithExpiry, pagesWithExpiry, scanWithExpiry } from "./txn/expiry_scan.js";
 export type { GcLocksResult } from "./txn/lock/gc_locks.js";
 export type { LockView } from "./txn/lock/view.js";
 export { KeyLatches, type KeySpan } from "./txn/order/latches.js";

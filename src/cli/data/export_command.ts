@@ -17,7 +17,7 @@ import {
   snapshotAt,
   txnReader,
   withRawClient,
-  withRawOnly,
+  withRawOnlyReader,
   withTtlReader,
   withTxnClient,
 } from "../../tools/import_export/index.js";
@@ -119,8 +119,6 @@ export async function exportFromCluster(
     exportPairs({ ...plan, open: async () => reader });
   if (ttl && kinds.mode !== "V1") return withTtlReader(config, from);
   return withRawClient(config, (client) =>
-    kinds.showsVersions
-      ? withRawOnly(config, client, (rawOnly) => from(rawReader(client, rawOnly)))
-      : from(rawReader(client)),
+    kinds.showsVersions ? withRawOnlyReader(config, client, from) : from(rawReader(client)),
   );
 }

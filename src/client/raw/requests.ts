@@ -14,6 +14,7 @@ import { earlierEnd } from "../region/locator.js";
 import { RELOAD } from "../region/request.js";
 import {
   lastOfFull,
+  type Page,
   type ScanPages,
   type ScanPlan,
   scanBounds,
@@ -24,6 +25,15 @@ import { traced } from "../spans.js";
 import type { OperationOptions } from "../types.js";
 
 type Answered = Promise<object | typeof RELOAD>;
+
+interface ScanExtras {
+  /** Replaces that of the client. */
+  readonly requestSource?: string;
+  /** As in RawScanRequest. */
+  readonly skipsTxnData?: true;
+  /** Called before the pairs of a page are yielded. */
+  readonly onPage?: (page: Page) => void;
+}
 
 /** Returns a TTL as raw requests carry it: in whole seconds, with 0 for never. */
 export function rawTtl(seconds: number | undefined): number {
@@ -108,15 +118,12 @@ export class RawRequests {
     });
   }
 
-  /**
-   * Yields the pairs of a range; their bytes are those of answers, not copies. `requestSource`
-   * replaces that of the client.
-   */
+  /** Yields the pairs of a range; their bytes are those of answers, not copies. */
   scan(
     plan: ScanPlan,
     options: OperationOptions,
     reverse: boolean,
-    requestSource?: string,
+    { onPage, requestSource, ...extension }: ScanExtras = {},
   ): ScanPages {
     const { keyOnly } = plan;
     const { locator, sender, sizes, spans } = this.parts;
@@ -126,7 +133,7 @@ export class RawRequests {
       sizes: keyOnly ? undefined : sizes,
       newOp: () => this.op(options),
       readPage: async (region: CachedRegion, range: WireRange, limit: number, op: Backoffer) => {
-        const body = { ...scanBounds(range, reverse), limit, keyOnly, reverse, cf };
+        const body = { ...scanBounds(range, reverse), limit, keyOnly, reverse, cf, ...extension };
         const attempts =
           requestSource === undefined
             ? undefined
@@ -136,7 +143,10 @@ export class RawRequests {
         const failed = response.kvs.find(({ error }) => error !== null);
         if (failed?.error) throw refusal("RawScan", failed.error.abort || failed.error.retryable);
         const keys = response.kvs.map(({ key }) => key);
-        return { pairs: response.kvs, lastKey: lastOfFull(keys, limit) };
+        const lastKey = response.lastKey.length > 0 ? response.lastKey : lastOfFull(keys, limit);
+        const page = { pairs: response.kvs, lastKey };
+        onPage?.(page);
+        return page;
       },
     };
     const pages = scanPages(plan, deps, reverse);

@@ -56,7 +56,7 @@ export function isEmptyRange({ end, start }: WireRange): boolean {
 /** A step of a generator costs more than reading a pair, so the layers of a scan pass on whole pages. */
 export type ScanPages = AsyncGenerator<readonly PagePair[], void>;
 
-export async function* pairsOf(pages: ScanPages): AsyncGenerator<PagePair, void> {
+export async function* pairsOf<P>(pages: AsyncIterable<readonly P[]>): AsyncGenerator<P, void> {
   for await (const page of pages) yield* page;
 }
 

@@ -2,7 +2,7 @@
 import { assert } from "../../base/index.js";
 import { toBigInt } from "../../format/pb/index.js";
 import { toWireRange } from "../arguments.js";
-import { scanForward } from "../region/scan.js";
+import { pairsOf, scanPages } from "../region/scan.js";
 import type { KeyRange } from "../types.js";
 import { type KeyReads, readViewOf } from "./key_reads.js";
 
@@ -15,17 +15,28 @@ export interface PairWithExpiry {
 }
 
 /** Yields the pairs of a range in key order, as a snapshot or a transaction without writes sees them. */
-export async function* scanWithExpiry(
+export async function* pagesWithExpiry(
   reads: KeyReads,
   range: KeyRange<Uint8Array>,
   pageSize: number,
-): AsyncGenerator<PairWithExpiry, void> {
+): AsyncGenerator<PairWithExpiry[], void> {
   const { mode, newOp, own, reader } = readViewOf(reads);
   const plan = { range: toWireRange(mode, range), limit: Infinity, pageSize, keyOnly: false };
   const isReadOnly = await own(plan.range, newOp(), (writes) => writes.isReadOnly);
   assert(isReadOnly, "no own write hides a stored pair");
   const deps = (await reader(newOp())).scanDeps(false, false, newOp, { needExpiry: true });
-  for await (const { expiresTs, key, value } of scanForward(plan, deps)) {
-    yield { key: mode.fromWire(key), value, expiresTs: toBigInt(expiresTs ?? 0) };
+  for await (const page of scanPages(plan, deps, false)) {
+    yield page.map(({ expiresTs, key, value }) => ({
+      key: mode.fromWire(key),
+      value,
+      expiresTs: toBigInt(expiresTs ?? 0),
+    }));
   }
+}
+
+/** The same, pair by pair. */
+export function scanWithExpiry(
+  ...scan: Parameters<typeof pagesWithExpiry>
+): AsyncGenerator<PairWithExpiry, void> {
+  return pairsOf(pagesWithExpiry(...scan));
 }

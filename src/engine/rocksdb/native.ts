@@ -6,7 +6,7 @@
  * Behaviour of the binding that matters here (see its binding.cc):
  * - point reads verify block checksums; iterators do so only if the binary is corrected (edits.ts).
  *   Uncorrected iterators would put unverified blocks into the cache that point reads use, so
- *   `fillCache` stays off, as it is by default;
+ *   `fillCache` stays off for them;
  * - all keys of one `db_get_many` are read from one state;
  * - `seek` loses the error of an unreadable block; Cursor in pins.ts detects that;
  * - `next` on an iterator that has ended or failed aborts the process;
@@ -19,7 +19,7 @@
 import { workerData } from "node:worker_threads";
 import { syncDirectory } from "../../base/os/index.js";
 import type { Need } from "../cold/need.js";
-import { loadBinding, makesLatin1 } from "./binary.js";
+import { isCorrected, loadBinding, makesLatin1 } from "./binary.js";
 import type { NativeOpenOptions, WorkerStart } from "./protocol.js";
 import { type Part, withBytes, withUtf8Message } from "./text_bytes.js";
 
@@ -39,6 +39,7 @@ interface IteratorOptions {
   readonly gte?: Bytes;
   readonly lt?: Bytes;
   readonly limit?: number;
+  readonly fillCache?: boolean;
 }
 
 /** The functions as the binding exports them. */
@@ -88,6 +89,12 @@ const STRING_VALUE_BYTES_MAX = 4096;
 const ITERATOR_CHUNK_BYTES = 8 * 1024;
 /** The same for cold reads. An iterator that has ended keeps its last chunk until V8 collects it. */
 const NEED_CHUNK_BYTES = 64 * 1024;
+
+/**
+ * A seek for so few entries is a point read of versions. It needs a block of every level, and no filter spares it
+ * one, so its blocks stay in the block cache. Those of scans do not.
+ */
+const CACHED_SEEK_ITEMS_MAX = isCorrected(binding) ? 4 : 0;
 
 function promised(start: (done: Done) => void): Promise<void> {
   return new Promise((resolve, reject) => {
@@ -246,11 +253,12 @@ export class NativeDb {
     // Entries are copied into a frame in any case, so even long values are cheaper as strings.
     const { keyAsBuffer } = this.common;
     const valueAsBuffer = keyAsBuffer;
+    const fillCache = limit <= CACHED_SEEK_ITEMS_MAX;
     const highWaterMark = Math.min(bytes, NEED_CHUNK_BYTES);
     const options: IteratorOptions =
       kind === "reverse"
         ? { highWaterMark, limit, keyAsBuffer, valueAsBuffer, lt: key, reverse: true }
-        : { highWaterMark, limit, keyAsBuffer, valueAsBuffer, lt: bound, gte: key };
+        : { highWaterMark, limit, keyAsBuffer, valueAsBuffer, lt: bound, gte: key, fillCache };
     return new NativeIterator(native.iterator_init(this.handle, options));
   }
 

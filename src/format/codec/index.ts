@@ -49,6 +49,7 @@ export {
 } from "./raw_value.js";
 export { isMainlyTransactional, STRAY_PAIRS_LIMIT } from "./stray_pairs.js";
 export * from "./timestamp.js";
+export { looksVersioned, txnRecordOf } from "./txn_record.js";
 export {
   encodeWrite,
   isProtectedRollback,

@@ -154,7 +154,12 @@ export async function rawScan(
   const { startKey, endKey, limit, keyOnly, reverse, cf } = request;
   const withTtl = request.context?.requestSource === WITH_TTL_SOURCE;
   const options = { startKey, endKey, limit, keyOnly, reverse, withTtl };
-  const reply = await storage.raw.scan(requestContext(request.context, caller), cf, options);
+  const context = requestContext(request.context, caller);
+  if (request.skipsTxnData && !withTtl) {
+    const page = await storage.raw.scanPastTxnData(context, cf, options);
+    return page.ok ? { kvs: page.value.pairs, lastKey: page.value.lastKey } : scanned(page);
+  }
+  const reply = await storage.raw.scan(context, cf, options);
   return reply.ok && withTtl ? { kvs: reply.value.map(pairWithTtl) } : scanned(reply);
 }
 

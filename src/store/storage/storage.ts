@@ -133,6 +133,7 @@ function rawStorage(
       unlogged.guard(() => writes.deleteRange(ctx, cf, startKey, endKey)),
     closeWrite: (ctx, key, id) => writes.close(ctx, key, id),
     scan: (ctx, cf, options) => reads.scan(ctx, cf, options),
+    scanPastTxnData: (ctx, cf, options) => reads.scanPastTxnData(ctx, cf, options),
     batchScan: (ctx, cf, ranges, eachLimit, options) =>
       reads.batchScan(ctx, cf, ranges, eachLimit, options),
     compareAndSwap: (ctx, cf, key, previous, value, ttl, remove) =>

@@ -9,6 +9,7 @@ import type { ArenaGet } from "../../engine/index.js";
 import type { ApiVersion } from "../../format/codec/index.js";
 import type { WriteFate } from "../../format/region/index.js";
 import type { JobScheduler } from "../jobs/index.js";
+import type { SkippedPage } from "../raw/index.js";
 import type { BackupEndpoint } from "./br/endpoint.js";
 import type { ConsistencyCheck } from "./debug/consistency.js";
 import type { StoreDebug } from "./debug/store.js";
@@ -60,6 +61,11 @@ export interface RawStorage {
   /** Keeps the attempt at a write of `key` from taking effect from now on, and says whether it has. */
   closeWrite(ctx: RequestContext, key: Uint8Array, id: Uint8Array): Promise<Reply<WriteFate>>;
   scan(ctx: RequestContext, cf: string, options: RawScanOptions): Promise<Reply<KvPair[]>>;
+  scanPastTxnData(
+    ctx: RequestContext,
+    cf: string,
+    options: RawScanOptions,
+  ): Promise<Reply<SkippedPage>>;
   batchScan(
     ctx: RequestContext,
     cf: string,

@@ -10,7 +10,7 @@ import type {
   TxnClient,
   TxnClientConfig,
 } from "../../client/index.js";
-import type { PairWithTtl } from "../../client/internal.js";
+import type { ExportScanner, PairWithTtl } from "../../client/internal.js";
 import { expiresTsAfter, hasExpired, tsPhysical } from "../../format/codec/index.js";
 import { type DataPair, EXPIRES_MAX } from "./format/index.js";
 
@@ -56,19 +56,36 @@ const TXN_WRITE = { pairs: BATCH_PAIRS, bytes: MIB / 2, writes: 8 };
 /** Whatever a file or a log holds was within the limits of its store, which may have been raised. */
 const ANY_SIZE = { requestBytesMax: Number.MAX_SAFE_INTEGER };
 
-/** Yields pairs in lists of a bounded size. */
-export async function* batches<P extends KvPair>(pairs: AsyncIterable<P>): AsyncGenerator<P[]> {
-  let batch: P[] = [];
-  let bytes = 0;
-  for await (const pair of pairs) {
-    batch.push(pair);
-    bytes += pair.key.length + pair.value.length;
-    if (batch.length < BATCH_PAIRS && bytes < BATCH_BYTES) continue;
-    yield batch;
-    batch = [];
-    bytes = 0;
+/** Collects pairs in lists of a bounded size. */
+class Batcher<P extends KvPair> {
+  rest: P[] = [];
+  private bytes = 0;
+
+  /** Returns the list that `pair` has filled, if any. */
+  add(pair: P): P[] | undefined {
+    const batch = this.rest;
+    this.bytes += pair.key.length + pair.value.length;
+    if (batch.push(pair) < BATCH_PAIRS && this.bytes < BATCH_BYTES) return undefined;
+    this.rest = [];
+    this.bytes = 0;
+    return batch;
   }
-  if (batch.length > 0) yield batch;
+}
+
+export async function* batches<P extends KvPair>(pairs: AsyncIterable<P>): AsyncGenerator<P[]> {
+  const batcher = new Batcher<P>();
+  for await (const pair of pairs) {
+    const full = batcher.add(pair);
+    if (full !== undefined) yield full;
+  }
+  if (batcher.rest.length > 0) yield batcher.rest;
+}
+
+/** As `batches`, without a promise for each pair. */
+export function batchesOfPage<P extends KvPair>(page: readonly P[]): P[][] {
+  const batcher = new Batcher<P>();
+  const full = page.map((pair) => batcher.add(pair)).filter((batch) => batch !== undefined);
+  return batcher.rest.length > 0 ? [...full, batcher.rest] : full;
 }
 
 const nowSeconds = (): number => Math.floor(Date.now() / 1000);
@@ -105,19 +122,30 @@ async function withExpiry(
   return found.filter((pair) => pair !== undefined);
 }
 
-/** Returns a reader of raw pairs without expiry; `select` returns the wanted pairs of a batch. */
-export function rawReader(
-  client: RawClient,
-  select = async (pairs: readonly KvPair[]): Promise<readonly KvPair[]> => pairs,
-): Reader {
-  let passed: Uint8Array | undefined;
+export function withoutExpiry(pairs: readonly KvPair[]): DataPair[] {
+  return pairs.map(({ key, value }) => ({ key, value, expires: 0 }));
+}
+
+/** Returns a reader of raw pairs without expiry. */
+export function rawReader(client: RawClient): Reader {
   const read = async function* (range: KeyRange<Uint8Array>) {
-    for await (const batch of batches(client.scan({ ...range, pageSize: BATCH_PAIRS }))) {
-      passed = batch.at(-1)?.key;
-      yield (await select(batch)).map(({ key, value }) => ({ key, value, expires: 0 }));
-    }
+    for await (const batch of batches(client.scan({ ...range, pageSize: BATCH_PAIRS })))
+      yield withoutExpiry(batch);
   };
-  return { timestamp: undefined, read, passedKey: () => passed };
+  return { timestamp: undefined, read };
+}
+
+export async function withExportScanner<T>(
+  config: RawClientConfig,
+  work: (scanner: ExportScanner) => Promise<T>,
+): Promise<T> {
+  const { connectExportScanner } = await import("../../client/internal.js");
+  const scanner = await connectExportScanner({ ...config, ...ANY_SIZE, scansFillCache: false });
+  try {
+    return await work(scanner);
+  } finally {
+    scanner.close();
+  }
 }
 
 /** Runs `work` with a reader of raw pairs and their expiry. The stores must keep TTLs. */
@@ -125,15 +153,15 @@ export function withTtlReader<T>(
   config: RawClientConfig,
   work: (reader: Reader) => Promise<T>,
 ): Promise<T> {
-  return withRawClient(config, async (client) => {
-    const { connectTtlScanner } = await import("../../client/internal.js");
-    const scanner = await connectTtlScanner({ ...config, scansFillCache: false });
-    const read = async function* (range: KeyRange<Uint8Array>) {
-      for await (const batch of batches(scanner.scan(range, BATCH_PAIRS)))
-        yield await withExpiry(client, batch);
-    };
-    return work({ timestamp: undefined, read }).finally(() => scanner.close());
-  });
+  return withRawClient(config, (client) =>
+    withExportScanner(config, (scanner) => {
+      const read = async function* (range: KeyRange<Uint8Array>) {
+        for await (const page of scanner.withTtls(range, BATCH_PAIRS))
+          for (const batch of batchesOfPage(page)) yield await withExpiry(client, batch);
+      };
+      return work({ timestamp: undefined, read });
+    }),
+  );
 }
 
 /** These writers replace whatever a key holds, so they repeat a write whose store has restarted under it. */
@@ -185,13 +213,15 @@ export function tsOfSeconds(expires: number): bigint {
 /** Returns a reader of all pairs as of the snapshot's timestamp; without `keepsExpiry`, none expires. */
 export function txnReader(snapshot: Snapshot, keepsExpiry = true): Reader {
   const read = async function* (range: KeyRange<Uint8Array>) {
-    const { scanWithExpiry } = await import("../../client/internal.js");
-    for await (const batch of batches(scanWithExpiry(snapshot, range, BATCH_PAIRS))) {
-      yield batch.map(({ expiresTs, key, value }) => ({
-        key,
-        value,
-        expires: keepsExpiry ? secondsOfTs(expiresTs) : 0,
-      }));
+    const { pagesWithExpiry } = await import("../../client/internal.js");
+    for await (const page of pagesWithExpiry(snapshot, range, BATCH_PAIRS)) {
+      yield* batchesOfPage(
+        page.map(({ expiresTs, key, value }) => ({
+          key,
+          value,
+          expires: keepsExpiry ? secondsOfTs(expiresTs) : 0,
+        })),
+      );
     }
   };
   return { timestamp: snapshot.ts, read };

@@ -4,7 +4,7 @@
  * Source: tikv src/storage/mod.rs raw_get … raw_checksum.
  */
 
-import { assert, type KeyRange, ok } from "../../../base/index.js";
+import { assert, EMPTY_BYTES, type KeyRange, ok } from "../../../base/index.js";
 import { attempt, type CfName, Miss } from "../../../engine/index.js";
 import type { KeySpan } from "../../../format/region/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
@@ -22,6 +22,8 @@ import {
   type RawScanLimits,
   type RawSums,
   rawCf,
+  type SkippedPage,
+  SkippingScan,
   secondsLeft,
 } from "../../raw/index.js";
 import { keyFailure } from "../errors.js";
@@ -38,6 +40,7 @@ import {
   rangeVersionFailure,
   versionFailure,
 } from "./context.js";
+import { SkippingRead } from "./skipping_read.js";
 import { type PointRead, withStored } from "./stored.js";
 import type { ChecksumResult, KvPair, RawScanOptions } from "./types.js";
 
@@ -116,6 +119,39 @@ export class RawReads {
     const refused = rangeVersionFailure(this.deps, ctx, command, [range]);
     if (refused !== undefined) return Promise.resolve(refused);
     return this.scanRanges(command, ctx, cf, [range], options);
+  }
+
+  /** As `scan`; in API V1, a forward scan with values leaves out what transactions have stored. */
+  async scanPastTxnData(
+    ctx: RequestContext,
+    cf: string,
+    options: RawScanOptions,
+  ): Promise<Reply<SkippedPage>> {
+    const command = "raw_scan";
+    const { deps } = this;
+    if (deps.format.ttlEnabled || options.reverse || options.keyOnly) {
+      const reply = await this.scan(ctx, cf, options);
+      return reply.ok ? ok({ pairs: reply.value, lastKey: EMPTY_BYTES }) : reply;
+    }
+    deps.onCommand(command);
+    const refused = rangeVersionFailure(deps, ctx, command, [options]);
+    if (refused !== undefined) return refused;
+    const [started, starts, range] = [
+      deps.clock.monotonicMs(),
+      [options.startKey],
+      this.forward(options),
+    ];
+    const start = ({ cf, snapshot, wait }: OpenScan): Reply<SkippingRead> => {
+      const scan = new SkippingScan(cf, range, options.limit);
+      const onRead = () =>
+        this.count(command, snapshot.peer, scan.pairs.length, scan.readBytes, starts);
+      return ok(new SkippingRead(scan, snapshot, onRead, wait));
+    };
+    const reply = await this.pool.run<SkippedPage>(
+      () => this.open(ctx, cf, [range], start),
+      ctx.caller,
+    );
+    return this.timed(command, starts, started, reply);
   }
 
   batchScan(

@@ -23,7 +23,7 @@ import {
   txnWriter,
   type Writer,
   withRawClient,
-  withRawOnly,
+  withRawOnlyReader,
   withTtlReader,
   withTxnClient,
 } from "../../import_export/index.js";
@@ -128,7 +128,7 @@ export async function readingPart<T>(
     const withKeys = (reader: Reader): Promise<T> => work(afterEmptyKey(reader));
     if (access.mode !== "V1") return withTtlReader(config, withKeys);
     // What transactions have stored in these column families is in their own part.
-    return withRawOnly(config, client, (rawOnly) => withKeys(rawReader(client, rawOnly)));
+    return withRawOnlyReader(config, client, withKeys);
   });
 }
 

@@ -5,7 +5,7 @@
 
 import { promisify } from "node:util";
 import { crc32, deflateRaw, inflateRaw, type ZlibOptions } from "node:zlib";
-import { concatBytes, GIB, MIB, utf8 } from "../../../base/index.js";
+import { concatBytes, GIB, KIB, MIB, utf8 } from "../../../base/index.js";
 import { ExactReader } from "../../../engine/external_storage/index.js";
 import {
   DataError,
@@ -35,7 +35,7 @@ const PACKED_PAIR_BYTES_MAX = PACKED_BYTES_MAX - 2 * MIB;
 /** The same room above the largest write that a store can be set to take. */
 const BLOCK_BYTES_MAX = GIB + 2 * MIB;
 /** Each chunk of zlib's output waits for a turn of the event loop. */
-const LARGE_BLOCK = { chunkSize: 4 * MIB };
+const chunkSizeFor = (bytes: number): number => Math.min(bytes + KIB, 4 * MIB);
 /** Pairs of a block that are handed on together: a block can claim millions. */
 const BATCH_PAIRS = 4096;
 
@@ -48,7 +48,10 @@ export function isLargePair({ key, value }: DataPair): boolean {
 }
 
 async function blockOf(content: Uint8Array, pairs: number, isLarge = false): Promise<Uint8Array> {
-  const stored = await pack(content, isLarge ? { level: 0, ...LARGE_BLOCK } : { level: 1 });
+  const stored = await pack(content, {
+    level: isLarge ? 0 : 1,
+    chunkSize: chunkSizeFor(content.length),
+  });
   const head = Buffer.alloc(BLOCK_HEAD_BYTES);
   head.writeUInt32LE(stored.length, 0);
   head.writeUInt32LE(content.length, 4);
@@ -152,7 +155,7 @@ async function readBlock(reader: ExactReader): Promise<Block> {
   try {
     const content = await unpack(stored, {
       maxOutputLength: Math.max(length, 1),
-      ...(isLarge && LARGE_BLOCK),
+      chunkSize: chunkSizeFor(length),
     });
     const count = head.readUInt32LE(8);
     return { content, count, isTxn: content[endOfPairs(content, count)] === TXN_MARK };
