@@ -8,7 +8,10 @@ import type { CachePage } from "./page.js";
 
 /** An account saves up for at most this many loads. */
 const SAVED_LOADS_MAX = 4;
-/** A page has paid for its load when so many readers have used it. One long scan does not get there. */
+/**
+ * A page has paid for its load when so many readers have used it in less time than the last evicted page was idle.
+ * One long scan does not get there, nor does a page that is only as useful as all others. Time is counted in readers.
+ */
 const READERS_TO_PAY = 16;
 const LOADS_EARNED = 2;
 /** The bounds of `loadsAtOnce`. Each load holds up the event loop. */
@@ -16,11 +19,17 @@ const AT_ONCE_MIN = 4;
 const AT_ONCE_MAX = 24;
 /** A wasted load outweighs so many that were needed. */
 const WASTE_WEIGHT = 4;
+/** The numbers of readers begin again here, so that they stay small integers. */
+export const READER_NUMBERS = 1 << 30;
+
+const readersBetween = (first: number, last: number): number =>
+  (last - first) & (READER_NUMBERS - 1);
 
 export class LoadCredit {
   /** Misses that have not paid for a load yet, by the prefix byte of their CF. */
   private readonly misses = new Float64Array(256);
   private atOnce = AT_ONCE_MIN;
+  private evictedIdle = READER_NUMBERS;
 
   constructor(private readonly missesPerLoad: number) {}
 
@@ -42,12 +51,17 @@ export class LoadCredit {
     this.misses[prefix] = Math.min(this.of(prefix) + misses, SAVED_LOADS_MAX * this.missesPerLoad);
   }
 
-  /** Notes that reader number `reader` uses a page. */
-  onUse(page: CachePage, reader: number): void {
-    if (page.lastReader === reader || page.readers === READERS_TO_PAY) return;
+  /** Notes that reader number `reader` uses a page. `newest` is the number of the newest reader. */
+  onUse(page: CachePage, reader: number, newest: number): void {
+    if (page.lastReader === reader) return;
     page.lastReader = reader;
-    if (++page.readers === READERS_TO_PAY)
+    if (page.readers === READERS_TO_PAY || ++page.readers < READERS_TO_PAY) return;
+    if (readersBetween(page.loadedAt, newest) <= this.evictedIdle)
       this.earn(page.start[0] as number, LOADS_EARNED * this.missesPerLoad);
+  }
+
+  onEvicted(page: CachePage, newest: number): void {
+    this.evictedIdle = readersBetween(page.lastReader, newest);
   }
 
   canPay(prefix: number): boolean {

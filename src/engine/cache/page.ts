@@ -33,9 +33,10 @@ export class CachePage {
   count = 0;
   /** Reads raise it, and the search for a page to evict lowers it. */
   heat = 0;
-  /** For credit.ts: how many readers have used it, and the number of the last. */
+  /** For credit.ts: how many readers have used it, the number of the newest at its load, and of its last. */
   readers = 0;
-  lastReader = -1;
+  loadedAt = 0;
+  lastReader = 0;
   /** Bytes that were written to the range since it was last read. */
   unreadBytes = 0;
 
@@ -236,6 +237,8 @@ export class CachePage {
     );
     page.heat = this.heat;
     page.readers = this.readers;
+    page.loadedAt = this.loadedAt;
+    page.lastReader = this.lastReader;
     page.unreadBytes = this.unreadBytes;
     let runAt = 0;
     let runEnd = 0;

@@ -3,10 +3,13 @@
  * overlap. Hot path.
  */
 import { assert, compareBytes, compareParts, type KeyRange } from "../../base/index.js";
+import { KeyList } from "./key_list.js";
 import type { CachePage } from "./page.js";
 
 export class Pages {
   private readonly sorted: CachePage[] = [];
+  /** The `end` of each. */
+  private readonly ends = new KeyList();
   /** The place where the search for a page to evict goes on. */
   private hand = 0;
   /** What the last search has found, by CF prefix: in each CF, the keys of a batch are mostly neighbours. */
@@ -30,7 +33,7 @@ export class Pages {
       return following;
     }
     if (!this.isFirstEndingAfter(index, source, at, end)) {
-      index = this.firstEndingAfter(source, at, end);
+      index = this.ends.firstAfter(source, at, end);
       last[prefix] = index;
     }
     if (index === sorted.length) return undefined;
@@ -41,7 +44,7 @@ export class Pages {
 
   /** Returns the page whose range holds the keys directly below `key`. */
   below(key: Uint8Array): CachePage | undefined {
-    const index = this.firstEndingAfter(key, 0, key.length);
+    const index = this.ends.firstAfter(key, 0, key.length);
     const page = this.sorted[index];
     if (page !== undefined && compareBytes(page.start, key) < 0) return page;
     const previous = index > 0 ? this.sorted[index - 1] : undefined;
@@ -53,7 +56,7 @@ export class Pages {
    * the keys directly below it. No page may hold that place.
    */
   gapAt(key: Uint8Array, isBelow: boolean, within: KeyRange): KeyRange {
-    const index = this.firstEndingAfter(key, 0, key.length);
+    const index = this.ends.firstAfter(key, 0, key.length);
     const after = (index > 0 ? this.sorted[index - 1]?.end : undefined) ?? within.start;
     const before = this.sorted[index]?.start ?? within.end;
     const start = compareBytes(after, within.start) > 0 ? after : within.start;
@@ -65,7 +68,7 @@ export class Pages {
   /** Returns the pages that overlap `[start, end)`. */
   overlapping(start: Uint8Array, end: Uint8Array): CachePage[] {
     const found: CachePage[] = [];
-    for (let index = this.firstEndingAfter(start, 0, start.length); index < this.count; index++) {
+    for (let index = this.ends.firstAfter(start, 0, start.length); index < this.count; index++) {
       const page = this.sorted[index] as CachePage;
       if (compareBytes(page.start, end) >= 0) break;
       found.push(page);
@@ -77,9 +80,14 @@ export class Pages {
   replace(old: readonly CachePage[], fresh: readonly CachePage[]): void {
     const { sorted } = this;
     const { start } = (old[0] ?? fresh[0]) as CachePage;
-    const index = this.firstEndingAfter(start, 0, start.length);
+    const index = this.ends.firstAfter(start, 0, start.length);
     assert(old.length === 0 || sorted[index] === old[0], "a page that is replaced is in the cache");
     sorted.splice(index, old.length, ...fresh);
+    this.ends.splice(
+      index,
+      old.length,
+      fresh.map(({ end }) => end),
+    );
     for (const page of old) this.sizeBytes -= page.sizeBytes;
     for (const page of fresh) this.sizeBytes += page.sizeBytes;
     const last = Math.min(index + fresh.length, sorted.length - 1);
@@ -93,7 +101,7 @@ export class Pages {
   }
 
   /** Evicts pages that were not read lately, until the rest fits: the CLOCK algorithm. */
-  shrinkTo(bytesMax: number): void {
+  shrinkTo(bytesMax: number, onEvicted: (page: CachePage) => void): void {
     const { sorted } = this;
     while (this.sizeBytes > bytesMax) {
       if (this.hand >= sorted.length) this.hand = 0;
@@ -104,11 +112,13 @@ export class Pages {
       } else {
         this.replace([page], []);
         this.evictions++;
+        onEvicted(page);
       }
     }
   }
 
   clear(): void {
+    this.ends.splice(0, this.count, []);
     this.sorted.length = 0;
     this.sizeBytes = 0;
   }
@@ -120,32 +130,6 @@ export class Pages {
   }
 
   private endsAfter(index: number, source: Uint8Array, at: number, end: number): boolean {
-    const bound = (this.sorted[index] as CachePage).end;
-    return compareParts(bound, 0, bound.length, source, at, end, 0) > 0;
-  }
-
-  /** Returns the index of the first page that ends after the key `source[at, end)`. */
-  private firstEndingAfter(source: Uint8Array, at: number, end: number): number {
-    const { sorted } = this;
-    let low = 0;
-    let high = sorted.length;
-    // As in CachePage.search.
-    let sameBelow = 0;
-    let sameAbove = 0;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      const bound = (sorted[middle] as CachePage).end;
-      const same = Math.min(sameBelow, sameAbove);
-      const order = compareParts(bound, 0, bound.length, source, at, end, same);
-      if (order === 0) return middle + 1;
-      if (order < 0) {
-        low = middle + 1;
-        sameBelow = -order - 1;
-      } else {
-        high = middle;
-        sameAbove = order - 1;
-      }
-    }
-    return low;
+    return this.ends.compare(index, source, at, end, 0) > 0;
   }
 }

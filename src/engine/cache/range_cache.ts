@@ -160,7 +160,8 @@ export class RangeCache implements ReaderHost {
     // Room is made first, so that the reader finds the page that it has loaded.
     const room = this.limits.capacityBytes - page.sizeBytes;
     if (room < 0) return;
-    this.pages.shrinkTo(room);
+    this.pages.shrinkTo(room, this.onEvicted);
+    page.loadedAt = page.lastReader = this.lastReader;
     this.pages.replace([], [page]);
     this.loads++;
     for (const [i, write] of writes.entries()) this.update(write, since + 1 + i, page);
@@ -183,12 +184,15 @@ export class RangeCache implements ReaderHost {
     this.running = undefined;
   }
 
+  private readonly onEvicted = (page: CachePage): void =>
+    this.credit.onEvicted(page, this.lastReader);
+
   private update(records: BatchRecords, stamp: number, only?: KeyRange): void {
     const { limits, pages } = this;
     const update = new PageUpdate(pages, limits, records.bytes, stamp, only);
     try {
       records.visit(update);
-      pages.shrinkTo(limits.capacityBytes);
+      pages.shrinkTo(limits.capacityBytes, this.onEvicted);
     } catch (error) {
       // The pages lack a part of the write, so the engine answers all reads from now on.
       this.stop();

@@ -8,7 +8,7 @@ import type { BatchRecords } from "../batch_records.js";
 import { cfOfPrefix, wholeCf } from "../cf.js";
 import { type ColdReads, MADE_UP, unlessMadeUp } from "../cold/attempt.js";
 import type { Snapshot } from "../types.js";
-import type { LoadCredit } from "./credit.js";
+import { type LoadCredit, READER_NUMBERS } from "./credit.js";
 import type { RangeCacheLimits } from "./limits.js";
 import { type LoadRequest, type PageLoader, pageOfKey } from "./load.js";
 import { type CachePage, NEVER_KNOWN, TIMESTAMP_BYTES } from "./page.js";
@@ -52,8 +52,6 @@ const SKIP_MAX = 1024;
 /** After so many runs that have each met a newer write than the last one could, a reader leaves the pages. */
 const OVERTAKINGS_MAX = 3;
 const HEAT_MAX = 3;
-/** The numbers of readers begin again here, so that they stay small integers. */
-const READER_NUMBERS = 1 << 30;
 
 export class CacheReader {
   /** If not, each of its reads counts as Loading "never". */
@@ -142,7 +140,7 @@ export class CacheReader {
     if (this.fillsCache && loading !== "never") {
       if (page.heat < HEAT_MAX) page.heat++;
       page.unreadBytes = 0;
-      this.host.credit.onUse(page, this.number);
+      this.host.credit.onUse(page, this.number, this.host.lastReader);
     }
     return page;
   }

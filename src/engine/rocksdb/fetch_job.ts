@@ -3,11 +3,13 @@ import { compareBytes } from "../../base/index.js";
 import { AnswerWriter, decodeNeeds, type NeedAt } from "../cold/need.js";
 import type { NativeDb, OnChunk } from "./native.js";
 import { type Cursor, type Pins, unreadableBlock } from "./pins.js";
-import { type FetchFrames, PIN_NONE } from "./protocol.js";
+import { type FetchFrames, PIN_NONE, READ_THREADS } from "./protocol.js";
 import { type Part, withBytes } from "./text_bytes.js";
 
 /** From this size on, the transfer of a value costs less than its copy. */
 const APART_BYTES_MIN = 32 * 1024;
+/** One call of the binding reads its keys one after the other. So many are worth a call in a further thread. */
+const THREAD_NEEDS_MIN = 8;
 
 /** The answer to one need, while it is read. */
 class NeedReading {
@@ -53,6 +55,9 @@ class NeedReading {
 }
 
 export class FetchJobs {
+  /** Calls of `readPoints` under way, of all jobs. */
+  private pointCalls = 0;
+
   constructor(
     private readonly db: NativeDb,
     private readonly pins: Pins,
@@ -72,7 +77,12 @@ export class FetchJobs {
       else if (points.has(snapshot)) points.get(snapshot)?.push(reading);
       else points.set(snapshot, [reading]);
     }
-    for (const [pin, ofPin] of points) running.push(this.readPoints(pin, ofPin));
+    for (const [pin, ofPin] of points) {
+      const threads = pin === PIN_NONE ? Math.max(1, READ_THREADS - this.pointCalls) : 1;
+      const size = Math.max(THREAD_NEEDS_MIN, Math.ceil(ofPin.length / threads));
+      for (let at = 0; at < ofPin.length; at += size)
+        running.push(this.readPoints(pin, ofPin.slice(at, at + size)));
+    }
     await Promise.all(running);
     const answers = new AnswerWriter();
     const apart: Uint8Array[] = [];
@@ -100,6 +110,7 @@ export class FetchJobs {
       if (need.kind === "point") keys.push(need.key);
       else keys.push(...need.only);
     }
+    this.pointCalls++;
     try {
       const values = await (pin === PIN_NONE
         ? db.getParts(keys)
@@ -118,6 +129,8 @@ export class FetchJobs {
       if (readings.length > 1)
         for (const reading of readings) await this.readPoints(pin, [reading]);
       else (readings[0] as NeedReading).error = error;
+    } finally {
+      this.pointCalls--;
     }
   }
 

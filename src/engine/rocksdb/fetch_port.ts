@@ -10,17 +10,13 @@ import { decodeAnswers, encodeNeeds, type Found, type JobAnswers, rangeOf } from
 import type { RecentWrite } from "../cold/recent_writes.js";
 import type { RocksdbBridge } from "./bridge.js";
 import { MARKER_KEY } from "./markers.js";
-import { PIN_NONE } from "./protocol.js";
+import { PIN_NONE, READ_THREADS } from "./protocol.js";
 import type { RocksdbSnapshot } from "./snapshot.js";
 
 type Job = readonly Asked<RocksdbSnapshot>[];
 
-/** The threads of libuv's pool. */
-const POOL_THREADS = Number(process.env["UV_THREADPOOL_SIZE"]) || 4;
-
 export class FetchPort implements DiskPort<RocksdbSnapshot> {
-  /** One thread of the pool is left for writes. */
-  readonly jobsMax = Math.max(1, POOL_THREADS - 1);
+  readonly jobsMax = READ_THREADS;
   /** An iterator takes three trips to the pool, while all gets of a job share one. */
   readonly getsMax = 16;
 

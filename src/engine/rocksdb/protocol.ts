@@ -138,3 +138,6 @@ export interface NativeOpenOptions {
   readonly writeBufferSize: number;
   readonly maxOpenFiles: number;
 }
+
+/** The threads of libuv's pool that cold reads use. One is left for writes. */
+export const READ_THREADS = Math.max(1, (Number(process.env["UV_THREADPOOL_SIZE"]) || 4) - 1);

@@ -19,6 +19,7 @@ import {
   type RunOptions,
 } from "./environment.js";
 import { giveBackFreeMemory } from "./free_memory.js";
+import { letHeapGrow } from "./heap_growth.js";
 import { clearReadyFile, type ReadyInfo, writeReadyFile } from "./ready_file.js";
 import { isRemoval, leave } from "./removal.js";
 
@@ -49,7 +50,10 @@ export async function startAndAnnounce(
     if (env.shutdown.isRunning) return;
     throw error;
   }
-  if (info.store !== null) giveBackFreeMemory();
+  if (info.store !== null) {
+    giveBackFreeMemory();
+    letHeapGrow();
+  }
   if (!env.shutdown.isRunning) announce(info, env);
 }
 

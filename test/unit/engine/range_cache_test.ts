@@ -213,6 +213,9 @@ test("a full cache loads many pages where they pay, and few where they do not", 
   const { misses } = stats();
   loadsOf(1500, 1500);
   assert.is(stats().misses, misses, "gets of a part that fits");
+  loadsOf(5000, 5000);
+  const loads = loadsOf(20_000, 5000);
+  assert.ok(loads < 20_000 / 400, `${loads} loads for gets of a part that nearly fits`);
 });
 
 test("no read asks the engine about a range that was deleted in slices, or about its flanks", async () => {

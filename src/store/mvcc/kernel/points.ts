@@ -73,6 +73,8 @@ interface OtherRow {
 export class KernelPoints {
   private cursor: MvccCursor | undefined;
   private list: PointList | undefined;
+  /** What `read` has made `list` of. */
+  private items: readonly PointItem[] | undefined;
   /** The versions that earlier runs over `list` have found, by the first item of their scope. */
   private kept: Map<number, KeptEntries> | undefined;
 
@@ -86,17 +88,17 @@ export class KernelPoints {
 
   /** Returns what a reader sees of each item; undefined = nothing, or not read after `bytesMax` of values. */
   read(items: readonly PointItem[], bytesMax = Number.POSITIVE_INFINITY): (ReadPair | undefined)[] {
-    const list = new PointList(items.length);
-    for (const { key, ts } of items) list.add(key, ts);
+    const list = items === this.items && this.list !== undefined ? this.list : listOf(items);
     const sink = new PointPairSink(items, bytesMax);
     this.readInto(list, sink);
+    this.items = items;
     return sink.pairs;
   }
 
   /** Passes what a reader sees of each item to `sink`: each item once, in any order. */
   readInto(list: PointList, sink: PointSink): void {
     const { arena } = this.kernels;
-    if (list !== this.list) this.kept = undefined;
+    if (list !== this.list) this.kept = this.items = undefined;
     this.list = list;
     const others: OtherRow[] = [];
     const mayHaveLocks = this.mayHaveLocks(list);
@@ -258,6 +260,12 @@ export class KernelPoints {
       getter.close();
     }
   }
+}
+
+function listOf(items: readonly PointItem[]): PointList {
+  const list = new PointList(items.length);
+  for (const { key, ts } of items) list.add(key, ts);
+  return list;
 }
 
 /** Collects pairs with copied values; the keys are those of the items. */

@@ -83,29 +83,29 @@ export class TxnPoints {
   }
 
   /**
-   * Returns what a read at `point` sees of each key of a batch get, all by the kernel. undefined if
-   * there are too few keys or the arena is in use: the getter must read them.
+   * Returns the kernel's read of a batch get, whose runs share the versions that they find. It or its result is
+   * undefined if there are too few keys or the arena is in use: the getter must read them.
    */
-  pairs(
+  batchRead(
     snapshot: TxnSnapshot,
     point: ReadPoint,
     keys: readonly Uint8Array[],
     statistics: Statistics,
     bytesMax: number,
-  ): readonly (ReadPair | undefined)[] | undefined {
+  ): (() => readonly (ReadPair | undefined)[] | undefined) | undefined {
     const { isolation, ts } = point;
     if (keys.length < KEYS_MIN || isolation === "rcCheckTs") return undefined;
-    if (this.kernels.arena.isBusy) return undefined;
     const source = { snapshot, statistics };
     const points = new KernelPoints(this.kernels, source, { ...point, isolation }, this.lockProbe);
-    try {
-      return points.read(
-        keys.map((key) => ({ key, ts })),
-        bytesMax,
-      );
-    } finally {
-      points.close();
-    }
+    const items = keys.map((key) => ({ key, ts }));
+    return () => {
+      if (this.kernels.arena.isBusy) return undefined;
+      try {
+        return points.read(items, bytesMax);
+      } finally {
+        points.close();
+      }
+    };
   }
 
   /** Returns the errors of the items that memory locks block; undefined: there is none. */

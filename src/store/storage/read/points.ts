@@ -33,7 +33,8 @@ import type { TxnScans } from "./scan.js";
 
 type MaybePromise<T> = T | Promise<T>;
 
-type UseGetter<T> = (getter: PointGetter, view: TxnSnapshot, point: ReadPoint) => TxnReply<T>;
+/** Returns the read of one snapshot, which runs again after each wait for the disk. */
+type UseGetter<T> = (getter: PointGetter, view: TxnSnapshot, point: ReadPoint) => () => TxnReply<T>;
 
 const NOT_FOUND: TxnReply<GetResult> = ok({ value: undefined, commitTs: 0n });
 
@@ -72,7 +73,7 @@ export class TxnReads {
     details: ExecDetails,
   ): MaybePromise<TxnReply<GetResult>> {
     const run = new ReadRun(this.deps, "get", ctx, [key], details);
-    return this.point(run, version, (getter) => {
+    return this.point(run, version, (getter) => () => {
       const pair = getter.get(key);
       if (pair === undefined) return NOT_FOUND;
       if ("error" in pair) return failed(pair.error);
@@ -91,9 +92,11 @@ export class TxnReads {
     const run = new ReadRun(this.deps, "batch_get", ctx, keys, details);
     if (keys.length > TURN_KEYS_MAX) return this.scans.batchGet(run, keys, version);
     return this.point<readonly TxnPair[]>(run, version, (getter, view, point) => {
-      const fromKernel = this.points?.pairs(view, point, keys, details.statistics, bytesMax);
-      const pairs = fromKernel ?? getUpTo(getter, keys, bytesMax);
-      return batchReply(pairs.filter((pair): pair is ReadPair => pair !== undefined));
+      const fromKernel = this.points?.batchRead(view, point, keys, details.statistics, bytesMax);
+      return () => {
+        const pairs = fromKernel?.() ?? getUpTo(getter, keys, bytesMax);
+        return batchReply(pairs.filter((pair): pair is ReadPair => pair !== undefined));
+      };
     });
   }
 
@@ -150,7 +153,7 @@ export class TxnReads {
             const view = new TxnSnapshot(snapshot, ctx.fillCache);
             const getter = new PointGetter(view, run.details.statistics, point);
             const { refused } = getter;
-            const read = () => (refused === undefined ? use(getter, view, point) : failed(refused));
+            const read = refused === undefined ? use(getter, view, point) : () => failed(refused);
             return run.read(snapshot, () => answered(readWith(getter, read)));
           },
         },
