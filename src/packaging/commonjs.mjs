@@ -4,10 +4,11 @@
  * take it (the conditions "module-sync" and "module"), so their programs have each class once.
  * Threads and child processes run the ES modules in every case.
  */
-import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { readdir, readFile, rm } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
 import { build } from "esbuild";
 import { relativeImport } from "./imports.mjs";
+import { writeIfChanged } from "./write.mjs";
 
 const ROOT = join(import.meta.dirname, "../..");
 const APP = join(ROOT, "build/app");
@@ -57,12 +58,7 @@ const files = new Map([
   [join(OUT, `LICENSE.${JOINED}`), await readFile(join(ROOT, "node_modules", JOINED, "LICENSE"))],
 ]);
 
-// A build that changes nothing, as that of `npm pack`, must not take the files from another that packs them.
-for (const [path, contents] of files) {
-  if ((await readFile(path).catch(() => undefined))?.equals(contents)) continue;
-  await mkdir(dirname(path), { recursive: true });
-  await writeFile(path, contents);
-}
+for (const [path, contents] of files) writeIfChanged(path, contents);
 for (const entry of await readdir(OUT, { recursive: true, withFileTypes: true })) {
   const path = join(entry.parentPath, entry.name);
   if (entry.isFile() && !files.has(path)) await rm(path);

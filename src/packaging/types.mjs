@@ -5,20 +5,14 @@
  * re-exports them. So they are packed once, and a class is one type whether it is imported or required.
  * Those that no export leads to stay out: tsc writes one for each module of the server too.
  */
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
 import { relativeImport } from "./imports.mjs";
+import { writeIfChanged } from "./write.mjs";
 
 const ROOT = join(import.meta.dirname, "../..");
 const APP = join(ROOT, "build/app");
 const TYPES = join(APP, "types");
-
-/** A build that changes nothing, as that of `npm pack`, must not take the files from another that packs them. */
-function write(path, text) {
-  if (existsSync(path) && readFileSync(path, "utf8") === text) return;
-  mkdirSync(dirname(path), { recursive: true });
-  writeFileSync(path, text);
-}
 
 /** To an ES module, the default of CommonJS is the whole module. So the default is re-exported by its name. */
 function moduleFor(file) {
@@ -29,8 +23,8 @@ function moduleFor(file) {
 
 const { exports } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
 const entries = Object.values(exports).flatMap(({ types }) => types ?? []);
-write(join(TYPES, "package.json"), '{ "type": "commonjs" }\n');
-for (const entry of entries) write(join(ROOT, entry.default), moduleFor(join(ROOT, entry.require)));
+writeIfChanged(join(TYPES, "package.json"), '{ "type": "commonjs" }\n');
+for (const entry of entries) writeIfChanged(join(ROOT, entry.default), moduleFor(join(ROOT, entry.require)));
 
 const reached = new Set(entries.map((entry) => join(ROOT, entry.require)));
 for (const file of reached) {
@@ -41,9 +35,9 @@ for (const file of reached) {
     reached.add(join(dirname(file), path.replace(/\.js$/, ".d.ts")));
     return path;
   });
-  write(file, text);
+  writeIfChanged(file, text);
 }
 const unreached = readdirSync(TYPES, { recursive: true }).filter(
   (name) => name.endsWith(".d.ts") && !reached.has(join(TYPES, name)),
 );
-write(join(TYPES, ".npmignore"), unreached.map((name) => `/${name.replaceAll("\\", "/")}\n`).join(""));
+writeIfChanged(join(TYPES, ".npmignore"), unreached.map((name) => `/${name.replaceAll("\\", "/")}\n`).join(""));

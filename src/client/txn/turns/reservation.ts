@@ -63,7 +63,7 @@ export interface Wanted {
   /** Further keys that the run is likely to read. */
   readonly reads: readonly Uint8Array[];
   /** Whether the wait is part of a commit: it ends after RESERVATION_MS, or in a single store at COMMIT_TIME_MS. */
-  readonly isBrief: boolean;
+  readonly isInCommit: boolean;
   /** Whether all stores must hold others back before the snapshot is taken. With several, that costs two more trips. */
   readonly isStrict?: boolean;
 }
@@ -131,7 +131,7 @@ export class Reservation {
     const lane =
       this.#held.size === 0 ? this.#queues.enterLane(wanted.keys[0] as Uint8Array) : undefined;
     try {
-      if (lane?.ready !== undefined && wanted.isBrief) return "waiting";
+      if (lane?.ready !== undefined && wanted.isInCommit) return "waiting";
       if (lane?.ready !== undefined) await op.join(lane.ready);
       const changed: Uint8Array[] = [];
       const last = wanted.isStrict && parts.length > 1 ? undefined : parts.at(-1);
@@ -141,7 +141,7 @@ export class Reservation {
         const grant = await this.#ask(
           route,
           { context: route.context, id: this.#id, isLast, keys, reads },
-          wanted.isBrief,
+          wanted.isInCommit,
           op,
         );
         if (typeof grant !== "object") return grant;
@@ -170,7 +170,7 @@ export class Reservation {
   async #ask(
     route: DirectRoute,
     request: ReserveRequest,
-    isBrief: boolean,
+    isInCommit: boolean,
     op: Backoffer,
   ): Promise<ReturnType<typeof grantOf>> {
     const key = request.keys[0] as Uint8Array;
@@ -189,12 +189,12 @@ export class Reservation {
       if (typeof grant === "object") this.#keep();
       // A long wait at one of several stores would keep the keys of the others from everybody.
       const isOnlyStore = request.isLast && this.#held.size === 1;
-      const mayWaitOn = !isBrief || (isOnlyStore && op.leftMs() >= COMMIT_TIME_MS);
+      const mayWaitOn = !isInCommit || (isOnlyStore && op.leftMs() >= COMMIT_TIME_MS);
       if (grant !== "waiting" || !mayWaitOn) return grant;
     }
   }
 
-  async #takeHere({ isBrief, keys }: Wanted, op: Backoffer): Promise<void> {
+  async #takeHere({ isInCommit, keys }: Wanted, op: Backoffer): Promise<void> {
     const names = keys.map(mapKey);
     if (names.every((name) => this.#local?.names.has(name))) return;
     this.#releaseHere();
@@ -202,7 +202,7 @@ export class Reservation {
     this.#local = { names: new Set(names), leave };
     try {
       if (ready !== undefined)
-        await (isBrief
+        await (isInCommit
           ? this.#context.newOp({
               timeoutMs: RESERVATION_MS,
               ...(op.signal && { signal: op.signal }),

@@ -75,7 +75,7 @@ export class Turn {
     if (this.runs > 1 || !hot.hasAny(nowMs) || op.leftMs() < COMMIT_TIME_MS) return undefined;
     const keys = hot.among(run.guardedKeys(), nowMs);
     if (keys.length === 0) return undefined;
-    return this.#take({ keys, reads: run.firstReads, isBrief: true }, op).then((granted) => {
+    return this.#take({ keys, reads: run.firstReads, isInCommit: true }, op).then((granted) => {
       const key = granted?.changed[0];
       if (key === undefined) return;
       this.#early = granted;
@@ -108,7 +108,10 @@ export class Turn {
       bytes += key.length;
       if (keys.push(key) === RESERVED_KEYS_MAX || bytes > RESERVED_BYTES_MAX) break;
     }
-    return this.#take({ keys, reads: run.firstReads, isBrief: false, isStrict: this.runs > 1 }, op);
+    return this.#take(
+      { keys, reads: run.firstReads, isInCommit: false, isStrict: this.runs > 1 },
+      op,
+    );
   }
 
   /** Waits longer after each run, so that colliding transactions do not collide again. */
