@@ -4,6 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB } from "../../../src/base/index.js";
 import { isTrimDue } from "../../../src/node/process/free_memory.js";
+import { needsHeapGrowth } from "../../../src/node/process/heap_growth.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const at = (mib: number, atMs: number) => ({ bytes: mib * MIB, atMs });
@@ -14,6 +15,18 @@ test("a trim is due after growth, after one that has paid, and after a long whil
   assert.ok(isTrimDue(at(200, 0), at(100, 1), at(100, 1000)));
   assert.ok(isTrimDue(at(100, 0), at(100, 1), at(100, 31_000)));
   assert.not.ok(isTrimDue(at(200, 0), at(100, 50), at(300, 4000)), "a slow trim rests longer");
+});
+
+test("the heap may grow further only on Node 20, with much memory, and if nobody has sized it", () => {
+  assert.ok(needsHeapGrowth("11.3.244.8", 8192 * MIB, "--enable-source-maps"));
+  assert.not.ok(needsHeapGrowth("12.4.254.21", 8192 * MIB, ""));
+  assert.not.ok(needsHeapGrowth("11.3.244.8", 1024 * MIB, ""));
+  for (const flag of [
+    "--max-old-space-size=200",
+    "--max_heap_size=200",
+    "--heap-growing-percent=0",
+  ])
+    assert.not.ok(needsHeapGrowth("11.3.244.8", 8192 * MIB, flag), flag);
 });
 
 const { header } = process.report.getReport() as { header: { glibcVersionRuntime?: string } };

@@ -117,7 +117,10 @@ export async function kvScan(
   const { caller, details, storage } = call;
   const first = new EncodedRows();
   const encoder = request.needSum ? undefined : first;
-  const reply = await storage.scan(txnContext(context, caller), range, details, encoder);
+  const given = txnContext(context, caller);
+  // A checksum or an estimate passes over its values once. They must not displace what is read often.
+  const ctx = request.needSum && !keyOnly ? { ...given, fillCache: false } : given;
+  const reply = await storage.scan(ctx, range, details, encoder);
   if (!reply.ok) return failedPairs(reply.error);
   if (request.needSum) {
     const sum = await sumOf(

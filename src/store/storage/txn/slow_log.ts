@@ -44,9 +44,16 @@ export function logIfSlow(
   const isShown = first !== undefined && fields.first_key !== "?";
   logger.warn(
     "slow command",
-    isShown ? { ...fields, first_key: printWireKey(wireKeyOf(first)) } : fields,
+    isShown ? { ...fields, first_key: keyText(wireKeyOf(first), command.tag) } : fields,
   );
   slow.add(fields);
+}
+
+/** A later page of a scan begins at the last key and a zero byte, which would turn its text into hex. */
+function keyText(key: Uint8Array, tag: string): string {
+  const text = printWireKey(key);
+  const isLaterPage = tag === "scan" && key.length > 1 && key.at(-1) === 0 && text.endsWith("00");
+  return isLaterPage ? `after ${printWireKey(key.subarray(0, -1))}` : text;
 }
 
 /** Returns the operations on a column family that were used: "get 1 next 3 seek 1". */

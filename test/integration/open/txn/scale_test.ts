@@ -5,6 +5,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { crc64 } from "../../../../src/base/kernel/index.js";
 import { sleep } from "../../../../src/base/timers/index.js";
+import { RawClient } from "../../../../src/client/index.js";
 import { RegionSender } from "../../../../src/client/region/request.js";
 import { TxnClientContext } from "../../../../src/client/txn/context.js";
 import { kvrpcpb } from "../../../../src/format/pb/index.js";
@@ -15,6 +16,7 @@ import { PATIENT } from "../../../support/client/cluster.js";
 import { runCtl } from "../../../support/client/ctl.js";
 import { eventually } from "../../../support/eventually.js";
 import { boundaryAt, KEY_MODES } from "../../../support/key_modes.js";
+import { tmpDir } from "../../../support/tmp.js";
 import { startTxnCluster } from "../../../support/txn/cluster.js";
 
 const times = <T>(length: number, make: (i: number) => T): T[] =>
@@ -218,6 +220,23 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
     assert.equal(await usage("none"), []);
     assert.match(await ctl("usage"), /^size +keys +prefix\n\S+iB +~?\d{4} +s\/\n/);
   });
+
+  if (mode === "V1")
+    test("a backup's search for raw pairs brings no version to the client", async () => {
+      await db.batchPut(
+        pairsOf(
+          times(3000, (i) => `p/${i}/long`),
+          "v".repeat(1000),
+        ),
+      );
+      const raw = await RawClient.connect({ pdEndpoints: cluster.pdEndpoints, ...PATIENT });
+      await raw.batchPut(pairsOf(["b", "p/2", "zz"], "raw")).finally(() => raw.close());
+      const spy = mock.method(kvrpcpb.RawScanResponse, "decode");
+      assert.match(await ctl("backup", tmpDir("scale")), /raw-default.bin +- +3 /);
+      const sent = spy.mock.calls.flatMap(({ result }) => result?.kvs ?? []).length;
+      // The probes for the kinds of keys read a page.
+      assert.ok(sent >= 3 && sent < 1000, `${sent} pairs`);
+    });
 
   return test;
 }

@@ -3,6 +3,7 @@
  * the event loop. Deadlines, terms and the locks in memory hold across the wait.
  * @alone
  */
+
 import { deepStrictEqual } from "node:assert";
 import { mock } from "node:test";
 import { test } from "uvu";
@@ -10,8 +11,10 @@ import * as assert from "uvu/assert";
 import { EMPTY_BYTES, nextKey, toHex, utf8, utf8Decode } from "../../../../src/base/index.js";
 import { ColdSnapshot } from "../../../../src/engine/cold/snapshot.js";
 import { type Engine, rangeCacheLimits } from "../../../../src/engine/index.js";
+import { kvrpcpb } from "../../../../src/format/pb/index.js";
 import { PointList } from "../../../../src/store/mvcc/index.js";
 import { EncodedRows, encodePairs } from "../../../../src/store/server/pairs_wire.js";
+import { kvScan } from "../../../../src/store/server/txn/read_handlers.js";
 import type { RequestOf, TxnCommandKind } from "../../../../src/store/txn/index.js";
 import { coldEngine } from "../../../support/engine/cached_engine.js";
 import type { ColdDisk } from "../../../support/engine/cold_disk.js";
@@ -167,6 +170,17 @@ async function answersOn(engine?: Engine): Promise<unknown[]> {
       answers.push(mustOk(await query(setup, reverse)));
     }
     const locks = { startKey: EMPTY_BYTES, endKey: EMPTY_BYTES, maxVersion: 50n, limit: 0 };
+    for (const cf of ["default", "lock", "write"]) {
+      const all = {
+        startKey: EMPTY_BYTES,
+        endKey: EMPTY_BYTES,
+        limit: 10,
+        keyOnly: false,
+        reverse: false,
+      };
+      const page = await setup.storage.raw.scanPastTxnData(ctx, cf, all);
+      assert.equal(page.ok && [page.value.pairs, page.value.lastKey], [[], EMPTY_BYTES], cf);
+    }
     answers.push(
       await asServer(setup),
       mustOk(await txn.batchGet(ctx, NAMES.map(enc), 50n, newDetails())),
@@ -275,7 +289,35 @@ test("a read that lacks only long values does not seek its versions again", asyn
       needs: 2 * names.length,
     });
     assert.equal(await costOf((rc) => encodedScan(rc, "a", 10)), { iterators: 2, needs: 2 });
+    const batchGet = async ({ ctx, storage }: TxnSetup) =>
+      storage.txn.batchGet(ctx, names.map(enc), 50n, newDetails());
+    assert.is((await costOf(batchGet)).iterators, 2);
     opened.restore();
+  });
+});
+
+test("a checksum loads no pages into the range cache", async () => {
+  const engine = coldEngine({ hitPercent: 0, cutsShort: false }, rangeCacheLimits(8 << 20));
+  await over(engine, async (setup) => {
+    await write(setup, NAMES, LONG, 5n);
+    const { confVer, peerId, regionId, storeId, version } = setup.ctx;
+    const context = { regionId, regionEpoch: { confVer, version }, peer: { id: peerId, storeId } };
+    const loadsOf = async (needSum: boolean) => {
+      const before = Number(engine.cache.stats()?.loads);
+      const bytes = kvrpcpb.ScanRequest.encode({
+        context,
+        limit: 1000,
+        version: 50,
+        needSum,
+      }).finish();
+      await kvScan(
+        { storage: setup.storage.txn, details: newDetails() } as never,
+        kvrpcpb.ScanRequest.decode(bytes),
+      );
+      return Number(engine.cache.stats()?.loads) - before;
+    };
+    assert.is(await loadsOf(true), 0);
+    assert.ok((await loadsOf(false)) > 0);
   });
 });
 

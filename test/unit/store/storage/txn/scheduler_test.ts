@@ -1,8 +1,11 @@
 /** The scheduler's frame: what is held from when to when, what is refused, and when answers come. */
+
+import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../../src/base/index.js";
 import { STORAGE_DEFAULTS, type TxnReply } from "../../../../../src/store/storage/index.js";
+import { SlowCommands } from "../../../../../src/store/storage/slow_commands.js";
 import type { PrewriteRequest, PrewriteResult } from "../../../../../src/store/txn/index.js";
 import { LogLines } from "../../../../support/log_lines.js";
 import {
@@ -290,6 +293,31 @@ test("a slow command is logged with what it cost", async () => {
       assert.equal(commands, [
         { ...line?.fields, first_key: "6B00000000000000F8", ended_ms: setup.clock.nowMs() },
       ]);
+    },
+    {},
+    log,
+  );
+});
+
+test("the slow log names a later page of a scan by the key before it", async () => {
+  const log = new LogLines();
+  await withTxnRegions(
+    async ({ ctx, storage }) => {
+      const page = {
+        startKey: enc("a/1\0"),
+        endKey: enc("b"),
+        version: 5n,
+        limit: 1,
+        keyOnly: false,
+        reverse: false,
+        sampleStep: 0,
+      };
+      mock.method(SlowCommands.prototype, "isSlow", () => true, { times: 1 });
+      mustOk(await storage.txn.scan(ctx, page, newDetails()));
+      assert.is(
+        log.lines.find(({ message }) => message === "slow command")?.fields["first_key"],
+        "after a/1",
+      );
     },
     {},
     log,
