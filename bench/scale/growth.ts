@@ -6,7 +6,6 @@
 import { deepStrictEqual, ok } from "node:assert";
 import { createHash, randomBytes, randomInt } from "node:crypto";
 import { rm } from "node:fs/promises";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { PEER_ROLE } from "../../src/format/region/index.js";
 import type { Client } from "../../src/open/index.js";
@@ -17,7 +16,7 @@ import { chosen } from "../failover/support/options.js";
 import { BINDINGS, type Binding, goalOptions, positive, programOf } from "../goals/options.js";
 import type { BenchContext, Report } from "../harness.js";
 import { clientOf, poolOf } from "../network/support/calls.js";
-import { postgres } from "../network/support/servers.js";
+import { type Own, postgres } from "../network/support/servers.js";
 import { figure } from "../server/support/loads.js";
 import { peakMib } from "../steady/support/value_servers.js";
 import { UPSERT } from "./support/shop.js";
@@ -117,15 +116,45 @@ async function grow(steps: Steps, db: Store, records: number, ms: number): Promi
     await steps.measure(name, async () => (await timesOf(CALLERS, ms, call)).length);
 }
 
-/** Adds two hosts, and makes 20 calls a second until `isDone`. */
-async function addHosts(
-  cluster: JoinedCluster,
-  db: Client,
-  isDone: () => Promise<boolean>,
-): Promise<void> {
+/** Makes 20 calls a second until `work` has ended. None may fail. */
+async function underLightLoad(db: Client, work: Promise<unknown>): Promise<void> {
+  let isOver = false;
+  const call = async (): Promise<void> => {
+    while (!isOver) await db.increment("light load").then(() => sleep(50));
+  };
+  await Promise.all([
+    call(),
+    work.finally(() => {
+      isOver = true;
+    }),
+  ]);
+}
+
+async function addTwoHosts(cluster: JoinedCluster, isDone: () => Promise<boolean>): Promise<void> {
   await Promise.all([cluster.addStore(), cluster.addStore()]);
-  while (!(await isDone()))
-    await timesOf(1, 2000, () => db.increment("light load").then(() => sleep(50)));
+  while (!(await isDone())) await sleep(2000);
+}
+
+const clientAt = ({ endpoints }: JoinedCluster, build: string) =>
+  clientOf({ kind: "rutile", build, place: `rutile://${endpoints}` });
+
+/** Runs `work` on a new cluster of one host, and removes its data afterwards. */
+async function withHost<T>(
+  { binding, build }: Own,
+  work: (cluster: JoinedCluster, db: Client) => Promise<T>,
+): Promise<T> {
+  const cluster = new JoinedCluster(
+    { program: { main: programOf(build), env: { RUTILE_ENGINE_BINDING: binding } } },
+    1,
+  );
+  try {
+    await cluster.start();
+    await using db = await clientAt(cluster, build);
+    return await work(cluster, db);
+  } finally {
+    await cluster.close();
+    await rm(cluster.dir, { recursive: true, maxRetries: 3 });
+  }
 }
 
 async function isEven(cluster: JoinedCluster): Promise<boolean> {
@@ -142,7 +171,7 @@ async function operate(
   steps: Steps,
   cluster: JoinedCluster,
   db: Client,
-  build: string,
+  own: Own,
   rows: readonly string[],
 ): Promise<void> {
   const checksum = checksumsOf(db);
@@ -150,30 +179,29 @@ async function operate(
   await cluster.stores[0]?.kill();
   await steps.measure("start after a kill", async () => cluster.stores[0]?.start());
   if (rows.includes("backup")) {
-    const folder = tmpDir("growth");
-    const [backup, place] = [join(folder, "backup"), join(folder, "restored")];
-    await steps.measure("backup", () => cluster.ctl("backup", backup));
-    await steps.measure("restore", async () => {
-      const { code, error } = await runCtl("--data-dir", place, "restore", backup);
-      ok(code === 0, error);
+    const backup = tmpDir("growth");
+    await steps.measure("backup", () => underLightLoad(db, cluster.ctl("backup", backup)));
+    await withHost(own, async (fresh, restored) => {
+      await steps.measure("restore", () => fresh.ctl("restore", backup));
+      deepStrictEqual(await checksumsOf(restored), await checksum);
+      steps.noteMemory("restored", fresh);
     });
-    const restored = await clientOf({ kind: "rutile", build, place });
-    deepStrictEqual(await checksumsOf(restored).finally(() => restored.close()), await checksum);
-    await rm(folder, { recursive: true });
+    await rm(backup, { recursive: true });
   }
   const mayFail = async () => (await runCtl("--pd", cluster.endpoints.join(), "status")).code === 0;
-  await steps.measure("from one host to three", () => addHosts(cluster, db, mayFail));
+  await steps.measure("from one host to three", () =>
+    underLightLoad(db, addTwoHosts(cluster, mayFail)),
+  );
   if (rows.includes("five"))
     await steps.measure("until five hosts are even", () =>
-      addHosts(cluster, db, async () => (await isEven(cluster)) && mayFail()),
+      underLightLoad(
+        db,
+        addTwoHosts(cluster, async () => (await isEven(cluster)) && mayFail()),
+      ),
     );
   steps.noteMemory("while copying", cluster);
   await cluster.stores[0]?.kill();
-  await using others = await clientOf({
-    kind: "rutile",
-    build,
-    place: `rutile://${cluster.endpoints}`,
-  });
+  await using others = await clientAt(cluster, own.build);
   deepStrictEqual(await checksumsOf(others), await checksum);
 }
 
@@ -208,31 +236,16 @@ export async function run(context: BenchContext): Promise<Report[]> {
   } = goalOptions(context);
   const records = positive("records", flags.records ?? (mode === "smoke" ? 5000 : 3_000_000));
   const ms = mode === "smoke" ? 0 : 1000 * positive("seconds", flags.seconds ?? 15);
-  const [peer, own] = [new Steps("PostgreSQL"), new Steps("Rutile")];
+  const [peer, steps] = [new Steps("PostgreSQL"), new Steps("Rutile")];
   if (hasPeers) await onPostgres(peer, records, ms);
-  const env = { RUTILE_ENGINE_BINDING: BINDINGS[(flags.binding ?? "npm") as Binding] };
-  const cluster = new JoinedCluster({ program: { main: programOf(build), env } }, 1);
-  try {
-    await cluster.start();
-    await using db = await clientOf({
-      kind: "rutile",
-      build,
-      place: `rutile://${cluster.endpoints}`,
-    });
-    await grow(own, db.text, records, ms);
-    await own.measure("count of a tenth, keys", () => db.count(rangeOf(0)));
-    await own.measure("ctl usage", () => cluster.ctl("usage"));
-    own.noteMemory("alone", cluster);
-    if (flags.hosts)
-      await operate(
-        own,
-        cluster,
-        db,
-        build,
-        chosen("rows", flags.rows ?? "all", { backup: true, five: true }),
-      );
-  } finally {
-    await cluster.close();
-  }
-  return [...peer.reports, ...own.reports];
+  const own = { build, binding: BINDINGS[(flags.binding ?? "npm") as Binding] };
+  const rows = chosen("rows", flags.rows ?? "all", { backup: true, five: true });
+  await withHost(own, async (cluster, db) => {
+    await grow(steps, db.text, records, ms);
+    await steps.measure("count of a tenth, keys", () => db.count(rangeOf(0)));
+    await steps.measure("ctl usage", () => cluster.ctl("usage"));
+    steps.noteMemory("alone", cluster);
+    if (flags.hosts) await operate(steps, cluster, db, own, rows);
+  });
+  return [...peer.reports, ...steps.reports];
 }

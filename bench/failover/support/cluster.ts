@@ -61,7 +61,7 @@ export class Cluster {
   readonly etcds: EtcdMember[] = [];
   readonly pds: Host[] = [];
   readonly stores: Host[] = [];
-  protected readonly dir = tmpDir("failover");
+  readonly dir = tmpDir("failover");
   private readonly memberAtPort = new Map<number, Member>();
   private readonly proxies = new Map<Member, string>();
   private pd_: PdClient | undefined;
