@@ -1,11 +1,14 @@
 /**
  * Reads that do not wait for the disk (src/engine/cold) show exactly their snapshot, while writes, flushes
  * and other readers go on. The model is a plain Map. The block cache holds nothing, or a little.
+ * @alone
  * @quick RUTILE_ENGINE=memory
  * @variants RUTILE_ENGINE=memory,librocksdb,rocksdb
  */
 
 import { deepStrictEqual, rejects } from "node:assert";
+import { randomBytes } from "node:crypto";
+import { readFileSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -29,10 +32,14 @@ const SEED = seedOf(1);
 const KEYS = 600;
 const keyOf = (n: number): string => `k${100_000 + n}`;
 
-async function open(cacheBytes: number, cutsShort = false): Promise<Engine> {
+async function open(
+  cacheBytes: number,
+  cutsShort = false,
+  blockCacheBytes = cacheBytes + 1,
+): Promise<Engine> {
   const rangeCache = { capacityBytes: cacheBytes, pageBytes: 1024, missesPerLoad: 4 };
   if (binding === "memory") return coldEngine({ delay: nextTurn, cutsShort }, rangeCache);
-  const sizes = { blockCacheBytes: cacheBytes + 1, writeBufferBytes: 8 * MIB, rangeCache };
+  const sizes = { blockCacheBytes, writeBufferBytes: 8 * MIB, rangeCache };
   return openEngine({
     path: tmpDir("cold"),
     binding,
@@ -313,5 +320,24 @@ if (binding === "librocksdb") {
     await engine.close();
   });
 }
+
+if (binding === "rocksdb" && process.platform === "linux")
+  check("a short seek leaves its blocks in the block cache, and a scan does not", async () => {
+    const engine = await open(0, false, 32 * MIB);
+    const batch = engine.newWriteBatch();
+    for (let n = 0; n < 20; n++) batch.put("default", utf8(keyOf(n)), randomBytes(16 * KIB));
+    await engine.write(batch, { sync: false });
+    await engine.tables?.flush();
+    const readBytes = () => Number(/rchar: (\d+)/.exec(readFileSync("/proc/self/io", "utf8"))?.[1]);
+    const readsFile = [];
+    for (const limit of [10, 10, 1, 1]) {
+      const [snapshot, before] = [engine.snapshot(), readBytes()];
+      await readThrough(snapshot, () => scan(snapshot, keyOf(5), "z", limit, false), limit + 1);
+      readsFile.push(readBytes() - before >= 16 * KIB);
+      snapshot.close();
+    }
+    await engine.close();
+    assert.equal(readsFile, [true, true, true, false]);
+  });
 
 test.run();

@@ -3,13 +3,13 @@
  * overlap. Hot path.
  */
 import { assert, compareBytes, compareParts, type KeyRange } from "../../base/index.js";
-import { KeyList } from "./key_list.js";
 import type { CachePage } from "./page.js";
+import { SortedBounds } from "./sorted_bounds.js";
 
 export class Pages {
   private readonly sorted: CachePage[] = [];
   /** The `end` of each. */
-  private readonly ends = new KeyList();
+  private readonly ends = new SortedBounds();
   /** The place where the search for a page to evict goes on. */
   private hand = 0;
   /** What the last search has found, by CF prefix: in each CF, the keys of a batch are mostly neighbours. */

@@ -2,13 +2,13 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { compareBytes, concatBytes, Prng } from "../../../src/base/index.js";
-import { KeyList } from "../../../src/engine/cache/key_list.js";
+import { SortedBounds } from "../../../src/engine/cache/sorted_bounds.js";
 import { seedsFrom } from "../../support/seeds.js";
 
 test("keys that differ before, at and after the end of their heads", () => {
   for (const seed of seedsFrom(0, 40)) {
     const prng = new Prng(BigInt(seed));
-    const [list, model] = [new KeyList(), [] as Uint8Array[]];
+    const [list, model] = [new SortedBounds(), [] as Uint8Array[]];
     for (let step = 0; step < 300; step++) {
       const tail = Uint8Array.from({ length: prng.below(6) }, () => prng.pick([0, 7, 255]));
       const key = concatBytes(new Uint8Array(prng.pick([0, 28, 30, 50])).fill(7), tail);

@@ -8,7 +8,7 @@ import { compareParts, copyPart } from "../../base/index.js";
 const ROW_BYTES = 32;
 const HEAD_BYTES = ROW_BYTES - 1;
 
-export class KeyList {
+export class SortedBounds {
   private readonly keys: Uint8Array[] = [];
   private rows = new Uint8Array(0);
 
