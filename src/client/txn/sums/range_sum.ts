@@ -8,6 +8,7 @@ import { RELOAD } from "../../region/request.js";
 import { type ReadPage, scanPages } from "../../region/scan.js";
 import type { SnapshotReader } from "../snapshot_reader.js";
 
+const FIRST_PAGE_KEYS = 1024;
 const PAGE_KEYS = 8192;
 
 export interface RangeSum extends RawChecksum {
@@ -26,9 +27,18 @@ export async function sumRange(
   const needs = { needSum: true, needEstimate: kind === "estimate" };
   const deps = reader.scanDeps(keyOnly, false, () => op.fork(), needs);
   const total = { checksum: 0n, totalKvs: 0n, totalBytes: 0n, isEstimate: false };
-  const readPage: ReadPage = async (...request) => {
-    const page = await deps.readPage(...request);
-    if (page === RELOAD || page.sum === undefined) return page;
+  let sampleKeys = FIRST_PAGE_KEYS;
+  const readPage: ReadPage = async (region, part, most, pageOp) => {
+    const page = await deps.readPage(
+      region,
+      part,
+      needs.needEstimate ? Math.min(most, sampleKeys) : most,
+      pageOp,
+    );
+    if (page === RELOAD) return page;
+    // A sample grows only while it is too small for its Region.
+    sampleKeys = page.lastKey === undefined ? FIRST_PAGE_KEYS : 2 * sampleKeys;
+    if (page.sum === undefined) return page;
     const [kvs, bytes] = [toBigInt(page.sum.totalKvs), toBigInt(page.sum.totalBytes)];
     // The store holds a page in memory, so pages of large values are short here too.
     if (kvs > 0n) deps.sizes?.note(Number(kvs), Number(bytes));
@@ -38,7 +48,7 @@ export async function sumRange(
     total.isEstimate ||= page.sum.isEstimate;
     return page;
   };
-  const plan = { range, limit, keyOnly, pageSize: PAGE_KEYS / 8, pageSizeMax: PAGE_KEYS };
+  const plan = { range, limit, keyOnly, pageSize: FIRST_PAGE_KEYS, pageSizeMax: PAGE_KEYS };
   for await (const pairs of scanPages(plan, { ...deps, readPage }, false)) {
     total.totalKvs += BigInt(pairs.length);
     for (const { key, value } of keyOnly ? [] : pairs) {

@@ -221,6 +221,17 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
     assert.match(await ctl("usage"), /^size +keys +prefix\n\S+iB +~?\d{4} +s\/\n/);
   });
 
+  test("the samples of ctl usage do not grow from Region to Region", async () => {
+    await db.batchPut(pairsOf(["p/1", "p/9"], "v"));
+    const spy = mock.method(kvrpcpb.ScanRequest, "encode");
+    await ctl("usage", "p");
+    const limits = spy.mock.calls
+      .map((it) => it.arguments[0])
+      .filter((it) => it.needEstimate)
+      .map((it) => it.limit);
+    assert.ok(limits.length >= 2 && limits.every((limit) => limit === 1024), limits.join());
+  });
+
   if (mode === "V1")
     test("a backup's search for raw pairs brings no version to the client", async () => {
       await db.batchPut(
