@@ -1,5 +1,5 @@
 /** Answers the needs of one job (fetch_port.ts) in the worker, all at the same time. Hot path. */
-import { compareBytes } from "../../base/index.js";
+import { compareBytes, lowerBound } from "../../base/index.js";
 import { AnswerWriter, decodeNeeds, type NeedAt } from "../cold/need.js";
 import type { NativeDb, OnChunk } from "./native.js";
 import { type Cursor, type Pins, unreadableBlock } from "./pins.js";
@@ -10,6 +10,8 @@ import { type Part, withBytes } from "./text_bytes.js";
 const APART_BYTES_MIN = 32 * 1024;
 /** One call of the binding reads its keys one after the other. So many are worth a call in a further thread. */
 const THREAD_NEEDS_MIN = 8;
+/** So many seeks in ascending order are those of one batch, whose keys may all be new. */
+const RUN_NEEDS_MIN = 8;
 
 /** The answer to one need, while it is read. */
 class NeedReading {
@@ -55,8 +57,10 @@ class NeedReading {
 }
 
 export class FetchJobs {
-  /** Calls of `readPoints` under way, of all jobs. */
+  /** Calls of `readPoints` under way, of all jobs. Invariant: at most READ_THREADS, so that a write finds a thread. */
   private pointCalls = 0;
+  /** The calls beyond those; the needs of the running jobs bound their number. */
+  private readonly waiting: (() => void)[] = [];
 
   constructor(
     private readonly db: NativeDb,
@@ -70,18 +74,22 @@ export class FetchJobs {
     const readings = decodeNeeds(job).map((need) => new NeedReading(need));
     const points = new Map<number, NeedReading[]>();
     const running: Promise<void>[] = [];
+    const seeks: NeedReading[] = [];
     for (const reading of readings) {
       const { kind, only, snapshot } = reading.need;
-      if (kind !== "point" && only.length === 0)
-        running.push(snapshot === PIN_NONE ? this.readNewest(reading) : this.readOlder(reading));
+      if (kind !== "point" && only.length === 0) seeks.push(reading);
       else if (points.has(snapshot)) points.get(snapshot)?.push(reading);
       else points.set(snapshot, [reading]);
+    }
+    for (const run of ascendingRuns(seeks)) {
+      if (run.length >= RUN_NEEDS_MIN) running.push(this.readRun(run));
+      else for (const reading of run) running.push(this.readEntries(reading));
     }
     for (const [pin, ofPin] of points) {
       const threads = pin === PIN_NONE ? Math.max(1, READ_THREADS - this.pointCalls) : 1;
       const size = Math.max(THREAD_NEEDS_MIN, Math.ceil(ofPin.length / threads));
       for (let at = 0; at < ofPin.length; at += size)
-        running.push(this.readPoints(pin, ofPin.slice(at, at + size)));
+        running.push(this.readPointsInTurn(pin, ofPin.slice(at, at + size)));
     }
     await Promise.all(running);
     const answers = new AnswerWriter();
@@ -103,6 +111,15 @@ export class FetchJobs {
     return [answers.finish(performance.now() - startedMs), ...apart];
   }
 
+  private async readPointsInTurn(pin: number, readings: readonly NeedReading[]): Promise<void> {
+    if (this.pointCalls < READ_THREADS) this.pointCalls++;
+    else await new Promise<void>((resolve) => this.waiting.push(resolve));
+    await this.readPoints(pin, readings);
+    const next = this.waiting.shift();
+    if (next === undefined) this.pointCalls--;
+    else next();
+  }
+
   private async readPoints(pin: number, readings: readonly NeedReading[]): Promise<void> {
     const { db, pins } = this;
     const keys: Uint8Array[] = [];
@@ -110,7 +127,7 @@ export class FetchJobs {
       if (need.kind === "point") keys.push(need.key);
       else keys.push(...need.only);
     }
-    this.pointCalls++;
+
     try {
       const values = await (pin === PIN_NONE
         ? db.getParts(keys)
@@ -129,9 +146,31 @@ export class FetchJobs {
       if (readings.length > 1)
         for (const reading of readings) await this.readPoints(pin, [reading]);
       else (readings[0] as NeedReading).error = error;
-    } finally {
-      this.pointCalls--;
     }
+  }
+
+  /**
+   * A seek passes all entries that are deleted, or newer than its state, up to the next live one, whatever its bound.
+   * So the needs that lie in one gap share a seek. After a gap with few, the others seek at the same time.
+   */
+  private async readRun(run: readonly NeedReading[]): Promise<void> {
+    const { bound } = (run.at(-1) as NeedReading).need;
+    let rest = run;
+    while (rest.length > 1) {
+      const probe = new NeedReading({ ...(rest[0] as NeedReading).need, bound, items: 1 });
+      await this.readEntries(probe);
+      if (probe.error !== undefined) break;
+      const [gapEnd = bound] = withBytes(probe.pairs.slice(0, 1));
+      const empty = lowerBound(rest, ({ need }) => compareBytes(need.bound, gapEnd) <= 0);
+      for (const reading of rest.slice(0, empty)) reading.isWhole = true;
+      rest = rest.slice(empty);
+      if (empty < RUN_NEEDS_MIN) break;
+    }
+    await Promise.all(rest.map((reading) => this.readEntries(reading)));
+  }
+
+  private readEntries(reading: NeedReading): Promise<void> {
+    return reading.need.snapshot === PIN_NONE ? this.readNewest(reading) : this.readOlder(reading);
   }
 
   private async readOlder(reading: NeedReading): Promise<void> {
@@ -139,7 +178,8 @@ export class FetchJobs {
     const { pins } = this;
     // This brings the blocks of the seek into the system's cache.
     const probe = new NeedReading({ ...need, items: 1 });
-    await this.readNewest(probe);
+    if (need.kind === "reverse" || !pins.standsAt(need.snapshot, need.key))
+      await this.readNewest(probe);
     try {
       if (probe.error !== undefined) throw probe.error;
       await pins.exclusively(need.snapshot, () => {
@@ -164,6 +204,25 @@ export class FetchJobs {
       iterator.nextParts(onChunk);
     });
   }
+}
+
+/** Splits seeks into runs that go forward in one state, each seek beginning at or after the bound of the last. */
+function ascendingRuns(seeks: readonly NeedReading[]): NeedReading[][] {
+  const runs: NeedReading[][] = [];
+  let last: NeedAt | undefined;
+  for (const reading of seeks) {
+    const { kind, key, snapshot } = reading.need;
+    if (
+      kind === "forward" &&
+      last?.kind === kind &&
+      last.snapshot === snapshot &&
+      compareBytes(last.bound, key) <= 0
+    )
+      runs.at(-1)?.push(reading);
+    else runs.push([reading]);
+    last = reading.need;
+  }
+  return runs;
 }
 
 async function readPinned(cursor: Cursor, reading: NeedReading): Promise<void> {

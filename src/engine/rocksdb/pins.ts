@@ -38,6 +38,8 @@ export class Cursor {
   private failure: unknown;
   /** The key taken last; the next entries are in `pairs`, then in `native`. */
   private lastKey: Uint8Array | undefined;
+  /** The target of the last native seek. Until an entry is taken, none lies between it and the next one. */
+  private gapStart: Uint8Array | undefined;
 
   constructor(native: NativeCursor, reverse: boolean) {
     this.native = native;
@@ -51,16 +53,32 @@ export class Cursor {
   async seek(start: Uint8Array, inclusive: boolean): Promise<void> {
     const lastKey = this.lastKey;
     if (!inclusive && lastKey !== undefined && equalBytes(lastKey, start)) return;
-    this.native.seek(start);
-    this.pairs = [];
-    this.finished = false;
-    this.sought = true;
-    this.failure = undefined;
-    this.lastKey = undefined;
+    if (!this.standsAt(start)) {
+      this.native.seek(start);
+      this.pairs = [];
+      this.finished = false;
+      this.sought = true;
+      this.failure = undefined;
+      this.lastKey = undefined;
+      this.gapStart = new Uint8Array(start);
+    }
     if (inclusive) return;
     if (!(await this.fill())) return;
     const first = this.peekNow() as Uint8Array;
-    if (equalBytes(first, start)) this.pairs.length -= 2;
+    if (equalBytes(first, start)) this.take();
+  }
+
+  /**
+   * Returns whether a seek for `start` would find the entry that comes next anyway. That seek is left out: it would
+   * pass the rest of the gap again, with all entries that are deleted or newer than the pin, and block the worker.
+   */
+  standsAt(start: Uint8Array): boolean {
+    const { gapStart, reverse } = this;
+    if (gapStart === undefined || this.lastKey !== undefined) return false;
+    const next = this.peekNow();
+    if (next === undefined) return false;
+    const [low, high] = reverse ? [next, gapStart] : [gapStart, next];
+    return compareBytes(low, start) <= 0 && compareBytes(start, high) <= 0;
   }
 
   /** Returns the key of the next entry without moving; undefined at the end. */
@@ -196,22 +214,21 @@ export class Pins {
     return pin;
   }
 
+  /** Returns whether a forward seek on a pin would cost nothing at present. */
+  standsAt(id: number, key: Uint8Array): boolean {
+    return this.open.get(id)?.forward.standsAt(key) === true;
+  }
+
   /** Returns the values of `keys` in the state of a pin. */
   async getMany(id: number, keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
     const { forward, marker } = this.get(id);
     // The binding reads all keys of one call from one state.
     const values = await this.db.getMany([...keys, MARKER_KEY]);
     if (equalBytes(values.pop() ?? EMPTY_BYTES, marker)) return values;
-    const changed: number[] = [];
     for (const [i, key] of keys.entries()) {
       if (equalBytes(key, MARKER_KEY)) values[i] = marker;
-      else if (this.mayHaveChanged(key, marker)) changed.push(i);
+      else if (this.mayHaveChanged(key, marker)) values[i] = await seekValue(forward, key);
     }
-    const sought = await seekEach(
-      forward,
-      changed.map((i) => keys[i] as Uint8Array),
-    );
-    for (const [at, i] of changed.entries()) values[i] = sought[at];
     return values;
   }
 
@@ -227,30 +244,10 @@ export class Pins {
   }
 }
 
-/** Reads values by seeks. Ascending keys that lie in one gap share a seek, so it is passed once. */
-async function seekEach(
-  cursor: Cursor,
-  keys: readonly Uint8Array[],
-): Promise<(Uint8Array | undefined)[]> {
-  const values: (Uint8Array | undefined)[] = [];
-  /** The last key that was sought, if it was absent. The cursor then stands at the end of its gap. */
-  let absent: Uint8Array | undefined;
-  for (const key of keys) {
-    let found = cursor.peekNow();
-    const isInGap =
-      absent !== undefined &&
-      found !== undefined &&
-      compareBytes(absent, key) <= 0 &&
-      compareBytes(key, found) <= 0;
-    if (!isInGap) {
-      await cursor.seek(key, true);
-      found = await cursor.peek();
-    }
-    const value = found !== undefined && equalBytes(found, key) ? cursor.take() : undefined;
-    absent = value === undefined ? key : undefined;
-    values.push(value);
-  }
-  return values;
+async function seekValue(cursor: Cursor, key: Uint8Array): Promise<Uint8Array | undefined> {
+  await cursor.seek(key, true);
+  const found = await cursor.peek();
+  return found !== undefined && equalBytes(found, key) ? cursor.take() : undefined;
 }
 
 async function endPin(pin: Pin): Promise<void> {
@@ -258,8 +255,7 @@ async function endPin(pin: Pin): Promise<void> {
 }
 
 async function markerOf(cursor: Cursor): Promise<Uint8Array> {
-  await cursor.seek(MARKER_KEY, true);
-  const key = await cursor.peek();
-  assert(key !== undefined && equalBytes(key, MARKER_KEY), "the marker exists");
-  return cursor.take();
+  const marker = await seekValue(cursor, MARKER_KEY);
+  assert(marker !== undefined, "the marker exists");
+  return marker;
 }

@@ -1,0 +1,131 @@
+/** The work of the npm binding's fetches, on a model of the binding. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { Prng, utf8, utf8Decode } from "../../../src/base/index.js";
+import {
+  decodeAnswers,
+  encodeNeeds,
+  type Found,
+  type Need,
+  pointNeed,
+} from "../../../src/engine/cold/need.js";
+import { FetchJobs } from "../../../src/engine/rocksdb/fetch_job.js";
+import type { NativeDb, OnChunk } from "../../../src/engine/rocksdb/native.js";
+import { Pins } from "../../../src/engine/rocksdb/pins.js";
+import { PIN_NONE, READ_THREADS } from "../../../src/engine/rocksdb/protocol.js";
+import { seedsFrom } from "../../support/seeds.js";
+
+const PIN = 1;
+const nameOf = (n: number) => `${n}`.padStart(4, "0");
+const seekOf = (from: number, to: number): Need => ({
+  ...pointNeed(utf8(nameOf(from))),
+  kind: "forward",
+  bound: utf8(nameOf(to)),
+  items: 1,
+  bytes: 100,
+});
+
+/** `states`: the ascending keys of the newest state, and of the pin. */
+function jobsOver(...states: [number[], number[]]) {
+  const work = { seeks: 0, gets: 0, mostGets: 0 };
+  const seek = (keys: number[], target: Uint8Array): string => {
+    work.seeks++;
+    return nameOf(keys.find((key) => key >= Number(utf8Decode(target))) ?? 9999);
+  };
+  const db = {
+    async getParts(keys: Uint8Array[]) {
+      work.mostGets = Math.max(work.mostGets, ++work.gets);
+      await nextTurn();
+      work.gets--;
+      return keys;
+    },
+    iteratorFor: ({ key, bound }: Need) => ({
+      nextParts(done: OnChunk) {
+        const found = seek(states[0], key);
+        done(undefined, found < utf8Decode(bound) ? [found, found] : [], true);
+      },
+      drop() {},
+    }),
+    iterator() {
+      let found = "";
+      return {
+        seek(target: Uint8Array) {
+          found = seek(states[1], target);
+        },
+        next: async () => ({ reversedPairs: [found, found], finished: false }),
+      };
+    },
+  } as unknown as NativeDb;
+  const pins = new Pins(db, () => true);
+  pins.pin(PIN, utf8("marker"));
+  const jobs = new FetchJobs(db, pins, (error) => {
+    throw error;
+  });
+  const read = async (job: { need: Need; pin: number }[]) => {
+    const { found } = decodeAnswers(...(await jobs.answer(encodeNeeds(job, ({ pin }) => pin))));
+    return (found as Found[]).map(({ bytes, isWhole, places }) =>
+      places.length === 0 && isWhole
+        ? undefined
+        : Number(utf8Decode(bytes.subarray(places[2], places[3]))),
+    );
+  };
+  return { read, work };
+}
+
+test("ascending seeks pass each gap once, in the newest state and in a pin", async () => {
+  for (const [pin, seeks] of [
+    [PIN_NONE, 2],
+    [PIN, 4],
+  ] as const) {
+    const { read, work } = jobsOver([101], [101]);
+    const job = Array.from({ length: 128 }, (_, i) => ({ need: seekOf(2 * i, 2 * i + 1), pin }));
+    assert.equal(
+      await read(job),
+      job.map(() => undefined),
+    );
+    assert.is(work.seeks, seeks);
+  }
+});
+
+test("a pin passes a gap once, however small the jobs that seek in it", async () => {
+  const { read, work } = jobsOver([5, 6, 7], [300]);
+  for (let n = 0; n <= 300; n++)
+    assert.equal(await read([{ need: seekOf(n, n + 1), pin: PIN }]), [n < 300 ? undefined : n]);
+  assert.is(work.seeks, 2);
+});
+
+test("each seek of a job finds the first key of its own range and state", async () => {
+  for (const seed of seedsFrom(0, 300)) {
+    const prng = new Prng(BigInt(seed));
+    const keys = (share = prng.pick([0, 1, 5, 90])) =>
+      Array.from({ length: 400 }, (_, n) => n).filter(() => prng.ratio(share, 100));
+    const [newest, pinned] = [keys(), keys()];
+    let [to, pin] = [0, PIN_NONE];
+    const job = Array.from({ length: 1 + prng.below(128) }, () => {
+      if (prng.ratio(1, 30)) pin = prng.pick([PIN_NONE, PIN]);
+      const from = prng.ratio(1, 30) ? prng.below(300) : to + prng.below(2);
+      to = from + 1 + prng.below(2);
+      const first = (pin === PIN ? pinned : newest).find((key) => from <= key && key < to);
+      return { need: seekOf(from, to), pin, first };
+    });
+    assert.equal(
+      await jobsOver(newest, pinned).read(job),
+      job.map(({ first }) => first),
+    );
+  }
+});
+
+test("the gets of one job use all reading threads, and those of many leave one for writes", async () => {
+  const numbers = Array.from({ length: 8 * READ_THREADS }, (_, n) => n);
+  const job = numbers.map((n) => ({ need: pointNeed(utf8(nameOf(n))), pin: PIN_NONE }));
+  const { read, work } = jobsOver([], []);
+  for (const length of [1, 5, 1]) {
+    work.mostGets = 0;
+    for (const values of await Promise.all(Array.from({ length }, () => read(job))))
+      assert.equal(values, numbers);
+    assert.is(work.mostGets, READ_THREADS);
+  }
+});
+
+test.run();
