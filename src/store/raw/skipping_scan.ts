@@ -28,8 +28,11 @@ export class SkippingScan implements SkippedPage {
   /** The entries of `block` from `next` on wait for their write records. */
   private block: Entries = { keys: [], values: [] };
   private next = 0;
-  /** The write records below this key have been matched. No record sorts after its value. */
-  private recordsFrom = EMPTY_BYTES;
+  /**
+   * The write records below this key have been matched, or belong to earlier pages: a key with many versions must not
+   * have them read for each page. No record sorts after its value.
+   */
+  private recordsFrom: Uint8Array;
 
   constructor(
     private readonly cf: CfName,
@@ -37,6 +40,7 @@ export class SkippingScan implements SkippedPage {
     private readonly limit: number,
     private readonly pageBytes = PAGE_BYTES,
   ) {
+    this.recordsFrom = range.start;
     this.wanted = limit > 0 ? { cf, ...range } : undefined;
   }
 

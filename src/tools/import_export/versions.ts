@@ -2,7 +2,7 @@
  * Reads the raw pairs of API V1 without what transactions store in the same column families. Rutile's stores leave
  * out nearly all of that. Other stores leave out nothing, so every pair that arrives is checked here.
  */
-import { compareBytes, prefixNext, toHex } from "../../base/index.js";
+import { compareBytes, nextKey, toHex } from "../../base/index.js";
 import type { KeyRange, KvPair, RawClient, RawClientConfig } from "../../client/index.js";
 import { keyTruncateTs, looksVersioned, txnRecordOf } from "../../format/codec/index.js";
 import {
@@ -113,12 +113,14 @@ async function withoutLongValues(
   doubted.sort(compareBytes);
   const [first, last] = [doubted.at(0), doubted.at(-1)];
   if (first === undefined || last === undefined) return pairs;
-  const range = { start: keyTruncateTs(first), end: prefixNext(keyTruncateTs(last)) };
+  // No record sorts after its value. In reverse, the scan ends before the newer versions of the first key.
+  const range = { start: keyTruncateTs(first), end: nextKey(last), reverse: true };
   const unowned = new Map(doubted.map((key) => [toHex(key), key]));
   for (const cf of RECORD_CFS) {
     for await (const record of records[cf].scan({ ...range, pageSize: PAGE })) {
       const valueKey = txnRecordOf(cf, record.key, record.value)?.valueKey;
       if (valueKey !== undefined) unowned.delete(toHex(valueKey));
+      if (unowned.size === 0) break;
     }
   }
   const found = await values.batchGet([...unowned.values()]);

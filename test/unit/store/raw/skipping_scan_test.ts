@@ -38,7 +38,7 @@ function generate(prng: Prng, isOrdered: boolean): Stored {
       BigInt(10 * i + 10),
     );
     if (!isOrdered) prng.shuffle(starts);
-    const lag = isOrdered ? prng.pick([10, 15, 995]) : 995;
+    const lag = isOrdered ? prng.pick([10, 15]) : 995;
     for (const [i, startTs] of starts.entries()) {
       const isLong = prng.ratio(longShare, 20);
       const type = isLong ? WRITE_TYPE.put : prng.pick(Object.values(WRITE_TYPE));
@@ -56,7 +56,8 @@ function generate(prng: Prng, isOrdered: boolean): Stored {
 }
 
 /** Reads page by page as a client does, with blocks of any size. */
-function scanAll(prng: Prng, stored: Stored, cf: Cf, end: Uint8Array): string[] {
+function scanAll(prng: Prng, stored: Stored, cf: Cf, end: Uint8Array) {
+  const work = { pages: 0, entries: 0 };
   const found: string[] = [];
   for (let start = EMPTY_BYTES; ; ) {
     const limit = prng.pick([1, 3, 1000]);
@@ -66,17 +67,19 @@ function scanAll(prng: Prng, stored: Stored, cf: Cf, end: Uint8Array): string[] 
       const block = stored[range.cf as Cf]
         .filter(({ key }) => keyInRange(key, range.start, range.end))
         .slice(0, prng.pick([1, 2, 7, 256]));
+      work.entries += block.length;
       scan.add({ keys: block.map(({ key }) => key), values: block.map(({ value }) => value) });
     }
+    work.pages++;
     assert.ok(scan.pairs.length <= limit);
     found.push(...scan.pairs.map(({ key }) => toHex(key)));
     const last = scan.lastKey.length > 0 ? scan.lastKey : scan.pairs[limit - 1]?.key;
-    if (last === undefined) return found;
+    if (last === undefined) return { found, ...work };
     start = nextKey(last);
   }
 }
 
-test("it finds each raw pair once, and nothing else where commits are in the order of their starts", () => {
+test("it finds each raw pair once, and at most one other a page where transactions do not overlap", () => {
   for (const seed of seedsFrom(0, 400)) {
     const prng = new Prng(BigInt(seed));
     const isOrdered = prng.ratio(2, 3);
@@ -86,10 +89,31 @@ test("it finds each raw pair once, and nothing else where commits are in the ord
       const raw = stored[cf]
         .filter(({ isRaw, key }) => isRaw && keyInRange(key, EMPTY_BYTES, end))
         .map(({ key }) => toHex(key));
-      const found = scanAll(prng, stored, cf, end);
-      assert.equal(isOrdered ? found : found.filter((key) => raw.includes(key)), raw);
+      const { found, pages } = scanAll(prng, stored, cf, end);
+      assert.equal(
+        found.filter((key) => raw.includes(key)),
+        raw,
+      );
+      if (isOrdered) assert.ok(found.length - raw.length < pages);
     }
   }
+});
+
+test("the work of a page does not grow with the versions that earlier pages have passed", () => {
+  const stored: Stored = { default: [], write: [] };
+  const key = keyFromRaw(utf8("hot"));
+  for (let startTs = 40_000n; startTs > 0n; startTs -= 10n) {
+    const value = encodeWrite(newWrite({ type: WRITE_TYPE.put, startTs }));
+    stored.write.push({ key: keyAppendTs(key, startTs + 5n), value, isRaw: false });
+    stored.default.push({
+      key: keyAppendTs(key, startTs),
+      value: new Uint8Array(20_000),
+      isRaw: false,
+    });
+  }
+  const { entries, found, pages } = scanAll(new Prng(1n), stored, "default", EMPTY_BYTES);
+  assert.equal(found, []);
+  assert.ok(pages > 20 && entries < 1000 * pages, `${entries} entries in ${pages} pages`);
 });
 
 test.run();
