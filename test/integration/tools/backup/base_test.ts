@@ -163,7 +163,11 @@ test("the search for raw pairs among the values of transactions goes on too", as
     },
   });
   while ((await failureOf(run(where, { signal }))) === "ended");
-  assert.ok(positions.size >= PIECES.length, "one for each batch, old versions included");
+  // The store passes over the values in pages of 2 MiB, which is two batches.
+  assert.ok(
+    positions.size >= PIECES.length / 2,
+    `one position for each page, not ${positions.size}`,
+  );
   assert.is((await run(where, {})).files.filter(({ kind }) => kind === "raw").length, 3);
 });
 

@@ -105,6 +105,11 @@ test("with default settings a kill loses at most 10 s, and an idle program uploa
   await reaches(shop.target);
   const log = new LogTarget(backupPlace(shop.target));
   await eventually("the log knows of the base", async () => !(await log.end()).head?.isBeforeBase);
+  // A segment can be read a moment before its temporary name is removed.
+  await eventually(
+    "its upload has ended",
+    async () => !shop.files().some((name) => name.endsWith(".tmp")),
+  );
   const idle = shop.files();
   await sleep(11_000);
   assert.equal(shop.files(), idle);
