@@ -7,6 +7,7 @@ import { isClutter, NEW_SUFFIX } from "../../base/os/index.js";
 import type { BackupPlace } from "../../engine/external_storage/index.js";
 import { composeTs } from "../../format/codec/index.js";
 import {
+  engineFlags,
   hasMark,
   MARK_FILE,
   type RestoreRequest,
@@ -128,10 +129,7 @@ async function run(context: CtlContext, from: string, flags: RestoreFlags): Prom
     throw new InvalidArgumentError("--data-dir prepares its PD by itself; leave --pd-data-dir out");
   const { manifest } = await find();
   const { preparePdFor } = await import("../../node/restore/index.js");
-  const clusterId = await preparePdFor(
-    { dataDir: pdDataDir, library: context.options.engineLibrary ?? "" },
-    manifest,
-  );
+  const clusterId = await preparePdFor({ dataDir: pdDataDir, ...context.engine() }, manifest);
   context.printOne(`cluster ${clusterId}`, { cluster_id: `${clusterId}` });
 }
 
@@ -152,13 +150,13 @@ async function timestampFor(
 
 /** Returns the flags of ctl that name files, for the command that goes on. */
 function fileFlags({ options }: CtlContext): string[] {
-  const { cacert, cert, certs, engineLibrary = "", key: [key] = [] } = options;
+  const { cacert, cert, certs, engineBinding, engineLibrary = "", key: [key] = [] } = options;
   const files = Object.entries({ certs, cacert, cert, key }).flatMap(([flag, path]) =>
     path === undefined ? [] : [`--${flag}`, resolve(path)],
   );
   // The library may be a name that the system finds.
   const library = existsSync(engineLibrary) ? resolve(engineLibrary) : engineLibrary;
-  return library === "" ? files : ["--engine-library", library, ...files];
+  return [...engineFlags(engineBinding, library), ...files];
 }
 
 /** PD locates no key for other clients until the whole cluster is restored. A range is restored while it serves. */
@@ -183,6 +181,7 @@ async function intoCluster(job: Run): Promise<void> {
 
 async function intoDirectory(job: Run, path: string): Promise<void> {
   const { context, force, request } = job;
+  const engine = context.engine();
   const { holdsData } = await import("../directory/data_dir.js");
   const isOther = (name: string): boolean => !OWN_NAMES.includes(name) && !isClutter(name);
   if (existsSync(path) && !holdsData(path) && !hasMark(path) && readdirSync(path).some(isOther))
@@ -195,7 +194,7 @@ async function intoDirectory(job: Run, path: string): Promise<void> {
   const { checkDataDir, nodeDirs, restoreDirectory, withRestoreLock } = await import(
     "../../node/restore/index.js"
   );
-  const { engineLibrary: library = "", timeout } = context.options;
+  const { timeout } = context.options;
   const command = restoreCommand(request, point);
   let report = (): void => {};
   let state = (): string | undefined => undefined;
@@ -203,7 +202,7 @@ async function intoDirectory(job: Run, path: string): Promise<void> {
     const dirs = nodeDirs({ base: path, pd: join(path, "pd"), store: join(path, "store") });
     const note = (text: string): void => context.note(text);
     const { manifest } = point;
-    const plan = { dirs, engine: { library }, manifest, command, isAutomatic: false, force, note };
+    const plan = { dirs, engine, manifest, command, isAutomatic: false, force, note };
     state = () => {
       const mark = readMark(path);
       return mark && unfinishedText(path, mark);

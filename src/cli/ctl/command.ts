@@ -98,6 +98,11 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
     )
     .option("--data-dir <dir>", "in place of --pd: a directory, whether it is open or not")
     .addOption(
+      new Option("--engine-binding <name>", "engine.binding, for directories that ctl opens").env(
+        "RUTILE_ENGINE_BINDING",
+      ),
+    )
+    .addOption(
       new Option("--engine-library <file>", "engine.library, for directories that ctl opens").env(
         "RUTILE_ENGINE_LIBRARY",
       ),

@@ -35,6 +35,7 @@ import {
 export interface CtlOptions {
   readonly pdEndpoints: readonly string[];
   readonly dataDir?: string;
+  readonly engineBinding?: string;
   readonly engineLibrary?: string;
   readonly apiVersion: ApiVersionOption;
   readonly keyspace: string;
@@ -46,6 +47,14 @@ export interface CtlOptions {
   readonly key?: readonly string[];
   readonly json?: boolean;
   readonly hex?: boolean;
+}
+
+const BINDINGS = ["auto", "librocksdb", "rocksdb"] as const;
+
+/** As engine.binding and engine.library. */
+export interface EngineChoice {
+  readonly binding: (typeof BINDINGS)[number];
+  readonly library: string;
 }
 
 /** The names of pd-ctl and tikv-ctl. */
@@ -96,6 +105,15 @@ export class CtlContext {
     return dataDir;
   }
 
+  /** Returns what opens directories. It is checked only here, because a server's variables may be set too. */
+  engine(): EngineChoice {
+    const { engineBinding, engineLibrary: library = "" } = this.options;
+    const binding = BINDINGS.find((name) => name === (engineBinding || "auto"));
+    if (binding !== undefined) return { binding, library };
+    const what = `--engine-binding (RUTILE_ENGINE_BINDING) is ${JSON.stringify(engineBinding)}`;
+    throw new InvalidArgumentError(`${what}; for a directory, give one of ${BINDINGS.join(", ")}`);
+  }
+
   /** Returns where PD is. The first call reaches --data-dir; a store that it starts there gets `keys`. */
   endpoints(keys: ConfigKeys = {}, { isRestore = false } = {}): Promise<readonly string[]> {
     this.reached ??= this.reach(keys, isRestore);
@@ -106,8 +124,9 @@ export class CtlContext {
     const path = this.dataPath();
     if (path === undefined) return this.options.pdEndpoints;
     const { DataDir } = await import("../directory/data_dir.js");
-    const { engineLibrary = "", timeout } = this.options;
-    const allKeys = { ...keys, "engine.library": engineLibrary };
+    const { timeout } = this.options;
+    const { binding, library } = this.engine();
+    const allKeys = { ...keys, "engine.binding": binding, "engine.library": library };
     this.dataDir = new DataDir(path, timeout * 1000, allKeys, isRestore);
     return [await this.dataDir.pdAddress()];
   }

@@ -42,9 +42,9 @@ export function addRecoverCommand(ctl: Command, context: CtlContext): void {
           import("./facts.js"),
           import("./rebuild.js"),
         ]);
-        const { engineLibrary: library = "" } = context.options;
-        const facts = await Promise.all(stores.map((store) => factsOf(store, debug, library)));
-        const row = await rebuildPd({ dataDir, library }, facts, lost, Date.now());
+        const engine = context.engine();
+        const facts = await Promise.all(stores.map((store) => factsOf(store, debug, engine)));
+        const row = await rebuildPd({ dataDir, ...engine }, facts, lost, Date.now());
         context.note(NOT_RECOVERED);
         return [row];
       });

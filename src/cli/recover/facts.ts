@@ -1,4 +1,5 @@
 /** What one store knows of its cluster: asked while it runs, else read from its directory. */
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type Clock, MIB, NULL_LOGGER, NULL_METRICS, ToolError } from "../../base/index.js";
@@ -18,6 +19,7 @@ import { addressOf } from "../../pd_client/index.js";
 import { JobScheduler } from "../../store/jobs/index.js";
 import { loadRegions, readStoreIdent, readStoreMemory } from "../../store/raftstore/index.js";
 import { type Properties, propertiesOf } from "../../store/storage/index.js";
+import type { EngineChoice } from "../ctl/context.js";
 import { type DebugClient, NO_TIMEOUT } from "../ctl/debug_client.js";
 
 export interface StoreFacts {
@@ -58,7 +60,7 @@ async function asked(address: string, debug: DebugClient): Promise<StoreFacts> {
   return { ...ident, regions, memory, properties };
 }
 
-async function read(directory: string, library: string): Promise<StoreFacts> {
+async function read(directory: string, choice: EngineChoice): Promise<StoreFacts> {
   const path = join(directory, ENGINE_DIR);
   const noStore = new ToolError(
     `${directory} is neither host:port nor the data directory of a store`,
@@ -67,8 +69,7 @@ async function read(directory: string, library: string): Promise<StoreFacts> {
   if (!existsSync(join(path, "CURRENT"))) throw noStore;
   const engine = await openEngine({
     path,
-    binding: "auto",
-    library,
+    ...choice,
     blockCacheBytes: 8 * MIB,
     writeBufferBytes: 8 * MIB,
     onFatal: () => {},
@@ -109,7 +110,11 @@ export async function factsIn(engine: Engine, clock: Clock): Promise<StoreFacts 
   }
 }
 
-export function factsOf(store: string, debug: DebugClient, library: string): Promise<StoreFacts> {
+export function factsOf(
+  store: string,
+  debug: DebugClient,
+  choice: EngineChoice,
+): Promise<StoreFacts> {
   const address = addressOf(store);
-  return address === undefined ? read(store, library) : asked(address, debug);
+  return address === undefined ? read(store, choice) : asked(address, debug);
 }

@@ -59,3 +59,11 @@ export function restoreCommand(
   const content = [manifest.clusterId, at, ...range].join(" ");
   return { ...place, at, content, words: words.map(shellWord).join(" ") };
 }
+
+/** Returns the flags of ctl that choose this RocksDB. */
+export function engineFlags(binding: string | undefined, library: string): string[] {
+  return [
+    ...(binding && binding !== "auto" ? ["--engine-binding", binding] : []),
+    ...(library === "" ? [] : ["--engine-library", library]),
+  ];
+}

@@ -1,4 +1,4 @@
 /** The face for all commands of ctl. It loads nothing of a store. */
-export { type RestoreRequest, restoreCommand, sourceOf } from "./command.js";
+export { engineFlags, type RestoreRequest, restoreCommand, sourceOf } from "./command.js";
 export { HIGHEST_LIMITS } from "./keys.js";
 export { hasMark, MARK_FILE, readMark, refuseUnfinished, unfinishedText } from "./mark.js";

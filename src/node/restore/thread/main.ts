@@ -11,7 +11,7 @@ import { backupPlace, readBackupKey } from "../../../engine/external_storage/ind
 import { newestPoint, type RestorePoint, restoreAt } from "../../../tools/backup/index.js";
 import { embeddedConfig, startEmbedded } from "../../embedded.js";
 import { contradictedModeKey } from "../../key_mode.js";
-import { restoreCommand } from "../command.js";
+import { engineFlags, restoreCommand } from "../command.js";
 import { type Filling, restoreDirectory } from "../directory.js";
 import { RESTORE_IF_EMPTY } from "../keys.js";
 import { hasMark } from "../mark.js";
@@ -69,7 +69,7 @@ async function restoreIfThereIsBackup(): Promise<void> {
     return;
   }
   const { manifest } = point;
-  const flags = engine.library === "" ? [] : ["--engine-library", engine.library];
+  const flags = engineFlags(engine.binding, engine.library);
   const full = restoreCommand({ from, keyFile, flags }, point);
   const isForCtl = join(dirs.pd) === join(dirs.base, "pd");
   const command = isForCtl ? full : { ...full, words: "" };

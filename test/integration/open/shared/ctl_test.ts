@@ -156,4 +156,29 @@ test("commands that open a directory load the library that they are given", asyn
   }
 });
 
+test("commands that open a directory take the binding of RUTILE_ENGINE_BINDING", async () => {
+  const [closed, backup] = [tmpDir("ctl"), join(tmpDir("ctl"), "backup")];
+  const db = await open(closed);
+  await db.backup(backup);
+  await db.close();
+  const run = async (binding: string, args: readonly string[]): Promise<Rutile> => {
+    // glibc's loader names each library that it loads.
+    const env = { RUTILE_ENGINE_BINDING: binding, LD_DEBUG: "files" };
+    const ctl = new Rutile(["ctl", ...args], { isServer: false, env });
+    await ctl.exited;
+    return ctl;
+  };
+  for (const args of [
+    ["--data-dir", tmpDir("restored"), "restore", backup],
+    ["restore", backup, "--pd-data-dir", tmpDir("pd")],
+    ["pd", "recover", "--data-dir", tmpDir("pd"), join(closed, "store")],
+  ]) {
+    const wrong = await run("memory", args);
+    assert.match(wrong.stderr, "for a directory, give one of auto, librocksdb, rocksdb");
+    const ctl = await run("rocksdb", args);
+    assert.is(ctl.child.exitCode, 0, args.join(" "));
+    assert.not(/calling init: .*librocksdb/.test(ctl.stderr), args.join(" "));
+  }
+});
+
 test.run();
