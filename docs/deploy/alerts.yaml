@@ -53,8 +53,9 @@ groups:
         annotations:
           summary: The continuous backup lags or has stopped
           description: "`rutile ctl status` says why."
+      # A saturated store keeps its turns short, so the lag of its event loop stays low.
       - alert: RutileStoreOverloaded
-        expr: nodejs_eventloop_lag_p99_seconds{job="rutile"} > 0.5
+        expr: avg_over_time(nodejs_eventloop_utilization_ratio{job="rutile"}[5m]) > 0.85
         for: 10m
         labels: { severity: warning }
         annotations:

@@ -11,7 +11,8 @@ Examples:
   rutile start --data-dir /tmp/d --pd-addr 127.0.0.1:0 --addr 127.0.0.1:0 --status-addr 127.0.0.1:0
   rutile start --print-default-config > rutile.toml && rutile start --config rutile.toml
 
-SIGTERM and SIGINT drain and exit 0; a second one exits at once. SIGHUP reopens the log file.`;
+SIGTERM and SIGINT drain and exit 0; another after a second or more exits at once.
+SIGHUP reopens the log file.`;
 
 /** Adds `start` to the program. */
 export function registerStart(program: Command): void {

@@ -106,6 +106,7 @@ async function up(command: Command): Promise<void> {
     checkUpDir,
     dataState,
     runUp,
+    stderrLines,
     wantsOthers,
     writeCertificates,
   } = await import("../node/index.js");
@@ -123,8 +124,8 @@ async function up(command: Command): Promise<void> {
     console.error(`rutile: warning: up chooses addresses and directories; not used: ${keys}`);
   }
   const output: UpOutput = {
-    onLine: (name, line) => console.error(`[${name}] ${line}`),
-    onNotice: (text) => console.error(`rutile: ${text}`),
+    onLine: (name, line) => stderrLines().write(`[${name}] ${line}\n`),
+    onNotice: (text) => stderrLines().write(`rutile: ${text}\n`),
     onReady: (info, seconds) => console.log(upBlock(info, seconds)),
   };
   const run = runOptions(command);

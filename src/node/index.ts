@@ -9,6 +9,7 @@ export { checkDemands } from "./demands.js";
 export { wantsOthers } from "./host_options.js";
 export { checkUpDir, claimUpStoreDir, dataState, upStoreDir } from "./layout.js";
 export * from "./local/index.js";
+export { stderrLines } from "./log/lines.js";
 export type { RootLogger } from "./log/logger.js";
 export { movePdToEtcd } from "./pd_move.js";
 export { startPdNode } from "./pd_node.js";

@@ -1,6 +1,6 @@
 /**
  * All in one: PD and a store in one process. They talk over loopback gRPC, as separate processes
- * would. They share only the environment (log, metrics, stop), and the timestamps of direct calls. Start reading here.
+ * would. They share only the environment (log, stop), and the timestamps of direct calls. Start reading here.
  */
 import { resolve } from "node:path";
 import { type Loaded, type LogOptions, logOptions } from "../base/config/index.js";
@@ -13,6 +13,7 @@ import { openServerIpc } from "./ipc_server.js";
 import { joinedKeyMode, whyNotKeyMode } from "./key_mode.js";
 import { dataState, hasHostFile, IN_MEMORY, type NodeDirs, nodeDirs } from "./layout.js";
 import { missingMajority } from "./local/majority.js";
+import { whileLive } from "./process/early_ports.js";
 import type { Environment, RunOptions } from "./process/environment.js";
 import type { ReadyInfo } from "./process/ready_file.js";
 import { startBesidePd } from "./process/removal.js";
@@ -25,11 +26,13 @@ import {
   storeInfo,
 } from "./process/run.js";
 import { awaitRestore, restoreBeforeStart, warnOfNoRestore } from "./restore/before_start.js";
-import { refuseUnfinished } from "./restore/mark.js";
+import { RESTORE_IF_EMPTY } from "./restore/keys.js";
+import { hasMark, refuseUnfinished } from "./restore/mark.js";
 import { startTikvNode } from "./tikv_node.js";
 import { shownTls, warnOfOpenPorts } from "./tls.js";
 
 const MAJORITY_POLL_MS = 1000;
+const RESTORING = "the start waits for the restore of its directory";
 
 /**
  * Returns the log options of `start`. Without a log file, log and result share the terminal, so
@@ -51,9 +54,15 @@ export async function runStart(
   const values = { ...config.values, "log.level": log.level };
   const graceMs = values["server.graceful-shutdown-timeout"];
   const env = openRun(config, log, graceMs, run);
+  let hasStore = false;
+  // Prometheus scrapes both ports, so each series is on one of them. Those of the process are on
+  // the store's port while there is one.
+  const hasTwoPorts = values["server.status-addr"] !== "";
   // As in processes of their own, each role has its level of the log and finds only its lines in it.
   const roleEnv = (part: "pd" | "store"): Environment => {
-    return { ...env, logger: env.logger.fork(), log: { ...env.log, part } };
+    const showsProcess = (): boolean => part === "store" || !hasStore;
+    const metrics = hasTwoPorts ? env.metrics.ofRole(showsProcess) : env.metrics;
+    return { ...env, metrics, logger: env.logger.fork(), log: { ...env.log, part } };
   };
   const inMemory = run.memory || values["engine.binding"] === "memory";
   const dirs = inMemory ? IN_MEMORY : nodeDirs(wanted);
@@ -62,7 +71,9 @@ export async function runStart(
   await startAndAnnounce(env, async () => {
     // While PD opens its directory, Node 22 would fail by itself, with a message that names no remedy.
     requireWebAssembly();
-    await restoreIfSingle(dirs, config, env);
+    const restore = (): Promise<void> => restoreIfSingle(dirs, config, env);
+    const mayRestore = values[RESTORE_IF_EMPTY] || hasMark(dirs.base);
+    await (mayRestore ? whileLive(values, env, RESTORING, restore) : restore());
     const { given } = config;
     const role = {
       ...{ dir: dirs.pd, flag: "--pd-addr", joinsByFlag: run.joinsByFlag === true },
@@ -86,11 +97,15 @@ export async function runStart(
       pdEndpoints,
       ownTimestamps,
     };
+    hasStore = true;
     const store = await startBesidePd(
       roleEnv("store"),
       graceMs,
       (own) => startTikvNode(options, own),
-      () => env.logger.warn(removalText(dirs)),
+      () => {
+        hasStore = false;
+        env.logger.warn(removalText(dirs));
+      },
     );
     if (store !== undefined) agent?.setStore(store.address, store.keyMode);
     // The lock of PD stands for the whole directory only if PD lies in it.

@@ -4,5 +4,6 @@ export { syncDirectory, syncFileData, syncParents, syncPath, syncPathLater } fro
 export { makeDirectory } from "./make_dir.js";
 export { nodeOptionsText, ownNodeOptions } from "./node_options.js";
 export { IS_NODE } from "./runtime.js";
+export { onStopSignals } from "./signals.js";
 export { finishFile, NEW_SUFFIX, replaceFile, replaceFileSync } from "./whole_file.js";
 export { startWorker } from "./worker.js";

@@ -4,7 +4,7 @@ import { createReadStream } from "node:fs";
 import { link, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { concatBytes, EMPTY_BYTES, MIB, utf8Decode } from "../../base/index.js";
-import { replaceFile, syncDirectory, syncFileData } from "../../base/os/index.js";
+import { onStopSignals, replaceFile, syncDirectory, syncFileData } from "../../base/os/index.js";
 import { fileFailure, onFile } from "./local.js";
 import { namesIn } from "./names.js";
 import { lock, type Output, openOutput, unlock } from "./part_file.js";
@@ -17,7 +17,6 @@ import { parseLocation } from "./url.js";
 /** Bytes of one request for a part of an object, and of the pieces in which they are passed on. */
 const S3_READ_BYTES = 8 * MIB;
 const CHUNK_BYTES = MIB / 4;
-const SIGNALS = ["SIGINT", "SIGTERM"] as const;
 
 /** What a kill may leave of a file that `createNew` was writing. */
 const UNFINISHED = /\.[0-9a-f-]{36}\.tmp$/;
@@ -110,14 +109,11 @@ function inFolder(folder: string): BackupPlace {
 
 /** Runs `cleanUp` before a signal ends the process; a second signal ends it at once. Returns what undoes this. */
 function beforeSignal(cleanUp: () => Promise<void>): () => void {
-  const undo = (): void => {
-    for (const signal of SIGNALS) process.off(signal, onSignal);
-  };
-  const onSignal = (signal: NodeJS.Signals): void => {
+  const undo = onStopSignals(async (signal) => {
+    await cleanUp();
     undo();
-    void cleanUp().then(() => process.kill(process.pid, signal));
-  };
-  for (const signal of SIGNALS) process.on(signal, onSignal);
+    process.kill(process.pid, signal);
+  });
   return undo;
 }
 

@@ -1,65 +1,92 @@
 /**
- * The destination of log lines: stderr, or a file that is renamed when it is full. Lines are
- * written without a buffer, so that the last ones before a crash are kept. A failing disk loses log
- * lines, nothing else.
+ * The destination of log lines: stderr, or a file that is renamed when it is full. A failing disk or
+ * a slow reader loses log lines, nothing else.
  */
-import { closeSync, openSync, readdirSync, renameSync, statSync, unlinkSync } from "node:fs";
+import {
+  close,
+  constants,
+  fstatSync,
+  openSync,
+  readdirSync,
+  renameSync,
+  statSync,
+  unlinkSync,
+} from "node:fs";
 import { basename, dirname, extname, join } from "node:path";
-import { destination } from "pino";
 import type { LogOptions } from "../../base/config/index.js";
 import { type Clock, DAY_MS, errorMessage, TikvError } from "../../base/index.js";
 import { makeDirectory } from "../../base/os/index.js";
+import { LineWriter, stderrLines } from "./lines.js";
 
 export interface LogSink {
+  readonly lines: LineWriter;
   write(line: string): void;
-  /** Reopens the file after another program has renamed it. */
+  /** Reopens the file after another program has renamed it. If that throws, lines go on to the old one. */
   reopen(): void;
 }
 
+/** How often a file that could not be reopened is tried again, while there are lines. */
+const REOPEN_MS = 1000;
+
 /** Opens the sink of `options`. Errs with RUTILE:Log:File if the file cannot be opened. */
 export function openLogSink(options: LogOptions, clock: Clock): LogSink {
-  if (options.filename === "") {
-    const stream = destination({ dest: 2, sync: true });
-    stream.on("error", ignoreWriteError);
-    return { write: (line) => void stream.write(line), reopen: () => {} };
-  }
-  return new FileSink(options, clock);
+  if (options.filename !== "") return new FileSink(options, clock);
+  const lines = stderrLines();
+  return { lines, write: (line) => lines.write(line), reopen: () => {} };
 }
 
-/** If the log cannot be written, there is nowhere to report it. */
-function ignoreWriteError(): void {}
+/** The name may be that of a pipe or a terminal, such as /dev/stdout, so neither this nor a write waits. */
+function openLogFile(filename: string): number {
+  const { O_APPEND, O_CREAT, O_NONBLOCK = 0, O_RDWR, O_WRONLY } = constants;
+  try {
+    makeDirectory(dirname(filename));
+    // A pipe whose reader has yet to come opens only for both directions.
+    const access = statSync(filename, { throwIfNoEntry: false })?.isFIFO() ? O_RDWR : O_WRONLY;
+    return openSync(filename, access | O_APPEND | O_CREAT | O_NONBLOCK);
+  } catch (cause) {
+    const text = `cannot open the log file ${filename}: ${errorMessage(cause)}`;
+    throw new TikvError("RUTILE:Log:File", text, { cause });
+  }
+}
 
 class FileSink implements LogSink {
-  private readonly options: LogOptions;
-  private readonly clock: Clock;
-  private readonly stream;
+  readonly lines: LineWriter;
+  /** Only a regular file is rotated. */
+  private readonly maxSizeBytes: number;
   private sizeBytes: number;
+  /** Finite while lines go to a file that may have lost its name. */
+  private reopenAtMs = Number.POSITIVE_INFINITY;
 
-  constructor(options: LogOptions, clock: Clock) {
-    this.options = options;
-    this.clock = clock;
-    const { filename } = options;
-    try {
-      makeDirectory(dirname(filename));
-      closeSync(openSync(filename, "a"));
-      this.sizeBytes = statSync(filename).size;
-    } catch (cause) {
-      const text = `cannot open the log file ${filename}: ${errorMessage(cause)}`;
-      throw new TikvError("RUTILE:Log:File", text, { cause });
-    }
-    this.stream = destination({ dest: filename, sync: true, append: true });
-    this.stream.on("error", ignoreWriteError);
+  constructor(
+    private readonly options: LogOptions,
+    private readonly clock: Clock,
+  ) {
+    this.lines = new LineWriter(openLogFile(options.filename));
+    const stats = fstatSync(this.lines.fd);
+    this.sizeBytes = stats.size;
+    this.maxSizeBytes = stats.isFile() ? options.maxSizeBytes : Number.POSITIVE_INFINITY;
   }
 
   write(line: string): void {
-    if (this.sizeBytes + line.length > this.options.maxSizeBytes) this.rotate();
+    try {
+      if (this.sizeBytes + line.length > this.maxSizeBytes) this.rotate();
+      else if (this.clock.monotonicMs() >= this.reopenAtMs) this.reopen();
+    } catch (error) {
+      // The old file takes the line.
+      if (!(error instanceof TikvError)) throw error;
+    }
     this.sizeBytes += line.length;
-    this.stream.write(line);
+    this.lines.write(line);
   }
 
   reopen(): void {
-    this.stream.reopen();
     this.sizeBytes = 0;
+    this.reopenAtMs = this.clock.monotonicMs() + REOPEN_MS;
+    const old = this.lines.fd;
+    this.lines.fd = openLogFile(this.options.filename);
+    this.reopenAtMs = Number.POSITIVE_INFINITY;
+    // A network file system may report a failed write only here, and nothing can be done about it.
+    close(old, () => {});
   }
 
   private rotate(): void {

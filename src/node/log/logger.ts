@@ -4,7 +4,14 @@
  */
 import { type Logger as Pino, pino } from "pino";
 import type { LogLevel, LogOptions } from "../../base/config/index.js";
-import { type Clock, errorMessage, type LogFields, type Logger, toHex } from "../../base/index.js";
+import {
+  type Clock,
+  errorMessage,
+  type LogFields,
+  type Logger,
+  TikvError,
+  toHex,
+} from "../../base/index.js";
 import { openLogSink } from "./file.js";
 import { formatTime, textLine } from "./format.js";
 
@@ -18,13 +25,15 @@ const MESSAGES_MAX = 1024;
 
 export interface RootLogger extends Logger {
   setLevel(level: LogLevel): void;
-  /** Reopens the log file (SIGHUP). */
+  /** Reopens the log file (SIGHUP), or logs why it cannot. */
   reopen(): void;
 }
 
 export interface ProcessLogger extends RootLogger {
   /** Returns a logger into the same log whose level changes apart from this one's. */
   fork(): RootLogger;
+  /** Returns how many lines could not be written. */
+  linesDropped(): number;
 }
 
 interface Window {
@@ -134,6 +143,17 @@ export function createLogger(options: LogOptions, clock: Clock): ProcessLogger {
     { write },
   );
   const limit = new LineLimit(clock);
+  // What the log says about itself shows at every level.
+  const own = wrap(line, limit, { rank: RANKS.warn });
+  sink.lines.onRecovery = (lines) => own.warn("log lines were dropped", { lines });
+  const reopen = (): void => {
+    try {
+      sink.reopen();
+    } catch (error) {
+      if (!(error instanceof TikvError)) throw error;
+      own.error("the log goes on in its old file until the new one opens", {}, error);
+    }
+  };
   const fork = (): RootLogger => {
     const lowest = { rank: RANKS[options.level] };
     return {
@@ -141,8 +161,8 @@ export function createLogger(options: LogOptions, clock: Clock): ProcessLogger {
       setLevel: (level) => {
         lowest.rank = RANKS[level];
       },
-      reopen: () => sink.reopen(),
+      reopen,
     };
   };
-  return { ...fork(), fork };
+  return { ...fork(), fork, linesDropped: () => sink.lines.dropped };
 }

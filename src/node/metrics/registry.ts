@@ -1,6 +1,7 @@
 /**
  * The process's metrics: a prom-client registry behind the MetricsRegistry interface, with the
- * process, event-loop and GC metrics of Node. One registry per process; roles in one process share it.
+ * process, event-loop and GC metrics of Node. One registry for the process, and one for each role
+ * that has a port of its own.
  */
 import { performance } from "node:perf_hooks";
 import * as prom from "prom-client";
@@ -24,6 +25,8 @@ export class PromMetrics implements MetricsRegistry {
   private readonly registry: prom.Registry;
   private readonly collectors: (() => void)[];
   private readonly histograms: Map<string, CountedHistogram>;
+  /** Returns further metrics that a scrape of these includes. */
+  private beside: () => PromMetrics | undefined;
 
   /** The arguments are for `until`. */
   constructor(
@@ -34,6 +37,14 @@ export class PromMetrics implements MetricsRegistry {
     this.registry = whole?.registry ?? new prom.Registry();
     this.collectors = whole?.collectors ?? [];
     this.histograms = whole?.histograms ?? new Map();
+    this.beside = whole?.beside ?? (() => undefined);
+  }
+
+  /** Returns a registry for a role. Its scrapes include these metrics whenever `isIncluded` says so. */
+  ofRole(isIncluded: () => boolean): PromMetrics {
+    const role = new PromMetrics();
+    role.beside = () => (isIncluded() ? this : undefined);
+    return role;
   }
 
   /** Returns these metrics for a role that may end before its process: no scrape then reads its closed parts. */
@@ -104,6 +115,11 @@ export class PromMetrics implements MetricsRegistry {
 
   /** Returns the text format of Prometheus: of all metrics, or of those with the given names. */
   async scrape(names: readonly string[] = []): Promise<string> {
+    const texts = await Promise.all([this.beside()?.scrape(names) ?? "", this.scrapeOwn(names)]);
+    return texts.join("");
+  }
+
+  private async scrapeOwn(names: readonly string[]): Promise<string> {
     for (const collect of this.collectors) collect();
     if (names.length === 0) return await this.registry.metrics();
     const known = names.filter((name) => this.registry.getSingleMetric(name) !== undefined);

@@ -4,7 +4,7 @@
  */
 
 import type { LogOptions } from "../../base/config/index.js";
-import { type Clock, setKeyRedaction } from "../../base/index.js";
+import { type Clock, Scrape, setKeyRedaction } from "../../base/index.js";
 import { REAL_CLOCK } from "../../base/timers/index.js";
 import { addOwnAddress } from "../../rpc/tls/index.js";
 import type { OwnLog } from "../diagnostics/tasks.js";
@@ -103,11 +103,14 @@ export function openEnvironment(options: EnvironmentOptions, run: RunOptions): P
   const metrics = new PromMetrics();
   metrics.addProcessMetrics();
   const shutdown = new Shutdown(logger, options.graceMs);
-  handleSignals(shutdown, logger, () => logger.reopen());
-  if (run.stopWithStdin) {
-    process.stdin.on("end", () => process.emit("SIGTERM"));
-    process.stdin.resume();
-  }
+  new Scrape(metrics, () => logger.linesDropped()).total(
+    "rutile_log_lines_dropped_total",
+    "Log lines that were lost, because their reader was too slow or their write failed.",
+    (count) => count,
+  );
+  const stop = handleSignals(shutdown, logger);
+  process.on("SIGHUP", () => logger.reopen());
+  if (run.stopWithStdin) process.stdin.on("end", stop).resume();
   const fatal = (error: unknown): void => {
     // During the stop, errors are its consequence; the stop reports its own failures.
     if (shutdown.isRunning) {

@@ -1,11 +1,12 @@
 /**
  * The ordered stop of a process. What was started last stops first, all within one grace period.
- * The first SIGTERM or SIGINT starts the stop, a second one exits at once.
+ * The first SIGTERM or SIGINT starts the stop, and a later request exits at once.
  *
  * Invariant: what was added is stopped, even if it was started during or after the stop, so a start
  * that is still running then leaves nothing open.
  */
 import type { Logger } from "../../base/index.js";
+import { onStopSignals } from "../../base/os/index.js";
 import { startTimer, type Timer } from "../../base/timers/index.js";
 
 interface Step {
@@ -94,16 +95,14 @@ export class Shutdown {
 }
 
 /**
- * Handles SIGTERM and SIGINT until the process ends: the first one runs `shutdown` and exits 0 (1
- * if a step failed or was late), the next one exits at once. SIGHUP calls `onHangup`.
+ * Handles SIGTERM and SIGINT until the process ends: the first request runs `shutdown` and exits 0 (1
+ * if a step failed or was late), the next one exits at once. Returns a function that stops in the
+ * same way, and does not count as a request.
  */
-export function handleSignals(shutdown: Shutdown, logger: Logger, onHangup: () => void): void {
+export function handleSignals(shutdown: Shutdown, logger: Logger): () => void {
   let isStopping = false;
-  const onSignal = (signal: NodeJS.Signals): void => {
-    if (isStopping) {
-      logger.warn("second signal, exiting at once", { signal });
-      process.exit(SIGNAL_EXIT[signal] ?? 1);
-    }
+  const stop = (signal?: NodeJS.Signals): void => {
+    if (isStopping) return;
     isStopping = true;
     logger.info("stopping", { signal });
     void shutdown.run().then((clean) => {
@@ -111,7 +110,9 @@ export function handleSignals(shutdown: Shutdown, logger: Logger, onHangup: () =
       process.exit(clean ? 0 : 1);
     });
   };
-  process.on("SIGTERM", onSignal);
-  process.on("SIGINT", onSignal);
-  process.on("SIGHUP", onHangup);
+  onStopSignals(stop, (signal) => {
+    logger.warn("second signal, exiting at once", { signal });
+    process.exit(SIGNAL_EXIT[signal] ?? 1);
+  });
+  return stop;
 }

@@ -55,7 +55,6 @@ test("port 0 everywhere: the ready file and the block report what was chosen", a
   assert.is(status.status, 200);
   const metrics = await get(`http://${ready.status}/metrics`);
   for (const name of [
-    'tikv_engine_write_served{db="pd"}',
     'tikv_engine_write_served{db="kv"}',
     "kernel_calls_total",
     "tikv_engine_wal_file_synced",
@@ -185,22 +184,6 @@ test("an open BatchCommands stream does not hold up the stop", async () => {
   const exit = await rutile.stop();
   raw.close();
   assert.equal(exit, { code: 0, signal: null });
-});
-
-test("a second signal exits at once", async () => {
-  const log = join(tmpDir("start"), "rutile.log");
-  const rutile = new Rutile(["start", "--memory", "--log-file", log, ...ANY_PORTS]);
-  await rutile.ready();
-  // Two different ones, both there before the stop has had a turn; either may come first.
-  // The process stands still meanwhile: it must not end between the two.
-  for (const signal of ["SIGSTOP", "SIGTERM", "SIGINT", "SIGCONT"] as const)
-    rutile.child.kill(signal);
-  const exit = await rutile.exited;
-  assert.is(exit.signal, null);
-  assert.ok(exit.code === 130 || exit.code === 143, `exit code ${exit.code}`);
-  const text = readFileSync(log, "utf8");
-  assert.match(text, /\["second signal, exiting at once"\]/);
-  assert.not.match(text, /\[stopped\]/);
 });
 
 test("two processes on one directory: the second one is refused", async () => {

@@ -75,7 +75,7 @@ export class Inspector {
       mayFail.set(verdict?.may_fail ? 1 : 0);
       for (const kind of FINDING_KINDS)
         findings.set(verdict?.findings.filter((each) => each.kind === kind).length ?? 0, { kind });
-      // A store's status port shows these gauges too where it shares PD's process.
+      // The registry may outlive this PD's lead.
       if (!this.isStopped && deps.clock.monotonicMs() - atMs > STALE_MS) void this.refresh();
     });
   }

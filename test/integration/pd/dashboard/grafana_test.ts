@@ -68,7 +68,8 @@ test("every query of the dashboard finds its metrics", async () => {
     const client = await TxnClient.connect({ pdEndpoints: [pd] });
     await client.transaction((txn) => txn.put("t", "v"), { pessimistic: true });
     await client.close();
-    const metrics = await (await fetch(`http://${status}/metrics`)).text();
+    const pages = [pd, status].map(async (at) => (await fetch(`http://${at}/metrics`)).text());
+    const metrics = (await Promise.all(pages)).join("");
     const samples = samplesOf(metrics);
     const queries = panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr));
     assert.ok(queries.length > 20);

@@ -33,7 +33,8 @@ for (const [mode, reach, binding] of [
     );
     const node = await startRutile({ config: config.join("") });
     const pd = node.ready.pd as string;
-    const cached = async () => (await scrape(pd)).get("tikv_in_memory_engine_memory_usage_bytes");
+    const cached = async () =>
+      (await scrape(node.ready.status as string)).get("tikv_in_memory_engine_memory_usage_bytes");
     try {
       const db = await reach(pd);
       await db.batchPut(PAIRS);
