@@ -22,6 +22,7 @@
  *     --late                            delivers some requests after their repeats were answered
  *     --link                            adds direct calls to a run whose cluster is drawn
  *     --locks                           runs users of lock(), and --late; odd seeds have GC
+ *     --waits                           checks what calls wait for, and for how long (waits/README.md)
  *     --mixed                           lets each seed choose one of these workloads
  *     --bug NAME                        plants a bug; every seed is expected to pass without it
  */

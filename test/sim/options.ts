@@ -9,6 +9,7 @@ import { Prng } from "../../src/base/index.js";
 import type { RangeCacheLimits } from "../../src/engine/cache/limits.js";
 import type { FeedOptions } from "../../src/store/storage/options/feed.js";
 import type { Drawn } from "./draw/draw.js";
+import type { WaitsPlan } from "./waits/draw.js";
 
 export const FAULT_KINDS = [
   "crash",
@@ -126,6 +127,8 @@ export interface SimOptions {
   readonly namesWrites?: boolean;
   /** Whether the clients of transactions make direct calls, of which some are late too. */
   readonly usesLink?: boolean;
+  /** Set in a run that checks waiting. None of its direct calls is late. */
+  readonly waits?: WaitsPlan;
   /** Undefined for the plain cluster; see draw/draw.ts. */
   readonly drawn?: Drawn;
 }

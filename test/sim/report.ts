@@ -19,6 +19,8 @@ export interface SimReport {
   readonly staleReads: number;
   /** See WorkloadCounts. */
   readonly feed?: Readonly<Record<string, number>>;
+  /** Of --waits: how often the cases have occurred that its rules are about. */
+  readonly waits?: Readonly<Record<string, number>>;
   /** Raw gets, puts and deletes that stores have served on a fast path of BatchCommands. */
   readonly fastRequests: number;
   /** Requests that a store has answered after their repeats. */
@@ -78,6 +80,7 @@ export function describeReport(report: SimReport): string {
     ...Object.entries(report.directCalls).map(([path, count]) => `${path} ${count}`),
     `faults asleep ${report.faultsAsleep}`,
     ...(report.feed === undefined ? [] : [`feed ${JSON.stringify(report.feed)}`]),
+    ...(report.waits === undefined ? [] : [`waits ${JSON.stringify(report.waits)}`]),
     faults.join(" "),
   ].join(" · ");
 }

@@ -26,6 +26,7 @@ export function parseFlags(args: readonly string[]) {
       single: { type: "boolean", default: false },
       serializable: { type: "boolean", default: false },
       locks: { type: "boolean", default: false },
+      waits: { type: "boolean", default: false },
       once: { type: "boolean", default: false },
       link: { type: "boolean", default: false },
       late: { type: "boolean", default: false },
@@ -44,16 +45,20 @@ export function kindOf(seed: bigint, flags: Flags): RunKind {
 
 export async function runSeed(seed: bigint, flags: Flags): Promise<SeedResult> {
   const { Vopr } = await import("./vopr.js");
-  const options = () => runOptions(seed, kindOf(seed, flags));
+  const { WaitsRun } = await import("./waits/run.js");
+  const options = runOptions(seed, kindOf(seed, flags));
+  const run = (): Promise<SimReport> =>
+    (options.waits ? new WaitsRun(options) : new Vopr(seed, { options: () => options })).run();
   try {
-    const report = await new Vopr(seed, { options }).run();
-    const again = flags.twice ? await new Vopr(seed, { options }).run() : report;
+    const report = await run();
+    const again = flags.twice ? await run() : report;
     if (again.traceHash !== report.traceHash) {
       const hashes = `${report.traceHash} and ${again.traceHash}`;
       return new SimFailure(seed, { checker: "determinism", lines: [] }, `two runs: ${hashes}`);
     }
-    // A disaster ends the faults early.
-    return { ...report, poor: options().disaster === undefined ? poorness(report) : [] };
+    // A disaster ends the faults early, and the runs of --waits are small on purpose.
+    const mayBePoor = options.disaster !== undefined || options.waits !== undefined;
+    return { ...report, poor: mayBePoor ? [] : poorness(report) };
   } catch (error) {
     if (error instanceof SimFailure) return error;
     throw error;

@@ -28,6 +28,7 @@ export interface Bug {
     | "single"
     | "serializable"
     | "locks"
+    | "waits"
     | "once"
     | "lose";
   /** Whether it shows only in direct calls. */

@@ -6,6 +6,7 @@ import type { SimOptions } from "../options.js";
 import { QUEUE_SPLIT_KEYS } from "../queue/keys.js";
 import { LISTS, SLOTS, TXN_NAMES } from "../txn/keys.js";
 import { keyModeFor } from "../txn/ports.js";
+import { SPLIT_KEYS } from "../waits/draw.js";
 
 /** Returns them in order, as regions encode them. */
 export function splitKeysOf(options: SimOptions): Uint8Array[] {
@@ -16,6 +17,7 @@ export function splitKeysOf(options: SimOptions): Uint8Array[] {
       mode.toPd(mode.toWire(typeof name === "string" ? utf8(name) : name)),
     );
   };
+  if (options.waits) return encoded("txn", SPLIT_KEYS);
   if (options.hasQueues) return encoded("txn", QUEUE_SPLIT_KEYS);
   if (options.isSingle) return encoded("txn", rawSplitKeys(keys));
   if (options.isSerializable) return encoded("txn", LISTS);

@@ -16,6 +16,7 @@ import {
   streamsOf,
 } from "../options.js";
 import { TraceHash } from "../trace.js";
+import { describePlan, waitsOptions } from "../waits/draw.js";
 import { CHOICES, type Choice, type Settings } from "./choices.js";
 
 /** What a seed has drawn. */
@@ -44,6 +45,7 @@ export interface RunKind {
   readonly single?: boolean;
   readonly serializable?: boolean;
   readonly locks?: boolean;
+  readonly waits?: boolean;
   readonly once?: boolean;
   readonly late?: boolean;
   readonly link?: boolean;
@@ -62,6 +64,7 @@ const FLAGS = [
   "single",
   "serializable",
   "locks",
+  "waits",
   "once",
   "late",
   "link",
@@ -86,6 +89,7 @@ const LOSES_EVERY = 10;
 
 /** Returns the options of a run. */
 export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
+  if (kind.waits === true) return waitsOptions(seed);
   if (kind.link === true) {
     const options = runOptions(seed, { ...kind, link: false });
     assert(
@@ -212,6 +216,7 @@ function drawCluster(
 export function describeCluster(options: SimOptions): string {
   const { disaster, drawn, hibernates, replicas, stores } = options;
   if (drawn === undefined) return "plain";
+  if (options.waits !== undefined) return `${drawn.mode}, ${describePlan(options.waits)}`;
   return [
     drawn.mode,
     `${replicas} of ${stores} stores`,

@@ -117,6 +117,7 @@ export const GATE_SEEDS = {
   single: 2,
   serializable: 2,
   locks: 2,
+  waits: 64,
   once: 3,
   link: 1,
   lose: 12,

@@ -175,11 +175,12 @@ export function clientPorts(
   const count = (path: string): void => {
     cluster.directCalls[path] = (cluster.directCalls[path] ?? 0) + 1;
   };
+  const link = linkPort(deps, count);
   return {
     pd: simClientPd(deps, options.namesWrites || options.usesLink ? BUILD_ID : ""),
     rpc: {
       ...(options.deliversLate ? lateRpc(rpc, deps, onLate) : rpc),
-      ...(options.usesLink && { direct: latePort(linkPort(deps, count), deps, onLate) }),
+      ...(options.usesLink && { direct: options.waits ? link : latePort(link, deps, onLate) }),
     },
     time: simTime(deps),
     mode: keyModeFor(options, kind),

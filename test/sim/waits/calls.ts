@@ -1,0 +1,158 @@
+/** The calls that a program draws from. */
+import { type CallKind, COUNTER, LEASE } from "./draw.js";
+import type { Keys, Write } from "./history.js";
+import type { ClientProcess } from "./process.js";
+import type { Haste, Stage } from "./stage.js";
+import { transact } from "./transaction.js";
+
+const LOCK = "the lock";
+const LOCK_TTL_SECONDS = 3;
+/** A waiter takes a lock once it has seen no renewal for the TTL. */
+const DEAD_LOCK_MS = 1000 * LOCK_TTL_SECONDS + 1_000;
+
+export class Calls {
+  /** By the value of a job: what tells its adder that it has begun. */
+  private readonly jobs = new Map<string, () => void>();
+
+  constructor(private readonly stage: Stage) {}
+
+  make(kind: CallKind, process: ClientProcess): Promise<void> {
+    return kind === "transaction" ? transact(this.stage, process) : this[kind](process);
+  }
+
+  /** Starts a worker that always has room for another job. */
+  work(process: ClientProcess): Promise<void> {
+    const { jobs, stage } = this;
+    const handle = ({ value }: { value: string }): Promise<void> => {
+      jobs.get(value)?.();
+      return process.sleep(stage.functionMs());
+    };
+    return process.queue.work(handle, { concurrency: 100 }).closed;
+  }
+
+  /** `call` resolves with false if it has written nothing. */
+  private single(
+    process: ClientProcess,
+    what: string,
+    keys: Keys | Write[],
+    call: (options: Haste["options"]) => Promise<unknown>,
+  ): Promise<void> {
+    const { limits, options } = this.stage.haste(process);
+    const haste = options.signal
+      ? ", signal"
+      : options.timeoutMs
+        ? `, timeoutMs ${options.timeoutMs}`
+        : "";
+    const wants = Array.isArray(keys) ? { write: keys.map(({ key }) => key) } : keys;
+    const label = `${what} ${wants.write ?? wants.read}${haste}`;
+    return this.stage.record(process, label, async (recorder) => {
+      if (Array.isArray(keys)) recorder.call.writes = keys;
+      recorder.enter("wait", label, wants, limits);
+      return (await call(options)) !== false;
+    });
+  }
+
+  private read(process: ClientProcess): Promise<void> {
+    const { stage } = this;
+    const { db } = process;
+    if (stage.prng.ratio(1, 6)) {
+      const { keys, range } = stage.someRange();
+      return this.single(process, "scan", { read: keys }, (options) =>
+        db.scan({ ...range, ...options }).toArray(),
+      );
+    }
+    const read = stage.someKeys(stage.prng.pick([1, 1, 3]));
+    if (stage.plan.kinds.includes("increment") && stage.prng.ratio(1, 6)) read[0] = COUNTER;
+    return this.single(process, "get", { read }, (options) =>
+      read.length === 1 ? db.get(read[0] as string, options) : db.batchGet(read, options),
+    );
+  }
+
+  private put(
+    process: ClientProcess,
+    key = this.stage.prng.pick(this.stage.plan.keys),
+  ): Promise<void> {
+    const write = this.stage.newPut(key);
+    return this.single(process, "put", [write], (options) =>
+      process.db.put(key, write.value, { ...options, ...this.stage.expiryOf(key) }),
+    );
+  }
+
+  private batch(process: ClientProcess): Promise<void> {
+    const { stage } = this;
+    const writes = stage.plan.keys
+      .filter(() => stage.prng.ratio(3, 4))
+      .map((key) => stage.newPut(key));
+    if (writes.length === 0) return this.put(process);
+    const pairs = writes.map(({ key, value }) => ({ key, value }));
+    return this.single(process, "batchPut", writes, (options) =>
+      process.db.batchPut(pairs, options),
+    );
+  }
+
+  private increment(process: ClientProcess): Promise<void> {
+    const add = this.stage.newAdd();
+    if (add === undefined) return this.put(process);
+    return this.single(process, "increment", [add], (options) =>
+      process.db.increment(add.key, Number(add.bit), {
+        ...options,
+        ...this.stage.expiryOf(add.key),
+      }),
+    );
+  }
+
+  /** Takes the lease, or renews it in one of two ways. */
+  private async lease(process: ClientProcess): Promise<void> {
+    const { stage } = this;
+    const { db } = process;
+    if (stage.prng.ratio(1, 4)) return this.put(process, LEASE);
+    let expected: string | undefined;
+    await this.single(process, "get", { read: [LEASE] }, async (options) => {
+      expected = await db.get(LEASE, options);
+    });
+    if (expected !== undefined && stage.prng.ratio(1, 2)) {
+      return this.single(process, "expire", [{ kind: "expire", key: LEASE }], (options) =>
+        db.expire(LEASE, stage.plan.ttlMs / 1000, options),
+      );
+    }
+    const { value } = stage.newPut(LEASE);
+    const swap: Write = { kind: "swap", key: LEASE, value, ...(expected && { expected }) };
+    return this.single(process, "compareAndSwap", [swap], async (options) => {
+      const given = { ...options, ...stage.expiryOf(LEASE) };
+      return (await db.compareAndSwap(LEASE, expected, value, given)).swapped;
+    });
+  }
+
+  private lock(process: ClientProcess): Promise<void> {
+    const { stage } = this;
+    const { limits, options } = stage.haste(process, Infinity);
+    return stage.record(process, "lock", async (recorder) => {
+      recorder.deadHoldMs = DEAD_LOCK_MS;
+      recorder.enter("wait", "lock", { write: [LOCK] }, limits);
+      const lock = await process.locks.acquire(LOCK, { ...options, ttlSeconds: LOCK_TTL_SECONDS });
+      recorder.holds = { write: [LOCK] };
+      recorder.enter("function", "holds the lock");
+      await (stage.prng.ratio(1, 2)
+        ? transact(stage, process, lock)
+        : process.sleep(stage.functionMs()));
+      recorder.enter("wait", "release");
+      await lock.release();
+      return true;
+    });
+  }
+
+  private job(process: ClientProcess): Promise<void> {
+    const { limits, options } = this.stage.haste(process);
+    return this.stage.record(process, "job", async (recorder) => {
+      const { name } = recorder.call;
+      const begun = new Promise<void>((resolve) =>
+        this.jobs.set(name, () => process.host.afterUs(0, resolve)),
+      );
+      recorder.enter("wait", "add a job", {}, limits);
+      await process.queue.add(name, options);
+      recorder.enter("wait", "wait for the worker");
+      await begun;
+      return true;
+    });
+  }
+}

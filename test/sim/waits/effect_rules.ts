@@ -1,0 +1,123 @@
+/** The rules on what calls have written, and after how many runs: 4 to 6. */
+import {
+  type Call,
+  type History,
+  isCalm,
+  SLACK_MS,
+  type Version,
+  type Violation,
+  type Write,
+} from "./history.js";
+
+/** A run that meets no new key may be the second or the third. */
+const REPEATS_MAX = 2;
+
+interface Authored {
+  readonly call: Call;
+  readonly write: Write;
+}
+
+/** Returns the writes that a version consists of. Increments of one client may share a commit. */
+function authorsOf(
+  version: Version,
+  before: Version | undefined,
+  all: readonly Authored[],
+): Authored[] {
+  const own = all.filter(({ write }) => write.key === version.key);
+  if (version.value !== before?.value) {
+    return own.filter(({ write }) =>
+      write.kind === "add"
+        ? (BigInt(version.value) & ~BigInt(before?.value ?? 0) & write.bit) !== 0n
+        : write.kind !== "expire" && write.value === version.value,
+    );
+  }
+  // A renewal has no value of its own. It belongs to the first call that can have made it and has not ended before.
+  const renewals = own
+    .filter(({ write }) => write.kind === "expire")
+    .filter(
+      ({ call }) => call.effect === "unknown" || call.endClockMs >= version.commitMs - SLACK_MS,
+    );
+  const rank = ({ call }: Authored): number => ["written", "unknown", "none"].indexOf(call.effect);
+  const [author] = renewals.toSorted((a, b) => rank(a) - rank(b));
+  if (author === undefined) return own.filter(({ write }) => write.kind === "expire").slice(-1);
+  return [author];
+}
+
+/** Returns what is wrong with the value that a write has taken for the present one. */
+function staleness(
+  write: Write,
+  version: Version,
+  before: Version | undefined,
+): string | undefined {
+  if (write.kind === "put") return undefined;
+  const found = { swap: write.kind === "swap" && write.expected, expire: version.value };
+  const sawOld =
+    write.kind === "add"
+      ? (BigInt(version.value) & BigInt(before?.value ?? 0)) !== 0n
+      : found[write.kind] !== undefined;
+  const leftMs = (before?.expiresMs ?? -Infinity) - version.commitMs;
+  if (!sawOld) return leftMs > SLACK_MS ? `takes ${before?.value} for missing` : undefined;
+  if (write.kind === "swap" && write.expected !== before?.value)
+    return `replaces ${before?.value}, and has expected ${write.expected}`;
+  return leftMs < -SLACK_MS ? `finds a value that has expired ${-leftMs} ms before` : undefined;
+}
+
+function checkVersion(
+  { call, write }: Authored,
+  version: Version,
+  before: Version | undefined,
+  history: History,
+): Violation[] {
+  const what = `${write.kind} of ${version.key}`;
+  if (call.effect === "none")
+    return [{ rule: 4, call, text: `${what} is committed, although the call has denied it` }];
+  if (!isCalm(call, history)) return [];
+  const stale = staleness(write, version, before);
+  if (stale !== undefined) return [{ rule: 5, call, text: `${what} ${stale}` }];
+  // The call to which a renewal belongs is a guess, so its end says nothing.
+  const isEndKnown = call.effect === "written" && write.kind !== "expire";
+  const lifeMs = version.expiresMs - Math.max(version.commitMs, isEndKnown ? call.endClockMs : 0);
+  if (lifeMs >= history.ttlMs - SLACK_MS) return [];
+  return [{ rule: 5, call, text: `${what} leaves ${lifeMs} ms of a TTL of ${history.ttlMs} ms` }];
+}
+
+export function checkVersions(history: History): Violation[] {
+  const all = history.calls.flatMap((call) => call.writes.map((write) => ({ call, write })));
+  const newest = new Map<string, Version>();
+  return history.versions.flatMap((version) => {
+    const before = newest.get(version.key);
+    newest.set(version.key, version);
+    return authorsOf(version, before, all).flatMap((author) =>
+      checkVersion(author, version, before, history),
+    );
+  });
+}
+
+/** No lock stops an expiry, so a run in which a checked key has expired may be lost. */
+function hasExpiry(
+  { checked }: Call,
+  fromMs: number,
+  toMs: number,
+  { versions }: History,
+): boolean {
+  return versions.some(({ expiresMs, key }, i) => {
+    if (!checked.includes(key) || expiresMs < fromMs || expiresMs > toMs) return false;
+    const next = versions.find((other, j) => j > i && other.key === key);
+    return next === undefined || next.commitMs >= expiresMs;
+  });
+}
+
+export function checkRuns(history: History): Violation[] {
+  return history.calls.flatMap((call) => {
+    const known = new Set<string>();
+    let repeats = 0;
+    for (const [i, { clockMs, keys }] of call.runs.entries()) {
+      const before = call.runs[i - 1];
+      const isRepeat = before !== undefined && [...keys].every((key) => known.has(key));
+      if (isRepeat && !hasExpiry(call, before.clockMs, clockMs, history)) repeats++;
+      for (const key of keys) known.add(key);
+    }
+    if (repeats <= REPEATS_MAX || !isCalm(call, history)) return [];
+    return [{ rule: 6, call, text: `runs ${call.runs.length} times on the same keys` } as const];
+  });
+}

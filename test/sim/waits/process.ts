@@ -1,0 +1,52 @@
+/** A client on a simulated machine, made of the parts that open() gives it, with production's defaults. */
+import { assert, type Prng } from "../../../src/base/index.js";
+import { TEXT } from "../../../src/client/coding.js";
+import { partsOver } from "../../../src/client/connect.js";
+import { Locks } from "../../../src/client/locks/locks.js";
+import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
+import { Queue } from "../../../src/client/queue/queue.js";
+import { Queues } from "../../../src/client/queue/queues.js";
+import { Transactions } from "../../../src/client/txn/transactions.js";
+import { SingleCalls } from "../calls/single_worker.js";
+import type { SimCluster } from "../cluster/cluster.js";
+import { withOpenFeed } from "../feed/watchers.js";
+import type { SimHost } from "../machine/host.js";
+import { clientPorts } from "../txn/ports.js";
+import type { WaitsPlan } from "./draw.js";
+
+/** The simulated network loses a request without breaking its connection, so only this time-out tells of it. */
+const FAULTY_REQUEST_MS = 3_000;
+
+export class ClientProcess {
+  readonly transactions: Transactions;
+  readonly db: SingleCalls;
+  readonly locks: Locks;
+  readonly queue: Queue<string>;
+
+  constructor(
+    cluster: SimCluster,
+    readonly host: SimHost,
+    prng: Prng,
+    { hasFaults, layout }: WaitsPlan,
+  ) {
+    const ports = clientPorts(cluster, host, prng, "txn");
+    assert(ports.rpc.direct !== undefined, "the client has a link");
+    const direct = { ...ports.rpc.direct, stampsWrites: layout === "directory" };
+    const rpc = withOpenFeed({ ...ports.rpc, direct }, cluster, host);
+    const mode = { ...ports.mode, arrayKeys: "found" } as const;
+    const options = {
+      ...TXN_CLIENT_DEFAULTS,
+      pdEndpoints: [],
+      ...(hasFaults && { requestTimeoutMs: FAULTY_REQUEST_MS }),
+    };
+    const presence = { mark: () => `1@${host.name}` };
+    this.transactions = new Transactions(partsOver({ ...ports, mode, rpc }, options), options);
+    this.db = new SingleCalls(this.transactions);
+    this.locks = new Locks(this.transactions, presence);
+    this.queue = new Queue(new Queues(this.transactions, presence), "jobs", TEXT);
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.host.afterUs(Math.round(1000 * ms), resolve));
+  }
+}

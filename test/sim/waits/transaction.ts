@@ -1,0 +1,205 @@
+/** A drawn transaction. Each run of its function takes the same steps on the same keys. */
+import { TEXT } from "../../../src/client/coding.js";
+import type { Lock, TextForm, Transaction } from "../../../src/client/index.js";
+import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
+import { tsPhysical } from "../../../src/format/codec/index.js";
+import { LEASE, type Mode } from "./draw.js";
+import type { Limits, Phase, Write } from "./history.js";
+import type { ClientProcess } from "./process.js";
+import type { Recorder } from "./recorder.js";
+import type { Stage } from "./stage.js";
+
+type Txn = Transaction<TextForm>;
+
+interface Step {
+  readonly label: string;
+  readonly reads?: readonly string[];
+  /** What a pessimistic transaction locks. */
+  readonly locks?: readonly string[];
+  /** Whether an optimistic one reads those keys. */
+  readonly isReading?: boolean;
+  readonly isFunction?: boolean;
+  /** Resolves with what it writes. */
+  run(txn: Txn): Promise<Write | undefined>;
+}
+
+/** More runs would show nothing new. */
+const RETRIES = 5;
+/** How long a dead client's pessimistic locks stay, by the manual. */
+const DEAD_PESSIMISTIC_MS = TXN_CLIENT_DEFAULTS.managedTtlMs + 1_000;
+
+function readStep(stage: Stage): Step {
+  if (stage.prng.ratio(1, 6)) {
+    const { keys, range } = stage.someRange();
+    return {
+      label: `scan ${keys}`,
+      reads: keys,
+      run: async (txn) => void (await txn.scan(range).toArray()),
+    };
+  }
+  return getStep(stage.someKeys(2));
+}
+
+function getStep(reads: readonly string[]): Step {
+  return { label: `get ${reads}`, reads, run: async (txn) => void (await txn.batchGet(reads)) };
+}
+
+function lockStep(locks: readonly string[]): Step {
+  const run = async (txn: Txn) =>
+    void (await Promise.all(locks.map((key) => txn.getForUpdate(key))));
+  return { label: `getForUpdate ${locks}`, locks, isReading: true, run };
+}
+
+function putStep(stage: Stage, key: string): Step {
+  const write = stage.newPut(key);
+  const run = (txn: Txn) => txn.put(key, write.value, stage.expiryOf(key)).then(() => write);
+  return { label: `put ${key}`, locks: [key], run };
+}
+
+/** Returns the steps on the other things that the run has. */
+function furtherSteps(stage: Stage, process: ClientProcess): { before: Step[]; after: Step[] } {
+  const { plan, prng } = stage;
+  const [before, after]: [Step[], Step[]] = [[], []];
+  if (plan.kinds.includes("lease") && prng.ratio(1, 2)) {
+    if (prng.ratio(2, 3)) before.push(prng.pick([getStep, lockStep])([LEASE]));
+    else prng.pick([before, after]).push(putStep(stage, LEASE));
+  }
+  const add = plan.kinds.includes("increment") && prng.ratio(1, 3) ? stage.newAdd() : undefined;
+  if (add !== undefined) {
+    const { bit, key } = add;
+    const run = (txn: Txn) => txn.increment(key, Number(bit), stage.expiryOf(key)).then(() => add);
+    prng
+      .pick([before, after])
+      .push({ label: `increment ${key}`, locks: [key], isReading: true, run });
+  }
+  if (plan.kinds.includes("job") && prng.ratio(1, 3)) {
+    const run = async (txn: Txn) => void (await process.queue.add("", { txn }));
+    prng.pick([before, after]).push({ label: "add a job", run });
+  }
+  return { before, after };
+}
+
+function stepsOf(stage: Stage, process: ClientProcess): Step[] {
+  const { plan, prng } = stage;
+  const ms = stage.functionMs();
+  const outside: Step = {
+    label: `awaits ${ms} ms`,
+    isFunction: true,
+    run: async () => void (await process.sleep(ms)),
+  };
+  const { after, before } = furtherSteps(stage, process);
+  if (plan.sharesReads) {
+    const own = `${prng.pick([..."abc"])}-own${stage.calls.length}`;
+    return [getStep(plan.keys.slice(0, 1)), ...before, outside, putStep(stage, own), ...after];
+  }
+  const written = stage.someKeys(prng.pick([1, 2, 3]));
+  if (prng.ratio(1, 2)) before.push(readStep(stage));
+  if (prng.ratio(2, 3)) before.push(prng.pick([getStep, lockStep, lockStep])(written));
+  for (const key of written) prng.pick([before, after, after]).push(putStep(stage, key));
+  return [...before, outside, ...after];
+}
+
+class Drawn {
+  private readonly locked: string[];
+  /** What it only reads, if that is checked. */
+  private readonly checked: string[];
+
+  constructor(
+    private readonly steps: readonly Step[],
+    private readonly mode: Mode,
+    private readonly limits: Limits,
+    private readonly lockWaitMs: number | undefined,
+    private readonly recorder: Recorder,
+  ) {
+    this.locked = steps.flatMap(({ locks = [] }) => locks);
+    const isChecked = mode.isolation === "serializable";
+    const reads = steps.flatMap(({ reads = [] }) => (isChecked ? reads : []));
+    this.checked = reads.filter((key) => !this.locked.includes(key));
+    if (isChecked) recorder.call.checked.push(...reads, ...this.locked);
+    if (mode.pessimistic) recorder.deadHoldMs = DEAD_PESSIMISTIC_MS;
+    recorder.enter("wait", "begin", {}, limits);
+  }
+
+  /** The function. A run after the first may hold all keys of the transaction. */
+  async run(txn: Txn): Promise<void> {
+    const { checked, locked, recorder } = this;
+    const { call } = recorder;
+    const run = { clockMs: Number(tsPhysical(txn.startTs)), keys: new Set<string>() };
+    if (call.runs.push(run) > 1) recorder.holds = { write: locked, share: checked };
+    call.writes = [];
+    try {
+      for (const step of this.steps) {
+        for (const key of [...(step.reads ?? []), ...(step.locks ?? [])]) run.keys.add(key);
+        this.enter(step, `run ${call.runs.length}: ${step.label}`);
+        const write = await step.run(txn);
+        if (write) call.writes.push(write);
+      }
+    } catch (error) {
+      recorder.onError(error);
+      this.enterEnd("roll back");
+      throw error;
+    }
+    this.enterEnd("commit");
+  }
+
+  /** The last wait has turned out to be a commit, and no wait for another run. */
+  onCommitted(): void {
+    (this.recorder.phase as Phase).wants = { write: this.locked, read: this.checked };
+  }
+
+  private enter({ isFunction, isReading, locks = [], reads = [] }: Step, label: string): void {
+    const { limits, recorder } = this;
+    if (isFunction) recorder.enter("function", label);
+    else if (!this.mode.pessimistic || locks.length === 0)
+      recorder.enter("wait", label, { read: isReading ? locks : reads }, limits);
+    else {
+      const ms = Math.min(limits.mostMs, this.lockWaitMs ?? TXN_CLIENT_DEFAULTS.lockWaitMs);
+      const forLocks = { ...limits, leastMs: ms, mostMs: ms, parts: locks.length };
+      recorder.enter("wait", label, { write: locks }, forLocks);
+      recorder.holds = { ...recorder.holds, write: [...(recorder.holds.write ?? []), ...locks] };
+    }
+  }
+
+  /** From outside, the end of a run and the wait for the next are one wait of two operations. */
+  private enterEnd(label: string): void {
+    const { checked, limits, locked, mode, recorder } = this;
+    const lockWaitMs =
+      this.lockWaitMs ?? (mode.pessimistic ? TXN_CLIENT_DEFAULTS.lockWaitMs : Infinity);
+    const both = { ...limits, leastMs: Math.min(limits.leastMs, lockWaitMs), parts: 2 };
+    const text = `run ${recorder.call.runs.length}: ${label}, or wait for the next run`;
+    recorder.enter("wait", text, { write: locked, share: checked }, both);
+  }
+}
+
+/** Makes a transaction, guarded by `lock` if that is given. */
+export function transact(stage: Stage, process: ClientProcess, lock?: Lock): Promise<void> {
+  const { plan, prng } = stage;
+  const mode = prng.pick(plan.modes);
+  const steps = stepsOf(stage, process);
+  const { limits, options } = stage.haste(process);
+  const lockWaitMs =
+    mode.pessimistic && prng.ratio(plan.hastyPercent, 100) ? stage.shortMs() : undefined;
+  const retry = prng.ratio(1, 8) ? 0 : RETRIES;
+  const given = {
+    ...mode,
+    ...options,
+    ...(lockWaitMs && { lockWaitMs }),
+    ...(lock && { lock }),
+    retry,
+  };
+  const label = [
+    mode.pessimistic ? "pessimistic" : "optimistic",
+    mode.isolation,
+    ...Object.keys(given).filter((name) => ["lock", "signal"].includes(name)),
+    ...Object.entries(given).flatMap(([name, value]) =>
+      typeof value === "number" ? [`${name} ${value}`] : [],
+    ),
+  ].join(", ");
+  const work = async (recorder: Recorder): Promise<boolean> => {
+    const drawn = new Drawn(steps, mode, limits, lockWaitMs, recorder);
+    await process.transactions.run(TEXT, (txn) => drawn.run(txn), given);
+    drawn.onCommitted();
+    return true;
+  };
+  return stage.record(process, label, work, retry === 0);
+}
