@@ -1,18 +1,11 @@
 /** Transactions of several processes that meet on the same keys, beside PostgreSQL's row locks. */
-import { fileURLToPath } from "node:url";
-import { runCtl } from "../../test/support/client/ctl.js";
-import { until } from "../../test/support/procedures/site.js";
 import { chosen } from "../failover/support/options.js";
 import { BINDINGS, type Binding, goalOptions, positive } from "../goals/options.js";
 import type { BenchContext, Report } from "../harness.js";
 import * as servers from "../network/support/servers.js";
 import { figure } from "../server/support/loads.js";
-import { ANY_CORE, Child, pinned, profilerFlags } from "../server/support/processes.js";
 import { LOADS, type MODES, ROWS } from "./support/shop.js";
-import type { Round } from "./support/shopper.js";
-
-const PROGRAM = fileURLToPath(new URL("./support/shopper.js", import.meta.url));
-const PROCESSES = 4;
+import { play, splitByTable, withShoppers } from "./support/shoppers.js";
 
 interface Series {
   readonly start: (own: servers.Own) => Promise<servers.Served | undefined>;
@@ -31,30 +24,6 @@ const SERIES: Readonly<Record<string, Series>> = {
   "hosts-split": { start: (own) => servers.hosts(own, 0), isSplit: true },
 };
 
-async function splitByTable(place: string): Promise<void> {
-  const ctl = (...words: string[]) =>
-    runCtl("--pd", place.replace("rutile://", ""), "--json", ...words);
-  const regions = async (): Promise<{ id: number }[]> => JSON.parse((await ctl("regions")).out);
-  const tables = Object.keys(ROWS);
-  await until("a Region for each table", async () => {
-    const all = await regions();
-    if (all.length === 1)
-      await ctl("operator", "add", "--txn", "split-region", `${all[0]?.id}`, ...tables);
-    return all.length > tables.length;
-  });
-}
-
-async function play(
-  programs: readonly Child[],
-  round: Round,
-): Promise<{ rate: number; p99Ms: number }> {
-  const [used, beganMs] = [programs.slice(0, round.callers), performance.now()];
-  const order = JSON.stringify({ ...round, callers: Math.ceil(round.callers / used.length) });
-  const times = (await Promise.all(used.map((it) => it.ask<number[]>(order)))).flat();
-  const rate = (1000 * times.length) / (performance.now() - beganMs);
-  return { rate, p99Ms: times.sort((a, b) => a - b)[Math.floor(0.99 * times.length)] as number };
-}
-
 async function measure(
   name: string,
   { target }: servers.Served,
@@ -67,21 +36,10 @@ async function measure(
   const widths = (flags.clients ?? (isSmoke ? "4" : "32,256,1"))
     .split(",")
     .map((it) => positive("clients", it));
-  const loads = Object.keys(LOADS) as Round["load"][];
-  const [programs, reports] = [[] as Child[], [] as Report[]];
-  const processes = [];
-  try {
-    for (let i = 0; i < PROCESSES; i++) {
-      const rowsMax = i > 0 ? 0 : isSmoke ? ROWS.teller : ROWS.account;
-      const child = pinned(ANY_CORE, process.execPath, [
-        ...profilerFlags(),
-        PROGRAM,
-        JSON.stringify({ target, rowsMax }),
-      ]);
-      processes.push(child);
-      programs.push(new Child(child));
-      await programs[i]?.read();
-    }
+  const loads = Object.keys(LOADS) as (keyof typeof LOADS)[];
+  const rowsMax = isSmoke ? ROWS.teller : ROWS.account;
+  return withShoppers({ target, rowsMax }, async (programs) => {
+    const reports: Report[] = [];
     if (isSplit && target.kind === "rutile") await splitByTable(target.place);
     // V8 needs some 10,000 calls to compile a path.
     for (const load of loads) await play(programs, { load, mode, callers: 32, ms: 2 * ms });
@@ -95,9 +53,7 @@ async function measure(
         );
       }
     return reports;
-  } finally {
-    await Promise.all(processes.map((child, i) => child.exitCode === null && programs[i]?.stop()));
-  }
+  });
 }
 
 export async function run(context: BenchContext): Promise<Report[]> {

@@ -1,5 +1,6 @@
 /** The tables and transactions of a shop, on Rutile and on PostgreSQL. */
 import { randomInt, randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import { clientOf, poolOf, type Target } from "../../network/support/calls.js";
 
 interface Row {
@@ -18,9 +19,22 @@ type Work = (access: Access) => Promise<unknown>;
 
 export const MODES = {
   default: {},
+  snapshot: { isolation: "snapshot" },
   pessimistic: { pessimistic: true },
   serializable: { isolation: "serializable" },
 } as const;
+/** By default PostgreSQL reads committed rows, which with row locks is its fastest way. */
+const BEGIN: Readonly<Record<keyof typeof MODES, string>> = {
+  default: "begin",
+  snapshot: "begin isolation level repeatable read",
+  pessimistic: "begin",
+  serializable: "begin isolation level serializable",
+};
+/** PostgreSQL's codes for a failure to serialize and for a deadlock. */
+const RETRIED = ["40001", "40P01"];
+const OUTSIDE_CALL_MS = 20;
+const PRICE = "item/0";
+
 export const ROWS = {
   account: 20_000,
   branch: 4,
@@ -87,12 +101,26 @@ export const LOADS = {
   counter: (): Work => booking("counter/0"),
 };
 
+/** Reads the price, awaits an outside call and writes a row of its own. One in ten also raises a hot counter. */
+export function awaiting(): Work {
+  const isHot = randomInt(10) === 0;
+  return async (access) => {
+    await access.read([PRICE]);
+    const hot = isHot ? await raised(access, ["counter/0"]) : [];
+    await sleep(OUTSIDE_CALL_MS);
+    await access.write([...hot, fresh(`history/${randomUUID()}`)]);
+  };
+}
+
+export const newPrice: Work = (access) =>
+  access.write([{ key: PRICE, value: { n: randomInt(1e9) } }]);
+
 export const UPSERT =
   "insert into kv select * from unnest($1::text[], $2::text[]) on conflict (k) do update set v = excluded.v";
 
 type Transact = (work: Work, mode: keyof typeof MODES) => Promise<unknown>;
 
-export async function shopOn(target: Target): Promise<Transact> {
+export async function shopOn(target: Target, sessions = 10): Promise<Transact> {
   if (target.kind === "rutile") {
     const db = (await clientOf(target)).json;
     return (work, mode) =>
@@ -108,11 +136,10 @@ export async function shopOn(target: Target): Promise<Transact> {
         MODES[mode],
       );
   }
-  const pool = await poolOf(target.port, { options: "-c enable_seqscan=off" });
-  return async (work) => {
+  const pool = await poolOf(target.port, { max: sessions, options: "-c enable_seqscan=off" });
+  return async (work, mode) => {
     const session = await pool.connect();
-    await session.query("begin");
-    await work({
+    const access: Access = {
       async read(keys, isForUpdate) {
         const text = `select k, v from kv where k = any($1) order by k ${isForUpdate ? "for update" : ""}`;
         const { rows } = await session.query({ name: `read ${isForUpdate}`, text, values: [keys] });
@@ -125,8 +152,17 @@ export async function shopOn(target: Target): Promise<Transact> {
           text: UPSERT,
           values: [pairs.map(({ key }) => key), pairs.map(({ value }) => JSON.stringify(value))],
         }),
-    });
-    await session.query("commit");
-    session.release();
+    };
+    for (;;) {
+      try {
+        await session.query(BEGIN[mode]);
+        await work(access);
+        await session.query("commit");
+        return session.release();
+      } catch (error) {
+        if (!RETRIED.includes((error as { code?: string }).code ?? "")) throw error;
+        await session.query("rollback");
+      }
+    }
   };
 }

@@ -1,24 +1,35 @@
 /** A program of the shop. It answers each Round on its input with the times of its transactions; a failure ends it. */
 import { createInterface } from "node:readline";
-import { fresh, LOADS, type MODES, ROWS, shopOn } from "./shop.js";
+import { awaiting, fresh, LOADS, type MODES, newPrice, ROWS, shopOn } from "./shop.js";
 import { timesOf } from "./timing.js";
 
+const ALL_LOADS = { ...LOADS, awaiting };
+const PRICE_EVERY_MS = 1000;
+
 export interface Round {
-  readonly load: keyof typeof LOADS;
+  readonly load: keyof typeof ALL_LOADS;
+  /** Whether the price changes every second meanwhile. */
+  readonly changesPrice?: boolean;
   readonly mode: keyof typeof MODES;
   readonly callers: number;
   readonly ms: number;
 }
 
-const { rowsMax, target } = JSON.parse(process.argv[2] as string);
-const transact = await shopOn(target);
+const { rowsMax, sessions, target } = JSON.parse(process.argv[2] as string);
+const transact = await shopOn(target, sessions);
 for (const [table, rows] of Object.entries(ROWS)) {
   const pairs = Array.from({ length: Math.min(rows, rowsMax) }, (_, i) => fresh(`${table}/${i}`));
   await transact((access) => access.write(pairs), "default");
 }
 console.log("{}");
 for await (const line of createInterface({ input: process.stdin })) {
-  const { callers, load, mode, ms } = JSON.parse(line) as Round;
-  console.log(JSON.stringify(await timesOf(callers, ms, () => transact(LOADS[load](), mode))));
+  const { callers, changesPrice, load, mode, ms } = JSON.parse(line) as Round;
+  const changes: Promise<unknown>[] = [];
+  const change = () => changesPrice && changes.push(transact(newPrice, mode));
+  const timer = setInterval(change, PRICE_EVERY_MS);
+  const times = await timesOf(callers, ms, () => transact(ALL_LOADS[load](), mode));
+  clearInterval(timer);
+  await Promise.all(changes);
+  console.log(JSON.stringify(times));
 }
 process.exit();
