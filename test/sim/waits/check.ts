@@ -48,7 +48,7 @@ export function timelineOf(subject: Call, { calls }: History): string[] {
         call.name.padEnd(6),
         phase.label,
         ...(isFirst && call.label !== phase.label ? [`of ${call.label}`] : []),
-        ...(phase.error === undefined ? [] : [`throws ${phase.error}`]),
+        ...(phase.error === undefined ? [] : [`throws ${phase.error}: ${phase.message}`]),
       ].join(" "),
     );
 }

@@ -45,7 +45,7 @@ function authorsOf(
 
 /** Returns what is wrong with the value that a write has taken for the present one. */
 function staleness(
-  write: Write,
+  { call, write }: Authored,
   version: Version,
   before: Version | undefined,
 ): string | undefined {
@@ -59,7 +59,9 @@ function staleness(
   if (!sawOld) return leftMs > SLACK_MS ? `takes ${before?.value} for missing` : undefined;
   if (write.kind === "swap" && write.expected !== before?.value)
     return `replaces ${before?.value}, and has expected ${write.expected}`;
-  return leftMs < -SLACK_MS ? `finds a value that has expired ${-leftMs} ms before` : undefined;
+  // A transaction evaluates expiries from the start of its run on.
+  const goneMs = (call.runs.at(-1)?.clockMs ?? version.commitMs) - (before?.expiresMs ?? -Infinity);
+  return goneMs > SLACK_MS ? `finds a value that has expired ${goneMs} ms before` : undefined;
 }
 
 function checkVersion(
@@ -72,7 +74,7 @@ function checkVersion(
   if (call.effect === "none")
     return [{ rule: 4, call, text: `${what} is committed, although the call has denied it` }];
   if (!isCalm(call, history)) return [];
-  const stale = staleness(write, version, before);
+  const stale = staleness({ call, write }, version, before);
   if (stale !== undefined) return [{ rule: 5, call, text: `${what} ${stale}` }];
   // The call to which a renewal belongs is a guess, so its end says nothing.
   const isEndKnown = call.effect === "written" && write.kind !== "expire";

@@ -35,7 +35,8 @@ export interface Phase {
   readonly holds: Keys;
   readonly limits?: Limits | undefined;
   /** The last part of the code of the error with which it has ended. */
-  error?: string | undefined;
+  error?: string;
+  message?: string;
 }
 
 /** One run of a transaction's function. */

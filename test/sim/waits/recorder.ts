@@ -1,4 +1,5 @@
 /** Writes down the phases of a call while a program makes it. */
+import { errorMessage } from "../../../src/base/index.js";
 import { ClientError } from "../../../src/client/index.js";
 import type { Call, Keys, Limits, Phase } from "./history.js";
 
@@ -46,8 +47,9 @@ export class Recorder {
 
   /** Notes an error at the phase that has thrown it first. */
   onError(error: unknown): void {
-    if (error !== this.lastError) (this.phase as Phase).error = nameOf(error);
+    if (error === this.lastError) return;
     this.lastError = error;
+    Object.assign(this.phase as Phase, { error: nameOf(error), message: errorMessage(error) });
   }
 
   end(effect: Call["effect"]): void {
