@@ -17,3 +17,19 @@ export function assert(condition: boolean, message: string): asserts condition {
 export function unreachable(value: never): never {
   throw new AssertionError(`unreachable: ${String(value)}`);
 }
+
+/**
+ * Throws `error` if it is a failed assertion. A handler that ignores, retries or translates errors
+ * calls it first. As `.catch(rethrowAssertion)` it ignores all other errors.
+ */
+export function rethrowAssertion(error: unknown): undefined {
+  if (error instanceof AssertionError) throw error;
+}
+
+/** Returns a handler for `.catch` that turns every error but a failed assertion into `value`. */
+export function fallbackTo<T>(value: T): (error: unknown) => T {
+  return (error) => rethrowAssertion(error) ?? value;
+}
+
+/** The handler for a promise whose rejection has another handler, which reports it. */
+export function reportedElsewhere(): undefined {}

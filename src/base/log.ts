@@ -2,6 +2,7 @@
  * The logger that every folder takes as a dependency; node/ implements it with pino. Messages are
  * constant strings, details go into fields with snake_case keys.
  */
+import { AssertionError } from "./assert.js";
 import { toHex } from "./bytes.js";
 
 export type LogFields = Readonly<Record<string, unknown>>;
@@ -13,6 +14,14 @@ export interface Logger {
   error(message: string, fields?: LogFields, error?: unknown): void;
   /** Returns a logger that adds `fields` to each line. */
   child(fields: LogFields): Logger;
+}
+
+/**
+ * Logs `error` if it is a failed assertion. For handlers that must not throw: an uncaught error in a
+ * client would end its user's program, and a server owes its caller an answer.
+ */
+export function logAssertion(logger: Logger | undefined, error: unknown): void {
+  if (error instanceof AssertionError) logger?.error("an assertion failed", {}, error);
 }
 
 let redactKeys = false;

@@ -15,7 +15,7 @@ import {
   ROLE_FIELDS,
   type Role,
 } from "../base/config/index.js";
-import { errorMessage } from "../base/index.js";
+import { errorMessage, rethrowAssertion } from "../base/index.js";
 import { backupPlace, readBackupKey } from "../engine/external_storage/index.js";
 import type { RunOptions } from "../node/index.js";
 import { EXIT, exitFailed, exitRemoved } from "./exit.js";
@@ -78,6 +78,7 @@ function backupProblems(values: object): string[] {
       check();
       return [];
     } catch (error) {
+      rethrowAssertion(error);
       return [prefix + errorMessage(error)];
     }
   };

@@ -10,6 +10,7 @@ import {
   keyInRange,
   nextKey,
   prefixNext,
+  rethrowAssertion,
 } from "../base/index.js";
 import {
   arrayPrefixRange,
@@ -84,7 +85,8 @@ export function toBytes(what: string, given: BytesLike): Uint8Array {
   const [buffer, from] = ArrayBuffer.isView(given) ? [given.buffer, given.byteOffset] : [given, 0];
   try {
     return copyOf(new Uint8Array(buffer, from, given.byteLength));
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     // A detached buffer has length 0 and would pass for an empty value.
     throw invalidArgument(`${what}: its buffer was transferred and is detached`);
   }

@@ -3,7 +3,7 @@
  * applied where arguments come in and results go out, the same for raw pairs and transactions.
  */
 import { isDeepStrictEqual } from "node:util";
-import { EMPTY_BYTES, equalBytes, errorMessage } from "../base/index.js";
+import { EMPTY_BYTES, equalBytes, errorMessage, rethrowAssertion } from "../base/index.js";
 import { decodeArrayKey, type KeyPart, quoteKey } from "../format/codec/index.js";
 import { type ScanCall, toBytes } from "./arguments.js";
 import { ClientError, type UserKey, userKeyOf } from "./errors.js";
@@ -107,7 +107,8 @@ function userPart(wireKey: Uint8Array, mode: KeyMode): Uint8Array {
 function textOf(bytes: Uint8Array): string | undefined {
   try {
     return decodeText(bytes);
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }
@@ -178,7 +179,8 @@ function isSameJson(stored: Uint8Array, given: Uint8Array): boolean {
   if (equalBytes(stored, given)) return true;
   try {
     return jsonText("the value", JSON.parse(UTF8.decode(stored))) === UTF8.decode(given);
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return false;
   }
 }
@@ -199,7 +201,8 @@ function readerOf(
   const inRecord = (bytes: Uint8Array): unknown => {
     try {
       return parse(bytes);
-    } catch {
+    } catch (error) {
+      rethrowAssertion(error);
       const copy = new Uint8Array(bytes);
       UNREAD.add(copy);
       return copy;
@@ -209,6 +212,7 @@ function readerOf(
     try {
       return parse(bytes);
     } catch (cause) {
+      rethrowAssertion(cause);
       const key = mode.fromWire(wireKey);
       const record = readRecord(key, bytes, inRecord);
       if (record === undefined) throw undecodable(expected(cause), key, cause);
@@ -253,7 +257,8 @@ function isSameValue(stored: Uint8Array, given: Uint8Array): boolean {
   if (equalBytes(stored, given)) return true;
   try {
     return isDeepStrictEqual(readValue(stored), readValue(given));
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return false;
   }
 }

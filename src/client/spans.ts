@@ -3,7 +3,7 @@
  * hold keys, values or messages.
  */
 import type { Span, Tracer } from "@opentelemetry/api";
-import { TikvError, VERSION } from "../base/index.js";
+import { rethrowAssertion, TikvError, VERSION } from "../base/index.js";
 
 /** What the API registers itself under, in every version 1.x. */
 const REGISTERED = Symbol.for("opentelemetry.js.api.1");
@@ -26,7 +26,8 @@ export class Spans {
       const { SpanKind, SpanStatusCode, trace } = await import("@opentelemetry/api");
       const tracer = trace.getTracer("rutile", VERSION);
       return new Spans(tracer, SpanKind.CLIENT, SpanStatusCode.ERROR);
-    } catch {
+    } catch (error) {
+      rethrowAssertion(error);
       return undefined;
     }
   }

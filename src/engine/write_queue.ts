@@ -10,7 +10,14 @@
  * is final. Hot path.
  */
 
-import { assert, errorMessage, MIB, SpareBuffers, TikvError } from "../base/index.js";
+import {
+  assert,
+  errorMessage,
+  MIB,
+  reportedElsewhere,
+  SpareBuffers,
+  TikvError,
+} from "../base/index.js";
 import { BatchIndex } from "./batch_index.js";
 import { BatchRecords } from "./batch_records.js";
 import type { WriteObserver, WriteOptions } from "./types.js";
@@ -78,7 +85,7 @@ class WriteGroup {
     });
     // Callers handle their own promises; the rejection of a group without callers must not end the
     // process.
-    this.settled.catch(() => {});
+    this.settled.catch(reportedElsewhere);
   }
 
   get sizeBytes(): number {
@@ -192,10 +199,10 @@ export class WriteQueue {
     if (this.fatal === undefined && !this.closing) {
       const last = this.sync();
       this.closing = true;
-      await last.catch(() => {});
+      await last.catch(reportedElsewhere);
     }
     this.closing = true;
-    while (this.inFlight !== undefined) await this.inFlight.settled.catch(() => {});
+    while (this.inFlight !== undefined) await this.inFlight.settled.catch(reportedElsewhere);
   }
 
   /** See Engine.observeWrites. */
@@ -278,6 +285,7 @@ export class WriteQueue {
           : Promise.resolve();
     call.then(
       () => this.finish(group),
+      // Assertions: `fail` reports it as fatal.
       (error: unknown) => this.fail(asError(error)),
     );
   }

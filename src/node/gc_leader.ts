@@ -15,7 +15,7 @@
  * Source of the order: tidb pkg/store/gcworker/gc_worker.go.
  */
 import { setMaxListeners } from "node:events";
-import { errorMessage, LOGICAL_BITS, type Logger } from "../base/index.js";
+import { errorMessage, LOGICAL_BITS, type Logger, rethrowAssertion } from "../base/index.js";
 import { startTimer, type Timer } from "../base/timers/index.js";
 import { READ_PAUSE_MAX_MS } from "../format/region/index.js";
 import type { PdGc } from "../pd/index.js";
@@ -75,6 +75,7 @@ export class GcLeader {
       this.running = this.round().then(
         () => this.start(),
         (error: unknown) => {
+          rethrowAssertion(error);
           this.deps.logger.error("gc leader failed", {}, error);
           this.start();
         },
@@ -109,6 +110,7 @@ export class GcLeader {
       below = oldestAlive === undefined ? target : least(target, oldestAlive - 1n);
       this.deps.logger.info("gc resolved locks", { target, resolved_locks: resolvedLocks });
     } catch (error) {
+      rethrowAssertion(error);
       return this.failed(errorMessage(error));
     }
     // Last, because a read may begin while locks are resolved.

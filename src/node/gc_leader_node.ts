@@ -1,7 +1,7 @@
 /** Runs PD's own GC leader in a process, with a client of the cluster that this PD serves. */
 
 import type { PdConfig } from "../base/config/index.js";
-import { type ErrorCode, errorMessage, TikvError } from "../base/index.js";
+import { type ErrorCode, errorMessage, rethrowAssertion, TikvError } from "../base/index.js";
 import {
   connectTxnAdmin,
   type GcLocksResult,
@@ -56,6 +56,7 @@ class GcLockResolver {
         this.versions = [other, first];
         return result;
       } catch (second) {
+        rethrowAssertion(second);
         throw new Error(`${first}: ${errorMessage(error)}; ${other}: ${errorMessage(second)}`);
       }
     }

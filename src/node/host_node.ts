@@ -1,7 +1,7 @@
 /** The PD of `start` and `pd`: alone at first, and one of several hosts once others join (src/pd/membership). */
 
 import type { Loaded, PdConfig } from "../base/config/index.js";
-import { assert } from "../base/index.js";
+import { assert, reportedElsewhere } from "../base/index.js";
 import { sleep } from "../base/timers/index.js";
 import { tlsOptionOf } from "../client/internal.js";
 import {
@@ -99,7 +99,7 @@ class NodeFronts implements PdFronts {
     });
     const stop = async (): Promise<void> => {
       starting.abort();
-      await started.catch(() => {});
+      await started.catch(reportedElsewhere);
       if (!(await env.shutdown.run())) throw new Error("PD did not stop cleanly");
     };
     return { started, stop };

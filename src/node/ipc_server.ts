@@ -1,5 +1,5 @@
 /** What other processes find at the IPC server of a node's directory (src/rpc/ipc). */
-import { errorMessage, TikvError } from "../base/index.js";
+import { errorMessage, reportedElsewhere, rethrowAssertion, TikvError } from "../base/index.js";
 import {
   IpcClient,
   IpcServer,
@@ -54,9 +54,10 @@ export async function openServerIpc(
   env: Environment,
 ): Promise<void> {
   const owner = { kind: "server", pdAddress, keyMode: "" };
-  await openIpcServer({ dir, owner, services: {} }, env).catch((error: unknown) =>
-    env.logger.info("rutile ctl needs --pd in place of --data-dir", {}, error),
-  );
+  await openIpcServer({ dir, owner, services: {} }, env).catch((error: unknown) => {
+    rethrowAssertion(error);
+    env.logger.info("rutile ctl needs --pd in place of --data-dir", {}, error);
+  });
 }
 
 /**
@@ -80,10 +81,13 @@ export async function openNodeIpc(node: ServedNode, env: Environment): Promise<N
   });
   env.signal.addEventListener("abort", removeRoute);
   if (dir !== "")
-    await pass().catch((error: unknown) => env.logger.warn(errorMessage(error), { dir }));
+    await pass().catch((error: unknown) => {
+      rethrowAssertion(error);
+      env.logger.warn(errorMessage(error), { dir });
+    });
   return {
     pass,
-    hasIpcClients: async () => (await ipcServer?.catch(() => undefined))?.hasIpcClients === true,
+    hasIpcClients: async () => (await ipcServer?.catch(reportedElsewhere))?.hasIpcClients === true,
   };
 }
 

@@ -14,7 +14,7 @@
  */
 import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { TikvError } from "../base/index.js";
+import { rethrowAssertion, TikvError } from "../base/index.js";
 import { refuseUnfinished } from "./restore/mark.js";
 import { ENGINE_DIR, SNAP_DIR } from "./tikv_node.js";
 
@@ -56,7 +56,8 @@ function hasEngine(dir: string, ...names: string[]): boolean {
 function storesIn(dir: string): string[] {
   try {
     return readdirSync(dir).filter((name) => /^store(-\d+)?$/.test(name));
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     // It is new, or the member that opens it says what is wrong with it.
     return [];
   }

@@ -4,6 +4,7 @@
  * lives after all loses no commit: at worst it gets TxnAborted.
  */
 
+import { rethrowAssertion } from "../base/index.js";
 import { startTimer } from "../base/timers/index.js";
 import { connectTxnAdmin } from "../client/internal.js";
 import { kvrpcpb, toBigInt } from "../format/pb/index.js";
@@ -42,6 +43,7 @@ export class OldLocks {
       });
       if (locks > 0) logger.info("locks of an earlier process are resolved", { locks });
     } catch (error) {
+      rethrowAssertion(error);
       if (!signal.aborted) logger.warn("locks of an earlier process are left to expire", {}, error);
     }
   }
@@ -81,7 +83,8 @@ function lockerOf(path: string, request: Uint8Array): bigint | undefined {
   try {
     const type = isPrewrite ? kvrpcpb.PrewriteRequest : kvrpcpb.PessimisticLockRequest;
     return toBigInt(type.decode(request).startVersion);
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     // The method refuses it.
     return undefined;
   }

@@ -4,6 +4,7 @@ import {
   errorMessage,
   invalidValueText,
   optionsProblem,
+  rethrowAssertion,
   TEXT,
   withoutSecrets,
 } from "../base/index.js";
@@ -71,6 +72,7 @@ export class BackupThreads implements Backups {
   async close(): Promise<void> {
     this.isClosed = true;
     for (const end of this.running.keys()) end.abort(interrupted("Closed", "close()"));
+    // Assertions: each of these has its own caller.
     await Promise.allSettled(this.running.values());
   }
 }
@@ -96,6 +98,7 @@ async function checkName(given: string | URL): Promise<void> {
   try {
     parseLocation(`${given}`);
   } catch (error) {
+    rethrowAssertion(error);
     const text = `backup: ${errorMessage(error)}`;
     throw new ClientError("RUTILE:ExternalStorage:NotAllowed", text, { remedy: "" });
   }

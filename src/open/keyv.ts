@@ -121,6 +121,7 @@ export class KeyvRutile extends EventEmitter {
   async disconnect(): Promise<void> {
     // Keyv awaits its serializer, so a set that was called earlier arrives later.
     await nextTurn();
+    // Assertions: each of these has its own caller.
     const settled = Promise.allSettled(this.underWay);
     if (!this.isLent) this.closing ??= this.closeAfter(settled);
     await (this.closing ?? settled);

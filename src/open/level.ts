@@ -13,6 +13,7 @@ import {
   keyInRange,
   nextKey,
   prefixNext,
+  reportedElsewhere,
   utf8,
 } from "../base/index.js";
 import type { Client, Scan, ScanOptions, Snapshot } from "../client/index.js";
@@ -82,7 +83,7 @@ class LevelSnapshot extends SnapshotBase {
 
 /** A snapshot that could not be taken has failed the reads that needed it, and needs no closing. */
 async function closeTaken(taking: Promise<Snapshot>): Promise<void> {
-  (await taking.catch(() => undefined))?.close();
+  (await taking.catch(reportedElsewhere))?.close();
 }
 
 export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Array | string, K, V> {
@@ -165,6 +166,7 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
   }
 
   protected async _close(): Promise<void> {
+    // Assertions: each of these has its own caller.
     await Promise.all([this.earlierReads, this.writes.idle(), Promise.allSettled(this.sizings)]);
     await this.source.close();
   }
@@ -262,6 +264,7 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
   }
 
   private beforeWrites<T>(read: Promise<T>): Promise<T> {
+    // Assertions: the caller gets `read`.
     this.earlierReads = Promise.allSettled([this.earlierReads, read]).then(() => undefined);
     return read;
   }

@@ -5,6 +5,7 @@
  * PERSISTED in leases, with "-" for what is unknown:  PID@HOST BOOT SCOPE STARTED STORE
  */
 import { readFileSync, readlinkSync } from "node:fs";
+import { rethrowAssertion } from "../base/index.js";
 import { type Presence, processName } from "../client/internal.js";
 import { readOwnerFile } from "../rpc/ipc/index.js";
 
@@ -53,7 +54,8 @@ export function hasEnded(other: ProcessMark, own: ProcessMark, machine: Machine)
 function orUnknown(read: () => string): string {
   try {
     return read();
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return UNKNOWN;
   }
 }

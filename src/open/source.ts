@@ -1,4 +1,6 @@
 /** The client behind an adapter: one that it opens and closes itself, or one that the program lends it. */
+
+import { reportedElsewhere } from "../base/index.js";
 import type { Client } from "../client/index.js";
 import { open } from "./open.js";
 import type { OpenOptions, OpenTarget } from "./target.js";
@@ -32,6 +34,6 @@ export class AdapterClient {
   async close(): Promise<void> {
     const { opening } = this;
     this.opening = undefined;
-    await (await opening?.catch(() => undefined))?.close();
+    await (await opening?.catch(reportedElsewhere))?.close();
   }
 }

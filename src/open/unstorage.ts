@@ -105,6 +105,7 @@ class Items {
       }
     };
     void follow()
+      // Assertions: the watch ends, and the program gets a warning.
       .catch((error: unknown) =>
         warnProgram("a watch of unstorage has ended", { reason: errorMessage(error) }),
       )

@@ -3,7 +3,7 @@
  * text; nothing here retries.
  */
 import { type CallOptions, Client, type ClientUnaryCall, Metadata, status } from "@grpc/grpc-js";
-import { err, errorMessage, ok, type Result } from "../base/index.js";
+import { err, errorMessage, ok, type Result, rethrowAssertion } from "../base/index.js";
 import { startDeadline, TIMER_MAX_MS } from "../base/timers/index.js";
 import { deserializer, type MethodInfo, serializer } from "../format/pb/index.js";
 import { allowDirectCalls, closeQuietly, onSession, widenAnswers } from "../rpc/grpc/index.js";
@@ -132,6 +132,7 @@ export function callUnary<ReqIn, Res>(
     } catch (error) {
       // A closed channel throws instead of failing the call.
       deadline.stop();
+      rethrowAssertion(error);
       resolve(err({ status: status.UNAVAILABLE, message: errorMessage(error) }));
       return;
     }

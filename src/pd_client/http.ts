@@ -1,5 +1,5 @@
 /** PD's HTTP API, for what gRPC does not offer. */
-import { err, errorMessage, ok, type Result } from "../base/index.js";
+import { err, errorMessage, ok, type Result, rethrowAssertion } from "../base/index.js";
 import { askHttp, type ClientTls, type HttpRequest } from "../rpc/tls/index.js";
 
 export interface HttpFailure {
@@ -31,6 +31,7 @@ export async function askPdAt(
     // PD mostly sends the text of an error as a JSON string.
     return err({ reason: typeof value === "string" ? value : text.trim(), status });
   } catch (error) {
+    rethrowAssertion(error);
     return err({ reason: errorMessage(error) });
   }
 }

@@ -16,6 +16,7 @@ import {
   optionsProblem,
   PORT_MAX,
   problemOf,
+  rethrowAssertion,
   TEXT,
 } from "../base/index.js";
 import type { KeyLike } from "../client/index.js";
@@ -97,6 +98,7 @@ export function keyBytes(key: KeyLike): Uint8Array {
   try {
     return toKeyBytes({ arrayKeys: "asked", ...keyModeOf("V1", "raw", 0) }, "the key", key);
   } catch (error) {
+    rethrowAssertion(error);
     throw new ClusterError(errorMessage(error));
   }
 }

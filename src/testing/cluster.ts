@@ -7,7 +7,7 @@ import { mkdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { keyModeName, type Loaded, type TlsPaths, tlsPaths } from "../base/config/index.js";
-import { Prng } from "../base/index.js";
+import { Prng, reportedElsewhere } from "../base/index.js";
 import type {
   ApiVersionName,
   Client,
@@ -186,7 +186,7 @@ export class Cluster {
       await this.#backend.stop();
     } finally {
       // A start in progress stops at its next step, and may write files until then.
-      await this.#starting?.catch(() => undefined);
+      await this.#starting?.catch(reportedElsewhere);
       await this.#fronts.close();
       for (const dir of [this.#ownDir ? this.#dataDir : undefined, this.#certificateDir]) {
         if (dir !== undefined) rmSync(dir, { recursive: true, force: true });

@@ -49,6 +49,7 @@ export class ControlServer {
     try {
       answer = await this.#answer(request);
     } catch (error) {
+      // Assertions: the caller gets status 500, with the message.
       answer = failure(error instanceof ClusterError ? 400 : 500, errorMessage(error));
     }
     response.writeHead(answer.status, { "content-type": "application/json" });

@@ -1,5 +1,13 @@
 /** `[[security.access-rules]]`: the tables, and their text form. */
-import { err, integerFrom, ok, parseBytes, type Result, toHex } from "../index.js";
+import {
+  err,
+  integerFrom,
+  ok,
+  parseBytes,
+  type Result,
+  rethrowAssertion,
+  toHex,
+} from "../index.js";
 import { type Field, field, isTable, quote, type TomlValue } from "./schema.js";
 
 /** Each includes those before it. */
@@ -31,7 +39,8 @@ const KEYSPACE_ID = integerFrom(0, 0xff_ffff);
 function prefixOf(text: string): Uint8Array | undefined {
   try {
     return parseBytes(text);
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

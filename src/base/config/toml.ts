@@ -5,7 +5,7 @@
  */
 import { readFileSync, statSync } from "node:fs";
 import { parse, TomlError } from "smol-toml";
-import { errorMessage, MIB } from "../index.js";
+import { errorMessage, MIB, rethrowAssertion } from "../index.js";
 import { findKeyLines } from "./lines.js";
 import { isTable, type TomlValue } from "./schema.js";
 
@@ -54,12 +54,14 @@ export function readTomlFile(file: string): ReadResult {
     }
     bytes = readFileSync(file);
   } catch (error) {
+    rethrowAssertion(error);
     return broken(file, `cannot be read: ${errorMessage(error)}`);
   }
   let text: string;
   try {
     text = new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes);
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     const line = 1 + bytes.subarray(0, firstMalformed(bytes)).filter((byte) => byte === 10).length;
     return broken(`${file}:${line}`, "has a character that is not UTF-8; save the file as UTF-8");
   }
@@ -81,7 +83,8 @@ function firstMalformed(bytes: Uint8Array): number {
   let at = 0;
   try {
     for (; at < bytes.length; at++) decoder.decode(bytes.subarray(at, at + 1), { stream: true });
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return at;
   }
   return at;

@@ -3,6 +3,7 @@ import { closeSync, fdatasync, fsync, fsyncSync, openSync, realpathSync } from "
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname } from "node:path";
 import { promisify } from "node:util";
+import { rethrowAssertion } from "../index.js";
 
 /** Windows syncs only files, and only those that are open for writing. NTFS keeps names in its journal. */
 const IS_WINDOWS = process.platform === "win32";
@@ -56,6 +57,7 @@ export function syncParents(path: string): void {
     try {
       syncNames(dirname(child));
     } catch (error) {
+      rethrowAssertion(error);
       throwIfDiskFault(error);
     }
   }

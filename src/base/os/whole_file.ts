@@ -45,6 +45,7 @@ export function replaceFileSync(
   try {
     if (isDurable) syncNames(dirname(path));
   } catch (error) {
+    // Assertions: none, only Node runs here.
     if (!takesAnyFolder) throw error;
     throwIfDiskFault(error);
   }
@@ -75,5 +76,6 @@ export async function finishFile(
   await syncFileData(file);
   await file.close();
   await rename(temporary, path);
+  // Assertions: none, only Node runs here.
   await syncDirectory(dirname(path)).catch(takesAnyFolder ? throwIfDiskFault : undefined);
 }

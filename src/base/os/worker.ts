@@ -1,6 +1,6 @@
 /** The one place that starts a thread. */
 import { Worker, type WorkerOptions } from "node:worker_threads";
-import { errorMessage } from "../index.js";
+import { errorMessage, rethrowAssertion } from "../index.js";
 import { flagOf, nodeOptionsText, ownNodeOptions } from "./node_options.js";
 import { IS_NODE } from "./runtime.js";
 import { FileClosingWorker } from "./thread_files.js";
@@ -22,6 +22,7 @@ export function startWorker(
       const all = { execArgv: [], ...variables, ...given };
       return IS_NODE ? new FileClosingWorker(program, all) : new Worker(program, all);
     } catch (error) {
+      rethrowAssertion(error);
       if ((error as NodeJS.ErrnoException).code !== "ERR_WORKER_INVALID_EXEC_ARGV") throw error;
       // Node refuses options of the whole process, such as --title, which hold for the thread anyway.
       // They differ by version, and only this error names them.

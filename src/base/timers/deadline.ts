@@ -4,6 +4,8 @@
  * has been waiting all along. A deadline first lets the process read what has arrived.
  */
 
+import { rethrowAssertion } from "../index.js";
+import { firstFulfilled } from "./assertions.js";
 import { monotonicMs, NODE_TIMERS, setImmediate } from "./real.js";
 import { startTimer, type Timer } from "./timer.js";
 
@@ -71,8 +73,10 @@ export async function firstWithin<Item, T>(
 ): Promise<T | undefined> {
   const over = new AbortController();
   const deadline = startDeadline(() => over.abort(), delayMs);
-  const first = await Promise.any(items.map((it) => ask(it, over.signal))).catch(() => undefined);
-  deadline.stop();
-  over.abort();
-  return first;
+  try {
+    return await firstFulfilled(items.map((it) => ask(it, over.signal))).catch(rethrowAssertion);
+  } finally {
+    deadline.stop();
+    over.abort();
+  }
 }

@@ -1,4 +1,5 @@
 export { offAbort, onAbort } from "./abort.js";
+export { firstFulfilled, raiseAssertion } from "./assertions.js";
 export { AWAKE_STEPS, AwakeTimeouts, startAwakeTimer } from "./awake.js";
 export { firstWithin, graceMs, startDeadline, withDeadline } from "./deadline.js";
 export { monotonicMs, setImmediate, suspendedMs } from "./real.js";

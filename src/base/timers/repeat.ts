@@ -1,5 +1,5 @@
 /** Repeats work at a steady pace on real timers. Code that a simulator runs uses its own timers instead. */
-import { err, ok, type Result } from "../index.js";
+import { err, ok, type Result, rethrowAssertion } from "../index.js";
 import { monotonicMs } from "./real.js";
 import { sleep } from "./timer.js";
 
@@ -31,7 +31,11 @@ export async function retry<T>(
   attempt: () => Promise<T>,
   mayPass: (error: unknown) => boolean,
 ): Promise<T> {
-  const settled = (): Promise<Result<T, unknown>> => attempt().then(ok, err);
+  const settled = (): Promise<Result<T, unknown>> =>
+    attempt().then(ok, (error: unknown) => {
+      rethrowAssertion(error);
+      return err(error);
+    });
   const last = await poll(pace, settled, (it) => it.ok || !mayPass(it.error));
   if (last.ok) return last.value;
   throw last.error;

@@ -10,6 +10,7 @@ import {
   parseAddresses,
   parseBytes,
   parseDuration,
+  rethrowAssertion,
 } from "../../base/index.js";
 import { composeTs, FIRST_REAL_TS, parseKey } from "../../format/codec/index.js";
 
@@ -51,6 +52,7 @@ function parsedBy(parse: (text: string) => Uint8Array, text: string): Uint8Array
   try {
     return parse(text);
   } catch (error) {
+    rethrowAssertion(error);
     throw new InvalidArgumentError(`After 0x comes hex: ${errorMessage(error)}.`);
   }
 }

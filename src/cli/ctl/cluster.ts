@@ -1,6 +1,12 @@
 /** `rutile ctl` stores, regions, region, tso: questions to PD. */
 import { type Command, InvalidArgumentError } from "commander";
-import { EMPTY_BYTES, errorMessage, LOGICAL_BITS, ToolError } from "../../base/index.js";
+import {
+  EMPTY_BYTES,
+  errorMessage,
+  LOGICAL_BITS,
+  rethrowAssertion,
+  ToolError,
+} from "../../base/index.js";
 import { printWireKey, wireKeyOf } from "../../format/codec/index.js";
 import { hasMajority } from "../../format/region/index.js";
 import type { LocatedRegion, PdClient } from "../../pd_client/index.js";
@@ -80,6 +86,7 @@ async function storeStates(
     const { stores } = answer as { readonly stores: readonly StoreAnswer[] };
     return new Map(stores.map(({ store }) => [String(store.id), store.state_name]));
   } catch (error) {
+    rethrowAssertion(error);
     context.note(`stores that are silent are shown as Up: ${errorMessage(error)}`);
     return new Map();
   }

@@ -1,6 +1,12 @@
 /** `rutile ctl compact`: makes stores rewrite their files, which frees the space of deleted data. */
 import type { Command } from "commander";
-import { EMPTY_BYTES, errorMessage, type KeyRange, ToolError } from "../../base/index.js";
+import {
+  EMPTY_BYTES,
+  errorMessage,
+  type KeyRange,
+  rethrowAssertion,
+  ToolError,
+} from "../../base/index.js";
 import { dataRange } from "../../format/codec/index.js";
 import { debugpb, methodInfo } from "../../format/pb/index.js";
 import type { PdClient } from "../../pd_client/index.js";
@@ -63,6 +69,7 @@ async function compactStore(debug: DebugClient, storeId: number, scope: Scope): 
   try {
     for (const cf of scope.cfs) await debug.ask(storeId, COMPACT, { cf, ...request }, NO_TIMEOUT);
   } catch (error) {
+    rethrowAssertion(error);
     problem = errorMessage(error);
   }
   const seconds = Math.round((performance.now() - startMs) / 100) / 10;

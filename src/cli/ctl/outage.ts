@@ -2,7 +2,7 @@
  * What `rutile ctl` adds to PD's records of stores and Regions. These keep a dead leader for as long as
  * no other is elected, so it asks the dashboard, which asks the stores.
  */
-import { fromHex } from "../../base/index.js";
+import { fromHex, rethrowAssertion } from "../../base/index.js";
 import { printWireKey } from "../../format/codec/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import { askPd } from "../../tools/import_export/index.js";
@@ -38,7 +38,7 @@ export async function noteOutage(
   pd: PdClient,
 ): Promise<ReadonlySet<number> | undefined> {
   const asking = askPd(pd, "GET", "/dashboard/api/overview") as Promise<Overview>;
-  const overview = await asking.catch(() => undefined);
+  const overview = await asking.catch(rethrowAssertion);
   for (const { disk, id } of overview?.stores ?? [])
     if (disk !== undefined) context.note(`the disk of store ${id} is ${disk}`);
   const unavailable = overview?.regions.unavailable;

@@ -1,6 +1,6 @@
 /** `rutile ctl raft`: what each store that has a peer of a Region keeps about its log. */
 import type { Command } from "commander";
-import { errorMessage } from "../../base/index.js";
+import { errorMessage, rethrowAssertion } from "../../base/index.js";
 import { eraftpb, methodInfo, raft_serverpb, toBigInt } from "../../format/pb/index.js";
 import { countFrom, idOf } from "./arguments.js";
 import type { CtlContext } from "./context.js";
@@ -44,6 +44,7 @@ async function peerRow(
         : entryRow((await debug.ask(storeId, RAFT_LOG, { regionId, logIndex })).entry ?? undefined);
     return { ...row, problem: undefined };
   } catch (error) {
+    rethrowAssertion(error);
     return { ...(logIndex === undefined ? logRow({}) : entryRow()), problem: errorMessage(error) };
   }
 }

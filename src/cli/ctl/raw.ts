@@ -1,6 +1,6 @@
 /** `rutile ctl` get, put, delete, scan: raw keys and values, or with --txn transactional ones. */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { EMPTY_BYTES, TikvError, ToolError } from "../../base/index.js";
+import { EMPTY_BYTES, rethrowAssertion, TikvError, ToolError } from "../../base/index.js";
 import type {
   KeyRange,
   KvPair,
@@ -172,7 +172,7 @@ function read<T>(
  */
 async function checkRawWrite(site: Site, key: Uint8Array): Promise<string | undefined> {
   // Whether the cluster serves this client is for the write to find out.
-  const kinds = await site.kinds().catch(() => undefined);
+  const kinds = await site.kinds().catch(rethrowAssertion);
   if (kinds === undefined) return undefined;
   const own = rangeOfKey(key);
   if (!(await kinds.hasTransactional(own))) {

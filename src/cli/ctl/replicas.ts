@@ -1,6 +1,6 @@
 /** `rutile ctl` region-properties, consistency-check, mvcc-scan: the data of single replicas. */
 import type { Command } from "commander";
-import { errorMessage, ToolError } from "../../base/index.js";
+import { errorMessage, rethrowAssertion, ToolError } from "../../base/index.js";
 import { sleep } from "../../base/timers/index.js";
 import { dataRange, keyFromRaw, keyToRaw, originKey } from "../../format/codec/index.js";
 import { methodInfo } from "../../format/pb/index.js";
@@ -42,6 +42,7 @@ function replicasOf(
       const { props } = await debug.ask(storeId, PROPERTIES, { regionId }, NO_TIMEOUT);
       return props.map(({ name, value }) => [name, value]);
     } catch (error) {
+      rethrowAssertion(error);
       return [["problem", errorMessage(error)]];
     }
   };
@@ -94,8 +95,10 @@ async function checkRow(debug: DebugClient, region: LocatedRegion, tries: number
     if (verdict.result === "equal" || left === 0)
       return { region: region.id, replicas: region.peers.length, ...verdict };
     // Only the leader takes it, and that may have changed.
-    await Promise.allSettled(
-      region.peers.map(({ storeId }) => debug.ask(storeId, CHECK, { regionId: region.id })),
+    await Promise.all(
+      region.peers.map(({ storeId }) =>
+        debug.ask(storeId, CHECK, { regionId: region.id }).catch(rethrowAssertion),
+      ),
     );
     await sleep(RETRY_MS * (tries - left));
   }

@@ -1,7 +1,14 @@
 /** `rutile ctl` mvcc, locks, resolve-locks, txn: transactions and their locks. */
 
 import type { Command } from "commander";
-import { EMPTY_BYTES, errorMessage, fromHex, LOGICAL_BITS, startsWith } from "../../base/index.js";
+import {
+  EMPTY_BYTES,
+  errorMessage,
+  fromHex,
+  LOGICAL_BITS,
+  rethrowAssertion,
+  startsWith,
+} from "../../base/index.js";
 import type { LockView, TxnAdmin } from "../../client/internal.js";
 import { wireKeyOf } from "../../format/codec/index.js";
 import { kvrpcpb, toBigInt } from "../../format/pb/index.js";
@@ -247,6 +254,7 @@ async function reportOf(
     if (!answer.ok) return report(undefined, `${answer.status} ${answer.text}`);
     return report(JSON.parse(answer.text) as TxnPage);
   } catch (error) {
+    rethrowAssertion(error);
     return report(undefined, `${statusAddress}: ${errorMessage(error)}`);
   }
 }

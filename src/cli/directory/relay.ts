@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { pipeline } from "node:stream";
-import { errorMessage, ToolError } from "../../base/index.js";
+import { errorMessage, rethrowAssertion, ToolError } from "../../base/index.js";
 import { startInterval } from "../../base/timers/index.js";
 import { webGuard } from "../../rpc/net/index.js";
 import { type ClientTls, openHttp } from "../../rpc/tls/index.js";
@@ -39,7 +39,7 @@ async function passOn(
   const { address, deposed } = await find();
   if (response.destroyed) return;
   const asked = openHttp(address, path, { method, signal: deposed }, tls);
-  const following = startInterval(() => void find().catch(() => {}), FOLLOW_MS);
+  const following = startInterval(() => void find().catch(rethrowAssertion), FOLLOW_MS);
   response.once("close", () => {
     following.stop();
     asked.destroy();
@@ -70,9 +70,10 @@ export async function servePage(
     // Nothing else of PD is passed on.
     if (!timingSafeEqual(given, Buffer.from(root)) || !pathname.startsWith(PAGE_PATH))
       return refuse(response, 404, "open the whole address that rutile ctl page has printed");
-    passOn(upstream, method, pathname + search, response).catch((error: unknown) =>
-      refuse(response, 502, errorMessage(error)),
-    );
+    passOn(upstream, method, pathname + search, response).catch((error: unknown) => {
+      rethrowAssertion(error);
+      refuse(response, 502, errorMessage(error));
+    });
   };
   const server = createServer(relay).listen(port, "127.0.0.1");
   await once(server, "listening").catch((error: unknown) => {

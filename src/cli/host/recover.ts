@@ -1,7 +1,7 @@
 /** `ctl host recover`: the calls by which the steps of recovery.ts reach a cluster. */
 
 import { status } from "@grpc/grpc-js";
-import { ToolError } from "../../base/index.js";
+import { fallbackTo, ToolError } from "../../base/index.js";
 import { methodInfo } from "../../format/pb/index.js";
 import { addressOf, type PdClient } from "../../pd_client/index.js";
 import { askHttp } from "../../rpc/tls/index.js";
@@ -25,7 +25,8 @@ const LOOK_TIMEOUT_MS = 3000;
 /** A host of an older version takes the look for a question about losses, which needs more time. */
 async function look(pd: PdClient, address: string): Promise<string | undefined> {
   const signal = AbortSignal.timeout(LOOK_TIMEOUT_MS);
-  if (!(await askHttp(address, "/live", { signal }, pd.tls).catch(() => false))) return undefined;
+  if (!(await askHttp(address, "/live", { signal }, pd.tls).catch(fallbackTo(false))))
+    return undefined;
   try {
     const reply = await callHost(pd, address, RECOVER, { isLook: true });
     if (!reply.ok) return reply.error.status === status.UNIMPLEMENTED ? undefined : "";

@@ -1,6 +1,6 @@
 /** `rutile ctl lock`: the named locks of `db.lock()`. */
 import { type Command, InvalidArgumentError } from "commander";
-import { ToolError } from "../../base/index.js";
+import { rethrowAssertion, ToolError } from "../../base/index.js";
 import type { Client, Transaction } from "../../client/index.js";
 import type { LockUser } from "../../client/internal.js";
 import { quoteKey } from "../../format/codec/index.js";
@@ -64,7 +64,7 @@ export async function noteNamedLocks(context: CtlContext): Promise<void> {
   // It is only a hint, and the command's rights may not reach there.
   const user = await context
     .useClient((client) => client.transaction((txn) => firstUser(txn)))
-    .catch(() => undefined);
+    .catch(rethrowAssertion);
   if (user !== undefined)
     context.note("programs hold or wait for named locks, which rutile ctl lock shows");
 }

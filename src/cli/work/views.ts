@@ -1,6 +1,6 @@
 /** Keeps `ctl put` from storing what a program's view `values` cannot read. That would fail each scan over the key. */
 import { InvalidArgumentError } from "commander";
-import { ToolError, utf8Decode } from "../../base/index.js";
+import { fallbackTo, rethrowAssertion, ToolError, utf8Decode } from "../../base/index.js";
 import type { RawClient, Transaction } from "../../client/index.js";
 import { arrayPrefixRange, decodeArrayKey, quoteKey } from "../../format/codec/index.js";
 import { decodedText } from "../ctl/output.js";
@@ -21,7 +21,8 @@ export async function storedIn(view: ViewName | undefined, given: Uint8Array): P
   let value: unknown;
   try {
     value = JSON.parse(utf8Decode(given).replace(/^\uFEFF/, ""));
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     throw new InvalidArgumentError(
       `--view values: the value is not JSON; a text needs its quotes, as in '"Ada"'`,
     );
@@ -48,7 +49,7 @@ export async function checkView(
   const [first] = await store
     .scan({ ...arrayPrefixRange(parent), limit: 1 })
     .toArray()
-    .catch(() => []);
+    .catch(fallbackTo([]));
   if (!isRecord(first?.value)) return undefined;
   return `the keys beside it hold records of the view values, whose scans fail at this value; ${ADVICE}`;
 }

@@ -1,7 +1,7 @@
 /** Holds a lock: renews it, and gives it up by its own clock. Its timers do not keep the process alive. */
 
 import { setMaxListeners } from "node:events";
-import { utf8Decode } from "../../base/index.js";
+import { AssertionError, utf8Decode } from "../../base/index.js";
 import type { KeyMode } from "../key_mode.js";
 import { atLeaseTime, leaseTimeOf } from "../lease_time.js";
 import type { Guard } from "../txn/isolation/guard.js";
@@ -77,6 +77,8 @@ export class Holder implements Guard {
       if (sentMs === undefined) this.#onGone();
       else if (!this.signal.aborted) this.#trustFrom(sentMs);
     } catch (error) {
+      // Assertions: the lock is lost, with the error as the cause.
+      if (error instanceof AssertionError) this.end("cannot be renewed", error);
       if (this.signal.aborted) return;
       this.#failure = error;
       const dueMs = leaseTimeOf(time) + retryMs(ttlSeconds, failures, time.random());

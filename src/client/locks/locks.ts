@@ -1,5 +1,6 @@
 /** The locks of one client: leads each from the wait to the release, and ends them with the client. */
 import { setMaxListeners } from "node:events";
+import { logAssertion } from "../../base/index.js";
 import { mapKey } from "../arguments.js";
 import { ClientError } from "../errors.js";
 import type { AcquireOptions, Lock } from "../options/lock.js";
@@ -149,6 +150,7 @@ export class Locks {
       try {
         return await claim.leave(closing);
       } catch (error) {
+        logAssertion(options.log, error);
         if (!isPassing(error) || claim.time.nowMs() >= untilMs) {
           return options.log.warn("a lock is left to expire", { lock: claim.keys.shown }, error);
         }

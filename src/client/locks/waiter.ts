@@ -1,5 +1,6 @@
 /** Waits for a lock. Each waiter watches only what is just ahead of it, so a release wakes one of them. */
 
+import { rethrowAssertion } from "../../base/index.js";
 import { BYTES } from "../coding.js";
 import { ClientError } from "../errors.js";
 import { leaseTimeOf } from "../lease_time.js";
@@ -67,6 +68,7 @@ export class Waiter {
         if (taken !== undefined) return taken;
         failures = 0;
       } catch (error) {
+        rethrowAssertion(error);
         signal.throwIfAborted();
         const isOpen = isRetryable(error) || error instanceof CommitUndeterminedError;
         if (!(mayWait ? isPassing(error) : isOpen)) throw forCaller(error, this.#claim.keys.shown);

@@ -43,6 +43,7 @@ export class Increments {
       try {
         call.op.check();
       } catch (end) {
+        // Assertions: the call is rejected with it.
         this.remove([call]);
         call.reject(this.#errorOf(end));
       }

@@ -1,6 +1,6 @@
 /** The times of a schedule. The library sees only local times, because it mishandles daylight saving transitions. */
 import { Cron, CronPattern } from "croner";
-import { errorMessage } from "../../base/index.js";
+import { errorMessage, rethrowAssertion } from "../../base/index.js";
 import { invalidArgument } from "../errors.js";
 import { CronZone } from "./time_zone.js";
 
@@ -47,6 +47,7 @@ export function nextTime({ cron, timeZone }: Times, afterMs: number): number | u
     const hasEveryHour = new CronPattern(cron, undefined, SYNTAX).hour.every(Boolean);
     return (hasEveryHour ? nextInstant : nextTimeOfDay)(next, zone, afterMs);
   } catch (error) {
+    rethrowAssertion(error);
     const why = errorMessage(error).replace(/^CronPattern: |\.$/g, "");
     throw invalidArgument(`cron: ${JSON.stringify(cron)} cannot be read (${why}), ${EXPECTED}`);
   }

@@ -3,6 +3,8 @@
  * request asks for that. Other stores take only a TTL from now on, so the request also carries the
  * seconds that were left just before; there the expiry may move by a second with each swap.
  */
+
+import { rethrowAssertion } from "../../base/index.js";
 import { API_VERSION } from "../../format/codec/index.js";
 import { KEEP_TTL_SOURCE, toNumberSaturating } from "../../format/pb/index.js";
 import { ClientError } from "../errors.js";
@@ -43,6 +45,7 @@ export class KeptExpiry {
       await this.#requests.parts.sender.sendTo(key, "RawGet", { key }, op, attempts);
       return true;
     } catch (error) {
+      rethrowAssertion(error);
       const version = error instanceof ClientError ? storeVersionIn(error.message) : undefined;
       if (version === undefined) throw error;
       return version !== "V1";

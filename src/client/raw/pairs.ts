@@ -107,6 +107,7 @@ export class RawPairs implements PairAccess {
   ): Promise<void> {
     if (deletes.length === 0) return putAll(this.#requests, puts, options);
     if (puts.length === 0) return deleteAll(this.#requests, deletes, options);
+    // Assertions: the next line throws the first failure.
     const done = await Promise.allSettled([
       putAll(this.#requests, puts, options),
       deleteAll(this.#requests, deletes, options),

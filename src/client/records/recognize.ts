@@ -3,7 +3,7 @@
  * keys may have the same shape, so the value must agree. Pure. The layouts are in
  * src/client/queue/README.md and docs/reference/formats.md.
  */
-import { keyInRange, latin1, utf8, utf8Decode } from "../../base/index.js";
+import { keyInRange, latin1, rethrowAssertion, utf8, utf8Decode } from "../../base/index.js";
 import {
   arrayPrefixRange,
   decodeArrayKey,
@@ -101,7 +101,8 @@ export function isLockKey(key: Uint8Array): boolean {
 export function parsed(json: Uint8Array): unknown {
   try {
     return JSON.parse(utf8Decode(json));
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

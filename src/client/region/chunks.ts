@@ -142,7 +142,9 @@ async function sendPass<T>(
     throw error;
   };
   const lanes = Math.min(deps.concurrencyMax, chunks.length);
+  // Assertions: `stop` throws it again.
   const running = Array.from({ length: lanes }, () => lane().catch(stop));
+  // Assertions: the next line throws it.
   if (deps.settle === true) await Promise.allSettled(running);
   await Promise.all(running);
   return { again, longest };

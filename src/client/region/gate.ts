@@ -12,6 +12,7 @@ export class Gate {
   shut(until: Promise<unknown>, range?: WireRange): void {
     const lift = (): void => void this.#bars.delete(until);
     this.#bars.set(until, range);
+    // Assertions: whoever has shut the gate awaits `until`.
     until.then(lift, lift);
   }
 
@@ -23,6 +24,7 @@ export class Gate {
       const isHeld = !range || keys.some((key) => keyInRange(key, range.start, range.end));
       if (isHeld) awaited.push(until);
     }
+    // Assertions: whoever has shut the gate awaits `until`.
     return awaited.length === 0 ? undefined : Promise.allSettled(awaited);
   }
 }

@@ -3,6 +3,8 @@
  * share one search. It asks each peer for a scan of no pairs, so only a peer that serves counts, and no
  * follower's hint. It needs PD only if the peers have changed.
  */
+
+import { type Logger, logAssertion } from "../../base/index.js";
 import { toSafeNumber } from "../../format/pb/index.js";
 import type { PeerInfo } from "../../format/region/index.js";
 import type { ClientTime } from "../ports.js";
@@ -28,6 +30,7 @@ export interface SearchDeps {
   readonly locator: RegionLocator;
   readonly stores: StoreCache;
   readonly time: ClientTime;
+  readonly log?: Logger | undefined;
   ask(region: CachedRegion, peer: PeerInfo, address: string, probe: Probe): Promise<SendReply>;
 }
 
@@ -164,7 +167,12 @@ export class LeaderSearches {
     search.checkedMs = Infinity;
     this.#pdQuestions++;
     // An answer that makes no sense is reported to the call that next locates the key.
-    const newest = await this.#deps.locator.renew(region, probe.body.startKey).catch(() => region);
+    const newest = await this.#deps.locator
+      .renew(region, probe.body.startKey)
+      .catch((error: unknown) => {
+        logAssertion(this.#deps.log, error);
+        return region;
+      });
     this.#pdQuestions--;
     search.checkedMs = newest === undefined ? checkedMs : this.#deps.time.nowMs();
     if (newest === undefined || newest === region) return;

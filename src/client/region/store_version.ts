@@ -2,7 +2,8 @@
  * Finds out how the stores keep keys: V1, V1TTL or V2. A store checks the API version of a raw
  * request before everything else, and names its own when it refuses one; TiKV does the same.
  */
-import { utf8 } from "../../base/index.js";
+import { rethrowAssertion, utf8 } from "../../base/index.js";
+import { firstFulfilled } from "../../base/timers/index.js";
 import { API_VERSION, keyspacePrefix } from "../../format/codec/index.js";
 import { fromBigInt, type kvrpcpb } from "../../format/pb/index.js";
 import type { PdClient, StoreRecord } from "../../pd_client/index.js";
@@ -51,8 +52,9 @@ export async function findApiVersion(
     }
     const asked = latest(stores.value).map(ask);
     try {
-      return await Promise.any(asked);
+      return await firstFulfilled(asked);
     } catch (error) {
+      rethrowAssertion(error);
       const reasons = (error as AggregateError).errors.map(({ message }: Error) => message);
       await op.wait("tikvRpc", reasons.join("; ") || "PD knows no store yet");
     }

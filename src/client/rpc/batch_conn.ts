@@ -5,7 +5,15 @@
  * opens a new stream. Nothing is sent to a silent store, or before there is a connection. Hot path.
  */
 import { type Client, Metadata, status } from "@grpc/grpc-js";
-import { assert, type ErrorCode, err, errorMessage, type Result } from "../../base/index.js";
+import {
+  assert,
+  type ErrorCode,
+  err,
+  errorMessage,
+  type Logger,
+  logAssertion,
+  type Result,
+} from "../../base/index.js";
 import {
   monotonicMs,
   offAbort,
@@ -91,6 +99,7 @@ export interface PendingLimits {
 
 export interface BatchConnOptions extends PendingLimits {
   readonly batchSizeMax: number;
+  readonly log?: Logger | undefined;
 }
 
 /**
@@ -255,7 +264,8 @@ export class BatchConn<Q, A> {
         onMessage: (message) => this.#onMessage(message),
         onEnd: ({ code, details }) => this.#onEnd(code, details),
       });
-    } catch {
+    } catch (error) {
+      logAssertion(this.#options.log, error);
       this.#failAll("the connection is closed");
     }
     return this.#stream;
@@ -275,6 +285,7 @@ export class BatchConn<Q, A> {
       this.#dialect.decode(message, this.#answer);
       this.#hasAnswered = true;
     } catch (error) {
+      logAssertion(this.#options.log, error);
       this.dropStream();
       this.#onEnd(status.INTERNAL, `Response message parsing error: ${errorMessage(error)}`);
     }

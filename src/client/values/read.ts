@@ -3,7 +3,7 @@
  * together here, because its own decoder bounds neither depth nor count.
  */
 import { type Token, Tokenizer } from "cborg";
-import { toHex } from "../../base/index.js";
+import { rethrowAssertion, toHex } from "../../base/index.js";
 import { COUNTER_BYTES_MAX, decodeCounter } from "../../format/codec/index.js";
 import { BIGINT_BYTES_MAX, DEPTH_MAX, ITEMS_MAX, isMarked, TAG } from "./layout.js";
 
@@ -34,7 +34,8 @@ export function counterIn(bytes: Uint8Array): number | undefined {
 export function markedValue(bytes: Uint8Array, itemsMax?: number): { value: unknown } | undefined {
   try {
     return isMarked(bytes) ? { value: readValue(bytes, itemsMax) } : undefined;
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

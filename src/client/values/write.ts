@@ -4,7 +4,14 @@
  */
 import { types } from "node:util";
 import { encode, Token, Type } from "cborg";
-import { describeGiven, errorMessage, fromHex, invalidValueText, MIB } from "../../base/index.js";
+import {
+  describeGiven,
+  errorMessage,
+  fromHex,
+  invalidValueText,
+  MIB,
+  rethrowAssertion,
+} from "../../base/index.js";
 import { ClientError, invalidArgument } from "../errors.js";
 import { propertyText } from "../json_text.js";
 import { BIGINT_BYTES_MAX, CONTENT_MAX, DEPTH_MAX, ITEMS_MAX, TAG } from "./layout.js";
@@ -23,6 +30,7 @@ export function writeValue(what: string, given: unknown): Uint8Array {
   try {
     writer.add(given);
   } catch (cause) {
+    rethrowAssertion(cause);
     if (cause instanceof ClientError) throw cause;
     throw invalidArgument(`${writer.place()} cannot be read: ${errorMessage(cause)}`);
   }

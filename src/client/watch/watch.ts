@@ -1,4 +1,6 @@
 /** The published face of a watch: the changes in the form of a view, for `for await`. */
+
+import { reportedElsewhere } from "../../base/index.js";
 import { type Coding, type Form, keyFor, UndecodableError } from "../coding.js";
 import { toWatchCall, type WatchArguments } from "./arguments.js";
 import type { WireChange } from "./types.js";
@@ -83,7 +85,7 @@ function sourceOf<F extends Form>(
 /** As with a scan, the error of a call that is refused reaches the code that reads. */
 function refusedSource<T>(error: unknown): Source<T> {
   const ready = Promise.reject<bigint>(error);
-  ready.catch(() => {});
+  ready.catch(reportedElsewhere);
   async function* changes(): AsyncGenerator<T, void> {
     yield await Promise.reject<T>(error);
   }
@@ -101,6 +103,7 @@ export function beginWatch<F extends Form>(
   try {
     source = sourceOf(watches, coding, given);
   } catch (error) {
+    // Assertions: the reader of the watch gets it.
     source = refusedSource(error);
   }
   const watch: Watch<unknown, unknown> = {

@@ -4,6 +4,7 @@
  * can take seconds. With these pages no iterator comes near them.
  */
 
+import { raiseAssertion } from "../../base/timers/index.js";
 import type { BatchRecords } from "../batch_records.js";
 import { cfOfPrefix, wholeCf } from "../cf.js";
 import { readThrough } from "../cold/attempt.js";
@@ -51,8 +52,9 @@ export function loadFlanks(
         reader.close();
       }
     });
-    if (loading instanceof Promise) return loading.then(close, close);
-  } catch {
+    if (loading instanceof Promise) return loading.catch(raiseAssertion).then(close);
+  } catch (error) {
+    raiseAssertion(error);
     // No snapshot is free. The write does not depend on these pages.
   }
   close();

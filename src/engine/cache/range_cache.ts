@@ -4,7 +4,7 @@
  * the argument why every answer equals the engine's. Hot path.
  */
 
-import { assert, type KeyRange } from "../../base/index.js";
+import { assert, type KeyRange, rethrowAssertion } from "../../base/index.js";
 import type { BatchRecords } from "../batch_records.js";
 import type { ColdReads } from "../cold/attempt.js";
 import type { OpenHandles } from "../open_handles.js";
@@ -68,6 +68,7 @@ export class RangeCache implements ReaderHost {
       // These callbacks run before the caller's, so whoever learns of the write can read it here.
       applied.then(
         () => this.afterWrite(),
+        // Assertions: the caller gets `applied`.
         () => this.stop(),
       );
       return applied;
@@ -115,7 +116,8 @@ export class RangeCache implements ReaderHost {
     let source: Snapshot | undefined;
     try {
       source = takeSnapshot();
-    } catch {
+    } catch (error) {
+      rethrowAssertion(error);
       // No snapshot is free. The gets need none; they only load nothing.
     }
     try {

@@ -3,7 +3,7 @@
  * page. Hot path.
  */
 
-import { compareParts, type KeyRange, overlap } from "../../base/index.js";
+import { compareParts, type KeyRange, overlap, rethrowAssertion } from "../../base/index.js";
 import type { BatchRecords } from "../batch_records.js";
 import { cfOfPrefix, wholeCf } from "../cf.js";
 import { type ColdReads, MADE_UP, unlessMadeUp } from "../cold/attempt.js";
@@ -218,7 +218,8 @@ export class CacheReader {
   private tryLoad(request: LoadRequest): CachePage | undefined {
     try {
       return this.host.loader.load(request);
-    } catch {
+    } catch (error) {
+      rethrowAssertion(error);
       // A load reads more than the reader needs. If the error concerns the reader, it meets it itself.
       return undefined;
     }

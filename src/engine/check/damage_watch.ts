@@ -4,7 +4,7 @@
  * full disk counts too. So the tables are verified when the count grows.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { TikvError } from "../../base/index.js";
+import { rethrowAssertion, TikvError } from "../../base/index.js";
 import { parseTableList, tablePath } from "../tables/files.js";
 import { checkTable } from "./table_check.js";
 
@@ -40,6 +40,7 @@ export class DamageWatch {
       try {
         checkTable(tablePath(this.directory, number));
       } catch (error) {
+        rethrowAssertion(error);
         // Another compaction may have removed the file.
         if (!(error instanceof TikvError)) continue;
         this.damage = error;

@@ -10,7 +10,7 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
-import { MIB, utf8, utf8Decode } from "../../base/index.js";
+import { MIB, rethrowAssertion, utf8, utf8Decode } from "../../base/index.js";
 import { replaceFile, replaceFileSync, syncPathLater } from "../../base/os/index.js";
 import { crc32c, damaged } from "../../format/sst/index.js";
 import { endOfRecords, LOG_BLOCK } from "./log_reader.js";
@@ -76,7 +76,7 @@ export class ManifestNote {
   /** Updates the record, after the updates under way; costs two system calls when nothing has changed. */
   update(): Promise<void> {
     // An older record is weaker, not wrong. Writes report a disk that fails or is full.
-    this.updated = this.updated.then(() => this.writeNote()).catch(() => {});
+    this.updated = this.updated.then(() => this.writeNote()).catch(rethrowAssertion);
     return this.updated;
   }
 

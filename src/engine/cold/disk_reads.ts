@@ -45,6 +45,7 @@ export class DiskReads {
     );
     if (!(found instanceof Promise)) return found;
     void found
+      // Assertions: `task.later` gets a function that throws it.
       .then((value) => () => value, throwing)
       .then((result) => {
         if (this.isStopped) return;
@@ -73,6 +74,7 @@ export class DiskReads {
       try {
         found = this.run(task);
       } catch (error) {
+        // Assertions: `task.later` gets a function that throws it.
         task.later(throwing(error));
         continue;
       }

@@ -2,7 +2,13 @@
  * The last native writes, kept while reads wait for the disk. They tell whether the newest state
  * still shows what a snapshot shows, and they bring a page that was read from a snapshot up to date.
  */
-import { compareBytes, type KeyRange, lowerBound, MIB } from "../../base/index.js";
+import {
+  compareBytes,
+  type KeyRange,
+  lowerBound,
+  MIB,
+  reportedElsewhere,
+} from "../../base/index.js";
 import { BatchRecords } from "../batch_records.js";
 import type { OpenHandles } from "../open_handles.js";
 import type { WritePort } from "../write_queue.js";
@@ -65,10 +71,7 @@ export class RecentWrites {
         this.running = new RecentWrite(records);
         const applied = port.apply(representation, sync, records);
         // A write that fails stays the running one: it may have taken effect, and none follows it.
-        applied.then(
-          () => this.afterWrite(records),
-          () => {},
-        );
+        applied.then(() => this.afterWrite(records), reportedElsewhere);
         return applied;
       },
     };

@@ -98,6 +98,7 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
         return result;
       }
     } catch (error) {
+      // Assertions: one that made-up answers did not cause fails again in the last run.
       // Answers that were made up can look like damage. A real error comes again in the last run.
       if (!this.isInVain) throw error;
     } finally {

@@ -4,7 +4,7 @@
  */
 import { statSync } from "node:fs";
 import { join } from "node:path";
-import { TikvError } from "../../base/index.js";
+import { rethrowAssertion, TikvError } from "../../base/index.js";
 import type { WritePort } from "../write_queue.js";
 
 /** RocksDB keeps this file open, so no other file can get its identity meanwhile. */
@@ -44,6 +44,7 @@ export class DirectoryPlace {
     try {
       return identityOf(file);
     } catch (error) {
+      rethrowAssertion(error);
       // Other errors, as after a process has given up its rights, do not say that the file is gone.
       const { code } = error as NodeJS.ErrnoException;
       return code === "ENOENT" || code === "ENOTDIR" ? undefined : this.identity;

@@ -4,6 +4,7 @@
  */
 import { type FileHandle, open, unlink } from "node:fs/promises";
 import { join } from "node:path";
+import { rethrowAssertion } from "../../base/index.js";
 import { syncFileData } from "../../base/os/index.js";
 
 /** The file loses its name at once, so that copies of the directory do not meet it. */
@@ -18,13 +19,13 @@ export class DiskProbe {
   /** See Engine.probeDisk. */
   run(): Promise<void> {
     // A disk that refuses has answered. The engine's own writes report one that fails or is full.
-    this.last = this.write().catch(() => {});
+    this.last = this.write().catch(rethrowAssertion);
     return this.last;
   }
 
   async close(): Promise<void> {
     await this.last;
-    await this.file?.close().catch(() => {});
+    await this.file?.close().catch(rethrowAssertion);
   }
 
   private async write(): Promise<void> {

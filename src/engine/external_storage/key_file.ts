@@ -1,6 +1,6 @@
 /** The file with the key of encrypted backups. */
 import { readFileSync, statSync } from "node:fs";
-import { errorMessage, TikvError } from "../../base/index.js";
+import { errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
 import { KEY_BYTES } from "./sealed.js";
 
 const FILE_BYTES_MAX = 1024;
@@ -17,6 +17,7 @@ export function readBackupKey(path: string, name: string): Uint8Array {
         ? readFileSync(path)
         : Buffer.alloc(0);
   } catch (error) {
+    rethrowAssertion(error);
     throw refusal(`cannot read ${path}: ${errorMessage(error)}`);
   }
   // Without marks of byte order, spaces and the zeros of UTF-16, in which PowerShell saves.

@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import { constants } from "node:fs";
 import { type FileHandle, mkdir, open, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { errorMessage, TikvError } from "../../base/index.js";
+import { errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
 import { finishFile, syncDirectory } from "../../base/os/index.js";
 import { type AllowedStorage, allowedPath } from "./allowed.js";
 import { partsOfName, storageFailure } from "./errors.js";
@@ -47,7 +47,7 @@ export class LocalStorage implements ExternalStorage {
           if (made !== undefined) await syncDirectory(dirname(dirname(path)), dirname(made));
         }),
       abort: async () => {
-        await file.close().catch(() => {});
+        await file.close().catch(rethrowAssertion);
         await rm(unfinished, { force: true }).catch(() => {});
       },
     };

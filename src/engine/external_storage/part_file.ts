@@ -13,7 +13,7 @@ import {
   writeFile,
 } from "node:fs/promises";
 import { isatty } from "node:tty";
-import { isJsonObject, ToolError } from "../../base/index.js";
+import { isJsonObject, rethrowAssertion, ToolError } from "../../base/index.js";
 import { finishFile, replaceFile, syncFileData } from "../../base/os/index.js";
 
 /** Interval at which a command saves its progress, ms. */
@@ -24,7 +24,8 @@ export function jsonObjectOf(text = ""): object | undefined {
   try {
     const value: unknown = JSON.parse(text);
     return isJsonObject(value) ? value : undefined;
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

@@ -1,6 +1,13 @@
 /** What an answer of S3 says: its XML, and whether a failure may pass. Source: S3's API reference. */
 import { parseXml, XmlElement } from "@rgrove/parse-xml";
-import { err, errorMessage, ok, type Result, utf8Decode } from "../../base/index.js";
+import {
+  err,
+  errorMessage,
+  ok,
+  type Result,
+  rethrowAssertion,
+  utf8Decode,
+} from "../../base/index.js";
 
 export interface S3Answer {
   readonly status: number;
@@ -42,7 +49,8 @@ function rootOf({ body }: S3Answer, ...names: string[]): XmlElement | undefined 
   try {
     const { root } = parseXml(utf8Decode(body).replace(PREAMBLE, ""));
     return root !== null && names.includes(root.name) ? root : undefined;
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

@@ -10,6 +10,7 @@ import {
   errorMessage,
   ok,
   type Result,
+  rethrowAssertion,
   type Timers,
   withoutSecrets,
 } from "../../base/index.js";
@@ -51,6 +52,7 @@ async function newProvider(): Promise<Result<Provider, string>> {
     // Other programs rewrite the file of the profiles when its tokens expire.
     return ok(defaultProvider({ ignoreCache: true }));
   } catch (error) {
+    rethrowAssertion(error);
     const text = errorMessage(error);
     if (!text.includes(`'${PEER}'`)) return err(`cannot load ${PEER}: ${text}`);
     const source = namedSource();
@@ -127,6 +129,7 @@ export class S3Keys {
       this.latest = { accessKeyId, secretAccessKey, sessionToken };
       return ok(this.latest);
     } catch (error) {
+      rethrowAssertion(error);
       const reason = withoutSecrets(errorMessage(error)).slice(0, REASON_LENGTH_MAX);
       return err(
         `AWS's provider has no credentials for ${namedSource() ?? "this machine"}: ${reason}`,

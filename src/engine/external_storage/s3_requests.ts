@@ -11,6 +11,7 @@ import {
   namesSecret,
   ok,
   type Result,
+  rethrowAssertion,
   type Timers,
 } from "../../base/index.js";
 import { callAfter, offAbort, onAbort } from "../../base/timers/index.js";
@@ -228,7 +229,8 @@ export class S3Requests {
     cancel: AbortSignal,
   ): Promise<Result<S3Answer, Problem>> {
     const { answerBytesMax = 0, body = null, mayBeMissing = false, method } = request;
-    const { headers, url } = await this.signed(request, keys).catch(() => {
+    const { headers, url } = await this.signed(request, keys).catch((error: unknown) => {
+      rethrowAssertion(error);
       // The error quotes the header.
       const problem =
         "a key or a parameter has a character that HTTP forbids, such as a line break";
@@ -264,6 +266,7 @@ export class S3Requests {
         (mayBeMissing && status === 404) || request.answers?.includes(status) === true;
       return response.ok || isExpected ? ok(answer) : err(problemOf(answer));
     } catch (error) {
+      rethrowAssertion(error);
       return err(networkProblem(error));
     } finally {
       endSilence();

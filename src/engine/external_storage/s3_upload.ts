@@ -1,5 +1,5 @@
 /** Writes one object of S3. A small one is one request. A larger one goes in parts, of which one is in memory. */
-import { assert, KIB, MIB, ok, type Result, utf8 } from "../../base/index.js";
+import { assert, KIB, MIB, ok, type Result, rethrowAssertion, utf8 } from "../../base/index.js";
 import {
   documentOf,
   errorCodeOf,
@@ -93,7 +93,7 @@ export class Upload implements FileWriter {
 
   /** After a cancellation, it may be called while another call is under way. */
   abort(): Promise<void> {
-    this.aborting ??= this.sendAbort().catch(() => {});
+    this.aborting ??= this.sendAbort().catch(rethrowAssertion);
     return this.aborting;
   }
 

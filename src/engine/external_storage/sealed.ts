@@ -5,7 +5,15 @@
  * of a chunk is its number and whether it is the last. So a file that was cut, reordered or renamed fails.
  */
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto";
-import { concatBytes, equalBytes, KIB, ToolError, utf8, utf8Decode } from "../../base/index.js";
+import {
+  concatBytes,
+  equalBytes,
+  KIB,
+  rethrowAssertion,
+  ToolError,
+  utf8,
+  utf8Decode,
+} from "../../base/index.js";
 import { ExactReader } from "./exact_reader.js";
 import type { Output } from "./part_file.js";
 import type { BackupPlace, InputFile } from "./types.js";
@@ -128,7 +136,8 @@ function decrypted(stored: Uint8Array, key: Uint8Array, nonce: Uint8Array): Uint
     const decipher = createDecipheriv(CIPHER, key, nonce, { authTagLength: TAG_BYTES });
     decipher.setAuthTag(stored.subarray(-TAG_BYTES));
     return concatBytes(decipher.update(stored.subarray(0, -TAG_BYTES)), decipher.final());
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

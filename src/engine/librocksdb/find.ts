@@ -4,6 +4,7 @@
  */
 import { existsSync, readdirSync, readFileSync, realpathSync } from "node:fs";
 import { basename, delimiter, isAbsolute, join, resolve } from "node:path";
+import { rethrowAssertion } from "../../base/index.js";
 
 /** The first with all functions of api.ts; the last to come was rocksdb_block_based_options_set_checksum. */
 export const VERSION_MIN = "7.7";
@@ -48,7 +49,8 @@ function versionedNames(list: () => string): string[] {
   let listing: string;
   try {
     listing = list();
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     // No system has all of the places.
     return [];
   }

@@ -5,6 +5,7 @@
  */
 
 import { isMainThread } from "node:worker_threads";
+import { rethrowAssertion } from "../../base/index.js";
 import { IS_NODE } from "../../base/os/index.js";
 import { LIBC_NAME, loadLibrary } from "../koffi.js";
 import { atThreadExit, HAS_THREAD_EXIT } from "../thread_exit.js";
@@ -41,7 +42,8 @@ export function threadEndOf(library: string): AtThreadEnd {
       add(isolate, address, argument);
       return () => remove(isolate, address, argument);
     };
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     // This build of Node hides its symbols. The directory stays locked until the process ends.
     return NEVER;
   }

@@ -23,6 +23,7 @@ import {
   lowerBound,
   nextKey,
 } from "../../base/index.js";
+import { raiseAssertion } from "../../base/timers/index.js";
 import type { BatchRecords } from "../batch_records.js";
 import { cfKey } from "../cf.js";
 import { readThrough } from "../cold/attempt.js";
@@ -153,7 +154,8 @@ export class LockKeys {
         from = await this.loadSlice(tree, from, isServing);
         if (from !== undefined) await nextTurn();
       }
-    } catch {
+    } catch (error) {
+      raiseAssertion(error);
       // A damaged block, or the engine was closed: reads report that themselves.
       if (this.tree === tree) this.dropTree(tree);
     }
@@ -169,7 +171,9 @@ export class LockKeys {
     const deleted: KeyRange[] = [];
     this.waiting.set(snapshot, deleted);
     try {
-      const read = (): Slice => sliceOf(snapshot, lower);
+      // `cancelLoad` closes the snapshot while the load waits.
+      const read = (): Slice =>
+        this.tree === tree ? sliceOf(snapshot, lower) : { keys: [], rest: undefined };
       const slice = isServing ? readThrough(snapshot, read, SLICE_KEYS + 1) : read();
       const { keys, rest } = slice instanceof Promise ? await slice : slice;
       // The tree may have been dropped meanwhile, and another load may already have finished.

@@ -7,6 +7,7 @@
  */
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { rethrowAssertion } from "../../base/index.js";
 import { crc32c } from "../../format/sst/index.js";
 import { currentManifest } from "../check/manifest_check.js";
 
@@ -17,7 +18,8 @@ const NOTE_FILE = "RUTILE_UNLOCKED";
 export function noteUnlocked(directory: string): void {
   try {
     writeFileSync(join(directory, NOTE_FILE), stateOf(directory) ?? "");
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     // Without the note, or with a part of it, the next start reads the lock CF.
   }
 }
@@ -26,7 +28,8 @@ export function noteUnlocked(directory: string): void {
 export function isNotedUnlocked(directory: string): boolean {
   try {
     return readFileSync(join(directory, NOTE_FILE), "utf8") === stateOf(directory);
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return false;
   }
 }

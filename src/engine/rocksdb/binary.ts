@@ -14,7 +14,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync } fr
 import { createRequire } from "node:module";
 import { homedir, tmpdir } from "node:os";
 import { dirname, join, toNamespacedPath } from "node:path";
-import { errorMessage, TikvError } from "../../base/index.js";
+import { errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
 import { replaceFileSync } from "../../base/os/index.js";
 import { installCommand } from "../install_hint.js";
 import { correctIterators } from "./edits.js";
@@ -102,7 +102,8 @@ function installedFile(): string | undefined {
   let manifest: string;
   try {
     manifest = createRequire(import.meta.url).resolve("rocksdb/package.json");
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
   const directory = dirname(manifest);
@@ -111,7 +112,8 @@ function installedFile(): string | undefined {
   ) as NodeGypBuild;
   try {
     return nodeGypBuild.path(directory);
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }
@@ -162,7 +164,8 @@ function adaptedCopy(name: string, read: () => Buffer): string {
   for (const directory of directories) {
     try {
       return writeWhole(join(directory, file), bytes);
-    } catch {
+    } catch (error) {
+      rethrowAssertion(error);
       // The directory belongs to another user or is read-only: try the next one.
     }
   }
@@ -179,6 +182,7 @@ function writeWhole(path: string, bytes: Uint8Array): string {
   try {
     replaceFileSync(path, bytes, { mode: 0o755, isShared: true, takesAnyFolder: true });
   } catch (error) {
+    rethrowAssertion(error);
     // Windows does not replace a library that a quicker process has written and loaded.
     if (!existsSync(path)) throw error;
   }

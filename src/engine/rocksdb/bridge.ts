@@ -12,7 +12,7 @@ import { randomBytes } from "node:crypto";
 import type { Worker } from "node:worker_threads";
 import { assert, errorMessage, TikvError, utf8, utf8Decode } from "../../base/index.js";
 import { startWorker } from "../../base/os/index.js";
-import { AwakeTimeouts } from "../../base/timers/index.js";
+import { AwakeTimeouts, raiseAssertion } from "../../base/timers/index.js";
 import type { BatchRecords } from "../batch_records.js";
 import { knownCode } from "../cold/need.js";
 import { FrameWriter } from "../frame.js";
@@ -225,7 +225,8 @@ export class RocksdbBridge {
   private isHealthy(): boolean {
     try {
       return this.isAlive && Number(this.property("rocksdb.background-errors")) === 0;
-    } catch {
+    } catch (error) {
+      raiseAssertion(error);
       return false;
     }
   }

@@ -1,5 +1,5 @@
 /** Answers the needs of one job (fetch_port.ts) in the worker, all at the same time. Hot path. */
-import { compareBytes, lowerBound } from "../../base/index.js";
+import { compareBytes, lowerBound, rethrowAssertion } from "../../base/index.js";
 import { AnswerWriter, decodeNeeds, type NeedAt } from "../cold/need.js";
 import type { NativeDb, OnChunk } from "./native.js";
 import { type Cursor, type Pins, unreadableBlock } from "./pins.js";
@@ -142,6 +142,7 @@ export class FetchJobs {
         reading.isWhole = true;
       }
     } catch (error) {
+      rethrowAssertion(error);
       // A damaged block fails only the keys that lie in it.
       if (readings.length > 1)
         for (const reading of readings) await this.readPoints(pin, [reading]);
@@ -187,6 +188,7 @@ export class FetchJobs {
         return readPinned(need.kind === "reverse" ? reverse : forward, reading);
       });
     } catch (error) {
+      rethrowAssertion(error);
       reading.error = error;
     }
   }

@@ -17,6 +17,7 @@
  */
 
 import { workerData } from "node:worker_threads";
+import { rethrowAssertion } from "../../base/index.js";
 import { syncDirectory } from "../../base/os/index.js";
 import type { Need } from "../cold/need.js";
 import { isCorrected, loadBinding, makesLatin1 } from "./binary.js";
@@ -226,10 +227,9 @@ export class NativeDb {
       gte: key,
     };
     const iterator = new NativeIterator(native.iterator_init(this.handle, options));
-    const found = await iterator.next().then(
-      ({ reversedPairs }) => withBytes(reversedPairs).at(-1),
-      () => undefined,
-    );
+    const found = await iterator
+      .next()
+      .then(({ reversedPairs }) => withBytes(reversedPairs).at(-1), rethrowAssertion);
     await iterator.end();
     this.common.keyAsBuffer = found === undefined || Buffer.compare(found, key) !== 0;
   }

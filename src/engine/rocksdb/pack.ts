@@ -5,6 +5,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
+import { rethrowAssertion } from "../../base/index.js";
 import {
   PACKED_FOLDER,
   PREBUILDS,
@@ -26,7 +27,8 @@ const binding = dirname(createRequire(import.meta.url).resolve("rocksdb/package.
 function isUpToDate(build: Prebuild, library: Buffer): boolean {
   try {
     return packedLibrary(build).equals(library);
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     // There is none yet, or an earlier version has written it.
     return false;
   }

@@ -11,7 +11,14 @@
  * little else. So point reads ask the newest state, and seek only the keys that were written since the pin.
  */
 
-import { assert, compareBytes, EMPTY_BYTES, equalBytes, TikvError } from "../../base/index.js";
+import {
+  assert,
+  compareBytes,
+  EMPTY_BYTES,
+  equalBytes,
+  rethrowAssertion,
+  TikvError,
+} from "../../base/index.js";
 import { MARKER_KEY } from "./markers.js";
 import type { NativeDb, NativeIterator } from "./native.js";
 import { type Part, withBytes } from "./text_bytes.js";
@@ -126,6 +133,7 @@ export class Cursor {
       try {
         await this.readOn();
       } catch (error) {
+        rethrowAssertion(error);
         this.failure = error;
         this.lastKey = undefined;
       }
@@ -202,6 +210,7 @@ export class Pins {
     const leave = (): void => {
       if (this.lastUses.get(id) === done) this.lastUses.delete(id);
     };
+    // Assertions: the caller gets `result`.
     const done = result.then(leave, leave);
     this.lastUses.set(id, done);
     return result;

@@ -2,6 +2,8 @@
  * RocksDB's properties for the event loop. A question waits for the worker, which may be in the middle of a
  * read. So while it reads, whoever asks at intervals gets the last answer, and the next one is ordered.
  */
+
+import { rethrowAssertion } from "../../base/index.js";
 import type { RocksdbBridge } from "./bridge.js";
 
 /** Flow control asks each second. */
@@ -21,10 +23,9 @@ export class RecentProperties {
     const last = known.get(name);
     if (last !== undefined && atMs - last.atMs <= AGE_MAX_MS && this.isReading()) {
       // The bridge reports its own failure.
-      bridge.propertyLater(name).then(
-        (value) => known.set(name, { value, atMs }),
-        () => {},
-      );
+      bridge
+        .propertyLater(name)
+        .then((value) => known.set(name, { value, atMs }), rethrowAssertion);
       return last.value;
     }
     const value = bridge.property(name);

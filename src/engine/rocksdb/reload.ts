@@ -6,7 +6,7 @@
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
-import { errorMessage } from "../../base/index.js";
+import { errorMessage, rethrowAssertion } from "../../base/index.js";
 import { bindingFile, loadBinding } from "./binary.js";
 
 let heldFile: string | undefined;
@@ -25,6 +25,7 @@ function load(file: string): string {
     loadBinding(file);
     return file;
   } catch (error) {
+    rethrowAssertion(error);
     if (!errorMessage(error).includes("did not self-register")) throw error;
   }
   const folder = newFolderNear(file);

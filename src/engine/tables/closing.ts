@@ -3,7 +3,7 @@
  * log's room, and the next start has nothing to replay. The log is synced by then, so no data depends on this.
  */
 import { statfsSync } from "node:fs";
-import { MIB } from "../../base/index.js";
+import { MIB, rethrowAssertion } from "../../base/index.js";
 import { pressureOf } from "../pressure.js";
 import type { WriteQueue } from "../write_queue.js";
 
@@ -51,7 +51,8 @@ export function closingWork(
     const { bavail, bsize } = statfsSync(path);
     const { bytesWritten } = queue.stats();
     return chooseClosingWork({ property, bytesWritten, freeBytes: bavail * bsize });
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return "nothing";
   }
 }

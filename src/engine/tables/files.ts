@@ -1,6 +1,6 @@
 /** The table files of both RocksDB bindings; see TableFiles. */
 import { join } from "node:path";
-import { EMPTY_BYTES } from "../../base/index.js";
+import { EMPTY_BYTES, reportedElsewhere } from "../../base/index.js";
 import type { OpenHandles } from "../open_handles.js";
 import type { Engine, TableFile, TableFiles, TableSample, TableSpan } from "../types.js";
 import { sampleTable } from "./sample.js";
@@ -76,7 +76,7 @@ export class RocksdbTables implements TableFiles {
       this.handles.mustBeOpen();
       return run();
     });
-    lastCompaction = ended.catch(() => {});
+    lastCompaction = ended.catch(reportedElsewhere);
     await ended;
     await this.cleanLastLevel();
   }

@@ -10,7 +10,7 @@
  * their last element. A null sorts before all else and is no part, so the order stays as it is.
  */
 import { pack, type TupleItem, unpack } from "fdb-tuple";
-import { concatBytes, equalBytes, type KeyRange } from "../../base/index.js";
+import { concatBytes, equalBytes, type KeyRange, rethrowAssertion } from "../../base/index.js";
 
 /** Parts of different types sort in this order: bytes, texts, bigints, numbers, booleans. */
 export type KeyPart = Uint8Array | string | bigint | number | boolean;
@@ -94,7 +94,8 @@ export function decodeArrayKey(key: Uint8Array): KeyPart[] | undefined {
     if (!parts.every((part) => part !== undefined)) return undefined;
     // The library also reads what is cut off or padded. Such an array would name another key.
     return equalBytes(encodeArrayKey(parts), key) ? parts : undefined;
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

@@ -2,7 +2,7 @@
  * Array keys as people read and write them: `["user",10,7n,true,0x00ff]`. It is JSON as long as the
  * array has no bigints, bytes or infinite numbers.
  */
-import { fromHex, toHex } from "../../base/index.js";
+import { fromHex, rethrowAssertion, toHex } from "../../base/index.js";
 import { decodeArrayKey, KEY_BIGINT_BOUND, type KeyPart } from "./array_key.js";
 
 /** What JSON leaves as it is, but a terminal would obey or hide. */
@@ -48,7 +48,8 @@ function parsePart(text: string): KeyPart | undefined {
     const part: unknown = JSON.parse(text);
     if (typeof part === "string") return part.isWellFormed() ? part : undefined;
     return typeof part === "number" || typeof part === "boolean" ? part : undefined;
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

@@ -3,7 +3,7 @@
  * raw requests see both. The form of a key proves nothing, because a raw key may be any bytes: a
  * pair counts as a part of a transaction only if its value, or another record, says so too.
  */
-import { equalBytes } from "../../base/index.js";
+import { equalBytes, rethrowAssertion } from "../../base/index.js";
 import { memcomparableScan } from "../../base/kernel/index.js";
 import { keyAppendTs, keyTruncateTs, keyTs, TS_SUFFIX_BYTES } from "./key.js";
 import { encodeLock, LOCK_TYPE, parseLock } from "./lock.js";
@@ -51,7 +51,8 @@ function writeOf(key: Uint8Array, value: Uint8Array): TxnRecord | undefined {
 export function txnRecordOf(cf: string, key: Uint8Array, value: Uint8Array): TxnRecord | undefined {
   try {
     return cf === "lock" ? lockOf(key, value) : writeOf(key, value);
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

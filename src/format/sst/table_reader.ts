@@ -2,7 +2,7 @@
  * Reads the blocks of a table file, and verifies their checksums. It does no I/O: the caller brings the
  * bytes, from a disk or over the network. It throws RUTILE:Engine:Corruption, with file and offset.
  */
-import { errorMessage, utf8Decode } from "../../base/index.js";
+import { errorMessage, rethrowAssertion, utf8Decode } from "../../base/index.js";
 import { BlockCursor } from "./block.js";
 import { ByteReader } from "./byte_reader.js";
 import { BLOCK_BYTES_MAX, type TableKind } from "./codecs.js";
@@ -113,6 +113,7 @@ export class TableReader {
     try {
       return decompress(contents);
     } catch (error) {
+      rethrowAssertion(error);
       throw damaged(this.file, offset, `a block does not decompress: ${errorMessage(error)}`);
     }
   }

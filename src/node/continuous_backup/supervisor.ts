@@ -3,7 +3,13 @@
  * log and PD how the backup fares. alarm.ts decides what to say.
  */
 
-import { errorMessage, type Logger, type Timers, withoutSecrets } from "../../base/index.js";
+import {
+  errorMessage,
+  type Logger,
+  rethrowAssertion,
+  type Timers,
+  withoutSecrets,
+} from "../../base/index.js";
 import type { BackupSource } from "../../client/internal.js";
 import type { BackupHealth, BackupRunner, BackupTerm } from "../../pd/index.js";
 import type { ContinuousNews, ContinuousPlan, WriterOrder } from "../../tools/backup/index.js";
@@ -184,6 +190,7 @@ export class ContinuousBackup implements BackupRunner {
       this.thread = thread;
       thread.send(this.order);
     } catch (error) {
+      rethrowAssertion(error);
       this.onNews({ kind: "ended", failure: errorMessage(error) });
     } finally {
       this.isStarting = false;

@@ -4,7 +4,7 @@
  */
 import { closeSync, fstatSync, openSync, readdirSync, readSync, statSync } from "node:fs";
 import { basename, dirname, extname, join } from "node:path";
-import { KIB, MIB } from "../../base/index.js";
+import { KIB, MIB, rethrowAssertion } from "../../base/index.js";
 import { textLine } from "../log/format.js";
 import { matcherOfAll } from "./patterns.js";
 import { type FoundLine, InvalidTask, type LogSearch } from "./tasks.js";
@@ -38,7 +38,8 @@ function parseJson(line: string): FoundLine | undefined {
   const found = { time: Date.parse(time), level: LEVELS[level] ?? 0 };
   try {
     return { ...found, message: textLine(line).slice(`[${time}] [${level}] `.length, -1) };
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     // The line was cut, by a crash or by its length.
     return { ...found, message: line };
   }

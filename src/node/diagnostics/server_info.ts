@@ -12,7 +12,7 @@ import {
   unescapedPath,
   usableMemoryBytes,
 } from "../../base/config/index.js";
-import { KIB } from "../../base/index.js";
+import { KIB, rethrowAssertion } from "../../base/index.js";
 import { sleep } from "../../base/timers/index.js";
 import type { InfoItem, InfoQuestion } from "./tasks.js";
 
@@ -219,7 +219,8 @@ function disks(dataDir: string): InfoItem[] {
 function unlessFailed<T>(ask: () => T): T | undefined {
   try {
     return ask();
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

@@ -95,10 +95,12 @@ class Threads {
         await untilAborted(take(reply.part), signal);
       }
     } catch (error) {
+      // Assertions: the caller gets INTERNAL, with the message.
       return signal.aborted ? stopped : { code: status.INTERNAL, details: errorMessage(error) };
     } finally {
       // A thread inside a system call ends only after it, and counts until then.
       const free = (): void => void this.running.delete(request);
+      // Assertions: none, only Node runs here.
       Promise.resolve(worker?.terminate()).then(free, free);
     }
   }

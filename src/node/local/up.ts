@@ -1,7 +1,7 @@
 /** `rutile up`: PD and stores as child processes, until a signal. */
 import { resolve } from "node:path";
 import { type Loaded, logOptions } from "../../base/config/index.js";
-import { TikvError } from "../../base/index.js";
+import { logAssertion, reportedElsewhere, TikvError } from "../../base/index.js";
 import { ETCD_NAME } from "../layout.js";
 import { type Environment, openEnvironment, type RunOptions } from "../process/environment.js";
 import { clearReadyFile, writeReadyFile } from "../process/ready_file.js";
@@ -86,6 +86,7 @@ export async function announceUp(
   try {
     info = await start();
   } catch (error) {
+    logAssertion(env.logger, error);
     if (env.shutdown.isRunning) return;
     await env.shutdown.run();
     throw error;
@@ -114,7 +115,7 @@ class Deaths {
     this.first = new Promise((_, reject) => {
       this.reject = reject;
     });
-    this.first.catch(() => undefined);
+    this.first.catch(reportedElsewhere);
   }
 
   handle(child: ChildServer, exit: ChildExit, cluster: LocalCluster): void {

@@ -14,7 +14,7 @@ import {
 } from "node:fs";
 import { basename, dirname, extname, join } from "node:path";
 import type { LogOptions } from "../../base/config/index.js";
-import { type Clock, DAY_MS, errorMessage, TikvError } from "../../base/index.js";
+import { type Clock, DAY_MS, errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
 import { makeDirectory } from "../../base/os/index.js";
 import { LineWriter, stderrLines } from "./lines.js";
 
@@ -97,7 +97,8 @@ class FileSink implements LogSink {
     try {
       renameSync(filename, `${stem}-${stamp}${extension}`);
       this.prune(`${basename(stem)}-`, extension);
-    } catch {
+    } catch (error) {
+      rethrowAssertion(error);
       // Another program has removed the file already: the new one below is enough.
     }
     this.reopen();

@@ -5,7 +5,7 @@
  * The allocator serves the whole process, so a store inside an application does it only after the visit of a tool.
  */
 import { promisify } from "node:util";
-import { MIB } from "../../base/index.js";
+import { MIB, rethrowAssertion } from "../../base/index.js";
 import { IS_NODE } from "../../base/os/index.js";
 import { startTimer, type Timer } from "../../base/timers/index.js";
 import { loadLibrary } from "../../engine/index.js";
@@ -43,7 +43,8 @@ function loadTrim(): Trim | undefined {
   if (process.platform !== "linux" || !IS_NODE) return undefined;
   try {
     return loadLibrary(null).func("malloc_trim", "int", ["size_t"]);
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }
@@ -65,7 +66,12 @@ export function giveBackFreeMemory(checkMs = CHECK_MS): void {
     checkLater();
   };
   // Reading the size needs a file descriptor, and a process that has none left must go on.
-  const checkLater = (): void => void startTimer(() => check().catch(checkLater), checkMs).unref();
+  const checkOrWait = (): Promise<void> =>
+    check().catch((error: unknown) => {
+      rethrowAssertion(error);
+      checkLater();
+    });
+  const checkLater = (): void => void startTimer(checkOrWait, checkMs).unref();
   checkLater();
 }
 

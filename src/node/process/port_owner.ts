@@ -3,6 +3,7 @@
  * processes).
  */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { rethrowAssertion } from "../../base/index.js";
 
 const LISTEN_STATE = "0A";
 
@@ -29,7 +30,8 @@ function hasSocket(pid: string, inodes: ReadonlySet<string>): boolean {
   const folder = `/proc/${pid}/fd`;
   try {
     return readdirSync(folder).some((fd) => inodes.has(linkOf(`${folder}/${fd}`)));
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return false;
   }
 }
@@ -50,7 +52,8 @@ export function portOwner(port: number): string | undefined {
     const pid = readdirSync("/proc").find((name) => /^\d+$/.test(name) && hasSocket(name, inodes));
     if (pid === undefined) return undefined;
     return `pid ${pid} (${readFileSync(`/proc/${pid}/comm`, "utf8").trim()})`;
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

@@ -3,7 +3,7 @@
  * undo it, so a process of its own exits 0: after a failure, systemd and Docker would start it again
  * for ever.
  */
-import { TikvError } from "../../base/index.js";
+import { logAssertion, TikvError } from "../../base/index.js";
 import type { Environment } from "./environment.js";
 import { Shutdown } from "./shutdown.js";
 
@@ -61,6 +61,7 @@ export async function startBesidePd<Store>(
     const store = await start({ ...part, fatal });
     if (leaving === undefined) return store;
   } catch (error) {
+    logAssertion(env.logger, error);
     if (leaving === undefined && !isRemoval(error)) throw error;
     fatal(error);
   }

@@ -4,6 +4,7 @@
  */
 import { resolve } from "node:path";
 import { type Loaded, type LogOptions, logOptions } from "../../base/config/index.js";
+import { logAssertion } from "../../base/index.js";
 import { speedHint } from "../../engine/index.js";
 import { checkDemands } from "../demands.js";
 import { PD_GRACE_MS, startHostNode } from "../host_node.js";
@@ -47,6 +48,7 @@ export async function startAndAnnounce(
   try {
     info = await start();
   } catch (error) {
+    logAssertion(env.logger, error);
     if (env.shutdown.isRunning) return;
     throw error;
   }

@@ -66,6 +66,7 @@ export class Shutdown {
       await stop();
       return true;
     } catch (error) {
+      // Assertions: the error is logged, and the stop fails.
       this.logger.error("stop step failed", { step: name }, error);
       return false;
     }

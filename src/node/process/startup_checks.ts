@@ -1,7 +1,7 @@
 /** The check before the start that a data directory can be written to. */
 import { accessSync, closeSync, constants, openSync, unlinkSync } from "node:fs";
 import { join } from "node:path";
-import { errorMessage, TikvError } from "../../base/index.js";
+import { errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
 import { makeDirectory } from "../../base/os/index.js";
 import { noSpaceError } from "../../engine/index.js";
 
@@ -14,6 +14,7 @@ export function checkDataDir(path: string): void {
     closeSync(openSync(probe, "w"));
     unlinkSync(probe);
   } catch (cause) {
+    rethrowAssertion(cause);
     const full = noSpaceError(path, cause);
     if (full !== undefined) throw full;
     const why = `cannot use the data directory ${path}: ${errorMessage(cause)}`;

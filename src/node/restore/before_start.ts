@@ -4,7 +4,7 @@
  */
 
 import type { Loaded, PdConfig } from "../../base/config/index.js";
-import { errorMessage, type Logger, TikvError } from "../../base/index.js";
+import { errorMessage, type Logger, rethrowAssertion, TikvError } from "../../base/index.js";
 import { guardExit, startWorker } from "../../base/os/index.js";
 import { holderIn } from "../../rpc/ipc/index.js";
 import { isNew, type NodeDirs } from "../layout.js";
@@ -69,6 +69,7 @@ export async function restoreBeforeStart(
   if (!hasMark(base) && !isDue()) return false;
   checkDataDir(base);
   await afterOthers(base, starting, async () => {
+    // Assertions: `unlessTaken` throws them again.
     if (isDue()) await inThread({ dirs, given, values }, starting).catch(unlessTaken(dirs));
     refuseUnfinished(base);
   });
@@ -78,6 +79,7 @@ export async function restoreBeforeStart(
 /** Another program that has found no backup starts empty and begins one, which then is not restorable yet. */
 function unlessTaken(dirs: NodeDirs): (error: unknown) => void {
   return (error) => {
+    rethrowAssertion(error);
     if (hasMark(dirs.base) || isNew(dirs)) throw error;
   };
 }

@@ -6,7 +6,7 @@
  */
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { isJsonObject, TikvError } from "../../base/index.js";
+import { isJsonObject, rethrowAssertion, TikvError } from "../../base/index.js";
 import { replaceFileSync, syncDirectory, syncParents } from "../../base/os/index.js";
 
 export const MARK_FILE = "RESTORING";
@@ -48,7 +48,8 @@ export function readMark(dir: string): RestoreMark | undefined {
       isJsonObject(found) &&
       Object.entries(UNKNOWN).every(([name, value]) => typeof found[name] === typeof value);
     return isWhole ? { ...UNKNOWN, ...found } : UNKNOWN;
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     // The restore may have finished meanwhile.
     return hasMark(dir) ? UNKNOWN : undefined;
   }

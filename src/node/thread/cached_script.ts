@@ -9,6 +9,7 @@ import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { runInThisContext, Script } from "node:vm";
 import { crc32 } from "node:zlib";
+import { rethrowAssertion } from "../../base/index.js";
 import { IS_NODE, replaceFileSync } from "../../base/os/index.js";
 
 export interface CachedScript {
@@ -51,7 +52,8 @@ function readCache(file: string, hash: string): Buffer | undefined {
     const bytes = readFileSync(file);
     const data = bytes.subarray(hash.length + CRC_BYTES);
     return headOf(hash, data).equals(bytes.subarray(0, -data.length)) ? data : undefined;
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }
@@ -65,7 +67,8 @@ function writeCache(file: string, hash: string, script: Script): void {
       isShared: true,
       isDurable: false,
     });
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     // The package is read-only, or the disk is full.
   }
 }

@@ -1,5 +1,5 @@
 /** GET /dashboard/api/NAME: what the dashboard shows, as JSON. Its types are web/types.ts. */
-import { fromHex } from "../../base/index.js";
+import { fromHex, rethrowAssertion } from "../../base/index.js";
 import type { Client } from "../../client/index.js";
 import { type KeyKind, parseArrayKey } from "../../format/codec/index.js";
 import { FLOW_KINDS, type Json, type PdView } from "../index.js";
@@ -64,7 +64,8 @@ function oneOf<T extends string>(query: URLSearchParams, name: string, all: read
 function bytesIn(query: URLSearchParams, name: string): Uint8Array {
   try {
     return fromHex(query.get(name) ?? "");
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     throw new BadRequest(`${name}: expected hex`);
   }
 }

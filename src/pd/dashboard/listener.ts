@@ -1,6 +1,6 @@
 /** Serves the dashboard: its files and its JSON. GET only. PD's port has refused other web sites already. */
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
-import { errorMessage, type Logger } from "../../base/index.js";
+import { errorMessage, type Logger, rethrowAssertion } from "../../base/index.js";
 import { jsonText } from "../index.js";
 import { API, type ApiDeps, BadRequest } from "./api.js";
 import { type PageFile, readPageFiles } from "./files.js";
@@ -81,6 +81,7 @@ class PageServer {
     try {
       this.sendJson(response, 200, await ask(this.deps, query));
     } catch (error) {
+      rethrowAssertion(error);
       const status = error instanceof BadRequest ? error.status : 502;
       if (status === 502) this.deps.logger.info("page request failed", { name }, error);
       this.fail(response, status, errorMessage(error));
@@ -104,6 +105,7 @@ export function pageListener(deps: PageDeps): RequestListener {
   const server = new PageServer(deps);
   return (request, response) => {
     server.serve(request, response).catch((error: unknown) => {
+      // Assertions: an error in the log, and status 500.
       deps.logger.error("page failed", { url: request.url }, error);
       const headers = { "content-type": "text/plain; charset=utf-8" };
       if (response.headersSent) response.destroy();

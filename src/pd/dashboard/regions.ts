@@ -1,5 +1,5 @@
 /** Chooses, orders and pages regions for the dashboard. PURE. */
-import { compareBytes, concatBytes, toHex, utf8 } from "../../base/index.js";
+import { compareBytes, concatBytes, rethrowAssertion, toHex, utf8 } from "../../base/index.js";
 import {
   DEFAULT_KEYSPACE_ID,
   inKeyspace,
@@ -37,7 +37,8 @@ const AMOUNTS: Readonly<Record<Exclude<RegionSort, "key">, (region: RegionInfo) 
 function keyOf(text: string): Uint8Array {
   try {
     return parseKey(text);
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return utf8(text);
   }
 }

@@ -1,5 +1,5 @@
 /** Asks stores over HTTP on behalf of the dashboard, which browsers let talk to its own server only. */
-import { errorMessage, MIB } from "../../base/index.js";
+import { errorMessage, MIB, rethrowAssertion } from "../../base/index.js";
 import { askHttp, type ClientTls } from "../../rpc/tls/index.js";
 import type { PdView, StoreView } from "../index.js";
 import type { Liveness } from "./availability.js";
@@ -37,6 +37,7 @@ export class StoreHttp {
       if (ok) return text;
       throw new Error(`${status} ${text.slice(0, 200)}`);
     } catch (error) {
+      rethrowAssertion(error);
       const reason = signal.aborted ? "no answer in time" : errorMessage(error);
       throw new Error(`${statusAddress}: ${reason}`);
     }
@@ -57,6 +58,7 @@ export class StoreHttp {
           value: read(await this.text(store.statusAddress, path, signal)),
         };
       } catch (error) {
+        rethrowAssertion(error);
         return { id: store.id, problem: errorMessage(error) };
       }
     });

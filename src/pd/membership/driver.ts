@@ -1,5 +1,5 @@
 /** Feeds inputs to a host's state machine, and persists its decisions before anything acts on them. */
-import { errorMessage, TikvError } from "../../base/index.js";
+import { errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
 import type { HostDeps, HostDisk } from "./ports.js";
 import type { HostMachine } from "./rules/machine.js";
 import { type HostFile, memberKey } from "./rules/memory.js";
@@ -62,6 +62,7 @@ export class Driver {
     try {
       disk.writeFile(file);
     } catch (error) {
+      rethrowAssertion(error);
       // A full disk must not stop a host over an update that the leader will send again.
       if (!isNews) throw error;
       this.deps.logger.warn("this host cannot save the list of hosts", {

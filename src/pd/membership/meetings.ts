@@ -1,6 +1,13 @@
 /** A host's calls to other hosts: one connection for each. */
 import { type Client, status } from "@grpc/grpc-js";
-import { err, errorMessage, ok, type Result, withPortHint } from "../../base/index.js";
+import {
+  err,
+  errorMessage,
+  ok,
+  type Result,
+  rethrowAssertion,
+  withPortHint,
+} from "../../base/index.js";
 import { methodInfo } from "../../format/pb/index.js";
 import { type CallFailure, callUnary, openChannel } from "../../pd_client/index.js";
 import type { ClientTls } from "../../rpc/tls/index.js";
@@ -56,6 +63,7 @@ export class Meetings {
     try {
       return ok(meetingFromPb(reply.value));
     } catch (error) {
+      rethrowAssertion(error);
       return err({ text: `${address}: ${errorMessage(error)}`, isFinal: false });
     }
   }

@@ -3,6 +3,7 @@ import { randomBytes } from "node:crypto";
 import { rmSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
+import { fallbackTo } from "../../base/index.js";
 import { sleep, withDeadline } from "../../base/timers/index.js";
 import { type ClientTls, socketAddress } from "../../rpc/tls/index.js";
 import { writeClusterNote } from "../index.js";
@@ -58,7 +59,7 @@ function networkOf(tls: ClientTls | undefined): HostNetwork {
       (role === "store"
         ? withDeadline(timeoutMs, (signal) => connects(address, signal))
         : askPeer(address, tls, timeoutMs).then((answer) => answer !== undefined)
-      ).catch(() => false),
+      ).catch(fallbackTo(false)),
   };
 }
 

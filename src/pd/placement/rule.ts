@@ -10,6 +10,7 @@ import {
   JsonFields,
   ok,
   type Result,
+  rethrowAssertion,
   toHex,
   utf8,
 } from "../../base/index.js";
@@ -80,7 +81,8 @@ function invalid(what: string): { readonly ok: false; readonly error: string } {
 export function keyOfHex(text: string): Uint8Array | undefined {
   try {
     return fromHex(text);
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

@@ -14,6 +14,7 @@ import {
   type Capability,
   type Logger,
   OWN_CAPABILITIES,
+  rethrowAssertion,
   understands,
 } from "../../base/index.js";
 import type { CapabilityState } from "../../format/region/index.js";
@@ -72,7 +73,7 @@ export class ClusterCapabilities {
     this.loseRawHistory(rawLostTs);
     const lacking = OWN_CAPABILITIES.filter((name) => used.includes(name) && !this.inUse.has(name));
     // `kvWriter` reports a failed write as fatal, and every answer waits for it.
-    if (lacking.length > 0) this.use(lacking).catch(() => {});
+    if (lacking.length > 0) this.use(lacking).catch(rethrowAssertion);
   }
 
   /**

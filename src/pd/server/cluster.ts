@@ -14,6 +14,7 @@ import {
   ok,
   type Prng,
   type Result,
+  rethrowAssertion,
 } from "../../base/index.js";
 import type { MarksAnswer, MarksReport, Region } from "../../format/region/index.js";
 import {
@@ -318,7 +319,7 @@ export class RaftCluster {
     if (ended !== undefined) {
       this.scheduling.config = this.settings.current();
       // `save` reports a failed write to onFatal; nothing waits for this one.
-      this.save([ended]).catch(() => {});
+      this.save([ended]).catch(rethrowAssertion);
     }
     if (!this.bootstrapped) return;
     this.coordinator.tick();
@@ -452,7 +453,7 @@ export class RaftCluster {
     const changes: KvChange[] = outcome.evicted.map((old) => regionRemoval(this.id, old.meta.id));
     if (outcome.save) changes.push(regionChange(this.id, region.meta));
     // `save` reports a failed write to onFatal; nothing waits for this one.
-    if (changes.length > 0) this.save(changes).catch(() => {});
+    if (changes.length > 0) this.save(changes).catch(rethrowAssertion);
     return outcome;
   }
 
@@ -493,7 +494,7 @@ export class RaftCluster {
         continue;
       }
       // `save` reports a failed write to onFatal; nothing waits for this one.
-      this.bury(store).catch(() => {});
+      this.bury(store).catch(rethrowAssertion);
     }
   }
 

@@ -15,6 +15,7 @@ import {
   type Logger,
   ok,
   type Result,
+  rethrowAssertion,
   utf8,
   utf8Decode,
 } from "../../base/index.js";
@@ -279,7 +280,7 @@ export class GcManager {
     this.noteMove(scope, "external", method);
     const moved = advanceTxnSafePoint(state, target, this.minStartTs(scope), this.nowSeconds);
     // Not awaited here: the put itself, and every reader, waits for the disk.
-    if (moved.ok) this.become(scope, moved.value.next, method, false).catch(() => {});
+    if (moved.ok) this.become(scope, moved.value.next, method, false).catch(rethrowAssertion);
   }
 
   /** Moves all safe points up to one that stores were given, and that an old copy of PD's data lacks. */
@@ -287,7 +288,9 @@ export class GcManager {
     if (collected <= this.leastGcSafePoint()) return;
     for (const scope of [NULL_KEYSPACE_ID, ...this.own.keys()]) {
       // `kvWriter` reports a failed write as fatal, and every answer waits for it.
-      this.become(scope, afterCollected(this.stateOf(scope), collected), "marks").catch(() => {});
+      this.become(scope, afterCollected(this.stateOf(scope), collected), "marks").catch(
+        rethrowAssertion,
+      );
     }
     assert(
       this.leastGcSafePoint() >= collected,
@@ -327,7 +330,7 @@ export class GcManager {
     this.own.set(keyspaceId, NO_GC_STATE);
     const first = { ...this.stateOf(keyspaceId), gcSafePoint: ts, txnSafePoint: ts };
     // `kvWriter` reports a failed write as fatal, and the keyspace's own save waits for it.
-    this.become(keyspaceId, first, "new keyspace").catch(() => {});
+    this.become(keyspaceId, first, "new keyspace").catch(rethrowAssertion);
   }
 
   private refused(method: string, refusal: { ok: false; error: string }) {
@@ -381,7 +384,7 @@ export class GcManager {
     this.deps.logger.warn(message, { by });
     const change = externalGcLeaderChange(this.clusterId, external ? by : undefined);
     // `kvWriter` reports a failed write as fatal, and every answer waits for it.
-    this.deps.kvWriter.save([change]).catch(() => {});
+    this.deps.kvWriter.save([change]).catch(rethrowAssertion);
   }
 
   private minStartTs(keyspaceId: number): MinStartTs | undefined {

@@ -2,7 +2,7 @@
  * Drives the id allocator: saves a window before it hands out the ids in it. The rules are in
  * ../id.
  */
-import { assert } from "../../base/index.js";
+import { assert, rethrowAssertion } from "../../base/index.js";
 import { Serial } from "../../base/timers/index.js";
 import { IdAllocator } from "../id/index.js";
 import { type Kv, loadAllocId, saveAllocId } from "../storage/index.js";
@@ -82,7 +82,7 @@ export class IdService {
       this.extending = false;
     };
     // A failed write ends PD: the engine reports it.
-    this.reserve().then(done, done);
+    this.reserve().finally(done).catch(rethrowAssertion);
   }
 
   private async allocNow(count: number): Promise<number | undefined> {

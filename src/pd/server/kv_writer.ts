@@ -3,6 +3,8 @@
  * that PD then forgets in a crash, and delete data that PD promises to keep. State changes in
  * memory at once and `save` writes it; code that answers from memory awaits `settled` first.
  */
+
+import { reportedElsewhere } from "../../base/index.js";
 import type { Kv, KvChange } from "../storage/index.js";
 
 export class KvWriter {
@@ -28,7 +30,7 @@ export class KvWriter {
     );
     // Callers that await it see the failure; without any it must not count as an unhandled
     // rejection.
-    both.catch(() => {});
+    both.catch(reportedElsewhere);
     this.last = both;
     return both;
   }

@@ -9,6 +9,7 @@ import {
   ok,
   prefixNext,
   type Result,
+  rethrowAssertion,
   utf8,
 } from "../../base/index.js";
 import { resource_manager as rm, toBigInt, type Wire64 } from "../../format/pb/index.js";
@@ -99,7 +100,7 @@ export class ResourceManager {
     });
     this.unsaved.clear();
     // `kvWriter` reports a failed write as fatal; nothing waits for this one.
-    this.deps.kvWriter.save(changes).catch(() => {});
+    this.deps.kvWriter.save(changes).catch(rethrowAssertion);
   }
 
   /** Returns the groups of a keyspace, in order of their names. */
@@ -242,6 +243,6 @@ export class ResourceManager {
     this.hasController = true;
     if (etcd.range(CONTROLLER_KEY, EMPTY_BYTES).length > 0) return;
     etcd.put(CONTROLLER_KEY, utf8(JSON.stringify(CONTROLLER)));
-    kvWriter.save(etcd.commit()).catch(() => {});
+    kvWriter.save(etcd.commit()).catch(rethrowAssertion);
   }
 }

@@ -172,6 +172,7 @@ export class TsoClient {
     try {
       replies = this.wire.replies(bytes);
     } catch (error) {
+      // Assertions: none, only bytes are parsed here.
       stream.cancel();
       const message = `Response message parsing error: ${errorMessage(error)}`;
       this.onEnd(stream, callFailure({ status: status.INTERNAL, message }));

@@ -13,7 +13,7 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { errorMessage } from "../../base/index.js";
-import { setImmediate } from "../../base/timers/index.js";
+import { raiseAssertion, setImmediate } from "../../base/timers/index.js";
 import { methodsOf, type ServiceName } from "../../format/pb/index.js";
 import { type CallListener, type CallWithStream, forwardCall, http2Stream } from "../grpc/index.js";
 import { forbid, peerName } from "../net/index.js";
@@ -105,6 +105,7 @@ class GuardedCall {
         else {
           this.checking = checked
             .then((later) => this.pass(later, listener))
+            // Assertions: the caller gets INTERNAL, with the message.
             .catch((error: unknown) => this.end(status.INTERNAL, errorMessage(error)));
         }
       },
@@ -154,6 +155,7 @@ class GuardedCall {
         this.answerRefused(answer && toBuffer(answer), rest && toBuffer(codec.encode(rest))),
       );
     } catch (error) {
+      raiseAssertion(error);
       return { refusal: `cannot decode the request: ${errorMessage(error)}` };
     }
   }

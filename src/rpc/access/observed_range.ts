@@ -1,5 +1,5 @@
 /** The rules and the change feed must read the same keys from a request. */
-import { EMPTY_BYTES, type KeyRange } from "../../base/index.js";
+import { EMPTY_BYTES, type KeyRange, rethrowAssertion } from "../../base/index.js";
 import { keyToRaw } from "../../format/codec/index.js";
 
 /**
@@ -9,7 +9,8 @@ import { keyToRaw } from "../../format/codec/index.js";
 export function observedRange(startKey: Uint8Array, endKey: Uint8Array): KeyRange {
   try {
     return { start: keyToRaw(startKey), end: keyToRaw(endKey) };
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return { start: EMPTY_BYTES, end: EMPTY_BYTES };
   }
 }

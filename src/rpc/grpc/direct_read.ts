@@ -25,6 +25,7 @@ function deliver(call: ReadingCall, chunk: Buffer): number {
     // A copy: a view would keep all that was read from the socket with it.
     message = call.handler.deserialize(Buffer.from(bytes));
   } catch {
+    // Assertions: grpc-js decodes the bytes again, and reports it.
     return 0;
   }
   call.isReadPending = false;

@@ -10,7 +10,7 @@
  * Every version must keep the first two lines: by them, two that cannot work together find that out.
  */
 import type { Socket } from "node:net";
-import { isJsonObject } from "../../base/index.js";
+import { isJsonObject, rethrowAssertion } from "../../base/index.js";
 
 /** The version of the last two lines and of a link's batches. An owner lists all versions that it supports. */
 export const PROTOCOL = "1";
@@ -50,7 +50,8 @@ export function fieldsOf<Name extends string>(
     if (!isJsonObject(value)) return undefined;
     const fields = value as Record<Name, string>;
     return names.every((name) => typeof fields[name] === "string") ? fields : undefined;
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

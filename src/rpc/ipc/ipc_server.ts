@@ -4,7 +4,8 @@ import { once } from "node:events";
 import { existsSync, readdirSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
-import { errorMessage, VERSION } from "../../base/index.js";
+import { errorMessage, rethrowAssertion, VERSION } from "../../base/index.js";
+import { raiseAssertion } from "../../base/timers/index.js";
 import {
   fieldsOf,
   type Owner,
@@ -67,7 +68,7 @@ export class IpcServer {
       await ipcServer.listen(socketPath(key, scope));
       // A tool also listens on a file, for programs without abstract sockets. It still works without /tmp.
       if (scope !== "" && options.owner.kind === "tool")
-        await ipcServer.listen(socketPath(key, "")).catch(() => {});
+        await ipcServer.listen(socketPath(key, "")).catch(rethrowAssertion);
       if (options.dir !== "") ipcServer.announce();
       return ipcServer;
     } catch (error) {
@@ -121,6 +122,7 @@ export class IpcServer {
     try {
       await this.admit(socket, await this.examine(socket));
     } catch (error) {
+      raiseAssertion(error);
       writeLine(socket, { refused: errorMessage(error) });
       socket.end(() => socket.destroy());
     }

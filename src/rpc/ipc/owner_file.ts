@@ -7,6 +7,7 @@
 import { createHash } from "node:crypto";
 import { readFileSync, readlinkSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { rethrowAssertion } from "../../base/index.js";
 import { fieldsOf } from "./handshake.js";
 import { isOfStranger } from "./rights.js";
 
@@ -72,7 +73,8 @@ export function readOwnerFile(dir: string): OwnerFile | undefined {
     const text = readFileSync(join(dir, OWNER_FILE), "utf8");
     const ownerFile = fieldsOf(text, ["key", "directory", "scope", "kind", "pid"]);
     return ownerFile?.directory === directoryIdentity(dir) ? ownerFile : undefined;
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

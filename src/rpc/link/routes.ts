@@ -57,8 +57,10 @@ export function answerOf(
   const route = routes.get(path);
   try {
     const answer = typeof route === "function" ? route(request, caller) : unimplemented(path);
+    // Assertions: the caller gets INTERNAL, with the message.
     return answer instanceof Promise ? answer.catch(thrown) : answer;
   } catch (error) {
+    // Assertions: the caller gets INTERNAL, with the message.
     return thrown(error);
   }
 }

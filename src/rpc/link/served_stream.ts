@@ -1,7 +1,7 @@
 /** The server's end of a stream. To its handler it looks like a call of grpc-js. */
 import { Duplex } from "node:stream";
 import { status } from "@grpc/grpc-js";
-import { errorMessage, MIB } from "../../base/index.js";
+import { errorMessage, MIB, rethrowAssertion } from "../../base/index.js";
 import type { LinkStatus, StreamRoute } from "./routes.js";
 
 /** The flow-control window: with this many unacknowledged bytes, the handler's next write waits. */
@@ -40,6 +40,7 @@ export class ServedStream extends Duplex {
     try {
       message = this.method.request.decode(bytes);
     } catch (error) {
+      rethrowAssertion(error);
       this.finish({ code: status.INVALID_ARGUMENT, details: errorMessage(error) });
       return;
     }

@@ -14,6 +14,7 @@ import {
   NULL_LOGGER,
   TikvError,
 } from "../../base/index.js";
+import { raiseAssertion } from "../../base/timers/index.js";
 import { isText, type PemTexts, readPemTexts, type TlsFiles, type TlsNames } from "./pem.js";
 
 /** Least time between two attempts to read files that failed to load and look unchanged. */
@@ -86,6 +87,7 @@ export class Certificates {
       this.failure = undefined;
       this.logger.info("certificates were read again", { until: this.loaded.texts.until?.date });
     } catch (error) {
+      raiseAssertion(error);
       const reason = errorMessage(error);
       if (reason !== this.failure?.reason) {
         const fields = { reason, next: "the files are read again at later connections" };

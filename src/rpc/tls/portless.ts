@@ -75,6 +75,7 @@ export function portlessStream(address: string): Duplex {
         connected.on("data", (chunk) => this.push(chunk) || connected.pause());
         connected.once("close", () => this.push(null));
         done();
+        // Assertions: the callback gets it.
       }, done);
     },
     read: () => void socket?.resume(),

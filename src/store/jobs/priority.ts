@@ -4,6 +4,7 @@
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { constants, getPriority, setPriority } from "node:os";
+import { rethrowAssertion } from "../../base/index.js";
 
 /** Such a thread still gets a tenth of a core for which it competes, so its work ends. */
 const NICER_BY = 10;
@@ -14,7 +15,9 @@ function attempt(change: () => void): void {
   if (process.platform !== "linux") return;
   try {
     change();
-  } catch {}
+  } catch (error) {
+    rethrowAssertion(error);
+  }
 }
 
 function lower(threadId: number): void {

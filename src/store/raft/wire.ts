@@ -5,7 +5,7 @@
  * From the wire, numbers above 2^53 - 1 and unknown enum values are refused: decoders return
  * undefined, the driver drops the message.
  */
-import { assert, EMPTY_BYTES } from "../../base/index.js";
+import { assert, EMPTY_BYTES, rethrowAssertion } from "../../base/index.js";
 import { eraftpb, fromBigInt, toSafeNumber, type Wire64 } from "../../format/pb/index.js";
 import {
   type ConfChangeSingle,
@@ -38,9 +38,8 @@ function decoded<T>(decode: () => T): T | undefined {
   try {
     return decode();
   } catch (error) {
-    if (error instanceof NotRepresentable || error instanceof RangeError) return undefined;
-    if (error instanceof Error && error.name !== "AssertionError") return undefined;
-    throw error;
+    rethrowAssertion(error);
+    return undefined;
   }
 }
 

@@ -57,6 +57,7 @@ function unary<Q, R>(
     try {
       respond(null, await answer(call.request, abort));
     } catch (error) {
+      // Assertions: the caller gets INTERNAL, with the message.
       respond(statusOf(error));
     }
   };
@@ -240,6 +241,7 @@ export function debugHandlers(storage: Storage): UntypedServiceImplementation {
     ScanMvcc: (stream: MvccStream): void => {
       scanMvcc(debug, stream).then(
         () => stream.end(),
+        // Assertions: the caller gets INTERNAL, with the message.
         (error: unknown) => stream.emit("error", statusOf(error)),
       );
     },

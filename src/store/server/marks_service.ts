@@ -1,6 +1,7 @@
 /** rutilepb.StoreMarks: PD, or `pd recover`, asks what this store remembers. Not hot. */
 import { type handleUnaryCall, status, type UntypedServiceImplementation } from "@grpc/grpc-js";
 import { errorMessage } from "../../base/index.js";
+import { raiseAssertion } from "../../base/timers/index.js";
 import { type rutilepb, toBigInt, toSafeNumber } from "../../format/pb/index.js";
 import {
   type Marks,
@@ -31,6 +32,7 @@ export function marksHandlers(
     try {
       respond(null, storeMemoryToPb(await recall(marks === null ? undefined : marksFromPb(marks))));
     } catch (error) {
+      raiseAssertion(error);
       respond({ code: status.INVALID_ARGUMENT, details: errorMessage(error) });
     }
   };

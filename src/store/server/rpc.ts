@@ -2,7 +2,13 @@
  * One RPC as a table entry: decodes the request, calls the handler, encodes the response. The same
  * entry serves unary calls and the slow path of BatchCommands.
  */
-import { type Clock, errorMessage, type Logger, TikvError } from "../../base/index.js";
+import {
+  AssertionError,
+  type Clock,
+  errorMessage,
+  type Logger,
+  TikvError,
+} from "../../base/index.js";
 import type { Kernels } from "../../base/kernel/index.js";
 import {
   type kvrpcpb,
@@ -181,14 +187,16 @@ export function rpc<M extends MethodName<"tikvpb.Tikv">>(
     metric,
     run,
     serve(context, bytes, caller) {
+      const fail = (error: unknown): GrpcStatus =>
+        error instanceof AssertionError ? onThrown(context, info.path, error) : undecodable(error);
       try {
         const request = decodeInSlices(context.storage.jobs, info.request, bytes) as
           | Decoded
           | Promise<Decoded>;
         if (!(request instanceof Promise)) return run(context, request, caller);
-        return request.then((whole) => run(context, whole, caller), undecodable);
+        return request.then((whole) => run(context, whole, caller), fail);
       } catch (error) {
-        return undecodable(error);
+        return fail(error);
       }
     },
   };

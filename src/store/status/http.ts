@@ -209,6 +209,7 @@ async function handle(
   try {
     answer = await answerOf(request, path, new URLSearchParams(query), sources);
   } catch (error) {
+    // Assertions: an error in the log, and status 500.
     // A client that hangs up in the middle of its body is no fault of the store.
     if (!request.readableAborted) logger.error("status request failed", { path }, error);
     answer = text(500, errorMessage(error));

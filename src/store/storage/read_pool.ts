@@ -12,6 +12,7 @@
  * answer is ServerIsBusy.
  */
 import type { Clock } from "../../base/index.js";
+import { raiseAssertion } from "../../base/timers/index.js";
 import type { JobScheduler } from "../jobs/index.js";
 import { busyFailure, type Failure, keyFailure } from "./errors.js";
 import type { LentRegion } from "./region/kv_engine.js";
@@ -99,7 +100,8 @@ const GONE = "the client has gone";
 function restOf(read: SlicedRead<unknown>): ThreadRead<unknown> | undefined {
   try {
     return read.rest?.();
-  } catch {
+  } catch (error) {
+    raiseAssertion(error);
     return undefined;
   }
 }

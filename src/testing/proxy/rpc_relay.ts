@@ -19,7 +19,7 @@ import {
   type ServerHttp2Stream,
 } from "node:http2";
 import type { AddressInfo } from "node:net";
-import { MIB } from "../../base/index.js";
+import { MIB, rethrowAssertion } from "../../base/index.js";
 import { sleep } from "../../base/timers/index.js";
 import { FrameSplitter, frameOf, mayWidenRequests, messageOf } from "../../rpc/grpc/index.js";
 import { LINK_PATH } from "../../rpc/link/index.js";
@@ -132,7 +132,10 @@ export class RpcRelay {
     const source = this.#sources.get(session.socket.remotePort as number) ?? "clients";
     const method = headers[":path"]?.split("/").at(-1) ?? "";
     const relay = new StreamRelay(stream, () => upstream.request(headers), this.#options, source);
-    void relay.run(method).catch(() => stream.close(constants.NGHTTP2_INTERNAL_ERROR));
+    void relay.run(method).catch((error: unknown) => {
+      rethrowAssertion(error);
+      stream.close(constants.NGHTTP2_INTERNAL_ERROR);
+    });
   }
 }
 

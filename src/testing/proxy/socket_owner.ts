@@ -3,6 +3,7 @@
  * identified without any change to it.
  */
 import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { rethrowAssertion } from "../../base/index.js";
 
 const TABLE = "/proc/net/tcp";
 
@@ -34,7 +35,8 @@ function holds(pid: number, socket: string): boolean {
         return false;
       }
     });
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return false;
   }
 }

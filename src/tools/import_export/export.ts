@@ -4,6 +4,7 @@ import {
   escapeControls,
   fromHex,
   nextKey,
+  reportedElsewhere,
   ToolError,
   toHex,
   utf8,
@@ -70,7 +71,7 @@ async function* ahead<T>(items: AsyncIterable<T>): AsyncGenerator<T> {
   const ask = (): Promise<IteratorResult<T>> => {
     const next = source.next();
     // The next await reports its error; after an error of the writer there is no such await.
-    next.catch(() => {});
+    next.catch(reportedElsewhere);
     return next;
   };
   for (let next = ask(); ; ) {

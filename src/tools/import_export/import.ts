@@ -2,7 +2,7 @@
 
 import { createReadStream } from "node:fs";
 import { rm, stat } from "node:fs/promises";
-import { type ErrorCode, errorMessage, TikvError } from "../../base/index.js";
+import { type ErrorCode, errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
 import { replaceFile } from "../../base/os/index.js";
 import { type InputFile, isOrdinary, readJsonObject } from "../../engine/external_storage/index.js";
 import {
@@ -74,6 +74,7 @@ class Journal {
         takesAnyFolder: true,
       });
     } catch (error) {
+      rethrowAssertion(error);
       this.isBroken = true;
       this.plan.note(`if this import is killed, it starts over: ${errorMessage(error)}`);
     }
@@ -121,6 +122,7 @@ function placing(writer: Writer): Writer {
     get expired() {
       return writer.expired;
     },
+    // Assertions: it is passed on as it is.
     write: (pairs) => writer.write(pairs).catch((error) => Promise.reject(placed(error, pairs))),
   };
 }

@@ -76,6 +76,7 @@ export class ImportQueue<P extends Pick<KeyChange, "key" | "value"> = DataPair> 
         while (this.writes[0]?.isDone === true) this._written += this.writes.shift()?.pairs ?? 0;
       },
       (error: unknown) => {
+        // Assertions: the next call throws `failure`.
         this.failure ??= { error };
       },
     );

@@ -1,5 +1,12 @@
 /** `rutile ctl config --store`: asks and changes running stores on their status ports. */
-import { err, errorMessage, ok, type Result, ToolError } from "../../../base/index.js";
+import {
+  err,
+  errorMessage,
+  ok,
+  type Result,
+  rethrowAssertion,
+  ToolError,
+} from "../../../base/index.js";
 import { startTimer } from "../../../base/timers/index.js";
 import type { PdClient } from "../../../pd_client/index.js";
 import type { HttpRequest } from "../../../rpc/tls/index.js";
@@ -34,6 +41,7 @@ async function ask(
       return err("its version cannot change settings at runtime; upgrade it");
     return answer.ok ? ok(answer.text) : err(answer.text.trim());
   } catch (error) {
+    rethrowAssertion(error);
     const why = late.signal.aborted ? `no answer within ${timeout} s` : errorMessage(error);
     return err(`${address}: ${why}`);
   } finally {

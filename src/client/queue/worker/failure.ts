@@ -1,5 +1,6 @@
 /** What is stored of anything that a handler has thrown. */
 import { inspect, types } from "node:util";
+import { rethrowAssertion } from "../../../base/index.js";
 import { type Failure, plainFailure } from "../layout.js";
 
 /** Fails its job permanently, whatever attempts are left. */
@@ -58,7 +59,8 @@ export function failureOf(thrown: unknown): Failure {
     const stacks = chain.map((link) => cut(stackOf(link), STACK_MAX / chain.length));
     const errorName = cut(`${thrown.name}`, NAME_MAX);
     return { error: cut(error, MESSAGE_MAX), errorName, stack: stacks.join("\ncaused by ") };
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return plainFailure("an error without a message");
   }
 }

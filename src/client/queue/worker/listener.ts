@@ -1,5 +1,5 @@
 /** A worker's watch, which restarts after each transient failure. */
-import type { KeyRange } from "../../../base/index.js";
+import { type KeyRange, rethrowAssertion } from "../../../base/index.js";
 import { BYTES } from "../../coding.js";
 import type { TxnClientContext } from "../../txn/context.js";
 import { WatchTooOldError } from "../../watch/errors.js";
@@ -29,6 +29,7 @@ export async function listen(
       onBegin();
       for await (const change of changes) onChange(change as Change);
     } catch (error) {
+      rethrowAssertion(error);
       if (signal.aborted) return;
       context.closing.throwIfAborted();
       if (!(error instanceof WatchTooOldError)) tolerate(error, context);

@@ -1,6 +1,7 @@
 /** The runs of a worker's handler: their contexts, their signals and their time limit. */
 import { AsyncResource } from "node:async_hooks";
 import { types } from "node:util";
+import { logAssertion } from "../../../base/index.js";
 import type { Coding, Form } from "../../coding.js";
 import { ClientError } from "../../errors.js";
 import { type Jobs, jobLost } from "../jobs.js";
@@ -112,6 +113,7 @@ export class Runs {
       await handler(Object.assign(job, originOf(claim.job)));
       this.#end(claim, "done");
     } catch (error) {
+      logAssertion(this.#setup.jobs.context.options.log, error);
       this.#fail(claim, error, !isDecoded || isUnrecoverable(error));
     }
   }

@@ -1,4 +1,6 @@
 /** Adds the jobs of a queue's schedules when they are due. Each worker has one, also while it is busy. */
+
+import { rethrowAssertion } from "../../../base/index.js";
 import { ClientError } from "../../errors.js";
 import { isRetryable } from "../../txn/errors.js";
 import { pauseAfter } from "../../watch/patience.js";
@@ -58,6 +60,7 @@ export class Timetable {
         await (this.#nextMs.size === 0 ? this.#alarm.sleep(Infinity) : this.#look());
         failures = 0;
       } catch (error) {
+        rethrowAssertion(error);
         if (signal.aborted) return;
         if (!(error instanceof ClientError) || context.closing.aborted) throw error;
         if (!isRetryable(error)) this.#warn(error);

@@ -1,5 +1,6 @@
 /** One worker: listens for notifications, begins rounds when they are needed, and runs the handler on their jobs. */
 
+import { logAssertion, rethrowAssertion } from "../../../base/index.js";
 import { ClientError } from "../../errors.js";
 import { atLeaseTime, LEASE_LOOK_MS, leaseTimeOf } from "../../lease_time.js";
 import { AssertionFailedError, isRetryable } from "../../txn/errors.js";
@@ -123,6 +124,7 @@ export class OpenWorker {
         if (!signal.aborted) this.#begin(taken);
         failures = 0;
       } catch (error) {
+        rethrowAssertion(error);
         if (!signal.aborted) await this.#waitOut(error, failures++);
       }
     }
@@ -169,7 +171,9 @@ export class OpenWorker {
     this.#unswept = 0;
     this.#isSweeping = true;
     // It only saves work, and the rounds report an outage.
-    await this.#setup.jobs.sweep(this.#stopped.signal).catch(() => {});
+    await this.#setup.jobs
+      .sweep(this.#stopped.signal)
+      .catch((error: unknown) => logAssertion(this.#setup.jobs.context.options.log, error));
     this.#isSweeping = false;
   }
 }

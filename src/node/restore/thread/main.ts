@@ -89,5 +89,6 @@ function failureOf(error: unknown): string {
 }
 
 void restoreIfThereIsBackup()
+  // Assertions: the work of this thread ends, and its owner reports the message.
   .then(() => undefined, failureOf)
   .then((failure) => tell({ kind: "ended", failure }));

@@ -2,7 +2,13 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
-import { type Clock, errorMessage, isJsonObject, type Logger } from "../../../base/index.js";
+import {
+  type Clock,
+  errorMessage,
+  isJsonObject,
+  type Logger,
+  rethrowAssertion,
+} from "../../../base/index.js";
 import { startTimer, type Timer } from "../../../base/timers/index.js";
 import { etcdVariables } from "./program.js";
 
@@ -91,12 +97,13 @@ export class EtcdChild {
     const launch = (command: Command): void => {
       if (!this.isStopped) this.launch(command);
     };
-    const refuse = (error: unknown): void => {
+    const fail = (error: unknown): void => {
+      rethrowAssertion(error);
       if (this.isStopped) return;
       this.deps.logger.error("etcd does not start", { reason: errorMessage(error) });
       this.launchAfter(RESTART_MAX_MS);
     };
-    this.restart = startTimer(() => void this.again().then(launch, refuse), waitMs);
+    this.restart = startTimer(() => void this.again().then(launch, fail), waitMs);
   }
 
   private launch(command: Command): void {

@@ -4,7 +4,7 @@
  * Source: etcd server/storage/mvcc/revision.go.
  */
 import { readFileSync } from "node:fs";
-import { errorMessage, TikvError, utf8Decode } from "../../../base/index.js";
+import { errorMessage, rethrowAssertion, TikvError, utf8Decode } from "../../../base/index.js";
 import { mvccpb } from "../../../format/pb/index.js";
 import { boltEntries } from "../../index.js";
 import type { StoredMembers } from "../rules/versions.js";
@@ -46,7 +46,8 @@ export function readMembers(path: string): StoredMembers | undefined {
       clusterMinor: version && minorOf(utf8Decode(version.value)),
       revision: newest === undefined ? 0 : Number(Buffer.from(newest).readBigUInt64BE()),
     };
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { join, resolve } from "node:path";
 import { formatAddress, type Host } from "../../../base/config/index.js";
-import { DAY_MS, errorMessage, MIB, TikvError } from "../../../base/index.js";
+import { DAY_MS, errorMessage, MIB, rethrowAssertion, TikvError } from "../../../base/index.js";
 import { retry, startInterval, type Timer } from "../../../base/timers/index.js";
 import { LOOPBACK } from "../../../rpc/net/index.js";
 import {
@@ -127,7 +127,7 @@ export class OwnMember implements Member {
     this.child = new EtcdChild(commandOf(program), again, { ...deps, onExit });
     this.watch = authority && this.watchAuthority(authority, deps);
     // PD reports an unresponsive member, and the next round retries.
-    this.upkeep = startInterval(() => void tend(this.api).catch(() => {}), UPKEEP_MS);
+    this.upkeep = startInterval(() => void tend(this.api).catch(rethrowAssertion), UPKEEP_MS);
   }
 
   /** Starts the program, and does not wait for it. Rejects with RUTILE:Net:Listen. */

@@ -1,6 +1,7 @@
 /** Queries another host's etcd member on its peer port, over the same route as this host's member. */
 import { request } from "node:https";
 import { text } from "node:stream/consumers";
+import { rethrowAssertion } from "../../../base/index.js";
 import { withDeadline } from "../../../base/timers/index.js";
 import { type ClientTls, identityOptions } from "../../../rpc/tls/index.js";
 import { PROBE_TIMEOUT_MS } from "../ports.js";
@@ -29,5 +30,5 @@ export function askPeer(
     });
   return withDeadline(timeoutMs, read)
     .then((body) => ({ clusterMinor: minorOf(JSON.parse(body).etcdcluster) }))
-    .catch(() => undefined);
+    .catch(rethrowAssertion);
 }

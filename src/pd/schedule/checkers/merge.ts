@@ -5,7 +5,7 @@
  * Beyond PD: a neighbour that has an operator, or whose stores cannot take the region now, is passed
  * over, so that the other one gets a chance.
  */
-import { MINUTE_MS, toHex } from "../../../base/index.js";
+import { MINUTE_MS, rethrowAssertion, toHex } from "../../../base/index.js";
 import { decodeBytesAt } from "../../../format/codec/index.js";
 import { isHealthy, isRemoving, type RegionInfo, storePeer } from "../../core/index.js";
 import type { ScheduleConfig } from "../config.js";
@@ -190,7 +190,8 @@ function tableOf(regionKey: Uint8Array): string {
   let key: Uint8Array;
   try {
     key = decodeBytesAt(regionKey).value;
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     // Raw keys without a keyspace are not encoded.
     return "";
   }

@@ -1,5 +1,5 @@
 /** This PD among several: it watches the lease, takes it when it is free, and leads until it is lost. */
-import { TikvError } from "../../../base/index.js";
+import { fallbackTo, TikvError } from "../../../base/index.js";
 import { sleep } from "../../../base/timers/index.js";
 import { openChannel } from "../../../pd_client/index.js";
 import type { PdDeps } from "../deps.js";
@@ -107,7 +107,7 @@ export class Candidate implements Membership, MemberCondition {
   }
 
   async isBootstrapped(): Promise<boolean> {
-    return this.term?.gc.isBootstrapped ?? this.election.isBootstrapped().catch(() => false);
+    return this.term?.gc.isBootstrapped ?? this.election.isBootstrapped().catch(fallbackTo(false));
   }
 
   async resign(next: string): Promise<void> {

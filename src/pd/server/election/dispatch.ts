@@ -4,6 +4,7 @@
  */
 import type { RequestListener } from "node:http";
 import { type ServerInterceptor, status, type UntypedServiceImplementation } from "@grpc/grpc-js";
+import { rethrowAssertion } from "../../../base/index.js";
 import { methodsOf, type ServiceName } from "../../../format/pb/index.js";
 import type { PdDeps } from "../deps.js";
 import type { ClientPortServices } from "../front.js";
@@ -103,7 +104,10 @@ function httpListener(candidate: Dispatcher, { metricsText }: PdDeps): RequestLi
     if (term !== undefined) term.http(request, response);
     else if (path === "/pd/api/v1/ping") sendJson(response, 200, "");
     else if (path === "/metrics" && metricsText !== undefined) {
-      sendMetrics(response, metricsText).catch(() => response.destroy());
+      sendMetrics(response, metricsText).catch((error: unknown) => {
+        rethrowAssertion(error);
+        response.destroy();
+      });
     } else candidate.forwarder.http(request, response, candidate.obstacle);
   };
 }

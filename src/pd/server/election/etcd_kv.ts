@@ -4,7 +4,14 @@
  * large save goes to a journal first, from which the next leader can finish it.
  */
 import { createHash } from "node:crypto";
-import { EMPTY_BYTES, errorMessage, TikvError, utf8, utf8Decode } from "../../../base/index.js";
+import {
+  EMPTY_BYTES,
+  errorMessage,
+  rethrowAssertion,
+  TikvError,
+  utf8,
+  utf8Decode,
+} from "../../../base/index.js";
 import { etcdserverpb, mvccpb } from "../../../format/pb/index.js";
 import { decodeValue, type Kv, type KvChange } from "../../storage/index.js";
 import type { EtcdOp } from "./etcd_link.js";
@@ -108,7 +115,10 @@ export class EtcdKv implements Kv {
       this.waiting -= group.saveCount;
       return this.commit(group.entries);
     });
-    this.written.catch((error: unknown) => this.lease.lose(errorMessage(error)));
+    this.written.catch((error: unknown) => {
+      rethrowAssertion(error);
+      this.lease.lose(errorMessage(error));
+    });
     return group;
   }
 

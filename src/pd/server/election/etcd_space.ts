@@ -3,7 +3,7 @@
  * its history reaches its quota and then refuses every write. PD does not compact it: compaction takes
  * the history of all users of that etcd.
  */
-import type { Gauge, LogFields } from "../../../base/index.js";
+import { type Gauge, type LogFields, rethrowAssertion } from "../../../base/index.js";
 import { startTimer, type Timer } from "../../../base/timers/index.js";
 import { toBigInt } from "../../../format/pb/index.js";
 import { askHttp } from "../../../rpc/tls/index.js";
@@ -124,7 +124,8 @@ export class EtcdSpace {
     const request = { signal: AbortSignal.timeout(TIMEOUT_MS), bytesMax: METRICS_BYTES_MAX };
     try {
       return (await askHttp(endpoint, "/metrics", request, this.link.options.tls)).text;
-    } catch {
+    } catch (error) {
+      rethrowAssertion(error);
       return undefined;
     }
   }

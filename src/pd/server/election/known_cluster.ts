@@ -2,7 +2,7 @@
  * The cluster that this PD belongs to. Invariant: once it is known, this PD neither bootstraps nor serves
  * another one, whatever etcd holds.
  */
-import { errorMessage, type Logger, TikvError } from "../../../base/index.js";
+import { errorMessage, type Logger, rethrowAssertion, TikvError } from "../../../base/index.js";
 import { readClusterNote, writeClusterNote } from "./cluster_note.js";
 import { type EtcdOptions, placeOf } from "./etcd_link.js";
 
@@ -43,6 +43,7 @@ export class KnownCluster {
     try {
       writeClusterNote(this.dataDir, { clusterId, prefix: this.prefix });
     } catch (error) {
+      rethrowAssertion(error);
       this.logger.warn("pd cannot record its cluster in its data directory", {
         err: errorMessage(error),
       });

@@ -13,6 +13,7 @@ import {
   equalBytes,
   errorMessage,
   leaseTimeMs,
+  rethrowAssertion,
   TikvError,
   utf8,
   utf8Decode,
@@ -126,6 +127,7 @@ export class LeaderLease {
         if (succeeded || (fence !== undefined && equalBytes(fence, this.fence()))) return refusal;
         this.lose("another pd has taken over");
       } catch (error) {
+        rethrowAssertion(error);
         const message = errorMessage(error);
         if (refusal === undefined && (TOO_MANY_OPS.test(message) || TOO_MANY_BYTES.test(message))) {
           // The fence moves all the same, because an earlier attempt may still be on its way.
@@ -157,7 +159,7 @@ export class LeaderLease {
     this.lose("it has resigned");
     const compare = this.isOwnBefore(this.record(AFTER_ALL));
     const success = [link.set(LEASE_PATH, encode({ state: "left", name, next }))];
-    await link.txn({ compare, success }).catch(() => undefined);
+    await link.txn({ compare, success }).catch(rethrowAssertion);
   }
 
   /** Writes the record if `condition` holds. Returns whether etcd has it, or a later one of this holder. */
@@ -220,6 +222,7 @@ export class LeaderLease {
       if (!isHeld) this.lose("another pd has taken over");
       else if (this.renewalsUnderWay === 1) this.renewAfter(this.periodMs - this.tookMs);
     } catch (error) {
+      rethrowAssertion(error);
       this.isUnanswered = true;
       if (isLastTry && !this.isValid) this.lose(errorMessage(error));
       this.renewAfter(RETRY_MS);

@@ -1,5 +1,12 @@
 /** Moves the data of a PD from its directory into etcd. */
-import { type Clock, EMPTY_BYTES, TikvError, utf8, utf8Decode } from "../../../base/index.js";
+import {
+  type Clock,
+  EMPTY_BYTES,
+  rethrowAssertion,
+  TikvError,
+  utf8,
+  utf8Decode,
+} from "../../../base/index.js";
 import { sleep } from "../../../base/timers/index.js";
 import { type Kv, type KvChange, loadClusterId, MOVED_PATH } from "../../storage/index.js";
 import { ElectionState } from "./election_state.js";
@@ -50,7 +57,7 @@ export async function moveToEtcd(source: Kv, etcd: EtcdOptions, clock: Clock): P
   try {
     // Later calls get less time, in which a busy machine may not connect. If etcd is out of
     // reach, the next call says so.
-    await link.txn({}, CONNECT_TIMEOUT_MS).catch(() => {});
+    await link.txn({}, CONNECT_TIMEOUT_MS).catch(rethrowAssertion);
     const election = new ElectionState(link, clock);
     await election.refresh();
     if (election.clusterId !== 0n && election.clusterId !== clusterId)

@@ -2,6 +2,8 @@
  * Notifies waiters that the store has changed: watches, locks and elections see a revision when it is on
  * disk, not before.
  */
+
+import { rethrowAssertion } from "../../../base/index.js";
 import type { EtcdStore } from "../../storage/index.js";
 import type { KvWriter } from "../kv_writer.js";
 
@@ -19,7 +21,7 @@ export class EtcdChanges {
         .then(
           () => this.advance(revision),
           // `kvWriter` has reported the failure; nobody may see what is not on disk.
-          () => undefined,
+          rethrowAssertion,
         );
     });
   }

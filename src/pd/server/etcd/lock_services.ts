@@ -48,6 +48,7 @@ function waiting<Req, Res>(
     };
     answer().then(
       (response) => respond(null, response),
+      // Assertions: the caller gets INTERNAL, with the message.
       (error: unknown) => respond(refusalOf(error)),
     );
   };
@@ -144,6 +145,7 @@ export function electionService({ header, kvWriter, lockQueue }: LockServiceDeps
         });
       lockQueue
         .observe(call.request.name, sendLeader, signal)
+        // Assertions: the caller gets INTERNAL, with the message.
         .catch((error: unknown) => call.emit("error", failureOf(error)));
     },
   };

@@ -1,5 +1,6 @@
 /** etcdserverpb.Watch and the stream of etcdserverpb.Lease. PD stops reading from a client that does not read. */
 import type { ServerDuplexStream } from "@grpc/grpc-js";
+import { rethrowAssertion } from "../../../base/index.js";
 import { type etcdserverpb, fromSignedBigInt, toBigInt } from "../../../format/pb/index.js";
 import type { EtcdStore } from "../../storage/index.js";
 import type { KvWriter } from "../kv_writer.js";
@@ -61,7 +62,7 @@ function keepAlive(call: KeepAliveCall, { header, lessor, kvWriter }: EtcdStream
   const inOrder = (step: () => void | Promise<void>): void => {
     answered = answered.then(step);
     // `kvWriter` reports a failed write as fatal.
-    answered.catch(() => {});
+    answered.catch(rethrowAssertion);
   };
   const onSent = (): void => {
     if (--waiting < RENEWALS_WAITING_MAX) call.resume();

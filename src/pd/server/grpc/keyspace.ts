@@ -102,6 +102,7 @@ export function keyspaceStreams(cluster: RaftCluster, keyspaces: KeyspaceManager
   };
   return {
     WatchKeyspaces: (call: WatchCall): void => {
+      // Assertions: the call ends with it.
       watch(call).catch((error: unknown) => call.emit("error", error));
     },
   };

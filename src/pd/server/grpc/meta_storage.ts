@@ -4,6 +4,7 @@
  * Source: pd pkg/mcs/metastorage/server/grpc_service.go.
  */
 import { type ServerWritableStream, type ServiceError, status } from "@grpc/grpc-js";
+import { rethrowAssertion } from "../../../base/index.js";
 import {
   etcdserverpb,
   fromBigInt,
@@ -54,6 +55,7 @@ export function metaStorageHandlers(
       const header = { clusterId: id, revision: response.header?.revision ?? 0 };
       return { ...translated(response), header };
     } catch (error) {
+      rethrowAssertion(error);
       const { details } = failureOf(error);
       const header = { clusterId: id, error: { type: ErrorType.UNKNOWN, message: details } };
       return { header } as R & { header: meta_storagepb.IResponseHeader };

@@ -6,6 +6,7 @@
  */
 import { type ClientHttp2Session, constants } from "node:http2";
 import { status } from "@grpc/grpc-js";
+import { rethrowAssertion } from "../../../base/index.js";
 import { startTimer } from "../../../base/timers/index.js";
 import { FrameSplitter, frameOf, messageOf } from "../../../rpc/grpc/index.js";
 import { type ClientTls, connectSession } from "../../../rpc/tls/index.js";
@@ -74,7 +75,8 @@ export function callStore(
     let session: ClientHttp2Session;
     try {
       session = connectSession(address, tls);
-    } catch {
+    } catch (error) {
+      rethrowAssertion(error);
       // Not a valid address, so no store can be there.
       resolve("gone");
       return;
@@ -92,7 +94,10 @@ export function callStore(
     session.on("error", () => done(connected ? "other" : "gone"));
     session.on("connect", () => {
       connected = true;
-      ask(session, path, request).then(done, () => done("other"));
+      ask(session, path, request).then(done, (error: unknown) => {
+        rethrowAssertion(error);
+        done("other");
+      });
     });
   });
 }

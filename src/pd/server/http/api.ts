@@ -175,6 +175,7 @@ async function handle(deps: HttpDeps, request: IncomingMessage, response: Server
 export function httpApi(deps: HttpDeps): RequestListener {
   return (request, response) => {
     handle(deps, request, response).catch((error: unknown) => {
+      // Assertions: an error in the log, and status 500.
       deps.logger.error("http handler failed", { url: request.url }, error);
       if (!response.headersSent) {
         send(response, 500, "application/json", jsonText(errorMessage(error)));

@@ -3,6 +3,7 @@
  * `POST admin/log` for itself, and a change ends with the process. Source: pd server/api/log.go.
  */
 import type { RequestListener } from "node:http";
+import { rethrowAssertion } from "../../../base/index.js";
 import { readBody } from "../../../rpc/net/index.js";
 import type { PdDeps } from "../deps.js";
 import { parsed, sendJson } from "./api.js";
@@ -27,6 +28,9 @@ export function withLogLevel(
       if (level.ok) sendJson(response, 200, "The log level is updated.");
       else sendJson(response, 400, `${level.error}, as a JSON string`);
     };
-    readBody(request, BODY_MAX_BYTES).then(answer, () => response.destroy());
+    readBody(request, BODY_MAX_BYTES).then(answer, (error: unknown) => {
+      rethrowAssertion(error);
+      response.destroy();
+    });
   };
 }

@@ -2,7 +2,7 @@
  * PD's HTTP API: running operators, finished ones and how they ended, operators on request, and why
  * a region that needs an operator gets none.
  */
-import { equalBytes, fromHex, keyInRange, toHex } from "../../../base/index.js";
+import { equalBytes, fromHex, keyInRange, rethrowAssertion, toHex } from "../../../base/index.js";
 import { type Id, isHealthy, parseId } from "../../core/index.js";
 import {
   addPeerOperator,
@@ -60,7 +60,8 @@ function keysOf(body: Body): Uint8Array[] | undefined {
   if (!Array.isArray(keys)) return undefined;
   try {
     return keys.map((key) => fromHex(String(key)));
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

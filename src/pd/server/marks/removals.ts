@@ -6,7 +6,7 @@
  * they are, because only they have the last writes of its side. A burial cannot be undone, so it waits
  * for the word of every host that could know of such a fork.
  */
-import type { Logger } from "../../../base/index.js";
+import { type Logger, rethrowAssertion } from "../../../base/index.js";
 import { type BasicCluster, buriedStore, isRemoved, type StoreInfo } from "../../core/index.js";
 import { type KvChange, storeChange } from "../../storage/index.js";
 
@@ -79,7 +79,7 @@ export class RememberedRemovals {
       basic.putStore(buried);
       logger.warn("store was removed after pd's data was copied", { store_id: store.meta.id });
       // A failed write ends PD; nothing waits for this one.
-      save([storeChange(this.clusterId, buried.meta)]).catch(() => {});
+      save([storeChange(this.clusterId, buried.meta)]).catch(rethrowAssertion);
     }
   }
 

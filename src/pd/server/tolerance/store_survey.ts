@@ -1,4 +1,6 @@
 /** Asks the stores how they are now, whatever PD knows: PD hears from a store every 10 s. */
+
+import { rethrowAssertion } from "../../../base/index.js";
 import type { ClientTls } from "../../../rpc/tls/index.js";
 import { STORE_DISCONNECT_MS } from "../../core/index.js";
 import type { DiskTrouble } from "../../tolerance/index.js";
@@ -140,7 +142,8 @@ export class StoreSurvey {
     const { answer } = await ask(address, path, this.tls, limitMs);
     try {
       return answer?.ok ? convert(JSON.parse(answer.text)) : undefined;
-    } catch {
+    } catch (error) {
+      rethrowAssertion(error);
       // As with a store of an older version, which lacks the path, PD's word counts.
       return undefined;
     }

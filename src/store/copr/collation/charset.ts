@@ -2,7 +2,7 @@
  * GBK and GB18030, which Node decodes but does not encode: tables are made by decoding all codes, the
  * first time that somebody needs them.
  */
-import { utf8Decode } from "../../../base/index.js";
+import { rethrowAssertion, utf8Decode } from "../../../base/index.js";
 
 export type Charset = "gbk" | "gb18030";
 
@@ -53,7 +53,8 @@ function tableOf(charset: Charset): Map<number, number> {
       const point = text.codePointAt(0) as number;
       if (charset === "gbk" && isOutsideGbk(point)) return;
       if ([...text].length === 1 && !table.has(point)) table.set(point, code);
-    } catch {
+    } catch (error) {
+      rethrowAssertion(error);
       // No character has this code.
     }
   };
@@ -103,7 +104,8 @@ export function pushCode(bytes: number[], code: number | undefined): void {
 export function decodeText(bytes: Uint8Array): Uint8Array | undefined {
   try {
     return new TextEncoder().encode(decoder().decode(bytes));
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

@@ -4,6 +4,8 @@
  * the days that it was asked for. No zone has changed its offset twice within a day, so a day whose ends
  * have one offset has it throughout; in another, the second of the change is searched once.
  */
+
+import { rethrowAssertion } from "../../../base/index.js";
 import { ERROR, EvaluationError } from "../errors.js";
 import { fieldsOfSeconds, Time, type TimeFields, wallSeconds, YEAR_MAX } from "./time.js";
 
@@ -63,7 +65,8 @@ export class TimeZone {
       const zone = new TimeZone(name, undefined, format);
       zones.set(key, zone);
       return zone;
-    } catch {
+    } catch (error) {
+      rethrowAssertion(error);
       throw unknownZone(name);
     }
   }

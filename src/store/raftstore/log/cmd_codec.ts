@@ -14,6 +14,7 @@ import {
   concatBytes,
   EMPTY_BYTES,
   errorMessage,
+  rethrowAssertion,
   varintSize,
 } from "../../../base/index.js";
 import { WRITE_BATCH_HEADER } from "../../../base/kernel/index.js";
@@ -366,7 +367,7 @@ function decodeAdmin(bytes: Uint8Array): LoggedAdmin {
     const request = raft_cmdpb.RaftCmdRequest.decode(bytes).adminRequest;
     if (request != null) return adminFromPb(request);
   } catch (error) {
-    if (error instanceof AssertionError) throw error;
+    rethrowAssertion(error);
     throw new AssertionError(`a log entry does not parse: ${errorMessage(error)}`);
   }
   throw new AssertionError("a log entry holds neither data nor an admin command");

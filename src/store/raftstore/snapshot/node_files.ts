@@ -130,6 +130,7 @@ class NodeSnapFileWriter implements SnapFileWriter {
       (next) => fsync(this.fd as number, next),
       (next) => this.closeFile(next),
       (next) => rename(this.temporary, join(this.where, this.name), next),
+      // Assertions: the callback gets it.
       (next) => void syncDirectory(this.where).then(() => next(null), next),
     ];
     this.run(steps, (problem) => {

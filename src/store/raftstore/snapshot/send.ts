@@ -3,7 +3,13 @@
  * number of engine snapshots, so an outgoing one is closed when its stream ends or is aborted, and
  * when nobody reads it for a while.
  */
-import { type Clock, errorMessage, type Logger, type Timers } from "../../../base/index.js";
+import {
+  type Clock,
+  errorMessage,
+  type Logger,
+  rethrowAssertion,
+  type Timers,
+} from "../../../base/index.js";
 import { dataRange } from "../../../format/codec/index.js";
 import type { Region } from "../../../format/region/index.js";
 import { type JobScheduler, RateLimiter } from "../../jobs/index.js";
@@ -179,6 +185,7 @@ export class OutgoingSnapshots {
       this.deps.metrics.sentBytes += chunk?.length ?? 0;
       return chunk;
     } catch (error) {
+      rethrowAssertion(error);
       const fields = { region_id: outgoing.key.regionId, error: errorMessage(error) };
       this.deps.logger.error("snapshot cannot be read", fields);
       this.end(outgoing, false);

@@ -8,6 +8,7 @@ import {
   errorMessage,
   ok,
   type Result,
+  rethrowAssertion,
   utf8,
   utf8Decode,
 } from "../../../base/index.js";
@@ -79,6 +80,7 @@ export function decodeSnapshotData(bytes: Uint8Array): Result<SnapshotData, stri
     const closedWrites = field(CLOSED_WRITES) ?? EMPTY_BYTES;
     return ok({ region, sizeBytes: toNumberSaturating(data.fileSize), gcSafePoint, closedWrites });
   } catch (error) {
+    rethrowAssertion(error);
     return err(`snapshot data: ${errorMessage(error)}`);
   }
 }

@@ -5,7 +5,7 @@
  * frame is decoded. Log entries are only located here; entries.ts decodes those of a frame together.
  * Entry point: codec.ts.
  */
-import { EMPTY_BYTES } from "../../../base/index.js";
+import { EMPTY_BYTES, rethrowAssertion } from "../../../base/index.js";
 import {
   eraftpb,
   MalformedWire,
@@ -288,7 +288,8 @@ export class MessageReader {
     }
     try {
       return regionFromPb(decoded);
-    } catch {
+    } catch (error) {
+      rethrowAssertion(error);
       this.isRefused = true;
       return undefined;
     }

@@ -14,6 +14,7 @@ import {
   heldBackText,
   OWN_CAPABILITIES,
   olderStoreIds,
+  rethrowAssertion,
   type Timers,
 } from "../../../base/index.js";
 import type { CapabilityState, PdFailure, PdReply } from "../../../format/region/index.js";
@@ -153,6 +154,7 @@ export class StoreCapabilities {
       this.deps.marks.noteUse(name);
       return true;
     } catch (error) {
+      rethrowAssertion(error);
       const message = `this store cannot record it in its data directory: ${errorMessage(error)}`;
       this.failure = { kind: "unavailable", message };
       return false;

@@ -2,7 +2,7 @@
  * Estimates the size of a region without reading it all: bytes from the engine's estimate, keys from the
  * bytes per key of a sample. The event loop does not wait for an engine that answers from another thread.
  */
-import { type KeyRange, nextKey } from "../../../base/index.js";
+import { fallbackTo, type KeyRange, nextKey } from "../../../base/index.js";
 import type { Engine } from "../../../engine/index.js";
 import { type CfRange, type Estimate, type Sample, SIZE_CFS } from "../split/approximate.js";
 
@@ -64,5 +64,8 @@ function measure(
   const later = files.approximateSizeLater?.bind(files);
   if (later === undefined) done(ranges.map(({ cf, range }) => files.approximateSize(cf, range)));
   // Only an engine that has closed or failed refuses, and it reports its failure itself.
-  else void Promise.all(ranges.map(({ cf, range }) => later(cf, range).catch(() => 0))).then(done);
+  else
+    void Promise.all(ranges.map(({ cf, range }) => later(cf, range).catch(fallbackTo(0)))).then(
+      done,
+    );
 }

@@ -24,6 +24,7 @@ import {
   BATCH_VERDICT_FAST,
   BATCH_VERDICT_SLOW,
 } from "../../../base/kernel/index.js";
+import { raiseAssertion } from "../../../base/timers/index.js";
 import { keyToRaw } from "../../../format/codec/index.js";
 import type { KeySpan } from "../../../format/region/index.js";
 import { API_VERSION, type BatchPath, type RegionView, type Storage } from "../../storage/index.js";
@@ -159,7 +160,8 @@ function v2SpanOf({ startKey, endKey }: KeySpan): KeySpan {
     const end = isAboveRaw ? V2_RAW_END : keyToRaw(endKey);
     // An empty end would stand for the end of all keys.
     if (end.length > 0) return { startKey: start, endKey: end };
-  } catch {
+  } catch (error) {
+    raiseAssertion(error);
     // A bound that is no encoded key: the slow path compares encoded keys with it.
   }
   return { startKey: V2_RAW_START, endKey: V2_RAW_START };

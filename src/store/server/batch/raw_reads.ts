@@ -17,6 +17,7 @@ import {
   SLICE_ABSENT,
   SLICE_BYTES,
 } from "../../../base/kernel/index.js";
+import { raiseAssertion } from "../../../base/timers/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
 import { API_VERSION, type GroupedGetsResult, type ReadLater } from "../../storage/index.js";
 import { sendResponses } from "./answers.js";
@@ -63,6 +64,7 @@ export class GroupedRawReads {
       try {
         rows = this.read(tables, keyTable, from, end - from);
       } catch (error) {
+        raiseAssertion(error);
         // The slow path finds the damaged key and reports it; the others are still answered.
         logger.error("read of a batch failed", { gets: count - from }, error);
         while (from < count) from = leaveAlone(tables, from, alone);

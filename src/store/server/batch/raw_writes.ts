@@ -165,6 +165,7 @@ export class GroupedRawWrites {
   /** A write that rejects is a bug: it is answered with an error, never acknowledged. */
   private async answer(written: Promise<Reply<void>>, origins: readonly Origin[]): Promise<void> {
     const reply = await written.catch((error): Reply<void> => {
+      // Assertions: an error in the log, and the caller learns of a fault of the store.
       this.deps.logger.error("write of a batch failed", { requests: origins.length }, error);
       return err({ type: "key", message: "the storage engine failed" });
     });

@@ -3,7 +3,7 @@
  * calls. It owns a copy of the request's bytes, so a request may outlive its turn.
  */
 
-import { assert } from "../../../base/index.js";
+import { assert, rethrowAssertion } from "../../../base/index.js";
 import { CMD_EMPTY } from "../../../base/kernel/index.js";
 import { tikvpb } from "../../../format/pb/index.js";
 import { type GrpcStatus, invalidArgument } from "../grpc_status.js";
@@ -25,7 +25,8 @@ function emptyBody(request: Uint8Array): Uint8Array | GrpcStatus {
   try {
     const { testId } = tikvpb.BatchCommandsEmptyRequest.decode(request);
     return tikvpb.BatchCommandsEmptyResponse.encode({ testId }).finish();
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return invalidArgument("cannot decode the request: BatchCommandsEmptyRequest");
   }
 }

@@ -9,6 +9,7 @@ import {
   BATCH_CONTEXT_BYTES,
   BATCH_CONTEXT_PTR,
 } from "../../../base/kernel/index.js";
+import { raiseAssertion } from "../../../base/timers/index.js";
 import type { TxnContext } from "../../storage/index.js";
 import type { ContextDecoder, DecodedContext } from "../txn/context.js";
 import type { TurnTables } from "./tables.js";
@@ -41,7 +42,8 @@ export class TxnContexts {
         tables.arena.u8.subarray(at, at + tables.word(row + BATCH_CONTEXT_PTR + 4)),
       );
       return decoded && { message: decoded.message, ctx: this.shared(decoded.ctx) };
-    } catch {
+    } catch (error) {
+      raiseAssertion(error);
       // The slow path meets the damage again and reports it.
       return undefined;
     }

@@ -6,6 +6,7 @@
 
 import { EMPTY_BYTES, MIB } from "../../../base/index.js";
 import { BATCH_COMMAND_KEY, CMD_KV_GET, SLICE_BYTES } from "../../../base/kernel/index.js";
+import { raiseAssertion } from "../../../base/timers/index.js";
 import { keyToRaw } from "../../../format/codec/index.js";
 import { bytesSize, fromBigInt, kvrpcpb, WireWriter } from "../../../format/pb/index.js";
 import { PointList, type ReadPair } from "../../mvcc/index.js";
@@ -97,7 +98,12 @@ class GetGroup implements GroupSink {
   serve(): void {
     const isRead = this.read();
     if (isRead instanceof Promise)
-      void isRead.catch(() => false).then((later) => this.answer(later));
+      void isRead
+        .catch((error: unknown) => {
+          raiseAssertion(error);
+          return false;
+        })
+        .then((later) => this.answer(later));
     else this.answer(isRead);
   }
 
@@ -193,7 +199,8 @@ class GetGroup implements GroupSink {
     this.startMs = clock.monotonicMs();
     try {
       return storage.txn.getMany(this.context.ctx, this.list, this.details, this);
-    } catch {
+    } catch (error) {
+      raiseAssertion(error);
       // Damaged data: the get that met it meets it again alone, and reports it to client and log.
       return false;
     }

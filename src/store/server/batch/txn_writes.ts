@@ -8,6 +8,7 @@ import {
   BATCH_COMMAND_BODY_PTR,
   CMD_KV_COMMIT,
 } from "../../../base/kernel/index.js";
+import { raiseAssertion } from "../../../base/timers/index.js";
 import { kvrpcpb, StrictReader } from "../../../format/pb/index.js";
 import type { GroupedCommand, GroupedKind, TxnContext, TxnReply } from "../../storage/index.js";
 import type { CommitRequest, PrewriteRequest, RequestOf, ResultOf } from "../../txn/index.js";
@@ -110,7 +111,8 @@ function decode(
     if (isCommit) return commitRequest(kvrpcpb.CommitRequest.decode(reader));
     const request = prewriteRequest(kvrpcpb.PrewriteRequest.decode(reader));
     return request.ok ? request.value : undefined;
-  } catch {
+  } catch (error) {
+    raiseAssertion(error);
     return undefined;
   }
 }

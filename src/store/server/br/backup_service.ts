@@ -76,6 +76,7 @@ export function backupHandlers(storage: Storage): UntypedServiceImplementation {
     backup: (stream: BackupStream): void => {
       serve(storage, stream).then(
         (failure) => (failure === undefined ? stream.end() : stream.emit("error", failure)),
+        // Assertions: the caller gets INTERNAL, with the message.
         (error: unknown) => stream.emit("error", internal(errorMessage(error))),
       );
     },

@@ -195,6 +195,7 @@ function answering<C>(
   return (call, respond) => {
     Promise.resolve(serve(call)).then(
       (response) => respond(null, response),
+      // Assertions: the caller gets INTERNAL, with the message.
       (error: unknown) => respond(internal(errorMessage(error))),
     );
   };
@@ -229,6 +230,7 @@ export function importHandlers(importer: Importer): UntypedServiceImplementation
     DuplicateDetect: (stream: DuplicateStream): void => {
       duplicateDetect(importer, stream).then(
         () => stream.end(),
+        // Assertions: the caller gets INTERNAL, with the message.
         (error: unknown) => stream.emit("error", internal(errorMessage(error))),
       );
     },

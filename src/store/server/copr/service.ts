@@ -4,7 +4,7 @@
  * Source: tikv src/coprocessor/endpoint.rs.
  */
 import type { ServerWritableStream, UntypedServiceImplementation } from "@grpc/grpc-js";
-import { type Clock, errorMessage, type Logger } from "../../../base/index.js";
+import { type Clock, errorMessage, type Logger, rethrowAssertion } from "../../../base/index.js";
 import { coprocessor, kvrpcpb, StrictReader, toBigInt } from "../../../format/pb/index.js";
 import type { Caller, Storage, TxnStorageError } from "../../storage/index.js";
 import { isOtherCluster } from "../context.js";
@@ -72,6 +72,7 @@ async function coprocess(
   try {
     answer = await answerOf(deps, call, request, built);
   } catch (error) {
+    // Assertions: an error in the log, and the caller learns of a fault of the store.
     answer = faultAnswer(deps, request, error);
   }
   observe({
@@ -186,6 +187,7 @@ export function coprStreamHandler(deps: CoprDeps): UntypedServiceImplementation 
     try {
       request = coprocessor.Request.decode(new StrictReader(stream.request));
     } catch (error) {
+      rethrowAssertion(error);
       const text = `cannot decode the request: ${errorMessage(error)}`;
       stream.emit("error", invalidArgument(text));
       return;
@@ -200,6 +202,7 @@ export function coprStreamHandler(deps: CoprDeps): UntypedServiceImplementation 
   return {
     CoprocessorStream: (stream: CoprStream): void => {
       serve(stream).catch((error: unknown) => {
+        // Assertions: an error in the log, and the caller learns of a fault of the store.
         logger.error("a stream of the coprocessor failed", undefined, error);
         stream.emit("error", internal("internal error, see the log of the store"));
       });

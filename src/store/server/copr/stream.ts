@@ -3,7 +3,7 @@
  * 3.0; later ones ask for pages. Source: tikv src/coprocessor/endpoint.rs and dag/mod.rs.
  */
 import type { ServerWritableStream } from "@grpc/grpc-js";
-import { compareBytes, type KeyRange } from "../../../base/index.js";
+import { compareBytes, type KeyRange, rethrowAssertion } from "../../../base/index.js";
 import { coprocessor, toNumber } from "../../../format/pb/index.js";
 import { decodePlan, tipb } from "../../../format/pb/tipb/index.js";
 import { pacedWrite } from "../../../rpc/net/index.js";
@@ -48,7 +48,8 @@ function planOf({ data, tp }: coprocessor.Request): tipb.DAGRequest | undefined 
   if (toNumber(tp) !== REQUEST.dag) return undefined;
   try {
     return decodePlan(tipb.DAGRequest, data);
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

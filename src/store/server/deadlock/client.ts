@@ -5,7 +5,7 @@
  * src/server/lock_manager/{client,deadlock}.rs.
  */
 import { Client, type ClientDuplexStream, Metadata } from "@grpc/grpc-js";
-import { EMPTY_BYTES, type Logger } from "../../../base/index.js";
+import { EMPTY_BYTES, type Logger, rethrowAssertion } from "../../../base/index.js";
 import { monotonicMs } from "../../../base/timers/index.js";
 import { type deadlock, deserializer, methodInfo, serializer } from "../../../format/pb/index.js";
 import { deadlineAfter } from "../../../pd_client/index.js";
@@ -66,7 +66,10 @@ export class DeadlockClient implements DeadlockTransport {
   connect(): void {
     const attempt: Attempt = { nextCheckMs: monotonicMs() + RECHECK_MS };
     this.attempt = attempt;
-    this.open(attempt).catch((error: Error) => this.over(attempt, error.message));
+    this.open(attempt).catch((error: Error) => {
+      rethrowAssertion(error);
+      this.over(attempt, error.message);
+    });
   }
 
   send(request: DeadlockRequest): void {
@@ -74,7 +77,10 @@ export class DeadlockClient implements DeadlockTransport {
     if (attempt?.stream === undefined) return;
     if (attempt.stream.writableLength < UNSENT_MAX) attempt.stream.write(requestToProto(request));
     if (monotonicMs() < attempt.nextCheckMs) return;
-    this.recheck(attempt).catch((error: Error) => this.over(attempt, error.message));
+    this.recheck(attempt).catch((error: Error) => {
+      rethrowAssertion(error);
+      this.over(attempt, error.message);
+    });
   }
 
   close(): void {

@@ -2,7 +2,7 @@
  * Prewrites and commits whose keys stay in a block for the kernels. They mean the same as the commands that
  * requests.ts makes of their messages. Hot path.
  */
-import { assert } from "../../../base/index.js";
+import { assert, rethrowAssertion } from "../../../base/index.js";
 import {
   TXN_ASSERTION_LEVEL,
   TXN_COMMIT_START_TS,
@@ -57,7 +57,8 @@ function withContext(block: TxnBlock): PackedMessage | undefined {
       kvrpcpb.Context.decode(new StrictReader(block.bytesOf(TXN_CONTEXT))),
       block,
     );
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     // Decoding the whole message meets the damage again and reports it.
     return undefined;
   }

@@ -16,6 +16,7 @@ import {
   type Logger,
   ok,
   type Result,
+  reportedElsewhere,
   type Timers,
 } from "../../../base/index.js";
 import type { ThreadPool } from "../../../engine/index.js";
@@ -209,7 +210,7 @@ export class BackupEndpoint {
               read: (portion) => readEntries(view, cf, range, portion),
               use: (entries) => entries,
             });
-            reading = block.catch(() => {});
+            reading = block.catch(reportedElsewhere);
             return block;
           },
           onPiece: (piece) => {

@@ -9,6 +9,7 @@ import {
   EMPTY_BYTES,
   type Logger,
   type MetricsRegistry,
+  rethrowAssertion,
   type Timers,
   utf8,
   utf8Decode,
@@ -106,6 +107,7 @@ export class ConsistencyCheck {
       this.mark(regionId, utf8(`${index} ${safePoint} ${checksum}`));
       return { index, safePoint, checksum };
     } catch (error) {
+      rethrowAssertion(error);
       if (!this.isStopped)
         logger.error("cannot compute the checksum of a region", { region_id: regionId }, error);
       return undefined;

@@ -95,6 +95,7 @@ export class StoreDebug {
   /** Resolves when no snapshot is held any more. */
   async stop(): Promise<void> {
     for (const abort of this.walks.values()) abort.abort();
+    // Assertions: each of these has its own caller.
     await Promise.allSettled(this.walks.keys());
   }
 

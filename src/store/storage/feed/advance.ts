@@ -11,7 +11,7 @@
  * oldest one under way, and a later leader takes a newer batch (../raw/causal_ts.ts).
  * Source: tikv components/cdc/src/endpoint.rs register_min_ts_event.
  */
-import type { KeyRange, Logger, Timers } from "../../../base/index.js";
+import { type KeyRange, type Logger, rethrowAssertion, type Timers } from "../../../base/index.js";
 import type { Resolution } from "../../cdc/index.js";
 import type { JobScheduler, Portion } from "../../jobs/index.js";
 import type { CausalTs } from "../raw/causal_ts.js";
@@ -119,8 +119,10 @@ export class FeedAdvance {
       });
   }
 
-  private readonly report = (error: unknown): void =>
+  private readonly report = (error: unknown): void => {
+    rethrowAssertion(error);
     this.deps.logger.error("advance the change feed", {}, error);
+  };
 
   private async round(): Promise<void> {
     const { due } = this;

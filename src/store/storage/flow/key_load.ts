@@ -5,7 +5,13 @@
  * Bounded: each minute keeps fewer than SAMPLES_MAX samples of reads and as many of writes. When they are
  * full, every second one goes, and keys are drawn half as often for the rest of the minute.
  */
-import { type Clock, type Prng, type Timers, toHex } from "../../../base/index.js";
+import {
+  type Clock,
+  type Prng,
+  rethrowAssertion,
+  type Timers,
+  toHex,
+} from "../../../base/index.js";
 import { type BatchIndex, CF_PREFIX } from "../../../engine/index.js";
 import { decodeBytesAt } from "../../../format/codec/index.js";
 
@@ -72,7 +78,8 @@ function accessOf(stored: Uint8Array, valueBytes = 0): Access {
   const bytes = stored.length + valueBytes;
   try {
     return [decodeBytesAt(stored, ENGINE_PREFIX_BYTES).value, bytes];
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return [stored.subarray(ENGINE_PREFIX_BYTES), bytes];
   }
 }

@@ -24,7 +24,13 @@
  * Source: tikv src/server/gc_worker/gc_manager.rs; the slices are ours, TiKV has a thread for it.
  */
 
-import { type Clock, errorMessage, type Logger, type Timers } from "../../../base/index.js";
+import {
+  type Clock,
+  errorMessage,
+  type Logger,
+  rethrowAssertion,
+  type Timers,
+} from "../../../base/index.js";
 import type { Engine, MayBeCold } from "../../../engine/index.js";
 import { dataKey, decodeU64, encodeU64, GC_DONE_KEY, TS_MAX } from "../../../format/codec/index.js";
 import type { PdReply } from "../../../format/region/index.js";
@@ -124,6 +130,7 @@ export class GcWorker {
     this.interval.wait(() => {
       this.round = this.poll()
         .catch((error: unknown) => {
+          rethrowAssertion(error);
           this.deps.metrics.failures++;
           this.deps.logger.error("gc failed", {}, error);
         })
@@ -187,6 +194,7 @@ export class GcWorker {
         try {
           await this.collectRegion(region.id, safePoint, skimmer);
         } catch (error) {
+          rethrowAssertion(error);
           failed = true;
           metrics.failures++;
           logger.error("gc of a region failed", { region_id: region.id }, error);
@@ -260,6 +268,7 @@ export class GcWorker {
         use,
       });
     } catch (error) {
+      rethrowAssertion(error);
       throw new Error(`gc at ${Buffer.from(from).toString("hex")}: ${errorMessage(error)}`, {
         cause: error,
       });

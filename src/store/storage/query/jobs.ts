@@ -6,6 +6,7 @@ import {
   EMPTY_BYTES,
   errorMessage,
   type KeyRange,
+  rethrowAssertion,
 } from "../../../base/index.js";
 import { decodePlan, tipb } from "../../../format/pb/tipb/index.js";
 import {
@@ -96,6 +97,7 @@ function decoded<T>(codec: Parameters<typeof decodePlan<T>>[0], bytes: Uint8Arra
   try {
     return decodePlan(codec, bytes);
   } catch (error) {
+    rethrowAssertion(error);
     throw new RefusedRequest(`the request's data cannot be decoded: ${errorMessage(error)}`);
   }
 }

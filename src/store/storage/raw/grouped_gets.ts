@@ -1,4 +1,6 @@
 /** The raw gets that BatchCommands serves together, from the newest state. Hot path. */
+
+import { raiseAssertion } from "../../../base/timers/index.js";
 import type { ArenaGet, ArenaGetResult, Engine, Snapshot } from "../../../engine/index.js";
 import { attempt, Miss } from "../../../engine/index.js";
 import { GROUP_WAIT } from "../region/disk_waits.js";
@@ -74,7 +76,8 @@ export class GroupedGets {
       return Array.isArray(stored)
         ? stored.map((value) => value && format.liveValue(value, now))
         : undefined;
-    } catch {
+    } catch (error) {
+      raiseAssertion(error);
       // Damaged data: the get that met it meets it again alone, and reports it to client and log.
       return undefined;
     }

@@ -21,6 +21,8 @@ import {
   type Logger,
   nextKey,
   ok,
+  reportedElsewhere,
+  rethrowAssertion,
   type Timers,
 } from "../../../base/index.js";
 import type { WriteBatch } from "../../../engine/index.js";
@@ -96,6 +98,7 @@ export class TtlChecker {
     this.interval.wait(() => {
       this.round = this.runOnce()
         .catch((error: unknown) => {
+          rethrowAssertion(error);
           this.deps.metrics.ttlActions.add("error");
           this.deps.logger.error("ttl checker failed", {}, error);
         })
@@ -132,7 +135,7 @@ export class TtlChecker {
       if (peer.isLeader && format.versioned && !(await kv.rawHistory.refresh())) return;
       if (peer.isLeader) await this.checkRegion(peer.regionId, headerOf(peer));
     });
-    this.lastSweep = swept.catch(() => {});
+    this.lastSweep = swept.catch(reportedElsewhere);
     return swept;
   }
 

@@ -44,6 +44,7 @@ export class LocalReader {
   };
 
   private async settle(parts: readonly RegionRows[]): DiskWait {
+    // Assertions: the next step throws what `settled` holds.
     this.settled = await Promise.allSettled(parts);
     this.waiting = undefined;
     for (const part of this.settled) {

@@ -3,7 +3,7 @@
  * number. A request keeps its snapshot meanwhile. So the lease, max_ts and the locks in memory, which
  * were checked for that snapshot, need no second check.
  */
-import { type Clock, err, type Timers } from "../../../base/index.js";
+import { type Clock, err, rethrowAssertion, type Timers } from "../../../base/index.js";
 import { attempt, type MayBeCold, type Miss, repeatAndClose } from "../../../engine/index.js";
 import { CLOSING, type RegionError, serverIsBusy } from "../../../format/region/index.js";
 import { DEADLINE_EXCEEDED } from "../errors.js";
@@ -88,7 +88,10 @@ export class DiskWaits {
       this.waits.add(end);
       miss.fetch().then(
         () => end(),
-        () => end(failure(CLOSING)),
+        (error: unknown) => {
+          rethrowAssertion(error);
+          end(failure(CLOSING));
+        },
       );
     });
   }

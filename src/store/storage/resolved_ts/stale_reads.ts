@@ -10,6 +10,8 @@ import {
   EMPTY_BYTES,
   type KeyRange,
   type Logger,
+  reportedElsewhere,
+  rethrowAssertion,
   type Timers,
   U64_MAX,
 } from "../../../base/index.js";
@@ -89,7 +91,10 @@ export class AdvanceTsWorker {
     if (this.interval.ms === 0 || this.isStopped) return;
     this.interval.wait(() => {
       this.runOnce()
-        .catch((error: unknown) => this.deps.logger.error("advance resolved ts", {}, error))
+        .catch((error: unknown) => {
+          rethrowAssertion(error);
+          this.deps.logger.error("advance resolved ts", {}, error);
+        })
         .finally(() => this.start());
     });
   }
@@ -98,7 +103,7 @@ export class AdvanceTsWorker {
   async stop(): Promise<void> {
     this.isStopped = true;
     this.interval.cancel();
-    await this.scanning.catch(() => {});
+    await this.scanning.catch(reportedElsewhere);
   }
 
   /** One round over all regions that this store leads. */
@@ -176,6 +181,7 @@ export class AdvanceTsWorker {
       try {
         // Their steps can share a slice. All must have ended before the snapshot closes.
         const scans = taken.claims.map((claim) => this.scan(taken.snapshot, claim, round));
+        // Assertions: the next line throws it.
         await Promise.allSettled(scans);
         await Promise.all(scans);
       } finally {

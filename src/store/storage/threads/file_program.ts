@@ -112,6 +112,7 @@ export function onFileMessage(message: ToThread, kernels: Kernels): void {
   } else {
     run(message, kernels).then(
       (result) => send({ kind: "done", outcome: ok(result) }),
+      // Assertions: the work of this thread ends, and its owner reports the message.
       (error: unknown) => send({ kind: "done", outcome: err(errorMessage(error)) }),
     );
   }

@@ -3,6 +3,7 @@
  * and requests to a storage never hold the event loop. Beyond their share of threads, they wait in order.
  */
 import { assert, err, errorMessage, type Result } from "../../../base/index.js";
+import { raiseAssertion } from "../../../base/timers/index.js";
 import type { AllowedStorage } from "../../../engine/external_storage/index.js";
 import type { ThreadPool } from "../../../engine/index.js";
 import type { Caller } from "../request.js";
@@ -69,6 +70,7 @@ export class FileThreads {
   /** Resolves when no job is left. Only then may the engine close. */
   async stop(): Promise<void> {
     this.close();
+    // Assertions: each of these has its own caller.
     await Promise.allSettled(this.working);
   }
 
@@ -111,6 +113,7 @@ export class FileThreads {
         if (isOver()) send({ kind: "abort" });
         send({ kind: "answer", value }, (value as { memory?: ArrayBuffer } | undefined)?.memory);
       } catch (error) {
+        raiseAssertion(error);
         hostProblem = errorMessage(error);
         send({ kind: "abort" });
       }

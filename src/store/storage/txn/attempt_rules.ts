@@ -1,5 +1,6 @@
 /** Runs the rules of a command once, without the disk (engine/cold). Hot path. */
 import { EMPTY_BYTES } from "../../../base/index.js";
+import { raiseAssertion } from "../../../base/timers/index.js";
 import { attempt, Miss } from "../../../engine/index.js";
 import type { MvccSnapshot } from "../../mvcc/index.js";
 import type { ProcessContext, TxnCommand, TxnCommandKind } from "../../txn/index.js";
@@ -49,7 +50,8 @@ function askForAll(snapshot: MvccSnapshot, keys: readonly Uint8Array[], versions
   };
   try {
     attempt(snapshot, read, versions + 1);
-  } catch {
+  } catch (error) {
+    raiseAssertion(error);
     // Damaged data: if the rules need it, they meet it themselves.
   }
 }

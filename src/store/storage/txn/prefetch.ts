@@ -1,6 +1,8 @@
 /** Reads in one go what the rules of commands will read first of their keys. Hot path. */
 
+import { rethrowAssertion } from "../../../base/index.js";
 import type { Kernels } from "../../../base/kernel/index.js";
+import { raiseAssertion } from "../../../base/timers/index.js";
 import { attempt, MADE_UP, Miss, unlessMadeUp } from "../../../engine/index.js";
 import { LockProbe, type PrefetchedKeys, prefetchKeys } from "../../mvcc/index.js";
 import type { TxnCommandKind } from "../../txn/index.js";
@@ -30,10 +32,16 @@ export class Prefetch {
       for (const key of task.keys) (seeks ? sought : locked).push(key);
     }
     if (sought.length === 0 && locked.length < LOCKS_MIN) return undefined;
-    const found = attempt(snapshot, () => [
-      this.readKeys(snapshot, sought, true),
-      this.readKeys(snapshot, locked, false),
-    ]);
+    let found: (PrefetchedKeys | undefined)[] | Miss = [];
+    try {
+      found = attempt(snapshot, () => [
+        this.readKeys(snapshot, sought, true),
+        this.readKeys(snapshot, locked, false),
+      ]);
+    } catch (error) {
+      // Outside of the attempt, which discards what its made-up answers have caused.
+      raiseAssertion(error);
+    }
     if (found instanceof Miss) return found;
     const [newest, locks] = found;
     let asked: PrefetchedKeys | undefined;
@@ -55,7 +63,8 @@ export class Prefetch {
     if (keys.length === 0) return undefined;
     try {
       return prefetchKeys(this.kernels, snapshot, keys, withNewest, this.lockProbe);
-    } catch {
+    } catch (error) {
+      rethrowAssertion(error);
       // Damaged data: the command that needs it meets it again, and fails alone.
       return undefined;
     }

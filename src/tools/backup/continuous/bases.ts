@@ -1,5 +1,5 @@
 /** Background work: audits, bases and pruning. rules/base_state.ts decides. */
-import { errorMessage } from "../../../base/index.js";
+import { errorMessage, rethrowAssertion } from "../../../base/index.js";
 import { foldersOf } from "../log/generations.js";
 import { recordText } from "../log/record.js";
 import type { SegmentHead } from "../log/segment.js";
@@ -118,6 +118,7 @@ export class BaseKeeper {
         generation: recordText(generation),
       });
     } catch (error) {
+      rethrowAssertion(error);
       if (signal.aborted) return this.state.onEnded(monotonicMs());
       this.state.onEnded(monotonicMs(), errorMessage(error), isDamage(error));
       if (this.state.begun === undefined) this.dueMs.prune = 0;
@@ -134,6 +135,7 @@ export class BaseKeeper {
       if (this.state.reaches(head))
         await pruneOthers(this.last?.generations ?? [], generation.number, head.toTs, plan);
     } catch (error) {
+      rethrowAssertion(error);
       const text = "the continuous backup cannot remove old files, so its target keeps growing";
       tell({ kind: "warning", text, detail: errorMessage(error) });
     }

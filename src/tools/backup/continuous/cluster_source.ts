@@ -16,6 +16,7 @@ import { type Memory, type Source, SourceAway, type Tail } from "./source.js";
 import { FeedTail, loggedParts } from "./tail.js";
 
 function ofPd<T>(asked: Promise<T>): Promise<T> {
+  // Assertions: it is passed on as it is.
   return asked.catch((error: unknown) =>
     Promise.reject(error instanceof ToolError ? new SourceAway(errorMessage(error)) : error),
   );

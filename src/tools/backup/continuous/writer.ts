@@ -7,7 +7,7 @@
  * - A segment is appended only after the one before it was seen in the target.
  * - GC is held at the end of the last segment, and only a start or a new segment renews that hold.
  */
-import { errorMessage, KIB, MIB, ToolError } from "../../../base/index.js";
+import { errorMessage, KIB, MIB, rethrowAssertion, ToolError } from "../../../base/index.js";
 import { BackupKeyError } from "../../../engine/external_storage/index.js";
 import { SegmentBuilder, type SegmentHead } from "../log/segment.js";
 import { orDamage } from "../log/target.js";
@@ -67,6 +67,7 @@ export class LogWriter {
   async run(): Promise<void> {
     const error = await this.follow()
       .then((following) => this.keepLog(following))
+      // Assertions: the work of this thread ends, and its owner reports the message.
       .catch((cause: unknown) => cause);
     await this.bases?.interrupt();
     const advice = error instanceof BackupKeyError ? "; a new key needs a new target" : "";
@@ -85,7 +86,7 @@ export class LogWriter {
     const bases = new BaseKeeper(deps, waits, attachment);
     this.bases = bases;
     await waits.persistently(async () => {
-      await attachment.files.log.removeUnfinished().catch(() => {});
+      await attachment.files.log.removeUnfinished().catch(rethrowAssertion);
       await bases.audit(head);
     });
     const { restorableTs } = bases.state;

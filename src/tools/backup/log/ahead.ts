@@ -1,4 +1,5 @@
 /** Prefetches from a target, so that a long log does not cost a round trip for each file. */
+import { reportedElsewhere, rethrowAssertion } from "../../../base/index.js";
 
 /** An S3 place holds up to 8 MiB for each read that has begun. */
 export const AHEAD_MAX = 32;
@@ -20,7 +21,7 @@ export async function* fetchedAhead<Item, T>(
         const next = source.next();
         if (next.done === true) break;
         const fetching = fetch(next.value);
-        fetching.catch(() => {});
+        fetching.catch(reportedElsewhere);
         begun.push(fetching);
       }
       const first = begun.shift();
@@ -28,7 +29,7 @@ export async function* fetchedAhead<Item, T>(
       yield await first;
     }
   } finally {
-    await Promise.allSettled(begun);
+    await Promise.all(begun.map((fetching) => fetching.catch(rethrowAssertion)));
   }
 }
 

@@ -1,6 +1,6 @@
 /** The JSON of segments, marks and generations. PERSISTED. */
 import { crc32 } from "node:zlib";
-import { utf8, utf8Decode } from "../../../base/index.js";
+import { rethrowAssertion, utf8, utf8Decode } from "../../../base/index.js";
 
 /** Timestamps are texts in JSON, under names that end with "Ts". */
 export function jsonWithTimestamps(value: object): Uint8Array {
@@ -24,7 +24,8 @@ export function recordOf<T extends object>(text: string | undefined): T | undefi
   try {
     const { crc32: sum, ...record } = parseWithTimestamps(text ?? "") as { crc32?: number };
     return sum === crc32(jsonWithTimestamps(record)) ? (record as T) : undefined;
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

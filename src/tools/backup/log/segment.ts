@@ -11,7 +11,7 @@ import {
   inflateRawSync,
   type ZlibOptions,
 } from "node:zlib";
-import { assert, KIB, MIB, ToolError, utf8 } from "../../../base/index.js";
+import { assert, KIB, MIB, rethrowAssertion, ToolError, utf8 } from "../../../base/index.js";
 import type { LoggedChange } from "../../../client/internal.js";
 import { ExactReader } from "../../../engine/external_storage/index.js";
 import type { Part } from "../snapshot/manifest.js";
@@ -235,7 +235,8 @@ export class SegmentReader {
     try {
       const chunkSize = chunkSizeFor(stored.length * USUAL_PACKING_MAX);
       return read(await unpack(stored, { maxOutputLength: FRAME_BYTES_MAX, chunkSize }));
-    } catch {
+    } catch (error) {
+      rethrowAssertion(error);
       throw this.damaged();
     }
   }

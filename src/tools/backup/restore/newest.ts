@@ -1,6 +1,6 @@
 /** The automatic restore before a store starts serving (src/node/restore). */
 
-import { ToolError } from "../../../base/index.js";
+import { rethrowAssertion, ToolError } from "../../../base/index.js";
 import type { BackupPlace } from "../../../engine/external_storage/index.js";
 import { PdClient } from "../../../pd_client/index.js";
 import { PATIENCE_MS, ProgressLine, pointInTimeText } from "../../import_export/index.js";
@@ -45,7 +45,7 @@ async function onceAbandoned(
       throw new ToolError(`${busy}; stop it before this one starts`);
     if (round === 1) note(`${busy}, so the start waits until that has stopped`);
     // Read-only credentials cannot write a probe, and their store begins no generation either.
-    if (intervalMs !== undefined) await newest.files.askFor(number + 1).catch(() => {});
+    if (intervalMs !== undefined) await newest.files.askFor(number + 1).catch(rethrowAssertion);
     const ms = intervalMs === undefined ? CLOSING_MS : answerMsOf(intervalMs);
     await sleep(ms);
     [lastEnd, waitedMs] = [end, waitedMs + ms];

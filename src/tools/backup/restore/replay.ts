@@ -1,5 +1,5 @@
 /** Writes the changes of a log into a cluster, in memory that does not grow with the log. */
-import { latin1, MIB } from "../../../base/index.js";
+import { latin1, MIB, reportedElsewhere } from "../../../base/index.js";
 import { ImportQueue, type KeyChange, type ProgressLine } from "../../import_export/index.js";
 import { type Part, partName } from "../snapshot/manifest.js";
 import { type Access, changingPart } from "../snapshot/parts.js";
@@ -80,7 +80,7 @@ async function writeRounds(
     await writing;
     writing = writers.write(round);
     // The next await reports its failure.
-    writing.catch(() => {});
+    writing.catch(reportedElsewhere);
     [round, roundBytes] = [new Map(), 0];
   };
   await eachLogged(point, async ({ changes, part }) => {

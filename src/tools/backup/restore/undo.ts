@@ -5,7 +5,14 @@
  */
 
 import { createHash } from "node:crypto";
-import { equalBytes, type KeyRange, latin1, ToolError, toHex } from "../../../base/index.js";
+import {
+  equalBytes,
+  type KeyRange,
+  latin1,
+  rethrowAssertion,
+  ToolError,
+  toHex,
+} from "../../../base/index.js";
 import { retry } from "../../../base/timers/index.js";
 import { GcTooEarlyError } from "../../../client/index.js";
 import { connectLikeRaw, scanWithExpiry } from "../../../client/internal.js";
@@ -228,7 +235,7 @@ async function renewStamps(access: Access, part: Part, range: KeyRange): Promise
 async function getsLogged({ from }: UndoOrder, ts: bigint): Promise<boolean> {
   if (from === undefined) return false;
   const isTooEarly = (error: unknown): boolean => error instanceof ToolError;
-  return (await retry(LOG_PACE, () => from(ts), isTooEarly).catch(() => undefined)) !== undefined;
+  return (await retry(LOG_PACE, () => from(ts), isTooEarly).catch(rethrowAssertion)) !== undefined;
 }
 
 export async function undo(order: UndoOrder, { config, pd, progress }: Session): Promise<Undone> {

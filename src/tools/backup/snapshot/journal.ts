@@ -5,7 +5,7 @@
  * Invariant: a backup needs no deletion. What it cannot remove stays, and no manifest names it.
  */
 
-import { assert, errorMessage, ToolError, utf8 } from "../../../base/index.js";
+import { assert, errorMessage, rethrowAssertion, ToolError, utf8 } from "../../../base/index.js";
 import { isClutter, NEW_SUFFIX } from "../../../base/os/index.js";
 import {
   BackupKeyError,
@@ -135,6 +135,7 @@ export async function removeLeftovers(
       if (OF_A_PART.test(name) && !needed.has(name)) await place.remove(name);
     await place.remove(NAME);
   } catch (error) {
+    rethrowAssertion(error);
     note(`the backup is complete, but files that it does not need stay: ${errorMessage(error)}`);
   }
 }

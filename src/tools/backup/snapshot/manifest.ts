@@ -5,7 +5,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { ToolError, utf8 } from "../../../base/index.js";
+import { rethrowAssertion, ToolError, utf8 } from "../../../base/index.js";
 import type { ApiVersionName } from "../../../client/index.js";
 import type { InputFile } from "../../../engine/external_storage/index.js";
 import { type BackupPlace, backupPlace, textIn } from "../../../engine/external_storage/index.js";
@@ -157,7 +157,8 @@ function parsed(text: string): Manifest | undefined {
   try {
     const { sha256, ...manifest } = JSON.parse(text) as Manifest & { readonly sha256: string };
     return checksumOf(manifest) === sha256 ? manifest : undefined;
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

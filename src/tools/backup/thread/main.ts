@@ -107,6 +107,7 @@ async function keepLog(from: BackupSource, plan: ContinuousPlan): Promise<void> 
     writer.obey(order);
     await writer.run();
   } catch (error) {
+    // Assertions: the work of this thread ends, and its owner reports the message.
     tell({ kind: "ended", failure: errorMessage(error) });
   }
 }
@@ -117,6 +118,7 @@ const task = workerData as
 if ("plan" in task) void keepLog(task.source, task.plan);
 else {
   void backUpOnce(task)
+    // Assertions: the work of this thread ends, and its owner reports the message.
     .catch(failureOf)
     .then((outcome) => parentPort?.postMessage(outcome));
 }

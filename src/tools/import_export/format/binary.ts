@@ -5,7 +5,7 @@
 
 import { promisify } from "node:util";
 import { crc32, deflateRaw, inflateRaw, type ZlibOptions } from "node:zlib";
-import { concatBytes, GIB, KIB, MIB, utf8 } from "../../../base/index.js";
+import { concatBytes, GIB, KIB, MIB, rethrowAssertion, utf8 } from "../../../base/index.js";
 import { ExactReader } from "../../../engine/external_storage/index.js";
 import {
   DataError,
@@ -159,7 +159,8 @@ async function readBlock(reader: ExactReader): Promise<Block> {
     });
     const count = head.readUInt32LE(8);
     return { content, count, isTxn: content[endOfPairs(content, count)] === TXN_MARK };
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     throw new DataError(damaged);
   }
 }

@@ -1,7 +1,7 @@
 /** Unpacks gzip as a stream, and stops at a file that was made to unpack without end. */
 import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
-import { errorMessage, KIB, MIB } from "../../../base/index.js";
+import { errorMessage, KIB, MIB, rethrowAssertion } from "../../../base/index.js";
 import { DataError } from "./pair.js";
 
 /** Tables shrink to a tenth or a twentieth; a file of one repeated byte to a thousandth. */
@@ -38,6 +38,7 @@ export async function* gunzipped(chunks: AsyncIterable<Uint8Array>): AsyncGenera
       yield chunk;
     }
   } catch (error) {
+    rethrowAssertion(error);
     if ((error as NodeJS.ErrnoException).code?.startsWith("Z_") !== true) throw error;
     const where = `at about byte ${gunzip.bytesWritten} (${errorMessage(error)})`;
     throw new DataError(`this gzip is damaged or cut ${where}; take another copy of the file`);

@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import { isIPv4, isIPv6 } from "node:net";
 import { deflateSync, inflateSync } from "node:zlib";
-import { EMPTY_BYTES } from "../../../../base/index.js";
+import { EMPTY_BYTES, rethrowAssertion } from "../../../../base/index.js";
 import { Decimal } from "../../datum/decimal.js";
 import { asU64, type Int, intOf, U64_MAX } from "../../datum/integer.js";
 import { ERROR, outOfRange } from "../../errors.js";
@@ -92,7 +92,8 @@ define("Uncompress", ["string"], "string", ({ ctx }) => (text) => {
   try {
     const whole = inflateSync(text.subarray(4), { maxOutputLength: Math.max(1, length) });
     return whole.length > length ? fail() : plain(whole);
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return fail();
   }
 });

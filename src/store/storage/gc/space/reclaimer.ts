@@ -16,6 +16,8 @@ import {
   type MetricsRegistry,
   MIB,
   MINUTE_MS,
+  reportedElsewhere,
+  rethrowAssertion,
   type Timers,
 } from "../../../../base/index.js";
 import type { Engine, TableFiles, TableSample } from "../../../../engine/index.js";
@@ -124,7 +126,7 @@ export class SpaceReclaimer {
     this.stopObserving();
     this.cancelTimer();
     await Promise.all([this.survey.stop(), this.deps.leftovers.stop()]);
-    await this.pass.catch(() => {});
+    await this.pass.catch(reportedElsewhere);
   }
 
   /** Runs one round. Resolves to the time until the next one, ms. */
@@ -157,6 +159,7 @@ export class SpaceReclaimer {
       this.round().then(
         (restMs) => this.schedule(restMs),
         (error: unknown) => {
+          rethrowAssertion(error);
           if (!this.stopped) this.deps.logger.error("space was not reclaimed", {}, error);
           this.schedule(Math.max(this.intervalMs, BUSY.patienceMs));
         },

@@ -5,7 +5,7 @@
  *
  * Bounded: 32 keys in memory for each file of about 64 MiB.
  */
-import type { Logger } from "../../../../base/index.js";
+import { type Logger, reportedElsewhere, rethrowAssertion } from "../../../../base/index.js";
 import {
   cfKey,
   type Engine,
@@ -77,7 +77,7 @@ export class TableSurvey {
   /** Resolves when the survey holds no snapshot, and will take none. */
   async stop(): Promise<void> {
     this.isStopped = true;
-    await this.reading.catch(() => {});
+    await this.reading.catch(reportedElsewhere);
   }
 
   /** Brings the list of files up to date, and samples the new ones that were seen by `seenByMs`. */
@@ -163,6 +163,7 @@ export class TableSurvey {
         else live.push(found);
       }
     } catch (error) {
+      rethrowAssertion(error);
       if (isPassing(error)) throw error;
       // The file is not read again: a compaction that met its damage would end the store.
       logger.warn("a table file cannot be sampled", { file: table.file.number, err: `${error}` });
