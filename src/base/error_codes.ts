@@ -372,6 +372,14 @@ export const ERROR_CODES = {
     cause: "A server answered something that the protocol does not allow.",
     remedy: "Check that the versions of client and servers are compatible; report it.",
   },
+  "RUTILE:Client:ReadOnly": {
+    cause: "A client that was opened with readOnly was asked to write or to lock.",
+    remedy: "Open a client without readOnly for that.",
+  },
+  "RUTILE:Client:NoStore": {
+    cause: "The path holds no store, and readOnly or createIfMissing: false forbids creating one.",
+    remedy: "Check the path, or open it once without that option.",
+  },
   "RUTILE:Client:Closed": {
     cause: "The client was closed.",
     remedy: "Close it only after the last operation.",

@@ -153,7 +153,7 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
    * until release() or close(). Give it to transactions as `{ lock }`. Throws Timeout, Aborted or Closed.
    */
   async lock(name: KeyLike, options: AcquireOptions = {}): Promise<Lock> {
-    this.#shared.admitTransactions();
+    this.#transactions().checkWritable();
     return this.#shared.locks.acquire(name, options);
   }
 

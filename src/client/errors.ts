@@ -83,6 +83,13 @@ export function invalidArgument(message: string): ClientError {
   return new ClientError("RUTILE:Client:InvalidArgument", message, { remedy: "" });
 }
 
+export function readOnlyError(): ClientError {
+  return new ClientError(
+    "RUTILE:Client:ReadOnly",
+    "this client was opened with readOnly, and neither writes nor locks",
+  );
+}
+
 /**
  * Texts by which stores refuse requests, with their codes. Source: tikv storage/errors.rs.
  */

@@ -6,7 +6,7 @@
 import { assert } from "../base/index.js";
 import { arenaView } from "./arena_get.js";
 import { CF_PREFIX } from "./cf.js";
-import type { ArenaSeek, ArenaTake, ArenaTakeResult, CfName, Iter } from "./types.js";
+import type { ArenaSeek, ArenaTake, ArenaTakeResult, CfName, Entries, Iter } from "./types.js";
 
 /** Bytes of one row: u32 key pointer, key length, value pointer, value length. */
 export const ARENA_ENTRY_BYTES = 16;
@@ -81,6 +81,28 @@ export function setEntryRow(
   view.setUint32(row + 8, at + keyLength, true);
   view.setUint32(row + 12, valueLength, true);
   return at + keyLength + valueLength;
+}
+
+/** Serves Iter.take with moves of `iter`. */
+export function takeByMoves(
+  iter: Pick<Iter, "valid" | "key" | "value" | "next" | "prev">,
+  maxItems: number,
+  maxBytes: number,
+  reverse: boolean,
+): Entries {
+  const keys: Uint8Array[] = [];
+  const values: Uint8Array[] = [];
+  let bytes = 0;
+  while (iter.valid && keys.length < maxItems && bytes < maxBytes) {
+    const key = iter.key();
+    const value = iter.value();
+    keys.push(key);
+    values.push(value);
+    bytes += key.length + value.length;
+    if (reverse) iter.prev();
+    else iter.next();
+  }
+  return { keys, values };
 }
 
 /** Serves `request` with moves of `iter`, an iterator over `cf`. */

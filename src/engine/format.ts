@@ -28,18 +28,18 @@ export function prepareDirectory(path: string): void {
 }
 
 /**
- * Checks the marker of a locked directory, or writes that of a new one. Throws RUTILE:Engine:Format for
- * a format that this version does not know, and for a RocksDB directory without a marker;
+ * Checks the marker of a locked directory, or writes that of a new one unless it `isReadOnly`. Throws
+ * RUTILE:Engine:Format for a format that this version does not know, and for a RocksDB directory without a marker;
  * RUTILE:Engine:Corruption for a damaged marker; or what the file system throws.
  */
-export function prepareMarker(path: string): void {
+export function prepareMarker(path: string, isReadOnly = false): void {
   const marker = readMarker(path);
   if (marker !== undefined) {
     checkMarker(path, marker);
   } else if (existsSync(join(path, ROCKSDB_FILE))) {
     const text = `${path} holds a RocksDB database that Rutile did not write (no ${FORMAT_FILE})`;
     throw new TikvError("RUTILE:Engine:Format", text);
-  } else {
+  } else if (!isReadOnly) {
     syncParents(path);
     writeMarker(path, FORMAT_FIRST);
   }

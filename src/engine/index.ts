@@ -15,6 +15,7 @@ export {
 } from "./cold/attempt.js";
 export { DiskReads, LATER } from "./cold/disk_reads.js";
 export { addDataChanges, type DataChanges, noDataChanges } from "./data_changes.js";
+export { FOR_READING } from "./directory/holder.js";
 export { type DirectoryLock, lockDirectory } from "./directory/lock.js";
 export { DirectoryPlace } from "./directory/place.js";
 export { noSpaceError } from "./disk_full.js";

@@ -7,19 +7,21 @@ import { resolve } from "node:path";
 import { assert, errorMessage, TikvError } from "../base/index.js";
 import { lockedError, lockHolder } from "./directory/holder.js";
 import { type DirectoryLock, lockDirectory } from "./directory/lock.js";
+import { lockAfterReaders, watchForWriter } from "./directory/readers.js";
 import { noSpaceError } from "./disk_full.js";
 import { prepareDirectory, prepareMarker } from "./format.js";
 import { librocksdbPresent, loadLibrocksdb } from "./librocksdb/api.js";
 import { openLibrocksdbEngine } from "./librocksdb/engine.js";
 import { openMemoryEngine } from "./memory/engine.js";
+import { OverlayEngine } from "./read_only/engine.js";
 import { openRocksdbEngine } from "./rocksdb/engine.js";
-import type { Engine, EngineBinding, EngineOptions } from "./types.js";
+import type { Engine, EngineBinding, EngineOptions, ReadOnlyOptions } from "./types.js";
 
 /** The binding whose RocksDB this process has loaded; closing an engine does not unload it. */
 let loadedBinding: EngineBinding | undefined;
 
 /**
- * Returns an open engine. Creates the directory if it is missing.
+ * Returns an open engine. Creates the directory if it is missing, unless it is to be read only.
  * Errs with TikvError: RUTILE:Engine:Locked, Corruption, Format, Unavailable or Io.
  */
 export async function openEngine(options: EngineOptions): Promise<Engine> {
@@ -33,13 +35,18 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
   };
   let lock: DirectoryLock | undefined;
   try {
-    prepareDirectory(options.path);
+    const { path, readOnly } = options;
+    if (readOnly === undefined) prepareDirectory(path);
     // When a worker thread ends, the npm binding closes its databases. Those of librocksdb may run on.
-    lock = lockDirectory(options.path, binding === "librocksdb");
-    prepareMarker(options.path);
-    return await (binding === "librocksdb"
+    const outlivesThread = binding === "librocksdb";
+    lock = readOnly
+      ? lockForReading(path, outlivesThread, readOnly)
+      : await lockAfterReaders(path, outlivesThread);
+    prepareMarker(path, readOnly !== undefined);
+    const engine = await (binding === "librocksdb"
       ? openLibrocksdbEngine(onDisk, lock)
       : openRocksdbEngine(onDisk, lock));
+    return readOnly ? new OverlayEngine(engine, options.onFatal) : engine;
   } catch (error) {
     lock?.release();
     // An older version holds only RocksDB's lock, and its files change while the check reads them.
@@ -49,6 +56,20 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
     }
     throw noSpaceError(options.path, error) ?? typed(options.path, error);
   }
+}
+
+function lockForReading(
+  path: string,
+  outlivesThread: boolean,
+  { onWanted }: ReadOnlyOptions,
+): DirectoryLock {
+  const lock = lockDirectory(path, outlivesThread, true);
+  const watch = onWanted && watchForWriter(lock.pinnedPath, onWanted);
+  const release = (): void => {
+    watch?.stop();
+    lock.release();
+  };
+  return { ...lock, release };
 }
 
 function typed(path: string, error: unknown): TikvError {

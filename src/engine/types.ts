@@ -347,6 +347,8 @@ export interface Engine {
   readonly description: string;
   /** What this build of RocksDB does not promise, and what to do about it. A start must show it. */
   readonly warning?: string | undefined;
+  /** Whether it keeps all writes in memory, and forgets them at `close` (read_only/engine.ts). */
+  readonly isReadOnly?: boolean;
   /** Directory, or the empty string for memory. */
   readonly path: string;
 
@@ -407,6 +409,11 @@ export interface Engine {
 /** Most open table files, where the limit of open files leaves room for them. */
 export const OPEN_TABLES_MAX = 512;
 
+export interface ReadOnlyOptions {
+  /** Called when a writer waits for the directory. */
+  readonly onWanted?: (() => void) | undefined;
+}
+
 export interface EngineOptions {
   readonly path: string;
   /** "auto": librocksdb if the library can be loaded, otherwise the npm binding. */
@@ -421,6 +428,8 @@ export interface EngineOptions {
   readonly openTablesMax?: number;
   /** Whether `close` moves the write-ahead log into table files (tables/closing.ts). */
   readonly flushAtClose?: boolean;
+  /** Present: the directory must exist, and nothing in it changes. Other readers may have it open too. */
+  readonly readOnly?: ReadOnlyOptions | undefined;
   /** Called once with the first write or sync error, or a missed deadline of the bridge. */
   readonly onFatal: (error: Error) => void;
 }

@@ -5,12 +5,12 @@
  */
 
 import { once, setMaxListeners } from "node:events";
-import { existsSync, realpathSync } from "node:fs";
+import { existsSync, realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { type Loaded, loadProgramKeys, startDirs } from "../base/config/index.js";
 import { assert, errorMessage, type Logger, TikvError } from "../base/index.js";
 import { startAwakeTimer } from "../base/timers/index.js";
-import { DirectoryPlace } from "../engine/index.js";
+import { DirectoryPlace, FOR_READING, type ReadOnlyOptions } from "../engine/index.js";
 import { type LinkedPd, onlyStoreAt, startLinkedPd } from "../pd/index.js";
 import { PdClient } from "../pd_client/index.js";
 import { holderIn, SINCE_THE_WAIT } from "../rpc/ipc/index.js";
@@ -54,6 +54,8 @@ export interface EmbeddedHooks {
    * decides whether it may open an unfinished restore.
    */
   readonly makeWay?: (() => void) | undefined;
+  /** With it, nothing in the directory changes, and no other process finds the node. Its clients must not write. */
+  readonly isReadOnly?: boolean;
   /** Where PD and the store lie, if not as the directory says. */
   readonly dirs?: NodeDirs;
   /** Runs before anything is opened, and outside the time limit of the start. Resolves with whether it has waited. */
@@ -89,10 +91,10 @@ export function embeddedConfig(keys: ProgramKeys): Loaded<"start"> {
   throw invalid(`config: ${loaded.error}`);
 }
 
-/** Creates a directory if it is missing, and returns the one path that all its names lead to. */
-export function embeddedDir(path: string): string {
+/** Creates a directory if it is missing and to be written, and returns the one path that all its names lead to. */
+export function embeddedDir(path: string, isReadOnly = false): string {
   try {
-    checkDataDir(path);
+    if (!isReadOnly) checkDataDir(path);
   } catch (error) {
     throw forProgram(error, path);
   }
@@ -106,7 +108,13 @@ export async function startEmbedded(
   dir: string,
   config: Loaded<"start">,
   logger: Logger,
-  { beforeStart, dirs: given, failure = new AbortController(), makeWay }: EmbeddedHooks = {},
+  {
+    beforeStart,
+    dirs: given,
+    failure = new AbortController(),
+    isReadOnly,
+    makeWay,
+  }: EmbeddedHooks = {},
 ): Promise<EmbeddedNode> {
   // Each client listens.
   setMaxListeners(0, failure.signal);
@@ -124,14 +132,18 @@ export async function startEmbedded(
   };
   let hasWaited = false;
   try {
-    backup = continuousBackupOf(config.values, env);
+    backup = isReadOnly ? undefined : continuousBackupOf(config.values, env);
     const isInMemory = dir === "" || config.values["engine.binding"] === "memory";
     // The part that has failed may never end its start.
     const failed = once(failure.signal, "abort").then(() => Promise.reject(failure.signal.reason));
     const start = async (): ReturnType<typeof startRoles> => {
       const dirs = isInMemory ? IN_MEMORY : (given ?? nodeDirs(startDirs(config, dir)));
       hasWaited = (await beforeStart?.(dirs, env)) === true;
-      return startRoles(dirs, config, env, { backup, makeWay });
+      return startRoles(dirs, config, env, {
+        backup,
+        makeWay,
+        readOnly: isReadOnly ? { onWanted: makeWay } : undefined,
+      });
     };
     const started = await Promise.race([start(), failed]);
     const catchUp = backup?.catchUp.bind(backup, graceMs);
@@ -142,17 +154,21 @@ export async function startEmbedded(
   }
 }
 
+interface Roles {
+  readonly backup: ContinuousBackup | undefined;
+  readonly makeWay: EmbeddedHooks["makeWay"];
+  readonly readOnly: ReadOnlyOptions | undefined;
+}
+
 async function startRoles(
   dirs: NodeDirs,
   config: Loaded<"start">,
   env: Environment,
-  {
-    backup,
-    makeWay,
-  }: { readonly backup?: ContinuousBackup | undefined; readonly makeWay: EmbeddedHooks["makeWay"] },
+  { backup, makeWay, readOnly }: Roles,
 ): Promise<Omit<EmbeddedNode, "catchUp" | "failed" | "stop">> {
   const dir = dirs.base;
   refuseHost(dirs.pd);
+  if (readOnly) refuseUnreadable(dirs);
   const addresses = newPortlessAddresses();
   const values = {
     ...config.values,
@@ -170,13 +186,14 @@ async function startRoles(
   });
   const links = new LinkServer();
   env.shutdown.add("links", async () => links.close());
-  const pd = await startOwnPd(values, dirs.pd, links, env, backup);
-  if (makeWay === undefined) refuseUnfinished(dir);
+  const pd = await startOwnPd(values, dirs.pd, links, env, { backup, readOnly });
+  if (makeWay === undefined || readOnly) refuseUnfinished(dir);
   if (dir !== "") await checkAlone(dir, dirs.store, links);
   let limit: ReturnType<typeof limitStart> | undefined;
   const store = await startTikvNode(
     {
       ...{ config: values, given: config.given, dataDir: dirs.store, pdEndpoints: [pd.address] },
+      readOnly,
       openPd: (options) => {
         limit = limitStart(env);
         return new PdClient({ ...options, link: links.connect() });
@@ -189,7 +206,7 @@ async function startRoles(
     },
     env,
   ).finally(() => limit?.stop());
-  if (store.warning !== undefined) env.logger.warn(store.warning);
+  if (store.warning !== undefined && !readOnly) env.logger.warn(store.warning);
   const engineDirs = dir === "" ? [] : [dirs.pd, join(dirs.store, ENGINE_DIR)];
   const places = engineDirs.map((path) => new DirectoryPlace(path));
   const checkPlace = (): void => {
@@ -207,7 +224,10 @@ async function startRoles(
   // Before the IPC server opens: no new transaction may be taken for an old one.
   if (dir !== "") await oldLocks.resolve(() => true);
   const serve = (pipe: Pipe): void => links.serve(oldLocks.following(pipe));
-  const ipcServer = await openNodeIpc({ ...node, dir, addresses, makeWay, listen, serve }, env);
+  const ipcServer = await openNodeIpc(
+    { ...node, dir: readOnly ? "" : dir, addresses, makeWay, listen, serve },
+    env,
+  );
   backup?.start({
     leads: () => !env.signal.aborted,
     source: async () => ({ way: await ipcServer.pass() }),
@@ -235,7 +255,7 @@ async function startOwnPd(
   dir: string,
   links: LinkServer,
   env: Environment,
-  backup: ContinuousBackup | undefined,
+  ways: Omit<Roles, "makeWay">,
 ): Promise<LinkedPd> {
   const toStore = onlyStoreAt(values["server.addr"], links.connect());
   let pd: Promise<LinkedPd> | undefined;
@@ -243,10 +263,18 @@ async function startOwnPd(
     start: (options, deps) =>
       (pd = startLinkedPd(options, { ...deps, ...toStore, tickAtRestMs: PD_REST_MS }, links)),
     connect: () => links.connect(),
-    backup,
+    ...ways,
   });
   assert(pd !== undefined, "an embedded PD keeps its own data");
   return pd;
+}
+
+/** A first start that was killed may have left a PD without a store. */
+function refuseUnreadable({ base, store }: NodeDirs): void {
+  refuseUnfinished(base);
+  if (statSync(join(store, ENGINE_DIR, "CURRENT"), { throwIfNoEntry: false })) return;
+  const text = `${base} holds no store to read, only its PD; open it once without readOnly`;
+  throw new TikvError("RUTILE:Client:NoStore", text);
 }
 
 function openUrlAdvice(command: string): string {
@@ -275,7 +303,9 @@ function forProgram(error: unknown, dir: string, hasWaited = false): unknown {
   }
   if (error.code === "RUTILE:Engine:Locked") {
     const what = `${dir} is open in ${holderIn(error)}${hasWaited ? SINCE_THE_WAIT : ""}`;
-    const text = `${what}. To share it, give each program the option { shared: true }`;
+    const text = message.includes(FOR_READING)
+      ? `${what}${FOR_READING}. Close that client, or give it the option { shared: true }, with which it makes way`
+      : `${what}. To share it, give this open() the option { shared: true }; the owner needs none`;
     return new TikvError(error.code, text, { cause: error });
   }
   if (!message.includes("another --data-dir")) return error;

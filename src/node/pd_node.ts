@@ -1,7 +1,7 @@
 /** The placement driver of a process: its start, its port, its stop. */
 import { randomBytes } from "node:crypto";
 import { type Host, type PdConfig, parseAddress } from "../base/config/index.js";
-import { type Engine, openEngine } from "../engine/index.js";
+import { type Engine, openEngine, type ReadOnlyOptions } from "../engine/index.js";
 import { type PdDeps, startElectedPd, startPd } from "../pd/index.js";
 import { addressOf } from "../pd_client/index.js";
 import type { Link } from "../rpc/link/index.js";
@@ -38,6 +38,7 @@ interface PdWays {
   readonly start?: typeof startPd;
   readonly connect?: () => Link;
   readonly backup?: PdDeps["backup"];
+  readonly readOnly?: ReadOnlyOptions | undefined;
 }
 
 /**
@@ -49,13 +50,13 @@ export async function startPdNode(
   dataDir: string,
   flag: string,
   env: Environment,
-  { backup, connect, start = startPd }: PdWays = {},
+  { backup, connect, readOnly, start = startPd }: PdWays = {},
 ): Promise<PdNode> {
   const { clock, metrics, shutdown, fatal } = env;
   const logger = env.logger.child({ component: "pd" });
   const etcd = etcdOptions(config, logger);
   try {
-    if (dataDir !== "") checkDataDir(dataDir);
+    if (dataDir !== "" && !readOnly) checkDataDir(dataDir);
   } catch (error) {
     // Beside an etcd the directory holds only a note. PD serves without one, and warns.
     if (etcd === undefined) throw error;
@@ -67,7 +68,12 @@ export async function startPdNode(
   const deps: PdDeps = {
     openEngine: async (options) => {
       const library = config["engine.library"];
-      engine = await openEngine({ ...options, library, openTablesMax: fileShares().pdTables });
+      engine = await openEngine({
+        ...options,
+        library,
+        readOnly,
+        openTablesMax: fileShares().pdTables,
+      });
       return engine;
     },
     clock,
@@ -92,7 +98,10 @@ export async function startPdNode(
   const address = parseAddress(config["client-urls"][0] as string) as Host;
   const wanted = { flag, address, retry: env.options.portRetry };
   const pd = await listenOn(wanted, (at) => {
-    const options = pdOptions(config, dataDir, address, at);
+    const options = {
+      ...pdOptions(config, dataDir, address, at),
+      isReadOnly: readOnly !== undefined,
+    };
     return etcd === undefined
       ? start(options, deps)
       : startElectedPd(options, etcd, deps, env.signal);
@@ -103,7 +112,7 @@ export async function startPdNode(
   shutdown.add("pd", () => pd.stop());
   // Not earlier: with --port-retry, earlier attempts opened engines that are closed again.
   if (engine !== undefined) bindEngineMetrics(metrics, engine, "pd");
-  startGcLeader(config, { address: endpoint, gc: pd.gc, connect }, tls?.client, env);
+  if (!readOnly) startGcLeader(config, { address: endpoint, gc: pd.gc, connect }, tls?.client, env);
   return {
     address: pd.address,
     advertisedAddress: endpoint,

@@ -20,7 +20,12 @@ import {
 import { assert, formatSize, Prng } from "../base/index.js";
 import { type Kernels, loadKernels } from "../base/kernel/index.js";
 import { realTimers } from "../base/timers/index.js";
-import { type Engine, markExpiryFormat, openEngine } from "../engine/index.js";
+import {
+  type Engine,
+  markExpiryFormat,
+  openEngine,
+  type ReadOnlyOptions,
+} from "../engine/index.js";
 import { OWN_CALLER } from "../format/region/index.js";
 import { PdClient, type PdClientConfig } from "../pd_client/index.js";
 import type { ClientTls } from "../rpc/tls/index.js";
@@ -67,6 +72,7 @@ import {
   raftTransportOptions,
   serverOptions,
   storageOptions,
+  withoutUpkeep,
 } from "./tikv_options.js";
 import { type NodeTls, openTls } from "./tls.js";
 
@@ -79,6 +85,8 @@ export interface TikvNodeOptions {
   readonly given?: ReadonlySet<string>;
   /** Empty = in memory. */
   readonly dataDir: string;
+  /** Present: nothing in `dataDir` changes, and what the store writes is lost. No client may write. */
+  readonly readOnly?: ReadOnlyOptions | undefined;
   /** host:port each. */
   readonly pdEndpoints: readonly string[];
   /** Opens PD's client in place of the default; it gets this store's options. */
@@ -116,14 +124,23 @@ const COMPACTION_THREADS = "rocksdb:low";
 
 /** Starts a store and waits until it serves requests, for as long as PD is absent. */
 export async function startTikvNode(options: TikvNodeOptions, env: Environment): Promise<TikvNode> {
-  const { config: asked, dataDir, given, handsOver, openPd, pdEndpoints, serve } = options;
+  const {
+    config: asked,
+    dataDir,
+    given,
+    handsOver,
+    openPd,
+    pdEndpoints,
+    readOnly,
+    serve,
+  } = options;
   const { metrics, clock, signal, shutdown, fatal } = env;
   const logger = env.logger.child({ component: "tikv" });
-  const engine = await openStoreEngine(asked, dataDir, env);
+  const engine = await openStoreEngine(asked, options, env);
   const config = given === undefined ? asked : inKeyModeOf(engine, asked, given, logger);
   // Access rules depend on the key mode.
   const tls = openTls(config, logger);
-  const live = await openLiveConfig(config, given, dataDir, env);
+  const live = await openLiveConfig(config, options, env);
   const cores = { name: "tikv_server_cpu_cores_quota", help: "Cores that this process may use." };
   metrics.gauge(cores).set(cpuCoresQuota());
   const kernels = serve === undefined ? loadKernels() : sharedKernels();
@@ -155,17 +172,21 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
   const raft = raftTransport(config, { kernels, pd, tls: tls?.client }, env);
   const starting = startStore(
     {
-      raftstore: live.follow((now) => raftstoreOptions(now, placement)),
-      storage: live.follow((now) => storageOptions(now, usableMemoryBytes())),
+      raftstore: live.follow((now) =>
+        raftstoreOptions(readOnly ? withoutUpkeep(now) : now, placement),
+      ),
+      storage: live.follow((now) =>
+        storageOptions(readOnly ? withoutUpkeep(now) : now, usableMemoryBytes()),
+      ),
     },
     {
       ...{ engine, pd, clock, logger, metrics, kernels, signal, onFatal: fatal },
       timers: realTimers,
       prng: randomPrng(),
       keyLoad,
-      snapFiles: openSnapFiles(dataDir),
+      snapFiles: openSnapFiles(readOnly ? "" : dataDir),
       onCapabilityInUse: (capability) => {
-        const isOnDisk = engine.binding !== "memory";
+        const isOnDisk = engine.binding !== "memory" && !readOnly;
         if (capability === "txn-expiry" && isOnDisk) markExpiryFormat(join(dataDir, ENGINE_DIR));
       },
       transport: (hooks) => raft.start(hooks).transport,
@@ -222,12 +243,16 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
 /** Opens the configuration that POST /config changes, and lets the level of the log follow it. */
 async function openLiveConfig(
   values: TikvConfig,
-  given: ReadonlySet<string> | undefined,
-  dataDir: string,
+  { dataDir, given, readOnly }: TikvNodeOptions,
   { logger, shutdown }: Environment,
 ): Promise<LiveConfig> {
   const configured = { values, given: given ?? new Set(Object.keys(values)) };
-  const live = await LiveConfig.open(configured, dataDir, logger.child({ component: "config" }));
+  const live = await LiveConfig.open(
+    configured,
+    dataDir,
+    logger.child({ component: "config" }),
+    readOnly !== undefined,
+  );
   shutdown.add("config changes", () => live.close());
   const followLevel = (before: TikvConfig): void => {
     const level = live.values["log.level"];
@@ -308,12 +333,12 @@ function hostOf(config: TikvConfig): Host {
 
 async function openStoreEngine(
   config: TikvConfig,
-  dataDir: string,
+  { dataDir, readOnly }: TikvNodeOptions,
   env: Environment,
 ): Promise<Engine> {
-  if (dataDir !== "") checkDataDir(dataDir);
+  if (dataDir !== "" && !readOnly) checkDataDir(dataDir);
   const path = dataDir === "" ? "" : join(dataDir, ENGINE_DIR);
-  const engine = await openEngine(engineOptions(config, path, env.fatal));
+  const engine = await openEngine({ ...engineOptions(config, path, env.fatal), readOnly });
   env.shutdown.add("engine", () => engine.close());
   if (path !== "") lowerPriorityOf(COMPACTION_THREADS);
   bindEngineMetrics(env.metrics, engine, "kv");

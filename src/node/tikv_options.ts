@@ -182,3 +182,19 @@ export function raftTransportOptions(config: TikvConfig): RaftTransportOptions {
     concurrentSendSnapLimit: config["server.concurrent-send-snap-limit"],
   };
 }
+
+/**
+ * Returns the configuration of a store that only reads. It deletes nothing, which would only fill its memory. It
+ * splits no Region, because a client would keep the new epoch when a writer takes over with the old one.
+ */
+export function withoutUpkeep(config: TikvConfig): TikvConfig {
+  const never = Number.MAX_SAFE_INTEGER;
+  return {
+    ...config,
+    "gc.poll-interval": 0,
+    "storage.ttl-check-poll-interval": 0,
+    "raftstore.region-compact-check-interval": 0,
+    "coprocessor.region-max-size": never,
+    "coprocessor.region-max-keys": never,
+  };
+}

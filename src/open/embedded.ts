@@ -3,7 +3,7 @@ import { errorMessage, TikvError } from "../base/index.js";
 import { type Client, ClientError, type ConnectOptions } from "../client/index.js";
 import { checkedOptions, connectInside } from "../client/internal.js";
 import { BackupThreads } from "./backup.js";
-import { type Hold, holdStore } from "./hold.js";
+import { type Hold, holdStore, type Wanted } from "./hold.js";
 import type { OpenOptions } from "./target.js";
 
 type Keys = NonNullable<OpenOptions["config"]>;
@@ -18,15 +18,19 @@ const MODE_KEYS: Readonly<Record<string, Keys>> = {
 export async function openEmbedded(
   path: string,
   config: Keys,
-  shared: boolean,
+  how: Omit<Wanted, "keys" | "log" | "path">,
   options: ConnectOptions,
 ): Promise<Client> {
   const { log } = checkedOptions(options);
   const keys = { ...MODE_KEYS[options.apiVersion ?? "auto"], ...config };
   let hold: Hold | undefined;
   try {
-    hold = await holdStore({ path, keys, shared, log }, options);
-    const store = { backups: new BackupThreads(hold.backupSource, config), ...hold };
+    hold = await holdStore({ path, keys, log, ...how }, options);
+    const store = {
+      backups: new BackupThreads(hold.backupSource, config),
+      isReadOnly: how.readOnly,
+      ...hold,
+    };
     return await connectInside(hold.link, hold.keyMode, options, store);
   } catch (error) {
     await hold?.release();

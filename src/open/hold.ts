@@ -2,15 +2,17 @@
 import { realpathSync } from "node:fs";
 import { resolve } from "node:path";
 import { type Logger, TikvError } from "../base/index.js";
-import type { ConnectOptions } from "../client/index.js";
+import { ClientError, type ConnectOptions } from "../client/index.js";
 import { type BackupSource, BY_NAME, invalidArgument, type Presence } from "../client/internal.js";
 import type { LeaseRequest } from "../node/internal.js";
 import { readOwnerFile, unlessLocked } from "../rpc/ipc/index.js";
 import { Link } from "../rpc/link/index.js";
+import { holdsData } from "./existing.js";
 import { presenceIn } from "./presence.js";
-import { Guest, leaseAlone, visitOrLease } from "./shared.js";
+import { Guest, leaseAlone, type Visit, visitOrLease } from "./shared.js";
 import { IN_MEMORY } from "./target.js";
 import { type Lease, leaseNode } from "./thread.js";
+import { YieldingNode } from "./yielding.js";
 
 /** The default of connectTimeoutMs here. An owner lets nobody in before it has read its log. */
 const PATIENCE_MS = 30_000;
@@ -19,6 +21,8 @@ export interface Wanted {
   readonly path: string;
   readonly keys: LeaseRequest["keys"];
   readonly shared: boolean;
+  readonly readOnly: boolean;
+  readonly createIfMissing: boolean;
   readonly log: Logger;
 }
 
@@ -35,11 +39,16 @@ export async function holdStore(
   wanted: Wanted,
   { connectTimeoutMs, signal }: ConnectOptions,
 ): Promise<Hold> {
-  const { keys, log, path, shared } = wanted;
+  const { keys, log, path, readOnly: isReadOnly, shared } = wanted;
   if (path === IN_MEMORY) return asOwner(await leaseNode(path, keys, log, { signal }), BY_NAME);
   const dir = resolve(path);
+  checkExists(wanted, dir);
   const patienceMs = connectTimeoutMs ?? PATIENCE_MS;
-  const sharing = { dir, patienceMs, lease: () => leaseNode(dir, keys, log, { signal }) };
+  const sharing = {
+    dir,
+    patienceMs,
+    lease: () => leaseNode(dir, keys, log, { isReadOnly, signal }),
+  };
   const owning = presenceIn(dir, () => true);
   if (!shared) return asOwner(await leaseAlone(sharing, signal), owning);
   if (keys["engine.binding"] === "memory") {
@@ -47,6 +56,7 @@ export async function holdStore(
       'shared: the engine "memory" keeps nothing in the directory; choose another',
     );
   }
+  if (isReadOnly) return asReadingGuest(wanted, patienceMs, signal);
   // Any other guest needs no thread. Wrong keys must show here, and not when this process takes over.
   if (Object.keys(keys).length > 0 || readOwnerFile(dir)?.pid === `${process.pid}`) {
     const leased = await unlessLocked(sharing.lease);
@@ -54,12 +64,68 @@ export async function holdStore(
   }
   const found = await visitOrLease(sharing, signal);
   if ("release" in found) return asOwner(found, owning);
+  return asGuest(wanted, found, patienceMs, (real) => leaseAtTakeover(real, wanted));
+}
+
+/** Throws NoStore if there is none, and none may be created. */
+function checkExists({ createIfMissing, keys, readOnly }: Wanted, dir: string): void {
+  if (createIfMissing && !readOnly) return;
+  const option = readOnly ? "readOnly" : "createIfMissing: false";
+  if (keys["engine.binding"] === "memory")
+    throw invalidArgument(`${option}: the engine "memory" reads no directory; choose another`);
+  if (holdsData(dir)) return;
+  throw new ClientError(
+    "RUTILE:Client:NoStore",
+    `${dir} holds no store, and ${option} creates none`,
+  );
+}
+
+/** A reader never becomes the owner. While there is none, it visits a node of its own, which makes way for one. */
+async function asReadingGuest(
+  wanted: Wanted,
+  patienceMs: number,
+  signal?: AbortSignal,
+): Promise<Hold> {
+  const { keys, log, path } = wanted;
+  const dir = realpathSync(path);
+  let opening = signal;
+  const node = new YieldingNode(dir, (makeWay) =>
+    leaseNode(dir, keys, log, { isReadOnly: true, makeWay, signal: opening }),
+  );
+  const lease = async (): Promise<Visit> => {
+    // A guest seeks only when its pipe has ended.
+    await node.stop();
+    const { keyMode, pipe } = await node.lease();
+    return { keyMode, pipe };
+  };
+  try {
+    const found = await visitOrLease({ dir, patienceMs, lease }, signal);
+    opening = undefined;
+    const hold = asGuest(wanted, found, patienceMs, lease);
+    return {
+      ...hold,
+      release: () => hold.release().finally(() => node.stop()),
+      backupSource: async () =>
+        node.isRunning ? { way: await (await node.lease()).pass() } : hold.backupSource(),
+    };
+  } catch (error) {
+    await node.stop();
+    throw error;
+  }
+}
+
+/** `takeOver` opens the directory when its owner has gone. */
+function asGuest(
+  wanted: Wanted,
+  found: Visit,
+  patienceMs: number,
+  takeOver: (dir: string) => Promise<Lease | Visit>,
+): Hold {
   try {
     checkKeyMode(wanted, found.keyMode);
     // A symbolic link on the way may lead elsewhere by the time of a takeover.
-    const real = realpathSync(dir);
-    const lease = (): Promise<Lease> => leaseAtTakeover(real, wanted);
-    const guest = new Guest({ dir: real, patienceMs, lease }, found.pipe);
+    const real = realpathSync(wanted.path);
+    const guest = new Guest({ dir: real, patienceMs, lease: () => takeOver(real) }, found.pipe);
     const { failed, link, release, store } = guest;
     const presence = presenceIn(real, () => guest.isOwner);
     const backupSource = async (): Promise<BackupSource> => {

@@ -1,10 +1,9 @@
 /** Opens the client of `rutile/level`, with the conditions and the error codes of classic-level. */
-import { statSync } from "node:fs";
-import { join } from "node:path";
 import type { AbstractOpenOptions } from "abstract-level";
 import { errorMessage, TikvError } from "../base/index.js";
 import type { Client } from "../client/index.js";
 import { invalidArgument } from "../client/internal.js";
+import { holdsData } from "./existing.js";
 import { type AdapterClient, isClient, type Source } from "./source.js";
 import { IN_MEMORY, placeOf } from "./target.js";
 
@@ -24,8 +23,7 @@ export function directoryOf(source: Source): string | undefined {
 export function checkExistence(directory: string, options: AbstractOpenOptions): void {
   const { createIfMissing, errorIfExists } = options;
   if (createIfMissing && !errorIfExists) return;
-  // PD's engine is the first that a new directory gets (node/layout.ts).
-  const exists = statSync(join(directory, "pd", "CURRENT"), { throwIfNoEntry: false });
+  const exists = holdsData(directory);
   if (exists && errorIfExists) {
     throw invalidArgument(
       `errorIfExists: a database exists at ${directory}; choose another path, or leave the option out`,

@@ -17,13 +17,21 @@ export async function open(target: OpenTarget, options: OpenOptions = {}): Promi
   if (typeof options !== "object" || options === null) {
     throw invalidArgument(invalidValueText("the options", options, "an object"));
   }
-  const { config = {}, shared = false, ...ofClient } = options;
+  const {
+    config = {},
+    createIfMissing = true,
+    readOnly = false,
+    shared = false,
+    ...ofClient
+  } = options;
   if (typeof config !== "object" || config === null || Array.isArray(config)) {
     const expected = 'an object such as { "gc.life-time": "1h" }';
     throw invalidArgument(invalidValueText("config", config, expected));
   }
-  if (typeof shared !== "boolean") {
-    throw invalidArgument(invalidValueText("shared", shared, "true or false"));
+  const how = { createIfMissing, readOnly, shared };
+  for (const [name, given] of Object.entries(how)) {
+    if (typeof given !== "boolean")
+      throw invalidArgument(invalidValueText(name, given, "true or false"));
   }
   if ("cluster" in place) {
     if (config["backup.continuous"]) {
@@ -32,7 +40,7 @@ export async function open(target: OpenTarget, options: OpenOptions = {}): Promi
     }
     const { pdEndpoints, tls } = connectOptions(place.cluster, ofClient);
     const backups = new BackupThreads(async () => ({ pdEndpoints, tls }), config);
-    return connectTransactional(place.cluster, ofClient, backups);
+    return connectTransactional(place.cluster, ofClient, backups, readOnly);
   }
   if (place.isDoubtful) {
     const reason =
@@ -44,5 +52,5 @@ export async function open(target: OpenTarget, options: OpenOptions = {}): Promi
   }
   // Loaded here, so that a program that opens only clusters loads no server.
   const { openEmbedded } = await import("./embedded.js");
-  return openEmbedded(place.path, config, shared, ofClient);
+  return openEmbedded(place.path, config, how, ofClient);
 }

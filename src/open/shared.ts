@@ -23,13 +23,13 @@ export interface Visit {
   readonly keyMode: Lease["keyMode"];
 }
 
-export interface Sharing {
+export interface Sharing<T = Lease | Visit> {
   /** Absolute. */
   readonly dir: string;
   /** How long a directory may be locked by a process that lets nobody in, ms. */
   readonly patienceMs: number;
   /** Opens the directory in this process. Throws Locked. */
-  lease(): Promise<Lease>;
+  lease(): Promise<T>;
 }
 
 const ADVICE = "stop that process, or raise connectTimeoutMs";
@@ -62,7 +62,7 @@ async function visit(dir: string, signal?: AbortSignal): Promise<Result<Visit, s
  * Returns a lease of a directory that is not to be shared. A visit makes `rutile ctl` give way, and finds the
  * URL of a server. Throws Locked.
  */
-export async function leaseAlone(sharing: Sharing, signal?: AbortSignal): Promise<Lease> {
+export async function leaseAlone(sharing: Sharing<Lease>, signal?: AbortSignal): Promise<Lease> {
   const leased = await unlessLocked(sharing.lease);
   if (leased.ok) return leased.value;
   if ((readOwnerFile(sharing.dir)?.kind ?? "program") === "program") throw leased.error;

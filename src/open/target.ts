@@ -17,10 +17,22 @@ export interface OpenOptions extends Omit<ConnectOptions, "pdEndpoints" | "cf" |
   readonly config?: Readonly<Record<string, string | number | boolean | readonly string[]>>;
   /**
    * For a directory: if another process has it open, become a client of that process, and take the
-   * directory over when it closes or dies. A cluster and ":memory:" ignore it.
+   * directory over when it closes or dies. That process needs no option. A cluster and ":memory:" ignore it.
    * @default false
    */
   readonly shared?: boolean;
+  /**
+   * Writes and locks throw ReadOnly. A directory must hold a store, and may lie on a read-only file system: no
+   * byte of it changes. Other readers can open it too, but a writer only if this client is `shared`.
+   * @default false
+   */
+  readonly readOnly?: boolean;
+  /**
+   * With false, a directory that holds no store throws NoStore, and stays as it is. A cluster and ":memory:"
+   * ignore it.
+   * @default true
+   */
+  readonly createIfMissing?: boolean;
 }
 
 export type Place =

@@ -104,12 +104,13 @@ class NodePort {
     this.channel.port1.on("close", () => this.isOver || this.worker.ref());
   }
 
-  ask(path: string, keys: LeaseRequest["keys"]): void {
+  ask(path: string, keys: LeaseRequest["keys"], isReadOnly: boolean): void {
     const port = this.channel.port2;
     const request: LeaseRequest = {
       port,
       path,
       keys,
+      isReadOnly,
       wantsLog: this.log !== NULL_LOGGER,
       makesWay: this.makeWay !== undefined,
     };
@@ -197,7 +198,9 @@ class NodePort {
 export interface LeaseOptions {
   readonly signal?: AbortSignal | undefined;
   /** Called when a program wants the directory. With it, the node takes no guests. */
-  readonly makeWay?: () => void;
+  readonly makeWay?: (() => void) | undefined;
+  /** The caller must refuse writes: the node would forget them. */
+  readonly isReadOnly?: boolean;
 }
 
 /** Returns a share of the node on `path`, which starts unless it runs already. Throws TikvError. */
@@ -205,13 +208,13 @@ export async function leaseNode(
   path: string,
   keys: LeaseRequest["keys"],
   log: Logger,
-  { makeWay, signal }: LeaseOptions = {},
+  { isReadOnly = false, makeWay, signal }: LeaseOptions = {},
 ): Promise<Lease> {
   const absolute = path === IN_MEMORY ? "" : resolve(path);
   const port = new NodePort(log, makeWay);
   const abort = (): void =>
     port.end(new TikvError("RUTILE:Client:Aborted", "aborted", { cause: signal?.reason }));
-  port.ask(absolute, keys);
+  port.ask(absolute, keys, isReadOnly);
   if (signal) onAbort(signal, abort);
   return port.opened.finally(() => signal && offAbort(signal, abort));
 }

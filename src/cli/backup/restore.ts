@@ -182,7 +182,7 @@ async function intoCluster(job: Run): Promise<void> {
 async function intoDirectory(job: Run, path: string): Promise<void> {
   const { context, force, request } = job;
   const engine = context.engine();
-  const { holdsData } = await import("../directory/data_dir.js");
+  const { holdsData } = await import("../../open/internal.js");
   const isOther = (name: string): boolean => !OWN_NAMES.includes(name) && !isClutter(name);
   if (existsSync(path) && !holdsData(path) && !hasMark(path) && readdirSync(path).some(isOther))
     throw new ToolError(`--data-dir: ${path} holds other files; name a new or empty directory`);

@@ -6,6 +6,7 @@ import { type Command, Option } from "commander";
 import { addBackupCommands } from "../backup/commands.js";
 import { addDataCommands } from "../data/commands.js";
 import { addPageCommand } from "../directory/page.js";
+import { onlyReads } from "../directory/reading.js";
 import { CTL_DESCRIPTION } from "../flags.js";
 import { addHostCommands } from "../host/command.js";
 import { addRecoverCommand } from "../recover/command.js";
@@ -126,6 +127,9 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
     .option("--hex", "print keys and values as hex")
     .addHelpText("after", HELP);
   const context = new CtlContext(ctl, io);
+  ctl.hook("preAction", (_, command) => {
+    context.onlyReads = onlyReads(ctl, command);
+  });
   ctl.hook("postAction", () => context.close());
   for (const [task, adders] of Object.entries(COMMANDS_BY_TASK)) {
     ctl.commandsGroup(task);

@@ -63,6 +63,8 @@ const TLS_FLAGS = { ca: "--cacert", cert: "--cert", key: "--key" };
 export const API_VERSIONS: readonly ApiVersionOption[] = ["auto", "V1", "V1TTL", "V2"];
 
 export class CtlContext {
+  /** Whether the command that runs changes nothing in the store. */
+  onlyReads = false;
   private readonly ctl: Command;
   private readonly io: CtlIo;
   private dataDir: DataDir | undefined;
@@ -127,7 +129,8 @@ export class CtlContext {
     const { timeout } = this.options;
     const { binding, library } = this.engine();
     const allKeys = { ...keys, "engine.binding": binding, "engine.library": library };
-    this.dataDir = new DataDir(path, timeout * 1000, allKeys, isRestore);
+    const purpose = isRestore ? "restore" : this.onlyReads ? "read" : "write";
+    this.dataDir = new DataDir(path, timeout * 1000, allKeys, purpose);
     return [await this.dataDir.pdAddress()];
   }
 

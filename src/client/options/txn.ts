@@ -92,7 +92,10 @@ export interface GivenTxnOptions extends GivenOptions {
 
 /** `isolation` is optional, because programs that build these options themselves may not know it. */
 export type TxnClientOptions = Complete<Omit<GivenTxnOptions, "isolation">> &
-  Pick<GivenTxnOptions, "isolation">;
+  Pick<GivenTxnOptions, "isolation"> & {
+    /** The option `readOnly` of open(). */
+    readonly isReadOnly?: boolean;
+  };
 
 export const TXN_CLIENT_DEFAULTS: Omit<TxnClientOptions, "pdEndpoints"> = {
   ...CLIENT_DEFAULTS,

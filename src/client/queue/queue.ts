@@ -168,16 +168,19 @@ export class Queue<V = Uint8Array> {
   /** Lets a failed job run again, with all its attempts. Returns false if no failed job has this id. */
   async retry(id: string, options: OperationOptions = {}): Promise<boolean> {
     check("the job's id", id, TEXT);
+    this.#queues.checkWritable();
     return this.#changes.retry(id, checkedOperation(options, KINDS.operation));
   }
 
   /** Deletes a failed job. Returns false if no failed job has this id. */
   async discard(id: string, options: OperationOptions = {}): Promise<boolean> {
     check("the job's id", id, TEXT);
+    this.#queues.checkWritable();
     return this.#changes.discard(id, checkedOperation(options, KINDS.operation));
   }
 
   #within(options: CancelOptions, kinds: OptionKinds): Within {
+    this.#queues.checkWritable();
     const operation = checkedOperation(options, kinds);
     return { txn: isGiven(options.txn) ? this.#jobs.join(options.txn) : undefined, operation };
   }

@@ -55,9 +55,15 @@ export class Queues {
     return new Jobs(new QueueLayout(parts as KeyPart[]), this.#common);
   }
 
-  /** Throws Closed. */
+  /** Throws ReadOnly. */
+  checkWritable(): void {
+    this.#transactions.checkWritable();
+  }
+
+  /** Throws Closed, ReadOnly. */
   startWorker(setup: WorkerSetup, signal: AbortSignal | undefined): QueueWorker {
     if (this.#isClosed) throw new ClientError("RUTILE:Client:Closed", "the client was closed");
+    this.checkWritable();
     this.#watches ??= new Watches(this.#transactions);
     const worker = new OpenWorker(setup, this.#watches);
     const beginClose = (): void => worker.close();

@@ -24,6 +24,7 @@ import {
   RAW_CLIENT_DEFAULTS,
   type RawClientOptions,
 } from "../options.js";
+import { readOnlyPairs } from "../pairs/read_only.js";
 import { patientPd } from "../patient_pd.js";
 import { publishedPd } from "../published_pd.js";
 import { Queues } from "../queue/queues.js";
@@ -59,17 +60,19 @@ export async function connectTransactional(
   target: ConnectTarget,
   options: ConnectOptions,
   backups?: Backups,
+  isReadOnly = false,
 ): Promise<Client> {
   const given = connectOptions(target, options);
   checkNoColumnFamily(given.cf);
   const { connection, txn } = await reach(given, "txn");
-  return transactionalOn(connection, txn, undefined, backups);
+  return transactionalOn(connection, { ...txn, isReadOnly }, undefined, backups);
 }
 
 /** A store in this process, as one of its clients sees it. */
 export interface OwnStore {
   readonly backups?: Backups;
   readonly presence?: Presence;
+  readonly isReadOnly?: boolean;
   /** Fires with the cause when the store has failed. */
   readonly failed: AbortSignal;
   /** Called when the client is closed. */
@@ -110,7 +113,11 @@ export async function connectInside(
   });
   const limits = { ...TXN_CLIENT_DEFAULTS, signal: options.signal };
   const linked = { link, stampsWrites: store.stampsWrites, ...txn };
-  return transactionalOn(await openConnection(linked, limits), txn, store);
+  return transactionalOn(
+    await openConnection(linked, limits),
+    { ...txn, isReadOnly: store.isReadOnly === true },
+    store,
+  );
 }
 
 interface Reached {
@@ -305,7 +312,7 @@ function transactionalOn(
   const admitTransactions = (): void => {};
   return new Client(
     {
-      pairs,
+      pairs: txn.isReadOnly ? readOnlyPairs(pairs) : pairs,
       transactions,
       watches,
       locks,

@@ -8,7 +8,7 @@
 
 import { withDefaults } from "../../base/index.js";
 import { mapKey } from "../arguments.js";
-import { ClientError, withCaller } from "../errors.js";
+import { ClientError, readOnlyError, withCaller } from "../errors.js";
 import { fixedAs, type OptionRule } from "../option_rules.js";
 import {
   type BeginOptions,
@@ -172,6 +172,7 @@ export class OpenTransaction implements Run {
 
   /** Runs a write or a lock call. A commit that is called before it has ended waits for it, and fails with it. */
   async change<T>(run: () => Promise<T>): Promise<T> {
+    if (this.#context.options.isReadOnly) throw readOnlyError();
     const running = run();
     this.#changes.add(running);
     try {
@@ -333,6 +334,8 @@ export class OpenTransaction implements Run {
         this.#state = "committed";
         return undefined;
       }
+      // For what is written to `own` directly.
+      if (this.#context.options.isReadOnly) throw readOnlyError();
       if (!this.isPessimistic) await this.#turn?.beforeCommit(this, op);
       const commit = (): Promise<bigint | undefined> => {
         this.#heartbeat.start(input.primary, LOCK_TTL_MS / 2);

@@ -6,7 +6,7 @@ import { FUNCTION, invalidValueText, problemOf } from "../../base/index.js";
 import { composeTs, TS_MAX } from "../../format/codec/index.js";
 import type { Coding, Form } from "../coding.js";
 import type { ClientParts } from "../connect.js";
-import { ClientError, invalidArgument } from "../errors.js";
+import { ClientError, invalidArgument, readOnlyError } from "../errors.js";
 import { checkOptions, NO_EXPIRY, NO_RANGE, OF_SNAPSHOT, WITH_VALUES } from "../option_rules.js";
 import type { Lock } from "../options/lock.js";
 import {
@@ -47,6 +47,11 @@ export class Transactions {
   /** What a watch needs for timestamps, reads and the locks of dead writers. */
   get machinery(): { readonly context: TxnClientContext; readonly resolver: LockResolver } {
     return { context: this.#context, resolver: this.#resolver };
+  }
+
+  /** For what would write later, and in the background. Throws ReadOnly. */
+  checkWritable(): void {
+    if (this.#context.options.isReadOnly) throw readOnlyError();
   }
 
   /** Returns a timestamp above all earlier ones. */

@@ -6,9 +6,11 @@
 
 import { existsSync, readdirSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
+import { TikvError } from "../../base/index.js";
 import { syncPath } from "../../base/os/index.js";
 import { damaged } from "../../format/sst/index.js";
 import { tablePath } from "../tables/files.js";
+import type { TornEnd } from "./log_reader.js";
 import { currentManifest, type Manifest, readManifest } from "./manifest_check.js";
 import { checkSeen, recordSeen, SEEN_FILE } from "./manifest_seen.js";
 import { checkTable } from "./table_check.js";
@@ -35,10 +37,22 @@ export function recoverDirectory(directory: string, options: DirectoryCheckOptio
   const { failedBytes, name, sizeBytes } = state.manifest;
   if (failedBytes > 0) recordSeen(directory, { name, sizeBytes });
   // The last log first, so that after another power cut the logs end at the same record.
-  for (const { file, offset } of [...state.manifest.tornEnds, ...state.wal.tornEnds].reverse()) {
+  for (const { file, offset } of tornEndsOf(state).reverse()) {
     truncateSync(file, offset);
     syncPath(file);
   }
+}
+
+/** Returns what must go before RocksDB reads the directory: of the MANIFEST, then of the logs in their order. */
+export function tornEndsOf({ manifest, wal }: DirectoryState): TornEnd[] {
+  return [...manifest.tornEnds, ...wal.tornEnds];
+}
+
+/** As `checkDirectory`, for a reader, which cannot create a database. Throws RUTILE:Engine:Io if there is none. */
+export function checkExisting(directory: string, options: DirectoryCheckOptions): DirectoryState {
+  const state = checkDirectory(directory, options);
+  if (state !== undefined) return state;
+  throw new TikvError("RUTILE:Engine:Io", `${directory} holds no database to read`);
 }
 
 /**

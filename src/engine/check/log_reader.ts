@@ -10,7 +10,7 @@
  * all of that again when it closes the file: the log then ends in several attempts at one record.
  * The callers decide what is damage. Source: RocksDB wiki, "Write Ahead Log File Format".
  */
-import { equalBytes } from "../../base/index.js";
+import { assert, equalBytes } from "../../base/index.js";
 import { crc32c, maskedCrc } from "../../format/sst/index.js";
 
 export const LOG_BLOCK = 32 * 1024;
@@ -200,4 +200,14 @@ function startAfter(bytes: Uint8Array, offset: number): number | undefined {
     if (opensAt(bytes, at) && typeof physicalAt(bytes, at) !== "string") return at;
   }
   return undefined;
+}
+
+/** Returns a log with one record, which must fit into a block. */
+export function logOf(payload: Uint8Array): Uint8Array {
+  assert(HEADER + payload.length <= LOG_BLOCK, "the record fits into a block");
+  const log = Buffer.concat([new Uint8Array(HEADER), payload]);
+  log.writeUInt16LE(payload.length, 4);
+  log[HEADER - 1] = FULL;
+  log.writeUInt32LE(maskedCrc(crc32c(log, HEADER - 1, log.length)));
+  return log;
 }

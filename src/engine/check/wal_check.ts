@@ -47,8 +47,12 @@ export function checkWals(
   lastSequence: number,
 ): WalState {
   const replay = new Replay(lastSequence);
-  for (const number of logs) replay.read(join(directory, `${String(number).padStart(6, "0")}.log`));
+  for (const number of logs) replay.read(logPath(directory, number));
   return replay.state();
+}
+
+export function logPath(directory: string, number: number): string {
+  return join(directory, `${String(number).padStart(6, "0")}.log`);
 }
 
 class Replay {

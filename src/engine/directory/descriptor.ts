@@ -17,6 +17,8 @@ const OPEN_FLAGS = constants.O_RDONLY | constants.O_DIRECTORY | OWNER_FLAG;
 const LINUX_O_CLOEXEC = 0x80000;
 /** Makes open(2) take the lock. */
 const DARWIN_O_EXLOCK = 0x20;
+const DARWIN_O_SHLOCK = 0x10;
+const LOCK_SH = 1;
 const LOCK_EX = 2;
 const LOCK_NB = 4;
 
@@ -39,26 +41,32 @@ interface Libc {
 }
 
 /**
- * Opens and locks a directory; returns undefined if another descriptor has the lock. Node closes the
- * descriptors of a worker thread that ends, but not one that `outlivesThread`. Throws what the file
- * system throws.
+ * Opens and locks a directory; returns undefined if another descriptor has the lock, unless both are `isShared`.
+ * Node closes the descriptors of a worker thread that ends, but not one that `outlivesThread`. Throws what the
+ * file system throws.
  */
-export function openLocked(path: string, outlivesThread: boolean): Descriptor | undefined {
-  if (process.platform === "darwin") return openLockedOnDarwin(path);
+export function openLocked(
+  path: string,
+  outlivesThread: boolean,
+  isShared: boolean,
+): Descriptor | undefined {
+  if (process.platform === "darwin") return openLockedOnDarwin(path, isShared);
   const libc = process.platform === "linux" ? loadLibc() : undefined;
   const opened =
     libc === undefined
       ? openByNode(path)
       : (outlivesThread ? openByLibc : openForThread)(libc, path);
-  const attempt = libc === undefined ? lockByProgram(opened.fd) : lockByLibc(libc, opened.fd);
+  const attempt =
+    libc === undefined ? lockByProgram(opened.fd, isShared) : lockByLibc(libc, opened.fd, isShared);
   if (attempt !== "busy") return { ...opened, isLocked: attempt === "taken" };
   opened.close();
   return undefined;
 }
 
-function openLockedOnDarwin(path: string): Descriptor | undefined {
+function openLockedOnDarwin(path: string, isShared: boolean): Descriptor | undefined {
+  const lock = isShared ? DARWIN_O_SHLOCK : DARWIN_O_EXLOCK;
   try {
-    return { ...openByNode(path, DARWIN_O_EXLOCK | constants.O_NONBLOCK), isLocked: true };
+    return { ...openByNode(path, lock | constants.O_NONBLOCK), isLocked: true };
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === "EAGAIN" ? undefined : openByNode(path);
   }
@@ -87,14 +95,14 @@ function openForThread(libc: Libc, path: string): Descriptor {
   return { fd, isLocked: false, close };
 }
 
-function lockByLibc(libc: Libc, fd: number): Attempt {
-  if (libc.flock(fd, LOCK_EX | LOCK_NB) === 0) return "taken";
+function lockByLibc(libc: Libc, fd: number, isShared: boolean): Attempt {
+  if (libc.flock(fd, (isShared ? LOCK_SH : LOCK_EX) | LOCK_NB) === 0) return "taken";
   return libc.errno() === system.errno.EWOULDBLOCK ? "busy" : "unavailable";
 }
 
 /** flock(1) of util-linux or BusyBox locks the descriptor that it inherits; the lock stays when it ends. */
-function lockByProgram(fd: number): Attempt {
-  const { status, stderr } = spawnSync("flock", ["-n", "3"], {
+function lockByProgram(fd: number, isShared: boolean): Attempt {
+  const { status, stderr } = spawnSync("flock", [...(isShared ? ["-s"] : []), "-n", "3"], {
     stdio: ["ignore", "ignore", "pipe", fd],
   });
   if (status === 0) return "taken";

@@ -70,10 +70,14 @@ export function lockHolder(directory: string): number | undefined {
   });
 }
 
+/** Follows the holder in the error, if that is a reader. */
+export const FOR_READING = " for reading only";
+
 /** Returns RUTILE:Engine:Locked with the directory and, if known, the pid. */
-export function lockedError(directory: string, cause?: unknown): TikvError {
+export function lockedError(directory: string, cause?: unknown, isReader = false): TikvError {
   const pid = lockHolder(directory) ?? otherHolder(directory);
   const holder = pid === undefined ? "another process" : `process ${pid}`;
-  const text = `${directory} is open in ${holder}; stop it or choose another --data-dir`;
+  const how = isReader ? FOR_READING : "";
+  const text = `${directory} is open in ${holder}${how}; stop it or choose another --data-dir`;
   return new TikvError("RUTILE:Engine:Locked", text, { cause });
 }

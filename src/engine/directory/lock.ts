@@ -4,7 +4,7 @@
  */
 import { existsSync } from "node:fs";
 import { type Descriptor, openLocked } from "./descriptor.js";
-import { isHeldBy, lockedError, otherHolder } from "./holder.js";
+import { isHeldBy, lockedError, lockHolder, otherHolder } from "./holder.js";
 import { lockOnWindows } from "./windows.js";
 
 export interface DirectoryLock {
@@ -22,15 +22,20 @@ export interface DirectoryLock {
 
 /**
  * Locks a directory until `release`, or the end of the process, or that of the thread unless the lock
- * `outlivesThread`. Throws RUTILE:Engine:Locked, or what the file system throws.
+ * `outlivesThread`. Readers ask for a lock that `isShared`. Throws RUTILE:Engine:Locked, or what the file
+ * system throws.
  */
-export function lockDirectory(path: string, outlivesThread: boolean): DirectoryLock {
+export function lockDirectory(
+  path: string,
+  outlivesThread: boolean,
+  isShared = false,
+): DirectoryLock {
   if (process.platform === "win32") {
-    const lock = lockOnWindows(path);
+    const lock = lockOnWindows(path, isShared);
     if (lock === undefined) throw lockedError(path);
     return lock;
   }
-  let descriptor: Descriptor | undefined = openLocked(path, outlivesThread);
+  let descriptor: Descriptor | undefined = openLocked(path, outlivesThread, isShared);
   if (descriptor === undefined) throw lockedError(path);
   const { fd, isLocked } = descriptor;
   const lastingFd = descriptor.outlivesThread ? fd : undefined;
@@ -39,12 +44,27 @@ export function lockDirectory(path: string, outlivesThread: boolean): DirectoryL
     descriptor = undefined;
   };
   // Without flock, the descriptor itself is the claim. Of two that claim at once, at least one sees the other.
-  if (isHeldBy("self", path, fd) || (!isLocked && otherHolder(path) !== undefined)) {
+  const isClaimed = (): boolean =>
+    isHeldBy("self", path, fd) || (!isLocked && otherHolder(path) !== undefined);
+  // RocksDB does not take its own lock for a reader, and that is the only one which an older version holds.
+  if (isShared && isLocked ? lockHolder(path) !== undefined : isClaimed()) {
     release();
     throw lockedError(path);
   }
   const pinned = `/proc/self/fd/${fd}`;
   return { pinnedPath: existsSync(`${pinned}/.`) ? pinned : path, lastingFd, release };
+}
+
+/** Returns whether no writer has the lock, so that whoever has it only reads. */
+export function takesReaders(path: string): boolean {
+  if (process.platform === "win32") {
+    const lock = lockOnWindows(path, true);
+    lock?.release();
+    return lock !== undefined;
+  }
+  const descriptor = openLocked(path, false, true);
+  descriptor?.close();
+  return descriptor?.isLocked === true && lockHolder(path) === undefined;
 }
 
 /** Returns a message of RocksDB with the directory's `path` in place of its pinned path. */

@@ -29,26 +29,32 @@ interface PlainName {
 }
 
 /** Locks a directory; returns undefined if another handle has the lock. Throws as `plainName` does. */
-export function lockOnWindows(path: string): PlainName | undefined {
-  let fd: number;
+export function lockOnWindows(path: string, isShared = false): PlainName | undefined {
+  const flags = isShared
+    ? constants.O_RDONLY
+    : constants.O_RDWR | constants.O_CREAT | UV_FS_O_EXLOCK;
+  let fd: number | undefined;
   try {
-    fd = openSync(join(path, OWNER_FILE), constants.O_RDWR | constants.O_CREAT | UV_FS_O_EXLOCK);
+    fd = openSync(join(path, OWNER_FILE), flags);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "EBUSY") return undefined;
-    throw error;
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "EBUSY") return undefined;
+    // A directory from another system lacks the file, and a reader must not create it.
+    if (!isShared || code !== "ENOENT") throw error;
   }
+  const unlock = (): void => (fd === undefined ? undefined : closeSync(fd));
   try {
     const name = plainName(resolve(path), process.env.ProgramData ?? "C:\\ProgramData");
     let isHeld = true;
     const release = (): void => {
       if (!isHeld) return;
       isHeld = false;
-      closeSync(fd);
+      unlock();
       name.release();
     };
     return { pinnedPath: name.pinnedPath, release };
   } catch (error) {
-    closeSync(fd);
+    unlock();
     throw error;
   }
 }

@@ -21,6 +21,7 @@ type Signature = readonly [result: string, ...parameters: readonly string[]];
 
 const LIBROCKSDB = {
   rocksdb_open: [POINTER, POINTER, TEXT, POINTER],
+  rocksdb_open_for_read_only: [POINTER, POINTER, TEXT, BYTE, POINTER],
   rocksdb_close: ["void", POINTER],
   rocksdb_free: ["void", POINTER],
   rocksdb_cancel_all_background_work: ["void", POINTER, BYTE],

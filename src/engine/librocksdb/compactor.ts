@@ -15,7 +15,7 @@ export class Compactor {
 
   constructor(
     private readonly database: NativeDatabase,
-    private readonly note: ManifestNote,
+    private readonly note: ManifestNote | undefined,
   ) {}
 
   async compact({ first, last }: TableSpan, rewrite: boolean): Promise<void> {
@@ -62,6 +62,6 @@ export class Compactor {
     });
     this.running.set(ended, memory);
     await ended.finally(() => this.running.delete(ended));
-    await this.note.update();
+    await this.note?.update();
   }
 }

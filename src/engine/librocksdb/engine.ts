@@ -11,7 +11,7 @@ import { guardExit } from "../../base/os/index.js";
 import { representationCount } from "../batch_index.js";
 import { RangeCache } from "../cache/range_cache.js";
 import { cfKey, cfUpperBound } from "../cf.js";
-import { recoverDirectory } from "../check/directory_check.js";
+import { checkExisting, recoverDirectory } from "../check/directory_check.js";
 import { ManifestNote } from "../check/manifest_seen.js";
 import { UnsyncedRecords } from "../check/unsynced.js";
 import { Fetcher } from "../cold/fetcher.js";
@@ -25,6 +25,7 @@ import { isNotedUnlocked, noteUnlocked } from "../locks/unlocked_note.js";
 import { OpenHandles } from "../open_handles.js";
 import { pressureOf } from "../pressure.js";
 import { QueuedEngine } from "../queued_engine.js";
+import { viewOf } from "../read_only/view.js";
 import { closingWork } from "../tables/closing.js";
 import { ALL_KEYS, RocksdbTables } from "../tables/files.js";
 import type {
@@ -58,14 +59,26 @@ export async function openLibrocksdbEngine(
 ): Promise<Engine> {
   const api = loadLibrocksdb();
   // RocksDB verifies each block that it reads, but it does not detect gaps and lost ends.
-  recoverDirectory(options.path, { tables: false });
-  const isUnlocked = isNotedUnlocked(options.path);
+  const { path, readOnly } = options;
+  const view = readOnly && viewOf(lock.pinnedPath, checkExisting(path, { tables: false }));
+  if (view === undefined) recoverDirectory(path, { tables: false });
+  const isUnlocked = isNotedUnlocked(path);
   const db = await withNativeOptions(api, options, (native) =>
-    openNative(api, native, options.path, lock),
-  );
-  const engine = new LibrocksdbEngine(new NativeDatabase(api, options.path, db), options, lock);
+    openNative(api, native, options, view?.path ?? lock.pinnedPath),
+  ).catch((error: unknown) => {
+    view?.remove();
+    throw error;
+  });
+  const release = (): void => {
+    view?.remove();
+    lock.release();
+  };
+  const engine = new LibrocksdbEngine(new NativeDatabase(api, path, db), options, {
+    ...lock,
+    release,
+  });
   try {
-    await engine.note.update();
+    await engine.note?.update();
     await engine.locks.load(isUnlocked);
   } catch (error) {
     await engine.close();
@@ -77,17 +90,19 @@ export async function openLibrocksdbEngine(
 function openNative(
   api: Librocksdb,
   native: number,
-  path: string,
-  lock: DirectoryLock,
+  { path, readOnly }: EngineOptions,
+  openedAs: string,
 ): Promise<number> {
   const failure = allocateFixed(8);
   return new Promise((resolve, reject) => {
-    api.rocksdb_open.async(native, lock.pinnedPath, failure.address, (error, db) => {
+    const done = (error: Error | null, db: number): void => {
       const text = loadU64(failure.words, 0);
       if (error !== null) reject(error);
       else if (text === 0) resolve(db);
       else reject(openError(path, takeText(api, text)));
-    });
+    };
+    if (readOnly) api.rocksdb_open_for_read_only.async(native, openedAs, 0, failure.address, done);
+    else api.rocksdb_open.async(native, openedAs, failure.address, done);
   });
 }
 
@@ -129,7 +144,8 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
   readonly binding = "librocksdb";
   readonly description: string;
   readonly path: string;
-  readonly note: ManifestNote;
+  /** Undefined for a reader. */
+  readonly note: ManifestNote | undefined;
   private readonly database: NativeDatabase;
   protected override readonly queue: WriteQueue;
   private readonly handles = new OpenHandles();
@@ -160,7 +176,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
 
   constructor(
     database: NativeDatabase,
-    { flushAtClose, onFatal, rangeCache }: EngineOptions,
+    { flushAtClose, onFatal, rangeCache, readOnly }: EngineOptions,
     private readonly lock: DirectoryLock,
   ) {
     super();
@@ -172,7 +188,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     this.database = database;
     this.path = database.path;
     this.probe = new DiskProbe(lock.pinnedPath);
-    this.note = new ManifestNote(lock.pinnedPath);
+    this.note = readOnly ? undefined : new ManifestNote(lock.pinnedPath);
     this.description = `librocksdb ${api.version}`;
     this.multi = new MultiGet(database);
     this.readOptions = api.rocksdb_readoptions_create();
@@ -184,7 +200,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     const place = new DirectoryPlace(this.path, lock.pinnedPath);
     const native = { apply: this.apply.bind(this), syncLog: this.syncLog.bind(this) };
     const port = inPlaceOnly(native, () => place.loss());
-    this.flushesAtClose = () => flushAtClose === true && place.loss() === undefined;
+    this.flushesAtClose = () => flushAtClose === true && !readOnly && place.loss() === undefined;
     this.readers = new DiskReaders({ library: api.file, db: database.db, path: database.path });
     this.fetcher = new Fetcher(this.readers, this.handles);
     this.cache = new RangeCache(this.handles, rangeCache);
@@ -302,7 +318,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     await new Promise<void>((resolve, reject) => {
       api.rocksdb_close.async(db, (error) => (error === null ? resolve() : reject(error)));
     });
-    await this.note.update();
+    await this.note?.update();
     if (this.flushesAtClose() && this.locks.count === 0) noteUnlocked(this.path);
     this.keepLocked?.();
     this.lock.release();
@@ -335,7 +351,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
       const isWritten = !sync && isSmall && this.writeInline(batch);
       if (!isWritten) await this.database.callAsync("rocksdb_write", db, options, batch);
       this.unsynced.wrote(records, sync);
-      if (this.note.isDueAfter(representation.length)) await this.note.update();
+      if (this.note?.isDueAfter(representation.length)) await this.note.update();
     } finally {
       api.rocksdb_writebatch_destroy(batch);
     }

@@ -4,7 +4,7 @@
  */
 
 import { mkdtempSync, rmSync, statfsSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { devNull, tmpdir } from "node:os";
 import { join } from "node:path";
 import { MIB } from "../../base/index.js";
 import { type EngineOptions, OPEN_TABLES_MAX } from "../types.js";
@@ -76,8 +76,9 @@ export async function withNativeOptions<T>(
   api.rocksdb_options_set_max_background_jobs(native, BACKGROUND_JOBS_MAX);
   api.rocksdb_options_set_max_open_files(native, options.openTablesMax ?? OPEN_TABLES_MAX);
   api.rocksdb_options_set_bytes_per_sync(native, BYTES_PER_SYNC);
-  const logDirectory = infoLogDirectory();
-  api.rocksdb_options_set_db_log_dir(native, logDirectory);
+  // A reader may have nowhere to write. RocksDB does without a log that it cannot create.
+  const logDirectory = options.readOnly ? undefined : infoLogDirectory();
+  api.rocksdb_options_set_db_log_dir(native, logDirectory ?? devNull);
   api.rocksdb_options_set_info_log_level(native, INFO_LOG_LEVEL_HEADER);
   // Statistics threads would keep running while the process exits.
   api.rocksdb_options_set_stats_dump_period_sec(native, 0);
@@ -86,7 +87,7 @@ export async function withNativeOptions<T>(
   try {
     return await open(native);
   } finally {
-    rmSync(logDirectory, { recursive: true, force: true });
+    if (logDirectory !== undefined) rmSync(logDirectory, { recursive: true, force: true });
     api.rocksdb_options_destroy(native);
     api.rocksdb_block_based_options_destroy(table);
     api.rocksdb_cache_destroy(cache);

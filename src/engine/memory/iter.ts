@@ -1,6 +1,6 @@
 /** The iterator of the memory engine: a cursor over one frozen version, within bounds of one CF. */
 import { assert, compareBytes, EMPTY_BYTES, nextKey } from "../../base/index.js";
-import { arenaSeekByMoves, arenaTakeByMoves } from "../arena_take.js";
+import { arenaSeekByMoves, arenaTakeByMoves, takeByMoves } from "../arena_take.js";
 import { cfKey, cfUpperBound } from "../cf.js";
 import type { OpenHandles } from "../open_handles.js";
 import type {
@@ -99,19 +99,7 @@ export class MemoryIter implements Iter {
 
   take(maxItems: number, maxBytes: number, reverse = false): Entries {
     this.mustBeOpen();
-    const keys: Uint8Array[] = [];
-    const values: Uint8Array[] = [];
-    let bytes = 0;
-    while (this.isValid && keys.length < maxItems && bytes < maxBytes) {
-      const key = this.key();
-      const value = this.value();
-      keys.push(key);
-      values.push(value);
-      bytes += key.length + value.length;
-      if (reverse) this.prev();
-      else this.next();
-    }
-    return { keys, values };
+    return takeByMoves(this, maxItems, maxBytes, reverse);
   }
 
   takeArena(request: ArenaTake): ArenaTakeResult {

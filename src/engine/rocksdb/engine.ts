@@ -83,7 +83,8 @@ export async function openRocksdbEngine(
   const isUnlocked = isNotedUnlocked(options.path);
   const engine = new RocksdbEngine(options, lock, tuning);
   await engine.open({
-    createIfMissing: true,
+    createIfMissing: !options.readOnly,
+    readOnly: options.readOnly !== undefined,
     cacheSize: Math.min(options.blockCacheBytes, NATIVE_SIZE_MAX),
     writeBufferSize: Math.min(options.writeBufferBytes, NATIVE_SIZE_MAX),
     maxOpenFiles: options.openTablesMax ?? OPEN_TABLES_MAX,
@@ -126,7 +127,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     super();
     this.path = options.path;
     this.probe = new DiskProbe(lock.pinnedPath);
-    this.flushAtClose = options.flushAtClose === true;
+    this.flushAtClose = options.flushAtClose === true && !options.readOnly;
     this.cache = new RangeCache(this.handles, options.rangeCache);
     this.bridge = new RocksdbBridge(tuning.workerUrl, {
       ...tuning,

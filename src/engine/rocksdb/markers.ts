@@ -24,6 +24,20 @@ export const SEPARATOR_KEYS = Object.values(CF_PREFIX).map((prefix) =>
   Uint8Array.of(prefix + 1, 0x6d),
 );
 
+export const ALL_MARKER_KEYS = [MARKER_KEY, END_MARKER_KEY, ...SEPARATOR_KEYS];
+
+/** Returns the representation of a batch that puts all markers, for a directory that cannot be written. */
+export function markersBatch(): Uint8Array {
+  const PUT = 1;
+  const header = Buffer.alloc(12);
+  header.writeUInt32LE(ALL_MARKER_KEYS.length, 8);
+  const records = ALL_MARKER_KEYS.map((key) => {
+    const value = new Uint8Array(key === MARKER_KEY ? 8 : 0);
+    return Uint8Array.of(PUT, key.length, ...key, value.length, ...value);
+  });
+  return Buffer.concat([header, ...records]);
+}
+
 /** Returns the number of the last batch in the state that has this marker. */
 export function batchNumberOf({ buffer, byteOffset }: Uint8Array): number {
   return new DataView(buffer, byteOffset).getUint32(4, true);

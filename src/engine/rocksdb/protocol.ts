@@ -134,6 +134,7 @@ export interface WorkerStart {
 /** Options of the binding's db_open that we set. */
 export interface NativeOpenOptions {
   readonly createIfMissing: boolean;
+  readonly readOnly?: boolean;
   readonly cacheSize: number;
   readonly writeBufferSize: number;
   readonly maxOpenFiles: number;

@@ -16,16 +16,17 @@ import {
 import { sleep } from "../../base/timers/index.js";
 import { BatchIndex } from "../batch_index.js";
 import { DamageWatch } from "../check/damage_watch.js";
-import { recoverDirectory } from "../check/directory_check.js";
+import { checkExisting, recoverDirectory } from "../check/directory_check.js";
 import { ManifestNote } from "../check/manifest_seen.js";
 import { withPath } from "../directory/lock.js";
 import { FrameReader, FrameWriter } from "../frame.js";
+import { type DirectoryView, viewOf } from "../read_only/view.js";
 import type { ClosingWork } from "../tables/closing.js";
 import { ALL_KEYS } from "../tables/files.js";
 import { Applier } from "./apply.js";
 import { isCorrected } from "./binary.js";
 import { FetchJobs } from "./fetch_job.js";
-import { END_MARKER_KEY } from "./markers.js";
+import { ALL_MARKER_KEYS, END_MARKER_KEY, markersBatch } from "./markers.js";
 import { NativeDb } from "./native.js";
 import { type Cursor, Pins } from "./pins.js";
 import {
@@ -69,6 +70,7 @@ const RECOVERY_POLL_MS = 100;
 const RECOVERY_POLLS_MAX = 50;
 
 const { binding, firstMarker, shared, writes } = workerData as WorkerStart;
+const CHECKS = { tables: !isCorrected(binding) };
 const writeArea = new WriteArea(writes);
 const control = new Int32Array(shared, 0, CONTROL_WORDS);
 const data = new Uint8Array(shared, CONTROL_BYTES);
@@ -83,6 +85,7 @@ let directory = "";
 let damageWatch: DamageWatch | undefined;
 let note: ManifestNote | undefined;
 let opened: { readonly pinnedPath: string; readonly options: NativeOpenOptions } | undefined;
+let view: DirectoryView | undefined;
 let isWriting = false;
 /** Pins that are being opened during a write. The next write waits, or they could show it. */
 const opening = new Set<Promise<void>>();
@@ -329,6 +332,7 @@ async function close(work: ClosingWork): Promise<void> {
   if (work === "compact") await db.compact(ALL_KEYS.first, ALL_KEYS.last);
   await awaitRecovery();
   await db.close();
+  view?.remove();
   // The log still has everything if this fails, and the next start replays it or reports why it cannot.
   if (work === "flush") await flushByOpening().catch(() => {});
   await note?.update();
@@ -362,15 +366,35 @@ async function flushByOpening(): Promise<void> {
 async function open(path: string, pinnedPath: string, options: NativeOpenOptions): Promise<void> {
   directory = path;
   opened = { pinnedPath, options };
-  recoverDirectory(path, { tables: !isCorrected(binding) });
-  await db.open(pinnedPath, options);
+  if (options.readOnly) await openForReading(pinnedPath, options);
+  else {
+    recoverDirectory(path, CHECKS);
+    await db.open(pinnedPath, options);
+  }
   await applier.mark();
   await db.tryStrings(END_MARKER_KEY);
   damageWatch = new DamageWatch(path, (name) => db.property(name));
-  note = new ManifestNote(pinnedPath);
-  await note.update();
+  note = options.readOnly ? undefined : new ManifestNote(pinnedPath);
+  await note?.update();
   // For node/thread/cached_script.ts.
   (process as NodeJS.EventEmitter).emit("rutile:started");
+}
+
+async function openForReading(pinnedPath: string, options: NativeOpenOptions): Promise<void> {
+  const state = checkExisting(directory, CHECKS);
+  try {
+    view = viewOf(pinnedPath, state);
+    await db.open(view.path, options);
+    if (!(await db.getMany(ALL_MARKER_KEYS)).includes(undefined)) return;
+    // Only librocksdb has written this directory.
+    await db.close();
+    view.remove();
+    view = viewOf(pinnedPath, state, markersBatch());
+    await db.open(view.path, options);
+  } catch (error) {
+    view?.remove();
+    throw error;
+  }
 }
 
 function described(error: unknown): { code: string; message: string } {

@@ -61,11 +61,17 @@ export class LiveConfig {
   }
 
   /** Applies the changes that `dataDir` holds; "" is a store in memory. The caller has locked the directory. */
-  static async open(configured: Configured, dataDir: string, logger: Logger): Promise<LiveConfig> {
-    const saved = dataDir === "" ? new Map() : await loadChanges(dataDir, configured, logger);
+  static async open(
+    configured: Configured,
+    dataDir: string,
+    logger: Logger,
+    isReadOnly = false,
+  ): Promise<LiveConfig> {
+    const saved =
+      dataDir === "" ? new Map() : await loadChanges(dataDir, configured, logger, isReadOnly);
     if (saved.size > 0)
       logger.info("saved config changes apply", { keys: [...saved.keys()].join() });
-    return new LiveConfig(configured, dataDir, saved, logger);
+    return new LiveConfig(configured, isReadOnly ? "" : dataDir, saved, logger);
   }
 
   get values(): TikvConfig {

@@ -59,6 +59,7 @@ export async function loadChanges(
   dataDir: string,
   configured: Configured,
   logger: Logger,
+  isReadOnly = false,
 ): Promise<Changes> {
   const records = Object.entries(await readRecords(join(dataDir, FILE), logger));
   const changes = new Map<string, unknown>();
@@ -85,7 +86,7 @@ export async function loadChanges(
     const keys = [...changes.keys()];
     drop(keys.find((key) => reason.includes(key)) ?? (keys.at(-1) as string), reason);
   }
-  if (changes.size < records.length) {
+  if (changes.size < records.length && !isReadOnly) {
     // Otherwise a dropped change would return when the edit is undone.
     await saveChanges(dataDir, configured, changes).catch((error: unknown) => {
       logger.warn("config changes cannot be saved", {}, error);

@@ -26,7 +26,7 @@ async function serveClient({ makesWay, port, wantsLog, ...wanted }: LeaseRequest
   const orders = { pass: sendPass, catchUp, release: () => leave() };
   const pipe = new PortPipe<ToNode>(port, ({ kind }) => orders[kind]());
   port.on("close", leave);
-  let lingers = makesWay ? LINGER_POLLS : 0;
+  let lingers = makesWay && !wanted.isReadOnly ? LINGER_POLLS : 0;
   const makeWay = (): void => {
     lingers = 0;
     post({ kind: "wanted" });

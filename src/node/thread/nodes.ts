@@ -1,6 +1,6 @@
 /**
  * The nodes of this thread. All clients of one directory share its node: the first starts it, and the
- * last one that leaves stops it.
+ * last one that leaves stops it. A reader that finds no such node gets one for itself.
  */
 import { sep } from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -17,7 +17,7 @@ import { awaitRestore, restoreBeforeStart } from "../restore/before_start.js";
 import type { LeaseRequest, SentLine } from "./protocol.js";
 import { type LineSink, sendingLogger } from "./sent_log.js";
 
-export interface NodeClient extends Pick<LeaseRequest, "keys" | "path"> {
+export interface NodeClient extends Pick<LeaseRequest, "isReadOnly" | "keys" | "path"> {
   /** The oldest client that has one gets the node's log. */
   readonly log: LineSink | undefined;
   /** If none has a log, the oldest client that has this gets the warnings of the continuous backup. */
@@ -49,12 +49,15 @@ class SharedNode {
     readonly keys: ProgramKeys,
     config: ReturnType<typeof embeddedConfig>,
     makeWay: NodeClient["makeWay"],
+    readonly isReadOnly: boolean,
   ) {
     const logger = sendingLogger((level, component) => this.sinkFor(level, component));
     nodes.add(this);
     const beforeStart: EmbeddedHooks["beforeStart"] =
-      makeWay === undefined ? (dirs, env) => restoreBeforeStart(dirs, config, env) : undefined;
-    const hooks = { beforeStart, failure: this.failure, makeWay };
+      makeWay === undefined && !isReadOnly
+        ? (dirs, env) => restoreBeforeStart(dirs, config, env)
+        : undefined;
+    const hooks = { beforeStart, failure: this.failure, isReadOnly, makeWay };
     this.starting = startEmbedded(dir, config, logger, hooks);
     this.starting.then(
       (node) => {
@@ -93,20 +96,20 @@ class SharedNode {
 }
 
 function nodeOn(dir: string): SharedNode | undefined {
-  return dir === "" ? undefined : [...nodes].find((node) => node.dir === dir);
+  return dir === "" ? undefined : [...nodes].find((node) => node.dir === dir && !node.isReadOnly);
 }
 
 /** Adds a client to the node on its path, which starts unless it runs already. Throws TikvError. */
 export async function joinNode(client: NodeClient): Promise<NodeLease> {
-  const { keys, path } = client;
+  const { isReadOnly, keys, path } = client;
   const config = embeddedConfig(keys);
-  const dir = path === "" ? "" : embeddedDir(path);
+  const dir = path === "" ? "" : embeddedDir(path, isReadOnly);
   if (dir !== "") await Promise.all([...nodes].map((node) => node.stopIfDisplaced()));
   // A node that starts looks for a restore by itself.
   if (client.makeWay === undefined && nodeOn(dir)?.started !== undefined)
     await awaitRestore(dir, { logger: NULL_LOGGER });
   while (nodeOn(dir)?.stopping !== undefined) await nodeOn(dir)?.stopping;
-  const node = nodeOn(dir) ?? new SharedNode(dir, keys, config, client.makeWay);
+  const node = nodeOn(dir) ?? new SharedNode(dir, keys, config, client.makeWay, isReadOnly);
   if (Object.keys(keys).length > 0 && !isDeepStrictEqual(keys, node.keys)) {
     const what = `${dir} is open in this process with another config or apiVersion`;
     const text = `${what}; give the same or none, or close the other clients first`;

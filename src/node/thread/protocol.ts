@@ -16,6 +16,8 @@ export interface LeaseRequest {
   readonly wantsLog: boolean;
   /** For `rutile ctl`: the node takes no guests, and says "wanted" when a program asks for its directory. */
   readonly makesWay: boolean;
+  /** The client writes nothing. Unless this process has the directory open for writing, nothing in it changes. */
+  readonly isReadOnly: boolean;
 }
 
 /** An error as data: a port would drop its code and its class. */

@@ -33,6 +33,8 @@ export interface PdOptions {
   readonly name: string;
   /** `data-dir`; "" only with the memory binding. */
   readonly dataDir: string;
+  /** Whether the engine forgets what this PD writes. */
+  readonly isReadOnly?: boolean;
   /** `engine.binding` */
   readonly binding: EngineOptions["binding"];
   /** Host and port of `client-urls`; port 0 takes a free one. */

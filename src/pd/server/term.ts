@@ -217,6 +217,7 @@ export async function startTerm(
       pendingMax: limits.tsoPendingMax,
       saveIntervalMs: options.tsoSaveIntervalMs,
       updateIntervalMs: options.tsoUpdateIntervalMs,
+      isReadOnly: options.isReadOnly,
     },
     { kv, clusterId, clock: agreedClock(deps), logger, onFatal },
   );

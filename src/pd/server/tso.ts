@@ -25,6 +25,8 @@ import {
 
 export interface TsoServiceOptions extends TsoAllocatorOptions {
   readonly updateIntervalMs: number;
+  /** See PdOptions. */
+  readonly isReadOnly?: boolean | undefined;
 }
 
 /** How far timestamps may be ahead of the clock before it is logged, besides what a start skips. */
@@ -76,8 +78,13 @@ export class TsoService {
     this.aheadUsualMs = options.saveIntervalMs + AHEAD_TOLERATED_MS;
     const savedMs = loadTimestamp(deps.kv, deps.clusterId);
     this.allocator = new TsoAllocator(savedMs, options);
-    this.usedMs = loadTimestampUsed(deps.kv, deps.clusterId);
-    this.physical = new PhysicalClock(this.usedMs, deps.clock.monotonicMs());
+    const usedMs = loadTimestampUsed(deps.kv, deps.clusterId);
+    // The next term will not know the timestamps of a read-only one, and must still commit above them, or a
+    // snapshot that a reader takes along would change. That term begins after `usedMs` and not before the wall
+    // clock. So this one uses `usedMs` itself, which no term does, and stays there until the wall clock passes.
+    this.usedMs = options.isReadOnly ? usedMs - 1 : usedMs;
+    const paceAhead = options.isReadOnly ? 0 : undefined;
+    this.physical = new PhysicalClock(usedMs, deps.clock.monotonicMs(), paceAhead);
     const nowMs = deps.clock.nowMs();
     if (this.usedMs > nowMs && loadAheadUntil(deps.kv, deps.clusterId) > nowMs) {
       this.isAhead = true;

@@ -24,7 +24,11 @@ export class PhysicalClock {
   private monotonicMs: number;
 
   /** Starts at `physicalMs`, which earlier timestamps may require, at this monotonic time. */
-  constructor(physicalMs: number, monotonicMs: number) {
+  constructor(
+    physicalMs: number,
+    monotonicMs: number,
+    private readonly paceAhead = PACE_AHEAD,
+  ) {
     this.physicalMs = physicalMs;
     this.monotonicMs = monotonicMs;
   }
@@ -39,7 +43,7 @@ export class PhysicalClock {
     const passedMs = monotonicMs - this.monotonicMs;
     assert(passedMs >= 0, "the monotonic clock never goes back");
     this.monotonicMs = monotonicMs;
-    this.physicalMs = Math.max(wallMs, this.physicalMs + passedMs * PACE_AHEAD);
+    this.physicalMs = Math.max(wallMs, this.physicalMs + passedMs * this.paceAhead);
     return this.physicalMs;
   }
 }

@@ -160,7 +160,10 @@ export class Store implements RegionRouter {
     this.router = new RaftRouter(this.raftMetrics);
     this.peers = new StorePeers(this.router, this.storage);
     const { notify } = this.router;
-    this.disk = new DiskMonitor({ dataDir, reserveBytes }, { clock, statFs, logger });
+    this.disk = new DiskMonitor(
+      { dataDir, reserveBytes, isReadOnly: port.engine.isReadOnly },
+      { clock, statFs, logger },
+    );
     this.watchdog = this.newWatchdog();
     this.viewStamp = (BigInt(deps.prng.below(2 ** 31)) << 31n) + BigInt(deps.prng.below(2 ** 31));
     this.gcSafePoint = new GcSafePoint(port);

@@ -47,7 +47,11 @@ export class DiskMonitor {
    * that there is no disk.
    */
   constructor(
-    private readonly options: { readonly dataDir: string; readonly reserveBytes: number },
+    private readonly options: {
+      readonly dataDir: string;
+      readonly reserveBytes: number;
+      readonly isReadOnly?: boolean | undefined;
+    },
     private readonly deps: {
       readonly clock: Clock;
       readonly statFs: StatFs;
@@ -105,6 +109,8 @@ export class DiskMonitor {
    * need.
    */
   refuses(frees: boolean): boolean {
+    // A read-only store resolves the locks that readers meet in memory, and must acknowledge no new data.
+    if (this.options.isReadOnly) return !frees;
     if (this.usage() !== "AlreadyFull") return false;
     return !frees || this.current().available <= this.options.reserveBytes / 8;
   }

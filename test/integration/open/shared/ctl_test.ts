@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex, utf8 } from "../../../../src/base/index.js";
+import { otherHolder } from "../../../../src/engine/directory/holder.js";
 import { open } from "../../../../src/open/index.js";
 import { readOwnerFile } from "../../../../src/rpc/ipc/index.js";
 import { PATIENT, rejection } from "../../../support/client/cluster.js";
@@ -71,7 +72,10 @@ test("a watch makes way for each program that comes, and misses nothing", async 
   try {
     await eventually("the watch", () => watch.stderr.includes("watching"));
     for (const shared of [false, true]) {
-      await eventually("ctl as the owner", () => readOwnerFile(dir)?.kind === "tool");
+      await eventually(
+        "ctl as the reader",
+        () => otherHolder(join(dir, "store", "db")) === watch.child.pid,
+      );
       const db = await open(dir, { shared, ...PATIENT });
       assert.is(readOwnerFile(dir)?.pid, `${process.pid}`);
       await db.increment("n").finally(() => db.close());
