@@ -1,5 +1,5 @@
 /** A node that this process runs only while no program wants its directory: that of `rutile ctl`, or of a reader. */
-import { TikvError } from "../base/index.js";
+import { rethrowAssertion, TikvError } from "../base/index.js";
 import type { Lease } from "./thread.js";
 
 /** How long the directory is left to a program that has asked for it, ms. */
@@ -33,7 +33,7 @@ export class YieldingNode {
   }
 
   async stop(): Promise<void> {
-    await (await this.node?.catch(() => undefined))?.release();
+    await (await this.node?.catch(rethrowAssertion))?.release();
     this.node = undefined;
   }
 

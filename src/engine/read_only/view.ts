@@ -13,7 +13,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
-import { errorMessage, TikvError } from "../../base/index.js";
+import { errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
 import { type DirectoryState, tornEndsOf } from "../check/directory_check.js";
 import { logOf } from "../check/log_reader.js";
 import { logPath } from "../check/wal_check.js";
@@ -59,6 +59,7 @@ export function viewOf(
     try {
       return folderIn(parent, fill);
     } catch (error) {
+      rethrowAssertion(error);
       failures.push(error);
     }
   }
