@@ -20,8 +20,13 @@ export const CAPABILITIES = {
   hibernate: { isLasting: false },
   /** rutilepb.Link on the port of a store. Clients ask each store's record. */
   link: { isLasting: false },
-  /** Calls of the link across Regions, and those that lock and reserve keys. Clients ask each store's record. */
+  /** Calls of the link across Regions, and those that lock keys. Clients ask each store's record. */
   "link-txn": { isLasting: false },
+  /**
+   * Transactions that take their snapshot after their locks: the call for both, shared locks in the link's calls, and
+   * prewrites that look for conflicts above for_update_ts. Clients ask each store's record.
+   */
+  "lock-read": { isLasting: false },
   /** PrepareMerge, CommitMerge and RollbackMerge in a log, and the messages that go with them. */
   merge: { isLasting: true },
   /** Old versions and deletions of raw keys stay down to the GC safe point, for change feeds. */

@@ -35,5 +35,8 @@ export const LIMITS = {
 
 assert(LIMITS.keySizeMaxBytes < LIMITS.raftEntrySizeMaxBytes, "a key fits into a raft entry");
 
-/** A store answers a request to reserve keys within this time, and ends a reservation that is not renewed within it. */
-export const RESERVATION_MS = 1000;
+/**
+ * The longest that a store lets a request wait for a commit that is finishing. After that time the writer may be dead,
+ * and the request's client has to resolve the lock.
+ */
+export const COMMIT_WAIT_MS = 100;

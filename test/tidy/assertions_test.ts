@@ -11,13 +11,6 @@ import { filesBelow, textOf } from "./sources.js";
 /** It runs in a browser, and cannot import src/base. */
 const PAGE = "src/pd/dashboard/web/";
 
-const NOT_YET_CHECKED = [
-  "src/client/txn/",
-  "src/store/server/link/",
-  "src/store/storage/lock/open_turns.ts",
-  "src/store/storage/lock/reservations.ts",
-];
-
 const NEXT_TO_CHECK = [
   "src/cli/directory/data_dir.ts",
   "src/client/connect.ts",
@@ -61,7 +54,7 @@ const NEXT_TO_CHECK = [
 ];
 
 test("no handler swallows a failed assertion", () => {
-  const exempt = [PAGE, ...NOT_YET_CHECKED, ...NEXT_TO_CHECK];
+  const exempt = [PAGE, ...NEXT_TO_CHECK];
   const problems = filesBelow("src", ".ts")
     .filter((path) => !exempt.some((start) => path.startsWith(start)))
     .flatMap((path) => swallowingLines(textOf(path)).map((line) => `${path}:${line}`));

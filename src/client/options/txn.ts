@@ -188,12 +188,12 @@ export const ASYNC_COMMIT_KEY_BYTES_MAX = 4096;
 export const SAFE_WINDOW_MS = 2000;
 /** From this number of keys on, all locks of a transaction in a region are resolved together. */
 export const BIG_TXN_KEYS = 16;
+/** How long the locks of a retry live without a heartbeat, ms. */
+export const RETRY_LOCK_TTL_MS = 2000;
 /**
- * How long the commit of an optimistic transaction waits for a pessimistic lock, ms. The lock's
- * owner will most likely write the key, and it may be waiting for a lock of this very transaction:
- * no deadlock detector sees that.
+ * The longest that one request waits in a store's queue for a lock, ms. Then its client checks that the holder lives.
  */
-export const PESSIMISTIC_PATIENCE_MS = 1000;
+export const STORE_WAIT_MS = 1000;
 /** How long a failed commit waits for its rollback, ms: a repetition should not meet its locks. */
 export const UNDO_WAIT_MS = 500;
 /** TTL of the locks of a small optimistic transaction, ms. */

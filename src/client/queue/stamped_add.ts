@@ -61,20 +61,16 @@ export async function addStamped(
   context.commits.begin();
   try {
     const write = { route, path: DIRECT.stamp, key: waiting, pack, fenceKeys };
-    const {
-      answer,
-      commitTs,
-      startTs = 0n,
-    } = await context.window.run(op, () => writeOnce(context, write, op));
-    if (commitTs === 0n) return undefined;
+    const outcome = await context.window.run(op, () => writeOnce(context, write, op));
+    if (outcome.kind !== "written") return undefined;
     const lost = {
-      startTs,
-      commitTs,
+      startTs: outcome.lostTs ?? 0n,
+      commitTs: outcome.commitTs,
       laterMs,
       serial: (unstamped[0] as string).slice(STAMP_DIGITS),
     };
-    const stamp = answer?.seen
-      ? stampOf(answer.seen.ts)
+    const stamp = outcome.seen
+      ? stampOf(outcome.seen.ts)
       : await stampOfLost(jobs, lost, op).catch(() => undefined);
     if (stamp === undefined) throw undetermined(op, "the ids of the added jobs cannot be read");
     return unstamped.map((id) => stamp + id.slice(STAMP_DIGITS));

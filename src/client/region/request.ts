@@ -215,27 +215,37 @@ export class RegionSender {
     return made.route;
   }
 
-  /** Whether the store of a route has the capability "link-txn". */
-  linksTransactions({ storeId }: DirectRoute): boolean {
-    return this.#deps.stores.has(storeId, "link-txn");
+  /** Whether the store of a route has a capability. */
+  understands({ storeId }: DirectRoute, capability: "link-txn" | "lock-read"): boolean {
+    return this.#deps.stores.has(storeId, capability);
   }
 
   /**
-   * Makes a direct call once. `key` is one of its keys, and `waitMs` how long a sound store may keep it waiting.
+   * Makes a direct call once. `key` is one of its keys.
    * Throws if `op` is over, and never rejects. Hot path.
    */
   sendDirect(
+    route: DirectRoute,
+    path: string,
+    request: Uint8Array,
+    key: Uint8Array,
+    op: Backoffer,
+  ): Promise<DirectReply> {
+    op.check();
+    return this.sendDirectNow(route, path, request, key, op);
+  }
+
+  /** The same for a caller that has checked `op`. It never throws: if `op` is over, the reply says so. */
+  sendDirectNow(
     { address, region }: DirectRoute,
     path: string,
     request: Uint8Array,
     key: Uint8Array,
     op: Backoffer,
-    waitMs = 0,
   ): Promise<DirectReply> {
     const { mode, requestTimeoutMs, rpc } = this.#deps;
-    op.check();
     const mostMs = op.leftMs();
-    const timeoutMs = Math.min(requestTimeoutMs + waitMs, mostMs);
+    const timeoutMs = Math.min(requestTimeoutMs, mostMs);
     const hasMoved = this.hasMoved(region, address, () =>
       requestProbe("Get", { key }, region, mode),
     );

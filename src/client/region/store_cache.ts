@@ -20,6 +20,7 @@ interface StoreVersion {
   readonly "write-ids": boolean;
   readonly link: boolean;
   readonly "link-txn": boolean;
+  readonly "lock-read": boolean;
   /** When to ask again if it lacks something; never for TiKV. */
   checkMs: number;
 }
@@ -102,6 +103,7 @@ export class StoreCache {
       "write-ids": understands(buildId, "write-ids"),
       link: understands(buildId, "link"),
       "link-txn": understands(buildId, "link-txn"),
+      "lock-read": understands(buildId, "lock-read"),
       checkMs: /^rutile-/.test(buildId) ? this.#nowMs() + UPGRADE_CHECK_MS : Infinity,
     });
   }

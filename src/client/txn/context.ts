@@ -17,7 +17,8 @@ import { PrefetchedTimestamps } from "./direct/prefetched_timestamps.js";
 import { GcHold } from "./gc_hold.js";
 import { HistoryCheck } from "./history.js";
 import { fence, fenceStamped } from "./lock/fence.js";
-import { OwnCalls } from "./order/own_calls.js";
+import { KeyLatches } from "./order/latches.js";
+import { OwnHolders } from "./order/own_calls.js";
 import { UndeterminedWrites } from "./order/undetermined.js";
 import { CallWindow } from "./order/window.js";
 
@@ -42,7 +43,9 @@ export class TxnClientContext {
   readonly options: TxnClientOptions;
   readonly background: Background;
   readonly commits = new RunningCommits();
-  readonly ownCalls = new OwnCalls();
+  readonly holders = new OwnHolders();
+  /** The retries that wait for their locks, by their first key; see retry/retries.ts. */
+  readonly retrying: KeyLatches;
   readonly prefetched = new PrefetchedTimestamps();
   readonly undetermined = new UndeterminedWrites((startTs, keys, op) =>
     startTs === 0n ? fenceStamped(this, op) : fence({ startTs, keys, minCommitTs: 0n }, this, op),
@@ -62,6 +65,7 @@ export class TxnClientContext {
     this.parts = parts;
     this.options = options;
     this.background = new Background(options.backgroundMax, parts.time, options.log);
+    this.retrying = new KeyLatches(options.pendingMax);
     this.window = new CallWindow(options.pendingMax, parts.time);
     this.gcHold = new GcHold(options.gcHoldMaxMs, { ...parts, log: options.log });
     this.history = new HistoryCheck(parts.pd, this.gcHold);

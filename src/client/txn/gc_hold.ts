@@ -7,9 +7,11 @@
  * The barrier is a service safe point, not one of PD's GC barriers: every PD version supports it,
  * and the answer to the same call says whether GC has already passed.
  */
+
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import type { Logger } from "../../base/index.js";
+import { logAssertion } from "../../base/index.js";
 import { TS_MAX, tsPhysical } from "../../format/codec/index.js";
 import type { ClientTime, PdPort } from "../ports.js";
 import { GcTooEarlyError } from "./errors.js";
@@ -144,7 +146,9 @@ export class GcHold {
   }
 
   #ask(): Promise<void> {
-    this.#lastHold = this.#lastHold.then(() => this.#hold()).catch(() => {});
+    this.#lastHold = this.#lastHold
+      .then(() => this.#hold())
+      .catch((error: unknown) => logAssertion(this.#deps.log, error));
     return this.#lastHold;
   }
 

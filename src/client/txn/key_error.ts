@@ -37,7 +37,11 @@ export function locksOf(
 ): LockView[] {
   const other = errors.find(({ locked }) => locked === null);
   if (other !== undefined) throw errorOf(other, startTs, mode);
-  return errors.map(({ locked }) => lockView(locked as kvrpcpb.LockInfo));
+  return errors.flatMap((error) => {
+    const locked = error.locked as kvrpcpb.LockInfo;
+    const holders = locked.sharedLockInfos as kvrpcpb.LockInfo[];
+    return holders.length > 0 ? holders.map(lockView) : lockView(locked);
+  });
 }
 
 /** Returns what to throw for a key error, with user keys. */

@@ -6,12 +6,12 @@
 import { mapKey } from "../arguments.js";
 import type { LockKeysOptions, LockOptions } from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
-import type { Heartbeat } from "./commit/heartbeat.js";
 import type { TxnClientContext } from "./context.js";
 import { KeyExistsError } from "./errors.js";
 import type { Entry } from "./expiry.js";
 import { changed, checkKeys } from "./isolation/changes.js";
 import type { ReadSet } from "./isolation/read_set.js";
+import { onOwnWrite } from "./order/own_calls.js";
 import type { LockedValues, LockRequest, PessimisticLocks } from "./pessimistic.js";
 import type { SnapshotReader } from "./snapshot_reader.js";
 import type { UnionStore } from "./union_store.js";
@@ -24,12 +24,16 @@ export interface LockedKeysDeps {
   readonly context: TxnClientContext;
   readonly own: UnionStore;
   readonly reads: ReadSet | undefined;
-  readonly heartbeat: Heartbeat;
+  /** The timestamp of the snapshot. */
+  readonly startTs: bigint;
   readonly readerAt: (ts: bigint) => SnapshotReader;
   readonly isSerializable: boolean;
   /** For calls that name none. */
   readonly lockWaitMs: number;
 }
+
+/** Of a call in a group; `waitedMs` is how long that has waited already. */
+type GroupedOptions = LockKeysOptions & Pick<LockRequest, "ahead"> & { readonly waitedMs?: number };
 
 export class LockedKeys {
   readonly locks: PessimisticLocks;
@@ -49,7 +53,7 @@ export class LockedKeys {
   /** Locks keys; returns their newest values with `returnValues`, and otherwise none. */
   async lock(
     keys: readonly Uint8Array[],
-    options: LockKeysOptions & Pick<LockRequest, "ahead">,
+    options: GroupedOptions,
     op: Backoffer,
   ): Promise<(Uint8Array | undefined)[]> {
     const known = await this.#lock(keys, options, false, op);
@@ -93,7 +97,7 @@ export class LockedKeys {
       });
       return;
     }
-    const [value] = await this.#newest([key], new Map(), op);
+    const [value] = await this.lock([key], { returnValues: true }, op);
     if (value !== undefined) throw new KeyExistsError(this.#deps.context.parts.mode.fromWire(key));
   }
 
@@ -102,8 +106,8 @@ export class LockedKeys {
    * since. A write that is computed from the old value would undo that change.
    */
   async checkNotStale(key: Uint8Array, op: Backoffer): Promise<void> {
-    const { context, own, readerAt, reads } = this.#deps;
-    const { forUpdateTs, startTs } = this.locks;
+    const { context, own, readerAt, reads, startTs } = this.#deps;
+    const { forUpdateTs } = this.locks;
     if (own.get(key) !== undefined || !reads?.mayBeStale(key)) return;
     // A lock at start_ts has shown that there is no newer version.
     if (forUpdateTs !== startTs) {
@@ -122,36 +126,47 @@ export class LockedKeys {
    * not notice: it checks nothing if nothing is locked, and the key may be gone again by then.
    */
   async #checkInSnapshot(key: Uint8Array, op: Backoffer): Promise<void> {
-    const { context, isSerializable, readerAt } = this.#deps;
+    const { context, isSerializable, readerAt, startTs } = this.#deps;
     if (!isSerializable) return;
-    const value = await readerAt(this.locks.startTs).get(key, op);
+    const value = await readerAt(startTs).get(key, op);
     if (value === undefined) throw changed(key, undefined, context.parts.mode);
   }
 
   /** Locks those of `wanted` that are not locked yet. */
   async #lock(
     wanted: readonly Uint8Array[],
-    options: LockKeysOptions & Pick<LockRequest, "ahead">,
+    options: GroupedOptions,
     mustBeAbsent: boolean,
     op: Backoffer,
   ): Promise<LockedValues> {
-    const { context, heartbeat, isSerializable, lockWaitMs, own, reads } = this.#deps;
+    const { own } = this.#deps;
     const distinct = new Map(wanted.map((key) => [mapKey(key), key]));
     const keys = [...distinct.values()].filter((key) => !this.locks.has(key));
-    if (keys.length === 0) return new Map();
+    const values: LockedValues =
+      keys.length === 0 ? new Map() : await this.#take(keys, options, mustBeAbsent, op);
+    // Also the keys that a retry has locked in advance: from here on they are part of the commit.
+    for (const key of wanted) own.lock(key);
+    return values;
+  }
+
+  #take(
+    keys: readonly Uint8Array[],
+    options: GroupedOptions,
+    mustBeAbsent: boolean,
+    op: Backoffer,
+  ): Promise<LockedValues> {
+    const { isSerializable, lockWaitMs, reads } = this.#deps;
+    void onOwnWrite(keys, this.locks.startTs);
     const request = {
       keys,
-      waitMs: options.lockWaitMs ?? lockWaitMs,
+      waitMs: Math.max(0, (options.lockWaitMs ?? lockWaitMs) - (options.waitedMs ?? 0)),
       returnValues: options.returnValues ?? false,
       mustBeAbsent,
       ahead: options.ahead,
       isPushable: !isSerializable,
       onExpiry: reads?.onExpiry,
     };
-    const values = await this.locks.lock(request, op);
-    for (const key of keys) own.lock(key);
-    heartbeat.start(this.locks.primary as Uint8Array, context.options.managedTtlMs / 2);
-    return values;
+    return this.locks.lock(request, op);
   }
 
   /**

@@ -6,7 +6,8 @@
  * before its first await.
  */
 
-import { withDefaults } from "../../base/index.js";
+import { assert, rethrowAssertion, TikvError, withDefaults } from "../../base/index.js";
+import { offAbort, onAbort } from "../../base/timers/index.js";
 import { mapKey } from "../arguments.js";
 import { ClientError, readOnlyError, withCaller } from "../errors.js";
 import { fixedAs, type OptionRule } from "../option_rules.js";
@@ -32,18 +33,24 @@ import type { CommitInput } from "./commit/prewrite.js";
 import { commitTwoPhase } from "./commit/two_phase.js";
 import type { LatchedCall } from "./compound_writes.js";
 import type { TxnClientContext } from "./context.js";
-import { CommitUndeterminedError, KeyExistsError, TxnTooLargeError } from "./errors.js";
+import {
+  CommitUndeterminedError,
+  KeyExistsError,
+  TxnTooLargeError,
+  WriteConflictError,
+} from "./errors.js";
 import type { Entry, Expiry } from "./expiry.js";
 import type { Guard } from "./isolation/guard.js";
-import { ReadSet } from "./isolation/read_set.js";
+import { type OpenReads, ReadSet } from "./isolation/read_set.js";
 import { SerialCheck } from "./isolation/serial_check.js";
 import type { LockResolver } from "./lock/resolver.js";
 import { LockedKeys } from "./locked_keys.js";
 import { KeyLatches, type KeySpan } from "./order/latches.js";
+import { onBegin, onEnd, onOwnWrite } from "./order/own_calls.js";
 import { type ReadView, readMany, readOne } from "./own_reads.js";
 import { PessimisticLocks } from "./pessimistic.js";
+import type { LockedStart } from "./retry/locked_start.js";
 import { type KnownValues, SnapshotReader } from "./snapshot_reader.js";
-import type { Run, Turn } from "./turns/turn.js";
 import { UnionStore } from "./union_store.js";
 
 /**
@@ -60,14 +67,17 @@ const LOCKS_AHEAD_MAX = 255;
 /** What a transaction may begin with. */
 export interface Opening {
   readonly guard?: Guard | undefined;
-  /** Of a function that may run again. */
-  readonly turn?: Turn | undefined;
-  readonly known?: KnownValues | undefined;
+  /** Whether the work runs again after a conflict, and then waits for its keys. */
+  readonly mayRetry?: boolean;
+  /** Of a retry. The transaction reads at the for_update_ts of these locks. */
+  readonly start?: LockedStart | undefined;
 }
 
-export class OpenTransaction implements Run {
-  lastCallMs = 0;
+export class OpenTransaction {
+  /** The timestamp of its snapshot. */
   readonly startTs: bigint;
+  /** The start_ts in its locks and records. It is earlier only if the transaction has begun with locks. */
+  readonly lockTs: bigint;
   readonly isPessimistic: boolean;
   /** Refuses options of a call that ask for another way to read or lock. */
   readonly rule: OptionRule;
@@ -75,13 +85,19 @@ export class OpenTransaction implements Run {
   readonly #resolver: LockResolver;
   readonly #options: BeginOptions;
   readonly #isolation: IsolationName;
-  readonly #turn: Turn | undefined;
+  readonly #mayRetry: boolean;
+  readonly #begun = onBegin();
   readonly #guard: Guard | undefined;
   readonly #own = new UnionStore();
   readonly #snapshot: SnapshotReader;
-  readonly #beganMs: number;
+  /** Returns the time since `lockTs`. */
+  readonly #elapsedMs: () => number;
+  /** Of a pessimistic transaction, and of a retry. */
+  readonly #locks: PessimisticLocks | undefined;
+  /** Of a pessimistic transaction. */
   readonly #locked: LockedKeys | undefined;
-  readonly #heartbeat: Heartbeat;
+  /** Why the commit must fail: the locks were given up. */
+  #gaveWay: WriteConflictError | undefined;
   /** Stops holding GC back. */
   readonly #releaseGc: () => void;
   #state: TxnState = "active";
@@ -104,38 +120,51 @@ export class OpenTransaction implements Run {
     options: BeginOptions,
     context: TxnClientContext,
     resolver: LockResolver,
-    { guard, known, turn }: Opening = {},
+    { guard, mayRetry = false, start }: Opening = {},
   ) {
+    assert(
+      start === undefined || start.locks.forUpdateTs === startTs,
+      "a retry reads after its locks",
+    );
     this.startTs = startTs;
+    this.lockTs = start?.locks.startTs ?? startTs;
     this.isPessimistic = options.pessimistic ?? false;
     this.#isolation = options.isolation ?? context.options.isolation ?? "snapshot";
     this.rule = fixedAs(this.#isolation, this.isPessimistic);
     const isSerializable = this.#isolation === "serializable";
     const checksReads = isSerializable || (this.isPessimistic && this.#isolation === "snapshot");
     this.#reads = checksReads ? new ReadSet() : undefined;
-    this.#turn = turn;
+    this.#mayRetry = mayRetry;
     this.#guard = guard;
     // A copy: the caller may change its object for the next transaction.
     this.#options = { ...options };
     this.#context = context;
     this.#resolver = resolver;
-    this.#snapshot = this.#readerAt(startTs, known);
-    this.#releaseGc = context.gcHold.add(this.#snapshot, startTs);
-    this.#beganMs = context.parts.time.nowMs();
-    const elapsedMs = (): number => this.#elapsedMs();
-    this.#heartbeat = new Heartbeat(context, startTs, elapsedMs);
+    this.#snapshot = this.#readerAt(startTs, start?.known);
+    this.#releaseGc = context.gcHold.add(this.#snapshot, this.lockTs);
     this.#latches = new KeyLatches(context.options.pendingMax);
+    const { managedTtlMs } = context.options;
+    const locks =
+      start?.locks ??
+      (this.isPessimistic
+        ? new PessimisticLocks(startTs, context, resolver, managedTtlMs)
+        : undefined);
+    const beganMs = context.parts.time.nowMs();
+    this.#elapsedMs = locks?.elapsedMs ?? (() => context.parts.time.nowMs() - beganMs);
+    this.#locks = locks;
+    if (locks === undefined) return;
+    context.holders.add(locks);
+    if (start !== undefined && options.signal) onAbort(options.signal, this.#onAbort);
     if (!this.isPessimistic) return;
-    this.#locked = new LockedKeys(new PessimisticLocks(startTs, context, resolver, elapsedMs), {
+    this.#locked = new LockedKeys(locks, {
       context,
       own: this.#own,
       reads: this.#reads,
-      heartbeat: this.#heartbeat,
+      startTs,
       readerAt: (ts) => this.#readerAt(ts),
       isSerializable,
       lockWaitMs: options.lockWaitMs ?? context.options.lockWaitMs,
     });
-    context.ownCalls.addHolder(this.#locked.locks);
   }
 
   get state(): TxnState {
@@ -146,10 +175,38 @@ export class OpenTransaction implements Run {
     return this.#snapshot.firstReads;
   }
 
-  guardedKeys(): readonly Uint8Array[] {
-    const written = this.#own.writes().map(({ key }) => key);
-    return this.#reads === undefined ? written : [...written, ...this.#reads.without(written).keys];
+  get isSerializable(): boolean {
+    return this.#isolation === "serializable";
   }
+
+  /**
+   * Returns the keys that it has written or locked, and what else it has read, if its isolation keeps track of that.
+   */
+  usedKeys(): { readonly written: readonly Uint8Array[]; readonly reads: OpenReads | undefined } {
+    const written = this.#own.writes().map(({ key }) => key);
+    return { written, reads: this.#reads?.without(written) };
+  }
+
+  /**
+   * Releases the locks of a retry, because its function awaits a write of `key`. The run is lost with them: it could go
+   * on only with another primary, while other clients may still ask at this one what has become of the transaction.
+   */
+  async giveWay(key: Uint8Array): Promise<void> {
+    if (this.lockTs === this.startTs || this.#state !== "active") return;
+    const reason = "wanted by a call of this transaction's own function";
+    this.#gaveWay ??= new WriteConflictError(
+      this.#context.parts.mode.fromWire(key),
+      0n,
+      0n,
+      reason,
+    );
+    await this.#locks?.release();
+  }
+
+  /** The commit will throw, so the keys need not wait for a function that ignores the signal. */
+  readonly #onAbort = (): void => {
+    if (this.#state === "active") void this.#locks?.release();
+  };
 
   /** What is written here passes no check of sizes, waits for no earlier call and takes no lock. */
   get own(): UnionStore {
@@ -220,9 +277,12 @@ export class OpenTransaction implements Run {
     const isPlain = returnValues && wires.length === 1 && Object.keys(options).length === 1;
     const group = (isPlain && this.#lockGroup) || [];
     const place = isPlain ? group.push(wires[0] as Uint8Array) : 0;
+    const calledMs = this.#elapsedMs();
     const locking = this.#locking(wires, options, async (op) => {
       const ahead = group.slice(place, place + LOCKS_AHEAD_MAX);
-      const values = await locked.lock(wires, { ...options, returnValues, ahead }, op);
+      // The calls of a group have waited together, so the time of each counts from when it was made.
+      const waitedMs = place > 1 ? this.#elapsedMs() - calledMs : 0;
+      const values = await locked.lock(wires, { ...options, returnValues, ahead, waitedMs }, op);
       if (returnValues) this.#reads?.refresh(wires);
       return values;
     });
@@ -235,8 +295,8 @@ export class OpenTransaction implements Run {
    * the key, and a pessimistic one must have locked it.
    */
   entryForUpdate(key: Uint8Array): Promise<Entry | undefined> {
-    const ts = this.#locked?.locks.forUpdateTs ?? this.startTs;
-    return this.#readerAt(ts).getEntry(key, this.#beginCall({}));
+    const reader = this.#locked ? this.#readerAt(this.#locked.locks.forUpdateTs) : this.#snapshot;
+    return reader.getEntry(key, this.#beginCall({}));
   }
 
   /** Writes a pair. Pessimistic: throws what lockKeys throws, and WriteConflict. */
@@ -324,8 +384,11 @@ export class OpenTransaction implements Run {
     isSingleCall: boolean,
     op: Backoffer,
   ): Promise<bigint | undefined> {
+    let heartbeat: Heartbeat | undefined;
+    let committed: readonly CommitMutation[] = [];
     try {
       if (this.#changes.size > 0 || this.#atCommit) await this.#completeWrites(op);
+      if (this.#locks !== undefined && !this.#own.isEmpty) await this.#joinLocks(this.#locks, op);
       const undone = this.#own.keepLocksOfUndoneInserts();
       if (undone.length > 0) await this.#checkAbsent(undone, op);
       const input = this.#commitInput(options, isSingleCall);
@@ -336,52 +399,93 @@ export class OpenTransaction implements Run {
       }
       // For what is written to `own` directly.
       if (this.#context.options.isReadOnly) throw readOnlyError();
-      if (!this.isPessimistic) await this.#turn?.beforeCommit(this, op);
+      const keys = input.mutations.map(({ key }) => key);
+      const released = onOwnWrite(keys, this.lockTs);
+      if (released !== undefined) await released;
+      if (this.#mayRetry && this.#locks === undefined) this.#checkNoQueue(keys);
       const commit = (): Promise<bigint | undefined> => {
-        this.#heartbeat.start(input.primary, LOCK_TTL_MS / 2);
+        heartbeat = new Heartbeat(this.#context, this.lockTs, this.#elapsedMs);
+        heartbeat.start(input.primary, LOCK_TTL_MS / 2);
         return commitTwoPhase(input, this.#context, this.#resolver, op);
       };
-      // A single call is in the window already, and those in it may wait for pessimistic locks.
-      const passes = isSingleCall || this.isPessimistic;
+      // A single call is in the window already, and those in it may wait for this transaction's locks.
+      const passes = isSingleCall || this.#locks !== undefined;
       const commitTs = await (passes ? commit() : this.#context.window.run(op, commit));
+      committed = input.mutations;
       this.#state = "committed";
-      const { ownCalls } = this.#context;
-      if (ownCalls.hasSuspects)
-        ownCalls.onWrite(
-          input.mutations.map(({ key }) => key),
-          this.startTs,
-        );
+      onEnd(this.#begun);
       return this.#own.isReadOnly ? undefined : commitTs;
     } catch (error) {
-      const isOpen = error instanceof CommitUndeterminedError;
+      // After a bug in the middle of the protocol, nothing is known.
+      const isOpen =
+        error instanceof CommitUndeterminedError || (heartbeat && !(error instanceof TikvError));
       this.#state = isOpen ? "undetermined" : "rolledBack";
       throw error;
     } finally {
+      heartbeat?.stop();
       this.#end();
+      // This is safe even if the outcome is unknown. It removes no prewritten lock, and a prewrite that arrives later
+      // takes a missing lock again only if nothing was written since.
+      if (this.#locks !== undefined) await this.#locks.release(committed);
       this.#context.commits.end();
     }
   }
 
-  /** Discards all writes and releases all locks. Has no effect on a transaction that has ended. */
-  async rollback(): Promise<void> {
-    if (this.#state === "active") await this.#discard();
+  /** Makes the locks that a retry has taken in advance fit the writes that it has made. */
+  async #joinLocks(locks: PessimisticLocks, op: Backoffer): Promise<void> {
+    if (this.#gaveWay !== undefined) throw this.#gaveWay;
+    if (this.lockTs === this.startTs) return;
+    // The other locks name the primary, so it is part of the commit even if this run has not written it.
+    this.#own.lock(locks.primary as Uint8Array);
+    if (this.isPessimistic) return;
+    const writes = this.#own.writes();
+    await locks.unshare(
+      writes.map(({ key }) => key),
+      op,
+    );
+    // A store does not look at the versions of a locked key, so the client has to find out whether an insert may be
+    // made. No version can be newer than the snapshot.
+    const inserts = writes.filter(({ key, mustBeAbsent }) => mustBeAbsent && locks.has(key));
+    if (inserts.length > 0)
+      await this.#checkAbsent(
+        inserts.map(({ key }) => key),
+        op,
+      );
+    // A pessimistic prewrite has no way to check a key without locking it.
+    for (const { key, mustBeAbsent } of writes) if (mustBeAbsent) this.#own.lock(key);
   }
 
-  /** Rolls back and throws if a call fails that the caller has not awaited: it may count on that call. */
-  async #completeWrites(op: Backoffer): Promise<void> {
-    try {
-      await beforeEnd(
-        op,
-        this.#context.parts.time,
-        Promise.all([...this.#changes, this.#latches.idle()]),
+  /** Throws WriteConflict if retries of this client wait for one of the keys. A prewrite would only meet their lock. */
+  #checkNoQueue(keys: readonly Uint8Array[]): void {
+    const { parts, retrying } = this.#context;
+    const key = retrying.isIdle ? undefined : keys.find((it) => retrying.has(it));
+    if (key !== undefined)
+      throw new WriteConflictError(
+        parts.mode.fromWire(key),
+        0n,
+        0n,
+        "locked by another transaction",
       );
-      if (this.#atCommit === undefined) return;
-      const nowTs = await this.#context.timestamp(op);
-      for (const step of this.#atCommit) step(nowTs);
-    } catch (error) {
-      await this.#context.background.run("roll back", () => this.#discard());
-      throw error;
-    }
+  }
+
+  /** Discards all writes and releases all locks. Has no effect on a transaction that has ended. */
+  async rollback(): Promise<void> {
+    if (this.#state !== "active") return;
+    this.#state = "rolledBack";
+    this.#end();
+    await this.#locks?.release();
+  }
+
+  /** Throws if a call fails that the caller has not awaited: it may count on that call. */
+  async #completeWrites(op: Backoffer): Promise<void> {
+    await beforeEnd(
+      op,
+      this.#context.parts.time,
+      Promise.all([...this.#changes, this.#latches.idle()]),
+    );
+    if (this.#atCommit === undefined) return;
+    const nowTs = await this.#context.timestamp(op);
+    for (const step of this.#atCommit) step(nowTs);
   }
 
   /** Throws KeyExists if a read finds one of the keys. */
@@ -392,39 +496,35 @@ export class OpenTransaction implements Run {
   }
 
   #end(): void {
-    this.#heartbeat.stop();
     this.#releaseGc();
-    this.#context.ownCalls.removeHolder(this.#locked?.locks);
-  }
-
-  async #discard(): Promise<void> {
-    this.#state = "rolledBack";
-    this.#end();
-    await this.#lastLocking;
-    await this.#locked?.locks.release();
+    if (this.#locks === undefined) return;
+    this.#context.holders.remove(this.#locks);
+    if (this.#options.signal) offAbort(this.#options.signal, this.#onAbort);
   }
 
   #commitInput(options: CommitOptions, isSingleCall: boolean): CommitInput | undefined {
     const own = withDefaults(this.#options, options);
     const { asyncCommit, assertions, onePc } = withDefaults(this.#context.options, own);
-    const mutations = toMutations(this.#own.writes(), this.#locked?.locks.keys ?? new Set());
-    const primary = primaryOf(mutations, this.#locked?.locks.primary);
+    const locks = this.#locks;
+    const mutations = toMutations(this.#own.writes(), locks?.keys ?? new Set());
+    const primary = primaryOf(mutations, locks?.primary);
     if (primary === undefined) return undefined;
     const serialCheck = this.#serialCheck(mutations);
     const isQuick = serialCheck?.needsTwoPhases !== true;
     return {
       serialCheck,
-      startTs: this.startTs,
+      startTs: this.lockTs,
       isSingleCall,
+      mayRetry: this.#mayRetry,
       nowTs: isSingleCall || this.#isStartRecent ? this.startTs : undefined,
       mutations,
       primary,
       isPessimistic: this.isPessimistic,
-      forUpdateTs: this.#locked?.locks.forUpdateTs ?? 0n,
-      expectedLocks: this.#locked?.locks.expected,
-      onEndedBy: this.#turn?.onEndedBy,
+      // The store checks the keys without a lock for versions above it, so for those it must be the snapshot.
+      forUpdateTs: this.#locked?.locks.forUpdateTs ?? (locks ? this.startTs : 0n),
+      expectedLocks: locks?.expected,
       sizeBytes: this.#own.sizeBytes,
-      elapsedMs: () => this.#elapsedMs(),
+      elapsedMs: this.#elapsedMs,
       assertions,
       modes: {
         onePc: isQuick && onePc && mutations.some(leavesLock),
@@ -440,7 +540,7 @@ export class OpenTransaction implements Run {
     const open = reads.without(
       this.#locked?.unchanged ?? mutations.filter(leavesLock).map(({ key }) => key),
     );
-    return new SerialCheck(open, this.startTs, this.#context, this.#resolver, this.#guard);
+    return new SerialCheck(open, this, this.#context, this.#resolver, this.#guard);
   }
 
   /** Makes a write under the latch of its key; a pessimistic transaction locks the key first. */
@@ -489,8 +589,13 @@ export class OpenTransaction implements Run {
     const locking = this.#latches.run(keys, async () => {
       await before;
       if (this.#state !== "committing") this.#checkActive();
-      return work(this.#newOp(options));
+      // A call that the release of the locks has ended reports why they were released.
+      return work(this.#newOp(options)).catch((error: unknown) => {
+        rethrowAssertion(error);
+        throw this.#gaveWay ?? error;
+      });
     });
+    // Assertions: the caller gets them with `locking`.
     this.#lastLocking = locking.catch(() => before);
     return locking;
   }
@@ -535,7 +640,6 @@ export class OpenTransaction implements Run {
   }
 
   #newOp(options: OperationOptions): Backoffer {
-    this.lastCallMs = this.#context.parts.time.nowMs();
     const own = this.#options.signal;
     const timeoutMs =
       options.timeoutMs ?? this.#options.timeoutMs ?? this.#context.options.timeoutMs;
@@ -554,10 +658,6 @@ export class OpenTransaction implements Run {
     const all = this.#own.sizeBytes + earlierBytes + entry;
     if (all > txnBytesMax) throw new TxnTooLargeError("the transaction", all, txnBytesMax);
     return earlierBytes + entry;
-  }
-
-  #elapsedMs(): number {
-    return this.#context.parts.time.nowMs() - this.#beganMs;
   }
 }
 

@@ -1,30 +1,40 @@
 /**
- * The locks of a pessimistic transaction. They are taken on the newest state; the store queues
+ * The pessimistic locks of a transaction. They are taken on the newest state; the store queues
  * requests for locked keys; a call that fails releases its locks again. Source: client-go
  * txnkv/transaction/pessimistic.go.
  *
- * A direct call locks fairly: its keys one after the other, each as soon as its turn comes (tikv#13298). A request by
- * Region takes all its keys or none, and has to ask again after each wait.
+ * The keys of a call are locked in their order, so calls that sort them never deadlock each other. A direct call locks
+ * fairly: each key as soon as its turn comes (tikv#13298). A request by Region takes all its keys or none, and has to
+ * ask again after each wait.
  */
 
-import { assert } from "../../base/index.js";
+import { assert, keyInRange } from "../../base/index.js";
 import { TS_MAX } from "../../format/codec/index.js";
 import { fromBigInt, fromMs, kvrpcpb, toBigInt } from "../../format/pb/index.js";
-import { DIRECT, lockAnswerOf, RESERVED_KEYS_MAX } from "../../rpc/link/index.js";
+import {
+  DIRECT,
+  LOCKED_KEYS_MAX,
+  lockAnswerOf,
+  type Part,
+  packLockRead,
+} from "../../rpc/link/index.js";
 import { mapKey } from "../arguments.js";
+import { ClientError } from "../errors.js";
+import { STORE_WAIT_MS, TXN_BATCH_BYTES_MAX, UNDO_WAIT_MS } from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
-import type { CachedRegion } from "../region/cache.js";
 import { RELOAD } from "../region/request.js";
-import { freshAttempts, type TxnClientContext } from "./context.js";
+import { Heartbeat } from "./commit/heartbeat.js";
+import type { TxnClientContext } from "./context.js";
 import { noteFailure } from "./direct/calls.js";
 import { withContext } from "./direct/prewrite_bytes.js";
-import { storeParts } from "./direct/routes.js";
+import { hasDirectCalls, leadingPart } from "./direct/routes.js";
 import { LockTimeoutError, WriteConflictError } from "./errors.js";
 import type { OnExpiry } from "./isolation/read_set.js";
 import { errorOf, locksOf } from "./key_error.js";
 import { rollbackPessimistic } from "./lock/pessimistic_rollback.js";
 import type { LockResolver } from "./lock/resolver.js";
 import type { LockView } from "./lock/view.js";
+import { onLongWait } from "./order/own_calls.js";
 
 /** The keys to lock, and how. */
 export interface LockRequest {
@@ -33,55 +43,84 @@ export interface LockRequest {
   /** The keys of the next requests, which ask for the same. They may be locked along with a single key. */
   readonly ahead?: readonly Uint8Array[] | undefined;
   readonly waitMs: number;
-  readonly returnValues: boolean;
-  readonly mustBeAbsent: boolean;
+  readonly returnValues?: boolean;
+  readonly mustBeAbsent?: boolean;
   /** Whether readers may push the commit above their timestamps; a prewrite inherits that from the lock. */
-  readonly isPushable: boolean;
-  readonly onExpiry: OnExpiry | undefined;
+  readonly isPushable?: boolean;
+  readonly onExpiry?: OnExpiry | undefined;
 }
 
 /** Newest values by map key, undefined for missing keys; empty unless `returnValues` was set. */
 export type LockedValues = Map<string, Uint8Array | undefined>;
 
+/** A request under way. */
+interface Call {
+  readonly request: LockRequest;
+  readonly primary: Uint8Array;
+  readonly values: LockedValues;
+  /** When it began, by `elapsedMs`. */
+  readonly beganMs: number;
+  /** How long the next request may wait in a store: no longer than the lock in its way lives. */
+  storeWaitMs: number;
+  /** The keys to read at a new timestamp once all locks are held. */
+  readonly reads?: readonly Uint8Array[];
+  /** The answer to that read. Without one, no store has taken the timestamp. */
+  read?: Part;
+}
+
+/** The answer to one request. */
+interface Step {
+  /** How many of the first keys it has locked. */
+  readonly count: number;
+  readonly response: kvrpcpb.PessimisticLockResponse;
+}
+
 /** An answer that took longer comes from the store's queue of waiters, ms. */
 const SERVER_WAITED_MS = 100;
 /** wait_timeout of a request that does not wait. */
 const NO_WAIT = -1;
-/** A request by Region that has met others so often goes on key by key. */
-const UNFAIR_TRIES = 2;
 
 export class PessimisticLocks {
   readonly startTs: bigint;
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
-  readonly #elapsedMs: () => number;
+  readonly #ttlMs: number;
+  readonly #beganMs: number;
+  /** All three by map key. */
   readonly #locked = new Map<string, Uint8Array>();
-  #primary: Uint8Array | undefined;
-  /** At least the for_update_ts of every lock: commits up to it have been seen. */
-  #forUpdateTs: bigint;
-  /** Whether locks up to for_update_ts are being released: new locks need a newer for_update_ts. */
-  #isReleasing = false;
+  /** Keys that may have a shared lock. They are not part of the commit. */
+  readonly #shared = new Map<string, Uint8Array>();
   /** Keys that were locked for a request that has yet to come. */
   readonly #ahead = new Map<
     string,
     { readonly key: Uint8Array; readonly value: Uint8Array | undefined }
   >();
+  /** The keys of the call that is running. */
+  #pending: readonly Uint8Array[] = [];
+  #primary: Uint8Array | undefined;
+  /** Runs from when the primary is locked. */
+  #heartbeat: Heartbeat | undefined;
+  /** At least the for_update_ts of every lock: commits up to it have been seen. */
+  #forUpdateTs: bigint;
+  /** Whether locks up to for_update_ts are being released: new locks need a newer for_update_ts. */
+  #isReleasing = false;
   #expected: Map<string, bigint> | undefined;
   /** Ends when the locks of the direct calls that were given up are released. */
   #abandoned: Promise<unknown> | undefined;
+  #isEnded = false;
 
-  constructor(
-    startTs: bigint,
-    context: TxnClientContext,
-    resolver: LockResolver,
-    elapsedMs: () => number,
-  ) {
+  /** `startTs` is fresh. The locks outlive a client that dies by `ttlMs`. */
+  constructor(startTs: bigint, context: TxnClientContext, resolver: LockResolver, ttlMs: number) {
     this.startTs = startTs;
     this.#context = context;
     this.#resolver = resolver;
-    this.#elapsedMs = elapsedMs;
+    this.#ttlMs = ttlMs;
+    this.#beganMs = context.parts.time.nowMs();
     this.#forUpdateTs = startTs;
   }
+
+  /** Returns the time since start_ts, from which the TTL of a lock counts. */
+  readonly elapsedMs = (): number => this.#context.parts.time.nowMs() - this.#beganMs;
 
   /** The key whose lock decides whether the transaction is alive. */
   get primary(): Uint8Array | undefined {
@@ -100,7 +139,7 @@ export class PessimisticLocks {
     return this.#expected;
   }
 
-  /** Map keys of the locked keys. */
+  /** Map keys of the keys that are locked exclusively. */
   get keys(): ReadonlySet<string> {
     return new Set(this.#locked.keys());
   }
@@ -109,41 +148,105 @@ export class PessimisticLocks {
     return this.#locked.has(mapKey(key));
   }
 
+  shares(key: Uint8Array): boolean {
+    return this.#shared.size > 0 && this.#shared.has(mapKey(key));
+  }
+
   /**
    * Takes the locks. Throws LockTimeout, Deadlock, KeyExists, TxnAborted; then none of the
    * request's keys stays locked. Only one call may run at a time.
    */
   async lock(request: LockRequest, op: Backoffer): Promise<LockedValues> {
-    const isFirst = this.#primary === undefined;
-    assert(request.keys.length > 0, "a lock request names a key");
-    assert(isFirst === (this.#locked.size === 0), "the primary is locked before all other keys");
-    const primary = this.#primary ?? (request.keys[0] as Uint8Array);
-    const values: LockedValues = new Map();
-    const beganMs = this.#elapsedMs();
+    const call = this.#newCall(request);
     if (this.#abandoned !== undefined) await op.join(this.#abandoned);
     this.#abandoned = undefined;
     if (this.#isReleasing) await this.#renew(op);
+    await this.unshare(request.keys, op);
     try {
-      const [first, ...others] = request.keys as [Uint8Array, ...Uint8Array[]];
-      // The primary is locked first: other clients ask there whether a lock is valid.
-      if (isFirst) await this.#lockAll([first], primary, request, values, beganMs, op);
-      const left = isFirst ? others : request.keys;
-      await this.#lockAll(left, primary, request, values, beganMs, op);
+      await this.#lockAll(call, op);
     } catch (error) {
+      // The release may arrive after a later request for the same key, and must not remove that one's lock.
       this.#isReleasing = true;
-      await this.#release([...request.keys, ...this.#dropAhead()], this.#forUpdateTs);
+      if (this.#primary === undefined) this.#stopHeartbeat();
+      const keys = [...request.keys, ...this.#dropAhead()];
+      await this.#context.background.run("release locks", () =>
+        this.#rollBack(keys, this.#forUpdateTs),
+      );
       throw error;
+    } finally {
+      this.#pending = [];
     }
-    for (const key of request.keys) this.#locked.set(mapKey(key), key);
-    this.#primary = primary;
-    return values;
+    return call.values;
   }
 
-  /** Removes all locks, in the background. */
-  async release(): Promise<void> {
-    const keys = [...this.#locked.values(), ...this.#dropAhead()];
+  /**
+   * Takes the first locks of a transaction, and then a new for_update_ts, at which the transaction can read. Those of
+   * `request.keys` that are in `shared` get shared locks where a store offers them, and otherwise none. Returns the
+   * answer to a direct read of `reads` at that timestamp, if a store has given one. After an error, call `release`.
+   */
+  async lockBeforeReading(
+    request: LockRequest,
+    shared: readonly Uint8Array[],
+    reads: readonly Uint8Array[],
+    op: Backoffer,
+  ): Promise<Part> {
+    assert(this.#primary === undefined, "the snapshot follows the first locks");
+    for (const key of shared) this.#shared.set(mapKey(key), key);
+    const call: Call = { ...this.#newCall(request), reads };
+    assert(!this.shares(call.primary), "a key that is shared is no transaction's primary");
+    await this.#lockAll(call, op);
+    this.#pending = [];
+    if (call.read === undefined) await this.#renew(op);
+    return call.read;
+  }
+
+  /** Gives up the shared locks among `keys`. A store lets no holder of such a lock take the key for itself. */
+  unshare(keys: readonly Uint8Array[], op: Backoffer): Promise<void> | undefined {
+    const held = keys.filter((key) => this.shares(key));
+    if (held.length === 0) return undefined;
+    return rollbackPessimistic(this.#context, held, this.startTs, this.#forUpdateTs, op).then(
+      () => {
+        for (const key of held) this.#shared.delete(mapKey(key));
+        return this.#renew(op);
+      },
+    );
+  }
+
+  /**
+   * Ends the locking, and removes all locks but those of `committed`. It waits for that for a while, because a commit
+   * that met one of them would be a conflict. A call that is running releases what it gets later, and throws.
+   */
+  async release(committed: readonly { readonly key: Uint8Array }[] = []): Promise<void> {
+    this.#isEnded = true;
+    this.#stopHeartbeat();
+    for (const { key } of committed) this.#locked.delete(mapKey(key));
+    const pending = this.#pending.filter((key) => !this.shares(key));
+    const keys = [
+      ...this.#locked.values(),
+      ...this.#shared.values(),
+      ...pending,
+      ...this.#dropAhead(),
+    ];
     this.#locked.clear();
-    await this.#release(keys, TS_MAX);
+    this.#shared.clear();
+    this.#pending = [];
+    if (keys.length === 0) return;
+    await this.#context.background.runAwhile("release locks", UNDO_WAIT_MS, () =>
+      this.#rollBack(keys, TS_MAX),
+    );
+  }
+
+  #newCall(request: LockRequest): Call {
+    const [first] = request.keys;
+    assert(first !== undefined, "a lock request names a key");
+    const primary = this.#primary ?? first;
+    return {
+      request,
+      primary,
+      values: new Map(),
+      beganMs: this.elapsedMs(),
+      storeWaitMs: STORE_WAIT_MS,
+    };
   }
 
   #dropAhead(): Uint8Array[] {
@@ -152,136 +255,158 @@ export class PessimisticLocks {
     return keys;
   }
 
-  async #lockAll(
-    keys: readonly Uint8Array[],
-    primary: Uint8Array,
-    request: LockRequest,
-    values: LockedValues,
-    beganMs: number,
-    op: Backoffer,
-  ): Promise<void> {
-    if (keys.length === 0) return;
-    const name = mapKey(keys[0] as Uint8Array);
+  async #lockAll(call: Call, op: Backoffer): Promise<void> {
+    const { primary, request, values } = call;
+    this.#checkNotEnded();
+    this.#pending = request.keys;
+    const name = mapKey(request.keys[0] as Uint8Array);
     const early = request.ahead && this.#ahead.get(name);
-    if (early !== undefined) {
+    if (early === undefined) await this.#lockInOrder(call, op);
+    else {
       this.#ahead.delete(name);
       values.set(name, early.value);
-      return;
     }
-    if (
-      keys.length === 1 &&
-      (await this.#lockFairly({ keys, primary, request, beganMs }, values, op))
-    )
-      return;
-    const send = (
-      region: CachedRegion,
-      part: Uint8Array[],
-      partOp: Backoffer,
-    ): Promise<object | typeof RELOAD> =>
-      this.#lockChunk(region, { keys: part, primary, request, beganMs }, values, partOp);
-    return this.#context.sendKeys(keys, op, send, true);
+    this.#checkNotEnded();
+    for (const key of request.keys) if (!this.shares(key)) this.#locked.set(mapKey(key), key);
+    this.#primary = primary;
   }
 
-  async #lockChunk(
-    region: CachedRegion,
-    chunk: Chunk,
-    values: LockedValues,
-    op: Backoffer,
-  ): Promise<object | typeof RELOAD> {
-    const attempts = freshAttempts();
-    for (let tries = 0; ; tries++) {
-      if (tries === UNFAIR_TRIES && (await this.#lockFairly(chunk, values, op))) return chunk;
-      const [leftMs, forUpdateTs] = [this.#leftMs(chunk), this.#forUpdateTs];
-      const body = this.#body(chunk, leftMs);
-      const sentMs = this.#elapsedMs();
-      const { sender } = this.#context.parts;
-      const response = await sender.send(region, "PessimisticLock", body, op, attempts);
-      if (response === RELOAD) return RELOAD;
-      if (await this.#hasExpired(response, chunk, op)) continue;
-      if (response.errors.length === 0) {
-        for (const key of chunk.keys) this.#expected?.set(mapKey(key), forUpdateTs);
-        if (chunk.request.returnValues) takeValues(chunk.keys, response, values);
-        return response;
-      }
-      const hasWaited = this.#elapsedMs() - sentMs >= SERVER_WAITED_MS;
-      await this.#onErrors(response.errors, chunk, hasWaited, op);
-    }
-  }
-
-  /** Returns false if requests by Region must lock the keys. */
-  async #lockFairly(chunk: Chunk, values: LockedValues, op: Backoffer): Promise<boolean> {
-    const own = new Set(chunk.keys.map(mapKey));
+  /**
+   * The primary is the first key, and so is locked before all others: other clients ask there whether a lock is
+   * valid.
+   */
+  async #lockInOrder(call: Call, op: Backoffer): Promise<void> {
+    const { primary, request, values } = call;
+    const own = new Set(request.keys.map(mapKey));
+    const isAhead = (key: Uint8Array): boolean => !own.has(mapKey(key));
     const ahead =
-      chunk.request.ahead?.filter((key) => !this.has(key) && !own.has(mapKey(key))) ?? [];
-    for (let left = [...chunk.keys, ...ahead]; left.length > ahead.length; ) {
-      const sentMs = this.#elapsedMs();
-      const response = await this.#sendDirect(
-        { ...chunk, keys: left.slice(0, RESERVED_KEYS_MAX) },
-        op,
-      );
-      if (response === undefined) return false;
-      const locked = left.slice(0, response.notFounds.length);
-      takeValues(locked, response, values);
-      for (const key of locked)
-        if (!own.has(mapKey(key)))
-          this.#ahead.set(mapKey(key), { key, value: values.get(mapKey(key)) });
-      if (await this.#hasExpired(response, chunk, op)) {
-        // The requests of the other keys read them again.
-        for (const key of locked) this.#ahead.delete(mapKey(key));
+      request.ahead?.filter((key) => isAhead(key) && !this.has(key) && !this.shares(key)) ?? [];
+    for (let left = [...request.keys, ...ahead]; left.length > ahead.length; ) {
+      const sentMs = this.elapsedMs();
+      let step = await this.#sendDirect(call, left, op);
+      if (step === undefined && this.shares(left[0] as Uint8Array)) {
+        left = left.filter((key) => !this.shares(key));
         continue;
       }
-      left = left.slice(locked.length);
+      step ??= await this.#sendByRegion(call, left.slice(0, left.length - ahead.length), op);
+      if (step === undefined) continue;
+      const { count, response } = step;
+      const locked = left.slice(0, count);
+      if (request.returnValues) takeValues(locked, response, values);
+      const early = ahead.length > 0 ? locked.filter(isAhead) : [];
+      for (const key of early)
+        this.#ahead.set(mapKey(key), { key, value: values.get(mapKey(key)) });
+      this.#checkNotEnded();
+      if (count > 0 && this.#heartbeat === undefined) {
+        // Not only when the call ends: it may wait for its other keys for longer than the primary's lock lives.
+        this.#heartbeat = new Heartbeat(this.#context, this.startTs, this.elapsedMs, this.#ttlMs);
+        this.#heartbeat.start(primary);
+      }
+      if (await this.#hasExpired(response, call, op)) {
+        // The requests of the other keys read them again.
+        for (const key of early) this.#ahead.delete(mapKey(key));
+        continue;
+      }
+      left = left.slice(count);
+      call.storeWaitMs = STORE_WAIT_MS;
       // A later request meets the error of its key itself.
       if (response.errors.length > 0 && left.length > ahead.length)
         await this.#onErrors(
           response.errors,
-          chunk,
-          this.#elapsedMs() - sentMs >= SERVER_WAITED_MS,
+          call,
+          this.elapsedMs() - sentMs >= SERVER_WAITED_MS,
           op,
         );
     }
-    return true;
+  }
+
+  /** Asks for the first keys, as far as they fit into one request. Returns undefined if their Region has changed. */
+  async #sendByRegion(
+    call: Call,
+    left: readonly Uint8Array[],
+    op: Backoffer,
+  ): Promise<Step | undefined> {
+    const { locator, sender } = this.#context.parts;
+    const region = await locator.locate(left[0] as Uint8Array, op);
+    const keys: Uint8Array[] = [];
+    let bytes = 0;
+    for (const key of left) {
+      if (
+        bytes >= TXN_BATCH_BYTES_MAX ||
+        this.shares(key) ||
+        !keyInRange(key, region.startKey, region.endKey)
+      )
+        break;
+      bytes += key.length;
+      keys.push(key);
+    }
+    const forUpdateTs = this.#forUpdateTs;
+    const body = this.#body(call, keys, this.#waitMs(call, op));
+    const response = await sender.send(region, "PessimisticLock", body, op);
+    if (response === RELOAD) return undefined;
+    if (response.errors.length > 0) return { count: 0, response };
+    for (const key of keys) this.#expected?.set(mapKey(key), forUpdateTs);
+    return { count: keys.length, response };
   }
 
   /** Asks for the first keys, as far as one store leads them. Returns undefined if that has not served the call. */
   async #sendDirect(
-    chunk: Chunk,
+    call: Call,
+    left: readonly Uint8Array[],
     op: Backoffer,
-  ): Promise<kvrpcpb.PessimisticLockResponse | undefined> {
+  ): Promise<Step | undefined> {
     const context = this.#context;
-    const [part] = (this.#expected ? undefined : storeParts(context, chunk.keys)) ?? [];
+    const { locator, sender } = context.parts;
+    if (this.#expected !== undefined || !hasDirectCalls(context)) return undefined;
+    const wanted = left.slice(0, LOCKED_KEYS_MAX);
+    const part =
+      leadingPart(context, wanted) ??
+      (await locator.locate(left[0] as Uint8Array, op).then(() => leadingPart(context, wanted)));
     if (part === undefined) return undefined;
+    const { route } = part;
+    const isCurrent = sender.understands(route, "lock-read");
+    const unoffered = isCurrent ? -1 : wanted.findIndex((key) => this.shares(key));
+    const keys = wanted.slice(0, unoffered < 0 ? part.count : Math.min(part.count, unoffered));
+    if (keys.length === 0) return undefined;
     op.check();
-    const keys = chunk.keys.filter((_, i) => part.items[i] === i);
-    const waitMs = Math.min(this.#leftMs(chunk), op.leftMs());
-    const body = kvrpcpb.PessimisticLockRequest.encode(
-      this.#body({ ...chunk, keys }, waitMs),
-    ).finish();
+    const waitMs = this.#waitMs(call, op);
+    const body = kvrpcpb.PessimisticLockRequest.encode(this.#body(call, keys, waitMs)).finish();
+    const lock = withContext(route, body);
+    const reads = isCurrent && keys.length === left.length ? call.reads : undefined;
+    const [path, request] = reads
+      ? [DIRECT.lockRead, packLockRead({ lock, reads })]
+      : [DIRECT.lock, lock];
     // The store takes the locks whether or not the caller still waits, so the call outlasts a caller that may give up.
     const mayGiveUp = op.signal !== undefined || op.leftMs() <= 2 * waitMs;
-    const sent = context.parts.sender
+    const sent = sender
       .sendDirect(
-        part.route,
-        DIRECT.lock,
-        withContext(part.route, body),
+        route,
+        path,
+        request,
         keys[0] as Uint8Array,
         mayGiveUp ? context.backgroundOp() : op,
       )
       .then((reply) => {
         if (!reply.ok && reply.error.sent) this.#expected ??= new Map();
-        return reply.ok ? lockAnswerOf(reply.value) : noteFailure(op, part.route, reply.error);
+        return reply.ok ? lockAnswerOf(reply.value) : noteFailure(op, route, reply.error);
       });
     try {
       const answer = await (mayGiveUp ? op.join(sent) : sent);
       if (this.#expected !== undefined || answer?.forUpdateTs === 0n) await this.#renew(op);
-      if (answer?.forUpdateTs && answer.forUpdateTs > this.#forUpdateTs)
+      if (answer === undefined) return undefined;
+      if (answer.forUpdateTs && answer.forUpdateTs >= this.#forUpdateTs) {
         this.#forUpdateTs = answer.forUpdateTs;
-      return answer && kvrpcpb.PessimisticLockResponse.decode(answer.response);
+        context.onTimestamp(answer.forUpdateTs);
+        call.read = answer.read;
+      }
+      const response = kvrpcpb.PessimisticLockResponse.decode(answer.response);
+      return { count: response.notFounds.length, response };
     } catch (error) {
-      const released = sent.then(async () => {
-        const undo = context.backgroundOp();
-        await rollbackPessimistic(context, keys, this.startTs, await context.timestamp(undo), undo);
-      });
+      // A lock that was taken over a newer version has that as its for_update_ts, so the release needs a new timestamp.
+      const released = sent.then(async () =>
+        this.#rollBack(keys, await context.timestamp(context.backgroundOp())),
+      );
+      // Assertions: the background logs those of `released`.
       this.#abandoned = Promise.allSettled([this.#abandoned, released]);
       await context.background.run("release locks", () => released);
       throw error;
@@ -291,32 +416,46 @@ export class PessimisticLocks {
   /** A lock reads the newest state, and for a value that expires, that depends on the time. */
   async #hasExpired(
     response: kvrpcpb.PessimisticLockResponse,
-    { keys, request }: Chunk,
+    { request }: Call,
     op: Backoffer,
   ): Promise<boolean> {
     const expiresTs = firstExpiryIn(response);
     if (expiresTs === 0n) return false;
     await this.#renew(op);
-    if (expiresTs > this.#forUpdateTs) request.onExpiry?.(keys[0] as Uint8Array, expiresTs);
+    if (expiresTs > this.#forUpdateTs) request.onExpiry?.(request.keys[0] as Uint8Array, expiresTs);
     return expiresTs <= this.#forUpdateTs;
   }
 
-  #leftMs({ beganMs, request }: Chunk): number {
-    return Math.max(0, request.waitMs - (this.#elapsedMs() - beganMs));
+  #leftMs({ beganMs, request }: Call): number {
+    return Math.max(0, request.waitMs - (this.elapsedMs() - beganMs));
   }
 
-  #body({ keys, primary, request }: Chunk, leftMs: number): kvrpcpb.IPessimisticLockRequest {
+  #waitMs(call: Call, op: Backoffer): number {
+    return Math.min(this.#leftMs(call), op.leftMs(), call.storeWaitMs);
+  }
+
+  #body(
+    { primary, request }: Call,
+    keys: readonly Uint8Array[],
+    waitMs: number,
+  ): kvrpcpb.IPessimisticLockRequest {
     const { NotExist, None } = kvrpcpb.Assertion;
+    const { PessimisticLock, SharedPessimisticLock } = kvrpcpb.Op;
     const assertion = request.mustBeAbsent ? NotExist : None;
     return {
-      mutations: keys.map((key) => ({ op: kvrpcpb.Op.PessimisticLock, key, assertion })),
+      mutations: keys.map((key) => ({
+        op: this.shares(key) ? SharedPessimisticLock : PessimisticLock,
+        key,
+        assertion,
+      })),
       primaryLock: primary,
       startVersion: fromBigInt(this.startTs),
-      lockTtl: fromMs(this.#elapsedMs() + this.#context.options.managedTtlMs),
+      lockTtl: fromMs(this.elapsedMs() + this.#ttlMs),
       forUpdateTs: fromBigInt(this.#forUpdateTs),
-      isFirstLock: this.#locked.size === 0 && request.keys.length === 1,
-      waitTimeout: leftMs === 0 ? NO_WAIT : fromMs(leftMs),
-      returnValues: request.returnValues,
+      // Nobody waits for a transaction without locks, so its wait closes no cycle.
+      isFirstLock: this.#heartbeat === undefined,
+      waitTimeout: waitMs === 0 ? NO_WAIT : fromMs(waitMs),
+      returnValues: request.returnValues ?? false,
       minCommitTs: fromBigInt(request.isPushable ? this.#forUpdateTs + 1n : 0n),
     };
   }
@@ -324,7 +463,7 @@ export class PessimisticLocks {
   /** Prepares another attempt after a conflict or a lock of others; throws other errors. */
   async #onErrors(
     errors: readonly kvrpcpb.KeyError[],
-    chunk: Chunk,
+    call: Call,
     hasWaited: boolean,
     op: Backoffer,
   ): Promise<void> {
@@ -333,28 +472,26 @@ export class PessimisticLocks {
     if (conflict !== undefined) {
       const error = errorOf(conflict, this.startTs, mode);
       if (!(error instanceof WriteConflictError)) throw error;
-      await this.#onConflict(error, op);
+      // The key was written after for_update_ts.
+      op.note(error.message);
+      await this.#renew(op);
       return;
     }
     const locks = locksOf(errors, this.startTs, mode);
-    const waitMs = await this.#resolver.forWrite(locks, op);
-    if (waitMs === 0) return;
     const [first] = locks as [LockView];
-    if (this.#leftMs(chunk) <= 0) {
-      const waitedMs = this.#elapsedMs() - chunk.beganMs;
+    const reason = `locked by transaction ${first.startTs}`;
+    const livesMs = await this.#resolver.forWrite(locks, op);
+    if (livesMs === 0) return;
+    if (this.#leftMs(call) <= 0) {
+      const waitedMs = this.elapsedMs() - call.beganMs;
       throw new LockTimeoutError(mode.fromWire(first.key), first.startTs, waitedMs);
     }
-    const reason = `locked by transaction ${first.startTs}`;
-    const mostMs = Math.min(waitMs, this.#leftMs(chunk));
+    call.storeWaitMs = Math.min(STORE_WAIT_MS, Math.max(livesMs, SERVER_WAITED_MS));
     // A request that has waited in the store's queue returns there at once: the store wakes it.
-    if (hasWaited) op.note(reason);
-    else await op.wait("txnLockFast", reason, 0, mostMs);
-  }
-
-  /** Takes a newer for_update_ts, because the key was written after the current one. */
-  async #onConflict(error: WriteConflictError, op: Backoffer): Promise<void> {
-    op.note(error.message);
-    await this.#renew(op);
+    if (hasWaited) {
+      op.note(reason);
+      onLongWait(first.key, this.startTs);
+    } else await op.wait("txnLockFast", reason, 0, Math.min(livesMs, this.#leftMs(call)));
   }
 
   async #renew(op: Backoffer): Promise<void> {
@@ -363,22 +500,21 @@ export class PessimisticLocks {
     this.#isReleasing = false;
   }
 
-  /** Removes the locks whose for_update_ts is at most `newest`, in the background. */
-  #release(keys: readonly Uint8Array[], newest: bigint): Promise<void> {
-    if (keys.length === 0) return Promise.resolve();
-    const context = this.#context;
-    return context.background.run("release locks", async () =>
-      rollbackPessimistic(context, keys, this.startTs, newest, context.backgroundOp()),
-    );
+  #checkNotEnded(): void {
+    if (this.#isEnded)
+      throw new ClientError("RUTILE:Client:TxnFinished", "the transaction has released its locks");
   }
-}
 
-interface Chunk {
-  readonly keys: readonly Uint8Array[];
-  readonly primary: Uint8Array;
-  readonly request: LockRequest;
-  /** When the call began, ms since the transaction began. */
-  readonly beganMs: number;
+  #stopHeartbeat(): void {
+    this.#heartbeat?.stop();
+    this.#heartbeat = undefined;
+  }
+
+  /** Removes the locks whose for_update_ts is at most `newest`. */
+  async #rollBack(keys: readonly Uint8Array[], newest: bigint): Promise<void> {
+    const context = this.#context;
+    return rollbackPessimistic(context, keys, this.startTs, newest, context.backgroundOp());
+  }
 }
 
 /** Returns the earliest expiry of the values that a lock request has found; 0n: none expires. */

@@ -168,8 +168,7 @@ export class SnapshotReader {
   ): Promise<ReadAnswer | undefined> | undefined {
     // A direct read passes no locks.
     if (keys.length === 0 || this.#nextAttempts() !== undefined) return undefined;
-    if (this.firstReads.length + keys.length <= PREFETCHED_KEYS_MAX / 2)
-      this.firstReads.push(...keys);
+    if (this.firstReads.length + keys.length <= PREFETCHED_KEYS_MAX) this.firstReads.push(...keys);
     return (this.#takeKnown(keys) ?? readDirect(this.#context, keys, op, this.ts))?.then(
       (answer) => {
         const { onExpiry } = this.#options;

@@ -17,23 +17,22 @@ import {
 } from "../options/txn.js";
 import type { OperationOptions } from "../types.js";
 import { TxnClientContext } from "./context.js";
-import { isRetryable, WriteConflictError } from "./errors.js";
+import { isRetryable } from "./errors.js";
 import { type Guard, splitGuard } from "./isolation/guard.js";
 import { LockResolver } from "./lock/resolver.js";
-import { OpenTransaction } from "./open_transaction.js";
-import { explainFailure, type Suspect } from "./order/own_calls.js";
+import { type Opening, OpenTransaction } from "./open_transaction.js";
+import { explainFailure } from "./order/own_calls.js";
+import type { LockedStart } from "./retry/locked_start.js";
+import { Retries } from "./retry/retries.js";
 import { TxnPairs } from "./single/pairs.js";
 import { Snapshot } from "./snapshot.js";
 import { Transaction } from "./transaction.js";
-import { ClientQueues, type Granted } from "./turns/reservation.js";
-import { Turn } from "./turns/turn.js";
 
 export class Transactions {
   /** The locks that the option `lock` accepts. */
   readonly guards = new WeakMap<Lock, Guard>();
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
-  readonly #queues: ClientQueues;
   readonly #closing = new AbortController();
   #closed: Promise<void> | undefined;
 
@@ -41,7 +40,6 @@ export class Transactions {
     setMaxListeners(0, this.#closing.signal);
     this.#context = new TxnClientContext(parts, options, this.#closing.signal);
     this.#resolver = new LockResolver(this.#context);
-    this.#queues = new ClientQueues(options.pendingMax);
   }
 
   /** What a watch needs for timestamps, reads and the locks of dead writers. */
@@ -93,26 +91,22 @@ export class Transactions {
   /** Begins a transaction. */
   async begin<F extends Form>(coding: Coding<F>, given: BeginOptions): Promise<Transaction<F>> {
     const { guard, options } = splitGuard(given, this.guards);
-    return new Transaction(await this.#open(options, guard), this.#context.parts, coding);
+    return new Transaction(await this.#open(options, { guard }), this.#context.parts, coding);
   }
 
-  async #open(
-    options: BeginOptions,
-    guard?: Guard,
-    turn?: Turn,
-    granted?: Granted,
-  ): Promise<OpenTransaction> {
-    checkOptions(options, NO_EXPIRY, NO_RANGE, WITH_VALUES);
-    if (this.#closed !== undefined)
-      throw new ClientError("RUTILE:Client:Closed", "the client was closed");
-    guard?.check();
-    if (granted !== undefined) this.#context.onTimestamp(granted.ts);
-    const startTs = granted?.ts ?? (await this.timestamp(options));
-    return new OpenTransaction(startTs, options, this.#context, this.#resolver, {
-      guard,
-      turn,
-      known: granted?.known,
-    });
+  async #open(options: BeginOptions, opening: Opening = {}): Promise<OpenTransaction> {
+    const { guard, start } = opening;
+    try {
+      checkOptions(options, NO_EXPIRY, NO_RANGE, WITH_VALUES);
+      if (this.#closed !== undefined)
+        throw new ClientError("RUTILE:Client:Closed", "the client was closed");
+      guard?.check();
+    } catch (error) {
+      await start?.locks.release();
+      throw error;
+    }
+    const startTs = start?.locks.forUpdateTs ?? (await this.timestamp(options));
+    return new OpenTransaction(startTs, options, this.#context, this.#resolver, opening);
   }
 
   /** Runs `work` in a transaction and commits it; see TxnClient.transaction(). */
@@ -125,11 +119,11 @@ export class Transactions {
     if (problem !== undefined) throw invalidArgument(problem);
     const { guard, options } = splitGuard(given, this.guards);
     checkOptions(options);
-    const turn = new Turn(this.#context, this.#queues);
-    const runAll = (): Promise<T> => this.#runAll(coding, work, options, guard, turn);
+    const retries = new Retries(this.#context, this.#resolver);
+    const runAll = (): Promise<T> => this.#runAll(coding, work, options, guard, retries);
     const counts = () => ({
-      "rutile.transaction.runs": turn.runs,
-      "rutile.transaction.wait_ms": Math.round(turn.waitedMs),
+      "rutile.transaction.runs": retries.runs,
+      "rutile.transaction.wait_ms": Math.round(retries.waitedMs),
     });
     return await (this.#context.parts.spans?.during("Transaction", runAll, counts) ?? runAll());
   }
@@ -139,51 +133,31 @@ export class Transactions {
     work: (txn: Transaction<F>) => Promise<T>,
     options: TransactionOptions,
     guard: Guard | undefined,
-    turn: Turn,
+    retries: Retries,
   ): Promise<T> {
     const retry = options.retry ?? RETRIES_DEFAULT;
-    const { ownCalls, parts } = this.#context;
-    let suspect: Suspect | undefined;
-    let granted: Granted | undefined;
+    let start: LockedStart | undefined;
     let open: OpenTransaction | undefined;
     try {
       for (;;) {
-        open = await this.#open(options, guard, retry > 0 ? turn : undefined, granted);
-        turn.onRun(open);
-        const txn = new Transaction(open, parts, coding);
+        const mayRetry = retries.runs < retry;
+        open = await this.#open(options, { guard, mayRetry, start });
+        const txn = new Transaction(open, this.#context.parts, coding);
         try {
-          const result = await (suspect?.follow(txn.startTs, () => work(txn)) ?? work(txn));
+          const result = await retries.follow(open, () => work(txn));
           await (txn.state === "active" ? txn.commit() : open.awaitCommit());
           return result;
         } catch (error) {
           await txn.rollback();
-          const key = error instanceof WriteConflictError && parts.mode.toWire(error.key);
-          suspect = key ? ownCalls.suspect(key, suspect) : undefined;
-          explainFailure(error, txn.startTs, suspect);
-          if (key) turn.onLost(key);
-          if (txn.state !== "rolledBack" || !isRetryable(error) || turn.runs > retry) throw error;
-          granted = await this.#awaitTurn(turn, open, suspect, options);
+          explainFailure(error, open.lockTs, retries.hasWrittenItself);
+          retries.onFailure(error);
+          if (txn.state !== "rolledBack" || !isRetryable(error) || !mayRetry) throw error;
+          start = await retries.next(open, options);
         }
       }
     } finally {
-      turn.end(open?.state === "committed");
+      retries.end(open?.state === "committed");
     }
-  }
-
-  /** Waits between two runs. `suspect` is set if the first of them has lost on a key. */
-  async #awaitTurn(
-    turn: Turn,
-    run: OpenTransaction,
-    suspect: Suspect | undefined,
-    options: OperationOptions,
-  ): Promise<Granted | undefined> {
-    const op = this.#context.newOp({ ...options, timeoutMs: Infinity });
-    // No wait helps a function that is in its own way.
-    if (suspect === undefined || suspect.isProven) turn.release();
-    if (suspect?.isProven) return undefined;
-    const granted = suspect && (await turn.next(run, op));
-    if (granted === undefined && (suspect === undefined || turn.runs > 1)) await turn.pause(op);
-    return granted;
   }
 
   /**

@@ -58,6 +58,10 @@ export class UnionStore {
     return this.#changes === 0;
   }
 
+  get isEmpty(): boolean {
+    return this.#writes.size === 0;
+  }
+
   /** Returns the transaction's own write of `key`, undefined if there is none. */
   get(key: Uint8Array): OwnPair | undefined {
     const write = this.#writes.get(mapKey(key));

@@ -14,6 +14,8 @@ import {
   framesOf,
   LINK_MESSAGE,
   type LinkFrame,
+  lockReadOf,
+  packLockRead,
   packPrewritePart,
   packWrite,
   pageRequestOf,
@@ -80,6 +82,15 @@ const JUDGES: Readonly<Record<keyof typeof DIRECT, Judge>> = {
   },
   commit: (request) => message("KvCommit", kvrpcpb.CommitRequest, request),
   lock: (request) => message("KvPessimisticLock", kvrpcpb.PessimisticLockRequest, request),
+  lockRead: (request) => {
+    const { lock: given, reads } = lockReadOf(request);
+    const { body: lock, need } = message(
+      "KvPessimisticLock",
+      kvrpcpb.PessimisticLockRequest,
+      given,
+    );
+    return { need, also: like("KvBatchGet", { keys: reads }), body: packLockRead({ lock, reads }) };
+  },
   reserve: (request) => {
     const { keys, reads } = reserveOf(request);
     return {

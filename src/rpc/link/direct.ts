@@ -5,7 +5,7 @@
  * part throws MalformedWire. Hot path.
  */
 
-import { EMPTY_BYTES, MIB } from "../../base/index.js";
+import { assert, EMPTY_BYTES, MIB } from "../../base/index.js";
 import { flagOf, needed, numberOf, type Part, packParts, partOf, partsOf } from "./parts.js";
 import { leadingU64, u64Bytes } from "./timestamps.js";
 
@@ -24,6 +24,9 @@ export const DIRECT = {
   commit: "/link/Commit",
   /** A kvrpcpb.PessimisticLockRequest, whose keys are locked one after the other. */
   lock: "/link/Lock",
+  /** The same, and then a read at a new timestamp. It needs the capability "lock-read". */
+  lockRead: "/link/LockRead",
+  /** Only clients of 0.5.0 make these two. */
   reserve: "/link/Reserve",
   renew: "/link/Renew",
 } as const;
@@ -99,6 +102,11 @@ export interface WriteRequest {
   readonly hasExpiries: boolean;
   /** Whether it depends on no read. Then its start_ts only identifies it, and a version above that is no conflict. */
   readonly isBlind: boolean;
+  /**
+   * Whether the caller may give up within COMMIT_WAIT_MS. Then the store does not hold the write back for a commit in
+   * its way, because a caller that leaves a write behind cannot know its outcome. Older stores ignore it.
+   */
+  readonly mustNotWait: boolean;
 }
 
 /** Reads a key and writes it in one transaction. */
@@ -140,18 +148,35 @@ export interface StampRequest {
 /** Without a start_ts, the store chooses one. */
 export type Started<R> = R & { readonly startTs: bigint | undefined };
 
-/** The answer to a write or an update. */
+/** What an update has read, and at which timestamp. */
+export interface Seen {
+  readonly value: Part;
+  readonly expiresTs: bigint;
+  readonly ts: bigint;
+}
+
+/** What has become of a call that writes. Only "written" has had an effect, and "unknown" may have. */
+export type WriteOutcome =
+  /** Of a part of an async commit, `commitTs` is its min_commit_ts. */
+  | { readonly kind: "written"; readonly commitTs: bigint; readonly seen?: Seen | undefined }
+  /** An update has found nothing to write. */
+  | { readonly kind: "unchanged"; readonly seen: Seen }
+  /** A newer version, or a lock, is in the way. `error` is an encoded kvrpcpb.KeyError. */
+  | { readonly kind: "conflict"; readonly error: Uint8Array }
+  | { readonly kind: "locked"; readonly error: Uint8Array }
+  /** For any other reason, which the complete path will tell. */
+  | { readonly kind: "declined" }
+  /** No answer has come, or the store does not know. */
+  | { readonly kind: "unknown"; readonly why: string };
+
+export type KnownOutcome = Exclude<WriteOutcome, { kind: "unknown" }>;
+
+export const WRITE_DECLINED = { kind: "declined" } as const;
+
 export interface WriteAnswer {
-  /** 0n: nothing is committed; undefined: an update has found nothing to write. */
-  readonly commitTs: bigint | undefined;
+  readonly outcome: KnownOutcome;
   /** A unique prefetched timestamp, for a caller that supplied one. */
-  readonly spareTs: bigint | undefined;
-  /** What an update has read, and at which timestamp. */
-  readonly seen:
-    | { readonly value: Part; readonly expiresTs: bigint; readonly ts: bigint }
-    | undefined;
-  /** An encoded kvrpcpb.KeyError, if a newer version has refused the write. */
-  readonly conflict?: Part;
+  readonly spareTs?: bigint | undefined;
 }
 
 export function packRead({ context, keys, ts }: ReadRequest): Uint8Array {
@@ -212,19 +237,21 @@ export function firstAnswerOf(bytes: Uint8Array): FirstAnswer | undefined {
 }
 
 export function packWrite(startTs: bigint | undefined, request: WriteRequest): Uint8Array {
-  const { hasExpiries, isBlind, prewrite } = request;
+  const { hasExpiries, isBlind, mustNotWait, prewrite } = request;
   const parts = [partOf(startTs), prewrite, flagOf(hasExpiries)];
-  if (isBlind) parts.push(flagOf(isBlind));
+  if (isBlind || mustNotWait) parts.push(flagOf(isBlind));
+  if (mustNotWait) parts.push(flagOf(mustNotWait));
   return packParts(parts);
 }
 
 export function writeOf(bytes: Uint8Array): Started<WriteRequest> {
-  const [start, prewrite, expiries, blind] = needed(partsOf(bytes));
+  const [start, prewrite, expiries, blind, noWait] = needed(partsOf(bytes));
   return {
     startTs: numberOf(start),
     prewrite: needed(prewrite),
     hasExpiries: expiries !== undefined,
     isBlind: blind !== undefined,
+    mustNotWait: noWait !== undefined,
   };
 }
 
@@ -272,23 +299,37 @@ export function stampRequestOf(bytes: Uint8Array): Started<StampRequest> {
   return { startTs: numberOf(start), context: needed(context), fenceKey, delayMs, pairs };
 }
 
-export function packWriteAnswer({ commitTs, conflict, seen, spareTs }: WriteAnswer): Uint8Array {
-  const parts = [partOf(commitTs), partOf(spareTs)];
-  if (seen) parts.push(seen.value, u64Bytes(seen.expiresTs), u64Bytes(seen.ts));
-  else if (conflict) parts.push(undefined, undefined, undefined, conflict);
-  return packParts(parts);
+/**
+ * The parts: commit_ts, spare, three of what was seen, conflict, lock. To older clients a commit_ts of 0 is
+ * "declined".
+ */
+export function packWriteAnswer({ outcome, spareTs }: WriteAnswer): Uint8Array {
+  const spare = partOf(spareTs);
+  const seenParts = (seen: Seen | undefined): Part[] =>
+    seen ? [seen.value, u64Bytes(seen.expiresTs), u64Bytes(seen.ts)] : [];
+  const refusal = (...errors: Part[]): Uint8Array =>
+    packParts([partOf(0n), spare, undefined, undefined, undefined, ...errors]);
+  switch (outcome.kind) {
+    case "written":
+      assert(outcome.commitTs !== 0n, "what is written has a timestamp");
+      return packParts([partOf(outcome.commitTs), spare, ...seenParts(outcome.seen)]);
+    case "unchanged":
+      return packParts([undefined, spare, ...seenParts(outcome.seen)]);
+    case "conflict":
+      return refusal(outcome.error);
+    case "locked":
+      return refusal(undefined, outcome.error);
+    case "declined":
+      return packParts([partOf(0n), spare]);
+  }
 }
 
-/** Returns undefined if the call was declined. */
-export function writeAnswerOf(bytes: Uint8Array): WriteAnswer | undefined {
-  const parts = partsOf(bytes);
-  if (parts === undefined) return undefined;
-  const [commit, spare, value, expiry, read, conflict] = parts;
+export function writeAnswerOf(bytes: Uint8Array): WriteAnswer {
+  const [commit, spare, value, expiry, read, conflict, lock] = partsOf(bytes) ?? [];
+  const [commitTs, spareTs] = [numberOf(commit), numberOf(spare)];
   const seen = read && { value, expiresTs: numberOf(expiry) ?? 0n, ts: leadingU64(read) };
-  return {
-    commitTs: numberOf(commit),
-    spareTs: numberOf(spare),
-    seen,
-    ...(conflict && { conflict }),
-  };
+  if (commitTs) return { outcome: { kind: "written", commitTs, seen }, spareTs };
+  if (commitTs === undefined && seen) return { outcome: { kind: "unchanged", seen }, spareTs };
+  if (conflict) return { outcome: { kind: "conflict", error: conflict }, spareTs };
+  return { outcome: lock ? { kind: "locked", error: lock } : WRITE_DECLINED, spareTs };
 }

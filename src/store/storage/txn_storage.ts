@@ -12,7 +12,6 @@ import {
   type Logger,
   type MetricsRegistry,
   ok,
-  RESERVATION_MS,
   type Result,
   type Timers,
   toHex,
@@ -45,14 +44,12 @@ import {
 } from "../txn/index.js";
 import { keyFailure } from "./errors.js";
 import type { WriteQuota } from "./flow/write_quota.js";
-import { CommitWaits } from "./lock/commit_waits.js";
+import { CommitWaits, finishingIn } from "./lock/commit_waits.js";
 import { ContendedKeys } from "./lock/contended_keys.js";
 import { DeadlockDriver, type OpenDeadlockTransport } from "./lock/deadlock.js";
 import { LockManagerMetrics } from "./lock/metrics.js";
-import { Reservations } from "./lock/reservations.js";
 import type { OnCommand, StorageMetrics } from "./metrics.js";
 import type { StorageOptions } from "./options.js";
-import { finishingIn, firstLock } from "./read/first_lock.js";
 import { TxnPoints } from "./read/many_points.js";
 import { TxnReads } from "./read/points.js";
 import { ReadPreparer, readPointOf, type SafeTsSource, unwrap } from "./read/prepare.js";
@@ -66,7 +63,7 @@ import type { UnloggedWrites } from "./region/unlogged.js";
 import type { Reply } from "./request.js";
 import type { SlowCommands } from "./slow_commands.js";
 import { acquireCapability, capabilityFor } from "./txn/capabilities.js";
-import { checkTxnKeySize, checkTxnRange, checkTxnVersion, textOfInvalid } from "./txn/check.js";
+import { checkTxnRange, textOfInvalid } from "./txn/check.js";
 import type { TxnDeps } from "./txn/deps.js";
 import { failed } from "./txn/errors.js";
 import { Flashbacks } from "./txn/flashback.js";
@@ -131,7 +128,6 @@ export class RaftTxnStorage implements TxnStorage {
   readonly jobs: JobScheduler;
   readonly readers: Readers;
   readonly scheduler: TxnScheduler;
-  readonly reservations: Reservations;
   readonly commitWaits: CommitWaits;
   private readonly contention: ContendedKeys;
   private readonly preparer: ReadPreparer;
@@ -193,11 +189,9 @@ export class RaftTxnStorage implements TxnStorage {
       resume: (blocked, lockDeadlineMs) => this.scheduler.resume(blocked, lockDeadlineMs),
     });
     this.contention = new ContendedKeys(deps.clock);
-    this.reservations = new Reservations(deps.timers, deps.clock, this.contention);
-    this.commitWaits = new CommitWaits(deps, (startTs) => this.reservations.exempt(startTs));
+    this.commitWaits = new CommitWaits(deps);
     this.scheduler = new TxnScheduler({
       ...shared,
-      reservations: this.reservations,
       commitWaits: this.commitWaits,
       contention: this.contention,
       kernels: deps.kernels,
@@ -282,7 +276,7 @@ export class RaftTxnStorage implements TxnStorage {
     read: () => R | Promise<R>,
     lockIn: (reply: R) => LockInfo | undefined = finishingIn,
   ): R | Promise<R> {
-    return ctx.isOwnClient && ctx.resolvedLocks.length === 0
+    return ctx.isOwnClient && !ctx.mustNotWait && ctx.resolvedLocks.length === 0
       ? this.commitWaits.around(read, lockIn)
       : read();
   }
@@ -295,22 +289,6 @@ export class RaftTxnStorage implements TxnStorage {
       span === undefined || span.length === 1 ? { ...ctx, ...span?.[0]?.header } : { span, ...ctx };
     const span = this.deps.kv.spanOf(keys);
     return span instanceof Promise ? span.then(within) : within(span);
-  }
-
-  async whenUnlocked(given: TxnContext, keys: readonly Uint8Array[]): Promise<boolean> {
-    const { apiVersion: storage, maxKeySizeBytes } = this.options;
-    const check = { storage, request: given.apiVersion, command: "reserve" };
-    if (checkTxnVersion(check, keys) ?? checkTxnKeySize(keys, maxKeySizeBytes)) return false;
-    const ctx = await this.across(given, keys);
-    const look = () =>
-      this.scheduler.latches.with(keys, () => firstLock(this.deps.kv, this.memoryLocks, ctx, keys));
-    return (
-      await this.commitWaits.around(
-        look,
-        (it) => (it.ok ? it.value : undefined),
-        RESERVATION_MS / 2,
-      )
-    ).ok;
   }
 
   readRanges<T>(
@@ -498,7 +476,6 @@ export class RaftTxnStorage implements TxnStorage {
   close(): void {
     this.maxTs.stop();
     this.waits.close();
-    this.reservations.close();
     this.deadlocks.close();
   }
 }

@@ -18,4 +18,4 @@ export { TxnBlock } from "./kernel/block.js";
 export { KernelWriter } from "./kernel/writer.js";
 export * from "./latch.js";
 export * from "./lock_manager/index.js";
-export type * from "./requests.js";
+export * from "./requests.js";

@@ -36,7 +36,11 @@ export interface PrewriteRequest {
   readonly lockTtlMs: bigint;
   /** 0n: the transaction is optimistic. */
   readonly forUpdateTs: bigint;
-  /** Of a direct write, which has read nothing: an optimistic prewrite conflicts only with versions above it. */
+  /**
+   * Set if the transaction has read at a later timestamp than start_ts. A key without a pessimistic lock then conflicts
+   * only with versions above it. That holds for a blind direct write, and for a retry of our client, which takes its
+   * snapshot at for_update_ts.
+   */
   readonly readTs?: bigint | undefined;
   readonly txnSize: bigint;
   readonly minCommitTs: bigint;
@@ -196,9 +200,14 @@ export interface AcquirePessimisticLockRequest {
   readonly lockOnlyIfExists: boolean;
   /** Force lock: one key, locked even though a newer version was committed. */
   readonly allowLockWithConflict: boolean;
+  /** Of a direct call. It may force several keys, up to the first that another transaction holds, and shared ones. */
+  readonly isInOrder?: boolean;
   /** The client's tag for the statement, reported with lock waits and deadlocks. */
   readonly resourceGroupTag: Uint8Array;
 }
+
+/** PERSISTED: the txn_source in the holders of a shared lock that direct calls have taken. TiKV sets none there. */
+export const RETRY_SOURCE = 1n << 32n;
 
 export type PessimisticLockKeyResult =
   | { readonly type: "empty" }

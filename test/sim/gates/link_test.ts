@@ -12,12 +12,12 @@ import { DRAWN_FROM } from "../options.js";
 import { GATE_SEEDS, isFailure, runRange, seedShare } from "./fleet.js";
 
 const CALLS_MIN = 10;
-const { read, reserve, scan, stamp, update, write } = DIRECT;
+const { lockRead, read, scan, stamp, update, write } = DIRECT;
 const CALLS_OF = {
   single: [read, write, update, scan],
   serializable: [read],
   queues: [stamp],
-  txn: [reserve],
+  txn: [lockRead],
 };
 
 for (const [workload, paths] of Object.entries(CALLS_OF)) {

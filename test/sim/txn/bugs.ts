@@ -1,4 +1,4 @@
-/** Bugs of commits that span the Regions of a store, and of reservations. */
+/** Bugs of commits that span the Regions of a store. */
 import type { Bug } from "../bugs/bug.js";
 
 const OVER_LINK = { workload: "txn", usesLink: true } as const;
@@ -22,13 +22,6 @@ export const BY_STORE_BUGS: readonly Bug[] = [
     what: "a write skips its conflict check although the key was written since its start",
     file: "src/store/storage/region/written_versions.ts",
     edits: [{ find: "this.raise(firstSlot(hash), ts);", replace: "" }],
-    ...OVER_LINK,
-  },
-  {
-    name: "newcomers_overtake",
-    what: "a reservation holds no younger transaction back",
-    file: "src/store/storage/lock/reservations.ts",
-    edits: [{ find: "holder.id < age", replace: "false" }],
     ...OVER_LINK,
   },
 ];

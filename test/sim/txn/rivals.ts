@@ -1,6 +1,6 @@
 /**
  * Programs that want the same two keys in different Regions. The slow one must commit beside the quick ones, of which
- * one has no link and reserves nothing, like client-go. Some functions hang while they hold their reservations.
+ * one has no link, as on TiKV. Some functions stall while they hold their locks.
  */
 import type { Prng } from "../../../src/base/index.js";
 import { ClientError } from "../../../src/client/errors.js";
@@ -15,9 +15,11 @@ import { pause } from "./frail_steps.js";
 import { clientPorts } from "./ports.js";
 
 const KEYS = ["bank0/hot", "list4/hot"];
-const ROLES = ["slow", "quick", "foreign", "hanging"] as const;
-const THINK_US = { slow: 1_000_000, quick: 100_000, foreign: 200_000, hanging: 4_000_000 };
+const ROLES = ["slow", "quick", "foreign", "stalling"] as const;
+const THINK_US = { slow: 1_000_000, quick: 100_000, foreign: 200_000, stalling: 4_000_000 };
 const SLOW_RUN_US = 500_000;
+/** Longer than a lock lives without a heartbeat. */
+const STALL_US = 3_000_000;
 /** Three runs are enough without faults. Each change of a leader may cost another. */
 const RUNS_MAX = 10;
 
@@ -44,9 +46,7 @@ export class Rivals {
         clientConfig(cluster.deps.options),
       );
       while (!this.isStopping) {
-        await track(
-          () => new Promise((end) => void this.increment(client, host, role, end).then(end)),
-        );
+        await track(() => this.increment(client, host, role));
         await pause(host, exponential(prng, THINK_US[role]));
       }
     });
@@ -61,12 +61,7 @@ export class Rivals {
     if (problem !== undefined) throw new CheckFailed("rivals", problem);
   }
 
-  private async increment(
-    client: TxnClient,
-    host: SimHost,
-    role: (typeof ROLES)[number],
-    onHang: () => void,
-  ) {
+  private async increment(client: TxnClient, host: SimHost, role: (typeof ROLES)[number]) {
     const least = this.acknowledged;
     let runs = 0;
     try {
@@ -75,8 +70,8 @@ export class Rivals {
           const [a = "0", b = "0"] = await text.batchGet(KEYS);
           if (a !== b || Number(a) < least)
             this.problems.push(`${startTs} sees ${a} and ${b} after ${least} commits`);
-          if (++runs > 1 && role === "hanging") await new Promise(() => onHang());
-          if (role === "slow" || role === "hanging")
+          if (++runs > 1 && role === "stalling") await pause(host, STALL_US);
+          if (role === "slow" || role === "stalling")
             await pause(host, role === "slow" ? SLOW_RUN_US : THINK_US.quick);
           for (const key of KEYS) await text.put(key, `${Number(a) + 1}`);
         },

@@ -4,6 +4,7 @@ import type { Client, ClientDuplexStream, StatusObject } from "@grpc/grpc-js";
 import { EMPTY_BYTES, type Prng, utf8 } from "../../../src/base/index.js";
 import { fromBigInt, kvrpcpb } from "../../../src/format/pb/index.js";
 import * as link from "../../../src/rpc/link/index.js";
+import { flagOf, packParts, partOf } from "../../../src/rpc/link/parts.js";
 
 export type DirectName = keyof typeof link.DIRECT;
 export const DIRECT_NAMES = Object.keys(link.DIRECT) as DirectName[];
@@ -24,6 +25,8 @@ export function requestOf(
   const pairs = [{ prefix: key, suffix: EMPTY_BYTES, head: value, tail: value }];
   const id = startTs ?? 1n;
   const started = { context: wireContext, startVersion: fromBigInt(id) };
+  const lock = (keys: Uint8Array[]) =>
+    kvrpcpb.PessimisticLockRequest.encode({ ...started, ...lockOf(keys, id) }).finish();
   return {
     read,
     begin: read,
@@ -37,7 +40,8 @@ export function requestOf(
         needSum: false,
         reverse: false,
       }),
-    write: () => link.packWrite(startTs, { prewrite, hasExpiries: true, isBlind: true }),
+    write: () =>
+      link.packWrite(startTs, { prewrite, hasExpiries: true, isBlind: true, mustNotWait: false }),
     update: () =>
       link.packUpdate(startTs, {
         context,
@@ -51,7 +55,13 @@ export function requestOf(
     prewrite: () => {
       const locks = { ...whole, tryOnePc: false, useAsyncCommit: true, secondaries: [key] };
       const prewrite = kvrpcpb.PrewriteRequest.encode(locks).finish();
-      return link.packPrewritePart({ startTs: id, prewrite, takesTimestamp: true, isWhole: true });
+      return link.packPrewritePart({
+        startTs: id,
+        prewrite,
+        takesTimestamp: true,
+        isWhole: true,
+        mustNotWait: false,
+      });
     },
     commit: () =>
       kvrpcpb.CommitRequest.encode({
@@ -59,11 +69,20 @@ export function requestOf(
         keys: [first, key],
         commitVersion: fromBigInt(id + 1n),
       }).finish(),
-    lock: () =>
-      kvrpcpb.PessimisticLockRequest.encode({ ...started, ...lockOf([first, key], id) }).finish(),
-    reserve: () => link.packReserve({ context, id, isLast: true, keys: [first], reads: [key] }),
-    renew: () => link.packRenew({ id, key, runTs: undefined, ends: true }),
+    lock: () => lock([first, key]),
+    lockRead: () => link.packLockRead({ lock: lock([first]), reads: [key] }),
+    reserve: () => packReserve({ context, id, keys: [first], reads: [key] }),
+    renew: () => packRenew({ id, key, runTs: undefined, ends: true }),
   }[name]();
+}
+
+/** These two are the requests of a client of 0.5.0. */
+export function packReserve({ context, id, keys, reads }: link.ReserveRequest): Uint8Array {
+  return packParts([context, partOf(id), flagOf(true), packParts(keys), packParts(reads)]);
+}
+
+export function packRenew({ ends, id, key, runTs }: link.RenewRequest): Uint8Array {
+  return packParts([partOf(id), key, partOf(runTs), flagOf(ends)]);
 }
 
 export function lockOf(keys: readonly Uint8Array[], ts: bigint): kvrpcpb.IPessimisticLockRequest {

@@ -58,14 +58,7 @@ export class FakeTxnStorage implements TxnStorage {
   }
 
   readonly across: TxnStorage["across"] = (context) => context;
-  readonly whenUnlocked = async () => true;
   readonly commitWaits: TxnStorage["commitWaits"] = { around: (run) => run() };
-  readonly reservations: TxnStorage["reservations"] = {
-    isEmpty: true,
-    reserve: async () => "refused",
-    renew: () => {},
-    release: () => {},
-  };
 
   readonly get = this.read("get");
   readonly batchGet = this.read("batchGet");

@@ -4,7 +4,7 @@
  *
  * Invariant: at most `max` tasks run in the background; beyond that the caller waits for its task.
  */
-import { errorMessage, type Logger } from "../../../base/index.js";
+import { errorMessage, type Logger, logAssertion } from "../../../base/index.js";
 import type { ClientTime } from "../../ports.js";
 
 export class Background {
@@ -63,6 +63,7 @@ export class Background {
     try {
       await work();
     } catch (error) {
+      logAssertion(this.#log, error);
       this.#log.warn("unfinished work of a transaction is left to others", {
         what,
         message: errorMessage(error),

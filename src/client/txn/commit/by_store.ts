@@ -8,7 +8,13 @@ import { kvrpcpb } from "../../../format/pb/index.js";
 import { DIRECT, packPrewritePart, writeAnswerOf } from "../../../rpc/link/index.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
-import { directBytesMax, directWrite, writeDirect } from "../direct/calls.js";
+import {
+  afterEarlierReads,
+  directBytesMax,
+  directWrite,
+  sendWrite,
+  writeDirect,
+} from "../direct/calls.js";
 import { prewriteBytes, withContext } from "../direct/prewrite_bytes.js";
 import { type StorePart, shareOf, storeParts } from "../direct/routes.js";
 import { type CommitMutation, fitsAsyncCommit } from "./plan.js";
@@ -21,6 +27,7 @@ export function prewriteByStore(
   op: Backoffer,
 ): Promise<DirectPrewrite[]> | undefined {
   const { expectedLocks, isSingleCall, modes, mutations, serialCheck, startTs } = input;
+  // The calls carry neither the for_update_ts that each lock must have, nor a bound for commit_ts.
   if (
     expectedLocks !== undefined ||
     (serialCheck !== undefined && serialCheck.cap(TS_MAX) !== TS_MAX)
@@ -32,7 +39,7 @@ export function prewriteByStore(
   if (write === undefined) return modes.async ? prewriteAsync(input, context, op) : undefined;
   context.gcHold.check(startTs);
   return writeDirect(context, startTs, write, op).then((outcome) => [
-    { mutations, storeId: write.route.storeId, isOnePc: true, ...outcome },
+    { mutations, isOnePc: true, outcome },
   ]);
 }
 
@@ -60,16 +67,25 @@ function prewriteAsync(
     const request = {
       startTs,
       prewrite,
+      // commit_ts is the greatest min_commit_ts of all parts, so one part can keep it above all earlier timestamps.
       takesTimestamp: hasPrimary && nowTs === undefined,
       isWhole: parts.length === 1,
     };
     const { key } = mutations[0] as CommitMutation;
-    const write = { route, path: DIRECT.prewrite, key, pack: () => packPrewritePart(request) };
-    // It throws only before it sends, at the end of `op`. The other parts may have left by then.
-    const outcome = await writeDirect(context, startTs, write, op).catch(() => ({ commitTs: 0n }));
-    return { mutations, storeId: route.storeId, isOnePc: false, ...outcome };
+    const pack = (_: unknown, mustNotWait: boolean) =>
+      packPrewritePart({ ...request, mustNotWait });
+    const write = { route, path: DIRECT.prewrite, key, pack };
+    return { mutations, isOnePc: false, outcome: await sendWrite(context, startTs, write, op) };
   };
-  return Promise.all(parts.map(send));
+  const sendAll = async (): Promise<DirectPrewrite[]> => {
+    const earlier = afterEarlierReads(context, (parts[0] as StorePart).route, op);
+    if (earlier !== undefined) await earlier;
+    // This is the last point at which the commit may end with nothing to undo. All parts leave in this turn, and each
+    // gets an outcome, so the caller knows of every lock that may exist.
+    op.check();
+    return Promise.all(parts.map(send));
+  };
+  return sendAll();
 }
 
 /** Commits locks of a committed transaction. Returns the mutations whose locks may be left. */
@@ -96,7 +112,7 @@ export async function commitByStore(
       keys[0] as Uint8Array,
       op,
     );
-    return reply.ok && writeAnswerOf(reply.value)?.commitTs ? [] : share;
+    return reply.ok && writeAnswerOf(reply.value).outcome.kind === "written" ? [] : share;
   };
   return parts === undefined ? mutations : (await Promise.all(parts.map(send))).flat();
 }

@@ -1,28 +1,36 @@
 /**
  * Keeps the primary lock of a long transaction alive. The TTL of a lock counts from start_ts, so
- * each heartbeat requests the elapsed time plus managedTtlMs.
+ * each heartbeat requests the elapsed time plus the time that the lock is to outlive its client.
  */
 
 import { offAbort, onAbort } from "../../../base/timers/index.js";
 import { fromBigInt, fromMs } from "../../../format/pb/index.js";
+import { STORE_WAIT_MS } from "../../options/txn.js";
 import type { TxnClientContext } from "../context.js";
 
 export class Heartbeat {
   readonly #context: TxnClientContext;
   readonly #startTs: bigint;
   readonly #elapsedMs: () => number;
+  readonly #ttlMs: number;
   #primary: Uint8Array | undefined;
   #cancel: (() => void) | undefined;
   #isStopped = false;
 
-  constructor(context: TxnClientContext, startTs: bigint, elapsedMs: () => number) {
+  constructor(
+    context: TxnClientContext,
+    startTs: bigint,
+    elapsedMs: () => number,
+    ttlMs = context.options.managedTtlMs,
+  ) {
+    this.#ttlMs = ttlMs;
     this.#context = context;
     this.#startTs = startTs;
     this.#elapsedMs = elapsedMs;
   }
 
   /** Sends the first heartbeat after `firstMs`. Has no effect when called again or after stop(). */
-  start(primary: Uint8Array, firstMs: number): void {
+  start(primary: Uint8Array, firstMs = this.#intervalMs): void {
     if (this.#primary !== undefined || this.#isStopped || this.#context.closing.aborted) return;
     this.#primary = primary;
     onAbort(this.#context.closing, this.#onClosing);
@@ -36,6 +44,11 @@ export class Heartbeat {
     this.#cancel?.();
     this.#cancel = undefined;
     offAbort(this.#context.closing, this.#onClosing);
+  }
+
+  /** A lock may have waited in a queue for STORE_WAIT_MS of its TTL. The first beat comes within half of the rest. */
+  get #intervalMs(): number {
+    return Math.max(this.#ttlMs - STORE_WAIT_MS, this.#ttlMs / 2) / 2;
   }
 
   readonly #onClosing = (): void => this.stop();
@@ -61,12 +74,12 @@ export class Heartbeat {
       const body = {
         primaryLock: primary,
         startVersion: fromBigInt(this.#startTs),
-        adviseLockTtl: fromMs(elapsedMs + managedTtlMs),
+        adviseLockTtl: fromMs(elapsedMs + this.#ttlMs),
       };
       // A key error means that the lock does not exist yet, or no longer: commit finds out which.
       await this.#context.parts.sender.sendTo(primary, "TxnHeartBeat", body, op);
     } finally {
-      if (this.#primary !== undefined) this.#schedule(managedTtlMs / 2);
+      if (this.#primary !== undefined) this.#schedule(this.#intervalMs);
     }
   }
 }

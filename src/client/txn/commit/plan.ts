@@ -63,6 +63,19 @@ export function toMutations(
     .filter((mutation) => mutation !== undefined);
 }
 
+/**
+ * Returns how a transaction with pessimistic locks has a key checked. One that it has not locked may have newer
+ * versions, as in an optimistic transaction.
+ */
+export function actionOf({
+  isLocked,
+}: {
+  readonly isLocked?: boolean;
+}): kvrpcpb.PrewriteRequest.PessimisticAction {
+  const { DO_CONSTRAINT_CHECK, DO_PESSIMISTIC_CHECK } = kvrpcpb.PrewriteRequest.PessimisticAction;
+  return isLocked ? DO_PESSIMISTIC_CHECK : DO_CONSTRAINT_CHECK;
+}
+
 /** Returns whether the prewrite of a mutation leaves a lock. */
 export function leavesLock({ op }: CommitMutation): boolean {
   return op !== Op.CheckNotExists;
@@ -214,6 +227,11 @@ export class PrewriteProgress {
   /** Whether a request that got no answer could have committed the transaction. */
   get isRisky(): boolean {
     return this.#isRisky;
+  }
+
+  /** Whether a prewrite may have left a lock on any key. */
+  get mayHaveLocks(): boolean {
+    return this.#done.size + this.#open.size > 0;
   }
 
   /** Returns whether a prewrite may have left a lock on the key; a refused prewrite leaves none. */

@@ -3,28 +3,25 @@
  * Source: client-go txnkv/transaction/prewrite.go.
  */
 
-import { keyInRange, TikvError } from "../../../base/index.js";
+import { assert, keyInRange, TikvError, unreachable } from "../../../base/index.js";
 import { fromBigInt, fromMs, kvrpcpb, toBigInt } from "../../../format/pb/index.js";
+import type { WriteOutcome } from "../../../rpc/link/index.js";
 import { mapKey } from "../../arguments.js";
-import {
-  type AssertionLevelName,
-  PESSIMISTIC_PATIENCE_MS,
-  TXN_BATCH_BYTES_MAX,
-} from "../../options/txn.js";
+import { type AssertionLevelName, TXN_BATCH_BYTES_MAX } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { CachedRegion } from "../../region/cache.js";
 import { type ChunkLimit, sendChunks } from "../../region/chunks.js";
 import { type MakeBody, RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
-import type { DirectOutcome } from "../direct/calls.js";
 import { WriteConflictError } from "../errors.js";
 import { expiresTsOf } from "../expiry.js";
 import type { SerialCheck } from "../isolation/serial_check.js";
-import { errorOf, locksOf } from "../key_error.js";
+import { locksOf } from "../key_error.js";
 import type { LockResolver } from "../lock/resolver.js";
 import type { LockView } from "../lock/view.js";
 import { ExpiryOrigin } from "./expiry_origin.js";
 import {
+  actionOf,
   type CommitMutation,
   fitsOneEntry,
   leavesLock,
@@ -42,8 +39,11 @@ export interface CommitInput {
   /** In key order, not empty. */
   readonly mutations: readonly CommitMutation[];
   readonly primary: Uint8Array;
+  /** Whether its locks live for managedTtlMs, as those that it holds already. */
   readonly isPessimistic: boolean;
-  /** 0n for optimistic transactions. */
+  /** Whether a conflict is followed by a run that queues for the key. */
+  readonly mayRetry?: boolean;
+  /** 0n unless it holds pessimistic locks. It has read the keys without one at this timestamp. */
   readonly forUpdateTs: bigint;
   /** By map key: the for_update_ts that a lock must have; see PessimisticLocks. */
   readonly expectedLocks?: ReadonlyMap<string, bigint> | undefined;
@@ -55,18 +55,14 @@ export interface CommitInput {
   readonly modes: { readonly onePc: boolean; readonly async: boolean };
   /** Of a serializable transaction. */
   readonly serialCheck?: SerialCheck | undefined;
-  /** Is told when a store has ended the transaction, and with it its reservation there. */
-  readonly onEndedBy?: ((storeId: number) => void) | undefined;
 }
 
 /** A call of by_store.ts, and what has become of it. */
-export interface DirectPrewrite extends DirectOutcome {
+export interface DirectPrewrite {
   readonly mutations: readonly CommitMutation[];
-  readonly storeId: number;
   readonly isOnePc: boolean;
+  readonly outcome: WriteOutcome;
 }
-
-const { PessimisticAction } = kvrpcpb.PrewriteRequest;
 
 const LEVELS: Readonly<Record<AssertionLevelName, kvrpcpb.AssertionLevel>> = {
   off: kvrpcpb.AssertionLevel.Off,
@@ -109,7 +105,7 @@ export class PrewritePhase {
   /** Prewrites all keys that direct calls have left. When it throws, it waits for no answer any more. */
   async run(sent: readonly DirectPrewrite[], op: Backoffer): Promise<void> {
     this.#takeOver(sent);
-    if (sent.length > 0 && sent.every(({ commitTs }) => commitTs !== 0n)) return;
+    if (sent.length > 0 && sent.every(isWritten)) return;
     this.#context.gcHold.check(this.#input.startTs);
     const expiring = this.#input.mutations.find(({ expiry }) => expiry !== undefined);
     if (expiring !== undefined) {
@@ -136,9 +132,7 @@ export class PrewritePhase {
         this.#isRetry = true;
       }
     }
-    const done = new Set(
-      sent.flatMap(({ commitTs, mutations }) => (commitTs === 0n ? [] : mutations)),
-    );
+    const done = new Set(sent.filter(isWritten).flatMap(({ mutations }) => mutations));
     await this.#sendAll(
       this.#primaryFirst().filter((it) => !done.has(it)),
       MUTATION_LIMIT,
@@ -146,23 +140,36 @@ export class PrewritePhase {
     );
   }
 
-  /** Throws the conflict that a direct call has met. */
+  /**
+   * Enters the outcomes of direct calls as if requests by Region had got them. Throws the conflict that one has met,
+   * but only after all are entered: the caller must know every lock that it has to undo.
+   */
   #takeOver(sent: readonly DirectPrewrite[]): void {
-    for (const { commitTs, doubt, isOnePc, mutations } of sent) {
+    const errors: kvrpcpb.KeyError[] = [];
+    for (const { isOnePc, mutations, outcome } of sent) {
       const keys = mutations.map(({ key }) => key);
       if (!isOnePc) this.progress.leaveOnePc();
-      if (commitTs !== 0n) this.progress.onDone(keys, commitTs, 0n);
-      if (doubt === undefined) continue;
-      this.progress.onOpen(keys);
-      this.#isRetry = true;
+      switch (outcome.kind) {
+        case "written":
+          assert(!isOnePc, "a commit in one phase leaves nothing to take over");
+          this.progress.onDone(keys, outcome.commitTs, 0n);
+          break;
+        case "unknown":
+          this.progress.onOpen(keys);
+          this.#isRetry = true;
+          break;
+        case "conflict":
+        case "locked":
+          errors.push(kvrpcpb.KeyError.decode(outcome.error));
+          break;
+        case "declined":
+        case "unchanged":
+          break;
+        default:
+          unreachable(outcome);
+      }
     }
-    const conflict = sent.find(({ answer }) => answer?.conflict)?.answer?.conflict;
-    if (conflict)
-      throw errorOf(
-        kvrpcpb.KeyError.decode(conflict),
-        this.#input.startTs,
-        this.#context.parts.mode,
-      );
+    this.#giveWay(locksOf(errors, this.#input.startTs, this.#context.parts.mode));
   }
 
   /** Whether values would lose too much of their lifetime if the locks were committed as they are. */
@@ -253,7 +260,6 @@ export class PrewritePhase {
       this.progress.leaveOnePc();
     }
     const attempts = { ...freshAttempts(), sent: this.#isRetry ? 1 : 0 };
-    const beganMs = this.#input.elapsedMs();
     for (;;) {
       const body = this.#bodies(part, op);
       const response = await this.#context.parts.sender
@@ -273,7 +279,7 @@ export class PrewritePhase {
         return response;
       }
       this.progress.onRefused(keys);
-      await this.#pass(response.errors, beganMs, op);
+      await this.#pass(response.errors, op);
     }
   }
 
@@ -289,7 +295,7 @@ export class PrewritePhase {
   }
 
   #body(part: readonly CommitMutation[]): kvrpcpb.IPrewriteRequest {
-    const { assertions, forUpdateTs, isPessimistic, mutations, primary, startTs } = this.#input;
+    const { assertions, forUpdateTs, mutations, primary, startTs } = this.#input;
     const { isAsync, mode } = this.progress;
     const isTwoPhase = mode === "twoPhase";
     // Readers wait for a lock without min_commit_ts. If they pushed it, the check of reads would begin
@@ -302,7 +308,7 @@ export class PrewritePhase {
       primaryLock: primary,
       startVersion: fromBigInt(startTs),
       lockTtl: prewriteTtlMs(this.#input, this.#context.options.managedTtlMs),
-      pessimisticActions: isPessimistic ? part.map(actionOf) : [],
+      pessimisticActions: forUpdateTs !== 0n ? part.map(actionOf) : [],
       txnSize: mutations.length,
       forUpdateTs: fromBigInt(forUpdateTs),
       minCommitTs: fromBigInt(isTwoPhase ? least : this.#minCommitTs),
@@ -324,24 +330,42 @@ export class PrewritePhase {
   }
 
   /**
-   * Resolves locks of other transactions, or waits before the next attempt. `beganMs`: when the
-   * first attempt began, in ms since the transaction began.
+   * Resolves the locks of ended transactions, and waits for commits in progress. It never waits for a pessimistic lock:
+   * that lasts as long as its owner's function, and meanwhile the readers of our other keys would wait for us.
    */
-  async #pass(errors: readonly kvrpcpb.KeyError[], beganMs: number, op: Backoffer): Promise<void> {
-    const { elapsedMs, isPessimistic, startTs } = this.#input;
-    const { mode } = this.#context.parts;
-    const locks = locksOf(errors, startTs, mode);
-    const patient = elapsedMs() - beganMs < PESSIMISTIC_PATIENCE_MS;
-    const winner = locks.find((lock) => givesWayTo(lock, startTs, patient));
-    if (winner !== undefined && !isPessimistic) {
-      const key = mode.fromWire(winner.key);
-      throw new WriteConflictError(key, winner.startTs, 0n, "locked since this transaction began");
-    }
-    const waitMs = await this.#resolver.forWrite(locks, op);
-    const [first] = locks as [LockView];
-    const reason = `locked by transaction ${first.startTs}`;
-    if (waitMs > 0) await op.wait("txnLock", reason, 0, waitMs);
+  async #pass(errors: readonly kvrpcpb.KeyError[], op: Backoffer): Promise<void> {
+    const locks = locksOf(errors, this.#input.startTs, this.#context.parts.mode);
+    this.#giveWay(locks);
+    // Only a lock whose owner lives is a conflict. Otherwise a transaction that is not retried could never get past
+    // the lock of a dead client.
+    for (const lock of locks.filter(({ isPessimistic }) => isPessimistic))
+      if ((await this.#resolver.forWrite([lock], op)) > 0) throw this.#conflictWith(lock);
+    const prewritten = locks.filter(({ isPessimistic }) => !isPessimistic);
+    const waitMs = await this.#resolver.forWrite(prewritten, op);
+    const reason = `locked by transaction ${(prewritten[0] ?? (locks[0] as LockView)).startTs}`;
+    if (waitMs > 0) await op.wait("txnLockFast", reason, 0, waitMs);
     else op.note(reason);
+  }
+
+  /** Throws WriteConflict if one of the locks ends this commit whatever has become of its owner. */
+  #giveWay(locks: readonly LockView[]): void {
+    const { forUpdateTs, mayRetry, startTs } = this.#input;
+    const winner = locks.find((lock) => {
+      // To a pessimistic prewrite, stores show the locks of others as expired. Resolving them would end live
+      // transactions.
+      if (forUpdateTs !== 0n) return true;
+      // The next run waits in the queue of the key, and finds out there whether the owner lives.
+      if (lock.isPessimistic) return mayRetry === true;
+      // Two commits may each have prewritten a key that the other needs, and no deadlock detector sees that. So all
+      // waits go from the younger to the older. The older loses nothing: the younger's commit would be a conflict.
+      return lock.startTs > startTs;
+    });
+    if (winner !== undefined) throw this.#conflictWith(winner);
+  }
+
+  #conflictWith({ key, startTs }: LockView): WriteConflictError {
+    const { mode } = this.#context.parts;
+    return new WriteConflictError(mode.fromWire(key), startTs, 0n, "locked by another transaction");
   }
 }
 
@@ -364,13 +388,8 @@ function constraintsOf(
   });
 }
 
-/**
- * Returns whether an optimistic transaction gives up instead of waiting for a lock. Of two
- * optimistic transactions that wait for each other the older gives up; otherwise both would wait
- * for ever.
- */
-function givesWayTo(lock: LockView, startTs: bigint, patient: boolean): boolean {
-  return lock.isPessimistic ? !patient : lock.startTs > startTs;
+function isWritten({ outcome }: DirectPrewrite): boolean {
+  return outcome.kind === "written";
 }
 
 function toProto(
@@ -381,10 +400,4 @@ function toProto(
   const { Insert, InsertExpiring, PutExpiring } = kvrpcpb.Op;
   const expiresTs = fromBigInt(expiresTsOf(expiry, nowTs));
   return { op: op === Insert ? InsertExpiring : PutExpiring, key, value, assertion, expiresTs };
-}
-
-function actionOf({ isLocked }: CommitMutation): kvrpcpb.PrewriteRequest.PessimisticAction {
-  return isLocked
-    ? PessimisticAction.DO_PESSIMISTIC_CHECK
-    : PessimisticAction.SKIP_PESSIMISTIC_CHECK;
 }

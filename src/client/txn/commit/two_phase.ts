@@ -3,6 +3,7 @@
  * the requests in prewrite.ts and second_phase.ts. Source: Percolator §2.2.
  */
 
+import { rethrowAssertion } from "../../../base/index.js";
 import { fromBigInt } from "../../../format/pb/index.js";
 import { UNDO_WAIT_MS } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
@@ -26,7 +27,7 @@ import { Committer } from "./second_phase.js";
 /**
  * Commits a transaction; returns commit_ts, undefined if its keys were only checked. Throws
  * CommitUndetermined when the outcome is unknown; after any other error the transaction is not
- * committed and its locks are being removed.
+ * committed and its prewritten locks are being removed. The caller releases the pessimistic ones.
  */
 export async function commitTwoPhase(
   input: CommitInput,
@@ -34,26 +35,38 @@ export async function commitTwoPhase(
   resolver: LockResolver,
   op: Backoffer,
 ): Promise<bigint | undefined> {
-  const fencing = context.undetermined.isEmpty
-    ? undefined
-    : context.undetermined.fence(lockedKeysOf(input), "blind", op);
-  let sent: readonly DirectPrewrite[] = [];
+  // An earlier blind write of this client may still be on its way. It would pass over this commit, and undo it.
+  if (!context.undetermined.isEmpty)
+    await context.undetermined.fence(lockedKeysOf(input), "blind", op);
+  const sending = prewriteByStore(input, context, op);
+  const sent = sending === undefined ? [] : await sending;
+  const [first] = sent;
+  if (first?.isOnePc && first.outcome.kind === "written") return first.outcome.commitTs;
   try {
-    if (fencing !== undefined) await fencing;
-    const sending = prewriteByStore(input, context, op);
-    if (sending !== undefined) sent = await sending;
+    return await commitByRegion(input, sent, context, resolver, op);
   } catch (error) {
-    if (input.isPessimistic) await undo(input, input.mutations, context);
+    // The caller's time may be all that has run out. Left alone, the locks would keep others waiting for their TTL.
+    if (error instanceof CommitUndeterminedError)
+      await context.background.run("end a commit", () => decide(input, context));
     throw error;
   }
-  const [first] = sent;
-  if (first?.commitTs && sent.length === 1) input.onEndedBy?.(first.storeId);
-  if (first?.commitTs && first.isOnePc) return first.commitTs;
+}
+
+/** Does what the direct calls `sent` have left. */
+async function commitByRegion(
+  input: CommitInput,
+  sent: readonly DirectPrewrite[],
+  context: TxnClientContext,
+  resolver: LockResolver,
+  op: Backoffer,
+): Promise<bigint | undefined> {
   const prewriter = new PrewritePhase(input, context, resolver);
   const { progress } = prewriter;
   try {
     await prewriter.run(sent, op);
   } catch (error) {
+    // If the requests without an answer have arrived, all keys are locked, and that alone commits. A rollback now
+    // could remove some locks of a transaction that a reader has already found committed.
     if (progress.mayBeCommitted) {
       // Only stores that answer can be asked, and GC may have removed what they would answer from.
       const canAsk = progress.isRepeatRefused && !(error instanceof GcTooEarlyError);
@@ -64,10 +77,11 @@ export async function commitTwoPhase(
       const commitTs = await settle(input, context, op);
       if (commitTs !== undefined) return commitTs;
     }
-    // Pessimistic locks exist even for keys that were never prewritten.
-    const isLocked = ({ key }: CommitMutation): boolean =>
-      input.isPessimistic || progress.mayBeLocked(key);
-    await undo(input, input.mutations.filter(isLocked), context);
+    // Whoever meets one of our locks asks at the primary, and waits for as long as that has neither a lock nor a
+    // record. So the primary is rolled back even if it was never locked.
+    const isDue = ({ key }: CommitMutation): boolean =>
+      key === input.primary || progress.mayBeLocked(key);
+    if (progress.mayHaveLocks) await undo(input, input.mutations.filter(isDue), context);
     throw error;
   }
   if (!input.mutations.some(leavesLock)) return undefined;
@@ -116,6 +130,21 @@ async function settle(
   return commitTs;
 }
 
+/** Ends a transaction whose outcome is unknown, one way or the other, as a client would that met its expired locks. */
+async function decide(input: CommitInput, context: TxnClientContext): Promise<void> {
+  const [keys, op] = [lockedKeysOf(input), context.backgroundOp()];
+  let commitTs = await fenceOwn(input.startTs, keys, context, op);
+  if (commitTs === undefined) {
+    // All keys are locked for two phases, and the commit of the primary may be on its way. Only the primary can settle
+    // that race, so it is rolled back alone. If the commit has won, the store refuses, and the fence tells commit_ts.
+    const primary = input.mutations.filter(({ key }) => key === input.primary);
+    await rollBack(input, primary, context).catch(rethrowAssertion);
+    commitTs = await fenceOwn(input.startTs, keys, context, op);
+  }
+  if (commitTs === 0n) await rollBack(input, input.mutations.filter(leavesLock), context);
+  else if (commitTs !== undefined) await new Committer(input, context).commitRest(commitTs);
+}
+
 /** Rolls keys back; continues in the background if that takes longer than UNDO_WAIT_MS. */
 async function undo(
   input: CommitInput,
@@ -124,20 +153,24 @@ async function undo(
 ): Promise<void> {
   const locks = mutations.filter(leavesLock);
   if (locks.length === 0) return;
-  await context.background.runAwhile("roll back", UNDO_WAIT_MS, async () => {
-    const { locator, mode, sender } = context.parts;
-    const deps = {
-      locator,
-      op: context.backgroundOp(),
-      concurrencyMax: context.options.concurrencyMax,
-    };
-    await sendChunks<CommitMutation>(locks, MUTATION_LIMIT, deps, async (region, part, op) => {
-      const keys = part.map(({ key }) => key);
-      const body = { startVersion: fromBigInt(input.startTs), keys };
-      const response = await sender.send(region, "BatchRollback", body, op, freshAttempts());
-      if (response === RELOAD) return RELOAD;
-      if (response.error !== null) throw errorOf(response.error, input.startTs, mode);
-      return response;
-    });
+  await context.background.runAwhile("roll back", UNDO_WAIT_MS, () =>
+    rollBack(input, locks, context),
+  );
+}
+
+async function rollBack(
+  { startTs }: CommitInput,
+  locks: readonly CommitMutation[],
+  context: TxnClientContext,
+): Promise<void> {
+  const { locator, mode, sender } = context.parts;
+  const { concurrencyMax } = context.options;
+  const deps = { locator, op: context.backgroundOp(), concurrencyMax };
+  await sendChunks<CommitMutation>(locks, MUTATION_LIMIT, deps, async (region, part, op) => {
+    const body = { startVersion: fromBigInt(startTs), keys: part.map(({ key }) => key) };
+    const response = await sender.send(region, "BatchRollback", body, op, freshAttempts());
+    if (response === RELOAD) return RELOAD;
+    if (response.error !== null) throw errorOf(response.error, startTs, mode);
+    return response;
   });
 }

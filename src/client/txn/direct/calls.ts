@@ -4,17 +4,19 @@
  * or a changed region, has had no effect and is left to that path. Hot path.
  */
 
-import { assert, equalBytes, MIB } from "../../../base/index.js";
+import { assert, COMMIT_WAIT_MS, equalBytes, MIB, rethrowAssertion } from "../../../base/index.js";
 import type { Part } from "../../../rpc/link/index.js";
 import {
   DIRECT,
+  type KnownOutcome,
   packRead,
   packWrite,
   READ_BYTES_MAX,
   type ReadAnswer,
   readAnswerOf,
   TOO_LARGE,
-  type WriteAnswer,
+  WRITE_DECLINED,
+  type WriteOutcome,
   writeAnswerOf,
 } from "../../../rpc/link/index.js";
 import { leaseTimeOf } from "../../lease_time.js";
@@ -41,22 +43,13 @@ export interface DirectWrite {
   /** One of its keys. */
   readonly key: Uint8Array;
   /** Returns the request. Without `startTs`, the store chooses one. */
-  pack(startTs: bigint | undefined): Uint8Array;
+  pack(startTs: bigint | undefined, mustNotWait: boolean): Uint8Array;
   /** Returns the keys that tell its fate. */
   fenceKeys(startTs: bigint): readonly Uint8Array[];
 }
 
-/** What has become of a direct write. */
-export interface DirectOutcome {
-  /** 0n unless it is known to be committed. */
-  readonly commitTs: bigint;
-  /** Why it may be committed all the same. */
-  readonly doubt?: string;
-  /** The store's answer, if there is one. */
-  readonly answer?: WriteAnswer | undefined;
-  /** Of a write whose answer was lost. */
-  readonly startTs?: bigint;
-}
+/** Of a write whose answer was lost, `lostTs` is its start_ts, and nothing is seen. */
+export type SettledOutcome = KnownOutcome & { readonly lostTs?: bigint };
 
 /** Returns what a read of `keys` has found; undefined if it was declined. */
 function valuesIn(
@@ -179,54 +172,84 @@ export function directWrite(
     path: DIRECT.write,
     regions: part?.regions,
     key: first,
-    pack: (startTs) => packWrite(startTs, request),
+    pack: (startTs, mustNotWait) => packWrite(startTs, { ...request, mustNotWait }),
     fenceKeys: () => mutations.map(({ key }) => key),
   };
 }
 
-/** Sends a write once, as the transaction `startTs`. */
-export async function writeDirect(
-  { lastAsked, parts, prefetched }: TxnClientContext,
-  startTs: bigint | undefined,
-  { key, pack, path, regions, route }: Omit<DirectWrite, "fenceKeys">,
+/**
+ * Waits until a write may leave for a store. That has its own way to PD, on which the write could pass a read of this
+ * client that is still asking for its timestamp, and that must not see the write. Throws what ends `op`.
+ */
+export function afterEarlierReads(
+  { lastAsked }: TxnClientContext,
+  { address }: DirectRoute,
   op: Backoffer,
-): Promise<DirectOutcome> {
-  // The store has its own way to PD, on which it could pass a read of this client that must not see the write.
-  if (lastAsked !== undefined && route.address !== "") await op.join(lastAsked);
-  const reply = await parts.sender.sendDirect(route, path, pack(startTs), key, op);
-  if (!reply.ok) {
-    noteFailure(op, route, reply.error);
-    return { commitTs: 0n, ...(reply.error.sent && { doubt: reply.error.message }) };
-  }
-  const answer = writeAnswerOf(reply.value);
-  if (answer?.spareTs !== undefined) prefetched.add(answer.spareTs, leaseTimeOf(parts.time));
-  const commitTs = answer?.commitTs ?? 0n;
-  assert(commitTs === 0n || commitTs > (startTs ?? 0n), "a write commits above its start_ts");
-  // They may have got further replicas, of which no error of the complete path would tell.
-  if (answer?.commitTs === 0n && !answer.conflict)
-    for (const region of regions ?? [])
-      parts.locator.renew(region, region.startKey).catch(() => {});
-  return { commitTs, answer };
+): Promise<unknown> | undefined {
+  return lastAsked !== undefined && address !== "" ? op.join(lastAsked) : undefined;
+}
+
+/** Sends a write once, as the transaction `startTs`. Throws only before it sends, at the end of `op`. */
+export async function writeDirect(
+  context: TxnClientContext,
+  startTs: bigint | undefined,
+  write: Omit<DirectWrite, "fenceKeys">,
+  op: Backoffer,
+): Promise<WriteOutcome> {
+  const earlier = afterEarlierReads(context, write.route, op);
+  if (earlier !== undefined) await earlier;
+  op.check();
+  return sendWrite(context, startTs, write, op);
 }
 
 /**
- * Sends a write that is a transaction of its own, and returns an outcome without doubt. A client that can outlive its
+ * As `writeDirect`, for a caller that has waited for the earlier reads. It rejects only for a bug or a broken answer.
+ */
+export async function sendWrite(
+  { parts, prefetched }: TxnClientContext,
+  startTs: bigint | undefined,
+  { key, pack, path, regions, route }: Omit<DirectWrite, "fenceKeys">,
+  op: Backoffer,
+): Promise<WriteOutcome> {
+  // A caller that leaves while the store holds its write back could only be told that the outcome is unknown. Such a
+  // caller waits here instead, between attempts that have had no effect.
+  const mustNotWait = op.signal !== undefined || op.leftMs() < 4 * COMMIT_WAIT_MS;
+  const reply = await parts.sender.sendDirectNow(route, path, pack(startTs, mustNotWait), key, op);
+  if (!reply.ok) {
+    noteFailure(op, route, reply.error);
+    return reply.error.sent ? { kind: "unknown", why: reply.error.message } : WRITE_DECLINED;
+  }
+  const { outcome, spareTs } = writeAnswerOf(reply.value);
+  if (spareTs !== undefined) prefetched.add(spareTs, leaseTimeOf(parts.time));
+  if (outcome.kind === "written")
+    assert(outcome.commitTs > (startTs ?? 0n), "a write commits above its start_ts");
+  // They may have got further replicas, of which no error of the complete path would tell.
+  if (outcome.kind === "declined")
+    for (const region of regions ?? [])
+      parts.locator.renew(region, region.startKey).catch(rethrowAssertion);
+  return outcome;
+}
+
+/**
+ * Sends a write that is a transaction of its own, and returns an outcome that is known. A client that can outlive its
  * store names the write by a start_ts, for which it can ask the next leader. Throws CommitUndetermined.
  */
 export async function writeOnce(
   context: TxnClientContext,
   write: DirectWrite,
   op: Backoffer,
-): Promise<DirectOutcome> {
+): Promise<SettledOutcome> {
   const { rpc, time } = context.parts;
   const startTs = rpc.direct?.stampsWrites
     ? undefined
     : (context.prefetched.take(leaseTimeOf(time)) ?? (await context.timestamp(op)));
   const outcome = await writeDirect(context, startTs, write, op);
-  if (outcome.doubt === undefined) return outcome;
-  if (startTs === undefined) throw undetermined(op, outcome.doubt);
+  if (outcome.kind !== "unknown") return outcome;
+  if (startTs === undefined) throw undetermined(op, outcome.why);
+  // The fence finds the commit, or makes sure that the request fails if it arrives later. Only then may the caller
+  // write again.
   const commitTs = await fenceOwn(startTs, write.fenceKeys(startTs), context, op);
-  return { commitTs: commitTs ?? 0n, startTs };
+  return commitTs ? { kind: "written", commitTs, lostTs: startTs } : WRITE_DECLINED;
 }
 
 /** The error has 0 as its start_ts, which only the store may know. */
@@ -234,6 +257,7 @@ export function undetermined(op: Backoffer, why: string): CommitUndeterminedErro
   try {
     op.check();
   } catch (end) {
+    rethrowAssertion(end);
     return new CommitUndeterminedError(0n, end);
   }
   return new CommitUndeterminedError(0n, op.error("RUTILE:Client:Undetermined", why));

@@ -3,7 +3,7 @@ import { compareBytes, EMPTY_BYTES } from "../../../base/index.js";
 import { bytesSize, fieldSize, fromBigInt, kvrpcpb, WireWriter } from "../../../format/pb/index.js";
 import { LOCK_TTL_MS } from "../../options/txn.js";
 import type { WirePair } from "../../pairs/arguments.js";
-import type { CommitMutation } from "../commit/plan.js";
+import { actionOf, type CommitMutation } from "../commit/plan.js";
 import { expiresTsOf, expiryAfter } from "../expiry.js";
 
 export type DirectMutation = Pick<CommitMutation, "expiry" | "key" | "op" | "value"> &
@@ -72,9 +72,7 @@ export function prewriteBytes(
   { forUpdateTs = 0n, locks, primary }: PrewriteTerms,
 ): Uint8Array {
   const { secondaries = [], ttlMs = LOCK_TTL_MS, txnSize = mutations.length } = locks ?? {};
-  // DO_PESSIMISTIC_CHECK is 1.
-  const actions =
-    forUpdateTs === 0n ? undefined : Uint8Array.from(mutations, ({ isLocked }) => Number(isLocked));
+  const actions = forUpdateTs === 0n ? undefined : Uint8Array.from(mutations, actionOf);
   const level = mutations.some(({ assertion }) => assertion)
     ? AssertionLevel.Strict
     : AssertionLevel.Off;

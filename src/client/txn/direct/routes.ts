@@ -61,7 +61,7 @@ export function storeParts(
       part = parts.find(({ route }) => route.storeId === storeId);
       if (part === undefined) {
         const route = sender.directRoute(region);
-        if (route === undefined || !sender.linksTransactions(route)) return undefined;
+        if (route === undefined || !sender.understands(route, "link-txn")) return undefined;
         part = { route, items: [], regions: new Set() };
         parts.push(part);
       }
@@ -70,6 +70,23 @@ export function storeParts(
     part.items.push(item);
   }
   return parts;
+}
+
+/** Returns the route to the leader of the first key, and how many of the first keys that store is known to lead. */
+export function leadingPart(
+  context: TxnClientContext,
+  keys: readonly Uint8Array[],
+): { readonly route: DirectRoute; readonly count: number } | undefined {
+  const route = storeParts(context, keys.slice(0, 1))?.[0]?.route;
+  if (route === undefined) return undefined;
+  const { locator, time } = context.parts;
+  const nowMs = time.nowMs();
+  const other = keys.findIndex(
+    (key) =>
+      !keyInRange(key, route.region.startKey, route.region.endKey) &&
+      locator.cache.find(key, nowMs)?.leader?.storeId !== route.storeId,
+  );
+  return { route, count: other < 0 ? keys.length : other };
 }
 
 /** Returns a part's share of a list that is in the order of the keys. */

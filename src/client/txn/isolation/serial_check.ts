@@ -15,22 +15,28 @@ import { changed, checkKeys, checkRange } from "./changes.js";
 import type { Guard } from "./guard.js";
 import type { OpenReads } from "./read_set.js";
 
+/** When the transaction has read, and the start_ts in its locks. */
+interface ReadTimes {
+  readonly startTs: bigint;
+  readonly lockTs: bigint;
+}
+
 export class SerialCheck {
   readonly #reads: OpenReads;
-  readonly #startTs: bigint;
+  readonly #times: ReadTimes;
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
   readonly #guard: Guard | undefined;
 
   constructor(
     reads: OpenReads,
-    startTs: bigint,
+    times: ReadTimes,
     context: TxnClientContext,
     resolver: LockResolver,
     guard?: Guard,
   ) {
     this.#reads = reads;
-    this.#startTs = startTs;
+    this.#times = times;
     this.#context = context;
     this.#resolver = resolver;
     this.#guard = guard;
@@ -57,8 +63,8 @@ export class SerialCheck {
       throw changed(firstExpiry.key, undefined, mode);
     }
     const readerAt = (ts: bigint): SnapshotReader =>
-      new SnapshotReader(ts, this.#context, this.#resolver, { ofTxn: this.#startTs });
-    const times = { earlier: readerAt(this.#startTs), later: readerAt(commitTs), mode };
+      new SnapshotReader(ts, this.#context, this.#resolver, { ofTxn: this.#times.lockTs });
+    const times = { earlier: readerAt(this.#times.startTs), later: readerAt(commitTs), mode };
     this.#guard?.check();
     this.#guard?.confirm(await times.later.get(this.#guard.key, op));
     const checks = [

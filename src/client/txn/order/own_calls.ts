@@ -1,12 +1,15 @@
 /**
- * Recognizes a write on the client inside one of its own transactions, on a key of that transaction, and names
- * that mistake in the error. It never fails a call or changes a code: a program may write so in some runs only,
- * or without awaiting the write, and then succeeds.
+ * Recognizes a write that a transaction's function makes through a client, on a key of that transaction. If the
+ * function awaits such a write while the transaction holds the key's lock, neither can end, and no store sees that
+ * deadlock. So a retry gives its locks up to such a write. This file also names the mistake in errors.
+ *
+ * The state belongs to the process, because the function may write through another client of the same cluster.
  */
 
 import { AsyncLocalStorage } from "node:async_hooks";
-import { type ErrorCode, equalBytes, keyInRange } from "../../../base/index.js";
+import { type ErrorCode, keyInRange } from "../../../base/index.js";
 import { quoteKey } from "../../../format/codec/index.js";
+import { mapKey } from "../../arguments.js";
 import { ClientError, replaceRemedy } from "../../errors.js";
 import type { KeyMode } from "../../key_mode.js";
 import { LockTimeoutError, WriteConflictError } from "../errors.js";
@@ -16,48 +19,112 @@ const REMEDY =
   "A call on db inside its own transaction is no part of that transaction: make it on txn, or after the commit.";
 /** Beyond so many, transactions are not followed, and their errors keep the general remedy. */
 const HOLDERS_MAX = 1024;
-const SUSPECTS_MAX = 64;
-/** AsyncLocalStorage slows all promises on Node 20, so it is only used after so many suspicious runs in a row. */
-const RUNS_BEFORE_TRACE = 2;
 const ENDS_OF_WAITS: readonly ErrorCode[] = [
   "KV:Storage:KeyIsLocked",
   "RUTILE:Client:LockTimeout",
   "RUTILE:Client:Timeout",
 ];
 
-/** The locks of a pessimistic transaction. */
-interface Holder {
-  has(key: Uint8Array): boolean;
+/** A run of a function whose calls are traced. */
+export interface TracedRun {
+  /** The start_ts in the transaction's locks. */
+  readonly lockTs: bigint;
+  /** By map key: the keys that it has locked in advance, or would have. */
+  readonly keys: ReadonlyMap<string, Uint8Array>;
+  /** Is told that a write of the function is in its way. The result resolves when the locks are released. */
+  giveWay(key: Uint8Array): Promise<void>;
 }
 
-/** Is told of a write; with start_ts if that is a transaction. */
-type OnWrite = (span: KeySpan, startTs?: bigint) => void;
+interface Trace {
+  readonly run: TracedRun;
+  /** That of the function which has called this transaction. */
+  readonly outer: Trace | undefined;
+  isOver: boolean;
+}
 
-export class OwnCalls {
+const traces = new AsyncLocalStorage<Trace>();
+let tracesRunning = 0;
+/** Writes and runs are numbered as they begin. */
+let lastBegun = 0;
+/** The greatest number of a write that has ended. */
+let newestEnded = 0;
+
+/** Returns the number of a write or a transaction that begins. Hot path. */
+export function onBegin(): number {
+  return ++lastBegun;
+}
+
+/** Notes that the write with this number has ended. Hot path. */
+export function onEnd(begun: number): void {
+  newestEnded = Math.max(newestEnded, begun);
+}
+
+/**
+ * Whether a write has begun after `begun`, and ended by now. Unless that is so at the end of a function, the function
+ * has awaited no write. AsyncLocalStorage slows all promises of a process on Node 20 and 22, so only then is the next
+ * run traced.
+ */
+export function hasEnclosedWrite(begun: number): boolean {
+  return newestEnded > begun;
+}
+
+export async function traced<T>(run: TracedRun, work: () => Promise<T>): Promise<T> {
+  const trace = { run, outer: traces.getStore(), isOver: false };
+  tracesRunning++;
+  try {
+    return await traces.run(trace, work);
+  } finally {
+    trace.isOver = true;
+    if (--tracesRunning === 0) traces.disable();
+  }
+}
+
+/** Returns the traced runs whose functions have made the present call, except that of the transaction `lockTs`. */
+function callers(lockTs: bigint | undefined): TracedRun[] {
+  const runs: TracedRun[] = [];
+  for (let trace = traces.getStore(); trace !== undefined; trace = trace.outer)
+    if (!trace.isOver && trace.run.lockTs !== lockTs) runs.push(trace.run);
+  return runs;
+}
+
+/** Call it when a write of `span` begins, with the `lockTs` of its transaction if it has one. Hot path. */
+export function onOwnWrite(span: KeySpan, lockTs?: bigint): Promise<unknown> | undefined {
+  if (tracesRunning === 0) return undefined;
+  const released = callers(lockTs).flatMap((run) => {
+    const key =
+      "start" in span
+        ? [...run.keys.values()].find((held) => keyInRange(held, span.start, span.end))
+        : span.find((written) => run.keys.has(mapKey(written)));
+    return key === undefined ? [] : run.giveWay(key);
+  });
+  return released.length === 0 ? undefined : Promise.all(released);
+}
+
+/**
+ * Call it when the transaction `lockTs` has waited in vain for the lock of `key`. The holder of that may wait for a
+ * transaction whose function awaits this one.
+ */
+export function onLongWait(key: Uint8Array, lockTs: bigint): void {
+  if (tracesRunning > 0) for (const run of callers(lockTs)) void run.giveWay(key);
+}
+
+/** The locks of a transaction. */
+interface Holder {
+  has(key: Uint8Array): boolean;
+  shares(key: Uint8Array): boolean;
+}
+
+/** The open transactions of a client that hold locks. */
+export class OwnHolders {
   readonly #holders = new Set<Holder>();
-  readonly #listeners = new Set<OnWrite>();
 
-  get hasSuspects(): boolean {
-    return this.#listeners.size > 0;
-  }
-
-  /** Notes that a single write begins, or that the transaction with `startTs` has committed. */
-  onWrite(span: KeySpan, startTs?: bigint): void {
-    for (const listener of this.#listeners) listener(span, startTs);
-  }
-
-  /** Returns what follows the next run of a transaction that has lost on `key`. */
-  suspect(key: Uint8Array, earlier: Suspect | undefined): Suspect {
-    return earlier && equalBytes(earlier.key, key) ? earlier : new Suspect(key, this.#listeners);
-  }
-
-  addHolder(holder: Holder): void {
+  add(holder: Holder): void {
     // The oldest goes, because a transaction that was abandoned never removes itself.
-    if (this.#holders.size >= HOLDERS_MAX) this.removeHolder(this.#holders.values().next().value);
+    if (this.#holders.size >= HOLDERS_MAX) this.remove(this.#holders.values().next().value);
     this.#holders.add(holder);
   }
 
-  removeHolder(holder: Holder | undefined): void {
+  remove(holder: Holder | undefined): void {
     if (holder !== undefined) this.#holders.delete(holder);
   }
 
@@ -65,7 +132,7 @@ export class OwnCalls {
   explainWait(error: unknown, keys: readonly Uint8Array[], mode: KeyMode): void {
     if (!(error instanceof ClientError && ENDS_OF_WAITS.includes(error.code))) return;
     for (const holder of this.#holders) {
-      const key = keys.find((wanted) => holder.has(wanted));
+      const key = keys.find((wanted) => holder.has(wanted) || holder.shares(wanted));
       if (key === undefined) continue;
       const held = `An open transaction of this same client has locked ${quoteKey(mode.fromWire(key))}`;
       replaceRemedy(error, `${held}, and cannot end if it awaits this call. ${REMEDY}`);
@@ -74,59 +141,11 @@ export class OwnCalls {
   }
 }
 
-/** Finds out whether the function of a transaction itself writes the key on which it keeps losing. */
-export class Suspect {
-  readonly key: Uint8Array;
-  readonly #listeners: Set<OnWrite>;
-  /** The latest runs in a row during which this client wrote the key. */
-  #runs = 0;
-  #isCleared = false;
-
-  constructor(key: Uint8Array, listeners: Set<OnWrite>) {
-    this.key = key;
-    this.#listeners = listeners;
-  }
-
-  /** Whether the function has written the key in its latest run. */
-  get isProven(): boolean {
-    return this.#runs > RUNS_BEFORE_TRACE;
-  }
-
-  /** Runs the function of the transaction with `ownTs`. */
-  async follow<T>(ownTs: bigint, work: () => Promise<T>): Promise<T> {
-    const before = this.#runs;
-    this.#runs = 0;
-    if (this.#isCleared || this.#listeners.size >= SUSPECTS_MAX) return work();
-    const inside = before >= RUNS_BEFORE_TRACE ? new AsyncLocalStorage<true>() : undefined;
-    const listener: OnWrite = (span, startTs) => {
-      if ((startTs !== undefined && startTs <= ownTs) || (inside && !inside.getStore())) return;
-      if (covers(span, this.key)) this.#runs = before + 1;
-    };
-    this.#listeners.add(listener);
-    try {
-      return await (inside ? inside.run(true, work) : work());
-    } finally {
-      this.#listeners.delete(listener);
-      inside?.disable();
-      this.#isCleared = inside !== undefined && !this.isProven;
-    }
-  }
-}
-
-function covers(span: KeySpan, key: Uint8Array): boolean {
-  if ("start" in span) return keyInRange(key, span.start, span.end);
-  return span.some((written) => equalBytes(written, key));
-}
-
-/** Names the mistake if the transaction with `startTs` has failed by a call of its own function. */
-export function explainFailure(
-  error: unknown,
-  startTs: bigint,
-  suspect: Suspect | undefined,
-): void {
+/** Names the mistake if the transaction `lockTs` has failed by a call of its own function. */
+export function explainFailure(error: unknown, lockTs: bigint, hasWrittenItself: boolean): void {
   const isOwn =
-    (error instanceof LockTimeoutError && error.heldBy === startTs) ||
-    (error instanceof WriteConflictError && (error.conflictTs === startTs || suspect?.isProven));
+    (error instanceof LockTimeoutError && error.heldBy === lockTs) ||
+    (error instanceof WriteConflictError && (error.conflictTs === lockTs || hasWrittenItself));
   if (!isOwn) return;
   replaceRemedy(error, `The transaction's function writes this key through the client. ${REMEDY}`);
 }

@@ -11,6 +11,7 @@ import type { TxnClientContext } from "../context.js";
 import { CommitUndeterminedError } from "../errors.js";
 import { expiryAfter } from "../expiry.js";
 import type { OpenTransaction } from "../open_transaction.js";
+import { onOwnWrite } from "../order/own_calls.js";
 import type { OneTrip } from "./one_trip.js";
 import type { Commit, Shortcut, SingleWriter, WriteWork } from "./writer.js";
 
@@ -47,6 +48,7 @@ export class TxnCounters {
         (name) => name !== "ttlSeconds" && name !== "initialTtlSeconds",
       );
       if (isAlone) this.endRound(key);
+      void onOwnWrite([key]);
       const name = mapKey(key);
       const gathering = this.#gathering.get(name);
       const round = gathering ?? this.#newRound();

@@ -1,5 +1,6 @@
 /** Lets the gets that are called before the next await share a direct read. Hot path. */
 
+import { logAssertion } from "../../../base/index.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { DirectRoute } from "../../region/request.js";
 import type { TxnClientContext } from "../context.js";
@@ -37,7 +38,9 @@ export class GetGroups {
     const route = directRoute(this.#context, [key]);
     if (route === undefined || this.#gets >= WINDOW_CALLS) return undefined;
     const op = this.#context.newOp();
-    const target = this.#context.parts.sender.linksTransactions(route) ? route.storeId : route;
+    const target = this.#context.parts.sender.understands(route, "link-txn")
+      ? route.storeId
+      : route;
     let group = this.#groups.get(target);
     if (group === undefined || group.keys.length >= this.#context.parts.sizes.fit(GROUP_MAX)) {
       group = { keys: [], ops: [], answers: [] };
@@ -62,8 +65,9 @@ export class GetGroups {
     let values: readonly Value[] | undefined;
     try {
       values = (await readDirect(this.#context, keys, op))?.values;
-    } catch {
-      // Each get meets the error again, and throws it to its caller.
+    } catch (error) {
+      // Each get meets any other error again, and throws it to its caller.
+      logAssertion(this.#context.options.log, error);
     }
     this.#gets -= keys.length;
     for (let i = 0; i < keys.length; i++) {

@@ -3,6 +3,7 @@
  * must do the work. Each throws CommitUndetermined if nobody can tell. Hot path.
  */
 
+import { rethrowAssertion } from "../../../base/index.js";
 import { COUNTER_BYTES_MAX, encodeCounter } from "../../../format/codec/index.js";
 import {
   ADDEND_LIMIT,
@@ -10,7 +11,7 @@ import {
   type Part,
   packUpdate,
   UPDATE,
-  type WriteAnswer,
+  WRITE_DECLINED,
 } from "../../../rpc/link/index.js";
 import type { Swap } from "../../pairs/access.js";
 import { type Addend, addUp, sumOf } from "../../pairs/sums.js";
@@ -18,10 +19,10 @@ import type { CasResult } from "../../pairs/types.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
 import {
-  type DirectOutcome,
   type DirectWrite,
   directBytesMax,
   directWrite,
+  type SettledOutcome,
   undetermined,
   writeDirect,
   writeOnce,
@@ -55,7 +56,7 @@ export class OneTrip {
   async write(mutations: readonly DirectMutation[], op: Backoffer): Done<void> {
     const request = directWrite(this.#context, mutations);
     const outcome = request && (await writeOnce(this.#context, request, op));
-    return outcome?.commitTs ? { result: undefined } : undefined;
+    return outcome?.kind === "written" ? { result: undefined } : undefined;
   }
 
   /** The store compares bytes, so it takes a second trip if other bytes than the expected ones match. */
@@ -67,10 +68,9 @@ export class OneTrip {
         { kind: UPDATE.swap, operand: previous, value, ttl },
         op,
       );
-      if (outcome?.commitTs) return { result: { swapped: true, previous } };
-      const seen = onlySeen(outcome);
-      if (seen === undefined) return undefined;
-      previous = seen.value;
+      if (outcome.kind === "written") return { result: { swapped: true, previous } };
+      if (outcome.kind !== "unchanged") return undefined;
+      previous = outcome.seen.value;
       if (!matches(previous)) return { result: { swapped: false, previous } };
     }
     return undefined;
@@ -87,11 +87,11 @@ export class OneTrip {
       { kind: UPDATE.add, operand: encodeCounter(total), ttl },
       op,
     );
-    if (!outcome?.commitTs) return undefined;
-    if (outcome.answer) return { result: addUp(outcome.answer.seen?.value, round).answer };
+    if (outcome.kind !== "written") return undefined;
+    if (outcome.seen) return { result: addUp(outcome.seen.value, round).answer };
     // The answer is lost, but the commit shows what it has added to.
     const reader = new SnapshotReader(outcome.commitTs, this.#context, this.#resolver);
-    const sum = await reader.get(key, op).catch(() => undefined);
+    const sum = await reader.get(key, op).catch(rethrowAssertion);
     if (sum === undefined) throw undetermined(op, "the sum of the increment cannot be read");
     return { result: addUp(encodeCounter(sumOf(sum, -total)), round).answer };
   }
@@ -99,16 +99,17 @@ export class OneTrip {
   /** The result is whether there is such a key. */
   async expire(key: Uint8Array, ttl: number, op: Backoffer): Done<boolean> {
     const outcome = await this.#update(key, { kind: UPDATE.renew, ttl }, op);
-    if (outcome?.commitTs) return { result: true };
-    return onlySeen(outcome) && { result: false };
+    if (outcome.kind === "written") return { result: true };
+    return outcome.kind === "unchanged" ? { result: false } : undefined;
   }
 
   /** See PairAccess.ttl(). */
   async ttl(key: Uint8Array, op: Backoffer): Done<number | undefined> {
     const request = this.#updateRequest(key, { kind: UPDATE.look });
     const outcome = request && (await writeDirect(this.#context, undefined, request, op));
-    const seen = onlySeen(outcome);
-    return seen && { result: seen.value && secondsLeft(expiryAt(seen.expiresTs), seen.ts) };
+    if (outcome?.kind !== "unchanged") return undefined;
+    const { seen } = outcome;
+    return { result: seen.value && secondsLeft(expiryAt(seen.expiresTs), seen.ts) };
   }
 
   #updateRequest(key: Uint8Array, { kind, operand, ttl, value }: Update): DirectWrite | undefined {
@@ -122,13 +123,8 @@ export class OneTrip {
     return { route, path: DIRECT.update, key, pack, fenceKeys: () => [key] };
   }
 
-  #update(key: Uint8Array, update: Update, op: Backoffer): Promise<DirectOutcome> | undefined {
+  async #update(key: Uint8Array, update: Update, op: Backoffer): Promise<SettledOutcome> {
     const request = this.#updateRequest(key, update);
-    return request && writeOnce(this.#context, request, op);
+    return request === undefined ? WRITE_DECLINED : writeOnce(this.#context, request, op);
   }
-}
-
-/** Returns what an update has read, if it has found nothing to write. */
-function onlySeen(outcome: DirectOutcome | undefined): WriteAnswer["seen"] {
-  return outcome?.answer?.commitTs === undefined ? outcome?.answer?.seen : undefined;
 }

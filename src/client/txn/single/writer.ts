@@ -1,7 +1,7 @@
 /**
  * Runs a single write of a client as a transaction of its own, until it is committed. The first attempt
  * is optimistic, and takes one timestamp and one request if the keys share a region. After a conflict the
- * write locks its keys first and waits for them in the store's queue, so it cannot lose for ever.
+ * write locks its keys and then takes its snapshot (retry/locked_start.ts), so it cannot lose again.
  *
  * The writes of one client hold a latch on each key. That keeps them in the order of their calls, and spares
  * them conflicts with each other.
@@ -9,7 +9,7 @@
  * Invariant: an attempt is repeated only if it is known not to be committed. Otherwise the caller gets
  * CommitUndetermined.
  */
-import { compareBytes } from "../../../base/index.js";
+import { mapKey } from "../../arguments.js";
 import { ClientError } from "../../errors.js";
 import type { BeginOptions } from "../../options/txn.js";
 import { type Backoffer, beforeEnd } from "../../region/backoff.js";
@@ -18,6 +18,8 @@ import { CommitUndeterminedError, isRetryable } from "../errors.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { OpenTransaction } from "../open_transaction.js";
 import { checkPending, KeyLatches, type KeySpan } from "../order/latches.js";
+import { onBegin, onEnd, onOwnWrite } from "../order/own_calls.js";
+import { type LockedStart, lockThenBegin } from "../retry/locked_start.js";
 
 /** The result of a write's work. Unless `isChanged`, nothing is committed. */
 export interface Worked<T> {
@@ -25,7 +27,7 @@ export interface Worked<T> {
   readonly isChanged: boolean;
 }
 
-/** Reads and writes in `txn`, whose keys are locked if it is pessimistic. It may run several times. */
+/** Reads and writes in `txn`. It may run several times. */
 export type WriteWork<T> = (txn: OpenTransaction) => Promise<Worked<T>>;
 
 /** Runs `work`, which writes no other keys than `keys`, and commits it; within `op`, if that is given. */
@@ -73,27 +75,35 @@ export class SingleWriter {
     const options = { ...given };
     const callOp = this.#context.newOp(options);
     this.admit(0);
-    if (this.#context.ownCalls.hasSuspects) this.#context.ownCalls.onWrite(span);
+    void onOwnWrite(span);
     const { undetermined } = this.#context;
     const commit: Commit = (keys, work, shortcut, op = callOp) =>
       this.#context.window.run(op, () => {
         const complete = () => this.#commit(keys, options, work, op.fork());
         if (options.pessimistic || !(options.onePc ?? this.#context.options.onePc))
           return complete();
-        const onFailure = (error: unknown): never => {
-          if (error instanceof CommitUndeterminedError) undetermined.add(error.startTs, keys, true);
-          throw error;
-        };
         return (
-          shortcut?.(op)?.then((done) => (done ? done.result : complete()), onFailure) ?? complete()
+          shortcut?.(op)?.then(
+            (done) => (done ? done.result : complete()),
+            (error: unknown) => {
+              if (error instanceof CommitUndeterminedError)
+                undetermined.add(error.startTs, keys, true);
+              throw error;
+            },
+          ) ?? complete()
         );
       });
     const run = (): Promise<T> => write(commit, callOp);
-    return this.#latches.run(
-      span,
-      () => undetermined.fence(span, "all", callOp)?.then(run) ?? run(),
-      (ready) => beforeEnd(callOp, this.#context.parts.time, ready),
-    );
+    const begun = onBegin();
+    try {
+      return await this.#latches.run(
+        span,
+        () => undetermined.fence(span, "all", callOp)?.then(run) ?? run(),
+        (ready) => beforeEnd(callOp, this.#context.parts.time, ready),
+      );
+    } finally {
+      onEnd(begun);
+    }
   }
 
   /** Throws Closed, or TooManyPending if no write may join `waiting` others. */
@@ -121,40 +131,58 @@ export class SingleWriter {
     work: WriteWork<T>,
     op: Backoffer,
   ): Promise<T> {
-    for (let pessimistic = options.pessimistic ?? false; ; pessimistic = true) {
+    const context = this.#context;
+    let reads: readonly Uint8Array[] = [];
+    for (let locksFirst = options.pessimistic ?? false; ; locksFirst = true) {
+      let txn: OpenTransaction | undefined;
       try {
-        return await this.#attempt(keys, { ...options, pessimistic }, work, op);
+        const start = locksFirst ? await this.#lock(keys, reads, options, op) : undefined;
+        txn = await this.#begin(options, start, op);
+        const { isChanged, result } = await work(txn);
+        if (isChanged) await txn.commit({ timeoutMs: op.leftMs() }, !locksFirst);
+        return result;
       } catch (error) {
-        this.#context.ownCalls.explainWait(error, keys, this.#context.parts.mode);
-        if (!isRetryable(error)) throw error;
-        const reason = (error as ClientError).withoutRemedy;
-        // Locks lose too, in a deadlock; the pause lets the other transaction get ahead.
-        if (pessimistic) await op.wait("txnLockFast", reason);
-        else op.note(reason);
+        context.holders.explainWait(error, keys, context.parts.mode);
+        if (!(error instanceof ClientError && isRetryable(error))) throw error;
+        reads = txn?.firstReads ?? [];
+        // Locks are lost with their leader, and a value that was read may expire before the commit.
+        if (locksFirst) await op.wait("txnLockFast", error.withoutRemedy);
+        else op.note(error.withoutRemedy);
+      } finally {
+        await txn?.rollback();
       }
     }
   }
 
-  async #attempt<T>(
+  #lock(
     keys: readonly Uint8Array[],
+    reads: readonly Uint8Array[],
     options: BeginOptions,
-    work: WriteWork<T>,
     op: Backoffer,
-  ): Promise<T> {
-    op.check();
-    const startTs = await this.#context.timestamp(op);
-    const timeoutMs = op.leftMs();
-    const lockWaitMs = options.lockWaitMs ?? timeoutMs;
-    const own = { ...options, isolation: "snapshot", timeoutMs, lockWaitMs } as const;
-    const txn = new OpenTransaction(startTs, own, this.#context, this.#resolver);
-    try {
-      // In key order, so that single writes seldom deadlock each other.
-      if (txn.isPessimistic) await txn.lockKeys(keys.toSorted(compareBytes), {});
-      const { isChanged, result } = await work(txn);
-      if (isChanged) await txn.commit({ timeoutMs: op.leftMs() }, !txn.isPessimistic);
-      return result;
-    } finally {
-      await txn.rollback();
-    }
+  ): Promise<LockedStart> {
+    const exclusive = [...new Map(keys.map((key) => [mapKey(key), key])).values()];
+    const waitMs = options.lockWaitMs ?? Infinity;
+    const wanted = { exclusive, shared: [], reads, isPessimistic: false, waitMs };
+    return lockThenBegin(wanted, this.#context, this.#resolver, op);
+  }
+
+  async #begin(
+    options: BeginOptions,
+    start: LockedStart | undefined,
+    op: Backoffer,
+  ): Promise<OpenTransaction> {
+    const startTs = start?.locks.forUpdateTs ?? (await this.#context.timestamp(op));
+    // The write reads only keys that it writes, so serializable adds one thing: it does not commit after a value that
+    // it has read has expired. Otherwise it could bring back a key that a get has already found gone.
+    const own = {
+      ...options,
+      isolation: "serializable",
+      pessimistic: false,
+      timeoutMs: op.leftMs(),
+    } as const;
+    return new OpenTransaction(startTs, own, this.#context, this.#resolver, {
+      mayRetry: true,
+      start,
+    });
   }
 }

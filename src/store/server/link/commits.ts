@@ -3,9 +3,10 @@
  * as the prewrites of a turn of BatchCommands do. Hot path.
  */
 
-import { errorMessage, RecentMap } from "../../../base/index.js";
+import { errorMessage, RecentMap, rethrowAssertion } from "../../../base/index.js";
 import { type Kernels, TXN_CONTEXT } from "../../../base/kernel/index.js";
 import { kvrpcpb, MalformedWire, StrictReader } from "../../../format/pb/index.js";
+import { WRITE_DECLINED, type WriteOutcome } from "../../../rpc/link/index.js";
 import {
   type GroupedCommand,
   isFinishing,
@@ -20,15 +21,23 @@ import {
   type PrewriteRequest,
   type PrewriteResult,
   TxnBlock,
+  type TxnError,
 } from "../../txn/index.js";
 import { isOtherCluster } from "../context.js";
 import { answered } from "../rpc.js";
 import { ContextDecoder, type DecodedContext, txnContext } from "../txn/context.js";
+import { keyErrorToProto } from "../txn/key_error.js";
 import { PackedPrewrite, packedCommit } from "../txn/packed.js";
 import { prewriteRequest } from "../txn/requests.js";
 
-/** Undefined: the request is invalid. */
-export type CommitReply = TxnReply<PrewriteResult> | undefined;
+export interface PrewriteTerms {
+  /** Of a blind write, whose start_ts only names it; see PrewriteRequest. */
+  readonly readTs?: bigint | undefined;
+  /** Whether it has all keys. Then its success commits the transaction, and the store finishes an async commit. */
+  readonly isWhole: boolean;
+  /** Whether it may wait for a commit that is finishing. It never waits for any other lock. */
+  readonly mayWait: boolean;
+}
 
 const RESOLVED = Promise.resolve();
 /** An older commit runs again when its client asks. */
@@ -39,6 +48,7 @@ export function decoded<T>(decode: () => T): T {
   try {
     return decode();
   } catch (error) {
+    rethrowAssertion(error);
     throw new MalformedWire(`cannot decode the request: ${errorMessage(error)}`);
   }
 }
@@ -46,12 +56,14 @@ export function decoded<T>(decode: () => T): T {
 export class DirectCommits {
   private readonly decoder: ContextDecoder;
   /** By start_ts: the commits that the store began itself. Their clients ask, and take over if one has failed. */
-  private readonly finishing = new RecentMap<bigint, Promise<bigint>>(FINISHING_MAX);
+  private readonly finishing = new RecentMap<bigint, Promise<WriteOutcome>>(FINISHING_MAX);
   private readonly groups = new Map<TxnContext, GroupedCommand<"prewrite">[]>();
 
   constructor(
     private readonly storage: Storage,
     private readonly kernels: Kernels,
+    /** Reports what a commit throws that no call waits for. */
+    private readonly onThrown: (error: unknown) => WriteOutcome,
   ) {
     this.decoder = new ContextDecoder(storage);
   }
@@ -67,50 +79,52 @@ export class DirectCommits {
     return txnContext(isOtherCluster(context, this.storage.clusterId) ? null : context);
   }
 
-  /**
-   * Runs an encoded PrewriteRequest. With `readTs`, its start_ts only names it; see PrewriteRequest. If it `isWhole`,
-   * its success ends the transaction: the store commits the locks of an async commit, and ends the reservation.
-   */
-  async run(bytes: Uint8Array, readTs: bigint | undefined, isWhole: boolean): Promise<CommitReply> {
+  /** Runs an encoded PrewriteRequest. */
+  async run(bytes: Uint8Array, { isWhole, mayWait, readTs }: PrewriteTerms): Promise<WriteOutcome> {
     const { txn } = this.storage;
     const parsed = this.parse(bytes, readTs);
-    if (parsed === undefined) return undefined;
+    if (parsed === undefined) return WRITE_DECLINED;
     const { request } = parsed;
     const { startTs } = request;
     const keys = request.block?.keys ?? request.mutations.map(({ key }) => key);
-    // Only the younger of two prewrites waits, so they never wait for each other.
+    const attempt = () =>
+      answered(txn.across(parsed.ctx, keys), (ctx) => this.prewrite(ctx, request));
+    // Other parts of this transaction may hold prewritten locks meanwhile, for which the owner of `met` may wait in
+    // turn. Only the younger of two prewrites waits, so they never wait for each other. A blind write holds no lock,
+    // and is as young as its arrival.
     const isAhead = (met: LockInfo): boolean =>
       isFinishing(met) && met.lock.startTs < (readTs ?? startTs);
-    const reply = await txn.commitWaits.around(
-      () => answered(txn.across(parsed.ctx, keys), (ctx) => this.prewrite(ctx, request)),
-      (it) => (it.ok ? it.value.locks.find(isAhead) : undefined),
-    );
-    if (!isWhole || !reply.ok || commitTsOf(reply.value) === 0n) return reply;
-    const { minCommitTs: commitTs, onePcCommitTs } = reply.value;
-    if (onePcCommitTs === 0n)
-      this.finishing.set(
-        startTs,
-        this.commitKeys(parsed.ctx, { kind: "commit", keys, startTs, commitTs }).catch(() => 0n),
-      );
-    if (!txn.reservations.isEmpty) txn.reservations.release(startTs);
-    return reply;
+    const reply = await (mayWait
+      ? txn.commitWaits.around(attempt, (it) => (it.ok ? it.value.locks.find(isAhead) : undefined))
+      : attempt());
+    const outcome = outcomeOf(reply);
+    if (isWhole && outcome.kind === "written" && reply.ok && reply.value.onePcCommitTs === 0n) {
+      // All keys have the locks of an async commit, so the transaction is committed at the greatest min_commit_ts,
+      // and this request has seen them all. The entry is made before the answer leaves: the client's own commit call
+      // then finds it, and does not write the records again.
+      const { commitTs } = outcome;
+      const finished = this.commitKeys(parsed.ctx, { kind: "commit", keys, startTs, commitTs });
+      this.finishing.set(startTs, finished.catch(this.onThrown));
+    }
+    return outcome;
   }
 
-  /** Runs an encoded CommitRequest. Returns its commit_ts; 0n unless all keys are known to be committed. */
-  commit(bytes: Uint8Array): Promise<bigint> {
+  /** Runs an encoded CommitRequest. It is "written" if all keys are known to be committed. */
+  async commit(bytes: Uint8Array): Promise<WriteOutcome> {
     const block = TxnBlock.pack(this.kernels, bytes, true);
-    if (block === undefined) return Promise.resolve(0n);
+    if (block === undefined) return WRITE_DECLINED;
     const request = packedCommit(block);
     const { ctx } = this.contextOf(block.bytesOf(TXN_CONTEXT));
     return this.finishing.get(request.startTs) ?? this.commitKeys(ctx, request);
   }
 
-  private async commitKeys(given: TxnContext, request: CommitRequest): Promise<bigint> {
+  private async commitKeys(given: TxnContext, request: CommitRequest): Promise<WriteOutcome> {
     const { txn } = this.storage;
     const reply = await answered(txn.across(given, request.keys), (ctx) =>
       txn.run<"commit">(ctx, request, newExecDetails()),
     );
-    return reply.ok ? reply.value.commitTs : 0n;
+    // A commit can be repeated, so one whose outcome is unknown may count as declined.
+    return reply.ok ? { kind: "written", commitTs: reply.value.commitTs } : WRITE_DECLINED;
   }
 
   private prewrite(ctx: TxnContext, request: PrewriteRequest): Promise<TxnReply<PrewriteResult>> {
@@ -150,7 +164,23 @@ export class DirectCommits {
   }
 }
 
-/** Returns the commit_ts of one phase, or the min_commit_ts of an async commit; 0n if there is neither. */
-export function commitTsOf({ locks, minCommitTs, onePcCommitTs }: PrewriteResult): bigint {
-  return locks.length > 0 ? 0n : onePcCommitTs || minCommitTs;
+function outcomeOf(reply: TxnReply<PrewriteResult>): WriteOutcome {
+  const encoded = (error: TxnError): Uint8Array =>
+    kvrpcpb.KeyError.encode(keyErrorToProto(error)).finish();
+  if (reply.ok) {
+    const { locks, minCommitTs, onePcCommitTs } = reply.value;
+    // The client gives way to a pessimistic lock, whatever else is in its way.
+    const lock = locks.find((it) => !isFinishing(it)) ?? locks[0];
+    if (lock) return { kind: "locked", error: encoded({ kind: "keyIsLocked", lock }) };
+    // Without either timestamp the keys are locked for two phases, which commits nothing. That happens only to a
+    // request that has a start_ts of the client, and the complete path takes the locks for its own.
+    const commitTs = onePcCommitTs || minCommitTs;
+    return commitTs === 0n ? WRITE_DECLINED : { kind: "written", commitTs };
+  }
+  const failure = reply.error;
+  if (failure.type === "region" && failure.error.kind === "undetermined")
+    return { kind: "unknown", why: failure.error.message };
+  if (failure.type === "txn" && failure.error.kind === "writeConflict")
+    return { kind: "conflict", error: encoded(failure.error) };
+  return WRITE_DECLINED;
 }

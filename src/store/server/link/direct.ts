@@ -24,7 +24,7 @@ import {
   DECLINED,
   type LinkAnswer,
   type LinkCaller,
-  NO_GRANT,
+  lockReadOf,
   type Part,
   packFirstAnswer,
   packReadAnswer,
@@ -32,27 +32,26 @@ import {
   pageRequestOf,
   prewritePartOf,
   READ_BYTES_MAX,
-  RESERVED_KEYS_MAX,
   type ReadRequest,
   readOf,
   renewOf,
   reserveOf,
+  type Seen,
   type StampedPair,
   stampRequestOf,
   type TimestampSource,
   UPDATE,
   updateOf,
-  type WriteAnswer,
+  type WriteOutcome,
   writeOf,
 } from "../../../rpc/link/index.js";
-import { newExecDetails, type TxnContext } from "../../storage/index.js";
+import { newExecDetails } from "../../storage/index.js";
 import { unavailable } from "../grpc_status.js";
 import { type Answer, answered, isStatus, type RpcContext } from "../rpc.js";
-import { keyErrorToProto } from "../txn/key_error.js";
-import { pessimisticLockRequest } from "../txn/requests.js";
-import { type CommitReply, commitTsOf, type DirectCommits, decoded } from "./commits.js";
+import { type DirectCommits, decoded, type PrewriteTerms } from "./commits.js";
+import { lockInOrder } from "./locks.js";
 import { type Admit, BATCH_GET, GET, LOCK, readPairs, SCAN, valuesOf } from "./reads.js";
-import { lockInOrder, reserveKeys, type WaitingCall } from "./waits.js";
+import type { ReserveQueues } from "./reserve.js";
 
 const { Op } = kvrpcpb;
 const TAG_START_TS = 0x20;
@@ -73,6 +72,7 @@ export class DirectCalls {
     private readonly context: RpcContext,
     private readonly commits: DirectCommits,
     private readonly timestamps: TimestampSource,
+    private readonly reserved: ReserveQueues,
   ) {}
 
   read(bytes: Uint8Array, admit: Admit): Answer<LinkAnswer> {
@@ -123,14 +123,13 @@ export class DirectCalls {
   }
 
   write(bytes: Uint8Array): Answer<LinkAnswer> {
-    const { hasExpiries, isBlind, prewrite, startTs } = writeOf(bytes);
-    return this.writing(startTs, (times) =>
-      this.commitAtOnce(
-        hasExpiries ? expiringFrom(prewrite, times.nowTs) : prewrite,
-        times,
-        isBlind,
-      ),
-    );
+    const { hasExpiries, isBlind, mustNotWait, prewrite, startTs } = writeOf(bytes);
+    // Lifetimes count from `nowTs`, so a wait would shorten them.
+    const mayWait = !mustNotWait && !hasExpiries;
+    return this.writing(startTs, (times) => {
+      const body = hasExpiries ? expiringFrom(prewrite, times.nowTs) : prewrite;
+      return this.commitAtOnce(body, times, { readTs: isBlind ? times.nowTs : undefined, mayWait });
+    });
   }
 
   update(bytes: Uint8Array, admit: Admit): Answer<LinkAnswer> {
@@ -139,19 +138,24 @@ export class DirectCalls {
     const { txn } = this.context.storage;
     const updateAt = (times: WriteTimes): Answer<LinkAnswer> => {
       const { nowTs, spareTs } = times;
-      return answered(txn.get(ctx, keyFromRaw(key), nowTs, newExecDetails()), (reply) => {
+      // It never waits: what it decides at `nowTs` would be outdated by the wait.
+      const atOnce = { ...ctx, mustNotWait: true };
+      return answered(txn.get(atOnce, keyFromRaw(key), nowTs, newExecDetails()), (reply) => {
         if (!reply.ok) return DECLINED;
         const { expiresTs: keptTs = 0n, value: present } = reply.value;
         const seen = { value: present, expiresTs: keptTs, ts: nowTs };
         const next = updated(kind, present, operand, value);
-        if (next === false) return packWriteAnswer({ commitTs: undefined, spareTs, seen });
+        if (next === false) return answerOf({ kind: "unchanged", seen }, spareTs);
         const expiresTs = life === undefined ? keptTs : expiryOf(life, nowTs);
         const op = expiresTs === 0n ? Op.Put : Op.PutExpiring;
         const mutation = next
           ? { op, key, value: next, expiresTs: fromBigInt(expiresTs) }
           : { op: Op.Del, key };
-        // Whatever is written after the read is a conflict.
-        return this.commitAtOnce(prewriteOf(message, [mutation]), times, true, seen);
+        // The update takes effect at commit_ts, so the read must still hold there. A write in between is a conflict.
+        // An expiry is no write: without the bound, a get at a timestamp between the two could find the key gone, and
+        // the commit would bring it back. Such a get raises max_ts beyond the bound, and the prewrite is refused.
+        const prewrite = prewriteOf(message, [mutation], keptTs && keptTs - 1n);
+        return this.commitAtOnce(prewrite, times, { readTs: nowTs, mayWait: false }, seen);
       });
     };
     return this.writing(startTs, (times) => admit(GET, () => updateAt(times)));
@@ -167,52 +171,54 @@ export class DirectCalls {
       const mutations = pairs.map((pair) => completed(pair, dueMs, stamp));
       if (fenceKey) mutations.unshift({ op: Op.Lock, key: fenceKey });
       const seen = { value: undefined, expiresTs: 0n, ts: nowTs };
-      return this.commitAtOnce(prewriteOf(message, mutations), times, false, seen);
+      return this.commitAtOnce(prewriteOf(message, mutations), times, { mayWait: false }, seen);
     });
   }
 
   prewrite(bytes: Uint8Array): Answer<LinkAnswer> {
-    const { isWhole, prewrite, startTs, takesTimestamp } = prewritePartOf(bytes);
-    const above = (ts: bigint): Promise<LinkAnswer> =>
-      this.commits.run(stamped(prewrite, startTs, ts), undefined, isWhole).then(written);
+    const { isWhole, mustNotWait, prewrite, startTs, takesTimestamp } = prewritePartOf(bytes);
+    const above = async (ts: bigint): Promise<LinkAnswer> => {
+      const terms = { isWhole, mayWait: !mustNotWait };
+      const outcome = await this.commits.run(stamped(prewrite, startTs, ts), terms);
+      if (isWhole && outcome.kind === "written") this.reserved.onCommitted(startTs);
+      return answerOf(outcome);
+    };
     return takesTimestamp ? this.atPresent(1, above) : above(0n);
   }
 
   async commit(bytes: Uint8Array): Promise<LinkAnswer> {
-    return packWriteAnswer({
-      commitTs: await this.commits.commit(bytes),
-      spareTs: undefined,
-      seen: undefined,
-    });
+    return answerOf(await this.commits.commit(bytes));
   }
 
   lock(bytes: Uint8Array, admit: Admit, caller: LinkCaller): Answer<LinkAnswer> {
-    const message = decoded(() => kvrpcpb.PessimisticLockRequest.decode(new StrictReader(bytes)));
-    const request = pessimisticLockRequest(message);
-    if (!request.ok || request.value.keys.length > RESERVED_KEYS_MAX) return DECLINED;
-    const call = this.waitingCall(this.commits.ctxOf(message.context), caller);
-    return admit(LOCK, () => lockInOrder(call, request.value));
+    return this.locking(bytes, undefined, admit, caller);
   }
 
-  reserve(bytes: Uint8Array, admit: Admit, caller: LinkCaller): Answer<LinkAnswer> {
+  lockRead(bytes: Uint8Array, admit: Admit, caller: LinkCaller): Answer<LinkAnswer> {
+    const { lock, reads } = lockReadOf(bytes);
+    return this.locking(lock, reads, admit, caller);
+  }
+
+  reserve(bytes: Uint8Array, admit: Admit): Answer<LinkAnswer> {
     const request = reserveOf(bytes);
-    return reserveKeys(
-      this.waitingCall(this.commits.contextOf(request.context).ctx, caller),
-      request,
-      admit,
-    );
+    return this.reserved.reserve(this.commits.contextOf(request.context).ctx, request, admit);
   }
 
   renew(bytes: Uint8Array): LinkAnswer {
-    const { ends, id, key, runTs } = renewOf(bytes);
-    const { reservations } = this.context.storage.txn;
-    if (ends) reservations.release(id, keyFromRaw(key));
-    else reservations.renew(id, keyFromRaw(key), runTs);
-    return NO_GRANT;
+    return this.reserved.renew(renewOf(bytes));
   }
 
-  private waitingCall(ctx: TxnContext, caller: LinkCaller): WaitingCall {
-    return { txn: this.context.storage.txn, timestamps: this.timestamps, ctx, caller };
+  private locking(
+    bytes: Uint8Array,
+    reads: readonly Uint8Array[] | undefined,
+    admit: Admit,
+    caller: LinkCaller,
+  ): Answer<LinkAnswer> {
+    const message = decoded(() => kvrpcpb.PessimisticLockRequest.decode(new StrictReader(bytes)));
+    const { clock, storage } = this.context;
+    const ctx = this.commits.ctxOf(message.context);
+    const call = { txn: storage.txn, timestamps: this.timestamps, clock, ctx, caller, admit };
+    return admit(LOCK, () => lockInOrder(call, message, reads));
   }
 
   /** Calls `use` with the largest of `count` new timestamps. Without them, the call is declined. */
@@ -246,43 +252,41 @@ export class DirectCalls {
     );
   }
 
-  /** `isAtPresent`: the write has read nothing before `nowTs`. */
-  private commitAtOnce(
+  private async commitAtOnce(
     prewrite: Uint8Array,
     { nowTs, spareTs, startTs }: WriteTimes,
-    isAtPresent: boolean,
-    seen?: WriteAnswer["seen"],
+    { mayWait, readTs }: Omit<PrewriteTerms, "isWhole">,
+    seen?: Seen,
   ): Promise<LinkAnswer> {
     const whole = stamped(prewrite, startTs, nowTs);
-    return this.commits
-      .run(whole, isAtPresent ? nowTs : undefined, true)
-      .then((reply) => written(reply, spareTs, seen));
+    const outcome = await this.commits.run(whole, { readTs, mayWait, isWhole: true });
+    if (outcome.kind !== "written") return answerOf(outcome, spareTs);
+    if (startTs !== undefined) this.reserved.onCommitted(startTs);
+    return answerOf({ kind: "written", commitTs: outcome.commitTs, seen }, spareTs);
   }
 }
 
-function written(reply: CommitReply, spareTs?: bigint, seen?: WriteAnswer["seen"]): LinkAnswer {
-  const failure =
-    reply?.ok === false && reply.error.type === "region" ? reply.error.error : undefined;
-  if (failure?.kind === "undetermined") return unavailable(failure.message);
-  const error = reply?.ok === false && reply.error.type === "txn" ? reply.error.error : undefined;
-  const conflict =
-    error?.kind === "writeConflict"
-      ? kvrpcpb.KeyError.encode(keyErrorToProto(error)).finish()
-      : undefined;
-  // Should the store lock the keys for two phases instead, that commits nothing.
-  return packWriteAnswer({
-    commitTs: reply?.ok ? commitTsOf(reply.value) : 0n,
-    spareTs,
-    seen,
-    conflict,
-  });
+/** An unknown outcome must not look like an answer, so it ends the call as a lost connection would. */
+function answerOf(outcome: WriteOutcome, spareTs?: bigint): LinkAnswer {
+  return outcome.kind === "unknown"
+    ? unavailable(outcome.why)
+    : packWriteAnswer({ outcome, spareTs });
 }
 
-function prewriteOf(context: kvrpcpb.Context, mutations: kvrpcpb.IMutation[]): Uint8Array {
-  const primaryLock = mutations[0]?.key ?? null;
-  const txnSize = mutations.length;
-  const request = { context, mutations, primaryLock, txnSize, tryOnePc: true };
-  return kvrpcpb.PrewriteRequest.encode(request).finish();
+/** A `maxCommitTs` of 0n is no bound. */
+function prewriteOf(
+  context: kvrpcpb.Context,
+  mutations: kvrpcpb.IMutation[],
+  maxCommitTs = 0n,
+): Uint8Array {
+  return kvrpcpb.PrewriteRequest.encode({
+    context,
+    mutations,
+    primaryLock: mutations[0]?.key ?? null,
+    txnSize: mutations.length,
+    maxCommitTs: fromBigInt(maxCommitTs),
+    tryOnePc: true,
+  }).finish();
 }
 
 function completed(pair: StampedPair, dueMs: number, stamp: string): kvrpcpb.IMutation {

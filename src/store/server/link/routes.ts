@@ -10,6 +10,7 @@ import {
   type Routes,
   routesOf,
   type TimestampSource,
+  WRITE_DECLINED,
 } from "../../../rpc/link/index.js";
 import type { ReadAccount } from "../admission/account.js";
 import type { ReadBudget } from "../admission/budget.js";
@@ -21,6 +22,7 @@ import { TXN_RPCS } from "../txn/service.js";
 import { DirectCommits } from "./commits.js";
 import { DirectCalls } from "./direct.js";
 import type { Admit } from "./reads.js";
+import { ReserveQueues } from "./reserve.js";
 
 export interface DirectRouteDeps extends RpcContext {
   readonly budget: ReadBudget;
@@ -83,13 +85,19 @@ export function directRoutes(
   admitted = admitting(context.budget),
 ): (readonly [string, CallRoute])[] {
   const { disk, kernels, storage, timestamps } = context;
-  const direct = new DirectCalls(context, new DirectCommits(storage, kernels), timestamps);
+  const commits = new DirectCommits(storage, kernels, (error) => {
+    onThrown(context, DIRECT.commit, error);
+    return WRITE_DECLINED;
+  });
+  const reserved = new ReserveQueues(storage.txn, timestamps);
+  const direct = new DirectCalls(context, commits, timestamps, reserved);
   return (Object.keys(DIRECT) as (keyof typeof DIRECT)[]).map((call) => {
     const failed = (error: unknown): Served => onThrown(context, DIRECT[call], error);
     const guarded = (serve: () => Answer<Served>): Answer<Served> => {
       if (disk?.isLeftOut) return DECLINED;
       try {
         const answer = serve();
+        // Assertions: onThrown logs them, and the caller gets INTERNAL.
         return answer instanceof Promise ? answer.catch(failed) : answer;
       } catch (error) {
         return failed(error);

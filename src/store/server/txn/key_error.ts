@@ -7,7 +7,7 @@
  */
 import { LOCK_TYPE, type LockType } from "../../../format/codec/index.js";
 import { fromBigInt, kvrpcpb } from "../../../format/pb/index.js";
-import type { LockInfo, TxnError, TxnErrorOf } from "../../txn/index.js";
+import { type LockInfo, RETRY_SOURCE, type TxnError, type TxnErrorOf } from "../../txn/index.js";
 import { waitForEntryToProto } from "../deadlock/messages.js";
 import { txnErrorText } from "./error_text.js";
 
@@ -49,10 +49,14 @@ export function lockTypeToProto(type: LockType): number {
 export function lockInfoToProto(info: LockInfo): kvrpcpb.ILockInfo {
   const { key, lock, ttlOverride, sinceUpdateMs } = info;
   if (lock.type === LOCK_TYPE.shared) {
-    // As in TiKV, a shared lock reports only the locks that it consists of.
     const sharedLockInfos = (lock.sharedBy ?? []).map((holder) =>
       lockInfoToProto({ key, lock: holder }),
     );
+    // Any client may meet the shared lock of a retry, and most know no such locks. They take it for the pessimistic
+    // lock of its first holder, which they can wait for and resolve.
+    if (lock.sharedBy?.[0]?.txnSource === RETRY_SOURCE)
+      return { ...sharedLockInfos[0], sharedLockInfos };
+    // As in TiKV, a shared lock reports only the locks that it consists of.
     return { key, lockType: Op.SharedLock, sharedLockInfos };
   }
   return {

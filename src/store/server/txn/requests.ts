@@ -5,7 +5,7 @@
  */
 import { EMPTY_BYTES, err, ok, type Result } from "../../../base/index.js";
 import { keyFromRaw } from "../../../format/codec/index.js";
-import { kvrpcpb, toBigInt, toNumberSaturating } from "../../../format/pb/index.js";
+import { CLIENT_SOURCE, kvrpcpb, toBigInt, toNumberSaturating } from "../../../format/pb/index.js";
 import type {
   AcquirePessimisticLockRequest,
   AssertionKind,
@@ -172,7 +172,9 @@ export function prewriteRequest(request: kvrpcpb.PrewriteRequest): Decoded<Prewr
   if (request.txnFileChunks.length > 0) return invalid("transaction files are not supported");
   const mutations = mutationsOf(request, forUpdateTs !== 0n);
   if (!mutations.ok) return mutations;
+  const isOwn = request.context?.requestSource === CLIENT_SOURCE;
   return ok({
+    ...(isOwn && forUpdateTs !== 0n && { readTs: forUpdateTs }),
     kind: "prewrite",
     mutations: mutations.value,
     primary: kept(request.primaryLock),

@@ -2,12 +2,18 @@
  * Lets a request that has met the lock of a finishing commit wait for the end of that lock. Its client would sleep for
  * longer than the commit takes, and ask for a status that nobody needs.
  */
-import { type Clock, equalBytes, latin1, type Timers } from "../../../base/index.js";
+import {
+  type Clock,
+  COMMIT_WAIT_MS,
+  equalBytes,
+  latin1,
+  type Result,
+  type Timers,
+} from "../../../base/index.js";
 import { keyFromRaw, LOCK_TYPE } from "../../../format/codec/index.js";
-import type { LockInfo } from "../../txn/index.js";
+import type { LockInfo, TxnError } from "../../txn/index.js";
+import type { TxnStorageError } from "../request.js";
 
-/** After this time the writer may be dead, and the request's client has to resolve the lock. */
-const COMMIT_WAIT_MS = 100;
 /** Further requests get the lock at once. */
 const WAITERS_MAX = 4096;
 
@@ -17,29 +23,31 @@ export function isFinishing({ lock }: LockInfo): boolean {
   return lock.useOnePc || lock.useAsyncCommit || lock.minCommitTs === 0n;
 }
 
+/** Returns the lock of a finishing commit, if one has stopped a read of one key or of several. */
+export function finishingIn(
+  reply: Result<object | readonly (object | { readonly error: TxnError })[], TxnStorageError>,
+): LockInfo | undefined {
+  const lockOf = (error: TxnError): LockInfo | undefined =>
+    error.kind === "keyIsLocked" && isFinishing(error.lock) ? error.lock : undefined;
+  if (!reply.ok) return reply.error.type === "txn" ? lockOf(reply.error.error) : undefined;
+  if ("length" in reply.value)
+    for (const pair of reply.value) if ("error" in pair) return lockOf(pair.error);
+  return undefined;
+}
+
 export class CommitWaits {
   /** By encoded key. */
   private readonly waiters = new Map<string, Set<() => void>>();
   private count = 0;
 
-  /** `onWait` gets the transaction that is waited for. */
-  constructor(
-    private readonly deps: { readonly clock: Clock; readonly timers: Timers },
-    private readonly onWait: (startTs: bigint) => void,
-  ) {}
+  constructor(private readonly deps: { readonly clock: Clock; readonly timers: Timers }) {}
 
   /** Returns the reply of `run`. While `lockIn` finds a lock in it, `run` is repeated after each write of that key. */
-  around<R>(
-    run: () => R | Promise<R>,
-    lockIn: (reply: R) => LockInfo | undefined,
-    waitMs = COMMIT_WAIT_MS,
-  ): R | Promise<R> {
+  around<R>(run: () => R | Promise<R>, lockIn: (reply: R) => LockInfo | undefined): R | Promise<R> {
     const first = run();
     if (first instanceof Promise)
-      return first.then((reply: R) =>
-        lockIn(reply) ? this.repeat(run, lockIn, reply, waitMs) : reply,
-      );
-    return lockIn(first) ? this.repeat(run, lockIn, first, waitMs) : first;
+      return first.then((reply: R) => (lockIn(reply) ? this.repeat(run, lockIn, reply) : reply));
+    return lockIn(first) ? this.repeat(run, lockIn, first) : first;
   }
 
   /** Call it when a write of encoded keys has ended. Hot path. */
@@ -52,15 +60,13 @@ export class CommitWaits {
     run: () => R | Promise<R>,
     lockIn: (reply: R) => LockInfo | undefined,
     first: R,
-    waitMs: number,
   ): Promise<R> {
     const { clock } = this.deps;
-    const deadlineMs = clock.monotonicMs() + waitMs;
+    const deadlineMs = clock.monotonicMs() + COMMIT_WAIT_MS;
     let reply = first;
     for (let met = lockIn(reply); met !== undefined; met = lockIn(reply)) {
       const leftMs = deadlineMs - clock.monotonicMs();
       if (leftMs <= 0 || this.count >= WAITERS_MAX) break;
-      this.onWait(met.lock.startTs);
       // The key is watched before the run, because the lock may end while that waits for the disk.
       const { wake, woken } = this.watch(latin1(keyFromRaw(met.key)), leftMs);
       try {

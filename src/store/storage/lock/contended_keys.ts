@@ -11,7 +11,7 @@ export interface ContendedKey {
   readonly key: Uint8Array;
   /** Commits and lock requests that have met a newer version. */
   conflicts: number;
-  /** Requests that have queued for a lock or a reservation. */
+  /** Requests that have queued for a lock. */
   waits: number;
   lastMs: number;
 }

@@ -1,7 +1,7 @@
 /**
  * Runs transactional commands. All take the same steps, in the order of this file:
  *
- *     admission → reservations → latches → snapshot → rules → write → answer
+ *     admission → latches → snapshot → rules → write → answer
  *
  * From the snapshot on, the steps are made for a group: prewrites or commits that arrived together,
  * have one context and found their latches free share one check of the context, one snapshot and one
@@ -107,14 +107,12 @@ export class TxnScheduler {
     ctx: TxnContext,
     commands: readonly GroupedCommand<K>[],
   ): void {
-    const { maxTs, metrics, reservations } = this.deps;
+    const { maxTs, metrics } = this.deps;
     const latched: Member<K>[] = [];
     for (const command of commands) {
       const task = this.admission.admit<K>(ctx, command);
       if (task === undefined) continue;
       const state: CommandState<K> = { request: task.request };
-      if (!reservations.isEmpty && reservations.holdsBack(task, () => this.start(task, state)))
-        continue;
       const isRaised = task.raisedTs === 0n || maxTs.tryRaise(task.raisedTs);
       const isReady = isRaised && !mustScan(task, state);
       const release = isReady ? this.latches.tryTake(task.keys) : undefined;
@@ -401,12 +399,8 @@ export class TxnScheduler {
         const { error } = result;
         txnMetrics.onRefused(task.command.tag, error);
         const failure = txnFailure(error, task.ctx.regionId);
-        if (error.kind !== "writeConflict") return () => this.refuse(member, failure);
-        this.deps.contention.note(error.key, "conflicts");
-        return () => {
-          this.deps.reservations.onConflict(task, () => this.end(task, failure));
-          member.release();
-        };
+        if (error.kind === "writeConflict") this.deps.contention.note(error.key, "conflicts");
+        return () => this.refuse(member, failure);
       }
       const { value } = result;
       if (value.type === "wait") return () => this.wait(member, value);
@@ -479,7 +473,6 @@ export class TxnScheduler {
       this.refuse(member, fromFailure(written));
       return;
     }
-    if (written !== UNCHANGED) this.deps.reservations.onWritten(task);
     for (const status of outcome.knownStatus) this.statusCache.note(status);
     if (outcome.type === "write") this.end(task, ok(outcome.response));
     // Before the latches go: a request that is woken to lock gets them first.
@@ -505,7 +498,6 @@ export class TxnScheduler {
     this.deps.lockWaits.wait({ ctx, request, wait, lockDeadlineMs, details, answer, fail });
     release();
     this.deps.contention.note(wait.lock.key, "waits");
-    this.deps.reservations.exempt(wait.lock.lock.startTs);
   }
 
   /** Ends the members for which `failureOf` returns a reason. Returns the others. */

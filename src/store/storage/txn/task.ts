@@ -18,7 +18,6 @@ import type {
 import type { WriteQuota } from "../flow/write_quota.js";
 import type { CommitWaits } from "../lock/commit_waits.js";
 import type { ContendedKeys } from "../lock/contended_keys.js";
-import type { Reservations } from "../lock/reservations.js";
 import type { TxnDeps } from "./deps.js";
 import type { MemoryLockKeeper } from "./lock_keeper.js";
 import type { MaxTs } from "./max_ts.js";
@@ -31,7 +30,6 @@ export interface SchedulerDeps extends TxnDeps {
   readonly commandOf: <K extends TxnCommandKind>(kind: K) => TxnCommand<K>;
   readonly maxTs: Pick<MaxTs, "isSynced" | "leadsSince" | "raise" | "tryRaise">;
   readonly lockWaits: LockWaits;
-  readonly reservations: Reservations;
   readonly commitWaits: CommitWaits;
   readonly contention: ContendedKeys;
   readonly memoryLocks: MemoryLockKeeper;

@@ -28,7 +28,6 @@ import type {
   WaitForEntry,
 } from "../../txn/index.js";
 import type { CommitWaits } from "../lock/commit_waits.js";
-import type { Reservations } from "../lock/reservations.js";
 import type { Query } from "../query_request.js";
 import type { RegionSpan } from "../region/span.js";
 import type { Reply, RequestContext, TxnStorageError } from "../request.js";
@@ -51,6 +50,8 @@ export interface TxnContext extends RequestContext {
    * PD, and its requests wait here for commits that are finishing.
    */
   readonly isOwnClient?: boolean;
+  /** A read with it returns the lock of a finishing commit at once. */
+  readonly mustNotWait?: boolean;
   /** Set by `across` if the keys lie in several Regions. */
   readonly span?: RegionSpan;
 }
@@ -271,10 +272,7 @@ export interface TxnStorage {
    * they lie in. If there is none it returns `ctx`, and the command is refused.
    */
   across(ctx: TxnContext, keys: readonly Uint8Array[]): TxnContext | Promise<TxnContext>;
-  readonly reservations: Pick<Reservations, "isEmpty" | "reserve" | "renew" | "release">;
   readonly commitWaits: Pick<CommitWaits, "around">;
-  /** Waits a short while until no write of the keys is under way, and none is locked. False: they are refused. */
-  whenUnlocked(ctx: TxnContext, keys: readonly Uint8Array[]): Promise<boolean>;
   readonly maxTs: { readonly pdClockMs: number };
   readonly readers: Pick<Readers, "oldest" | "watchedMs">;
   /**

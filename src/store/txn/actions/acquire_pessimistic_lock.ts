@@ -24,7 +24,11 @@ import {
   type Version,
 } from "../../mvcc/index.js";
 import type { TxnError } from "../errors.js";
-import type { AcquirePessimisticLockRequest, PessimisticLockKeyResult } from "../requests.js";
+import {
+  type AcquirePessimisticLockRequest,
+  type PessimisticLockKeyResult,
+  RETRY_SOURCE,
+} from "../requests.js";
 import { alreadyExist, checkDataConstraint } from "./constraint.js";
 import { LAST_CHANGE_NONE, nextLastChange } from "./last_change.js";
 
@@ -125,7 +129,7 @@ function lockAgain(
   if (request.forUpdateTs > held.forUpdateTs) {
     const { lastChange, isLockedWithConflict } = held;
     const lock = lockOf(request, { forUpdateTs, lastChange, isLockedWithConflict });
-    putLock(txn, reader, locked, lock);
+    putLock(txn, reader, request, locked, lock);
   }
   return ok(resultOf(request, isOlder ? held.forUpdateTs : undefined, value));
 }
@@ -141,16 +145,28 @@ function lockNew(
 ): KeyResult {
   if (!request.lockOnlyIfExists || value !== undefined) {
     const isLockedWithConflict = conflict !== undefined;
-    putLock(txn, reader, locked, lockOf(request, { isLockedWithConflict, ...target }));
+    putLock(txn, reader, request, locked, lockOf(request, { isLockedWithConflict, ...target }));
   } else if (conflict !== undefined) {
     return conflictError(request, locked.key, conflict);
   }
   return ok(resultOf(request, conflict?.commitTs, value));
 }
 
-function putLock(txn: MvccTxn, reader: MvccReader, { isShared, key }: LockedKey, lock: Lock): void {
-  if (isShared === true) putHolder(txn, key, reader.loadLock(key), lock);
-  else txn.putLock(key, lock);
+function putLock(
+  txn: MvccTxn,
+  reader: MvccReader,
+  { isInOrder }: AcquirePessimisticLockRequest,
+  { isShared, key }: LockedKey,
+  lock: Lock,
+): void {
+  if (isShared !== true) txn.putLock(key, lock);
+  else
+    putHolder(
+      txn,
+      key,
+      reader.loadLock(key),
+      isInOrder ? { ...lock, txnSource: RETRY_SOURCE } : lock,
+    );
 }
 
 /**

@@ -23,10 +23,11 @@ export const acquirePessimisticLockCommand: TxnCommand<"acquirePessimisticLock">
   latchKeys: ({ request }) => request.keys.map(({ key }) => key),
   processWrite({ request }, context) {
     const { keys, startTs, forUpdateTs } = request;
-    if (request.allowLockWithConflict && keys.some(({ isShared }) => isShared === true)) {
+    const forcesAsTikv = request.allowLockWithConflict && !request.isInOrder;
+    if (forcesAsTikv && keys.some(({ isShared }) => isShared === true)) {
       return err({ kind: "invalidRequest", message: SHARED_BY_FORCE });
     }
-    if (request.allowLockWithConflict && keys.length > 1) {
+    if (forcesAsTikv && keys.length > 1) {
       return err({ kind: "invalidRequest", message: MULTIPLE_KEYS });
     }
     const first = keys[0];
@@ -65,6 +66,8 @@ function lockAll(
       return ok({ type: "wait", lock, key: key.key });
     } else if (result.error.kind === "keyIsLocked" && request.allowLockWithConflict) {
       results.push({ type: "failed", error: result.error });
+      // To lock later keys first would break the order by which the caller avoids deadlocks.
+      break;
     } else {
       return result;
     }

@@ -176,7 +176,9 @@ class Prewriter {
     const { startTs } = this.props;
     const commitTs = committedBefore(this.reader, mutation.key, startTs, error);
     if (commitTs !== undefined) return { kind: "committed", startTs, commitTs, key: mutation.key };
-    if (error.kind === "commitTsTooLarge") this.fallBack();
+    // The client of a blind write may not even know its start_ts, so it could not finish two phases.
+    const isBlind = this.props.readTs !== undefined && !isPessimistic(this.props);
+    if (error.kind === "commitTsTooLarge" && !isBlind) this.fallBack();
     else if (error.kind === "keyIsLocked") this.locks.push(error.lock);
     else return error;
     return undefined;

@@ -8,7 +8,6 @@ export {
   type DetectorOptions,
   type DetectorRole,
 } from "./detector.js";
-export { KeyQueues, type Ticket } from "./key_queues.js";
 export {
   type DeadlockDetector,
   type DeadlockFound,

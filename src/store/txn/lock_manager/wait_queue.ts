@@ -123,6 +123,15 @@ export class LockWaitQueues<E extends QueueEntry> {
     return { entry, reason };
   }
 
+  /** Removes and returns the first entry of a queue, if that is a force-lock request. */
+  popResumable(key: Uint8Array): Woken<E> | undefined {
+    const queue = this.queues.get(toHex(key));
+    if (queue === undefined || !headOf(queue).entry.resumable) return undefined;
+    const { entry } = takeHead(queue);
+    this.dropIfEmpty(queue);
+    return { entry, reason: queue.reason };
+  }
+
   /**
    * Removes and returns the entries that were in the queue at its last wake-up, up to and including
    * the first resumable one, but at most `max`: for the rest `onDelay` is called again, as it is if

@@ -152,6 +152,11 @@ export class LockManager {
       if (isTaken) waiter.updatedMs = nowMs;
       if (isShared || waiter.resumable) effects.push(...this.detect(nowMs, waiter));
     }
+    // A release wakes one request. If that has opened a shared lock, no release follows for as long as it holds the
+    // key, so the next must run now. A reader joins, which brings us here again. A writer closes the lock to later
+    // readers, and waits again.
+    const woken = isShared && !lock.isShrinkOnly ? this.queues.popResumable(key) : undefined;
+    if (woken !== undefined) effects.push(this.wake(nowMs, woken));
     return effects;
   }
 

@@ -83,10 +83,24 @@ for (const [name, mode] of Object.entries({ TWO_PHASE, ASYNC, ONE_PC })) {
       test(`${title}: a refused repetition of Commit leaves the outcome open`, () =>
         run(async ({ connect }) => {
           const [wire, key] = [refusingRepeat("Commit"), `second/${title}`];
-          const txn = await begin(await connect({}, wire), key);
+          wire.lost.add("CheckSecondaryLocks");
+          const txn = await begin(await connect({ retryBudgetMs: 250 }, wire), key);
           assert.instance(await failure(txn.commit()), CommitUndeterminedError);
           await wire.late[0]?.();
           assert.is(await read(await connect(), key), "1");
+        }));
+
+      test(`${title}: a client that has reported an open outcome ends the transaction`, () =>
+        run(async ({ connect }) => {
+          const [wire, key] = [refusingRepeat("Commit"), `ended/${title}`];
+          const client = await connect({}, wire);
+          const txn = await begin(client, key);
+          assert.instance(await failure(txn.commit()), CommitUndeterminedError);
+          await client.close();
+          await wire.late[0]?.();
+          const other = new Wire();
+          assert.is(await read(await connect({}, other), key), undefined);
+          assert.is(other.sent("CheckTxnStatus"), 0, "no lock is left");
         }));
       continue;
     }

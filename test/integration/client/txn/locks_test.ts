@@ -76,7 +76,7 @@ for (const [kind, bytes, holdMs] of [
     run(async ({ connect }) => {
       const [lost, wire] = [new Wire(), new Wire()];
       const [dying, client] = [await connect(SHORT, lost), await connect({}, wire)];
-      lost.lost.add("Commit").add("TxnHeartBeat");
+      lost.lost.add("Commit").add("TxnHeartBeat").add("CheckSecondaryLocks");
       const beganMs = performance.now();
       const txn = await dying.begin({ ...TWO_PHASE, pessimistic: kind === "pessimistic" });
       await txn.put(`held/${kind}`, "x".repeat(bytes));
@@ -378,7 +378,7 @@ test("times without end are none: no timer wraps, no lock is dead at its birth",
     await client.transaction((txn) => txn.put("never/a", "1"), { pessimistic: true });
     assert.equal(await read(client, "never/"), ["never/a=1"]);
     for (const { lockTtl, waitTimeout } of wire.of("PessimisticLock")) {
-      assert.equal([lockTtl, waitTimeout], [Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER]);
+      assert.equal([lockTtl, waitTimeout], [Number.MAX_SAFE_INTEGER, 1000]);
     }
     await new Promise((resolve) => setTimeout(resolve, 20));
     process.off("warning", onWarning);

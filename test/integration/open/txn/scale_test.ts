@@ -59,7 +59,7 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
 
   test("the Regions of one store share one read and one request that commits", async () => {
     const keys = ["a", "i", "z"];
-    const spy = mock.method(RegionSender.prototype, "sendDirect");
+    const spy = mock.method(RegionSender.prototype, "sendDirectNow");
     await eventually("all leaders are known", async () => {
       for (const { id } of await cluster.regions()) await cluster.transferLeader(id, 0);
       spy.mock.resetCalls();
@@ -122,7 +122,7 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
     });
   }
 
-  test("a function that hangs keeps its turn only briefly, and the log names its key", async () => {
+  test("a function that awaits a write of its own key gives its locks up, and the log names the key", async () => {
     let runs = 0;
     await db.transaction(async (txn) => {
       await txn.put("slow", "mine");
@@ -131,28 +131,6 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
     });
     assert.is(await db.get("slow"), "mine");
     assert.match(warnings.at(-1) ?? "", /slow.*"runs":3,"wait_ms":\d+/);
-  });
-
-  test("a first run on a hot key keeps its place for longer than one request waits", async () => {
-    const spy = mock.method(RegionSender.prototype, "sendDirect");
-    const requests = () => spy.mock.calls.filter((it) => it.arguments[1] === DIRECT.reserve).length;
-    // On a busy machine, the key may cool or the holder lose its turn.
-    await eventually("the newcomer asks again in its first run", async () => {
-      let [runs, hasAskedAgain, newcomer] = [0, false, Promise.resolve()];
-      await db.transaction(async (txn) => {
-        await txn.put("queue", "holder");
-        if (++runs === 1) await clients[1]?.put("queue", "theirs");
-        if (runs !== 2) return;
-        const before = requests();
-        newcomer = db.transaction((other) => other.put("queue", "newcomer"));
-        for (let i = 0; i < 40 && !hasAskedAgain; i++) {
-          await txn.get("queue").then(() => sleep(50));
-          hasAskedAgain = requests() >= before + 2;
-        }
-      });
-      await newcomer;
-      return hasAskedAgain;
-    });
   });
 
   test("ctl lists contended keys and Regions as the user wrote them", async () => {

@@ -26,6 +26,7 @@ const RIGHTS: Record<DirectName, "read" | "write"> = {
   prewrite: "write",
   commit: "write",
   lock: "write",
+  lockRead: "write",
   reserve: "write",
   renew: "write",
 };

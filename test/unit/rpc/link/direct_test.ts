@@ -38,13 +38,13 @@ test("reads", () => {
 test("writes and updates", () => {
   const write = (it: direct.Started<direct.WriteRequest>) => direct.packWrite(it.startTs, it);
   both(
-    { startTs: undefined, prewrite: V, hasExpiries: false, isBlind: false },
+    { startTs: undefined, prewrite: V, hasExpiries: false, isBlind: false, mustNotWait: false },
     "00 00 02bb 00",
     write,
     direct.writeOf,
   );
   both(
-    { startTs: 3n, prewrite: V, hasExpiries: true, isBlind: false },
+    { startTs: 3n, prewrite: V, hasExpiries: true, isBlind: false, mustNotWait: false },
     `00 ${u64(3)} 02bb 01`,
     write,
     direct.writeOf,
@@ -65,10 +65,29 @@ test("writes and updates", () => {
   );
   const answer = (it: direct.WriteAnswer, hex: string) =>
     both(it, hex, direct.packWriteAnswer, direct.writeAnswerOf);
-  answer({ commitTs: 0n, spareTs: 4n, seen: undefined }, `00 ${u64(0)} ${u64(4)}`);
+  const seen = { value: V, expiresTs: 0n, ts: 6n };
+  answer({ outcome: { kind: "declined" }, spareTs: 4n }, `00 ${u64(0)} ${u64(4)}`);
   answer(
-    { commitTs: undefined, spareTs: undefined, seen: { value: V, expiresTs: 0n, ts: 6n } },
+    { outcome: { kind: "unchanged", seen }, spareTs: undefined },
     `00 00 00 02bb ${u64(0)} ${u64(6)}`,
+  );
+  answer(
+    { outcome: { kind: "written", commitTs: 7n, seen: undefined }, spareTs: 4n },
+    `00 ${u64(7)} ${u64(4)}`,
+  );
+  answer(
+    { outcome: { kind: "conflict", error: V }, spareTs: undefined },
+    `00 ${u64(0)} 00 00 00 00 02bb`,
+  );
+  answer(
+    { outcome: { kind: "locked", error: V }, spareTs: undefined },
+    `00 ${u64(0)} 00 00 00 00 00 02bb`,
+  );
+  both(
+    { startTs: 3n, prewrite: V, hasExpiries: false, isBlind: false, mustNotWait: true },
+    `00 ${u64(3)} 02bb 00 00 01`,
+    write,
+    direct.writeOf,
   );
 });
 
@@ -83,7 +102,7 @@ test("first reads, pages, blind writes and stamped pairs", () => {
   const ofOlderClient = Buffer.from(`00 02cc 02aa 02bb ${u64(9)} 00 01`.replaceAll(" ", ""), "hex");
   assert.is(direct.pageRequestOf(ofOlderClient).needSum, false);
   both(
-    { startTs: 3n, prewrite: V, hasExpiries: false, isBlind: true },
+    { startTs: 3n, prewrite: V, hasExpiries: false, isBlind: true, mustNotWait: false },
     `00 ${u64(3)} 02bb 00 01`,
     (it: direct.Started<direct.WriteRequest>) => direct.packWrite(it.startTs, it),
     direct.writeOf,

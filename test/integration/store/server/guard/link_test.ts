@@ -27,6 +27,7 @@ import {
   damaged,
   LinkCalls,
   lockOf,
+  packRenew,
   requestOf,
 } from "../../../../support/server/link_calls.js";
 import {
@@ -73,8 +74,10 @@ const callOf = (served: Served, name: DirectName, keys: readonly [Uint8Array, Ui
 function isServed(name: DirectName, { body, kind }: link.LinkFrame): boolean {
   if (kind !== link.FRAME.message) return false;
   if (link.isDirectWrite(DIRECT[name]) || name === "commit")
-    return Boolean(link.writeAnswerOf(body)?.commitTs);
-  if (name === "reserve") return typeof link.grantOf(body) === "object";
+    return link.writeAnswerOf(body).outcome.kind === "written";
+  if (name === "reserve") return body.length > link.NO_GRANT.length;
+  if (name === "lockRead")
+    return link.readAnswerOf(link.lockAnswerOf(body)?.read ?? link.DECLINED, 1) !== undefined;
   if (name === "lock") {
     const response = link.lockAnswerOf(body)?.response;
     return (
@@ -125,10 +128,7 @@ const routeServes = (
 ) =>
   asTransaction(served, name, keys, async (id) => {
     const answers = await calls.call([DIRECT[name], requestOf(name, context, keys, id)]);
-    await calls.call([
-      DIRECT.renew,
-      link.packRenew({ id, key: keys[0], runTs: undefined, ends: true }),
-    ]);
+    await calls.call([DIRECT.renew, packRenew({ id, key: keys[0], runTs: undefined, ends: true })]);
     return answers.every((answer) => isServed(name, answer));
   });
 

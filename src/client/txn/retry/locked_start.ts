@@ -1,0 +1,119 @@
+/**
+ * How work begins again after a conflict: it takes pessimistic locks, and only then its snapshot. Nobody can write a
+ * locked key above that snapshot, so the work cannot lose on it again, however long it takes.
+ *
+ * Such a transaction has two timestamps. Its locks and records have the start_ts that it took before it waited, which
+ * also gives its place in the queues. It reads at for_update_ts.
+ */
+
+import { compareBytes } from "../../../base/index.js";
+import { quoteKey } from "../../../format/codec/index.js";
+import { readAnswerOf } from "../../../rpc/link/index.js";
+import { mapKey } from "../../arguments.js";
+import { ClientError } from "../../errors.js";
+import { RETRY_LOCK_TTL_MS } from "../../options/txn.js";
+import type { Backoffer } from "../../region/backoff.js";
+import type { TxnClientContext } from "../context.js";
+import { shareOf, storeParts } from "../direct/routes.js";
+import { DeadlockError, isRetryable } from "../errors.js";
+import type { LockResolver } from "../lock/resolver.js";
+import { PessimisticLocks } from "../pessimistic.js";
+import type { KnownValues } from "../snapshot_reader.js";
+
+export interface WantedLocks {
+  /** Not empty. No key is in both lists, or twice in one. */
+  readonly exclusive: readonly Uint8Array[];
+  readonly shared: readonly Uint8Array[];
+  /** Keys that the work is likely to read. */
+  readonly reads: readonly Uint8Array[];
+  /** Whether the locks are those of a pessimistic transaction, and live as long. */
+  readonly isPessimistic: boolean;
+  /** For each lock. `op` bounds the whole wait. */
+  readonly waitMs: number;
+  /** Whether it first waits for the earlier retries of this client that begin with the same key. */
+  readonly queuesHere?: boolean;
+}
+
+export interface LockedStart {
+  readonly locks: PessimisticLocks;
+  /** What a store has read at the locks' for_update_ts. */
+  readonly known: KnownValues | undefined;
+}
+
+/** Waits for the locks. After an error it holds none, and waits for none. */
+export async function lockThenBegin(
+  wanted: WantedLocks,
+  context: TxnClientContext,
+  resolver: LockResolver,
+  op: Backoffer,
+): Promise<LockedStart> {
+  const all = [...wanted.exclusive, ...wanted.shared].sort(compareBytes);
+  // All retries lock in key order, and so never deadlock each other. The exception is a shared key below the first
+  // exclusive one, because the primary comes first and cannot be shared. After a deadlock that key is the primary.
+  let primary = wanted.exclusive.reduce((a, b) => (compareBytes(a, b) <= 0 ? a : b));
+  const key = quoteKey(context.parts.mode.fromWire(primary));
+  op.note(`waiting to lock ${key}${all.length > 1 ? " and more" : ""}, with nothing written`);
+  for (;;) {
+    try {
+      return await attempt(primary, all, wanted, { context, resolver, op });
+    } catch (error) {
+      if (!(error instanceof ClientError && isRetryable(error))) throw error;
+      if (error instanceof DeadlockError) primary = all[0] as Uint8Array;
+      // The pause lets the other transaction get ahead.
+      await op.wait("txnLockFast", error.withoutRemedy);
+    }
+  }
+}
+
+async function attempt(
+  primary: Uint8Array,
+  all: readonly Uint8Array[],
+  { isPessimistic, queuesHere, reads: likely, shared, waitMs }: WantedLocks,
+  { context, op, resolver }: { context: TxnClientContext; resolver: LockResolver; op: Backoffer },
+): Promise<LockedStart> {
+  const { managedTtlMs } = context.options;
+  const ttlMs = isPessimistic ? managedTtlMs : Math.min(managedTtlMs, RETRY_LOCK_TTL_MS);
+  const locks = new PessimisticLocks(await context.timestamp(op), context, resolver, ttlMs);
+  const keys = [primary, ...all.filter((key) => key !== primary)];
+  // A store wakes the oldest waiter of a key, so it needs to know only the oldest of each client. The others wait here,
+  // where thousands cost nothing. The next one asks as soon as this one has its locks, before the run releases them.
+  const place = queuesHere ? context.retrying.enter([primary]) : undefined;
+  const releaseGc = context.gcHold.add(locks, locks.startTs);
+  try {
+    if (place?.ready !== undefined) await op.join(place.ready);
+    const reads = readsBeside(keys.at(-1) as Uint8Array, likely, context);
+    const sharedKeys = shared.filter((key) => key !== primary);
+    const read = await locks.lockBeforeReading({ keys, waitMs }, sharedKeys, reads, op);
+    return { locks, known: read && knownValues(reads, read) };
+  } catch (error) {
+    await locks.release();
+    throw error;
+  } finally {
+    place?.leave();
+    releaseGc();
+  }
+}
+
+/** Returns those of `reads` that the store of `key` leads. */
+function readsBeside(
+  key: Uint8Array,
+  reads: readonly Uint8Array[],
+  context: TxnClientContext,
+): readonly Uint8Array[] {
+  const keys = [key, ...reads];
+  const part = storeParts(context, keys)?.[0];
+  return part === undefined ? [] : shareOf(part, keys).slice(1);
+}
+
+function knownValues(keys: readonly Uint8Array[], read: Uint8Array): KnownValues | undefined {
+  const answer = readAnswerOf(read, keys.length);
+  return (
+    answer &&
+    new Map(
+      keys.map((key, i) => [
+        mapKey(key),
+        { value: answer.values[i], expiresTs: answer.expiries[i] ?? 0n },
+      ]),
+    )
+  );
+}

@@ -1,0 +1,217 @@
+/**
+ * Decides which keys each run of one `transaction()` locks in advance (locked_start.ts).
+ *
+ *     first run    none
+ *     second run   the key that the first has lost on, if the transaction writes it
+ *     later runs   all that the last has written; and with shared locks, all that it has read and must not change
+ *
+ * So a transaction whose keys stay the same commits by its third run. A key that it only reads is not locked sooner,
+ * because most such keys change seldom, and a shared lock holds their writers up for as long as the function takes.
+ */
+
+import { keyInRange, MIB } from "../../../base/index.js";
+import { quoteKey } from "../../../format/codec/index.js";
+import { LOCKED_KEYS_MAX } from "../../../rpc/link/index.js";
+import { mapKey } from "../../arguments.js";
+import type { WireRange } from "../../key_mode.js";
+import type { TransactionOptions } from "../../options/txn.js";
+import { SCAN_PAGE_DEFAULT } from "../../options.js";
+import { BACKOFFS, type Backoffer, backoffMs } from "../../region/backoff.js";
+import { scanForward } from "../../region/scan.js";
+import type { TxnClientContext } from "../context.js";
+import { leadingPart } from "../direct/routes.js";
+import { DeadlockError, WriteConflictError } from "../errors.js";
+import type { LockResolver } from "../lock/resolver.js";
+import type { OpenTransaction } from "../open_transaction.js";
+import { hasEnclosedWrite, onBegin, traced } from "../order/own_calls.js";
+import { SnapshotReader } from "../snapshot_reader.js";
+import { type LockedStart, lockThenBegin } from "./locked_start.js";
+
+const LOCKED_BYTES_MAX = MIB;
+/** A transaction that has lost a conflict is logged if it has taken so long. */
+const SLOW_MS = 1000;
+
+/** The keys for one run, within the limits. Those that are added first get in. */
+class KeyChoice {
+  /** By map key. */
+  readonly all = new Map<string, Uint8Array>();
+  readonly exclusive: Uint8Array[] = [];
+  readonly shared: Uint8Array[] = [];
+  #bytes = 0;
+
+  get room(): number {
+    return this.#bytes > LOCKED_BYTES_MAX ? 0 : LOCKED_KEYS_MAX - this.all.size;
+  }
+
+  add(keys: Iterable<Uint8Array>, how: "exclusive" | "shared"): void {
+    for (const key of keys) {
+      if (this.room === 0) return;
+      const name = mapKey(key);
+      if (this.all.has(name)) continue;
+      this.all.set(name, key);
+      this[how].push(key);
+      this.#bytes += key.length;
+    }
+  }
+}
+
+export class Retries {
+  runs = 0;
+  /** For locks, and in the pauses between runs. */
+  waitedMs = 0;
+  /** Whether the function has made a write through a client that was in the way of its latest run. */
+  hasWrittenItself = false;
+  readonly #context: TxnClientContext;
+  readonly #resolver: LockResolver;
+  readonly #beganMs: number;
+  /** The keys that runs have lost on, the latest first. */
+  readonly #lost: Uint8Array[] = [];
+  /** Those of the latest run. */
+  #keys: KeyChoice | undefined;
+  #isTraced = false;
+  /** Whether the latest run has come to the end of its function, and so has shown all its writes. */
+  #isComplete = false;
+
+  constructor(context: TxnClientContext, resolver: LockResolver) {
+    this.#context = context;
+    this.#resolver = resolver;
+    this.#beganMs = this.#nowMs();
+  }
+
+  /** Runs the function. */
+  async follow<T>(run: OpenTransaction, work: () => Promise<T>): Promise<T> {
+    const [begun, keys] = [onBegin(), this.#keys?.all];
+    this.runs++;
+    this.hasWrittenItself = false;
+    this.#isComplete = false;
+    const giveWay = (key: Uint8Array): Promise<void> => {
+      this.hasWrittenItself = true;
+      return run.giveWay(key);
+    };
+    try {
+      const result = await (keys && this.#isTraced
+        ? traced({ lockTs: run.lockTs, keys, giveWay }, work)
+        : work());
+      this.#isComplete = true;
+      return result;
+    } finally {
+      this.#isTraced ||= hasEnclosedWrite(begun);
+    }
+  }
+
+  /** Notes what has ended a run. */
+  onFailure(error: unknown): void {
+    if (error instanceof WriteConflictError || error instanceof DeadlockError)
+      this.#lost.unshift(this.#context.parts.mode.toWire(error.key));
+  }
+
+  /** Waits for the next run after `last` has failed. Undefined: that run has no locks. Throws what ends `options`. */
+  async next(last: OpenTransaction, options: TransactionOptions): Promise<LockedStart | undefined> {
+    const context = this.#context;
+    const [op, beganMs] = [context.newOp(options), this.#nowMs()];
+    try {
+      this.#keys = await this.#choose(last, op);
+      const { exclusive, shared } = this.#keys;
+      // Locks do not help a function that is in its own way. They do not cover a key that changes from run to run
+      // either, and there a pause keeps colliding transactions from colliding again.
+      if (this.hasWrittenItself) return undefined;
+      if (this.runs > 2 || this.#lost.length < this.runs) await this.#pause(op);
+      if (exclusive.length === 0) return undefined;
+      const { isPessimistic, firstReads: reads } = last;
+      const waitMs = isPessimistic ? (options.lockWaitMs ?? context.options.lockWaitMs) : Infinity;
+      const wanted = {
+        exclusive,
+        shared,
+        reads,
+        isPessimistic,
+        waitMs,
+        queuesHere: !isPessimistic,
+      };
+      return await lockThenBegin(wanted, context, this.#resolver, op);
+    } finally {
+      this.waitedMs += this.#nowMs() - beganMs;
+    }
+  }
+
+  end(isCommitted: boolean): void {
+    const [key] = this.#lost;
+    if (key === undefined || (this.runs === 1 && this.waitedMs === 0)) return;
+    const totalMs = this.#nowMs() - this.#beganMs;
+    if (totalMs < SLOW_MS && isCommitted) return;
+    this.#context.options.log.warn("a transaction has contended for a key", {
+      key: quoteKey(this.#context.parts.mode.fromWire(key)),
+      runs: this.runs,
+      wait_ms: Math.round(this.waitedMs),
+      total_ms: Math.round(totalMs),
+      committed: isCommitted,
+    });
+  }
+
+  async #choose(last: OpenTransaction, op: Backoffer): Promise<KeyChoice> {
+    const choice = new KeyChoice();
+    const [latest] = this.#lost;
+    if (latest === undefined) return choice;
+    const { reads, written } = last.usedKeys();
+    const names = new Set(written.map(mapKey));
+    // A pessimistic function that a conflict has cut short was about to write that key, and may write any that it has
+    // read. A shared lock would have to be given up for that.
+    const isCutShort = last.isPessimistic && !this.#isComplete;
+    const lost = this.#lost.filter((key) => isCutShort || names.has(mapKey(key)));
+    choice.add(lost, "exclusive");
+    // Transactions that each add a key to a range that all have read conflict without a key in common. They meet at the
+    // start of the range.
+    const isWrittenInto = ({ end, start }: WireRange): boolean =>
+      start.length > 0 &&
+      this.#lost.some((key) => keyInRange(key, start, end) && !names.has(mapKey(key))) &&
+      written.some((key) => keyInRange(key, start, end));
+    const ranges = reads?.ranges ?? [];
+    choice.add(
+      ranges.filter(isWrittenInto).map(({ start }) => start),
+      "exclusive",
+    );
+    const isSecond = this.#lost.length === 1;
+    if (!isSecond || last.isPessimistic || !this.#checksAboveSnapshot(latest))
+      choice.add(written, "exclusive");
+    if (isSecond || reads === undefined || !(isCutShort || last.isSerializable)) return choice;
+    const how = isCutShort ? "exclusive" : "shared";
+    choice.add(this.#lost, how);
+    choice.add(reads.keys, how);
+    for (const range of ranges) choice.add(await this.#keysIn(range, choice.room, op), how);
+    return choice;
+  }
+
+  /**
+   * Whether the store of `key` checks the unlocked keys of a retry for versions above its snapshot. TiKV and older
+   * versions check above start_ts, so there each write during the wait would be a conflict.
+   */
+  #checksAboveSnapshot(key: Uint8Array): boolean {
+    const route = leadingPart(this.#context, [key])?.route;
+    return route !== undefined && this.#context.parts.sender.understands(route, "lock-read");
+  }
+
+  async #keysIn(range: WireRange, limit: number, op: Backoffer): Promise<Uint8Array[]> {
+    const keys: Uint8Array[] = [];
+    if (limit === 0) return keys;
+    const reader = new SnapshotReader(
+      await this.#context.timestamp(op),
+      this.#context,
+      this.#resolver,
+    );
+    const plan = { range, limit, pageSize: SCAN_PAGE_DEFAULT, keyOnly: true };
+    for await (const { key } of scanForward(
+      plan,
+      reader.scanDeps(true, false, () => op.fork()),
+    ))
+      keys.push(new Uint8Array(key));
+    return keys;
+  }
+
+  #pause(op: Backoffer): Promise<void> {
+    const ms = backoffMs(BACKOFFS.txnLockFast, this.runs - 1, this.#context.parts.time.random());
+    return this.#context.sleep(Math.min(ms, op.leftMs()), op);
+  }
+
+  #nowMs(): number {
+    return this.#context.parts.time.nowMs();
+  }
+}
