@@ -76,7 +76,7 @@ export async function untilAnswered<T>(op: Backoffer, ask: () => Promise<PdReply
 }
 
 type PartsOptions = Pick<ClientOptions, "regionCacheMax" | "regionTtlMs" | "requestTimeoutMs"> &
-  Partial<Pick<ClientOptions, "scansFillCache">>;
+  Partial<Pick<ClientOptions, "log" | "scansFillCache">>;
 
 /** Builds the parts of a client on a caller's ports. */
 export function partsOver(ports: ClientPorts<bigint | number>, options: PartsOptions): ClientParts {
@@ -90,9 +90,9 @@ export function assembleParts(
   spans?: Spans,
 ): ClientParts {
   const { clusterId, mode, pd, rpc, time } = ports;
-  const { requestTimeoutMs, scansFillCache = true } = options;
+  const { log, requestTimeoutMs, scansFillCache = true } = options;
   const locator = new RegionLocator(pd, mode, options, () => time.nowMs());
-  const stores = new StoreCache(pd, () => time.nowMs());
+  const stores = new StoreCache(pd, () => time.nowMs(), log);
   const sender = new RegionSender({
     locator,
     stores,
@@ -102,6 +102,7 @@ export function assembleParts(
     requestTimeoutMs,
     scansFillCache,
     time,
+    log,
   });
   return { ...ports, locator, sender, sizes: new AnswerSizes(), spans };
 }

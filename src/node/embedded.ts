@@ -149,6 +149,7 @@ export async function startEmbedded(
     const catchUp = backup?.catchUp.bind(backup, graceMs);
     return { ...started, failed: failure.signal, catchUp, stop };
   } catch (error) {
+    // Assertions: `forProgram` returns it as it is.
     await stop();
     throw forProgram(failure.signal.reason ?? error, dir, hasWaited);
   }

@@ -1,6 +1,7 @@
 /** The placement driver of a process: its start, its port, its stop. */
 import { randomBytes } from "node:crypto";
 import { type Host, type PdConfig, parseAddress } from "../base/config/index.js";
+import { rethrowAssertion } from "../base/index.js";
 import { type Engine, openEngine, type ReadOnlyOptions } from "../engine/index.js";
 import { type PdDeps, startElectedPd, startPd } from "../pd/index.js";
 import { addressOf } from "../pd_client/index.js";
@@ -58,6 +59,7 @@ export async function startPdNode(
   try {
     if (dataDir !== "" && !readOnly) checkDataDir(dataDir);
   } catch (error) {
+    rethrowAssertion(error);
     // Beside an etcd the directory holds only a note. PD serves without one, and warns.
     if (etcd === undefined) throw error;
   }

@@ -17,7 +17,7 @@ import {
   type TikvConfig,
   usableMemoryBytes,
 } from "../base/config/index.js";
-import { assert, formatSize, Prng } from "../base/index.js";
+import { assert, formatSize, Prng, reportedElsewhere } from "../base/index.js";
 import { type Kernels, loadKernels } from "../base/kernel/index.js";
 import { realTimers } from "../base/timers/index.js";
 import {
@@ -203,7 +203,7 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
   // A stop during the start waits until the start has ended: the engine must not close under it.
   shutdown.add("start of the store", async () => {
     if (running.store === undefined) pd.close();
-    const started = await starting.catch(() => undefined);
+    const started = await starting.catch(reportedElsewhere);
     await started?.stop();
   });
   const store = await starting;

@@ -1,6 +1,6 @@
 /** Opens the client of `rutile/level`, with the conditions and the error codes of classic-level. */
 import type { AbstractOpenOptions } from "abstract-level";
-import { errorMessage, TikvError } from "../base/index.js";
+import { errorMessage, rethrowAssertion, TikvError } from "../base/index.js";
 import type { Client } from "../client/index.js";
 import { invalidArgument } from "../client/internal.js";
 import { holdsData } from "./existing.js";
@@ -13,7 +13,8 @@ export function directoryOf(source: Source): string | undefined {
   try {
     const place = placeOf(source);
     return "path" in place ? place.path : undefined;
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     // Opening it says what is wrong with it.
     return undefined;
   }

@@ -130,6 +130,7 @@ export class Guest {
       if ("release" in found) this.takeOver(found);
       this.next.connect(found.pipe);
     } catch (error) {
+      // Assertions: the calls of the client fail with it.
       if (found !== undefined && "release" in found) await found.release();
       else found?.pipe.close();
       // Whoever has the directory may leave it: the calls that wait learn why, and their retries seek again.

@@ -5,7 +5,14 @@
  */
 import { resolve } from "node:path";
 import { MessageChannel, Worker } from "node:worker_threads";
-import { errorMessage, type Logger, NULL_LOGGER, TikvError, VERSION } from "../base/index.js";
+import {
+  errorMessage,
+  type Logger,
+  NULL_LOGGER,
+  rethrowAssertion,
+  TikvError,
+  VERSION,
+} from "../base/index.js";
 import { guardExit, startWorker } from "../base/os/index.js";
 import { offAbort, onAbort } from "../base/timers/index.js";
 import { invalidArgument } from "../client/internal.js";
@@ -117,6 +124,7 @@ class NodePort {
     try {
       this.worker.postMessage(request, [port]);
     } catch (error) {
+      rethrowAssertion(error);
       this.end(invalidArgument(`config: ${errorMessage(error)} Give texts, numbers or booleans`));
     }
   }

@@ -11,52 +11,9 @@ import { filesBelow, textOf } from "./sources.js";
 /** It runs in a browser, and cannot import src/base. */
 const PAGE = "src/pd/dashboard/web/";
 
-const NEXT_TO_CHECK = [
-  "src/cli/directory/data_dir.ts",
-  "src/client/connect.ts",
-  "src/client/queue/queues.ts",
-  "src/client/queue/stamped_add.ts",
-  "src/client/region/request.ts",
-  "src/client/region/store_cache.ts",
-  "src/client/watch/open_watch.ts",
-  "src/client/watch/range_feed.ts",
-  "src/engine/cold/fetcher.ts",
-  "src/engine/directory/descriptor.ts",
-  "src/engine/directory/holder.ts",
-  "src/engine/directory/windows.ts",
-  "src/engine/librocksdb/api.ts",
-  "src/engine/librocksdb/compactor.ts",
-  "src/engine/librocksdb/engine.ts",
-  "src/engine/rocksdb/worker.ts",
-  "src/node/embedded.ts",
-  "src/node/online/live_config.ts",
-  "src/node/online/saved.ts",
-  "src/node/pd_node.ts",
-  "src/node/thread/main.ts",
-  "src/node/thread/nodes.ts",
-  "src/node/tikv_node.ts",
-  "src/open/level_open.ts",
-  "src/open/shared.ts",
-  "src/open/thread.ts",
-  "src/pd/membership/agent.ts",
-  "src/pd/membership/keeper.ts",
-  "src/pd/membership/roles.ts",
-  "src/pd/server/election/etcd_health.ts",
-  "src/pd/server/http/route.ts",
-  "src/pd/server/marks/messenger.ts",
-  "src/pd/server/marks/state.ts",
-  "src/pd/server/pd.ts",
-  "src/pd/server/tolerance/ask.ts",
-  "src/pd/server/tolerance/inspector.ts",
-  "src/pd/server/tso.ts",
-  "src/rpc/access/link.ts",
-  "src/store/raftstore/store.ts",
-];
-
 test("no handler swallows a failed assertion", () => {
-  const exempt = [PAGE, ...NEXT_TO_CHECK];
   const problems = filesBelow("src", ".ts")
-    .filter((path) => !exempt.some((start) => path.startsWith(start)))
+    .filter((path) => !path.startsWith(PAGE))
     .flatMap((path) => swallowingLines(textOf(path)).map((line) => `${path}:${line}`));
   assert.is(problems.join("\n"), "", "call rethrowAssertion first (src/base/assert.ts)");
 });

@@ -95,6 +95,7 @@ export class Queues {
         for (const worker of this.#workers) worker.recall();
       });
       for (const worker of this.#workers) worker.close();
+      // Assertions: `closed` rejects for the owner of the worker.
       await Promise.allSettled([...this.#workers].map(({ closed }) => closed));
       cancel();
     }

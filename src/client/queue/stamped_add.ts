@@ -3,7 +3,7 @@
  * (link/direct.ts). It writes what Jobs.enqueue() would write in a transaction of that timestamp. Hot path.
  */
 
-import { EMPTY_BYTES, utf8 } from "../../base/index.js";
+import { EMPTY_BYTES, rethrowAssertion, utf8 } from "../../base/index.js";
 import { DIRECT, packStamp, type StampedPair } from "../../rpc/link/index.js";
 import type { Backoffer } from "../region/backoff.js";
 import { scanPages } from "../region/scan.js";
@@ -71,7 +71,7 @@ export async function addStamped(
     };
     const stamp = outcome.seen
       ? stampOf(outcome.seen.ts)
-      : await stampOfLost(jobs, lost, op).catch(() => undefined);
+      : await stampOfLost(jobs, lost, op).catch(rethrowAssertion);
     if (stamp === undefined) throw undetermined(op, "the ids of the added jobs cannot be read");
     return unstamped.map((id) => stamp + id.slice(STAMP_DIGITS));
   } finally {

@@ -4,6 +4,7 @@
  * returns RELOAD, and the caller locates its keys again.
  */
 
+import { type Logger, logAssertion } from "../../base/index.js";
 import {
   CLIENT_SOURCE,
   fromBigInt,
@@ -45,6 +46,7 @@ export interface SenderDeps {
   readonly clusterId: bigint;
   readonly requestTimeoutMs: number;
   readonly scansFillCache?: boolean;
+  readonly log?: Logger | undefined;
 }
 
 /** The attempts at one request: an input, and state that the caller reads afterwards. */
@@ -368,7 +370,9 @@ export class RegionSender {
     region.failingSinceMs = nowMs;
     for (const { storeId } of region.peers) stores.refresh(storeId);
     // An answer that makes no sense is reported to the call that next locates the key.
-    locator.renew(region, probe().body.startKey).catch(() => {});
+    locator
+      .renew(region, probe().body.startKey)
+      .catch((error: unknown) => logAssertion(this.#deps.log, error));
   }
 
   async #onSendFailure(failure: SendFailure, miss: Miss): Promise<Step> {

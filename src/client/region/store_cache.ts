@@ -3,7 +3,7 @@
  * cluster's size.
  */
 
-import { understands } from "../../base/index.js";
+import { type Logger, logAssertion, understands } from "../../base/index.js";
 import type { PdReply } from "../../format/region/index.js";
 import type { StoreRecord } from "../../pd_client/index.js";
 import type { PdPort } from "../ports.js";
@@ -27,6 +27,7 @@ interface StoreVersion {
 
 export class StoreCache {
   readonly #pd: PdPort;
+  readonly #log: Logger | undefined;
   readonly #addresses = new Map<number, string>();
   /** Pending queries by store id; callers that need the same store share one. */
   readonly #asked = new Map<number, Promise<PdReply<StoreRecord | undefined>>>();
@@ -34,7 +35,8 @@ export class StoreCache {
   readonly #versions = new Map<number, StoreVersion>();
   readonly #nowMs: () => number;
 
-  constructor(pd: PdPort, nowMs: () => number) {
+  constructor(pd: PdPort, nowMs: () => number, log?: Logger) {
+    this.#log = log;
     this.#nowMs = nowMs;
     this.#pd = pd;
   }
@@ -69,7 +71,10 @@ export class StoreCache {
     if (nowMs - (this.#refreshedMs.get(storeId) ?? -Infinity) < REFRESH_MS) return;
     this.#refreshedMs.set(storeId, nowMs);
     // A caller's own PD may throw; resolve() reports that.
-    this.#ask(storeId).catch(() => this.forget(storeId));
+    this.#ask(storeId).catch((error: unknown) => {
+      logAssertion(this.#log, error);
+      this.forget(storeId);
+    });
   }
 
   /** Returns whether a store whose address is known has a capability. */

@@ -7,7 +7,14 @@
  * subscribes again at its position when the reader has caught up.
  */
 import { setMaxListeners } from "node:events";
-import { assert, type Capability, ok } from "../../base/index.js";
+import {
+  assert,
+  type Capability,
+  logAssertion,
+  ok,
+  reportedElsewhere,
+  rethrowAssertion,
+} from "../../base/index.js";
 import { untilAnswered } from "../connect.js";
 import { ClientError, invalidArgument } from "../errors.js";
 import type { Backoffer } from "../region/backoff.js";
@@ -66,7 +73,7 @@ export class OpenWatch {
       this.#settleReady = { resolve, reject };
     });
     // Nobody has to await it, because the reader gets the same error.
-    this.ready.catch(() => {});
+    this.ready.catch(reportedElsewhere);
     this.#begin().catch((error: unknown) => this.fail(error));
   }
 
@@ -94,6 +101,7 @@ export class OpenWatch {
         else await new Promise<void>((resolve) => (this.#wakeReader = resolve));
       }
     } catch (error) {
+      rethrowAssertion(error);
       if (this.#closedAt === undefined) throw this.#failure?.error ?? this.#ownError(error);
     } finally {
       this.close();
@@ -136,7 +144,10 @@ export class OpenWatch {
     if (++this.#ticks % HOLD_TICKS !== 0 || this.#timeline === undefined) return;
     const ts = this.#hasInitialLeft ? this.#began.fromTs : this.#timeline.position;
     // If GC has passed, the stores say so when the watch needs what is gone.
-    if (ts !== this.#hold?.ts) this.#holdGc(ts).catch(() => {});
+    if (ts !== this.#hold?.ts)
+      this.#holdGc(ts).catch((error: unknown) =>
+        logAssertion(this.#deps.context.options.log, error),
+      );
   }
 
   /** Ends the watch without an error for its reader. `why` is for those who await `ready`. */

@@ -6,7 +6,7 @@
  * nothing, so the owner's checkpoint stands still until the span has caught up.
  */
 import { setMaxListeners } from "node:events";
-import { compareBytes } from "../../base/index.js";
+import { compareBytes, logAssertion } from "../../base/index.js";
 import { TS_MAX } from "../../format/codec/index.js";
 import type { ClientParts } from "../connect.js";
 import { refusal } from "../errors.js";
@@ -136,7 +136,11 @@ export class RangeFeed {
     if (stuck.length === 0 || this.#isResolvingLocks) return;
     this.#isResolvingLocks = true;
     // A failure does no harm, because the next tick tries again.
-    void Promise.allSettled(stuck.map((span) => this.#resolveLocks(span))).then(() => {
+    const { log } = this.#deps.context.options;
+    const resolving = stuck.map((span) =>
+      this.#resolveLocks(span).catch((error: unknown) => logAssertion(log, error)),
+    );
+    void Promise.all(resolving).then(() => {
       this.#isResolvingLocks = false;
     });
   }

@@ -180,6 +180,7 @@ export class Fetcher<S extends DiskSnapshot> {
     };
     const running = this.port
       .read(job)
+      // Assertions: those who asked are rejected with it.
       .then(end, (error: Error) => end({ found: job.map(() => error), tookMs: 0 }));
     this.jobs.add(running);
   }

@@ -7,6 +7,7 @@ import { spawnSync } from "node:child_process";
 import { closeSync, constants, openSync } from "node:fs";
 import { constants as system } from "node:os";
 import { getSystemErrorName } from "node:util";
+import { rethrowAssertion } from "../../base/index.js";
 import { LIBC_NAME, loadKoffi, loadLibrary } from "../koffi.js";
 import { atThreadExit, HAS_THREAD_EXIT } from "../thread_exit.js";
 
@@ -68,6 +69,7 @@ function openLockedOnDarwin(path: string, isShared: boolean): Descriptor | undef
   try {
     return { ...openByNode(path, lock | constants.O_NONBLOCK), isLocked: true };
   } catch (error) {
+    rethrowAssertion(error);
     return (error as NodeJS.ErrnoException).code === "EAGAIN" ? undefined : openByNode(path);
   }
 }
@@ -120,7 +122,8 @@ function loadLibc(): Libc | undefined {
       flock: library.func("flock", "int", ["int", "int"]),
       errno: () => koffi.errno(),
     };
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

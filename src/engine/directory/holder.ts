@@ -11,7 +11,7 @@ import {
   statSync,
 } from "node:fs";
 import { basename, join } from "node:path";
-import { TikvError } from "../../base/index.js";
+import { rethrowAssertion, TikvError } from "../../base/index.js";
 import { OWNER_FLAG } from "./descriptor.js";
 import { identityOf, LOCK_FILE } from "./place.js";
 
@@ -19,7 +19,8 @@ import { identityOf, LOCK_FILE } from "./place.js";
 function ifVisible<T>(read: () => T): T | undefined {
   try {
     return read();
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

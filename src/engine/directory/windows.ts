@@ -10,7 +10,7 @@ import {
   unlinkSync,
 } from "node:fs";
 import { join, resolve } from "node:path";
-import { errorMessage, TikvError } from "../../base/index.js";
+import { errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
 import { identityOf } from "./place.js";
 
 /** Empty. The lock is the open handle, so the file of a killed process stops nobody. */
@@ -89,7 +89,8 @@ function shortName(path: string): string | undefined {
     const name = stdout.trim();
     // The shell replaces letters that it cannot print, and leaves a directory on the network.
     return PLAIN.test(name) && identityOf(name) === identityOf(path) ? name : undefined;
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

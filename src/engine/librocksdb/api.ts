@@ -5,7 +5,7 @@
  * the engine. Hot path.
  */
 import { readFileSync } from "node:fs";
-import { errorMessage, TikvError } from "../../base/index.js";
+import { errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
 import { installCommand } from "../install_hint.js";
 import { type Koffi, LIBC_NAME, loadKoffi, loadLibrary } from "../koffi.js";
 import { libraryCandidates, tooOldFile, VERSION_MIN } from "./find.js";
@@ -182,7 +182,8 @@ export function librocksdbPresent(): boolean {
   try {
     loadLibrocksdb();
     return true;
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return false;
   }
 }
@@ -203,6 +204,7 @@ function load(file?: string): Librocksdb {
     try {
       return bind(name);
     } catch (error) {
+      rethrowAssertion(error);
       failures.push(`${name} (${errorMessage(error)})`);
     }
   }

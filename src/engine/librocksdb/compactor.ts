@@ -53,6 +53,7 @@ export class Compactor {
   async stop(): Promise<void> {
     const { api, db } = this.database;
     if (this.running.size > 0) api.rocksdb_cancel_all_background_work(db, 0);
+    // Assertions: each of these has its own caller.
     await Promise.allSettled(this.running.keys());
   }
 

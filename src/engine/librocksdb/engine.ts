@@ -8,6 +8,7 @@
 
 import { compareBytes, type KeyRange, KIB } from "../../base/index.js";
 import { guardExit } from "../../base/os/index.js";
+import { raiseAssertion } from "../../base/timers/index.js";
 import { representationCount } from "../batch_index.js";
 import { RangeCache } from "../cache/range_cache.js";
 import { cfKey, cfUpperBound } from "../cf.js";
@@ -329,7 +330,8 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     try {
       if (work === "flush") await this.compactor.flush();
       if (work === "compact") await this.compactor.compact(ALL_KEYS, false);
-    } catch {
+    } catch (error) {
+      raiseAssertion(error);
       // The log still has everything, and the next start replays it.
     }
   }

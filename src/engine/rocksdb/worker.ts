@@ -9,11 +9,12 @@ import {
   assert,
   compareBytes,
   errorMessage,
+  rethrowAssertion,
   TikvError,
   utf8,
   utf8Decode,
 } from "../../base/index.js";
-import { sleep } from "../../base/timers/index.js";
+import { raiseAssertion, sleep } from "../../base/timers/index.js";
 import { BatchIndex } from "../batch_index.js";
 import { DamageWatch } from "../check/damage_watch.js";
 import { checkExisting, recoverDirectory } from "../check/directory_check.js";
@@ -149,6 +150,7 @@ function serve(request: Uint8Array): void {
   answerTo(new FrameReader(request)).then(
     () => sendFrame(answer.frame(), STATUS_FRAME),
     (error: unknown) => {
+      rethrowAssertion(error);
       const { code, message } = described(error);
       sendFrame(utf8(`${code}\n${message}`), STATUS_ERROR);
     },
@@ -297,7 +299,8 @@ function openPinSoon(id: number): void {
   const forget = (): void => void opening.delete(opened);
   const opened: Promise<void> = pins
     .exclusively(id, () => pins.pinDuringWrite(id))
-    .then(forget, forget);
+    .catch(raiseAssertion)
+    .then(forget);
   opening.add(opened);
 }
 
@@ -334,7 +337,7 @@ async function close(work: ClosingWork): Promise<void> {
   await db.close();
   view?.remove();
   // The log still has everything if this fails, and the next start replays it or reports why it cannot.
-  if (work === "flush") await flushByOpening().catch(() => {});
+  if (work === "flush") await flushByOpening().catch(rethrowAssertion);
   await note?.update();
 }
 
@@ -413,7 +416,10 @@ function actAndAnswer(message: Action): void {
   const { id } = message;
   act(message).then(
     () => port.postMessage(id satisfies FromWorker),
-    (error: unknown) => port.postMessage({ id, error: described(error) } satisfies FromWorker),
+    (error: unknown) => {
+      rethrowAssertion(error);
+      port.postMessage({ id, error: described(error) } satisfies FromWorker);
+    },
   );
 }
 
@@ -424,14 +430,20 @@ function fetchAndAnswer(id: number, needs: Uint8Array): void {
         { id, answers } satisfies FromWorker,
         answers.map(({ buffer }) => buffer as ArrayBuffer),
       ),
-    (error: unknown) => port.postMessage({ id, error: described(error) } satisfies FromWorker),
+    (error: unknown) => {
+      rethrowAssertion(error);
+      port.postMessage({ id, error: described(error) } satisfies FromWorker);
+    },
   );
 }
 
 function measureAndAnswer({ end, id, start }: Extract<ToWorker, { kind: "size" }>): void {
   db.approximateSize(start, end).then(
     (answers) => port.postMessage({ id, answers } satisfies FromWorker),
-    (error: unknown) => port.postMessage({ id, error: described(error) } satisfies FromWorker),
+    (error: unknown) => {
+      rethrowAssertion(error);
+      port.postMessage({ id, error: described(error) } satisfies FromWorker);
+    },
   );
 }
 

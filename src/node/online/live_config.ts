@@ -10,6 +10,7 @@ import {
   isJsonObject,
   type JsonObject,
   type Logger,
+  rethrowAssertion,
 } from "../../base/index.js";
 import { Serial } from "../../base/timers/index.js";
 import type { OnlineKey } from "../../store/status/index.js";
@@ -144,6 +145,7 @@ export class LiveConfig {
     try {
       await saveChanges(this.dataDir, this.configured, saved);
     } catch (error) {
+      rethrowAssertion(error);
       return refusal([
         `it cannot be saved (${errorMessage(error)}); with persist=false it holds until a restart`,
       ]);

@@ -8,7 +8,13 @@
  */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { errorMessage, isJsonObject, type JsonObject, type Logger } from "../../base/index.js";
+import {
+  errorMessage,
+  isJsonObject,
+  type JsonObject,
+  type Logger,
+  rethrowAssertion,
+} from "../../base/index.js";
 import { replaceFile } from "../../base/os/index.js";
 import {
   type Changes,
@@ -47,6 +53,7 @@ async function readRecords(path: string, logger: Logger): Promise<JsonObject> {
     if (isJsonObject(records)) return records;
     throw new Error("it holds no JSON object");
   } catch (error) {
+    rethrowAssertion(error);
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") {
       logger.warn("saved config changes are not applied", { path, reason: errorMessage(error) });
     }
@@ -89,6 +96,7 @@ export async function loadChanges(
   if (changes.size < records.length && !isReadOnly) {
     // Otherwise a dropped change would return when the edit is undone.
     await saveChanges(dataDir, configured, changes).catch((error: unknown) => {
+      rethrowAssertion(error);
       logger.warn("config changes cannot be saved", {}, error);
     });
   }

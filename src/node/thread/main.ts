@@ -19,6 +19,7 @@ async function serveClient({ makesWay, port, wantsLog, ...wanted }: LeaseRequest
     leave = resolve;
   });
   const sendPass = async (): Promise<void> => {
+    // Assertions: the client gets the error, with its stack.
     if (node) post({ kind: "pass", answer: await node.pass().catch(sentError) });
   };
   const catchUp = async (): Promise<void> =>

@@ -4,7 +4,7 @@
  */
 import { sep } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { NULL_LOGGER, TikvError } from "../../base/index.js";
+import { NULL_LOGGER, reportedElsewhere, TikvError } from "../../base/index.js";
 import {
   type EmbeddedHooks,
   type EmbeddedNode,
@@ -63,6 +63,7 @@ class SharedNode {
       (node) => {
         this.started = node;
       },
+      // Assertions: the clients await `starting`.
       () => this.stop(),
     );
     this.failure.signal.addEventListener("abort", () => void this.stop());
@@ -87,9 +88,8 @@ class SharedNode {
   }
 
   private stop(): Promise<void> {
-    const ignore = (): void => {};
     this.stopping ??= this.starting
-      .then((node) => node.stop(), ignore)
+      .then((node) => node.stop(), reportedElsewhere)
       .finally(() => nodes.delete(this));
     return this.stopping;
   }

@@ -4,7 +4,7 @@
  */
 
 import { formatAddress } from "../../base/config/index.js";
-import { TikvError } from "../../base/index.js";
+import { rethrowAssertion, TikvError } from "../../base/index.js";
 import type { HostFacts } from "../index.js";
 import { Driver, errorOf } from "./driver.js";
 import { RosterKeeper } from "./keeper.js";
@@ -115,7 +115,7 @@ export class HostAgent {
     if (conflict !== undefined) throw errorOf({ kind: "conflict", text: conflict });
     if (machine.phase.kind === "ended") throw errorOf(machine.phase.ending);
     // A host without a member needs no etcd. Others learn of a missing one when they start it.
-    if (machine.file !== undefined) await ports.etcd.find().catch(() => {});
+    if (machine.file !== undefined) await ports.etcd.find().catch(rethrowAssertion);
     await roles.prepare();
     roles.checkMemberData();
     while (!["sole", "moving", "running"].includes(machine.phase.kind)) {
@@ -168,6 +168,7 @@ export class HostAgent {
   /** Calls all other hosts. Returns those that do not answer, or undefined if this one stops. */
   async meetAll(): Promise<HostRecord[] | undefined> {
     const silent = await this.survey.meetAll().catch((error: unknown) => {
+      // Assertions: `onFailure` reports it as fatal.
       this.onFailure(error);
       return undefined;
     });
@@ -251,6 +252,7 @@ export class HostAgent {
   private async run(): Promise<void> {
     const { machine } = this;
     while (!this.deps.signal.aborted) {
+      // Assertions: `onFailure` reports it as fatal.
       await this.round().catch((error: unknown) => this.onFailure(error));
       const hasLeader = machine.hasHeardLeader && machine.leaderAddress(this.inputs()) !== "";
       const restMs = hasLeader && !isSettling(machine.roster) ? ROUND_MS : QUICK_ROUND_MS;
@@ -301,6 +303,7 @@ export class HostAgent {
         );
         this.tellStandby();
       })
+      // Assertions: `onFailure` reports it as fatal.
       .catch((error: unknown) => this.onFailure(error));
   }
 
@@ -361,7 +364,7 @@ export class HostAgent {
   private async watchMember(): Promise<void> {
     const { member } = this.roles;
     if (member === undefined) return;
-    const status = await member.api.status().catch(() => undefined);
+    const status = await member.api.status().catch(rethrowAssertion);
     const { host, leader, roster } = this.report();
     const isStranded = host.seat === "voter" && leader === "";
     const known = { isLeader: status?.isLeader === true, revision: status?.revision };
@@ -374,7 +377,8 @@ export class HostAgent {
       silent === undefined ? address === leader : !silent.includes(address);
     const successor = votersOf(roster).find(({ address, id }) => id !== this.id && runs(address));
     // If this fails, etcd tries it again when it stops.
-    if (successor !== undefined) await member.api.handOver(successor.memberId).catch(() => {});
+    if (successor !== undefined)
+      await member.api.handOver(successor.memberId).catch(rethrowAssertion);
   }
 
   /** A member that has started without a majority does not respond, so its database file is read instead. */

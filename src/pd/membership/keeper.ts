@@ -1,5 +1,5 @@
 /** The leading PD's part: it keeps the roster in etcd, admits hosts, and changes etcd's members. */
-import { type Clock, errorMessage, type Logger } from "../../base/index.js";
+import { type Clock, errorMessage, type Logger, rethrowAssertion } from "../../base/index.js";
 import { Serial } from "../../base/timers/index.js";
 import { rutilepb, toBigInt } from "../../format/pb/index.js";
 import type { ElectedPd } from "../index.js";
@@ -249,7 +249,10 @@ export class RosterKeeper {
   private async avoidTwoVoters(): Promise<Obstacle | undefined> {
     const failure = await this.pd
       .changeConfig({ "replication.avoid-two-voters": true })
-      .catch(errorMessage);
+      .catch((error: unknown) => {
+        rethrowAssertion(error);
+        return errorMessage(error);
+      });
     if (failure === undefined) return undefined;
     return { text: `PD cannot change its configuration: ${failure}`, isFinal: false };
   }
@@ -263,6 +266,7 @@ export class RosterKeeper {
       this.failingSinceMs = undefined;
       return true;
     } catch (error) {
+      rethrowAssertion(error);
       this.failingSinceMs ??= clock.monotonicMs();
       if (clock.monotonicMs() - this.failingSinceMs < STUCK_MS) return false;
       this.failingSinceMs = undefined;

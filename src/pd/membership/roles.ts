@@ -2,7 +2,14 @@
  * Reconciles a host's roles with its state machine: a front end on PD's port, and an etcd member. The host file is
  * written first and the roles follow it, so crash recovery uses the same code path as normal operation.
  */
-import { assert, err, errorMessage, type Result, TikvError } from "../../base/index.js";
+import {
+  assert,
+  err,
+  errorMessage,
+  type Result,
+  rethrowAssertion,
+  TikvError,
+} from "../../base/index.js";
 import { Serial } from "../../base/timers/index.js";
 import { rutilepb } from "../../format/pb/index.js";
 import {
@@ -162,7 +169,10 @@ export class HostRoles {
       }
       return plan;
     };
-    const begun = await begin().catch((error: unknown) => err(errorMessage(error)));
+    const begun = await begin().catch((error: unknown) => {
+      rethrowAssertion(error);
+      return err(errorMessage(error));
+    });
     if (!begun.ok) this.deps.logger.warn("a host cannot join", { reason: begun.error });
     this.driver.tell(() => machine.onMoveBegun(begun));
   }
@@ -265,6 +275,7 @@ export class HostRoles {
         if (this.front === front) this.voter = pd;
       },
       (error: unknown) => {
+        rethrowAssertion(error);
         if (this.front === front) this.deps.onFatal(error);
       },
     );

@@ -2,7 +2,7 @@
  * Starts and stops an embedded PD. Order of start: engine, cluster id, cluster, first timestamp
  * window, port; so nothing is answered before the answer can be right. Stop is the reverse.
  */
-import { MIB, TikvError, utf8Decode } from "../../base/index.js";
+import { MIB, reportedElsewhere, TikvError, utf8Decode } from "../../base/index.js";
 import type { Engine, EngineOptions } from "../../engine/index.js";
 import type { LinkServer, TimestampSource } from "../../rpc/link/index.js";
 import { engineKv, type Kv, loadClusterId, MOVED_PATH } from "../storage/index.js";
@@ -136,7 +136,7 @@ async function startOn(
       health.drain();
       term.rest();
       withdraw?.();
-      await (await port?.catch(() => undefined))?.stop();
+      await (await port?.catch(reportedElsewhere))?.stop();
       await term.stop();
       await term.parts.tso.giveBack();
       // Writes in flight finish before the engine closes.

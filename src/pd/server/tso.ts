@@ -1,7 +1,7 @@
 /**
  * Drives the timestamp allocator: physical time, the tick, saving windows. The rules are in ../tso.
  */
-import type { Clock, Logger } from "../../base/index.js";
+import { type Clock, type Logger, rethrowAssertion } from "../../base/index.js";
 import { startTimer, type Timer } from "../../base/timers/index.js";
 import {
   type Kv,
@@ -186,7 +186,9 @@ export class TsoService {
     await this.saving;
     if (usedMs >= this.windowEndMs) return;
     // Without the note, the next term skips the window as after a crash.
-    await saveTimestampUsed(this.kv, this.clusterId, usedMs, this.windowEndMs).catch(() => {});
+    await saveTimestampUsed(this.kv, this.clusterId, usedMs, this.windowEndMs).catch(
+      rethrowAssertion,
+    );
   }
 
   /**

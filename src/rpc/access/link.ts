@@ -4,7 +4,7 @@
  */
 
 import { status } from "@grpc/grpc-js";
-import { concatBytes, errorMessage, type KeyRange } from "../../base/index.js";
+import { concatBytes, errorMessage, type KeyRange, rethrowAssertion } from "../../base/index.js";
 import { kvrpcpb } from "../../format/pb/index.js";
 import {
   answerFrame,
@@ -128,6 +128,7 @@ export function checkLink(
       if (details === undefined) rest.push({ ...frame, body: judged?.body ?? frame.body });
       else answers.push(answerFrame(frame.id, { code: status.PERMISSION_DENIED, details }));
     } catch (error) {
+      rethrowAssertion(error);
       const details = `cannot decode the request: ${errorMessage(error)}`;
       answers.push(answerFrame(frame.id, { code: status.INVALID_ARGUMENT, details }));
     }

@@ -13,6 +13,7 @@ import {
   type Logger,
   type MetricsRegistry,
   type Prng,
+  rethrowAssertion,
   type TikvError,
   type Timers,
 } from "../../base/index.js";
@@ -266,7 +267,7 @@ export class Store implements RegionRouter {
     this.shutdown();
     this.apply.abandonWrites();
     // The engine reports its own failure, and a log that stays does no harm.
-    await this.dropSoleLogs(unmerged).catch(() => {});
+    await this.dropSoleLogs(unmerged).catch(rethrowAssertion);
   }
 
   private async dropSoleLogs(peers: readonly Peer[]): Promise<void> {

@@ -3,7 +3,8 @@
  * without this nobody would know that the next loss stops the cluster.
  */
 
-import { startTimer, type Timer } from "../../../base/timers/index.js";
+import { rethrowAssertion } from "../../../base/index.js";
+import { firstFulfilled, startTimer, type Timer } from "../../../base/timers/index.js";
 import { type etcdserverpb, methodInfo, toBigInt } from "../../../format/pb/index.js";
 import { addressOf } from "../../../pd_client/index.js";
 import { isSignedBy } from "../../../rpc/tls/index.js";
@@ -70,7 +71,7 @@ export class EtcdHealth {
       : endpoints.map((address, at) => this.visit(address, limitMs, lists[at]));
     // The first list is enough to go on, so that a frozen member is waited for only once.
     const named = lists.map(async (list) => (await list)?.members ?? Promise.reject());
-    this.members = await Promise.any(named).catch(() => this.members);
+    this.members = (await firstFulfilled(named).catch(rethrowAssertion)) ?? this.members;
     const listed = this.members;
     const further = isOwn
       ? []

@@ -5,7 +5,13 @@
 
 import type { RequestListener } from "node:http";
 import type { LogLevel } from "../../../base/config/index.js";
-import { fromHex, type JsonObject, type Logger, utf8 } from "../../../base/index.js";
+import {
+  fromHex,
+  type JsonObject,
+  type Logger,
+  rethrowAssertion,
+  utf8,
+} from "../../../base/index.js";
 import { parseId, type Refusal, type StoreInfo } from "../../core/index.js";
 import type { Verdict } from "../../tolerance/index.js";
 import type { BackupLedger } from "../backup/ledger.js";
@@ -136,7 +142,8 @@ export function parseKey(text: string, format: string | null): Uint8Array | unde
   try {
     if (format === "hex") return fromHex(decodeURIComponent(text));
     return percentDecoded(text);
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return undefined;
   }
 }

@@ -4,6 +4,7 @@
  * A call that fails is not repeated, because the store's own report follows.
  */
 import { setMaxListeners } from "node:events";
+import { rethrowAssertion } from "../../../base/index.js";
 import { startTimer, type Timer } from "../../../base/timers/index.js";
 import { fromBigInt, methodInfo, rutilepb } from "../../../format/pb/index.js";
 import {
@@ -81,7 +82,7 @@ export class MarkMessenger {
       }
     };
     // It fails only after a failed write, which ends the term.
-    keeper.marks().then(send, () => {});
+    keeper.marks().then(send, rethrowAssertion);
   }
 
   /** Notes marks that a store has got in the answer to its own report. */
@@ -116,7 +117,8 @@ export class MarkMessenger {
     if (typeof answer === "string" || signal.aborted) return undefined;
     try {
       return storeMemoryFromPb(rutilepb.StoreMemory.decode(answer));
-    } catch {
+    } catch (error) {
+      rethrowAssertion(error);
       // Whatever answers at that address is no store.
       return undefined;
     }

@@ -1,4 +1,6 @@
 /** The marks of timestamps, the etcd API, GC and keyspaces, and how each follows the stores. */
+
+import { rethrowAssertion } from "../../../base/index.js";
 import { REVISION_LEAP } from "../../id/index.js";
 import type { EtcdStore } from "../../storage/index.js";
 import type { GcManager } from "../gc_manager.js";
@@ -28,7 +30,7 @@ export function markedState({ gc, keyspaces, kvWriter, store, tso }: MarkedParts
       // A leap ends all watches, so it is not repeated for a store that knows a little more.
       if (etcdRevision - store.revision < REVISION_LEAP / 2n) return;
       // `kvWriter` reports a failed write as fatal, and every answer waits for it.
-      kvWriter.save(store.skipTo(etcdRevision)).catch(() => {});
+      kvWriter.save(store.skipTo(etcdRevision)).catch(rethrowAssertion);
     },
     adopt(marks) {
       keyspaces.reserve(marks.keyspaces);

@@ -1,6 +1,6 @@
 /** Short questions to other members over HTTP, and the hosts that they are on. */
 import { once } from "node:events";
-import { MIB } from "../../../base/index.js";
+import { MIB, rethrowAssertion } from "../../../base/index.js";
 import { withDeadline } from "../../../base/timers/index.js";
 import {
   askHttp,
@@ -49,7 +49,7 @@ export async function ask(
 
   const answer = await withDeadline(limitMs, (signal) =>
     askHttp(address, path, { ...request, signal }, tls),
-  ).catch(() => undefined);
+  ).catch(rethrowAssertion);
   return { answer, certificateEndMs };
 }
 

@@ -3,6 +3,7 @@
  * works only when somebody asks, and asks all members at once.
  */
 
+import { rethrowAssertion } from "../../../base/index.js";
 import { isDisconnected, isLowSpace, isRemoving } from "../../core/index.js";
 import {
   CopyProgress,
@@ -91,6 +92,7 @@ export class Inspector {
   /** Renews the metrics. Never rejects. */
   async refresh(): Promise<void> {
     await this.verdict().catch((error: unknown) => {
+      rethrowAssertion(error);
       this.deps.logger.error("pd cannot tell whether a host may fail", {}, error);
     });
   }
