@@ -4,7 +4,7 @@
  */
 
 import type { LogOptions } from "../../base/config/index.js";
-import { type Clock, Scrape, setKeyRedaction } from "../../base/index.js";
+import { AssertionError, type Clock, Scrape, setKeyRedaction } from "../../base/index.js";
 import { REAL_CLOCK } from "../../base/timers/index.js";
 import { addOwnAddress } from "../../rpc/tls/index.js";
 import type { OwnLog } from "../diagnostics/tasks.js";
@@ -114,7 +114,7 @@ export function openEnvironment(options: EnvironmentOptions, run: RunOptions): P
   const fatal = (error: unknown): void => {
     // During the stop, errors are its consequence; the stop reports its own failures.
     if (shutdown.isRunning) {
-      logger.warn("error while stopping", {}, error);
+      logger[error instanceof AssertionError ? "error" : "warn"]("error while stopping", {}, error);
       return;
     }
     logger.error("fatal error, exiting", {}, error);

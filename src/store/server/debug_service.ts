@@ -9,7 +9,14 @@ import {
   status,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
-import { compareBytes, errorMessage, type KeyRange, toHex } from "../../base/index.js";
+import {
+  compareBytes,
+  errorMessage,
+  type KeyRange,
+  type Logger,
+  logAssertion,
+  toHex,
+} from "../../base/index.js";
 import { CF_NAMES, cfKey, cfUpperBound } from "../../engine/index.js";
 import {
   DATA_MAX_KEY,
@@ -49,6 +56,7 @@ function statusOf(error: unknown): GrpcStatus {
 
 /** `abort` fires when the client goes away. */
 function unary<Q, R>(
+  logger: Logger,
   answer: (request: Q, abort: AbortController) => R | Promise<R>,
 ): handleUnaryCall<Q, R> {
   return async (call, respond) => {
@@ -57,7 +65,7 @@ function unary<Q, R>(
     try {
       respond(null, await answer(call.request, abort));
     } catch (error) {
-      // Assertions: the caller gets INTERNAL, with the message.
+      logAssertion(logger, error);
       respond(statusOf(error));
     }
   };
@@ -132,7 +140,10 @@ async function scanMvcc(debug: StoreDebug, stream: MvccStream): Promise<void> {
   }
 }
 
-function propertyHandlers({ consistency, debug }: Storage): UntypedServiceImplementation {
+function propertyHandlers(
+  { consistency, debug }: Storage,
+  logger: Logger,
+): UntypedServiceImplementation {
   const admit = (): void => {
     if (debug.isBusy)
       throw new DebugRefusal(
@@ -149,6 +160,7 @@ function propertyHandlers({ consistency, debug }: Storage): UntypedServiceImplem
   };
   return {
     RegionSize: unary(
+      logger,
       async (
         { cfs, regionId }: debugpb.RegionSizeRequest,
         abort,
@@ -159,6 +171,7 @@ function propertyHandlers({ consistency, debug }: Storage): UntypedServiceImplem
       },
     ),
     GetRegionProperties: unary(
+      logger,
       async (
         { regionId }: debugpb.GetRegionPropertiesRequest,
         abort,
@@ -177,6 +190,7 @@ function propertyHandlers({ consistency, debug }: Storage): UntypedServiceImplem
       },
     ),
     GetRangeProperties: unary(
+      logger,
       async (
         { endKey, startKey }: debugpb.GetRangePropertiesRequest,
         abort,
@@ -211,50 +225,58 @@ async function compact(
 }
 
 /** Returns grpc-js handlers by method name. */
-export function debugHandlers(storage: Storage): UntypedServiceImplementation {
+export function debugHandlers(storage: Storage, logger: Logger): UntypedServiceImplementation {
   const { debug } = storage;
   return {
-    ...propertyHandlers(storage),
-    CheckRegionConsistency: unary(({ regionId }: debugpb.RegionConsistencyCheckRequest) => {
+    ...propertyHandlers(storage, logger),
+    CheckRegionConsistency: unary(logger, ({ regionId }: debugpb.RegionConsistencyCheckRequest) => {
       if (storage.consistency.begin(regionIdOf(regionId))) return {};
       throw new DebugRefusal(
         status.FAILED_PRECONDITION,
         `region ${toBigInt(regionId)} is not led here: ask its leader's store`,
       );
     }),
-    Compact: unary((request: debugpb.CompactRequest, { signal }) =>
+    Compact: unary(logger, (request: debugpb.CompactRequest, { signal }) =>
       compact(storage, request, signal),
     ),
-    Get: unary(({ cf, db, key }: debugpb.GetRequest): debugpb.IGetResponse => {
+    Get: unary(logger, ({ cf, db, key }: debugpb.GetRequest): debugpb.IGetResponse => {
       const value = debug.get(db === debugpb.DB.RAFT ? "raft" : cfOf(cf, CF_NAMES), key);
       return { value: found(value, `value for key ${toHex(key.subarray(0, 256))}`) };
     }),
-    RaftLog: unary(({ logIndex, regionId }: debugpb.RaftLogRequest): debugpb.IRaftLogResponse => {
-      const index = toBigInt(logIndex);
-      const bytes = debug.get("raft", raftLogKey(regionIdOf(regionId), index));
-      const what = `raft log for region ${toBigInt(regionId)} at index ${index}`;
-      return { entry: eraftpb.Entry.decode(found(bytes, what)) };
-    }),
-    RegionInfo: unary(({ regionId }: debugpb.RegionInfoRequest) =>
+    RaftLog: unary(
+      logger,
+      ({ logIndex, regionId }: debugpb.RaftLogRequest): debugpb.IRaftLogResponse => {
+        const index = toBigInt(logIndex);
+        const bytes = debug.get("raft", raftLogKey(regionIdOf(regionId), index));
+        const what = `raft log for region ${toBigInt(regionId)} at index ${index}`;
+        return { entry: eraftpb.Entry.decode(found(bytes, what)) };
+      },
+    ),
+    RegionInfo: unary(logger, ({ regionId }: debugpb.RegionInfoRequest) =>
       found(regionInfo(storage, regionIdOf(regionId)), `info for region ${toBigInt(regionId)}`),
     ),
     ScanMvcc: (stream: MvccStream): void => {
       scanMvcc(debug, stream).then(
         () => stream.end(),
-        // Assertions: the caller gets INTERNAL, with the message.
-        (error: unknown) => stream.emit("error", statusOf(error)),
+        (error: unknown) => {
+          logAssertion(logger, error);
+          stream.emit("error", statusOf(error));
+        },
       );
     },
     GetStoreInfo: unary(
+      logger,
       (): debugpb.IGetStoreInfoResponse => ({
         storeId: storage.storeId,
         apiVersion: storage.batch.apiVersion,
       }),
     ),
     GetClusterInfo: unary(
+      logger,
       (): debugpb.IGetClusterInfoResponse => ({ clusterId: fromBigInt(storage.clusterId) }),
     ),
     GetAllRegionsInStore: unary(
+      logger,
       (): debugpb.IGetAllRegionsInStoreResponse => ({ regions: debug.regionIds() }),
     ),
   };

@@ -219,9 +219,12 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
     ...deps.raft?.handlers(),
   });
   server.addService(serviceDefinition("grpc.health.v1.Health"), health.handlers());
-  server.addService(serviceDefinition("debugpb.Debug"), debugHandlers(storage));
-  server.addService(serviceDefinition("import_sstpb.ImportSST"), importHandlers(storage.importer));
-  server.addService(serviceDefinition("backup.Backup"), backupHandlers(storage));
+  server.addService(serviceDefinition("debugpb.Debug"), debugHandlers(storage, logger));
+  server.addService(
+    serviceDefinition("import_sstpb.ImportSST"),
+    importHandlers(storage.importer, logger),
+  );
+  server.addService(serviceDefinition("backup.Backup"), backupHandlers(storage, logger));
   server.addService(serviceDefinition("cdcpb.ChangeData"), changeDataHandlers(storage));
   server.addService(serviceDefinition("rutilepb.ChangeFeed"), watchHandlers(storage));
   server.addService(serviceDefinition("rutilepb.Readers"), readersHandlers(storage));

@@ -7,7 +7,7 @@ import {
   status,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
-import { errorMessage } from "../../../base/index.js";
+import { errorMessage, type Logger, logAssertion } from "../../../base/index.js";
 import { API_VERSION } from "../../../format/codec/index.js";
 import { type backup, fromBigInt } from "../../../format/pb/index.js";
 import { pacedWrite } from "../../../rpc/net/index.js";
@@ -71,13 +71,15 @@ async function serve(storage: Storage, stream: BackupStream): Promise<GrpcStatus
 }
 
 /** Returns the methods. */
-export function backupHandlers(storage: Storage): UntypedServiceImplementation {
+export function backupHandlers(storage: Storage, logger: Logger): UntypedServiceImplementation {
   return {
     backup: (stream: BackupStream): void => {
       serve(storage, stream).then(
         (failure) => (failure === undefined ? stream.end() : stream.emit("error", failure)),
-        // Assertions: the caller gets INTERNAL, with the message.
-        (error: unknown) => stream.emit("error", internal(errorMessage(error))),
+        (error: unknown) => {
+          logAssertion(logger, error);
+          stream.emit("error", internal(errorMessage(error)));
+        },
       );
     },
   };

@@ -11,7 +11,7 @@ import type {
   sendUnaryData,
   UntypedServiceImplementation,
 } from "@grpc/grpc-js";
-import { errorMessage } from "../../../base/index.js";
+import { errorMessage, type Logger, logAssertion } from "../../../base/index.js";
 import { keyFromRaw, keyToRaw } from "../../../format/codec/index.js";
 import {
   fromBigInt,
@@ -190,37 +190,43 @@ type Call<Q> = ServerUnaryCall<Q, unknown>;
 
 /** Returns a method with one answer. */
 function answering<C>(
+  logger: Logger,
   serve: (call: C) => object | Promise<object>,
 ): (call: C, respond: sendUnaryData<object>) => void {
   return (call, respond) => {
     Promise.resolve(serve(call)).then(
       (response) => respond(null, response),
-      // Assertions: the caller gets INTERNAL, with the message.
-      (error: unknown) => respond(internal(errorMessage(error))),
+      (error: unknown) => {
+        logAssertion(logger, error);
+        respond(internal(errorMessage(error)));
+      },
     );
   };
 }
 
 /** Returns the methods. */
-export function importHandlers(importer: Importer): UntypedServiceImplementation {
+export function importHandlers(importer: Importer, logger: Logger): UntypedServiceImplementation {
   /** In TiKV, these tune RocksDB for files that it ingests. */
-  const nothingToDo = answering((_call: unknown) => ({}));
+  const nothingToDo = answering(logger, (_call: unknown) => ({}));
   let mode: number = import_sstpb.SwitchMode.Normal;
   return {
-    Write: answering((stream: LoadStream<import_sstpb.WriteBatch>) =>
+    Write: answering(logger, (stream: LoadStream<import_sstpb.WriteBatch>) =>
       write(importer, stream, TXN_LOAD),
     ),
-    RawWrite: answering((stream: LoadStream<import_sstpb.RawWriteBatch>) =>
+    RawWrite: answering(logger, (stream: LoadStream<import_sstpb.RawWriteBatch>) =>
       write(importer, stream, RAW_LOAD),
     ),
-    Download: answering((call: Call<import_sstpb.DownloadRequest>) => download(importer, call)),
-    Ingest: answering((call: Call<import_sstpb.IngestRequest>) =>
+    Download: answering(logger, (call: Call<import_sstpb.DownloadRequest>) =>
+      download(importer, call),
+    ),
+    Ingest: answering(logger, (call: Call<import_sstpb.IngestRequest>) =>
       ingest(importer, call, call.request.sst === null ? [] : [call.request.sst]),
     ),
-    MultiIngest: answering((call: Call<import_sstpb.MultiIngestRequest>) =>
+    MultiIngest: answering(logger, (call: Call<import_sstpb.MultiIngestRequest>) =>
       ingest(importer, call, call.request.ssts),
     ),
     SetDownloadSpeedLimit: answering(
+      logger,
       ({ request }: Call<import_sstpb.SetDownloadSpeedLimitRequest>) => {
         const ttlMs = 1000 * toNumberSaturating(request.ttlSeconds);
         importer.downloads.setSpeedLimit(toNumberSaturating(request.speedLimit), ttlMs);
@@ -230,15 +236,17 @@ export function importHandlers(importer: Importer): UntypedServiceImplementation
     DuplicateDetect: (stream: DuplicateStream): void => {
       duplicateDetect(importer, stream).then(
         () => stream.end(),
-        // Assertions: the caller gets INTERNAL, with the message.
-        (error: unknown) => stream.emit("error", internal(errorMessage(error))),
+        (error: unknown) => {
+          logAssertion(logger, error);
+          stream.emit("error", internal(errorMessage(error)));
+        },
       );
     },
-    SwitchMode: answering(({ request }: Call<import_sstpb.SwitchModeRequest>) => {
+    SwitchMode: answering(logger, ({ request }: Call<import_sstpb.SwitchModeRequest>) => {
       ({ mode } = request);
       return {};
     }),
-    GetMode: answering((_call: unknown) => ({ mode })),
+    GetMode: answering(logger, (_call: unknown) => ({ mode })),
     Compact: nothingToDo,
     AddForcePartitionRange: nothingToDo,
     RemoveForcePartitionRange: nothingToDo,
