@@ -36,6 +36,7 @@ import { TimestampGate } from "../pd/timestamp_gate.js";
 import type { SimTrace } from "../trace.js";
 import type { RpcTarget } from "../txn/ports.js";
 import type { KvAccess, KvReply, KvRequest, Route } from "../workload/kv.js";
+import { DeadlockStream } from "./deadlock_stream.js";
 import { SimPd } from "./pd.js";
 import { SimPdPort } from "./pd_port.js";
 import type { StoreEnv, StoreProcess } from "./process.js";
@@ -279,6 +280,9 @@ export class SimStore implements FaultStore, StoreView {
         viewStampOf: (storeId) => this.ask(storeId, "stamp", (it) => it.viewStamp()),
       },
       transport: this.cluster.transport(this),
+      // Other runs lack it, because it would change the events of their seeds.
+      deadlockTransport:
+        options.waits && ((hooks) => new DeadlockStream(this.cluster, this, hooks)),
       newBatchCounters: () => this.cluster.newBatchCounters(),
       prng: streams.stores,
       options,

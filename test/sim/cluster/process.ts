@@ -8,7 +8,12 @@ import type { Runner } from "../../../src/store/batch/index.js";
 import type { RaftEvents, SnapshotManager, Transport } from "../../../src/store/raftstore/index.js";
 import type { MemorySnapDisk } from "../../../src/store/raftstore/snapshot/files.js";
 import type { BatchCounters } from "../../../src/store/server/metrics.js";
-import type { CheckLeaderPort, LeaderInfo, Storage } from "../../../src/store/storage/index.js";
+import type {
+  CheckLeaderPort,
+  LeaderInfo,
+  OpenDeadlockTransport,
+  Storage,
+} from "../../../src/store/storage/index.js";
 import type { Timestamps } from "../checkers/timestamps.js";
 import type { SimDisk, SimEngine } from "../machine/disk.js";
 import type { SimHost } from "../machine/host.js";
@@ -33,6 +38,8 @@ export interface StoreEnv {
   readonly timestamps: Timestamps;
   readonly checkLeader: CheckLeaderPort;
   readonly transport: Transport;
+  /** Without it, only timers end a deadlock across stores. */
+  readonly deadlockTransport?: OpenDeadlockTransport | undefined;
   /** Returns counters that the report of the run includes. */
   readonly newBatchCounters: () => BatchCounters;
   readonly prng: Prng;

@@ -175,6 +175,7 @@ export class SimStoreProcess implements StoreProcess {
       disk: store.disk,
       pd,
       checkLeader: env.checkLeader,
+      ...(env.deadlockTransport && { deadlockTransport: env.deadlockTransport }),
       clock: host,
       timers: host,
       nextTurn: (next) => host.after(0, next),

@@ -1,6 +1,6 @@
 /** The calls that a program draws from. */
 import { type CallKind, COUNTER, LEASE } from "./draw.js";
-import type { Keys, Write } from "./history.js";
+import type { Keys, Phase, Write } from "./history.js";
 import type { ClientProcess } from "./process.js";
 import type { Haste, Stage } from "./stage.js";
 import { transact } from "./transaction.js";
@@ -13,6 +13,8 @@ const DEAD_LOCK_MS = 1000 * LOCK_TTL_SECONDS + 1_000;
 export class Calls {
   /** By the value of a job: what tells its adder that it has begun. */
   private readonly jobs = new Map<string, () => void>();
+  /** The dead users of the lock, after whose death another has asked for it and got it. */
+  private readonly overcome = new Set<Phase>();
 
   constructor(private readonly stage: Stage) {}
 
@@ -123,13 +125,23 @@ export class Calls {
     });
   }
 
+  /** Clients share no clock, so each waiter counts the TTL of a dead one from when it first sees it. */
+  private deadAtLock(): Phase[] {
+    return this.stage.calls
+      .flatMap(({ label, phases }) => (label === "lock" ? phases : []))
+      .filter((phase) => phase.kind === "dead" && !this.overcome.has(phase));
+  }
+
   private lock(process: ClientProcess): Promise<void> {
     const { stage } = this;
     const { limits, options } = stage.haste(process, Infinity);
     return stage.record(process, "lock", async (recorder) => {
       recorder.deadHoldMs = DEAD_LOCK_MS;
       recorder.enter("wait", "lock", { write: [LOCK] }, limits);
+      const dead = this.deadAtLock();
+      for (const phase of dead) phase.toUs = stage.clocks.nowUs() + 1000 * DEAD_LOCK_MS;
       const lock = await process.locks.acquire(LOCK, { ...options, ttlSeconds: LOCK_TTL_SECONDS });
+      for (const phase of dead) this.overcome.add(phase);
       recorder.holds = { write: [LOCK] };
       recorder.enter("function", "holds the lock");
       await (stage.prng.ratio(1, 2)
