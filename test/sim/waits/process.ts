@@ -1,10 +1,9 @@
 /** A client on a simulated machine, made of the parts that open() gives it, with production's defaults. */
-import { assert, type Prng } from "../../../src/base/index.js";
+import type { Prng } from "../../../src/base/index.js";
 import { TEXT } from "../../../src/client/coding.js";
 import { partsOver } from "../../../src/client/connect.js";
 import { Locks } from "../../../src/client/locks/locks.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
-import type { StoreRpc } from "../../../src/client/ports.js";
 import { Queue } from "../../../src/client/queue/queue.js";
 import { Queues } from "../../../src/client/queue/queues.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
@@ -13,24 +12,11 @@ import type { SimCluster } from "../cluster/cluster.js";
 import { withOpenFeed } from "../feed/watchers.js";
 import type { SimHost } from "../machine/host.js";
 import { clientPorts } from "../txn/ports.js";
+import { directoryRpc } from "./directory.js";
 import type { WaitsPlan } from "./draw.js";
 
 /** The simulated network loses a request without breaking its connection, so only this time-out tells of it. */
 const FAULTY_REQUEST_MS = 3_000;
-
-/** The link of a directory leads to its one store whatever the address, and that store names the writes. */
-function ofDirectory({ direct, send, close }: StoreRpc, { pd }: SimCluster): StoreRpc {
-  assert(direct !== undefined, "the client has a link");
-  const address = (): string => `${pd.storeIds[0]}`;
-  return {
-    close,
-    send: (_, ...request) => send(address(), ...request),
-    direct: {
-      stampsWrites: true,
-      call: (path, request, patience) => direct.call(path, request, patience, address()),
-    },
-  };
-}
 
 export class ClientProcess {
   readonly transactions: Transactions;
@@ -45,7 +31,7 @@ export class ClientProcess {
     { hasFaults, layout }: WaitsPlan,
   ) {
     const ports = clientPorts(cluster, host, prng, "txn");
-    const own = layout === "directory" ? ofDirectory(ports.rpc, cluster) : ports.rpc;
+    const own = layout === "directory" ? directoryRpc(ports.rpc, cluster, host) : ports.rpc;
     const rpc = withOpenFeed(own, cluster, host);
     const mode = { ...ports.mode, arrayKeys: "found" } as const;
     const options = {
