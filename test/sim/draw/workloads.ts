@@ -21,6 +21,7 @@ export const WORKLOADS: readonly RunKind[] = [
   { queues: true, link: true },
   { locks: true, link: true },
   { txn: true, link: true },
+  { waits: true },
 ];
 
 export function workloadOf(seed: bigint): RunKind {

@@ -117,7 +117,7 @@ export const GATE_SEEDS = {
   single: 2,
   serializable: 2,
   locks: 2,
-  waits: 64,
+  waits: 128,
   once: 3,
   link: 1,
   lose: 12,

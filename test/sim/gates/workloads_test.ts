@@ -14,7 +14,10 @@ const FIRST_SEED = 3000;
 /** Those who wait for locks make few calls, so a drawn cluster may be poor. Then the next seed runs too. */
 const SEEDS_MAX = 6;
 
-for (const [index, kind] of [...WORKLOADS, { once: true }, { resize: true }].entries()) {
+/** The runs of --waits have gates of their own, and other faults. */
+const KINDS = WORKLOADS.filter(({ waits }) => !waits);
+
+for (const [index, kind] of [...KINDS, { once: true }, { resize: true }].entries()) {
   const seed = FIRST_SEED + index;
   test(`${replayCommand(BigInt(seed), kind)} holds every property, and is not poor`, async () => {
     for (let next = seed; next < seed + SEEDS_MAX; next++) {

@@ -1,4 +1,4 @@
-/** The link of a directory, on the simulated streams. It leads to one store whatever the address, which names the writes. */
+/** The link of a directory. It leads to one store whatever the address, and that store names the writes. */
 import { assert, EMPTY_BYTES, err, ok } from "../../../src/base/index.js";
 import type { StoreRpc } from "../../../src/client/ports.js";
 import type { DirectPort, DirectReply } from "../../../src/client/rpc/direct_port.js";

@@ -1,0 +1,29 @@
+/**
+ * The gate for the rules of waiting.
+ *
+ * @quick SIM_SEEDS=8
+ * @timeout 1200
+ */
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { GATE_SEEDS, hashOf, isFailure, runRange, seedShare } from "./fleet.js";
+
+const ARGS = { args: ["--waits"] };
+
+test("every wait has a cause and ends in time, and the seeds have each case", async () => {
+  const cases = new Map<string, number>();
+  for (const line of await runRange(0, seedShare(GATE_SEEDS.waits).to, ARGS)) {
+    if (isFailure(line))
+      throw new Error(`npm run sim -- --waits --seed ${line.seed}: ${line.failure}`);
+    for (const [name, count] of Object.entries(line.waits ?? {}))
+      cases.set(name, (cases.get(name) ?? 0) + count);
+  }
+  for (const name of ["long", "givenUp", "thirdRuns", "dead"]) assert.ok(cases.get(name), name);
+});
+
+test("a seed gives the same events again", async () => {
+  const [first, second] = [await runRange(2, 3, ARGS), await runRange(2, 3, ARGS)];
+  assert.equal(first.map(hashOf), second.map(hashOf));
+});
+
+test.run();
