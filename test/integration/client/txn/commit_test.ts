@@ -146,7 +146,7 @@ class HastyCommits extends Wire {
 test("a commit whose answer is cut off on the way is undetermined, and there", () =>
   run(async ({ connect, cluster }) => {
     const wire = new HastyCommits();
-    const client = await connect({ retryBudgetMs: 250 }, wire);
+    const client = await connect(SHORT, wire);
     const txn = await client.begin(TWO_PHASE);
     await txn.put("cut", "1");
     wire.before = (command) => {

@@ -94,7 +94,6 @@ each("a wait for the lock of the own transaction names the mistake", async () =>
 
 each("such a call works in some runs only, or if nobody awaits it", async () => {
   for (const times of [1, 2, 16]) {
-    assert.is(traces, 0);
     let runs = 0;
     await db.transaction(async (txn) => {
       await txn.put("k", times);
@@ -109,18 +108,31 @@ each("such a call works in some runs only, or if nobody awaits it", async () => 
   assert.is(await later, 101);
 });
 
-each("writes from elsewhere in the program are not blamed on the function", async () => {
+each("a retry that awaits a write from elsewhere ends when that gives up", async () => {
   const asks: (() => void)[] = [];
-  const writes = Array.from({ length: 6 }, () =>
-    new Promise<void>((ask) => asks.push(ask)).then(() => db.put("k", 1)),
+  const writes = [{ lockWaitMs: 50, ttlSeconds: 0 }, {}].map((limit) =>
+    new Promise<void>((ask) => asks.push(ask)).then(() => db.put("k", 1, limit)),
   );
   const work = async (txn: Txn) => {
     await txn.put("k", 0);
     asks.pop()?.();
     await writes.pop();
   };
-  assert.not.match((await failureOf(db.transaction(work, { retry: 5 }))).message, MISTAKE);
-  assert.is(traces, 1);
+  const error = await failureOf(db.transaction(work));
+  assert.is(error.code, "RUTILE:Client:LockTimeout");
+  assert.match(error.message, /cannot end if it awaits this call/);
+  assert.is(await db.get("k"), 1);
+});
+
+each("a retry is traced only after a write has begun and ended within a run", async () => {
+  const earlier = await db.begin();
+  await earlier.put("k", 1);
+  let runs = 0;
+  await db.transaction(async (txn) => {
+    await txn.put("k", 0);
+    if (++runs === 1) await earlier.commit();
+  });
+  assert.equal([runs, traces], [2, 0]);
 });
 
 test.run();

@@ -66,14 +66,14 @@ test("of two optimistic commits the older gives way at once, and the younger wai
   assert.is(await meet(OLDER, Put), `locks at ${LOCK_LIFE_MS}`);
 });
 
-test("an optimistic commit gives way to a pessimistic lock after a second, whatever its age", async () => {
+test("an optimistic commit gives way to a pessimistic lock at once, whatever its age", async () => {
   for (const other of [OLDER, YOUNGER])
-    assert.is(await meet(other, PessimisticLock), "gives way at 1000");
+    assert.is(await meet(other, PessimisticLock), "gives way at 0");
 });
 
-test("a pessimistic commit gives way to nobody", async () => {
+test("a commit with locks of its own gives way to any other, which stores show as expired", async () => {
   for (const type of [Put, PessimisticLock])
-    assert.is(await meet(YOUNGER, type, true), `locks at ${LOCK_LIFE_MS}`);
+    assert.is(await meet(OLDER, type, true), "gives way at 0");
 });
 
 test.run();
