@@ -58,6 +58,7 @@ const OP_PUT_EXPIRING: u64 = 1001;
 const OP_INSERT_EXPIRING: u64 = 1002;
 const TAG_EXPIRES_TS: u32 = 1001 << 3;
 const DO_PESSIMISTIC_CHECK: u32 = 1;
+const DO_CONSTRAINT_CHECK: u32 = 2;
 
 /** What `readHeader` has counted. */
 let secondaryCount: u32 = 0;
@@ -210,12 +211,12 @@ function completeRows(block: usize, userKeys: usize): usize {
   return offset;
 }
 
-/** Whether a pessimistic transaction has an action for each key, and none asks for a check of versions. */
+/** Whether a pessimistic transaction has a known action for each key. The host makes the checks of versions. */
 function hasPlainActions(block: usize): bool {
   const actions = block + slicePtr(block + TXN_ACTIONS);
   const length = sliceLength(block + TXN_ACTIONS);
   for (let i: usize = 0; i < length; i++) {
-    if (<u32>load<u8>(actions + i) > DO_PESSIMISTIC_CHECK) return false;
+    if (<u32>load<u8>(actions + i) > DO_CONSTRAINT_CHECK) return false;
   }
   return load<u64>(block, TXN_FOR_UPDATE_TS) == 0 || length >= <usize>load<u32>(block, TXN_COUNT);
 }

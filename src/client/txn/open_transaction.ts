@@ -48,7 +48,7 @@ import { LockedKeys } from "./locked_keys.js";
 import { KeyLatches, type KeySpan } from "./order/latches.js";
 import { onBegin, onEnd, onOwnWrite } from "./order/own_calls.js";
 import { type ReadView, readMany, readOne } from "./own_reads.js";
-import { PessimisticLocks } from "./pessimistic.js";
+import { PessimisticLocks, type StartTime } from "./pessimistic.js";
 import type { LockedStart } from "./retry/locked_start.js";
 import { type KnownValues, SnapshotReader } from "./snapshot_reader.js";
 import { UnionStore } from "./union_store.js";
@@ -79,13 +79,13 @@ export class OpenTransaction {
   /** The start_ts in its locks and records. It is earlier only if the transaction has begun with locks. */
   readonly lockTs: bigint;
   readonly isPessimistic: boolean;
+  readonly mayRetry: boolean;
   /** Refuses options of a call that ask for another way to read or lock. */
   readonly rule: OptionRule;
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
   readonly #options: BeginOptions;
   readonly #isolation: IsolationName;
-  readonly #mayRetry: boolean;
   readonly #begun = onBegin();
   readonly #guard: Guard | undefined;
   readonly #own = new UnionStore();
@@ -101,6 +101,8 @@ export class OpenTransaction {
   /** Stops holding GC back. */
   readonly #releaseGc: () => void;
   #state: TxnState = "active";
+  /** Whether a store may have a lock or a rollback record of its prewrites. */
+  #hasPrewritten = false;
   #isStartRecent = false;
   #committed: Promise<bigint | undefined> | undefined;
   readonly #latches: KeyLatches;
@@ -134,7 +136,7 @@ export class OpenTransaction {
     const isSerializable = this.#isolation === "serializable";
     const checksReads = isSerializable || (this.isPessimistic && this.#isolation === "snapshot");
     this.#reads = checksReads ? new ReadSet() : undefined;
-    this.#mayRetry = mayRetry;
+    this.mayRetry = mayRetry;
     this.#guard = guard;
     // A copy: the caller may change its object for the next transaction.
     this.#options = { ...options };
@@ -147,7 +149,7 @@ export class OpenTransaction {
     const locks =
       start?.locks ??
       (this.isPessimistic
-        ? new PessimisticLocks(startTs, context, resolver, managedTtlMs)
+        ? new PessimisticLocks({ startTs, ageMs: 0 }, context, resolver, managedTtlMs)
         : undefined);
     const beganMs = context.parts.time.nowMs();
     this.#elapsedMs = locks?.elapsedMs ?? (() => context.parts.time.nowMs() - beganMs);
@@ -173,6 +175,13 @@ export class OpenTransaction {
 
   get firstReads(): readonly Uint8Array[] {
     return this.#snapshot.firstReads;
+  }
+
+  /** Returns its start_ts for the locks of its retry, if it has failed and no store knows that timestamp. */
+  get unusedStart(): StartTime | undefined {
+    if (this.#state !== "rolledBack" || this.#locks !== undefined || this.#hasPrewritten)
+      return undefined;
+    return { startTs: this.lockTs, ageMs: this.#elapsedMs() };
   }
 
   get isSerializable(): boolean {
@@ -402,7 +411,7 @@ export class OpenTransaction {
       const keys = input.mutations.map(({ key }) => key);
       const released = onOwnWrite(keys, this.lockTs);
       if (released !== undefined) await released;
-      if (this.#mayRetry && this.#locks === undefined) this.#checkNoQueue(keys);
+      if (this.mayRetry && this.#locks === undefined) this.#checkNoQueue(keys);
       const commit = (): Promise<bigint | undefined> => {
         heartbeat = new Heartbeat(this.#context, this.lockTs, this.#elapsedMs);
         heartbeat.start(input.primary, LOCK_TTL_MS / 2);
@@ -515,7 +524,10 @@ export class OpenTransaction {
       serialCheck,
       startTs: this.lockTs,
       isSingleCall,
-      mayRetry: this.#mayRetry,
+      mayRetry: this.mayRetry,
+      onUndo: () => {
+        this.#hasPrewritten = true;
+      },
       nowTs: isSingleCall || this.#isStartRecent ? this.startTs : undefined,
       mutations,
       primary,

@@ -53,6 +53,12 @@ export interface LockRequest {
 /** Newest values by map key, undefined for missing keys; empty unless `returnValues` was set. */
 export type LockedValues = Map<string, Uint8Array | undefined>;
 
+/** A start_ts, and how long ago it was taken. */
+export interface StartTime {
+  readonly startTs: bigint;
+  readonly ageMs: number;
+}
+
 /** A request under way. */
 interface Call {
   readonly request: LockRequest;
@@ -109,13 +115,18 @@ export class PessimisticLocks {
   #abandoned: Promise<unknown> | undefined;
   #isEnded = false;
 
-  /** `startTs` is fresh. The locks outlive a client that dies by `ttlMs`. */
-  constructor(startTs: bigint, context: TxnClientContext, resolver: LockResolver, ttlMs: number) {
+  /** The locks outlive a client that dies by `ttlMs`. */
+  constructor(
+    { ageMs, startTs }: StartTime,
+    context: TxnClientContext,
+    resolver: LockResolver,
+    ttlMs: number,
+  ) {
     this.startTs = startTs;
     this.#context = context;
     this.#resolver = resolver;
     this.#ttlMs = ttlMs;
-    this.#beganMs = context.parts.time.nowMs();
+    this.#beganMs = context.parts.time.nowMs() - ageMs;
     this.#forUpdateTs = startTs;
   }
 

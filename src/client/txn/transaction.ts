@@ -34,6 +34,7 @@ import { traced } from "../spans.js";
 import type { IncrementOptions, KeyLike, OperationOptions } from "../types.js";
 import { addTo, deleteFirst, type KeyWrite, writeAll } from "./compound_writes.js";
 import type { TxnClientContext } from "./context.js";
+import { isRetryable } from "./errors.js";
 import { expiryAfter } from "./expiry.js";
 import { KeyReads } from "./key_reads.js";
 import type { OpenTransaction, TxnState } from "./open_transaction.js";
@@ -257,7 +258,8 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
     try {
       return await this.#traced("Commit", () => this.#open.commit(options));
     } catch (error) {
-      throw withCaller(error);
+      // A stack costs as much as a round trip, and nobody reads that of a conflict which is retried.
+      throw this.#open.mayRetry && isRetryable(error) ? error : withCaller(error);
     }
   }
 

@@ -153,6 +153,7 @@ async function undo(
 ): Promise<void> {
   const locks = mutations.filter(leavesLock);
   if (locks.length === 0) return;
+  input.onUndo?.();
   await context.background.runAwhile("roll back", UNDO_WAIT_MS, () =>
     rollBack(input, locks, context),
   );

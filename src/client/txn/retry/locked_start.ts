@@ -17,7 +17,7 @@ import type { TxnClientContext } from "../context.js";
 import { shareOf, storeParts } from "../direct/routes.js";
 import { DeadlockError, isRetryable } from "../errors.js";
 import type { LockResolver } from "../lock/resolver.js";
-import { PessimisticLocks } from "../pessimistic.js";
+import { PessimisticLocks, type StartTime } from "../pessimistic.js";
 import type { KnownValues } from "../snapshot_reader.js";
 
 export interface WantedLocks {
@@ -30,6 +30,8 @@ export interface WantedLocks {
   readonly isPessimistic: boolean;
   /** For each lock. `op` bounds the whole wait. */
   readonly waitMs: number;
+  /** That of the run which has lost, if it is free. It saves a trip to PD, and keeps the transaction's age. */
+  readonly start?: StartTime | undefined;
   /** Whether it first waits for the earlier retries of this client that begin with the same key. */
   readonly queuesHere?: boolean;
 }
@@ -51,13 +53,22 @@ export async function lockThenBegin(
   // All retries lock in key order, and so never deadlock each other. The exception is a shared key below the first
   // exclusive one, because the primary comes first and cannot be shared. After a deadlock that key is the primary.
   let primary = wanted.exclusive.reduce((a, b) => (compareBytes(a, b) <= 0 ? a : b));
-  const key = quoteKey(context.parts.mode.fromWire(primary));
-  op.note(`waiting to lock ${key}${all.length > 1 ? " and more" : ""}, with nothing written`);
-  for (;;) {
+  for (let { start } = wanted; ; start = undefined) {
     try {
-      return await attempt(primary, all, wanted, { context, resolver, op });
+      return await attempt(primary, all, { ...wanted, start }, { context, resolver, op });
     } catch (error) {
-      if (!(error instanceof ClientError && isRetryable(error))) throw error;
+      if (!(error instanceof ClientError)) throw error;
+      if (error.code === "RUTILE:Client:Timeout" || error.code === "RUTILE:Client:Aborted") {
+        const key = quoteKey(context.parts.mode.fromWire(primary));
+        const keys = all.length > 1 ? `${key} and ${all.length - 1} more` : key;
+        const how = error.code === "RUTILE:Client:Timeout" ? "timed out" : "aborted";
+        throw op.error(
+          error.code,
+          `${how} while waiting to lock ${keys}; nothing is written`,
+          error.cause,
+        );
+      }
+      if (!isRetryable(error)) throw error;
       if (error instanceof DeadlockError) primary = all[0] as Uint8Array;
       // The pause lets the other transaction get ahead.
       await op.wait("txnLockFast", error.withoutRemedy);
@@ -68,12 +79,13 @@ export async function lockThenBegin(
 async function attempt(
   primary: Uint8Array,
   all: readonly Uint8Array[],
-  { isPessimistic, queuesHere, reads: likely, shared, waitMs }: WantedLocks,
+  { isPessimistic, queuesHere, reads: likely, shared, start, waitMs }: WantedLocks,
   { context, op, resolver }: { context: TxnClientContext; resolver: LockResolver; op: Backoffer },
 ): Promise<LockedStart> {
   const { managedTtlMs } = context.options;
   const ttlMs = isPessimistic ? managedTtlMs : Math.min(managedTtlMs, RETRY_LOCK_TTL_MS);
-  const locks = new PessimisticLocks(await context.timestamp(op), context, resolver, ttlMs);
+  const time = start ?? { startTs: await context.timestamp(op), ageMs: 0 };
+  const locks = new PessimisticLocks(time, context, resolver, ttlMs);
   const keys = [primary, ...all.filter((key) => key !== primary)];
   // A store wakes the oldest waiter of a key, so it needs to know only the oldest of each client. The others wait here,
   // where thousands cost nothing. The next one asks as soon as this one has its locks, before the run releases them.

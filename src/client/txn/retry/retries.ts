@@ -117,7 +117,7 @@ export class Retries {
       if (this.hasWrittenItself) return undefined;
       if (this.runs > 2 || this.#lost.length < this.runs) await this.#pause(op);
       if (exclusive.length === 0) return undefined;
-      const { isPessimistic, firstReads: reads } = last;
+      const { isPessimistic, firstReads: reads, unusedStart: start } = last;
       const waitMs = isPessimistic ? (options.lockWaitMs ?? context.options.lockWaitMs) : Infinity;
       const wanted = {
         exclusive,
@@ -125,6 +125,7 @@ export class Retries {
         reads,
         isPessimistic,
         waitMs,
+        start,
         queuesHere: !isPessimistic,
       };
       return await lockThenBegin(wanted, context, this.#resolver, op);

@@ -132,11 +132,11 @@ export class SingleWriter {
     op: Backoffer,
   ): Promise<T> {
     const context = this.#context;
-    let reads: readonly Uint8Array[] = [];
+    let lost: OpenTransaction | undefined;
     for (let locksFirst = options.pessimistic ?? false; ; locksFirst = true) {
       let txn: OpenTransaction | undefined;
       try {
-        const start = locksFirst ? await this.#lock(keys, reads, options, op) : undefined;
+        const start = locksFirst ? await this.#lock(keys, lost, options, op) : undefined;
         txn = await this.#begin(options, start, op);
         const { isChanged, result } = await work(txn);
         if (isChanged) await txn.commit({ timeoutMs: op.leftMs() }, !locksFirst);
@@ -144,7 +144,7 @@ export class SingleWriter {
       } catch (error) {
         context.holders.explainWait(error, keys, context.parts.mode);
         if (!(error instanceof ClientError && isRetryable(error))) throw error;
-        reads = txn?.firstReads ?? [];
+        lost = txn;
         // Locks are lost with their leader, and a value that was read may expire before the commit.
         if (locksFirst) await op.wait("txnLockFast", error.withoutRemedy);
         else op.note(error.withoutRemedy);
@@ -156,13 +156,14 @@ export class SingleWriter {
 
   #lock(
     keys: readonly Uint8Array[],
-    reads: readonly Uint8Array[],
+    lost: OpenTransaction | undefined,
     options: BeginOptions,
     op: Backoffer,
   ): Promise<LockedStart> {
     const exclusive = [...new Map(keys.map((key) => [mapKey(key), key])).values()];
     const waitMs = options.lockWaitMs ?? Infinity;
-    const wanted = { exclusive, shared: [], reads, isPessimistic: false, waitMs };
+    const [reads, start] = [lost?.firstReads ?? [], lost?.unusedStart];
+    const wanted = { exclusive, shared: [], reads, isPessimistic: false, waitMs, start };
     return lockThenBegin(wanted, this.#context, this.#resolver, op);
   }
 

@@ -23,9 +23,12 @@ import { type Admit, BATCH_GET, PREFETCHED_BYTES_MAX, readPairs, valuesOf } from
 
 /** Those clients ask again, or renew, within this time. */
 const PLACE_MS = 1000;
-/** Further calls are declined, and so are those with a longer key. Their clients retry without a place. */
+/** Further calls are declined, and their clients retry without a place. */
 const PLACES_MAX = 8192;
-const KEY_BYTES_MAX = 4096;
+/** Keys that begin with so many equal bytes share a queue. */
+const NAME_BYTES = 512;
+
+const nameOf = (key: Uint8Array): string => latin1(key.subarray(0, NAME_BYTES));
 
 interface Place {
   readonly id: bigint;
@@ -51,9 +54,8 @@ export class ReserveQueues {
   async reserve(ctx: TxnContext, request: ReserveRequest, admit: Admit): Promise<LinkAnswer> {
     const { id, keys, reads } = request;
     const [key] = keys;
-    if (key === undefined || key.length > KEY_BYTES_MAX || this.byTs.size >= PLACES_MAX)
-      return DECLINED;
-    if (!(await this.enter(id, latin1(key)))) return NO_GRANT;
+    if (key === undefined || this.byTs.size >= PLACES_MAX) return DECLINED;
+    if (!(await this.enter(id, nameOf(key)))) return NO_GRANT;
     const ts = await this.timestamps(1);
     if (typeof ts !== "bigint") return DECLINED;
     this.renew({ id, key, runTs: ts, ends: false });
@@ -73,7 +75,7 @@ export class ReserveQueues {
 
   renew({ ends, id, key, runTs }: RenewRequest): LinkAnswer {
     const place = this.byTs.get(id);
-    if (place?.name !== latin1(key)) return NO_GRANT;
+    if (place?.name !== nameOf(key)) return NO_GRANT;
     if (ends) {
       this.leave(place);
       return NO_GRANT;

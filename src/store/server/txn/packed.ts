@@ -28,7 +28,7 @@ import {
   TxnBlock,
 } from "../../txn/index.js";
 import type { Rpc } from "../rpc.js";
-import { ASSERTION_LEVELS, prewriteRequest } from "./requests.js";
+import { ASSERTION_LEVELS, prewriteRequest, snapshotOfRetry } from "./requests.js";
 
 /** What a handler gets in place of a decoded message. */
 export class PackedMessage {
@@ -74,6 +74,7 @@ export class PackedPrewrite implements PrewriteRequest {
   readonly primary: Uint8Array;
   readonly startTs: bigint;
   readonly forUpdateTs: bigint;
+  readonly readTs: bigint | undefined;
   readonly minCommitTs: bigint;
   readonly maxCommitTs: bigint;
   readonly skipConstraintCheck: boolean;
@@ -86,11 +87,12 @@ export class PackedPrewrite implements PrewriteRequest {
   constructor(
     readonly block: TxnBlock,
     context: kvrpcpb.Context,
-    readonly readTs?: bigint,
+    readTs?: bigint,
   ) {
     this.primary = block.bytesOf(TXN_PRIMARY);
     this.startTs = block.u64(TXN_START_TS);
     this.forUpdateTs = block.u64(TXN_FOR_UPDATE_TS);
+    this.readTs = readTs ?? snapshotOfRetry(context, this.forUpdateTs);
     this.minCommitTs = block.u64(TXN_MIN_COMMIT_TS);
     this.maxCommitTs = block.u64(TXN_MAX_COMMIT_TS);
     this.skipConstraintCheck = block.u32(TXN_SKIP_CONSTRAINT_CHECK) !== 0;

@@ -172,9 +172,9 @@ export function prewriteRequest(request: kvrpcpb.PrewriteRequest): Decoded<Prewr
   if (request.txnFileChunks.length > 0) return invalid("transaction files are not supported");
   const mutations = mutationsOf(request, forUpdateTs !== 0n);
   if (!mutations.ok) return mutations;
-  const isOwn = request.context?.requestSource === CLIENT_SOURCE;
+  const readTs = snapshotOfRetry(request.context, forUpdateTs);
   return ok({
-    ...(isOwn && forUpdateTs !== 0n && { readTs: forUpdateTs }),
+    ...(readTs !== undefined && { readTs }),
     kind: "prewrite",
     mutations: mutations.value,
     primary: kept(request.primaryLock),
@@ -192,6 +192,14 @@ export function prewriteRequest(request: kvrpcpb.PrewriteRequest): Decoded<Prewr
     assertionLevel: ASSERTION_LEVELS[request.assertionLevel] ?? "off",
     txnSource: toBigInt(request.context?.txnSource ?? 0),
   });
+}
+
+/** Returns the `readTs` of a prewrite. Our client has read the keys that it has not locked at for_update_ts. */
+export function snapshotOfRetry(
+  context: kvrpcpb.IContext | null,
+  forUpdateTs: bigint,
+): bigint | undefined {
+  return forUpdateTs !== 0n && context?.requestSource === CLIENT_SOURCE ? forUpdateTs : undefined;
 }
 
 /** Returns the command of a KvCommit. */

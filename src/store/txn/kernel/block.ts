@@ -6,6 +6,7 @@ import {
   alignUp,
   memcomparableEncode,
   SLICE_BYTES,
+  TXN_ACTIONS,
   TXN_COUNT,
   TXN_DECLINED,
   TXN_EXPIRES,
@@ -15,6 +16,7 @@ import {
   TXN_IS_PRIMARY,
   TXN_KEYS,
   TXN_MESSAGE_BYTES,
+  TXN_MUST_HOLD,
   TXN_PAYLOAD_BYTES,
   TXN_ROW_BYTES,
   TXN_ROW_FLAGS,
@@ -27,6 +29,8 @@ import { shortLivedCopy } from "./short_lived.js";
 
 /** A request with more keys is decoded in slices, so that other requests are served in between. */
 const KEYS_MAX = 1 << 16;
+/** Of kvrpcpb.PrewriteRequest.PessimisticAction. */
+const DO_CONSTRAINT_CHECK = 2;
 
 /** A copy of a block, which outlives the arena's scope. */
 export class TxnBlock {
@@ -97,6 +101,22 @@ export class TxnBlock {
     const row = this.u32(TXN_ROWS) + index * TXN_ROW_BYTES;
     const conditions = this.u32(row + TXN_ROW_FLAGS) & ~(TXN_EXPIRES | TXN_IS_PRIMARY);
     return conditions === 0 && this.u32(row + TXN_ROW_TYPE) !== WRITE_TYPE.lock;
+  }
+
+  /**
+   * Returns the numbers of the keys that a pessimistic transaction has not locked, and whose versions it has checked.
+   */
+  get constrained(): number[] {
+    const actions = this.bytesOf(TXN_ACTIONS);
+    const found: number[] = [];
+    for (let i = 0; i < this.keys.length; i++)
+      if (actions[i] === DO_CONSTRAINT_CHECK) found.push(i);
+    return found;
+  }
+
+  /** Whether the transaction must hold a pessimistic lock on some key. */
+  get holdsLocks(): boolean {
+    return (this.u32(TXN_FLAGS) & TXN_MUST_HOLD) !== 0;
   }
 
   u32(field: number): number {

@@ -120,7 +120,7 @@ each("a retry that awaits a write from elsewhere ends when that gives up", async
   };
   const error = await failureOf(db.transaction(work));
   assert.is(error.code, "RUTILE:Client:LockTimeout");
-  assert.match(error.message, /cannot end if it awaits this call/);
+  assert.match(error.message, MISTAKE);
   assert.is(await db.get("k"), 1);
 });
 

@@ -123,7 +123,7 @@ test("first reads, pages, blind writes and stamped pairs", () => {
 
 test("another answer declines a call, and a request without its parts is refused", () => {
   assert.is(direct.readAnswerOf(new Uint8Array(), 1), undefined);
-  assert.is(direct.writeAnswerOf(one(0x0a)), undefined);
+  assert.is(direct.writeAnswerOf(one(0x0a)).outcome.kind, "declined");
   for (const parse of [
     direct.readOf,
     direct.writeOf,

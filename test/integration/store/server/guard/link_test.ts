@@ -13,6 +13,7 @@ import { API_VERSION } from "../../../../../src/format/codec/index.js";
 import { fromBigInt, kvrpcpb, methodInfo, toBigInt } from "../../../../../src/format/pb/index.js";
 import { callUnary } from "../../../../../src/pd_client/index.js";
 import * as link from "../../../../../src/rpc/link/index.js";
+import { partsOf } from "../../../../../src/rpc/link/parts.js";
 import { whileServed } from "../../../../support/client/control_client.js";
 import { FRAME, FrameClient, grpcMessage } from "../../../../support/client/h2_frames.js";
 import { eventually } from "../../../../support/eventually.js";
@@ -75,7 +76,7 @@ function isServed(name: DirectName, { body, kind }: link.LinkFrame): boolean {
   if (kind !== link.FRAME.message) return false;
   if (link.isDirectWrite(DIRECT[name]) || name === "commit")
     return link.writeAnswerOf(body).outcome.kind === "written";
-  if (name === "reserve") return body.length > link.NO_GRANT.length;
+  if (name === "reserve") return (partsOf(body)?.[2]?.length ?? 0) > 0;
   if (name === "lockRead")
     return link.readAnswerOf(link.lockAnswerOf(body)?.read ?? link.DECLINED, 1) !== undefined;
   if (name === "lock") {
@@ -239,7 +240,7 @@ async function methodServes(
             startVersion: version,
             commitVersion: fromBigInt(ts + 1n),
           })
-        : name === "lock" || name === "reserve"
+        : name === "lock" || name === "lockRead"
           ? unary(client, "KvPessimisticLock", {
               context,
               startVersion: version,

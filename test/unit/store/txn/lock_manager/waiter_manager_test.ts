@@ -393,7 +393,7 @@ test("the edges of a wait follow the holders of a shared lock, and a verdict cou
     const sharedBy = (...holders: number[]): string[] => {
       const lock = newSharedLock(
         holders.map((ts) => pessimisticLock("k", ts)),
-        false,
+        true,
       );
       assert.equal(manager.acquired(1, encode("k"), lock), []);
       return detector.notes.splice(0);
@@ -410,6 +410,19 @@ test("the edges of a wait follow the holders of a shared lock, and a verdict cou
     assert.equal(detector.notes, ["-10>6"]);
     waits.mustBeEmpty();
   }
+});
+
+test("an open shared lock wakes the first force-lock request, which joins or closes it", () => {
+  const waits = new Waits();
+  const tokens = [10, 11].map((ts) => waits.wait(0, waitFor("k", ts, 4, FORCE)));
+  const woken = (isClosed: boolean) =>
+    waits.manager
+      .acquired(1, encode("k"), newSharedLock([pessimisticLock("k", 5)], isClosed))
+      .map(({ token, type }) => [token, type]);
+  assert.equal(woken(true), []);
+  assert.equal(woken(false), [[tokens[0], "resume"]]);
+  assert.equal(woken(false), [[tokens[1], "resume"]]);
+  waits.mustBeEmpty();
 });
 
 test.run();
