@@ -58,22 +58,31 @@ export async function lockThenBegin(
       return await attempt(primary, all, { ...wanted, start }, { context, resolver, op });
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      if (error.code === "RUTILE:Client:Timeout" || error.code === "RUTILE:Client:Aborted") {
-        const key = quoteKey(context.parts.mode.fromWire(primary));
-        const keys = all.length > 1 ? `${key} and ${all.length - 1} more` : key;
-        const how = error.code === "RUTILE:Client:Timeout" ? "timed out" : "aborted";
-        throw op.error(
-          error.code,
-          `${how} while waiting to lock ${keys}; nothing is written`,
-          error.cause,
-        );
-      }
-      if (!isRetryable(error)) throw error;
+      if (!isRetryable(error)) throw explained(error, primary, all.length, context);
       if (error instanceof DeadlockError) primary = all[0] as Uint8Array;
       // The pause lets the other transaction get ahead.
       await op.wait("txnLockFast", error.withoutRemedy);
     }
   }
+}
+
+/** The general remedy of these two codes leaves open whether something was written. */
+function explained(
+  error: ClientError,
+  first: Uint8Array,
+  count: number,
+  { parts }: TxnClientContext,
+): ClientError {
+  const isTimeout = error.code === "RUTILE:Client:Timeout";
+  if (!isTimeout && error.code !== "RUTILE:Client:Aborted") return error;
+  const keys = `${quoteKey(parts.mode.fromWire(first))}${count > 1 ? ` and ${count - 1} more` : ""}`;
+  const text = `${isTimeout ? "timed out" : "aborted"} while waiting to lock ${keys}; nothing is written`;
+  const remedy = isTimeout ? "Raise timeoutMs, or shorten the transactions that hold the key." : "";
+  return new ClientError(error.code, text, {
+    attempts: error.attempts,
+    cause: error.cause,
+    remedy,
+  });
 }
 
 async function attempt(
