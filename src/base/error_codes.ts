@@ -311,8 +311,8 @@ export const ERROR_CODES = {
     remedy: "Check that the store runs and that its advertised address can be reached from here.",
   },
   "RUTILE:Client:DiskFull": {
-    cause: "The disk of a store is full, so it takes no writes.",
-    remedy: "Make room on the disk of the store that the message names; reads and deletes go on.",
+    cause: "The disk of a store is full, or a store in memory is, so it takes no writes.",
+    remedy: "Make room in the store that the message names; reads and raw deletes go on.",
   },
   "RUTILE:Client:RegionUnavailable": {
     cause: "No store served the region for as long as the client may retry.",

@@ -13,6 +13,8 @@ export const LOADED = null;
 const IDLE_MS = 30_000;
 /** Jobs with files come back to back or seldom, and an idle thread never collects their buffers. */
 const BACKGROUND_IDLE_MS = 3000;
+/** A thread that could not start may have met a passing shortage, so another is tried after this time. */
+const BROKEN_MS = 2000;
 
 /** Whoever has taken a thread. */
 export interface ThreadUser<Message> {
@@ -34,7 +36,8 @@ export interface TakenThread {
 }
 
 interface Thread {
-  readonly worker: Worker;
+  /** Undefined if the system has refused it. */
+  readonly worker: Worker | undefined;
   readonly stop: Int32Array;
   isLoaded: boolean;
   isBackground: boolean;
@@ -44,7 +47,7 @@ interface Thread {
 
 export class ThreadPool {
   private readonly threads = new Set<Thread>();
-  private isBroken_ = false;
+  private brokenUntilMs = 0;
 
   /** `stop[0]` becomes 1 when the thread must end its task. */
   constructor(private readonly startWorker: (stop: Int32Array) => Worker) {}
@@ -56,9 +59,16 @@ export class ThreadPool {
     return count;
   }
 
-  /** Whether the last thread has died before it had loaded its program. */
+  /** Whether a thread is free for a read, and has loaded its program. */
+  get hasReady(): boolean {
+    for (const { isBackground, isLoaded, user } of this.threads)
+      if (isLoaded && !isBackground && user === undefined) return true;
+    return false;
+  }
+
+  /** Whether a thread has just died before it had loaded its program. */
   get isBroken(): boolean {
-    return this.isBroken_;
+    return performance.now() < this.brokenUntilMs;
   }
 
   /** Makes sure that a thread is free for a read, and returns whether it has loaded its program. */
@@ -66,17 +76,17 @@ export class ThreadPool {
     return this.free(false).isLoaded;
   }
 
-  /** Returns a free thread, or a new one. */
+  /** Returns a free thread, or a new one. If that cannot start, its user hears of its end. */
   take<Message>(user: ThreadUser<Message>): TakenThread {
     const thread = this.free(user.isBackground);
     clearTimeout(thread.idleTimer);
     thread.user = user;
     thread.isBackground = user.isBackground;
     Atomics.store(thread.stop, 0, 0);
-    if (user.holdsProcess) thread.worker.ref();
+    if (user.holdsProcess) thread.worker?.ref();
     const endHelp = beginHelp();
     return {
-      post: (message, transfer) => thread.worker.postMessage(message, transfer),
+      post: (message, transfer) => thread.worker?.postMessage(message, transfer),
       interrupt: () => void Atomics.store(thread.stop, 0, 1),
       release: () => {
         endHelp();
@@ -99,7 +109,14 @@ export class ThreadPool {
 
   private start(): Thread {
     const stop = new Int32Array(new SharedArrayBuffer(4));
-    const worker = this.startWorker(stop);
+    let cause = "it has ended";
+    let worker: Worker | undefined;
+    try {
+      worker = this.startWorker(stop);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "ERR_WORKER_INIT_FAILED") throw error;
+      cause = errorMessage(error);
+    }
     const thread: Thread = {
       worker,
       stop,
@@ -108,15 +125,19 @@ export class ThreadPool {
       user: undefined,
       idleTimer: undefined,
     };
-    let cause = "it has ended";
+    if (worker === undefined) {
+      this.brokenUntilMs = performance.now() + BROKEN_MS;
+      queueMicrotask(() => thread.user?.onEnd(cause));
+      return thread;
+    }
     worker.on("message", (message: unknown) => {
       thread.isLoaded = true;
-      this.isBroken_ = false;
+      this.brokenUntilMs = 0;
       if (message !== LOADED) thread.user?.onMessage(message);
     });
     worker.on("error", (error) => {
       cause = errorMessage(error);
-      this.isBroken_ = !thread.isLoaded;
+      if (!thread.isLoaded) this.brokenUntilMs = performance.now() + BROKEN_MS;
       this.forget(thread);
     });
     worker.on("exit", () => {
@@ -131,7 +152,7 @@ export class ThreadPool {
   private release(thread: Thread): void {
     thread.user = undefined;
     if (!this.threads.has(thread)) return;
-    thread.worker.unref();
+    thread.worker?.unref();
     const end = (): void => void this.end(thread);
     thread.idleTimer = thread.isBackground
       ? setTimeout(end, BACKGROUND_IDLE_MS)
@@ -144,9 +165,9 @@ export class ThreadPool {
     this.threads.delete(thread);
   }
 
-  private end(thread: Thread): Promise<number> {
+  private async end(thread: Thread): Promise<void> {
     assert(thread.user === undefined, "a thread ends only while it reads no lent data");
     this.forget(thread);
-    return thread.worker.terminate();
+    await thread.worker?.terminate();
   }
 }

@@ -386,6 +386,8 @@ export interface Engine {
   stats(): EngineStats;
   /** Returns the bytes of all keys and values. Only where there are no `tables`, and all is in memory. */
   bytesInMemory?(): number;
+  /** The same with an estimate of what its objects take. */
+  memoryTaken?(): number;
   /** Returns the approximate bytes of a range of one CF; cheap, may be off by a memtable's size. */
   approximateSize(cf: CfName, range: KeyRange): number;
   /** The same without blocking. Only where `approximateSize` waits for another thread. */
@@ -432,4 +434,6 @@ export interface EngineOptions {
   readonly readOnly?: ReadOnlyOptions | undefined;
   /** Called once with the first write or sync error, or a missed deadline of the bridge. */
   readonly onFatal: (error: Error) => void;
+  /** Gets what the owner of the process can mend, such as writes that wait behind its own work. */
+  readonly onWarning?: ((text: string) => void) | undefined;
 }

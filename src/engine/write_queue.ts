@@ -10,6 +10,7 @@
  * is final. Hot path.
  */
 
+import { bufferBytes } from "../base/config/index.js";
 import {
   assert,
   errorMessage,
@@ -26,7 +27,6 @@ import type { WriteObserver, WriteOptions } from "./types.js";
 const HEADER_BYTES = 12;
 const COUNT_OFFSET = 8;
 const GROUP_CAPACITY_MIN = 64 * 1024;
-const SPARE_BYTES_MAX = 32 * MIB;
 
 export interface WriteQueueLimits {
   /**
@@ -133,7 +133,7 @@ export class WriteQueue {
   /** Waiting groups, oldest first; new batches join the last one. */
   private readonly waiting: WriteGroup[] = [];
   private pendingBytes = 0;
-  private readonly spares = new SpareBuffers(SPARE_BYTES_MAX);
+  private readonly spares = new SpareBuffers(bufferBytes("spareWrites"));
   /** Whether a write was applied after the last sync. */
   private dirty = false;
   private fatal: Error | undefined;

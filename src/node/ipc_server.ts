@@ -1,5 +1,6 @@
 /** What other processes find at the IPC server of a node's directory (src/rpc/ipc). */
 import { errorMessage, reportedElsewhere, rethrowAssertion, TikvError } from "../base/index.js";
+import { onceWithFiles } from "../base/os/index.js";
 import {
   IpcClient,
   IpcServer,
@@ -70,7 +71,11 @@ export async function openNodeIpc(node: ServedNode, env: Environment): Promise<N
   const options = { dir, owner, services: servicesOf(node), onVisit: checkPlace };
   let ipcServer: Promise<IpcServer> | undefined;
   const pass = async (): Promise<Pass> => {
-    ipcServer ??= openIpcServer(options, env);
+    ipcServer ??= openIpcServer(options, env).catch((error: unknown) => {
+      // It may have met a passing shortage.
+      ipcServer = undefined;
+      throw error;
+    });
     return (await ipcServer).pass;
   };
   // The dashboard asks PD and the store as any client does.
@@ -93,10 +98,11 @@ export async function openNodeIpc(node: ServedNode, env: Environment): Promise<N
 
 function servicesOf(node: ServedNode): IpcServerOptions["services"] {
   const { addresses, dir, makeWay } = node;
+  const listen = onceWithFiles(() => node.listen());
   const port =
     (address: string): Serve =>
     async () => {
-      await node.listen();
+      await listen();
       return (socket) => acceptPortless(address, socket.once("close", giveBackAfterVisit));
     };
   return {

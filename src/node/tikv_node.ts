@@ -338,7 +338,12 @@ async function openStoreEngine(
 ): Promise<Engine> {
   if (dataDir !== "" && !readOnly) checkDataDir(dataDir);
   const path = dataDir === "" ? "" : join(dataDir, ENGINE_DIR);
-  const engine = await openEngine({ ...engineOptions(config, path, env.fatal), readOnly });
+  const onWarning = (text: string): void => env.logger.warn(text, { component: "engine" });
+  const engine = await openEngine({
+    ...engineOptions(config, path, env.fatal),
+    onWarning,
+    readOnly,
+  });
   env.shutdown.add("engine", () => engine.close());
   if (path !== "") lowerPriorityOf(COMPACTION_THREADS);
   bindEngineMetrics(env.metrics, engine, "kv");

@@ -1,6 +1,6 @@
 /** Maps a store's configuration keys to the options of the folders below. Mapping only. */
 
-import { blockCacheBytes, type TikvConfig } from "../base/config/index.js";
+import { blockCacheBytes, bufferBytes, type TikvConfig } from "../base/config/index.js";
 import { buildIdIn } from "../base/index.js";
 import { type EngineOptions, rangeCacheLimits } from "../engine/index.js";
 import { RAFTSTORE_DEFAULTS, type RaftstoreOptions } from "../store/raftstore/index.js";
@@ -59,6 +59,8 @@ export function raftstoreOptions(config: TikvConfig, placement: Placement): Raft
     version: TIKV_VERSION,
     gitHash: buildIdIn(apiVersionOf(config["storage.api-version"], config["storage.enable-ttl"])),
     capacityBytes: config["raftstore.capacity"],
+    inMemoryCapacityBytes: config["storage.in-memory-capacity"],
+    entryReserveBytes: bufferBytes("raftEntries"),
     diskStallTimeoutMs: config["raftstore.disk-stall-timeout"],
     inspectIntervalMs: config["raftstore.inspect-interval"],
     pdStoreHeartbeatTickIntervalMs: config["raftstore.pd-store-heartbeat-tick-interval"],
@@ -72,10 +74,7 @@ export function raftstoreOptions(config: TikvConfig, placement: Placement): Raft
 export function storageOptions(config: TikvConfig, memoryBytes = Infinity): StorageOptions {
   return {
     ...STORAGE_DEFAULTS,
-    readPoolMemoryMaxBytes: Math.min(
-      STORAGE_DEFAULTS.readPoolMemoryMaxBytes,
-      Math.floor(memoryBytes / 4),
-    ),
+    readPoolMemoryMaxBytes: bufferBytes("reads", memoryBytes),
     apiVersion: apiVersionOf(config["storage.api-version"], config["storage.enable-ttl"]),
     maxKeySizeBytes: config["storage.max-key-size"],
     raftEntryMaxSizeBytes: config["raftstore.raft-entry-max-size"],
@@ -94,6 +93,8 @@ export function storageOptions(config: TikvConfig, memoryBytes = Infinity): Stor
     feed: {
       minTsIntervalMs: config["cdc.min-ts-interval"],
       memoryQuotaBytes: config["cdc.sink-memory-quota"],
+      waitingMaxBytes: bufferBytes("feedEntries", memoryBytes),
+      subscriptionsMaxBytes: bufferBytes("subscriptions", memoryBytes),
       scanConcurrency: config["cdc.incremental-scan-concurrency"],
       scansMax: config["cdc.incremental-scan-concurrency-limit"],
       scanBytesPerSecond: config["cdc.incremental-scan-speed-limit"],
@@ -170,6 +171,7 @@ export function raftTransportOptions(config: TikvConfig): RaftTransportOptions {
   return {
     ...RAFT_TRANSPORT_DEFAULTS,
     grpcRaftConnNum: config["server.grpc-raft-conn-num"],
+    raftClientQueueMaxBytes: bufferBytes("raftMessages"),
     raftClientQueueSize: config["server.raft-client-queue-size"],
     raftMsgMaxBatchSize: config["server.raft-msg-max-batch-size"],
     maxGrpcSendMsgLen: config["server.max-grpc-send-msg-len"],

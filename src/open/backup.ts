@@ -8,7 +8,7 @@ import {
   TEXT,
   withoutSecrets,
 } from "../base/index.js";
-import { startWorker } from "../base/os/index.js";
+import { onceWithFiles, startWorker } from "../base/os/index.js";
 import { startTimer, type Timer } from "../base/timers/index.js";
 import { type BackupOptions, type BackupResult, ClientError } from "../client/index.js";
 import {
@@ -91,10 +91,17 @@ function targetOf(given: unknown): string {
   return /^\w\w+:\/\//.test(text) ? text : resolve(text);
 }
 
+/** Most programs take no backup, and should not wait for this module at their start. */
+const loadStorage = onceWithFiles(() => import("../engine/external_storage/index.js"));
+
 /** The thread gets an absolute path, which no longer shows that "~/b" or "host:b" was meant as another place. */
 async function checkName(given: string | URL): Promise<void> {
-  // Most programs take no backup, and should not wait for this module at their start.
-  const { parseLocation } = await import("../engine/external_storage/index.js");
+  const { parseLocation } = await loadStorage().catch((error: unknown) => {
+    rethrowAssertion(error);
+    throw new ClientError("RUTILE:ExternalStorage:Failed", `backup: ${errorMessage(error)}`, {
+      remedy: "",
+    });
+  });
   try {
     parseLocation(`${given}`);
   } catch (error) {

@@ -1,10 +1,14 @@
 /** open(): the client of connect() with transactional keys only, on a cluster or on a directory. */
-import { invalidValueText, withoutSecrets } from "../base/index.js";
-import type { Client } from "../client/index.js";
+import { invalidValueText, TikvError, withoutSecrets } from "../base/index.js";
+import { onceWithFiles } from "../base/os/index.js";
+import { type Client, ClientError } from "../client/index.js";
 import { connectOptions, connectTransactional, invalidArgument } from "../client/internal.js";
 import { BackupThreads } from "./backup.js";
 import { warnProgram } from "./last_words.js";
 import { type OpenOptions, type OpenTarget, placeOf } from "./target.js";
+
+/** Loaded on demand, so that a program that opens only clusters loads no server. */
+const loadEmbedded = onceWithFiles(() => import("./embedded.js"));
 
 /**
  * Returns a client whose keys are all transactional: single calls, batches and transactions see each
@@ -50,7 +54,9 @@ export async function open(target: OpenTarget, options: OpenOptions = {}): Promi
       target: withoutSecrets(place.path),
     });
   }
-  // Loaded here, so that a program that opens only clusters loads no server.
-  const { openEmbedded } = await import("./embedded.js");
+  const { openEmbedded } = await loadEmbedded().catch((error: unknown) => {
+    if (!(error instanceof TikvError)) throw error;
+    throw new ClientError(error.code, error.message, { remedy: "" });
+  });
   return openEmbedded(place.path, config, how, ofClient);
 }

@@ -154,7 +154,12 @@ class NodePort {
   private readonly pass = async (): Promise<Pass> => {
     this.failure.signal.throwIfAborted();
     this.passing ??= new Promise((resolve, reject) => {
-      this.onPass = (answer) => ("key" in answer ? resolve(answer) : reject(errorOf(answer)));
+      this.onPass = (answer) => {
+        if ("key" in answer) return resolve(answer);
+        // The socket may open at the next try.
+        this.passing = undefined;
+        reject(errorOf(answer));
+      };
       void this.ended.then(() => reject(this.failure.signal.reason));
       this.channel.port1.postMessage({ kind: "pass" } satisfies ToNode);
     });

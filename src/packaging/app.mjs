@@ -21,6 +21,7 @@ const ENTRIES = [
   "cli/main.js",
   "client/index.js",
   "engine/librocksdb/reader_thread.js",
+  "engine/librocksdb/writer_thread.js",
   "node/diagnostics/thread.js",
   "node/restore/thread/main.js",
   "open/index.js",

@@ -83,3 +83,11 @@ export function cpuCoresQuota(root = "/"): number {
   });
   return Math.min(allowedCores(root), ...quotas);
 }
+
+let cores: number | undefined;
+
+/** Returns how many threads can compute at once under the quota; the base of every count of threads. */
+export function usableCores(): number {
+  cores ??= Math.max(1, Math.ceil(Math.min(cpuCoresQuota(), availableParallelism())));
+  return cores;
+}

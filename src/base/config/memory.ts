@@ -5,7 +5,7 @@
  */
 import { totalmem } from "node:os";
 import { GIB, MIB } from "../index.js";
-import { cgroupFiles } from "./cgroup.js";
+import { cgroupFiles, usableCores } from "./cgroup.js";
 
 /** Above memory.high the process is not killed, but it is slowed down to a crawl. */
 const V2_LIMIT_FILES = ["memory.max", "memory.high"];
@@ -36,6 +36,19 @@ export function usableMemoryBytes(): number {
   return usableBytes;
 }
 
+/** Returns `wantedBytes`, or this share of the memory if that is less. */
+function withinMemory(wantedBytes: number, share: number, memoryBytes: number): number {
+  return Math.min(
+    wantedBytes,
+    Math.max(FOLLOWING_MIN_BYTES, Math.floor((memoryBytes * share) / MIB) * MIB),
+  );
+}
+
+/** Returns how many threads one pool may have. Each takes 10 to 30 MiB. */
+export function threadsInMemory(memoryBytes = usableMemoryBytes()): number {
+  return Math.max(1, Math.floor(memoryBytes / (256 * MIB)));
+}
+
 /** Returns the block cache in bytes; 0B in the configuration stands for a share of the memory. */
 export function blockCacheBytes(
   config: { readonly "storage.block-cache.capacity": number },
@@ -58,7 +71,39 @@ const MEMORY_SHARES = {
   "limits.read-budget-size": 1 / 8,
   "limits.connection-buffered-size": 1 / 8,
   "cdc.sink-memory-quota": 1 / 8,
+  "storage.in-memory-capacity": 1 / 4,
 } as const;
+
+/** The same for the large buffers that have no key: the size of each, and its greatest share. */
+const BUFFERS = {
+  /** Results of running reads. */
+  reads: [512 * MIB, 1 / 4],
+  /** The keys of all locks, and the records of new ones. */
+  lockKeys: [128 * MIB, 1 / 32],
+  lockValues: [64 * MIB, 1 / 64],
+  /** Of an engine's write queue, for reuse. */
+  spareWrites: [32 * MIB, 1 / 128],
+  /** What the entry caches of all Regions may borrow. */
+  raftEntries: [64 * MIB, 1 / 64],
+  /** Messages that wait for one connection to another store. */
+  raftMessages: [128 * MIB, 1 / 32],
+  /** Entries whose changes wait for the disk, and the subscriptions of all watches. */
+  feedEntries: [128 * MIB, 1 / 32],
+  subscriptions: [256 * MIB, 1 / 16],
+  /** Changes that a continuous backup has not written yet. */
+  backupChanges: [384 * MIB, 3 / 32],
+  /** Segments ahead of a replay, and the first parts of objects ahead of any reader of a target. */
+  replayAhead: [32 * MIB, 1 / 64],
+  objectsAhead: [256 * MIB, 1 / 16],
+  /** The keys that an undo has read from a log. */
+  undoKeys: [256 * MIB, 1 / 16],
+} as const;
+
+/** Returns the most bytes of a buffer. */
+export function bufferBytes(name: keyof typeof BUFFERS, memoryBytes = usableMemoryBytes()): number {
+  const [wantedBytes, share] = BUFFERS[name];
+  return withinMemory(wantedBytes, share, memoryBytes);
+}
 
 type FollowingKey = keyof typeof MEMORY_SHARES;
 
@@ -73,8 +118,22 @@ export function followMemory<V extends Readonly<Record<FollowingKey, number>>>(
 ): V {
   const lowered: Partial<Record<FollowingKey, number>> = {};
   for (const [key, share] of Object.entries(MEMORY_SHARES) as [FollowingKey, number][]) {
-    const shareBytes = Math.max(FOLLOWING_MIN_BYTES, Math.floor((memoryBytes * share) / MIB) * MIB);
-    if (!given.has(key)) lowered[key] = Math.min(values[key], shareBytes);
+    if (!given.has(key)) lowered[key] = withinMemory(values[key], share, memoryBytes);
   }
   return { ...values, ...lowered };
+}
+
+const THREAD_KEYS = ["backup.num-threads", "import.num-threads"] as const;
+
+/** Returns `values` with the default counts of threads lowered to `threads`. */
+export function followThreads<V extends Readonly<Record<(typeof THREAD_KEYS)[number], number>>>(
+  values: V,
+  given: ReadonlySet<string>,
+  threads = Math.min(usableCores(), threadsInMemory()),
+): V {
+  const keys = THREAD_KEYS.filter((key) => !given.has(key));
+  return {
+    ...values,
+    ...Object.fromEntries(keys.map((key) => [key, Math.min(values[key], threads)])),
+  };
 }

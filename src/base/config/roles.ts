@@ -4,7 +4,7 @@
  */
 import { dirname, join } from "node:path";
 import { SHORTHAND_FIELDS, spellOut } from "./membership.js";
-import { followMemory } from "./memory.js";
+import { followMemory, followThreads } from "./memory.js";
 import { checkPd, PD_FIELDS } from "./pd.js";
 import { followDefaults } from "./raftstore.js";
 import { type Fields, type Values, withoutScheme } from "./schema.js";
@@ -115,7 +115,8 @@ function withImpliedTtl(values: readonly FlagValue[]): readonly FlagValue[] {
 /** Returns a store's values with the defaults that follow other keys or the memory. */
 function filledStore(values: TikvConfig, given: ReadonlySet<string>): TikvConfig {
   const hasTtl = values["storage.enable-ttl"] || values["storage.api-version"] === 2;
-  return followMemory(followDefaults({ ...values, "storage.enable-ttl": hasTtl }, given), given);
+  const followed = followDefaults({ ...values, "storage.enable-ttl": hasTtl }, given);
+  return followThreads(followMemory(followed, given), given);
 }
 
 function filled<R extends Role>(

@@ -113,6 +113,12 @@ export const TIKV_FIELDS = {
     "1PiB",
     "Free space to keep on the disk; writes are refused below half of it. TiKV's default is 5GB.",
   ),
+  "storage.in-memory-capacity": size(
+    "1GiB",
+    "1MiB",
+    "1PiB",
+    'Data, with its old versions, above which a store in memory (":memory:", --memory) refuses writes.',
+  ),
   "storage.max-key-size": size("8KiB", "1B", "64KiB", "Longest key."),
   "storage.scheduler-pending-write-threshold": online(
     size(

@@ -1,4 +1,5 @@
 export { isClutter } from "./clutter.js";
+export { hasSpareFiles, lacksFiles, onceWithFiles } from "./descriptors.js";
 export { guardExit, throughExitGate } from "./exit_gate.js";
 export { syncDirectory, syncFileData, syncParents, syncPath, syncPathLater } from "./file_sync.js";
 export { makeDirectory } from "./make_dir.js";

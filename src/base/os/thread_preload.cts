@@ -50,6 +50,14 @@ const closeLater = counted(
 for (const name of ["appendFile", "readFile", "truncate", "writeFile"] as const) {
   Object.assign(promises, { [name]: counted<unknown>(promises[name]) });
 }
+// The loader names a module by its URL. In libuv's pool, its read would wait behind all that a program has queued there.
+const { readFile } = promises;
+Object.assign(promises, {
+  readFile: async (...args: Parameters<typeof readFile>) =>
+    args.length === 1 && args[0] instanceof URL && args[0].pathname.endsWith(".js")
+      ? fs.readFileSync(args[0])
+      : readFile(...args),
+});
 Object.assign(promises, { open: countedOpen(promises.open), opendir: countedOpen(promises.opendir) });
 // Streams close their files with it.
 Object.assign(fs, {

@@ -4,6 +4,9 @@
  * It alternates between snapshots, so a get does not wait behind all the keys of a batch.
  */
 import { assert, KIB, MIB, TikvError } from "../../base/index.js";
+import { lacksFiles } from "../../base/os/index.js";
+import { poll } from "../../base/timers/index.js";
+import { SHORTAGE_PACE } from "../file_shortage.js";
 import type { OpenHandles } from "../open_handles.js";
 import type { PointReads, Snapshot } from "../types.js";
 import type { Fetched } from "./fetched.js";
@@ -178,10 +181,15 @@ export class Fetcher<S extends DiskSnapshot> {
       this.deliver(job, answers);
       this.dispatch();
     };
-    const running = this.port
-      .read(job)
+    const read = (): Promise<JobAnswers> =>
       // Assertions: those who asked are rejected with it.
-      .then(end, (error: Error) => end({ found: job.map(() => error), tookMs: 0 }));
+      this.port.read(job).catch((error: Error) => ({ found: job.map(() => error), tookMs: 0 }));
+    // RocksDB opens a table file at its first read.
+    const isSettled = ({ found }: JobAnswers): boolean =>
+      !found.some(
+        (answer, i) => answer instanceof Error && lacksFiles(answer) && !job[i]?.order.isReleased,
+      );
+    const running = poll(SHORTAGE_PACE, read, isSettled).then(end);
     this.jobs.add(running);
   }
 

@@ -1,8 +1,8 @@
 /**
  * The engine on the system's librocksdb: native snapshots, native range deletes, batched reads into
- * linear memory. Reads are synchronous calls; writes, log syncs, compactions, opening and closing
- * run on koffi's thread pool, except for small writes without a sync. One native write is in flight
- * at a time (write_queue.ts).
+ * linear memory. Reads are synchronous calls; compactions, opening and closing run on libuv's
+ * thread pool. Writes and log syncs run there or in writers.ts, except for small writes without a sync.
+ * One native write is in flight at a time (write_queue.ts).
  * Not here: the marker of the directory (format.ts) and its checks (check/). Hot path.
  */
 
@@ -21,6 +21,7 @@ import { lockedError } from "../directory/holder.js";
 import type { DirectoryLock } from "../directory/lock.js";
 import { DirectoryPlace, inPlaceOnly } from "../directory/place.js";
 import { DiskProbe } from "../directory/probe.js";
+import { withSpareFiles } from "../file_shortage.js";
 import { LockKeys } from "../locks/keys.js";
 import { isNotedUnlocked, noteUnlocked } from "../locks/unlocked_note.js";
 import { OpenHandles } from "../open_handles.js";
@@ -49,6 +50,7 @@ import { withNativeOptions } from "./options.js";
 import { DiskReaders } from "./readers.js";
 import { LibrocksdbSnapshot } from "./snapshot.js";
 import { threadEndOf } from "./thread_end.js";
+import { Writers } from "./writers.js";
 
 /**
  * Opens a locked directory; `close` releases the lock. Errs with TikvError RUTILE:Engine:Unavailable,
@@ -152,6 +154,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
   private readonly handles = new OpenHandles();
   readonly locks = new LockKeys(this.handles, () => this.engineSnapshot());
   private readonly readers: DiskReaders;
+  private readonly writers: Writers;
   private readonly fetcher: Fetcher<LibrocksdbSnapshot>;
   private readonly cache: RangeCache;
   private readonly probe: DiskProbe;
@@ -177,7 +180,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
 
   constructor(
     database: NativeDatabase,
-    { flushAtClose, onFatal, rangeCache, readOnly }: EngineOptions,
+    { flushAtClose, onFatal, rangeCache, readOnly, writeBufferBytes }: EngineOptions,
     private readonly lock: DirectoryLock,
   ) {
     super();
@@ -202,13 +205,13 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     const native = { apply: this.apply.bind(this), syncLog: this.syncLog.bind(this) };
     const port = inPlaceOnly(native, () => place.loss());
     this.flushesAtClose = () => flushAtClose === true && !readOnly && place.loss() === undefined;
-    this.readers = new DiskReaders({ library: api.file, db: database.db, path: database.path });
+    this.readers = new DiskReaders(database);
+    this.writers = new Writers(api);
     this.fetcher = new Fetcher(this.readers, this.handles);
     this.cache = new RangeCache(this.handles, rangeCache);
-    this.queue = new WriteQueue(
-      this.cache.watch(this.fetcher.writes.watch(this.locks.watch(port))),
-      onFatal,
-    );
+    const watched = this.cache.watch(this.fetcher.writes.watch(this.locks.watch(port)));
+    const property = (name: string): number => database.property(name);
+    this.queue = new WriteQueue(withSpareFiles(watched, writeBufferBytes, property), onFatal);
     this.compactor = new Compactor(database, this.note);
     this.tables = new RocksdbTables(this, this.handles, {
       property: (name) => database.propertyText(name),
@@ -306,7 +309,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     this.cache.stop();
     await this.queue.close();
     await this.probe.close();
-    await this.readers.close();
+    await Promise.all([this.readers.close(), this.writers.close()]);
     if (this.flushesAtClose()) await this.emptyLog();
     await this.compactor.stop();
     const { api, db } = this.database;
@@ -337,7 +340,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
   }
 
   private async syncLog(): Promise<void> {
-    await this.database.callAsync("rocksdb_flush_wal", this.database.db, 1);
+    await this.database.callAsync(this.writers, "rocksdb_flush_wal", this.database.db, 1);
     this.unsynced.wrote(0, true);
   }
 
@@ -351,9 +354,11 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     const isSmall = representation.length <= INLINE_BYTES_MAX && records <= INLINE_RECORDS_MAX;
     try {
       const isWritten = !sync && isSmall && this.writeInline(batch);
-      if (!isWritten) await this.database.callAsync("rocksdb_write", db, options, batch);
+      if (!isWritten)
+        await this.database.callAsync(this.writers, "rocksdb_write", db, options, batch);
       this.unsynced.wrote(records, sync);
-      if (this.note?.isDueAfter(representation.length)) await this.note.update();
+      // The note goes through libuv's pool, for which no write may wait.
+      if (this.note?.isDueAfter(representation.length)) void this.note.update();
     } finally {
       api.rocksdb_writebatch_destroy(batch);
     }

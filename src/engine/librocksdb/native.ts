@@ -12,9 +12,10 @@ import { assert, TikvError, TWO_32, utf8Decode } from "../../base/index.js";
 import { UNKNOWN } from "../arena_get.js";
 import { CF_PREFIX } from "../cf.js";
 import { withPath } from "../directory/lock.js";
-import { helped } from "../thread_exit.js";
 import type { CfName } from "../types.js";
 import { addressOf, allocateFixed, type FixedBlock, type Librocksdb } from "./api.js";
+import type { WriteCall } from "./writer_thread.js";
+import type { Writers } from "./writers.js";
 
 const ERROR_AT = 0;
 const LENGTH_AT = 8;
@@ -111,17 +112,10 @@ export class NativeDatabase {
     throw error;
   }
 
-  /** Runs a call, whose last argument is an error pointer, on the thread pool. One at a time. */
-  callAsync(name: "rocksdb_write" | "rocksdb_flush_wal", ...args: number[]): Promise<void> {
-    const errorAddress = this.block.address + ASYNC_ERROR_AT;
-    return helped((resolve, reject) => {
-      this.api[name].async(...args, errorAddress, (error: Error | null) => {
-        if (error !== null) reject(error);
-        else if (loadU64(this.block.words, ASYNC_ERROR_AT) !== 0) {
-          reject(this.takeError(ASYNC_ERROR_AT));
-        } else resolve();
-      });
-    });
+  /** Runs a call, whose last argument is an error pointer, on another thread. One at a time. */
+  async callAsync(writers: Writers, ...call: WriteCall): Promise<void> {
+    await writers.run([...call, this.block.address + ASYNC_ERROR_AT]);
+    if (loadU64(this.block.words, ASYNC_ERROR_AT) !== 0) throw this.takeError(ASYNC_ERROR_AT);
   }
 
   private takeError(offset: number): TikvError {

@@ -6,6 +6,7 @@
 import { mkdtempSync, rmSync, statfsSync } from "node:fs";
 import { devNull, tmpdir } from "node:os";
 import { join } from "node:path";
+import { usableCores } from "../../base/config/index.js";
 import { MIB } from "../../base/index.js";
 import { type EngineOptions, OPEN_TABLES_MAX } from "../types.js";
 import type { Librocksdb } from "./api.js";
@@ -73,7 +74,10 @@ export async function withNativeOptions<T>(
   api.rocksdb_options_set_compression(native, COMPRESSION_SNAPPY);
   api.rocksdb_options_set_write_buffer_size(native, options.writeBufferBytes);
   api.rocksdb_options_set_max_write_buffer_number(native, MEMTABLES_MAX);
-  api.rocksdb_options_set_max_background_jobs(native, BACKGROUND_JOBS_MAX);
+  api.rocksdb_options_set_max_background_jobs(
+    native,
+    Math.min(BACKGROUND_JOBS_MAX, usableCores() + 1),
+  );
   api.rocksdb_options_set_max_open_files(native, options.openTablesMax ?? OPEN_TABLES_MAX);
   api.rocksdb_options_set_bytes_per_sync(native, BYTES_PER_SYNC);
   // A reader may have nowhere to write. RocksDB does without a log that it cannot create.

@@ -1,53 +1,67 @@
 /**
  * The threads that wait for the disk in place of the event loop (../cold). They start when a job finds
- * none free, and end after a while without one.
+ * none free, and end after a while without one. While none can start, the event loop reads by itself.
  */
-import { TikvError } from "../../base/index.js";
+import { threadsInMemory, usableCores } from "../../base/config/index.js";
 import { startWorker } from "../../base/os/index.js";
 import type { Asked, DiskPort } from "../cold/fetcher.js";
 import { decodeAnswers, encodeNeeds, type JobAnswers } from "../cold/need.js";
 import { ThreadPool } from "../thread_pool.js";
 import type { LentSnapshot } from "../types.js";
+import { FetchJob } from "./fetch_job.js";
+import type { NativeDatabase } from "./native.js";
 import type { LibrocksdbSnapshot } from "./snapshot.js";
 
 /** The start data of a thread. */
 type ReaderStart = Omit<LentSnapshot, "snapshot">;
 
 const THREADS_MAX = 8;
+/** They wait for the disk most of the time. */
+const THREADS_PER_CORE = 4;
 /** A thread holds one job at a time, so a larger heap would only be unused memory. */
 const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 4 };
 
 export class DiskReaders implements DiskPort<LibrocksdbSnapshot> {
   private readonly pool: ThreadPool;
 
-  constructor(database: ReaderStart) {
+  private readonly threadsMax = Math.min(
+    THREADS_MAX,
+    THREADS_PER_CORE * usableCores(),
+    threadsInMemory(),
+  );
+
+  constructor(private readonly database: NativeDatabase) {
+    const start: ReaderStart = { library: database.api.file, db: database.db, path: database.path };
     this.pool = new ThreadPool(() => {
       const program = new URL("./reader_thread.js", import.meta.url);
-      return startWorker(program, { workerData: database, resourceLimits: RESOURCE_LIMITS });
+      return startWorker(program, { workerData: start, resourceLimits: RESOURCE_LIMITS });
     });
   }
 
   /** Beyond two, threads start one by one: each costs a tenth of a second, and the disk may turn out to be fast. */
   get jobsMax(): number {
-    return Math.min(THREADS_MAX, Math.max(2, this.pool.loaded + 1));
+    return Math.min(this.threadsMax, Math.max(2, this.pool.loaded + 1));
   }
 
-  read(job: readonly Asked<LibrocksdbSnapshot>[]): Promise<JobAnswers> {
-    return new Promise((resolve, reject) => {
-      const needs = encodeNeeds(job, ({ order }) => order.source.handle);
+  async read(job: readonly Asked<LibrocksdbSnapshot>[]): Promise<JobAnswers> {
+    const { pool } = this;
+    const needs = encodeNeeds(job, ({ order }) => order.source.handle);
+    const answers = pool.isBroken && !pool.hasReady ? undefined : await this.inThread(needs);
+    return decodeAnswers(answers ?? new FetchJob(this.database, needs).answer());
+  }
+
+  /** Resolves with undefined if the thread has ended. */
+  private inThread(needs: Uint8Array): Promise<Uint8Array | undefined> {
+    return new Promise((resolve) => {
+      const settle = (answers?: Uint8Array): void => {
+        thread.release();
+        resolve(answers);
+      };
       const thread = this.pool.take<Uint8Array>({
         isBackground: false,
         holdsProcess: true,
-        onMessage: (answers) => {
-          thread.release();
-          resolve(decodeAnswers(answers));
-        },
-        onEnd: (cause) => {
-          thread.release();
-          reject(
-            new TikvError("KV:Engine:Engine", `a thread that reads the disk has failed: ${cause}`),
-          );
-        },
+        onMessage: settle,
+        onEnd: () => settle(),
       });
       thread.post(needs);
     });

@@ -15,6 +15,7 @@
  */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { bufferBytes } from "../../base/config/index.js";
 import {
   assert,
   compareBytes,
@@ -35,8 +36,6 @@ import { LockChanges } from "./changes.js";
 import { LockSnapshot } from "./snapshot.js";
 import { LockValues } from "./values.js";
 
-/** Most memory for the keys, bytes; enough for about 400,000 locks with keys of usual length. */
-const LOCK_KEYS_BYTES_MAX = 128 << 20;
 /** Measured cost of a key beside its bytes: an array object and its places in the tree. */
 const KEY_OVERHEAD_BYTES = 230;
 /** Most keys of one slice of a load, and most bytes of them. */
@@ -102,7 +101,7 @@ export class LockKeys {
   constructor(
     handles: OpenHandles,
     engineSnapshot: () => Snapshot,
-    bytesMax = LOCK_KEYS_BYTES_MAX,
+    bytesMax = bufferBytes("lockKeys"),
   ) {
     this.handles = handles;
     this.engineSnapshot = engineSnapshot;

@@ -5,10 +5,9 @@
  * record. So the entry is right for every snapshot that was taken after that write had ended. A key without
  * an entry may have a lock all the same. Hot path.
  */
+import { bufferBytes } from "../../base/config/index.js";
 import type { BatchRecords } from "../batch_records.js";
 
-/** Further locks get no entry. */
-const BYTES_MAX = 64 << 20;
 const ENTRY_OVERHEAD_BYTES = 120;
 
 interface Entry {
@@ -24,6 +23,8 @@ export function bufferOn(bytes: Uint8Array): Buffer {
 }
 
 export class LockValues {
+  /** Further locks get no entry. */
+  private readonly bytesMax = bufferBytes("lockValues");
   /** The number of writes with locks that have ended. */
   ended = 0;
   /** By the key with its CF prefix byte, as `latin1` gives it. */
@@ -45,7 +46,7 @@ export class LockValues {
         const name = text(keyAt, keyEnd);
         this.forget(name);
         const bytes = this.bytes + ENTRY_OVERHEAD_BYTES + name.length + valueEnd - valueAt;
-        if (bytes > BYTES_MAX) return;
+        if (bytes > this.bytesMax) return;
         this.entries.set(name, { record: text(valueAt, valueEnd), stamp });
         this.bytes = bytes;
       },

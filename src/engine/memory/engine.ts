@@ -24,6 +24,9 @@ import { WriteQueue } from "../write_queue.js";
 import { MemoryIter } from "./iter.js";
 import { MemoryTree, TreeCursor, type TreeNode, treeGet, treeIsEmpty } from "./tree.js";
 
+/** Two arrays with their buffers, and a share of a node. */
+const ENTRY_OVERHEAD_BYTES = 400;
+
 /**
  * The simulated disk of a memory engine. One engine at a time has it open. With `journal` it
  * records all native writes, so that a crash can lose those since the last sync.
@@ -166,6 +169,10 @@ export class MemoryEngine extends QueuedEngine implements Engine {
 
   bytesInMemory(): number {
     return this.tree.sizeBytes;
+  }
+
+  memoryTaken(): number {
+    return this.tree.sizeBytes + ENTRY_OVERHEAD_BYTES * this.tree.count;
   }
 
   /** Exact, and O(keys of the range). */

@@ -16,11 +16,13 @@ import { lockedError } from "../directory/holder.js";
 import type { DirectoryLock } from "../directory/lock.js";
 import { DirectoryPlace, inPlaceOnly } from "../directory/place.js";
 import { DiskProbe } from "../directory/probe.js";
+import { withSpareFiles } from "../file_shortage.js";
 import { LockKeys } from "../locks/keys.js";
 import { isNotedUnlocked, noteUnlocked } from "../locks/unlocked_note.js";
 import { OpenHandles } from "../open_handles.js";
 import { pressureOf } from "../pressure.js";
 import { QueuedEngine } from "../queued_engine.js";
+import { POOL_WARNING, PoolWatch } from "../shared_pool.js";
 import { ENGINE_SUPPORTS } from "../supports.js";
 import { closingWork } from "../tables/closing.js";
 import { ALL_KEYS, RocksdbTables } from "../tables/files.js";
@@ -107,6 +109,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   private readonly fetcher: Fetcher<RocksdbSnapshot>;
   private readonly cache: RangeCache;
   private readonly probe: DiskProbe;
+  private readonly pool: PoolWatch;
   /** Reads of the newest state that pass the cache by. */
   private readonly uncached: PointReads = {
     get: (cf, key) => this.uncached.multiGet(cf, [key])[0],
@@ -127,6 +130,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     super();
     this.path = options.path;
     this.probe = new DiskProbe(lock.pinnedPath);
+    this.pool = new PoolWatch(() => options.onWarning?.(POOL_WARNING));
     this.flushAtClose = options.flushAtClose === true && !options.readOnly;
     this.cache = new RangeCache(this.handles, options.rangeCache);
     this.bridge = new RocksdbBridge(tuning.workerUrl, {
@@ -150,7 +154,11 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     const watched = this.cache.watch(this.fetcher.writes.watch(this.locks.watch(port)), () =>
       this.engineSnapshot(),
     );
-    this.queue = new WriteQueue(watched, options.onFatal);
+    const property = (name: string): number => Number(this.properties.get(name));
+    this.queue = new WriteQueue(
+      withSpareFiles(watched, options.writeBufferBytes, property),
+      options.onFatal,
+    );
     this.tables = new RocksdbTables(this, this.handles, {
       property: (name) => this.properties.get(name),
       // The binding cannot rewrite the last level on request.
@@ -277,7 +285,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
 
   private async apply(records: BatchRecords, sync: boolean): Promise<void> {
     const pin = this.snapshots.beforeWrite(records.index.count === 0);
-    await this.bridge.write(records, sync, pin);
+    await this.pool.during(this.bridge.write(records, sync, pin));
     this.snapshots.afterWrite();
   }
 

@@ -205,10 +205,11 @@ export function flashbackNotPrepared(regionId: number): RegionError {
 }
 
 /** The disk has too little free space left for writes. */
-export function diskFull(storeId: number): RegionError {
-  const reason =
-    "propose failed: tikv disk full, cmd diskFullOpt=AllowedOnAlmostFull, " +
-    "leader diskUsage=AlreadyFull";
+export function diskFull(
+  storeId: number,
+  reason = "propose failed: tikv disk full, cmd diskFullOpt=AllowedOnAlmostFull, " +
+    "leader diskUsage=AlreadyFull",
+): RegionError {
   const message = `store ids [${storeId}], errmsg ${reason}`;
   return { kind: "diskFull", message, storeIds: [storeId], reason };
 }

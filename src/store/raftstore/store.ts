@@ -29,6 +29,7 @@ import { HibernatedPeers } from "./hibernate/hibernated_peers.js";
 import { GrantedLease } from "./liveness/granted_lease.js";
 import { BEATS_PER_TIMEOUT } from "./liveness/neighbour.js";
 import { StoreLiveness } from "./liveness/store_liveness.js";
+import { CacheReserve } from "./log/cache_reserve.js";
 import { RoundBatch } from "./log/round_batch.js";
 import { truncateSoleLog } from "./log/sole_log.js";
 import { RoundWriter } from "./log/write_task.js";
@@ -159,11 +160,20 @@ export class Store implements RegionRouter {
     this.counters = new RaftstoreMetrics(metrics);
     this.raftMetrics = new RaftMetrics(metrics);
     this.router = new RaftRouter(this.raftMetrics);
-    this.peers = new StorePeers(this.router, this.storage);
+    this.peers = new StorePeers(
+      this.router,
+      this.storage,
+      new CacheReserve(options.entryReserveBytes),
+    );
     const { notify } = this.router;
     this.disk = new DiskMonitor(
-      { dataDir, reserveBytes, isReadOnly: port.engine.isReadOnly },
-      { clock, statFs, logger },
+      {
+        dataDir,
+        reserveBytes,
+        memoryBytes: options.inMemoryCapacityBytes,
+        isReadOnly: port.engine.isReadOnly,
+      },
+      { clock, statFs, logger, heldBytes: () => port.engine.memoryTaken?.() ?? 0 },
     );
     this.watchdog = this.newWatchdog();
     this.viewStamp = (BigInt(deps.prng.below(2 ** 31)) << 31n) + BigInt(deps.prng.below(2 ** 31));

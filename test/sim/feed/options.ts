@@ -16,6 +16,8 @@ export function withFeed(options: SimOptions): SimOptions {
   const feed = {
     minTsIntervalMs: prng.pick([100, 300, 1000]),
     memoryQuotaBytes: prng.pick([8 * KIB, 16 * KIB, 512 * MIB]),
+    waitingMaxBytes: 128 * MIB,
+    subscriptionsMaxBytes: 256 * MIB,
     scanConcurrency: prng.pick([1, 2, 6]),
     scansMax: prng.pick([4, 10_000]),
     scanBytesPerSecond: prng.pick([MIB, 128 * MIB]),

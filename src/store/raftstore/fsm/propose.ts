@@ -162,7 +162,7 @@ export function checkWrite(
   if (peer.merge.prepared !== undefined) return proposalInMergingMode(peer.regionId);
   // The clients of other writes in the same command send them again.
   if (header.writeIds !== undefined && ctx.writeMemory.isAnyClosed(header.writeIds)) return STALE;
-  if (ctx.disk.refuses(frees)) return diskFull(ctx.storeId);
+  if (ctx.disk.refuses(frees)) return diskFull(ctx.storeId, ctx.disk.reason?.());
   if (data.length > ctx.options.raftEntryMaxSizeBytes) {
     return raftEntryTooLarge(peer.region.id, data.length);
   }
@@ -281,7 +281,7 @@ function checkAdminTiming(
   if (peer.merge.prepared !== undefined && command.kind !== "rollbackMerge") {
     return proposalInMergingMode(peer.regionId);
   }
-  if (ctx.disk.refuses(true)) return diskFull(ctx.storeId);
+  if (ctx.disk.refuses(true)) return diskFull(ctx.storeId, ctx.disk.reason?.());
   const needed = capabilityFor(peer, command);
   const heldBack = needed === undefined ? undefined : ctx.capabilities.heldBack(needed);
   if (heldBack !== undefined) return refusal(heldBack.message);

@@ -9,15 +9,19 @@ export const RESERVE_BYTES = 64 * MIB;
 /** Enough for 160 MB/s over 100 ms. */
 export const LOAN_MAX_BYTES = 16 * MIB;
 
-/** Invariant: `freeBytes` and all loans add up to RESERVE_BYTES. */
+/** Invariant: `freeBytes` and all loans add up to `sizeBytes`. */
 export class CacheReserve {
   private readonly loans = new Map<number, number>();
-  private freeBytes = RESERVE_BYTES;
+  private freeBytes: number;
+
+  constructor(private readonly sizeBytes = RESERVE_BYTES) {
+    this.freeBytes = sizeBytes;
+  }
 
   /** Replaces the loan of a Region by as much of `wantedBytes` as there is, and returns that. */
   lend(regionId: number, wantedBytes: number): number {
     const available = this.freeBytes + (this.loans.get(regionId) ?? 0);
-    assert(wantedBytes >= 0 && available <= RESERVE_BYTES, "only what was lent comes back");
+    assert(wantedBytes >= 0 && available <= this.sizeBytes, "only what was lent comes back");
     const bytes = Math.min(wantedBytes, available, LOAN_MAX_BYTES);
     this.freeBytes = available - bytes;
     if (bytes === 0) this.loans.delete(regionId);

@@ -74,7 +74,7 @@ export interface PeerContext {
   readonly logger: Logger;
   readonly prng: Prng;
   readonly metrics: RaftMetrics;
-  readonly disk: Pick<DiskMonitor, "refuses">;
+  readonly disk: Pick<DiskMonitor, "refuses"> & Partial<Pick<DiskMonitor, "reason">>;
   readonly capabilities: Pick<StoreCapabilities, "allows" | "heldBack">;
   readonly meta: StoreMeta;
   readonly writeMemory: WriteMemory;

@@ -10,7 +10,7 @@ import type { PeerInfo, Region } from "../../../format/region/index.js";
 import { gapsBetween, spansWithin } from "../../../format/region/index.js";
 import { uninitializedRegion } from "../fsm/create.js";
 import { PeerFsm } from "../fsm/peer.js";
-import { CacheReserve } from "../log/cache_reserve.js";
+import type { CacheReserve } from "../log/cache_reserve.js";
 import type { FetchDeps } from "../log/entry_fetch.js";
 import { holdsData, leftoverSpans } from "../log/leftovers.js";
 import { isOnlyVoter, loadRegions } from "../log/loader.js";
@@ -35,7 +35,6 @@ export class StorePeers implements PeerTable {
   private readonly fsms = new Map<number, PeerFsm>();
   /** Every peer that is awake, and those that have fallen asleep since the last tick. */
   private readonly ticking = new Map<number, Peer>();
-  private readonly reserve = new CacheReserve();
   /** Cache of `sorted`; undefined after a change. */
   private _sorted: readonly Peer[] | undefined;
   private incarnations = 0;
@@ -48,6 +47,7 @@ export class StorePeers implements PeerTable {
   constructor(
     router: Pick<RaftRouter, "mailboxes" | "notify">,
     storage: Pick<StorageHooks, "onViewChanged">,
+    private readonly reserve: CacheReserve,
   ) {
     this.router = router;
     this.storage = storage;

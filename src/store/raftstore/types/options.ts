@@ -121,6 +121,10 @@ export interface RaftstoreOptions {
   readonly pdHeartbeatTickIntervalMs: number;
   /** raftstore.capacity, bytes; 0 = that of the disk. */
   readonly capacityBytes: number;
+  /** storage.in-memory-capacity: the most that a store without a directory holds. */
+  readonly inMemoryCapacityBytes: number;
+  /** What the entry caches of all Regions may borrow. */
+  readonly entryReserveBytes: number;
   /** raftstore.disk-stall-timeout, ms. */
   readonly diskStallTimeoutMs: number;
   /** raftstore.inspect-interval, ms. */
@@ -142,6 +146,8 @@ export const RAFTSTORE_DEFAULTS = {
   pdStoreHeartbeatTickIntervalMs: 10_000,
   pdHeartbeatTickIntervalMs: 60_000,
   capacityBytes: 0,
+  inMemoryCapacityBytes: 1024 * MIB,
+  entryReserveBytes: 64 * MIB,
   diskStallTimeoutMs: 3_000,
   inspectIntervalMs: 100,
   pdRetryIntervalMs: 300,

@@ -4,7 +4,7 @@
  * Source: tikv components/server/src/common.rs (disk status), components/tikv_util/src/sys/disk.rs.
  */
 import { statfsSync } from "node:fs";
-import type { Clock, Logger } from "../../../base/index.js";
+import { type Clock, formatSize, type Logger } from "../../../base/index.js";
 
 export interface DiskSpace {
   readonly capacity: number;
@@ -28,6 +28,7 @@ export type DiskUsage = "Normal" | "AlmostFull" | "AlreadyFull";
 const CHECK_INTERVAL_MS = 1000;
 /** The space reported for an engine in memory. */
 const MEMORY_SPACE: DiskSpace = { capacity: 2 ** 40, available: 2 ** 40 };
+const FULL_MEMORY: DiskSpace = { ...MEMORY_SPACE, available: 0 };
 
 /** Level and text of the log line when the disk enters this state. */
 const MESSAGES: Readonly<Record<DiskUsage, readonly ["info" | "warn", string]>> = {
@@ -44,24 +45,26 @@ export class DiskMonitor {
   /**
    * `reserveBytes` (storage.reserve-space): with less free space than half of it, writes are
    * refused; with less than all of it, the disk counts as almost full. An empty `dataDir` means
-   * that there is no disk.
+   * that there is no disk: then writes are refused while the engine holds more than `memoryBytes`.
    */
   constructor(
     private readonly options: {
       readonly dataDir: string;
       readonly reserveBytes: number;
       readonly isReadOnly?: boolean | undefined;
+      readonly memoryBytes?: number;
     },
     private readonly deps: {
       readonly clock: Clock;
       readonly statFs: StatFs;
       readonly logger: Logger;
+      readonly heldBytes?: () => number;
     },
   ) {}
 
   /** Returns the space of the disk, at most a second old; logs a change of its state. */
   current(): DiskSpace {
-    if (this.options.dataDir === "") return MEMORY_SPACE;
+    if (this.options.dataDir === "") return this.inMemory();
     const now = this.deps.clock.turnMs();
     if (now - this.checkedAtMs >= CHECK_INTERVAL_MS) {
       this.space = this.deps.statFs(this.options.dataDir);
@@ -85,6 +88,27 @@ export class DiskMonitor {
       `writes are refused: the disk of ${dataDir} is full, ${available} bytes are free, ` +
       `writes need ${reserveBytes / 2} (half of storage.reserve-space)`
     );
+  }
+
+  /** Returns why writes are refused, if no disk is the reason. */
+  reason(): string | undefined {
+    const { dataDir, memoryBytes = 0 } = this.options;
+    if (dataDir !== "") return undefined;
+    return (
+      `the store in memory holds more than storage.in-memory-capacity, ${formatSize(memoryBytes)}, with the old ` +
+      "versions that GC has yet to remove; raise it, lower gc.life-time and gc.run-interval, or use a directory"
+    );
+  }
+
+  /** Looks at each call, because nothing is in reserve. */
+  private inMemory(): DiskSpace {
+    const { memoryBytes = Number.POSITIVE_INFINITY } = this.options;
+    const space = (this.deps.heldBytes?.() ?? 0) > memoryBytes ? FULL_MEMORY : MEMORY_SPACE;
+    if (space === this.space) return space;
+    this.space = space;
+    if (space === MEMORY_SPACE) this.deps.logger.info("the store in memory has room again");
+    else this.deps.logger.warn("writes are refused", { reason: this.reason() });
+    return space;
   }
 
   private logState(): void {
@@ -112,6 +136,7 @@ export class DiskMonitor {
     // A read-only store resolves the locks that readers meet in memory, and must acknowledge no new data.
     if (this.options.isReadOnly) return !frees;
     if (this.usage() !== "AlreadyFull") return false;
+    if (this.options.dataDir === "") return !frees;
     return !frees || this.current().available <= this.options.reserveBytes / 8;
   }
 }

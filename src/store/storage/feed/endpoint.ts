@@ -11,7 +11,6 @@ import {
   type KeyRange,
   type Logger,
   type MetricsRegistry,
-  MIB,
   type Timers,
 } from "../../../base/index.js";
 import type { BatchRecords } from "../../../engine/index.js";
@@ -55,8 +54,6 @@ export interface ChangeFeedDeps extends Pick<FeedAdvanceDeps, "causalTs" | "reso
   readonly registry: MetricsRegistry;
 }
 
-/** All subscriptions take at most so many bytes; beyond that the answer is ServerIsBusy. */
-const SUBSCRIPTIONS_BYTES_MAX = 256 * MIB;
 const SUBSCRIPTION_OVERHEAD_BYTES = 1024;
 /** A stream whose client has taken nothing for so long is ended, ms. */
 const STALLED_MAX_MS = 5 * 60_000;
@@ -170,6 +167,7 @@ export class ChangeFeed {
 
   private newLiveRows(): LiveRows {
     return new LiveRows({
+      waitingMaxBytes: this.options.waitingMaxBytes,
       kv: this.deps.kv,
       onSent: (subscriptions) => {
         for (const subscription of subscriptions) {
@@ -243,7 +241,7 @@ export class ChangeFeed {
     if (this.scans.isFull) {
       return { type: "region", error: serverIsBusy("too many incremental scans wait") };
     }
-    if (this.subscriptionsBytes + subscriptionBytes(request) > SUBSCRIPTIONS_BYTES_MAX) {
+    if (this.subscriptionsBytes + subscriptionBytes(request) > this.options.subscriptionsMaxBytes) {
       return { type: "region", error: serverIsBusy("the store has too many subscriptions") };
     }
     if (stream.groups.get(requestId)?.feeds.has(regionId) === true) return { type: "duplicate" };

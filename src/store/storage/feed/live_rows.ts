@@ -2,18 +2,18 @@
  * Reads the rows of applied entries and queues them. Rows whose values are on the disk hold their places
  * in the queues meanwhile, so neither the event loop nor the next entry waits for them.
  */
-import { MIB } from "../../../base/index.js";
+import { KIB } from "../../../base/index.js";
 import type { EntryRows, FeedChannel, RowsBySubscription, Subscription } from "../../cdc/index.js";
 import type { DiskFailure } from "../region/disk_waits.js";
 import type { RaftKv } from "../region/raft_kv.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
 import type { WatchedRegion } from "./state.js";
 
-/** The entries that wait take at most so many bytes. The least size of one bounds their number to 2,048. */
-const WAITING_BYTES_MAX = 128 * MIB;
-const ENTRY_BYTES_MIN = WAITING_BYTES_MAX / 2048;
+/** The least size of an entry that waits, which bounds their number. */
+const ENTRY_BYTES_MIN = 64 * KIB;
 
 export interface LiveRowsDeps {
+  readonly waitingMaxBytes: number;
   readonly kv: Pick<RaftKv, "snapshot" | "waits">;
   onSent(subscriptions: readonly Subscription[]): void;
   fail(region: WatchedRegion, error: unknown): void;
@@ -45,7 +45,9 @@ export class LiveRows {
     const snapshot = kv.snapshot(peer);
     // Without room, a read that misses fails at once.
     const deadlineMs =
-      this.waitingBytes < WAITING_BYTES_MAX ? Number.POSITIVE_INFINITY : Number.NEGATIVE_INFINITY;
+      this.waitingBytes < this.deps.waitingMaxBytes
+        ? Number.POSITIVE_INFINITY
+        : Number.NEGATIVE_INFINITY;
     return kv.waits.read(snapshot, deadlineMs, () => entry.read(new TxnSnapshot(snapshot)));
   }
 

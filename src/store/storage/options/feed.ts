@@ -6,6 +6,10 @@ export interface FeedOptions {
   readonly minTsIntervalMs: number;
   /** cdc.sink-memory-quota: bytes of the queued events and tracked locks of all streams. */
   readonly memoryQuotaBytes: number;
+  /** Bytes of the entries whose changes wait for the disk. */
+  readonly waitingMaxBytes: number;
+  /** Bytes of all subscriptions; beyond that the answer is ServerIsBusy. */
+  readonly subscriptionsMaxBytes: number;
   /** cdc.incremental-scan-concurrency: scans that hold a snapshot at a time. */
   readonly scanConcurrency: number;
   /** cdc.incremental-scan-concurrency-limit: scans that run or wait. */
@@ -20,6 +24,8 @@ export interface FeedOptions {
 export const FEED_DEFAULTS: FeedOptions = {
   minTsIntervalMs: 1000,
   memoryQuotaBytes: 512 * MIB,
+  waitingMaxBytes: 128 * MIB,
+  subscriptionsMaxBytes: 256 * MIB,
   scanConcurrency: 6,
   scansMax: 10_000,
   scanBytesPerSecond: 128 * MIB,

@@ -79,7 +79,7 @@ export interface RaftKvDeps {
   readonly engine: Engine;
   readonly router: RegionRouter;
   /** Whether a write must be refused because the disk is full; see raftstore/workers/disk.ts. */
-  readonly disk: { refuses(frees: boolean): boolean };
+  readonly disk: { refuses(frees: boolean): boolean; reason?(): string | undefined };
   /** Absent: scans step over every entry. */
   readonly deadSpans?: DeadSpans;
   readonly clock: Clock;
@@ -406,7 +406,7 @@ export class RaftKv implements KvEngine {
     }
     if (this.closed) return closingFailure();
     const { disk, quota, router } = this.deps;
-    if (disk.refuses(frees)) return regionFailure(diskFull(router.storeId));
+    if (disk.refuses(frees)) return regionFailure(diskFull(router.storeId, disk.reason?.()));
     if (admitted === true) return undefined;
     return quota.tryAcquire(sizeBytes)
       ? undefined

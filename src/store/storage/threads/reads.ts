@@ -1,5 +1,5 @@
 /** Long reads in the pool's threads. None waits here: without a thread, a read stays on the event loop. */
-import { availableParallelism } from "node:os";
+import { threadsInMemory, usableCores } from "../../../base/config/index.js";
 import { assert } from "../../../base/index.js";
 import type { ThreadPool } from "../../../engine/index.js";
 import type { Caller } from "../request.js";
@@ -11,7 +11,7 @@ const WATCH_MS = 10;
 
 /** Returns one for each further core: the event loop has a core of its own. */
 export function spareThreads(): number {
-  return Math.min(THREADS_MAX, availableParallelism() - 1);
+  return Math.min(THREADS_MAX, usableCores() - 1, threadsInMemory());
 }
 
 export class ReadThreads {
@@ -23,7 +23,6 @@ export class ReadThreads {
     private readonly threadsMax: number,
   ) {}
 
-  /** A program that does not load will not load the next time either. */
   get hasRoom(): boolean {
     return this.taken < this.threadsMax && !this.pool.isBroken;
   }

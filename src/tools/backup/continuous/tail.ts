@@ -1,4 +1,5 @@
 /** The change feeds of all parts of a cluster, as one. */
+import { bufferBytes } from "../../../base/config/index.js";
 import { MIB } from "../../../base/index.js";
 import { connectLogFeed, type LogFeed, type LogWatch } from "../../../client/internal.js";
 import type { SegmentBuilder } from "../log/segment.js";
@@ -7,8 +8,6 @@ import type { Part } from "../snapshot/manifest.js";
 import { type Access, configOf, partsOf, TIDB_PREFIXES } from "../snapshot/parts.js";
 import type { Keyspace } from "../snapshot/pd_state.js";
 
-/** The watches share this memory. What does not fit is read again from the stores. */
-const BUFFER_BYTES = 384 * MIB;
 const WATCH_BYTES_MIN = 4 * MIB;
 
 interface Followed {
@@ -29,13 +28,17 @@ export class FeedTail {
 
   /** Resolves when the stores have sent what has changed after `since`. Throws WatchTooOldError. */
   static async open(access: Access, parts: readonly Part[], since: bigint): Promise<FeedTail> {
-    const bufferBytes = Math.max(WATCH_BYTES_MIN, BUFFER_BYTES / Math.max(2, parts.length));
+    // The watches share this memory. What does not fit is read again from the stores.
+    const watchBytes = Math.max(
+      WATCH_BYTES_MIN,
+      bufferBytes("backupChanges") / Math.max(2, parts.length),
+    );
     const followed: Followed[] = [];
     for (const part of parts) {
       const feed = await connectLogFeed(configOf(access, part), part.kind === "raw", packChanges);
       const ranges = part.kind === "tidb" ? TIDB_PREFIXES.map((prefix) => ({ prefix })) : [{}];
       for (const range of ranges)
-        followed.push({ part, feed, watch: feed.watch(range, since, bufferBytes) });
+        followed.push({ part, feed, watch: feed.watch(range, since, watchBytes) });
     }
     const tail = new FeedTail(followed);
     try {

@@ -1,8 +1,11 @@
 /** Prefetches from a target, so that a long log does not cost a round trip for each file. */
-import { reportedElsewhere, rethrowAssertion } from "../../../base/index.js";
+import { bufferBytes } from "../../../base/config/index.js";
+import { MIB, reportedElsewhere, rethrowAssertion } from "../../../base/index.js";
 
-/** An S3 place holds up to 8 MiB for each read that has begun. */
-export const AHEAD_MAX = 32;
+/** Returns the most fetches under way. An S3 place holds up to 8 MiB for each read that has begun. */
+export function aheadMax(): number {
+  return Math.floor(bufferBytes("objectsAhead") / (8 * MIB));
+}
 
 /**
  * Yields `fetch` of each item in order. The number of fetches under way doubles from 1 up to `limit()`, so a
@@ -11,7 +14,7 @@ export const AHEAD_MAX = 32;
 export async function* fetchedAhead<Item, T>(
   items: Iterable<Item>,
   fetch: (item: Item) => Promise<T>,
-  limit: () => number = () => AHEAD_MAX,
+  limit: () => number = aheadMax,
 ): AsyncGenerator<T> {
   const source = items[Symbol.iterator]();
   const begun: Promise<T>[] = [];

@@ -1,11 +1,10 @@
 /** Reads a range as it was at a restore point, in key order, without a cluster. */
-import { type KeyRange, KIB, keyInRange, latin1, MIB, ToolError } from "../../../base/index.js";
+import { bufferBytes } from "../../../base/config/index.js";
+import { type KeyRange, KIB, keyInRange, latin1, ToolError } from "../../../base/index.js";
 import { type DataPair, FORMATS, type KeyChange, tsOfSeconds } from "../../import_export/index.js";
 import { type Part, partName } from "../snapshot/manifest.js";
 import { eachLogged, type RestorePoint } from "./point.js";
 
-/** The keys that the log changes are held in memory. If they need more, the log is read again for the rest. */
-const HELD_BYTES_MAX = 256 * MIB;
 const CHANGE_OVERHEAD_BYTES = KIB / 4;
 
 export interface NamedChange extends KeyChange {
@@ -106,7 +105,8 @@ export async function* pastPairs(
   point: RestorePoint,
   part: Part,
   range: KeyRange,
-  bytesMax = HELD_BYTES_MAX,
+  // The keys that the log changes are held in memory. If they need more, the log is read again for the rest.
+  bytesMax = bufferBytes("undoKeys"),
 ): AsyncGenerator<NamedChange> {
   for await (const [stored, changed] of joined(
     basePairs(point, part, range),

@@ -2,18 +2,16 @@
  * Finds and verifies the files needed to restore a point in time, in a backup of either kind. It never substitutes
  * another point in time for the requested one.
  */
-import { MIB, ToolError } from "../../../base/index.js";
+import { bufferBytes } from "../../../base/config/index.js";
+import { ToolError } from "../../../base/index.js";
 import type { BackupPlace } from "../../../engine/external_storage/index.js";
 import { pointInTimeText } from "../../import_export/index.js";
-import { AHEAD_MAX, fetchedAhead, numbersFrom } from "../log/ahead.js";
+import { aheadMax, fetchedAhead, numbersFrom } from "../log/ahead.js";
 import { type FoundGeneration, generationsIn, type Origin } from "../log/generations.js";
 import type { ChangeBlock, SegmentHead } from "../log/segment.js";
 import { type BaseList, type BaseMark, isDamage, type LogTarget, orDamage } from "../log/target.js";
 import { MANIFEST_NAME, type Manifest, verifiedBackup } from "../snapshot/manifest.js";
 import { GAP_TEXT, notFollowing, reachOf } from "./spans.js";
-
-/** About this many bytes of keys and values are fetched ahead of a replay. */
-const AHEAD_BYTES = 32 * MIB;
 
 export interface RestorePoint {
   /** That of the base, with the timestamp, PD's state and the ids of the point in time. */
@@ -226,7 +224,8 @@ export async function eachLogged(
   const fetch = async (number: number) =>
     (await target.fetch(number)) ?? Promise.reject(target.missing(number));
   let segmentBytes = 0;
-  const limit = (): number => Math.max(1, Math.min(AHEAD_MAX, AHEAD_BYTES / segmentBytes));
+  const limit = (): number =>
+    Math.max(1, Math.min(aheadMax(), bufferBytes("replayAhead") / segmentBytes));
   for await (const segment of fetchedAhead(numbersFrom(first, last), fetch, limit)) {
     segmentBytes = 0;
     await segment(async (_head, reader) => {

@@ -6,8 +6,11 @@ import * as assert from "uvu/assert";
 import { cpuCoresQuota, defaultsOf, TIKV_FIELDS } from "../../../../src/base/config/index.js";
 import {
   blockCacheBytes,
+  bufferBytes,
   cgroupMemoryLimit,
   followMemory,
+  followThreads,
+  threadsInMemory,
 } from "../../../../src/base/config/memory.js";
 import { GIB, MIB } from "../../../../src/base/index.js";
 import { tmpDir } from "../../../support/tmp.js";
@@ -123,6 +126,21 @@ test("defaults shrink with little memory; given values and large machines keep t
   assert.is(blockCacheBytes(defaults, 512 * MIB), 64 * MIB);
   assert.is(blockCacheBytes(defaults, 64 * GIB), GIB);
   assert.is(blockCacheBytes({ "storage.block-cache.capacity": GIB }, 512 * MIB), GIB);
+});
+
+test("buffers without a key and counts of threads follow the limits too", () => {
+  assert.equal(
+    [512 * MIB, 4 * GIB, Infinity].map((bytes) => bufferBytes("backupChanges", bytes) / MIB),
+    [48, 384, 384],
+  );
+  assert.equal(
+    [128 * MIB, 512 * MIB, 2 * GIB].map((bytes) => threadsInMemory(bytes)),
+    [1, 2, 8],
+  );
+  const threads = { "backup.num-threads": 2, "import.num-threads": 2 };
+  const lowered = followThreads(threads, new Set(["import.num-threads"]), 1);
+  assert.equal(lowered, { ...threads, "backup.num-threads": 1 });
+  assert.equal(followThreads(threads, new Set(), 16), threads);
 });
 
 test.run();

@@ -1,0 +1,93 @@
+/**
+ * The threads that write and sync for the databases of a program. In libuv's pool a write would wait behind all that
+ * the program has queued there. A server has that pool to itself, and writes there.
+ *
+ * The engines of one event loop share these threads. Each has one write under way, so there are no more threads than
+ * engines, and mostly one.
+ */
+import { isMainThread } from "node:worker_threads";
+import { TikvError } from "../../base/index.js";
+import { startWorker } from "../../base/os/index.js";
+import { poolTurn } from "../shared_pool.js";
+import { helped } from "../thread_exit.js";
+import { ThreadPool } from "../thread_pool.js";
+import type { Librocksdb } from "./api.js";
+import type { WriteCall } from "./writer_thread.js";
+
+/** Opening a store takes fewer writes, so a program that only looks into one starts no thread. */
+const WRITES_BEFORE_THREAD = 16;
+/** While a write waits for the pool, so often it looks for a thread. */
+const LOOK_MS = 5;
+const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 1 };
+
+export class Writers {
+  private static threads: ThreadPool | undefined;
+  private static users = 0;
+  private readonly threads: ThreadPool;
+  private writes = 0;
+
+  constructor(private readonly api: Librocksdb) {
+    Writers.threads ??= new ThreadPool(() => {
+      const program = new URL("./writer_thread.js", import.meta.url);
+      return startWorker(program, { workerData: api.file, resourceLimits: RESOURCE_LIMITS });
+    });
+    Writers.users++;
+    this.threads = Writers.threads;
+  }
+
+  /** Resolves when the call has returned. Hot path. */
+  run(call: WriteCall): Promise<void> {
+    if (isMainThread) return this.inPool(call);
+    return this.threads.hasReady ? this.inThread(call) : this.inFirstFree(call);
+  }
+
+  /** No call may be under way. */
+  async close(): Promise<void> {
+    if (--Writers.users === 0) await this.threads.close();
+  }
+
+  /**
+   * A thread takes 50 ms to start, and in a shortage it does not start at all. A call that is in the pool's queue
+   * cannot be taken back, so a call without effect goes ahead and shows whether the pool is free.
+   */
+  private inFirstFree(call: WriteCall): Promise<void> {
+    const { threads } = this;
+    const isReady = (): boolean => threads.hasReady || (!threads.isBroken && threads.prepare());
+    if (++this.writes > WRITES_BEFORE_THREAD) isReady();
+    return new Promise((resolve) => {
+      let isBegun = false;
+      const begin = (): void => {
+        if (isBegun) return;
+        isBegun = true;
+        clearInterval(looking);
+        resolve(threads.hasReady ? this.inThread(call) : this.inPool(call));
+      };
+      const looking = setInterval(() => isReady() && begin(), LOOK_MS);
+      void poolTurn().then(begin);
+    });
+  }
+
+  private inPool([name, ...args]: WriteCall): Promise<void> {
+    return helped((resolve, reject) => {
+      this.api[name].async(...args, (error) => (error === null ? resolve() : reject(error)));
+    });
+  }
+
+  private inThread(call: WriteCall): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const thread = this.threads.take({
+        isBackground: false,
+        holdsProcess: true,
+        onMessage: () => {
+          thread.release();
+          resolve();
+        },
+        onEnd: (cause) => {
+          thread.release();
+          reject(new TikvError("KV:Engine:Engine", `the thread that writes has failed: ${cause}`));
+        },
+      });
+      thread.post(call);
+    });
+  }
+}

@@ -1,0 +1,118 @@
+/**
+ * A store inside a program that takes all of libuv's threads, all file descriptors, or much memory.
+ * @variants RUTILE_ENGINE=librocksdb,rocksdb
+ */
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { librocksdbPresent } from "../../../src/engine/librocksdb/api.js";
+import { ThreadPool } from "../../../src/engine/thread_pool.js";
+import { ClientError, open } from "../../../src/open/index.js";
+import { eventually } from "../../support/eventually.js";
+import { runInline } from "../../support/open/inline.js";
+import { tmpDir } from "../../support/tmp.js";
+
+const isNpm = process.env.RUTILE_ENGINE === "rocksdb" || !librocksdbPresent();
+const config = {
+  "engine.binding": isNpm ? "rocksdb" : "librocksdb",
+  "rocksdb.defaultcf.write-buffer-size": "1MiB",
+};
+
+/** Leaves `db` open on table files that it has not read yet. */
+const REOPENED = `
+  let db = await open(dir, { config });
+  const pairs = Array.from({ length: 300 }, (_, i) => ({ key: "k" + i, value: crypto.randomBytes(5000) }));
+  await db.batchPut(pairs);
+  await db.close();
+  db = await open(dir, { config });
+  const readCold = async (i) => assert.deepEqual(Buffer.from(await db.get(pairs[i].key)), pairs[i].value);
+  const fillMemtables = async (count) => {
+    for (let i = 0; i < count * 4; i++) await db.put("large" + i, crypto.randomBytes(300_000));
+  };`;
+
+test(`while libuv's threads are taken, ${isNpm ? "a warning names them" : "reads and writes go on"}`, async () => {
+  const fifo = join(tmpDir("pool"), "fifo");
+  execFileSync("mkfifo", [fifo]);
+  const meanwhile = isNpm
+    ? `const warned = once(process, "warning"), put = db.put("k", "v");
+       assert.match((await warned)[0].message, /libuv's thread pool.*install librocksdb.*UV_THREADPOOL_SIZE/);`
+    : `const put = await db.put("k", "v");
+       await readCold(7);
+       await fillMemtables(5);`;
+  // To open a pipe for reading takes a thread until somebody opens it for writing.
+  const program = `${REOPENED}
+    for (let i = 0; i < 8; i++) fs.open(fifo, "r", () => {});
+    try {
+      ${meanwhile}
+      fs.openSync(fifo, "w");
+      await put;
+    } finally {
+      fs.openSync(fifo, "r+");
+    }
+    await db.close();`;
+  await runInline(program, { config, dir: tmpDir("pool"), fifo });
+});
+
+test("a store outlasts a time without file descriptors, and so do open() and backup()", async () => {
+  const program = `
+    const files = [];
+    const takeAll = () => assert.throws(() => { for (;;) files.push(fs.openSync("/dev/null")); }, /EMFILE/);
+    const giveBack = () => files.splice(0).forEach((file) => fs.closeSync(file));
+    takeAll();
+    await assert.rejects(open(dir), { code: "RUTILE:Client:StoreUnavailable", message: /too many open files/ });
+    giveBack();
+    ${REOPENED}
+    takeAll();
+    const taking = setInterval(takeAll, 1);
+    await assert.rejects(db.backup(target), /too many open files/);
+    await Promise.all([readCold(7), db.put("k200", "small")]);
+    const filling = fillMemtables(2);
+    assert.equal(await Promise.race([filling, sleep(1500, "waits")]), "waits");
+    clearInterval(taking);
+    giveBack();
+    await filling;
+    await readCold(100);
+    assert.equal((await db.backup(target)).pairs, 308);
+    await db.close();`;
+  const values = { config, dir: tmpDir("files"), target: tmpDir("backup") };
+  await runInline(program, values, { openFilesMax: 300 });
+});
+
+test("a thread that the system refuses ends its task, and another is tried later", async () => {
+  const pool = new ThreadPool(() => {
+    throw Object.assign(new Error("EAGAIN"), { code: "ERR_WORKER_INIT_FAILED" });
+  });
+  const cause = await new Promise((onEnd) =>
+    pool.take({ isBackground: false, onMessage: () => {}, onEnd }).post("task"),
+  );
+  assert.equal([cause, pool.isBroken], ["EAGAIN", true]);
+  await eventually("another try", () => !pool.isBroken);
+});
+
+test("a store in memory refuses writes above its capacity, and takes them again after GC", async () => {
+  const capacity = { "storage.in-memory-capacity": "2MiB" };
+  const value = new Uint8Array(100_000);
+  const db = await open(":memory:", { config: capacity, retryBudgetMs: 100 });
+  let [count, refusal]: [number, unknown] = [0, undefined];
+  for (; refusal === undefined && count < 100; count++)
+    refusal = await db.put("k", value).catch((error: unknown) => error);
+  assert.ok(refusal instanceof ClientError && count > 5 && count < 25, `after ${count} writes`);
+  assert.match(refusal.message, "storage.in-memory-capacity, 2MiB");
+  assert.is(refusal.code, "RUTILE:Client:DiskFull");
+  assert.is((await db.get("k"))?.length, value.length);
+  await db.close();
+
+  const gc = { "gc.life-time": "1s", "gc.run-interval": "200ms", "gc.poll-interval": "200ms" };
+  const collected = await open(":memory:", { config: { ...capacity, ...gc }, retryBudgetMs: 100 });
+  const isWritten = () =>
+    collected.put("k", value).then(
+      () => true,
+      () => sleep(100, false),
+    );
+  for (let i = 0; i < 45; i++) await eventually("room for a write", isWritten);
+  await collected.close();
+});
+
+test.run();

@@ -1,0 +1,116 @@
+/**
+ * A process that finds a limit of 512 MiB and one core stays below it, with more data than its buffers may hold.
+ * @full
+ * @alone
+ * @timeout 900
+ */
+import { randomBytes } from "node:crypto";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { MIB } from "../../../src/base/index.js";
+import { open } from "../../../src/open/index.js";
+import { canShimSyncs } from "../../support/engine/sync_shim.js";
+import { eventually } from "../../support/eventually.js";
+import { runInline } from "../../support/open/inline.js";
+import { containerEnv, peakBytes } from "../../support/process/container.js";
+import { ANY_PORTS, ANY_STORE_PORTS, Rutile } from "../../support/process/rutile.js";
+import { tmpDir } from "../../support/tmp.js";
+
+const LIMIT_BYTES = 512 * MIB;
+const BATCHES = 250;
+const [PAIRS, VALUE_BYTES] = [20, 50_000];
+
+const WRITE = `await Promise.all([0, 1].map(async (first) => {
+  for (let batch = first; batch < BATCHES; batch += 2) {
+    const pairOf = (_, i) => ({ key: batch + "/" + i, value: crypto.randomBytes(VALUE_BYTES) });
+    await db.batchPut(Array.from({ length: PAIRS }, pairOf), { timeoutMs: 120_000 });
+  }
+}));`;
+
+const onLinux = canShimSyncs() ? test : test.skip;
+
+function assertFits(what: string, bytes: number): void {
+  console.log(`${what}: at most ${Math.round(bytes / MIB)} MiB`);
+  assert.ok(bytes < LIMIT_BYTES, what);
+}
+
+async function assertProgramFits(what: string, config: object, code: string): Promise<void> {
+  const program = `const db = await open(dir, { config });
+    ${code}
+    await db.close();
+    console.log(process.resourceUsage().maxRSS);`;
+  const values = {
+    dir: tmpDir("budget"),
+    other: tmpDir("backup"),
+    config,
+    BATCHES,
+    PAIRS,
+    VALUE_BYTES,
+  };
+  const printed = await runInline(program, values, { env: containerEnv(LIMIT_BYTES, 1) });
+  assertFits(what, 1024 * Number(printed));
+}
+
+onLinux(
+  "a program with a continuous backup, and its restore with an ordinary backup after it",
+  async () => {
+    const config = { "backup.continuous": tmpDir("backup") };
+    const caughtUp = `for (const end = Date.now(); !((await db.backupStatus()).time >= end); ) await sleep(200);`;
+    await assertProgramFits("continuous backup", config, `${caughtUp}${WRITE}${caughtUp}`);
+    await assertProgramFits(
+      "restore and backup",
+      { ...config, "backup.restore-if-empty": true },
+      "assert.equal((await db.backup(other)).pairs, BATCHES * PAIRS);",
+    );
+  },
+);
+
+onLinux("a program with a watch that reads and one that falls behind", async () => {
+  const code = `const watches = [db.watch({}), db.watch({})];
+    await Promise.all(watches.map((watch) => watch.ready));
+    const read = async (watch) => {
+      let count = 0;
+      for await (const _ of watch) if (++count === BATCHES * PAIRS) break;
+    };
+    const reading = read(watches[0]);
+    ${WRITE}
+    await reading;
+    await read(watches[1]);`;
+  await assertProgramFits("watches", {}, code);
+});
+
+onLinux("a host that sends a new replica, and the store that takes it", async () => {
+  const env = containerEnv(LIMIT_BYTES, 1);
+  const members = [new Rutile(["start", "--data-dir", tmpDir("first"), ...ANY_PORTS], { env })];
+  try {
+    const { pd, status } = (await members[0]?.ready()) ?? {};
+    const { backup, storage } = JSON.parse(await (await fetch(`http://${status}/config`)).text());
+    assert.equal([storage["block-cache"].capacity, backup["num-threads"]], ["64MiB", 1]);
+    const db = await open(`rutile://${pd}`);
+    for (let batch = 0; batch < BATCHES; batch++) {
+      const pairOf = (_: unknown, i: number) => ({
+        key: `${batch}/${i}`,
+        value: randomBytes(VALUE_BYTES),
+      });
+      await db.batchPut(Array.from({ length: PAIRS }, pairOf), { timeoutMs: 120_000 });
+    }
+    await db.close();
+    const flags = ["--data-dir", tmpDir("second"), "--pd-endpoints", `${pd}`, ...ANY_STORE_PORTS];
+    members.push(new Rutile(["store", ...flags], { env }));
+    await eventually("a second replica of each Region", async () => {
+      const answer = await fetch(`http://${pd}/pd/api/v1/regions`);
+      const { regions } = (await answer.json()) as {
+        regions: { peers: unknown[]; pending_peers?: unknown[] }[];
+      };
+      return regions.every(
+        ({ peers, pending_peers }) => peers.length === 2 && !pending_peers?.length,
+      );
+    });
+    for (const [i, { child }] of members.entries())
+      assertFits(`store ${i + 1}`, peakBytes(child.pid));
+  } finally {
+    await Promise.all(members.map((member) => member.kill()));
+  }
+});
+
+test.run();

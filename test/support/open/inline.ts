@@ -1,0 +1,31 @@
+/** Runs a few lines as a program of their own, for tests that change or measure a whole process. */
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
+
+const OPEN = new URL("../../../../app/src/open/index.js", import.meta.url);
+
+const PRELUDE = `import assert from "node:assert/strict";
+import { once } from "node:events";
+import crypto from "node:crypto";
+import fs from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { open } from "${OPEN}";
+`;
+
+export interface InlineOptions {
+  readonly env?: Readonly<Record<string, string>>;
+  readonly openFilesMax?: number;
+}
+
+/** Returns what it has printed; rejects if it fails. The code finds `values` as constants. */
+export async function runInline(
+  code: string,
+  values: Readonly<Record<string, unknown>>,
+  { env, openFilesMax }: InlineOptions = {},
+): Promise<string> {
+  const constants = `const { ${Object.keys(values)} } = ${JSON.stringify(values)};\n`;
+  const limit = openFilesMax === undefined ? "" : `ulimit -n ${openFilesMax}; `;
+  const node = [process.execPath, "--input-type=module", "-e", PRELUDE + constants + code];
+  const line = ["-c", `${limit}exec "$@"`, "sh", ...node];
+  return (await promisify(execFile)("sh", line, { env: { ...process.env, ...env } })).stdout;
+}
