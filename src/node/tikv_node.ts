@@ -427,6 +427,7 @@ async function bindStatus(
     disk: () => running.store?.disk,
     diskUsage: () => running.store?.diskUsage(),
     incomingBytes: () => running.store?.incomingBytes(),
+    appliedBytes: () => running.store?.appliedBytes(),
     keyLoad: (direction) => keyLoad.report(direction),
     regionMeta: (id) => running.store?.regionMeta(id),
     txn: () => running.store?.txnStatus(),

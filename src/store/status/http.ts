@@ -63,6 +63,8 @@ export interface StatusSources {
   diskUsage(): string | undefined;
   /** Returns the bytes of received snapshots that are not applied yet; undefined until the store has started. */
   incomingBytes(): number | undefined;
+  /** Returns the part of them that is in the engine. */
+  appliedBytes?(): number | undefined;
   /** Returns the JSON of the sampled keys of the last hour. */
   keyLoad(direction: "read" | "written"): unknown;
   /** Returns the JSON of a region, or undefined if it is not on this store. */
@@ -186,6 +188,7 @@ async function answerOf(
         slow_score: disk.slowScore,
         usage: sources.diskUsage(),
         incoming_snapshot_bytes: sources.incomingBytes(),
+        applied_snapshot_bytes: sources.appliedBytes?.(),
       },
     );
   }

@@ -92,6 +92,8 @@ export interface RunningStore {
   diskUsage(): string;
   /** See SnapshotManager.incomingBytes. */
   incomingBytes(): number;
+  /** See SnapshotManager.appliedBytes. */
+  appliedBytes(): number;
   /** Regions of this store, ordered by id. */
   regions(): Region[];
   /** Ids of the regions whose replica here knows no leader. */
@@ -187,6 +189,7 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
     disk: store.watchdog,
     diskUsage: () => store.disk.usage(),
     incomingBytes: () => store.snapshots.incomingBytes(),
+    appliedBytes: () => store.snapshots.appliedBytes(),
     regions: () => store.delegates().map((peer) => peer.region),
     leaderless: () =>
       store.delegates().flatMap((peer) => (peer.leader === undefined ? [peer.regionId] : [])),

@@ -117,7 +117,7 @@ export class Inspector {
     const staying = new Map(
       stores
         .filter((it) => !it.isDown && !it.isLeaving)
-        .map(({ id }) => [id, surveyed.find(({ store }) => store.id === id)?.incomingBytes ?? 0]),
+        .map(({ id }) => [id, surveyed.find(({ store }) => store.id === id)]),
     );
     const [regions, replicasMax] = [allRegions(cluster), cluster.config.maxReplicas];
     const verdict = verdictOf({

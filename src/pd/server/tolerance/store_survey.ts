@@ -31,6 +31,8 @@ interface Probe {
   readonly disk?: DiskTrouble | undefined;
   /** Of snapshots that it has received and not applied yet. */
   readonly incomingBytes?: number;
+  /** The part of them that is in its engine. */
+  readonly appliedBytes?: number;
   /** Why it is not ready. */
   readonly obstacle?: string | undefined;
   readonly certificateEndMs?: number | undefined;
@@ -56,6 +58,7 @@ interface DiskJson {
   readonly slow_score: number;
   readonly usage?: string;
   readonly incoming_snapshot_bytes?: number;
+  readonly applied_snapshot_bytes?: number;
 }
 
 function troubleOf({ slow_score, stalled, usage }: DiskJson): DiskTrouble | undefined {
@@ -122,6 +125,7 @@ export class StoreSurvey {
       this.read(address, "/disk", limitMs, (json: DiskJson) => ({
         disk: troubleOf(json),
         incomingBytes: Number(json.incoming_snapshot_bytes) || 0,
+        appliedBytes: Number(json.applied_snapshot_bytes) || 0,
       })),
     ]);
     return {

@@ -16,6 +16,8 @@ import { chunkLength, StreamReader } from "./stream_reader.js";
 export interface ApplyDeps extends SliceDeps {
   /** Opens the file of the task; returns undefined if there is none. */
   readonly openFile: () => SnapFileReader | undefined;
+  /** Gets the bytes of the file that have been ingested so far. */
+  readonly onProgress?: (bytes: number) => void;
   /** Called when the file cannot be used, which ends this store; no other callback follows. */
   readonly onDamage: (problem: string) => void;
 }
@@ -66,6 +68,7 @@ class Ingestion {
   }
 
   read(): void {
+    this.deps.onProgress?.(this.offset);
     this.file.read(this.offset, CHUNK_MAX_BYTES, (bytes) => {
       if (typeof bytes === "string") this.fail(bytes);
       else if (bytes.length === 0) this.finish();

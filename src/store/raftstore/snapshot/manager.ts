@@ -74,7 +74,10 @@ export class RegionSnapshots implements SnapshotManager {
   /** The files being received, by name. */
   private readonly receiving = new Map<string, SnapshotReceiver>();
   /** Complete files, by name. */
-  private readonly received = new Map<string, { readonly sizeBytes: number; atMs: number }>();
+  private readonly received = new Map<
+    string,
+    { readonly sizeBytes: number; atMs: number; appliedBytes?: number }
+  >();
   private readonly applying = new Map<number, string>();
   private readonly jobs = new RangeJobs(RANGE_JOBS_MAX);
   private readonly receiveLimit: RateLimiter;
@@ -143,6 +146,10 @@ export class RegionSnapshots implements SnapshotManager {
         ...this.deps,
         signal: this.closing.signal,
         openFile: () => this.deps.files.open(name),
+        onProgress: (appliedBytes: number) => {
+          const file = this.received.get(name);
+          if (file !== undefined) file.appliedBytes = appliedBytes;
+        },
         onDamage: (problem: string) => this.onDamage(task, problem),
       };
       applySnapshot(apply, task, () => {
@@ -192,6 +199,10 @@ export class RegionSnapshots implements SnapshotManager {
       (sum, { sizeBytes }) => sum + sizeBytes,
       this.receivedBytes(),
     );
+  }
+
+  appliedBytes(): number {
+    return [...this.received.values()].reduce((sum, { appliedBytes = 0 }) => sum + appliedBytes, 0);
   }
 
   /** Ends all work, so that the engine can be closed. The next start repeats what was being applied. */

@@ -154,4 +154,6 @@ export interface SnapshotManager {
   stats(): SnapshotStats;
   /** Returns the bytes of snapshots that have arrived, whole or in part, and are not applied yet. */
   incomingBytes(): number;
+  /** Returns the part of those bytes that has been written into the engine. */
+  appliedBytes(): number;
 }

@@ -15,7 +15,7 @@ function region(length: number, pending = 0): never {
 }
 
 const storesWith = (...incomingMiB: number[]) =>
-  new Map(incomingMiB.map((size, i) => [1 + i, size << 20]));
+  new Map(incomingMiB.map((size, i) => [1 + i, { incomingBytes: size << 20 }]));
 
 test("only replicas that have caught up count, and each copy has its own rate", () => {
   const progress = new CopyProgress();
@@ -37,8 +37,35 @@ test("snapshots count while they are on their way, up to the sizes of their Regi
   const at = (seconds: number, size: number) =>
     progress.observe([region(2, 1), region(2, 1)], storesWith(0, size, size), 3, 1000 * seconds);
   at(0, 0);
-  assert.is(at(10, 75), "100MiB of about 400MiB are copied, about 30 s left.");
-  assert.match(at(20, 900) ?? "", /^133MiB/);
+  assert.is(at(10, 75), "50MiB of about 400MiB are copied, about 70 s left.");
+  assert.match(at(20, 900) ?? "", /^66MiB/);
 });
+
+for (const [transferS, applyS] of [
+  [10, 20],
+  [10, 45],
+  [40, 5],
+] as const) {
+  test(`two replicas that take ${transferS} s to transfer and ${applyS} s to apply: the time left is right`, () => {
+    const progress = new CopyProgress();
+    const eachS = transferS + applyS;
+    for (let second = 0; second < 2 * eachS; second++) {
+      const within = second % eachS;
+      const incoming = {
+        incomingBytes: (100 << 20) * Math.min(1, within / transferS),
+        appliedBytes: (100 << 20) * Math.max(0, (within - transferS) / applyS),
+      };
+      const stores = new Map([
+        [1, undefined],
+        [2, undefined],
+        [3, incoming],
+      ]);
+      const text = progress.observe([region(second < eachS ? 2 : 3, 1)], stores, 3, 1000 * second);
+      const isKnown = second > transferS || (second > 0 && applyS === 2 * transferS);
+      if (isKnown)
+        assert.match(text ?? "", `about ${2 * eachS - second} s left`, `${second}: ${text}`);
+    }
+  });
+}
 
 test.run();

@@ -62,7 +62,10 @@ test("a region travels from one store to another", async () => {
   const message = snapshotMessage(KEY, data, REGION);
   assert.is(await deliver(receiver, message, chunksOf(store, KEY)), undefined);
   assert.ok(receiver.snapshots.has(KEY));
+  assert.is(receiver.snapshots.appliedBytes(), 0);
   assert.ok(await apply(receiver));
+  assert.ok(receiver.snapshots.appliedBytes() > 0);
+  assert.is(receiver.snapshots.appliedBytes(), receiver.snapshots.incomingBytes());
   const expected = dataOf(store.engine, REGION);
   assert.ok(expected.length > 5000);
   assert.equal(dataOf(receiver.engine, REGION), expected);
