@@ -129,6 +129,7 @@ export class RaftTxnStorage implements TxnStorage {
   readonly readers: Readers;
   readonly scheduler: TxnScheduler;
   readonly commitWaits: CommitWaits;
+  readonly reservedAs = new Map<bigint, bigint>();
   private readonly contention: ContendedKeys;
   private readonly preparer: ReadPreparer;
   private readonly reads: TxnReads;
@@ -193,6 +194,8 @@ export class RaftTxnStorage implements TxnStorage {
     this.scheduler = new TxnScheduler({
       ...shared,
       commitWaits: this.commitWaits,
+      reservedAs: (startTs) =>
+        this.reservedAs.size > 0 ? this.reservedAs.get(startTs) : undefined,
       contention: this.contention,
       kernels: deps.kernels,
       quota: deps.quota,

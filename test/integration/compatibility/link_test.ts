@@ -9,7 +9,7 @@ import { pathToFileURL } from "node:url";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { sleep } from "../../../src/base/timers/index.js";
-import { open } from "../../../src/open/index.js";
+import { open, type Transaction } from "../../../src/open/index.js";
 import { PATIENT } from "../../support/client/cluster.js";
 import { historyOf } from "../../support/open/call_history.js";
 import { besideQueue, HOT_KEY } from "../../support/open/hot_counter.js";
@@ -25,6 +25,8 @@ const ANY = "127.0.0.1:0";
 const old = await programOf("acddc42e");
 /** The first version with the link. Its transactions begin with a direct call. */
 const linked = await programOf("beb3ad37");
+/** Its retries ask the store to reserve keys. */
+const reserving = await programOf("514c5127");
 
 async function openOf({ main }: Program): Promise<typeof open> {
   return (await import(pathToFileURL(join(main, "../../open/index.js")).href)).open;
@@ -108,19 +110,52 @@ withOld("a new store that serves no link", () =>
   check(undefined, undefined, false, { RUTILE_SERVER_ENABLE_REQUEST_BATCH: "false" }),
 );
 
-withOld("clients that reserve nothing commit beside an unbroken queue for their key", async () => {
+withOld("programs of 0.5.0 commit beside an unbroken queue for their key", async () => {
   const server = new Rutile(["start", ...ANY_PORTS, "--data-dir", tmpDir("hot")]);
   const place = `rutile://${(await server.ready()).pd}`;
+  const ways = [{}, { pessimistic: true }, { onePc: false, asyncCommit: false }];
   const thinkMs = [0, 0, 400, 0, 0];
   try {
-    // The older one speaks only TiKV's protocol.
-    for (const program of [old, linked])
+    await using older = await (await openOf(reserving as Program))(place, PATIENT);
+    for (const way of ways)
       await besideQueue(place, async () => {
-        await using older = await (await openOf(program as Program))(place, PATIENT);
-        for (const ms of thinkMs)
-          await older.transaction((txn) => txn.increment(HOT_KEY).then(() => sleep(ms)));
+        const add = async (txn: Transaction, ms: number) => {
+          const sum = Number(await txn.text.get(HOT_KEY));
+          await sleep(ms);
+          await txn.put(HOT_KEY, `${sum + 1}`);
+        };
+        await Promise.all(thinkMs.map((ms) => older.transaction((txn) => add(txn, ms), way)));
         return thinkMs.length;
       });
+  } finally {
+    await server.stop();
+  }
+});
+
+withOld("a program of 0.5.0 waits for the shared lock of a retry", async () => {
+  const server = new Rutile(["start", ...ANY_PORTS, "--data-dir", tmpDir("shared")]);
+  const place = `rutile://${(await server.ready()).pd}`;
+  try {
+    await using older = await (await openOf(reserving as Program))(place, PATIENT);
+    await using db = await open(place, PATIENT);
+    let runs = 0;
+    await db.transaction(
+      async (txn) => {
+        await txn.get("price");
+        await txn.put("order", "paid");
+        const write = older.put("price", `${++runs}`, {
+          pessimistic: runs === 3,
+          lockWaitMs: 0,
+        } as object);
+        assert.is(
+          await write.catch(({ code }) => code),
+          runs < 3 ? undefined : "RUTILE:Client:LockTimeout",
+        );
+      },
+      { isolation: "serializable" },
+    );
+    await older.put("price", "free");
+    assert.is(runs, 3);
   } finally {
     await server.stop();
   }

@@ -58,6 +58,7 @@ export class FakeTxnStorage implements TxnStorage {
   }
 
   readonly across: TxnStorage["across"] = (context) => context;
+  readonly reservedAs = new Map<bigint, bigint>();
   readonly commitWaits: TxnStorage["commitWaits"] = { around: (run) => run() };
 
   readonly get = this.read("get");

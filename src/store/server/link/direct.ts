@@ -45,13 +45,13 @@ import {
   type WriteOutcome,
   writeOf,
 } from "../../../rpc/link/index.js";
-import { newExecDetails } from "../../storage/index.js";
+import { newExecDetails, type TxnContext } from "../../storage/index.js";
 import { unavailable } from "../grpc_status.js";
 import { type Answer, answered, isStatus, type RpcContext } from "../rpc.js";
 import { type DirectCommits, decoded, type PrewriteTerms } from "./commits.js";
-import { lockInOrder } from "./locks.js";
+import { type LockCall, lockInOrder } from "./locks.js";
 import { type Admit, BATCH_GET, GET, LOCK, readPairs, SCAN, valuesOf } from "./reads.js";
-import type { ReserveQueues } from "./reserve.js";
+import type { Reservations } from "./reserve.js";
 
 const { Op } = kvrpcpb;
 const TAG_START_TS = 0x20;
@@ -72,7 +72,7 @@ export class DirectCalls {
     private readonly context: RpcContext,
     private readonly commits: DirectCommits,
     private readonly timestamps: TimestampSource,
-    private readonly reserved: ReserveQueues,
+    private readonly reserved: Reservations,
   ) {}
 
   read(bytes: Uint8Array, admit: Admit): Answer<LinkAnswer> {
@@ -199,12 +199,13 @@ export class DirectCalls {
     return this.locking(lock, reads, admit, caller);
   }
 
-  reserve(bytes: Uint8Array, admit: Admit): Answer<LinkAnswer> {
+  reserve(bytes: Uint8Array, admit: Admit, caller: LinkCaller): Answer<LinkAnswer> {
     const request = reserveOf(bytes);
-    return this.reserved.reserve(this.commits.contextOf(request.context).ctx, request, admit);
+    const { ctx } = this.commits.contextOf(request.context);
+    return this.reserved.reserve(this.lockCall(ctx, admit, caller), request);
   }
 
-  renew(bytes: Uint8Array): LinkAnswer {
+  renew(bytes: Uint8Array): Answer<LinkAnswer> {
     return this.reserved.renew(renewOf(bytes));
   }
 
@@ -215,10 +216,13 @@ export class DirectCalls {
     caller: LinkCaller,
   ): Answer<LinkAnswer> {
     const message = decoded(() => kvrpcpb.PessimisticLockRequest.decode(new StrictReader(bytes)));
-    const { clock, storage } = this.context;
-    const ctx = this.commits.ctxOf(message.context);
-    const call = { txn: storage.txn, timestamps: this.timestamps, clock, ctx, caller, admit };
+    const call = this.lockCall(this.commits.ctxOf(message.context), admit, caller);
     return admit(LOCK, () => lockInOrder(call, message, reads));
+  }
+
+  private lockCall(ctx: TxnContext, admit: Admit, caller: LinkCaller): LockCall {
+    const { clock, storage } = this.context;
+    return { txn: storage.txn, timestamps: this.timestamps, clock, ctx, caller, admit };
   }
 
   /** Calls `use` with the largest of `count` new timestamps. Without them, the call is declined. */

@@ -37,7 +37,7 @@ export interface LockCall {
 }
 
 /** The first keys of a request, as far as they are locked. */
-interface Taken {
+export interface Taken {
   readonly results: PessimisticLockKeyResult[];
   /** By command. */
   readonly places: { readonly ctx: TxnContext; readonly keys: Uint8Array[] }[];
@@ -63,13 +63,12 @@ export async function lockInOrder(
     message.mutations.length > LOCKED_KEYS_MAX || (reads?.length ?? 0) > PREFETCHED_KEYS_MAX;
   if (!parsed.ok || isTooLarge) return DECLINED;
   const request = parsed.value;
-  const { error, forUpdateTs, places, results, undetermined } = await take(call, request);
+  const taken = await take(call, request);
+  const { error, forUpdateTs, results, undetermined } = taken;
   if (undetermined !== undefined) return unavailable(undetermined);
   if (caller.cancelled) {
     // Nobody knows of these locks, and they would stay for their whole TTL.
-    const undo = { kind: "pessimisticRollback", startTs: request.startTs, forUpdateTs } as const;
-    for (const place of places)
-      await txn.run(place.ctx, { ...undo, keys: place.keys }, newExecDetails());
+    await giveBack(txn, request.startTs, taken);
     return DECLINED;
   }
   if (results.length === 0 && error === undefined) return DECLINED;
@@ -102,7 +101,7 @@ export async function lockInOrder(
  * All keys share the time that the request may wait. The client has chosen the TTL of the locks by that time, and
  * cannot prolong them before it has the answer.
  */
-async function take(call: LockCall, request: AcquirePessimisticLockRequest): Promise<Taken> {
+export async function take(call: LockCall, request: AcquirePessimisticLockRequest): Promise<Taken> {
   const { caller, clock, txn } = call;
   const taken: Taken = { results: [], places: [], forUpdateTs: request.forUpdateTs };
   const { results } = taken;
@@ -160,6 +159,19 @@ async function take(call: LockCall, request: AcquirePessimisticLockRequest): Pro
     isAlone = request.returnValues || !isComplete;
   }
   return taken;
+}
+
+export async function giveBack(
+  txn: TxnStorage,
+  startTs: bigint,
+  { forUpdateTs, places }: Taken,
+): Promise<void> {
+  for (const { ctx, keys } of places)
+    await txn.run(
+      ctx,
+      { kind: "pessimisticRollback", startTs, forUpdateTs, keys },
+      newExecDetails(),
+    );
 }
 
 /** Returns the first of `wanted`, as far as they lie in one Region, and the context of that. */

@@ -22,7 +22,7 @@ import { TXN_RPCS } from "../txn/service.js";
 import { DirectCommits } from "./commits.js";
 import { DirectCalls } from "./direct.js";
 import type { Admit } from "./reads.js";
-import { ReserveQueues } from "./reserve.js";
+import { Reservations } from "./reserve.js";
 
 export interface DirectRouteDeps extends RpcContext {
   readonly budget: ReadBudget;
@@ -89,7 +89,7 @@ export function directRoutes(
     onThrown(context, DIRECT.commit, error);
     return WRITE_DECLINED;
   });
-  const reserved = new ReserveQueues(storage.txn, timestamps);
+  const reserved = new Reservations(storage.txn, context.clock);
   const direct = new DirectCalls(context, commits, timestamps, reserved);
   return (Object.keys(DIRECT) as (keyof typeof DIRECT)[]).map((call) => {
     const failed = (error: unknown): Served => onThrown(context, DIRECT[call], error);

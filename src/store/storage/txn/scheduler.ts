@@ -225,7 +225,7 @@ export class TxnScheduler {
     members: readonly Member<K>[],
   ): void {
     const { committedTs } = this;
-    const { concurrencyManager, kernels, kv, maxTs } = this.deps;
+    const { concurrencyManager, kernels, kv, maxTs, reservedAs } = this.deps;
     const ends: (() => void)[] = [];
     const round: Round<K> = {
       changing: [],
@@ -243,7 +243,15 @@ export class TxnScheduler {
       const contextOf = ({ task }: Member<K>): ProcessContext => {
         const { statistics } = task.details;
         const writtenBelow = maxTsSynced && task.ctx.isOwnClient ? below : undefined;
-        return { concurrencyManager, snapshot, statistics, maxTsSynced, committedTs, writtenBelow };
+        return {
+          concurrencyManager,
+          snapshot,
+          statistics,
+          maxTsSynced,
+          committedTs,
+          reservedAs,
+          writtenBelow,
+        };
       };
       const rest = attemptKernels(kernels, members, contextOf, round);
       const unread = this.prefetch.read(snapshot, rest);

@@ -30,6 +30,7 @@ export interface SchedulerDeps extends TxnDeps {
   readonly commandOf: <K extends TxnCommandKind>(kind: K) => TxnCommand<K>;
   readonly maxTs: Pick<MaxTs, "isSynced" | "leadsSince" | "raise" | "tryRaise">;
   readonly lockWaits: LockWaits;
+  readonly reservedAs: (startTs: bigint) => bigint | undefined;
   readonly commitWaits: CommitWaits;
   readonly contention: ContendedKeys;
   readonly memoryLocks: MemoryLockKeeper;

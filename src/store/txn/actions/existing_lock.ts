@@ -40,6 +40,9 @@ export function checkExistingLock(
   if (isShared || lock?.type === LOCK_TYPE.shared) return checkShared(key, lock);
   if (lock === undefined) return mustHold ? amend(reader, key) : ok({ type: "none" });
   if (lock.startTs !== props.startTs) {
+    // The key is checked as if it had no lock, so nothing depends on how long that one was there.
+    const isReserved = lock.startTs === props.reservedAs && lock.type === LOCK_TYPE.pessimistic;
+    if (isReserved && !isPessimistic(props)) return ok({ type: "pessimistic" });
     return mustHold ? lockNotFound(key, "lockTsMismatch") : keyIsLocked(key, lock);
   }
   key.lastChange = lock.lastChange;

@@ -39,13 +39,14 @@ export const acquirePessimisticLockCommand: TxnCommand<"acquirePessimisticLock">
     if (reads || keys.some(({ shouldNotExist }) => shouldNotExist)) {
       context.concurrencyManager.updateMaxTs(forUpdateTs);
     }
-    return withReader(context, (reader) => lockAll(reader, request));
+    return withReader(context, (reader) => lockAll(reader, request, context.reservedAs?.(startTs)));
   },
 };
 
 function lockAll(
   reader: MvccReader,
   request: AcquirePessimisticLockRequest,
+  reservedAs: bigint | undefined,
 ): Result<ProcessOutcome<"acquirePessimisticLock">, TxnError> {
   const { forUpdateTs, startTs } = request;
   // Below the safe point, the record of the transaction's rollback may be gone, and data to read
@@ -56,7 +57,7 @@ function lockAll(
   const txn = new LockingTxn(startTs);
   const results: PessimisticLockKeyResult[] = [];
   for (const key of request.keys) {
-    const result = acquirePessimisticLock(txn, reader, request, key);
+    const result = acquirePessimisticLock(txn, reader, request, key, reservedAs);
     if (result.ok) {
       results.push(result.value);
     } else if (result.error.kind === "keyIsLocked" && request.waitTimeoutMs >= 0) {

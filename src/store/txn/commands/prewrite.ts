@@ -131,7 +131,9 @@ class Prewriter {
       if (!skipConstraintCheck) context.snapshot.prefetched?.readNewest?.(keys);
     }
     this.mutations = mutations;
-    this.props = propsOf(request, skipConstraintCheck, isRetryRequest);
+    const props = propsOf(request, skipConstraintCheck, isRetryRequest);
+    const reservedAs = context.reservedAs?.(request.startTs);
+    this.props = reservedAs === undefined ? props : { reservedAs, ...props };
   }
 
   /** No memory lock outlives a failure, thrown ones included. */

@@ -146,11 +146,12 @@ class HastyCommits extends Wire {
 test("a commit whose answer is cut off on the way is undetermined, and there", () =>
   run(async ({ connect, cluster }) => {
     const wire = new HastyCommits();
-    const client = await connect(SHORT, wire);
+    const client = await connect({ retryBudgetMs: 250 }, wire);
     const txn = await client.begin(TWO_PHASE);
     await txn.put("cut", "1");
     wire.before = (command) => {
-      if (command === "Commit") cluster.cut({ from: 0, to: "clients", oneWay: true });
+      if (command === "Commit" && txn.state === "committing")
+        cluster.cut({ from: 0, to: "clients", oneWay: true });
     };
     try {
       assert.instance(await failure(txn.commit()), CommitUndeterminedError);

@@ -7,25 +7,39 @@ import (
 	"time"
 
 	tikverr "github.com/tikv/client-go/v2/error"
+	"github.com/tikv/client-go/v2/kv"
+	"github.com/tikv/client-go/v2/txnkv/transaction"
 )
 
-const attemptsMax = 10
+const attemptsMax = 100
 
-// hotChecks each add 1 to a counter on which other programs queue without a break.
+// hotChecks each add 1 to a counter on which other programs queue without a break. Only a pessimistic transaction
+// gets a place in that queue.
 func hotChecks(key []byte) (all []check) {
 	for name, how := range map[string]mode{"two phases": optimistic, "async commit": asyncCommit, "one phase": onePC} {
 		for _, think := range []time.Duration{0, 400 * time.Millisecond} {
 			all = append(all, check{fmt.Sprintf("%s after %v", name, think), func(ctx context.Context, s *suite) error {
-				for attempt := 1; ; attempt++ {
-					err := addOne(ctx, s, key, how, think)
-					if !tikverr.IsErrWriteConflict(err) || attempt == attemptsMax {
-						return err
-					}
-				}
+				return addOne(ctx, s, key, how, think)
 			}})
 		}
 	}
 	return all
+}
+
+// lockNewest asks again after each conflict, as TiDB repeats a statement.
+func lockNewest(ctx context.Context, s *suite, txn *transaction.KVTxn, key []byte) ([]byte, error) {
+	for attempt := 1; ; attempt++ {
+		forUpdateTS, err := s.client.GetTimestamp(ctx)
+		if err != nil {
+			return nil, err
+		}
+		lockCtx := kv.NewLockCtx(forUpdateTS, kv.LockAlwaysWait, time.Now())
+		lockCtx.InitReturnValues(1)
+		err = txn.LockKeys(ctx, lockCtx, key)
+		if !tikverr.IsErrWriteConflict(err) || attempt == attemptsMax {
+			return lockCtx.Values[string(key)].Value, err
+		}
+	}
 }
 
 func addOne(ctx context.Context, s *suite, key []byte, how mode, think time.Duration) error {
@@ -34,7 +48,8 @@ func addOne(ctx context.Context, s *suite, key []byte, how mode, think time.Dura
 		return err
 	}
 	how(txn)
-	value, err := get(ctx, txn, key)
+	pessimistic(txn)
+	value, err := lockNewest(ctx, s, txn, key)
 	if err != nil {
 		return err
 	}

@@ -240,7 +240,7 @@ async function methodServes(
             startVersion: version,
             commitVersion: fromBigInt(ts + 1n),
           })
-        : name === "lock" || name === "lockRead"
+        : name === "lock" || name === "lockRead" || name === "reserve"
           ? unary(client, "KvPessimisticLock", {
               context,
               startVersion: version,
