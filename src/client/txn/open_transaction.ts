@@ -411,7 +411,8 @@ export class OpenTransaction {
       const keys = input.mutations.map(({ key }) => key);
       const released = onOwnWrite(keys, this.lockTs);
       if (released !== undefined) await released;
-      if (this.mayRetry && this.#locks === undefined) this.#checkNoQueue(keys);
+      if (this.mayRetry && this.#locks === undefined)
+        this.#checkNoQueue([...keys, ...(input.serialCheck?.keys ?? [])]);
       const commit = (): Promise<bigint | undefined> => {
         heartbeat = new Heartbeat(this.#context, this.lockTs, this.#elapsedMs);
         heartbeat.start(input.primary, LOCK_TTL_MS / 2);
@@ -464,7 +465,10 @@ export class OpenTransaction {
     for (const { key, mustBeAbsent } of writes) if (mustBeAbsent) this.#own.lock(key);
   }
 
-  /** Throws WriteConflict if retries of this client wait for one of the keys. A prewrite would only meet their lock. */
+  /**
+   * Throws WriteConflict if retries of this client wait for one of the keys. The commit would only meet their lock,
+   * or their write.
+   */
   #checkNoQueue(keys: readonly Uint8Array[]): void {
     const { parts, retrying } = this.#context;
     const key = retrying.isIdle ? undefined : keys.find((it) => retrying.has(it));

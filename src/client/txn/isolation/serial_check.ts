@@ -42,6 +42,11 @@ export class SerialCheck {
     this.#guard = guard;
   }
 
+  /** The single keys that must not have changed. */
+  get keys(): readonly Uint8Array[] {
+    return this.#reads.keys;
+  }
+
   /** Whether stores must be asked, so that no prewrite may commit by itself. */
   get needsTwoPhases(): boolean {
     return (

@@ -7,6 +7,7 @@
  *
  * So a transaction whose keys stay the same commits by its third run. A key that it only reads is not locked sooner,
  * because most such keys change seldom, and a shared lock holds their writers up for as long as the function takes.
+ * Where second runs of this client have lately lost on a key, the next ones lock it too: they would lose again.
  */
 
 import { keyInRange, MIB } from "../../../base/index.js";
@@ -30,6 +31,8 @@ import { type LockedStart, lockThenBegin } from "./locked_start.js";
 const LOCKED_BYTES_MAX = MIB;
 /** A transaction that has lost a conflict is logged if it has taken so long. */
 const SLOW_MS = 1000;
+/** A key that stays contended costs one third run in this time. */
+const LATELY_MS = 30_000;
 
 /** The keys for one run, within the limits. Those that are added first get in. */
 class KeyChoice {
@@ -101,8 +104,9 @@ export class Retries {
 
   /** Notes what has ended a run. */
   onFailure(error: unknown): void {
-    if (error instanceof WriteConflictError || error instanceof DeadlockError)
-      this.#lost.unshift(this.#context.parts.mode.toWire(error.key));
+    if (!(error instanceof WriteConflictError || error instanceof DeadlockError)) return;
+    const key = this.#context.parts.mode.toWire(error.key);
+    if (this.#lost.unshift(key) > 1) this.#context.lostAgainMs.set(mapKey(key), this.#nowMs());
   }
 
   /** Waits for the next run after `last` has failed. Undefined: that run has no locks. Throws what ends `options`. */
@@ -158,7 +162,7 @@ export class Retries {
     // read. A shared lock would have to be given up for that.
     const isCutShort = last.isPessimistic && !this.#isComplete;
     const lost = this.#lost.filter((key) => isCutShort || names.has(mapKey(key)));
-    choice.add(lost, "exclusive");
+    choice.add([...lost, ...this.#starving(written)], "exclusive");
     // Transactions that each add a key to a range that all have read conflict without a key in common. They meet at the
     // start of the range.
     const isWrittenInto = ({ end, start }: WireRange): boolean =>
@@ -173,12 +177,25 @@ export class Retries {
     const isSecond = this.#lost.length === 1;
     if (!isSecond || last.isPessimistic || !this.#checksAboveSnapshot(latest))
       choice.add(written, "exclusive");
-    if (isSecond || reads === undefined || !(isCutShort || last.isSerializable)) return choice;
+    if (reads === undefined || !(isCutShort || last.isSerializable)) return choice;
+    if (isSecond) {
+      const starving = this.#starving(reads.keys);
+      // A shared lock needs a primary.
+      if (starving.length > 0 && choice.exclusive.length === 0)
+        choice.add(written.slice(0, 1), "exclusive");
+      choice.add(starving, "shared");
+      return choice;
+    }
     const how = isCutShort ? "exclusive" : "shared";
     choice.add(this.#lost, how);
     choice.add(reads.keys, how);
     for (const range of ranges) choice.add(await this.#keysIn(range, choice.room, op), how);
     return choice;
+  }
+
+  #starving(keys: readonly Uint8Array[]): Uint8Array[] {
+    const [{ lostAgainMs }, sinceMs] = [this.#context, this.#nowMs() - LATELY_MS];
+    return keys.filter((key) => (lostAgainMs.get(mapKey(key)) ?? -Infinity) > sinceMs);
   }
 
   /**

@@ -12,8 +12,9 @@
 import { assert, compareBytes, equalBytes, keyInRange, latin1 } from "../../../base/index.js";
 import { LOCK_TYPE, type Lock, parseLock } from "../../../format/codec/index.js";
 import type { Region } from "../../../format/region/index.js";
-import type { MemoryLocks, Modify } from "../../mvcc/index.js";
+import { holdersOf, type MemoryLocks, type Modify } from "../../mvcc/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
+import { RETRY_SOURCE } from "../../txn/index.js";
 
 export interface MemoryLockOptions {
   readonly peerMaxBytes: number;
@@ -121,7 +122,7 @@ export class PessimisticLockTables {
       if (cf !== "lock" || value === undefined) return false;
       const lock = parseLock(value);
       const held = known?.entries.get(latin1(key));
-      if (lock.type !== LOCK_TYPE.pessimistic || held?.isReplaced === true) return false;
+      if (!mayStayInMemory(lock) || held?.isReplaced === true) return false;
       if (held === undefined && isStored(key)) return false;
       locks.push({ key, lock });
     }
@@ -136,18 +137,20 @@ export class PessimisticLockTables {
 
   /**
    * Removes locks from memory instead of writing their removal. Returns false, and has done
-   * nothing, unless the changes are removals of locks that exist only in memory.
+   * nothing, unless the changes remove locks that exist only in memory, or holders from such locks.
    */
   tryRemove(leader: LeaderView, modifies: readonly Modify[]): boolean {
     const table = this.tableOf(leader);
     if (table === undefined) return false;
     for (const { cf, key, value } of modifies) {
       const held = table.entries.get(latin1(key));
-      if (cf !== "lock" || value !== undefined || held === undefined || held.isReplaced) {
-        return false;
-      }
+      if (cf !== "lock" || held === undefined || held.isReplaced) return false;
+      if (value !== undefined && held.lock.type !== LOCK_TYPE.shared) return false;
     }
-    for (const { key } of modifies) this.remove(table, latin1(key));
+    for (const { key, value } of modifies) {
+      if (value === undefined) this.remove(table, latin1(key));
+      else this.put(table, key, parseLock(value));
+    }
     return true;
   }
 
@@ -271,8 +274,17 @@ export class PessimisticLockTables {
   }
 }
 
-function sizeOf(key: Uint8Array, { primary }: Lock): number {
-  return key.length + primary.length + ENTRY_OVERHEAD_BYTES;
+/** A shared lock of TiDB is prewritten, and so must not get lost. That of retries only keeps writers away. */
+function mayStayInMemory(lock: Lock): boolean {
+  if (lock.type !== LOCK_TYPE.shared) return lock.type === LOCK_TYPE.pessimistic;
+  return holdersOf(lock).every(({ txnSource }) => txnSource === RETRY_SOURCE);
+}
+
+function sizeOf(key: Uint8Array, lock: Lock): number {
+  return holdersOf(lock).reduce(
+    (sum, { primary }) => sum + primary.length + ENTRY_OVERHEAD_BYTES,
+    key.length,
+  );
 }
 
 function locksBetween(

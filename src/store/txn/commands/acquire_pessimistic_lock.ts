@@ -75,7 +75,7 @@ function lockAll(
   }
   const { value: outcome } = written(txn, { results });
   const pessimisticLocks = txn.locks;
-  // A shared lock is never kept in memory, so others see it only when it is applied.
+  // Others see a shared lock that is written only when it is applied.
   const isShared = request.keys.some((key) => key.isShared === true);
   const policy = isShared ? "onApplied" : "onProposed";
   return ok({ pessimisticLocks, ...outcome, policy, frees: false });

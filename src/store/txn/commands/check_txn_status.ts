@@ -5,7 +5,7 @@
  */
 import { err, ok, type Result } from "../../../base/index.js";
 import { keyToRaw, LOCK_TYPE } from "../../../format/codec/index.js";
-import { type MvccReader, MvccTxn } from "../../mvcc/index.js";
+import { holderOf, type MvccReader, MvccTxn } from "../../mvcc/index.js";
 import { type CheckedTxn, checkLockExists } from "../actions/check_txn_status.js";
 import { checkMissingLock } from "../actions/missing_lock.js";
 import type { TxnCommand } from "../command.js";
@@ -43,7 +43,8 @@ function check(
 ): Result<CheckedTxn, TxnError> {
   const { primaryKey: key, rollbackIfNotExist, resolvingPessimisticLock } = request;
   const lock = reader.loadLock(key);
-  if (lock?.type === LOCK_TYPE.shared) {
+  // A key that others share may well have been the primary of this transaction, which has ended there since.
+  if (lock?.type === LOCK_TYPE.shared && holderOf(lock, request.lockTs) !== undefined) {
     return err({ kind: "primaryMismatch", lock: { key: keyToRaw(key), lock } });
   }
   if (lock?.startTs === request.lockTs) return checkLockExists(txn, reader, request, lock);

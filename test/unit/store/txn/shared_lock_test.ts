@@ -122,4 +122,18 @@ test("a shared key is no transaction's primary", () => {
   txn.mustCheckTxnStatusErr("primaryMismatch", "k", 10, 0, 0);
 });
 
+test("a key that others share tells what has become of the transaction whose primary it was", () => {
+  const txn = new TxnMust();
+  txn.mustPrewrite([put("k", "v")], "k", 5);
+  txn.mustCommit(["k"], 5, 6);
+  share(txn, 10);
+  assert.equal(txn.mustCheckTxnStatus("k", 5, 0, 0), {
+    type: "committed",
+    commitTs: 6n,
+    action: "noAction",
+  });
+  assert.is(txn.mustCheckTxnStatus("k", 7, 0, 0, { rollbackIfNotExist: true }).type, "rolledBack");
+  assert.equal(holders(txn), ["10S"]);
+});
+
 test.run();
