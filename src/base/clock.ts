@@ -5,6 +5,8 @@
 export interface Clock {
   /** Wall-clock milliseconds since the Unix epoch. May jump. */
   nowMs(): number;
+  /** Whether a test moves `nowMs`: it may stand still, and what follows it must not lag. */
+  readonly isOfTest?: boolean;
   /** Monotonic milliseconds from an arbitrary origin, with a fraction. Never goes back. */
   monotonicMs(): number;
   /**

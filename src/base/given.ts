@@ -102,20 +102,21 @@ export function problemOf(what: string, given: unknown, kind: OptionKind): strin
 /**
  * Returns what is wrong with an object of options, undefined if nothing is: it is not an object, it
  * has an unknown name, or a value of the wrong kind. Options that are undefined or null count as
- * not given. `what` names the object in a message.
+ * not given. `what` names the object in a message, which suggests only names that `own` returns.
  */
 export function optionsProblem(
   what: string,
   given: unknown,
   kinds: OptionKinds,
+  own = (): readonly string[] => Object.keys(kinds),
 ): string | undefined {
   if (typeof given !== "object" || given === null || Array.isArray(given)) {
-    return invalidValueText(what, given, `an object such as { ${Object.keys(kinds)[0]}: … }`);
+    return invalidValueText(what, given, `an object such as { ${own()[0]}: … }`);
   }
   for (const [name, value] of Object.entries(given)) {
     if (value === undefined) continue;
     const kind = Object.hasOwn(kinds, name) ? kinds[name] : undefined;
-    if (kind === undefined) return unknownOption(what, name, Object.keys(kinds));
+    if (kind === undefined) return unknownOption(what, name, own());
     const problem = value === null ? undefined : problemOf(name, value, kind);
     if (problem !== undefined) return problem;
   }
@@ -128,8 +129,17 @@ function unknownOption(what: string, name: string, known: readonly string[]): st
   return `${what}: there is no option ${JSON.stringify(name)}; ${hint}`;
 }
 
+/** As Required, which leaves an explicit `undefined` in the types of the members. */
+export type Defined<T> = { [Name in keyof T]-?: Exclude<T[Name], undefined> };
+
+/** `T` without the explicit `undefined` of its optional members. */
+export type Exact<T> = { [Name in keyof T]: Exclude<T[Name], undefined> };
+
 /** Returns `defaults` with the options of `given` that are neither undefined nor null on top. */
-export function withDefaults<D extends object, G extends object>(defaults: D, given: G): D & G {
+export function withDefaults<D extends object, G extends object>(
+  defaults: D,
+  given: G,
+): D & Exact<G> {
   const set = Object.entries(given).filter(([, value]) => value !== undefined && value !== null);
-  return { ...defaults, ...(Object.fromEntries(set) as G) };
+  return { ...defaults, ...(Object.fromEntries(set) as Exact<G>) };
 }

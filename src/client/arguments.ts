@@ -5,6 +5,7 @@
 import { types } from "node:util";
 import {
   compareBytes,
+  concatBytes,
   EMPTY_BYTES,
   invalidValueText,
   keyInRange,
@@ -14,14 +15,16 @@ import {
 } from "../base/index.js";
 import {
   arrayPrefixRange,
+  arrayStemRange,
   encodeArrayKey,
   KEY_BIGINT_BOUND,
   type KeyPart,
+  quoteKey,
 } from "../format/codec/index.js";
 import { invalidArgument, WARNING_NAME } from "./errors.js";
 import type { KeyMode, WireRange } from "./key_mode.js";
 import { type CallOptions, TTL_SECONDS } from "./option_kinds.js";
-import { checkOptions, isGiven, joinOptions, type OptionRule } from "./option_rules.js";
+import { checkOptions, isGiven, joinOptions, type OptionRule, takes } from "./option_rules.js";
 import { KEY_SIZE_MAX_BYTES, SCAN_PAGE_DEFAULT } from "./options.js";
 import { earlierEnd } from "./region/locator.js";
 import type { ScanPlan } from "./region/scan.js";
@@ -35,7 +38,7 @@ import type {
   ScanOptions,
 } from "./types.js";
 
-const BYTES = "text or bytes (a string, a Buffer, any view or ArrayBuffer)";
+export const BYTES_EXPECTED = "text or bytes (a string, a Buffer, any view or ArrayBuffer)";
 
 /** Returns whether `given` is text, a view or a buffer, of any realm. */
 export function isBytes(given: unknown): given is BytesLike {
@@ -80,7 +83,7 @@ export function toBytes(what: string, given: BytesLike): Uint8Array {
   if (typeof given === "string") {
     return shortAscii(given) ?? plainView(Buffer.from(wellFormed(what, given)));
   }
-  if (!isBytes(given)) throw invalidArgument(invalidValueText(what, given, BYTES));
+  if (!isBytes(given)) throw invalidArgument(invalidValueText(what, given, BYTES_EXPECTED));
   if (given instanceof Uint8Array && given.length > 0) return copyOf(given);
   const [buffer, from] = ArrayBuffer.isView(given) ? [given.buffer, given.byteOffset] : [given, 0];
   try {
@@ -127,7 +130,7 @@ function toPart(what: string, given: unknown): KeyPart {
 
 function toParts(mode: KeyMode, what: string, key: ArrayKey): KeyPart[] {
   if (mode.arrayKeys === undefined) {
-    const expected = `${BYTES}; arrays are keys for the clients of open() and connect()`;
+    const expected = `${BYTES_EXPECTED}; arrays are keys for the clients of open() and connect()`;
     throw invalidArgument(invalidValueText(what, key, expected));
   }
   return Array.from(key, (part, i) => toPart(`${what}[${i}]`, part));
@@ -138,17 +141,27 @@ export function toKeyBytes(mode: KeyMode, what: string, key: KeyLike): Uint8Arra
   return isArrayKey(key) ? encodeArrayKey(toParts(mode, what, key)) : toBytes(what, key);
 }
 
-function toPrefixRange(mode: KeyMode, prefix: KeyLike): WireRange {
+function toPrefixRange(mode: KeyMode, prefix: KeyLike, startsWith?: BytesLike): WireRange {
+  const stem = toBytes("startsWith", startsWith ?? "");
+  if (isArrayKey(prefix) && isGiven(startsWith)) {
+    return arrayStemRange(
+      toParts(mode, "prefix", prefix),
+      typeof startsWith === "string" ? startsWith : stem,
+    );
+  }
   if (isArrayKey(prefix) && prefix.length > 0) {
     return arrayPrefixRange(toParts(mode, "prefix", prefix));
   }
-  const start = toKeyBytes(mode, "prefix", prefix);
+  const start = concatBytes(toKeyBytes(mode, "prefix", prefix), stem);
   return { start, end: prefixNext(start) };
 }
 
 /** Returns whether the keys of a range that are arrays come back as arrays. `after` has no say: all pages are alike. */
-export function givesArrays(mode: KeyMode, { end, prefix, start }: KeyRange<KeyLike>): boolean {
-  const bounds = [prefix, start, end].filter(isGiven);
+export function givesArrays(
+  mode: KeyMode,
+  { end, prefix, start, startsWith }: KeyRange<KeyLike>,
+): boolean {
+  const bounds = [prefix, startsWith, start, end].filter(isGiven);
   if (bounds.some(isArrayKey)) return true;
   return mode.arrayKeys === "found" && !bounds.some((bound) => typeof bound === "object");
 }
@@ -173,18 +186,24 @@ export function toWireKey(mode: KeyMode, key: KeyLike, what = "the key"): Uint8A
   const bytes = toKeyBytes(mode, what, key);
   if (bytes.length === 0) throw invalidArgument(`${what} is empty`);
   if (bytes.length > KEY_SIZE_MAX_BYTES) {
-    throw invalidArgument(`${what} has ${bytes.length} bytes, more than ${KEY_SIZE_MAX_BYTES}`);
+    throw invalidArgument(
+      `${what} has ${bytes.length} bytes, more than ${KEY_SIZE_MAX_BYTES}: ${quoteKey(bytes)}`,
+    );
   }
   return mode.toWire(bytes);
 }
 
 /** Returns a range as requests carry it: the keys of `[start, end)` that begin with `prefix`. */
 export function toWireRange(mode: KeyMode, range: KeyRange<KeyLike>): WireRange {
-  const { end, prefix, start } = range;
+  const { end, prefix, start, startsWith } = range;
   let from = start === undefined ? EMPTY_BYTES : toKeyBytes(mode, "start", start);
   let to = end === undefined ? EMPTY_BYTES : toKeyBytes(mode, "end", end);
-  if (prefix !== undefined) {
-    const { end: next, start: first } = toPrefixRange(mode, prefix);
+  if (prefix !== undefined || isGiven(startsWith)) {
+    const { end: next, start: first } = toPrefixRange(
+      mode,
+      prefix === undefined ? "" : prefix,
+      startsWith,
+    );
     if (compareBytes(first, from) > 0) from = first;
     if (to.length === 0 || (next.length > 0 && compareBytes(next, to) < 0)) to = next;
   }
@@ -200,8 +219,8 @@ export function toReadRange(
   options: ScanOptions<KeyLike>,
   reverse = false,
 ): WireRange {
-  const { after, end, prefix = "", start } = options;
-  const range = toWireRange(mode, { prefix, start: start ?? "", end: end ?? "" });
+  const { after, end, prefix = "", start, startsWith } = options;
+  const range = toWireRange(mode, { prefix, startsWith, start: start ?? "", end: end ?? "" });
   const last = toKeyBytes(mode, "after", after ?? "");
   if (last.length === 0) return range;
   const wire = mode.toWire(last);
@@ -218,15 +237,15 @@ export function checkCovered(
   keys: readonly Uint8Array[],
   options: CallOptions,
 ): void {
-  const { after, end, limit, prefix, reverse, start } = options;
+  const { after, end, limit, prefix, reverse, start, startsWith } = options;
   if (isGiven(limit) && keys.length > limit) {
     throw invalidArgument(`limit is ${limit}, but the call names ${keys.length} keys`);
   }
-  if (!isGiven(prefix ?? start ?? end ?? after)) return;
+  if (!isGiven(prefix ?? startsWith ?? start ?? end ?? after)) return;
   const range = toReadRange(mode, { ...options, prefix: prefix ?? "" }, reverse);
   if (keys.every((key) => keyInRange(key, range.start, range.end))) return;
   throw invalidArgument(
-    "the call names a key outside of the prefix, start, end or after in its options",
+    "the call names a key outside of the prefix, startsWith, start, end or after in its options",
   );
 }
 
@@ -268,14 +287,39 @@ export type ScanArguments<B extends KeyLike = KeyLike> = [
   options?: OrNull<ScanOptions<B>>,
 ];
 
+/** The arguments of a scan that leaves the values out. */
+export type KeyScanArguments<B extends KeyLike = KeyLike> =
+  | [range: OrNull<ScanOptions<B>> & { readonly keyOnly: true }, options?: OrNull<ScanOptions<B>>]
+  | [range: OrNull<ScanOptions<B>>, options: OrNull<ScanOptions<B>> & { readonly keyOnly: true }];
+
+const SCAN_NAMES = takes(
+  "prefix",
+  "startsWith",
+  "start",
+  "end",
+  "after",
+  "limit",
+  "reverse",
+  "keyOnly",
+  "pageSize",
+);
+
+/** Throws InvalidArgument for a key in place of a range: it could mean a prefix, a start, or itself. */
+export function checkNoKey(range: unknown): void {
+  if (!isBytes(range) && !isArrayKey(range)) return;
+  const expected = "an object such as { prefix } or { start, end }";
+  throw invalidArgument(invalidValueText("the range", range, expected));
+}
+
 function toScanCall(
   mode: KeyMode,
   [range = {}, more]: ScanArguments,
   rule: OptionRule,
   isReverseScan: boolean,
 ): ScanCall {
-  const options = joinOptions(range as ScanOptions<KeyLike>, more);
-  checkOptions(options, rule);
+  checkNoKey(range);
+  const options = joinOptions(range as ScanOptions<KeyLike>, more, SCAN_NAMES);
+  checkOptions(options, SCAN_NAMES, rule);
   if (isReverseScan && options.reverse === false) {
     throw invalidArgument("reverse: reverseScan always goes backward; scan takes this option");
   }

@@ -12,6 +12,7 @@ import {
   type Form,
   JSON_TEXT,
   type JsonForm,
+  type Named,
   TEXT,
   type TextForm,
   VALUES,
@@ -131,11 +132,11 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
    * await its `ready`. `signal`, `break` and close() end the loop over it without an error. Keys come
    * as in scan(). After connect(), it watches raw pairs, which needs API V2.
    */
-  watch<V extends F["value"] = F["value"], K = F["key"]>(
+  watch<V extends Named<F> = F["value"], K = F["key"]>(
     ...given: WatchArguments<BytesLike>
   ): Watch<NoInfer<K>, NoInfer<V>>;
   /** The same for a key or range that is given by arrays. Its keys come as arrays. */
-  watch<V extends F["value"] = F["value"], K = KeyPart[]>(
+  watch<V extends Named<F> = F["value"], K = KeyPart[]>(
     ...given: WatchArguments
   ): Watch<NoInfer<K>, NoInfer<V>>;
   watch(...given: WatchArguments): Watch<unknown, unknown> {
@@ -143,7 +144,7 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
   }
 
   /** Returns the queue that keeps its jobs under the prefix `name`, with values in the form of this view. */
-  queue<V extends F["value"] = F["value"]>(name: KeyLike): Queue<V> {
+  queue<V extends Named<F> = F["value"]>(name: KeyLike): Queue<V> {
     this.#shared.admitTransactions();
     return new Queue(this.#shared.queues, name, this.#coding);
   }

@@ -3,22 +3,30 @@
  * applied where arguments come in and results go out, the same for raw pairs and transactions.
  */
 import { isDeepStrictEqual } from "node:util";
-import { EMPTY_BYTES, equalBytes, errorMessage, rethrowAssertion } from "../base/index.js";
+import {
+  EMPTY_BYTES,
+  equalBytes,
+  errorMessage,
+  invalidValueText,
+  rethrowAssertion,
+} from "../base/index.js";
 import { decodeArrayKey, type KeyPart, quoteKey } from "../format/codec/index.js";
-import { type ScanCall, toBytes } from "./arguments.js";
-import { ClientError, type UserKey, userKeyOf } from "./errors.js";
+import { BYTES_EXPECTED, isBytes, type ScanCall, toBytes } from "./arguments.js";
+import { ClientError, invalidArgument, type UserKey, userKeyOf } from "./errors.js";
 import { jsonText } from "./json_text.js";
 import type { KeyMode } from "./key_mode.js";
 import {
   isLockKey,
   mayBeRecord,
+  parsed,
   readRecord,
   splitHeaded,
   writeRecord,
 } from "./records/recognize.js";
-import type { BytesLike, KvPair } from "./types.js";
-import { isUndefined } from "./values/layout.js";
+import type { BytesLike, KvPair, OwnBytes } from "./types.js";
+import { isMarked, isUndefined } from "./values/layout.js";
 import { readValue } from "./values/read.js";
+import { valueText } from "./values/text.js";
 import { writeValue } from "./values/write.js";
 
 /** The types of the keys and values of a view. */
@@ -27,13 +35,21 @@ export interface Form {
   readonly value: unknown;
   /** What is accepted as a value. */
   readonly given: unknown;
+  /** What a scan with keyOnly has in place of a value. */
+  readonly noValue?: unknown;
 }
+
+/** What a call may name as the type of a view's values. */
+export type Named<F extends Form> =
+  | F["value"]
+  | (F["value"] extends Uint8Array ? Uint8Array : never);
 
 /** Keys and values are bytes; text is accepted too. */
 export interface BytesForm extends Form {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
+  readonly key: OwnBytes;
+  readonly value: OwnBytes;
   readonly given: BytesLike;
+  readonly noValue: OwnBytes & { readonly length: 0 };
 }
 
 /** Keys and values are text. */
@@ -41,16 +57,19 @@ export interface TextForm extends Form {
   readonly key: string;
   readonly value: string;
   readonly given: BytesLike;
+  readonly noValue: "";
 }
 
 /** Keys are text, values whatever JSON can carry. */
 export interface JsonForm extends Form {
   readonly key: string;
+  readonly noValue: undefined;
 }
 
 /** Keys are text, values those of JSON and also Date, bytes, bigint, Map, Set and undefined. */
 export interface ValuesForm extends Form {
   readonly key: string;
+  readonly noValue: undefined;
 }
 
 export interface Coding<F extends Form> {
@@ -82,8 +101,8 @@ export class UndecodableError extends ClientError {
   /** The same key as an array or as text, if it is one. */
   readonly userKey: UserKey;
 
-  constructor(message: string, key: Uint8Array, cause: unknown) {
-    super("RUTILE:Client:Undecodable", message, { cause });
+  constructor(message: string, key: Uint8Array, cause: unknown, remedy?: string) {
+    super("RUTILE:Client:Undecodable", message, { cause, ...(remedy && { remedy }) });
     this.key = key;
     this.userKey = userKeyOf(key);
   }
@@ -120,18 +139,43 @@ function textKey(wireKey: Uint8Array, mode: KeyMode): string {
   throw new UndecodableError(`the key ${quoteKey(key)} is not UTF-8 text`, key, undefined);
 }
 
-/** Returns what `read` returns; throws Undecodable, which names the key, if `read` throws. */
-function read<T>(what: string, wireKey: Uint8Array, mode: KeyMode, parse: () => T): T {
-  try {
-    return parse();
-  } catch (cause) {
-    throw undecodable(what, mode.fromWire(wireKey), cause);
-  }
+/** Throws Undecodable, which names the key. */
+function textValue(bytes: Uint8Array, wireKey: Uint8Array, mode: KeyMode): string {
+  const text = textOf(bytes);
+  if (text !== undefined) return text;
+  throw undecodable("UTF-8 text", mode.fromWire(wireKey), bytes, undefined);
 }
 
-function undecodable(what: string, key: Uint8Array, cause: unknown): UndecodableError {
-  return new UndecodableError(`the value of ${quoteKey(key)} is no ${what}`, key, cause);
+/** Returns the view that reads these bytes best; undefined if none does. */
+function viewOf(bytes: Uint8Array): string | undefined {
+  if (isMarked(bytes)) return valueText(bytes) === undefined ? undefined : "values";
+  if (textOf(bytes) === undefined) return undefined;
+  return parsed(bytes) === undefined ? "text" : "json";
 }
+
+function undecodable(
+  what: string,
+  key: Uint8Array,
+  bytes: Uint8Array,
+  cause: unknown,
+): UndecodableError {
+  const view = viewOf(bytes);
+  const remedy = view && `The view ${view} reads it, as in db.${view}.get(key).`;
+  return new UndecodableError(`the value of ${quoteKey(key)} is no ${what}`, key, cause, remedy);
+}
+
+/** As toBytes(), for a value of a client that has views. It points to them for what only they can store. */
+function valueBytes(what: string, given: BytesLike): Uint8Array {
+  const value: unknown = given;
+  const isData = typeof value !== "function" && typeof value !== "symbol" && value !== undefined;
+  if (isBytes(value) || !isData || value instanceof Promise) return toBytes(what, given);
+  const views = "db.json stores objects and numbers, and db.values also Date, bigint, Map and Set";
+  throw invalidArgument(`${invalidValueText(what, value, BYTES_EXPECTED)}; ${views}`);
+}
+
+/** RawClient and TxnClient, which take no arrays as keys, have no views either. */
+const storedBytes: Coding<BytesForm>["stored"] = (what, given, _, mode) =>
+  mode.arrayKeys === undefined ? toBytes(what, given) : valueBytes(what, given);
 
 /** Returns a key for the caller: with `givesArrays` an array if it is one. Throws Undecodable. */
 export function keyFor<F extends Form>(
@@ -157,20 +201,20 @@ export function pairReader<F extends Form>(
 }
 
 export const BYTES: Coding<BytesForm> = {
-  key: (wireKey, mode) => mode.fromWire(wireKey),
+  key: (wireKey, mode) => mode.fromWire(wireKey) as OwnBytes,
   value: (bytes) => new Uint8Array(bytes),
-  noValue: EMPTY_BYTES,
-  bytes: toBytes,
-  stored: toBytes,
+  noValue: EMPTY_BYTES as OwnBytes,
+  bytes: valueBytes,
+  stored: storedBytes,
   isSame: equalBytes,
 };
 
 export const TEXT: Coding<TextForm> = {
   key: textKey,
-  value: (bytes, key, mode) => read("UTF-8 text", key, mode, () => decodeText(bytes)),
+  value: textValue,
   noValue: "",
-  bytes: toBytes,
-  stored: toBytes,
+  bytes: valueBytes,
+  stored: storedBytes,
   isSame: equalBytes,
 };
 
@@ -215,7 +259,7 @@ function readerOf(
       rethrowAssertion(cause);
       const key = mode.fromWire(wireKey);
       const record = readRecord(key, bytes, inRecord);
-      if (record === undefined) throw undecodable(expected(cause), key, cause);
+      if (record === undefined) throw undecodable(expected(cause), key, bytes, cause);
       if (mayBeRecord(record)) READ_FROM.set(record, new Uint8Array(splitHeaded(bytes).bytes));
       return record;
     }

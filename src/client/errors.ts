@@ -3,8 +3,8 @@
  * ends with the remedy; `attempts` lists what was tried before the client gave up.
  */
 import { isUtf8 } from "node:buffer";
-import { ERROR_CODES, type ErrorCode, TikvError } from "../base/index.js";
-import { decodeArrayKey, type KeyPart } from "../format/codec/index.js";
+import { EMPTY_BYTES, ERROR_CODES, type ErrorCode, TikvError } from "../base/index.js";
+import { decodeArrayKey, type KeyPart, quoteKey } from "../format/codec/index.js";
 
 /** The name of the process warnings of this package. */
 export const WARNING_NAME = "RutileWarning";
@@ -33,6 +33,14 @@ export class ClientError extends TikvError {
     super(code, `${message}${tried}. ${remedy}`.trimEnd(), { cause: options.cause });
     this.attempts = attempts;
     this.withoutRemedy = `${message}${tried}`;
+  }
+
+  /** Returns the message and the fields for JSON.stringify, with bigints, such as timestamps, as decimal text. */
+  toJSON(): Record<string, unknown> {
+    const withoutBigints = (_: string, value: unknown): unknown =>
+      typeof value === "bigint" ? `${value}` : value;
+    const fields = { ...Object.fromEntries(Object.entries(this)), message: this.message };
+    return JSON.parse(JSON.stringify(fields, withoutBigints));
   }
 }
 
@@ -101,6 +109,14 @@ const STORE_TEXTS: readonly (readonly [RegExp, ErrorCode])[] = [
   [/invalid cf|cf .* not found/i, "KV:Storage:InvalidCf"],
   [/undetermined write result/i, "RUTILE:Client:Undetermined"],
 ];
+
+/** A store names only the size of a key that is too large. Returns its error with the longest of the user's `keys`. */
+export function withLongKey(error: unknown, keys: () => readonly Uint8Array[]): unknown {
+  if (!(error instanceof ClientError) || error.code !== "KV:Storage:KeyTooLarge") return error;
+  const longest = keys().reduce((a, b) => (b.length > a.length ? b : a), EMPTY_BYTES);
+  if (longest.length === 0 || error.message.startsWith("key ")) return error;
+  return new ClientError(error.code, `key ${quoteKey(longest)}: ${error.withoutRemedy}`);
+}
 
 /** Returns the error for a store's refusal `text` of `command`. */
 export function refusal(command: string, text: string): ClientError {

@@ -1,3 +1,4 @@
+export type { ErrorCode } from "../base/index.js";
 export type { KeyPart } from "../format/codec/index.js";
 export type { Client } from "./client.js";
 export {
@@ -43,6 +44,7 @@ export type {
   KeyRange,
   KvPair,
   OperationOptions,
+  OwnBytes,
   PutOptions,
   Scan,
   ScanOptions,

@@ -5,7 +5,7 @@ export { VALUES } from "./coding.js";
 export { invalidArgument, WARNING_NAME } from "./errors.js";
 export { keyModeOf } from "./key_mode.js";
 export { freeLock, type LockUser, lockUsers } from "./locks/catalog.js";
-export { CALL_KINDS } from "./option_kinds.js";
+export { CALL_KINDS, CONNECT_OPTIONS, checkClientOptions } from "./option_kinds.js";
 export type { BackupOutcome, BackupSource, Backups, BackupTask } from "./options/backup.js";
 export { connectOptions } from "./options/connect.js";
 export { parseTarget } from "./options/target.js";

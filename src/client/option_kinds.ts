@@ -5,6 +5,7 @@
  */
 import {
   BOOLEAN,
+  type Exact,
   integerFrom,
   invalidValueText,
   NUMBER,
@@ -50,6 +51,7 @@ export const CALL_KINDS: Readonly<Record<keyof CallOptions, OptionKind>> = {
   signal: SIGNAL,
   ttlSeconds: TTL_SECONDS,
   prefix: ANYTHING,
+  startsWith: ANYTHING,
   start: ANYTHING,
   end: ANYTHING,
   after: ANYTHING,
@@ -120,9 +122,18 @@ const CONFIG_KINDS: Readonly<Record<keyof ConnectOptions, OptionKind>> = {
   statusCacheMax: numberFrom(0),
 };
 
-/** Throws InvalidArgument if an option of a call does not exist or has the wrong type. */
-export function checkKinds(options: object): void {
-  const problem = optionsProblem("options", options, CALL_KINDS);
+/** Throws InvalidArgument if an option of a call does not exist or has the wrong type. It suggests one of `own`. */
+export function checkKinds(options: object, own: () => readonly string[]): void {
+  const problem = optionsProblem("options", options, CALL_KINDS, own);
+  if (problem !== undefined) throw invalidArgument(problem);
+}
+
+/** The options of connect(). */
+export const CONNECT_OPTIONS: readonly string[] = Object.keys(CONFIG_KINDS);
+
+/** Throws InvalidArgument if an option of a client does not exist or has the wrong type. It suggests one of `own`. */
+export function checkClientOptions(config: object, own = CONNECT_OPTIONS): void {
+  const problem = optionsProblem("the client's options", config, CONFIG_KINDS, () => own);
   if (problem !== undefined) throw invalidArgument(problem);
 }
 
@@ -133,9 +144,8 @@ export function checkKinds(options: object): void {
 export function clientOptions<D extends ClientDefaults, C extends GivenOptions>(
   defaults: D,
   config: C,
-): D & Omit<C, "log"> {
-  const problem = optionsProblem("the client's options", config, CONFIG_KINDS);
-  if (problem !== undefined) throw invalidArgument(problem);
+): D & Exact<Omit<C, "log">> {
+  checkClientOptions(config, [...new Set(["pdEndpoints", ...Object.keys(defaults), "signal"])]);
   const { log, ...others } = config;
   const base = FOR_BACKUPS in config ? { [FOR_BACKUPS]: true, ...defaults } : defaults;
   return withDefaults(base, { ...others, log: log ? loggerOver(log) : undefined });

@@ -8,9 +8,26 @@ import { type CallOptions, checkKinds } from "./option_kinds.js";
 import type { IsolationName } from "./options/txn.js";
 
 /** Returns why a call cannot obey these options; undefined if it can. */
-export type OptionRule = (options: CallOptions) => string | undefined;
+export interface OptionRule {
+  (options: CallOptions): string | undefined;
+  /** Options that the call implements. */
+  readonly names?: readonly string[];
+}
 
-const RANGE_NAMES = ["prefix", "start", "end", "after", "limit"] as const;
+/** Returns a rule that refuses nothing, and tells the message about an unknown option what the call takes. */
+export function takes(...names: readonly string[]): OptionRule {
+  return Object.assign(() => undefined, { names });
+}
+
+export const TAKES_TTL = takes("ttlSeconds");
+export const TAKES_LOCK_WAIT = takes("lockWaitMs");
+export const TAKES_RANGE = takes("prefix", "startsWith", "start", "end", "limit");
+
+function ownNames(rules: readonly OptionRule[]): string[] {
+  return ["timeoutMs", "signal", ...rules.flatMap(({ names = [] }) => names)];
+}
+
+const RANGE_NAMES = ["prefix", "startsWith", "start", "end", "after", "limit"] as const;
 
 /** Returns whether an option was given: undefined and null both mean that it was not. */
 export function isGiven<T>(option: T | null | undefined): option is T {
@@ -75,7 +92,7 @@ export const OF_SNAPSHOT: OptionRule = fixedAs("snapshot", false);
  * of the call's `rules`.
  */
 export function checkOptions(options: object, ...rules: readonly OptionRule[]): void {
-  checkKinds(options);
+  checkKinds(options, () => ownNames(rules));
   for (const rule of rules) {
     const problem = rule(options);
     if (problem !== undefined) throw invalidArgument(problem);
@@ -84,12 +101,15 @@ export function checkOptions(options: object, ...rules: readonly OptionRule[]): 
 
 /**
  * Returns a range and the options that follow it as one object. Throws InvalidArgument if they give
- * different values to one option.
+ * different values to one option. Of `rules` it uses only the names.
  */
-export function joinOptions<T extends CallOptions>(range: T, options: object | undefined): T {
+export function joinOptions<T extends CallOptions>(
+  range: T,
+  options: object | undefined,
+  ...rules: readonly OptionRule[]
+): T {
   if (options === undefined) return range;
-  checkKinds(range);
-  checkKinds(options);
+  for (const part of [range, options]) checkKinds(part, () => ownNames(rules));
   const given = Object.entries(options).filter(([, value]) => isGiven(value));
   for (const [name, value] of given) {
     const first: unknown = range[name as keyof T];

@@ -1,7 +1,7 @@
 /**
  * The options of clients and their defaults. Sources of defaults: client-go rawkv.go, client.go.
  */
-import { type Logger, MIB, NULL_LOGGER } from "../base/index.js";
+import { type Defined, type Logger, MIB, NULL_LOGGER } from "../base/index.js";
 import type { AnyLogger } from "./logger.js";
 import type { TlsOptions } from "./tls.js";
 
@@ -17,96 +17,96 @@ export type ApiVersionOption = ApiVersionName | "auto";
  */
 export interface GivenOptions {
   /** "host:port", "http://host:port" or "https://host:port" of placement drivers; at least one. */
-  readonly pdEndpoints?: readonly string[];
+  readonly pdEndpoints?: readonly string[] | undefined;
   /**
    * How the stores keep keys. "auto" asks them, and takes one more request to connect.
    * @default "V1"; "auto" with connect()
    */
-  readonly apiVersion?: ApiVersionOption;
+  readonly apiVersion?: ApiVersionOption | undefined;
   /**
    * API V2: the keyspace's name.
    * @default "DEFAULT"
    */
-  readonly keyspace?: string;
+  readonly keyspace?: string | undefined;
   /**
    * Longest time for one operation, retries included, ms; per page for scans.
    * @default 60_000
    */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /**
    * Longest time that an operation may spend waiting between retries, ms.
    * @default 20_000; 40_000 for transactions
    */
-  readonly retryBudgetMs?: number;
+  readonly retryBudgetMs?: number | undefined;
   /**
    * Longest time for one request to a store, ms; longer while parts of its answer are arriving.
    * @default 30_000
    */
-  readonly requestTimeoutMs?: number;
+  readonly requestTimeoutMs?: number | undefined;
   /**
    * Longest time for one request to PD, ms. The search for PD's leader gets a third of it.
    * @default 3_000
    */
-  readonly pdTimeoutMs?: number;
+  readonly pdTimeoutMs?: number | undefined;
   /**
    * Whether requests share one stream to each store (BatchCommands); otherwise each is a unary
    * call.
    * @default true
    */
-  readonly batchCommands?: boolean;
+  readonly batchCommands?: boolean | undefined;
   /**
    * Most requests in one stream message.
    * @default 128
    */
-  readonly batchSizeMax?: number;
+  readonly batchSizeMax?: number | undefined;
   /**
    * Most requests that may wait for one store; more are refused with TooManyPending.
    * @default 262_144
    */
-  readonly pendingMax?: number;
+  readonly pendingMax?: number | undefined;
   /**
    * Most bytes of requests that may wait for one store; more are refused with TooManyPending.
    * @default 1 GiB
    */
-  readonly pendingBytesMax?: number;
+  readonly pendingBytesMax?: number | undefined;
   /**
    * Most bytes of keys and values in one request; a larger one is refused with EntryTooLarge and not
    * sent. Stores have a limit of their own, raftstore.raft-entry-max-size.
    * @default 128 MiB
    */
-  readonly requestBytesMax?: number;
+  readonly requestBytesMax?: number | undefined;
   /**
    * Most concurrent requests of one batch operation.
    * @default 16
    */
-  readonly concurrencyMax?: number;
+  readonly concurrencyMax?: number | undefined;
   /**
    * Whether stores cache what this client scans. Turn it off for a client that reads much data once.
    * @default true
    */
-  readonly scansFillCache?: boolean;
+  readonly scansFillCache?: boolean | undefined;
   /**
    * Most regions in the cache; the oldest are evicted.
    * @default 65_536
    */
-  readonly regionCacheMax?: number;
+  readonly regionCacheMax?: number | undefined;
   /**
    * How long a cached region is used before PD is asked again, ms.
    * @default 600_000
    */
-  readonly regionTtlMs?: number;
+  readonly regionTtlMs?: number | undefined;
   /**
    * `console`, a pino logger, or any object with the methods debug, info, warn and error.
    * @default none
    */
-  readonly log?: AnyLogger;
+  readonly log?: AnyLogger | undefined;
   /**
    * Certificates for clusters with TLS.
    * @default none
    */
   readonly tls?: TlsOptions | undefined;
   /** Ends the attempt to connect. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 export interface GivenRawOptions extends GivenOptions {
@@ -114,12 +114,12 @@ export interface GivenRawOptions extends GivenOptions {
    * Column family; "" is the default one.
    * @default ""
    */
-  readonly cf?: string;
+  readonly cf?: string | undefined;
   /**
    * Makes puts and deletes atomic with compare-and-swap of other clients. Slower.
    * @default false
    */
-  readonly atomic?: boolean;
+  readonly atomic?: boolean | undefined;
 }
 
 /**
@@ -129,9 +129,10 @@ export interface GivenRawOptions extends GivenOptions {
 export const FOR_BACKUPS = Symbol("for backups");
 
 /** Options with defaults for those that were not given. */
-export type Complete<G extends GivenOptions> = Required<
-  Omit<G, "log" | "signal" | "pdTimeoutMs">
+export type Complete<G extends GivenOptions> = Defined<
+  Omit<G, "log" | "signal" | "pdTimeoutMs" | "tls">
 > & {
+  readonly tls: TlsOptions | undefined;
   readonly log: Logger;
   /** Optional, because programs that build these options themselves may not know it. */
   readonly pdTimeoutMs?: number;

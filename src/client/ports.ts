@@ -86,6 +86,11 @@ export interface ClientTime extends BackoffDeps, Timers {
   suspendedMs?(): number;
   /** Milliseconds since 1970. Without it, jobs go by PD's time alone. */
   wallMs?(): number;
+  /**
+   * Present if a test sets the time of timestamps, which then never lags. Calls `listener` whenever that time has
+   * run ahead of timers. Returns what ends that.
+   */
+  onLeap?(listener: () => void): () => void;
   /** Returns bytes that no other client draws. Without it, raw writes have no ids and may run twice. */
   randomBytes?(count: number): Uint8Array;
 }

@@ -1,7 +1,12 @@
 /** The public scans, which clients, transactions and snapshots share. */
 import type { KeyPart } from "../format/codec/index.js";
-import { type ScanArguments, type ScanCall, scanCaller } from "./arguments.js";
-import type { Form } from "./coding.js";
+import {
+  type KeyScanArguments,
+  type ScanArguments,
+  type ScanCall,
+  scanCaller,
+} from "./arguments.js";
+import type { Form, Named } from "./coding.js";
 import type { KeyMode } from "./key_mode.js";
 import type { OptionRule } from "./option_rules.js";
 import type { BytesLike, KvPair, Scan } from "./types.js";
@@ -21,31 +26,47 @@ export abstract class Scans<F extends Form> {
   /** Yields the pairs of a scan in the form of the view. `toCall` throws if its arguments are invalid. */
   protected abstract readPairs(toCall: () => ScanCall): Scan<unknown, F["value"]>;
 
+  /** With `keyOnly`, pairs have no values. */
+  scan<_V extends Named<F> = F["value"], K = F["key"]>(
+    ...given: KeyScanArguments<BytesLike>
+  ): Scan<NoInfer<K>, F["noValue"]>;
+  /** With `keyOnly`, for a range that is given by arrays. */
+  scan<_V extends Named<F> = F["value"], K = KeyPart[]>(
+    ...given: KeyScanArguments
+  ): Scan<NoInfer<K>, F["noValue"]>;
   /**
    * Yields the pairs of `[start, end)`, or those with a prefix, in key order. Pages are read as they are
    * needed; a transaction's own writes after the first page may be missed. After open(), keys that are
    * arrays come as arrays unless the range is given in bytes: name their type as `K` if it has some.
    */
-  scan<V extends F["value"] = F["value"], K = F["key"]>(
+  scan<V extends Named<F> = F["value"], K = F["key"]>(
     ...given: BytesScanArguments
   ): Scan<NoInfer<K>, NoInfer<V>>;
   /** The same for a range that is given by arrays. Its keys come as arrays. */
-  scan<V extends F["value"] = F["value"], K = KeyPart[]>(
+  scan<V extends Named<F> = F["value"], K = KeyPart[]>(
     ...given: ScanArguments
   ): Scan<NoInfer<K>, NoInfer<V>>;
-  scan(...given: ScanArguments): Scan<unknown, F["value"]> {
+  scan(...given: ScanArguments): Scan<unknown, unknown> {
     return this.#scan(given, false);
   }
 
+  /** With `keyOnly`, pairs have no values. */
+  reverseScan<_V extends Named<F> = F["value"], K = F["key"]>(
+    ...given: KeyScanArguments<BytesLike>
+  ): Scan<NoInfer<K>, F["noValue"]>;
+  /** With `keyOnly`, for a range that is given by arrays. */
+  reverseScan<_V extends Named<F> = F["value"], K = KeyPart[]>(
+    ...given: KeyScanArguments
+  ): Scan<NoInfer<K>, F["noValue"]>;
   /** As scan() with `reverse`: from the last pair to the first. */
-  reverseScan<V extends F["value"] = F["value"], K = F["key"]>(
+  reverseScan<V extends Named<F> = F["value"], K = F["key"]>(
     ...given: BytesScanArguments
   ): Scan<NoInfer<K>, NoInfer<V>>;
   /** As scan() with `reverse`: from the last pair to the first. */
-  reverseScan<V extends F["value"] = F["value"], K = KeyPart[]>(
+  reverseScan<V extends Named<F> = F["value"], K = KeyPart[]>(
     ...given: ScanArguments
   ): Scan<NoInfer<K>, NoInfer<V>>;
-  reverseScan(...given: ScanArguments): Scan<unknown, F["value"]> {
+  reverseScan(...given: ScanArguments): Scan<unknown, unknown> {
     return this.#scan(given, true);
   }
 

@@ -56,6 +56,8 @@ export interface EmbeddedHooks {
   readonly makeWay?: (() => void) | undefined;
   /** With it, nothing in the directory changes, and no other process finds the node. Its clients must not write. */
   readonly isReadOnly?: boolean;
+  /** The wall clock of a test. Timestamps follow it to the millisecond, and stand still with it. */
+  readonly nowMs?: (() => number) | undefined;
   /** Where PD and the store lie, if not as the directory says. */
   readonly dirs?: NodeDirs;
   /** Runs before anything is opened, and outside the time limit of the start. Resolves with whether it has waited. */
@@ -114,12 +116,14 @@ export async function startEmbedded(
     failure = new AbortController(),
     isReadOnly,
     makeWay,
+    nowMs,
   }: EmbeddedHooks = {},
 ): Promise<EmbeddedNode> {
   // Each client listens.
   setMaxListeners(0, failure.signal);
   const graceMs = config.values["server.graceful-shutdown-timeout"];
-  const env = memberEnvironment(rootOver(logger), graceMs, (error) => failure.abort(error));
+  const real = memberEnvironment(rootOver(logger), graceMs, (error) => failure.abort(error));
+  const env = nowMs ? { ...real, clock: { ...real.clock, nowMs, isOfTest: true } } : real;
   failure.signal.addEventListener("abort", () => {
     logger.error("the embedded store has failed, and stops", { dir }, failure.signal.reason);
     void env.shutdown.run();

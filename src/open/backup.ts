@@ -23,6 +23,7 @@ import { type OpenOptions, pathOf } from "./target.js";
 
 /** How long an interrupted backup has to close its files, ms. */
 const CANCEL_MS = 2000;
+const OWN_OPTIONS = ["timeoutMs", "signal", "keyFile"];
 const RESUME = "The same call resumes it.";
 
 /** Where backups are being written. Their lock files keep out only other processes. */
@@ -39,7 +40,12 @@ export class BackupThreads implements Backups {
 
   async run(given: string | URL, options: BackupOptions): Promise<BackupResult> {
     const target = targetOf(given);
-    const problem = optionsProblem("options", options, { ...CALL_KINDS, keyFile: TEXT });
+    const problem = optionsProblem(
+      "options",
+      options,
+      { ...CALL_KINDS, keyFile: TEXT },
+      () => OWN_OPTIONS,
+    );
     if (problem !== undefined) throw invalidArgument(problem);
     const configured = this.config?.["backup.key-path"];
     const keyFile = options.keyFile ?? (configured ? `${configured}` : undefined);

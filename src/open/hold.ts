@@ -11,6 +11,7 @@ import { holdsData } from "./existing.js";
 import { presenceIn } from "./presence.js";
 import { Guest, leaseAlone, type Visit, visitOrLease } from "./shared.js";
 import { IN_MEMORY } from "./target.js";
+import { TestClock } from "./test_clock.js";
 import { type Lease, leaseNode } from "./thread.js";
 import { YieldingNode } from "./yielding.js";
 
@@ -23,6 +24,7 @@ export interface Wanted {
   readonly shared: boolean;
   readonly readOnly: boolean;
   readonly createIfMissing: boolean;
+  readonly clock: (() => number) | undefined;
   readonly log: Logger;
 }
 
@@ -31,6 +33,7 @@ export interface Hold extends Pick<Lease, "failed" | "keyMode" | "release"> {
   readonly presence: Presence;
   /** False for a guest, which outlives its store. */
   readonly stampsWrites: boolean;
+  readonly time?: TestClock["time"];
   readonly backupSource: () => Promise<BackupSource>;
 }
 
@@ -40,7 +43,7 @@ export async function holdStore(
   { connectTimeoutMs, signal }: ConnectOptions,
 ): Promise<Hold> {
   const { keys, log, path, readOnly: isReadOnly, shared } = wanted;
-  if (path === IN_MEMORY) return asOwner(await leaseNode(path, keys, log, { signal }), BY_NAME);
+  if (path === IN_MEMORY) return inMemory(wanted, signal);
   const dir = resolve(path);
   checkExists(wanted, dir);
   const patienceMs = connectTimeoutMs ?? PATIENCE_MS;
@@ -65,6 +68,19 @@ export async function holdStore(
   const found = await visitOrLease(sharing, signal);
   if ("release" in found) return asOwner(found, owning);
   return asGuest(wanted, found, patienceMs, (real) => leaseAtTakeover(real, wanted));
+}
+
+async function inMemory({ clock: given, keys, log }: Wanted, signal?: AbortSignal): Promise<Hold> {
+  const clock = given && new TestClock(given);
+  // That is how long an idle watch takes to learn of an expiry.
+  const all = clock ? { "cdc.min-ts-interval": "20ms", ...keys } : keys;
+  const lease = await leaseNode(IN_MEMORY, all, log, { clock: clock?.shared, signal });
+  if (clock === undefined) return asOwner(lease, BY_NAME);
+  const release = (): Promise<void> => lease.release().finally(() => clock.stop());
+  return {
+    ...asOwner({ ...lease, pipe: clock.start(lease.pipe), release }, BY_NAME),
+    time: clock.time,
+  };
 }
 
 /** Throws NoStore if there is none, and none may be created. */

@@ -27,11 +27,11 @@ export interface RutileLevelOptions<K, V> extends AbstractDatabaseOptions<K, V> 
    * What all keys of this database begin with in Rutile; not empty.
    * @default "level/"
    */
-  readonly prefix?: string;
+  readonly prefix?: string | undefined;
   /** Short for `client: { shared }`. */
-  readonly shared?: boolean;
+  readonly shared?: boolean | undefined;
   /** The options of open(). */
-  readonly client?: OpenOptions;
+  readonly client?: OpenOptions | undefined;
 }
 
 /** Text comes as it is, because abstract-level would take longer to encode it than a store takes to write it. */

@@ -2,10 +2,21 @@
 import { invalidValueText, TikvError, withoutSecrets } from "../base/index.js";
 import { onceWithFiles } from "../base/os/index.js";
 import { type Client, ClientError } from "../client/index.js";
-import { connectOptions, connectTransactional, invalidArgument } from "../client/internal.js";
+import {
+  CONNECT_OPTIONS,
+  checkClientOptions,
+  connectOptions,
+  connectTransactional,
+  invalidArgument,
+} from "../client/internal.js";
 import { BackupThreads } from "./backup.js";
 import { warnProgram } from "./last_words.js";
-import { type OpenOptions, type OpenTarget, placeOf } from "./target.js";
+import { IN_MEMORY, type OpenOptions, type OpenTarget, type Place, placeOf } from "./target.js";
+
+const OPEN_OPTIONS = [
+  ...["config", "shared", "readOnly", "createIfMissing", "clock"],
+  ...CONNECT_OPTIONS.filter((name) => !["pdEndpoints", "cf", "atomic"].includes(name)),
+];
 
 /** Loaded on demand, so that a program that opens only clusters loads no server. */
 const loadEmbedded = onceWithFiles(() => import("./embedded.js"));
@@ -22,16 +33,19 @@ export async function open(target: OpenTarget, options: OpenOptions = {}): Promi
     throw invalidArgument(invalidValueText("the options", options, "an object"));
   }
   const {
+    clock,
     config = {},
     createIfMissing = true,
     readOnly = false,
     shared = false,
     ...ofClient
   } = options;
+  checkClientOptions(ofClient, OPEN_OPTIONS);
   if (typeof config !== "object" || config === null || Array.isArray(config)) {
     const expected = 'an object such as { "gc.life-time": "1h" }';
     throw invalidArgument(invalidValueText("config", config, expected));
   }
+  if (clock !== undefined) checkClock(clock, place);
   const how = { createIfMissing, readOnly, shared };
   for (const [name, given] of Object.entries(how)) {
     if (typeof given !== "boolean")
@@ -58,5 +72,13 @@ export async function open(target: OpenTarget, options: OpenOptions = {}): Promi
     if (!(error instanceof TikvError)) throw error;
     throw new ClientError(error.code, error.message, { remedy: "" });
   });
-  return openEmbedded(place.path, config, how, ofClient);
+  return openEmbedded(place.path, config, { ...how, clock }, ofClient);
+}
+
+function checkClock(clock: unknown, place: Place): void {
+  if (typeof clock !== "function")
+    throw invalidArgument(invalidValueText("clock", clock, "a function such as () => Date.now()"));
+  if ("path" in place && place.path === IN_MEMORY) return;
+  const why = "a directory or a cluster would keep its timestamps";
+  throw invalidArgument(`clock: only "${IN_MEMORY}" takes one, because ${why}`);
 }

@@ -14,25 +14,33 @@ export interface OpenOptions extends Omit<ConnectOptions, "pdEndpoints" | "cf" |
    * `{ "gc.life-time": "1h" }`. A cluster has its own configuration, and ignores this one.
    * @default none
    */
-  readonly config?: Readonly<Record<string, string | number | boolean | readonly string[]>>;
+  readonly config?:
+    | Readonly<Record<string, string | number | boolean | readonly string[]>>
+    | undefined;
   /**
    * For a directory: if another process has it open, become a client of that process, and take the
    * directory over when it closes or dies. That process needs no option. A cluster and ":memory:" ignore it.
    * @default false
    */
-  readonly shared?: boolean;
+  readonly shared?: boolean | undefined;
   /**
    * Writes and locks throw ReadOnly. A directory must hold a store, and may lie on a read-only file system: no
    * byte of it changes. Other readers can open it too, but a writer only if this client is `shared`.
    * @default false
    */
-  readonly readOnly?: boolean;
+  readonly readOnly?: boolean | undefined;
   /**
    * With false, a directory that holds no store throws NoStore, and stays as it is. A cluster and ":memory:"
    * ignore it.
    * @default true
    */
-  readonly createIfMissing?: boolean;
+  readonly createIfMissing?: boolean | undefined;
+  /**
+   * For tests, on ":memory:": returns the store's time, in ms since 1970. Expiries, delayed jobs and schedules follow
+   * it at once. Time-outs keep the real time.
+   * @default the real time
+   */
+  readonly clock?: (() => number) | undefined;
 }
 
 export type Place =

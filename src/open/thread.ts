@@ -111,13 +111,11 @@ class NodePort {
     this.channel.port1.on("close", () => this.isOver || this.worker.ref());
   }
 
-  ask(path: string, keys: LeaseRequest["keys"], isReadOnly: boolean): void {
+  ask(wanted: Pick<LeaseRequest, "clock" | "isReadOnly" | "keys" | "path">): void {
     const port = this.channel.port2;
     const request: LeaseRequest = {
       port,
-      path,
-      keys,
-      isReadOnly,
+      ...wanted,
       wantsLog: this.log !== NULL_LOGGER,
       makesWay: this.makeWay !== undefined,
     };
@@ -214,6 +212,7 @@ export interface LeaseOptions {
   readonly makeWay?: (() => void) | undefined;
   /** The caller must refuse writes: the node would forget them. */
   readonly isReadOnly?: boolean;
+  readonly clock?: LeaseRequest["clock"];
 }
 
 /** Returns a share of the node on `path`, which starts unless it runs already. Throws TikvError. */
@@ -221,13 +220,13 @@ export async function leaseNode(
   path: string,
   keys: LeaseRequest["keys"],
   log: Logger,
-  { isReadOnly = false, makeWay, signal }: LeaseOptions = {},
+  { clock, isReadOnly = false, makeWay, signal }: LeaseOptions = {},
 ): Promise<Lease> {
   const absolute = path === IN_MEMORY ? "" : resolve(path);
   const port = new NodePort(log, makeWay);
   const abort = (): void =>
     port.end(new TikvError("RUTILE:Client:Aborted", "aborted", { cause: signal?.reason }));
-  port.ask(absolute, keys, isReadOnly);
+  port.ask({ path: absolute, keys, isReadOnly, clock });
   if (signal) onAbort(signal, abort);
   return port.opened.finally(() => signal && offAbort(signal, abort));
 }

@@ -14,19 +14,19 @@ export interface RutileDriverOptions extends OpenOptions {
    * Keeps the keys of this mount apart from those of others.
    * @default ""
    */
-  readonly base?: string;
+  readonly base?: string | undefined;
   /**
    * Seconds until an item expires, unless its call has a `ttl`.
    * @default never
    */
-  readonly ttl?: number | string;
+  readonly ttl?: number | string | undefined;
   /**
    * As for open(). A framework runs several processes, and the old one beside the new while it reloads.
    * @default true
    */
-  readonly shared?: boolean;
+  readonly shared?: boolean | undefined;
   /** Nitro passes on the name under which it has found the driver. */
-  readonly driver?: string;
+  readonly driver?: string | undefined;
 }
 
 /** PERSISTED: an item lies under `[ROOT, base, key]`. */
@@ -49,7 +49,7 @@ class Items {
   constructor({ base, driver: _, target, ttl, ...options }: RutileDriverOptions) {
     if (typeof (base ?? "") !== "string")
       throw invalidArgument(invalidValueText("base", base, "a text"));
-    this.client = new AdapterClient(target, { shared: true, ...options });
+    this.client = new AdapterClient(target, { ...options, shared: options.shared ?? true });
     this.isLent = isClient(target);
     this.prefix = [ROOT, base ?? ""];
     this.ttl = ttl;

@@ -234,9 +234,8 @@ export class Cluster {
    * RawClient does, so its `pd` has bigints as ids, like the Cluster itself.
    */
   async client(config: ConnectOptions = {}): Promise<RawClient & Client> {
-    const { pdEndpoints, tls } = this;
-    const own = { pdEndpoints, tls, apiVersion: this.#apiVersion };
-    const client = await connectLikeRaw({ ...own, ...config });
+    const { apiVersion = this.#apiVersion, pdEndpoints = this.pdEndpoints } = config;
+    const client = await connectLikeRaw({ tls: this.tls, ...config, apiVersion, pdEndpoints });
     // stop() may have been called meanwhile, before it could close this client.
     if (this.#stopping !== undefined) await client[Symbol.asyncDispose]();
     this.#clients.push(client);

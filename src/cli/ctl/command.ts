@@ -125,6 +125,7 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
     .option("--key <file>", "the private key of --cert (PEM); before the command", keepAll)
     .option("--json", "one JSON document instead of a table")
     .option("--hex", "print keys and values as hex")
+    .option("--full", "do not shorten long values in tables")
     .addHelpText("after", HELP);
   const context = new CtlContext(ctl, io);
   ctl.hook("preAction", (_, command) => {

@@ -47,6 +47,7 @@ export interface CtlOptions {
   readonly key?: readonly string[];
   readonly json?: boolean;
   readonly hex?: boolean;
+  readonly full?: boolean;
 }
 
 const BINDINGS = ["auto", "librocksdb", "rocksdb"] as const;
@@ -56,6 +57,9 @@ export interface EngineChoice {
   readonly binding: (typeof BINDINGS)[number];
   readonly library: string;
 }
+
+/** Of a value in a table, in characters. */
+const CELL_LENGTH_MAX = 100;
 
 /** The names of pd-ctl and tikv-ctl. */
 const TLS_FLAGS = { ca: "--cacert", cert: "--cert", key: "--key" };
@@ -67,6 +71,7 @@ export class CtlContext {
   onlyReads = false;
   private readonly ctl: Command;
   private readonly io: CtlIo;
+  private hasShortened = false;
   private dataDir: DataDir | undefined;
   private reached: Promise<readonly string[]> | undefined;
 
@@ -245,6 +250,18 @@ export class CtlContext {
     return (isJson === true ? undefined : decodedText(bytes, hex, key)) ?? bytesText(bytes, hex);
   };
 
+  /** Returns the start of a long cell, with the length of what it shows. JSON and --full get all. */
+  shorten(cell: string, bytes = Buffer.byteLength(cell)): string {
+    const { full, json: isJson } = this.options;
+    if (cell.length <= CELL_LENGTH_MAX || full === true || isJson === true) return cell;
+    this.hasShortened = true;
+    return `${cell.slice(0, CELL_LENGTH_MAX).toWellFormed()} … (${bytes} bytes)`;
+  }
+
+  /** As `show`, for the cell of a table. */
+  readonly showCell = (bytes: Uint8Array, key?: Uint8Array): string =>
+    this.shorten(this.show(bytes, key), bytes.length);
+
   /** As `show`, for a key, which may be an array. */
   readonly showKey = (key: Uint8Array): string => shownKey(key, this.options.hex === true);
 
@@ -348,6 +365,9 @@ export class CtlContext {
   async guard(work: () => Promise<void>): Promise<void> {
     try {
       await work();
+      if (this.hasShortened)
+        this.note("long values are shortened; --full or --json prints them whole");
+      this.hasShortened = false;
     } catch (error) {
       this.fail(error);
     }

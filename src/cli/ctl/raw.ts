@@ -389,11 +389,11 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
 }
 
 /** A table has one line for each pair; JSON carries any text. */
-function pairRow(pair: KvPair, keyOnly: boolean, { options, show }: CtlContext): Row {
+function pairRow(pair: KvPair, keyOnly: boolean, { options, showCell }: CtlContext): Row {
   const { hex, json } = options;
   const key = shownKey(pair.key, hex, json === true ? wholeText : bytesText);
   if (keyOnly) return { key };
-  if (json !== true) return { key, value: show(pair.value, pair.key) };
+  if (json !== true) return { key, value: showCell(pair.value, pair.key) };
   return {
     key,
     value: wholeText(pair.value, hex),

@@ -166,7 +166,7 @@ function expiryNote(expiresTs: bigint): string {
   return expiresTs === 0n ? "" : `, expires at ${expiresTs} (${timeOf(expiresTs)})`;
 }
 
-export function mvccRows(info: kvrpcpb.IMvccInfo, { show, showWireKey }: CtlContext): Row[] {
+export function mvccRows(info: kvrpcpb.IMvccInfo, { showCell, showWireKey }: CtlContext): Row[] {
   const { lock, values = [], writes = [] } = kvrpcpb.MvccInfo.create(info);
   const long = new Map(
     values.map((item) => {
@@ -183,7 +183,7 @@ export function mvccRows(info: kvrpcpb.IMvccInfo, { show, showWireKey }: CtlCont
       start_ts: toBigInt(startTs).toString(),
       commit_ts: undefined,
       kind: kvrpcpb.Op[type],
-      value: value === undefined ? undefined : show(value),
+      value: value === undefined ? undefined : showCell(value),
       note: `primary ${showWireKey(primary)}, ttl ${toBigInt(ttl)} ms${expiryNote(toBigInt(expiresTs))}`,
     });
   }
@@ -196,7 +196,7 @@ export function mvccRows(info: kvrpcpb.IMvccInfo, { show, showWireKey }: CtlCont
       start_ts: toBigInt(startTs).toString(),
       commit_ts: toBigInt(commitTs).toString(),
       kind: kvrpcpb.Op[type],
-      value: isPut ? show(value ?? shortValue) : undefined,
+      value: isPut ? showCell(value ?? shortValue) : undefined,
       note: timeOf(toBigInt(commitTs))?.concat(expiryNote(toBigInt(expiresTs))),
     });
   }

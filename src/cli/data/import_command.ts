@@ -18,7 +18,6 @@ import {
   withRawClient,
 } from "../../tools/import_export/index.js";
 import type { CtlContext } from "../ctl/context.js";
-import { ImportKindCheck } from "./import_kind.js";
 import { ImportSide } from "./import_side.js";
 import { askLimits, checkPair, DEFAULT_SIZES, type ImportLimits } from "./store_limits.js";
 
@@ -31,6 +30,10 @@ interface ImportFlags extends ColumnChoice {
 
 /** An import goes on without the stores' sizes: the stores then refuse a pair themselves. */
 const SIZES_WAIT_MS = 2000;
+
+const RAW_NOTE =
+  "without a flag, these pairs are written as raw keys, which open() and transactions do not see; " +
+  "give --txn for those, or --no-txn to leave this note out";
 
 const HELP = `
 Reads CSV and TSV, JSON Lines, a JSON array, the output of etcdctl get -w json, and binary exports; each
@@ -79,11 +82,18 @@ function preparing(
   flags: ImportFlags,
   side: ImportSide,
   limits: ImportLimits,
+  note: (text: string) => void,
 ): ImportPlan["prepare"] {
+  // Stores of API V1 with TTL have only raw keys.
+  let owesNote = flags.txn === undefined && limits.mode !== "V1TTL";
   return (found) => {
     side.see(found);
     const pairs = flags.ttl === false ? found.map((pair) => ({ ...pair, expires: 0 })) : found;
     for (const pair of pairs) checkPair(pair, side.isTxn === true, limits);
+    if (owesNote && side.isTxn === false) {
+      owesNote = false;
+      note(RAW_NOTE);
+    }
     return pairs;
   };
 }
@@ -134,7 +144,7 @@ async function runImport(context: CtlContext, path: string, flags: ImportFlags):
   };
   const plan = { path, format: flags.format, columns: flags, saveMs: SAVE_MS, progress, note };
   const dryRun = async (pd: PdClient): Promise<Totals> => {
-    const prepare = preparing(flags, side, await dryLimits(context, pd, side));
+    const prepare = preparing(flags, side, await dryLimits(context, pd, side), note);
     return importPairs({ ...plan, prepare, identity: undefined, writer: undefined });
   };
   const write = async (pd: PdClient): Promise<Totals> => {
@@ -148,15 +158,11 @@ async function runImport(context: CtlContext, path: string, flags: ImportFlags):
       cf,
       Object.entries(flags).sort(),
     ]);
-    const checked = preparing(flags, side, await askLimits(pd, config, SIZES_WAIT_MS));
-    const kinds = await ImportKindCheck.before(config, side);
-    const prepare: ImportPlan["prepare"] = (pairs) => kinds.admit(checked(pairs));
+    const prepare = preparing(flags, side, await askLimits(pd, config, SIZES_WAIT_MS), note);
     const totals = await side.writing(config, (writer) =>
       importPairs({ ...plan, prepare, identity, writer }),
     );
     if (side.lockKeys > 0) note(`${side.lockKeys} of the pairs belong to locks and are left out`);
-    const doubt = await kinds.note();
-    if (doubt !== undefined) note(doubt);
     return totals;
   };
   const totals = await context

@@ -21,8 +21,6 @@ const STATES: readonly JobState[] = ["failed", "active", "waiting", "delayed"];
 const NAME_HELP = `the queue's name: a text, or an array such as '["mails"]'`;
 /** A job can have 1 MiB. */
 const PAGE_JOBS = 32;
-/** Of a value or an error in a table. */
-const CELL_LENGTH_MAX = 100;
 
 interface JobsFlags {
   readonly state?: JobState;
@@ -110,15 +108,9 @@ async function* jobsIn(queue: Queue, state: JobState): AsyncGenerator<ListedJob>
   }
 }
 
-function cut(text: string | undefined): string | undefined {
-  return text !== undefined && text.length > CELL_LENGTH_MAX
-    ? `${text.slice(0, CELL_LENGTH_MAX).toWellFormed()} …`
-    : text;
-}
-
 /** JSON carries a value whole, and as `ctl get` does. */
-function valueCells({ options, show }: CtlContext, bytes: Uint8Array): Row {
-  if (options.json !== true) return { value: cut(show(bytes)) };
+function valueCells({ options, showCell }: CtlContext, bytes: Uint8Array): Row {
+  if (options.json !== true) return { value: showCell(bytes) };
   return { value: wholeText(bytes, options.hex), decoded: decodedText(bytes, options.hex) };
 }
 
@@ -134,7 +126,7 @@ async function listJobs(
   const rows = async function* (): AsyncGenerator<Row> {
     for (const each of state === undefined ? STATES : [state]) {
       for await (const job of jobsIn(queue, each)) {
-        const error = context.options.json === true ? job.error : cut(job.error);
+        const error = job.error && context.shorten(job.error);
         yield { ...factsOf(job), ...valueCells(context, job.bytes), error };
       }
     }

@@ -15,7 +15,7 @@ export interface ConnectOptions extends GivenRawOptions, GivenTxnOptions {
    * Longest time until the client is connected, ms.
    * @default 3_000; once a host answers, as long as an operation waits
    */
-  readonly connectTimeoutMs?: number;
+  readonly connectTimeoutMs?: number | undefined;
 }
 
 /** Where the cluster is: "rutile://host:2379/keyspace?option=value", "host:2379", or a list. */

@@ -6,11 +6,11 @@ export interface AcquireOptions {
    * Seconds without a renewal after which another may take the lock.
    * @default 90
    */
-  readonly ttlSeconds?: number;
+  readonly ttlSeconds?: number | undefined;
   /** Ends the wait. It has no effect on a lock that is held. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** Longest wait, ms; by default there is no limit. With 0, the lock is taken only if it is free. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
 }
 
 /** A lock that this client has taken. It renews itself until it is released or lost. */

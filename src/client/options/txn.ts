@@ -22,72 +22,72 @@ export interface GivenTxnOptions extends GivenOptions {
    * The isolation of transactions that name none.
    * @default "snapshot"
    */
-  readonly isolation?: IsolationName;
+  readonly isolation?: IsolationName | undefined;
   /**
    * Whether small transactions are committed as soon as all their keys are locked.
    * @default true
    */
-  readonly asyncCommit?: boolean;
+  readonly asyncCommit?: boolean | undefined;
   /**
    * Whether small transactions within one region are committed by a single request.
    * @default true
    */
-  readonly onePc?: boolean;
+  readonly onePc?: boolean | undefined;
   /**
    * Which assertions about keys the stores check.
    * @default "fast"
    */
-  readonly assertions?: AssertionLevelName;
+  readonly assertions?: AssertionLevelName | undefined;
   /**
    * Longest wait for a lock of a pessimistic transaction, ms; 0: no wait.
    * @default 10_000
    */
-  readonly lockWaitMs?: number;
+  readonly lockWaitMs?: number | undefined;
   /**
    * How long the locks of a long transaction live without a heartbeat, ms.
    * @default 20_000
    */
-  readonly managedTtlMs?: number;
+  readonly managedTtlMs?: number | undefined;
   /**
    * How long heartbeats keep a transaction's locks alive, ms.
    * @default 3_600_000
    */
-  readonly lifetimeMaxMs?: number;
+  readonly lifetimeMaxMs?: number | undefined;
   /**
    * How long a transaction or snapshot keeps GC from deleting what it sees, ms.
    * @default 86_400_000
    */
-  readonly gcHoldMaxMs?: number;
+  readonly gcHoldMaxMs?: number | undefined;
   /**
    * Most bytes of keys and values of one transaction.
    * @default 100 MiB
    */
-  readonly txnBytesMax?: number;
+  readonly txnBytesMax?: number | undefined;
   /**
    * Most bytes of one key and its value.
    * @default 6 MiB
    */
-  readonly entryBytesMax?: number;
+  readonly entryBytesMax?: number | undefined;
   /**
    * Most commits and rollbacks that finish in the background; beyond that, callers wait for theirs.
    * @default 1_024
    */
-  readonly backgroundMax?: number;
+  readonly backgroundMax?: number | undefined;
   /**
    * Longest time for one of these background tasks, ms.
    * @default 20_000
    */
-  readonly backgroundTimeoutMs?: number;
+  readonly backgroundTimeoutMs?: number | undefined;
   /**
    * How long close() waits for background tasks, ms.
    * @default 10_000
    */
-  readonly closeTimeoutMs?: number;
+  readonly closeTimeoutMs?: number | undefined;
   /**
    * Most ended transactions of other clients whose outcome is cached.
    * @default 2_048
    */
-  readonly statusCacheMax?: number;
+  readonly statusCacheMax?: number | undefined;
 }
 
 /** `isolation` is optional, because programs that build these options themselves may not know it. */
@@ -122,23 +122,23 @@ export interface BeginOptions {
    * Whether each write locks its key immediately.
    * @default false
    */
-  readonly pessimistic?: boolean;
+  readonly pessimistic?: boolean | undefined;
   /** Whether a small transaction is committed as soon as all its keys are locked. */
-  readonly asyncCommit?: boolean;
+  readonly asyncCommit?: boolean | undefined;
   /** Whether a small transaction within one region is committed by a single request. */
-  readonly onePc?: boolean;
+  readonly onePc?: boolean | undefined;
   /** The isolation level. */
-  readonly isolation?: IsolationName;
+  readonly isolation?: IsolationName | undefined;
   /** Which assertions about keys the stores check. */
-  readonly assertions?: AssertionLevelName;
+  readonly assertions?: AssertionLevelName | undefined;
   /** Longest wait for each lock of a pessimistic transaction, ms; 0: no wait. */
-  readonly lockWaitMs?: number;
+  readonly lockWaitMs?: number | undefined;
   /** The transaction commits only while this lock is held; otherwise it throws LockLost. */
-  readonly lock?: Lock;
+  readonly lock?: Lock | undefined;
   /** Ends each operation of the transaction, the commit included. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** Longest time for each operation of the transaction that names none itself, ms. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
 }
 
 /** Options of commit; those of the transaction by default. */
@@ -151,25 +151,25 @@ export interface TransactionOptions extends BeginOptions {
    * Most repetitions after conflicts.
    * @default 16
    */
-  readonly retry?: number;
+  readonly retry?: number | undefined;
 }
 
 /** Options of lockKeys and getForUpdate. */
 export interface LockOptions extends OperationOptions {
   /** Longest wait for each lock, ms; 0: no wait. */
-  readonly lockWaitMs?: number;
+  readonly lockWaitMs?: number | undefined;
 }
 
 /** Options of put and insert. */
 export interface TxnPutOptions extends LockOptions {
   /** Seconds from the commit until the pair expires. 0 or missing: never. */
-  readonly ttlSeconds?: number;
+  readonly ttlSeconds?: number | undefined;
 }
 
 /** Options of lockKeys. */
 export interface LockKeysOptions extends LockOptions {
   /** Whether to return the newest values of the keys. */
-  readonly returnValues?: boolean;
+  readonly returnValues?: boolean | undefined;
 }
 
 /** Default of TransactionOptions.retry. */

@@ -8,6 +8,7 @@ import {
 } from "../../base/index.js";
 import {
   checkCovered,
+  checkNoKey,
   isArrayKey,
   isBytes,
   mapKey,
@@ -20,7 +21,15 @@ import type { Coding, Form } from "../coding.js";
 import { invalidArgument } from "../errors.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
 import { TTL_SECONDS } from "../option_kinds.js";
-import { checkOptions, isGiven, joinOptions, NO_AFTER, type OptionRule } from "../option_rules.js";
+import {
+  checkOptions,
+  isGiven,
+  joinOptions,
+  NO_AFTER,
+  type OptionRule,
+  TAKES_RANGE,
+  takes,
+} from "../option_rules.js";
 import type { Keyed } from "../region/chunks.js";
 import type { IncrementOptions, KeyLike, OperationOptions, OrNull } from "../types.js";
 import type { RangeOptions, RawPair, SummedRange } from "./types.js";
@@ -90,6 +99,7 @@ function lastOfEachKey(pairs: readonly WirePair[]): readonly WirePair[] {
   return ascends ? pairs : [...new Map(pairs.map((pair) => [mapKey(pair.key), pair])).values()];
 }
 
+const INCREMENT_NAMES = takes("ttlSeconds", "initialTtlSeconds");
 const SAFE_INTEGER = integerFrom(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
 
 /** Throws InvalidArgument unless an increment can add `by` with these options. Other calls refuse its own option. */
@@ -100,7 +110,7 @@ export function checkIncrement(
 ): void {
   const hasOwn = typeof options === "object" && options !== null && "initialTtlSeconds" in options;
   const { initialTtlSeconds, ...shared } = hasOwn ? options : {};
-  checkOptions(hasOwn ? shared : options, ...rules);
+  checkOptions(hasOwn ? shared : options, INCREMENT_NAMES, ...rules);
   const problem =
     problemOf("by", by, SAFE_INTEGER) ??
     problemOf("initialTtlSeconds", initialTtlSeconds ?? 0, TTL_SECONDS);
@@ -131,25 +141,31 @@ export function rangeCall(
         invalidValueText("end", second, "nothing but options after an object with the range"),
       );
     }
-    range = joinOptions(first as SummedRange, second ?? undefined);
+    range = joinOptions(first as SummedRange, second ?? undefined, TAKES_RANGE, ...rules);
   }
-  const call = joinOptions(range, third);
-  checkOptions(call, NO_AFTER, ...rules);
+  const call = joinOptions(range, third, TAKES_RANGE, ...rules);
+  checkOptions(call, TAKES_RANGE, NO_AFTER, ...rules);
   return call;
 }
 
-/** Throws InvalidArgument for a key in place of a range: it could mean a prefix, a start, or itself. */
+/** Throws InvalidArgument for a key in place of a range. A start with its end is one. */
 export function checkNoSingleKey(given: readonly unknown[]): void {
-  const [first] = given;
-  if (given.length !== 1 || first === "" || !(isBytes(first) || isArrayKey(first))) return;
-  const expected = "an object such as { prefix } or { start, end }";
-  throw invalidArgument(invalidValueText("the range", first, expected));
+  if (given.length === 1 && given[0] !== "") checkNoKey(given[0]);
 }
 
 /** Returns the range to delete. Throws InvalidArgument if its start or end is missing. */
 export function toDeletedRange(mode: KeyMode, range: SummedRange): WireRange {
-  const { end, prefix = "", start } = range;
-  const isBounded = toKeyBytes(mode, "prefix", prefix).length > 0;
+  const { end, prefix = "", start, startsWith } = range;
+  // As with the other bounds, one that is missing by mistake must not delete more.
+  if ("startsWith" in range && !isGiven(startsWith)) {
+    throw invalidArgument(
+      invalidValueText("startsWith", startsWith, "a text or bytes, or leave the name out"),
+    );
+  }
+  const isBounded =
+    toKeyBytes(mode, "prefix", prefix).length +
+      toKeyBytes(mode, "startsWith", startsWith ?? "").length >
+    0;
   if (!isBounded && start === undefined) {
     throw invalidArgument('start is missing, expected a key, or "" for the first one');
   }

@@ -3,7 +3,7 @@
 import { checkCovered, mapKey, toCoveredKey } from "../arguments.js";
 import type { Coding, Form } from "../coding.js";
 import { throwToCaller } from "../errors.js";
-import { checkOptions, NO_RANGE } from "../option_rules.js";
+import { checkOptions, NO_RANGE, TAKES_TTL } from "../option_rules.js";
 import type { Keyed } from "../region/chunks.js";
 import type { KeyLike, OperationOptions, PutOptions } from "../types.js";
 import type { PairAccess } from "./access.js";
@@ -19,7 +19,7 @@ export class Batch<F extends Form> {
 
   /** Not for applications: batch() of a client returns batches. */
   constructor(pairs: PairAccess, coding: Coding<F>, options: Pick<RawPair, "ttlSeconds">) {
-    checkOptions(options, NO_RANGE);
+    checkOptions(options, NO_RANGE, TAKES_TTL);
     this.#ttlSeconds = options.ttlSeconds ?? 0;
     this.#pairs = pairs;
     this.#coding = coding;
@@ -32,9 +32,9 @@ export class Batch<F extends Form> {
 
   /** Adds a pair. */
   put(key: KeyLike, value: F["given"], options: Pick<RawPair, "ttlSeconds"> = {}): this {
-    checkOptions(options);
+    checkOptions(options, TAKES_TTL);
     const pair = toWirePair(
-      { key, value, ttlSeconds: options.ttlSeconds as number },
+      { key, value, ttlSeconds: options.ttlSeconds },
       this.size,
       this.#pairs.mode,
       this.#coding,
@@ -58,7 +58,7 @@ export class Batch<F extends Form> {
    * write() may be called again. `ttlSeconds` is for the pairs that were added without it.
    */
   async write(options: PutOptions = {}): Promise<void> {
-    checkOptions(options);
+    checkOptions(options, TAKES_TTL);
     const [names, writes] = [[...this.#writes.keys()], [...this.#writes.values()]];
     checkCovered(
       this.#pairs.mode,

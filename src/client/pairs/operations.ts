@@ -17,9 +17,15 @@ import {
   toExpirySeconds,
   toReadRange,
 } from "../arguments.js";
-import { type BytesForm, type Coding, type Form, pairReader } from "../coding.js";
+import { type BytesForm, type Coding, type Form, type Named, pairReader } from "../coding.js";
 import { throwToCaller } from "../errors.js";
-import { checkOptions, FROM_FIRST, NO_TTL_OPTION, WITH_VALUES } from "../option_rules.js";
+import {
+  checkOptions,
+  FROM_FIRST,
+  NO_TTL_OPTION,
+  TAKES_TTL,
+  WITH_VALUES,
+} from "../option_rules.js";
 import type { PagePair } from "../region/scan.js";
 import { Scans } from "../scans.js";
 import type {
@@ -67,7 +73,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   }
 
   /** Returns the value of a key; undefined if there is none. */
-  async get<V extends F["value"] = F["value"]>(
+  async get<V extends Named<F> = F["value"]>(
     key: KeyLike,
     options: OperationOptions = {},
   ): Promise<NoInfer<V> | undefined> {
@@ -78,7 +84,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
 
   /** Writes a pair. */
   async put(key: KeyLike, value: F["given"], options: PutOptions = {}): Promise<void> {
-    checkOptions(options);
+    checkOptions(options, TAKES_TTL);
     const wire = this.#key(key, options);
     try {
       await this.#pairs.put(
@@ -102,7 +108,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   }
 
   /** Returns one value for each key, in the same order; undefined where there is none. */
-  async batchGet<V extends F["value"] = F["value"]>(
+  async batchGet<V extends Named<F> = F["value"]>(
     keys: readonly KeyLike[],
     options: OperationOptions = {},
   ): Promise<(NoInfer<V> | undefined)[]> {
@@ -121,7 +127,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
     pairs: readonly RawPair<KeyLike, F["given"]>[],
     options: PutOptions = {},
   ): Promise<void> {
-    checkOptions(options);
+    checkOptions(options, TAKES_TTL);
     const puts = toCoveredPairs(this.#pairs.mode, pairs, this.#coding, options);
     await this.#pairs.write(puts, [], options).catch(throwToCaller);
   }
@@ -171,7 +177,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
     value: F["given"],
     options: PutOptions = {},
   ): Promise<CasResult<F["value"]>> {
-    checkOptions(options, WITH_VALUES);
+    checkOptions(options, WITH_VALUES, TAKES_TTL);
     const wire = this.#key(key, options);
     const swap = {
       key: wire,
@@ -198,7 +204,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
    * Deletes a key and returns the value that it had; undefined if there was none. It is atomic as
    * compareAndSwap is, so of several callers one gets the value. A value that the view cannot read stays.
    */
-  async getAndDelete<V extends F["value"] = F["value"]>(
+  async getAndDelete<V extends Named<F> = F["value"]>(
     key: KeyLike,
     options: OperationOptions = {},
   ): Promise<NoInfer<V> | undefined> {

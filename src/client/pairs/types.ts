@@ -1,11 +1,11 @@
 /** Arguments and results of the calls in operations.ts. */
-import type { Bytes, KeyLike, KeyRange, OperationOptions, OrNull } from "../types.js";
+import type { Bytes, BytesLike, KeyLike, KeyRange, OperationOptions, OrNull } from "../types.js";
 
 export interface RawPair<B extends KeyLike = Bytes, V = B> {
   readonly key: B;
   readonly value: V;
   /** Takes precedence over the ttlSeconds of the call. */
-  readonly ttlSeconds?: number;
+  readonly ttlSeconds?: number | undefined;
 }
 
 export interface RangeOptions extends OperationOptions {
@@ -13,7 +13,7 @@ export interface RangeOptions extends OperationOptions {
    * Keeps the call to the first so many keys of its range.
    * @default all
    */
-  readonly limit?: number;
+  readonly limit?: number | undefined;
 }
 
 /** A range together with the options of the call. */
@@ -29,7 +29,11 @@ export type RangeArguments<R extends OrNull<SummedRange>> =
  * everything.
  */
 export type DeletedRange = SummedRange &
-  ({ readonly prefix: KeyLike } | { readonly start: KeyLike; readonly end: KeyLike });
+  (
+    | { readonly prefix: KeyLike }
+    | { readonly startsWith: BytesLike }
+    | { readonly start: KeyLike; readonly end: KeyLike }
+  );
 
 export interface CasResult<V = Uint8Array> {
   readonly swapped: boolean;

@@ -3,7 +3,7 @@ import { innerOf, type Transaction } from "../txn/transaction.js";
 import type { OperationOptions } from "../types.js";
 import { AddGroups } from "./add_groups.js";
 import { JobFinder, type JobName, type Located } from "./finder.js";
-import { dueAfter, type Jobs, type Within } from "./jobs.js";
+import type { Jobs, Within } from "./jobs.js";
 import { msOf, type StoredJob } from "./layout.js";
 import { LockingFinder } from "./locking_finder.js";
 import { RoundWrites } from "./round_writes.js";
@@ -92,7 +92,7 @@ export class JobChanges {
         scheduledMs,
         bytes,
       };
-      await this.#jobs.enqueue(txn, again, dueAfter(txn, 0));
+      await this.#jobs.enqueue(txn, again, this.#jobs.dueAfter(txn, 0));
     });
   }
 
@@ -117,7 +117,7 @@ export class JobChanges {
   async #enqueue(txn: Transaction, given: NewJob, within: Within): Promise<string> {
     const { atMs, bytes, delayMs, key } = given;
     const job = { id: this.#jobs.newId(txn), attempts: 0, key, atMs, bytes };
-    const dueMs = Math.max(dueAfter(txn, delayMs), Math.ceil(atMs ?? 0));
+    const dueMs = Math.max(this.#jobs.dueAfter(txn, delayMs), Math.ceil(atMs ?? 0));
     const place = this.#jobs.newId(txn);
     if (within.txn !== undefined && delayMs > 0) {
       const key = this.#jobs.layout.key("waiting", dueMs, place);
@@ -134,7 +134,7 @@ export class JobChanges {
       const writes = new RoundWrites(txn, layout, context);
       if (!writes.has(key) || msOf(nowTs) === msOf(txn.startTs)) return;
       writes.delete(key);
-      void this.#jobs.enqueue(writes, job, dueAfter({ startTs: nowTs }, delayMs));
+      void this.#jobs.enqueue(writes, job, this.#jobs.dueAfter({ startTs: nowTs }, delayMs));
     });
   }
 }

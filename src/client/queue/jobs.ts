@@ -68,11 +68,6 @@ const KEYED_RETRIES = 256;
 
 const LATCHES_OF_CALLERS = new WeakMap<OpenTransaction, KeyLatches>();
 
-/** Returns when a delay ends. The time of a timestamp may be one step behind, and no job should be early. */
-export function dueAfter({ startTs }: Pick<Writer, "startTs">, delayMs: number): number {
-  return msOf(startTs) + (delayMs > 0 ? Math.ceil(delayMs) + CLOCK_STEP_MS : 0);
-}
-
 export function jobLost(id: string): ClientError {
   return new ClientError("RUTILE:Client:JobLost", `this run no longer has the job ${id}`);
 }
@@ -135,6 +130,12 @@ export class Jobs {
     throw invalidArgument(
       invalidValueText("txn", given, "a transaction of the client that created this queue"),
     );
+  }
+
+  /** Returns when a delay ends. The time of a timestamp may be one step behind, and no job should be early. */
+  dueAfter({ startTs }: Pick<Writer, "startTs">, delayMs: number): number {
+    const stepMs = this.context.parts.time.onLeap === undefined ? CLOCK_STEP_MS : 0;
+    return msOf(startTs) + (delayMs > 0 ? Math.ceil(delayMs) + stepMs : 0);
   }
 
   newId({ startTs }: Pick<Writer, "startTs">): string {

@@ -11,7 +11,7 @@ import { directBytesMax, undetermined, writeOnce } from "../txn/direct/calls.js"
 import { directRoute } from "../txn/direct/routes.js";
 import { fence } from "../txn/lock/fence.js";
 import { SnapshotReader } from "../txn/snapshot_reader.js";
-import { dueAfter, type Jobs } from "./jobs.js";
+import type { Jobs } from "./jobs.js";
 import { encodeJob, lastPartOf, msOf, STAMP_DIGITS, stampOf } from "./layout.js";
 
 const ID_AT = utf8('{"id":"').length;
@@ -44,7 +44,7 @@ export async function addStamped(
     return { prefix: waiting, suffix: utf8(id.slice(STAMP_DIGITS)), head, tail };
   });
   pairs.unshift({ prefix: notifications, suffix: EMPTY_BYTES, head: undefined, tail: EMPTY_BYTES });
-  const laterMs = dueAfter({ startTs: 0n }, delayMs);
+  const laterMs = jobs.dueAfter({ startTs: 0n }, delayMs);
   // A notification key that is never written. No other transaction has this key.
   const fenceKeyOf = (ts: bigint): Uint8Array =>
     mode.toWire(layout.key("bell", msOf(ts), stampOf(ts)));

@@ -7,7 +7,7 @@ type AnyTransaction = Pick<Transaction, "commit" | "startTs">;
 
 export interface CancelOptions extends OperationOptions {
   /** A transaction of the same client, in any view. The call has its effect only if that commits. */
-  readonly txn?: AnyTransaction;
+  readonly txn?: AnyTransaction | undefined;
 }
 
 export interface AddOptions extends CancelOptions {
@@ -15,16 +15,16 @@ export interface AddOptions extends CancelOptions {
    * How long the job waits before it may run, ms. With `txn`, this counts from the commit.
    * @default 0
    */
-  readonly delayMs?: number;
+  readonly delayMs?: number | undefined;
   /** In place of `delayMs`: when the job may run, by PD's clock. */
-  readonly at?: Date | number;
+  readonly at?: Date | number | undefined;
   /** While a job with this key waits or runs, the call adds nothing. */
-  readonly key?: string;
+  readonly key?: string | undefined;
   /**
    * Takes the key from the job that has it. If that waits, it is deleted; if it runs, it goes on.
    * @default false
    */
-  readonly replace?: boolean;
+  readonly replace?: boolean | undefined;
 }
 
 /** A job's id, or an object with its id or its key. */
@@ -37,7 +37,7 @@ export interface ScheduleTimes {
    * A name such as "Europe/Berlin".
    * @default "UTC"
    */
-  readonly timeZone?: string;
+  readonly timeZone?: string | undefined;
   /** The key of its jobs. While a job with that key waits or runs, times are skipped. */
   readonly key?: string | undefined;
 }
@@ -57,34 +57,34 @@ export interface WorkOptions {
    * How many jobs the worker runs at once.
    * @default 1
    */
-  readonly concurrency?: number;
+  readonly concurrency?: number | undefined;
   /**
    * How often a job may run before it is listed as failed. A run whose worker has died counts.
    * @default 5
    */
-  readonly attempts?: number;
+  readonly attempts?: number | undefined;
   /**
    * The wait after a job's first error, ms. It doubles with each further attempt.
    * @default 1000
    */
-  readonly backoffMs?: number;
+  readonly backoffMs?: number | undefined;
   /**
    * The longest such wait, ms.
    * @default one hour
    */
-  readonly backoffMaxMs?: number;
+  readonly backoffMaxMs?: number | undefined;
   /**
    * How long the worker may be silent before others take its jobs, ms. It renews this lease by itself.
    * @default 30000
    */
-  readonly leaseMs?: number;
+  readonly leaseMs?: number | undefined;
   /**
    * After so long, a run fails: its signal aborts, it counts as an attempt, and another job takes its slot.
    * @default no limit
    */
-  readonly jobTimeoutMs?: number;
+  readonly jobTimeoutMs?: number | undefined;
   /** Closes the worker. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Where a job came from. */
@@ -154,7 +154,7 @@ export interface FailedOptions extends OperationOptions {
    * The most jobs to return.
    * @default 100
    */
-  readonly limit?: number;
+  readonly limit?: number | undefined;
   /** Continues after the job with this id. */
   readonly after?: string | undefined;
 }
@@ -169,7 +169,7 @@ export interface CountsOptions extends OperationOptions {
    * The most jobs to count in each state.
    * @default all
    */
-  readonly limit?: number;
+  readonly limit?: number | undefined;
 }
 
 export interface QueueCounts {

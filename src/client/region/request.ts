@@ -13,7 +13,7 @@ import {
   toSafeNumber,
 } from "../../format/pb/index.js";
 import type { PeerInfo } from "../../format/region/index.js";
-import { ClientError, refusal } from "../errors.js";
+import { ClientError, refusal, withLongKey } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
 import { leaseTimeOf } from "../lease_time.js";
 import type { ClientTime, StoreRpc } from "../ports.js";
@@ -21,6 +21,7 @@ import type { HasMoved, SendFailure, SendReply } from "../rpc/batch_conn.js";
 import type { AnyResponse, CommandName, RequestOf, ResponseOf } from "../rpc/commands.js";
 import { isRawWrite, isRepeatable } from "../rpc/commands.js";
 import type { DirectPort, DirectReply } from "../rpc/direct_port.js";
+import { requestKeys } from "../rpc/request_bytes.js";
 import type { Backoffer, BackoffName } from "./backoff.js";
 import type { CachedRegion } from "./cache.js";
 import { onRegionError, regionErrorText } from "./error.js";
@@ -167,7 +168,10 @@ export class RegionSender {
       if (reply.ok && reply.value.regionError === null) {
         selector.served(peer);
         const refused = reply.value.error;
-        if (typeof refused === "string" && refused !== "") throw refusal(command, refused);
+        if (typeof refused === "string" && refused !== "") {
+          const keys = (): Uint8Array[] => requestKeys(request).map((key) => mode.fromWire(key));
+          throw withLongKey(refusal(command, refused), keys);
+        }
         return reply.value as unknown as ResponseOf<C>;
       }
       const isOpen = reply.ok ? reply.value.regionError?.undeterminedResult : reply.error.sent;

@@ -25,3 +25,10 @@ export function requestBytes(request: object): number {
 export function pairBytes({ key, value }: Sized): number {
   return (key?.length ?? 0) + (value?.length ?? 0);
 }
+
+/** Returns the keys that a request names. */
+export function requestKeys(request: object): Uint8Array[] {
+  const { key, keys = [], mutations, pairs } = request as Sized;
+  const all = [key, ...keys, ...(pairs ?? mutations ?? []).map((pair) => pair.key)];
+  return all.filter((found) => found !== undefined);
+}

@@ -8,7 +8,7 @@ import { assembleParts, type Connection, newBackoffer, openConnection } from "..
 import { ClientError, invalidArgument } from "../errors.js";
 import { type KeyMode, keyModeOf } from "../key_mode.js";
 import { Locks } from "../locks/locks.js";
-import { clientOptions } from "../option_kinds.js";
+import { checkClientOptions, clientOptions } from "../option_kinds.js";
 import { checkNoColumnFamily, isDefaultCf } from "../option_rules.js";
 import type { Backups } from "../options/backup.js";
 import {
@@ -26,6 +26,7 @@ import {
 } from "../options.js";
 import { readOnlyPairs } from "../pairs/read_only.js";
 import { patientPd } from "../patient_pd.js";
+import type { ClientTime } from "../ports.js";
 import { publishedPd } from "../published_pd.js";
 import { Queues } from "../queue/queues.js";
 import type { RawClient } from "../raw/client.js";
@@ -73,6 +74,8 @@ export interface OwnStore {
   readonly backups?: Backups;
   readonly presence?: Presence;
   readonly isReadOnly?: boolean;
+  /** Set if the store goes by a clock of the program. */
+  readonly time?: Pick<ClientTime, "onLeap" | "wallMs">;
   /** Fires with the cause when the store has failed. */
   readonly failed: AbortSignal;
   /** Called when the client is closed. */
@@ -186,6 +189,7 @@ export async function connectLikeRaw(config: Located): Promise<RawClient & Clien
 type Located = ConnectOptions & { readonly pdEndpoints: readonly string[] };
 
 function optionsOf(given: Located): { raw: RawClientOptions; txn: TxnClientOptions } {
+  checkClientOptions(given);
   const config = { ...given, apiVersion: given.apiVersion ?? "auto" } as const;
   return {
     raw: clientOptions(RAW_CLIENT_DEFAULTS, config),
@@ -282,7 +286,8 @@ function transactionalOn(
   };
   if (apiVersion === "V1TTL") disconnect();
   checkHasTransactions(apiVersion);
-  const ports = { ...connection, mode: modeOf(connection, "txn", "found") };
+  const time = { ...connection.time, ...store?.time };
+  const ports = { ...connection, time, mode: modeOf(connection, "txn", "found") };
   const transactions = new Transactions(assembleParts(ports, txn, spans), txn);
   const pairs = transactions.newPairs();
   const presence = store?.presence ?? BY_NAME;

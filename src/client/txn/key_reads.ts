@@ -1,7 +1,7 @@
 /** The public reads that snapshots and transactions share. */
 
 import { limitOf, type ScanCall, toCoveredKey, toCoveredKeys, toReadRange } from "../arguments.js";
-import type { BytesForm, Coding, Form } from "../coding.js";
+import type { BytesForm, Coding, Form, Named } from "../coding.js";
 import { checkOptions, type OptionRule, WITH_VALUES } from "../option_rules.js";
 import { checkNoSingleKey, rangeCall } from "../pairs/arguments.js";
 import type { RangeArguments, SummedRange } from "../pairs/types.js";
@@ -36,7 +36,7 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
   protected abstract readView(options: OperationOptions): ReadView;
 
   /** Returns the value of a key; undefined if there is none. Throws ClientError. */
-  async get<V extends F["value"] = F["value"]>(
+  async get<V extends Named<F> = F["value"]>(
     key: KeyLike,
     options: OperationOptions = {},
   ): Promise<NoInfer<V> | undefined> {
@@ -60,7 +60,7 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
   }
 
   /** Returns one value for each key, in the same order; undefined where there is none. */
-  async batchGet<V extends F["value"] = F["value"]>(
+  async batchGet<V extends Named<F> = F["value"]>(
     keys: readonly KeyLike[],
     options: OperationOptions = {},
   ): Promise<(NoInfer<V> | undefined)[]> {

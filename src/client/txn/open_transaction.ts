@@ -8,8 +8,9 @@
 
 import { assert, rethrowAssertion, TikvError, withDefaults } from "../../base/index.js";
 import { offAbort, onAbort } from "../../base/timers/index.js";
+import { quoteKey } from "../../format/codec/index.js";
 import { mapKey } from "../arguments.js";
-import { ClientError, readOnlyError, withCaller } from "../errors.js";
+import { ClientError, readOnlyError, withCaller, withLongKey } from "../errors.js";
 import { fixedAs, type OptionRule } from "../option_rules.js";
 import {
   type BeginOptions,
@@ -430,7 +431,7 @@ export class OpenTransaction {
       const isOpen =
         error instanceof CommitUndeterminedError || (heartbeat && !(error instanceof TikvError));
       this.#state = isOpen ? "undetermined" : "rolledBack";
-      throw error;
+      throw this.#withLongKey(error, () => this.#own.writes().map(({ key }) => key));
     } finally {
       heartbeat?.stop();
       this.#end();
@@ -608,7 +609,7 @@ export class OpenTransaction {
       // A call that the release of the locks has ended reports why they were released.
       return work(this.#newOp(options)).catch((error: unknown) => {
         rethrowAssertion(error);
-        throw this.#gaveWay ?? error;
+        throw this.#gaveWay ?? this.#withLongKey(error, () => ("start" in keys ? [] : keys));
       });
     });
     // Assertions: the caller gets them with `locking`.
@@ -645,6 +646,10 @@ export class OpenTransaction {
     return { ...view, reads: undefined, reader: async () => reader };
   }
 
+  #withLongKey(error: unknown, wires: () => readonly Uint8Array[]): unknown {
+    return withLongKey(error, () => wires().map((key) => this.#context.parts.mode.fromWire(key)));
+  }
+
   #checkActive(): void {
     if (this.#state === "active") return;
     throw new ClientError("RUTILE:Client:TxnFinished", `the transaction is ${this.#state}`);
@@ -669,7 +674,8 @@ export class OpenTransaction {
     const { entryBytesMax, txnBytesMax } = this.#context.options;
     const entry = key.length + valueBytes;
     if (entry > entryBytesMax) {
-      throw new TxnTooLargeError("a pair", entry, entryBytesMax, "entryBytesMax");
+      const what = `key ${quoteKey(this.#context.parts.mode.fromWire(key))}: a pair`;
+      throw new TxnTooLargeError(what, entry, entryBytesMax, "entryBytesMax");
     }
     const all = this.#own.sizeBytes + earlierBytes + entry;
     if (all > txnBytesMax) throw new TxnTooLargeError("the transaction", all, txnBytesMax);

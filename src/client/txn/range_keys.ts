@@ -9,7 +9,7 @@ import { type ReadView, readRange } from "./own_reads.js";
 import { sumRange } from "./sums/range_sum.js";
 
 const PAGE_KEYS = 1024;
-const WIRE_KEYS: Coding<BytesForm> = { ...BYTES, key: (wireKey) => wireKey };
+const WIRE_KEYS: Coding<BytesForm> = { ...BYTES, key: (wireKey) => wireKey as BytesForm["key"] };
 
 /** Yields the first `limit` keys as requests carry them, not copies. All pages share one time-out. */
 export function keysIn(view: ReadView, range: WireRange, limit: number): AsyncIterable<KvPair> {

@@ -18,6 +18,7 @@ import {
   type Form,
   JSON_TEXT,
   type JsonForm,
+  type Named,
   TEXT,
   type TextForm,
   VALUES,
@@ -25,7 +26,16 @@ import {
 } from "../coding.js";
 import { withCaller } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
-import { checkOptions, FROM_FIRST, NO_EXPIRY, NO_RANGE, WITH_VALUES } from "../option_rules.js";
+import {
+  checkOptions,
+  FROM_FIRST,
+  NO_EXPIRY,
+  NO_RANGE,
+  TAKES_LOCK_WAIT,
+  TAKES_TTL,
+  takes,
+  WITH_VALUES,
+} from "../option_rules.js";
 import type { CommitOptions, LockKeysOptions, LockOptions, TxnPutOptions } from "../options/txn.js";
 import { checkIncrement, rangeCall, toCoveredPairs, toDeletedRange } from "../pairs/arguments.js";
 import { lifetimesOf } from "../pairs/sums.js";
@@ -39,6 +49,9 @@ import { expiryAfter } from "./expiry.js";
 import { KeyReads } from "./key_reads.js";
 import type { OpenTransaction, TxnState } from "./open_transaction.js";
 import type { ReadView } from "./own_reads.js";
+
+const LOCK_KEYS_NAMES = takes("lockWaitMs", "returnValues");
+const COMMIT_NAMES = takes("asyncCommit", "onePc", "assertions");
 
 /**
  * As UnionStore.adopt, for a load of many pairs in an optimistic transaction; not for applications. A value expires at
@@ -111,12 +124,12 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
    * commit. Pessimistic: locks the key and returns its newest value. Optimistic: returns the
    * snapshot's value; commit fails if it has changed.
    */
-  getForUpdate<V extends F["value"] = F["value"]>(
+  getForUpdate<V extends Named<F> = F["value"]>(
     key: KeyLike,
     options: LockOptions = {},
   ): Promise<NoInfer<V> | undefined> {
     return this.#open.change(async () => {
-      checkOptions(options, this.#open.rule, WITH_VALUES);
+      checkOptions(options, this.#open.rule, WITH_VALUES, TAKES_LOCK_WAIT);
       const [value] = await this.#lock([this.#key(key, options)], {
         ...options,
         returnValues: true,
@@ -135,7 +148,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
     options: LockKeysOptions = {},
   ): Promise<(F["value"] | undefined)[]> {
     return this.#open.change(async () => {
-      checkOptions(options, this.#open.rule);
+      checkOptions(options, this.#open.rule, LOCK_KEYS_NAMES);
       if (options.returnValues) checkOptions(options, WITH_VALUES);
       return this.#lock(toCoveredKeys(this.#mode, keys, options), options);
     });
@@ -147,7 +160,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
    */
   put(key: KeyLike, value: F["given"], options: TxnPutOptions = {}): Promise<void> {
     return this.#open.change(async () => {
-      checkOptions(options, this.#open.rule);
+      checkOptions(options, this.#open.rule, TAKES_TTL, TAKES_LOCK_WAIT);
       const expiry = expiryAfter(options.ttlSeconds);
       const wire = this.#key(key, options);
       const bytes = this.#coding.stored("the value", value, wire, this.#parts.mode);
@@ -161,7 +174,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
    */
   expire(key: KeyLike, seconds: number | null, options: LockOptions = {}): Promise<boolean> {
     return this.#open.change(async () => {
-      checkOptions(options, this.#open.rule, NO_EXPIRY);
+      checkOptions(options, this.#open.rule, NO_EXPIRY, TAKES_LOCK_WAIT);
       const expiry = expiryAfter(toExpirySeconds(seconds));
       const wire = this.#key(key, options);
       return this.#traced("Expire", () => this.#open.expire(wire, expiry, options));
@@ -171,7 +184,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   /** Deletes a key; a missing key is not an error. Throws what put throws. */
   delete(key: KeyLike, options: LockOptions = {}): Promise<void> {
     return this.#open.change(async () => {
-      checkOptions(options, this.#open.rule);
+      checkOptions(options, this.#open.rule, TAKES_LOCK_WAIT);
       const wire = this.#key(key, options);
       return this.#write("Delete", () => this.#open.delete(wire, options));
     });
@@ -183,7 +196,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
    */
   insert(key: KeyLike, value: F["given"], options: TxnPutOptions = {}): Promise<void> {
     return this.#open.change(async () => {
-      checkOptions(options, this.#open.rule);
+      checkOptions(options, this.#open.rule, TAKES_TTL, TAKES_LOCK_WAIT);
       const expiry = expiryAfter(options.ttlSeconds);
       const wire = this.#key(key, options);
       const bytes = this.#coding.stored("the value", value, wire, this.#parts.mode);
@@ -200,7 +213,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
     options: TxnPutOptions = {},
   ): Promise<void> {
     return this.#open.change(async () => {
-      checkOptions(options, this.#open.rule);
+      checkOptions(options, this.#open.rule, TAKES_TTL, TAKES_LOCK_WAIT);
       const puts = toCoveredPairs(this.#mode, pairs, this.#coding, options).map(
         ({ key, ttl, value }) => ({ key, value, expiry: expiryAfter(ttl ?? options.ttlSeconds) }),
       );
@@ -211,7 +224,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   /** Deletes all keys, or none if it throws. Throws what put throws. */
   batchDelete(keys: readonly KeyLike[], options: LockOptions = {}): Promise<void> {
     return this.#open.change(async () => {
-      checkOptions(options, this.#open.rule);
+      checkOptions(options, this.#open.rule, TAKES_LOCK_WAIT);
       const deletes = toCoveredKeys(this.#mode, keys, options).map((key) => ({ key }));
       return this.#writeAll(deletes, options);
     });
@@ -223,7 +236,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
    */
   deleteRange(...given: RangeArguments<DeletedRange & LockOptions>): Promise<void> {
     return this.#open.change(async () => {
-      const call = rangeCall(given, this.#open.rule, FROM_FIRST);
+      const call = rangeCall(given, this.#open.rule, FROM_FIRST, TAKES_LOCK_WAIT);
       const [range, limit] = [toDeletedRange(this.#mode, call), limitOf(call)];
       return this.#traced("DeleteRange", () =>
         this.#open.latched(range, call, (held) => deleteFirst(held, range, limit)),
@@ -238,7 +251,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
    */
   increment(key: KeyLike, by = 1, options: TxnPutOptions & IncrementOptions = {}): Promise<number> {
     return this.#open.change(async () => {
-      checkIncrement(by, options, this.#open.rule);
+      checkIncrement(by, options, this.#open.rule, TAKES_LOCK_WAIT);
       const [wire, lifetimes] = [this.#key(key, options), lifetimesOf(options)];
       return this.#traced("Increment", () =>
         this.#open.latched([wire], options, (held) => addTo(held, wire, by, lifetimes)),
@@ -254,7 +267,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
    * running; if one of them fails, it rolls back and throws the same.
    */
   async commit(options: CommitOptions = {}): Promise<bigint | undefined> {
-    checkOptions(options, this.#open.rule, NO_EXPIRY, NO_RANGE);
+    checkOptions(options, this.#open.rule, NO_EXPIRY, NO_RANGE, COMMIT_NAMES);
     try {
       return await this.#traced("Commit", () => this.#open.commit(options));
     } catch (error) {

@@ -7,7 +7,14 @@ import { composeTs, TS_MAX } from "../../format/codec/index.js";
 import type { Coding, Form } from "../coding.js";
 import type { ClientParts } from "../connect.js";
 import { ClientError, invalidArgument, readOnlyError } from "../errors.js";
-import { checkOptions, NO_EXPIRY, NO_RANGE, OF_SNAPSHOT, WITH_VALUES } from "../option_rules.js";
+import {
+  checkOptions,
+  NO_EXPIRY,
+  NO_RANGE,
+  OF_SNAPSHOT,
+  takes,
+  WITH_VALUES,
+} from "../option_rules.js";
 import type { Lock } from "../options/lock.js";
 import {
   type BeginOptions,
@@ -27,6 +34,17 @@ import { Retries } from "./retry/retries.js";
 import { TxnPairs } from "./single/pairs.js";
 import { Snapshot } from "./snapshot.js";
 import { Transaction } from "./transaction.js";
+
+const BEGIN_NAMES = takes(
+  "isolation",
+  "pessimistic",
+  "lock",
+  "lockWaitMs",
+  "asyncCommit",
+  "onePc",
+  "assertions",
+);
+const RUN_NAMES = takes("retry");
 
 export class Transactions {
   /** The locks that the option `lock` accepts. */
@@ -97,7 +115,7 @@ export class Transactions {
   async #open(options: BeginOptions, opening: Opening = {}): Promise<OpenTransaction> {
     const { guard, start } = opening;
     try {
-      checkOptions(options, NO_EXPIRY, NO_RANGE, WITH_VALUES);
+      checkOptions(options, BEGIN_NAMES, NO_EXPIRY, NO_RANGE, WITH_VALUES);
       if (this.#closed !== undefined)
         throw new ClientError("RUTILE:Client:Closed", "the client was closed");
       guard?.check();
@@ -118,7 +136,7 @@ export class Transactions {
     const problem = problemOf("the work", work, FUNCTION);
     if (problem !== undefined) throw invalidArgument(problem);
     const { guard, options } = splitGuard(given, this.guards);
-    checkOptions(options);
+    checkOptions(options, BEGIN_NAMES, RUN_NAMES);
     const retries = new Retries(this.#context, this.#resolver);
     const runAll = (): Promise<T> => this.#runAll(coding, work, options, guard, retries);
     const counts = () => ({

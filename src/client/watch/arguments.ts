@@ -22,32 +22,32 @@ const BUFFER_BYTES_DEFAULT = 32 * MIB;
 
 /** Without `key`, `prefix`, `start` and `end`, a watch covers all keys. */
 export interface WatchOptions<B extends KeyLike = KeyLike> extends KeyRange<B> {
-  /** Watches this key alone. */
+  /** Watches this key alone. It must not be undefined, which could only be a mistake. */
   readonly key?: B;
   /**
    * Begins with a "put" for each pair that is there, in key order.
    * @default false
    */
-  readonly initial?: boolean;
+  readonly initial?: boolean | undefined;
   /**
    * Reports the changes after this timestamp, such as the `checkpoint` or `checkpointText` of an earlier watch.
    * @default the time of the call
    */
   readonly since?: bigint | string | undefined;
   /** Ends the watch. The loop over it then ends without an error. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /**
    * Longest wait for PD, and for the leader of a region, while the watch begins, ms. Once it is ready,
    * it waits for an unavailable cluster without a limit.
    * @default the client's timeoutMs
    */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /**
    * Most memory for changes that the reader has not taken, and for values that will expire. What does
    * not fit is read again from the stores later.
    * @default 32 MiB
    */
-  readonly bufferBytes?: number;
+  readonly bufferBytes?: number | undefined;
 }
 
 /** A key, or an object with the key or range; then further options. */
@@ -73,6 +73,11 @@ const WATCH_KINDS = {
   bufferBytes: integerFrom(1),
 };
 
+const OWN_NAMES = [
+  ...["key", "prefix", "startsWith", "start", "end"],
+  ...["initial", "since", "bufferBytes", "timeoutMs", "signal"],
+];
+
 const IN_COMMIT_ORDER: OptionRule = ({ limit, reverse }) => {
   if (isGiven(limit)) return "limit: a watch has none; leave the loop with break";
   return reverse ? "reverse: a watch reports changes in the order of their commits" : undefined;
@@ -83,7 +88,7 @@ function joined([target = {}, more = {}]: WatchArguments): WatchOptions {
   const first = isBytes(target) || isArrayKey(target) ? { key: target } : target;
   const all: Record<string, unknown> = {};
   for (const part of [first, more]) {
-    const problem = optionsProblem("options", part, WATCH_KINDS);
+    const problem = optionsProblem("options", part, WATCH_KINDS, () => OWN_NAMES);
     if (problem !== undefined) throw invalidArgument(problem);
     for (const [name, value] of Object.entries(part)) {
       // A key that is missing by mistake must not turn into a watch of all keys.
@@ -97,7 +102,7 @@ function joined([target = {}, more = {}]: WatchArguments): WatchOptions {
 
 function rangeOf(mode: KeyMode, options: WatchOptions): WireRange {
   if ("key" in options) {
-    if (isGiven(options.prefix ?? options.start ?? options.end)) {
+    if (isGiven(options.prefix ?? options.startsWith ?? options.start ?? options.end)) {
       throw invalidArgument("key: a watch takes a key, or a range by prefix, start and end");
     }
     const start = toWireKey(mode, options.key as KeyLike);

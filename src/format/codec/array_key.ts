@@ -10,7 +10,13 @@
  * their last element. A null sorts before all else and is no part, so the order stays as it is.
  */
 import { pack, type TupleItem, unpack } from "fdb-tuple";
-import { concatBytes, equalBytes, type KeyRange, rethrowAssertion } from "../../base/index.js";
+import {
+  concatBytes,
+  equalBytes,
+  type KeyRange,
+  prefixNext,
+  rethrowAssertion,
+} from "../../base/index.js";
 
 /** Parts of different types sort in this order: bytes, texts, bigints, numbers, booleans. */
 export type KeyPart = Uint8Array | string | bigint | number | boolean;
@@ -73,6 +79,13 @@ export function encodeArrayKey(parts: readonly KeyPart[]): Uint8Array {
 export function arrayPrefixRange(parts: readonly KeyPart[]): KeyRange {
   const start = tupleOf(parts);
   return { start, end: concatBytes(start, ABOVE_PARTS) };
+}
+
+/** Returns the range of the arrays that begin with `parts`, and go on with a text or bytes that begin with `stem`. */
+export function arrayStemRange(parts: readonly KeyPart[], stem: string | Uint8Array): KeyRange {
+  // Without the zero that ends the part. A zero inside of it is followed by ABOVE_PARTS, as no ended part is.
+  const start = tupleOf([...parts, stem]).slice(0, -1);
+  return { start, end: prefixNext(start) };
 }
 
 function partOf(item: TupleItem): KeyPart | undefined {

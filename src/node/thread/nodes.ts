@@ -17,7 +17,7 @@ import { awaitRestore, restoreBeforeStart } from "../restore/before_start.js";
 import type { LeaseRequest, SentLine } from "./protocol.js";
 import { type LineSink, sendingLogger } from "./sent_log.js";
 
-export interface NodeClient extends Pick<LeaseRequest, "isReadOnly" | "keys" | "path"> {
+export interface NodeClient extends Pick<LeaseRequest, "clock" | "isReadOnly" | "keys" | "path"> {
   /** The oldest client that has one gets the node's log. */
   readonly log: LineSink | undefined;
   /** If none has a log, the oldest client that has this gets the warnings of backup and engine. */
@@ -43,21 +43,23 @@ class SharedNode {
   /** Set when the last client has left, or the node has failed: it takes no new clients then. */
   stopping: Promise<void> | undefined;
   started: EmbeddedNode | undefined;
+  readonly isReadOnly: boolean;
 
   constructor(
     readonly dir: string,
     readonly keys: ProgramKeys,
     config: ReturnType<typeof embeddedConfig>,
-    makeWay: NodeClient["makeWay"],
-    readonly isReadOnly: boolean,
+    { clock, isReadOnly, makeWay }: NodeClient,
   ) {
+    this.isReadOnly = isReadOnly;
+    const nowMs = clock && ((): number => Number(Atomics.load(clock, 0)));
     const logger = sendingLogger((level, component) => this.sinkFor(level, component));
     nodes.add(this);
     const beforeStart: EmbeddedHooks["beforeStart"] =
       makeWay === undefined && !isReadOnly
         ? (dirs, env) => restoreBeforeStart(dirs, config, env)
         : undefined;
-    const hooks = { beforeStart, failure: this.failure, isReadOnly, makeWay };
+    const hooks = { beforeStart, failure: this.failure, isReadOnly, makeWay, nowMs };
     this.starting = startEmbedded(dir, config, logger, hooks);
     this.starting.then(
       (node) => {
@@ -109,7 +111,7 @@ export async function joinNode(client: NodeClient): Promise<NodeLease> {
   if (client.makeWay === undefined && nodeOn(dir)?.started !== undefined)
     await awaitRestore(dir, { logger: NULL_LOGGER });
   while (nodeOn(dir)?.stopping !== undefined) await nodeOn(dir)?.stopping;
-  const node = nodeOn(dir) ?? new SharedNode(dir, keys, config, client.makeWay, isReadOnly);
+  const node = nodeOn(dir) ?? new SharedNode(dir, keys, config, client);
   if (Object.keys(keys).length > 0 && !isDeepStrictEqual(keys, node.keys)) {
     const what = `${dir} is open in this process with another config or apiVersion`;
     const text = `${what}; give the same or none, or close the other clients first`;

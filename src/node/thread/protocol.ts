@@ -18,6 +18,8 @@ export interface LeaseRequest {
   readonly makesWay: boolean;
   /** The client writes nothing. Unless this process has the directory open for writing, nothing in it changes. */
   readonly isReadOnly: boolean;
+  /** For a store in memory: its time in ms since 1970, which the client's thread sets. */
+  readonly clock: BigInt64Array | undefined;
 }
 
 /** An error as data: a port would drop its code and its class. */

@@ -83,7 +83,7 @@ export class TsoService {
     // snapshot that a reader takes along would change. That term begins after `usedMs` and not before the wall
     // clock. So this one uses `usedMs` itself, which no term does, and stays there until the wall clock passes.
     this.usedMs = options.isReadOnly ? usedMs - 1 : usedMs;
-    const paceAhead = options.isReadOnly ? 0 : undefined;
+    const paceAhead = options.isReadOnly || deps.clock.isOfTest ? 0 : undefined;
     this.physical = new PhysicalClock(usedMs, deps.clock.monotonicMs(), paceAhead);
     const nowMs = deps.clock.nowMs();
     if (this.usedMs > nowMs && loadAheadUntil(deps.kv, deps.clusterId) > nowMs) {
@@ -167,6 +167,7 @@ export class TsoService {
   /** Requests `count` timestamps; `reply` may be called before this returns. Replies keep order. */
   request(count: number, reply: Reply): void {
     this.isUsed = true;
+    if (this.clock.isOfTest) this.allocator.skipTo(this.nowMs);
     if (this.isResting) this.tick();
     this.perform(this.allocator.request(reply, count, this.now()));
   }

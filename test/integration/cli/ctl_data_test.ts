@@ -33,7 +33,9 @@ function globals(): string[] {
 
 async function ctl(...args: string[]): Promise<string> {
   const ran = await runCtl(...globals(), ...args);
-  assert.equal([ran.code, ran.error], [0, ""], args.join(" "));
+  const notes =
+    args[0] === "import" ? ran.error.replace(/^.* are written as raw keys.*$/, "") : ran.error;
+  assert.equal([ran.code, notes], [0, ""], args.join(" "));
   return ran.out;
 }
 

@@ -72,7 +72,7 @@ async function assertBoth({ ctl }: Rig, row: string, flags: string[], expected?:
   for (const run of [["--dry-run"], []]) {
     const { code, error } = await ctl("import", ...run, ...flags, file);
     assert.is(code, expected === undefined ? 0 : 1, error);
-    assert.match(error, expected ?? /^$/);
+    assert.match(error, expected ?? /^(.* are written as raw keys.*)?$/);
   }
 }
 

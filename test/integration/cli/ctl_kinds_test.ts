@@ -81,6 +81,25 @@ for (const [mode, config] of Object.entries(MODES)) {
     }));
 }
 
+test("an import speaks of raw keys before it writes them, and tables shorten long values", () =>
+  on({}, async (ctl) => {
+    const [file, value] = [join(folder, "long.csv"), "v".repeat(5000)];
+    writeFileSync(file, `key,value\nk,${value}\n`);
+    succeeded(await ctl("import", "--dry-run", file), /raw keys, which open\(\) .* not see/);
+    succeeded(await ctl("import", "--no-txn", "--dry-run", file));
+    succeeded(await ctl("import", "--txn", file));
+    for (const command of [
+      ["scan", "--txn"],
+      ["mvcc", "k"],
+    ]) {
+      const table = succeeded(await ctl(...command), /^long values are shortened; --full/);
+      assert.match(table, / v{100} … \(5000 bytes\)/);
+      for (const flag of ["--full", "--json"])
+        assert.match(succeeded(await ctl(flag, ...command)), value);
+    }
+    assert.is(succeeded(await ctl("get", "--txn", "k")), value);
+  }));
+
 test("V1 with TTLs: raw keys need no flag, and transactional ones are refused with the reason", () =>
   on({ "storage.enable-ttl": true }, async (ctl) => {
     const file = join(folder, "ttl.jsonl");

@@ -135,7 +135,7 @@ test("errors that no retry repairs are reported at once", () =>
     const texts: [string, RegExp][] = [
       [
         "max key size exceeded, size: 9000, limit: 8192",
-        /^KV:Storage:KeyTooLarge: RawPut: max key/,
+        /^KV:Storage:KeyTooLarge: key "a": RawPut: max key/,
       ],
       [
         "ttl is not enabled, but get put request with ttl",

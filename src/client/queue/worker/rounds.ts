@@ -6,14 +6,14 @@
  * ends that lease, and once it has committed, no earlier round with an unknown outcome can still commit.
  */
 
-import { assert, MIB } from "../../../base/index.js";
+import { assert, type Defined, MIB } from "../../../base/index.js";
 import { leaseTimeOf } from "../../lease_time.js";
 import { CLIENT_DEFAULTS } from "../../options.js";
 import { isGone } from "../../records/presence.js";
 import { JOB_ID } from "../../records/recognize.js";
 import { CommitUndeterminedError } from "../../txn/errors.js";
 import { innerOf, type Transaction } from "../../txn/transaction.js";
-import { BATCH_MAX, dueAfter, isReplaced, type Jobs, LOOK_PAUSE_MIN_MS } from "../jobs.js";
+import { BATCH_MAX, isReplaced, type Jobs, LOOK_PAUSE_MIN_MS } from "../jobs.js";
 import {
   ABANDONED,
   addedMsOf,
@@ -31,7 +31,7 @@ import { RoundWrites } from "../round_writes.js";
 import type { WorkOptions } from "../types.js";
 import { JobSelector } from "./job_selector.js";
 
-export type WorkPlan = Required<Omit<WorkOptions, "signal">>;
+export type WorkPlan = Defined<Omit<WorkOptions, "signal">>;
 
 /** A job is handed back if it was interrupted, rather than failed. */
 export type Outcome =
@@ -222,7 +222,7 @@ export class Rounds {
       await this.#jobs.freeKey(writes, job);
     else if (outcome === "handedBack")
       await this.#jobs.putBack(writes, { ...job, attempts: job.attempts - 1 });
-    else await this.#jobs.enqueue(writes, job, dueAfter(writes, waitMs));
+    else await this.#jobs.enqueue(writes, job, this.#jobs.dueAfter(writes, waitMs));
     return true;
   }
 
@@ -299,7 +299,7 @@ export class Rounds {
       if (held.length === 0 || (isFresh && !hasTaken)) return false;
     }
     const firstClaim = held[0]?.number ?? this.#nextClaim;
-    const [untilMs, process] = [dueAfter(writes, leaseMs), this.#jobs.presence.mark()];
+    const [untilMs, process] = [this.#jobs.dueAfter(writes, leaseMs), this.#jobs.presence.mark()];
     writes.put(key, encodeLease({ worker, untilMs, firstClaim, process }));
     return true;
   }

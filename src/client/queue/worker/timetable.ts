@@ -21,12 +21,19 @@ export class Timetable {
   readonly #signal: AbortSignal;
   /** By name. These are only hints for when to check: a transaction decides. */
   readonly #nextMs = new Map<string, { readonly atMs: number }>();
+  /** A leap of the clock while the loop is awake makes its timestamp too old to sleep by. */
+  #leaps = 0;
 
   constructor(jobs: Jobs, signal: AbortSignal) {
     this.#jobs = jobs;
     this.#alarm = new Alarm(jobs.context.parts.time);
     this.#signal = signal;
     signal.addEventListener("abort", this.#alarm.ring);
+    const stopFollowing = jobs.context.parts.time.onLeap?.(() => {
+      this.#leaps++;
+      this.#alarm.ring();
+    });
+    if (stopFollowing) signal.addEventListener("abort", stopFollowing);
   }
 
   /** Resolves when the signal aborts. */
@@ -71,13 +78,14 @@ export class Timetable {
 
   async #look(): Promise<void> {
     const { context } = this.#jobs;
+    const leaps = this.#leaps;
     const nowMs = msOf(await context.timestamp(context.newOp({ signal: this.#signal })));
     let waitMs = SLEEP_MAX_MS;
     for (const [name, { atMs }] of [...this.#nextMs]) {
       waitMs = Math.min(waitMs, atMs - nowMs);
       if (atMs <= nowMs) await this.#fire(name);
     }
-    if (waitMs > 0 && !this.#signal.aborted)
+    if (waitMs > 0 && leaps === this.#leaps && !this.#signal.aborted)
       await this.#alarm.sleep(Math.max(waitMs, LOOK_PAUSE_MIN_MS));
   }
 

@@ -104,6 +104,8 @@ export class OpenWorker {
       notify(layout.waiting.start);
     };
     const onChange = ({ key }: Change): void => notify(layout.placeOf(key));
+    const stopFollowing = context.parts.time.onLeap?.(() => notify(layout.waiting.start));
+    if (stopFollowing) this.#stopped.signal.addEventListener("abort", stopFollowing);
     const notifications = { range: layout.notifications, initial: false, onBegin, onChange };
     return listen(notifications, watches, context, this.#stopped.signal);
   }

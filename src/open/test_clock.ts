@@ -1,0 +1,91 @@
+/**
+ * The option `clock` of ":memory:". The store's thread cannot call the program's function, so this thread reads it
+ * into memory that both share: before each call leaves, which therefore sees the time at which it was made, and
+ * on a timer, for the workers and watches that wait.
+ */
+import {
+  errorMessage,
+  invalidValueText,
+  rethrowAssertion,
+  SuspensionMeter,
+} from "../base/index.js";
+import { monotonicMs, startInterval, type Timer } from "../base/timers/index.js";
+import type { ClientTime } from "../client/index.js";
+import { invalidArgument } from "../client/internal.js";
+import type { Pipe } from "../rpc/link/index.js";
+import { warnProgram } from "./last_words.js";
+
+const POLL_MS = 10;
+/** Timestamps have 46 bits for the milliseconds, and some programs take them for signed. */
+const TIME_MAX_MS = 2 ** 45 - 2 ** 36;
+
+export class TestClock {
+  /** Milliseconds since 1970. They never decrease. */
+  readonly shared = new BigInt64Array(new SharedArrayBuffer(8));
+  private nowMs = 0;
+  private readonly listeners = new Set<() => void>();
+  /** Timers that wait for a time of this clock come too late by what it has gained on the real one. */
+  private readonly gain: SuspensionMeter;
+  private gainedMs = 0;
+  private hasWarned = false;
+  private timer: Timer | undefined;
+
+  /** What a client's time takes from it. */
+  readonly time: Required<Pick<ClientTime, "onLeap" | "wallMs">> = {
+    wallMs: () => this.nowMs,
+    onLeap: (listener) => {
+      this.listeners.add(listener);
+      return () => void this.listeners.delete(listener);
+    },
+  };
+
+  /** Throws InvalidArgument, or what `clock` throws. */
+  constructor(private readonly clock: () => number) {
+    this.read();
+    this.gain = new SuspensionMeter({ nowMs: this.time.wallMs, monotonicMs });
+  }
+
+  /** Returns `pipe` with the clock read before each batch, and follows the clock until `stop`. */
+  start(pipe: Pipe): Pipe {
+    this.timer = startInterval(() => this.follow(), POLL_MS);
+    this.timer.unref();
+    return {
+      send: (batch) => {
+        this.follow();
+        pipe.send(batch);
+      },
+      listen: (listener) => pipe.listen(listener),
+      hold: (isHeld) => pipe.hold(isHeld),
+      close: () => pipe.close(),
+    };
+  }
+
+  stop(): void {
+    this.timer?.stop();
+  }
+
+  private read(): void {
+    const given: unknown = this.clock.call(undefined);
+    if (typeof given !== "number" || !(given >= 0 && given <= TIME_MAX_MS)) {
+      const expected = "milliseconds since 1970, as from Date.now()";
+      throw invalidArgument(invalidValueText("the result of clock", given, expected));
+    }
+    this.nowMs = Math.max(this.nowMs, Math.floor(given));
+    Atomics.store(this.shared, 0, BigInt(this.nowMs));
+  }
+
+  private follow(): void {
+    try {
+      this.read();
+    } catch (error) {
+      rethrowAssertion(error);
+      if (!this.hasWarned)
+        warnProgram("the clock of a store stands still", { reason: errorMessage(error) });
+      this.hasWarned = true;
+    }
+    const gainedMs = this.gain.read();
+    if (gainedMs === this.gainedMs) return;
+    this.gainedMs = gainedMs;
+    for (const listener of this.listeners) listener();
+  }
+}

@@ -1,0 +1,130 @@
+/** The modules on the page of recipes do what the page says, each in a program of its own. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { blocksOf, fileNameOf } from "../../support/docs/pages.js";
+import { UserProgram } from "../../support/open/program.js";
+import { ROOT } from "../../tidy/sources.js";
+
+const BLOCKS = blocksOf("docs/guide/recipes.md", "js");
+/** Inside of the package, where "rutile" is what users import. */
+const folder = mkdtempSync(join(ROOT, "build/recipes-"));
+for (const block of BLOCKS) writeFileSync(join(folder, `${fileNameOf(block)}`), block.text);
+test.after(() => rmSync(folder, { recursive: true }));
+
+const SERVE = `const serve = async (handler) => {
+  const server = (await import("node:http")).createServer(handler);
+  await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
+  return [server, "http://127.0.0.1:" + server.address().port];
+};`;
+
+function start(file: string, code: string): UserProgram {
+  return new UserProgram(`
+    import { deepEqual, rejects } from "node:assert/strict";
+    import * as recipe from "${pathToFileURL(join(folder, file))}";
+    const db = await open(":memory:");
+    ${SERVE} ${code}`);
+}
+
+const CHECKS: Readonly<Record<string, string>> = {
+  "users.mjs": `
+    const save = (id, name, email) => recipe.saveUser(db, { id, name, email });
+    const names = async (typed) => (await recipe.searchUsers(db, typed)).map(({ name }) => name);
+    await Promise.all([save(1, "Adam", "a"), save(2, "Ada", "b"), save(3, "Bob", "c")]);
+    const racers = await Promise.allSettled([save(4, "X", "x"), save(5, "X", "x")]);
+    deepEqual(racers.map(({ reason }) => reason?.name).sort(), ["KeyExistsError", undefined]);
+    deepEqual(await names("AD"), ["Ada", "Adam"]);
+    await save(1, "Bea", "a");
+    await rejects(save(2, "Zoe", "c"), { name: "KeyExistsError" });
+    await save(3, "Bob", "new");
+    await save(6, "Cy", "c");
+    deepEqual(await names(""), ["Ada", "Bea", "Bob", "Cy", "X"]);`,
+  "pages.mjs": `
+    for (const id of [1, 2, 9, 10]) await db.json.put(["user", id], id);
+    await db.json.put(["secret"], "no");
+    const first = await recipe.listUsers(db, undefined, 2);
+    await db.delete(["user", 2]);
+    deepEqual([first.users, await recipe.listUsers(db, first.next, 2)], [[1, 2], { users: [9, 10], next: undefined }]);
+    deepEqual((await recipe.listUsers(db, btoa('["a"]'))).users, [1, 9, 10]);
+    await rejects(recipe.listUsers(db, btoa("{}")));`,
+  "files.mjs": `
+    const chunks = Array.from({ length: 120 }, (_, i) => Buffer.alloc(65536, i));
+    const whole = async (parts) => Buffer.from(await new Response(ReadableStream.from(parts)).arrayBuffer());
+    await recipe.saveFile(db, "a", chunks);
+    const reading = recipe.readFile(db, "a");
+    const { value: head } = await reading.next();
+    await recipe.saveFile(db, "a", ["new"]);
+    deepEqual(Buffer.concat([head, await whole(reading)]).equals(Buffer.concat(chunks)), true);
+    await rejects(recipe.saveFile(db, "a", (function* () { yield "half"; throw new Error("cut"); })()), /cut/);
+    deepEqual([String(await whole(recipe.readFile(db, "a"))), await db.count({ prefix: ["chunk"] })], ["new", 1]);
+    await rejects(recipe.readFile(db, "b").next(), /no file b/);`,
+  "events.mjs": `
+    const [server, url] = await serve((request, response) => recipe.sendEvents(db, request, response));
+    const read = async (id, last) => {
+      let text = "";
+      for await (const part of (await fetch(url, { headers: { "last-event-id": id } })).body) {
+        text += Buffer.from(part);
+        if (text.includes(last)) break;
+      }
+      const all = (pattern) => [...text.matchAll(pattern)].map((match) => match[1]);
+      return { id: all(/^id: (.*)/gm).at(-1), values: all(/"value":"(\\w+)"/g), text };
+    };
+    await db.json.put(["user", 1], "one");
+    const first = await read("", "one");
+    await db.json.batch().put(["user", 2], "two").put(["user", 3], "three").write();
+    deepEqual([first.values, (await read(first.id, "three")).values], [["one"], ["two", "three"]]);
+    deepEqual((await read(String(1_700_000_000_000n << 18n), "reset")).text, "id:\\nevent: reset\\ndata:\\n\\n");
+    server.close().closeAllConnections();`,
+  "migrate.mjs": `
+    const steps = [(txn) => txn.increment("n", 1), (txn) => txn.increment("n", 10)];
+    await Promise.all([1, 2, 3].map(() => recipe.migrate(db, steps)));
+    const failing = async (txn) => { await txn.increment("n", 100); throw new Error("cut"); };
+    await rejects(recipe.migrate(db, [...steps, failing]), /cut/);
+    deepEqual(await db.json.batchGet(["n", ["schema"]]), [11, 2]);
+    await rejects(recipe.migrate(db, []), /version 2/);`,
+  "workers.mjs": `
+    const runs = [];
+    let onRun;
+    const load = (version) => recipe.restartWorker(db, "mails", () => onRun(runs.push(version)));
+    for (const version of [1, 2, 3]) {
+      load("replaced");
+      load(version);
+      for (const _ of [1, 2]) await new Promise((resolve) => { onRun = resolve; db.json.queue("mails").add({}); });
+    }
+    deepEqual(runs, [1, 1, 2, 2, 3, 3]);`,
+};
+
+for (const [file, check] of Object.entries(CHECKS)) {
+  test(file, async () => {
+    assert.is(await start(file, `${check} await db.close(); console.log("ok");`).output(), "ok");
+  });
+}
+
+test("shutdown.mjs: two signals let a request finish, and the limit ends one that hangs", async () => {
+  const stopWith = (limitMs: number, answer: string): UserProgram =>
+    start(
+      "shutdown.mjs",
+      `const [server, url] = await serve(async (_, response) => {
+        for (const _ of [1, 2])
+          await new Promise((resolve) => process.once("SIGINT", resolve).kill(process.pid, "SIGINT"));
+        await db.put("k", "v");
+        ${answer}
+      });
+      recipe.stopOnSignal(server, db, ${limitMs});
+      console.log(await (await fetch(url)).text());`,
+    );
+  assert.is(
+    await stopWith(600_000, 'response.setHeader("connection", "close").end("done");').output(),
+    "done",
+  );
+  const hanging = stopWith(50, "");
+  assert.equal([await hanging.ended, hanging.stderr], [1, ""]);
+});
+
+test("each recipe is tested", () => {
+  assert.equal(BLOCKS.map(fileNameOf).sort(), [...Object.keys(CHECKS), "shutdown.mjs"].sort());
+});
+
+test.run();
