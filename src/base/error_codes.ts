@@ -2,6 +2,8 @@
  * Error codes: TiKV's and PD's strings where they have one, RUTILE: where they do not.
  * Each has a cause and a remedy, which the command line prints and docs/reference/errors.md lists.
  */
+import { SNAPSHOTS_ADVICE } from "./address/hosts.js";
+
 export interface ErrorCodeInfo {
   readonly cause: string;
   readonly remedy: string;
@@ -145,7 +147,7 @@ export const ERROR_CODES = {
   },
   "RUTILE:Host:File": {
     cause: "The file HOST in PD's directory is damaged, or is of a newer version.",
-    remedy: "Start the version that wrote it, or retire this host and join with a new --data-dir.",
+    remedy: "Start the version that wrote it. Or keep this directory, retire the host, and join with a new --data-dir.",
   },
   "RUTILE:Host:Removed": {
     cause: "This host was removed from its cluster, or was declared lost.",
@@ -204,8 +206,8 @@ export const ERROR_CODES = {
     remedy:
       `${KEEP} Start the store on its newest directory. If that is lost and other stores hold its ` +
       "Regions, run rutile ctl store delete ID --force and start it on another, empty directory. If " +
-      'this copy is the newest data left, use rutile ctl pd recover. See "An old copy of a store" in ' +
-      "docs/operate/recovery.md.",
+      'this copy is the newest data left, see "An old copy of a store" in docs/operate/recovery.md. ' +
+      `For hosts that have joined each other: ${SNAPSHOTS_ADVICE}.`,
   },
   "RUTILE:Store:Refused": {
     cause: "PD refused to register this store.",

@@ -101,6 +101,7 @@ export function assembleParts(
     clusterId,
     requestTimeoutMs,
     scansFillCache,
+    isForBackups: FOR_BACKUPS in options,
     time,
     log,
   });

@@ -54,7 +54,7 @@ function whyNotJoining(
   if (state === "existing") {
     return (
       `${dir} has a cluster of its own, and cannot join another; ` +
-      "let the others join this host, or join with an empty --data-dir"
+      "let the others join this host, or keep it, and join with an empty --data-dir"
     );
   }
   if (join.length > 0 && join.every((address) => address === own))

@@ -159,7 +159,7 @@ function fileFlags({ options }: CtlContext): string[] {
   return [...engineFlags(engineBinding, library), ...files];
 }
 
-/** PD locates no key for other clients until the whole cluster is restored. A range is restored while it serves. */
+/** No other client is served until the whole cluster is restored. A range is restored while it serves. */
 async function intoCluster(job: Run): Promise<void> {
   const { context, force, request } = job;
   const point = await job.find();
@@ -167,8 +167,7 @@ async function intoCluster(job: Run): Promise<void> {
   const { needs, variables, words } = restoreCommand({ ...request, flags }, point);
   const half = `the ${request.selection === undefined ? "cluster" : "range"} is half restored`;
   let state: string | undefined;
-  const begin = async ({ pd }: Session): Promise<void> => {
-    if (request.selection === undefined) await markRestoring(pd, true);
+  const begin = async (): Promise<void> => {
     state = `${half}; keep its clients away, and go on${needs} by \`${variables}rutile ctl ${words} --force\``;
   };
   const report = await tellingState(
@@ -273,6 +272,7 @@ function write(
       force,
       note,
       selection,
+      hasClients: !context.isAlone,
       beforeWrite,
     });
     return () => {

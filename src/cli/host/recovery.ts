@@ -139,7 +139,7 @@ export async function recover(tools: RecoveryTools, isConfirmed: boolean): Promi
     ...verdictOf(ranges),
     ...(!canAsk && lost.length > 0 ? [SPLIT] : []),
     isConfirmed
-      ? "The cluster serves again. The lost hosts can join with empty directories."
+      ? "The cluster serves again. The lost hosts can join with empty directories; keep their old ones."
       : "Nothing has changed. If a lost host can still be started, start it. To remove them permanently, add --yes.",
   ];
   return { text: lines.join("\n"), facts: { ...facts, ranges } };

@@ -1,6 +1,6 @@
 /** Puts together what the stores know, and writes it as the directory of a PD. */
 
-import { NANOS_PER_MS, ToolError } from "../../base/index.js";
+import { NANOS_PER_MS, SNAPSHOTS_ADVICE, ToolError } from "../../base/index.js";
 import { printWireKey, tsPhysical, wireKeyOf } from "../../format/codec/index.js";
 import { metapb } from "../../format/pb/index.js";
 import {
@@ -69,7 +69,7 @@ function checkStores(
   const missing = [...holders].filter((id) => !named.includes(id));
   if (missing.length > 0) {
     throw new ToolError(
-      `store ${missing.join(", ")} holds replicas too: name it, or declare it with --lost`,
+      `store ${missing.join(", ")} holds replicas too: name it, or declare it with --lost; ${SNAPSHOTS_ADVICE}`,
     );
   }
   const [gap] = gapsBetween(regions);

@@ -48,6 +48,7 @@ export interface SenderDeps {
   readonly requestTimeoutMs: number;
   readonly scansFillCache?: boolean;
   readonly log?: Logger | undefined;
+  readonly isForBackups?: boolean;
 }
 
 /** The attempts at one request: an input, and state that the caller reads afterwards. */
@@ -356,6 +357,7 @@ export class RegionSender {
       apiVersion: mode.apiVersion,
       keyspaceId: mode.keyspaceId,
       requestSource: CLIENT_SOURCE,
+      ...(this.#deps.isForBackups && { isForBackups: true }),
     };
     const fresh = { peer, context };
     this.#contexts.set(region, fresh);

@@ -2,9 +2,12 @@
 import { ClientError } from "../errors.js";
 import { type HistoryStart, historyText } from "../txn/errors.js";
 
+const LOST_TEXT =
+  "the store no longer has a change that it had before: its data was put back to an earlier state, " +
+  "or was removed without a trace in the change feed";
 const BEFORE_HISTORY = { remedy: "Start over with initial: true." };
 
-/** The store lacks changes that a watch would have to report: GC has deleted them, or the store is newer. */
+/** The store lacks changes that a watch needs: GC has deleted them, or the store is newer, or has lost them. */
 export class WatchTooOldError extends ClientError {
   override readonly name = "WatchTooOldError";
   /** The timestamp from which the watch wanted to go on. */
@@ -12,9 +15,12 @@ export class WatchTooOldError extends ClientError {
   /** The earliest timestamp from which a watch can begin. */
   readonly gcSafePoint: bigint;
 
-  constructor(since: bigint, gcSafePoint: bigint, historyStart: HistoryStart = "gc") {
-    const text = `the changes since ${since} are no longer complete, ${historyText(historyStart, gcSafePoint)}`;
-    super("RUTILE:Client:WatchTooOld", text, historyStart === "gc" ? {} : BEFORE_HISTORY);
+  constructor(since: bigint, gcSafePoint: bigint, cause: HistoryStart | "rollback" = "gc") {
+    const text =
+      cause === "rollback"
+        ? LOST_TEXT
+        : `the changes since ${since} are no longer complete, ${historyText(cause, gcSafePoint)}`;
+    super("RUTILE:Client:WatchTooOld", text, cause === "gc" ? {} : BEFORE_HISTORY);
     this.since = since;
     this.gcSafePoint = gcSafePoint;
   }

@@ -25,6 +25,7 @@ import { type FeedDeps, RangeFeed } from "./range_feed.js";
 import { runsOf } from "./runs.js";
 import { Timeline } from "./timeline.js";
 import { changeBytes, type WatchPlan, type WireChange } from "./types.js";
+import { Witnesses } from "./witnesses.js";
 
 const SHARES = 3;
 
@@ -41,6 +42,7 @@ export class OpenWatch {
   readonly #deps: FeedDeps;
   readonly #onEnded: () => void;
   readonly #shareBytes: number;
+  readonly #witnesses: Witnesses;
   readonly #ended = new AbortController();
   #settleReady = { resolve: (_: bigint): void => {}, reject: (_: unknown): void => {} };
   #isReady = false;
@@ -66,6 +68,7 @@ export class OpenWatch {
     this.#plan = plan;
     this.#deps = deps;
     this.#onEnded = onEnded;
+    this.#witnesses = new Witnesses(deps);
     this.#shareBytes = plan.bufferBytes / SHARES;
     this.#hasInitialLeft = plan.initial;
     setMaxListeners(0, this.#ended.signal);
@@ -141,6 +144,7 @@ export class OpenWatch {
   /** Called about once a second. */
   tick(): void {
     this.#feed?.tick();
+    this.#witnesses.tick();
     if (++this.#ticks % HOLD_TICKS !== 0 || this.#timeline === undefined) return;
     const ts = this.#hasInitialLeft ? this.#began.fromTs : this.#timeline.position;
     // If GC has passed, the stores say so when the watch needs what is gone.
@@ -232,7 +236,14 @@ export class OpenWatch {
       standing: packForLog ? "none" : "expiring",
       window: () => ({ checkpointTs: timeline.position, untilTs: timeline.horizon }),
       // A log goes by its own rules, as with GC.
-      admit: async (op) => (packForLog ? undefined : history.check(timeline.position, op)),
+      admit: async (op, range, signal) => {
+        if (packForLog) return;
+        await history.check(timeline.position, op);
+        await this.#witnesses.check(range, timeline.position, signal);
+      },
+      onWitness: (regionId, witness) => {
+        if (!packForLog) this.#witnesses.note(regionId, witness);
+      },
       newOp: (signal) => this.#newOp(signal),
       isPatient: () => this.#isReady,
       onChanges: (changes) => {

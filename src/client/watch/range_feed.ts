@@ -28,7 +28,7 @@ import type {
   SubscribeRequest,
   SubscriptionEnd,
 } from "./streams.js";
-import type { FeedChange } from "./types.js";
+import type { FeedChange, Witness } from "./types.js";
 
 /** What all watches of a client share. */
 export interface FeedDeps {
@@ -45,7 +45,9 @@ export interface FeedOwner {
   /** Returns the stretch of time for a new subscription. */
   window(): Pick<SubscribeRequest, "checkpointTs" | "untilTs">;
   /** Throws if the cluster that has just answered lacks that stretch. After an outage it may be a restored one. */
-  admit(op: Backoffer): Promise<void>;
+  admit(op: Backoffer, range: WireRange, signal: AbortSignal): Promise<void>;
+  /** Takes a version that a region has had. */
+  onWitness?(regionId: number, witness: Witness): void;
   /** Returns the limits of one attempt to find a leader. */
   newOp(signal: AbortSignal): Backoffer;
   /** Returns whether the feed goes on trying when such an attempt finds the cluster unavailable. */
@@ -211,7 +213,7 @@ export class RangeFeed {
         this.#add(spanOf({ start: cut, end }));
       }
       const address = await this.#findLeader(region, span.range, op);
-      if (address !== undefined) await this.#owner.admit(op);
+      if (address !== undefined) await this.#owner.admit(op, span.range, this.#stopping.signal);
       op.check();
       if (address === undefined) continue;
       const { range } = span;
@@ -219,8 +221,9 @@ export class RangeFeed {
       const window = this.#owner.window();
       const request = { watchId: this.#watchId, region, range, isRaw, standing, ...window };
       span.subscription = streams.subscribe(address, request, {
-        onChanges: (changes) => this.#onChanges(changes),
-        onInitialized: () => {
+        onChanges: (changes) => this.#onChanges(region.id, changes),
+        onInitialized: (witness) => {
+          if (witness !== undefined) this.#owner.onWitness?.(region.id, witness);
           span.isInitialized = true;
           span.failures = 0;
           this.#summary = undefined;
@@ -257,8 +260,10 @@ export class RangeFeed {
     return parts.sender.leaderAddress(region, op);
   }
 
-  #onChanges(changes: readonly FeedChange[]): void {
-    for (const { commitTs } of changes) if (commitTs > this.#wantedTs) this.#wantedTs = commitTs;
+  #onChanges(regionId: number, changes: readonly FeedChange[]): void {
+    const newest = changes.reduce((a, b) => (b.commitTs > a.commitTs ? b : a));
+    if (newest.commitTs > this.#wantedTs) this.#wantedTs = newest.commitTs;
+    this.#owner.onWitness?.(regionId, newest);
     this.#owner.onChanges(changes);
   }
 

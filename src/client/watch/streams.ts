@@ -15,7 +15,7 @@ import type { CachedRegion } from "../region/cache.js";
 import { regionErrorText } from "../region/error.js";
 import { type HasMoved, MOVED_TEXT } from "../rpc/batch_conn.js";
 import type { FeedBreak, FeedCall } from "../rpc/feed_call.js";
-import type { FeedChange } from "./types.js";
+import type { FeedChange, Witness } from "./types.js";
 
 export interface SubscribeRequest {
   /** Subscriptions with the same id are resolved together by their store. */
@@ -34,7 +34,8 @@ export type SubscriptionEnd = FeedBreak | { readonly kind: "tooOld"; readonly sa
 
 export interface SubscriptionListener {
   onChanges(changes: readonly FeedChange[]): void;
-  onInitialized(): void;
+  /** `standing` is the newest version at the checkpoint, if the store names one. */
+  onInitialized(standing: Witness | undefined): void;
   onResolved(ts: bigint, isHeldByLock: boolean): void;
   /** Nothing follows. It is not called after cancel(). */
   onEnd(end: SubscriptionEnd): void;
@@ -259,7 +260,8 @@ export class FeedStreams {
     }
     if (listener === undefined) return undefined;
     if (event.end) listener.onEnd(endOf(event.end));
-    else if (event.isInitialized) listener.onInitialized();
+    else if (event.isInitialized)
+      listener.onInitialized(event.witness ? changeOf(event.witness) : undefined);
     else if (event.changes.length > 0) {
       const changes = event.changes.map(group.isForLog ? loggedChangeOf : changeOf);
       for (const { commitTs } of group.isForLog ? [] : changes)

@@ -199,6 +199,18 @@ export function flashbackInProgress(regionId: number, flashbackStartTs: bigint):
   return { kind: "flashbackInProgress", message, regionId, flashbackStartTs };
 }
 
+/** Every client then asks PD for the Region, which tells it why. */
+export function restoreUnfinished(regionId: number): RegionError {
+  const message = `region ${regionId} serves no client until a restore has finished`;
+  return { kind: "regionNotFound", message, regionId };
+}
+
+/** No client repeats a request after an error of this kind. */
+export function halfRestored(regionId: number, ts: bigint, beganTs: bigint): RegionError {
+  const message = `the cluster was half restored at the timestamp ${ts}; read at a new one`;
+  return { kind: "flashbackInProgress", message, regionId, flashbackStartTs: beganTs };
+}
+
 export function flashbackNotPrepared(regionId: number): RegionError {
   const message = `region ${regionId} not prepared the flashback`;
   return { kind: "flashbackNotPrepared", message, regionId };

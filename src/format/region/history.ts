@@ -1,6 +1,6 @@
 /**
- * The identity of a history: its cluster id, and the epoch of its hosts. A restore gives a new id, and a recovery of
- * hosts a higher epoch. Pure.
+ * The identity of a history: its cluster id, and the epoch of its hosts. A restore gives a new id or lineage, and a
+ * recovery of hosts a higher epoch. Pure.
  *
  * PERSISTED: a cluster id has these bits. All members and clients compare the whole, also TiKV's.
  *
@@ -25,9 +25,55 @@ export function isOfFamily(one: bigint, other: bigint): boolean {
   return (one & FAMILY) === (other & FAMILY);
 }
 
-/** Returns whether `later` was restored from `earlier`, directly or not, or after it from a common ancestor. */
-export function isRestoredAfter(later: bigint, earlier: bigint): boolean {
-  return isOfFamily(later, earlier) && secondsOf(later) > secondsOf(earlier);
+/** The most families that a lineage remembers. */
+export const LINEAGE_MAX = 8;
+
+const newestOf = (ids: readonly bigint[]): bigint => ids.reduce((a, b) => (a > b ? a : b), 0n);
+
+/**
+ * Returns whether `later` was restored from `earlier`, directly or not, or after it from a common ancestor. Each is
+ * a cluster's id with its lineage.
+ */
+export function isRestoredAfter(later: readonly bigint[], earlier: readonly bigint[]): boolean {
+  const isRelated = later.some((one) => earlier.some((other) => isOfFamily(one, other)));
+  return isRelated && secondsOf(newestOf(later)) > secondsOf(newestOf(earlier));
+}
+
+/**
+ * Returns the *lineage* of a cluster after a restore. A cluster that runs cannot change its id, so it keeps the ids
+ * that the restore would have given it, one for each family. `original` is the id and lineage of the backup's cluster.
+ */
+export function lineageAfter(
+  clusterId: bigint,
+  lineage: readonly bigint[],
+  original: readonly bigint[],
+  nowMs: number,
+): readonly bigint[] {
+  const own = [clusterId, ...lineage];
+  const isKnown = (id: bigint): boolean => own.some((it) => isOfFamily(it, id));
+  if (original.every(isKnown) && isRestoredAfter(own, original)) return lineage;
+  const later = restoredClusterId(newestOf([...own, ...original]), nowMs, 0) & ~FAMILY;
+  const families = new Set([...original, ...lineage].map((id) => id & FAMILY));
+  return [...families].slice(0, LINEAGE_MAX).map((family) => later | family);
+}
+
+/** When the last restore of a whole cluster began and ended. Both only grow, so they can be told in any order. */
+export interface RestoreTimes {
+  readonly beganTs: bigint;
+  readonly endedTs: bigint;
+}
+
+export const NO_RESTORE: RestoreTimes = { beganTs: 0n, endedTs: 0n };
+
+export function isUnfinished({ beganTs, endedTs }: RestoreTimes): boolean {
+  return beganTs > endedTs;
+}
+
+export function laterRestore(one: RestoreTimes, other: RestoreTimes): RestoreTimes {
+  return {
+    beganTs: newestOf([one.beganTs, other.beganTs]),
+    endedTs: newestOf([one.endedTs, other.endedTs]),
+  };
 }
 
 /** The caller_component of members and of the tools of backups. PD serves them during a restore. */

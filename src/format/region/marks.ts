@@ -4,6 +4,7 @@
  * raftstore/shared/marks.ts.
  */
 import { fromBigInt, type rutilepb, toBigInt } from "../pb/index.js";
+import { laterRestore, NO_RESTORE, type RestoreTimes } from "./history.js";
 import { idFromPb } from "./proto.js";
 import type { Region } from "./region.js";
 
@@ -24,6 +25,8 @@ export interface Marks {
   readonly keyspaces: readonly KeyspaceMark[];
   /** Stores that have become tombstones, in order of id. */
   readonly removedStoreIds: readonly number[];
+  /** Absent before the first restore into the running cluster. */
+  readonly restore?: RestoreTimes;
 }
 
 export const NO_MARKS: Marks = {
@@ -71,6 +74,11 @@ export interface MarksAnswer {
   readonly generation: number;
 }
 
+/** Returns the field `restore` of marks. */
+export function restoreMark(restore: RestoreTimes): Pick<Marks, "restore"> {
+  return restore.beganTs === 0n ? {} : { restore };
+}
+
 /** Returns the higher of each mark; of two names for one keyspace, that of `told`. */
 export function mergeMarks(kept: Marks, told: Marks): Marks {
   const max = (a: bigint, b: bigint): bigint => (a > b ? a : b);
@@ -83,6 +91,7 @@ export function mergeMarks(kept: Marks, told: Marks): Marks {
     gcSafePoint: max(kept.gcSafePoint, told.gcSafePoint),
     keyspaces: [...byId.values()].sort((a, b) => a.id - b.id).slice(-KEYSPACE_MARKS_MAX),
     removedStoreIds: [...removed].sort((a, b) => a - b).slice(-REMOVED_MARKS_MAX),
+    ...restoreMark(laterRestore(kept.restore ?? NO_RESTORE, told.restore ?? NO_RESTORE)),
   };
 }
 
@@ -101,6 +110,10 @@ export function marksToPb(marks: Marks): rutilepb.IMarks {
     gcSafePoint: fromBigInt(marks.gcSafePoint),
     keyspaces: [...marks.keyspaces],
     removedStoreIds: [...marks.removedStoreIds],
+    ...(marks.restore && {
+      restoreBeganTs: fromBigInt(marks.restore.beganTs),
+      restoreEndedTs: fromBigInt(marks.restore.endedTs),
+    }),
   };
 }
 
@@ -114,6 +127,10 @@ export function marksFromPb(marks: rutilepb.Marks | null): Marks {
     gcSafePoint: toBigInt(marks.gcSafePoint),
     keyspaces: marks.keyspaces.slice(-KEYSPACE_MARKS_MAX).map(({ id, name }) => ({ id, name })),
     removedStoreIds: marks.removedStoreIds.slice(-REMOVED_MARKS_MAX).map((id) => idFromPb(id)),
+    ...restoreMark({
+      beganTs: toBigInt(marks.restoreBeganTs),
+      endedTs: toBigInt(marks.restoreEndedTs),
+    }),
   };
 }
 

@@ -99,7 +99,7 @@ async function claim(dirs: NodeDirs, mark: (isDisposable: boolean) => void): Pro
     if (isNew(dirs)) return;
     await removeMark(dirs.base);
   }
-  const text = `${dirs.base} got a new store while the backup was checked; stop its program, and remove it`;
+  const text = `${dirs.base} got a new store while the backup was checked; restore into another directory`;
   throw new TikvError("RUTILE:Start:Restore", text);
 }
 

@@ -225,6 +225,7 @@ export class HostAgent {
       ...this.store,
       etcdMinor: this.ports.etcd.minor,
       soleClusterId: sole && `${sole.clusterId}`,
+      soleLineage: sole?.lineage?.(),
       votersLeader: voter && (voter.leaderAddress() ?? ""),
       stretchedMs: voter?.stretchedMs() || undefined,
       keptRoster: this.leading?.roster,
@@ -290,7 +291,7 @@ export class HostAgent {
   private call(address: string, isTarget: boolean): void {
     if (this.calling.has(address)) return;
     this.calling.add(address);
-    const isJoining = isTarget && this.machine.isJoining;
+    const isJoining = isTarget && this.machine.asksAdmissionAt(address, this.roles.address);
     const call = { report: this.report(), isJoining, isProbing: false };
     const stretchedMs = address === call.report.leader ? this.machine.stretchedMs : 0;
     this.ports.network

@@ -13,6 +13,7 @@ import {
   type HostReport,
   isSame,
   type LossVerdict,
+  lineageField,
   type Obstacle,
   peerUrlOf,
   present,
@@ -107,6 +108,7 @@ export class RosterKeeper {
       .filter((id) => !topology.heard.has(id) && (this.hasWaited || this.wereSilent.includes(id)));
     return {
       ...rosterWithRoles(topology),
+      ...lineageField(this.pd.lineage?.()),
       silentIds: silentIds.length === 0 ? undefined : silentIds,
     };
   }

@@ -4,6 +4,7 @@
  */
 import {
   assert,
+  EMPTY_BYTES,
   err,
   errorMessage,
   type Result,
@@ -18,15 +19,17 @@ import {
   isElectionKey,
   type Pd,
   type StandbyPd,
+  withoutOldAddress,
 } from "../index.js";
 import { type Driver, errorOf } from "./driver.js";
 import { OWN_PREFIX } from "./etcd/member.js";
 import { ROSTER_KEY } from "./keeper.js";
 import type { Front, HostDeps, HostPorts, Member, PdFronts } from "./ports.js";
+import { isOnMovedHost } from "./rules/clones.js";
 import { NO_COPY } from "./rules/loss.js";
 import { type HostFile, memberKey } from "./rules/memory.js";
 import type { EtcdConfig, HostSetup } from "./rules/phases.js";
-import { type HostRecord, recordOf } from "./rules/roster.js";
+import { type HostRecord, type Roster, recordOf } from "./rules/roster.js";
 import { rosterFromPb, rosterToPb } from "./wire.js";
 
 /** After this many consecutive failed starts, the failure counts as permanent. */
@@ -36,6 +39,18 @@ const STARTS_MAX = 3;
  * heartbeat for the member that had its address can end it in the same way.
  */
 const LOST_LOG = /tocommit\(\d+\) is out of range/;
+
+/** Returns the pairs of a new etcd with `roster`, from the copy of the last one. */
+function carriedOver(copy: Map<string, Uint8Array>, roster: Roster): [string, Uint8Array][] {
+  const before = rosterFromPb(rutilepb.Roster.decode(copy.get(ROSTER_KEY) ?? EMPTY_BYTES));
+  const hasMoved = (address: string): boolean => isOnMovedHost(address, before, roster);
+  copy.set(ROSTER_KEY, rutilepb.Roster.encode(rosterToPb(roster)).finish());
+  return [...copy].flatMap(([key, value]) => {
+    const path = key.slice(OWN_PREFIX.length);
+    if (isElectionKey(path)) return [];
+    return [[key, withoutOldAddress(path, value, BigInt(roster.clusterId), hasMoved)]];
+  });
+}
 
 export class HostRoles {
   /** At most one of the three is set, and only once that front has started. */
@@ -185,10 +200,7 @@ export class HostRoles {
       await this.ports.fronts.move(member.options);
     } else {
       const copy = this.ports.disk.readCopy(file.roster.epoch - 1);
-      copy.set(ROSTER_KEY, rutilepb.Roster.encode(rosterToPb(file.roster)).finish());
-      await member.api.putAll(
-        [...copy].filter(([key]) => !isElectionKey(key.slice(OWN_PREFIX.length))),
-      );
+      await member.api.putAll(carriedOver(copy, file.roster));
     }
     this.driver.tell((machine) => machine.onTaskDone());
     this.deps.logger.info("pd keeps its data in a new etcd", { epoch: file.roster.epoch });
@@ -232,7 +244,7 @@ export class HostRoles {
       this.driver.tell((machine) => machine.onMemberLost());
     else if (failedStarts === STARTS_MAX) {
       const dir = disk.folderOf(epoch);
-      const advice = `if ${dir} is damaged and the other voters run, move it aside and restart this host`;
+      const advice = `if ${dir} is damaged and the other voters run, move it aside and keep it, and restart this host`;
       this.deps.logger.error("etcd does not start", { reason, advice });
     }
   }

@@ -1,6 +1,6 @@
 /** Polls all hosts in parallel for their health and connectivity, and finds the lost ones. */
-import { TikvError } from "../../base/index.js";
-import { type HostFacts, hostOf } from "../index.js";
+import { hostOf, TikvError } from "../../base/index.js";
+import type { HostFacts } from "../index.js";
 import type { Driver } from "./driver.js";
 import { type HostPorts, PROBE_TIMEOUT_MS } from "./ports.js";
 import { clockGapMs } from "./rules/clocks.js";

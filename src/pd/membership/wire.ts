@@ -9,6 +9,7 @@ import {
   type HostRecord,
   type HostReport,
   type LossVerdict,
+  lineageField,
   type Meeting,
   type MemberAssignment,
   NO_ROSTER,
@@ -53,8 +54,9 @@ export function verdictToPb(verdict: LossVerdict | undefined): rutilepb.ILossVer
 
 export function rosterFromPb(roster: rutilepb.Roster | null): Roster {
   if (roster === null) return NO_ROSTER;
-  const { clusterId, epoch, origin } = roster;
-  if (!/^\d{0,20}$/.test(clusterId)) throw new MalformedWire("a cluster id is not a number");
+  const { clusterId, epoch, lineage, origin } = roster;
+  const isId = (id: string): boolean => /^\d{0,20}$/.test(id);
+  if (![clusterId, ...lineage].every(isId)) throw new MalformedWire("a cluster id is not a number");
   return {
     clusterId,
     epoch,
@@ -62,12 +64,19 @@ export function rosterFromPb(roster: rutilepb.Roster | null): Roster {
     origin: origin === null ? undefined : { founderId: origin.founderId, atMs: origin.atMs },
     verdict: verdictFromPb(roster.verdict),
     silentIds: listOrNone(roster.silentIds),
+    ...lineageField(lineage.map(BigInt)),
   };
 }
 
 export function rosterToPb(roster: Roster): rutilepb.IRoster {
-  const { hosts, silentIds = [], verdict } = roster;
-  return { ...roster, hosts: [...hosts], silentIds: [...silentIds], verdict: verdictToPb(verdict) };
+  const { hosts, lineage = [], silentIds = [], verdict } = roster;
+  return {
+    ...roster,
+    hosts: [...hosts],
+    lineage: [...lineage],
+    silentIds: [...silentIds],
+    verdict: verdictToPb(verdict),
+  };
 }
 
 export function reportFromPb(report: rutilepb.HostReport | null): HostReport {

@@ -5,7 +5,7 @@
 import type { PeerInfo, Region } from "../../format/region/index.js";
 import {
   type BasicCluster,
-  differsAt,
+  distance,
   isDown,
   isLearner,
   isLeaving,
@@ -164,10 +164,7 @@ export function fitRegion(
 function isolationOf(stores: readonly StoreInfo[], labels: readonly string[]): number {
   let score = 0;
   for (const [at, store] of stores.entries()) {
-    for (const other of stores.slice(at + 1)) {
-      const level = differsAt(store, other, labels);
-      if (level >= 0) score += 100 ** (labels.length - level - 1);
-    }
+    for (const other of stores.slice(at + 1)) score += distance(store, other, labels);
   }
   return score;
 }

@@ -91,6 +91,8 @@ export interface Pd {
   readonly gc: PdGc;
   /** Returns the largest of `count` new timestamps, if this PD leads and need not wait for them. */
   timestampsAtOnce?(count: number): bigint | undefined;
+  /** Returns the lineage of its cluster (region/history.ts); empty unless this PD leads. */
+  lineage?(): readonly bigint[];
   /** Finishes running calls for at most `limits.shutdownGraceMs`, then closes the data. */
   stop(): Promise<void>;
 }

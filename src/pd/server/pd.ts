@@ -146,7 +146,8 @@ async function startOn(
     const { tso } = term.parts;
     const timestampsAtOnce = (count: number): bigint | undefined => tso.atOnce(count);
     const timestamps = timestampSource(tso);
-    return { ...facts, gc: term.gc, timestamps, timestampsAtOnce, listen, stop };
+    const lineage = (): readonly bigint[] => term.parts.restoring.lineage;
+    return { ...facts, gc: term.gc, lineage, timestamps, timestampsAtOnce, listen, stop };
   } catch (error) {
     await term.stop();
     await term.parts.tso.giveBack();

@@ -6,6 +6,7 @@ export { CLUSTER_ID_PATH, keyPath, MOVED_PATH } from "./endpoint/key_path.js";
 export * from "./endpoint/keyspace.js";
 export * from "./endpoint/raw_loss.js";
 export * from "./endpoint/record.js";
+export * from "./endpoint/restore.js";
 export * from "./endpoint/tso.js";
 export { decodeValue } from "./endpoint/value.js";
 export * from "./etcd_entry.js";

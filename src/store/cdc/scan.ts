@@ -244,6 +244,7 @@ class RowWalk {
     if (subscription.request.isRaw) {
       const { key: encoded, ts } = keySplitTs(key);
       const row = rawRow(feedKeyOf(encoded), ts, value);
+      subscription.noteStanding(key, ts);
       skipOlderVersions(cursor);
       const isWanted = row.value !== undefined && subscription.wantsStanding(row.value.expiresTs);
       return isWanted ? { isStanding: true, ...row } : undefined;
@@ -253,6 +254,7 @@ class RowWalk {
       cursor.next();
       return undefined;
     }
+    subscription.noteStanding(key, version.ts);
     const isWanted = subscription.wantsStanding(version.write.expiresTs);
     const row = isWanted ? this.reader.standing(version) : undefined;
     skipOlderVersions(cursor);

@@ -4,9 +4,11 @@
  * any time. Source: tikv components/cdc/src/delegate.rs Downstream.
  */
 import { assert, type KeyRange, KIB } from "../../base/index.js";
+import { keyTruncateTs } from "../../format/codec/index.js";
 import type { Region } from "../../format/region/index.js";
 import type { FeedChannel, HeldPlace } from "./channel.js";
 import { encodedPartIn, type TextSpan, textSpanOf } from "./key_span.js";
+import { feedKeyOf } from "./records.js";
 import { Resolution } from "./resolution.js";
 import { rowBytes } from "./rows.js";
 import type { FeedEnd, FeedEvent, FeedRequest, FeedRow } from "./types.js";
@@ -24,6 +26,7 @@ export class Subscription {
   scannedIndex = Number.POSITIVE_INFINITY;
   private _state: "waiting" | "scanning" | "live" | "ended" = "waiting";
   private _newestTs: bigint;
+  private witness: Pick<FeedRow, "key" | "commitTs"> | undefined;
 
   constructor(
     readonly request: FeedRequest,
@@ -69,6 +72,12 @@ export class Subscription {
     return standing === "all" || (expiresTs !== 0n && expiresTs <= untilTs);
   }
 
+  /** Notes a change at or below the checkpoint by its key with the timestamp. Repeating that changes nothing. */
+  noteStanding(versionKey: Uint8Array, commitTs: bigint): void {
+    if (commitTs > (this.witness?.commitTs ?? 0n))
+      this.witness = { key: new Uint8Array(versionKey), commitTs };
+  }
+
   /** Begins the scan of a snapshot that holds the entries up to `appliedIndex`. */
   begin(appliedIndex: number): void {
     assert(this._state === "waiting", "a subscription scans once");
@@ -107,7 +116,11 @@ export class Subscription {
     assert(this._state === "scanning", "a scan ends once");
     this._state = "live";
     const { regionId, requestId } = this.request;
-    this.channel.push({ type: "initialized", requestId, regionId });
+    const witness = this.witness && {
+      ...this.witness,
+      key: feedKeyOf(keyTruncateTs(this.witness.key)).user,
+    };
+    this.channel.push({ type: "initialized", requestId, regionId, ...(witness && { witness }) });
   }
 
   /** Ends it; without `end`, the client is not told, because it has gone. */

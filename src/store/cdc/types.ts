@@ -94,8 +94,8 @@ export type FeedEvent = OfSubscription &
         /** The index of the log entry for live rows of raw keys, otherwise 0. */
         readonly index: number;
       }
-    /** The incremental scan is complete. */
-    | { readonly type: "initialized" }
+    /** The incremental scan is complete. A watch gets the newest version that it has passed at its checkpoint. */
+    | { readonly type: "initialized"; readonly witness?: Pick<FeedRow, "key" | "commitTs"> }
     | {
         readonly type: "resolved";
         /** Every commit at or below it has been sent. */

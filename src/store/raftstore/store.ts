@@ -229,6 +229,10 @@ export class Store implements RegionRouter {
     return this.ctx.liveness;
   }
 
+  get restore(): RegionRouter["restore"] {
+    return this.marks.memory.marks.restore;
+  }
+
   get clusterId(): bigint {
     return this.ident.clusterId;
   }

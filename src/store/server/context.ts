@@ -41,6 +41,7 @@ export function requestContext(context: kvrpcpb.Context | null, caller?: Caller)
     staleRead: context.staleRead,
     maxExecutionMs: toNumberSaturating(context.maxExecutionDurationMs),
     fillCache: !context.notFillCache,
+    isOfClient: !context.isForBackups,
     caller,
   };
 }

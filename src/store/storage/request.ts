@@ -26,6 +26,7 @@ export interface RequestContext {
   readonly staleRead: boolean;
   /** See RequestHeader of raftstore. */
   readonly inFlashback?: true;
+  readonly isOfClient?: boolean;
   readonly readTs?: bigint;
   readonly writeIds?: Uint8Array | undefined;
   /** The time after which the client no longer waits; 0 or absent = it has not said. */

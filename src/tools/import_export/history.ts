@@ -42,7 +42,18 @@ export async function checkInHistory(pd: PdClient, at: bigint, fix: string): Pro
   throw new ToolError(`${parts.join(", ")}; ${at < FIRST_REAL_TS ? unit : fix}`);
 }
 
-/** Tells PD whether a restore is unfinished. An older PD serves meanwhile. */
+/** Returns the lineage of the cluster (format/region/history.ts), in decimal. An older PD has none. */
+export async function lineageOf(pd: PdClient): Promise<readonly string[]> {
+  const { lineage = [] } = Object(await unlessMissing(askPd(pd, "GET", "backup/lineage")));
+  return lineage;
+}
+
+/** Records that the cluster replaces the one with this id and lineage. Returns false if PD has no such record. */
+export async function noteReplaced(pd: PdClient, original: readonly string[]): Promise<boolean> {
+  return (await unlessMissing(askPd(pd, "POST", "backup/lineage", { original }))) !== undefined;
+}
+
+/** Tells PD, and so the stores, whether a restore is unfinished. Older versions serve meanwhile. */
 export async function markRestoring(pd: PdClient, isRestoring: boolean): Promise<void> {
   await unlessMissing(askPd(pd, "POST", "backup/restoring", { isRestoring }));
 }

@@ -10,7 +10,14 @@ export {
   quoted,
   type Totals,
 } from "./format/index.js";
-export { checkInHistory, historyOf, markRestoring, noteRestore } from "./history.js";
+export {
+  checkInHistory,
+  historyOf,
+  lineageOf,
+  markRestoring,
+  noteReplaced,
+  noteRestore,
+} from "./history.js";
 export { type ImportPlan, importPairs } from "./import.js";
 export { ImportQueue } from "./import_queue.js";
 export { liveTxnWriter } from "./live_writer.js";

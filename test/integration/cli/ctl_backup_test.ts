@@ -138,7 +138,7 @@ test("API V2: keyspaces, both kinds of keys and PD's state come back; damage is 
     const dataDir = join(tmpDir("restored"), "data");
     const prepare = ["restore", folder, "--pd-data-dir", join(dataDir, "pd")];
     const clusterId = (await ctl(node, ...prepare)).replace("cluster ", "");
-    assert.ok(isRestoredAfter(BigInt(clusterId), BigInt(before.clusterId)));
+    assert.ok(isRestoredAfter([BigInt(clusterId)], [BigInt(before.clusterId)]));
     assert.match(await refusal(node, ...prepare), /belongs to the cluster \d+; name an empty/);
     assert.is(await node.stop(), 0);
     node = await startRutile({ config: V2, dataDir });

@@ -181,6 +181,8 @@ const CASES: readonly Case[] = [
   ["POST backup/memory", 404, { generation: "g", target: "t" }],
   ["POST backup/origin", 400, {}],
   ["POST backup/restoring", 400, {}],
+  ["POST backup/lineage", 400, { original: ["x"] }],
+  ["GET backup/lineage", OWN],
   ["POST backup/claim", 404, { id: "a", number: 1, target: "t", toTs: "1" }],
   ["POST gc/leader", OWN, { leader: "builtin" }],
   ["POST gc/restored", OWN, {}],

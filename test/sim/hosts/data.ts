@@ -1,7 +1,6 @@
 /** A model of what PD knows and of the stores: one Region, whose replicas hold the numbers of writes. */
-import { ToolError } from "../../../src/base/index.js";
+import { hostOf, ToolError } from "../../../src/base/index.js";
 import { PEER_ROLE } from "../../../src/format/region/index.js";
-import { hostOf } from "../../../src/pd/index.js";
 import { type Verdict, verdictOf } from "../../../src/pd/tolerance/index.js";
 import type { HostProcess } from "./process.js";
 import { EPOCH_MS, ipOf } from "./world.js";
@@ -10,16 +9,20 @@ export interface StoreRecord {
   readonly id: number;
   readonly address: string;
   readonly state: "up" | "leaving" | "removed";
+  /** The highest that the store has reported. */
+  readonly generation?: number | undefined;
 }
 
 export interface PdData {
   readonly clusterId: string;
   readonly stores: readonly StoreRecord[];
+  readonly lineage?: readonly string[];
 }
 
 export interface Replica {
   readonly storeId: number;
   writes: readonly number[];
+  generation?: number;
   /** The ids of the Region's stores, and how often they have changed. Empty before it has a replica. */
   conf: {
     readonly voters: readonly number[];

@@ -40,6 +40,11 @@ export class Contacts {
     return this.heard.has(id);
   }
 
+  /** Returns the address from which a host has last reported. */
+  addressOf(id: string): string | undefined {
+    return this.heard.get(id)?.report.host.address;
+  }
+
   /** Returns whether a call to `address` has ended in the last ten seconds. */
   wasTried(address: string): boolean {
     return this.tried.has(address);

@@ -5,6 +5,7 @@
  * the cluster has forked. When they reconnect, both sides reach the same decision about which one stops.
  */
 import { isRestoredAfter } from "../../../format/region/index.js";
+import { isElsewhere, namesSide } from "./clones.js";
 import {
   type HostReport,
   isBanned,
@@ -17,8 +18,16 @@ import {
 export type Relation =
   /** `stranger`: of another cluster. `behind`: it is ignored. `ahead`: this host follows it into a new etcd. */
   | { readonly kind: "stranger" | "behind" | "same" | "ahead" | "removed" }
+  /** It may be a clone, and is ignored. */
+  | { readonly kind: "elsewhere" }
   /** This host must stop, and has data that the other side lacks. */
   | { readonly kind: "conflict"; readonly text: string };
+
+/** A host cannot know whether another has all writes of its directory, so it never advises deleting that. */
+export const SET_ASIDE = "move this directory aside and keep it";
+
+const idsOf = ({ clusterId, lineage = [] }: Roster): bigint[] =>
+  [clusterId, ...lineage].map(BigInt);
 
 const bansOriginOf = (roster: Roster, { origin }: Roster): boolean =>
   origin !== undefined && isBanned(roster, origin.founderId);
@@ -54,7 +63,7 @@ function forkText(own: HostReport, { host, roster }: HostReport): string {
     `cluster ${roster.clusterId} has split at a recovery: ${others.join(", ")} went on without ` +
     `${own.host.address}, whose directory may have writes that they lack; to get those out, stop the other ` +
     "side, delete the file CONFLICT on the hosts of this side, start them, and run `rutile ctl export FILE`; " +
-    "to do without them, start this host on an empty directory"
+    `to serve without them, ${SET_ASIDE}, and start this host again`
   );
 }
 
@@ -63,13 +72,13 @@ export function rejoinAdvice({ host }: HostReport, caller: HostReport): string {
   const former = present(caller.roster).find(({ address }) => address === host.address);
   const retire =
     former === undefined ? "" : `run \`${removeCommand(former, caller.roster)}\` there, and `;
-  return `move this directory aside, ${retire}start with --join ${caller.host.address}`;
+  return `${SET_ASIDE}, ${retire || "and "}start with --join ${caller.host.address}`;
 }
 
 export function secondClusterText(own: HostReport, caller: HostReport): string {
   return (
     `${own.host.address} belongs to cluster ${caller.roster.clusterId}, whose host ${caller.host.address} ` +
-    `is back, but this directory has a cluster of its own; ${rejoinAdvice(own, caller)}`
+    `is back, but this directory has a cluster of its own, whose writes that one lacks; ${rejoinAdvice(own, caller)}`
   );
 }
 
@@ -82,7 +91,7 @@ export function isReplacement(later: HostReport, earlier: HostReport, isNamed = 
   const { host, roster } = earlier;
   const hosts = isNamed || later.soleList?.includes(host.address) ? roster.hosts : present(roster);
   return (
-    isRestoredAfter(BigInt(later.roster.clusterId), BigInt(roster.clusterId)) &&
+    isRestoredAfter(idsOf(later.roster), idsOf(roster)) &&
     hosts.some(({ address }) => address === later.host.address)
   );
 }
@@ -115,14 +124,21 @@ export function isSecondCluster(
   );
 }
 
-/** `other` has a cluster. */
-export function relationOf(own: HostReport, other: HostReport): Relation {
+/** `other` has a cluster. `join` is that of `own`. */
+export function relationOf(
+  own: HostReport,
+  other: HostReport,
+  join: readonly string[] = [],
+): Relation {
   const { id } = own.host;
   const { roster } = other;
   const isNew = own.roster.clusterId === "";
   if (isNew ? roster.epoch < own.roster.epoch : roster.clusterId !== own.roster.clusterId)
     return { kind: "stranger" };
-  if (!isNew && supersedes(own, other)) return { kind: "behind" };
+  // Clones must not admit an original in the place of its copy, even if they ignore its roster.
+  if (!isNew && supersedes(own, other))
+    return { kind: isElsewhere(own, other) ? "elsewhere" : "behind" };
+  if (isElsewhere(other, own) && !namesSide(join, other, own.roster)) return { kind: "elsewhere" };
   if (isNew || !supersedes(other, own)) return { kind: isBanned(roster, id) ? "removed" : "same" };
   // A PD that was rebuilt from the stores knows no hosts, and has no origin.
   const isUnknown = recordOf(roster, id) === undefined && roster.origin !== undefined;

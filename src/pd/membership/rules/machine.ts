@@ -8,15 +8,25 @@
  *   a start with a file of a cluster: asking ─ all were asked ────────┘
  *   a start with own data and --join: checking ─ no other host has data ─► sole
  */
-import { assert, clockGapText, err, ok, type Result } from "../../../base/index.js";
+import {
+  assert,
+  clockGapText,
+  err,
+  ok,
+  type Result,
+  SNAPSHOTS_ADVICE,
+} from "../../../base/index.js";
 import { bootstrapListOf, whyNotBootstrapping } from "./bootstrap.js";
 import { clockGapMs } from "./clocks.js";
+import { elsewhereText, hasMoved, listsOthers, unlistedText } from "./clones.js";
 import { Contacts } from "./contacts.js";
 import {
   isReplacement,
   isSecondCluster,
+  type Relation,
   relationOf,
   replacedText,
+  SET_ASIDE,
   secondClusterText,
 } from "./lineage.js";
 import {
@@ -35,6 +45,7 @@ import {
   type HostReport,
   isBanned,
   keyModeOf,
+  lineageField,
   type Meeting,
   NO_ROSTER,
   type Obstacle,
@@ -51,14 +62,21 @@ import { whyNotBeside, whyNotInCluster } from "./versions.js";
 
 /** A host that runs calls each address within a round and a call that has failed. */
 const GREETING_WAIT_MS = 4000;
+/** Longer than the pauses between the calls of a leader, also to a host that it has expelled. */
+const ELSEWHERE_MS = 15_000;
 /** The most reachable hosts that a report lists. */
 const SEEN_MAX = 16;
 const SILENCE_ADVICE = "start that host, or fix the network to it";
 const HALF_JOINED =
-  "this directory has begun to join a cluster; name its hosts with --join, or bootstrap one on an empty directory";
+  "this directory has begun to join a cluster; name its hosts with --join, " +
+  "or keep it, and bootstrap one on an empty directory";
 const leaderlessText = (address: string): string =>
   `the cluster of ${address} has no leader to admit this host; start its other hosts, or fix the network; ` +
   "if their data is lost, run `rutile ctl host recover`";
+/** A member that has a leader within reach has caught up in this time, unless their logs contradict each other. */
+const FOLLOW_MS = 15_000;
+const unfollowedText = (leader: string): string =>
+  `${leader} leads without it; fix the network between the hosts' etcd ports; ${SNAPSHOTS_ADVICE}`;
 const NOT_ADMITTED: Admission = { isAdmitted: false };
 
 export class HostMachine {
@@ -78,6 +96,10 @@ export class HostMachine {
   private seedPeer: HostReport | undefined;
   /** The last host of another cluster that it has met. */
   private stranger: { readonly report: HostReport; readonly atMs: number } | undefined;
+  /** The last host of a side that has moved or was cloned. */
+  private elsewhere: { readonly address: string; readonly atMs: number } | undefined;
+  /** Since when it has been a voter that hears a leader, of which its own etcd member knows nothing. */
+  private unfollowedMs: number | undefined;
 
   constructor(
     private readonly setup: HostSetup,
@@ -122,6 +144,15 @@ export class HostMachine {
     return this.phase.kind === "joining" ? this.phase.mayJoin : !this.isSoleOfList;
   }
 
+  /** As `isJoining`, for one call. The cluster that a clone was made of must not take it for a host that has moved. */
+  asksAdmissionAt(target: string, address: string): boolean {
+    const { roster, setup } = this;
+    const isUnlisted =
+      listsOthers(setup.join, { address, id: setup.id }, roster) &&
+      roster.hosts.some((it) => it.address === target);
+    return this.isJoining && !isUnlisted;
+  }
+
   /** Whether it is a single host with data, and so checks that no other host of --join has data. */
   get isSoleOfList(): boolean {
     return ["checking", "sole"].includes(this.phase.kind) && this.setup.join.length > 0;
@@ -157,7 +188,12 @@ export class HostMachine {
     const alone =
       soleClusterId === undefined
         ? NO_ROSTER
-        : { clusterId: soleClusterId, epoch: 0, hosts: [host] };
+        : {
+            clusterId: soleClusterId,
+            epoch: 0,
+            hosts: [host],
+            ...lineageField(inputs.soleLineage),
+          };
     const leader = this.leaderAddress(inputs);
     return {
       host,
@@ -235,7 +271,16 @@ export class HostMachine {
     const waits = !hasLeader && ["checking", "joining", "asking", "running"].includes(kind);
     const gapMs = this.clockGapMs(inputs);
     const { host, roster } = this.report(inputs);
+    const { elsewhere, leader, unfollowedMs = inputs.monotonicMs } = this;
     const reasons = {
+      "the etcd of this host does not follow the others":
+        leader !== undefined && inputs.monotonicMs - unfollowedMs > FOLLOW_MS
+          ? unfollowedText(leader.address)
+          : undefined,
+      "this host does not follow hosts that have moved or were cloned":
+        waits && elsewhere !== undefined && inputs.monotonicMs - elsewhere.atMs < ELSEWHERE_MS
+          ? elsewhereText(elsewhere.address)
+          : undefined,
       "this host waits for its cluster": waits ? this.obstacle : undefined,
       "a host of another cluster has a known address":
         kind === "joining" ? undefined : this.strangerAt(inputs.monotonicMs),
@@ -270,7 +315,9 @@ export class HostMachine {
     );
     this.openMs ??= nowMs;
     const hasListened = nowMs - this.openMs >= GREETING_WAIT_MS;
-    if (phase.kind === "listening" && hasListened) {
+    const unlisted = this.unlistedVoter(inputs);
+    if (unlisted !== undefined) this.end({ kind: "refused", text: unlistedText(unlisted) });
+    else if (phase.kind === "listening" && hasListened) {
       if (this.setup.initialMembers.size === 0) this.phase = { kind: "sole" };
       else if (phase.etcdConfig !== undefined) {
         this.file = asInitialMember(this.blankFile(phase.etcdConfig), this.setup.initialMembers);
@@ -288,6 +335,9 @@ export class HostMachine {
       };
       if (this.leader !== undefined && this.leaderAddress(inputs) !== "")
         this.obstacle = "its leader does not answer";
+      const hearsLeader = this.leaderAddress({ ...inputs, votersLeader: undefined }) !== "";
+      const isUnfollowed = hearsLeader && this.file?.seat?.isVoter && !inputs.votersLeader;
+      this.unfollowedMs = isUnfollowed ? (this.unfollowedMs ?? nowMs) : undefined;
     }
   }
 
@@ -321,7 +371,8 @@ export class HostMachine {
     this.contacts.noteCall(address, met.ok ? met.value.report : undefined, inputs.monotonicMs);
     if (met.ok && met.value.report.host.id === this.setup.id) {
       const other = met.value.report.host.address;
-      if (other !== inputs.address && this.isRecordedAt(other)) this.endAsClone(other);
+      if (other !== inputs.address && this.isRecordedAt(other))
+        this.endAsClone(`the host that runs at ${other}`);
       return;
     }
     const isOurs = met.ok && this.hear(met.value, inputs);
@@ -333,7 +384,7 @@ export class HostMachine {
     const recorded = isOurs ? recordOf(met.value.report.roster, this.setup.id)?.address : undefined;
     if (obstacle.isFinal && kind === "joining") this.giveUp(obstacle.text);
     else if (obstacle.isFinal && recorded !== undefined && recorded !== inputs.address)
-      this.endAsClone(recorded);
+      this.endAsClone(`the host that runs at ${recorded}`);
     // A leader's answer, or its absence, takes precedence over timeouts of other hosts.
     else if (met.ok || kind !== "joining" || this.isLastResort(address, inputs))
       this.obstacle =
@@ -386,8 +437,11 @@ export class HostMachine {
   onRebootstrap(lost: readonly HostRecord[], inputs: Inputs): void {
     const { file, setup } = this;
     assert(file !== undefined, "a host with a copy of PD's data has a file");
-    const others = this.others(inputs);
-    const hosts = file.roster.hosts.map((host) => others.find(({ id }) => id === host.id) ?? host);
+    const found = [...this.others(inputs), { id: setup.id, address: inputs.address }];
+    const hosts = file.roster.hosts.map((host) => ({
+      ...host,
+      address: found.find(({ id }) => id === host.id)?.address ?? host.address,
+    }));
     const roster = rebootstrapped({ ...file.roster, hosts }, setup.id, lost, inputs.wallMs);
     this.file = bootstrapping({ ...file, roster }, setup.peerAddress(file.peerPort), "restore");
     this.phase = { kind: "running" };
@@ -432,6 +486,30 @@ export class HostMachine {
   private isRecordedAt(address: string): boolean {
     return [this.roster, this.seedPeer?.roster ?? NO_ROSTER].some(
       (roster) => recordOf(roster, this.setup.id)?.address === address,
+    );
+  }
+
+  /** Returns a voter that answers at its recorded address, if --join lists other hosts and not its other name. */
+  private unlistedVoter({ address, monotonicMs: nowMs }: Inputs): string | undefined {
+    const { contacts, roster, setup } = this;
+    if (!listsOthers(setup.join, { address, id: setup.id }, roster)) return undefined;
+    const isAtHome = (report: HostReport | undefined): boolean =>
+      report?.roster.clusterId === roster.clusterId &&
+      votersOf(roster).some((it) => it.id === report.host.id && !hasMoved(report.host, roster));
+    const mayBeListed = setup.join.some(
+      (it) => it !== address && (!contacts.wasTried(it) || isAtHome(contacts.answerAt(it, nowMs))),
+    );
+    return mayBeListed ? undefined : contacts.reports(nowMs).find(isAtHome)?.host.address;
+  }
+
+  /** Returns whether this host has a new address, and has met a copy of `host`, which runs at its recorded one. */
+  private isAmongClones(own: HostReport, { host }: HostReport): boolean {
+    const { roster } = own;
+    const before = this.contacts.addressOf(host.id) ?? host.address;
+    return (
+      hasMoved(own.host, roster) &&
+      before !== host.address &&
+      recordOf(roster, host.id)?.address === host.address
     );
   }
 
@@ -550,7 +628,7 @@ export class HostMachine {
   /** Processes the report of any host with a cluster: addresses, a new etcd, or the removal of this host. */
   private learn(report: HostReport, inputs: Inputs, isCaller: boolean): boolean {
     const own = this.report(inputs);
-    const relation = relationOf(own, report);
+    const relation = this.relationTo(own, report);
     const { file } = this;
     switch (relation.kind) {
       case "stranger":
@@ -564,6 +642,9 @@ export class HostMachine {
         else if (this.isReplacedBy(own, report, isCaller))
           this.end({ kind: "conflict", text: replacedText(own, report) });
         return false;
+      case "elsewhere":
+        this.elsewhere = { address: report.host.address, atMs: inputs.monotonicMs };
+        return false;
       case "conflict":
         this.end(relation);
         return false;
@@ -576,6 +657,10 @@ export class HostMachine {
         this.seedPeer = report;
         break;
       case "same":
+        if (this.isAmongClones(own, report)) {
+          this.endAsClone(`a host of the cluster that runs at ${report.host.address}`);
+          return false;
+        }
         this.seedPeer = report;
         break;
       case "behind":
@@ -583,6 +668,10 @@ export class HostMachine {
     }
     if (report.host.id !== this.setup.id) this.contacts.noteHost(report, inputs.monotonicMs);
     return true;
+  }
+
+  private relationTo(own: HostReport, other: HostReport): Relation {
+    return relationOf(own, other, this.setup.join);
   }
 
   /** A running cluster yields only to a restore that other hosts have joined: a single host may be a mistake. */
@@ -616,9 +705,8 @@ export class HostMachine {
   }
 
   private endAsClone(original: string): void {
-    const text =
-      `this directory is a copy of the host that runs at ${original}; ` +
-      "to add a host, start it on an empty directory";
+    const advice = `to add a host, ${SET_ASIDE}, and start this one again`;
+    const text = `this directory is a copy of ${original}; ${advice}`;
     this.end({ kind: "conflict", text });
   }
 

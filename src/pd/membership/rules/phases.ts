@@ -46,6 +46,7 @@ export interface Inputs {
   readonly etcdMinor: number | undefined;
   /** Set while the sole PD serves. */
   readonly soleClusterId: string | undefined;
+  readonly soleLineage?: readonly bigint[] | undefined;
   /** Set while its PD can lead: the address of the leader, or empty. */
   readonly votersLeader: string | undefined;
   /** The lease that its PD needs while the cluster is slow. */
@@ -58,8 +59,9 @@ export interface Inputs {
 
 export interface Ending {
   /**
-   * `removed`: as an operator has asked. `refused`: it cannot join, and is as empty as it was. `conflict`: its data
-   * contradicts the cluster's, so it starts again only after an operator has resolved that.
+   * `removed`: as an operator has asked. `refused`: it cannot join as it was started, and its directory is as it
+   * was. `conflict`: its data contradicts the cluster's,
+   * so it starts again only after an operator has resolved that.
    */
   readonly kind: "removed" | "refused" | "conflict";
   readonly text: string;

@@ -59,6 +59,8 @@ export interface Roster {
   readonly verdict?: LossVerdict | undefined;
   /** The hosts that the leader does not hear from. Stored by hosts, not in etcd. */
   readonly silentIds?: readonly string[] | undefined;
+  /** In decimal; see format/region/history.ts. PD has it in its data, and hosts store it. */
+  readonly lineage?: readonly string[] | undefined;
 }
 
 export interface EtcdMember {
@@ -206,8 +208,13 @@ export function rebootstrapped(
   const hosts = marked.hosts.map(
     (host): HostRecord => ({ ...host, memberId: "", seat: host.id === id ? "voter" : "none" }),
   );
-  const { clusterId, epoch, verdict } = roster;
-  return { clusterId, epoch: epoch + 1, hosts, origin: { founderId: id, atMs }, verdict };
+  const { clusterId, epoch, lineage, verdict } = roster;
+  return { clusterId, epoch: epoch + 1, hosts, origin: { founderId: id, atMs }, verdict, lineage };
+}
+
+/** Returns the field `lineage` of a roster. */
+export function lineageField(ids: readonly bigint[] = []): Pick<Roster, "lineage"> {
+  return ids.length === 0 ? {} : { lineage: ids.map(String) };
 }
 
 /** Returns the URL of an etcd member. Members always use TLS, so that certificates can be added later. */

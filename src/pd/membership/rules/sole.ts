@@ -1,5 +1,5 @@
 /** How the only PD of a cluster handles a host that calls it, or that answers its call. Pure. */
-import { isReplacement, rejoinAdvice, secondClusterText } from "./lineage.js";
+import { isReplacement, rejoinAdvice, SET_ASIDE, secondClusterText } from "./lineage.js";
 import { type HostReport, present } from "./roster.js";
 
 export type SoleVerdict =
@@ -42,7 +42,8 @@ export function whyGivingWay(own: HostReport, other: HostReport): string | undef
   if (other.leader === "" && !winsAlone) return undefined;
   return (
     `${other.host.address} has data too, and only one host of --join may bring data into a cluster; to serve this ` +
-    `directory, stop the other hosts, empty theirs and delete the file CONFLICT; otherwise ${rejoinAdvice(own, other)}`
+    `directory, stop the other hosts, move theirs aside and keep them, and delete the file CONFLICT; ` +
+    `otherwise ${rejoinAdvice(own, other)}`
   );
 }
 
@@ -54,5 +55,6 @@ export function whyUndecided(own: HostReport, other: HostReport): string | undef
   // A cluster that has this address calls it, and judgeCaller() decides.
   const isKnown = present(other.roster).some((it) => it.address === own.host.address);
   if (seat !== "voter" || isKnown) return undefined;
-  return `${address} belongs to a cluster that has no leader; stop that host, or start this one on an empty directory`;
+  const advice = `stop that host, or ${SET_ASIDE}, and start this host again`;
+  return `${address} belongs to a cluster that has no leader; ${advice}`;
 }

@@ -105,7 +105,7 @@ function storeToRemove(
   )[0];
 }
 
-/** Returns whether all stores differ in the broadest label: no place is better. */
+/** Returns whether all stores differ in the broadest label, or else in their hosts: no place is better. */
 function allApart(stores: readonly StoreInfo[], labels: readonly string[]): boolean {
   const broadest = labels.slice(0, 1);
   return stores.every((store, at) =>
@@ -124,7 +124,7 @@ export function betterStore(
   place: Place,
 ): { readonly from: Id; readonly to: Id } | undefined {
   const labels = place.locationLabels;
-  if (labels.length === 0 || allApart(stores, labels)) return undefined;
+  if (allApart(stores, labels)) return undefined;
   const old = storeToRemove(context, region, stores, labels);
   if (old === undefined) return undefined;
   const others = stores.filter(({ meta }) => meta.id !== old.meta.id);

@@ -1,4 +1,6 @@
-/** PD's HTTP API for the writer of a continuous backup. Rutile only. */
+/** PD's HTTP API for the writer of a continuous backup, and for restores. Rutile only. */
+import { U64_MAX } from "../../../base/index.js";
+import { LINEAGE_MAX } from "../../../format/region/index.js";
 import { fail, ok, type Routes } from "../http/route.js";
 
 const TEXT_LENGTH_MAX = 64;
@@ -47,9 +49,26 @@ export const BACKUP_ROUTES: Routes = {
     await backupLedger.remember({ base, generation, restorableTs }, target, isNew === true);
     return ok("It is kept.");
   },
-  "POST backup/restoring": async ({ restoring }, { body: { isRestoring } }) => {
+  "POST backup/restoring": async (
+    { messenger, monotonicMs, restoring, tso },
+    { body: { isRestoring } },
+  ) => {
     if (typeof isRestoring !== "boolean") return fail(400, "isRestoring: expected true or false");
-    await restoring.set(isRestoring);
+    const ts = await tso.next();
+    if (ts === undefined) return fail(503, "PD has no timestamp now; try again");
+    await restoring.set(isRestoring, ts);
+    // A store that misses the end learns of it by its next report. One that misses the beginning would serve.
+    const [unaware] = restoring.times.beganTs === 0n ? [] : await messenger.tellAll(monotonicMs());
+    if (!isRestoring || unaware === undefined) return ok("It is kept.");
+    return fail(503, `the store at ${unaware} does not answer PD, and may still serve clients`);
+  },
+  "GET backup/lineage": ({ restoring }) => ok({ lineage: restoring.lineage.map(String) }),
+  "POST backup/lineage": async ({ nowMs, restoring }, { body: { original } }) => {
+    const isId = (given: unknown): given is string => isTs(given) && BigInt(given) <= U64_MAX;
+    const isList = Array.isArray(original) && original.length > 0 && original.every(isId);
+    if (!isList || original.length > LINEAGE_MAX + 1)
+      return fail(400, "original: expected the id and lineage of a backup's cluster");
+    await restoring.replace(original.map(BigInt), nowMs());
     return ok("It is kept.");
   },
   "POST backup/origin": async ({ backupLedger }, { body: { origin } }) => {

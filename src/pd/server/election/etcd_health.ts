@@ -3,14 +3,14 @@
  * without this nobody would know that the next loss stops the cluster.
  */
 
-import { rethrowAssertion } from "../../../base/index.js";
+import { hostOf, rethrowAssertion } from "../../../base/index.js";
 import { firstFulfilled, startTimer, type Timer } from "../../../base/timers/index.js";
 import { type etcdserverpb, methodInfo, toBigInt } from "../../../format/pb/index.js";
 import { addressOf } from "../../../pd_client/index.js";
 import { isSignedBy } from "../../../rpc/tls/index.js";
 import type { EtcdFacts, EtcdMemberFacts, MemberFacts } from "../../tolerance/index.js";
 import type { PdDeps } from "../deps.js";
-import { ask, hostOf, questionMs } from "../tolerance/ask.js";
+import { ask, questionMs } from "../tolerance/ask.js";
 import { type EtcdLink, STATUS } from "./etcd_link.js";
 import { EtcdSpace } from "./etcd_space.js";
 

@@ -98,6 +98,7 @@ export async function startElectedPd(
   return {
     ...{ address, clientUrls, clusterId, engine: "etcd", gc: leadersGc(candidate), stop },
     leads: () => candidate.term !== undefined,
+    lineage: () => candidate.term?.parts.restoring.lineage ?? [],
     timestampsAtOnce: (count) => {
       const ts = candidate.term?.parts.tso.atOnce(count);
       // As on the port, the lease is checked after the answer was made.

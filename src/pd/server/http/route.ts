@@ -19,6 +19,7 @@ import type { RestoringMark } from "../backup/restoring.js";
 import type { RaftCluster } from "../cluster.js";
 import type { GcManager } from "../gc_manager.js";
 import type { KeyspaceManager } from "../keyspace_manager.js";
+import type { MarkMessenger } from "../marks/messenger.js";
 import type { Membership } from "../member.js";
 import type { LabelManager } from "../rules/label_manager.js";
 import type { PlacementManager } from "../rules/placement_manager.js";
@@ -33,6 +34,7 @@ export interface HttpDeps {
   readonly tso: TsoService;
   readonly gc: GcManager;
   readonly restoring: RestoringMark;
+  readonly messenger: Pick<MarkMessenger, "tellAll">;
   readonly backupLedger: BackupLedger;
   readonly keyspaces: KeyspaceManager;
   readonly placement: PlacementManager;

@@ -32,7 +32,7 @@ export interface MarkedState {
   marks(): Promise<Omit<Marks, "idEnd" | "removedStoreIds">>;
   /** Moves timestamps and revisions beyond these. */
   leap(counters: MarkCounters): void;
-  /** Takes over the keyspaces and the safe point that a store remembers. */
+  /** Takes over the keyspaces, the safe point and the restore that a store remembers. */
   adopt(marks: Marks): void;
 }
 

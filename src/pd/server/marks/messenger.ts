@@ -14,7 +14,12 @@ import {
   storeMemoryFromPb,
 } from "../../../format/region/index.js";
 import type { ClientTls } from "../../../rpc/tls/index.js";
-import { type BasicCluster, isRemoved, type StoreDescriptor } from "../../core/index.js";
+import {
+  type BasicCluster,
+  isDisconnected,
+  isRemoved,
+  type StoreDescriptor,
+} from "../../core/index.js";
 import { callStore } from "../grpc/store_call.js";
 import type { MarkKeeper } from "./keeper.js";
 
@@ -83,6 +88,26 @@ export class MarkMessenger {
     };
     // It fails only after a failed write, which ends the term.
     keeper.marks().then(send, rethrowAssertion);
+  }
+
+  /**
+   * Sends the marks to all stores, and waits until they are on their disks. Returns the addresses of the stores that do
+   * not confirm that although they send heartbeats. Any other store gets the marks before it serves again.
+   */
+  async tellAll(nowMs: number): Promise<string[]> {
+    const { basic, marks: keeper } = this.cluster;
+    const marks = await keeper.marks();
+    const tell = async (store: StoreDescriptor): Promise<string[]> => {
+      if (!keeper.rollCall.hasHeard(store.id)) {
+        const memory = await this.call(store, undefined);
+        if (memory !== undefined) keeper.hear(store.id, memory);
+      }
+      const isTold =
+        keeper.rollCall.hasHeard(store.id) && (await this.call(store, marks)) !== undefined;
+      const known = basic.getStore(store.id);
+      return isTold || known === undefined || isDisconnected(known, nowMs) ? [] : [store.address];
+    };
+    return (await Promise.all(this.reporters().map(tell))).flat();
   }
 
   /** Notes marks that a store has got in the answer to its own report. */

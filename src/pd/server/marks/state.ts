@@ -1,8 +1,9 @@
-/** The marks of timestamps, the etcd API, GC and keyspaces, and how each follows the stores. */
-
+/** The marks of timestamps, the etcd API, GC, keyspaces and restores, and how each follows the stores. */
 import { rethrowAssertion } from "../../../base/index.js";
+import { restoreMark } from "../../../format/region/index.js";
 import { REVISION_LEAP } from "../../id/index.js";
 import type { EtcdStore } from "../../storage/index.js";
+import type { RestoringMark } from "../backup/restoring.js";
 import type { GcManager } from "../gc_manager.js";
 import type { KeyspaceManager } from "../keyspace_manager.js";
 import type { KvWriter } from "../kv_writer.js";
@@ -15,13 +16,19 @@ export interface MarkedParts {
   readonly gc: GcManager;
   readonly keyspaces: KeyspaceManager;
   readonly kvWriter: KvWriter;
+  readonly restoring: RestoringMark;
 }
 
-export function markedState({ gc, keyspaces, kvWriter, store, tso }: MarkedParts): MarkedState {
+export function markedState(parts: MarkedParts): MarkedState {
+  const { gc, keyspaces, kvWriter, restoring, store, tso } = parts;
   return {
     async marks() {
-      const inMemory = { etcdRevision: store.revision, keyspaces: keyspaces.marks };
-      // This waits for all saves so far, and so for those of the revision and the keyspaces.
+      const inMemory = {
+        etcdRevision: store.revision,
+        keyspaces: keyspaces.marks,
+        ...restoreMark(restoring.times),
+      };
+      // This waits for all saves so far, and so for those of what was just read.
       const gcSafePoint = await gc.collectable();
       return { ...inMemory, gcSafePoint, timestampMs: tso.windowEndMs };
     },
@@ -35,6 +42,7 @@ export function markedState({ gc, keyspaces, kvWriter, store, tso }: MarkedParts
     adopt(marks) {
       keyspaces.reserve(marks.keyspaces);
       gc.catchUp(marks.gcSafePoint);
+      if (marks.restore !== undefined) restoring.adopt(marks.restore);
     },
   };
 }

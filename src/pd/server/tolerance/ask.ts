@@ -1,25 +1,11 @@
-/** Short questions to other members over HTTP, and the hosts that they are on. */
+/** Short questions to other members over HTTP. */
 import { once } from "node:events";
 import { MIB, rethrowAssertion } from "../../../base/index.js";
 import { withDeadline } from "../../../base/timers/index.js";
-import {
-  askHttp,
-  type ClientTls,
-  type HttpAnswer,
-  isPortless,
-  socketAddress,
-} from "../../../rpc/tls/index.js";
+import { askHttp, type ClientTls, type HttpAnswer } from "../../../rpc/tls/index.js";
 
 const QUESTION_MS = 2000;
 const ANSWER_BYTES_MAX = 8 * MIB;
-const THIS_MACHINE = /^(localhost|::1?|0\.0\.0\.0)$/;
-
-/** Returns the host of a URL or of host:port. The usual names of this machine are one host. */
-export function hostOf(url: string): string {
-  const address = url.replace(/^\w+:\/\/|\/$/g, "");
-  const host = socketAddress(address).host.toLowerCase();
-  return isPortless(address) || THIS_MACHINE.test(host) ? "127.0.0.1" : host || "unknown";
-}
 
 /** Returns the silence after which a member counts as dead. `patience` is that of PdDeps. */
 export function questionMs(patience: number): number {

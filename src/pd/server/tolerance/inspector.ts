@@ -3,7 +3,7 @@
  * works only when somebody asks, and asks all members at once.
  */
 
-import { rethrowAssertion } from "../../../base/index.js";
+import { hostOf, rethrowAssertion } from "../../../base/index.js";
 import { isDisconnected, isLowSpace, isRemoving } from "../../core/index.js";
 import {
   CopyProgress,
@@ -21,7 +21,7 @@ import type { PdDeps } from "../deps.js";
 import { addressOfMember } from "../election/forward.js";
 import { allRegions } from "../http/regions.js";
 import type { Member, Membership } from "../member.js";
-import { askTwice, hostOf, questionMs } from "./ask.js";
+import { askTwice, questionMs } from "./ask.js";
 import type { StoreRecord, Surveyed } from "./store_survey.js";
 
 /** A scrape that does not wait for a verdict starts the next one if the last is older. */

@@ -4,7 +4,7 @@
  * Source: tikv raftstore/store/worker/read.rs ReadDelegate.
  */
 
-import type { PeerInfo, RegionError } from "../../../format/region/index.js";
+import type { PeerInfo, RegionError, RestoreTimes } from "../../../format/region/index.js";
 import type { RouteResult } from "../../batch/index.js";
 import type { PeerView } from "../region/request_check.js";
 import type { GcSafePoint } from "../shared/gc_safe_point.js";
@@ -54,6 +54,8 @@ export interface RegionRouter {
   readonly clusterId: bigint;
   /** The GC safe point of this store's data. */
   readonly gcSafePoint: GcSafePoint;
+  /** The last restore into the running cluster, if there was one. */
+  readonly restore?: RestoreTimes | undefined;
   readonly writeMemory: Pick<WriteMemory, "fateOf">;
   /**
    * Changes when a peer is created or destroyed, gets another term, leader or region, or may no longer use

@@ -42,6 +42,8 @@ export interface RequestHeader {
   readonly term: bigint;
   /** The request is a part of a flashback, which the region serves while it refuses others. */
   readonly inFlashback?: true;
+  /** The request is neither the store's own nor from the tools of backups, so a restore keeps it out. */
+  readonly isOfClient?: boolean;
   /** Timestamp of a read; 0n or absent = the newest data. */
   readonly readTs?: bigint;
   /** The ids of the attempts that a write consists of, one after the other; see shared/write_memory.ts. */

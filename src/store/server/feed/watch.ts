@@ -56,8 +56,13 @@ function eventToProto(event: FeedEvent): rutilepb.IWatchEvent {
   switch (event.type) {
     case "rows":
       return { watchId, regionId, changes: event.rows.map(changeToProto) };
-    case "initialized":
-      return { watchId, regionId, isInitialized: true };
+    case "initialized": {
+      const witness = event.witness && {
+        key: event.witness.key,
+        commitTs: fromBigInt(event.witness.commitTs),
+      };
+      return { watchId, regionId, isInitialized: true, ...(witness && { witness }) };
+    }
     case "resolved":
       return {
         watchId,

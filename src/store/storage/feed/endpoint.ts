@@ -20,6 +20,7 @@ import {
   type RegionError,
   refusal,
   regionNotFound,
+  restoreUnfinished,
   serverIsBusy,
 } from "../../../format/region/index.js";
 import {
@@ -211,7 +212,7 @@ export class ChangeFeed {
     }
     const peer = this.deps.router.delegate(regionId) as ReadDelegate;
     const region = this.regions.get(regionId) ?? {
-      ...{ peer, term: peer.term, version },
+      ...{ peer, term: peer.term, version, restoreTs: this.deps.router.restore?.beganTs },
       ...{ feeds: new Set(), stage: "untapped", delegate: undefined },
     };
     const group: FeedGroup = stream.groups.get(requestId) ?? newGroup(requestId, stream);
@@ -271,6 +272,11 @@ export class ChangeFeed {
   private onWrite(region: WatchedRegion, index: number, batch: BatchRecords): void {
     // A write that comes before the delegate exists is in the snapshot that the delegate starts from.
     if (region.delegate === undefined) return;
+    // A watch that was there before a restore must meet its refusal, like any request.
+    if (region.restoreTs !== this.deps.router.restore?.beganTs) {
+      this.endRegion(region, { type: "region", error: restoreUnfinished(region.peer.regionId) });
+      return;
+    }
     try {
       const entry = region.delegate.onWrite(index, batch);
       this.metrics.lateCommits.value += entry.lateCommits;

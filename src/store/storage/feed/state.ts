@@ -10,6 +10,8 @@ export interface WatchedRegion {
   readonly peer: ReadDelegate;
   readonly term: bigint;
   readonly version: number;
+  /** When the last restore before its first subscription began. */
+  readonly restoreTs: bigint | undefined;
   readonly feeds: Set<Feed>;
   /** How far the first scan has come in making the region ready; see scans.ts. */
   stage: "untapped" | "tapping" | "tapped" | "ready";

@@ -49,6 +49,8 @@ export class TxnPoints {
     const { isolation } = ctx;
     if (ctx.staleRead || ctx.replicaRead || isolation === "rcCheckTs") return false;
     if (refuseRead(this.deps, TAG, ctx, list) !== undefined) return false;
+    const { restore } = this.deps.router;
+    if (restore !== undefined && list.oldestTs < restore.endedTs) return false;
     const peer = kv.leased(ctx);
     if (peer === undefined) return false;
     const ends = [list.smallestKey, list.greatestKey];

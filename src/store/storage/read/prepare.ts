@@ -5,6 +5,7 @@
  * safe_ts, which is compared before and after the snapshot.
  * Source: tikv src/storage/mod.rs prepare_snap_ctx, check_memory_locks.
  */
+
 import { assert, type KeyRange, nextKey, ok, U64_MAX } from "../../../base/index.js";
 import { dataIsNotReady } from "../../../format/region/index.js";
 import { lockConflict, type ReadError, type ReadPoint } from "../../mvcc/index.js";
@@ -13,6 +14,7 @@ import type { LockInfo } from "../../txn/index.js";
 import { type Failure, regionFailure } from "../errors.js";
 import type { RegionSnapshot } from "../region/kv_engine.js";
 import type { ReadCheck } from "../region/read_check.js";
+import { halfRestoredError } from "../region/restore_fence.js";
 import type { ReadReply, Reply } from "../request.js";
 import { checkTxnRange, checkTxnVersion } from "../txn/check.js";
 import type { TxnDeps } from "../txn/deps.js";
@@ -111,7 +113,9 @@ export class ReadPreparer {
     place: ReadPlace,
     reader: SnapshotCallbacks<T>,
   ): ReadReply<T> {
-    const { kv } = this.deps;
+    const { kv, router } = this.deps;
+    const halfRestored = halfRestoredError(router, ctx, ts);
+    if (halfRestored !== undefined) return regionFailure(halfRestored);
     const read = (peer: ReadDelegate): ReadReply<T> => {
       const refused = reader.outside(peer) ?? this.notSafe(ctx, ts, peer);
       if (refused !== undefined) return refused;

@@ -22,6 +22,7 @@ import {
   diskFull,
   type RegionError,
   raftEntryTooLarge,
+  restoreUnfinished,
   STALE,
 } from "../../../format/region/index.js";
 import {
@@ -58,6 +59,7 @@ import {
 } from "./kv_engine.js";
 import { RawHistory } from "./raw_history.js";
 import { type Confirmed, ReadConfirms } from "./read_confirms.js";
+import { isRestoring } from "./restore_fence.js";
 import { SiblingRegions } from "./siblings.js";
 import {
   type Changes,
@@ -219,6 +221,8 @@ export class RaftKv implements KvEngine {
   }
 
   spanOf(keys: readonly Uint8Array[]): RegionSpan | undefined | Promise<RegionSpan> {
+    // The Regions of a span are checked as for the store itself.
+    if (isRestoring(this.deps.router)) return undefined;
     const span = this.spans.spanOf(keys);
     if (span === undefined || span.every(({ peer }) => peer.canReadLocally())) return span;
     return Promise.all(span.map(({ header }) => this.readAsLeader(header, () => DONE))).then(
@@ -371,6 +375,8 @@ export class RaftKv implements KvEngine {
   private find(header: RequestHeader, by: ServedBy): Reply<ReadDelegate> {
     if (this.closed) return closingFailure();
     const { router } = this.deps;
+    if (header.isOfClient === true && isRestoring(router))
+      return regionFailure(restoreUnfinished(header.regionId));
     const found = checkRequest(header, router.storeId, (id) => router.delegate(id), by);
     if (found.ok) return found;
     router.onRefused(found.error);

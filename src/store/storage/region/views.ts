@@ -5,6 +5,7 @@
 
 import type { Region } from "../../../format/region/index.js";
 import type { ReadDelegate, RegionRouter, RequestHeader } from "../../raftstore/index.js";
+import { isRestoring } from "./restore_fence.js";
 
 interface Viewed {
   /** The state of the router for which `view` was looked up. */
@@ -24,8 +25,9 @@ export class RegionViews {
 
   constructor(private readonly router: RegionRouter) {}
 
-  /** Returns the region while its peer here leads it and holds the lease. */
+  /** Returns the region while its peer here leads it and holds the lease, unless a restore is unfinished. */
   region(id: number): RegionView | undefined {
+    if (isRestoring(this.router)) return undefined;
     const seen = this.router.delegates();
     let viewed = this.views.get(id);
     if (viewed === undefined) {

@@ -10,6 +10,7 @@ import {
   historyOf,
   importPairs,
   markRestoring,
+  noteReplaced,
   noteRestore,
   patiently,
   pointInTimeText,
@@ -28,6 +29,10 @@ import { isSelected, type KeySelection, selectsPart } from "./selection.js";
 const IDS_AT_ONCE = 1_000_000;
 const NO_HISTORY =
   "this PD cannot record the restore, so earlier points in time seem to have no keys; undo to them only with --from";
+const KEPT_OUT =
+  "clients may be kept out until you repeat the command, or run `rutile ctl restore-abandon`";
+const NO_LINEAGE =
+  "this PD cannot record which cluster it replaces, so keep the hosts of the old cluster down";
 
 export interface RestoreOptions {
   /** Whether the cluster, or the selected range, may hold keys already. */
@@ -35,6 +40,8 @@ export interface RestoreOptions {
   readonly note: (text: string) => void;
   /** With it, PD stays as it is. */
   readonly selection?: KeySelection | undefined;
+  /** Whether the cluster may have clients, which a restore of all keys then keeps out until it has finished. */
+  readonly hasClients?: boolean;
   /** Awaited when all checks have passed, and nothing is written yet. */
   readonly beforeWrite?: () => Promise<void>;
 }
@@ -70,10 +77,14 @@ export async function restore(
     throw new ToolError(`PD's timestamps are behind those of the backup; ${fix}`);
   }
   if (!force) await checkEmpty(access, point, selection);
+  if (selection === undefined && options.hasClients === true)
+    await keepClientsOut(access, point, force);
   const beginsHistory = selection === undefined || (await isFirstContent(access, point));
   await options.beforeWrite?.();
   // Also before the first write, so that it holds for a restore that does not end.
   if (beginsHistory && !(await noteRestore(pd))) note(NO_HISTORY);
+  const original = [manifest.clusterId, ...(manifest.pd.lineage ?? [])];
+  if (beginsHistory && !(await noteReplaced(pd, original))) note(NO_LINEAGE);
   if (selection === undefined) {
     await passIds(pd, Number(manifest.nextId));
     await restoreKeyspaces(pd, manifest.pd);
@@ -99,6 +110,20 @@ export async function restore(
     note(`the cluster has the id ${clusterId}, not ${manifest.clusterId}: restart its clients`);
   }
   return { files, changes };
+}
+
+/** A client may have written since the cluster was found empty, so it is checked again once no client can. */
+async function keepClientsOut(access: Access, point: RestorePoint, force: boolean): Promise<void> {
+  try {
+    await markRestoring(access.pd, true);
+    if (!force) await checkEmpty(access, point, undefined);
+  } catch (error) {
+    if (!(error instanceof ToolError)) throw error;
+    // With --force, the mark may be that of an earlier attempt, which has written keys.
+    if (force) throw new ToolError(`${error.message}; ${KEPT_OUT}`);
+    await markRestoring(access.pd, false);
+    throw error;
+  }
 }
 
 async function restoreFile(

@@ -1,7 +1,7 @@
 /** What PD knows beside Regions and stores: keyspaces, configuration, schedulers, rules, labels, GC barriers. */
 import { isJsonObject, ToolError } from "../../../base/index.js";
 import type { PdClient } from "../../../pd_client/index.js";
-import { askPd, patiently, unlessMissing } from "../../import_export/index.js";
+import { askPd, lineageOf, patiently, unlessMissing } from "../../import_export/index.js";
 import type { Attempt, LeaveOut } from "./notes.js";
 import { readSchedulers, restoreSchedulers, type Schedulers } from "./schedulers.js";
 
@@ -38,6 +38,8 @@ export interface PdState {
   readonly placementRules: readonly unknown[];
   readonly regionLabels: readonly unknown[];
   readonly barriers: readonly SavedBarrier[];
+  /** Missing if the cluster has none, and in the backups of older versions. */
+  readonly lineage?: readonly string[];
 }
 
 /** Barriers of running clients, of an undo and of a continuous backup; they mean nothing in another cluster. */
@@ -121,7 +123,9 @@ export async function readPdState(pd: PdClient, leaveOut: LeaveOut): Promise<PdS
   const keyspaces = await keyspacesOf(pd);
   await noteOthers(pd, keyspaces, leaveOut);
   const { barriers } = await patiently(() => pd.getGcState());
+  const lineage = await lineageOf(pd);
   return {
+    ...(lineage.length > 0 && { lineage }),
     keyspaces,
     config: await configOf(pd, leaveOut),
     schedulers: await readSchedulers(pd, leaveOut),

@@ -100,7 +100,9 @@ test("an empty directory takes the newest moment, the key mode and a new cluster
     { config },
   );
   assert.equal(await withDb(dir, pairsOf, { config, apiVersion: "V2" }), ["a=1", "b=2"]);
-  assert.ok(isRestoredAfter(await withDb(dir, clusterIdOf), await withDb(sealed.dir, clusterIdOf)));
+  assert.ok(
+    isRestoredAfter([await withDb(dir, clusterIdOf)], [await withDb(sealed.dir, clusterIdOf)]),
+  );
   assert.ok(existsSync(join(dir, "notes.txt")));
 });
 
@@ -201,7 +203,7 @@ test("rutile start restores itself, also with PD and the store in two places", a
   try {
     assert.equal(await withDb(`rutile://${address}`, pairsOf, { config: {} }), MOMENT);
     const id = await withDb(`rutile://${address}`, clusterIdOf, { config: {} });
-    assert.ok(isRestoredAfter(id, await withDb(original.dir, clusterIdOf)));
+    assert.ok(isRestoredAfter([id], [await withDb(original.dir, clusterIdOf)]));
     assert.match(server.stderr, "restores the state at");
   } finally {
     await server.stop();

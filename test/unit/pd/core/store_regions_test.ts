@@ -103,7 +103,21 @@ test("the distinct score counts 100 to the power of the levels below the differe
   assert.is(distinctScore(labels, others, at(3, "A", "X")), 100, "values compare without case");
   assert.is(distinctScore(labels, others, at(1, "a", "x")), 100, "itself does not count");
   assert.is(distinctScore(labels, others, scheduleStore(3, {})), 200, "no label: on its own");
-  assert.is(distinctScore([], others, at(3, "a", "x")), 0);
+});
+
+test("where labels are missing, the host of an address is the failure domain", () => {
+  const at = (id: number, address: string, labels = {}) => {
+    const store = scheduleStore(id, labels);
+    return { ...store, meta: { ...store.meta, address } };
+  };
+  const others = [at(1, "a:20160", { zone: "x" }), at(2, "[::1]:20160", { zone: "y" })];
+  const scores = (labels: string[]) =>
+    ["b:20160", "A:20161", "localhost:20161", ""].map((address) =>
+      distinctScore(labels, others, at(3, address)),
+    );
+  assert.equal(scores([]), [2, 1, 1, 2]);
+  assert.equal(scores(["zone"]), [2, 1, 1, 2]);
+  assert.is(distinctScore(["zone"], others, at(3, "a:20161", { zone: "z" })), 2, "labels decide");
 });
 
 test("region scores grow with size and as the disk fills up", () => {
