@@ -1,6 +1,6 @@
 /**
- * The gate for hosts: lives under the laws of sim/hosts/life.ts, and the faults that they must find. SEED=0..2000
- * runs more.
+ * The gate for hosts: lives under the laws of sim/hosts/life.ts and copies.ts, and the faults that they must find.
+ * SEED=0..2000 runs more.
  *
  * @full
  * @alone
@@ -9,7 +9,8 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { seedsFrom } from "../../support/seeds.js";
-import { BUGS } from "../hosts/bugs.js";
+import { BUGS, COPY_BUGS } from "../hosts/bugs.js";
+import { Life as LifeWithCopies } from "../hosts/copies.js";
 import { Life } from "../hosts/life.js";
 import { testFinding } from "../plant.js";
 
@@ -32,6 +33,10 @@ test("one cluster serves, a yes is true, and the advice ends in a yes", async ()
   for (const seed of seedsFrom(0, LIVES)) await new Life(seed).live();
 });
 
+test("restores, clones, snapshots and added stores lose nothing", async () => {
+  for (const seed of seedsFrom(0, LIVES)) await new LifeWithCopies(seed).live();
+});
+
 test("the rare lives pass, in which a host's roster or advice is out of date", async () => {
   for (const seed of [193, 303, 462, 646, 744, 1709, 1923]) await new Life(seed).live();
 });
@@ -44,5 +49,6 @@ test("a seed gives the same life again", async () => {
 });
 
 testFinding(BUGS, FIRST_SEEDS, (seed) => new Life(seed).live());
+testFinding(COPY_BUGS, {}, (seed) => new LifeWithCopies(seed).live());
 
 test.run();

@@ -1,10 +1,12 @@
 /** Faults to put into production's code, which the laws must find. Each returns what takes it out again. */
 import { HostAgent } from "../../../src/pd/membership/index.js";
 import { RosterKeeper } from "../../../src/pd/membership/keeper.js";
+import { relationOf, SET_ASIDE } from "../../../src/pd/membership/rules/lineage.js";
 import { HostMachine } from "../../../src/pd/membership/rules/machine.js";
 import type { HostReport } from "../../../src/pd/membership/rules/roster.js";
 import { HostSurvey } from "../../../src/pd/membership/survey.js";
 import { plant, returning, withArgs } from "../plant.js";
+import { Life } from "./copies.js";
 import { Ctl } from "./ctl.js";
 
 function both(...plants: (() => () => void)[]): () => () => void {
@@ -84,5 +86,46 @@ export const BUGS: Readonly<Record<string, () => () => void>> = {
     HostSurvey,
     "links",
     returning({ reachedIds: [], unreached: [] }),
+  ),
+};
+
+/** Those that only the operator of copies.ts finds. */
+export const COPY_BUGS: Readonly<Record<string, () => () => void>> = {
+  "a restore into a running cluster does not record what it replaces": reporting((it) => ({
+    ...it,
+    roster: { ...it.roster, lineage: undefined },
+  })),
+  "hosts follow clones that have relocated": plant(
+    HostMachine,
+    "relationTo",
+    () => (own, other) =>
+      relationOf(own as HostReport, other as HostReport, [(other as HostReport).host.address]),
+  ),
+  "clones mix with the hosts that they were made of": both(
+    plant(HostMachine, "unlistedVoter", returning(undefined)),
+    plant(HostMachine, "isAmongClones", returning(false)),
+  ),
+  "the newest of three snapshots waits in silence": plant(
+    HostMachine,
+    "warnings",
+    (right) =>
+      function (...args) {
+        const warnings = right.apply(this, args) as [string, string][];
+        return warnings.filter(([message]) => !/does not follow the others/.test(message));
+      },
+  ),
+  "each store is a failure domain of its own": plant(
+    Life,
+    "storeAddress",
+    () => (_box, number) => `store-${number}:20160`,
+  ),
+  "a host that stops advises an empty directory": plant(
+    HostMachine,
+    "end",
+    withArgs(([ending]) => {
+      const { text } = ending as { text: string };
+      const advice = "start this host on an empty directory";
+      return [{ ...(ending as object), text: text.replace(SET_ASIDE, advice) }];
+    }),
   ),
 };

@@ -23,6 +23,8 @@ export interface Folder {
   readonly memberId: string;
   /** As far as this member has got. */
   state: State | undefined;
+  /** It has committed entries that the leader lacks, so it never follows. */
+  isDiverged?: boolean;
 }
 
 const refusal = (text: string): TikvError => new TikvError("RUTILE:Pd:Etcd", text);
@@ -34,6 +36,8 @@ export class Etcd {
   pd: HostProcess | undefined;
   /** The PD that alone may take the lead next. */
   successor: string | undefined;
+  /** All members are back from snapshots, so the next election decides which state goes on. */
+  isRewound = false;
 
   constructor(
     private readonly world: World,
@@ -73,9 +77,20 @@ export class Etcd {
     if (this.leader === undefined) {
       const able = [...this.nodes].filter((it) => this.hasMajority(it));
       this.leader = able[this.world.prng.below(able.length || 1)];
+      if (this.isRewound && this.leader !== undefined) this.rewind(able);
     } else if (!this.hasMajority(this.leader)) this.leader = undefined;
     this.replicate();
     for (const node of this.nodes) if (this.memberOf(node) === undefined) node.exit();
+  }
+
+  /** The newest of the members that vote wins. */
+  private rewind(voting: readonly EtcdNode[]): void {
+    const revisionOf = ({ state }: Folder): number => state?.revision ?? 0;
+    this.leader = voting.reduce((a, b) => (revisionOf(b.folder) > revisionOf(a.folder) ? b : a));
+    this.state = this.leader.folder.state ?? this.state;
+    this.isRewound = false;
+    for (const folder of this.world.boxes.flatMap(({ disk }) => [...disk.folders.values()]))
+      folder.isDiverged ||= folder.etcd === this && revisionOf(folder) > this.state.revision;
   }
 
   private replicate(): void {
@@ -92,6 +107,7 @@ export class Etcd {
     const members = [one, other].map((it) => (this.nodes.has(it) ? this.memberOf(it) : undefined));
     if (members.includes(undefined)) return false;
     if (one === other) return true;
+    if (one.folder.isDiverged || other.folder.isDiverged) return false;
     const isPlaced = members[0]?.peerUrl === one.peerUrl || members[1]?.peerUrl === other.peerUrl;
     return isPlaced && one.id !== other.id && this.world.links(one.ip, other.ip, 2380);
   }

@@ -4,8 +4,10 @@
  * Law 1: at most one cluster serves, unless a loss was accepted in words that were true.
  * Law 2: after `status` says yes, the loss of any host is survived.
  * Law 3: following the advice ends in a yes.
+ * Law 7: no message advises giving up a directory, unless another one has all its writes.
  */
 import { DAY_MS } from "../../../src/base/index.js";
+import { advisesDisposal } from "../../support/disposal.js";
 import { followAdvice } from "./advice.js";
 import { Ctl } from "./ctl.js";
 import { Leader } from "./data.js";
@@ -24,7 +26,7 @@ export class Life {
   protected readonly steps: number = 8;
   protected readonly isSameLine: boolean;
   /** The acknowledged writes, with the cluster that took each. */
-  private written: { readonly number: number; readonly clusterId: string }[] = [];
+  protected written: { readonly number: number; readonly clusterId: string }[] = [];
   /** Those that hosts have acknowledged since the last recovery, which had given them up. */
   private readonly forked = new Set<number>();
   /** Whether a recovery has warned of a split. */
@@ -40,6 +42,7 @@ export class Life {
     this.world = new World(seed);
     this.isSameLine = this.world.prng.ratio(1, 2);
     this.world.onExit = (box, code) => this.judgeExit(box, code);
+    this.world.onAdvice = (box, text) => this.judgeAdvice(box, text);
   }
 
   get story(): string[] {
@@ -156,7 +159,9 @@ export class Life {
   }
 
   protected get leaders(): Leader[] {
-    return this.world.running.filter(({ leads }) => leads).map((it) => new Leader(it));
+    return this.world.running
+      .filter(({ box, leads }) => leads && !box.isStaging)
+      .map((it) => new Leader(it));
   }
 
   protected tick(): void {
@@ -198,6 +203,14 @@ export class Life {
     const hasForked = box.disk.replica?.writes.some((number) => this.forked.has(number));
     if (code === "RUTILE:Host:Removed" && hasForked && !isAsked)
       this.world.fail(`law 1: ${box.ip} served a fork, and exits 0`);
+  }
+
+  private judgeAdvice(box: Box, text: string): void {
+    const writes = box.disk.replica?.writes ?? [];
+    const hasAll = (other: Box): boolean =>
+      other !== box && writes.every((it) => other.disk.replica?.writes.includes(it));
+    if (writes.length > 0 && advisesDisposal(text) && !this.world.boxes.some(hasAll))
+      this.world.fail(`law 7: ${box.ip} has the last copy of a write, and is told: ${text}`);
   }
 
   protected write(): boolean {

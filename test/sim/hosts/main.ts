@@ -3,6 +3,6 @@
  * its story.
  */
 import { runLives } from "../lives.js";
-import { Life } from "./life.js";
+import { Life } from "./copies.js";
 
 await runLives((seed) => new Life(seed));

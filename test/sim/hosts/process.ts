@@ -1,5 +1,6 @@
 /** `rutile start` on a simulated machine: the product's agent, over models of etcd, PD, the store and the disk. */
 import {
+  ERROR_CODES,
   err,
   errorMessage,
   type Logger,
@@ -19,6 +20,7 @@ import type {
   HostSettings,
   PdFronts,
 } from "../../../src/pd/membership/ports.js";
+import { oldCopyError } from "../../../src/store/raftstore/shared/marks.js";
 import { Scope } from "../backup/time.js";
 import { Leader, type PdData, type StoreRecord } from "./data.js";
 import { EtcdNode } from "./etcd.js";
@@ -55,7 +57,10 @@ export class HostProcess {
     this.scope = new Scope(time);
     const warn: Logger["warn"] = (message, fields) => {
       const text = `${message}: ${JSON.stringify(fields)}`;
-      if (text !== this.warning.text) world.say(`  ${box.ip} warns: ${text}`);
+      if (text !== this.warning.text) {
+        world.say(`  ${box.ip} warns: ${text}`);
+        world.onAdvice(box, text);
+      }
       this.warning = { text, atMs: time.nowMs };
     };
     const deps = {
@@ -103,7 +108,11 @@ export class HostProcess {
   }
 
   saveStores(stores: readonly StoreRecord[]): void {
-    const data = { ...(this.data as PdData), stores };
+    this.save({ stores });
+  }
+
+  save(change: Partial<PdData>): void {
+    const data = { ...(this.data as PdData), ...change };
     if (this.front === "sole") this.box.disk.pd = data;
     else this.node?.etcd.put([[DATA_KEY, utf8(JSON.stringify(data))]]);
   }
@@ -122,6 +131,11 @@ export class HostProcess {
     const code = error instanceof TikvError ? error.code : "";
     this.box.lastError = `${code}: ${errorMessage(error)}`;
     this.world.say(`  ${this.box.ip} exits: ${this.box.lastError}`);
+    // Each must be safe by itself: a log may show only the message.
+    for (const text of error instanceof TikvError
+      ? [error.message, ERROR_CODES[error.code].remedy]
+      : [])
+      this.world.onAdvice(this.box, text);
     this.world.onExit(this.box, code);
     this.kill();
   }
@@ -137,6 +151,8 @@ export class HostProcess {
       const known = stores.find((it) => it.id === id);
       // Its store was removed, and PD goes on alone.
       if (known?.state === "removed") return;
+      if ((known?.generation ?? 0) > (box.disk.replica?.generation ?? 0))
+        return this.exit(oldCopyError(id, "PD has seen a later generation"));
       const holder = stores.find((it) => it.address === address && it.id !== id);
       if (holder !== undefined && holder.state !== "removed" && known === undefined) continue;
       const voters = stores.length === 0 ? [id] : [];
@@ -146,7 +162,7 @@ export class HostProcess {
         conf: { voters, learners: [], version: voters.length },
       };
       const rest = stores.filter((it) => it !== known);
-      leader.saveStores([{ id, address, state: known?.state ?? "up" }, ...rest]);
+      leader.saveStores([{ ...known, id, address, state: known?.state ?? "up" }, ...rest]);
       this.storeAddress = address;
       return this.agent.setStore(address, "V1");
     }
@@ -272,6 +288,7 @@ export class HostProcess {
         this.front = undefined;
       },
     });
+    const lineage = (): bigint[] => (this.data?.lineage ?? []).map(BigInt);
     const leaderAddress = (): string | undefined => {
       const { node } = this;
       return node?.etcd.serves(node) ? node.etcd.pd?.box.address : undefined;
@@ -282,7 +299,7 @@ export class HostProcess {
           const clusterId = `${(BigInt(Math.floor(this.wallMs / 1000)) << 32n) + BigInt(world.next())}`;
           if (box.disk.pd === undefined) world.say(`  ${box.ip} founds cluster ${clusterId}`);
           box.disk.pd ??= { clusterId, stores: [] };
-          return { clusterId: BigInt(box.disk.pd.clusterId) };
+          return { clusterId: BigInt(box.disk.pd.clusterId), lineage };
         }),
       standby: () => open<StandbyPd>("standby", async () => ({ follow: () => {} })),
       voter: (_, name) =>
@@ -295,6 +312,7 @@ export class HostProcess {
           const clusterId = BigInt(this.data?.clusterId ?? 0);
           return {
             clusterId,
+            lineage,
             leads: () => this.leads,
             leaderAddress,
             stretchedMs: () => 0,

@@ -29,6 +29,8 @@ export class Box {
   disk = new Disk();
   /** It cannot be started any more. */
   isGone = false;
+  /** Its disk is a clone, for staging. */
+  isStaging = false;
   clockAheadMs = 0;
   etcdMinor = 4;
   process: HostProcess | undefined;
@@ -60,6 +62,8 @@ export class World {
   /** The first law that was broken. */
   broken: string | undefined;
   onExit = (_box: Box, _code: string): void => {};
+  /** A host has warned, or has said why it exits. */
+  onAdvice = (_box: Box, _text: string): void => {};
   onWrite = (_leader: Leader, _number: number): void => {};
   /** A Region goes on without its majority. */
   onLoss = (_leader: Leader): void => {};

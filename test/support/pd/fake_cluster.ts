@@ -5,7 +5,11 @@
  */
 import { compareBytes, Prng } from "../../../src/base/index.js";
 import type { PeerInfo, Region } from "../../../src/format/region/index.js";
-import { type RegionInfo, regionFromMeta } from "../../../src/pd/core/index.js";
+import {
+  type RegionInfo,
+  regionFromMeta,
+  type StoreDescriptor,
+} from "../../../src/pd/core/index.js";
 import type { AddressedOrder, ScheduleConfig } from "../../../src/pd/schedule/index.js";
 import { SCHEDULE_DEFAULTS } from "../../../src/pd/schedule/index.js";
 import { RaftCluster } from "../../../src/pd/server/cluster.js";
@@ -36,6 +40,8 @@ export interface FakeOptions {
   readonly lossPercent?: number;
   /** Where PD keeps its data; by default a new kv. */
   readonly kv?: Kv;
+  /** Called once for each store. By default each has a host of its own. */
+  readonly addressOf?: (storeId: number) => string;
 }
 
 /** Returns a kv in memory. */
@@ -72,7 +78,7 @@ export class PdFakeCluster {
   private readonly late: { atMs: number; run: () => void }[] = [];
   private readonly nextReportMs = new Map<number, number>();
 
-  constructor(options: FakeOptions) {
+  constructor(private readonly options: FakeOptions) {
     this.prng = new Prng(options.seed);
     this.lossPercent = options.lossPercent ?? 5;
     const { kv = memoryKv() } = options;
@@ -124,7 +130,7 @@ export class PdFakeCluster {
       version: 1,
       peers,
     };
-    await this.pd.bootstrap(scheduleStore(storeId, labels).meta, meta);
+    await this.pd.bootstrap(this.descriptorOf(storeId, labels), meta);
     this.stores.set(storeId, newStore(storeId, this.nowMs));
     this.regions.set(regionId, new FakeRegion(meta, storeId, 0n));
     return storeId;
@@ -133,7 +139,7 @@ export class PdFakeCluster {
   /** Adds a store. */
   async join(labels: Readonly<Record<string, string>> = {}): Promise<number> {
     const id = await this.id();
-    const refused = await this.pd.putStore(scheduleStore(id, labels).meta);
+    const refused = await this.pd.putStore(this.descriptorOf(id, labels));
     if (refused !== undefined) throw new Error(refused.message);
     this.stores.set(id, newStore(id, this.nowMs));
     return id;
@@ -239,6 +245,11 @@ export class PdFakeCluster {
   isAlive(storeId: number): boolean {
     const store = this.stores.get(storeId);
     return store !== undefined && store.deadSinceMs === undefined;
+  }
+
+  private descriptorOf(id: number, labels: Readonly<Record<string, string>>): StoreDescriptor {
+    const { meta } = scheduleStore(id, labels);
+    return { ...meta, address: this.options.addressOf?.(id) ?? meta.address };
   }
 
   private async id(): Promise<number> {

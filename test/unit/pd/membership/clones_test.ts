@@ -1,0 +1,35 @@
+/** What a new etcd keeps of the stores of hosts that have moved, or were cloned. */
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { metapb } from "../../../../src/format/pb/index.js";
+import { withoutOldAddress } from "../../../../src/pd/index.js";
+import { isOnMovedHost } from "../../../../src/pd/membership/rules/clones.js";
+import type { HostRecord, Roster } from "../../../../src/pd/membership/rules/roster.js";
+import { storeChange } from "../../../../src/pd/storage/index.js";
+import { scheduleStore } from "../../../support/pd/stores.js";
+
+function rosterAt(...addresses: string[]): Roster {
+  const hosts = addresses.map(
+    (address, at) => ({ id: `${at}`, address, storeAddress: `${"abc"[at]}:20160` }) as HostRecord,
+  );
+  return { clusterId: "7", epoch: 1, hosts };
+}
+
+test("the stores of a host that has moved lose their addresses, and no others", () => {
+  const [before, now] = [rosterAt("a:1", "b:1", "c:1"), rosterAt("x:1", "b:2", "c:1")];
+  const carried = (address: string): string => {
+    const { key, value } = storeChange(7n, { ...scheduleStore(1).meta, address });
+    const hasMoved = (it: string): boolean => isOnMovedHost(it, before, now);
+    const kept = withoutOldAddress(`/data${key}`, value as Uint8Array, 7n, hasMoved);
+    return metapb.Store.decode(kept).address;
+  };
+  const addresses = ["a:20160", "a:20161", "b:20160", "b:20161", "c:20160", "d:20160"];
+  assert.equal(addresses.map(carried), ["", "", "", "b:20161", "c:20160", "d:20160"]);
+  const other = Uint8Array.of(255);
+  assert.is(
+    withoutOldAddress("/data/pd/7/timestamp", other, 7n, () => true),
+    other,
+  );
+});
+
+test.run();
