@@ -27,6 +27,9 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   "hosts with new addresses do not relocate": 14,
   "a clone is not refused": 6,
   "status does not try links": 9,
+  "clones mix with the hosts that they were made of": 12,
+  "the newest of three snapshots waits in silence": 19,
+  "each store is a failure domain of its own": 4,
 };
 
 test("one cluster serves, a yes is true, and the advice ends in a yes", async () => {
@@ -49,6 +52,6 @@ test("a seed gives the same life again", async () => {
 });
 
 testFinding(BUGS, FIRST_SEEDS, (seed) => new Life(seed).live());
-testFinding(COPY_BUGS, {}, (seed) => new LifeWithCopies(seed).live());
+testFinding(COPY_BUGS, FIRST_SEEDS, (seed) => new LifeWithCopies(seed).live());
 
 test.run();

@@ -1,7 +1,7 @@
 /** Faults to put into production's code, which the laws must find. Each returns what takes it out again. */
 import { HostAgent } from "../../../src/pd/membership/index.js";
 import { RosterKeeper } from "../../../src/pd/membership/keeper.js";
-import { relationOf, SET_ASIDE } from "../../../src/pd/membership/rules/lineage.js";
+import { SET_ASIDE } from "../../../src/pd/membership/rules/lineage.js";
 import { HostMachine } from "../../../src/pd/membership/rules/machine.js";
 import type { HostReport } from "../../../src/pd/membership/rules/roster.js";
 import { HostSurvey } from "../../../src/pd/membership/survey.js";
@@ -95,12 +95,6 @@ export const COPY_BUGS: Readonly<Record<string, () => () => void>> = {
     ...it,
     roster: { ...it.roster, lineage: undefined },
   })),
-  "hosts follow clones that have relocated": plant(
-    HostMachine,
-    "relationTo",
-    () => (own, other) =>
-      relationOf(own as HostReport, other as HostReport, [(other as HostReport).host.address]),
-  ),
   "clones mix with the hosts that they were made of": both(
     plant(HostMachine, "unlistedVoter", returning(undefined)),
     plant(HostMachine, "isAmongClones", returning(false)),

@@ -4,7 +4,7 @@
  * Law 1: at most one cluster serves, unless a loss was accepted in words that were true.
  * Law 2: after `status` says yes, the loss of any host is survived.
  * Law 3: following the advice ends in a yes.
- * Law 7: no message advises giving up a directory, unless another one has all its writes.
+ * Law 7: no message advises giving up a directory, unless another host that runs has all its writes.
  */
 import { DAY_MS } from "../../../src/base/index.js";
 import { advisesDisposal } from "../../support/disposal.js";
@@ -208,9 +208,11 @@ export class Life {
   private judgeAdvice(box: Box, text: string): void {
     const writes = box.disk.replica?.writes ?? [];
     const hasAll = (other: Box): boolean =>
-      other !== box && writes.every((it) => other.disk.replica?.writes.includes(it));
+      other !== box &&
+      other.process !== undefined &&
+      writes.every((it) => other.disk.replica?.writes.includes(it));
     if (writes.length > 0 && advisesDisposal(text) && !this.world.boxes.some(hasAll))
-      this.world.fail(`law 7: ${box.ip} has the last copy of a write, and is told: ${text}`);
+      this.world.fail(`law 7: ${box.ip} may have the last copy of a write, and is told: ${text}`);
   }
 
   protected write(): boolean {

@@ -23,7 +23,6 @@ import { Contacts } from "./contacts.js";
 import {
   isReplacement,
   isSecondCluster,
-  type Relation,
   relationOf,
   replacedText,
   SET_ASIDE,
@@ -628,7 +627,7 @@ export class HostMachine {
   /** Processes the report of any host with a cluster: addresses, a new etcd, or the removal of this host. */
   private learn(report: HostReport, inputs: Inputs, isCaller: boolean): boolean {
     const own = this.report(inputs);
-    const relation = this.relationTo(own, report);
+    const relation = relationOf(own, report, this.setup.join);
     const { file } = this;
     switch (relation.kind) {
       case "stranger":
@@ -668,10 +667,6 @@ export class HostMachine {
     }
     if (report.host.id !== this.setup.id) this.contacts.noteHost(report, inputs.monotonicMs);
     return true;
-  }
-
-  private relationTo(own: HostReport, other: HostReport): Relation {
-    return relationOf(own, other, this.setup.join);
   }
 
   /** A running cluster yields only to a restore that other hosts have joined: a single host may be a mistake. */

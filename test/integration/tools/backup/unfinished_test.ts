@@ -141,19 +141,19 @@ test("a failed restore with --force or of a range keeps the data that was there,
     assert.equal(await pairsIn(dir), [...MOMENT, "own=1"]);
   }));
 
-test("what a program writes beside a restore that fails stays, and it gets no new guests", () =>
+test("a program beside a restore that fails is refused, and gets no new guests", () =>
   withBucket(async (bucket, { url }) => {
     const dir = newDir();
     const said = await withDb(dir, async (db) => {
       const text = await failed(bucket, LAST_FILE, dir, url);
-      await db.put("own", "1");
+      assert.match(await db.put("own", "1").then(String, String), "has not finished");
       assert.match(await failureOf(open(dir)), UNFINISHED);
       const guest = new UserProgram("await (await open(args[0], { shared: true })).close()", dir);
       assert.match(await failureOf(guest.output()), UNFINISHED);
       return text;
     });
     await goOn(said);
-    assert.equal(await pairsIn(dir), [...MOMENT, "own=1"]);
+    assert.equal(await pairsIn(dir), MOMENT);
   }));
 
 test("a stored mark is read, and a damaged one refuses and lets nothing be cleared", async () => {
