@@ -147,7 +147,8 @@ export const ERROR_CODES = {
   },
   "RUTILE:Host:File": {
     cause: "The file HOST in PD's directory is damaged, or is of a newer version.",
-    remedy: "Start the version that wrote it. Or keep this directory, retire the host, and join with a new --data-dir.",
+    remedy:
+      "Start the version that wrote it. Or keep this directory, retire the host, and join with a new --data-dir.",
   },
   "RUTILE:Host:Removed": {
     cause: "This host was removed from its cluster, or was declared lost.",
