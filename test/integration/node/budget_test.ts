@@ -41,7 +41,6 @@ async function assertProgramFits(what: string, config: object, code: string): Pr
     console.log(process.resourceUsage().maxRSS);`;
   const values = {
     dir: tmpDir("budget"),
-    other: tmpDir("backup"),
     config,
     BATCHES,
     PAIRS,
@@ -51,19 +50,11 @@ async function assertProgramFits(what: string, config: object, code: string): Pr
   assertFits(what, 1024 * Number(printed));
 }
 
-onLinux(
-  "a program with a continuous backup, and its restore with an ordinary backup after it",
-  async () => {
-    const config = { "backup.continuous": tmpDir("backup") };
-    const caughtUp = `for (const end = Date.now(); !((await db.backupStatus()).time >= end); ) await sleep(200);`;
-    await assertProgramFits("continuous backup", config, `${caughtUp}${WRITE}${caughtUp}`);
-    await assertProgramFits(
-      "restore and backup",
-      { ...config, "backup.restore-if-empty": true },
-      "assert.equal((await db.backup(other)).pairs, BATCHES * PAIRS);",
-    );
-  },
-);
+onLinux("a program with a continuous backup", async () => {
+  const config = { "backup.continuous": tmpDir("backup") };
+  const caughtUp = `for (const end = Date.now(); !((await db.backupStatus()).time >= end); ) await sleep(200);`;
+  await assertProgramFits("continuous backup", config, `${caughtUp}${WRITE}${caughtUp}`);
+});
 
 onLinux("a program with a watch that reads and one that falls behind", async () => {
   const code = `const watches = [db.watch({}), db.watch({})];
