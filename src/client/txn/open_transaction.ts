@@ -50,6 +50,7 @@ import { KeyLatches, type KeySpan } from "./order/latches.js";
 import { onBegin, onEnd, onOwnWrite } from "./order/own_calls.js";
 import { type ReadView, readMany, readOne } from "./own_reads.js";
 import { PessimisticLocks, type StartTime } from "./pessimistic.js";
+import { checkNoQueue, joinLocks } from "./retry/before_commit.js";
 import type { LockedStart } from "./retry/locked_start.js";
 import { type KnownValues, SnapshotReader } from "./snapshot_reader.js";
 import { UnionStore } from "./union_store.js";
@@ -398,9 +399,14 @@ export class OpenTransaction {
     let committed: readonly CommitMutation[] = [];
     try {
       if (this.#changes.size > 0 || this.#atCommit) await this.#completeWrites(op);
-      if (this.#locks !== undefined && !this.#own.isEmpty) await this.#joinLocks(this.#locks, op);
-      const undone = this.#own.keepLocksOfUndoneInserts();
-      if (undone.length > 0) await this.#checkAbsent(undone, op);
+      const advance = this.lockTs === this.startTs || this.#own.isEmpty ? undefined : this.#locks;
+      if (advance && this.#gaveWay) throw this.#gaveWay;
+      // The other locks name the primary, so it is part of the commit even if this run has not written it.
+      if (advance) this.#own.lock(advance.primary as Uint8Array);
+      const inserted =
+        advance && !this.isPessimistic ? await joinLocks(advance, this.#own, op) : [];
+      const absent = [...inserted, ...this.#own.keepLocksOfUndoneInserts()];
+      if (absent.length > 0) await this.#checkAbsent(absent, op);
       const input = this.#commitInput(options, isSingleCall);
       if (input === undefined) {
         this.#guard?.check();
@@ -412,8 +418,8 @@ export class OpenTransaction {
       const keys = input.mutations.map(({ key }) => key);
       const released = onOwnWrite(keys, this.lockTs);
       if (released !== undefined) await released;
-      if (this.mayRetry && this.#locks === undefined)
-        this.#checkNoQueue([...keys, ...(input.serialCheck?.keys ?? [])]);
+      if (this.mayRetry && this.#locks === undefined && !this.#context.retrying.isIdle)
+        checkNoQueue([...keys, ...(input.serialCheck?.keys ?? [])], this.#context);
       const commit = (): Promise<bigint | undefined> => {
         heartbeat = new Heartbeat(this.#context, this.lockTs, this.#elapsedMs);
         heartbeat.start(input.primary, LOCK_TTL_MS / 2);
@@ -440,46 +446,6 @@ export class OpenTransaction {
       if (this.#locks !== undefined) await this.#locks.release(committed);
       this.#context.commits.end();
     }
-  }
-
-  /** Makes the locks that a retry has taken in advance fit the writes that it has made. */
-  async #joinLocks(locks: PessimisticLocks, op: Backoffer): Promise<void> {
-    if (this.#gaveWay !== undefined) throw this.#gaveWay;
-    if (this.lockTs === this.startTs) return;
-    // The other locks name the primary, so it is part of the commit even if this run has not written it.
-    this.#own.lock(locks.primary as Uint8Array);
-    if (this.isPessimistic) return;
-    const writes = this.#own.writes();
-    await locks.unshare(
-      writes.map(({ key }) => key),
-      op,
-    );
-    // A store does not look at the versions of a locked key, so the client has to find out whether an insert may be
-    // made. No version can be newer than the snapshot.
-    const inserts = writes.filter(({ key, mustBeAbsent }) => mustBeAbsent && locks.has(key));
-    if (inserts.length > 0)
-      await this.#checkAbsent(
-        inserts.map(({ key }) => key),
-        op,
-      );
-    // A pessimistic prewrite has no way to check a key without locking it.
-    for (const { key, mustBeAbsent } of writes) if (mustBeAbsent) this.#own.lock(key);
-  }
-
-  /**
-   * Throws WriteConflict if retries of this client wait for one of the keys. The commit would only meet their lock,
-   * or their write.
-   */
-  #checkNoQueue(keys: readonly Uint8Array[]): void {
-    const { parts, retrying } = this.#context;
-    const key = retrying.isIdle ? undefined : keys.find((it) => retrying.has(it));
-    if (key !== undefined)
-      throw new WriteConflictError(
-        parts.mode.fromWire(key),
-        0n,
-        0n,
-        "locked by another transaction",
-      );
   }
 
   /** Discards all writes and releases all locks. Has no effect on a transaction that has ended. */

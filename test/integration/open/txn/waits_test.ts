@@ -209,19 +209,20 @@ each("a retry that inserts a key which it has locked finds its value", async () 
 each("a retry may write a key that it shares, and leave one alone that it has locked", async () => {
   for (const pessimistic of [false, true]) {
     let runs = 0;
-    const work = async (txn: Txn) =>
-      txn.put(++runs < 3 ? "mine" : "read", `${await txn.get("read")}+`);
+    // Another key each time: the client remembers on which ones its retries have lost.
+    const read = `read ${pessimistic}`;
+    const work = async (txn: Txn) => txn.put(++runs < 3 ? "mine" : read, `${await txn.get(read)}+`);
     const fickle = stepped(work, { ...SERIALIZABLE, pessimistic });
     for (const run of [1, 2]) {
       await fickle.reaches(run);
-      await db.put("read", run);
+      await db.put(read, run);
       fickle.next();
     }
     await fickle.reaches(3);
     fickle.next();
     await fickle.result;
-    assert.equal(await db.batchGet(["mine", "read"]), [undefined, "2+"]);
-    await db.batchDelete(["mine", "read"], { lockWaitMs: 0 } as object);
+    assert.equal(await db.batchGet(["mine", read]), [undefined, "2+"]);
+    await db.batchDelete(["mine", read], { lockWaitMs: 0 } as object);
   }
 });
 

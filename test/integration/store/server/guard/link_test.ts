@@ -166,6 +166,54 @@ test("each route keeps to the transactional keys of API V2, and to its cluster",
     }
   }));
 
+test("an update does not commit after a read has found its value expired", () =>
+  serving({}, async (served) => {
+    const [client, key] = [served.connect(), utf8("lease")];
+    const calls = new LinkCalls(client);
+    await servesAll(served, calls);
+    const { context } = served;
+    const expiresTs = timestamps(1) + 1000n;
+    const mutations = [
+      { op: kvrpcpb.Op.PutExpiring, key, value: key, expiresTs: fromBigInt(expiresTs) },
+    ];
+    const startVersion = fromBigInt(timestamps(2));
+    await unary(client, "KvPrewrite", {
+      context,
+      mutations,
+      primaryLock: key,
+      startVersion,
+      tryOnePc: true,
+    });
+    const update = async (life: bigint | undefined) => {
+      const request = {
+        context: kvrpcpb.Context.encode(context).finish(),
+        key,
+        kind: link.UPDATE.renew,
+      };
+      const body = link.packUpdate(timestamps(2), {
+        ...request,
+        operand: undefined,
+        value: undefined,
+        life,
+      });
+      const [answer] = await calls.call([DIRECT.update, body]);
+      return link.writeAnswerOf(answer?.body as Uint8Array).outcome.kind;
+    };
+    const isGone = async () => {
+      const answer = await unary(client, "KvGet", {
+        context,
+        key,
+        version: fromBigInt(expiresTs + 10n),
+      });
+      return [answer.error, answer.notFound];
+    };
+    assert.is(await update(undefined), "written");
+    // This read has a later timestamp than the update will get, and overtakes it.
+    assert.equal(await isGone(), [null, true]);
+    assert.is(await update(0n), "declined");
+    assert.equal(await isGone(), [null, true]);
+  }));
+
 async function putLarge(served: Served, key: Uint8Array): Promise<void> {
   const mutations = [{ key, value: Buffer.alloc(MIB) }];
   const request = { context: served.context, startVersion: fromBigInt(timestamps(1)) };
