@@ -3,6 +3,7 @@
 import { LINK_BUGS } from "../calls/bugs.js";
 import { QUEUE_BUGS } from "../queue/bugs.js";
 import { BY_STORE_BUGS } from "../txn/bugs.js";
+import { WAIT_BUGS } from "../waits/bugs.js";
 import { APPLY_BUGS } from "./apply.js";
 import type { Bug } from "./bug.js";
 import { CLIENT_BUGS } from "./client.js";
@@ -43,4 +44,5 @@ export const BUGS: readonly Bug[] = [
   ...FEED_BUGS,
   ...WATCH_BUGS,
   ...LOCK_BUGS,
+  ...WAIT_BUGS,
 ];

@@ -70,10 +70,7 @@ export class Calls {
     );
   }
 
-  private put(
-    process: ClientProcess,
-    key = this.stage.prng.pick(this.stage.plan.keys),
-  ): Promise<void> {
+  put(process: ClientProcess, key = this.stage.prng.pick(this.stage.plan.keys)): Promise<void> {
     const write = this.stage.newPut(key);
     return this.single(process, "put", [write], (options) =>
       process.db.put(key, write.value, { ...options, ...this.stage.expiryOf(key) }),

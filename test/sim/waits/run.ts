@@ -175,11 +175,24 @@ export class WaitsRun {
       loop.nowUs + 1000 * FUNCTIONS_IN_A_ROW * Math.max(500, plan.functionMaxMs),
       plan.thinkMeanMs,
     );
+    if (plan.sharesReads) this.changeSharedKey();
     await this.finish(CALLS_MAX_US);
     // A wait that never ends is judged by its length so far.
     for (const recorder of stage.running.keys()) recorder.end("unknown");
     // Commits end in the background, and a write that was given up may still be on its way.
     await this.runUntil(2 * SLACK_US);
+  }
+
+  /** Changes the key that all read during two runs of their functions, and then leaves the readers to themselves. */
+  private changeSharedKey(): void {
+    const { functionMaxMs, keys } = this.plan;
+    const process = this.processes.at(-1) as ClientProcess;
+    this.spawn(process, async () => {
+      for (const share of [0.7, 0.8]) {
+        await process.sleep(share * functionMaxMs);
+        await this.calls.put(process, keys[0]);
+      }
+    });
   }
 
   /** The first client dies in one of its first calls: in its first messages, or at any time of its functions. */

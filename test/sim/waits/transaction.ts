@@ -81,7 +81,7 @@ function furtherSteps(stage: Stage, process: ClientProcess): { before: Step[]; a
 
 function stepsOf(stage: Stage, process: ClientProcess): Step[] {
   const { plan, prng } = stage;
-  const ms = stage.functionMs();
+  const ms = plan.sharesReads && prng.ratio(2, 3) ? plan.functionMaxMs : stage.functionMs();
   const outside: Step = {
     label: `awaits ${ms} ms`,
     isFunction: true,
