@@ -6,6 +6,8 @@ import { loadavg } from "node:os";
 const LINES = [
   "network",
   "scale/contention --seconds 2",
+  "scale/awaiting",
+  "scale/writers",
   "scale/growth --hosts",
   "embedded --binding npm",
   "client --quick --seconds 2 --binding npm --rows raw_get,txn_get,raw_insert,txn_insert,raw_replicated,txn_replicated",

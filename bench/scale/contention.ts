@@ -1,19 +1,20 @@
 /** Transactions of several processes that meet on the same keys, beside PostgreSQL's row locks. */
+import { basename } from "node:path";
 import { chosen } from "../failover/support/options.js";
 import { BINDINGS, type Binding, goalOptions, positive } from "../goals/options.js";
 import type { BenchContext, Report } from "../harness.js";
 import * as servers from "../network/support/servers.js";
-import { figure } from "../server/support/loads.js";
+import { alternate, type Series, type Start, withSeries } from "./support/series.js";
 import { LOADS, type MODES, ROWS } from "./support/shop.js";
-import { play, splitByTable, withShoppers } from "./support/shoppers.js";
+import { play, splitByTable } from "./support/shoppers.js";
 
-interface Series {
+interface Column {
   readonly start: (own: servers.Own) => Promise<servers.Served | undefined>;
   readonly isSplit?: boolean;
   readonly mode?: keyof typeof MODES;
 }
 
-const SERIES: Readonly<Record<string, Series>> = {
+const COLUMNS: Readonly<Record<string, Column>> = {
   postgres: { start: servers.postgres },
   server: { start: servers.server },
   split: { start: servers.server, isSplit: true },
@@ -25,48 +26,55 @@ const SERIES: Readonly<Record<string, Series>> = {
 };
 
 async function measure(
-  name: string,
-  { target }: servers.Served,
+  all: readonly Series[],
+  { isSplit, mode = "default" }: Column,
   context: BenchContext,
 ): Promise<Report[]> {
   const { flags = {} } = context;
-  const { isSplit, mode = "default" } = SERIES[name] as Series;
   const isSmoke = context.mode === "smoke";
   const ms = isSmoke ? 0 : 1000 * positive("seconds", flags.seconds ?? 3);
   const widths = (flags.clients ?? (isSmoke ? "4" : "32,256,1"))
     .split(",")
     .map((it) => positive("clients", it));
   const loads = Object.keys(LOADS) as (keyof typeof LOADS)[];
-  const rowsMax = isSmoke ? ROWS.teller : ROWS.account;
-  return withShoppers({ target, rowsMax }, async (programs) => {
-    const reports: Report[] = [];
-    if (isSplit && target.kind === "rutile") await splitByTable(target.place);
+  const rounds = positive("rounds", flags.rounds ?? 1);
+  for (const { programs, served } of all) {
+    if (isSplit && served.target.kind === "rutile") await splitByTable(served.target.place);
     // V8 needs some 10,000 calls to compile a path.
     for (const load of loads) await play(programs, { load, mode, callers: 32, ms: 2 * ms });
-    for (const load of loads)
-      for (const callers of widths) {
-        const { p99Ms, rate } = await play(programs, { load, mode, callers, ms });
-        const row = `${load}, ${callers} at a time`;
-        reports.push(
-          figure(row, name, [rate], "-"),
-          figure(`${row}: p99`, name, [p99Ms], "-", "ms", "lower"),
-        );
-      }
-    return reports;
-  });
+  }
+  const reports: Report[] = [];
+  for (const load of loads)
+    for (const callers of widths)
+      reports.push(
+        ...(await alternate(
+          all,
+          `${load}, ${callers} at a time`,
+          { load, mode, callers, ms },
+          rounds,
+        )),
+      );
+  return reports;
 }
 
 export async function run(context: BenchContext): Promise<Report[]> {
   const { flags = {}, mode } = context;
-  const own = {
-    build: goalOptions(context).builds[0] as string,
-    binding: BINDINGS[(flags.binding ?? "npm") as Binding],
-  };
+  const { builds } = goalOptions(context);
+  const binding = BINDINGS[(flags.binding ?? "npm") as Binding];
+  const rowsMax = mode === "smoke" ? ROWS.teller : ROWS.account;
   const reports: Report[] = [];
-  for (const name of chosen("rows", flags.rows ?? (mode === "smoke" ? "split" : "all"), SERIES)) {
-    const served = await SERIES[name]?.start(own);
-    if (served !== undefined)
-      reports.push(...(await measure(name, served, context).finally(served.stop)));
+  for (const name of chosen("rows", flags.rows ?? (mode === "smoke" ? "split" : "all"), COLUMNS)) {
+    const column = COLUMNS[name] as Column;
+    const own = name === "postgres" ? builds.slice(0, 1) : builds;
+    const starts = own.map(
+      (build): Start => [
+        own.length > 1 ? `${name} ${basename(build)}` : name,
+        () => column.start({ build, binding }),
+      ],
+    );
+    reports.push(
+      ...(await withSeries(starts, { rowsMax }, (all) => measure(all, column, context))),
+    );
   }
   return reports;
 }

@@ -18,10 +18,10 @@ import { PrefetchedTimestamps } from "./direct/prefetched_timestamps.js";
 import { GcHold } from "./gc_hold.js";
 import { HistoryCheck } from "./history.js";
 import { fence, fenceStamped } from "./lock/fence.js";
-import { KeyLatches } from "./order/latches.js";
 import { OwnHolders } from "./order/own_calls.js";
 import { UndeterminedWrites } from "./order/undetermined.js";
 import { CallWindow } from "./order/window.js";
+import { RetryPlaces } from "./retry/places.js";
 
 const KEYS_LIMIT: ChunkLimit<Keyed> = {
   itemsMax: Number.POSITIVE_INFINITY,
@@ -46,8 +46,7 @@ export class TxnClientContext {
   readonly background: Background;
   readonly commits = new RunningCommits();
   readonly holders = new OwnHolders();
-  /** The retries that wait for their locks, by their first key; see retry/retries.ts. */
-  readonly retrying: KeyLatches;
+  readonly retrying: RetryPlaces;
   /** By map key: when a run that was not the first has lost on it. */
   readonly lostAgainMs = new RecentMap<string, number>(LOST_KEYS_MAX);
   readonly prefetched = new PrefetchedTimestamps();
@@ -69,7 +68,7 @@ export class TxnClientContext {
     this.parts = parts;
     this.options = options;
     this.background = new Background(options.backgroundMax, parts.time, options.log);
-    this.retrying = new KeyLatches(options.pendingMax);
+    this.retrying = new RetryPlaces(options.pendingMax);
     this.window = new CallWindow(options.pendingMax, parts.time);
     this.gcHold = new GcHold(options.gcHoldMaxMs, { ...parts, log: options.log });
     this.history = new HistoryCheck(parts.pd, this.gcHold);

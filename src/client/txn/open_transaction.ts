@@ -418,7 +418,7 @@ export class OpenTransaction {
       const keys = input.mutations.map(({ key }) => key);
       const released = onOwnWrite(keys, this.lockTs);
       if (released !== undefined) await released;
-      if (this.mayRetry && this.#locks === undefined && !this.#context.retrying.isIdle)
+      if (this.mayRetry && this.#locks === undefined && !this.#context.retrying.isEmpty)
         checkNoQueue([...keys, ...(input.serialCheck?.keys ?? [])], this.#context);
       const commit = (): Promise<bigint | undefined> => {
         heartbeat = new Heartbeat(this.#context, this.lockTs, this.#elapsedMs);

@@ -167,6 +167,7 @@ export class Transactions {
           return result;
         } catch (error) {
           await txn.rollback();
+          start?.place?.leave();
           explainFailure(error, open.lockTs, retries.hasWrittenItself);
           retries.onFailure(error);
           if (txn.state !== "rolledBack" || !isRetryable(error) || !mayRetry) throw error;
@@ -174,6 +175,7 @@ export class Transactions {
         }
       }
     } finally {
+      start?.place?.leave();
       retries.end(open?.state === "committed");
     }
   }

@@ -8,7 +8,9 @@ export interface PrewritePart {
   readonly prewrite: Uint8Array;
   /** Whether the store raises min_commit_ts above the current timestamp. One part is enough. */
   readonly takesTimestamp: boolean;
-  /** Whether it has all keys of the transaction. Then the store commits the locks itself. */
+  /**
+   * Whether it has all keys of the transaction. That ends a reservation; stores of 0.5.0 also commit the locks then.
+   */
   readonly isWhole: boolean;
   /** See WriteRequest. */
   readonly mustNotWait: boolean;

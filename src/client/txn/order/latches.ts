@@ -49,13 +49,6 @@ export class KeyLatches {
     return this.#calls.size === 0;
   }
 
-  /** Whether a call on this very key has entered and not left, since the last call on a range. */
-  has(key: Uint8Array): boolean {
-    this.#nameSingle?.();
-    this.#nameSingle = undefined;
-    return this.#recent.has(mapKey(key));
-  }
-
   /** Enters the queues of all keys at once; `span` must not change afterwards. Throws TooManyPending. */
   enter(span: KeySpan): LatchEntry {
     checkPending(this.#calls.size, this.#pendingMax);

@@ -19,6 +19,7 @@ import { DeadlockError, isRetryable } from "../errors.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { PessimisticLocks, type StartTime } from "../pessimistic.js";
 import type { KnownValues } from "../snapshot_reader.js";
+import type { Place } from "./places.js";
 
 export interface WantedLocks {
   /** Not empty. No key is in both lists, or twice in one. */
@@ -32,7 +33,7 @@ export interface WantedLocks {
   readonly waitMs: number;
   /** That of the run which has lost, if it is free. It saves a trip to PD, and keeps the transaction's age. */
   readonly start?: StartTime | undefined;
-  /** Whether it first waits for the earlier retries of this client that begin with the same key. */
+  /** Whether it takes a place among the retries of this client that begin with the same key. */
   readonly queuesHere?: boolean;
 }
 
@@ -40,6 +41,8 @@ export interface LockedStart {
   readonly locks: PessimisticLocks;
   /** What a store has read at the locks' for_update_ts. */
   readonly known: KnownValues | undefined;
+  /** With `queuesHere`. The caller leaves it when the transaction has ended. */
+  readonly place: Place | undefined;
 }
 
 /** Waits for the locks. After an error it holds none, and waits for none. */
@@ -96,21 +99,19 @@ async function attempt(
   const time = start ?? { startTs: await context.timestamp(op), ageMs: 0 };
   const locks = new PessimisticLocks(time, context, resolver, ttlMs);
   const keys = [primary, ...all.filter((key) => key !== primary)];
-  // A store wakes the oldest waiter of a key, so it needs to know only the oldest of each client. The others wait here,
-  // where thousands cost nothing. The next one asks as soon as this one has its locks, before the run releases them.
-  const place = queuesHere ? context.retrying.enter([primary]) : undefined;
+  const place = queuesHere ? context.retrying.enter(primary) : undefined;
   const releaseGc = context.gcHold.add(locks, locks.startTs);
   try {
     if (place?.ready !== undefined) await op.join(place.ready);
     const reads = readsBeside(keys.at(-1) as Uint8Array, likely, context);
     const sharedKeys = shared.filter((key) => key !== primary);
     const read = await locks.lockBeforeReading({ keys, waitMs }, sharedKeys, reads, op);
-    return { locks, known: read && knownValues(reads, read) };
+    return { locks, known: read && knownValues(reads, read), place };
   } catch (error) {
     await locks.release();
+    place?.leave();
     throw error;
   } finally {
-    place?.leave();
     releaseGc();
   }
 }

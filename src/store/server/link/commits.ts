@@ -3,7 +3,7 @@
  * as the prewrites of a turn of BatchCommands do. Hot path.
  */
 
-import { errorMessage, RecentMap, rethrowAssertion } from "../../../base/index.js";
+import { errorMessage, rethrowAssertion } from "../../../base/index.js";
 import { type Kernels, TXN_CONTEXT } from "../../../base/kernel/index.js";
 import { kvrpcpb, MalformedWire, StrictReader } from "../../../format/pb/index.js";
 import { WRITE_DECLINED, type WriteOutcome } from "../../../rpc/link/index.js";
@@ -16,7 +16,6 @@ import {
   type TxnReply,
 } from "../../storage/index.js";
 import {
-  type CommitRequest,
   type LockInfo,
   type PrewriteRequest,
   type PrewriteResult,
@@ -33,15 +32,11 @@ import { prewriteRequest } from "../txn/requests.js";
 export interface PrewriteTerms {
   /** Of a blind write, whose start_ts only names it; see PrewriteRequest. */
   readonly readTs?: bigint | undefined;
-  /** Whether it has all keys. Then its success commits the transaction, and the store finishes an async commit. */
-  readonly isWhole: boolean;
   /** Whether it may wait for a commit that is finishing. It never waits for any other lock. */
   readonly mayWait: boolean;
 }
 
 const RESOLVED = Promise.resolve();
-/** An older commit runs again when its client asks. */
-const FINISHING_MAX = 4096;
 
 /** Returns what `decode` makes of a client's bytes. Throws MalformedWire, whatever that throws. */
 export function decoded<T>(decode: () => T): T {
@@ -55,15 +50,11 @@ export function decoded<T>(decode: () => T): T {
 
 export class DirectCommits {
   private readonly decoder: ContextDecoder;
-  /** By start_ts: the commits that the store began itself. Their clients ask, and take over if one has failed. */
-  private readonly finishing = new RecentMap<bigint, Promise<WriteOutcome>>(FINISHING_MAX);
   private readonly groups = new Map<TxnContext, GroupedCommand<"prewrite">[]>();
 
   constructor(
     private readonly storage: Storage,
     private readonly kernels: Kernels,
-    /** Reports what a commit throws that no call waits for. */
-    private readonly onThrown: (error: unknown) => WriteOutcome,
   ) {
     this.decoder = new ContextDecoder(storage);
   }
@@ -80,7 +71,7 @@ export class DirectCommits {
   }
 
   /** Runs an encoded PrewriteRequest. */
-  async run(bytes: Uint8Array, { isWhole, mayWait, readTs }: PrewriteTerms): Promise<WriteOutcome> {
+  async run(bytes: Uint8Array, { mayWait, readTs }: PrewriteTerms): Promise<WriteOutcome> {
     const { txn } = this.storage;
     const parsed = this.parse(bytes, readTs);
     if (parsed === undefined) return WRITE_DECLINED;
@@ -97,16 +88,7 @@ export class DirectCommits {
     const reply = await (mayWait
       ? txn.commitWaits.around(attempt, (it) => (it.ok ? it.value.locks.find(isAhead) : undefined))
       : attempt());
-    const outcome = outcomeOf(reply);
-    if (isWhole && outcome.kind === "written" && reply.ok && reply.value.onePcCommitTs === 0n) {
-      // All keys have the locks of an async commit, so the transaction is committed at the greatest min_commit_ts,
-      // and this request has seen them all. The entry is made before the answer leaves: the client's own commit call
-      // then finds it, and does not write the records again.
-      const { commitTs } = outcome;
-      const finished = this.commitKeys(parsed.ctx, { kind: "commit", keys, startTs, commitTs });
-      this.finishing.set(startTs, finished.catch(this.onThrown));
-    }
-    return outcome;
+    return outcomeOf(reply);
   }
 
   /** Runs an encoded CommitRequest. It is "written" if all keys are known to be committed. */
@@ -114,11 +96,7 @@ export class DirectCommits {
     const block = TxnBlock.pack(this.kernels, bytes, true);
     if (block === undefined) return WRITE_DECLINED;
     const request = packedCommit(block);
-    const { ctx } = this.contextOf(block.bytesOf(TXN_CONTEXT));
-    return this.finishing.get(request.startTs) ?? this.commitKeys(ctx, request);
-  }
-
-  private async commitKeys(given: TxnContext, request: CommitRequest): Promise<WriteOutcome> {
+    const { ctx: given } = this.contextOf(block.bytesOf(TXN_CONTEXT));
     const { txn } = this.storage;
     const reply = await answered(txn.across(given, request.keys), (ctx) =>
       txn.run<"commit">(ctx, request, newExecDetails()),

@@ -178,7 +178,7 @@ export class DirectCalls {
   prewrite(bytes: Uint8Array): Answer<LinkAnswer> {
     const { isWhole, mustNotWait, prewrite, startTs, takesTimestamp } = prewritePartOf(bytes);
     const above = async (ts: bigint): Promise<LinkAnswer> => {
-      const terms = { isWhole, mayWait: !mustNotWait };
+      const terms = { mayWait: !mustNotWait };
       const outcome = await this.commits.run(stamped(prewrite, startTs, ts), terms);
       if (isWhole && outcome.kind === "written") this.reserved.onCommitted(startTs);
       return answerOf(outcome);
@@ -259,11 +259,11 @@ export class DirectCalls {
   private async commitAtOnce(
     prewrite: Uint8Array,
     { nowTs, spareTs, startTs }: WriteTimes,
-    { mayWait, readTs }: Omit<PrewriteTerms, "isWhole">,
+    { mayWait, readTs }: PrewriteTerms,
     seen?: Seen,
   ): Promise<LinkAnswer> {
     const whole = stamped(prewrite, startTs, nowTs);
-    const outcome = await this.commits.run(whole, { readTs, mayWait, isWhole: true });
+    const outcome = await this.commits.run(whole, { readTs, mayWait });
     if (outcome.kind !== "written") return answerOf(outcome, spareTs);
     if (startTs !== undefined) this.reserved.onCommitted(startTs);
     return answerOf({ kind: "written", commitTs: outcome.commitTs, seen }, spareTs);

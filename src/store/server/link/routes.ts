@@ -10,7 +10,6 @@ import {
   type Routes,
   routesOf,
   type TimestampSource,
-  WRITE_DECLINED,
 } from "../../../rpc/link/index.js";
 import type { ReadAccount } from "../admission/account.js";
 import type { ReadBudget } from "../admission/budget.js";
@@ -85,10 +84,7 @@ export function directRoutes(
   admitted = admitting(context.budget),
 ): (readonly [string, CallRoute])[] {
   const { disk, kernels, storage, timestamps } = context;
-  const commits = new DirectCommits(storage, kernels, (error) => {
-    onThrown(context, DIRECT.commit, error);
-    return WRITE_DECLINED;
-  });
+  const commits = new DirectCommits(storage, kernels);
   const reserved = new Reservations(storage.txn, context.clock);
   const direct = new DirectCalls(context, commits, timestamps, reserved);
   return (Object.keys(DIRECT) as (keyof typeof DIRECT)[]).map((call) => {
