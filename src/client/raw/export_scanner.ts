@@ -5,7 +5,7 @@ import { toWireRange } from "../arguments.js";
 import { connectParts } from "../connect.js";
 import { clientOptions } from "../option_kinds.js";
 import { RAW_CLIENT_DEFAULTS, type RawClientOptions } from "../options.js";
-import type { Page, PagePair, ScanPlan } from "../region/scan.js";
+import { exportPlan, type Page, type PagePair, type ScanPlan } from "../region/scan.js";
 import type { KeyRange } from "../types.js";
 import type { RawClientConfig } from "./client.js";
 import { RawRequests } from "./requests.js";
@@ -38,12 +38,8 @@ export async function connectExportScanner(config: RawClientConfig): Promise<Exp
   setMaxListeners(0, closing.signal);
   const requests = new RawRequests(parts, options, closing.signal);
   const { mode } = parts;
-  const planOf = (range: KeyRange<Uint8Array>, pageSize: number): ScanPlan => ({
-    range: toWireRange(mode, range),
-    limit: Infinity,
-    pageSize,
-    keyOnly: false,
-  });
+  const planOf = (range: KeyRange<Uint8Array>, pageSize: number): ScanPlan =>
+    exportPlan(toWireRange(mode, range), pageSize);
   return {
     async *withTtls(range, pageSize) {
       for await (const page of requests.scan(planOf(range, pageSize), {}, false, {

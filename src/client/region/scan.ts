@@ -20,6 +20,18 @@ export interface ScanPlan {
   readonly keyOnly: boolean;
 }
 
+/**
+ * Nothing is known of the size of pairs before the first answer, and 1,024 values of 50 kB would fill a small
+ * container.
+ */
+const FIRST_PAGE_OF_EXPORT = 8;
+
+/** Returns the plan to read all of a range, in pages that grow to `pageSizeMax`. */
+export function exportPlan(range: WireRange, pageSizeMax: number): ScanPlan {
+  const pageSize = Math.min(FIRST_PAGE_OF_EXPORT, pageSizeMax);
+  return { range, limit: Infinity, pageSize, pageSizeMax, keyOnly: false };
+}
+
 /** What one request read. */
 export interface Page {
   readonly pairs: readonly PagePair[];

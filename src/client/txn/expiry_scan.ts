@@ -2,7 +2,7 @@
 import { assert } from "../../base/index.js";
 import { toBigInt } from "../../format/pb/index.js";
 import { toWireRange } from "../arguments.js";
-import { pairsOf, scanPages } from "../region/scan.js";
+import { exportPlan, pairsOf, scanPages } from "../region/scan.js";
 import type { KeyRange } from "../types.js";
 import { type KeyReads, readViewOf } from "./key_reads.js";
 
@@ -21,7 +21,7 @@ export async function* pagesWithExpiry(
   pageSize: number,
 ): AsyncGenerator<PairWithExpiry[], void> {
   const { mode, newOp, own, reader } = readViewOf(reads);
-  const plan = { range: toWireRange(mode, range), limit: Infinity, pageSize, keyOnly: false };
+  const plan = exportPlan(toWireRange(mode, range), pageSize);
   const isReadOnly = await own(plan.range, newOp(), (writes) => writes.isReadOnly);
   assert(isReadOnly, "no own write hides a stored pair");
   const deps = (await reader(newOp())).scanDeps(false, false, newOp, { needExpiry: true });

@@ -34,13 +34,19 @@ function assertFits(what: string, bytes: number): void {
   assert.ok(bytes < LIMIT_BYTES, what);
 }
 
-async function assertProgramFits(what: string, config: object, code: string): Promise<void> {
+async function assertProgramFits(
+  what: string,
+  config: object,
+  code: string,
+  dir = tmpDir("budget"),
+): Promise<void> {
   const program = `const db = await open(dir, { config });
     ${code}
     await db.close();
     console.log(process.resourceUsage().maxRSS);`;
   const values = {
-    dir: tmpDir("budget"),
+    dir,
+    target: tmpDir("backup"),
     config,
     BATCHES,
     PAIRS,
@@ -50,10 +56,15 @@ async function assertProgramFits(what: string, config: object, code: string): Pr
   assertFits(what, 1024 * Number(printed));
 }
 
-onLinux("a program with a continuous backup", async () => {
+onLinux("a program with a continuous backup, its restore, and a full backup", async () => {
   const config = { "backup.continuous": tmpDir("backup") };
   const caughtUp = `for (const end = Date.now(); !((await db.backupStatus()).time >= end); ) await sleep(200);`;
   await assertProgramFits("continuous backup", config, `${caughtUp}${WRITE}${caughtUp}`);
+  const dir = tmpDir("restored");
+  const count = "assert.equal(await db.count({}), BATCHES * PAIRS);";
+  await assertProgramFits("restore", { ...config, "backup.restore-if-empty": true }, count, dir);
+  const backUp = "assert.equal((await db.backup(target)).pairs, BATCHES * PAIRS);";
+  await assertProgramFits("full backup", {}, backUp, dir);
 });
 
 onLinux("a program with a watch that reads and one that falls behind", async () => {
