@@ -91,7 +91,7 @@ test("a thread that the system refuses ends its task, and another is tried later
   await eventually("another try", () => !pool.isBroken);
 });
 
-test("a store in memory refuses writes above its capacity, and takes them again after GC", async () => {
+test("a store in memory refuses puts above its capacity but no deletes, and takes them again after GC", async () => {
   const capacity = { "storage.in-memory-capacity": "2MiB" };
   const value = new Uint8Array(100_000);
   const db = await open(":memory:", { config: capacity, retryBudgetMs: 100 });
@@ -102,6 +102,11 @@ test("a store in memory refuses writes above its capacity, and takes them again 
   assert.match(refusal.message, "storage.in-memory-capacity, 2MiB");
   assert.is(refusal.code, "RUTILE:Client:DiskFull");
   assert.is((await db.get("k"))?.length, value.length);
+  await db.delete("k");
+  await db.transaction(async (txn) => {
+    for (let i = 0; i < 100; i++) await txn.delete(`other ${i}`);
+  });
+  assert.is(await db.get("k"), undefined);
   await db.close();
 
   const gc = { "gc.life-time": "1s", "gc.run-interval": "200ms", "gc.poll-interval": "200ms" };

@@ -228,6 +228,7 @@ class Prewriter {
       response,
       { modifies: mvcc.modifies, released },
       guards,
+      this.mutations.every(({ op }) => op === "delete"),
     );
   }
 }
@@ -237,6 +238,7 @@ export function prewriteOutcome(
   response: PrewriteResult,
   { modifies, records, released }: Effects,
   guards: readonly KeysGuard[],
+  onlyDeletes: boolean,
 ): WriteOutcome<PrewriteResult> {
   const { minCommitTs, onePcCommitTs, locks } = response;
   const decided = onePcCommitTs !== 0n;
@@ -251,6 +253,7 @@ export function prewriteOutcome(
     // Readers find the memory locks until the write is applied, so the client need not wait.
     policy: early ? "onCommitted" : "onApplied",
     knownStatus: decided ? [{ startTs, commitTs: onePcCommitTs }] : [],
-    frees: false,
+    // Otherwise a store that is full of live data could never be emptied.
+    frees: onlyDeletes,
   };
 }

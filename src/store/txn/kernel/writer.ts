@@ -136,6 +136,7 @@ export class KernelWriter {
       response,
       { modifies: NOTHING, records, released: NOTHING },
       guards,
+      block.onlyDeletes,
     );
   }
 
