@@ -94,7 +94,7 @@ export const GATE = {
   ],
   TiDB: ["interop/tidb/sql_test [1]"],
   tarball: ["integration/package/install_test [tarball]"],
-  upgrade: ["integration/procedures/upgrade_test [beb3ad37]"],
+  upgrade: ["integration/procedures/upgrade_test [514c5127]"],
 } as const;
 
 /**

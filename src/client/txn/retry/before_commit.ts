@@ -28,7 +28,10 @@ export async function joinLocks(
   return inserts.filter((key) => locks.has(key));
 }
 
-/** Throws WriteConflict if retries of this client hold one of the keys or wait for it. A commit would only lose to their turn. */
+/**
+ * Throws WriteConflict if retries of this client hold one of the keys or wait for it. A commit would only lose to
+ * their turn.
+ */
 export function checkNoQueue(
   keys: readonly Uint8Array[],
   { parts, retrying }: TxnClientContext,
