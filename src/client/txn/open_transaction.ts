@@ -288,10 +288,12 @@ export class OpenTransaction {
     const isPlain = returnValues && wires.length === 1 && Object.keys(options).length === 1;
     const group = (isPlain && this.#lockGroup) || [];
     const place = isPlain ? group.push(wires[0] as Uint8Array) : 0;
+    // The calls of a group wait together, so both limits of each count from when it was made.
     const calledMs = this.#elapsedMs();
-    const locking = this.#locking(wires, options, async (op) => {
+    const earlyOp = place > 1 ? this.#beginCall(options) : undefined;
+    const locking = this.#locking(wires, options, async (turnOp) => {
+      const op = earlyOp ?? turnOp;
       const ahead = group.slice(place, place + LOCKS_AHEAD_MAX);
-      // The calls of a group have waited together, so the time of each counts from when it was made.
       const waitedMs = place > 1 ? this.#elapsedMs() - calledMs : 0;
       const values = await locked.lock(wires, { ...options, returnValues, ahead, waitedMs }, op);
       if (returnValues) this.#reads?.refresh(wires);
