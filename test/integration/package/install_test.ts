@@ -115,7 +115,8 @@ function assertBundles(project: string): void {
 function assertHasManual(installed: string): void {
   for (const page of PAGES) {
     const path = join(installed, page);
-    for (const [, link = ""] of readFileSync(path, "utf8").matchAll(/\]\(([^):#]+)[)#]/g)) {
+    const prose = readFileSync(path, "utf8").replace(/^```[\s\S]*?^```/gm, "");
+    for (const [, link = ""] of prose.matchAll(/\]\(([^):#]+)[)#]/g)) {
       assert.ok(existsSync(join(dirname(path), link)), `${page} links to ${link}`);
     }
   }

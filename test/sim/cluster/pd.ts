@@ -11,6 +11,7 @@ import {
   MIB,
   ok,
   Prng,
+  rethrowAssertion,
 } from "../../../src/base/index.js";
 import type {
   MarksAnswer,
@@ -271,7 +272,9 @@ export class SimPd {
 
   /** Sets the target number of replicas per region. */
   want(replicas: number): void {
-    this.running?.changeConfig({ "replication.max-replicas": replicas }).catch(() => undefined);
+    this.host.turn(() => {
+      this.running?.changeConfig({ "replication.max-replicas": replicas }).catch(rethrowAssertion);
+    });
   }
 
   find(key: Uint8Array): PdRegion | undefined {

@@ -21,6 +21,10 @@ test("every wait has a cause and ends in time, and the seeds have each case", as
   for (const name of ["long", "givenUp", "thirdRuns", "dead"]) assert.ok(cases.get(name), name);
 });
 
+test("getForUpdate calls that are made together share their timeoutMs", async () => {
+  assert.equal((await runRange(485, 486, ARGS)).filter(isFailure), []);
+});
+
 test("a seed gives the same events again", async () => {
   const [first, second] = [await runRange(2, 3, ARGS), await runRange(2, 3, ARGS)];
   assert.equal(first.map(hashOf), second.map(hashOf));

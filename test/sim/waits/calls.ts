@@ -2,6 +2,7 @@
 import { type CallKind, COUNTER, LEASE } from "./draw.js";
 import type { Keys, Phase, Write } from "./history.js";
 import type { ClientProcess } from "./process.js";
+import { QUEUE } from "./recorder.js";
 import type { Haste, Stage } from "./stage.js";
 import { transact } from "./transaction.js";
 
@@ -157,9 +158,11 @@ export class Calls {
       const begun = new Promise<void>((resolve) =>
         this.jobs.set(name, () => process.host.afterUs(0, resolve)),
       );
+      recorder.addsJob = true;
       recorder.enter("wait", "add a job", {}, limits);
       await process.queue.add(name, options);
-      recorder.enter("wait", "wait for the worker");
+      recorder.addsJob = false;
+      recorder.enter("wait", "wait for the worker", { read: [QUEUE] });
       await begun;
       return true;
     });

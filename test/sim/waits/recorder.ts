@@ -3,6 +3,9 @@ import { errorMessage } from "../../../src/base/index.js";
 import { ClientError } from "../../../src/client/index.js";
 import type { Call, Keys, Limits, Phase } from "./history.js";
 
+/** Stands for all keys of the queue. */
+export const QUEUE = "queue";
+
 export interface Clocks {
   nowUs(): number;
   /** A lower bound of PD's time. */
@@ -21,6 +24,7 @@ export class Recorder {
   holds: Keys = {};
   /** For how long its keys may stay taken if its client dies now; by default, as for any commit. */
   deadHoldMs: number | undefined;
+  addsJob = false;
   private lastError: unknown;
 
   constructor(
@@ -66,7 +70,10 @@ export class Recorder {
 
   /** Its client has died. What it has asked for may stay taken for `holdMs`. */
   die(holdMs: number): void {
-    const phase = this.enter("dead", "its client is dead", this.phase?.wants);
+    const { wants = {} } = this.phase ?? {};
+    // The worker reads the whole queue, and so waits for a dead commit that adds a job.
+    const left = this.addsJob ? { ...wants, write: [...(wants.write ?? []), QUEUE] } : wants;
+    const phase = this.enter("dead", "its client is dead", left);
     phase.toUs = phase.fromUs + 1000 * holdMs;
   }
 

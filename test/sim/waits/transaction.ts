@@ -19,6 +19,7 @@ interface Step {
   /** Whether an optimistic one reads those keys. */
   readonly isReading?: boolean;
   readonly isFunction?: boolean;
+  readonly isAddingJob?: boolean;
   /** Resolves with what it writes. */
   run(txn: Txn): Promise<Write | undefined>;
 }
@@ -74,7 +75,7 @@ function furtherSteps(stage: Stage, process: ClientProcess): { before: Step[]; a
   }
   if (plan.kinds.includes("job") && prng.ratio(1, 3)) {
     const run = async (txn: Txn) => void (await process.queue.add("", { txn }));
-    prng.pick([before, after]).push({ label: "add a job", run });
+    prng.pick([before, after]).push({ label: "add a job", isAddingJob: true, run });
   }
   return { before, after };
 }
@@ -117,6 +118,7 @@ class Drawn {
     this.checked = reads.filter((key) => !this.locked.includes(key));
     if (isChecked) recorder.call.checked.push(...reads, ...this.locked);
     if (mode.pessimistic) recorder.deadHoldMs = DEAD_PESSIMISTIC_MS;
+    recorder.addsJob = steps.some(({ isAddingJob }) => isAddingJob);
     recorder.enter("wait", "begin", {}, limits);
   }
 
@@ -149,7 +151,7 @@ class Drawn {
 
   private enter({ isFunction, isReading, locks = [], reads = [] }: Step, label: string): void {
     const { limits, recorder } = this;
-    if (isFunction) recorder.enter("function", label);
+    if (isFunction) recorder.enter("function", label, {}, limits);
     else if (!this.mode.pessimistic || locks.length === 0)
       recorder.enter("wait", label, { read: isReading ? locks : reads }, limits);
     else {

@@ -94,7 +94,10 @@ function endsAtEvent({ fromUs, toUs }: Phase, stretches: readonly Stretch[]): bo
       (stretch) =>
         stretch.toUs >= sinceUs &&
         stretch.blockers.some(
-          ({ phase }) => phase.kind === "dead" || isRecent(phase.fromUs) || isRecent(phase.toUs),
+          ({ phase }) =>
+            phase.kind === "dead" ||
+            // A signal frees the keys of a function that goes on.
+            [phase.fromUs, phase.toUs, phase.limits?.abortUs ?? Infinity].some(isRecent),
         ),
     )
   );
