@@ -58,8 +58,8 @@ export const LINK_BUGS: readonly Bug[] = [
     file: "src/store/server/link/direct.ts",
     edits: [
       {
-        find: "isAtPresent ? nowTs :",
-        replace: "isAtPresent ? nowTs + (1n << 30n) :",
+        find: "{ readTs: nowTs,",
+        replace: "{ readTs: nowTs + (1n << 30n),",
       },
     ],
     workload: "single",

@@ -69,6 +69,7 @@ export const NOT_DRAWN: Readonly<Record<string, readonly string[]>> = {
     "storage.flow-control.soft-pending-compaction-bytes-limit",
     "storage.flow-control.hard-pending-compaction-bytes-limit",
     "storage.reserve-space",
+    "storage.in-memory-capacity",
     "raftstore.region-compact-check-interval",
     "raftstore.capacity",
     "schedule.low-space-ratio",
