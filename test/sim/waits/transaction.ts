@@ -104,6 +104,8 @@ class Drawn {
   private readonly locked: string[];
   /** What it only reads, if that is checked. */
   private readonly checked: string[];
+  /** The keys of a pessimistic run that a conflict has ended. Nobody knows which of them it would have written. */
+  private readWhenCutShort: string[] = [];
 
   constructor(
     private readonly steps: readonly Step[],
@@ -127,7 +129,10 @@ class Drawn {
     const { checked, locked, recorder } = this;
     const { call } = recorder;
     const run = { clockMs: Number(tsPhysical(txn.startTs)), keys: new Set<string>() };
-    if (call.runs.push(run) > 1) recorder.holds = { write: locked, share: checked };
+    const mayWrite = call.runs.length > 1 ? this.readWhenCutShort : [];
+    if (call.runs.push(run) > 1)
+      recorder.holds = { write: [...locked, ...mayWrite], share: checked };
+    this.readWhenCutShort = [];
     call.writes = [];
     try {
       for (const step of this.steps) {
@@ -138,6 +143,7 @@ class Drawn {
       }
     } catch (error) {
       recorder.onError(error);
+      if (this.mode.pessimistic) this.readWhenCutShort = [...run.keys];
       this.enterEnd("roll back");
       throw error;
     }
@@ -169,7 +175,8 @@ class Drawn {
       this.lockWaitMs ?? (mode.pessimistic ? TXN_CLIENT_DEFAULTS.lockWaitMs : Infinity);
     const both = { ...limits, leastMs: Math.min(limits.leastMs, lockWaitMs), parts: 2 };
     const text = `run ${recorder.call.runs.length}: ${label}, or wait for the next run`;
-    recorder.enter("wait", text, { write: locked, share: checked }, both);
+    const mayWrite = recorder.call.runs.length > 1 ? this.readWhenCutShort : [];
+    recorder.enter("wait", text, { write: [...locked, ...mayWrite], share: checked }, both);
   }
 }
 

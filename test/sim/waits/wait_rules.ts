@@ -87,7 +87,8 @@ function checkDeadline({ fromUs, limits, toUs }: Phase, stretches: readonly Stre
 /** Returns whether something has happened to the blockers just before the end, which can explain it. */
 function endsAtEvent({ fromUs, toUs }: Phase, stretches: readonly Stretch[]): boolean {
   const sinceUs = toUs - SLACK_US;
-  const isRecent = (us: number): boolean => us >= sinceUs && us <= toUs;
+  // A call that fails frees its keys just before it ends.
+  const isRecent = (us: number): boolean => us >= sinceUs && us <= toUs + ROUNDING_US;
   return (
     isRecent(fromUs) ||
     stretches.some(
