@@ -6,6 +6,12 @@
 /** A bug in this program; never the result of bad input. */
 export class AssertionError extends Error {
   override readonly name = "AssertionError";
+  readonly #brand = true;
+
+  /** Handlers also ask of what users' functions throw, and the usual `instanceof` throws for a revoked proxy. */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    return typeof value === "object" && value !== null && #brand in value && value.#brand;
+  }
 }
 
 /** Throws AssertionError unless `condition` holds. `message` states the invariant. */

@@ -117,7 +117,7 @@ test("a worker that dies ends the wait for a write, and every later call", async
   );
 });
 
-test("an error in the worker reaches a read that waits for it", async () => {
+test("a failed assertion in the worker is fatal, and reaches a read that waits for it", async () => {
   const fatal: Error[] = [];
   const bridge = new RocksdbBridge(ROCKSDB_TUNING.workerUrl, {
     areaBytes: 4096,
@@ -125,7 +125,7 @@ test("an error in the worker reaches a read that waits for it", async () => {
     writeDeadlineMs: 60_000,
     onFatal: (error) => fatal.push(error),
   });
-  // A frame that is no request: the worker refuses it and goes on.
+  // Only a bug can send a frame that is no request.
   assert.is(
     codeThrown(() => bridge.read(Uint8Array.of(99, 0, 0, 0))),
     "KV:Engine:Engine",
@@ -134,7 +134,7 @@ test("an error in the worker reaches a read that waits for it", async () => {
     codeThrown(() => bridge.read(Uint8Array.of(98, 0, 0, 0))),
     "KV:Engine:Engine",
   );
-  assert.is(fatal.length, 0);
+  assert.is(fatal.length, 1);
   await bridge.abandon();
 });
 
