@@ -189,7 +189,10 @@ export class Fetcher<S extends DiskSnapshot> {
       !found.some(
         (answer, i) => answer instanceof Error && lacksFiles(answer) && !job[i]?.order.isReleased,
       );
-    const running = poll(SHORTAGE_PACE, read, isSettled).then(end);
+    // Only a shortage needs the real clock, which the simulator does not have.
+    const running = read().then((first) =>
+      isSettled(first) ? end(first) : poll(SHORTAGE_PACE, read, isSettled).then(end),
+    );
     this.jobs.add(running);
   }
 
