@@ -11,7 +11,7 @@ export const POOL_WARNING =
   "than UV_THREADPOOL_SIZE (default 4)";
 
 /** Resolves when the pool has begun all that was queued before. */
-export function poolTurn(): Promise<void> {
+function poolTurn(): Promise<void> {
   return new Promise((resolve) => access(devNull, () => resolve()));
 }
 

@@ -5,10 +5,10 @@
  * The engines of one event loop share these threads. Each has one write under way, so there are no more threads than
  * engines, and mostly one.
  */
+import { setImmediate } from "node:timers/promises";
 import { isMainThread } from "node:worker_threads";
 import { TikvError } from "../../base/index.js";
 import { startWorker } from "../../base/os/index.js";
-import { poolTurn } from "../shared_pool.js";
 import { helped } from "../thread_exit.js";
 import { ThreadPool } from "../thread_pool.js";
 import type { Librocksdb } from "./api.js";
@@ -16,8 +16,6 @@ import type { WriteCall } from "./writer_thread.js";
 
 /** Opening a store takes fewer writes, so a program that only looks into one starts no thread. */
 const WRITES_BEFORE_THREAD = 16;
-/** While a write waits for the pool, so often it looks for a thread. */
-const LOOK_MS = 5;
 const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 1 };
 
 export class Writers {
@@ -38,7 +36,7 @@ export class Writers {
   /** Resolves when the call has returned. Hot path. */
   run(call: WriteCall): Promise<void> {
     if (isMainThread) return this.inPool(call);
-    return this.threads.hasReady ? this.inThread(call) : this.inFirstFree(call);
+    return this.threads.hasReady ? this.inThread(call) : this.onEventLoop(call);
   }
 
   /** No call may be under way. */
@@ -47,24 +45,15 @@ export class Writers {
   }
 
   /**
-   * A thread takes 50 ms to start, and in a shortage it does not start at all. A call that is in the pool's queue
-   * cannot be taken back, so a call without effect goes ahead and shows whether the pool is free.
+   * A thread takes 50 ms to start, and in a shortage it does not start at all. Meanwhile the store's own event loop
+   * makes the call, and reads wait for that one sync. The pool will not do even if it seems free: the program can fill
+   * it at any moment, and a call in its queue cannot be taken back.
    */
-  private inFirstFree(call: WriteCall): Promise<void> {
-    const { threads } = this;
-    const isReady = (): boolean => threads.hasReady || (!threads.isBroken && threads.prepare());
-    if (++this.writes > WRITES_BEFORE_THREAD) isReady();
-    return new Promise((resolve) => {
-      let isBegun = false;
-      const begin = (): void => {
-        if (isBegun) return;
-        isBegun = true;
-        clearInterval(looking);
-        resolve(threads.hasReady ? this.inThread(call) : this.inPool(call));
-      };
-      const looking = setInterval(() => isReady() && begin(), LOOK_MS);
-      void poolTurn().then(begin);
-    });
+  private async onEventLoop([name, ...args]: WriteCall): Promise<void> {
+    if (++this.writes > WRITES_BEFORE_THREAD && !this.threads.isBroken) this.threads.prepare();
+    // Writes that follow each other by promises alone would keep the loop from hearing that the thread is ready.
+    await setImmediate();
+    this.api[name](...args);
   }
 
   private inPool([name, ...args]: WriteCall): Promise<void> {

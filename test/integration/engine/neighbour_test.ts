@@ -42,10 +42,7 @@ test(`while libuv's threads are taken, ${isNpm ? "a warning names them" : "reads
        await readCold(7);
        await fillMemtables(5);`;
   // To open a pipe for reading takes a thread until somebody opens it for writing.
-  // The pause lets the writes that follow an opening end. Until the writing thread has started, a write that has just
-  // found the pool free still goes there, and waits if the pool is taken in that moment.
   const program = `${REOPENED}
-    await sleep(1000);
     for (let i = 0; i < 8; i++) fs.open(fifo, "r", () => {});
     try {
       ${meanwhile}
