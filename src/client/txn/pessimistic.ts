@@ -9,7 +9,7 @@
  */
 
 import { assert, keyInRange } from "../../base/index.js";
-import { TS_MAX } from "../../format/codec/index.js";
+import { TS_MAX, tsPhysical } from "../../format/codec/index.js";
 import { fromBigInt, fromMs, kvrpcpb, toBigInt } from "../../format/pb/index.js";
 import {
   DIRECT,
@@ -68,6 +68,8 @@ interface Call {
   readonly beganMs: number;
   /** How long the next request may wait in a store: no longer than the lock in its way lives. */
   storeWaitMs: number;
+  /** The holders of that lock whose primaries were alive. */
+  liveTxns: readonly bigint[];
   /** The keys to read at a new timestamp once all locks are held. */
   readonly reads?: readonly Uint8Array[];
   /** The answer to that read. Without one, no store has taken the timestamp. */
@@ -257,6 +259,7 @@ export class PessimisticLocks {
       values: new Map(),
       beganMs: this.elapsedMs(),
       storeWaitMs: STORE_WAIT_MS,
+      liveTxns: [],
     };
   }
 
@@ -319,13 +322,15 @@ export class PessimisticLocks {
         continue;
       }
       left = left.slice(count);
+      const { liveTxns } = call;
       call.storeWaitMs = STORE_WAIT_MS;
+      call.liveTxns = [];
       // A later request meets the error of its key itself.
       if (response.errors.length > 0 && left.length > ahead.length)
         await this.#onErrors(
           response.errors,
           call,
-          this.elapsedMs() - sentMs >= SERVER_WAITED_MS,
+          { hasWaited: this.elapsedMs() - sentMs >= SERVER_WAITED_MS, liveTxns },
           op,
         );
     }
@@ -446,7 +451,7 @@ export class PessimisticLocks {
   }
 
   #body(
-    { primary, request }: Call,
+    { liveTxns, primary, request }: Call,
     keys: readonly Uint8Array[],
     waitMs: number,
   ): kvrpcpb.IPessimisticLockRequest {
@@ -466,6 +471,8 @@ export class PessimisticLocks {
       // Nobody waits for a transaction without locks, so its wait closes no cycle.
       isFirstLock: this.#heartbeat === undefined,
       waitTimeout: waitMs === 0 ? NO_WAIT : fromMs(waitMs),
+      currentMs: fromMs(Number(tsPhysical(this.startTs)) + this.elapsedMs()),
+      liveTxns: liveTxns.map((ts) => fromBigInt(ts)),
       returnValues: request.returnValues ?? false,
       minCommitTs: fromBigInt(request.isPushable ? this.#forUpdateTs + 1n : 0n),
     };
@@ -475,7 +482,7 @@ export class PessimisticLocks {
   async #onErrors(
     errors: readonly kvrpcpb.KeyError[],
     call: Call,
-    hasWaited: boolean,
+    last: { readonly hasWaited: boolean; readonly liveTxns: readonly bigint[] },
     op: Backoffer,
   ): Promise<void> {
     const { mode } = this.#context.parts;
@@ -491,18 +498,20 @@ export class PessimisticLocks {
     const locks = locksOf(errors, this.startTs, mode);
     const [first] = locks as [LockView];
     const reason = `locked by transaction ${first.startTs}`;
-    const livesMs = await this.#resolver.forWrite(locks, op);
-    if (livesMs === 0) return;
+    const live = await this.#resolver.liveAmong(locks, op);
+    if (live.size === 0) return;
+    const livesMs = Math.min(...live.values());
+    call.liveTxns = [...live.keys()];
     if (this.#leftMs(call) <= 0) {
       const waitedMs = this.elapsedMs() - call.beganMs;
       throw new LockTimeoutError(mode.fromWire(first.key), first.startTs, waitedMs);
     }
     call.storeWaitMs = Math.min(STORE_WAIT_MS, Math.max(livesMs, SERVER_WAITED_MS));
     // A request that has waited in the store's queue returns there at once: the store wakes it.
-    if (hasWaited) {
-      op.note(reason);
-      onLongWait(first.key, this.startTs);
-    } else await op.wait("txnLockFast", reason, 0, Math.min(livesMs, this.#leftMs(call)));
+    // So does one that the store may have turned away because a holder seemed dead.
+    if (last.hasWaited) onLongWait(first.key, this.startTs);
+    if (last.hasWaited || call.liveTxns.some((ts) => !last.liveTxns.includes(ts))) op.note(reason);
+    else await op.wait("txnLockFast", reason, 0, Math.min(livesMs, this.#leftMs(call)));
   }
 
   async #renew(op: Backoffer): Promise<void> {

@@ -194,6 +194,7 @@ export class RaftTxnStorage implements TxnStorage {
     this.scheduler = new TxnScheduler({
       ...shared,
       commitWaits: this.commitWaits,
+      hasWaitingWriter: (key) => manager.hasWaitingWriter(key),
       reservedAs: (startTs) =>
         this.reservedAs.size > 0 ? this.reservedAs.get(startTs) : undefined,
       contention: this.contention,
@@ -336,6 +337,8 @@ export class RaftTxnStorage implements TxnStorage {
     request: RequestOf<K>,
     details: ExecDetails,
   ): Promise<TxnReply<ResultOf<K>>> {
+    // Before the rollback runs: a writer that is still in the queue keeps a shared lock closed.
+    if (request.kind === "pessimisticRollback") this.waits.withdraw(request);
     const needed = this.awaitsCapability(request);
     if (needed === undefined) return this.scheduler.run<K>(ctx, request, details);
     return acquireCapability(this.deps.router, needed).then(

@@ -26,6 +26,7 @@ export interface ProcessContext {
    * replace them (server/link/reserve.ts).
    */
   readonly reservedAs?: ((startTs: bigint) => bigint | undefined) | undefined;
+  readonly hasWaitingWriter?: ((key: Uint8Array) => boolean) | undefined;
   /** Returns a test that holds only for keys without a record from `ts` on; undefined if that is not known. */
   readonly writtenBelow?: ((ts: bigint) => ((key: Uint8Array) => boolean) | undefined) | undefined;
 }

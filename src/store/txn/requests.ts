@@ -194,6 +194,10 @@ export interface AcquirePessimisticLockRequest {
   readonly forUpdateTs: bigint;
   /** Milliseconds; 0 = the server's default, < 0 = do not wait. */
   readonly waitTimeoutMs: number;
+  /** PD's time. With it, the wait ends when the lock in the way expires. */
+  readonly currentMs?: number | undefined;
+  /** Transactions whose primaries the client has found alive. The TTLs of their other locks mean nothing. */
+  readonly liveTxns?: readonly bigint[];
   readonly returnValues: boolean;
   readonly checkExistence: boolean;
   readonly minCommitTs: bigint;

@@ -21,9 +21,14 @@ test("every wait has a cause and ends in time, and the seeds have each case", as
   for (const name of ["long", "givenUp", "thirdRuns", "dead"]) assert.ok(cases.get(name), name);
 });
 
-test("getForUpdate calls that are made together share their timeoutMs", async () => {
-  assert.equal((await runRange(485, 486, ARGS)).filter(isFailure), []);
-});
+for (const [seed, rule] of [
+  [485, "getForUpdate calls that are made together share their timeoutMs"],
+  [734, "no request waits behind a lock that has expired"],
+  [1500, "a writer that gives up opens a shared lock to readers again"],
+] as const)
+  test(rule, async () => {
+    assert.equal((await runRange(seed, seed + 1, ARGS)).filter(isFailure), []);
+  });
 
 test("a seed gives the same events again", async () => {
   const [first, second] = [await runRange(2, 3, ARGS), await runRange(2, 3, ARGS)];

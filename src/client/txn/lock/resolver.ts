@@ -70,13 +70,20 @@ export class LockResolver {
    * wait for the others, ms; 0 if none is left.
    */
   async forWrite(locks: readonly LockView[], op: Backoffer): Promise<number> {
-    let waitMs = Number.POSITIVE_INFINITY;
+    const livesMs = [...(await this.liveAmong(locks, op)).values()];
+    return livesMs.length === 0 ? 0 : livesMs.reduce((a, b) => Math.min(a, b));
+  }
+
+  /** As `forWrite`, but returns by start_ts how long each of the others lives at least, ms. */
+  async liveAmong(locks: readonly LockView[], op: Backoffer): Promise<Map<bigint, number>> {
+    const live = new Map<bigint, number>();
     for (const group of byTxn(locks)) {
-      const status = await this.#ended(group[0] as LockView, 0n, op);
-      if (status.kind === "alive") waitMs = Math.min(waitMs, Math.max(1, status.remainingMs));
+      const [lock] = group as [LockView];
+      const status = await this.#ended(lock, 0n, op);
+      if (status.kind === "alive") live.set(lock.startTs, Math.max(1, status.remainingMs));
       else await this.#finish(group, status, op);
     }
-    return Number.isFinite(waitMs) ? waitMs : 0;
+    return live;
   }
 
   /** Returns the status of the lock's transaction; ends the transaction if it has expired. */

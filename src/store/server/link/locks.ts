@@ -105,7 +105,8 @@ export async function take(call: LockCall, request: AcquirePessimisticLockReques
   const { caller, clock, txn } = call;
   const taken: Taken = { results: [], places: [], forUpdateTs: request.forUpdateTs };
   const { results } = taken;
-  const endMs = request.waitTimeoutMs > 0 ? clock.monotonicMs() + request.waitTimeoutMs : Infinity;
+  const beganMs = clock.monotonicMs();
+  const endMs = request.waitTimeoutMs > 0 ? beganMs + request.waitTimeoutMs : Infinity;
   // Only a command of one key can wait in the queue of that key, and an error of several does not tell whose it is.
   let isAlone = request.returnValues;
   let bytes = 0;
@@ -123,6 +124,7 @@ export async function take(call: LockCall, request: AcquirePessimisticLockReques
       keys,
       isFirstLock: request.isFirstLock && results.length === 0,
       waitTimeoutMs: keys.length === 1 ? waitMs : NO_WAIT,
+      currentMs: request.currentMs && request.currentMs + clock.monotonicMs() - beganMs,
       allowLockWithConflict: true,
       isInOrder: true,
     };

@@ -239,6 +239,8 @@ export function pessimisticLockRequest(
     isFirstLock: request.isFirstLock,
     forUpdateTs: toBigInt(request.forUpdateTs),
     waitTimeoutMs: toNumberSaturating(request.waitTimeout),
+    currentMs: toNumberSaturating(request.currentMs) || undefined,
+    liveTxns: request.liveTxns.map((ts) => toBigInt(ts)),
     returnValues: request.returnValues,
     checkExistence: request.checkExistence,
     minCommitTs: toBigInt(request.minCommitTs),

@@ -10,6 +10,7 @@ import {
   type LockWaitEffect,
   type LockWaitToken,
   lockWaitAnswer,
+  type PessimisticRollbackRequest,
   type ReleasedLock,
   type TxnError,
 } from "../../txn/index.js";
@@ -69,6 +70,12 @@ export class LockWaitDriver implements LockWaits {
     if (this.waiting.size === 0 || locks.length === 0) return;
     const nowMs = this.deps.clock.monotonicMs();
     this.carryOut(nowMs, this.deps.manager.release(nowMs, locks));
+  }
+
+  withdraw(rollback: PessimisticRollbackRequest): void {
+    if (this.waiting.size === 0) return;
+    const nowMs = this.deps.clock.monotonicMs();
+    this.carryOut(nowMs, this.deps.manager.withdraw(nowMs, rollback));
   }
 
   /** Whether requests wait; if none does, new locks need not be reported. */

@@ -225,7 +225,7 @@ export class TxnScheduler {
     members: readonly Member<K>[],
   ): void {
     const { committedTs } = this;
-    const { concurrencyManager, kernels, kv, maxTs, reservedAs } = this.deps;
+    const { concurrencyManager, hasWaitingWriter, kernels, kv, maxTs, reservedAs } = this.deps;
     const ends: (() => void)[] = [];
     const round: Round<K> = {
       changing: [],
@@ -250,6 +250,7 @@ export class TxnScheduler {
           maxTsSynced,
           committedTs,
           reservedAs,
+          hasWaitingWriter,
           writtenBelow,
         };
       };

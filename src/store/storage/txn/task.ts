@@ -31,6 +31,7 @@ export interface SchedulerDeps extends TxnDeps {
   readonly maxTs: Pick<MaxTs, "isSynced" | "leadsSince" | "raise" | "tryRaise">;
   readonly lockWaits: LockWaits;
   readonly reservedAs: (startTs: bigint) => bigint | undefined;
+  readonly hasWaitingWriter: (key: Uint8Array) => boolean;
   readonly commitWaits: CommitWaits;
   readonly contention: ContendedKeys;
   readonly memoryLocks: MemoryLockKeeper;

@@ -4,14 +4,15 @@
  * storage/txn/lock_waits.ts.
  * Source: tikv src/server/lock_manager/{mod,waiter_manager}.rs.
  *
- * A wait ends once, by the first of: the lock's release, its deadline, a deadlock, `cancel`. Its
+ * A wait ends once, by the first of: the lock's release, its deadline, a deadlock, `withdraw`, `cancel`. Its
  * edges, one to each holder of the lock, are removed when it ends. An edge that closed a cycle was
  * never added to the graph.
  */
 import { assert, compareBytes, fingerprint64, MinHeap } from "../../../base/index.js";
-import { keyToRaw, LOCK_TYPE, type Lock } from "../../../format/codec/index.js";
+import { keyToRaw, LOCK_TYPE, type Lock, tsPhysical } from "../../../format/codec/index.js";
 import { holderOf, holdersOf, type ReleasedLock } from "../../mvcc/index.js";
 import type { LockInfo, TxnError, WaitForEntry } from "../errors.js";
+import type { PessimisticRollbackRequest } from "../requests.js";
 import type {
   DeadlockDetector,
   DeadlockFound,
@@ -98,6 +99,13 @@ export class LockManager {
     return this.queues.lengthOf(key);
   }
 
+  /** Whether a request waits for an exclusive lock on an encoded key. */
+  hasWaitingWriter(key: Uint8Array): boolean {
+    return this.queues
+      .entriesOf(key)
+      .some(({ wait }) => wait.request.keys.some((it) => !it.isShared));
+  }
+
   /** When to call `tick` next; undefined = not before the next wait. May be too early. */
   get nextDeadlineMs(): number | undefined {
     return this.dues.peek()?.atMs;
@@ -118,7 +126,8 @@ export class LockManager {
     wait: LockWait,
   ): { readonly token: LockWaitToken; readonly effects: readonly LockWaitEffect[] } {
     const token = this.nextToken++;
-    const deadlineMs = wait.deadlineMs ?? nowMs + this.timeoutMs(wait.request.waitTimeoutMs);
+    const askedMs = wait.deadlineMs ?? nowMs + this.timeoutMs(wait.request.waitTimeoutMs);
+    const deadlineMs = Math.min(askedMs, nowMs + untilExpiryMs(wait));
     const refused = this.waiters.size >= this.options.waitersMax || deadlineMs <= nowMs;
     if (refused) return { token, effects: [answer(token, lockedError(wait.lock))] };
     const waiter = this.add(nowMs, token, wait, deadlineMs);
@@ -178,6 +187,23 @@ export class LockManager {
       waitChain: [...waitChain, edge],
     };
     return [answer(waiter.token, error)];
+  }
+
+  /** Ends the direct calls that wait for the locks which their transaction gives up. */
+  withdraw(
+    nowMs: number,
+    { forUpdateTs, keys, startTs }: PessimisticRollbackRequest,
+  ): readonly LockWaitEffect[] {
+    const effects: LockWaitEffect[] = [];
+    for (const key of keys) {
+      if (this.queues.lengthOf(key) === 0) continue;
+      const waiter = this.digests.get(digest(fingerprint64(keyToRaw(key)), startTs));
+      if (!waiter?.wait.request.isInOrder || waiter.wait.request.forUpdateTs > forUpdateTs)
+        continue;
+      this.end(nowMs, waiter);
+      effects.push(answer(waiter.token, lockedError(waiter.lock)));
+    }
+    return effects;
   }
 
   /** Ends a wait without an answer; does nothing if it is already over. */
@@ -325,6 +351,21 @@ const lockedError = (lock: LockInfo): TxnError => ({ kind: "keyIsLocked", lock }
 function timedOut(nowMs: number, { lock, updatedMs }: Waiter): TxnError {
   if (updatedMs === undefined) return lockedError(lock);
   return lockedError({ ...lock, sinceUpdateMs: Math.max(1, Math.trunc(nowMs - updatedMs)) });
+}
+
+/**
+ * Returns the time until the first holder may be dead. Nobody releases such a lock, and only the client can ask its
+ * primary, so a longer wait would have no cause. Heartbeats prolong only the primary: without `liveTxns` a request
+ * could never wait for another key of a long transaction.
+ */
+function untilExpiryMs({ lock, request: { currentMs, liveTxns } }: LockWait): number {
+  let leftMs = Number.POSITIVE_INFINITY;
+  if (currentMs === undefined) return leftMs;
+  const live = new Set(liveTxns);
+  for (const { startTs, ttl } of holdersOf(lock.lock))
+    if (!live.has(startTs))
+      leftMs = Math.min(leftMs, Number(tsPhysical(startTs) + ttl) - currentMs);
+  return leftMs;
 }
 
 /** Returns the transactions that a request waits for. Its own counts only if no other holds the key. */
