@@ -19,7 +19,7 @@ export const CDC_FIELDS = {
     6,
     1,
     32,
-    "Maximum concurrent incremental scans of new subscriptions; the others wait.",
+    "Maximum concurrent incremental scans of new subscriptions, and as many short ones; the others wait.",
   ),
   "cdc.incremental-scan-concurrency-limit": int(
     10_000,

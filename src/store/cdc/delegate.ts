@@ -23,12 +23,15 @@ import {
   type FeedKey,
   feedKeyOf,
   isChange,
+  rawChangeOf,
+  txnChangeOf,
   type WriteVersion,
   writeVersionOf,
 } from "./records.js";
 import { commitRow, rawRow, rollbackRow, rowAtHand } from "./rows.js";
 import { SpanIndex } from "./span_index.js";
 import type { Subscription } from "./subscription.js";
+import { KeySummary } from "./summary.js";
 import type { FeedRow } from "./types.js";
 
 /** In a write batch, the byte of the column family and the data prefix precede each key. */
@@ -37,6 +40,7 @@ const DATA_PREFIX = 0x7a;
 
 export class FeedDelegate {
   readonly locks: FeedLockTable;
+  readonly summaries: Readonly<Record<"txn" | "raw", KeySummary>>;
   private readonly txnSubscriptions = new SpanIndex<Subscription>();
   private readonly rawSubscriptions = new SpanIndex<Subscription>();
   private rawCount = 0;
@@ -48,8 +52,22 @@ export class FeedDelegate {
   constructor(
     private index: number,
     quota: FeedQuota,
+    summaryQuota: FeedQuota,
   ) {
     this.locks = new FeedLockTable(quota);
+    this.summaries = { txn: new KeySummary(summaryQuota), raw: new KeySummary(summaryQuota) };
+  }
+
+  /** Returns whether it is known to have taken all writes up to an index. */
+  hasTaken(index: number): boolean {
+    return index <= this.index;
+  }
+
+  /** Gives its memory back. */
+  close(): void {
+    this.locks.close();
+    this.summaries.txn.clear();
+    this.summaries.raw.clear();
   }
 
   /** Lets a subscription begin with a snapshot that holds the entries up to `appliedIndex`. */
@@ -86,8 +104,14 @@ export class FeedDelegate {
       bytes.subarray(at + KEY_PREFIX_BYTES, end);
     batch.visit({
       put: (at, end, valueAt, valueEnd) => {
-        if (!isInLoad)
-          this.onPut(entry, bytes[at] as number, keyOf(at, end), bytes.subarray(valueAt, valueEnd));
+        const cf = bytes[at] as number;
+        const key = keyOf(at, end);
+        const value = bytes.subarray(valueAt, valueEnd);
+        if (cf === CF_PREFIX.default) this.summarizeRaw(key, value);
+        if (!isInLoad) this.onPut(entry, cf, key, value);
+        // A load makes no live rows, but later scans must find its versions.
+        else if (cf === CF_PREFIX.write && this.summaries.txn.needsWrites)
+          this.summarizeTxn(writeVersionOf(key, value));
       },
       delete: (at, end) => {
         // A bulk load writes versions of any past timestamp, which may be resolved already.
@@ -104,6 +128,18 @@ export class FeedDelegate {
     return entry;
   }
 
+  private summarizeTxn(version: WriteVersion | undefined): void {
+    const { txn } = this.summaries;
+    const change = txn.needsWrites ? txnChangeOf(version) : undefined;
+    if (change !== undefined) txn.onWrite(change);
+  }
+
+  private summarizeRaw(key: Uint8Array, value: Uint8Array): void {
+    const { raw } = this.summaries;
+    if (raw.needsWrites && keyModeOf(API_VERSION.V2, key) === "raw")
+      raw.onWrite(rawChangeOf(key, value));
+  }
+
   private onPut(entry: EntryRows, cf: number, key: Uint8Array, value: Uint8Array): void {
     if (cf === CF_PREFIX.lock) {
       const lock = changeLockOf(key, value);
@@ -111,6 +147,7 @@ export class FeedDelegate {
       else this.onLock(entry, lock);
     } else if (cf === CF_PREFIX.write) {
       const version = writeVersionOf(key, value);
+      this.summarizeTxn(version);
       if (version !== undefined) this.onVersion(entry, version);
     } else if (cf === CF_PREFIX.default) {
       const isRaw = this.rawCount > 0 && keyModeOf(API_VERSION.V2, key) === "raw";

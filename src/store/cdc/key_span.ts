@@ -2,7 +2,7 @@
  * Encoded keys as strings with one character for each byte. They sort as the bytes do, compare
  * faster, and can be the keys of a Map.
  */
-import { compareBytes, type KeyRange, latin1 } from "../../base/index.js";
+import { compareBytes, EMPTY_BYTES, type KeyRange, latin1 } from "../../base/index.js";
 import { keyFromRaw } from "../../format/codec/index.js";
 import type { Region } from "../../format/region/index.js";
 
@@ -17,6 +17,13 @@ const AFTER_ALL_KEYS = "\u0100";
 
 export function textSpanOf({ start, end }: KeyRange): TextSpan {
   return { start: latin1(start), end: end.length === 0 ? AFTER_ALL_KEYS : latin1(end) };
+}
+
+export function keyRangeOf({ start, end }: TextSpan): KeyRange {
+  return {
+    start: Buffer.from(start, "latin1"),
+    end: end === AFTER_ALL_KEYS ? EMPTY_BYTES : Buffer.from(end, "latin1"),
+  };
 }
 
 export function spanHolds({ start, end }: TextSpan, key: string): boolean {

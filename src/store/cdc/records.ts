@@ -2,8 +2,10 @@
  * Reads stored records for the feed. With API V1, raw requests can put any bytes into any column
  * family. What is no record of a transaction is passed over, so that it cannot stop a feed for good.
  */
-import { TikvError } from "../../base/index.js";
+import { LOGICAL_BITS, latin1, TikvError, U64_MAX } from "../../base/index.js";
 import {
+  API_VERSION,
+  decodeRawValue,
   keySplitTs,
   keyToRaw,
   LOCK_TYPE,
@@ -31,6 +33,14 @@ export interface WriteVersion {
   readonly key: FeedKey;
   readonly ts: bigint;
   readonly write: Write;
+}
+
+/** A Put or Delete of an encoded key. */
+export interface KeyChange {
+  readonly key: string;
+  readonly commitTs: bigint;
+  /** 0n means never. */
+  readonly expiresTs: bigint;
 }
 
 function unlessForeign<T>(parse: () => T): T | undefined {
@@ -68,6 +78,24 @@ export function writeVersionOf(
 
 export function isChange({ type }: Write): boolean {
   return type === WRITE_TYPE.put || type === WRITE_TYPE.delete;
+}
+
+/** Returns the expiry of a raw value, which is stored in seconds, as a timestamp. */
+export function rawExpiresTs(seconds = 0n): bigint {
+  const expiresTs = (seconds * 1000n) << LOGICAL_BITS;
+  return expiresTs > U64_MAX ? U64_MAX : expiresTs;
+}
+
+export function txnChangeOf(version: WriteVersion | undefined): KeyChange | undefined {
+  if (version === undefined || !isChange(version.write)) return undefined;
+  const { key, ts, write } = version;
+  return { key: latin1(key.encoded), commitTs: ts, expiresTs: write.expiresTs };
+}
+
+export function rawChangeOf(versioned: Uint8Array, stored: Uint8Array): KeyChange {
+  const { key, ts } = keySplitTs(versioned);
+  const { expireTs } = decodeRawValue(API_VERSION.V2, stored);
+  return { key: latin1(key), commitTs: ts, expiresTs: rawExpiresTs(expireTs) };
 }
 
 /** Returns the timestamp at which the transaction of a lock has last seen its key. */

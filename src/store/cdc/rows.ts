@@ -3,7 +3,7 @@
  * view would keep a whole log entry or block alive, which no quota counts.
  * Source: tikv components/cdc/src/{delegate,old_value}.rs.
  */
-import { EMPTY_BYTES, LOGICAL_BITS, U64_MAX } from "../../base/index.js";
+import { EMPTY_BYTES } from "../../base/index.js";
 import {
   API_VERSION,
   decodeRawValue,
@@ -15,7 +15,13 @@ import {
   type Write,
 } from "../../format/codec/index.js";
 import { MvccReader, type MvccSnapshot, Statistics } from "../mvcc/index.js";
-import { type ChangeLock, type FeedKey, readTsOf, type WriteVersion } from "./records.js";
+import {
+  type ChangeLock,
+  type FeedKey,
+  rawExpiresTs,
+  readTsOf,
+  type WriteVersion,
+} from "./records.js";
 import type { FeedRow, FeedValue } from "./types.js";
 
 /** What a row takes in memory besides its keys and values, bytes. */
@@ -85,9 +91,8 @@ export function rowAtHand(version: WriteVersion, longValue?: Uint8Array): FeedRo
 
 /** Returns the value in a stored version of a raw key; undefined for a deletion. */
 function rawValueOf(stored: Uint8Array): FeedValue | undefined {
-  const { expireTs = 0n, isDelete, value } = decodeRawValue(API_VERSION.V2, stored);
-  const expiresTs = (expireTs * 1000n) << LOGICAL_BITS;
-  return isDelete ? undefined : owned(value, expiresTs > U64_MAX ? U64_MAX : expiresTs);
+  const { expireTs, isDelete, value } = decodeRawValue(API_VERSION.V2, stored);
+  return isDelete ? undefined : owned(value, rawExpiresTs(expireTs));
 }
 
 /** Makes the rows that need reads. Close it before its snapshot. */

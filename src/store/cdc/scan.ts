@@ -1,6 +1,6 @@
 /**
- * The scans of a snapshot, in bounded steps: the locks of a region for its table, and the incremental
- * scan, which finds what a subscription has missed since its checkpoint. That goes by key; for one key
+ * The scans of a snapshot, in bounded steps: the locks of a region for its table, a block for its summary, and the
+ * incremental scan, which finds what a subscription has missed since its checkpoint. That goes by key; for one key
  * the lock comes first, then the versions from the newest on.
  * Source: tikv components/cdc/src/initializer.rs, storage/mvcc/reader/scanner/forward.rs.
  */
@@ -14,13 +14,25 @@ import {
   TS_SUFFIX_BYTES,
 } from "../../format/codec/index.js";
 import { EntryCursor, type MvccCf, type MvccSnapshot, Statistics } from "../mvcc/index.js";
+import { keyRangeOf, type TextSpan } from "./key_span.js";
 import { type FeedLockTable, type TrackedLock, trackedLock } from "./lock_table.js";
-import { changeLockOf, feedKeyOf, isChange, writeVersionOf } from "./records.js";
+import {
+  changeLockOf,
+  feedKeyOf,
+  isChange,
+  type KeyChange,
+  rawChangeOf,
+  txnChangeOf,
+  writeVersionOf,
+} from "./records.js";
 import { RowBuilder, rawRow, rowBytes } from "./rows.js";
 import type { Subscription } from "./subscription.js";
+import { BLOCK_KEYS, type ScanPart } from "./summary.js";
 import type { FeedRow } from "./types.js";
 
 const FIRST_BLOCK = 16;
+/** Opening the cursor for a part of a scan counts as reading so many entries. */
+const ENTRIES_PER_PART = 8;
 /** In API V2, raw keys are those that begin with "r". */
 const RAW_KEYS: KeyRange = { start: Uint8Array.of(0x72), end: Uint8Array.of(0x73) };
 
@@ -70,7 +82,11 @@ function entryBytes({ key, value }: EntryCursor): number {
 /** Moves a cursor from a version past all older ones of its key. */
 function skipOlderVersions(cursor: EntryCursor): void {
   const key = keyTruncateTs(cursor.key);
-  if (cursor.next() && isVersionOf(cursor.key, key)) cursor.seek(nextKey(keyAppendTs(key, 0n)));
+  if (cursor.next() && isVersionOf(cursor.key, key)) cursor.seek(versionsOf(key).end);
+}
+
+function versionsOf(key: Uint8Array): KeyRange {
+  return { start: key, end: nextKey(keyAppendTs(key, 0n)) };
 }
 
 /** Loads the locks of a region into its table. */
@@ -107,47 +123,138 @@ export class LockLoad implements FeedScan {
   }
 }
 
-/** What a scan has yet to read; undefined: nothing. */
+interface SurveyTask {
+  readonly gap: TextSpan;
+  readonly isRaw: boolean;
+  /** Keys that have had no value since then may be left out. */
+  readonly sinceTs: bigint;
+}
+
+/** Finds the newest change of each key for the first block of a gap in a summary. */
+export class BlockSurvey implements FeedScan {
+  private readonly changes: KeyChange[] = [];
+  private rest: KeyRange;
+
+  constructor(
+    private readonly snapshot: MvccSnapshot,
+    private readonly task: SurveyTask,
+    private readonly onBlock: (end: string, changes: readonly KeyChange[]) => void,
+  ) {
+    const keys = keyRangeOf(task.gap);
+    this.rest = task.isRaw ? rawPartOf(keys) : keys;
+  }
+
+  read(maxEntries: number, maxBytes: number): ScanStep {
+    const { gap, isRaw, sinceTs } = this.task;
+    const cursor = isRaw
+      ? openCursor(this.snapshot, "default", this.rest)
+      : openCursor(this.snapshot, "write", this.rest, sinceTs);
+    try {
+      cursor.seekToFirst();
+      const found: KeyChange[] = [];
+      let readBytes = 0;
+      let end: string | undefined;
+      for (let left = maxEntries; cursor.valid && left > 0 && readBytes < maxBytes; left--) {
+        readBytes += entryBytes(cursor);
+        const { key, value } = cursor;
+        const change = isRaw ? rawChangeOf(key, value) : txnChangeOf(writeVersionOf(key, value));
+        if (change === undefined) cursor.next();
+        else if (this.changes.length + found.length === BLOCK_KEYS) {
+          end = change.key;
+          break;
+        } else {
+          found.push(change);
+          skipOlderVersions(cursor);
+        }
+      }
+      const rest = end === undefined ? restOf(cursor, this.rest) : undefined;
+      const apply = (): void => {
+        this.changes.push(...found);
+        if (rest === undefined) this.onBlock(end ?? gap.end, this.changes);
+        else this.rest = rest;
+      };
+      return { readBytes, sentBytes: 0, isComplete: rest === undefined, apply };
+    } finally {
+      cursor.close();
+    }
+  }
+}
+
+/** What a scan has yet to read of one part; undefined: nothing. */
 interface Unread {
   readonly versions: KeyRange | undefined;
   /** Only for a subscription that gets prewrites. */
   readonly locks: KeyRange | undefined;
+  /** See openCursor. */
+  readonly deadBy: bigint | undefined;
 }
 
 interface FoundRows extends Omit<ScanStep, "apply"> {
   readonly rows: readonly FeedRow[];
   readonly unread: Unread;
+  readonly entriesLeft: number;
 }
 
 /** Sends a subscription the rows of a snapshot, and then says that it is initialized. */
 export class IncrementalScan implements FeedScan {
-  private unread: Unread;
+  private parts: readonly ScanPart[];
+  private partsDone = 0;
+  /** The rest of the next part, once that is begun. */
+  private unread: Unread | undefined;
 
   constructor(
     private readonly snapshot: MvccSnapshot,
     private readonly subscription: Subscription,
   ) {
-    const { keys, request } = subscription;
-    this.unread = {
-      versions: request.isRaw ? rawPartOf(keys) : keys,
-      locks: !request.isRaw && !request.isWatch ? keys : undefined,
-    };
+    this.parts = [subscription.span];
+  }
+
+  /** Makes it read only these parts of its range. Call it before the first step. */
+  limitTo(parts: readonly ScanPart[]): void {
+    this.parts = parts;
   }
 
   read(maxEntries: number, maxBytes: number): ScanStep {
-    const { subscription } = this;
-    const walk = new RowWalk(this.snapshot, subscription, this.unread);
-    try {
-      const { rows, unread, ...step } = walk.take(maxEntries, maxBytes);
-      const apply = (): void => {
-        this.unread = unread;
-        subscription.send(rows);
-        if (step.isComplete) subscription.initialize();
-      };
-      return { apply, ...step };
-    } finally {
-      walk.close();
+    const { parts, subscription } = this;
+    let { partsDone, unread } = this;
+    const rows: FeedRow[] = [];
+    let [left, readBytes, sentBytes] = [maxEntries, 0, 0];
+    for (let part = parts[partsDone]; part !== undefined; part = parts[partsDone]) {
+      const walk = new RowWalk(this.snapshot, subscription, unread ?? this.allOf(part));
+      try {
+        const found = walk.take(left, maxBytes - Math.max(readBytes, sentBytes));
+        rows.push(...found.rows);
+        readBytes += found.readBytes;
+        sentBytes += found.sentBytes;
+        left = found.entriesLeft - ENTRIES_PER_PART;
+        unread = found.isComplete ? undefined : found.unread;
+      } finally {
+        walk.close();
+      }
+      if (unread !== undefined) break;
+      partsDone++;
+      if (left <= 0 || Math.max(readBytes, sentBytes) >= maxBytes) break;
     }
+    const isComplete = partsDone === parts.length;
+    const apply = (): void => {
+      this.partsDone = partsDone;
+      this.unread = unread;
+      subscription.send(rows);
+      if (isComplete) subscription.initialize();
+    };
+    return { apply, readBytes, sentBytes, isComplete };
+  }
+
+  private allOf(part: ScanPart): Unread {
+    const { request } = this.subscription;
+    const isKey = typeof part === "string";
+    const keys = isKey ? versionsOf(Buffer.from(part, "latin1")) : keyRangeOf(part);
+    return {
+      versions: request.isRaw ? rawPartOf(keys) : keys,
+      locks: !request.isRaw && !request.isWatch ? keys : undefined,
+      // A single key may be read for the newest version of the range, even if that is a deletion.
+      deadBy: request.isWatch && !request.isRaw && !isKey ? request.checkpointTs : undefined,
+    };
   }
 }
 
@@ -162,11 +269,9 @@ class RowWalk {
     private readonly subscription: Subscription,
     private readonly from: Unread,
   ) {
-    const { checkpointTs, isRaw, isWatch } = subscription.request;
-    const cf = isRaw ? "default" : "write";
-    const deadBy = isWatch && !isRaw ? checkpointTs : undefined;
+    const cf = subscription.request.isRaw ? "default" : "write";
     this.reader = new RowBuilder(snapshot);
-    this.versions = from.versions && openCursor(snapshot, cf, from.versions, deadBy);
+    this.versions = from.versions && openCursor(snapshot, cf, from.versions, from.deadBy);
     this.locks = from.locks && openCursor(snapshot, "lock", from.locks);
   }
 
@@ -176,7 +281,8 @@ class RowWalk {
     const rows: FeedRow[] = [];
     let [readBytes, sentBytes] = [0, 0];
     let cursor = this.nextCursor();
-    for (let left = maxEntries; cursor !== undefined && left > 0; left--) {
+    let entriesLeft = maxEntries;
+    for (; cursor !== undefined && entriesLeft > 0; entriesLeft--) {
       readBytes += entryBytes(cursor);
       const row = cursor === this.locks ? this.takeLock(cursor) : this.takeVersion(cursor);
       if (row !== undefined) {
@@ -189,8 +295,9 @@ class RowWalk {
     const unread = {
       versions: restOf(this.versions, this.from.versions),
       locks: restOf(this.locks, this.from.locks),
+      deadBy: this.from.deadBy,
     };
-    return { rows, unread, readBytes, sentBytes, isComplete: cursor === undefined };
+    return { rows, unread, entriesLeft, readBytes, sentBytes, isComplete: cursor === undefined };
   }
 
   close(): void {

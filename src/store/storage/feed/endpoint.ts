@@ -11,6 +11,7 @@ import {
   type KeyRange,
   type Logger,
   type MetricsRegistry,
+  MIB,
   type Timers,
 } from "../../../base/index.js";
 import type { BatchRecords } from "../../../engine/index.js";
@@ -58,6 +59,8 @@ export interface ChangeFeedDeps extends Pick<FeedAdvanceDeps, "causalTs" | "reso
 const SUBSCRIPTION_OVERHEAD_BYTES = 1024;
 /** A stream whose client has taken nothing for so long is ended, ms. */
 const STALLED_MAX_MS = 5 * 60_000;
+/** The summaries of all regions. A million keys take about 0.5 MiB, and up to 5 MiB under writes. */
+const SUMMARIES_MAX_BYTES = 64 * MIB;
 const CONGESTED: FeedEnd = { type: "congested" };
 
 /** A subscription holds its bounds as user keys, encoded, and as text. */
@@ -83,6 +86,7 @@ export class ChangeFeed {
   private readonly regions = new Map<number, WatchedRegion>();
   private readonly feeds = new Map<Subscription, Feed>();
   private readonly quota: FeedQuota;
+  private readonly summaryQuota = new FeedQuota(SUMMARIES_MAX_BYTES);
   private readonly metrics: FeedMetrics;
   private readonly scans: FeedScans;
   private readonly liveRows: LiveRows;
@@ -150,6 +154,7 @@ export class ChangeFeed {
       ...deps,
       metrics,
       quota,
+      summaryQuota: this.summaryQuota,
       tap: (region, done) => {
         const tap = (index: number, batch: BatchRecords): void =>
           this.onWrite(region, index, batch);
@@ -296,6 +301,7 @@ export class ChangeFeed {
    * longest queue, or those of the region with the most locks. A slow client does not harm others.
    */
   private relieve(): void {
+    if (this.summaryQuota.isExceeded) this.clearLargestSummary();
     while (this.quota.isExceeded) {
       const stream = largest(this.streams, ({ channel }) => channel.queuedBytes);
       const region = largest(
@@ -310,6 +316,13 @@ export class ChangeFeed {
       // than the quota gets through.
       else return;
     }
+  }
+
+  private clearLargestSummary(): void {
+    const summaries = [...this.regions.values()].flatMap(({ delegate }) =>
+      delegate === undefined ? [] : Object.values(delegate.summaries),
+    );
+    largest(summaries, ({ sizeBytes }) => sizeBytes)?.item.clear();
   }
 
   private fail(region: WatchedRegion, error: unknown): void {
@@ -337,7 +350,7 @@ export class ChangeFeed {
     if (region.feeds.size > 0) return;
     const { regionId } = region.peer;
     this.regions.delete(regionId);
-    region.delegate?.locks.close();
+    region.delegate?.close();
     region.delegate = undefined;
     if (region.stage !== "untapped") this.deps.router.tapWrites?.(regionId, undefined, () => {});
   }

@@ -7,6 +7,9 @@
  *
  * Then each subscription takes a snapshot of its own. It scans that, and gets the live rows of the
  * entries above its index, so that no entry is missed or taken twice.
+ *
+ * A watch scans only what the region's summary does not rule out. Short and long scans have separate places. A watch
+ * begins with the short ones, and gives its place up if it needs a survey (surveys.ts) or has much to read.
  * Source: tikv components/cdc/src/initializer.rs.
  */
 import { type Clock, MIB, type Timers } from "../../../base/index.js";
@@ -17,12 +20,14 @@ import {
   serverIsBusy,
 } from "../../../format/region/index.js";
 import {
+  BLOCK_KEYS_MAX,
   FeedDelegate,
   type FeedEnd,
   type FeedQuota,
   type FeedRequest,
   type FeedScan,
   IncrementalScan,
+  type KeySummary,
   LockLoad,
   type ScanStep,
 } from "../../cdc/index.js";
@@ -33,7 +38,8 @@ import type { RegionSnapshot } from "../region/kv_engine.js";
 import type { RaftKv } from "../region/raft_kv.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
 import type { FeedMetrics } from "./metrics.js";
-import type { Feed, WatchedRegion } from "./state.js";
+import { closeScan, type Feed, type OpenScan, type WatchedRegion } from "./state.js";
+import { Surveys } from "./surveys.js";
 
 /** A scan waits while its stream has this many bytes queued, or its share of the quota. */
 const QUEUED_BYTES_MAX = 4 * MIB;
@@ -47,11 +53,12 @@ export interface FeedScansDeps {
   readonly causalTs: Pick<CausalTs, "passedTs" | "refresh">;
   readonly gcSafePoint: { readonly value: bigint };
   readonly quota: FeedQuota;
+  readonly summaryQuota: FeedQuota;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly metrics: FeedMetrics;
   readonly scheduler: JobScheduler;
-  /** Has the writes of a region passed to its delegate, and calls back when none can be missed. */
+  /** Has the writes of a region passed to its delegate, and calls back when all earlier ones are done. */
   tap(region: WatchedRegion, done: () => void): void;
   finish(feed: Feed, end: FeedEnd): void;
   /** Ends the subscriptions of a region whose data cannot be read. */
@@ -61,18 +68,20 @@ export interface FeedScansDeps {
   relieve(): void;
 }
 
-/** A scan with the snapshot that it reads. */
-interface Reading {
-  readonly snapshot: RegionSnapshot;
-  readonly scan: FeedScan;
-  /** Cancels the step that is under way, if there is one. */
-  cancel: (() => void) | undefined;
+/** The scans of one length. */
+interface Lane {
+  /** In the order of their arrival. */
+  readonly waiting: Set<Feed>;
+  runningCount: number;
 }
 
 /** A subscription that has a place. */
 interface Job {
+  readonly lane: Lane;
   readonly startedMs: number;
-  reading: Reading | undefined;
+  reading: OpenScan | undefined;
+  /** Whether it waits for the summary to get the last writes of its snapshot. */
+  awaitsWrites: boolean;
   /** Only a subscription of raw keys has something to ask PD. */
   pd: "unasked" | "asked" | "answered";
   /** Since when it waits for its client to read. */
@@ -80,11 +89,14 @@ interface Job {
 }
 
 export class FeedScans {
-  /** In the order of their requests. */
-  private readonly waiting = new Set<Feed>();
+  private readonly short: Lane = { waiting: new Set(), runningCount: 0 };
+  private readonly long: Lane = { waiting: new Set(), runningCount: 0 };
+  private readonly surveys: Surveys;
+  /** A watch waits for one survey at most. It scans what the summary has lost since. */
+  private readonly surveyed = new WeakSet<Feed>();
   private readonly running = new Map<Feed, Job>();
   /** The locks that are being loaded. Any job of the region carries that on. */
-  private readonly loads = new Map<WatchedRegion, Reading>();
+  private readonly loads = new Map<WatchedRegion, OpenScan>();
   private readonly queuedBytesMax: number;
   private readonly readLimit: RateLimiter;
   private readonly sendLimit: RateLimiter;
@@ -98,24 +110,38 @@ export class FeedScans {
     this.queuedBytesMax = Math.min(QUEUED_BYTES_MAX, share);
     this.readLimit = new RateLimiter(options.scanBytesPerSecond, deps);
     this.sendLimit = new RateLimiter(options.fetchBytesPerSecond, deps);
+    this.surveys = new Surveys(options.scanConcurrency, {
+      open: (region, scanOf) =>
+        this.open(region, (snapshot) => scanOf(new TxnSnapshot(snapshot, false))),
+      step: (region, reading, onComplete) => this.step(region, reading, onComplete),
+      fail: deps.fail,
+      onSurveyed: (feed) => {
+        this.surveyed.add(feed);
+        this.add(feed);
+      },
+    });
   }
 
   get counts(): { readonly waiting: number; readonly running: number } {
-    return { waiting: this.waiting.size, running: this.running.size };
+    const waiting = this.short.waiting.size + this.long.waiting.size + this.surveys.feedsCount;
+    return { waiting, running: this.running.size };
   }
 
   get isFull(): boolean {
-    return this.waiting.size + this.running.size >= this.options.scansMax;
+    return this.counts.waiting + this.running.size >= this.options.scansMax;
   }
 
   add(feed: Feed): void {
-    this.waiting.add(feed);
+    (usesSummary(feed.subscription.request) ? this.short : this.long).waiting.add(feed);
     this.wake();
   }
 
   /** Forgets a subscription that has ended, and closes its snapshot. */
   remove(feed: Feed): void {
-    if (this.waiting.delete(feed) || !this.running.has(feed)) return;
+    this.short.waiting.delete(feed);
+    this.long.waiting.delete(feed);
+    if (this.surveys.remove(feed)) this.wake();
+    if (!this.running.has(feed)) return;
     this.deps.metrics.scans.aborted++;
     this.release(feed);
     // No snapshot stays open without a place. The next job of the region loads the locks anew.
@@ -125,7 +151,7 @@ export class FeedScans {
 
   /** Lets the scans go on, when the limits of speed allow it. */
   wake(): void {
-    if (this.isScheduled || this.waiting.size + this.running.size === 0) return;
+    if (this.isScheduled || this.counts.waiting + this.running.size === 0) return;
     this.isScheduled = true;
     const run = (): void => {
       this.isScheduled = false;
@@ -144,8 +170,10 @@ export class FeedScans {
     const blocked = [...this.running].filter(
       ([, { blockedMs = nowMs }]) => nowMs - blockedMs >= BLOCKED_MAX_MS,
     );
-    if (blocked.length === 0 || ![...this.waiting].some((feed) => !this.isBlocked(feed))) return;
-    for (const [feed] of blocked) this.deps.finish(feed, { type: "congested" });
+    for (const [feed, { lane }] of blocked) {
+      if ([...lane.waiting].some((other) => !this.isBlocked(other)))
+        this.deps.finish(feed, { type: "congested" });
+    }
   }
 
   private isBlocked({ subscription }: Feed): boolean {
@@ -154,25 +182,32 @@ export class FeedScans {
 
   /** Gives free places away, and lets each job make one step. */
   private pump(): void {
-    const { clock } = this.deps;
-    for (const feed of this.waiting) {
-      if (this.running.size >= this.options.scanConcurrency) break;
-      if (this.isBlocked(feed)) continue;
-      this.waiting.delete(feed);
-      const startedMs = clock.monotonicMs();
-      this.running.set(feed, {
-        startedMs,
-        reading: undefined,
-        pd: feed.subscription.request.isRaw ? "unasked" : "answered",
-        blockedMs: undefined,
-      });
-    }
+    this.admit(this.short);
+    this.admit(this.long);
     for (const [feed, job] of this.running) {
       try {
         this.proceed(feed, job);
       } catch (error) {
         this.deps.fail(feed.region, error);
       }
+    }
+    this.surveys.pump();
+  }
+
+  private admit(lane: Lane): void {
+    for (const feed of lane.waiting) {
+      if (lane.runningCount >= this.options.scanConcurrency) break;
+      if (this.isBlocked(feed)) continue;
+      lane.waiting.delete(feed);
+      lane.runningCount++;
+      this.running.set(feed, {
+        lane,
+        startedMs: this.deps.clock.monotonicMs(),
+        reading: undefined,
+        awaitsWrites: false,
+        pd: feed.subscription.request.isRaw ? "unasked" : "answered",
+        blockedMs: undefined,
+      });
     }
   }
 
@@ -183,8 +218,8 @@ export class FeedScans {
       return;
     }
     job.blockedMs = undefined;
-    job.reading ??= this.begin(feed);
-    if (job.reading === undefined) return;
+    job.reading ??= this.begin(feed, job);
+    if (job.reading === undefined || job.awaitsWrites) return;
     this.step(feed.region, job.reading, () => {
       this.deps.metrics.onScanned(this.deps.clock.monotonicMs() - job.startedMs);
       this.release(feed);
@@ -206,15 +241,16 @@ export class FeedScans {
       this.step(region, load, () => {
         region.stage = "ready";
         this.loads.delete(region);
-        close(load);
+        closeScan(load);
       });
     }
     return false;
   }
 
-  private beginLoad(region: WatchedRegion): Reading {
+  private beginLoad(region: WatchedRegion): OpenScan {
     const load = this.open(region, (snapshot) => {
-      region.delegate = new FeedDelegate(snapshot.appliedIndex(), this.deps.quota);
+      const { quota, summaryQuota } = this.deps;
+      region.delegate = new FeedDelegate(snapshot.appliedIndex(), quota, summaryQuota);
       return new LockLoad(new TxnSnapshot(snapshot, false), region.delegate.locks);
     });
     this.loads.set(region, load);
@@ -225,8 +261,8 @@ export class FeedScans {
     const load = this.loads.get(region);
     if (load === undefined) return;
     this.loads.delete(region);
-    close(load);
-    region.delegate?.locks.close();
+    closeScan(load);
+    region.delegate?.close();
     region.delegate = undefined;
   }
 
@@ -260,8 +296,8 @@ export class FeedScans {
     return isFresh ? undefined : serverIsBusy(NO_TIMESTAMP);
   }
 
-  /** Takes the snapshot of a subscription; undefined if that is refused. */
-  private begin(feed: Feed): Reading | undefined {
+  /** Takes the snapshot of a subscription; undefined if that is refused, or has to wait elsewhere. */
+  private begin(feed: Feed, job: Job): OpenScan | undefined {
     const { region, subscription } = feed;
     const collectedTs = this.deps.gcSafePoint.value;
     const lostTs = subscription.request.isRaw ? this.deps.kv.rawHistory.lostTs : 0n;
@@ -273,13 +309,44 @@ export class FeedScans {
         return undefined;
       }
     }
+    const { request, span } = subscription;
+    const summaries = usesSummary(request) ? region.delegate?.summaries : undefined;
+    const summary = summaries?.[request.isRaw ? "raw" : "txn"];
+    const planner = summary?.planner(span, request.checkpointTs);
+    const plan = planner?.();
+    if (summary && plan && job.lane === this.short && this.divert(feed, summary, plan.keysCount))
+      return undefined;
     return this.open(region, (snapshot) => {
-      region.delegate?.attach(subscription, snapshot.appliedIndex());
-      return new IncrementalScan(new TxnSnapshot(snapshot, false), subscription);
+      const index = snapshot.appliedIndex();
+      region.delegate?.attach(subscription, index);
+      const scan = new IncrementalScan(new TxnSnapshot(snapshot, false), subscription);
+      if (plan && region.delegate?.hasTaken(index)) scan.limitTo(plan.parts);
+      else if (planner) {
+        // The engine shows a write before the tap gets it. Such a write makes no live row, because the snapshot
+        // has it, and a plan made now would skip its key. So the plan waits until the tap has caught up.
+        job.awaitsWrites = true;
+        this.deps.tap(region, () => {
+          scan.limitTo(planner().parts);
+          job.awaitsWrites = false;
+          this.wake();
+        });
+      }
+      return scan;
     });
   }
 
-  private open({ peer }: WatchedRegion, scanOf: (snapshot: RegionSnapshot) => FeedScan): Reading {
+  /** Takes the place of a watch whose scan is not known to be short, and returns whether it has. */
+  private divert(feed: Feed, summary: KeySummary, keysCount: number): boolean {
+    const { request, span } = feed.subscription;
+    if (!this.surveyed.has(feed) && summary.firstGap(span, request.checkpointTs) !== undefined)
+      this.surveys.add(feed, summary);
+    else if (keysCount > BLOCK_KEYS_MAX) this.long.waiting.add(feed);
+    else return false;
+    this.release(feed);
+    return true;
+  }
+
+  private open({ peer }: WatchedRegion, scanOf: (snapshot: RegionSnapshot) => FeedScan): OpenScan {
     const snapshot = this.deps.kv.snapshot(peer);
     try {
       return { snapshot, scan: scanOf(snapshot), cancel: undefined };
@@ -290,7 +357,7 @@ export class FeedScans {
   }
 
   /** Begins a step of a scan, unless one is under way. */
-  private step(region: WatchedRegion, reading: Reading, onComplete: () => void): void {
+  private step(region: WatchedRegion, reading: OpenScan, onComplete: () => void): void {
     const { fail, metrics, relieve, scheduler } = this.deps;
     const { scan, snapshot } = reading;
     const read = ({ bytes, items }: Portion): ScanStep =>
@@ -314,14 +381,15 @@ export class FeedScans {
   }
 
   private release(feed: Feed): void {
-    const reading = this.running.get(feed)?.reading;
+    const { lane, reading } = this.running.get(feed) as Job;
+    lane.runningCount--;
     this.running.delete(feed);
-    if (reading !== undefined) close(reading);
+    if (reading !== undefined) closeScan(reading);
     this.wake();
   }
 }
 
-function close({ cancel, snapshot }: Reading): void {
-  cancel?.();
-  snapshot.close();
+/** A log has one watch for all keys, for which a summary would only add to the cost of each write. */
+function usesSummary({ isForLog, isWatch, standing }: FeedRequest): boolean {
+  return isWatch && isForLog !== true && standing !== "all";
 }

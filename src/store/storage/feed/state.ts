@@ -1,8 +1,9 @@
 /** The subscriptions of a store, by region and by request. The parts of the driver share these. */
 
 import type { KeyRange } from "../../../base/index.js";
-import type { FeedDelegate, Resolution, Subscription } from "../../cdc/index.js";
+import type { FeedDelegate, FeedScan, Resolution, Subscription } from "../../cdc/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
+import type { RegionSnapshot } from "../region/kv_engine.js";
 import type { LeaderSet } from "../resolved_ts/leader_set.js";
 
 /** A region with subscriptions. It lasts for one term of its leader and one version of its epoch. */
@@ -55,4 +56,17 @@ export interface Feed {
   readonly group: FeedGroup;
   /** Removes it from its stream. */
   readonly unlist: () => void;
+}
+
+/** A scan with the snapshot that it reads. */
+export interface OpenScan {
+  readonly snapshot: RegionSnapshot;
+  readonly scan: FeedScan;
+  /** Cancels the step that is under way, if there is one. */
+  cancel: (() => void) | undefined;
+}
+
+export function closeScan({ cancel, snapshot }: OpenScan): void {
+  cancel?.();
+  snapshot.close();
 }

@@ -10,6 +10,7 @@ import {
   encodeWrite,
   keyAppendTs,
   keyFromRaw,
+  LOAD_BEGIN_KEY,
   LOCK_TYPE,
   type Lock,
   newLock,
@@ -51,7 +52,7 @@ class Entry extends WriteBatchBuilder {
 
 class Watched {
   readonly quota = new FeedQuota(MIB);
-  readonly delegate = new FeedDelegate(10, this.quota);
+  readonly delegate = new FeedDelegate(10, this.quota, this.quota);
 
   apply(index: number, entry: Entry): void {
     for (const [to, rows] of this.delegate
@@ -135,6 +136,18 @@ test("locks that entries change while the table is loaded keep their newer state
   region.apply(13, new Entry().commit("d", 11n, 12n));
   assert.equal(rowsOf(subscription), ["commit c 10", "commit d 11"]);
   assert.is(region.quota.usedBytes, 0);
+});
+
+test("the versions of a bulk load reach the summary", () => {
+  const region = new Watched();
+  const { txn } = region.delegate.summaries;
+  const span = { start: "a", end: "z" };
+  txn.beginDraft(span);
+  txn.finishDraft(span.end, 0n, []);
+  const entry = new Entry();
+  entry.delete("raft", LOAD_BEGIN_KEY);
+  region.apply(11, entry.commit("k", 5n, 5n));
+  assert.equal(txn.planner(span, 1n)().parts, [latin1(encoded("k"))]);
 });
 
 test.run();
