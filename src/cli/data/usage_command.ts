@@ -1,19 +1,75 @@
 /** `rutile ctl usage`: keys and bytes by prefix. */
 
 import type { Command } from "commander";
-import { EMPTY_BYTES, roundedSize } from "../../base/index.js";
+import { EMPTY_BYTES, errorMessage, rethrowAssertion, roundedSize } from "../../base/index.js";
+import type { TxnAdmin, Usage } from "../../client/internal.js";
+import { ClusterKinds } from "../../tools/import_export/index.js";
 import { bytesOf, countFrom } from "../ctl/arguments.js";
 import { ARRAY_HELP, type ArrayFlags, keyNamed } from "../ctl/array_keys.js";
 import type { CtlContext } from "../ctl/context.js";
+import { withRawSource } from "./raw_usage.js";
 
 const HELP = `
-Groups transactional keys by the next part of an array, or up to the next / : or ! of a text. Bytes are those of
+Groups keys by the next part of an array, or up to the next / : or ! of a text. Bytes are those of
 keys and values, without compression and old versions. A figure with ~ is estimated from a sample and file sizes.
+Raw keys have rows of their own, for which all their pairs are read.
 
 Examples:
   rutile ctl usage
   rutile ctl usage tenant7/
   rutile ctl usage '["user"]'`;
+
+/** Without --no-txn; see RawSearch. */
+const SEARCHED_PAGES_MAX = 32;
+
+interface UsageFlags extends ArrayFlags {
+  readonly limit: number;
+  /** Undefined: both kinds. */
+  readonly txn?: boolean;
+}
+
+type Group = Usage & { readonly raw?: true };
+
+/** Returns the groups of the kinds of keys that the flags name, the largest first. */
+async function groupsOf(
+  context: CtlContext,
+  admin: TxnAdmin,
+  given: Uint8Array,
+  flags: UsageFlags,
+): Promise<Group[]> {
+  const { usageBelow } = await import("../../client/internal.js");
+  const { txn } = flags;
+  const config = await context.rawOptions();
+  const kinds = txn === true ? undefined : await ClusterKinds.of(config);
+  const hasTxn = txn !== false && kinds?.mode !== "V1TTL";
+  const notes = new Set<string>();
+  const rawBelow = async (prefix: Uint8Array, limit: number): Promise<Group[]> => {
+    if (kinds === undefined) return [];
+    const search = { pagesLeft: hasTxn ? SEARCHED_PAGES_MAX : Number.POSITIVE_INFINITY };
+    try {
+      const groups = await withRawSource(config, kinds, search, (it) =>
+        usageBelow(it, prefix, limit),
+      );
+      if (search.pagesLeft < 0)
+        notes.add("the search for raw keys has stopped early; --no-txn finds all");
+      return groups.map((group) => ({ ...group, raw: true }));
+    } catch (error) {
+      rethrowAssertion(error);
+      if (!hasTxn) throw error;
+      // A client may have the right to transactional keys only.
+      notes.add(`raw keys are not included: ${errorMessage(error)}`);
+      return [];
+    }
+  };
+  const below = async (prefix: Uint8Array, limit: number): Promise<Group[]> => [
+    ...(hasTxn ? await admin.usage(prefix, limit) : []),
+    ...(await rawBelow(prefix, limit)),
+  ];
+  const prefix = await keyNamed(given, flags, async (it) => (await below(it, 0)).length > 0);
+  const groups = await below(prefix, flags.limit);
+  for (const note of notes) context.note(note);
+  return groups.sort((a, b) => b.bytes - a.bytes);
+}
 
 export function addUsageCommand(ctl: Command, context: CtlContext): void {
   ctl
@@ -22,30 +78,35 @@ export function addUsageCommand(ctl: Command, context: CtlContext): void {
     .argument("[prefix]", "only keys with this prefix", bytesOf)
     .option(
       "--limit <count>",
-      "maximum number of groups; further keys share one row",
+      "maximum number of groups of each kind; further keys share one row",
       countFrom(1),
       100,
     )
+    .option("--txn", "only transactional keys")
+    .option("--no-txn", "only raw keys")
     .option("--array", ARRAY_HELP)
     .addHelpText("after", HELP)
-    .action((given = EMPTY_BYTES, flags: ArrayFlags & { readonly limit: number }) =>
+    .action((given = EMPTY_BYTES, flags: UsageFlags) =>
       context.withTxn(async (admin) => {
-        const prefix = await keyNamed(
-          given,
-          flags,
-          async (it) => (await admin.usage(it, 0)).length > 0,
-        );
-        const groups = await admin.usage(prefix, flags.limit);
-        if (groups.length === 0)
-          context.note("no transactional key found; raw keys are not included");
+        const groups = await groupsOf(context, admin, given, flags);
+        if (groups.length === 0) context.note("no key found");
+        const hasRaw = groups.some(({ raw }) => raw);
         context.print(
-          groups.map(({ bytes, isEstimate, keys, kind, name }) => {
+          groups.map(({ bytes, isEstimate, keys, kind, name, raw }) => {
             const [shown, mark] = [context.showKey(name), isEstimate ? "~" : ""];
             if (context.options.json === true)
-              return { prefix: shown, kind, keys, bytes, estimated: isEstimate };
+              return {
+                prefix: shown,
+                kind,
+                keys,
+                bytes,
+                estimated: isEstimate,
+                ...(raw && { raw }),
+              };
             return {
               size: mark + roundedSize(bytes),
               keys: mark + keys,
+              ...(hasRaw && { type: raw ? "raw" : "txn" }),
               prefix: kind === "rest" ? `(all from ${shown} on)` : shown,
             };
           }),

@@ -18,7 +18,7 @@ import { LockResolver } from "./lock/resolver.js";
 import { lockPages } from "./lock/scan.js";
 import type { LockView } from "./lock/view.js";
 import { SnapshotReader } from "./snapshot_reader.js";
-import { type Usage, usageBelow } from "./sums/usage.js";
+import { txnUsageSource, type Usage, usageBelow } from "./sums/usage.js";
 
 export interface TxnAdmin {
   /**
@@ -91,7 +91,7 @@ function adminOf(parts: ClientParts, options: TxnClientOptions): TxnAdmin {
         context,
         resolver,
       );
-      return usageBelow(context, reader, prefix, limit);
+      return usageBelow(txnUsageSource(context, reader), prefix, limit);
     },
     close: () => {
       closing.abort();

@@ -143,7 +143,7 @@ export function keyspacePrefix(mode: "raw" | "txn", keyspaceId: number): Uint8Ar
   return Uint8Array.of(first, keyspaceId >> 16, (keyspaceId >> 8) & 0xff, keyspaceId & 0xff);
 }
 
-const KEYSPACE_PREFIX_BYTES = 4;
+export const KEYSPACE_PREFIX_BYTES = 4;
 
 /** Returns how many bytes of a key of TiDB name its keyspace: none in a cluster without keyspaces. */
 export function keyspaceBytesOf(key: Uint8Array): number {

@@ -7,6 +7,7 @@ export {
   encodeRawKey,
   KEYSPACE_ID_MAX,
   KEYSPACE_ID_NULL,
+  KEYSPACE_PREFIX_BYTES,
   type KeyMode,
   keyModeOf,
   keyspaceBytesOf,

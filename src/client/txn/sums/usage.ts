@@ -51,33 +51,44 @@ function rangeBelow(prefix: Uint8Array): KeyRange {
   };
 }
 
+/** The user keys of one kind, transactional or raw. */
+export interface UsageSource {
+  firstKey(range: KeyRange): Promise<Uint8Array | undefined>;
+  sum(range: KeyRange): Promise<Omit<Usage, "kind" | "name">>;
+}
+
+export function txnUsageSource(context: TxnClientContext, reader: SnapshotReader): UsageSource {
+  const { mode } = context.parts;
+  const deps = reader.scanDeps(true, false, () => context.newOp());
+  return {
+    async firstKey({ end, start }) {
+      const plan = { range: mode.range(start, end), limit: 1, pageSize: 1, keyOnly: true };
+      const { value: first } = await scanForward(plan, deps).next();
+      return first ? mode.fromWire(first.key) : undefined;
+    },
+    async sum({ end, start }) {
+      const range = mode.range(start, end);
+      const sum = await sumRange(reader, "estimate", range, Infinity, context.newOp());
+      const keys = Number(sum.totalKvs);
+      const bytes = Number(sum.totalBytes) - keys * (range.start.length - start.length);
+      return { keys, bytes, isEstimate: sum.isEstimate };
+    },
+  };
+}
+
 /** Returns the first `limit` groups below a prefix or an encoded array, and the rest; the largest first. */
 export async function usageBelow(
-  context: TxnClientContext,
-  reader: SnapshotReader,
+  source: UsageSource,
   prefix: Uint8Array,
   limit: number,
 ): Promise<Usage[]> {
-  const { mode } = context.parts;
-  const deps = reader.scanDeps(true, false, () => context.newOp());
   const found: Usage[] = [];
   for (let left = rangeBelow(prefix); found.length <= limit && !isEmptyRange(left); ) {
-    const plan = { range: mode.range(left.start, left.end), limit: 1, pageSize: 1, keyOnly: true };
-    const { value: first } = await scanForward(plan, deps).next();
-    if (!first) break;
-    const key = mode.fromWire(first.key);
+    const key = await source.firstKey(left);
+    if (key === undefined) break;
     const { end, ...group }: Group =
       found.length < limit ? groupOf(key, prefix) : { kind: "rest", name: key, end: left.end };
-    const sum = await sumRange(
-      reader,
-      "estimate",
-      mode.range(key, earlierEnd(end, left.end)),
-      Infinity,
-      context.newOp(),
-    );
-    const keys = Number(sum.totalKvs);
-    const bytes = Number(sum.totalBytes) - keys * (first.key.length - key.length);
-    found.push({ ...group, keys, bytes, isEstimate: sum.isEstimate });
+    found.push({ ...group, ...(await source.sum({ start: key, end: earlierEnd(end, left.end) })) });
     left = { ...left, start: end };
   }
   return found.sort((a, b) => b.bytes - a.bytes || compareBytes(a.name, b.name));

@@ -128,6 +128,7 @@ export async function kvScan(
       reply.value,
       { start: range.startKey, end: range.endKey },
       request,
+      (most) => storage.scan(ctx, { ...range, limit: most, keyOnly: true }, details),
     );
     if (sum !== undefined) return { sum };
   }

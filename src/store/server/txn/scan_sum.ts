@@ -10,6 +10,12 @@ type FoundPair = Extract<TxnPair, { value: unknown }>;
 
 /** The engine measures files in blocks, so a smaller sample says little about the rest. */
 const SAMPLE_BYTES_MIN = 64 * KIB;
+/** So many records fill a sample, however short they are. */
+const SAMPLE_KEYS = 16_384;
+
+function isFound(pair: TxnPair): pair is FoundPair {
+  return "value" in pair;
+}
 
 /** `range` is that of the request, in encoded keys. Returns undefined if a pair has an error. */
 export async function sumOf(
@@ -17,8 +23,9 @@ export async function sumOf(
   pairs: readonly TxnPair[],
   range: KeyRange,
   { keyOnly, limit, needEstimate, reverse }: kvrpcpb.ScanRequest,
+  scanKeys: (limit: number) => ReturnType<TxnStorage["scan"]>,
 ): Promise<kvrpcpb.IScanSum | undefined> {
-  if (!pairs.every((pair): pair is FoundPair => "value" in pair)) return undefined;
+  if (!pairs.every(isFound)) return undefined;
   let [bytes, longBytes, checksum] = [0, 0, 0n];
   await inSlices(storage.jobs, pairs, (part) => {
     for (const { key, value } of part) {
@@ -34,8 +41,8 @@ export async function sumOf(
   const partial = { ...sum, lastKey: keyToRaw(last.key) };
   if (!needEstimate || reverse) return partial;
 
-  const sampled = { start: range.start, end: prefixNext(last.key) };
-  const measure = async (cf: "write" | "default") => {
+  const measure = async (cf: "write" | "default", { key } = last) => {
+    const sampled = { start: range.start, end: prefixNext(key) };
     const [part, whole] = await Promise.all([
       storage.fileBytes(cf, sampled),
       storage.fileBytes(cf, range),
@@ -43,7 +50,16 @@ export async function sumOf(
     return { whole, scale: part < SAMPLE_BYTES_MIN ? undefined : Math.max(1, whole / part) };
   };
   const [versions, values] = await Promise.all([measure("write"), measure("default")]);
-  const scale = versions.scale ?? values.scale;
+  // The files of long values say nothing about the keys that have short ones. So if the sample is enough only for
+  // those files, the number of keys comes from a longer sample without values.
+  const scaleByKeys = async (): Promise<number | undefined> => {
+    const keys = await scanKeys(SAMPLE_KEYS);
+    if (!keys.ok || !keys.value.every(isFound)) return undefined;
+    const end = keys.value[SAMPLE_KEYS - 1];
+    const further = end === undefined ? 1 : (await measure("write", end)).scale;
+    return further && (further * keys.value.length) / pairs.length;
+  };
+  const scale = versions.scale ?? (values.scale && (await scaleByKeys()));
   if (scale === undefined) return partial;
   // Long values may begin only after the sample.
   const allLong =
