@@ -57,3 +57,11 @@ export function formatDuration(ms: number): string {
   }
   return text === "" ? "0s" : text;
 }
+
+/**
+ * Returns how long a process that starts waits for the first run of a periodic duty. Even an overdue one waits a
+ * minute, in which Regions elect their leaders and clients renew the GC barriers that an outage has let expire.
+ */
+export function firstWaitMs(intervalMs: number, dueInMs: number): number {
+  return Math.min(intervalMs, Math.max(MINUTE_MS, dueInMs));
+}

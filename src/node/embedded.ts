@@ -25,6 +25,7 @@ import type { RootLogger } from "./log/logger.js";
 import { OldLocks } from "./old_locks.js";
 import { startPdNode } from "./pd_node.js";
 import { type Environment, memberEnvironment } from "./process/environment.js";
+import { type Duties, OverdueDuties } from "./process/overdue_duties.js";
 import { checkDataDir } from "./process/startup_checks.js";
 import { refuseUnfinished } from "./restore/mark.js";
 import { ENGINE_DIR, startTikvNode, type TikvNode } from "./tikv_node.js";
@@ -129,9 +130,11 @@ export async function startEmbedded(
     void env.shutdown.run();
   });
   let backup: ContinuousBackup | undefined;
+  let overdue: OverdueDuties | undefined;
   const stop = async (): Promise<void> => {
     // Not a step of the shutdown, at whose start the IPC server closes.
     await backup?.stop(failure.signal.aborted ? 0 : graceMs);
+    await overdue?.runBeforeClose();
     await env.shutdown.run();
   };
   let hasWaited = false;
@@ -149,7 +152,11 @@ export async function startEmbedded(
         readOnly: isReadOnly ? { onWanted: makeWay } : undefined,
       });
     };
-    const started = await Promise.race([start(), failed]);
+    const { duties, ...started } = await Promise.race([start(), failed]);
+    if (!isInMemory && !isReadOnly && makeWay === undefined)
+      overdue = new OverdueDuties(duties, env);
+    // The barrier of a continuous backup may have expired, so GC waits until that has caught up.
+    if (backup === undefined) overdue?.runSoon();
     const catchUp = backup?.catchUp.bind(backup, graceMs);
     return { ...started, failed: failure.signal, catchUp, stop };
   } catch (error) {
@@ -170,7 +177,7 @@ async function startRoles(
   config: Loaded<"start">,
   env: Environment,
   { backup, makeWay, readOnly }: Roles,
-): Promise<Omit<EmbeddedNode, "catchUp" | "failed" | "stop">> {
+): Promise<Omit<EmbeddedNode, "catchUp" | "failed" | "stop"> & { readonly duties: Duties }> {
   const dir = dirs.base;
   refuseHost(dirs.pd);
   if (readOnly) refuseUnreadable(dirs);
@@ -191,7 +198,11 @@ async function startRoles(
   });
   const links = new LinkServer();
   env.shutdown.add("links", async () => links.close());
-  const pd = await startOwnPd(values, dirs.pd, links, env, { backup, readOnly });
+  const { pd, runDueGc } = await startOwnPd(values, dirs.pd, links, env, {
+    backup,
+    readOnly,
+    isTool: makeWay !== undefined,
+  });
   if (makeWay === undefined || readOnly) refuseUnfinished(dir);
   if (dir !== "") await checkAlone(dir, dirs.store, links);
   let limit: ReturnType<typeof limitStart> | undefined;
@@ -237,7 +248,8 @@ async function startRoles(
     leads: () => !env.signal.aborted,
     source: async () => ({ way: await ipcServer.pass() }),
   });
-  return { ...node, ...ipcServer, pdAddress: addresses.pd };
+  const duties = { advanceSafePoint: runDueGc, runPasses: store.runDuePasses };
+  return { ...node, ...ipcServer, duties, pdAddress: addresses.pd };
 }
 
 /** Counts from when the engines are open, which takes as long as their logs are. */
@@ -260,18 +272,18 @@ async function startOwnPd(
   dir: string,
   links: LinkServer,
   env: Environment,
-  ways: Omit<Roles, "makeWay">,
-): Promise<LinkedPd> {
+  ways: Omit<Roles, "makeWay"> & { readonly isTool: boolean },
+): Promise<{ readonly pd: LinkedPd; runDueGc(): Promise<void> }> {
   const toStore = onlyStoreAt(values["server.addr"], links.connect());
   let pd: Promise<LinkedPd> | undefined;
-  await startPdNode(values, dir, "the path", env, {
+  const { runDueGc } = await startPdNode(values, dir, "the path", env, {
     start: (options, deps) =>
       (pd = startLinkedPd(options, { ...deps, ...toStore, tickAtRestMs: PD_REST_MS }, links)),
     connect: () => links.connect(),
     ...ways,
   });
   assert(pd !== undefined, "an embedded PD keeps its own data");
-  return pd;
+  return { pd: await pd, runDueGc };
 }
 
 /** A first start that was killed may have left a PD without a store. */

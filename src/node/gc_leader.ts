@@ -15,8 +15,15 @@
  * Source of the order: tidb pkg/store/gcworker/gc_worker.go.
  */
 import { setMaxListeners } from "node:events";
-import { errorMessage, LOGICAL_BITS, type Logger, rethrowAssertion } from "../base/index.js";
+import {
+  errorMessage,
+  firstWaitMs,
+  LOGICAL_BITS,
+  type Logger,
+  rethrowAssertion,
+} from "../base/index.js";
 import { startTimer, type Timer } from "../base/timers/index.js";
+import { tsPhysical } from "../format/codec/index.js";
 import { READ_PAUSE_MAX_MS } from "../format/region/index.js";
 import type { PdGc } from "../pd/index.js";
 
@@ -56,7 +63,7 @@ function before(ts: bigint, ms: number): bigint {
 export class GcLeader {
   private timer: Timer | undefined;
   private readonly stopping = new AbortController();
-  private running: Promise<void> = Promise.resolve();
+  private running: Promise<unknown> = Promise.resolve();
   /** Why the last round failed, so that the same reason is not logged repeatedly. */
   private lastFailure = "";
 
@@ -68,20 +75,66 @@ export class GcLeader {
     setMaxListeners(0, this.stopping.signal);
   }
 
-  /** Runs a round after each interval. */
+  /** Runs a round an interval after the last one, which may have been that of another process. */
   start(): void {
+    const { runIntervalMs } = this.options;
+    const waitMs = firstWaitMs(runIntervalMs, 0);
+    this.after(waitMs, () => this.runDue(runIntervalMs - waitMs));
+  }
+
+  /** Runs a round if one is due, and else sets the timer to when it is, but to at most `waitMaxMs`. */
+  runDue(waitMaxMs = this.options.runIntervalMs): Promise<GcRound> {
+    return this.enqueue(async () => {
+      const waitMs = Math.min(await this.dueInMs(), waitMaxMs);
+      if (waitMs <= 0) return this.roundAndWait();
+      this.after(waitMs, () => this.runNow());
+      return { kind: "nothing" };
+    });
+  }
+
+  /** Runs a round after the one that is under way. */
+  runNow(): Promise<GcRound> {
+    return this.enqueue(() => this.roundAndWait());
+  }
+
+  private async roundAndWait(): Promise<GcRound> {
+    this.timer?.stop();
+    const round = await this.round();
+    this.after(this.options.runIntervalMs, () => this.runNow());
+    return round;
+  }
+
+  private enqueue(work: () => Promise<GcRound>): Promise<GcRound> {
+    const outcome = this.running
+      .then<GcRound>(() => (this.stopping.signal.aborted ? { kind: "nothing" } : work()))
+      .catch((error: unknown): GcRound => {
+        rethrowAssertion(error);
+        this.deps.logger.error("gc leader failed", {}, error);
+        this.after(this.options.runIntervalMs, () => this.runNow());
+        return { kind: "failed", reason: errorMessage(error) };
+      });
+    this.running = outcome;
+    return outcome;
+  }
+
+  private after(ms: number, run: () => Promise<GcRound>): void {
+    this.timer?.stop();
     if (this.stopping.signal.aborted) return;
-    this.timer = startTimer(() => {
-      this.running = this.round().then(
-        () => this.start(),
-        (error: unknown) => {
-          rethrowAssertion(error);
-          this.deps.logger.error("gc leader failed", {}, error);
-          this.start();
-        },
-      );
-    }, this.options.runIntervalMs);
+    this.timer = startTimer(() => void run(), ms);
     this.timer.unref();
+  }
+
+  /**
+   * A round publishes its own time less the life time, so the safe point tells when the last one ran. If something
+   * has held that round back, the next is due earlier.
+   */
+  private async dueInMs(): Promise<number> {
+    const { pd } = this.deps;
+    const now = pd.isBootstrapped && !pd.isLedOutside ? await pd.now() : undefined;
+    if (now === undefined) return this.options.runIntervalMs;
+    const { gcSafePoint } = await pd.state();
+    const lastMs = Math.max(Number(tsPhysical(gcSafePoint)) + this.lifeTimeMs, pd.createdMs ?? 0);
+    return lastMs + this.options.runIntervalMs - Number(tsPhysical(now));
   }
 
   /**

@@ -29,6 +29,8 @@ const OTHER_VERSION: readonly ErrorCode[] = [
 interface OwnPd {
   readonly address: string;
   readonly gc: PdGc;
+  /** Whether a tool has opened the directory, without the settings of its program. */
+  readonly isTool?: boolean;
   /** Returns a new link to a PD that has no port. */
   readonly connect?: (() => Link) | undefined;
 }
@@ -95,19 +97,23 @@ class GcLockResolver {
   }
 }
 
-/** Starts the leader, unless the configuration disables it. */
+/** Starts the leader, unless the configuration disables it. A tool's leader runs only on request. */
 export function startGcLeader(
   config: PdConfig,
   pd: OwnPd,
   tls: ClientTls | undefined,
   env: Environment,
-): void {
-  if (!config["gc.enable"]) return;
+): GcLeader | undefined {
+  const { isTool = false, gc } = pd;
+  const configuredMs = config["gc.enable"] ? config["gc.life-time"] : undefined;
+  if (!isTool) gc.record?.saveLifeTime(configuredMs);
+  const lifeTimeMs = isTool ? gc.record?.loadLifeTime() : configuredMs;
+  if (lifeTimeMs === undefined) return undefined;
   const resolver = new GcLockResolver(pd, tls, env);
   const leader = new GcLeader(
     {
       runIntervalMs: config["gc.run-interval"],
-      lifeTimeMs: config["gc.life-time"],
+      lifeTimeMs,
       maxWaitMs: config["gc.max-wait-time"],
     },
     {
@@ -116,9 +122,10 @@ export function startGcLeader(
       logger: env.logger.child({ component: "gc leader" }),
     },
   );
-  leader.start();
+  if (!isTool) leader.start();
   env.shutdown.add("gc leader", async () => {
     resolver.close();
     await leader.stop();
   });
+  return leader;
 }

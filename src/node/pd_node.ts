@@ -9,6 +9,7 @@ import type { Link } from "../rpc/link/index.js";
 import type { ClientTls } from "../rpc/tls/index.js";
 import { diagnosticsHandlers } from "./diagnostics/service.js";
 import { pdConfigJson } from "./effective_config.js";
+import type { GcLeader } from "./gc_leader.js";
 import { startGcLeader } from "./gc_leader_node.js";
 import { bindEngineMetrics } from "./metrics/engines.js";
 import { clusterPage } from "./page.js";
@@ -28,6 +29,8 @@ export interface PdNode {
   readonly engine: string;
   /** What this process connects to members with. */
   readonly clientTls: ClientTls | undefined;
+  /** Runs a round of its GC leader, if one is due. */
+  runDueGc(): Promise<void>;
   /** Whether this PD leads a cluster that has a store. */
   leads(): boolean;
   /** See Pd.timestampsAtOnce(). Returns undefined for another cluster's id. */
@@ -39,6 +42,7 @@ interface PdWays {
   readonly start?: typeof startPd;
   readonly connect?: () => Link;
   readonly backup?: PdDeps["backup"];
+  readonly isTool?: boolean;
   readonly readOnly?: ReadOnlyOptions | undefined;
 }
 
@@ -51,7 +55,7 @@ export async function startPdNode(
   dataDir: string,
   flag: string,
   env: Environment,
-  { backup, connect, readOnly, start = startPd }: PdWays = {},
+  { backup, connect, isTool = false, readOnly, start = startPd }: PdWays = {},
 ): Promise<PdNode> {
   const { clock, metrics, shutdown, fatal } = env;
   const logger = env.logger.child({ component: "pd" });
@@ -66,6 +70,7 @@ export async function startPdNode(
   const tls = openTls(config, logger);
   let engine: Engine | undefined;
   let endpoint = "";
+  let gcLeader: GcLeader | undefined;
   let level = config["log.level"];
   const deps: PdDeps = {
     openEngine: async (options) => {
@@ -91,6 +96,12 @@ export async function startPdNode(
       env.logger.setLevel(level);
       logger.info("log level is changed", { log_level: level });
     },
+    runGc: async () => {
+      if (isTool && gcLeader === undefined)
+        return "the directory records no gc.life-time; open it once with its program and gc.enable";
+      const round = await gcLeader?.runNow();
+      return round?.kind === "failed" ? round.reason : undefined;
+    },
     diagnostics: diagnosticsHandlers(dataDir, env),
     page: (view) => clusterPage(config, view, () => endpoint, tls?.client, env),
     backup,
@@ -114,12 +125,19 @@ export async function startPdNode(
   shutdown.add("pd", () => pd.stop());
   // Not earlier: with --port-retry, earlier attempts opened engines that are closed again.
   if (engine !== undefined) bindEngineMetrics(metrics, engine, "pd");
-  if (!readOnly) startGcLeader(config, { address: endpoint, gc: pd.gc, connect }, tls?.client, env);
+  if (!readOnly)
+    gcLeader = startGcLeader(
+      config,
+      { address: endpoint, gc: pd.gc, connect, isTool },
+      tls?.client,
+      env,
+    );
   return {
     address: pd.address,
     advertisedAddress: endpoint,
     engine: pd.engine,
     clientTls: tls?.client,
+    runDueGc: async () => void (await gcLeader?.runDue()),
     leads: () => pd.gc.isBootstrapped,
     timestampsAtOnce: (count, clusterId) =>
       clusterId === pd.clusterId ? pd.timestampsAtOnce?.(count) : undefined,

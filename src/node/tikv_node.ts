@@ -113,6 +113,8 @@ export interface TikvNode {
   readonly warning: string | undefined;
   /** `Engine.warning`, which is in the log already. */
   readonly engineWarning: string | undefined;
+  /** See Storage. */
+  runDuePasses(): Promise<void>;
   /** Opens the ports, unless they are open. */
   listen(): Promise<void>;
 }
@@ -236,6 +238,7 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
     keyMode: keyModeName(config),
     warning,
     engineWarning: engine.warning,
+    runDuePasses: () => storage.runDuePasses(),
     listen: () => (listening ??= openStatus().then(bind).then(serveOn)),
   };
 }

@@ -51,6 +51,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
       "errors.ts",
       "slices.ts",
       "interval.ts",
+      "duty_record.ts",
       "slow_commands.ts",
       "scan_details.ts",
     ],

@@ -10,7 +10,7 @@ import {
 import { dataRange } from "../../format/codec/index.js";
 import { debugpb, methodInfo } from "../../format/pb/index.js";
 import type { PdClient } from "../../pd_client/index.js";
-import { askPd } from "../../tools/import_export/index.js";
+import { askPd, unlessMissing } from "../../tools/import_export/index.js";
 import { idOf } from "./arguments.js";
 import type { CtlContext } from "./context.js";
 import { type DebugClient, mustLocate, NO_TIMEOUT, withDebug } from "./debug_client.js";
@@ -23,7 +23,8 @@ const HELP = `
 Stores free the space of deleted data by themselves, where that is worth the work. This command
 rewrites the files whatever it costs, one store after the other, and returns when they are done.
 Requests are served meanwhile. --cf limits it to default, lock, write or raft.
-Old versions of transactional keys stay until GC has passed them: see rutile ctl gc.`;
+It first runs GC and removes expired raw pairs. Old versions stay for gc.life-time, and
+while a barrier or a reader needs them: see rutile ctl gc.`;
 
 /** What to compact, and where. */
 interface Scope {
@@ -55,6 +56,16 @@ async function scopeOf(
   if (storeIds.length === 0)
     throw new ToolError(`region ${regionId} has no peer on store ${storeId}`);
   return { storeIds, cfs: DATA_CFS, range: dataRange(startKey, endKey) };
+}
+
+/** Stores collect up to the safe point before they compact. A PD of an older version moves it only at its interval. */
+async function advanceSafePoint(pd: PdClient, context: CtlContext): Promise<void> {
+  try {
+    await unlessMissing(askPd(pd, "POST", "gc/run", {}));
+  } catch (error) {
+    rethrowAssertion(error);
+    context.note(`warning: GC has not advanced, so old versions may stay: ${errorMessage(error)}`);
+  }
 }
 
 async function compactStore(debug: DebugClient, storeId: number, scope: Scope): Promise<Row> {
@@ -95,6 +106,7 @@ export function addCompactCommand(ctl: Command, context: CtlContext): void {
         const scope = await scopeOf(pd, storeId, region);
         const { cf } = context.options;
         const cfs = cf === "" ? scope.cfs : [cf];
+        await advanceSafePoint(pd, context);
         for (const id of scope.storeIds)
           rows.push(await compactStore(debug, id, { ...scope, cfs }));
         return rows;

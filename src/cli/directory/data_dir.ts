@@ -20,9 +20,6 @@ export type ConfigKeys = Readonly<Record<string, string | number | boolean>>;
 
 const ADVICE = "stop it, raise --timeout, or name a server by --pd";
 
-/** The program's gc.life-time is not known here, and may keep more versions than the default. */
-const OWN_KEYS: ConfigKeys = { "gc.enable": false };
-
 /** A restore also gets a directory whose restore has not finished. A reader changes nothing in a stopped one. */
 export type Purpose = "read" | "write" | "restore";
 
@@ -90,7 +87,7 @@ export class DataDir {
   private async startNode(makeWay: () => void): Promise<Lease> {
     this.check(this.dir);
     const options = { isReadOnly: this.purpose === "read", makeWay };
-    return leaseNode(this.dir, { ...OWN_KEYS, ...this.keys }, NULL_LOGGER, options);
+    return leaseNode(this.dir, this.keys, NULL_LOGGER, options);
   }
 }
 

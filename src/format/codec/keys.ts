@@ -48,6 +48,10 @@ export const LOAD_END_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x06, 0x01);
 /** The safe point of the last complete pass of GC, as a u64. Without it a store only repeats that pass. */
 export const GC_DONE_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x07);
 export const GRANTED_LEASE_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x09);
+/** The records of periodic duties; see store/storage/duty_record.ts. Older versions ignore them. */
+export const GC_DUTY_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x0a, 0x01);
+export const TTL_DUTY_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x0a, 0x02);
+export const CONSISTENCY_DUTY_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x0a, 0x03);
 /** `[REGION_META_MIN_KEY, REGION_META_MAX_KEY)` holds the state of every region. */
 export const REGION_META_MIN_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, REGION_META);
 export const REGION_META_MAX_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, REGION_META + 1);

@@ -50,6 +50,8 @@ export interface PdDeps {
    * 404.
    */
   readonly page?: (view: PdView) => RequestListener;
+  /** Runs a round of PD's own GC leader now. Resolves to the reason if it has failed. */
+  readonly runGc?: () => Promise<string | undefined>;
   /** Changes the level of this PD's log; without it the level cannot change. */
   readonly setLogLevel?: (level: LogLevel) => void;
   /** The handlers of diagnosticspb.Diagnostics, which tell of this process and its host. */

@@ -12,6 +12,10 @@ export interface PdGc {
   readonly isBootstrapped: boolean;
   /** `gc.life-time`, if it was changed while PD ran. */
   readonly lifeTimeMs?: number | undefined;
+  /** Absent where several PDs share their data. */
+  readonly record?: Pick<GcManager, "loadLifeTime" | "saveLifeTime">;
+  /** When the cluster was bootstrapped, in Unix milliseconds. */
+  readonly createdMs?: number | undefined;
   /** Returns a new timestamp; undefined while PD cannot give one. */
   now(): Promise<bigint | undefined>;
   /** Returns the GC safe point, and the timestamps that barriers protect now. */
@@ -44,6 +48,10 @@ export function pdGc(
     get lifeTimeMs() {
       return cluster.config.gcLifeTimeMs || undefined;
     },
+    get createdMs() {
+      return cluster.raftBootstrapTimeMs;
+    },
+    record: gc,
     now: () => tso.next(),
     state: async () => {
       const { barriers, gcSafePoint, globalBarriers } = await gc.state();

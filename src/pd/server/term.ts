@@ -169,6 +169,7 @@ function httpListener(
     config: () => configJson(parts, quotedSection),
     verdict,
     metricsText: metricsText && (() => inspector.refresh().then(metricsText)),
+    runGc: deps.runGc,
     setLogLevel: deps.setLogLevel,
     page: deps.page?.(
       pdView({ ...parts, member: () => parts.membership.self(), config, clock, survey, verdict }),

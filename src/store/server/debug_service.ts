@@ -212,14 +212,16 @@ const COMPACTION_STATUS = {
 } as const;
 
 async function compact(
-  { compaction }: Storage,
+  storage: Storage,
   { bottommostLevelCompaction, cf, db, fromKey, toKey }: debugpb.CompactRequest,
   signal: AbortSignal,
 ): Promise<debugpb.ICompactResponse> {
   const name = db === debugpb.DB.RAFT ? "raft" : cfOf(cf, CF_NAMES);
   const { start, end } = ordered({ start: cfKey(name, fromKey), end: cfUpperBound(name, toKey) });
   const rewrite = bottommostLevelCompaction === debugpb.BottommostLevelCompaction.Force;
-  const result = await compaction.run({ first: start, last: end }, rewrite, signal);
+  if (name === "default" || name === "write")
+    await storage.collect(name, { start: fromKey, end: toKey });
+  const result = await storage.compaction.run({ first: start, last: end }, rewrite, signal);
   if (result.ok) return {};
   throw new DebugRefusal(COMPACTION_STATUS[result.error.kind], result.error.message);
 }

@@ -13,10 +13,10 @@ export class RoundInterval {
     return this.ms_;
   }
 
-  /** Calls `go` after the interval, in place of what waited before. */
-  wait(go: () => void): void {
+  /** Calls `go` after the interval or `delayMs`, in place of what waited before. */
+  wait(go: () => void, delayMs = this.ms_): void {
     this.cancel();
-    const cancel = this.timers.after(this.ms_, () => {
+    const cancel = this.timers.after(delayMs, () => {
       this.waiting = undefined;
       go();
     });

@@ -4,11 +4,20 @@
  */
 
 import { setMaxListeners } from "node:events";
+import type { KeyRange } from "../../base/index.js";
 import { assert, type Clock, type MetricsRegistry, ok, type Timers } from "../../base/index.js";
 import { type Kernels, SLICE_BYTES } from "../../base/kernel/index.js";
 import type { ArenaGet, Engine } from "../../engine/index.js";
 import { BatchIndex, CF_PREFIX, representationCount, type ThreadPool } from "../../engine/index.js";
-import { API_VERSION, keyFromRaw, keyToRawVersioned } from "../../format/codec/index.js";
+import {
+  API_VERSION,
+  CONSISTENCY_DUTY_KEY,
+  dataRange,
+  keyFromRaw,
+  keyToRawVersioned,
+  TTL_DUTY_KEY,
+} from "../../format/codec/index.js";
+import { spansOverlap } from "../../format/region/index.js";
 import type { JobScheduler } from "../jobs/index.js";
 import type { PdPort, ReadDelegate, RegionRouter } from "../raftstore/index.js";
 import { rawFormat } from "../raw/index.js";
@@ -16,6 +25,7 @@ import { BackupEndpoint } from "./br/endpoint.js";
 import { DeadSpans } from "./dead/dead_spans.js";
 import { ConsistencyCheck } from "./debug/consistency.js";
 import { StoreDebug } from "./debug/store.js";
+import { DutyRecord } from "./duty_record.js";
 import { closingFailure, keyFailure } from "./errors.js";
 import { ChangeFeed } from "./feed/endpoint.js";
 import { ENGINE_PREFIX_BYTES, type KeyLoad } from "./flow/key_load.js";
@@ -344,8 +354,13 @@ export class RaftStorage implements Storage, BatchPath {
       registry: deps.metrics,
     });
     this.debug = new StoreDebug(engine, router, scheduler);
-    this.consistency = new ConsistencyCheck({ ...deps, debug: this.debug });
+    this.consistency = new ConsistencyCheck({
+      ...deps,
+      debug: this.debug,
+      record: new DutyRecord(engine, CONSISTENCY_DUTY_KEY),
+    });
     const ttlDeps: TtlCheckerDeps = {
+      record: new DutyRecord(engine, TTL_DUTY_KEY),
       format,
       kv: this.kv,
       causalTs,
@@ -535,6 +550,22 @@ export class RaftStorage implements Storage, BatchPath {
     this.consistency.start(this.options.consistencyCheckIntervalMs);
   }
 
+  async runDuePasses(): Promise<void> {
+    await Promise.all([this.gcWorker?.runDue(), this.ttlChecker.runDue()]);
+  }
+
+  async collect(cf: "default" | "write", keys: KeyRange): Promise<void> {
+    await this.gcWorker?.runDue();
+    if (cf !== "default") return;
+    const spanOf = ({ start, end }: KeyRange) => ({ startKey: start, endKey: end });
+    const peers = this.deps.router
+      .delegates()
+      .filter(({ region }) =>
+        spansOverlap(spanOf(dataRange(region.startKey, region.endKey)), spanOf(keys)),
+      );
+    await this.ttlChecker.runOn(peers);
+  }
+
   /** Passes options that were changed in place on to the parts that keep a copy or a timer. */
   reconfigure(): void {
     const { options } = this;
@@ -559,6 +590,8 @@ export class RaftStorage implements Storage, BatchPath {
     this.txn.close();
     void this.advance.stop();
     this.consistency.stop();
+    // From here on its reads are refused, which it must not take for the end of its round.
+    void this.ttlChecker.stop();
     this.compaction.stop();
   }
 

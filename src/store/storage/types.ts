@@ -5,6 +5,7 @@
  * it touches data (raftstore/region/request_check.ts).
  */
 
+import type { KeyRange } from "../../base/index.js";
 import type { ArenaGet } from "../../engine/index.js";
 import type { ApiVersion } from "../../format/codec/index.js";
 import type { WriteFate } from "../../format/region/index.js";
@@ -144,6 +145,10 @@ export interface Storage {
   readonly batch: BatchPath;
   readonly clusterId: bigint;
   readonly storeId: number;
+  /** Runs GC and the TTL pass without waiting for their timers, if they are due. Failures are logged. */
+  runDuePasses(): Promise<void>;
+  /** Deletes what GC and the TTL pass may delete, at least in a range of data keys. Failures are logged. */
+  collect(cf: "default" | "write", keys: KeyRange): Promise<void>;
   /**
    * Deletes all data of `[startKey, endKey)` on this store, without regard to regions and epochs.
    */

@@ -6,7 +6,12 @@ import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
 import { toBigInt } from "../../../src/format/pb/index.js";
 import { TTL_NEVER } from "../../../src/pd/gc/index.js";
-import { engineKv, loadClusterId, restoredTsChange } from "../../../src/pd/storage/index.js";
+import {
+  engineKv,
+  gcLifeTimeChange,
+  loadClusterId,
+  restoredTsChange,
+} from "../../../src/pd/storage/index.js";
 import { openDiskEngine } from "../../support/engine/harness.js";
 import { startTestPd } from "../../support/pd/embedded.js";
 import { FIXTURE_CLOCK, writeKeyspaceGc } from "../../support/pd/make_gc_fixture.js";
@@ -93,6 +98,10 @@ test("the end of a restore is a decimal text, and older directories have none", 
   await kv.save([record]);
   await engine.close();
   assert.is(await restoredTs(), 450_000_000_000_000_501n);
+});
+
+test("the life time is stored in decimal milliseconds", () => {
+  assert.equal(gcLifeTimeChange(7n, 600_000), { key: "/pd/7/gc/life_time", value: utf8("600000") });
 });
 
 test.run();

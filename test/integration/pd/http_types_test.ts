@@ -185,6 +185,7 @@ const CASES: readonly Case[] = [
   ["GET backup/lineage", OWN],
   ["POST backup/claim", 404, { id: "a", number: 1, target: "t", toTs: "1" }],
   ["POST gc/leader", OWN, { leader: "builtin" }],
+  ["POST gc/run", OWN, {}],
   ["POST gc/restored", OWN, {}],
 
   change("POST store/{1}/label", { host: "h" }),

@@ -12,6 +12,7 @@ class FakeGc implements PdGc {
   isLedOutside = false;
   isBootstrapped = true;
   nowTs: bigint | undefined = ms(10_000);
+  createdMs = 0;
   gcSafePoint = 0n;
   barriers: bigint[] = [];
   readTs: bigint | undefined;
@@ -144,6 +145,20 @@ test("no bootstrap, no timestamp, a clock below the life time, a refusal: nothin
   pd.nowTs = ms(10_000);
   pd.refusal = "decreasing";
   assert.equal(await leader.round(), { kind: "failed", reason: "decreasing" });
+});
+
+test("a round is due an interval after the bootstrap or the last round, whichever process ran that", async () => {
+  const kindAt = async (nowMs: number, gcSafePoint: bigint): Promise<string> => {
+    const { leader, pd } = setUp();
+    Object.assign(pd, { createdMs: 50_000, nowTs: ms(nowMs), gcSafePoint });
+    return (await leader.runDue().finally(() => leader.stop())).kind;
+  };
+  assert.equal([await kindAt(649_000, 0n), await kindAt(650_000, 0n)], ["nothing", "published"]);
+  const last = ms(650_000 - LIFE_MS);
+  assert.equal(
+    [await kindAt(1_249_500, last), await kindAt(1_250_000, last)],
+    ["nothing", "published"],
+  );
 });
 
 test.run();

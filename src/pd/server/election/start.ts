@@ -37,6 +37,9 @@ function leadersGc(candidate: Candidate): PdGc {
     get isBootstrapped() {
       return candidate.term?.gc.isBootstrapped ?? false;
     },
+    get createdMs() {
+      return candidate.term?.gc.createdMs;
+    },
     get lifeTimeMs() {
       return candidate.term?.gc.lifeTimeMs;
     },

@@ -1,5 +1,5 @@
 /**
- * PD's HTTP API: safe points and barriers. `gc/state`, `gc/leader` and `gc/restored` are Rutile's own: its PD
+ * PD's HTTP API: safe points and barriers. `gc/state`, `gc/leader`, `gc/run` and `gc/restored` are Rutile's own: its PD
  * leads GC until a client does, and knows where history begins. Source: pd server/api/service_gc_safepoint.go.
  */
 
@@ -44,6 +44,11 @@ export const GC_ROUTES: Routes = bootstrapped({
     if (ts === undefined) return fail(503, "PD has no timestamp now; try again");
     await gc.noteRestore(ts);
     return ok({ restored_ts: ts.toString() });
+  },
+  "POST gc/run": async ({ gc, runGc }) => {
+    const failure = await runGc?.();
+    if (failure !== undefined) return fail(503, failure);
+    return ok({ gc_safe_point: (await gc.state()).gcSafePoint.toString() });
   },
   "POST gc/leader": async ({ gc }, { body }) => {
     const { leader } = body;

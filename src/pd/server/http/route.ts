@@ -51,6 +51,8 @@ export interface HttpDeps {
   readonly startedSeconds: number;
   /** What /config shows. */
   readonly config: () => Json;
+  /** See PdDeps. */
+  readonly runGc: (() => Promise<string | undefined>) | undefined;
   readonly setLogLevel: ((level: LogLevel) => void) | undefined;
   /** The text of /metrics; without it that path is 404. */
   readonly metricsText: (() => Promise<string>) | undefined;

@@ -121,6 +121,19 @@ export function restoredTsChange(clusterId: bigint, ts: bigint): KvChange {
   return { key: keyPath.gcRestoredTs(clusterId), value: utf8(ts.toString()) };
 }
 
+export function loadGcLifeTime(kv: Kv, clusterId: bigint): number | undefined {
+  return (
+    Number(loadNumber(kv, keyPath.gcLifeTime(clusterId), "the GC life time", false)) || undefined
+  );
+}
+
+export function gcLifeTimeChange(clusterId: bigint, ms: number | undefined): KvChange {
+  return {
+    key: keyPath.gcLifeTime(clusterId),
+    value: ms === undefined ? undefined : utf8(`${Math.ceil(ms)}`),
+  };
+}
+
 /** Returns the external timestamp, which clients set for reads of a copied cluster; 0 if none. */
 export function loadExternalTimestamp(kv: Kv, clusterId: bigint): bigint {
   return loadNumber(kv, keyPath.externalTimestamp(clusterId), "the external timestamp", true);

@@ -37,6 +37,7 @@ export const keyPath = {
   restoreEndedTs: (cluster: bigint) => `/pd/${cluster}/restore/ended_ts`,
   lineage: (cluster: bigint) => `/pd/${cluster}/restore/lineage`,
   restoring: (cluster: bigint) => `/pd/${cluster}/restoring`,
+  gcLifeTime: (cluster: bigint) => `/pd/${cluster}/gc/life_time`,
   gcRestoredTs: (cluster: bigint) => `/pd/${cluster}/gc/restored_ts`,
   capabilityPrefix: (cluster: bigint) => `/pd/${cluster}/capabilities/`,
   rawLostTs: (cluster: bigint) => `/pd/${cluster}/raw_lost_ts`,

@@ -5,6 +5,7 @@
  * Source: tikv raftstore/store/worker/consistency_check.rs.
  */
 import {
+  type Clock,
   type Counter,
   EMPTY_BYTES,
   type Logger,
@@ -15,6 +16,7 @@ import {
   utf8Decode,
 } from "../../../base/index.js";
 import type { RegionRouter } from "../../raftstore/index.js";
+import { type DutyRecord, peersFrom } from "../duty_record.js";
 import type { StoreDebug } from "./store.js";
 
 /** Results that are kept; a further one replaces the oldest. */
@@ -30,6 +32,8 @@ export interface ReplicaSum {
 export interface ConsistencyDeps {
   readonly router: RegionRouter;
   readonly debug: StoreDebug;
+  readonly record: DutyRecord;
+  readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
   readonly metrics: MetricsRegistry;
@@ -55,14 +59,18 @@ export class ConsistencyCheck {
     });
   }
 
-  /** Checks one led region after each interval, one after the other; 0: none. */
-  start(intervalMs: number, afterId = 0): void {
+  /** Checks one led region an interval after the last one, in key order; 0: none. */
+  start(intervalMs: number): void {
     if (intervalMs === 0) return;
-    this.cancel = this.deps.timers.after(intervalMs, () => {
-      const led = this.deps.router.delegates().filter(({ isLeader }) => isLeader);
-      const id = (led.find(({ region }) => region.id > afterId) ?? led[0])?.region.id ?? 0;
-      this.start(intervalMs, this.deps.debug.isIdle && this.begin(id) ? id : afterId);
-    });
+    const { clock, debug, record, router, timers } = this.deps;
+    const checkNext = (): void => {
+      const led = router.delegates().filter(({ isLeader }) => isLeader);
+      const next = peersFrom(led, record.position)[0] ?? peersFrom(led, EMPTY_BYTES)[0];
+      if (next !== undefined && debug.isIdle && this.begin(next.regionId))
+        void record.saveRun(clock.nowMs(), next.region.endKey);
+      this.cancel = timers.after(intervalMs, checkNext);
+    };
+    this.cancel = timers.after(record.begin(intervalMs, clock.nowMs()), checkNext);
   }
 
   stop(): void {

@@ -19,20 +19,28 @@
  * remembers for each region the safe point at which a version could first be deleted. Until then it
  * does not read the region again, unless a log entry or a snapshot has been applied there.
  *
- * Only the end of a pass is persisted: one that a restart interrupts starts from the
- * beginning. Raw data is not collected here.
+ * A pass goes in key order and stores its position. After a restart it goes on from there, so it
+ * ends even if no process lives long enough for all of it. Raw data is not collected here.
  * Source: tikv src/server/gc_worker/gc_manager.rs; the slices are ours, TiKV has a thread for it.
  */
 
 import {
   type Clock,
+  EMPTY_BYTES,
   errorMessage,
   type Logger,
   rethrowAssertion,
   type Timers,
 } from "../../../base/index.js";
 import type { Engine, MayBeCold } from "../../../engine/index.js";
-import { dataKey, decodeU64, encodeU64, GC_DONE_KEY, TS_MAX } from "../../../format/codec/index.js";
+import {
+  dataKey,
+  decodeU64,
+  encodeU64,
+  GC_DONE_KEY,
+  GC_DUTY_KEY,
+  TS_MAX,
+} from "../../../format/codec/index.js";
 import type { PdReply } from "../../../format/region/index.js";
 import type { JobScheduler, Portion } from "../../jobs/index.js";
 import {
@@ -44,6 +52,7 @@ import {
   Statistics,
 } from "../../mvcc/index.js";
 import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
+import { DutyRecord, peersFrom, positionIn } from "../duty_record.js";
 import { RoundInterval } from "../interval.js";
 import type { GcMetrics } from "./metrics.js";
 
@@ -80,6 +89,16 @@ interface Settled {
   readonly dueTs: bigint;
 }
 
+interface Pass {
+  readonly safePoint: bigint;
+  readonly skimmer: GcSkimmer;
+  /** Where it has begun in this process. */
+  readonly start: Uint8Array;
+  /** What `done` becomes at its end: the keys before `start` may have had an earlier safe point. */
+  readonly doneTs: bigint;
+  hasFailed: boolean;
+}
+
 /** How far a pass has come in one region. */
 interface Sweep {
   readonly safePoint: bigint;
@@ -107,6 +126,8 @@ export class GcWorker {
   private done: bigint;
   /** The last safe point that was logged as ahead of PD's clock. */
   private ahead = 0n;
+  /** It is of an unfinished pass if its stamp is above `done`. */
+  private readonly progress: DutyRecord;
 
   constructor(
     /** How often PD is asked, milliseconds. */
@@ -114,6 +135,7 @@ export class GcWorker {
     private readonly deps: GcWorkerDeps,
   ) {
     this.interval = new RoundInterval(pollIntervalMs, deps.timers);
+    this.progress = new DutyRecord(deps.engine, GC_DUTY_KEY);
     const record = deps.engine.get("raft", GC_DONE_KEY);
     this.done = record === undefined ? 0n : decodeU64(record);
     if (record !== undefined) deps.metrics.onSafePoint(this.done);
@@ -127,15 +149,19 @@ export class GcWorker {
   /** Asks PD after each interval, and runs a pass when the safe point has moved. */
   start(): void {
     if (this.stopped) return;
-    this.interval.wait(() => {
-      this.round = this.poll()
-        .catch((error: unknown) => {
-          rethrowAssertion(error);
-          this.deps.metrics.failures++;
-          this.deps.logger.error("gc failed", {}, error);
-        })
-        .then(() => this.start());
-    });
+    this.interval.wait(() => void this.runDue().then(() => this.start()));
+  }
+
+  /** Polls after the round that is under way, which may have an older safe point. A failure is logged. */
+  runDue(): Promise<void> {
+    this.round = this.round
+      .then(() => (this.stopped ? undefined : this.poll()))
+      .catch((error: unknown) => {
+        rethrowAssertion(error);
+        this.deps.metrics.failures++;
+        this.deps.logger.error("gc failed", {}, error);
+      });
+    return this.round;
   }
 
   /** Resolves when no pass is under way and none will follow. */
@@ -143,6 +169,7 @@ export class GcWorker {
     this.stopped = true;
     this.interval.cancel();
     await this.round;
+    if (this.progress.stamp > this.done) await this.progress.save();
   }
 
   /** Asks PD once. While it cannot be reached nothing is deleted. */
@@ -155,7 +182,10 @@ export class GcWorker {
     }
     const { value: safePoint } = reply;
     if (safePoint <= this.done || this.stopped || this.isAhead(safePoint)) return;
+    const { done } = this;
     await this.collect(safePoint);
+    // That has ended an interrupted pass, whose first part had an earlier safe point.
+    if (done < this.done && this.done < safePoint) await this.collect(safePoint);
   }
 
   /**
@@ -173,7 +203,7 @@ export class GcWorker {
     return true;
   }
 
-  /** Collects all regions that are here. A region that fails is left to the next pass. */
+  /** Collects all regions, or the rest of an interrupted pass. A region that fails is left to the next pass. */
   async collect(safePoint: bigint): Promise<void> {
     const { clock, engine, logger, metrics, router } = this.deps;
     const started = clock.monotonicMs();
@@ -182,41 +212,50 @@ export class GcWorker {
     metrics.onPass(safePoint);
     logger.info("gc starts", { safe_point: safePoint });
     const seen = new Set<number>();
-    const skimmer = new GcSkimmer();
-    let failed = false;
+    const { position, stamp } = this.progress;
+    const resumes = this.done < stamp && stamp <= safePoint;
+    const pass: Pass = {
+      safePoint,
+      skimmer: new GcSkimmer(),
+      start: resumes ? position : EMPTY_BYTES,
+      doneTs: resumes ? stamp : safePoint,
+      hasFailed: false,
+    };
     // A split during the pass creates a new region: repeat until there is none.
     for (;;) {
-      const fresh = router.delegates().filter(({ regionId }) => !seen.has(regionId));
+      const fresh = peersFrom(router.delegates(), pass.start).filter(
+        ({ regionId }) => !seen.has(regionId),
+      );
       if (fresh.length === 0) break;
       for (const { region, regionId } of fresh) {
         if (this.stopped) return;
         seen.add(regionId);
         try {
-          await this.collectRegion(region.id, safePoint, skimmer);
+          await this.collectRegion(region.id, pass);
         } catch (error) {
           rethrowAssertion(error);
-          failed = true;
+          pass.hasFailed = true;
+          // The next pass begins anew, or a region that always fails would keep GC from all before it.
+          this.progress.advance(EMPTY_BYTES, 0n);
+          await this.progress.save();
           metrics.failures++;
           logger.error("gc of a region failed", { region_id: region.id }, error);
         }
       }
     }
     metrics.onPassEnd();
-    if (this.stopped || failed) return;
+    if (this.stopped || pass.hasFailed) return;
     // The engine keeps a prefix of its writes, so the record survives a crash only with the deletes.
     const batch = engine.newWriteBatch();
-    batch.put("raft", GC_DONE_KEY, encodeU64(safePoint));
+    batch.put("raft", GC_DONE_KEY, encodeU64(pass.doneTs));
     await engine.write(batch, { sync: false });
-    this.done = safePoint;
+    this.done = pass.doneTs;
     const seconds = (clock.monotonicMs() - started) / 1000;
-    logger.info("gc is complete", { safe_point: safePoint, regions: seen.size, seconds });
+    logger.info("gc is complete", { safe_point: this.done, regions: seen.size, seconds });
   }
 
-  private async collectRegion(
-    regionId: number,
-    safePoint: bigint,
-    skimmer: GcSkimmer,
-  ): Promise<void> {
+  private async collectRegion(regionId: number, pass: Pass): Promise<void> {
+    const { safePoint, skimmer } = pass;
     const { clock, metrics, router } = this.deps;
     const started = clock.monotonicMs();
     const sweep: Sweep = { safePoint, skimmer, from: undefined, fromTs: undefined, dueTs: TS_MAX };
@@ -229,8 +268,16 @@ export class GcWorker {
         return;
       }
       if (first === undefined && this.isSettled(peer, safePoint)) break;
-      first ??= { peer, version: peer.region.version, applied: peer.applied };
-      if (await this.step(peer, sweep)) {
+      if (first === undefined) {
+        first = { peer, version: peer.region.version, applied: peer.applied };
+        sweep.from = positionIn(peer, pass.start);
+        // Nothing is known of the keys before it, so the region does not count as settled.
+        if (sweep.from !== undefined) sweep.dueTs = 0n;
+      }
+      const isOver = await this.step(peer, sweep);
+      const reached = isOver ? peer.region.endKey : (sweep.from ?? EMPTY_BYTES);
+      if (!pass.hasFailed && reached.length > 0) this.progress.advance(reached, pass.doneTs);
+      if (isOver) {
         this.settled.set(first.peer, {
           version: first.version,
           applied: first.applied,

@@ -26,10 +26,11 @@ import {
   type Timers,
 } from "../../../base/index.js";
 import type { WriteBatch } from "../../../engine/index.js";
-import { dataKey, keyModeOf } from "../../../format/codec/index.js";
+import { dataKey, keyModeOf, keyTruncateTs } from "../../../format/codec/index.js";
 import type { JobScheduler, Portion } from "../../jobs/index.js";
 import type { ReadDelegate, RequestHeader } from "../../raftstore/index.js";
 import { type RawFormat, removable, removableUpTo, sameUserKey } from "../../raw/index.js";
+import { type DutyRecord, peersFrom, positionIn } from "../duty_record.js";
 import { RoundInterval } from "../interval.js";
 import type { StorageMetrics } from "../metrics.js";
 import type { RegionSnapshot } from "../region/kv_engine.js";
@@ -50,6 +51,8 @@ const SECTION_WAIT = { maxExecutionMs: 10_000 };
 export interface TtlCheckerDeps {
   readonly format: RawFormat;
   readonly kv: RaftKv;
+  /** When the last round ended, and how far the next has come. */
+  readonly record: DutyRecord;
   readonly causalTs: Pick<CausalTs, "passedTs" | "refresh">;
   readonly latches: LatchQueue;
   readonly clock: Clock;
@@ -72,6 +75,12 @@ interface SlicePlan {
   readonly upToTs: bigint | undefined;
 }
 
+/** Where a round enters a region, and where it notes its progress. */
+interface RoundPart {
+  readonly from: Uint8Array | undefined;
+  readonly record: DutyRecord;
+}
+
 interface Slice {
   readonly dead: readonly Found[];
   readonly last: Uint8Array | undefined;
@@ -92,18 +101,49 @@ export class TtlChecker {
     this.interval = new RoundInterval(intervalMs, deps.timers);
   }
 
-  /** Runs a round after each interval; none for 0 or for data without TTL. */
+  private get isOn(): boolean {
+    return this.interval.ms > 0 && this.deps.format.ttlEnabled && !this.stopped;
+  }
+
+  /** Runs a round an interval after the last one; none for 0 or for data without TTL. */
   start(): void {
-    if (this.interval.ms === 0 || !this.deps.format.ttlEnabled || this.stopped) return;
-    this.interval.wait(() => {
-      this.round = this.runOnce()
-        .catch((error: unknown) => {
-          rethrowAssertion(error);
-          this.deps.metrics.ttlActions.add("error");
-          this.deps.logger.error("ttl checker failed", {}, error);
-        })
-        .then(() => this.start());
+    const { clock, record } = this.deps;
+    if (this.isOn) this.waitForRound(record.begin(this.interval.ms, clock.nowMs()));
+  }
+
+  /** Runs a round now if one is due. */
+  runDue(): Promise<void> {
+    const { clock, record } = this.deps;
+    return this.enqueue(async () => {
+      if (record.dueInMs(this.interval.ms, clock.nowMs()) <= 0) await this.runRound();
     });
+  }
+
+  /** Checks the given regions now, after the round that is under way. */
+  runOn(peers: readonly ReadDelegate[]): Promise<void> {
+    return this.enqueue(async () => {
+      for (const peer of peers) await this.sweep(peer);
+    });
+  }
+
+  private waitForRound(delayMs?: number): void {
+    if (this.isOn) this.interval.wait(() => void this.enqueue(() => this.runRound()), delayMs);
+  }
+
+  private runRound(): Promise<void> {
+    this.interval.cancel();
+    return this.runOnce().finally(() => this.waitForRound());
+  }
+
+  private enqueue(work: () => Promise<void>): Promise<void> {
+    this.round = this.round
+      .then(() => (this.isOn ? work() : undefined))
+      .catch((error: unknown) => {
+        rethrowAssertion(error);
+        this.deps.metrics.ttlActions.add("error");
+        this.deps.logger.error("ttl checker failed", {}, error);
+      });
+    return this.round;
   }
 
   /** Resolves when no round is under way and none will follow. */
@@ -112,15 +152,23 @@ export class TtlChecker {
     this.interval.cancel();
     await this.round;
     await this.lastSweep;
+    await this.deps.record.save();
   }
 
-  /** Checks all regions that this store leads. */
+  /** Checks all regions that this store leads, or the rest of a round that a restart has interrupted. */
   async runOnce(): Promise<void> {
-    const { metrics, peers } = this.deps;
+    const { clock, metrics, peers, record } = this.deps;
+    const { position } = record;
     metrics.ttlProcessedRegions.value = 0;
-    for (const peer of peers()) {
-      await this.sweep(peer);
-      metrics.ttlProcessedRegions.value++;
+    try {
+      for (const peer of peersFrom(peers(), position)) {
+        await this.sweep(peer, { from: positionIn(peer, position), record });
+        if (this.stopped) return;
+        record.advance(peer.region.endKey);
+        metrics.ttlProcessedRegions.value++;
+      }
+    } finally {
+      if (!this.stopped) await record.saveRun(clock.nowMs(), EMPTY_BYTES);
     }
     metrics.ttlActions.add("finish");
   }
@@ -129,11 +177,11 @@ export class TtlChecker {
    * Checks one region, if this store leads it. Sweeps run one at a time, because a region has only
    * one exclusive section at a time.
    */
-  sweep(peer: ReadDelegate): Promise<void> {
+  sweep(peer: ReadDelegate, part?: RoundPart): Promise<void> {
     const swept = this.lastSweep.then(async () => {
       const { format, kv } = this.deps;
       if (peer.isLeader && format.versioned && !(await kv.rawHistory.refresh())) return;
-      if (peer.isLeader) await this.checkRegion(peer.regionId, headerOf(peer));
+      if (peer.isLeader) await this.checkRegion(peer.regionId, headerOf(peer), part);
     });
     this.lastSweep = swept.catch(reportedElsewhere);
     return swept;
@@ -143,8 +191,12 @@ export class TtlChecker {
    * Stops at the end of the region, or when its epoch or leader has changed; the next round does
    * the rest.
    */
-  private async checkRegion(regionId: number, header: RequestHeader): Promise<void> {
-    let from: Uint8Array | undefined;
+  private async checkRegion(
+    regionId: number,
+    header: RequestHeader,
+    part?: RoundPart,
+  ): Promise<void> {
+    let from = part?.from;
     let before: Uint8Array | undefined;
     let lossTs: bigint | undefined;
     while (!this.stopped) {
@@ -178,6 +230,8 @@ export class TtlChecker {
       assert(before === undefined || compareBytes(before, last) < 0, "each slice gets further");
       before = last;
       from = nextKey(last);
+      // A round resumes at the newest version of a key: it would take an older one for the current value.
+      part?.record.advance(format.versioned ? keyTruncateTs(last) : from);
     }
   }
 

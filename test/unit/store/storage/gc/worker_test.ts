@@ -66,6 +66,8 @@ interface Store {
   readonly engine: Engine;
   readonly regions: FakeRegions;
   readonly worker: GcWorker;
+  /** As after a restart. */
+  newWorker(): GcWorker;
   readonly metrics: GcMetrics;
   readonly logs: LogLines;
   view: (peer: ReadDelegate) => { snapshot: TxnSnapshot; close(): void };
@@ -84,15 +86,8 @@ async function withStore(use: (store: Store) => Promise<void>): Promise<void> {
     const bounded = new BoundedSnapshot(peer, engine.snapshot(), regions.gcSafePoint.value);
     return { snapshot: new TxnSnapshot(bounded), close: () => bounded.close() };
   };
-  const store: Store = {
-    engine,
-    regions,
-    metrics,
-    logs,
-    view,
-    reply: ok(0n),
-    newestTs: undefined,
-    worker: new GcWorker(10_000, {
+  const newWorker = (): GcWorker =>
+    new GcWorker(10_000, {
       engine,
       router: regions,
       newestTs: () => store.newestTs,
@@ -103,7 +98,17 @@ async function withStore(use: (store: Store) => Promise<void>): Promise<void> {
       scheduler: testScheduler(undefined, undefined, GC_SLICE_KEYS),
       logger: logs,
       metrics,
-    }),
+    });
+  const store: Store = {
+    engine,
+    regions,
+    metrics,
+    logs,
+    view,
+    reply: ok(0n),
+    newestTs: undefined,
+    worker: newWorker(),
+    newWorker,
   };
   try {
     await use(store);
@@ -422,6 +427,33 @@ test("stop ends a pass that is under way, which then does not count", () =>
     await pass;
     assert.is(store.worker.safePoint, 0n);
     assert.ok(store.metrics.slices < 8, `${store.metrics.slices}`);
+  }));
+
+test("a pass ends although each process makes only a few steps of it", () =>
+  withStore(async (store) => {
+    await write(store.engine, puts(5000, [10n, 20n, 30n]));
+    const middle = keyFromRaw(utf8("k04000"));
+    store.regions.add(2, EMPTY_BYTES, middle);
+    store.regions.add(1, middle, EMPTY_BYTES);
+    const { view } = store;
+    for (let runs = 0; store.newWorker().safePoint < 30n; runs++) {
+      assert.ok(runs < 100, "each process gets further");
+      const worker = store.newWorker();
+      let steps = 0;
+      store.view = (peer) => {
+        if (++steps === 3) void worker.stop();
+        return view(peer);
+      };
+      store.reply = ok(runs === 0 ? 20n : 30n);
+      await worker.runDue();
+      await worker.stop();
+    }
+    const versions = dumpEngine(store.engine).filter((line) => line.startsWith("write "));
+    assert.is(
+      versions.length,
+      5000,
+      "the keys that had the earlier safe point are collected again",
+    );
   }));
 
 test.run();

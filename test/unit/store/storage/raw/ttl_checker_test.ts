@@ -1,9 +1,9 @@
 /** The TTL pass: what it removes, what it must not remove, and that it may run beside writes. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { utf8 } from "../../../../../src/base/index.js";
+import { HOUR_MS, toHex, utf8 } from "../../../../../src/base/index.js";
 import type { Engine, WriteBatch, WriteOptions } from "../../../../../src/engine/index.js";
-import { composeTs } from "../../../../../src/format/codec/index.js";
+import { composeTs, encodeU64 } from "../../../../../src/format/codec/index.js";
 import type { RunningStore } from "../../../../../src/store/storage/index.js";
 import { eventually } from "../../../../support/eventually.js";
 import {
@@ -235,6 +235,37 @@ test("the pass runs by itself after the interval", async () => {
   await eventually("the expired key is removed", () => dataCount(fixture) === 0);
   await fixture.store.stop();
   await fixture.engine.close();
+});
+
+test("the pass is due an interval after the last one, and goes on at its stored position", async () => {
+  const clock = new FakeClock();
+  const options = { storage: { apiVersion: 1 }, clock } as const;
+  let fixture = await startFixture(options);
+  const { engine, pd } = fixture;
+  const recordKey = Uint8Array.of(0x01, 0x0a, 0x02);
+  const stamp = (): Uint8Array => encodeU64(BigInt(clock.nowMs()));
+  const leftAfter = async (hours: number): Promise<number> => {
+    await fixture.store.stop();
+    clock.advance(hours * HOUR_MS);
+    fixture = await startFixture({ ...options, engine, pd });
+    await fixture.store.storage.runDuePasses();
+    return dataCount(fixture);
+  };
+  const put = (key: string) =>
+    fixture.store.storage.raw.put(fixture.ctx, "", pair(key, "v", 1n), false);
+  await put("a");
+  assert.equal([await leftAfter(7), await leftAfter(7)], [1, 0]);
+  assert.is(toHex(engine.get("raft", recordKey) as Uint8Array), toHex(stamp()));
+
+  await Promise.all([put("a"), put("z")]);
+  const batch = engine.newWriteBatch();
+  batch.put("raft", recordKey, Buffer.concat([stamp(), utf8("m")]));
+  await engine.write(batch, { sync: false });
+  assert.equal([await leftAfter(7), await leftAfter(7)], [2, 1]);
+  await fixture.store.storage.collect("default", { start: utf8(""), end: utf8("") });
+  assert.is(dataCount(fixture), 0, "a compaction does not wait for the interval");
+  await fixture.store.stop();
+  await engine.close();
 });
 
 test.run();
