@@ -9,6 +9,7 @@ const LINES = [
   "scale/awaiting",
   "scale/writers",
   "scale/growth --hosts",
+  "scale/reads",
   "embedded --binding npm",
   "client --quick --seconds 2 --binding npm --rows raw_get,txn_get,raw_insert,txn_insert,raw_replicated,txn_replicated",
   "steady --quick --rounds 1 --binding npm --rows far_put,new_replica,beyond_caches,large_store",

@@ -15,26 +15,17 @@ import { JoinedCluster } from "../failover/support/joined.js";
 import { chosen } from "../failover/support/options.js";
 import { BINDINGS, type Binding, goalOptions, positive, programOf } from "../goals/options.js";
 import type { BenchContext, Report } from "../harness.js";
-import { clientOf, poolOf } from "../network/support/calls.js";
+import { clientOf } from "../network/support/calls.js";
 import { type Own, postgres } from "../network/support/servers.js";
 import { figure } from "../server/support/loads.js";
 import { peakMib } from "../steady/support/value_servers.js";
-import { UPSERT } from "./support/shop.js";
+import { type Pair, type Table, tableOf } from "./support/table.js";
 import { timesOf } from "./support/timing.js";
 
 const [BATCH_RECORDS, LOADERS, CALLERS, VALUE_BYTES] = [500, 4, 32, 400];
 const NOISE = randomBytes(1 << 23).toString("hex");
 const TENANTS = 10;
 const rangeOf = (tenant: number) => ({ prefix: `t${tenant}/`, timeoutMs: 3_600_000 });
-
-interface Pair {
-  readonly key: string;
-  readonly value: string;
-}
-interface Store {
-  get(key: string): Promise<string | undefined>;
-  batchPut(pairs: Pair[]): Promise<unknown>;
-}
 
 const keyOf = (table: string, n: number): string =>
   `t${n % TENANTS}/${table}/${createHash("md5")
@@ -90,7 +81,12 @@ class Steps {
   }
 }
 
-async function grow(steps: Steps, db: Store, records: number, ms: number): Promise<void> {
+async function grow(
+  steps: Steps,
+  db: Pick<Table, "batchPut" | "get">,
+  records: number,
+  ms: number,
+): Promise<void> {
   let next = 0;
   const loadTo = async (end: number): Promise<number> => {
     const first = next;
@@ -207,25 +203,9 @@ async function operate(
 
 async function onPostgres(steps: Steps, records: number, ms: number): Promise<void> {
   const served = await postgres();
-  if (served?.target.kind !== "postgres") return;
-  const pool = await poolOf(served.target.port);
-  const store: Store = {
-    get: async (key) =>
-      (await pool.query({ name: "get", text: "select v from kv where k = $1", values: [key] }))
-        .rows[0]?.v,
-    batchPut: (pairs) =>
-      pool.query({
-        name: "put",
-        text: UPSERT,
-        values: [pairs.map((it) => it.key), pairs.map((it) => it.value)],
-      }),
-  };
-  await grow(steps, store, records, ms).finally(() =>
-    pool
-      .on("error", () => {})
-      .end()
-      .then(served.stop),
-  );
+  if (served === undefined) return;
+  const table = await tableOf(served.target);
+  await grow(steps, table, records, ms).finally(() => table.close().then(served.stop));
 }
 
 export async function run(context: BenchContext): Promise<Report[]> {

@@ -30,6 +30,13 @@ export class FrameWriter {
     return this;
   }
 
+  u64(value: bigint): this {
+    this.reserve(8);
+    this.view.setBigUint64(this.end, value, true);
+    this.end += 8;
+    return this;
+  }
+
   /** Appends u32 length and the bytes. A string has one character for each byte. */
   sized(bytes: Uint8Array | string): this {
     if (typeof bytes === "string") return this.sizedText(bytes);
@@ -124,6 +131,10 @@ export class FrameReader {
     const value = this.view.getUint32(this.at, true);
     this.at += 4;
     return value;
+  }
+
+  u64(): bigint {
+    return this.view.getBigUint64(this.skip(8), true);
   }
 
   /** Returns a copy of the next `length` bytes; a copy of shared memory is not shared. */

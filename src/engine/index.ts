@@ -32,6 +32,7 @@ export { isStillStored } from "./tables/sample.js";
 export { LOADED, ThreadPool } from "./thread_pool.js";
 export type * from "./types.js";
 export { CF_NAMES, OPEN_TABLES_MAX } from "./types.js";
+export { hidesOlder } from "./versions.js";
 export {
   mergedBytes,
   mergeRepresentations,

@@ -45,8 +45,19 @@ export interface IterOptions {
   readonly ignores?: Ignores | undefined;
   /** Many deleted entries may lie before the bound at which the caller begins, so no cache should read there. */
   readonly followsDeleted?: boolean;
-  /** Returns how much the caller reads after a seek in a direction, so that one fetch brings it (cold/). */
-  readonly ahead?: (reverse: boolean) => ReadAhead;
+  /** How much the caller reads after a seek, so that one fetch brings it (cold/). */
+  readonly ahead?: ReadAhead;
+  /**
+   * The keys are versions (versions.ts), and the caller wants what a reader at this timestamp sees. The iterator may
+   * leave out what GC would remove at that timestamp, and of the newer versions of a key all but one. At the largest
+   * timestamp it shows every key, down to the first version that hides the older ones.
+   */
+  readonly visibleAt?: bigint | undefined;
+  /**
+   * The caller seeks single keys of the write CF, each at `visibleAt` or later, and reads their long values. No newer
+   * version is left out, and a fetch brings the value along.
+   */
+  readonly isForGets?: boolean | undefined;
 }
 
 /** The limits of Iter.take. */
@@ -63,6 +74,8 @@ export type Ignores = (bytes: Uint8Array, keyEnd: number) => boolean;
  */
 export interface Iter {
   readonly valid: boolean;
+  /** Whether it may have left versions out, as `visibleAt` allows. */
+  readonly hasPassedVersions?: boolean;
   /** Moves to the first entry within the bounds. */
   seekToFirst(): boolean;
   /** Moves to the last entry within the bounds. */

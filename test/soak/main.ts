@@ -3,6 +3,7 @@
  * docs/internals/contributing.md.
  */
 import { spawnSync } from "node:child_process";
+import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
 import { headCommit } from "../support/commit.js";
 import { librocksdbLoads } from "../support/engine/librocksdb.js";
@@ -16,6 +17,8 @@ import { soakSimulator } from "./simulator.js";
 
 const USAGE = `npm run soak -- [--minutes 60] [--only simulator|processes|matrix] [--ledger FILE]
                 [--modes V1,V1TTL,V2] [--engine NAME] [--think-ms 20] [--no-sql]`;
+
+const CLIFF_SEEDS = 300;
 
 function refuse(problem: string): never {
   console.error(`${problem}\n${USAGE}`);
@@ -79,8 +82,17 @@ const run = (lane: Lane): Promise<void> =>
 
 await Promise.all(lanes.map(run));
 for (const lane of lanes) console.log(ledger.summary(lane));
+/** Runs new seeds of the test that looks for costly reads, on both bindings. */
+function findsCliffs(): boolean {
+  const first = randomInt(2 ** 30);
+  const env = { ...process.env, SEED: `${first}..${first + CLIFF_SEEDS}` };
+  const args = ["build/js/test/run.js", "engine/cliffs_test"];
+  return spawnSync(process.execPath, args, { cwd: ROOT, env, stdio: "inherit" }).status !== 0;
+}
+
+const hasCliffs = hasMatrix && findsCliffs();
 const matrixFails =
   hasMatrix &&
   spawnSync("bash", [".ci/run", "matrix"], { cwd: ROOT, stdio: "inherit" }).status !== 0;
 // After a failure, SQL clients would go on trying to log in.
-process.exit(ledger.failures === 0 && !matrixFails ? 0 : 1);
+process.exit(ledger.failures === 0 && !hasCliffs && !matrixFails ? 0 : 1);

@@ -3,7 +3,6 @@
  * So loads multiply where they pay, and stay rare where reads are spread over far more data than fits. Each CF
  * has an account, because a page of versions answers for ten times as many keys as a page of long values.
  */
-import { CF_PREFIX } from "../cf.js";
 import type { CachePage } from "./page.js";
 
 /** An account saves up for at most this many loads. */
@@ -14,11 +13,6 @@ const SAVED_LOADS_MAX = 4;
  */
 const READERS_TO_PAY = 16;
 const LOADS_EARNED = 2;
-/** The bounds of `loadsAtOnce`. Each load holds up the event loop. */
-const AT_ONCE_MIN = 4;
-const AT_ONCE_MAX = 24;
-/** A wasted load outweighs so many that were needed. */
-const WASTE_WEIGHT = 4;
 /** The numbers of readers begin again here, so that they stay small integers. */
 export const READER_NUMBERS = 1 << 30;
 
@@ -28,24 +22,9 @@ const readersBetween = (first: number, last: number): number =>
 export class LoadCredit {
   /** Misses that have not paid for a load yet, by the prefix byte of their CF. */
   private readonly misses = new Float64Array(256);
-  private atOnce = AT_ONCE_MIN;
   private evictedIdle = READER_NUMBERS;
 
   constructor(private readonly missesPerLoad: number) {}
-
-  /**
-   * Returns how many loads seeks may begin, in one snapshot and while others wait. Readers that miss together
-   * often want the same page. While they do not, versions load faster, and so before long values.
-   */
-  loadsAtOnce(prefix: number): number {
-    return prefix === CF_PREFIX.write ? this.atOnce : AT_ONCE_MIN;
-  }
-
-  /** Notes how many loads of a reader still lacked their page after the wait for the disk, and how many did not. */
-  onWaitsEnded(needed: number, wasted: number): void {
-    const atOnce = this.atOnce + needed - WASTE_WEIGHT * wasted;
-    this.atOnce = Math.min(AT_ONCE_MAX, Math.max(AT_ONCE_MIN, atOnce));
-  }
 
   earn(prefix: number, misses: number): void {
     this.misses[prefix] = Math.min(this.of(prefix) + misses, SAVED_LOADS_MAX * this.missesPerLoad);

@@ -3,10 +3,10 @@
  * elsewhere. It opens the engine's iterator at the first miss. Hot path.
  */
 
-import { assert, EMPTY_BYTES, nextKey } from "../../base/index.js";
+import { assert, compareBytes, EMPTY_BYTES, nextKey } from "../../base/index.js";
 import { arenaView } from "../arena_get.js";
 import { ARENA_ENTRY_BYTES, checkArenaTake, setEntryRow } from "../arena_take.js";
-import { cfKey, cfUpperBound } from "../cf.js";
+import { CF_PREFIX, cfKey, cfUpperBound } from "../cf.js";
 import type {
   ArenaSeek,
   ArenaTake,
@@ -18,19 +18,22 @@ import type {
   Snapshot,
 } from "../types.js";
 import { seekTable } from "./arena.js";
-import { seekBelow } from "./load.js";
+import type { Bounds } from "./load.js";
 import type { CachePage } from "./page.js";
 import type { CacheReader } from "./reader.js";
 import { type Outcome, Walk } from "./walk.js";
 
 /** After this many entries from the engine, a scan looks for a page again. That counts as a miss. */
 const ENGINE_ENTRIES = 32;
+/** The misses that an entry counts as if the engine has sought past its history. Such a page is small, and pays soon. */
+const THIN_ENTRY_MISSES = 4;
 
 /** See Iter in engine/types.ts. */
 export class CachedIter implements Iter {
   private readonly walk: Walk;
   private readonly lower: Uint8Array;
   private readonly upper: Uint8Array;
+  private readonly bounds: Bounds;
   private readonly keysOnly: boolean;
   private _engine: Iter | undefined;
   private position: "none" | "page" | "engine" = "none";
@@ -55,12 +58,17 @@ export class CachedIter implements Iter {
     this.lower = cfKey(cf, options.lower);
     this.upper = cfUpperBound(cf, options.upper);
     this.keysOnly = options.keysOnly === true;
-    const bounds = { start: this.lower, end: this.upper, followsDeleted: options.followsDeleted };
-    this.walk = new Walk(reader, bounds, options.fillCache !== false, options.ignores);
+    const { fillCache = true, followsDeleted, ignores, isForGets = false, visibleAt } = options;
+    this.bounds = { start: this.lower, end: this.upper, followsDeleted, visibleAt };
+    this.walk = new Walk(reader, this.bounds, fillCache, isForGets, ignores);
   }
 
   get valid(): boolean {
     return this.position === "page" || (this.position === "engine" && this.engine.valid);
+  }
+
+  get hasPassedVersions(): boolean {
+    return this.walk.hasMetThinPage || this._engine?.hasPassedVersions === true;
   }
 
   seekToFirst(): boolean {
@@ -100,7 +108,7 @@ export class CachedIter implements Iter {
   }
 
   take(maxItems: number, maxBytes: number, reverse = false): Entries {
-    this.leaveEngine(reverse);
+    this.mustBeOpen();
     // The entries share one copy, because allocating an array costs more than filling it.
     const pieces: Uint8Array[] = [];
     const keyLengths: number[] = [];
@@ -116,7 +124,7 @@ export class CachedIter implements Iter {
       return entries;
     }
     const rest = this.engine.take(maxItems - pieces.length, maxBytes - bytes, reverse);
-    this.engineEntries += rest.keys.length;
+    this.afterEngine(rest.keys.length, reverse);
     if (pieces.length === 0) return rest;
     return { keys: entries.keys.concat(rest.keys), values: entries.values.concat(rest.values) };
   }
@@ -124,7 +132,7 @@ export class CachedIter implements Iter {
   takeArena(request: ArenaTake): ArenaTakeResult {
     checkArenaTake(request);
     const { itemsMax, memory, outEnd, reverse } = request;
-    this.leaveEngine(reverse);
+    this.mustBeOpen();
     const view = arenaView(memory);
     let end = request.out;
     let row = request.table;
@@ -152,7 +160,7 @@ export class CachedIter implements Iter {
     if (this.position !== "engine" || items === itemsMax) return { items, outUsedEnd: end };
     const left = { memory, table: row, itemsMax: itemsMax - items, out: end, outEnd, reverse };
     const rest = this.engine.takeArena(left);
-    this.engineEntries += rest.items;
+    this.afterEngine(rest.items, reverse);
     return { items: items + rest.items, outUsedEnd: rest.outUsedEnd };
   }
 
@@ -174,8 +182,16 @@ export class CachedIter implements Iter {
     if (this._engine !== undefined) return this._engine;
     // The caller may have reused the arrays of the bounds by now.
     const bounds = { lower: this.lower.subarray(1), upper: this.upper.subarray(1) };
-    const { fillCache = true, skipMax } = this.options;
-    const options = { keysOnly: this.keysOnly, fillCache, skipMax, ...bounds };
+    const { ahead, fillCache = true, isForGets, skipMax, visibleAt } = this.options;
+    const options = {
+      keysOnly: this.keysOnly,
+      ahead,
+      fillCache,
+      isForGets,
+      skipMax,
+      visibleAt,
+      ...bounds,
+    };
     this._engine = this.source.iterate(this.cf, options);
     return this._engine;
   }
@@ -184,16 +200,18 @@ export class CachedIter implements Iter {
   private start(key: Uint8Array, reverse: boolean): boolean {
     this.mustBeOpen();
     const outcome = reverse ? this.walk.seekBelow(key) : this.walk.seek(key, 0, key.length);
-    if (outcome !== "unknown") this.walk.count(outcome);
+    if (outcome !== "unknown") this.walk.count(outcome, reverse);
     return this.settle(outcome, reverse);
   }
 
   private move(reverse: boolean): boolean {
-    this.leaveEngine(reverse);
+    this.mustBeOpen();
     if (this.position === "page") return this.step(reverse);
     if (this.position === "none") return false;
-    this.engineEntries++;
-    return reverse ? this.engine.prev() : this.engine.next();
+    if (reverse) this.engine.prev();
+    else this.engine.next();
+    this.afterEngine(1, reverse);
+    return this.valid;
   }
 
   /** Moves on from an entry of a page. */
@@ -207,18 +225,24 @@ export class CachedIter implements Iter {
     return this.settle(outcome, reverse);
   }
 
-  /** Returns to the pages if a scan has read the engine for a while and a page has its entry. */
-  private leaveEngine(reverse: boolean): void {
-    this.mustBeOpen();
-    if (this.position !== "engine" || this.engineEntries < ENGINE_ENTRIES) return;
-    if (this.options.fillCache !== false)
-      this.reader.host.credit.earn(this.lower[0] as number, this.engineEntries / ENGINE_ENTRIES);
+  /**
+   * Returns to the pages if a scan has read the engine for a while. That happens after a move, before the caller has
+   * seen the new entry: the pages may pass over that entry, and a further step would then lose the next one.
+   */
+  private afterEngine(entries: number, reverse: boolean): void {
+    const { engine, options, reader } = this;
+    if (options.fillCache !== false && reader.cold?.isInVain !== true) {
+      const weight = engine.hasPassedVersions ? THIN_ENTRY_MISSES : 1 / ENGINE_ENTRIES;
+      reader.onScanned(this.bounds, reverse, entries, weight * entries);
+    }
+    this.engineEntries += entries;
+    if (this.engineEntries < ENGINE_ENTRIES || !engine.valid) return;
     this.engineEntries = 0;
-    if (!this.engine.valid) return;
-    const outcome = this.walk.resume(cfKey(this.cf, this.engine.key()), reverse);
-    const isKnown = outcome !== "end" || this.options.ignores !== undefined;
-    assert(isKnown, "the cache has the entry that the engine shows");
+    const outcome = this.walk.resume(cfKey(this.cf, engine.key()), reverse);
+    const mayPass = options.ignores !== undefined || options.visibleAt !== undefined;
+    assert(outcome !== "end" || mayPass, "the cache has the entry that the engine shows");
     if (outcome !== "unknown") this.settle(outcome, reverse);
+    else if (options.fillCache !== false) reader.request(this.walk.edge, reverse, this.bounds);
   }
 
   private settle(outcome: Outcome, reverse: boolean): boolean {
@@ -237,7 +261,7 @@ export class CachedIter implements Iter {
     // The iterator stays without a position if the engine throws.
     this.position = "none";
     if (outcome === "end") return false;
-    walk.count(outcome);
+    walk.count(outcome, reverse);
     const { cf, engine } = this;
     const isValid = reverse ? seekBelow(engine, cf, walk.edge) : engine.seek(walk.edge.subarray(1));
     this.position = "engine";
@@ -265,4 +289,11 @@ function copiesOf(pieces: readonly Uint8Array[], keyLengths: number[], bytes: nu
     values.push(at === valueAt ? EMPTY_BYTES : copy.subarray(valueAt, at));
   }
   return { keys, values };
+}
+
+/** Moves an iterator of the engine to the last entry below `bound`, a key with its CF prefix byte. */
+function seekBelow(iter: Iter, cf: CfName, bound: Uint8Array): boolean {
+  if (bound[0] !== CF_PREFIX[cf]) return iter.seekToLast();
+  const key = bound.subarray(1);
+  return iter.seekForPrev(key) && (compareBytes(iter.key(), key) < 0 || iter.prev());
 }

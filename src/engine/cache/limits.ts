@@ -12,3 +12,8 @@ export interface RangeCacheLimits {
 export function rangeCacheLimits(capacityBytes: number): RangeCacheLimits {
   return { capacityBytes, pageBytes: 32 * 1024, missesPerLoad: 256 };
 }
+
+/** A page does not become thin to save fewer slots. */
+export function thinningSlotsMin({ pageBytes }: RangeCacheLimits): number {
+  return pageBytes >>> 10;
+}

@@ -1,159 +1,121 @@
-/** Reads the entries around a key from a snapshot of the engine, and builds a page of them. */
-import { compareBytes, EMPTY_BYTES, type KeyRange, nextKey } from "../../base/index.js";
-import { ARENA_ENTRY_BYTES } from "../arena_take.js";
-import { CF_PREFIX, cfKey } from "../cf.js";
-import type { CfName, Iter, ReadAhead, Snapshot } from "../types.js";
+/** What the load of a page reads, and the pages that its answers make. Pure. */
+import { compareBytes, type KeyRange, overlap } from "../../base/index.js";
+import { TS_MAX } from "../../format/codec/index.js";
+import { CF_PREFIX } from "../cf.js";
+import { ALL_KEYS, type Found, type Need, PLACES, pointNeed, rangeOf } from "../cold/need.js";
+import { beforeVersions, isVersion } from "../versions.js";
 import { CachePage, NEVER_KNOWN } from "./page.js";
 
 /** A page has at most one entry for this many of its usual bytes. */
 const ENTRY_BYTES_MIN = 64;
 /** The share of a page that lies behind the reader. */
 const BEHIND_SHARE = 1 / 4;
+/** Most deleted entries that a load passes outside the reader's bounds, where the binding can tell. */
+const SKIP_MAX = 1024;
 
+/** The bounds of an iterator, with the CF prefix byte. */
+export interface Bounds extends KeyRange {
+  /** Both as in IterOptions. */
+  readonly followsDeleted?: boolean | undefined;
+  readonly visibleAt?: bigint | undefined;
+}
+
+/** A place at which a reader has found no page. */
 export interface LoadRequest {
-  readonly source: Snapshot;
-  /** The state of `source`. */
-  readonly state: number;
-  readonly cf: CfName;
+  readonly cfPrefix: number;
   /** The page will hold this key, or for a reader in `reverse` the keys directly below it. */
-  readonly key: Uint8Array;
+  key: Uint8Array;
   readonly reverse: boolean;
-  /** The page stays within this range, which lies in the CF. */
-  readonly gap: KeyRange;
-  /** As in IterOptions. */
-  readonly skipMax: number | undefined;
+  /** A get has none. */
+  readonly bounds: Bounds | undefined;
+  /** What a scan has read from the engine. Further pages are loaded until they have passed as many entries. */
+  entries: number;
+  /** The pages that were loaded for it, apart from those that have only extended a thin page. */
+  pages: number;
+  /** Whether the next load is paid for. */
+  isPaid: boolean;
+  /** How many pages the next load reads at once. It grows while they turn out to be dead. */
+  scale: number;
+  /** Whether a load has failed, as it does at many deleted entries. The next reads only what the reader has read. */
+  isNarrow: boolean;
 }
 
-/** The entries on one side of the key, nearest first. */
-interface Side {
-  /** Index of the first row's first word. */
-  readonly rows: number;
-  readonly count: number;
-  readonly bytesAt: number;
-  readonly bytesEnd: number;
-  /** The key of the nearest entry, if its value is too large. Then there are no rows. */
-  readonly large?: Uint8Array;
-  /** The bound of the page on this side. */
-  readonly bound: Uint8Array;
-}
-
-export class PageLoader {
-  private readonly memory: Uint8Array;
-  private readonly words: Uint32Array;
-  private readonly rowsMax: number;
-
-  constructor(private readonly pageBytes: number) {
-    this.rowsMax = Math.max(4, Math.floor(pageBytes / ENTRY_BYTES_MIN));
-    const buffer = new ArrayBuffer(2 * (this.rowsMax * ARENA_ENTRY_BYTES + pageBytes));
-    this.memory = new Uint8Array(buffer);
-    this.words = new Uint32Array(buffer, 0, (2 * this.rowsMax * ARENA_ENTRY_BYTES) / 4);
-  }
-
-  /**
-   * Returns the page. It also reaches back from the key, because the next read of a key with versions
-   * seeks a newer timestamp, which sorts earlier. Throws what the engine's iterator throws.
-   */
-  load({ cf, gap, key, reverse, skipMax, source, state }: LoadRequest): CachePage {
-    const lower = gap.start.subarray(1);
-    // The end of the CF is the next prefix byte alone, which leaves the empty key: no bound.
-    const upper = gap.end.subarray(1);
-    const hasBehind = compareBytes(key, reverse ? gap.end : gap.start) !== 0;
-    const behind = hasBehind ? BEHIND_SHARE : 0;
-    // A side also reads the entry that bounds it, and the lower one may have to pass the key itself.
-    const ahead = (isBelow: boolean): ReadAhead => {
-      const share = isBelow === reverse ? 1 - behind : behind;
-      return {
-        items: Math.ceil(this.rowsMax * share) + 2,
-        bytes: Math.ceil(this.pageBytes * (share + 1 / 16)),
-      };
-    };
-    const iter = source.iterate(cf, { lower, upper, skipMax, ahead });
-    try {
-      const hasBelow = compareBytes(gap.start, key) < 0 && seekBelow(iter, cf, key);
-      const below = this.side(iter, hasBelow, cf, true, reverse ? 1 - behind : behind, gap.start);
-      const hasAbove = compareBytes(key, gap.end) < 0 && iter.seek(key.subarray(1));
-      const above = this.side(iter, hasAbove, cf, false, reverse ? behind : 1 - behind, gap.end);
-      return this.build(below, above, state);
-    } finally {
-      iter.close();
-    }
-  }
-
-  private side(
-    iter: Iter,
-    hasEntries: boolean,
-    cf: CfName,
-    reverse: boolean,
-    share: number,
-    gapBound: Uint8Array,
-  ): Side {
-    const { memory, pageBytes, rowsMax } = this;
-    const table = reverse ? 0 : rowsMax * ARENA_ENTRY_BYTES;
-    const out = 2 * rowsMax * ARENA_ENTRY_BYTES + (reverse ? 0 : pageBytes);
-    const none = { rows: table / 4, count: 0, bytesAt: out, bytesEnd: out, bound: gapBound };
-    if (!hasEntries) return none;
-    const request = { memory, table, out, reverse, itemsMax: Math.ceil(rowsMax * share) };
-    let taken = iter.takeArena({ outEnd: out + Math.floor(pageBytes * share), ...request });
-    if (taken.items === 0) {
-      taken = iter.takeArena({ ...request, outEnd: out + pageBytes, itemsMax: 1 });
-    }
-    const found = { ...none, count: taken.items, bytesEnd: taken.outUsedEnd };
-    if (!iter.valid) return found;
-    const next = cfKey(cf, iter.key());
-    if (taken.items > 0) return { ...found, bound: reverse ? nextKey(next) : next };
-    return { ...none, large: next, bound: reverse ? next : nextKey(next) };
-  }
-
-  private build(below: Side, above: Side, state: number): CachePage {
-    const { memory, words } = this;
-    const slots = (side: Side): number => (side.large === undefined ? side.count : 1);
-    const bytes = (side: Side): number => side.large?.length ?? side.bytesEnd - side.bytesAt;
-    const [slotsMax, bytesMax] = [slots(below) + slots(above), bytes(below) + bytes(above)];
-    const page = new CachePage(below.bound, above.bound, state, slotsMax, bytesMax);
-    appendLarge(page, below);
-    for (let item = below.count - 1; item >= 0; item--) {
-      const row = below.rows + 4 * item;
-      const [at, keyLength] = [words[row] as number, words[row + 1] as number];
-      const valueLength = words[row + 3] as number;
-      page.appendSlot(0, keyLength, valueLength, state);
-      page.appendBytes(memory, at, at + keyLength + valueLength);
-    }
-    for (let item = 0; item < above.count; item++) {
-      const row = above.rows + 4 * item;
-      const ahead = (words[row] as number) - above.bytesAt;
-      page.appendSlot(ahead, words[row + 1] as number, words[row + 3] as number, state);
-    }
-    page.appendBytes(memory, above.bytesAt, above.bytesEnd);
-    appendLarge(page, above);
-    return page;
-  }
-}
-
-function appendLarge(page: CachePage, { large }: Side): void {
-  if (large === undefined) return;
-  page.appendSlot(0, large.length, 0, NEVER_KNOWN);
-  page.appendBytes(large, 0, large.length);
-}
-
-/** Returns a page that holds one key alone, whose value is `value` in `state`. */
-export function pageOfKey(
+/** `key` is copied. */
+export function loadRequest(
   key: Uint8Array,
-  value: Uint8Array | undefined,
-  state: number,
-  valueBytesMax: number,
-): CachePage {
-  if (value === undefined) return new CachePage(key, nextKey(key), state, 0, 0);
-  const kept = value.length > valueBytesMax ? EMPTY_BYTES : value;
-  const page = new CachePage(key, nextKey(key), state, 1, key.length + kept.length);
-  page.appendSlot(0, key.length, kept.length, kept === value ? state : NEVER_KNOWN);
-  page.appendBytes(key, 0, key.length);
-  page.appendBytes(kept, 0, kept.length);
-  return page;
+  reverse: boolean,
+  bounds: Bounds | undefined,
+): LoadRequest {
+  const cfPrefix = (bounds?.start ?? key)[0] as number;
+  return {
+    cfPrefix,
+    key: new Uint8Array(key),
+    reverse,
+    bounds,
+    entries: 0,
+    pages: 0,
+    isPaid: false,
+    scale: 1,
+    isNarrow: false,
+  };
 }
 
-/** Moves an iterator of the engine to the last entry below `bound`, a key with its CF prefix byte. */
-export function seekBelow(iter: Iter, cf: CfName, bound: Uint8Array): boolean {
-  if (bound[0] !== CF_PREFIX[cf]) return iter.seekToLast();
-  const key = bound.subarray(1);
-  return iter.seekForPrev(key) && (compareBytes(iter.key(), key) < 0 || iter.prev());
+/** Returns the needs of a load within `gap`: what lies ahead of the reader, and then what lies behind it. */
+export function needsOf(request: LoadRequest, gap: KeyRange, pageBytes: number): Need[] {
+  const { bounds, cfPrefix, isNarrow, key, reverse } = request;
+  // The neighbours of a Region's state are log entries, which nobody reads twice.
+  if (cfPrefix === CF_PREFIX.raft || (isNarrow && bounds === undefined)) return [pointNeed(key)];
+  const own = overlap(gap, bounds ?? gap);
+  const [ahead, behind] = [isNarrow ? own : gap, isNarrow || bounds?.followsDeleted ? own : gap];
+  const [front, back] = reverse ? [ahead.start, behind.end] : [ahead.end, behind.start];
+  // The next read of a key seeks a newer timestamp, which sorts earlier.
+  let from = !reverse && isVersion(key, 0, key.length) ? beforeVersions(key) : key;
+  if (!reverse && compareBytes(from, back) < 0) from = back;
+  const side = (isReverse: boolean, bound: Uint8Array, share: number): Need => ({
+    kind: isReverse ? "reverse" : "forward",
+    key: from,
+    bound,
+    items: Math.ceil(share * Math.max(4, pageBytes / ENTRY_BYTES_MIN)),
+    bytes: Math.ceil(share * pageBytes),
+    // An iterator has to pass the deleted entries within its bounds anyway. With a page, the next one need not.
+    skipMax: isNarrow ? 0 : SKIP_MAX,
+    only: ALL_KEYS,
+    visibleAt: TS_MAX,
+  });
+  if (isNarrow || compareBytes(from, back) === 0) return [side(reverse, front, 1)];
+  return [side(reverse, front, 1 - BEHIND_SHARE), side(!reverse, back, BEHIND_SHARE)];
+}
+
+/** Returns the page of an answer, for readers from state `since` on. Of a value above `valueBytesMax` it keeps one byte. */
+export function pageOf(need: Need, found: Found, since: number, valueBytesMax: number): CachePage {
+  const { bytes, places } = found;
+  const count = places.length / PLACES;
+  const place = (slot: number, which: number): number =>
+    places[PLACES * (need.kind === "reverse" ? count - 1 - slot : slot) + which] as number;
+  const valueBytes = (slot: number): number => place(slot, 3) - place(slot, 2);
+  const isPoint = need.kind === "point";
+  const keyBytes = (slot: number): number =>
+    isPoint ? need.key.length : place(slot, 1) - place(slot, 0);
+  let size = 0;
+  for (let slot = 0; slot < count; slot++)
+    size += keyBytes(slot) + (valueBytes(slot) > valueBytesMax ? 1 : valueBytes(slot));
+  const { start, end } = rangeOf(need, found);
+  // A view would keep the answers of the whole job in memory.
+  const page = new CachePage(
+    start.buffer === bytes.buffer ? start.slice() : start,
+    end,
+    since,
+    count,
+    size,
+  );
+  for (let slot = 0; slot < count; slot++) {
+    const isKept = valueBytes(slot) <= valueBytesMax;
+    page.appendSlot(0, keyBytes(slot), isKept ? valueBytes(slot) : 1, isKept ? since : NEVER_KNOWN);
+    if (isPoint) page.appendBytes(need.key, 0, need.key.length);
+    else page.appendBytes(bytes, place(slot, 0), place(slot, 1));
+    page.appendBytes(bytes, place(slot, 2), isKept ? place(slot, 3) : place(slot, 2) + 1);
+    if (found.isThin && page.timestamp(slot) >= (page.horizon ?? 0n))
+      page.horizon = page.timestamp(slot);
+  }
+  return page;
 }

@@ -8,14 +8,13 @@
  * read, so consecutive entries reach linear memory in one copy. Invariant: the bytes of an entry
  * never change. A write appends, and a page without room is replaced. Hot path.
  */
-import { assert, compareParts, copyPart } from "../../base/index.js";
+import { assert, compareParts, copyPart, type KeyRange } from "../../base/index.js";
+import { hidesOlder, sharesKey, timestampAt } from "../versions.js";
 
 /** The value length of a key that was deleted. */
 export const DELETED = 0xffff_ffff;
 /** The stamp of a key whose value is too large to keep: it is newer than every reader. */
 export const NEVER_KNOWN = Number.POSITIVE_INFINITY;
-/** The length of the timestamp at the end of a key that has versions. */
-export const TIMESTAMP_BYTES = 8;
 
 const SLOT_WORDS = 4;
 const STAMP_BYTES = 8;
@@ -39,6 +38,12 @@ export class CachePage {
   lastReader = 0;
   /** Bytes that were written to the range since it was last read. */
   unreadBytes = 0;
+  /** How many scans have entered it. */
+  scans = 0;
+  /** Only of a thin page: readers from this timestamp on do not miss the versions that it lacks. */
+  horizon: bigint | undefined = undefined;
+  /** Whether it may also lack the newest versions of keys: those that are dead at the horizon. */
+  lacksKeys = false;
 
   /** The page holds the keys `[start, end)` for readers of state `since` or later. */
   constructor(
@@ -52,6 +57,25 @@ export class CachePage {
     this.stamps = new Float64Array(buffer, 0, slotsMax);
     this.slots = new Uint32Array(buffer, slotsMax * STAMP_BYTES, slotsMax * SLOT_WORDS);
     this.bytes = new Uint8Array(buffer, slotsMax * SLOT_BYTES, bytesMax);
+  }
+
+  /** Returns a page with some slots of others, which are in order. With `extraBytes` it has room to grow. */
+  static of(
+    { start, end }: KeyRange,
+    since: number,
+    parts: readonly (readonly [CachePage, readonly number[]])[],
+    extraBytes?: number,
+  ): CachePage {
+    let [count, bytes] = [0, 0];
+    for (const [source, slots] of parts) {
+      count += slots.length;
+      for (const slot of slots) bytes += source.entryBytes(slot);
+    }
+    if (extraBytes !== undefined)
+      [count, bytes] = [withRoom(count, 1), withRoom(bytes, extraBytes)];
+    const page = new CachePage(start, end, since, count, bytes);
+    for (const [source, slots] of parts) page.takeOver(source, slots);
+    return page;
   }
 
   /** All memory that the page occupies. It never changes. */
@@ -88,6 +112,37 @@ export class CachePage {
   key(slot: number): Uint8Array {
     const at = this.keyAt(slot);
     return this.bytes.slice(at, at + this.keyLength(slot));
+  }
+
+  valueView(slot: number): Uint8Array {
+    const at = this.keyAt(slot) + this.keyLength(slot);
+    return this.bytes.subarray(at, at + this.valueLength(slot));
+  }
+
+  /** This and the next two methods take the slot for a version (../versions.ts). */
+  timestamp(slot: number): bigint {
+    return timestampAt(this.bytes, this.keyAt(slot) + this.keyLength(slot));
+  }
+
+  hidesOlder(slot: number): boolean {
+    const [at, length] = [this.keyAt(slot) + this.keyLength(slot), this.valueLength(slot)];
+    return length !== DELETED && hidesOlder(this.start[0] as number, this.bytes, at, at + length);
+  }
+
+  /** Returns whether the slot exists, and `source[at, end)` lies among the versions of its key. */
+  hasKeyOf(slot: number, source: Uint8Array, at: number, end: number): boolean {
+    if (slot < 0 || slot >= this.count) return false;
+    const keyAt = this.keyAt(slot);
+    return sharesKey(this.bytes, keyAt, keyAt + this.keyLength(slot), source, at, end);
+  }
+
+  /**
+   * Returns whether the page lacks no entry from `source[at, end)` up to `slot`, the first one at or after that key.
+   * What a thin page lacks of a key lies after all its slots of that key.
+   */
+  isCompleteAt(slot: number, source: Uint8Array, at: number, end: number): boolean {
+    if (this.horizon === undefined || this.hasKeyOf(slot, source, at, end)) return true;
+    return !this.lacksKeys && !this.hasKeyOf(slot - 1, source, at, end);
   }
 
   /** Returns the first slot whose key is at or after `source[at, end)`; `count` if there is none. */
@@ -129,15 +184,9 @@ export class CachePage {
   }
 
   /** Returns whether the key of `other` begins like that of `slot`, up to the timestamp. */
-  private isVersionOf(slot: number, other: number): boolean {
-    const { bytes } = this;
-    const length = this.keyLength(slot) - TIMESTAMP_BYTES;
-    if (length < 1 || this.keyLength(other) < length) return false;
-    const at = this.keyAt(slot);
-    const otherAt = this.keyAt(other);
-    // Neighbours differ near their ends.
-    for (let i = length - 1; i >= 0; i--) if (bytes[at + i] !== bytes[otherAt + i]) return false;
-    return true;
+  isVersionOf(slot: number, other: number): boolean {
+    const at = this.keyAt(other);
+    return this.hasKeyOf(slot, this.bytes, at, at + this.keyLength(other));
   }
 
   /**
@@ -218,41 +267,42 @@ export class CachePage {
   part(start: Uint8Array, end: Uint8Array, ended: number, extraBytes: number): CachePage {
     const kept: number[] = [];
     let { since } = this;
-    let bytes = 0;
     const limit = this.search(end, 0, end.length);
     for (let slot = this.search(start, 0, start.length); slot < limit; slot++) {
       if (this.valueLength(slot) === DELETED && this.stamp(slot) <= ended) {
         since = Math.max(since, this.stamp(slot));
-      } else {
-        kept.push(slot);
-        bytes += this.entryBytes(slot);
-      }
+      } else kept.push(slot);
     }
-    const page = new CachePage(
-      start,
-      end,
-      since,
-      withRoom(kept.length, 1),
-      withRoom(bytes, extraBytes),
-    );
-    page.heat = this.heat;
-    page.readers = this.readers;
-    page.loadedAt = this.loadedAt;
-    page.lastReader = this.lastReader;
-    page.unreadBytes = this.unreadBytes;
+    return CachePage.of({ start, end }, since, [[this, kept]], extraBytes);
+  }
+
+  /** Appends slots of another page, and inherits its limits and its record of use. */
+  private takeOver(source: CachePage, slots: readonly number[]): void {
+    if (source.horizon !== undefined && source.horizon >= (this.horizon ?? 0n))
+      this.horizon = source.horizon;
+    this.lacksKeys ||= source.lacksKeys;
+    this.heat = Math.max(this.heat, source.heat);
+    this.readers = source.readers;
+    this.loadedAt = source.loadedAt;
+    this.lastReader = source.lastReader;
+    this.unreadBytes = source.unreadBytes;
+    this.scans = source.scans;
     let runAt = 0;
     let runEnd = 0;
-    for (const slot of kept) {
-      if (this.keyAt(slot) !== runEnd) {
-        page.appendBytes(this.bytes, runAt, runEnd);
-        runAt = runEnd = this.keyAt(slot);
+    for (const slot of slots) {
+      if (source.keyAt(slot) !== runEnd) {
+        this.appendBytes(source.bytes, runAt, runEnd);
+        runAt = runEnd = source.keyAt(slot);
       }
-      const ahead = runEnd - runAt;
-      page.appendSlot(ahead, this.keyLength(slot), this.valueLength(slot), this.stamp(slot));
-      runEnd += this.entryBytes(slot);
+      this.appendSlot(
+        runEnd - runAt,
+        source.keyLength(slot),
+        source.valueLength(slot),
+        source.stamp(slot),
+      );
+      runEnd += source.entryBytes(slot);
     }
-    page.appendBytes(this.bytes, runAt, runEnd);
-    return page;
+    this.appendBytes(source.bytes, runAt, runEnd);
   }
 
   /** Returns the bytes that the keys with a value need, with their slots. */

@@ -51,6 +51,11 @@ export class Pages {
     return previous !== undefined && compareBytes(previous.end, key) === 0 ? previous : undefined;
   }
 
+  /** Returns the page that a reader enters at `key`. */
+  at(key: Uint8Array, reverse: boolean): CachePage | undefined {
+    return reverse ? this.below(key) : this.holding(key, 0, key.length);
+  }
+
   /**
    * Returns the largest part of `within` that no page overlaps and that holds `key`, or with `isBelow`
    * the keys directly below it. No page may hold that place.

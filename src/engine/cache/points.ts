@@ -1,5 +1,5 @@
 /** Point reads that ask the pages first, and the engine for all other keys at once. Hot path. */
-import { arenaKey } from "../arena_get.js";
+import { ARENA_NOT_FOUND, ARENA_ROW_BYTES, arenaKey, arenaView } from "../arena_get.js";
 import { CF_PREFIX, cfKey } from "../cf.js";
 import type { ArenaGet, ArenaGetResult, CfName, PointReads } from "../types.js";
 import { type Finder, getTable } from "./arena.js";
@@ -21,8 +21,10 @@ export class CachedPoints implements PointReads, Finder {
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {
     const outcome = this.find(cfKey(cf, key), 0, key.length + 1);
-    if (outcome === "unknown") return this.engine.get(cf, key);
-    return outcome === "found" ? this.value() : undefined;
+    if (outcome !== "unknown") return outcome === "found" ? this.value() : undefined;
+    const value = this.engine.get(cf, key);
+    if (this.isWorthPage(CF_PREFIX[cf], value?.length)) this.reader.request(cfKey(cf, key), false);
+    return value;
   }
 
   multiGet(cf: CfName, keys: readonly Uint8Array[]): (Uint8Array | undefined)[] {
@@ -37,6 +39,8 @@ export class CachedPoints implements PointReads, Finder {
     const missed = misses.map((item) => keys[item] as Uint8Array);
     this.engine.multiGet(cf, missed).forEach((value, miss) => {
       values[misses[miss] as number] = value;
+      if (this.isWorthPage(CF_PREFIX[cf], value?.length))
+        this.reader.request(cfKey(cf, missed[miss] as Uint8Array), false);
     });
     return values;
   }
@@ -45,22 +49,22 @@ export class CachedPoints implements PointReads, Finder {
     if (request.areNeighbours === true && request.count > 1 / GET_WEIGHT) {
       // The engine reads them all with one seek, so it is one miss, and pages of later keys save nothing.
       const first = arenaKey(request, 0);
-      if (this.reader.holding(first, 0, first.length, "sought") === undefined) {
-        this.reader.onMiss("sought", first[0] as number);
-        return this.engine.multiGetArena(request);
+      if (this.reader.use(this.reader.host.pages.at(first, false), true) === undefined) {
+        this.reader.onMiss(first[0] as number, 1);
+        return this.askEngine(request);
       }
     }
-    return getTable(request, this, (misses) => this.engine.multiGetArena(misses));
+    return getTable(request, this, (misses) => this.askEngine(misses));
   }
 
   /** Looks up the key `bytes[at, end)`; "end" means that it is absent. */
   find(bytes: Uint8Array, at: number, end: number): Outcome {
     const { reader } = this;
-    const page = reader.holding(bytes, at, end, "sought");
+    const page = reader.use(reader.host.pages.holding(bytes, at, end), true);
     if (page !== undefined) {
       const slot = page.find(bytes, at, end);
       const hasSlot = slot >= 0;
-      if (!hasSlot || page.stamp(slot) <= reader.state) {
+      if (hasSlot ? page.stamp(slot) <= reader.state : page.isCompleteAt(~slot, bytes, at, end)) {
         reader.host.hits++;
         this.page = page;
         this.slot = slot;
@@ -71,8 +75,32 @@ export class CachedPoints implements PointReads, Finder {
     // Their pages have one key, and cost no more than the miss.
     if (bytes[at] === CF_PREFIX.raft)
       reader.host.credit.earn(CF_PREFIX.raft, reader.host.limits.missesPerLoad);
-    else reader.onMiss("sought", bytes[at] as number, GET_WEIGHT);
+    else reader.onMiss(bytes[at] as number, GET_WEIGHT);
     return "unknown";
+  }
+
+  private askEngine(request: ArenaGet): ArenaGetResult {
+    const { keyTable, memory, valueTable } = request;
+    const result = this.engine.multiGetArena(request);
+    if (!this.reader.fillsCache) return result;
+    const view = arenaView(memory);
+    for (let item = 0, row = 0; item < result.done; item++, row += ARENA_ROW_BYTES) {
+      const length = view.getUint32(valueTable + row + 4, true);
+      const cfPrefix = memory[view.getUint32(keyTable + row, true)] as number;
+      if (this.isWorthPage(cfPrefix, length === ARENA_NOT_FOUND ? 0 : length))
+        this.reader.request(arenaKey(request, item), false);
+    }
+    return result;
+  }
+
+  /** No page keeps a large value, and its neighbours are likely to be large too. Only the last run knows the length. */
+  private isWorthPage(cfPrefix: number, valueBytes = 0): boolean {
+    const { reader } = this;
+    return (
+      valueBytes <= reader.host.limits.pageBytes &&
+      reader.cold?.isInVain !== true &&
+      reader.mayLoad(cfPrefix)
+    );
   }
 
   private value(): Uint8Array {

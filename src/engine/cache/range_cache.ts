@@ -4,65 +4,56 @@
  * the argument why every answer equals the engine's. Hot path.
  */
 
-import { assert, type KeyRange, rethrowAssertion } from "../../base/index.js";
+import { assert, type KeyRange } from "../../base/index.js";
+import { TS_MAX } from "../../format/codec/index.js";
 import type { BatchRecords } from "../batch_records.js";
-import type { ColdReads } from "../cold/attempt.js";
 import type { OpenHandles } from "../open_handles.js";
 import type { ArenaGet, ArenaGetResult, PointReads, RangeCacheStats, Snapshot } from "../types.js";
 import type { WritePort } from "../write_queue.js";
 import { LoadCredit } from "./credit.js";
-import { loadFlanks } from "./flanks.js";
-import { type RangeCacheLimits, rangeCacheLimits } from "./limits.js";
-import { PageLoader } from "./load.js";
+import { flanksOf } from "./flanks.js";
+import { type RangeCacheLimits, rangeCacheLimits, thinningSlotsMin } from "./limits.js";
+import { type LoaderHost, PageLoader, type PageSource } from "./loader.js";
 import type { CachePage } from "./page.js";
 import { Pages } from "./pages.js";
 import { CachedPoints } from "./points.js";
 import { CacheReader, type ReaderHost } from "./reader.js";
 import { CachedSnapshot } from "./snapshot.js";
+import { thinned } from "./thin.js";
 import { PageUpdate } from "./update.js";
 
-/** No page is loaded behind more bytes of writes, because each load has to go through their records. */
-const LATER_BYTES_MAX = 1 << 20;
-
-export class RangeCache implements ReaderHost {
+export class RangeCache implements LoaderHost, ReaderHost {
   readonly pages = new Pages();
   started = 0;
   hits = 0;
   misses = 0;
-  waitingLoads = 0;
-  /** Set while a write waits for flanks.ts, which holds a snapshot meanwhile. */
-  flanks: Promise<void> | undefined;
   /** Invariant: `started` is this number, or one more while a write is running. */
   private ended = 0;
   /** The records of the write that is running. */
-  private running: BatchRecords | undefined;
-  private isStopped: boolean;
+  running: BatchRecords | undefined;
+  isStopped: boolean;
   readonly credit: LoadCredit;
   lastReader = 0;
   private loads = 0;
-  private _loader: PageLoader | undefined;
+  readonly loader: PageLoader;
 
   constructor(
     private readonly handles: OpenHandles,
+    source: PageSource,
     readonly limits: RangeCacheLimits = rangeCacheLimits(0),
   ) {
+    this.loader = new PageLoader(this, source);
     this.credit = new LoadCredit(limits.missesPerLoad);
     this.isStopped = limits.capacityBytes === 0;
   }
 
-  get loader(): PageLoader {
-    this._loader ??= new PageLoader(this.limits.pageBytes);
-    return this._loader;
-  }
-
   /**
    * Returns a port that updates the cache with every write to `port`. All writes must pass it. A
-   * binding whose iterators run past their bounds gives `takeSnapshot`, for flanks.ts.
+   * binding whose iterators run past their bounds needs `loadsFlanks`.
    */
-  watch(port: WritePort, takeSnapshot?: () => Snapshot): WritePort {
+  watch(port: WritePort, loadsFlanks = false): WritePort {
     if (this.isStopped) return port;
     const apply: WritePort["apply"] = (representation, sync, records) => {
-      this.flanks = undefined;
       this.beforeWrite(records);
       const applied = port.apply(representation, sync, records);
       // These callbacks run before the caller's, so whoever learns of the write can read it here.
@@ -76,9 +67,10 @@ export class RangeCache implements ReaderHost {
     return {
       syncLog: () => port.syncLog(),
       apply: (representation, sync, records) => {
-        this.flanks = takeSnapshot && loadFlanks(this, this.ended, takeSnapshot, records);
+        const flanks = loadsFlanks && records.index.hasRanges ? flanksOf(records) : undefined;
+        const loading = flanks?.length ? this.loader.loadFirst(flanks) : undefined;
         return (
-          this.flanks?.then(() => apply(representation, sync, records)) ??
+          loading?.then(() => apply(representation, sync, records)) ??
           apply(representation, sync, records)
         );
       },
@@ -88,14 +80,18 @@ export class RangeCache implements ReaderHost {
   /** Returns `inner`, a snapshot that was taken in this turn, with the cache in front of it. */
   snapshot(inner: Snapshot): Snapshot {
     if (this.isStopped) return inner;
-    return new CachedSnapshot(new CacheReader(this, this.ended, inner), inner, this.handles);
+    return new CachedSnapshot(
+      new CacheReader(this, this.ended, true, inner.cold),
+      inner,
+      this.handles,
+    );
   }
 
   /** Like `snapshot`, for reads that use pages and load none. */
   passing(inner: Snapshot): Snapshot {
     if (this.pages.count === 0) return inner;
     return new CachedSnapshot(
-      new CacheReader(this, this.ended, undefined, inner.cold),
+      new CacheReader(this, this.ended, false, inner.cold),
       inner,
       this.handles,
     );
@@ -104,28 +100,25 @@ export class RangeCache implements ReaderHost {
   /** Returns `engine`'s reads of the newest state, with the cache in front. For this turn only. */
   newest(engine: PointReads): PointReads {
     if (this.pages.count === 0) return engine;
-    return new CachedPoints(new CacheReader(this, this.ended, undefined), engine);
+    return new CachedPoints(new CacheReader(this, this.ended, false), engine);
   }
 
   /**
    * Serves a table of clients' gets from the newest state. Unlike `newest` it loads pages, which pays
-   * on a binding whose reads cross to another thread. Such a binding takes snapshots at no cost.
+   * on a binding whose reads cross to another thread.
    */
-  getTable(request: ArenaGet, engine: PointReads, takeSnapshot: () => Snapshot): ArenaGetResult {
+  getTable(request: ArenaGet, engine: PointReads): ArenaGetResult {
     if (this.isStopped) return engine.multiGetArena(request);
-    let source: Snapshot | undefined;
-    try {
-      source = takeSnapshot();
-    } catch (error) {
-      rethrowAssertion(error);
-      // No snapshot is free. The gets need none; they only load nothing.
-    }
-    try {
-      const reader = new CacheReader(this, this.ended, source);
-      return new CachedPoints(reader, engine).multiGetArena(request);
-    } finally {
-      source?.close();
-    }
+    const reader = new CacheReader(this, this.ended, true);
+    const result = new CachedPoints(reader, engine).multiGetArena(request);
+    reader.close();
+    return result;
+  }
+
+  /** Stops, and resolves when no load reads the engine. */
+  async close(): Promise<void> {
+    this.stop();
+    await this.loader.jobEnd;
   }
 
   /** Frees all pages and loads none again: the engine has failed or is closed. */
@@ -144,29 +137,27 @@ export class RangeCache implements ReaderHost {
     return { hits, misses, loads, evictions, pages: pages.count, sizeBytes, capacityBytes };
   }
 
-  writesAfter(state: number, cold: ColdReads | undefined): readonly BatchRecords[] | undefined {
-    if (this.isStopped) return undefined;
-    const running = this.running === undefined ? [] : [this.running];
-    const writes =
-      state === this.ended ? running : cold?.laterWrites()?.map((write) => write.records);
-    // An older snapshot may lack writes whose records are gone.
-    if (writes?.length !== this.started - state) return undefined;
-    return writes.reduce((sum, { bytes }) => sum + bytes.length, 0) > LATER_BYTES_MAX
-      ? undefined
-      : writes;
-  }
-
   add(page: CachePage, writes: readonly BatchRecords[]): void {
-    const { since } = page;
-    assert(since + writes.length === this.started, "a new page gets every write after its state");
-    // Room is made first, so that the reader finds the page that it has loaded.
+    // Room is made first, because a page that nobody has read yet would be the first to go.
     const room = this.limits.capacityBytes - page.sizeBytes;
-    if (room < 0) return;
+    // A range delete may have left its page there meanwhile.
+    if (room < 0 || this.isStopped || this.pages.overlapping(page.start, page.end).length > 0)
+      return;
     this.pages.shrinkTo(room, this.onEvicted);
     page.loadedAt = page.lastReader = this.lastReader;
     this.pages.replace([], [page]);
     this.loads++;
-    for (const [i, write] of writes.entries()) this.update(write, since + 1 + i, page);
+    const state = this.started - writes.length;
+    for (const [i, write] of writes.entries()) this.update(write, state + 1 + i, page);
+  }
+
+  thin(page: CachePage, ts: bigint, state = Math.max(this.ended, page.since)): CachePage {
+    const slotsMin = thinningSlotsMin(this.limits);
+    let thin = thinned(page, { ts, state, dropsDead: false }, slotsMin) ?? page;
+    // A page that lacks keys cannot tell a write that its key is new, so dead keys must be worth that by themselves.
+    if (ts !== TS_MAX) thin = thinned(thin, { ts, state, dropsDead: true }, slotsMin) ?? thin;
+    if (thin !== page) this.pages.replace([page], [thin]);
+    return thin;
   }
 
   get hasRoom(): boolean {
@@ -178,6 +169,7 @@ export class RangeCache implements ReaderHost {
     if (this.isStopped) return;
     assert(this.started === this.ended + 1, "one native write at a time");
     this.running = records;
+    this.loader.beforeWrite(records);
     this.update(records, this.started);
   }
 

@@ -66,6 +66,7 @@ export class CachedSnapshot implements Snapshot {
 
   stopFillingCache(): void {
     this.reader.fillsCache = false;
+    this.reader.keepsPages = false;
   }
 
   /** The borrower reads the engine: pages belong to the event loop. */

@@ -1,17 +1,24 @@
 /**
  * Walks over the pages to the next entry of one state, within bounds. It stops where the cache does
- * not know that state: at a range without a page, or at a key that was changed later. Hot path.
+ * not know that state: at a range without a page, at a key that was changed later, or where a thin page lacks
+ * what the reader needs. Hot path.
  */
-import { compareBytes, compareParts, EMPTY_BYTES, nextKey } from "../../base/index.js";
+import { compareBytes, compareParts, EMPTY_BYTES, equalBytes, nextKey } from "../../base/index.js";
+import { TS_MAX } from "../../format/codec/index.js";
+import { CF_PREFIX } from "../cf.js";
 import type { Ignores } from "../types.js";
-import { type CachePage, DELETED, TIMESTAMP_BYTES } from "./page.js";
-import type { Bounds, CacheReader, Loading } from "./reader.js";
+import { splitsVersions, TIMESTAMP_BYTES } from "../versions.js";
+import type { Bounds } from "./load.js";
+import { type CachePage, DELETED } from "./page.js";
+import type { CacheReader } from "./reader.js";
 
 /** The walk is at an entry; no entry follows within the bounds; or only the engine can tell. */
 export type Outcome = "found" | "end" | "unknown";
 
 /** Next to many deleted entries, a full cache loads a page after this many misses. */
 const MISSES_PER_LOAD_AT_DELETED = 4;
+/** Keys die and expire without filling their page, so scans look at it, and each so many share the cost of that. */
+const SCANS_PER_THINNING = 64;
 
 export class Walk {
   /** After "found": the entry. */
@@ -22,44 +29,36 @@ export class Walk {
    * engine must seek it, and in reverse the last entry below it. It lies within the bounds.
    */
   edge = EMPTY_BYTES;
+  hasMetThinPage = false;
   /** The first slot outside the bounds, in the direction of the walk. */
   private limit = 0;
-  private readonly sought: Loading;
-  private readonly onward: Loading;
+  /** Whether the page may lack entries that the reader needs after the slot before `limit`. */
+  private isCut = false;
 
   /** `bounds` carry the CF prefix byte. */
   constructor(
     private readonly reader: CacheReader,
     private readonly bounds: Bounds,
-    fillCache: boolean,
+    private readonly fillCache: boolean,
+    private readonly isForGets: boolean,
     private readonly ignores?: Ignores,
-  ) {
-    this.sought = fillCache ? "sought" : "never";
-    this.onward = fillCache ? "onward" : "never";
-  }
+  ) {}
 
   /** Goes to the first entry at or after the key `bytes[at, end)`. */
-  seek(bytes: Uint8Array, at: number, end: number, loading = this.sought): Outcome {
+  seek(bytes: Uint8Array, at: number, end: number): Outcome {
     const { start, end: upper } = this.bounds;
-    if (compareParts(bytes, at, end, start, 0, start.length, 0) < 0) {
-      return this.seek(start, 0, start.length, loading);
-    }
+    if (compareParts(bytes, at, end, start, 0, start.length, 0) < 0)
+      return this.seek(start, 0, start.length);
     if (compareParts(bytes, at, end, upper, 0, upper.length, 0) >= 0) return "end";
-    const page = this.reader.holding(bytes, at, end, loading, this.bounds);
-    if (page === undefined) return this.unknown(bytes.subarray(at, end));
-    this.enter(page, page.search(bytes, at, end) - 1, false);
-    return this.next();
+    return this.enter(bytes, at, end) ? this.next() : this.unknown(bytes.subarray(at, end));
   }
 
   /** Goes to the last entry below `key`. */
-  seekBelow(key: Uint8Array, loading = this.sought): Outcome {
+  seekBelow(key: Uint8Array): Outcome {
     const { start, end } = this.bounds;
     const bound = compareBytes(key, end) > 0 ? end : key;
     if (compareBytes(bound, start) <= 0) return "end";
-    const page = this.reader.below(bound, loading, this.bounds);
-    if (page === undefined) return this.unknown(bound);
-    this.enter(page, page.search(bound, 0, bound.length), true);
-    return this.previous();
+    return this.enterBelow(bound) ? this.previous() : this.unknown(bound);
   }
 
   /** Like `seek`, and counts the outcome. `versionsOnly` is as in ArenaSeek. */
@@ -69,20 +68,23 @@ export class Walk {
     if (outcome === "unknown" && versionsOnly && this.isEdgePastVersions(bytes, at, end)) {
       outcome = "end";
     }
-    this.count(outcome);
+    this.count(outcome, false);
     return outcome;
   }
 
   /** Goes on from `key`, inclusive, where a scan has been reading the engine. */
   resume(key: Uint8Array, reverse: boolean): Outcome {
-    const { onward } = this;
-    return reverse ? this.seekBelow(nextKey(key), onward) : this.seek(key, 0, key.length, onward);
+    if (reverse) return this.seekBelow(nextKey(key));
+    const outcome = this.seek(key, 0, key.length);
+    // The versions of one key are not worth leaving the engine.
+    return outcome === "found" && this.isCut ? this.unknown(key) : outcome;
   }
 
   /** Goes to the next entry. The last move went forward, and no write has started since. */
   next(): Outcome {
     const { bounds, reader } = this;
-    for (let page = this.page as CachePage; ; ) {
+    for (;;) {
+      const page = this.page as CachePage;
       for (let slot = this.slot + 1; slot < this.limit; slot++) {
         if (page.stamp(slot) > reader.state) {
           if (this.isIgnored(page, slot)) continue;
@@ -93,13 +95,9 @@ export class Walk {
         this.slot = slot;
         return "found";
       }
-      const { end } = page;
+      const end = this.isCut ? nextKey(page.key(this.limit - 1)) : page.end;
       if (compareBytes(end, bounds.end) >= 0) return "end";
-      const following = reader.holding(end, 0, end.length, this.onward, bounds);
-      if (following === undefined) return this.unknown(end);
-      page = following;
-      // It may begin earlier, if the page that was left has been evicted meanwhile.
-      this.enter(page, page.start === end ? -1 : page.search(end, 0, end.length) - 1, false);
+      if (this.isCut || !this.enter(end, 0, end.length)) return this.unknown(end);
     }
   }
 
@@ -111,7 +109,8 @@ export class Walk {
   /** Goes to the previous entry. The last move went in reverse, and no write has started since. */
   previous(): Outcome {
     const { bounds, reader } = this;
-    for (let page = this.page as CachePage; ; ) {
+    for (;;) {
+      const page = this.page as CachePage;
       for (let slot = this.slot - 1; slot > this.limit; slot--) {
         if (page.stamp(slot) > reader.state) {
           if (this.isIgnored(page, slot)) continue;
@@ -124,25 +123,24 @@ export class Walk {
       }
       const { start } = page;
       if (compareBytes(start, bounds.start) <= 0) return "end";
-      const preceding = reader.below(start, this.onward, bounds);
-      if (preceding === undefined) return this.unknown(start);
-      page = preceding;
-      this.enter(page, page.search(start, 0, start.length), true);
+      if (!this.enterBelow(start)) return this.unknown(start);
     }
   }
 
   /** Counts the outcome of a seek, or of a move that the cache could not answer. */
-  count(outcome: Outcome): void {
+  count(outcome: Outcome, reverse: boolean): void {
     const { host } = this.reader;
     if (outcome !== "unknown") {
       host.hits++;
       return;
     }
     const prefix = this.bounds.start[0] as number;
-    this.reader.onMiss(this.sought, prefix);
+    this.reader.onMiss(prefix, this.fillCache ? 1 : 0);
+    if (!this.fillCache) return;
     // The npm binding reads past any bound, so without a page each read would step over the deleted entries.
     if (this.bounds.followsDeleted === true)
       host.credit.earn(prefix, host.limits.missesPerLoad / MISSES_PER_LOAD_AT_DELETED);
+    this.reader.request(this.edge, reverse, this.bounds);
   }
 
   /** The reader need not know the state of a key that it ignores. */
@@ -159,17 +157,66 @@ export class Walk {
     return order > 0 && order <= length;
   }
 
-  private enter(page: CachePage, slotBehind: number, reverse: boolean): void {
-    const { start, end } = this.bounds;
+  /** Prepares `next` for the key `bytes[at, end)`. Returns false if no page knows what comes there. */
+  private enter(bytes: Uint8Array, at: number, end: number): boolean {
+    const page = this.use(this.reader.host.pages.holding(bytes, at, end));
+    if (page === undefined) return false;
+    const slot = page.start === bytes ? 0 : page.search(bytes, at, end);
+    const upper = this.bounds.end;
     this.page = page;
-    this.slot = slotBehind;
-    if (reverse) {
-      const isWhole = compareBytes(start, page.start) <= 0;
-      this.limit = (isWhole ? 0 : page.search(start, 0, start.length)) - 1;
-    } else {
-      const isWhole = compareBytes(page.end, end) <= 0;
-      this.limit = isWhole ? page.count : page.searchBound(end);
-    }
+    this.slot = slot - 1;
+    this.limit = compareBytes(page.end, upper) <= 0 ? page.count : page.searchBound(upper);
+    this.isCut = false;
+    if (this.hasAllThatMatters(page)) return true;
+    // The page still has the newest versions of a key without a gap, which is what gets and commands ask for.
+    if (!page.isCompleteAt(slot, bytes, at, end)) return false;
+    this.isCut = slot < this.limit;
+    if (this.isCut) this.limit = page.lastVersion(slot, this.limit) + 1;
+    return true;
+  }
+
+  /** As `enter`, for `previous` and the keys below `bound`. */
+  private enterBelow(bound: Uint8Array): boolean {
+    const page = this.use(this.reader.host.pages.below(bound));
+    if (page === undefined || !this.hasAllThatMatters(page)) return false;
+    const slot = page.search(bound, 0, bound.length);
+    // In reverse the old versions of a key come first. If the reader has got one from the engine or from an earlier
+    // page, and this page lacked the deletion above it, the key would be back. The page has all that is newer than one
+    // of its slots, and it drops no key whose versions go on beyond its end.
+    const mayLackDeletion =
+      page.lacksKeys &&
+      splitsVersions(bound) &&
+      !page.hasKeyOf(slot, bound, 0, bound.length) &&
+      !(slot > 0 && equalBytes(nextKey(page.key(slot - 1)), bound)) &&
+      !equalBytes(bound, page.end);
+    if (mayLackDeletion) return false;
+    const { start } = this.bounds;
+    this.page = page;
+    this.slot = slot;
+    this.limit =
+      (compareBytes(start, page.start) <= 0 ? 0 : page.search(start, 0, start.length)) - 1;
+    return true;
+  }
+
+  private use(found: CachePage | undefined): CachePage | undefined {
+    const { reader } = this;
+    const page = reader.use(found, this.fillCache);
+    const { visibleAt } = this.bounds;
+    if (page === undefined || visibleAt === undefined || this.isForGets || !this.fillCache)
+      return page;
+    // The conflict check of a write has no time by which keys could be dead.
+    if (visibleAt === TS_MAX && page.start[0] === CF_PREFIX.write) return page;
+    return page.scans++ % SCANS_PER_THINNING === 1
+      ? reader.host.thin(page, visibleAt, reader.state)
+      : page;
+  }
+
+  /** A read at the largest timestamp wants the newest version of each key, also if that is dead. */
+  private hasAllThatMatters({ horizon, lacksKeys }: CachePage): boolean {
+    if (horizon === undefined) return true;
+    this.hasMetThinPage = true;
+    const { visibleAt } = this.bounds;
+    return visibleAt !== undefined && visibleAt >= horizon && !(lacksKeys && visibleAt === TS_MAX);
   }
 
   private unknown(edge: Uint8Array): Outcome {

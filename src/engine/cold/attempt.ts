@@ -1,5 +1,4 @@
 /** Runs synchronous reads without waiting for the disk. README.md has the rules for such a read. Hot path. */
-import type { BatchRecords } from "../batch_records.js";
 
 /** The outcome of a read that needs data from the disk. */
 export class Miss {
@@ -24,8 +23,6 @@ export interface ColdReads {
    * needs that: the first would free what the second has waited for, each time.
    */
   keepFetched(): void;
-  /** Returns the native writes that had not ended when the snapshot was taken; undefined if some are forgotten. */
-  laterWrites(): readonly { readonly records: BatchRecords }[] | undefined;
 }
 
 /** A snapshot, or a view of one. */

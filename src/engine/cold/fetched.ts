@@ -7,6 +7,7 @@ import {
   compareParts,
   copyPart,
   type KeyRange,
+  latin1,
   lowerBound,
   MIB,
 } from "../../base/index.js";
@@ -123,6 +124,8 @@ export class Fetched {
   readonly named = new Map<string, Found | Error>();
   /** In order, and without overlap. */
   private spans: FetchedSpan[] = [];
+  /** The same of thin answers, which serve only the timestamp for which they were read. */
+  private thin: Map<bigint | undefined, FetchedSpan[]> | undefined;
   private keptBytes = KEPT_BYTES;
   /** The bytes that were added since the last trim. */
   bytes = 0;
@@ -131,14 +134,16 @@ export class Fetched {
     this.bytes += ANSWER_BYTES + (found instanceof Error ? 0 : sizeOf(found));
     if (found instanceof Error || need.kind === "point" || need.only.length > 0)
       this.named.set(name, found);
-    else this.addSpans(need, found);
+    else {
+      this.addSpans(need, found);
+      if (found.value !== undefined) this.named.set(latin1(found.value.key), found.value.found);
+    }
   }
 
   /** Returns the span that holds `key`, or in reverse the keys directly below it. */
-  spanAt(key: Uint8Array, reverse: boolean): FetchedSpan | undefined {
-    const least = reverse ? 0 : 1;
-    const span = this.spans[lowerBound(this.spans, ({ end }) => compareBytes(end, key) < least)];
-    return span !== undefined && compareBytes(span.start, key) < least ? span : undefined;
+  spanAt(key: Uint8Array, reverse: boolean, visibleAt?: bigint): FetchedSpan | undefined {
+    const thin = this.thin?.get(visibleAt);
+    return (thin && spanAmong(thin, key, reverse)) ?? spanAmong(this.spans, key, reverse);
   }
 
   /** Frees what a long read has left behind; call it when attempt number `attempt` has missed nothing. */
@@ -147,12 +152,18 @@ export class Fetched {
     this.bytes = 0;
     this.named.clear();
     this.spans = this.spans.filter(({ usedBy }) => usedBy === attempt);
+    for (const [ts, spans] of this.thin ?? [])
+      this.thin?.set(
+        ts,
+        spans.filter(({ usedBy }) => usedBy === attempt),
+      );
   }
 
   /** Frees all. The objects of a read that has waited often stay until a full collection; its bytes must not. */
   clear(): void {
     if (this.named.size > 0) this.named.clear();
     this.spans = [];
+    this.thin = undefined;
   }
 
   /** Makes `trim` wait for twice the bytes: the reader has come back to something that was freed. */
@@ -166,7 +177,12 @@ export class Fetched {
 
   /** Fills the gaps between the spans that are there. */
   private addSpans(need: Need, found: Found): void {
-    const { spans } = this;
+    let { spans } = this;
+    if (found.isThin) {
+      this.thin ??= new Map();
+      spans = this.thin.get(need.visibleAt) ?? [];
+      this.thin.set(need.visibleAt, spans);
+    }
     const { start, end } = rangeOf(need, found);
     let at = lowerBound(spans, (span) => compareBytes(span.end, start) <= 0);
     for (let from = start; compareBytes(from, end) < 0; at++) {
@@ -180,4 +196,14 @@ export class Fetched {
       from = to;
     }
   }
+}
+
+function spanAmong(
+  spans: readonly FetchedSpan[],
+  key: Uint8Array,
+  reverse: boolean,
+): FetchedSpan | undefined {
+  const least = reverse ? 0 : 1;
+  const span = spans[lowerBound(spans, ({ end }) => compareBytes(end, key) < least)];
+  return span !== undefined && compareBytes(span.start, key) < least ? span : undefined;
 }

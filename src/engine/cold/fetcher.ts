@@ -186,9 +186,10 @@ export class Fetcher<S extends DiskSnapshot> {
       this.port.read(job).catch((error: Error) => ({ found: job.map(() => error), tookMs: 0 }));
     // RocksDB opens a table file at its first read.
     const isSettled = ({ found }: JobAnswers): boolean =>
-      !found.some(
-        (answer, i) => answer instanceof Error && lacksFiles(answer) && !job[i]?.order.isReleased,
-      );
+      !found.some((answer, i) => {
+        const last = answer instanceof Error ? answer : answer.value?.found;
+        return last instanceof Error && lacksFiles(last) && !job[i]?.order.isReleased;
+      });
     // Only a shortage needs the real clock, which the simulator does not have.
     const running = read().then((first) =>
       isSettled(first) ? end(first) : poll(SHORTAGE_PACE, read, isSettled).then(end),

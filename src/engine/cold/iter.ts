@@ -2,7 +2,6 @@
 import { assert, compareBytes, copyPart, EMPTY_BYTES, nextKey } from "../../base/index.js";
 import { arenaView } from "../arena_get.js";
 import { ARENA_ENTRY_BYTES, arenaSeekByMoves, checkArenaTake, setEntryRow } from "../arena_take.js";
-import { TIMESTAMP_BYTES } from "../cache/page.js";
 import { cfKey, cfUpperBound } from "../cf.js";
 import type {
   ArenaSeek,
@@ -14,10 +13,12 @@ import type {
   IterOptions,
   ReadAhead,
 } from "../types.js";
+import { afterVersions } from "../versions.js";
 import type { FetchedSpan } from "./fetched.js";
+import type { Need } from "./need.js";
 
 /** The place from which an iterator wants entries. */
-export interface Wanted {
+export interface Wanted extends Pick<Need, "visibleAt" | "withValue"> {
   readonly key: Uint8Array;
   readonly reverse: boolean;
   readonly bound: Uint8Array;
@@ -40,6 +41,7 @@ const ONE_ENTRY: ReadAhead = { items: 1, bytes: 1 };
 
 /** See Iter in engine/types.ts. */
 export class ColdIter implements Iter {
+  hasPassedVersions = false;
   private readonly lower: Uint8Array;
   private readonly upper: Uint8Array;
   private span: FetchedSpan | undefined;
@@ -196,16 +198,28 @@ export class ColdIter implements Iter {
     reverse: boolean,
     after?: FetchedSpan,
     upper = this.upper,
-    ahead = this.options.ahead?.(reverse),
+    ahead = this.options.ahead,
   ): boolean {
     assert(!this.closed, "the iterator is open");
     const { lower } = this;
-    const { skipMax = 0 } = this.options;
+    const { isForGets, skipMax = 0 } = this.options;
+    const visibleAt = isForGets ? undefined : this.options.visibleAt;
+    const withValue = isForGets && after === undefined && !reverse;
     const bound = reverse ? lower : upper;
     this.span = undefined;
     for (let key = from; reverse ? compareBytes(key, lower) > 0 : compareBytes(key, upper) < 0; ) {
-      const span = this.source.span({ key, reverse, bound, skipMax, ahead, after });
+      const span = this.source.span({
+        key,
+        reverse,
+        bound,
+        skipMax,
+        ahead,
+        after,
+        visibleAt,
+        withValue,
+      });
       if (span === undefined) return false;
+      if (span.found.isThin) this.hasPassedVersions = true;
       this.first = compareBytes(lower, span.start) <= 0 ? span.first : span.search(lower);
       this.limit = compareBytes(upper, span.end) >= 0 ? span.limit : span.search(upper);
       this.entry = span.search(key) - (reverse ? 1 : 0);
@@ -221,12 +235,3 @@ export class ColdIter implements Iter {
 
 const smaller = (a: Uint8Array, b: Uint8Array): Uint8Array => (compareBytes(a, b) < 0 ? a : b);
 const greater = (a: Uint8Array, b: Uint8Array): Uint8Array => (compareBytes(a, b) > 0 ? a : b);
-
-/** Returns the first key after all that begin like `key`, up to its timestamp. */
-function afterVersions(key: Uint8Array): Uint8Array {
-  let length = Math.max(1, key.length - TIMESTAMP_BYTES);
-  while (key[length - 1] === 0xff) length--;
-  const end = key.slice(0, length);
-  end[length - 1] = (end[length - 1] as number) + 1;
-  return end;
-}

@@ -49,8 +49,9 @@ export class Misses {
   }
 
   /** `expected`: the entries that the attempt expects after a seek. Throws the error of an earlier fetch. */
-  addEntries({ after, ahead, bound, key, reverse, skipMax }: Wanted, expected: number): void {
-    const name = `${skipMax}${reverse ? "<" : ">"}${latin1(key)}`;
+  addEntries(wanted: Wanted, expected: number): void {
+    const { after, ahead, bound, key, reverse, skipMax, visibleAt, withValue } = wanted;
+    const name = `${skipMax}@${visibleAt ?? ""}${reverse ? "<" : ">"}${latin1(key)}`;
     const failure = this.fetched.named.get(name);
     if (failure instanceof Error) throw failure;
     const known = this.needs.get(name);
@@ -62,6 +63,8 @@ export class Misses {
       bytes: 1,
       skipMax,
       only: ALL_KEYS,
+      visibleAt,
+      withValue,
     };
     this.needs.set(name, need);
     if (compareBytes(bound, need.bound) < 0 === reverse) need.bound = bound;

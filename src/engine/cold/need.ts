@@ -3,6 +3,7 @@
  * threads. Keys carry the CF prefix byte. Hot path.
  */
 import {
+  compareBytes,
   EMPTY_BYTES,
   ERROR_CODES,
   type ErrorCode,
@@ -14,6 +15,7 @@ import {
   utf8Decode,
 } from "../../base/index.js";
 import { FrameReader, FrameWriter } from "../frame.js";
+import { afterVersions, hidesOlder, timestampAt } from "../versions.js";
 
 const KINDS = ["point", "forward", "reverse"] as const;
 
@@ -30,6 +32,10 @@ export interface Need {
   readonly skipMax: number;
   /** Forward: if there are any, the answer may leave out the entries of all other keys. They ascend. */
   readonly only: readonly Uint8Array[];
+  /** With it, the answer may be thin (visible.ts). */
+  readonly visibleAt?: bigint | undefined;
+  /** If the first entry is a version of `key` with a long value, that is wanted too. */
+  readonly withValue?: boolean | undefined;
 }
 
 export const ALL_KEYS: Need["only"] = [];
@@ -49,7 +55,14 @@ export interface Found {
   readonly places: readonly number[];
   /** Whether no further entry lies within the bound. If one does, there is at least one here. */
   readonly isWhole: boolean;
+  /** Whether it has only what a reader at the need's `visibleAt` uses. */
+  isThin?: boolean;
+  /** For `withValue`. */
+  value?: { readonly key: Uint8Array; readonly found: Found | Error } | undefined;
 }
+
+/** Lists of answers, each followed by its values that cross apart. Each has a buffer that can be transferred. */
+export type Frames = Uint8Array[];
 
 /** The answers to a list of needs, in its order. */
 export interface JobAnswers {
@@ -64,20 +77,34 @@ const FAILED = 2;
 /** A value that crosses in a buffer of its own. */
 const APART = 3;
 
+/** What a job does after it has read a range. */
+const FOLLOW_UP = { none: 0, value: 1, visible: 2 } as const;
+
 export function pointNeed(key: Uint8Array): Need {
   return { kind: "point", key, bound: EMPTY_BYTES, items: 0, bytes: 0, skipMax: 0, only: ALL_KEYS };
 }
 
-/** Returns the range of which `found` has all entries. */
-export function rangeOf({ bound, key, kind }: Need, { bytes, isWhole, places }: Found): KeyRange {
+/** Returns the range of which `found` has all entries, apart from those that a thin answer leaves out. */
+export function rangeOf(
+  { bound, key, kind, visibleAt = 0n }: Need,
+  { bytes, isThin, isWhole, places }: Found,
+): KeyRange {
   if (kind === "point") return { start: key, end: nextKey(key) };
   const last = isWhole ? undefined : bytes.subarray(places.at(-4), places.at(-3));
   if (kind === "reverse") return { start: last ?? bound, end: key };
-  return { start: key, end: last === undefined ? bound : nextKey(last) };
+  if (last === undefined) return { start: key, end: bound };
+  const isDecided =
+    isThin &&
+    timestampAt(last, last.length) <= visibleAt &&
+    hidesOlder(last[0] as number, bytes, places.at(-2) as number, places.at(-1) as number);
+  if (!isDecided) return { start: key, end: nextKey(last) };
+  const end = afterVersions(last);
+  return { start: key, end: compareBytes(end, bound) < 0 ? end : bound };
 }
 
-export function sizeOf({ places }: Found): number {
-  return (places.at(-1) ?? 0) - (places[0] ?? 0);
+export function sizeOf({ places, value }: Found): number {
+  const valueBytes = value === undefined || value.found instanceof Error ? 0 : sizeOf(value.found);
+  return (places.at(-1) ?? 0) - (places[0] ?? 0) + valueBytes;
 }
 
 /** Frames are written in one go and copied out, so a thread needs one writer. */
@@ -96,6 +123,8 @@ export function encodeNeeds<A extends { readonly need: Need }>(
     if (need.kind === "point") continue;
     frame.sized(need.bound).u32(need.items).u32(need.bytes).u32(need.skipMax).u32(need.only.length);
     for (const key of need.only) frame.sized(key);
+    if (need.visibleAt !== undefined) frame.u32(FOLLOW_UP.visible).u64(need.visibleAt);
+    else frame.u32(need.withValue ? FOLLOW_UP.value : FOLLOW_UP.none);
   }
   return frame.frame().slice();
 }
@@ -116,6 +145,8 @@ export function decodeNeeds(bytes: Uint8Array): NeedAt[] {
       bytes: 0,
       skipMax: 0,
       only: ALL_KEYS,
+      visibleAt: undefined as bigint | undefined,
+      withValue: false,
     };
     needs.push(need);
     if (kind === "point") continue;
@@ -126,6 +157,9 @@ export function decodeNeeds(bytes: Uint8Array): NeedAt[] {
     const only: Uint8Array[] = [];
     for (let keys = reader.u32(); keys > 0; keys--) only.push(reader.viewOf(reader.u32()));
     need.only = only;
+    const followUp = reader.u32();
+    need.withValue = followUp === FOLLOW_UP.value;
+    if (followUp === FOLLOW_UP.visible) need.visibleAt = reader.u64();
   }
   return needs;
 }
@@ -173,7 +207,7 @@ export class AnswerWriter {
     this.end(true);
   }
 
-  /** Answers a point whose value is the next one in the list `apart` of `decodeAnswers`. */
+  /** Answers a point whose value is the next of the frames. */
   valueApart(): void {
     frame.patch(this.at, APART);
     this.begin();
@@ -205,7 +239,9 @@ export class AnswerWriter {
   }
 }
 
-export function decodeAnswers(bytes: Uint8Array, ...apart: Uint8Array[]): JobAnswers {
+/** Takes the first list of answers out of `frames`. */
+export function decodeAnswers(frames: Frames): JobAnswers {
+  const bytes = frames.shift() as Uint8Array;
   const reader = new FrameReader(bytes);
   const tookMs = reader.u32() / 1000;
   const found: (Found | Error)[] = [];
@@ -220,7 +256,7 @@ export function decodeAnswers(bytes: Uint8Array, ...apart: Uint8Array[]): JobAns
     }
     if (status === FAILED) found.push(new TikvError(knownCode(text()), text()));
     else if (status === APART) {
-      const value = apart.shift() as Uint8Array;
+      const value = frames.shift() as Uint8Array;
       found.push({ bytes: value, places: [0, 0, 0, value.length], isWhole: true });
     } else found.push({ bytes, places, isWhole: status === WHOLE });
   }

@@ -1,6 +1,6 @@
 /**
  * The last native writes, kept while reads wait for the disk. They tell whether the newest state
- * still shows what a snapshot shows, and they bring a page that was read from a snapshot up to date.
+ * still shows what a snapshot shows.
  */
 import {
   compareBytes,

@@ -30,7 +30,6 @@ import { type FetchedSpan, finderOf } from "./fetched.js";
 import type { DiskSnapshot, Fetcher, Order } from "./fetcher.js";
 import { ColdIter, type SpanSource, type Wanted } from "./iter.js";
 import { Misses } from "./misses.js";
-import type { RecentWrite } from "./recent_writes.js";
 
 /** A seek for one entry also reads the next, because taking an entry moves past it. */
 const AHEAD_DEFAULT = 2;
@@ -113,10 +112,6 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
     this.misses.fetched.keepAll();
   }
 
-  laterWrites(): readonly RecentWrite[] | undefined {
-    return this.fetcher.writes.after(this.state);
-  }
-
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {
     if (!this.isAttempting) return this.source.get(cf, key);
     const peek = this.firstPeek();
@@ -182,7 +177,7 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
   }
 
   span(wanted: Wanted): FetchedSpan | undefined {
-    const span = this.misses.fetched.spanAt(wanted.key, wanted.reverse);
+    const span = this.misses.fetched.spanAt(wanted.key, wanted.reverse, wanted.visibleAt);
     if (span !== undefined) {
       this.use(span);
       return span;

@@ -10,6 +10,7 @@ import { compareBytes, type KeyRange, KIB } from "../../base/index.js";
 import { guardExit } from "../../base/os/index.js";
 import { raiseAssertion } from "../../base/timers/index.js";
 import { representationCount } from "../batch_index.js";
+import { pageSourceOf } from "../cache/loader.js";
 import { RangeCache } from "../cache/range_cache.js";
 import { cfKey, cfUpperBound } from "../cf.js";
 import { checkExisting, recoverDirectory } from "../check/directory_check.js";
@@ -208,8 +209,12 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     this.readers = new DiskReaders(database);
     this.writers = new Writers(api);
     this.fetcher = new Fetcher(this.readers, this.handles);
-    this.cache = new RangeCache(this.handles, rangeCache);
-    const watched = this.cache.watch(this.fetcher.writes.watch(this.locks.watch(port)));
+    this.cache = new RangeCache(
+      this.handles,
+      pageSourceOf((job) => this.readers.fetch(job)),
+      rangeCache,
+    );
+    const watched = this.cache.watch(this.locks.watch(port));
     const property = (name: string): number => database.property(name);
     this.queue = new WriteQueue(withSpareFiles(watched, writeBufferBytes, property), onFatal);
     this.compactor = new Compactor(database, this.note);
@@ -306,8 +311,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     if (this.fetcher.isBusy) await this.fetcher.settled();
     if (this.handles.closed) return;
     this.handles.markClosed();
-    this.cache.stop();
-    await this.queue.close();
+    await Promise.all([this.cache.close(), this.queue.close()]);
     await this.probe.close();
     await Promise.all([this.readers.close(), this.writers.close()]);
     if (this.flushesAtClose()) await this.emptyLog();

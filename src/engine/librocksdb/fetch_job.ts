@@ -4,7 +4,8 @@
  * Hot path.
  */
 import { compareBytes, TikvError } from "../../base/index.js";
-import { AnswerWriter, decodeNeeds, type NeedAt } from "../cold/need.js";
+import { runJob } from "../cold/job.js";
+import { AnswerWriter, type Frames, type NeedAt } from "../cold/need.js";
 import { addressOf } from "./api.js";
 import type { NativeDatabase } from "./native.js";
 import { watchWaits } from "./waits.js";
@@ -16,8 +17,14 @@ const CACHED_ITEMS_MAX = 256;
  * that are read often still get there soon.
  */
 const CACHED_SHARE = 1 / 8;
+/** In entries. Each seek has an iterator of its own. */
+const SEEK_COST = 24;
 
-export class FetchJob {
+export function answerJob(database: NativeDatabase, job: Uint8Array): Frames {
+  return runJob(job, SEEK_COST, (needs) => [new NeedsReader(database, needs).answer()]);
+}
+
+class NeedsReader {
   private readonly answers = new AnswerWriter();
   /** The address of the job's buffer, of which all keys are views. */
   private readonly keysAt: number;
@@ -28,16 +35,16 @@ export class FetchJob {
 
   constructor(
     private readonly database: NativeDatabase,
-    private readonly job: Uint8Array,
+    private readonly needs: readonly NeedAt[],
   ) {
-    this.keysAt = addressOf(new Uint8Array(job.buffer));
+    this.keysAt = addressOf(new Uint8Array((needs[0] as NeedAt).key.buffer));
   }
 
-  /** Returns the argument of `decodeAnswers`. Call it once. */
+  /** Call it once. */
   answer(): Uint8Array<ArrayBuffer> {
     const waitedMs = watchWaits(this.database);
     const { api } = this.database;
-    for (const need of decodeNeeds(this.job)) {
+    for (const need of this.needs) {
       try {
         if (need.kind === "point") this.readPoint(need);
         else this.readRange(need);

@@ -4,7 +4,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "../../base/index.js";
 import type { LentSnapshot } from "../types.js";
 import { loadLibrocksdb } from "./api.js";
-import { FetchJob } from "./fetch_job.js";
+import { answerJob } from "./fetch_job.js";
 import { NativeDatabase } from "./native.js";
 
 const { db, library, path } = workerData as Omit<LentSnapshot, "snapshot">;
@@ -14,6 +14,9 @@ assert(port !== null, "this program is a thread");
 const database = new NativeDatabase(loadLibrocksdb(library), path, db);
 
 port.on("message", (job: Uint8Array) => {
-  const bytes = new FetchJob(database, job).answer();
-  port.postMessage(bytes, [bytes.buffer]);
+  const frames = answerJob(database, job);
+  port.postMessage(
+    frames,
+    frames.map(({ buffer }) => buffer as ArrayBuffer),
+  );
 });

@@ -5,10 +5,11 @@
 import { threadsInMemory, usableCores } from "../../base/config/index.js";
 import { startWorker } from "../../base/os/index.js";
 import type { Asked, DiskPort } from "../cold/fetcher.js";
-import { decodeAnswers, encodeNeeds, type JobAnswers } from "../cold/need.js";
+import { answersOf } from "../cold/job.js";
+import { encodeNeeds, type Frames, type JobAnswers } from "../cold/need.js";
 import { ThreadPool } from "../thread_pool.js";
 import type { LentSnapshot } from "../types.js";
-import { FetchJob } from "./fetch_job.js";
+import { answerJob } from "./fetch_job.js";
 import type { NativeDatabase } from "./native.js";
 import type { LibrocksdbSnapshot } from "./snapshot.js";
 
@@ -44,20 +45,23 @@ export class DiskReaders implements DiskPort<LibrocksdbSnapshot> {
   }
 
   async read(job: readonly Asked<LibrocksdbSnapshot>[]): Promise<JobAnswers> {
+    return answersOf(job, await this.fetch(encodeNeeds(job, ({ order }) => order.source.handle)));
+  }
+
+  async fetch(needs: Uint8Array): Promise<Frames> {
     const { pool } = this;
-    const needs = encodeNeeds(job, ({ order }) => order.source.handle);
     const answers = pool.isBroken && !pool.hasReady ? undefined : await this.inThread(needs);
-    return decodeAnswers(answers ?? new FetchJob(this.database, needs).answer());
+    return answers ?? answerJob(this.database, needs);
   }
 
   /** Resolves with undefined if the thread has ended. */
-  private inThread(needs: Uint8Array): Promise<Uint8Array | undefined> {
+  private inThread(needs: Uint8Array): Promise<Frames | undefined> {
     return new Promise((resolve) => {
-      const settle = (answers?: Uint8Array): void => {
+      const settle = (answers?: Frames): void => {
         thread.release();
         resolve(answers);
       };
-      const thread = this.pool.take<Uint8Array>({
+      const thread = this.pool.take<Frames>({
         isBackground: false,
         holdsProcess: true,
         onMessage: settle,

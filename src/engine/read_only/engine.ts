@@ -68,8 +68,9 @@ class OverlaySnapshot extends OverlayReads implements Snapshot {
 
   iterate(cf: CfName, options: IterOptions): Iter {
     const { lower, upper } = options;
-    const stored = this.base.iterate(cf, options);
-    if (this.isUnchanged(cf, lower, upper)) return stored;
+    if (this.isUnchanged(cf, lower, upper)) return this.base.iterate(cf, options);
+    // The changes decide too which versions are visible.
+    const stored = this.base.iterate(cf, { ...options, visibleAt: undefined });
     const changes = new MemoryIter(this.changes, cf, { lower, upper }, this.handles, () => {});
     return new OverlayIter(cf, stored, changes, options.keysOnly === true);
   }

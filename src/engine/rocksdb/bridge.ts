@@ -14,13 +14,13 @@ import { assert, errorMessage, TikvError, utf8, utf8Decode } from "../../base/in
 import { startWorker } from "../../base/os/index.js";
 import { AwakeTimeouts, raiseAssertion } from "../../base/timers/index.js";
 import type { BatchRecords } from "../batch_records.js";
+import type { Frames } from "../cold/need.js";
 import { knownCode } from "../cold/need.js";
 import { FrameWriter } from "../frame.js";
 import type { ClosingWork } from "../tables/closing.js";
 import {
   CONTROL_BYTES,
   CONTROL_WORDS,
-  type FetchFrames,
   type FromWorker,
   OP_PROPERTY,
   OWNER_MAIN,
@@ -62,7 +62,7 @@ const LATE_WAITS_MAX = 900;
 const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 12 };
 
 interface Waiter {
-  readonly resolve: (answers?: FetchFrames | string | number) => void;
+  readonly resolve: (answers?: Frames | string | number) => void;
   readonly reject: (error: Error) => void;
 }
 
@@ -171,7 +171,7 @@ export class RocksdbBridge {
   }
 
   /** Sends a job of fetch_port.ts and resolves with its answers, however long the disk takes. */
-  fetch(needs: Uint8Array): Promise<FetchFrames> {
+  fetch(needs: Uint8Array): Promise<Frames> {
     return this.answerTo((id) =>
       this.worker.postMessage({ kind: "fetch", id, needs } satisfies ToWorker),
     );

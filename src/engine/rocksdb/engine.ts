@@ -8,6 +8,7 @@
 
 import { compareBytes, type KeyRange, MIB, TikvError } from "../../base/index.js";
 import { BatchRecords } from "../batch_records.js";
+import { pageSourceOf } from "../cache/loader.js";
 import { RangeCache } from "../cache/range_cache.js";
 import { CF_PREFIX, cfKey, cfUpperBound } from "../cf.js";
 import { Fetcher } from "../cold/fetcher.js";
@@ -132,7 +133,11 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     this.probe = new DiskProbe(lock.pinnedPath);
     this.pool = new PoolWatch(() => options.onWarning?.(POOL_WARNING));
     this.flushAtClose = options.flushAtClose === true && !options.readOnly;
-    this.cache = new RangeCache(this.handles, options.rangeCache);
+    this.cache = new RangeCache(
+      this.handles,
+      pageSourceOf((job) => this.bridge.fetch(job)),
+      options.rangeCache,
+    );
     this.bridge = new RocksdbBridge(tuning.workerUrl, {
       ...tuning,
       onFatal: (error) => {
@@ -151,9 +156,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
       syncLog: () => this.bridge.write(NO_RECORDS, true, PIN_NONE),
     };
     const port = inPlaceOnly(native, () => this.place?.loss());
-    const watched = this.cache.watch(this.fetcher.writes.watch(this.locks.watch(port)), () =>
-      this.engineSnapshot(),
-    );
+    const watched = this.cache.watch(this.fetcher.writes.watch(this.locks.watch(port)), true);
     const property = (name: string): number => Number(this.properties.get(name));
     this.queue = new WriteQueue(
       withSpareFiles(watched, options.writeBufferBytes, property),
@@ -194,7 +197,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
 
   multiGetArena(request: ArenaGet): ArenaGetResult {
     this.handles.mustBeOpen();
-    return this.cache.getTable(request, this.uncached, () => this.snapshots.take());
+    return this.cache.getTable(request, this.uncached);
   }
 
   snapshot(): Snapshot {
@@ -265,11 +268,9 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     this.locks.cancelLoad();
     // A job keeps the snapshot that it reads open.
     if (this.fetcher.isBusy) await this.fetcher.settled();
-    if (this.cache.flanks !== undefined) await this.cache.flanks;
     if (this.handles.closed) return;
     this.handles.markClosed();
-    this.cache.stop();
-    await this.queue.close();
+    await Promise.all([this.cache.close(), this.queue.close()]);
     await this.probe.close();
     const flushes = this.flushAtClose && this.place?.loss() === undefined;
     const work = flushes

@@ -1,9 +1,10 @@
 /** Answers the needs of one job (fetch_port.ts) in the worker, all at the same time. Hot path. */
 import { compareBytes, lowerBound, rethrowAssertion } from "../../base/index.js";
-import { AnswerWriter, decodeNeeds, type NeedAt } from "../cold/need.js";
+import { runJobAsync } from "../cold/job.js";
+import { AnswerWriter, type Frames, type NeedAt } from "../cold/need.js";
 import type { NativeDb, OnChunk } from "./native.js";
 import { type Cursor, type Pins, unreadableBlock } from "./pins.js";
-import { type FetchFrames, PIN_NONE, READ_THREADS } from "./protocol.js";
+import { PIN_NONE, READ_THREADS } from "./protocol.js";
 import { type Part, withBytes } from "./text_bytes.js";
 
 /** From this size on, the transfer of a value costs less than its copy. */
@@ -12,6 +13,8 @@ const APART_BYTES_MIN = 32 * 1024;
 const THREAD_NEEDS_MIN = 8;
 /** So many seeks in ascending order are those of one batch, whose keys may all be new. */
 const RUN_NEEDS_MIN = 8;
+/** In entries. A seek takes two trips to the pool. */
+const SEEK_COST = 64;
 
 /** The answer to one need, while it is read. */
 class NeedReading {
@@ -68,10 +71,13 @@ export class FetchJobs {
     private readonly described: (error: unknown) => { code: string; message: string },
   ) {}
 
-  /** Returns the arguments of `decodeAnswers`. Each has a buffer of its own, which can be transferred. */
-  async answer(job: Uint8Array): Promise<FetchFrames> {
+  answer(job: Uint8Array): Promise<Frames> {
+    return runJobAsync(job, SEEK_COST, (needs) => this.read(needs));
+  }
+
+  private async read(needs: readonly NeedAt[]): Promise<Frames> {
     const startedMs = performance.now();
-    const readings = decodeNeeds(job).map((need) => new NeedReading(need));
+    const readings = needs.map((need) => new NeedReading(need));
     const points = new Map<number, NeedReading[]>();
     const running: Promise<void>[] = [];
     const seeks: NeedReading[] = [];

@@ -6,7 +6,8 @@
  */
 import { equalBytes, nextKey } from "../../base/index.js";
 import type { Asked, DiskPort } from "../cold/fetcher.js";
-import { decodeAnswers, encodeNeeds, type Found, type JobAnswers, rangeOf } from "../cold/need.js";
+import { answersOf } from "../cold/job.js";
+import { encodeNeeds, type Found, type JobAnswers, rangeOf } from "../cold/need.js";
 import type { RecentWrite } from "../cold/recent_writes.js";
 import type { RocksdbBridge } from "./bridge.js";
 import { MARKER_KEY } from "./markers.js";
@@ -42,7 +43,7 @@ export class FetchPort implements DiskPort<RocksdbSnapshot> {
     const needs = encodeNeeds(job, (asked) =>
       isPinned(asked) ? asked.order.source.openPin() : PIN_NONE,
     );
-    return decodeAnswers(...(await this.bridge.fetch(needs)));
+    return answersOf(job, await this.bridge.fetch(needs));
   }
 
   /** Returns whether the newest state may differ from the snapshot: in what was found, or else at the key. */
@@ -52,6 +53,7 @@ export class FetchPort implements DiskPort<RocksdbSnapshot> {
     if (writes.length === 0 || found instanceof Error) return false;
     const range =
       found === undefined ? { start: need.key, end: nextKey(need.key) } : rangeOf(need, found);
-    return writes.some((write) => write.touches(range));
+    const value = found?.value && { start: found.value.key, end: nextKey(found.value.key) };
+    return writes.some((write) => write.touches(range) || (value && write.touches(value)));
   }
 }

@@ -13,6 +13,7 @@
  * the data area is sent in pieces: the receiver copies a piece and returns the area with status
  * MORE.
  */
+import type { Frames } from "../cold/need.js";
 import type { ClosingWork } from "../tables/closing.js";
 
 export const CONTROL_WORDS = 8;
@@ -111,13 +112,10 @@ export const WAKE = 1;
 /** Tells the worker of a write in its own shared area (write_area.ts). */
 export const WRITE = 2;
 
-/** The frame of a fetch, and its large values. */
-export type FetchFrames = [frame: Uint8Array, ...apart: Uint8Array[]];
-
 /** The answer to a message that carries an id: the id alone, unless the work has a result or has failed. */
 export type FromWorker =
   | number
-  | { readonly id: number; readonly answers: FetchFrames | string | number }
+  | { readonly id: number; readonly answers: Frames | string | number }
   | { readonly id: number; readonly error: { readonly code: string; readonly message: string } };
 
 /** The worker's start data. */

@@ -22,7 +22,7 @@ export * from "./array_key_text.js";
 export * from "./boundary.js";
 export * from "./counter.js";
 export { isExpiringRecord } from "./expiring_record.js";
-export { expiresTsAfter, hasExpired } from "./expiry.js";
+export { EXPIRING_PUT, expiresTsAfter, hasExpired } from "./expiry.js";
 export * from "./key.js";
 export * from "./key_text.js";
 export * from "./keys.js";

@@ -25,6 +25,8 @@ export interface EntryCursorOptions {
   readonly reverse: boolean;
   /** Entries of the first block after a seek; later blocks grow. */
   readonly firstBlock: number;
+  /** Whether a seek takes no further entries to walk over, as long as they could be on a disk. */
+  readonly avoidsDisk?: boolean;
 }
 
 /**
@@ -124,7 +126,8 @@ export class EntryCursor {
   private walk(target: Uint8Array): boolean {
     // On cold data the end may be made up, and a walk would need entries that no seek has fetched.
     const { cold } = this.cursor;
-    const isCold = cold !== undefined && (cold.isInVain || cold.isRerun);
+    const isCold =
+      cold !== undefined && (cold.isInVain || cold.isRerun || this.options.avoidsDisk === true);
     const mayFetch =
       !isCold && (this.farTargets < FAR_TARGETS_MAX || this.farTargets % WALK_RETRY === 0);
     let passed = 0;

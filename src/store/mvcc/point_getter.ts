@@ -87,7 +87,12 @@ export class PointGetter {
       if (found !== "pass") return found;
     }
     this.cursor ??= new EntryCursor(
-      this.snapshot.cursor("write", { lower: EMPTY_BYTES, upper: EMPTY_BYTES }),
+      this.snapshot.cursor("write", {
+        lower: EMPTY_BYTES,
+        upper: EMPTY_BYTES,
+        visibleAt: this.point.ts,
+        isForGets: !this.keyOnly,
+      }),
       this.statistics.write,
       { reverse: false, firstBlock: 1 },
     );

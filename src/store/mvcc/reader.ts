@@ -295,7 +295,9 @@ export class MvccReader {
 
   private open(cf: MvccCf): EntryCursor {
     const cursor = this.snapshot.cursor(cf, { lower: EMPTY_BYTES, upper: EMPTY_BYTES });
-    return new EntryCursor(cursor, this.statistics.of(cf), { reverse: false, firstBlock: 1 });
+    // The range cache may have the newest versions of a key without the entries that follow them.
+    const options = { reverse: false, firstBlock: 1, avoidsDisk: cf === "write" };
+    return new EntryCursor(cursor, this.statistics.of(cf), options);
   }
 }
 

@@ -23,8 +23,10 @@ export interface CursorRange {
   readonly lower: Uint8Array;
   readonly upper: Uint8Array;
   readonly keysOnly?: boolean;
-  /** As in the engine's IterOptions. */
+  /** These three are as in the engine's IterOptions. */
   readonly ignores?: Ignores | undefined;
+  readonly visibleAt?: bigint;
+  readonly isForGets?: boolean;
   /**
    * For the write CF. The cursor may leave out all versions of a key that has no value at the timestamp `time`,
    * and no record above it. `reverse` is the direction of the scan.
@@ -35,6 +37,8 @@ export interface CursorRange {
 /** A cursor over one CF. It starts invalid; `key()` and `value()` are copies, valid cursors only. */
 export interface MvccCursor extends MayBeCold {
   readonly valid: boolean;
+  /** As in the engine's Iter. */
+  readonly hasPassedVersions?: boolean;
   seekToFirst(): boolean;
   seekToLast(): boolean;
   /** Moves to the first entry with key >= target. */

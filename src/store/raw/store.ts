@@ -14,6 +14,8 @@ export interface RawCursor {
   seekToFirst(): boolean;
   seekToLast(): boolean;
   readonly valid: boolean;
+  key(): Uint8Array;
+  value(): Uint8Array;
   /** As engine Iter.take; keys without the engine's prefixes. */
   take(maxItems: number, maxBytes: number, reverse?: boolean): Entries;
   close(): void;
@@ -52,9 +54,9 @@ function newestVersion(
   upper.set(encodedKey);
   const cursor = reader.cursor(cf, encodedKey, upper, false, true);
   try {
-    if (!cursor.seekToFirst()) return undefined;
-    const { keys, values } = cursor.take(1, 1);
-    return isVersionOf(keys[0] as Uint8Array, encodedKey) ? values[0] : undefined;
+    return cursor.seekToFirst() && isVersionOf(cursor.key(), encodedKey)
+      ? cursor.value()
+      : undefined;
   } finally {
     cursor.close();
   }

@@ -3,19 +3,13 @@ import type { Bug } from "./bug.js";
 
 export const COLD_BUGS: readonly Bug[] = [
   {
-    name: "made_up_page",
-    what: "the range cache keeps a page whose load has missed",
-    file: "src/engine/cold/attempt.ts",
-    edits: [{ find: "cold?.missCount === before", replace: "true" }],
-  },
-  {
     name: "page_lacks_later_writes",
     what: "a page whose load has waited lacks the writes that ended meanwhile",
     file: "src/engine/cache/range_cache.ts",
     edits: [
       {
-        find: "this.update(write, since",
-        replace: "write === this.running && this.update(write, since",
+        find: "this.update(write, state",
+        replace: "i === writes.length - 1 && this.update(write, state",
       },
     ],
     workload: "txn",

@@ -11,6 +11,7 @@
 
 import { assert, type KeyRange, type Prng } from "../../../src/base/index.js";
 import type { RangeCacheLimits } from "../../../src/engine/cache/limits.js";
+import type { PageSource } from "../../../src/engine/cache/loader.js";
 import { RangeCache } from "../../../src/engine/cache/range_cache.js";
 import type {
   ArenaGet,
@@ -27,6 +28,7 @@ import { OpenHandles } from "../../../src/engine/open_handles.js";
 import { QueuedEngine } from "../../../src/engine/queued_engine.js";
 import { WriteQueue } from "../../../src/engine/write_queue.js";
 import { ColdDisk } from "../../support/engine/cold_disk.js";
+import { readNewest } from "../../support/engine/jobs.js";
 import { writeRecords } from "../../support/engine/records.js";
 import { type ColdWeights, type DiskWeights, exponential } from "../options.js";
 import type { SimHost } from "./host.js";
@@ -186,11 +188,14 @@ export class SimEngine extends QueuedEngine implements Engine {
       apply: (representation: Uint8Array, sync: boolean) => this.nativeWrite(representation, sync),
       syncLog: () => this.nativeSync(),
     };
-    this.cache = new RangeCache(new OpenHandles(), deps.rangeCache);
-    this.queue = new WriteQueue(
-      this.cache.watch(this.locks.watch(this.cold?.fetcher.writes.watch(port) ?? port)),
-      deps.onFatal,
-    );
+    // Like a probe, a load leaves the random numbers to others.
+    const pageSource: PageSource = (needs, done) => {
+      const found = readNewest(this.reader, needs);
+      if (cold === undefined) done(found);
+      else deps.host.afterUs(cold.stallMeanUs, () => done(found));
+    };
+    this.cache = new RangeCache(new OpenHandles(), pageSource, deps.rangeCache);
+    this.queue = new WriteQueue(this.cache.watch(this.locks.watch(port)), deps.onFatal);
   }
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {

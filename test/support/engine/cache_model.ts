@@ -1,7 +1,8 @@
 /**
  * One seeded run of random writes and reads on the range cache. Every read goes both through the
  * cache and to the same snapshot of the engine below, and the answers must be equal. Writes pause
- * before they become visible and before they end, and snapshots and iterators live across them.
+ * before they become visible and before they end, and snapshots and iterators live across them. Loads read and
+ * end at any time. Every second seed has keys with many versions.
  */
 import { deepStrictEqual, ok } from "node:assert";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -18,7 +19,10 @@ import {
   type RangeCacheStats,
   type Snapshot,
 } from "../../../src/engine/index.js";
+import { TS_MAX } from "../../../src/format/codec/index.js";
 import { CachedEngine } from "./cached_engine.js";
+import { readNewest } from "./jobs.js";
+import { VersionShape, VisibleScan } from "./version_shape.js";
 
 const STEPS = 1500;
 /** Addresses in the memory of the calls that fill tables. */
@@ -31,11 +35,12 @@ type Pair<T> = readonly [cached: T, plain: T];
 interface Reader {
   readonly snapshots: Pair<Snapshot>;
   readonly iterators: { readonly cf: CfName; readonly pair: Pair<Iter> }[];
+  scan?: VisibleScan;
 }
 
 /** Runs a seed; throws at the first difference. */
 export function runCacheModel(seed: number): Promise<RangeCacheStats> {
-  return new ModelRun(new Prng((BigInt(seed) << 32n) | 0x9e37n)).run();
+  return new ModelRun(new Prng((BigInt(seed) << 32n) | 0x9e37n), seed % 2 === 0).run();
 }
 
 class ModelRun {
@@ -55,8 +60,15 @@ class ModelRun {
   private readonly writePercent: number;
   private readonly rangePerMille: number;
   private readonly failsAt: number;
+  private readonly versions: VersionShape | undefined;
+  /** The next steps of the load that runs. */
+  private readonly loading: (() => void)[] = [];
 
-  constructor(private readonly prng: Prng) {
+  constructor(
+    private readonly prng: Prng,
+    hasVersions: boolean,
+  ) {
+    this.versions = hasVersions ? new VersionShape(prng) : undefined;
     this.limits = {
       capacityBytes: prng.pick([2, 8, 32, 1024]) * 1024,
       pageBytes: prng.pick([32, 128, 512, 4096]),
@@ -68,7 +80,21 @@ class ModelRun {
       new Promise((resolve, reject) => {
         this.paused = { resolve, reject };
       });
-    this.cfs = prng.pick<readonly CfName[]>([["write"], ["default"], ["lock", "raft"], CF_NAMES]);
+    this.engine.pageSource = (needs, done) => {
+      const found: ReturnType<typeof readNewest> = [];
+      for (const need of needs) {
+        // As librocksdb does where many entries were deleted.
+        const fails = need.skipMax > 0 && prng.ratio(1, 8);
+        this.loading.push(() =>
+          found.push(...(fails ? [new Error("incomplete")] : readNewest(inner, [need]))),
+        );
+      }
+      this.loading.push(() => done(found));
+    };
+    const others: (readonly CfName[])[] = hasVersions
+      ? [["write"], ["write"]]
+      : [["lock", "raft"], CF_NAMES];
+    this.cfs = prng.pick<readonly CfName[]>([["write"], ["default"], ...others]);
     this.prefix = new Uint8Array(prng.pick([0, 0, 9])).fill(0x7a);
     this.filler = new Uint8Array(prng.pick([0, 0, 6]));
     this.alphabet = prng.pick([
@@ -85,9 +111,11 @@ class ModelRun {
     const { engine, prng } = this;
     const stored = engine.newWriteBatch();
     for (let i = prng.pick([0, 50, 500]); i > 0; i--)
-      stored.put(this.cf(), this.key(), this.value());
+      if (this.versions) this.versions.put(stored, this.cf(), true);
+      else stored.put(this.cf(), this.key(), this.value());
     await engine.inner.write(stored, { sync: false });
     for (let step = 0; step < STEPS; step++) {
+      while (prng.ratio(1, 2)) this.loading.shift()?.();
       const draw = prng.below(100);
       if (draw < this.writePercent) this.write();
       else if (draw < 3.5 * this.writePercent) await this.resumeWrite(step >= this.failsAt);
@@ -110,6 +138,8 @@ class ModelRun {
     for (let left = prng.pick([1, 1, 3, 10, 60]); left > 0; left--) {
       if (prng.ratio(this.rangePerMille, 1000))
         batch.deleteRange(this.cf(), this.key(), this.bound());
+      else if (this.versions)
+        this.versions[prng.ratio(deletePercent, 300) ? "delete" : "put"](batch, this.cf());
       else if (prng.ratio(deletePercent, 100)) batch.delete(this.cf(), this.key());
       else batch.put(this.cf(), this.key(), this.value());
     }
@@ -118,7 +148,8 @@ class ModelRun {
 
   private async resumeWrite(fails: boolean): Promise<void> {
     const { paused } = this;
-    if (paused === undefined) return;
+    // A range delete may be about to start, after the load of its flanks.
+    if (paused === undefined) return nextTurn();
     this.paused = undefined;
     if (fails) paused.reject(new Error("no space left on device"));
     else paused.resolve();
@@ -128,25 +159,24 @@ class ModelRun {
   private openReader(): void {
     if (this.readers.length >= 4) this.closeReader();
     const { cache, inner } = this.engine;
-    const source = inner.snapshot();
-    const iterate = source.iterate.bind(source);
-    // As librocksdb does where many entries were deleted.
-    source.iterate = (cf, options) => {
-      if (options.skipMax !== undefined && this.prng.ratio(1, 4)) throw new Error("incomplete");
-      return iterate(cf, options);
-    };
-    const snapshots = [cache.snapshot(source), inner.snapshot()] as const;
+    const snapshots = [cache.snapshot(inner.snapshot()), inner.snapshot()] as const;
     this.readers.push({ snapshots, iterators: [] });
   }
 
   private closeReader(): void {
     const [reader] = this.readers.splice(this.prng.below(this.readers.length), 1) as [Reader];
+    reader.scan?.finish();
     for (const { pair } of reader.iterators) for (const iter of pair) iter.close();
     for (const snapshot of reader.snapshots) snapshot.close();
   }
 
-  private read({ iterators, snapshots }: Reader): void {
-    const { prng } = this;
+  private read(reader: Reader): void {
+    const { iterators, snapshots } = reader;
+    const { prng, versions } = this;
+    if (versions !== undefined && prng.ratio(2, 3)) {
+      this.scanVisible(reader, versions);
+      return;
+    }
     if (prng.ratio(1, 4)) {
       this.readPoints(snapshots);
       return;
@@ -171,6 +201,18 @@ class ModelRun {
       const result = move(iter);
       return [result, iter.valid && [toHex(iter.key()), toHex(iter.value())]];
     });
+  }
+
+  private scanVisible(reader: Reader, versions: VersionShape): void {
+    const { prng } = this;
+    if (reader.scan === undefined || prng.ratio(1, 6)) {
+      reader.scan?.finish();
+      const bound = () => (prng.ratio(2, 3) ? EMPTY_BYTES : versions.userKey());
+      const visibleAt = prng.ratio(1, 8) ? TS_MAX : versions.timestamp();
+      const options = { lower: bound(), upper: bound(), visibleAt };
+      reader.scan = new VisibleScan(reader.snapshots, this.cf(), options, prng.ratio(1, 2));
+    }
+    reader.scan.move(prng.pick([1, 3, 20]));
   }
 
   private iterOptions(): IterOptions {
@@ -343,6 +385,7 @@ class ModelRun {
 
   private key(): Uint8Array {
     const { prng } = this;
+    if (this.versions) return prng.ratio(1, 6) ? this.versions.userKey() : this.versions.key();
     const length = prng.ratio(2, 3) ? this.keyBytesMax : prng.below(this.keyBytesMax);
     const own = Uint8Array.from({ length }, () => prng.pick(this.alphabet));
     if (prng.ratio(1, 50)) return own;

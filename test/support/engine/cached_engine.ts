@@ -2,6 +2,7 @@
 
 import { type KeyRange, Prng } from "../../../src/base/index.js";
 import type { RangeCacheLimits } from "../../../src/engine/cache/limits.js";
+import type { PageSource } from "../../../src/engine/cache/loader.js";
 import { RangeCache } from "../../../src/engine/cache/range_cache.js";
 import type {
   ArenaGet,
@@ -16,6 +17,7 @@ import { OpenHandles } from "../../../src/engine/open_handles.js";
 import { QueuedEngine } from "../../../src/engine/queued_engine.js";
 import { WriteQueue } from "../../../src/engine/write_queue.js";
 import { ColdDisk, type ColdDiskOptions } from "./cold_disk.js";
+import { readNewest } from "./jobs.js";
 
 export class CachedEngine extends QueuedEngine implements Engine {
   readonly binding = "memory";
@@ -26,6 +28,8 @@ export class CachedEngine extends QueuedEngine implements Engine {
   readonly snapshotForGets?: () => Snapshot;
   /** Runs before a native write becomes visible, and again before it ends. */
   pause: () => Promise<void> = async () => {};
+  /** By default a page is there as soon as the reader that has missed it is closed. */
+  pageSource: PageSource = (needs, done) => done(readNewest(this.inner, needs));
   protected override readonly queue: WriteQueue;
   private readonly handles = new OpenHandles();
 
@@ -37,16 +41,18 @@ export class CachedEngine extends QueuedEngine implements Engine {
     super();
     this.disk = cold && new ColdDisk(inner, cold);
     if (cold !== undefined) this.snapshotForGets = () => this.snapshot();
-    this.cache = new RangeCache(this.handles, limits);
+    this.cache = new RangeCache(
+      this.handles,
+      (needs, done) => this.pageSource(needs, done),
+      limits,
+    );
     const apply = async (representation: Uint8Array, sync: boolean): Promise<void> => {
       await this.pause();
       await inner.writeBytes(representation, { sync });
       await this.pause();
     };
     const native = { apply, syncLog: () => inner.sync() };
-    const port = this.cache.watch(this.disk?.fetcher.writes.watch(native) ?? native, () =>
-      inner.snapshot(),
-    );
+    const port = this.cache.watch(native, true);
     this.queue = new WriteQueue(port, () => {});
   }
 
@@ -59,7 +65,7 @@ export class CachedEngine extends QueuedEngine implements Engine {
   }
 
   multiGetArena(request: ArenaGet): ArenaGetResult {
-    return this.cache.getTable(request, this.inner, () => this.inner.snapshot());
+    return this.cache.getTable(request, this.inner);
   }
 
   snapshot(): Snapshot {

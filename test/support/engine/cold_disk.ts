@@ -1,16 +1,11 @@
 /** Makes the snapshots of an engine in memory miss as those of a binding on disk do (src/engine/cold). */
-import type { Prng, TikvError } from "../../../src/base/index.js";
+import type { Prng } from "../../../src/base/index.js";
 import { ARENA_UNKNOWN, UNKNOWN } from "../../../src/engine/arena_get.js";
-import { cfKey, cfOfPrefix } from "../../../src/engine/cf.js";
 import { type Asked, type DiskSnapshot, Fetcher } from "../../../src/engine/cold/fetcher.js";
-import {
-  AnswerWriter,
-  decodeAnswers,
-  type JobAnswers,
-  type Need,
-} from "../../../src/engine/cold/need.js";
+import type { JobAnswers } from "../../../src/engine/cold/need.js";
 import { ColdSnapshot } from "../../../src/engine/cold/snapshot.js";
-import type { CfName, Engine, PointReads, Snapshot } from "../../../src/engine/index.js";
+import type { Engine, PointReads, Snapshot } from "../../../src/engine/index.js";
+import { answerJob } from "./jobs.js";
 
 export interface ColdDiskOptions {
   readonly prng: Prng;
@@ -20,34 +15,6 @@ export interface ColdDiskOptions {
   readonly cutsShort: boolean;
   /** Resolves when the disk answers a job. */
   readonly delay: () => Promise<unknown>;
-}
-
-function serve(snapshot: Snapshot, need: Need, answers: AnswerWriter): void {
-  const reverse = need.kind === "reverse";
-  const [start, end] = reverse ? [need.bound, need.key] : [need.key, need.bound];
-  const cf = cfOfPrefix(start[0]) as CfName;
-  const [lower, upper] = [start.subarray(1), end.subarray(1)];
-  if (need.kind === "point") {
-    answers.value(snapshot.get(cf, lower));
-    return;
-  }
-  const iter = snapshot.iterate(cf, { lower, upper, skipMax: need.skipMax || undefined });
-  try {
-    let { bytes, items } = need;
-    for (
-      reverse ? iter.seekToLast() : iter.seekToFirst();
-      iter.valid;
-      reverse ? iter.prev() : iter.next()
-    ) {
-      const [key, value] = [cfKey(cf, iter.key()), iter.value()];
-      answers.entry(key, value);
-      bytes -= key.length + value.length;
-      if (--items <= 0 || bytes <= 0) break;
-    }
-    answers.end(!iter.valid);
-  } finally {
-    iter.close();
-  }
 }
 
 export class ColdDisk {
@@ -105,21 +72,14 @@ export class ColdDisk {
   private async read(job: readonly Asked<DiskSnapshot>[]): Promise<JobAnswers> {
     const { cutsShort, delay, prng } = this.options;
     await delay();
-    const answers = new AnswerWriter();
     this.isFetching = true;
-    for (const { need, order } of job) {
-      const items = cutsShort ? Math.min(need.items, prng.pick([1, 3, 40, 700])) : need.items;
-      try {
-        serve(order.source, { ...need, items }, answers);
-      } catch (error) {
-        const { code = "", message } = error as TikvError;
-        answers.fail({ code, message });
-      }
-    }
+    const answers = answerJob(
+      job.map(({ need, order }) => ({ need, snapshot: order.source })),
+      ({ items }) => (cutsShort ? Math.min(items, prng.pick([1, 3, 40, 700])) : items),
+    );
     this.isFetching = false;
-    const bytes = answers.finish(1);
     this.counts.needs += job.length;
-    this.counts.bytes += bytes.length;
-    return decodeAnswers(bytes);
+    this.counts.bytes += answers.bytes;
+    return answers;
   }
 }

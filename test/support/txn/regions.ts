@@ -7,6 +7,7 @@ import {
   MIB,
   NULL_LOGGER,
   NULL_METRICS,
+  type Result,
 } from "../../../src/base/index.js";
 import { loadKernels } from "../../../src/base/kernel/index.js";
 import type { Engine } from "../../../src/engine/index.js";
@@ -146,7 +147,7 @@ export function lockOf(
   return acquireRequest([key], key, startTs, startTs, { ...defaults, ...fields });
 }
 
-export function mustOk<T>(reply: TxnReply<T>): T {
+export function mustOk<T>(reply: Result<T, unknown>): T {
   assert.ok(
     reply.ok,
     `an answer was expected: ${reply.ok ? "" : JSON.stringify(reply.error, big)}`,

@@ -3,8 +3,10 @@
  * src/engine/cache/README.md. Each runs in a thread of its own, without the file's asserts.
  * @alone
  */
+
 import { once } from "node:events";
 import { register } from "node:module";
+import { posix } from "node:path";
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -13,7 +15,12 @@ import type { Bug } from "../../sim/bugs/bug.js";
 const SEEDS = 60;
 
 function bug(what: string, file: string, find: string, replace: string): Bug {
-  return { name: what, what, file: `src/engine/cache/${file}.ts`, edits: [{ find, replace }] };
+  return {
+    name: what,
+    what,
+    file: posix.join("src/engine/cache", `${file}.ts`),
+    edits: [{ find, replace }],
+  };
 }
 
 const BUGS: readonly Bug[] = [
@@ -24,17 +31,18 @@ const BUGS: readonly Bug[] = [
     "length, this.stamp - 1)",
   ),
   bug(
-    "an old snapshot loads pages",
+    "a load ignores later writes",
     "range_cache",
-    "writes?.length !== this.started - state)\n            return undefined",
-    "writes === undefined) return running",
-  ),
-  bug(
-    "a load ignores the running write",
-    "range_cache",
-    "this.update(write, since + 1 + i, page)",
+    "this.update(write, state + 1 + i, page)",
     "{}",
   ),
+  bug("a thin page serves older timestamps", "walk", "visibleAt >= horizon", "true"),
+  bug("a thin page serves older states", "thin", "Math.max(since, cut.since)", "since"),
+  bug("a thin page says that a key is new", "page", "!this.lacksKeys &&", ""),
+  bug("a reverse scan loses a deletion", "walk", "if (mayLackDeletion)", "if (false)"),
+  bug("a deletion goes without its older versions", "thin", "dropsDead && isWhole", "dropsDead"),
+  bug("a late commit is lost", "thin", 'isHidden ? "ignore" : "drop"', '"ignore"'),
+  bug("a delete uncovers no version", "thin", "goesOnHiding ||", "true ||"),
   bug("a page serves snapshots before it", "reader", "page.since > this.state", "false"),
   bug(
     "a copy forgets when keys were deleted",
@@ -54,7 +62,12 @@ const BUGS: readonly Bug[] = [
     "this.started === this.reader.host.started",
     "true",
   ),
-  bug("a scan passes over the next key", "page", "let i = length - 1;", "let i = length - 2;"),
+  bug(
+    "a scan passes over the next key",
+    "../versions",
+    "let i = length - 1;",
+    "let i = length - 2;",
+  ),
   bug(
     "a scan ignores every key that is being written",
     "walk",

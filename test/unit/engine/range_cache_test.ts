@@ -209,7 +209,7 @@ test("a full cache loads many pages where they pay, and few where they do not", 
   };
   loadsOf(500, 40_000);
   assert.ok(loadsOf(20_000, 40_000) < 20_000 / 100, "gets all over data that does not fit");
-  loadsOf(3000, 1500);
+  loadsOf(4500, 1500);
   const { misses } = stats();
   loadsOf(1500, 1500);
   assert.is(stats().misses, misses, "gets of a part that fits");

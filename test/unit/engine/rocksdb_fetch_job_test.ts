@@ -63,7 +63,7 @@ function jobsOver(...states: [number[], number[]]) {
     throw error;
   });
   const read = async (job: { need: Need; pin: number }[]) => {
-    const { found } = decodeAnswers(...(await jobs.answer(encodeNeeds(job, ({ pin }) => pin))));
+    const { found } = decodeAnswers(await jobs.answer(encodeNeeds(job, ({ pin }) => pin)));
     return (found as Found[]).map(({ bytes, isWhole, places }) =>
       places.length === 0 && isWhole
         ? undefined

@@ -4,8 +4,7 @@
  * Hot path.
  */
 import { compareParts } from "../../../base/index.js";
-import type { HidesOlder, Ignores } from "../../../engine/index.js";
-import { WRITE_TYPE } from "../../../format/codec/index.js";
+import { CF_PREFIX, type HidesOlder, hidesOlder, type Ignores } from "../../../engine/index.js";
 import type { ReadPoint } from "../lock_check.js";
 import { tsSuffix } from "../visible.js";
 
@@ -27,10 +26,8 @@ export class NeededVersions {
   }
 
   /** As in `settleVersion`, a Put or a Delete that is old enough decides what the reader sees. */
-  readonly hidesOlder: HidesOlder = (bytes, valueAt, valueEnd) => {
-    const type = valueAt < valueEnd ? bytes[valueAt] : undefined;
-    return (type === WRITE_TYPE.put || type === WRITE_TYPE.delete) && !this.isNewer(bytes, valueAt);
-  };
+  readonly hidesOlder: HidesOlder = (bytes, valueAt, valueEnd) =>
+    hidesOlder(CF_PREFIX.write, bytes, valueAt, valueEnd) && !this.isNewer(bytes, valueAt);
 
   private isNewer(bytes: Uint8Array, keyEnd: number): boolean {
     const { suffix } = this;

@@ -23,6 +23,7 @@ import {
   SLICE_BYTES,
 } from "../../../base/kernel/index.js";
 import type { ArenaTakeResult } from "../../../engine/index.js";
+import { TS_MAX } from "../../../format/codec/index.js";
 import type { ReadPoint } from "../lock_check.js";
 import { LockProbe } from "../lock_probe.js";
 import { PointGetter } from "../point_getter.js";
@@ -98,7 +99,11 @@ export class KernelPoints {
   /** Passes what a reader sees of each item to `sink`: each item once, in any order. */
   readInto(list: PointList, sink: PointSink): void {
     const { arena } = this.kernels;
-    if (list !== this.list) this.kept = this.items = undefined;
+    if (list !== this.list) {
+      this.kept = this.items = undefined;
+      // The cursor serves the timestamps of one list.
+      this.close();
+    }
     this.list = list;
     const others: OtherRow[] = [];
     const mayHaveLocks = this.mayHaveLocks(list);
@@ -163,7 +168,7 @@ export class KernelPoints {
     let outEnd = 0;
     this.source.statistics.write.seek += done;
     if (kept === undefined)
-      ({ items: done, outUsedEnd: outEnd } = this.seek(placed.seekKeys, done, rowTable));
+      ({ items: done, outUsedEnd: outEnd } = this.seek(placed.seekKeys, done, rowTable, list));
     else {
       kept.restore(arena, rowTable, out);
       done = Math.min(done, kept.count);
@@ -224,13 +229,33 @@ export class KernelPoints {
   }
 
   /** Seeks `count` keys, as far as their entries fit. */
-  private seek(seekKeys: number, count: number, rowTable: number): ArenaTakeResult {
+  private seek(
+    seekKeys: number,
+    count: number,
+    rowTable: number,
+    list: PointList,
+  ): ArenaTakeResult {
     const { arena } = this.kernels;
     const { snapshot } = this.source;
-    this.cursor ??= snapshot.cursor("write", { lower: EMPTY_BYTES, upper: EMPTY_BYTES });
+    // A read at the largest timestamp must meet the values that have expired for the others.
+    const visibleAt = list.newestTs === TS_MAX ? 0n : list.oldestTs;
+    this.cursor ??= snapshot.cursor("write", {
+      lower: EMPTY_BYTES,
+      upper: EMPTY_BYTES,
+      visibleAt,
+      isForGets: true,
+    });
     const out = arena.input.next;
     const outEnd = Math.min(arena.input.end, out + ENTRY_BYTES_MAX);
-    const request = { memory: arena.u8, count, keyTable: seekKeys, table: rowTable, out, outEnd };
+    const request = {
+      memory: arena.u8,
+      count,
+      keyTable: seekKeys,
+      table: rowTable,
+      out,
+      outEnd,
+      versionsOnly: true,
+    };
     return this.cursor.seekBlock?.(request) ?? { items: 0, outUsedEnd: out };
   }
 

@@ -139,6 +139,7 @@ class KernelVersionScan implements VersionScan {
       lower,
       upper,
       live,
+      visibleAt: point.ts,
       ignores: this.needed.ignores,
     });
     if (point.isolation !== "rc") this.locks = source.snapshot.cursor("lock", range);
@@ -261,7 +262,9 @@ class KernelVersionScan implements VersionScan {
     if (call.get(MVCC_LOOKED_AT) !== count || locks.length > 0) this.sawOthers = true;
     const isDense =
       count >= DENSE_ROWS_MIN && call.get(MVCC_LOOKED_AT) <= DENSE_VERSIONS_MAX * count;
-    const hasValues = call.loadLong(!this.range.reverse && (this.sawNewest || isDense));
+    // The long values of versions that the cursor has left out still lie between those of the rows.
+    const mayBeSpan = !this.range.reverse && this.writes.hasPassedVersions !== true;
+    const hasValues = call.loadLong(mayBeSpan && (this.sawNewest || isDense));
     if (!hasValues && rows.canWait === true && rows.length + locks.length === 0) {
       this.kept = writes.keep();
       return;
@@ -430,10 +433,14 @@ class KernelVersionScan implements VersionScan {
 
   private forwards(): EntryCursor {
     const { snapshot, statistics } = this.source;
-    this.forward ??= new EntryCursor(snapshot.cursor("write", this.range), statistics.write, {
-      reverse: false,
-      firstBlock: 1,
-    });
+    this.forward ??= new EntryCursor(
+      snapshot.cursor("write", { visibleAt: this.point.ts, ...this.range }),
+      statistics.write,
+      {
+        reverse: false,
+        firstBlock: 1,
+      },
+    );
     return this.forward;
   }
 }

@@ -57,10 +57,14 @@ export class BackwardVersionScan extends VersionWalk {
 
   private forwards(): EntryCursor {
     const { snapshot, statistics } = this.source;
-    this.forward ??= new EntryCursor(snapshot.cursor("write", this.range), statistics.write, {
-      reverse: false,
-      firstBlock: 1,
-    });
+    this.forward ??= new EntryCursor(
+      snapshot.cursor("write", { visibleAt: this.point.ts, ...this.range }),
+      statistics.write,
+      {
+        reverse: false,
+        firstBlock: 1,
+      },
+    );
     return this.forward;
   }
 }

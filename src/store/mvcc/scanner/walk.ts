@@ -34,7 +34,11 @@ export abstract class VersionWalk implements VersionScan {
     const { snapshot, statistics } = source;
     const options = { reverse: range.reverse, firstBlock: FIRST_BLOCK };
     this.sign = range.reverse ? -1 : 1;
-    const versions = { live: { time: point.ts, reverse: range.reverse }, ...range };
+    const versions = {
+      live: { time: point.ts, reverse: range.reverse },
+      visibleAt: point.ts,
+      ...range,
+    };
     this.writes = new EntryCursor(snapshot.cursor("write", versions), statistics.write, options);
     if (point.isolation !== "rc") {
       this.locks = new EntryCursor(snapshot.cursor("lock", range), statistics.lock, options);

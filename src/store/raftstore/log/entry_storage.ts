@@ -265,7 +265,7 @@ export class EntryStorage {
     const iter = snapshot.iterate("raft", {
       lower: range.start,
       upper: range.end,
-      ahead: () => wanted,
+      ahead: wanted,
     });
     const values: Uint8Array[] = [];
     try {

@@ -5,6 +5,7 @@
  */
 import { type Clock, type MetricsRegistry, TikvError } from "../../../base/index.js";
 import type { CfName, Engine, Iter, IterOptions, Snapshot } from "../../../engine/index.js";
+import { TS_MAX } from "../../../format/codec/index.js";
 import type { JobScheduler } from "../../jobs/index.js";
 import type { RawFormat } from "../../raw/index.js";
 import { SkippingIter } from "./iter.js";
@@ -79,10 +80,13 @@ export class DeadSpans {
     snapshot: Snapshot,
     view: DeadView,
     cf: CfName,
-    options: IterOptions,
+    asked: IterOptions,
     { reverse, time }: LiveScan,
   ): { readonly iter: Iter; readonly onClose: () => void } {
     const list = cf === "write" ? this.table.txn : this.table.raw;
+    // A raw scan of API V2 wants the newest version of each key.
+    const options =
+      cf === "default" && list.rules.isVersioned ? { ...asked, visibleAt: TS_MAX } : asked;
     const range = { start: options.lower, end: options.upper };
     view.countedMs ??= this.deps.clock.monotonicMs();
     const iter =

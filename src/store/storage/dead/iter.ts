@@ -39,6 +39,10 @@ export class SkippingIter implements Iter {
     return this.inner?.valid === true;
   }
 
+  get hasPassedVersions(): boolean {
+    return this.inner?.hasPassedVersions === true;
+  }
+
   seekToFirst(): boolean {
     return this.enter(this.bounds, false);
   }
@@ -129,8 +133,8 @@ export class SkippingIter implements Iter {
 
   private open(stretch: KeyRange, reverse: boolean): boolean {
     const { start: lower, end: upper } = stretch;
-    const { fillCache = true, ignores, keysOnly = false } = this.options;
-    const options = { lower, upper, keysOnly, fillCache, ignores, followsDeleted: true };
+    const { fillCache = true, ignores, keysOnly = false, visibleAt } = this.options;
+    const options = { lower, upper, keysOnly, fillCache, ignores, visibleAt, followsDeleted: true };
     this.close();
     this.stretch = stretch;
     this.inner = this.snapshot.iterate(this.list.rules.cf, options);

@@ -24,6 +24,10 @@ export class RegionCursor implements MvccCursor, RawCursor {
     return this.iter.valid;
   }
 
+  get hasPassedVersions(): boolean {
+    return this.iter.hasPassedVersions === true;
+  }
+
   seekToFirst(): boolean {
     return this.iter.seekToFirst();
   }

@@ -40,7 +40,10 @@ export interface ReadHeader extends RequestHeader {
   readonly staleRead: boolean;
 }
 
-type CursorOptions = Pick<IterOptions, "keysOnly" | "fillCache" | "ignores">;
+type CursorOptions = Pick<
+  IterOptions,
+  "keysOnly" | "fillCache" | "ignores" | "isForGets" | "visibleAt"
+>;
 
 /** A consistent view of one region, bounded by it. Close it. */
 export interface RegionSnapshot extends RawReader, MayBeCold {
@@ -230,9 +233,17 @@ export class BoundedSnapshot implements RegionSnapshot {
   }
 
   private iterOptions(lower: Uint8Array, upper: Uint8Array, options: CursorOptions): IterOptions {
-    const { keysOnly = false, fillCache = true, ignores } = options;
+    const { keysOnly = false, fillCache = true, ignores, isForGets, visibleAt } = options;
     const bounds = clip(lower, upper, this.region);
-    return { lower: bounds.lower, upper: bounds.upper, keysOnly, fillCache, ignores };
+    return {
+      lower: bounds.lower,
+      upper: bounds.upper,
+      keysOnly,
+      fillCache,
+      ignores,
+      isForGets,
+      visibleAt,
+    };
   }
 
   multiGetArena(request: ArenaGet): ArenaGetResult {

@@ -53,8 +53,9 @@ export class TxnSnapshot implements MvccSnapshot {
     return this.inner.provenEmpty(cf, lower, upper);
   }
 
-  cursor(cf: MvccCf, { lower, upper, keysOnly = false, ignores, live }: CursorRange): MvccCursor {
-    const options = { keysOnly, fillCache: this.fillCache, ignores };
+  cursor(cf: MvccCf, range: CursorRange): MvccCursor {
+    const { lower, upper, keysOnly = false, ignores, isForGets, live, visibleAt } = range;
+    const options = { keysOnly, fillCache: this.fillCache, ignores, isForGets, visibleAt };
     // A read at the largest timestamp must meet the values that expire, to ask for the present time.
     if (live !== undefined && live.time !== TS_MAX)
       return this.inner.scan(cf, lower, upper, options, live);

@@ -12,7 +12,7 @@ import {
   ok,
   type Result,
 } from "../../../base/index.js";
-import { keyAppendTs, keyFromRaw } from "../../../format/codec/index.js";
+import { keyAppendTs, keyFromRaw, TS_MAX } from "../../../format/codec/index.js";
 import type { CursorRange, MvccReader, MvccSnapshot } from "../../mvcc/index.js";
 import { committedBefore } from "../actions/committed_record.js";
 import { prewriteKey } from "../actions/prewrite.js";
@@ -63,10 +63,10 @@ function commitKindOf({ tryOnePc, useAsyncCommit }: PrewriteRequest): CommitKind
   return useAsyncCommit ? "async" : "twoPc";
 }
 
-/** Returns the range with all versions from the first to the last of `sorted`, which are encoded keys. */
+/** Returns the range with the newest versions from the first to the last of `sorted`, which are encoded keys. */
 export function versionsOf(sorted: readonly Uint8Array[]): CursorRange {
   const upper = nextKey(keyAppendTs(sorted[sorted.length - 1] as Uint8Array, 0n));
-  return { lower: sorted[0] as Uint8Array, upper };
+  return { lower: sorted[0] as Uint8Array, upper, visibleAt: TS_MAX };
 }
 
 function isRangeEmpty(snapshot: MvccSnapshot, sorted: readonly Uint8Array[]): boolean {

@@ -257,7 +257,11 @@ test("behind the range cache a scan finds the same while versions are being writ
       const sawNewest = scan?.sawNewest;
       const got = read(cached);
       assert.equal(comparable(got, reverse), comparable(want, reverse));
-      if (got.error === undefined && limit === 1000) {
+      // Old versions that a page lacks do not change what a later reader sees.
+      const hasNewer = (isShown ? history : part(false)).some(({ versions }) =>
+        versions.some(({ commitTs }) => commitTs > pointOf(reader).ts),
+      );
+      if (got.error === undefined && limit === 1000 && hasNewer) {
         assert.ok(sawNewest || !scan?.sawNewest, "a version that was passed over counts as seen");
       }
       if (reverse && got.statistics.write.prev < want.statistics.write.prev) shorter++;

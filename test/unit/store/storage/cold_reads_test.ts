@@ -283,10 +283,10 @@ test("a read that lacks only long values does not seek its versions again", asyn
       await read({ ...setup, ctx: { ...setup.ctx, isolation: "rc" } });
       return { iterators: opened.callCount(), needs: counts.needs };
     };
-    // Of three runs, the first misses the versions and the second the values.
+    // A seek brings its long value along. Of the three runs of a scan, the second misses only values.
     assert.equal(await costOf((rc) => groupOf(rc, names)), {
       iterators: 2,
-      needs: 2 * names.length,
+      needs: names.length,
     });
     assert.equal(await costOf((rc) => encodedScan(rc, "a", 10)), { iterators: 2, needs: 2 });
     const batchGet = async ({ ctx, storage }: TxnSetup) =>

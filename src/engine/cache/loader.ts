@@ -1,0 +1,270 @@
+/**
+ * Loads the pages that readers have missed, after those readers have ended and in jobs of its own, one at a time. So no
+ * request waits for a page.
+ *
+ * A job needs no snapshot. Whichever states it reads, they differ only in the keys of the writes that run meanwhile,
+ * and those writes are entered into the new pages afterwards.
+ */
+import { assert, compareBytes, equalBytes, type KeyRange } from "../../base/index.js";
+import { raiseAssertion } from "../../base/timers/index.js";
+import { BatchRecords } from "../batch_records.js";
+import { CF_PREFIX } from "../cf.js";
+import { answersOf } from "../cold/job.js";
+import { encodeNeeds, type Found, type Frames, type Need } from "../cold/need.js";
+import type { LoadCredit } from "./credit.js";
+import type { RangeCacheLimits } from "./limits.js";
+import { type LoadRequest, needsOf, pageOf } from "./load.js";
+import type { CachePage } from "./page.js";
+import type { Pages } from "./pages.js";
+import { joined } from "./thin.js";
+
+/** Reads the newest state of the engine, and calls `done` once. */
+export type PageSource = (
+  needs: readonly Need[],
+  done: (found: readonly (Found | Error)[]) => void,
+) => void;
+
+/** Returns the source of a binding that answers jobs by `fetch`. For both, snapshot 0 is the newest state. */
+export function pageSourceOf(fetch: (job: Uint8Array) => Promise<Frames>): PageSource {
+  const read = async (job: { need: Need }[]) =>
+    answersOf(job, await fetch(encodeNeeds(job, () => 0))).found;
+  return (needs, done) =>
+    void read(needs.map((need) => ({ need })))
+      .catch((error: Error) => {
+        raiseAssertion(error);
+        return needs.map(() => error);
+      })
+      .then(done)
+      // The engine can go on without the memory for a page.
+      .catch(raiseAssertion);
+}
+
+/** What the loader needs of the cache. */
+export interface LoaderHost {
+  readonly pages: Pages;
+  readonly limits: RangeCacheLimits;
+  readonly credit: LoadCredit;
+  readonly started: number;
+  /** The records of the write that is running. */
+  readonly running: BatchRecords | undefined;
+  readonly isStopped: boolean;
+  /** Whether a page can be loaded without credit. */
+  readonly hasRoom: boolean;
+  /** Adds a page unless another is in its place, and enters `writes` into it: the last ones that have started. */
+  add(page: CachePage, writes: readonly BatchRecords[]): void;
+  /** Replaces a page by a thinner one for readers from `ts` and `state` on, if that pays. Returns the page that is there then. */
+  thin(page: CachePage, ts: bigint, state?: number): CachePage;
+}
+
+/** Requests that wait, of each CF. Further ones are dropped: a place that matters is missed again. */
+export const REQUESTS_MAX = 16;
+/** The event loop builds the pages of a job in one turn. */
+const JOB_LOADS_MAX = 8;
+/** A job behind more bytes of writes is given up, because each of its pages has to go through their records. */
+const LATER_BYTES_MAX = 1 << 20;
+/** One request loads at most this share of the capacity, so that one scan cannot fill the cache. */
+const CAPACITY_SHARE_MAX = 1 / 4;
+/** A load reads at most so many pages, and one in so many that the cache holds. */
+const SCALE_MAX = 16;
+
+interface Load {
+  readonly request: LoadRequest;
+  readonly gap: KeyRange;
+  readonly needs: readonly Need[];
+}
+
+/** The writes that had not ended when the job began. */
+interface Job {
+  readonly writes: BatchRecords[];
+  bytes: number;
+  readonly onEnd: (() => void)[];
+}
+
+export class PageLoader {
+  private queue: LoadRequest[] = [];
+  private job: Job | undefined;
+  private isStarting = false;
+
+  constructor(
+    private readonly host: LoaderHost,
+    private readonly source: PageSource,
+  ) {}
+
+  /** Resolves when the running job has ended; undefined if none runs. */
+  get jobEnd(): Promise<void> | undefined {
+    const { job } = this;
+    return job && new Promise((resolve) => job.onEnd.push(resolve));
+  }
+
+  request(requests: readonly LoadRequest[]): void {
+    const { queue } = this;
+    for (const request of requests)
+      if (queue.filter(({ cfPrefix }) => cfPrefix === request.cfPrefix).length < REQUESTS_MAX)
+        queue.push(request);
+    this.start();
+  }
+
+  /** Loads these pages before all others. Returns a promise if that takes a while. */
+  loadFirst(requests: readonly LoadRequest[]): Promise<void> | undefined {
+    const wait = (): Promise<void> | undefined =>
+      this.queue.some((it) => requests.includes(it)) ? this.jobEnd?.then(wait) : this.jobEnd;
+    this.queue = [...requests];
+    this.start();
+    return wait();
+  }
+
+  /** Must be told of each write before it starts. */
+  beforeWrite({ bytes, index }: BatchRecords): void {
+    const { job } = this;
+    if (job === undefined) return;
+    job.bytes += bytes.length;
+    if (job.bytes <= LATER_BYTES_MAX)
+      job.writes.push(new BatchRecords(new Uint8Array(bytes), index));
+  }
+
+  private start(): void {
+    // A source in memory answers at once, and its jobs must not nest.
+    if (this.isStarting) return;
+    this.isStarting = true;
+    try {
+      while (this.job === undefined && this.queue.length > 0 && !this.host.isStopped)
+        this.run(this.nextLoads());
+    } finally {
+      this.isStarting = false;
+    }
+  }
+
+  /**
+   * Readers that miss together often want the same page, so a job has one load for each gap between pages. A page of
+   * versions answers for ten times as many keys as one of long values, so versions fill an empty cache first.
+   */
+  private nextLoads(): Load[] {
+    const { credit, hasRoom, limits } = this.host;
+    const requests = this.queue.splice(0);
+    let othersLeft = requests.some(({ cfPrefix }) => cfPrefix === CF_PREFIX.write)
+      ? 1
+      : JOB_LOADS_MAX;
+    const loads: Load[] = [];
+    for (const request of requests) {
+      const { cfPrefix } = request;
+      const gap = this.gapOf(request);
+      const isFree = hasRoom || request.isPaid;
+      if (gap === undefined || !(isFree || credit.canPay(cfPrefix))) continue;
+      const hasToWait =
+        loads.length === JOB_LOADS_MAX ||
+        loads.some((load) => equalBytes(load.gap.start, gap.start)) ||
+        (cfPrefix !== CF_PREFIX.write && othersLeft-- <= 0);
+      if (hasToWait) this.queue.push(request);
+      else {
+        if (!isFree) credit.pay(cfPrefix);
+        loads.push({
+          request,
+          gap,
+          needs: needsOf(request, gap, request.scale * limits.pageBytes),
+        });
+      }
+    }
+    return loads;
+  }
+
+  /** Returns the range without a page in which a request lies. That of a scan first moves past the pages in its way. */
+  private gapOf(request: LoadRequest): KeyRange | undefined {
+    const { bounds, cfPrefix, reverse } = request;
+    for (let passed = 0; ; ) {
+      const { key } = request;
+      if (
+        bounds &&
+        (reverse ? compareBytes(key, bounds.start) <= 0 : compareBytes(key, bounds.end) >= 0)
+      )
+        return undefined;
+      const page = this.host.pages.at(key, reverse);
+      if (page === undefined)
+        return this.host.pages.gapAt(key, reverse, {
+          start: Uint8Array.of(cfPrefix),
+          end: Uint8Array.of(cfPrefix + 1),
+        });
+      passed += 1 + page.count;
+      if (passed > request.entries) return undefined;
+      request.key = reverse ? page.start : page.end;
+    }
+  }
+
+  private run(loads: readonly Load[]): void {
+    const { host } = this;
+    if (loads.length === 0 || (host.running?.bytes.length ?? 0) > LATER_BYTES_MAX) return;
+    const job: Job = { writes: [], bytes: 0, onEnd: [] };
+    const state = host.started - (host.running === undefined ? 0 : 1);
+    this.job = job;
+    if (host.running !== undefined) this.beforeWrite(host.running);
+    this.source(
+      loads.flatMap(({ needs }) => needs),
+      (found) => {
+        this.job = undefined;
+        for (const resolve of job.onEnd) resolve();
+        if (job.bytes <= LATER_BYTES_MAX && !host.isStopped) {
+          assert(
+            state + job.writes.length === host.started,
+            "a new page gets every write after its state",
+          );
+          const answers = [...found];
+          for (const load of loads)
+            this.finish(load, answers.splice(0, load.needs.length), state, job.writes);
+        }
+        this.start();
+      },
+    );
+  }
+
+  private finish(
+    { needs, request }: Load,
+    answers: readonly (Found | Error)[],
+    state: number,
+    writes: readonly BatchRecords[],
+  ): void {
+    const { host } = this;
+    const { capacityBytes, pageBytes } = host.limits;
+    const { reverse } = request;
+    const [ahead, behind] = answers.map((found, i) =>
+      // A version may be missing because a later write hides it, so a thin page serves no state before that write.
+      found instanceof Error
+        ? undefined
+        : pageOf(needs[i] as Need, found, found.isThin ? host.started : state, pageBytes),
+    );
+    if (ahead === undefined) {
+      // A load reads more than the reader needs. If the error concerns the reader, it has met it itself.
+      if (!request.isNarrow) this.queue.push({ ...request, isNarrow: true, isPaid: true });
+      return;
+    }
+    const page = (behind && (reverse ? joined(ahead, behind) : joined(behind, ahead))) ?? ahead;
+    host.add(page, writes);
+    request.isPaid = this.condense(request, reverse ? page.end : page.start);
+    if (!request.isPaid) request.pages++;
+    request.key = reverse ? page.start : page.end;
+    request.entries -= Math.max(1, ahead.count);
+    const mayGrow = request.isPaid && request.entries > 2 * ahead.count;
+    const scaleMax = Math.min(SCALE_MAX, Math.ceil(capacityBytes / pageBytes / SCALE_MAX));
+    request.scale = mayGrow ? Math.min(2 * request.scale, scaleMax) : 1;
+    if (request.entries > 0 && request.pages * pageBytes <= capacityBytes * CAPACITY_SHARE_MAX)
+      this.queue.push(request);
+  }
+
+  /**
+   * Thins the new page that a request enters at `edge`, and joins it to the one before it. So one page can stand for any
+   * number of dead keys. Returns whether it has room for more.
+   */
+  private condense({ bounds, reverse }: LoadRequest, edge: Uint8Array): boolean {
+    const { limits, pages } = this.host;
+    const loaded = pages.at(edge, reverse);
+    if (loaded === undefined || bounds?.visibleAt === undefined) return false;
+    const page = this.host.thin(loaded, bounds.visibleAt);
+    const hasRoom = (it: CachePage): boolean =>
+      it.horizon !== undefined && 2 * it.liveBytes() <= limits.pageBytes;
+    const before = pages.at(edge, !reverse);
+    if (!hasRoom(page) || before === undefined || !hasRoom(before)) return hasRoom(page);
+    const [left, right] = reverse ? [page, before] : [before, page];
+    const both = joined(left, right);
+    if (both === undefined) return false;
+    pages.replace([left, right], [both]);
+    return hasRoom(this.host.thin(both, bounds.visibleAt));
+  }
+}
