@@ -7,7 +7,7 @@ import { equalBytes, rethrowAssertion } from "../../base/index.js";
 import { memcomparableScan } from "../../base/kernel/index.js";
 import { keyAppendTs, keyTruncateTs, keyTs, TS_SUFFIX_BYTES } from "./key.js";
 import { encodeLock, LOCK_TYPE, parseLock } from "./lock.js";
-import { encodeWrite, parseWrite, WRITE_TYPE } from "./write.js";
+import { isEncodingOf, parseWrite, WRITE_TYPE } from "./write.js";
 
 /** Returns whether `key` is a memcomparable key followed by `suffixBytes` bytes. */
 function isEncoded(key: Uint8Array, suffixBytes: number): boolean {
@@ -39,7 +39,7 @@ function lockOf(key: Uint8Array, value: Uint8Array): TxnRecord | undefined {
 function writeOf(key: Uint8Array, value: Uint8Array): TxnRecord | undefined {
   if (!looksVersioned(key)) return undefined;
   const write = parseWrite(value);
-  if (write.startTs > keyTs(key) || !equalBytes(encodeWrite(write), value)) return undefined;
+  if (write.startTs > keyTs(key) || !isEncodingOf(write, value)) return undefined;
   const isLong = write.type === WRITE_TYPE.put && write.shortValue === undefined;
   return { valueKey: isLong ? keyAppendTs(keyTruncateTs(key), write.startTs) : undefined };
 }

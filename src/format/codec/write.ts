@@ -8,7 +8,7 @@
  *
  * A Put that expires has a longer type: see expiry.ts.
  */
-import { assert } from "../../base/index.js";
+import { assert, equalBytes, varintEnd } from "../../base/index.js";
 import { codecError } from "./error.js";
 import { beginRecord, EXPIRING_PUT } from "./expiry.js";
 import {
@@ -135,4 +135,14 @@ function readField(
     default:
       return false;
   }
+}
+
+/** Returns whether `write`, which was parsed from `record`, encodes to the same bytes again. Hot path of backups. */
+export function isEncodingOf(write: Write, record: Uint8Array): boolean {
+  // Most records are a type, a start_ts without leading zeros, and at most a short value. They need no encoding.
+  const end = varintEnd(record, 1);
+  const valueBytes = write.shortValue === undefined ? 0 : 2 + write.shortValue.length;
+  const isPlain =
+    record[0] === write.type && record[end - 1] !== 0 && end + valueBytes === record.length;
+  return isPlain || equalBytes(encodeWrite(write), record);
 }

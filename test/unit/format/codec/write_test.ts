@@ -20,6 +20,7 @@ import {
   type Write,
   type WriteType,
 } from "../../../../src/format/codec/index.js";
+import { isEncodingOf } from "../../../../src/format/codec/write.js";
 
 const u64 = fc.oneof(
   fc.bigInt({ min: 0n, max: U64_MAX }),
@@ -134,6 +135,25 @@ test("only a rollback with the mark is protected", () => {
   assert.not(isProtectedRollback(newRollback(9n, false)));
   const put = newWrite({ type: WRITE_TYPE.put, startTs: 9n, shortValue: utf8("p") });
   assert.not(isProtectedRollback(put));
+});
+
+test("isEncodingOf agrees with the encoder, whichever byte of a record is changed or added", () => {
+  for (const shortValue of [undefined, utf8(""), utf8("vR")]) {
+    const record = encodeWrite(newWrite({ type: WRITE_TYPE.put, startTs: 300n, shortValue }));
+    for (let at = 0; at <= record.length; at++) {
+      for (let byte = 0; byte < 256; byte++) {
+        const changed = Uint8Array.of(...record.subarray(0, at), byte, ...record.subarray(at + 1));
+        let parsed: Write;
+        try {
+          parsed = parseWrite(changed);
+        } catch {
+          continue;
+        }
+        const hex = toHex(changed);
+        assert.is(isEncodingOf(parsed, changed), toHex(encodeWrite(parsed)) === hex, hex);
+      }
+    }
+  }
 });
 
 test.run();
