@@ -46,7 +46,7 @@ export interface IterOptions {
   /** Many deleted entries may lie before the bound at which the caller begins, so no cache should read there. */
   readonly followsDeleted?: boolean;
   /** How much the caller reads after a seek, so that one fetch brings it (cold/). */
-  readonly ahead?: ReadAhead;
+  readonly ahead?: ReadAhead | undefined;
   /**
    * The keys are versions (versions.ts), and the caller wants what a reader at this timestamp sees. The iterator may
    * leave out what GC would remove at that timestamp, and of the newer versions of a key all but one. At the largest

@@ -54,6 +54,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
       "duty_record.ts",
       "slow_commands.ts",
       "scan_details.ts",
+      "scan_rows.ts",
     ],
     ["dead", "flow", "lock", "options", "debug", "resolved_ts"],
     ["options.ts", "metrics.ts"],

@@ -92,6 +92,8 @@ const BUFFERS = {
   subscriptions: [256 * MIB, 1 / 16],
   /** Changes that a continuous backup has not written yet. */
   backupChanges: [384 * MIB, 3 / 32],
+  /** The segment that it is building. */
+  backupSegment: [16 * MIB, 1 / 64],
   /** Segments ahead of a replay, and the first parts of objects ahead of any reader of a target. */
   replayAhead: [32 * MIB, 1 / 64],
   objectsAhead: [256 * MIB, 1 / 16],
@@ -103,6 +105,15 @@ const BUFFERS = {
 export function bufferBytes(name: keyof typeof BUFFERS, memoryBytes = usableMemoryBytes()): number {
   const [wantedBytes, share] = BUFFERS[name];
   return withinMemory(wantedBytes, share, memoryBytes);
+}
+
+/**
+ * Returns the bytes at which a scan ends its page; undefined if `askedBytes` is 0. The share is small, because a page
+ * is copied several times on its way into a backup, and each copy stays until a garbage collection.
+ */
+export function scanPageBytes(askedBytes: number): number | undefined {
+  const most = Math.min(4 * MIB, Math.floor(usableMemoryBytes() / 512));
+  return askedBytes > 0 ? Math.min(askedBytes, most) : undefined;
 }
 
 type FollowingKey = keyof typeof MEMORY_SHARES;

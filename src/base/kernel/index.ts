@@ -16,6 +16,7 @@ export {
 export { writeSlices } from "./block.js";
 export { columnsDecode } from "./columns.js";
 export { crc64Pairs } from "./crc.js";
+export { checksumWith } from "./crc_pairs.js";
 export { crc64 } from "./crc_single.js";
 export { KERNEL_NAMES, type KernelFunctions, type KernelName } from "./functions.js";
 export type { Kernels } from "./kernels.js";

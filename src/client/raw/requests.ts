@@ -6,7 +6,7 @@ import { compareBytes } from "../../base/index.js";
 import { type ClientParts, newBackoffer } from "../connect.js";
 import { refusal } from "../errors.js";
 import type { WireRange } from "../key_mode.js";
-import type { RawClientOptions } from "../options.js";
+import { ANSWER_BYTES, type RawClientOptions } from "../options.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
 import { type ChunkLimit, type Keyed, type SendChunk, sendChunks } from "../region/chunks.js";
@@ -133,7 +133,15 @@ export class RawRequests {
       sizes: keyOnly ? undefined : sizes,
       newOp: () => this.op(options),
       readPage: async (region: CachedRegion, range: WireRange, limit: number, op: Backoffer) => {
-        const body = { ...scanBounds(range, reverse), limit, keyOnly, reverse, cf, ...extension };
+        const body = {
+          ...scanBounds(range, reverse),
+          limit,
+          keyOnly,
+          reverse,
+          cf,
+          bytesMax: ANSWER_BYTES,
+          ...extension,
+        };
         const attempts =
           requestSource === undefined
             ? undefined

@@ -18,19 +18,11 @@ export interface ScanPlan {
   /** With it, each page is twice as long as the one before, up to this size. */
   readonly pageSizeMax?: number;
   readonly keyOnly: boolean;
-  /** Whether a forward scan first asks for a few pairs, to learn their size. */
-  readonly takesSample?: boolean;
 }
-
-/**
- * Nothing is known of the size of pairs before the first answer, and 1,024 values of 50 kB would fill a small
- * container.
- */
-const SAMPLE_PAIRS = 8;
 
 /** Returns the plan to read all of a range. */
 export function exportPlan(range: WireRange, pageSize: number): ScanPlan {
-  return { range, limit: Infinity, pageSize, keyOnly: false, takesSample: true };
+  return { range, limit: Infinity, pageSize, keyOnly: false };
 }
 
 /** What one request read. */
@@ -89,23 +81,12 @@ async function* pagesForward(plan: ScanPlan, deps: ScanDeps): ScanPages {
   let left = plan.limit;
   let size = plan.pageSize;
   let op: Backoffer | undefined;
-  let isSample = plan.takesSample === true && size > SAMPLE_PAIRS;
   while (left > 0 && !isEmptyRange({ start, end })) {
     op ??= deps.newOp();
     const region = await deps.locator.locate(start, op);
     const part = { start, end: earlierEnd(region.endKey, end) };
-    const page = await pageOf(
-      part,
-      Math.min(left, isSample ? SAMPLE_PAIRS : size),
-      region,
-      op,
-      deps,
-    );
+    const page = await pageOf(part, Math.min(left, size), region, op, deps);
     if (page === RELOAD) continue;
-    // A full sample is read again with the first page, because callers pay for each page that they get.
-    const isRepeated = isSample && page.pairs.length === SAMPLE_PAIRS;
-    isSample = false;
-    if (isRepeated) continue;
     op = undefined;
     yield page.pairs;
     left -= page.sum ? Number(toBigInt(page.sum.totalKvs)) : page.pairs.length;
@@ -166,9 +147,13 @@ export function summedPage(sum: kvrpcpb.ScanSum): Page {
   return { pairs: [], sum, lastKey: sum.lastKey.length > 0 ? sum.lastKey : undefined };
 }
 
-/** Returns the last key of a full page, undefined if the page is not full. */
-export function lastOfFull(keys: readonly Uint8Array[], limit: number): Uint8Array | undefined {
-  return keys.length >= limit ? keys.at(-1) : undefined;
+/** Returns the last key of a full page, undefined if the page is not full. `isCut`: full by its bytes. */
+export function lastOfFull(
+  keys: readonly Uint8Array[],
+  limit: number,
+  isCut = false,
+): Uint8Array | undefined {
+  return isCut || keys.length >= limit ? keys.at(-1) : undefined;
 }
 
 /**

@@ -2,6 +2,7 @@
 import { assert } from "../../base/index.js";
 import { toBigInt } from "../../format/pb/index.js";
 import { toWireRange } from "../arguments.js";
+import { ANSWER_BYTES } from "../options.js";
 import { exportPlan, pairsOf, scanPages } from "../region/scan.js";
 import type { KeyRange } from "../types.js";
 import { type KeyReads, readViewOf } from "./key_reads.js";
@@ -14,17 +15,22 @@ export interface PairWithExpiry {
   readonly expiresTs: bigint;
 }
 
-/** Yields the pairs of a range in key order, as a snapshot or a transaction without writes sees them. */
+/**
+ * Yields the pairs of a range in key order, as a snapshot or a transaction without writes sees them. A store that
+ * bounds its pages by bytes may put `boundedLimit` pairs into each.
+ */
 export async function* pagesWithExpiry(
   reads: KeyReads,
   range: KeyRange<Uint8Array>,
   pageSize: number,
+  boundedLimit = pageSize,
 ): AsyncGenerator<PairWithExpiry[], void> {
   const { mode, newOp, own, reader } = readViewOf(reads);
   const plan = exportPlan(toWireRange(mode, range), pageSize);
   const isReadOnly = await own(plan.range, newOp(), (writes) => writes.isReadOnly);
   assert(isReadOnly, "no own write hides a stored pair");
-  const deps = (await reader(newOp())).scanDeps(false, false, newOp, { needExpiry: true });
+  const needs = { needExpiry: true, bytesMax: ANSWER_BYTES, boundedLimit };
+  const deps = (await reader(newOp())).scanDeps(false, false, newOp, needs);
   for await (const page of scanPages(plan, deps, false)) {
     yield page.map(({ expiresTs, key, value }) => ({
       key: mode.fromWire(key),

@@ -42,7 +42,10 @@ const GET_LIMIT: ChunkLimit<Keyed> = {
   sizeOf: ({ key }) => key.length,
 };
 
-export type ScanNeeds = Pick<kvrpcpb.IScanRequest, "needExpiry" | "needSum" | "needEstimate">;
+export type ScanNeeds = Pick<
+  kvrpcpb.IScanRequest,
+  "needExpiry" | "needSum" | "needEstimate" | "bytesMax" | "boundedLimit"
+>;
 type PageOptions = Pick<kvrpcpb.ScanRequest, "limit" | "keyOnly" | "reverse"> & ScanNeeds;
 
 interface PairSink {
@@ -268,7 +271,7 @@ export class SnapshotReader {
       if (response.sum) return summedPage(response.sum);
       const keys = response.pairs.map(({ error, key }) => error?.locked?.key ?? key);
       const pairs = await this.#unlockedPairs(response.pairs, how, op);
-      return { pairs, lastKey: lastOfFull(keys, how.limit) };
+      return { pairs, lastKey: lastOfFull(keys, how.limit, response.isCut) };
     }
   }
 

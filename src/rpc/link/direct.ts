@@ -86,6 +86,8 @@ export interface PageRequest {
   readonly reverse: boolean;
   /** Older stores ignore it, and return the pairs. */
   readonly needSum: boolean;
+  /** Older stores ignore it. */
+  readonly bytesMax?: number | undefined;
 }
 
 /** The answer to DIRECT.begin or DIRECT.scan. No other call gets its timestamp. */
@@ -200,7 +202,7 @@ export function readAnswerOf(bytes: Uint8Array, count: number): ReadAnswer | und
 }
 
 export function packPage(request: PageRequest): Uint8Array {
-  const { context, endKey, keyOnly, limit, needSum, reverse, startKey } = request;
+  const { bytesMax, context, endKey, keyOnly, limit, needSum, reverse, startKey } = request;
   const count = u64Bytes(BigInt(limit));
   return packParts([
     context,
@@ -210,19 +212,25 @@ export function packPage(request: PageRequest): Uint8Array {
     flagOf(keyOnly),
     flagOf(reverse),
     flagOf(needSum),
+    ...(bytesMax === undefined ? [] : [u64Bytes(BigInt(bytesMax))]),
   ]);
 }
 
+const u32Of = (part: Part): number => Number(BigInt.asUintN(32, needed(numberOf(part))));
+
 export function pageRequestOf(bytes: Uint8Array): PageRequest {
-  const [context, startKey, endKey, limit, keyOnly, reverse, needSum] = needed(partsOf(bytes));
+  const [context, startKey, endKey, limit, keyOnly, reverse, needSum, bytesMax] = needed(
+    partsOf(bytes),
+  );
   return {
     context: needed(context),
     startKey: needed(startKey),
     endKey: needed(endKey),
-    limit: Number(BigInt.asUintN(32, needed(numberOf(limit)))),
+    limit: u32Of(limit),
     keyOnly: keyOnly !== undefined,
     reverse: reverse !== undefined,
     needSum: needSum !== undefined,
+    ...(bytesMax && { bytesMax: u32Of(bytesMax) }),
   };
 }
 

@@ -60,6 +60,12 @@ export class SkippingScan implements SkippedPage {
     this.advance();
   }
 
+  /** Returns the arguments of a scan that completes this page. A key must have been decided. */
+  rest(): [cf: CfName, range: KeyRange, limit: number, pageBytes: number] {
+    const range = { start: nextKey(this.lastKey), end: this.range.end };
+    return [this.cf, range, this.limit - this.pairs.length, this.pageBytes - this.readBytes];
+  }
+
   /** The first key that is not decided, while the page has room. */
   private get head(): Uint8Array | undefined {
     return this.pairs.length < this.limit ? this.block.keys[this.next] : undefined;

@@ -80,6 +80,8 @@ export interface RawScanLimits {
   readonly nowSeconds: number;
   /** Whether the pairs have their values as they are stored, with the expiry after them. */
   readonly asStored?: boolean;
+  /** The scan of a range ends once its keys and values, without their expiries, have so many bytes. */
+  readonly bytesMax?: number | undefined;
 }
 
 export interface RawScanPair {
@@ -87,10 +89,23 @@ export interface RawScanPair {
   readonly value: Uint8Array;
 }
 
+/** Returns the last key of a scan that `bytesMax` may have ended; undefined for any other. */
+export function lastKeyOfCut(
+  pairs: readonly RawScanPair[],
+  bytesMax: number | undefined,
+): Uint8Array | undefined {
+  if (bytesMax === undefined) return undefined;
+  let bytes = 0;
+  for (const { key, value } of pairs) bytes += key.length + value.length;
+  return bytes >= bytesMax ? pairs.at(-1)?.key : undefined;
+}
+
 /** How far a scan has come in its range. Another scan of the same data can go on from there. */
 export interface RawScanPosition {
   /** Pairs that count against the limit. */
   readonly found: number;
+  /** Their bytes, which count against `bytesMax`. */
+  readonly foundBytes: number;
   /** The last entry that was read, as it is stored; undefined before the first. */
   readonly last: RawScanPair | undefined;
 }
@@ -104,6 +119,8 @@ export class RawScan {
   bytes = 0;
   private started = false;
   private found: number;
+  private foundBytes: number;
+  private isFull = false;
   /**
    * The last entry. With V2, it is already decided in a forward scan; in reverse it is the newest
    * version of its key so far.
@@ -120,13 +137,14 @@ export class RawScan {
     from?: RawScanPosition,
   ) {
     this.found = from?.found ?? 0;
+    this.foundBytes = from?.foundBytes ?? 0;
     this.pendingKey = from?.last?.key;
     this.pendingValue = from?.last?.value ?? EMPTY_BYTES;
   }
 
   get position(): RawScanPosition {
-    const { found, pendingKey: key, pendingValue: value } = this;
-    return { found, last: key && { key, value } };
+    const { found, foundBytes, pendingKey: key, pendingValue: value } = this;
+    return { found, foundBytes, last: key && { key, value } };
   }
 
   /** Reads about `maxItems` stored entries or `maxBytes`. Returns whether the scan is finished. */
@@ -144,7 +162,7 @@ export class RawScan {
     const { keys, values } = this.cursor.take(wanted, maxBytes, reverse);
     for (let i = 0; i < keys.length; i++) {
       this.visit(keys[i] as Uint8Array, values[i] as Uint8Array);
-      if (this.found >= limit) return true;
+      if (this.found >= limit || this.isFull) return true;
     }
     return this.cursor.valid ? false : this.finish();
   }
@@ -172,7 +190,7 @@ export class RawScan {
   }
 
   private emit(storedKey: Uint8Array, stored: Uint8Array): void {
-    const { asStored, keyOnly, nowSeconds } = this.limits;
+    const { asStored, bytesMax = Infinity, keyOnly, nowSeconds } = this.limits;
     // A V1 scan for keys only has not loaded the values.
     const alive = this.format.liveValue(stored, nowSeconds);
     if (alive === undefined) return;
@@ -181,6 +199,9 @@ export class RawScan {
     const value = keyOnly ? EMPTY_BYTES : shown;
     this.pairs.push({ key, value });
     this.found++;
+    this.foundBytes += key.length + (keyOnly ? 0 : alive.length);
+    // As the last key of a page, the empty key would mean the end of the range.
+    this.isFull = this.foundBytes >= bytesMax && key.length > 0;
     this.bytes += key.length + value.length;
   }
 }

@@ -6,40 +6,17 @@
 
 import { varintSize } from "../../base/index.js";
 import {
-  type Kernels,
   memcomparableDecodedLength,
   memcomparableDecodeInto,
   memcomparableScan,
   PAIR_TAG,
   PAIR_TAG_KEY,
   PAIR_TAG_VALUE,
-  pairsEncode,
 } from "../../base/kernel/index.js";
 import { keyToRaw } from "../../format/codec/index.js";
 import { bytesSize, fromBigInt, kvrpcpb, WireWriter } from "../../format/pb/index.js";
-import type { RowsEncoder } from "../mvcc/index.js";
 import type { TxnPair } from "../storage/index.js";
 import { keyErrorToProto } from "./txn/key_error.js";
-
-/** Encodes the first rows of a scan where they lie in linear memory, by the kernel. */
-export class EncodedRows implements RowsEncoder {
-  /** Parts of the field `pairs`. */
-  parts: Uint8Array[] = [];
-
-  encode(kernels: Kernels, rows: number, count: number): boolean {
-    const view = pairsEncode(kernels, rows, count);
-    if (view !== undefined) this.parts.push(Buffer.from(view));
-    return view !== undefined;
-  }
-
-  get length(): number {
-    return this.parts.length;
-  }
-
-  clear(kept = 0): void {
-    this.parts.length = kept;
-  }
-}
 
 /** Returns the length of the user key of an encoded key. Throws KV:Codec:BadPadding. */
 function rawLength(encoded: Uint8Array): number {

@@ -2,6 +2,7 @@
  * The Raw RPCs: from protobuf to RawStorage and back, for unary calls and the slow path of
  * BatchCommands. Not hot: the simple raw commands of a batch do not pass through here.
  */
+import { scanPageBytes } from "../../base/config/index.js";
 import {
   fromBigInt,
   KEEP_TTL_SOURCE,
@@ -10,6 +11,7 @@ import {
   WITH_TTL_SOURCE,
 } from "../../format/pb/index.js";
 import { epochToPb, WRITE_ID_BYTES } from "../../format/region/index.js";
+import { lastKeyOfCut } from "../raw/index.js";
 import type {
   Caller,
   KvPair,
@@ -153,14 +155,18 @@ export async function rawScan(
   if (request.closesWrite.length === WRITE_ID_BYTES) return closeWrite(storage, request);
   const { startKey, endKey, limit, keyOnly, reverse, cf } = request;
   const withTtl = request.context?.requestSource === WITH_TTL_SOURCE;
-  const options = { startKey, endKey, limit, keyOnly, reverse, withTtl };
+  const bytesMax = scanPageBytes(request.bytesMax);
+  const options = { startKey, endKey, limit, keyOnly, reverse, withTtl, bytesMax };
   const context = requestContext(request.context, caller);
   if (request.skipsTxnData && !withTtl) {
     const page = await storage.raw.scanPastTxnData(context, cf, options);
     return page.ok ? { kvs: page.value.pairs, lastKey: page.value.lastKey } : scanned(page);
   }
   const reply = await storage.raw.scan(context, cf, options);
-  return reply.ok && withTtl ? { kvs: reply.value.map(pairWithTtl) } : scanned(reply);
+  if (!reply.ok) return scanned(reply);
+  const kvs = withTtl ? reply.value.map(pairWithTtl) : reply.value;
+  const lastKey = lastKeyOfCut(reply.value, bytesMax);
+  return lastKey === undefined ? { kvs } : { kvs, lastKey };
 }
 
 export async function rawBatchScan(

@@ -14,6 +14,7 @@ export type { SuccessorAnswer } from "./region/successors.js";
 export type { Caller } from "./request.js";
 export type { CheckLeaderPort, LeaderInfo } from "./resolved_ts/leaders.js";
 export { addScanned, scanDetailsBy } from "./scan_details.js";
+export { EncodedRows, type RowsSum, SummedRows } from "./scan_rows.js";
 export { inSlices, nextSlice, SLICE_ITEMS } from "./slices.js";
 export { type RunningStore, type StartDeps, startStore } from "./start.js";
 export { spareThreads } from "./threads/reads.js";

@@ -34,7 +34,7 @@ export interface SlicedRead<T> {
   result(): T;
   /** Releases the snapshot. Called once. */
   close(): void;
-  /** Whether it is known to be long before its first slice. */
+  /** Whether it is known to be long. It then moves to a thread before its time is up. */
   readonly isLong?: boolean;
   /** Returns its snapshot for a thread. Absent or undefined: the read stays on the event loop. */
   lend?(): LentRegion | undefined;
@@ -72,6 +72,9 @@ export interface ReadPoolDeps {
 
 /** Keys that a request reads in one turn; requests with more are read in the pool. */
 export const TURN_KEYS_MAX = 256;
+
+/** A page of a pass over all data counts as long from here on. A store with less data starts no thread for it. */
+export const LONG_PASS_BYTES = 128 * 1024;
 
 const STEP_ITEMS = 256;
 const UNPACK_ITEMS = 2048;
@@ -204,8 +207,7 @@ export class ReadPool {
     if (opened.ok) {
       const { caller, reject, resolve } = task;
       const read = opened.value;
-      const afterMs = this.deps.handover?.afterMs ?? Number.POSITIVE_INFINITY;
-      const leftMs = read.isLong === true && Number.isFinite(afterMs) ? 0 : afterMs;
+      const leftMs = this.deps.handover?.afterMs ?? Number.POSITIVE_INFINITY;
       this.active.push({ read, caller, resolve, reject, leftMs, hasBegun: false });
     } else {
       task.resolve(opened);
@@ -296,8 +298,9 @@ export class ReadPool {
    */
   private move(task: Active): boolean {
     const threads = this.deps.handover?.threads;
-    if (task.leftMs > 0 || threads?.hasRoom !== true) return false;
-    const { read } = task;
+    const { leftMs, read } = task;
+    const isDue = leftMs <= 0 || (read.isLong === true && Number.isFinite(leftMs));
+    if (!isDue || threads?.hasRoom !== true) return false;
     const region = read.lend?.();
     if (region === undefined || (!threads.prepare() && task.hasBegun)) return false;
     task.leftMs = Number.POSITIVE_INFINITY;

@@ -6,7 +6,7 @@
 import { setMaxListeners } from "node:events";
 import type { KeyRange } from "../../base/index.js";
 import { assert, type Clock, type MetricsRegistry, ok, type Timers } from "../../base/index.js";
-import { type Kernels, SLICE_BYTES } from "../../base/kernel/index.js";
+import { checksumWith, type Kernels, SLICE_BYTES } from "../../base/kernel/index.js";
 import type { ArenaGet, Engine } from "../../engine/index.js";
 import { BatchIndex, CF_PREFIX, representationCount, type ThreadPool } from "../../engine/index.js";
 import {
@@ -44,7 +44,6 @@ import type { OpenDeadlockTransport } from "./lock/deadlock.js";
 import { type OnCommand, StorageMetrics } from "./metrics.js";
 import type { StorageOptions } from "./options.js";
 import { CausalTs } from "./raw/causal_ts.js";
-import { checksumWith } from "./raw/checksum.js";
 import { nowSeconds, type RawDeps } from "./raw/context.js";
 import { GroupedGets, type GroupedGetsResult } from "./raw/grouped_gets.js";
 import { RawReads } from "./raw/read.js";

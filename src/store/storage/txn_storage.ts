@@ -16,17 +16,13 @@ import {
   type Timers,
   toHex,
 } from "../../base/index.js";
-import type { Kernels } from "../../base/kernel/index.js";
+import { checksumWith, type Kernels } from "../../base/kernel/index.js";
 import type { CfName, Engine } from "../../engine/index.js";
 import { dataEndKey, dataKey, dataRange } from "../../format/codec/index.js";
 import type { JobScheduler } from "../jobs/index.js";
-import {
-  openKernelScan,
-  openVersionScan,
-  type PointList,
-  type RowsEncoder,
-} from "../mvcc/index.js";
+import { openKernelScan, openVersionScan, type PointList } from "../mvcc/index.js";
 import { DATA_CFS, type PdPort, type ReadDelegate, type RegionRouter } from "../raftstore/index.js";
+import type { Crc64Pairs } from "../raw/index.js";
 import type { TxnRequest } from "../txn/index.js";
 import {
   ConcurrencyManager,
@@ -61,6 +57,7 @@ import { judgeChecks } from "./region/read_check.js";
 import type { RegionSpan } from "./region/span.js";
 import type { UnloggedWrites } from "./region/unlogged.js";
 import type { Reply } from "./request.js";
+import type { ScanRows } from "./scan_rows.js";
 import type { SlowCommands } from "./slow_commands.js";
 import { acquireCapability, capabilityFor } from "./txn/capabilities.js";
 import { checkTxnRange, textOfInvalid } from "./txn/check.js";
@@ -123,6 +120,7 @@ const WAITERS_MAX = 65_536;
 const SHOWN_KEY_BYTES = 64;
 
 export class RaftTxnStorage implements TxnStorage {
+  readonly crc64Pairs: Crc64Pairs;
   readonly concurrencyManager = new ConcurrencyManager(0n);
   readonly maxTs: MaxTs;
   readonly jobs: JobScheduler;
@@ -166,6 +164,7 @@ export class RaftTxnStorage implements TxnStorage {
     });
     this.memoryLocks = new MemoryLockKeeper(options.txn, deps);
     this.scans = new TxnScans(readDeps, preparer, deps.pool, this.memoryLocks);
+    this.crc64Pairs = checksumWith(deps.kernels);
     this.points = new TxnPoints(readDeps, deps.kernels);
     const points = options.enableRequestBatch ? this.points : undefined;
     this.reads = new TxnReads(readDeps, preparer, this.scans, points);
@@ -265,7 +264,7 @@ export class RaftTxnStorage implements TxnStorage {
     ctx: TxnContext,
     request: TxnScanRequest,
     details: ExecDetails,
-    encoder?: RowsEncoder,
+    encoder?: ScanRows,
   ): Promise<TxnReply<readonly TxnPair[]>> {
     // Only a scan that has failed as a whole can run again: the encoder has taken nothing then.
     const scan = () => this.scans.scan(ctx, request, details, encoder);

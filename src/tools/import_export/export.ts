@@ -4,7 +4,6 @@ import {
   escapeControls,
   fromHex,
   nextKey,
-  reportedElsewhere,
   ToolError,
   toHex,
   utf8,
@@ -21,7 +20,7 @@ import {
   type Totals,
 } from "./format/index.js";
 import type { ProgressLine } from "./progress.js";
-import type { Reader } from "./sides.js";
+import { ahead, type Reader } from "./sides.js";
 import { loadedTotals, NO_TOTALS, type SavedTotals, savedTotals, withPairs } from "./totals.js";
 
 /** How far an export has got. */
@@ -63,23 +62,6 @@ export interface Exported {
   readonly hasExpiry: boolean;
   /** Whether it has a pair that older versions cannot read from a binary file. */
   readonly hasLargePair: boolean;
-}
-
-/** Requests the next batch while the last one is being written. */
-async function* ahead<T>(items: AsyncIterable<T>): AsyncGenerator<T> {
-  const source = items[Symbol.asyncIterator]();
-  const ask = (): Promise<IteratorResult<T>> => {
-    const next = source.next();
-    // The next await reports its error; after an error of the writer there is no such await.
-    next.catch(reportedElsewhere);
-    return next;
-  };
-  for (let next = ask(); ; ) {
-    const item = await next;
-    if (item.done === true) return;
-    next = ask();
-    yield item.value;
-  }
 }
 
 function encoderOf({ format, isTxn = false }: ExportPlan): Encoder {

@@ -1,6 +1,6 @@
 /** The two sides of a cluster that data are read from and written to: raw pairs, and transactions. */
 
-import { MIB, TikvError, ToolError } from "../../base/index.js";
+import { MIB, reportedElsewhere, TikvError, ToolError } from "../../base/index.js";
 import type {
   KeyRange,
   KvPair,
@@ -47,6 +47,8 @@ export interface Writer<P = DataPair> {
 /** Pairs that are encoded together, and asked for in one request. */
 const BATCH_PAIRS = 1024;
 const BATCH_BYTES = MIB;
+/** Pairs of one request to a store that bounds its answer by bytes. */
+const BOUNDED_PAGE_PAIRS = 16 * BATCH_PAIRS;
 /** Most requests for TTLs under way. */
 const TTLS_ASKED_MAX = 64;
 const RAW_WRITES = 16;
@@ -86,6 +88,23 @@ export function batchesOfPage<P extends KvPair>(page: readonly P[]): P[][] {
   const batcher = new Batcher<P>();
   const full = page.map((pair) => batcher.add(pair)).filter((batch) => batch !== undefined);
   return batcher.rest.length > 0 ? [...full, batcher.rest] : full;
+}
+
+/** Requests the next item while the last one is being written. */
+export async function* ahead<T>(items: AsyncIterable<T>): AsyncGenerator<T> {
+  const source = items[Symbol.asyncIterator]();
+  const ask = (): Promise<IteratorResult<T>> => {
+    const next = source.next();
+    // The next await reports its error; after an error of the writer there is no such await.
+    next.catch(reportedElsewhere);
+    return next;
+  };
+  for (let next = ask(); ; ) {
+    const item = await next;
+    if (item.done === true) return;
+    next = ask();
+    yield item.value;
+  }
 }
 
 const nowSeconds = (): number => Math.floor(Date.now() / 1000);
@@ -214,7 +233,10 @@ export function tsOfSeconds(expires: number): bigint {
 export function txnReader(snapshot: Snapshot, keepsExpiry = true): Reader {
   const read = async function* (range: KeyRange<Uint8Array>) {
     const { pagesWithExpiry } = await import("../../client/internal.js");
-    for await (const page of pagesWithExpiry(snapshot, range, BATCH_PAIRS)) {
+    // A page has several batches, and the store reads the next page meanwhile.
+    for await (const page of ahead(
+      pagesWithExpiry(snapshot, range, BATCH_PAIRS, BOUNDED_PAGE_PAIRS),
+    )) {
       yield* batchesOfPage(
         page.map(({ expiresTs, key, value }) => ({
           key,

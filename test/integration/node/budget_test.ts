@@ -65,6 +65,8 @@ onLinux("a program with a continuous backup, its restore, and a full backup", as
   await assertProgramFits("restore", { ...config, "backup.restore-if-empty": true }, count, dir);
   const backUp = "assert.equal((await db.backup(target)).pairs, BATCHES * PAIRS);";
   await assertProgramFits("full backup", {}, backUp, dir);
+  const anew = { "backup.continuous": tmpDir("backup") };
+  await assertProgramFits("full backup beside a base", anew, backUp + caughtUp, dir);
 });
 
 onLinux("a program with a watch that reads and one that falls behind", async () => {

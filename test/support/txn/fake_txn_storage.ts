@@ -22,6 +22,7 @@ export interface FakeCall {
 
 /** Returns a storage whose answers are `answer(call)`; `err(…)` is for failures. */
 export class FakeTxnStorage implements TxnStorage {
+  readonly crc64Pairs = (): bigint => 0n;
   readonly fileBytes = async () => 0;
   readonly jobs = testScheduler();
   readonly maxTs = { pdClockMs: 0 };

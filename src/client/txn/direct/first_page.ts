@@ -43,8 +43,9 @@ export class FirstPage {
     keyOnly: boolean,
     reverse: boolean,
     newOp: () => Backoffer,
-    needs: Pick<ScanNeeds, "needSum"> = {},
+    needs: Pick<ScanNeeds, "needSum" | "bytesMax"> = {},
   ): ScanDeps {
+    const bytesMax = needs.bytesMax ?? undefined;
     const needSum = needs.needSum ?? false;
     const { locator, sender, sizes } = this.#context.parts;
     const readPage: ReadPage = async (region, range, limit, op) => {
@@ -53,7 +54,16 @@ export class FirstPage {
       if (route !== undefined) {
         const { endKey, startKey } = scanBounds(range, reverse);
         const { context } = route;
-        const request = packPage({ context, startKey, endKey, limit, keyOnly, reverse, needSum });
+        const request = packPage({
+          context,
+          startKey,
+          endKey,
+          limit,
+          keyOnly,
+          reverse,
+          needSum,
+          bytesMax,
+        });
         const reply = await sender.sendDirect(route, DIRECT.scan, request, range.start, op);
         const page = reply.ok
           ? this.#onAnswer(reply.value, limit)
@@ -83,7 +93,7 @@ export class FirstPage {
 
 /** Returns undefined if the scan has met an error or a lock. */
 function pageIn(read: Uint8Array, limit: number): Page | undefined {
-  const { error, pairs, regionError, sum } = kvrpcpb.ScanResponse.decode(read);
+  const { error, isCut, pairs, regionError, sum } = kvrpcpb.ScanResponse.decode(read);
   const isPlain = error === null && regionError === null && pairs.every((it) => it.error === null);
   if (!isPlain) return undefined;
   return sum
@@ -93,6 +103,7 @@ function pageIn(read: Uint8Array, limit: number): Page | undefined {
         lastKey: lastOfFull(
           pairs.map(({ key }) => key),
           limit,
+          isCut,
         ),
       };
 }

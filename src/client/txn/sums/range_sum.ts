@@ -2,6 +2,7 @@
 import { crc64 } from "../../../base/kernel/index.js";
 import { toBigInt } from "../../../format/pb/index.js";
 import type { WireRange } from "../../key_mode.js";
+import { ANSWER_BYTES } from "../../options.js";
 import type { RawChecksum } from "../../pairs/types.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { RELOAD } from "../../region/request.js";
@@ -24,7 +25,7 @@ export async function sumRange(
   op: Backoffer,
 ): Promise<RangeSum> {
   const keyOnly = kind === "count";
-  const needs = { needSum: true, needEstimate: kind === "estimate" };
+  const needs = { needSum: true, needEstimate: kind === "estimate", bytesMax: ANSWER_BYTES };
   const deps = reader.scanDeps(keyOnly, false, () => op.fork(), needs);
   const total = { checksum: 0n, totalKvs: 0n, totalBytes: 0n, isEstimate: false };
   let sampleKeys = FIRST_PAGE_KEYS;

@@ -92,6 +92,7 @@ export class DirectCalls {
 
   scan(bytes: Uint8Array, admit: Admit, caller: LinkCaller): Answer<LinkAnswer> {
     const {
+      bytesMax = 0,
       context: encoded,
       endKey,
       keyOnly,
@@ -113,6 +114,8 @@ export class DirectCalls {
         version,
         needSum,
         sampleStep: 0,
+        bytesMax,
+        boundedLimit: 0,
       };
       return admit(SCAN, () =>
         answered(SCAN.run(this.context, request, caller), (read) =>

@@ -3,18 +3,26 @@
  * BatchCommands.
  */
 
+import { scanPageBytes } from "../../../base/config/index.js";
 import { keyFromRaw, keyToRaw } from "../../../format/codec/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../format/pb/index.js";
-import { type GetResult, inSlices, type TxnPair, type TxnReply } from "../../storage/index.js";
+import {
+  EncodedRows,
+  type GetResult,
+  inSlices,
+  SummedRows,
+  type TxnPair,
+  type TxnReply,
+} from "../../storage/index.js";
 import type { MvccInfo } from "../../txn/index.js";
-import { EncodedRows, encodePairs } from "../pairs_wire.js";
+import { encodePairs } from "../pairs_wire.js";
 import { type Answer, answered, EncodedResponse } from "../rpc.js";
 import { txnContext } from "./context.js";
 import { keyErrorToProto, lockInfoToProto } from "./key_error.js";
 import { mvccInfoToProto } from "./mvcc_info.js";
 import { encodedBound, encodedKeys } from "./requests.js";
 import { failed, failedText, type TxnCall } from "./rpc.js";
-import { sumOf } from "./scan_sum.js";
+import { checksumOf, sumOf } from "./scan_sum.js";
 
 /** `not_found` distinguishes a missing key from an empty value. */
 export function kvGet(call: TxnCall, request: kvrpcpb.GetRequest): Answer<kvrpcpb.IGetResponse> {
@@ -99,12 +107,18 @@ function encodedPairs(
   return parts instanceof Promise ? parts.then(join) : join(parts);
 }
 
+const IS_CUT = kvrpcpb.ScanResponse.encode({ isCut: true }).finish();
+
 /** In a reverse scan, start_key is the exclusive upper bound. Empty bounds are open. */
 export async function kvScan(
   call: TxnCall,
   request: kvrpcpb.ScanRequest,
 ): Promise<kvrpcpb.IScanResponse | EncodedResponse> {
-  const { context, limit, keyOnly, needExpiry, reverse, sampleStep } = request;
+  const { context, keyOnly, needEstimate, needExpiry, needSum, reverse, sampleStep } = request;
+  const isChecksum = needSum && !keyOnly && !needEstimate;
+  const bytesMax =
+    reverse || (needSum && !isChecksum) ? undefined : scanPageBytes(request.bytesMax);
+  const limit = Math.max(request.limit, bytesMax === undefined ? 0 : request.boundedLimit);
   const range = {
     startKey: encodedBound(request.startKey),
     endKey: encodedBound(request.endKey),
@@ -113,25 +127,26 @@ export async function kvScan(
     keyOnly,
     reverse,
     sampleStep,
+    bytesMax,
   };
   const { caller, details, storage } = call;
   const first = new EncodedRows();
-  const encoder = request.needSum ? undefined : first;
+  const summed = isChecksum ? new SummedRows() : undefined;
+  const encoder = needSum ? summed : first;
   const given = txnContext(context, caller);
   // A checksum or an estimate passes over its values once. They must not displace what is read often.
-  const ctx = request.needSum && !keyOnly ? { ...given, fillCache: false } : given;
+  const ctx = needSum && !keyOnly ? { ...given, fillCache: false } : given;
   const reply = await storage.scan(ctx, range, details, encoder);
   if (!reply.ok) return failedPairs(reply.error);
-  if (request.needSum) {
-    const sum = await sumOf(
-      storage,
-      reply.value,
-      { start: range.startKey, end: range.endKey },
-      request,
-      (most) => storage.scan(ctx, { ...range, limit: most, keyOnly: true }, details),
-    );
+  if (needSum) {
+    const scanKeys = (most: number) =>
+      storage.scan(ctx, { ...range, limit: most, keyOnly: true }, details);
+    const sum = await (summed === undefined
+      ? sumOf(storage, reply.value, { start: range.startKey, end: range.endKey }, request, scanKeys)
+      : checksumOf(storage, summed, reply.value, limit));
     if (sum !== undefined) return { sum };
   }
+  if (encoder?.isCut === true) first.parts.push(IS_CUT);
   return encodedPairs(call, reply.value, { needCommitTs: false, needExpiry }, first.parts);
 }
 

@@ -1,10 +1,15 @@
 /** Sums the pairs of a scan in the store, for `count`, `checksum` and `ctl usage`. */
 
 import { type KeyRange, KIB, prefixNext } from "../../../base/index.js";
-import { crc64 } from "../../../base/kernel/index.js";
 import { keyToRaw, SHORT_VALUE_MAX_BYTES } from "../../../format/codec/index.js";
 import { fromBigInt, type kvrpcpb } from "../../../format/pb/index.js";
-import { inSlices, type TxnPair, type TxnStorage } from "../../storage/index.js";
+import {
+  inSlices,
+  type RowsSum,
+  type SummedRows,
+  type TxnPair,
+  type TxnStorage,
+} from "../../storage/index.js";
 
 type FoundPair = Extract<TxnPair, { value: unknown }>;
 
@@ -13,29 +18,63 @@ const SAMPLE_BYTES_MIN = 64 * KIB;
 /** So many records fill a sample, however short they are. */
 const SAMPLE_KEYS = 16_384;
 
-function isFound(pair: TxnPair): pair is FoundPair {
-  return "value" in pair;
+const isFound = (pair: TxnPair): pair is FoundPair => "value" in pair;
+
+/**
+ * Returns the checksum of `rows` and of the `pairs` after them. If a pair has an error, it covers only the rows, and
+ * the next page has that pair. Without rows it is undefined then.
+ */
+export async function checksumOf(
+  storage: TxnStorage,
+  rows: SummedRows,
+  pairs: readonly TxnPair[],
+  limit: number,
+): Promise<kvrpcpb.IScanSum | undefined> {
+  const hasAll = pairs.every(isFound);
+  if (!hasAll && rows.length === 0) return undefined;
+  const parts: RowsSum[] = [...rows.parts];
+  await inSlices(storage.jobs, hasAll ? pairs : [], (part) => {
+    const raw = part.map(({ key, value }) => ({ key: keyToRaw(key), value }));
+    const bytes = raw.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+    const lastKey = raw.at(-1)?.key;
+    if (lastKey)
+      parts.push({ count: raw.length, bytes, checksum: storage.crc64Pairs(raw), lastKey });
+  });
+  let [totalKvs, totalBytes, checksum] = [0, 0, 0n];
+  for (const part of parts) {
+    totalKvs += part.count;
+    totalBytes += part.bytes;
+    checksum ^= part.checksum;
+  }
+  const sum = { totalKvs, totalBytes, checksum: fromBigInt(checksum) };
+  const last = !hasAll || rows.isCut || totalKvs >= limit ? parts.at(-1) : undefined;
+  if (last === undefined) return sum;
+  // The empty key would mean the end of the range. It is not among the rows, so the pairs are the whole page.
+  return last.lastKey.length === 0 && rows.length === 0
+    ? undefined
+    : { lastKey: last.lastKey, ...sum };
 }
 
-/** `range` is that of the request, in encoded keys. Returns undefined if a pair has an error. */
+/**
+ * Returns a count or an estimate. `range` is that of the request, in encoded keys. Returns undefined if a pair
+ * has an error.
+ */
 export async function sumOf(
   storage: TxnStorage,
   pairs: readonly TxnPair[],
   range: KeyRange,
-  { keyOnly, limit, needEstimate, reverse }: kvrpcpb.ScanRequest,
+  { limit, needEstimate, reverse }: kvrpcpb.ScanRequest,
   scanKeys: (limit: number) => ReturnType<TxnStorage["scan"]>,
 ): Promise<kvrpcpb.IScanSum | undefined> {
   if (!pairs.every(isFound)) return undefined;
-  let [bytes, longBytes, checksum] = [0, 0, 0n];
+  let [bytes, longBytes] = [0, 0];
   await inSlices(storage.jobs, pairs, (part) => {
     for (const { key, value } of part) {
-      const wireKey = keyToRaw(key);
-      bytes += wireKey.length + value.length;
+      bytes += keyToRaw(key).length + value.length;
       if (value.length > SHORT_VALUE_MAX_BYTES) longBytes += value.length;
-      if (!keyOnly && !needEstimate) checksum ^= crc64(wireKey, value);
     }
   });
-  const sum = { totalKvs: pairs.length, totalBytes: bytes, checksum: fromBigInt(checksum) };
+  const sum = { totalKvs: pairs.length, totalBytes: bytes };
   const last = pairs[limit - 1];
   if (last === undefined) return sum;
   const partial = { ...sum, lastKey: keyToRaw(last.key) };

@@ -14,6 +14,7 @@ import {
   endOfRange,
   GET_TTL_ON_NON_TTL_STORE,
   INVALID_KEY_RANGES,
+  lastKeyOfCut,
   type RawChecksumPosition,
   RawChecksumScan,
   type RawCommand,
@@ -131,7 +132,9 @@ export class RawReads {
     const { deps } = this;
     if (deps.format.ttlEnabled || options.reverse || options.keyOnly) {
       const reply = await this.scan(ctx, cf, options);
-      return reply.ok ? ok({ pairs: reply.value, lastKey: EMPTY_BYTES }) : reply;
+      if (!reply.ok) return reply;
+      const lastKey = lastKeyOfCut(reply.value, options.bytesMax) ?? EMPTY_BYTES;
+      return ok({ pairs: reply.value, lastKey });
     }
     deps.onCommand(command);
     const refused = rangeVersionFailure(deps, ctx, command, [options]);
@@ -142,9 +145,9 @@ export class RawReads {
       this.forward(options),
     ];
     const start = ({ cf, snapshot, wait }: OpenScan): Reply<SkippingRead> => {
-      const scan = new SkippingScan(cf, range, options.limit);
-      const onRead = () =>
-        this.count(command, snapshot.peer, scan.pairs.length, scan.readBytes, starts);
+      const scan = new SkippingScan(cf, range, options.limit, options.bytesMax);
+      const onRead = (keys: number, bytes: number) =>
+        this.count(command, snapshot.peer, keys, bytes, starts);
       return ok(new SkippingRead(scan, snapshot, onRead, wait));
     };
     const reply = await this.pool.run<SkippedPage>(
@@ -261,7 +264,7 @@ export class RawReads {
     const started = this.deps.clock.monotonicMs();
     const starts = ranges.map(({ startKey }) => startKey);
     const reply = await this.pool.run<KvPair[]>(() => {
-      const { keyOnly, limit, reverse } = options;
+      const { bytesMax, keyOnly, limit, reverse } = options;
       const asStored = options.withTtl === true && !keyOnly;
       const bounds = ranges.map((range, i) => {
         const whole = { startKey: range.startKey, endKey: endOfRange(ranges, i) };
@@ -271,6 +274,7 @@ export class RawReads {
         if (command !== "raw_batch_scan" || checkKeyRanges(ranges, reverse)) {
           const limits = {
             asStored,
+            bytesMax,
             keyOnly,
             limit,
             reverse,

@@ -22,6 +22,8 @@ export interface RawScanOptions {
   readonly reverse: boolean;
   /** Whether each pair gets `ttlSeconds`; not with `keyOnly`. */
   readonly withTtl?: boolean;
+  /** As in RawScanLimits. */
+  readonly bytesMax?: number | undefined;
 }
 
 export interface ChecksumResult {

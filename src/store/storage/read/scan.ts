@@ -15,14 +15,13 @@ import {
   type ReadError,
   type ReadPair,
   type ReadPoint,
-  type RowsEncoder,
   Scanner,
   type ScannerOptions,
 } from "../../mvcc/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
 import type { LockInfo, MvccInfo } from "../../txn/index.js";
 import type { Failure } from "../errors.js";
-import type { ReadPool, SlicedRead, ThreadRead } from "../read_pool.js";
+import { LONG_PASS_BYTES, type ReadPool, type SlicedRead, type ThreadRead } from "../read_pool.js";
 import type { DiskWait } from "../region/disk_waits.js";
 import {
   placeFailure,
@@ -32,6 +31,7 @@ import {
 } from "../region/key_check.js";
 import { EMPTY_RANGE, type LentRegion, type RegionSnapshot } from "../region/kv_engine.js";
 import type { ReadReply, Reply } from "../request.js";
+import type { ScanRows } from "../scan_rows.js";
 import { newExecDetails } from "../txn/details.js";
 import { deadlineFailure, failed, type TxnFailure } from "../txn/errors.js";
 import type { MemoryLockKeeper } from "../txn/lock_keeper.js";
@@ -47,6 +47,7 @@ import type {
   TxnReply,
   TxnScanRequest,
 } from "../txn/types.js";
+import { scanView } from "./bounded_values.js";
 import { FlushedRead } from "./flushed.js";
 import { type LocalReader, LocalRows } from "./local_rows.js";
 import {
@@ -101,7 +102,7 @@ export class TxnScans {
     ctx: TxnContext,
     request: TxnScanRequest,
     details: ExecDetails,
-    encoder?: RowsEncoder,
+    encoder?: ScanRows,
   ): Promise<TxnReply<readonly TxnPair[]>> {
     const { startKey, endKey, reverse, version } = request;
     const run = new ReadRun(this.deps, "scan", ctx, [startKey], details);
@@ -120,7 +121,8 @@ export class TxnScans {
       // A scan that begins again at the present time may have encoded rows already.
       encoder?.clear();
       const options = { lower: range.lower, upper: range.upper, ...request };
-      return (snapshot) => new ScanRead(this.deps, run, snapshot, point, options, encoder);
+      return (snapshot) =>
+        new ScanRead(this.deps, run, snapshot, point, options, encoder, request.bytesMax);
     });
   }
 
@@ -337,6 +339,8 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
   private scanner: Scanner | undefined;
   /** What earlier scanners have found. */
   private readonly found: ReadPair[] = [];
+  /** `bytes` of a full page. They include those of an earlier run of the same request. */
+  private readonly bytesEnd: number;
   private isLate = false;
 
   constructor(
@@ -345,8 +349,19 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
     private readonly snapshot: RegionSnapshot,
     private readonly point: ReadPoint,
     private options: ScannerOptions,
-    private readonly encoder: RowsEncoder | undefined,
-  ) {}
+    private readonly encoder: ScanRows | undefined,
+    private readonly bytesMax: number | undefined,
+  ) {
+    assert(
+      bytesMax === undefined || (encoder !== undefined && !options.reverse),
+      "a bounded scan goes forward, and can say that it was cut",
+    );
+    this.bytesEnd = this.bytes + (bytesMax ?? Infinity);
+  }
+
+  get isLong(): boolean {
+    return this.bytesMax !== undefined && this.bytes >= LONG_PASS_BYTES;
+  }
 
   get bytes(): number {
     return this.run.details.statistics.processedSize;
@@ -361,8 +376,12 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
     const encodedBefore = encoder?.length;
     const { statistics } = run.details;
     const counted = statistics.copy();
-    const isDone = attempt(this.snapshot, () => this.scanOn(maxItems), aheadOf(remaining.limit));
-    if (!(isDone instanceof Miss)) return isDone;
+    const isDone = attempt(
+      this.snapshot,
+      () => this.scanOn(maxItems),
+      aheadOf(this.likelyRows(remaining.limit, maxItems)),
+    );
+    if (!(isDone instanceof Miss)) return isDone || this.bytes >= this.bytesEnd;
     this.options = remaining;
     if (this.scanner?.awaitsValues !== true) {
       statistics.resetTo(counted);
@@ -372,6 +391,11 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
       this.scanner = undefined;
     }
     return run.wait(isDone);
+  }
+
+  /** A bounded page may end with its first step, whatever its limit. */
+  private likelyRows(limit: number, stepRows: number): number {
+    return this.bytesMax !== undefined && this.bytes === 0 ? Math.min(limit, stepRows) : limit;
   }
 
   private get remaining(): ScannerOptions {
@@ -386,7 +410,7 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
   private scanOn(maxItems: number): boolean {
     if (this.scanner === undefined) {
       const { ctx, details } = this.run;
-      const view = new TxnSnapshot(this.snapshot, ctx.fillCache);
+      const view = scanView(this.snapshot, ctx.fillCache, this.bytesMax);
       // Encoded rows come before all pairs in the response.
       const encoder = this.found.length === 0 ? this.encoder : undefined;
       this.scanner = new Scanner(
@@ -404,8 +428,19 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
 
   result(): TxnReply<readonly TxnPair[]> {
     if (this.isLate) return deadlineFailure();
-    const error = this.scanner?.error;
-    return error === undefined ? ok(this.pairs) : failed(error);
+    return this.replyWith(this.pairs, this.scanner?.error);
+  }
+
+  private replyWith(pairs: ReadPair[], error: ReadError | undefined): TxnReply<readonly TxnPair[]> {
+    const { encoder } = this;
+    if (this.bytesMax !== undefined && encoder !== undefined) {
+      // A value beyond the bound looks absent. One that is really lost ends this page too, but it is then the first of
+      // the next page. The view withholds no first value, so there the error is reported.
+      const isWithheld = error?.kind === "defaultNotFound" && encoder.length + pairs.length > 0;
+      encoder.isCut = isWithheld || this.bytes >= this.bytesEnd;
+      if (isWithheld) return ok(pairs);
+    }
+    return error === undefined ? ok(pairs) : failed(error);
   }
 
   close(): void {
@@ -418,13 +453,22 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
   }
 
   rest(): ThreadRead<TxnReply<readonly TxnPair[]>> {
-    const { point, run } = this;
+    const { bytesMax, encoder, pairs, point, run } = this;
     return {
-      read: { kind: "scan", point, options: this.remaining, fillCache: run.ctx.fillCache },
+      read: {
+        kind: "scan",
+        point,
+        options: this.remaining,
+        fillCache: run.ctx.fillCache,
+        // Encoded rows come before all pairs in the response.
+        form: pairs.length === 0 ? encoder?.form : undefined,
+        bytesMax: bytesMax === undefined ? undefined : this.bytesEnd - this.bytes,
+      },
       isLate: () => run.isLate,
-      result: (pairs, { costs, error }) => {
+      result: (found, { costs, error, parts = [] }) => {
         if (costs !== undefined) run.details.statistics.add(costs);
-        return error === undefined ? ok(this.pairs.concat(pairs as ReadPair[])) : failed(error);
+        for (const part of parts) encoder?.parts.push(part);
+        return this.replyWith(pairs.concat(found as ReadPair[]), error);
       },
     };
   }

@@ -40,10 +40,7 @@ export interface ReadHeader extends RequestHeader {
   readonly staleRead: boolean;
 }
 
-type CursorOptions = Pick<
-  IterOptions,
-  "keysOnly" | "fillCache" | "ignores" | "isForGets" | "visibleAt"
->;
+type CursorOptions = Omit<IterOptions, "lower" | "upper" | "skipMax" | "followsDeleted">;
 
 /** A consistent view of one region, bounded by it. Close it. */
 export interface RegionSnapshot extends RawReader, MayBeCold {
@@ -233,17 +230,9 @@ export class BoundedSnapshot implements RegionSnapshot {
   }
 
   private iterOptions(lower: Uint8Array, upper: Uint8Array, options: CursorOptions): IterOptions {
-    const { keysOnly = false, fillCache = true, ignores, isForGets, visibleAt } = options;
-    const bounds = clip(lower, upper, this.region);
-    return {
-      lower: bounds.lower,
-      upper: bounds.upper,
-      keysOnly,
-      fillCache,
-      ignores,
-      isForGets,
-      visibleAt,
-    };
+    const { keysOnly = false, fillCache = true, ahead, ignores, isForGets, visibleAt } = options;
+    const { lower: start, upper: end } = clip(lower, upper, this.region);
+    return { lower: start, upper: end, keysOnly, fillCache, ahead, ignores, isForGets, visibleAt };
   }
 
   multiGetArena(request: ArenaGet): ArenaGetResult {

@@ -4,7 +4,7 @@
  */
 import { parentPort } from "node:worker_threads";
 import { assert, err, errorMessage, ok } from "../../../base/index.js";
-import type { Kernels } from "../../../base/kernel/index.js";
+import { checksumWith, type Kernels } from "../../../base/kernel/index.js";
 import { type ExternalStorage, openStorage } from "../../../engine/external_storage/index.js";
 import { WriteBatchBuilder } from "../../../engine/index.js";
 import {
@@ -16,7 +16,6 @@ import {
 } from "../../br/index.js";
 import { lowerOwnPriority } from "../../jobs/index.js";
 import type { ReadError } from "../../mvcc/index.js";
-import { checksumWith } from "../raw/checksum.js";
 import { openLentRegion } from "../region/kv_engine.js";
 import { addModifies } from "../region/modifies.js";
 import { TxnSnapshot } from "../txn/snapshot.js";

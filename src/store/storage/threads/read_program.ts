@@ -5,19 +5,23 @@
  */
 import { type MessagePort, workerData } from "node:worker_threads";
 import { assert, MIB } from "../../../base/index.js";
-import type { Kernels } from "../../../base/kernel/index.js";
+import { checksumWith, type Kernels } from "../../../base/kernel/index.js";
 import { REAL_CLOCK } from "../../../base/timers/index.js";
 import { openKernelScan, openVersionScan, Scanner, Statistics } from "../../mvcc/index.js";
-import { RawChecksumScan, RawRangesScan, rawFormat } from "../../raw/index.js";
+import { RawChecksumScan, RawRangesScan, rawFormat, SkippingScan } from "../../raw/index.js";
 import { jobOf, RefusedRequest } from "../query/jobs.js";
-import { checksumWith } from "../raw/checksum.js";
+import { feedSkipping } from "../raw/skipping_read.js";
+import { scanView } from "../read/bounded_values.js";
 import { RangePairs, RangeReadError } from "../read/ranges.js";
 import { openLentRegion, type RegionSnapshot } from "../region/kv_engine.js";
+import { newScanRows } from "../scan_rows.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
 import { packPairs, type ScannedPair } from "./packed_pairs.js";
 import type { Findings, LongRead, ReadAnswer, ReadTask } from "./task.js";
 
 const STEP_ITEMS = 1024;
+/** Few enough that the long values of a step mostly fit into one block. */
+const BOUNDED_STEP_ITEMS = 256;
 const clock = REAL_CLOCK;
 
 interface Reading {
@@ -60,24 +64,38 @@ function openRawChecksum(
   };
 }
 
+function openSkippingScan({ page }: ReadOf<"skippingScan">, region: RegionSnapshot): Reading {
+  const scan = new SkippingScan(...page);
+  return {
+    pairs: scan.pairs,
+    step: () => feedSkipping(scan, region) === true,
+    bytes: () => scan.bytes,
+    findings: () => ({ skipped: { lastKey: scan.lastKey.slice(), readBytes: scan.readBytes } }),
+    close: () => {},
+  };
+}
+
 function openTxnScan(read: ReadOf<"scan">, region: RegionSnapshot, kernels: Kernels): Reading {
   const costs = new Statistics();
-  const view = new TxnSnapshot(region, read.fillCache);
+  const { bytesMax, fillCache, form } = read;
+  const view = scanView(region, fillCache, bytesMax);
+  const rows = form && newScanRows(form);
   const scanner = new Scanner(
     view,
     costs,
     read.point,
     read.options,
     openKernelScan(kernels, openVersionScan),
+    rows,
   );
   return {
     pairs: scanner.pairs,
     step: () => {
-      scanner.step(STEP_ITEMS);
-      return scanner.done;
+      scanner.step(bytesMax === undefined ? STEP_ITEMS : BOUNDED_STEP_ITEMS);
+      return scanner.done || costs.processedSize >= (bytesMax ?? Infinity);
     },
     bytes: () => costs.processedSize,
-    findings: () => ({ costs, error: scanner.error }),
+    findings: () => ({ costs, error: scanner.error, parts: rows?.parts }),
     close: () => scanner.close(),
   };
 }
@@ -130,6 +148,8 @@ function open(read: LongRead, region: RegionSnapshot, kernels: Kernels): Reading
       return openRawScan(read, region);
     case "rawChecksum":
       return openRawChecksum(read, region, kernels);
+    case "skippingScan":
+      return openSkippingScan(read, region);
     case "scan":
       return openTxnScan(read, region, kernels);
     case "query":

@@ -15,8 +15,10 @@ import type {
   RawRangesPosition,
   RawScanLimits,
   RawSums,
+  SkippingScan,
 } from "../../raw/index.js";
 import type { LentRegion } from "../region/kv_engine.js";
+import type { RowsForm } from "../scan_rows.js";
 import type { SavedJob } from "../txn/types.js";
 import type { PackedPairs } from "./packed_pairs.js";
 
@@ -38,10 +40,14 @@ export type LongRead =
       readonly nowSeconds: number;
       readonly from: RawChecksumPosition;
     })
+  | { readonly kind: "skippingScan"; readonly page: ReturnType<SkippingScan["rest"]> }
   | {
       readonly kind: "scan";
       readonly point: ReadPoint;
       readonly options: ScannerOptions;
+      /** Undefined: all rows become pairs. */
+      readonly form: RowsForm | undefined;
+      readonly bytesMax: number | undefined;
       readonly fillCache: boolean;
     }
   | {
@@ -66,6 +72,9 @@ export type ReadCosts = Pick<Statistics, "lock" | "write" | "default" | "process
 /** What a read has found besides pairs. */
 export interface Findings {
   readonly sums?: RawSums;
+  readonly skipped?: Pick<SkippingScan, "lastKey" | "readBytes">;
+  /** Those of ScanRows. They come before the pairs. */
+  readonly parts?: readonly unknown[] | undefined;
   readonly costs?: ReadCosts;
   readonly error?: ReadError | undefined;
   /** Of a query: what its job returned, or why it cannot run. */

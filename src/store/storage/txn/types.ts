@@ -8,13 +8,8 @@ import type { Capability, KeyRange, Result } from "../../../base/index.js";
 import type { CfName } from "../../../engine/index.js";
 import type { OpenPairs, ReadLocalRows, SavedRun } from "../../copr/index.js";
 import type { JobScheduler } from "../../jobs/index.js";
-import type {
-  IsolationLevel,
-  PointList,
-  PointSink,
-  RowsEncoder,
-  Statistics,
-} from "../../mvcc/index.js";
+import type { IsolationLevel, PointList, PointSink, Statistics } from "../../mvcc/index.js";
+import type { Crc64Pairs } from "../../raw/index.js";
 import type {
   DeadlockFound,
   DeadlockRequest,
@@ -31,6 +26,7 @@ import type { CommitWaits } from "../lock/commit_waits.js";
 import type { Query } from "../query_request.js";
 import type { RegionSpan } from "../region/span.js";
 import type { Reply, RequestContext, TxnStorageError } from "../request.js";
+import type { ScanRows } from "../scan_rows.js";
 import type { Readers } from "./readers.js";
 
 export type { IsolationLevel };
@@ -101,6 +97,8 @@ export interface TxnScanRequest {
   readonly reverse: boolean;
   /** Takes every nth key only, 0 or 1 = all. */
   readonly sampleStep: number;
+  /** A forward scan ends at about so many bytes, and says so in `isCut` of its encoder. */
+  readonly bytesMax?: number | undefined;
 }
 
 export interface ScanLockRequest {
@@ -241,8 +239,9 @@ export interface TxnStorage {
     ctx: TxnContext,
     request: TxnScanRequest,
     details: ExecDetails,
-    encoder?: RowsEncoder,
+    encoder?: ScanRows,
   ): Promise<TxnReply<readonly TxnPair[]>>;
+  readonly crc64Pairs: Crc64Pairs;
   /** Returns the engine's estimate of the bytes that a range of encoded keys takes in its files. */
   fileBytes(cf: CfName, range: KeyRange): Promise<number>;
   /** Runs a job over ranges, within the budget of long reads. Errors of `open` reject the promise. */

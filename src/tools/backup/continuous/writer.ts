@@ -7,7 +7,8 @@
  * - A segment is appended only after the one before it was seen in the target.
  * - GC is held at the end of the last segment, and only a start or a new segment renews that hold.
  */
-import { errorMessage, KIB, MIB, rethrowAssertion, ToolError } from "../../../base/index.js";
+import { bufferBytes } from "../../../base/config/index.js";
+import { errorMessage, KIB, rethrowAssertion, ToolError } from "../../../base/index.js";
 import { BackupKeyError } from "../../../engine/external_storage/index.js";
 import { SegmentBuilder, type SegmentHead } from "../log/segment.js";
 import { orDamage } from "../log/target.js";
@@ -18,8 +19,6 @@ import { greater, LogState } from "./rules/log_state.js";
 import type { Tail, WriterDeps } from "./source.js";
 import { Waits } from "./waits.js";
 
-/** A segment ends early at this size. */
-const SEGMENT_BYTES = 16 * MIB;
 /** A segment up to this size is read back before the next one. Of a larger one, only the name is. */
 const READ_BACK_BYTES = 256 * KIB;
 /** How often changes are taken from the watches, and how often while something waits for them. */
@@ -126,7 +125,7 @@ export class LogWriter {
       const isForced =
         (isAwaited && toTs >= wantedTs) ||
         log.becomesWhole(toTs) ||
-        this.builder.bytes >= SEGMENT_BYTES;
+        this.builder.bytes >= bufferBytes("backupSegment");
       if (isTime || isForced) await this.step(following, toTs, isForced);
       if (catchUp !== undefined) await this.advance(following, catchUp);
     }

@@ -173,7 +173,9 @@ onEither("scans that move give the answers of those that stay", async () => {
         assert.ok(read.from.sums.totalKvs > 0);
         return;
       }
-      const found = answers[i]?.found?.pairs.commitTs.length ?? 0;
+      const { pairs, parts = [] } = answers[i]?.found ?? {};
+      const encoded = kvrpcpb.ScanResponse.decode(Buffer.concat(parts as Uint8Array[]));
+      const found = encoded.pairs.length + (pairs?.commitTs.length ?? 0);
       assert.ok(
         found > 0 && found < (totals[i] as number),
         `the thread reads the rest of scan ${i}`,

@@ -35,7 +35,8 @@ import {
   type VersionScan,
 } from "../../../../src/store/mvcc/index.js";
 import type { ReadDelegate } from "../../../../src/store/raftstore/index.js";
-import { EncodedRows, encodePairs } from "../../../../src/store/server/pairs_wire.js";
+import { encodePairs } from "../../../../src/store/server/pairs_wire.js";
+import { EncodedRows } from "../../../../src/store/storage/index.js";
 import { BoundedSnapshot } from "../../../../src/store/storage/region/kv_engine.js";
 import { TxnSnapshot } from "../../../../src/store/storage/txn/snapshot.js";
 import { forAll } from "../../../diff/support.js";

@@ -1,25 +1,32 @@
 /**
  * Computes the CRC of pairs by kernel. Pairs are copied into linear memory in groups that fit; a
  * pair that is too large is summed in JavaScript. It enters the arena, so it must not be
- * called inside a scope of the arena (storage/read_pool.ts runs checksums in turns of their own).
+ * called inside a scope of the arena.
  */
-import { assert } from "../../../base/index.js";
-import { crc64, crc64Pairs, type Kernels, writeSlices } from "../../../base/kernel/index.js";
-import type { Crc64Pairs, RawScanPair } from "../../raw/index.js";
+import { assert } from "../index.js";
+import { writeSlices } from "./block.js";
+import { crc64Pairs } from "./crc.js";
+import { crc64 } from "./crc_single.js";
+import type { Kernels } from "./kernels.js";
+
+interface Pair {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+}
 
 /** Bytes of a table row, and of the kernel's result with its alignment. */
 const ROW_BYTES = 16;
 const RESULT_BYTES = 64;
 
 /** Returns the checksum function over the kernels of this thread. */
-export function checksumWith(kernels: Kernels): Crc64Pairs {
+export function checksumWith(kernels: Kernels): (pairs: readonly Pair[]) => bigint {
   const room = kernels.arena.scratch.free - RESULT_BYTES;
   return (pairs) => {
     let sum = 0n;
     for (let first = 0; first < pairs.length; ) {
       const count = fitting(pairs, first, room);
       if (count === 0) {
-        const { key, value } = pairs[first] as RawScanPair;
+        const { key, value } = pairs[first] as Pair;
         sum ^= crc64(key, value);
         first++;
         continue;
@@ -32,18 +39,18 @@ export function checksumWith(kernels: Kernels): Crc64Pairs {
 }
 
 /** How many pairs from `first` on fit into `room` bytes. */
-function fitting(pairs: readonly RawScanPair[], first: number, room: number): number {
+function fitting(pairs: readonly Pair[], first: number, room: number): number {
   let bytes = 0;
   let end = first;
   for (; end < pairs.length; end++) {
-    const { key, value } = pairs[end] as RawScanPair;
+    const { key, value } = pairs[end] as Pair;
     bytes += key.length + value.length + ROW_BYTES;
     if (bytes > room) break;
   }
   return end - first;
 }
 
-function checksumOf(kernels: Kernels, pairs: readonly RawScanPair[]): bigint {
+function checksumOf(kernels: Kernels, pairs: readonly Pair[]): bigint {
   const { arena } = kernels;
   arena.enter();
   try {

@@ -1,0 +1,218 @@
+/** Scans with `bytes_max`: small pairs before large ones make no large page or read, and the pages lack no pair. */
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { EMPTY_BYTES, KIB, MIB, nextKey, toHex, utf8 } from "../../../../src/base/index.js";
+import { crc64 } from "../../../../src/base/kernel/index.js";
+import { type KvPair, RawClient, TxnClient } from "../../../../src/client/index.js";
+import { pagesWithExpiry } from "../../../../src/client/internal.js";
+import { type Engine, rangeCacheLimits } from "../../../../src/engine/index.js";
+import { keyAppendTs, keyFromRaw } from "../../../../src/format/codec/index.js";
+import { type kvrpcpb, toBigInt } from "../../../../src/format/pb/index.js";
+import { open } from "../../../../src/open/index.js";
+import { spareThreads } from "../../../../src/store/storage/index.js";
+import { Cluster } from "../../../../src/testing/index.js";
+import { coldEngine } from "../../../support/engine/cached_engine.js";
+import { bindingPresent, openDiskEngine } from "../../../support/engine/harness.js";
+import { eventually } from "../../../support/eventually.js";
+import { MetricValues } from "../../../support/metrics/values.js";
+import { requires } from "../../../support/requires.js";
+import { startServed, unary } from "../../../support/store/tikv_server.js";
+import { tmpDir } from "../../../support/tmp.js";
+
+const pairsOf = (prefix: string, count: number, bytes: number): KvPair[] =>
+  Array.from({ length: count }, (_, i) => ({
+    key: utf8(`${prefix}${1000 + i}`),
+    value: Buffer.alloc(bytes, `${i},`),
+  }));
+const bytesOf = (pairs: readonly KvPair[]): number =>
+  pairs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+const checksumOf = (pairs: readonly KvPair[]): bigint =>
+  pairs.reduce((sum, { key, value }) => sum ^ crc64(key, value), 0n);
+const digestOf = (pairs: readonly KvPair[]): string =>
+  `${checksumOf(pairs)} ${pairs.map(({ key }) => toHex(key))}`;
+
+const PAGE_BYTES = 256 * KIB;
+const LARGE = pairsOf("c", 100, 30_000);
+const PAIRS = [
+  ...pairsOf("a", 1400, 250),
+  ...pairsOf("b", 300, 300),
+  ...LARGE,
+  ...pairsOf("d", 1, PAGE_BYTES + 1),
+  ...pairsOf("e", 3, 1),
+];
+const BOUNDED = { limit: 10_000, bytesMax: PAGE_BYTES };
+
+/** Starts a store that holds PAIRS at timestamp 9, with older and newer values between them. */
+async function startFilled(engine: Engine) {
+  const metrics = new MetricValues();
+  // No read moves to a thread for its time.
+  const storage = { readThreadAfterMs: 1e9 };
+  const served = await startServed({ engine, storage, deps: { metrics: metrics.registry } });
+  const [client, { context }] = [served.connect(), served];
+  const lock = (mutations: KvPair[], startVersion: number) =>
+    unary(client, "KvPrewrite", { context, mutations, primaryLock: utf8("p"), startVersion });
+  const others = pairsOf("b", 50, 400);
+  for (const [startVersion, pairs] of [
+    [3, others],
+    [5, PAIRS],
+    [11, others],
+  ] as const) {
+    await lock(pairs, startVersion);
+    const keys = pairs.map(({ key }) => key);
+    await unary(client, "KvCommit", {
+      context,
+      keys,
+      startVersion,
+      commitVersion: startVersion + 1,
+    });
+  }
+  return {
+    served,
+    lock,
+    scan: (request: kvrpcpb.IScanRequest) =>
+      unary(client, "KvScan", { context, version: 9, ...BOUNDED, ...request }),
+    rawScan: (request: kvrpcpb.IRawScanRequest) =>
+      unary(client, "RawScan", { context, ...BOUNDED, ...request }),
+    rawPut: (pairs: KvPair[]) => unary(client, "RawBatchPut", { context, pairs }),
+    rawDelete: (key: Uint8Array) => unary(client, "RawDelete", { context, key }),
+    inThread: () => metrics.byName.get("rutile_long_reads_total finished_in_thread") ?? 0,
+  };
+}
+
+type Filled = Awaited<ReturnType<typeof startFilled>>;
+
+async function withFilled(engine: Engine, use: (store: Filled) => Promise<void>): Promise<void> {
+  const store = await startFilled(engine);
+  await use(store).finally(() => store.served.stop());
+}
+
+/** Reads page after page; `read` returns the last key of each but the last. */
+async function paged(
+  read: (startKey: Uint8Array) => Promise<Uint8Array | undefined>,
+): Promise<void> {
+  for (let last = await read(EMPTY_BYTES); last?.length; ) last = await read(nextKey(last));
+}
+
+async function checkPairs({ scan }: Filled, afterPage = (): void => {}): Promise<void> {
+  const found: KvPair[] = [];
+  await paged(async (startKey) => {
+    const { isCut, pairs } = await scan({ startKey, limit: 1, boundedLimit: BOUNDED.limit });
+    assert.ok(bytesOf(pairs.slice(0, -1)) <= 2 * PAGE_BYTES, "a page is bounded");
+    afterPage();
+    found.push(...pairs);
+    return isCut ? pairs.at(-1)?.key : undefined;
+  });
+  assert.ok(digestOf(found) === digestOf(PAIRS), "the pages have all pairs");
+}
+
+async function checkSum({ scan }: Filled): Promise<void> {
+  let [checksum, bytes, count] = [0n, 0, 0];
+  await paged(async (startKey) => {
+    const { sum } = await scan({ startKey, needSum: true });
+    assert.ok(sum);
+    checksum ^= toBigInt(sum.checksum);
+    bytes += Number(sum.totalBytes);
+    count += Number(sum.totalKvs);
+    return sum.lastKey;
+  });
+  assert.equal([checksum, bytes, count], [checksumOf(PAIRS), bytesOf(PAIRS), PAIRS.length]);
+}
+
+async function checkRawOnly({ rawPut, rawScan }: Filled): Promise<void> {
+  const raw = pairsOf("c", 100, 10);
+  await rawPut(raw);
+  const found: KvPair[] = [];
+  await paged(async (startKey) => {
+    const { kvs, lastKey } = await rawScan({ startKey, skipsTxnData: true, bytesMax: MIB });
+    found.push(...kvs);
+    return lastKey;
+  });
+  assert.is(digestOf(found), digestOf(raw));
+}
+
+test("a page bounds what is answered and what is fetched from the disk", async () => {
+  for (const engine of [coldEngine(), coldEngine({ hitPercent: 0 }, rangeCacheLimits(0))]) {
+    await withFilled(engine, async (store) => {
+      const counts = engine.disk?.counts;
+      assert.ok(counts);
+      counts.bytes = 0;
+      await checkPairs(store, () => {
+        assert.ok(counts.bytes < bytesOf(LARGE) * 0.6, `${counts.bytes} bytes for one page`);
+        counts.bytes = 0;
+      });
+      await checkSum(store);
+      await checkRawOnly(store);
+      const whole = await store.scan({ bytesMax: 0, limit: 1800, boundedLimit: 10_000 });
+      assert.equal([whole.pairs.length, whole.isCut], [1800, false]);
+    });
+  }
+});
+
+test("a lost value is an error, a sum stops before a lock, and no page ends at the empty key", async () => {
+  await withFilled(coldEngine(), async ({ lock, rawDelete, rawPut, rawScan, scan }) => {
+    await rawDelete(keyAppendTs(keyFromRaw(utf8("c1001")), 5n));
+    const { isCut, pairs } = await scan({ startKey: utf8("c") });
+    assert.equal([isCut, pairs.length], [true, 1]);
+    assert.ok((await scan({ startKey: nextKey(utf8("c1000")) })).error);
+
+    await lock([{ key: utf8("a1600"), value: utf8("new") }], 8);
+    const { sum } = await scan({ needSum: true });
+    assert.ok(sum);
+    const before = PAIRS.slice(0, Number(sum.totalKvs));
+    assert.is(toBigInt(sum.checksum), checksumOf(before));
+    const next = await scan({ needSum: true, startKey: nextKey(sum.lastKey) });
+    assert.ok(next.pairs[600 - before.length]?.error?.locked);
+
+    await rawPut([{ key: EMPTY_BYTES, value: utf8("value") }]);
+    const raw = await rawScan({ bytesMax: 1 });
+    assert.ok(raw.kvs.length === 2 && raw.lastKey.length > 0);
+  });
+});
+
+const hasThreads =
+  bindingPresent("librocksdb") && requires("a second core", () => spareThreads() > 0);
+
+(hasThreads ? test : test.skip)("a thread finishes the pages of a pass", async () => {
+  await withFilled(
+    await openDiskEngine("librocksdb", join(tmpDir("pages"), "db")),
+    async (store) => {
+      await eventually("a thread is ready", () => store.scan({}).then(() => store.inThread() > 0));
+      for (const check of [checkPairs, checkSum, checkRawOnly]) {
+        const before = store.inThread();
+        await check(store);
+        assert.ok(store.inThread() > before, check.name);
+      }
+    },
+  );
+});
+
+test("the client goes on after a page that the store has cut", async () => {
+  const cluster = new Cluster({ stores: 1, mode: "inProcess", memory: true });
+  await cluster.start();
+  await cluster.ready();
+  const config = { pdEndpoints: cluster.pdEndpoints };
+  const [txn, raw] = [await TxnClient.connect(config), await RawClient.connect(config)];
+  try {
+    const pairs = [...pairsOf("a", 20, 1), ...pairsOf("b", 30, 200_000)];
+    await txn.transaction(async (it) => {
+      for (const { key, value } of pairs) it.put(key, value);
+    });
+    const pages: KvPair[][] = [];
+    for await (const page of pagesWithExpiry(await txn.snapshot(), {}, 1000)) pages.push(page);
+    assert.ok(pages.every((page) => bytesOf(page) < 4 * MIB));
+    assert.is(digestOf(pages.flat()), digestOf(pairs));
+    const db = await open(`rutile://${cluster.pdEndpoints}`);
+    assert.is((await db.checksum({}).finally(() => db.close())).checksum, checksumOf(pairs));
+    // Raw requests see the long values of transactions.
+    let longValues = 0;
+    for await (const _ of raw.scan({ reverse: true })) longValues++;
+    assert.is(longValues, 30);
+  } finally {
+    raw.close();
+    await txn.close();
+    await cluster.stop();
+  }
+});
+
+test.run();
