@@ -75,7 +75,7 @@ export function afterVersions(key: Uint8Array): Uint8Array {
   return end;
 }
 
-/** Returns whether a reader that sees a version needs no older one. Lock and Rollback records say nothing about data. */
+/** Returns whether a reader that sees a version needs no older one. Lock and Rollback records hide nothing. */
 export function hidesOlder(
   cfPrefix: number,
   bytes: Uint8Array,
@@ -87,7 +87,7 @@ export function hidesOlder(
   return type === WRITE_TYPE.put || type === WRITE_TYPE.delete || type === EXPIRING_PUT;
 }
 
-/** Returns the timestamp from which on a write record shows no value: 0n if it never does; undefined if it always does. */
+/** Returns from when on a write record shows no value: 0n if it never does; undefined if it always does. */
 export function valueEndOf(record: Uint8Array): bigint | undefined {
   const [type] = record;
   if (type === EXPIRING_PUT) return readableWrite(record)?.expiresTs || undefined;

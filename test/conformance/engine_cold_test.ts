@@ -21,6 +21,7 @@ import {
   readThrough,
   type Snapshot,
 } from "../../src/engine/index.js";
+import { workOf } from "../support/cliffs/work.js";
 import { coldEngine } from "../support/engine/cached_engine.js";
 import { bindingOfEnvironment, bindingPresent } from "../support/engine/harness.js";
 import { seedOf } from "../support/seeds.js";
@@ -224,30 +225,23 @@ check("a read that is larger than the caches needs few runs", async () => {
 });
 
 check(
-  "seeks load more pages of versions at a time only while they want different ones",
+  "pages are loaded after their reader has ended, and once for seeks that want the same",
   async () => {
     const engine = await open(4 * MIB);
     const batch = engine.newWriteBatch();
-    for (let n = 0; n < 20_000; n++) batch.put("write", utf8(keyOf(n)), new Uint8Array(20));
+    for (let n = 0; n < 1000; n++) batch.put("write", utf8(keyOf(n)), new Uint8Array(20));
     await engine.write(batch, { sync: false });
-    let next = 0;
-    /** Returns the pages that 40 seeks load. A page has 16 entries. */
-    const loadsOf = async (gap: number): Promise<number> => {
-      const keys = Array.from({ length: 40 }, (_, i) => utf8(keyOf(next + gap * i)));
-      next += 40 * gap + 50;
-      const [snapshot, before] = [engine.snapshot(), engine.stats().rangeCache?.loads ?? 0];
-      await readThrough(snapshot, () => {
-        const iter = snapshot.iterate("write", { lower: EMPTY_BYTES, upper: EMPTY_BYTES });
-        for (const key of keys) iter.seek(key);
-        iter.close();
-      });
-      snapshot.close();
-      return (engine.stats().rangeCache?.loads ?? 0) - before;
-    };
-    for (let round = 0; round < 3; round++) await loadsOf(50);
-    assert.is(await loadsOf(50), 24);
-    await loadsOf(1);
-    assert.is(await loadsOf(50), 4);
+    const loads = () => engine.stats().rangeCache?.loads;
+    const snapshot = engine.snapshot();
+    await readThrough(snapshot, () => {
+      const iter = snapshot.iterate("write", { lower: EMPTY_BYTES, upper: EMPTY_BYTES });
+      // A page has 16 entries.
+      for (const n of [100, 101, 102, 103, 104, 500]) iter.seek(utf8(keyOf(n)));
+      iter.close();
+    });
+    assert.is(loads(), 0);
+    await workOf(async () => snapshot.close());
+    assert.is(loads(), 2);
     await engine.close();
   },
 );

@@ -25,7 +25,7 @@ import { type Outcome, Walk } from "./walk.js";
 
 /** After this many entries from the engine, a scan looks for a page again. That counts as a miss. */
 const ENGINE_ENTRIES = 32;
-/** The misses that an entry counts as if the engine has sought past its history. Such a page is small, and pays soon. */
+/** The misses that an entry counts as if the engine has sought past its history. Its page pays soon. */
 const THIN_ENTRY_MISSES = 4;
 
 /** See Iter in engine/types.ts. */

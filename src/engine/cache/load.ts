@@ -86,7 +86,7 @@ export function needsOf(request: LoadRequest, gap: KeyRange, pageBytes: number):
   return [side(reverse, front, 1 - BEHIND_SHARE), side(!reverse, back, BEHIND_SHARE)];
 }
 
-/** Returns the page of an answer, for readers from state `since` on. Of a value above `valueBytesMax` it keeps one byte. */
+/** Returns the page of an answer, for readers from state `since` on. It keeps one byte of a larger value. */
 export function pageOf(need: Need, found: Found, since: number, valueBytesMax: number): CachePage {
   const { bytes, places } = found;
   const count = places.length / PLACES;

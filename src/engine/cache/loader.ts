@@ -52,7 +52,7 @@ export interface LoaderHost {
   readonly hasRoom: boolean;
   /** Adds a page unless another is in its place, and enters `writes` into it: the last ones that have started. */
   add(page: CachePage, writes: readonly BatchRecords[]): void;
-  /** Replaces a page by a thinner one for readers from `ts` and `state` on, if that pays. Returns the page that is there then. */
+  /** Replaces a page by a thinner one for readers from `ts` and `state` on, if that pays. Returns either. */
   thin(page: CachePage, ts: bigint, state?: number): CachePage;
 }
 
@@ -249,8 +249,8 @@ export class PageLoader {
   }
 
   /**
-   * Thins the new page that a request enters at `edge`, and joins it to the one before it. So one page can stand for any
-   * number of dead keys. Returns whether it has room for more.
+   * Thins the new page that a request enters at `edge`, and joins it to the one before it. So one page can stand
+   * for any number of dead keys. Returns whether it has room for more.
    */
   private condense({ bounds, reverse }: LoadRequest, edge: Uint8Array): boolean {
     const { limits, pages } = this.host;

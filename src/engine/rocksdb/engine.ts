@@ -23,7 +23,6 @@ import { isNotedUnlocked, noteUnlocked } from "../locks/unlocked_note.js";
 import { OpenHandles } from "../open_handles.js";
 import { pressureOf } from "../pressure.js";
 import { QueuedEngine } from "../queued_engine.js";
-import { POOL_WARNING, PoolWatch } from "../shared_pool.js";
 import { ENGINE_SUPPORTS } from "../supports.js";
 import { closingWork } from "../tables/closing.js";
 import { ALL_KEYS, RocksdbTables } from "../tables/files.js";
@@ -48,6 +47,7 @@ import { FetchPort } from "./fetch_port.js";
 import { MARKER_KEY } from "./markers.js";
 import { RecentProperties } from "./properties.js";
 import { type NativeOpenOptions, OP_APPROXIMATE_SIZE, PIN_NONE } from "./protocol.js";
+import { POOL_WARNING, PoolWatch } from "./shared_pool.js";
 import { type RocksdbSnapshot, readMany, readManyArena, Snapshots } from "./snapshot.js";
 
 const DESCRIPTION = "rocksdb 6.17.3 (npm)";

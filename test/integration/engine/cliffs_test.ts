@@ -1,6 +1,6 @@
 /**
- * A read costs what it returns. Each seed draws a history and a state of the cache. Every kind of read may pass over the
- * dead entries a few times; from then on its work is a small multiple of its rows, also while those are written.
+ * A read costs what it returns. Each seed draws a history and a state of the cache. Every kind of read may pass over
+ * the dead entries a few times; from then on its work is a small multiple of its rows, also while those are written.
  * `SEED=a..b` runs other seeds.
  * @alone
  * @timeout 1800

@@ -71,7 +71,7 @@ export class VersionShape {
   }
 }
 
-/** A scan with `visibleAt` that moves a little at a time. In the end it must have seen the rows of the plain snapshot. */
+/** A scan with `visibleAt` that moves a little at a time. It must see the rows of the plain snapshot. */
 export class VisibleScan {
   private readonly iter: Iter;
   private readonly seen: [key: Uint8Array, value: Uint8Array][] = [];

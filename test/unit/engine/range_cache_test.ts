@@ -15,11 +15,20 @@ import { LockSnapshot } from "../../../src/engine/locks/snapshot.js";
 import { LockValues } from "../../../src/engine/locks/values.js";
 import { MemoryTree } from "../../../src/engine/memory/tree.js";
 import { OpenHandles } from "../../../src/engine/open_handles.js";
+import {
+  dataKey,
+  encodeWrite,
+  keyAppendTs,
+  keyFromRaw,
+  newWrite,
+  WRITE_TYPE,
+} from "../../../src/format/codec/index.js";
 import { apply, bounds, getText, NO_BOUNDS, scanText } from "../../conformance/engine_case.js";
 import { Arena } from "../../conformance/engine_cases_arena.js";
 import { runCacheModel } from "../../support/engine/cache_model.js";
 import { CachedEngine, coldEngine } from "../../support/engine/cached_engine.js";
 import { EngineFaults, FaultEngine } from "../../support/engine/fault.js";
+import { VisibleScan } from "../../support/engine/version_shape.js";
 import { IS_REPLAY, seedsFrom } from "../../support/seeds.js";
 
 const SEEDS = 60;
@@ -209,7 +218,7 @@ test("a full cache loads many pages where they pay, and few where they do not", 
   };
   loadsOf(500, 40_000);
   assert.ok(loadsOf(20_000, 40_000) < 20_000 / 100, "gets all over data that does not fit");
-  loadsOf(4500, 1500);
+  loadsOf(3000, 1500);
   const { misses } = stats();
   loadsOf(1500, 1500);
   assert.is(stats().misses, misses, "gets of a part that fits");
@@ -236,6 +245,35 @@ test("a write that fails is never shown, and ends the cache", async () => {
   assert.is(scan(engine), 10);
   assert.is(stats().sizeBytes, 0);
 });
+
+for (const [what, isOlder] of [
+  ["a snapshot from before the deletions", true],
+  ["a reverse scan that has got an old value", false],
+] as const)
+  test(`a page that loses its dead keys changes nothing for ${what}`, async () => {
+    const { engine, stats } = await filled(0);
+    const writeAll = (type: "put" | "delete", startTs: bigint): Promise<void> => {
+      const batch = engine.newWriteBatch();
+      const record = encodeWrite(newWrite({ type: WRITE_TYPE[type], startTs }));
+      for (let i = 0; i < 50; i++)
+        batch.put("write", dataKey(keyAppendTs(keyFromRaw(utf8(name(i))), startTs + 1n)), record);
+      return engine.write(batch, { sync: false });
+    };
+    const options = { ...NO_BOUNDS, visibleAt: 30n };
+    const open = () =>
+      new VisibleScan([engine.snapshot(), engine.inner.snapshot()], "write", options, true);
+    await writeAll("put", 10n);
+    scan(engine);
+    const older = isOlder ? open() : undefined;
+    await writeAll("delete", 20n);
+    const reading = older ?? open();
+    const { sizeBytes } = stats();
+    assert.is(scan(engine, options), 0);
+    assert.ok(stats().sizeBytes < sizeBytes / 2);
+    // After a write, an iterator looks for its page again.
+    await apply(engine, [["put", "default", "other", "v"]]);
+    reading.finish();
+  });
 
 for (const kind of ["snapshot", "passing"] as const) {
   for (const reverse of [false, true]) {

@@ -151,6 +151,9 @@ function outcomeOf(reply: Reply<unknown>): string {
   return reply.error.type === "region" ? reply.error.error.kind : "key error";
 }
 
+/** Leaves out the record of the TTL pass. */
+const dumpData = (engine: Engine) => dumpEngine(engine).filter((line) => !line.startsWith("raft"));
+
 test("whoever leads, every acknowledged put, delete and swap is read", async () => {
   const prng = testPrng(1);
   await withStores(async ({ a, b, elect }) => {
@@ -253,7 +256,7 @@ test("a delete does not overtake a long batch, so the TTL pass may take its tomb
     assert.is(await a.get("rz"), "v");
     await Promise.all([batch, a.storage.ttlChecker.runOnce()]);
     assert.is(await a.get("rk"), undefined);
-    assert.is(dumpEngine(engine).length, pairs.length - 1);
+    assert.is(dumpData(engine).length, pairs.length - 1);
   });
 });
 
@@ -274,7 +277,7 @@ test("a long batch that is refused at its end lets the writes behind it go on, i
 
 /** Returns the time in the timestamp of the first key's newest version. */
 function newestMs(engine: Engine): number {
-  const key = dumpEngine(engine)[0]?.split(/[ =]/)[1] ?? "";
+  const key = dumpData(engine)[0]?.split(/[ =]/)[1] ?? "";
   return Number(BigInt.asUintN(64, ~BigInt(`0x${key.slice(-16)}`)) >> 18n);
 }
 
@@ -354,11 +357,11 @@ test("the TTL pass leaves the long values of transactions alone", async () => {
       }
     }
     await engine.write(batch, { sync: false });
-    const values = dumpEngine(engine);
+    const values = dumpData(engine);
     await a.put("rk", "v");
     await a.delete("rk");
     await a.storage.ttlChecker.runOnce();
-    assert.equal(dumpEngine(engine), values);
+    assert.equal(dumpData(engine), values);
   });
 });
 
