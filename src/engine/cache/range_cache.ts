@@ -138,12 +138,13 @@ export class RangeCache implements LoaderHost, ReaderHost {
   }
 
   add(page: CachePage, writes: readonly BatchRecords[]): void {
-    // Room is made first, because a page that nobody has read yet would be the first to go.
     const room = this.limits.capacityBytes - page.sizeBytes;
     // A range delete may have left its page there meanwhile.
     if (room < 0 || this.isStopped || this.pages.overlapping(page.start, page.end).length > 0)
       return;
     this.pages.shrinkTo(room, this.onEvicted);
+    // Its miss counts as a read. Otherwise the next load could evict it before any reader has come.
+    page.heat = 1;
     page.loadedAt = page.lastReader = this.lastReader;
     this.pages.replace([], [page]);
     this.loads++;
