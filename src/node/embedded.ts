@@ -25,6 +25,7 @@ import type { RootLogger } from "./log/logger.js";
 import { OldLocks } from "./old_locks.js";
 import { startPdNode } from "./pd_node.js";
 import { type Environment, memberEnvironment } from "./process/environment.js";
+import { giveBackNearLimit } from "./process/free_memory.js";
 import { type Duties, OverdueDuties } from "./process/overdue_duties.js";
 import { checkDataDir } from "./process/startup_checks.js";
 import { refuseUnfinished } from "./restore/mark.js";
@@ -157,6 +158,7 @@ export async function startEmbedded(
       overdue = new OverdueDuties(duties, env);
     // The barrier of a continuous backup may have expired, so GC waits until that has caught up.
     if (backup === undefined) overdue?.runSoon();
+    giveBackNearLimit(env.signal);
     const catchUp = backup?.catchUp.bind(backup, graceMs);
     return { ...started, failed: failure.signal, catchUp, stop };
   } catch (error) {

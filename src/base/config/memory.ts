@@ -90,6 +90,8 @@ const BUFFERS = {
   /** Entries whose changes wait for the disk, and the subscriptions of all watches. */
   feedEntries: [128 * MIB, 1 / 32],
   subscriptions: [256 * MIB, 1 / 16],
+  /** What lets new watches skip keys. A million keys take about 0.5 MiB, and up to 5 MiB under writes. */
+  feedSummaries: [64 * MIB, 1 / 64],
   /** Changes that a continuous backup has not written yet. */
   backupChanges: [384 * MIB, 3 / 32],
   /** The segment that it is building. */

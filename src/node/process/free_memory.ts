@@ -2,10 +2,12 @@
  * Gives memory back that the process has freed. glibc's allocator keeps it in an arena for each thread, and
  * returns only the end of an arena. So without this, a store would hold the sum of all its threads' peaks for good.
  *
- * The allocator serves the whole process, so a store inside an application does it only after the visit of a tool.
+ * The allocator serves the whole process, so a store inside an application does it only after the visit of a tool,
+ * and near the limit of a small container.
  */
 import { promisify } from "node:util";
-import { MIB, rethrowAssertion } from "../../base/index.js";
+import { usableMemoryBytes } from "../../base/config/index.js";
+import { GIB, MIB, rethrowAssertion } from "../../base/index.js";
 import { IS_NODE } from "../../base/os/index.js";
 import { startTimer, type Timer } from "../../base/timers/index.js";
 import { loadLibrary } from "../../engine/index.js";
@@ -73,6 +75,7 @@ export function giveBackFreeMemory(checkMs = CHECK_MS): void {
     });
   const checkLater = (): void => void startTimer(checkOrWait, checkMs).unref();
   checkLater();
+  giveBackNearLimit();
 }
 
 /** By then the threads of a backup have ended. */
@@ -84,4 +87,32 @@ export function giveBackAfterVisit(): void {
   afterVisit?.stop();
   afterVisit = startTimer(() => loadTrim()?.(0), AFTER_VISIT_MS);
   afterVisit.unref();
+}
+
+/** Up to this limit, what the allocator keeps within CHECK_MS can get the process killed. */
+const SMALL_LIMIT_BYTES = GIB;
+const NEAR_LIMIT_SHARE = 2 / 3;
+const NEAR_LIMIT_CHECK_MS = 200;
+
+/** Trims whenever the process has grown near a small limit, until `signal` aborts. It uses no other thread either. */
+export function giveBackNearLimit(signal?: AbortSignal): void {
+  const trim = usableMemoryBytes() <= SMALL_LIMIT_BYTES ? loadTrim() : undefined;
+  if (trim === undefined) return;
+  let leastBytes = 0;
+  const check = (): void => {
+    if (signal?.aborted) return;
+    startTimer(check, NEAR_LIMIT_CHECK_MS).unref();
+    try {
+      const bytes = process.memoryUsage.rss();
+      leastBytes = Math.min(leastBytes, bytes);
+      if (bytes < Math.max(NEAR_LIMIT_SHARE * usableMemoryBytes(), leastBytes + WORTH_BYTES))
+        return;
+      trim(0);
+      leastBytes = process.memoryUsage.rss();
+    } catch (error) {
+      // As above, no file descriptor may be left.
+      rethrowAssertion(error);
+    }
+  };
+  check();
 }

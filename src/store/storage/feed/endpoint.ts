@@ -5,13 +5,13 @@
  * (advance.ts). Source: tikv components/cdc/src/endpoint.rs.
  */
 
+import { bufferBytes } from "../../../base/config/index.js";
 import {
   type Clock,
   errorMessage,
   type KeyRange,
   type Logger,
   type MetricsRegistry,
-  MIB,
   type Timers,
 } from "../../../base/index.js";
 import type { BatchRecords } from "../../../engine/index.js";
@@ -59,8 +59,6 @@ export interface ChangeFeedDeps extends Pick<FeedAdvanceDeps, "causalTs" | "reso
 const SUBSCRIPTION_OVERHEAD_BYTES = 1024;
 /** A stream whose client has taken nothing for so long is ended, ms. */
 const STALLED_MAX_MS = 5 * 60_000;
-/** The summaries of all regions. A million keys take about 0.5 MiB, and up to 5 MiB under writes. */
-const SUMMARIES_MAX_BYTES = 64 * MIB;
 const CONGESTED: FeedEnd = { type: "congested" };
 
 /** A subscription holds its bounds as user keys, encoded, and as text. */
@@ -86,7 +84,7 @@ export class ChangeFeed {
   private readonly regions = new Map<number, WatchedRegion>();
   private readonly feeds = new Map<Subscription, Feed>();
   private readonly quota: FeedQuota;
-  private readonly summaryQuota = new FeedQuota(SUMMARIES_MAX_BYTES);
+  private readonly summaryQuota = new FeedQuota(bufferBytes("feedSummaries"));
   private readonly metrics: FeedMetrics;
   private readonly scans: FeedScans;
   private readonly liveRows: LiveRows;
