@@ -81,12 +81,15 @@ define(
 const charsetOf = (name: string | undefined): Charset | undefined =>
   name === "gbk" || name === "gb18030" ? name : undefined;
 
-function impossible(charset: string, text: Uint8Array): EvaluationError {
-  const shown = Buffer.from(text.subarray(0, 16)).toString("hex").toUpperCase();
-  return new EvaluationError(
-    ERROR.cannotConvertString,
-    `Cannot convert string '${shown}' from utf8mb4 to ${charset}`,
+/** As many as TiKV shows. */
+const SHOWN_BYTES_MAX = 6;
+
+function impossible(source: string, target: string, text: Uint8Array): EvaluationError {
+  const start = Array.from(text.subarray(0, SHOWN_BYTES_MAX), (byte) =>
+    byte < 0x80 ? String.fromCharCode(byte) : `\\x${byte.toString(16).toUpperCase()}`,
   );
+  const shown = start.join("") + (text.length > SHOWN_BYTES_MAX ? "..." : "");
+  return new EvaluationError(ERROR.cannotConvertString, `Cannot convert string '${shown}' from ${source} to ${target}`);
 }
 
 define("ToBinary", ["string"], "string", ({ types }) => {
@@ -94,7 +97,7 @@ define("ToBinary", ["string"], "string", ({ types }) => {
   if (charset === undefined) return (text) => text;
   return (text) => {
     const encoded = encodeText(charset, text);
-    if (encoded === undefined) throw impossible(charset, text);
+    if (encoded === undefined) throw impossible("utf8mb4", charset, text);
     return encoded;
   };
 });
@@ -102,7 +105,7 @@ define("FromBinary", ["string"], "string", ({ type }) => {
   const charset = charsetOf(type.charset);
   return (bytes) => {
     const text = charset === undefined ? asItIs(type.charset, bytes) : decodeText(bytes);
-    if (text === undefined) throw impossible(type.charset, bytes);
+    if (text === undefined) throw impossible("binary", type.charset, bytes);
     return text;
   };
 });
