@@ -24,9 +24,7 @@ function compile(target) {
   return new Promise((resolve, reject) => child.on("error", reject).on("close", resolve));
 }
 
-const sources = readdirSync(ASSEMBLY, { recursive: true }).filter((name) =>
-  /\.(ts|mjs)$/.test(name),
-);
+const sources = readdirSync(ASSEMBLY, { recursive: true }).filter((name) => /\.(ts|mjs)$/.test(name));
 const inputs = [
   ...sources.sort().map((name) => join(ASSEMBLY, name)),
   join(ROOT, "asconfig.json"),
@@ -38,9 +36,6 @@ await buildIfChanged({ folder: join(ROOT, "build/wasm"), inputs, outputs }, asyn
   if (codes.some((code) => code !== 0)) process.exit(1);
 });
 
-const [built, published] = ["build/wasm", "build/app/wasm"].map((folder) =>
-  join(ROOT, folder, "release.wasm"),
-);
+const [built, published] = ["build/wasm", "build/app/wasm"].map((folder) => join(ROOT, folder, "release.wasm"));
 // Running programs may be reading the copy.
-if (!existsSync(published) || !readFileSync(published).equals(readFileSync(built)))
-  cpSync(built, published);
+if (!existsSync(published) || !readFileSync(published).equals(readFileSync(built))) cpSync(built, published);

@@ -40,9 +40,7 @@ export const FLAGS = {
 } as const;
 
 export type Flags = {
-  readonly [Name in keyof typeof FLAGS]?: (typeof FLAGS)[Name]["type"] extends "boolean"
-    ? boolean
-    : string;
+  readonly [Name in keyof typeof FLAGS]?: (typeof FLAGS)[Name]["type"] extends "boolean" ? boolean : string;
 };
 
 /** The command line is wrong. */
@@ -240,9 +238,7 @@ function align(lines: readonly (readonly string[])[]): string {
   return lines
     .map((line) =>
       line
-        .map((cell, i) =>
-          numeric(cell) ? cell.padStart(widths[i] as number) : cell.padEnd(widths[i] as number),
-        )
+        .map((cell, i) => (numeric(cell) ? cell.padStart(widths[i] as number) : cell.padEnd(widths[i] as number)))
         .join("  ")
         .trimEnd(),
     )

@@ -8,15 +8,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { errorMessage } from "../src/base/index.js";
-import {
-  type BenchContext,
-  type BenchModule,
-  FLAGS,
-  machine,
-  type Report,
-  tablesOf,
-  UsageError,
-} from "./harness.js";
+import { type BenchContext, type BenchModule, FLAGS, machine, type Report, tablesOf, UsageError } from "./harness.js";
 import { measureManual } from "./manual.js";
 
 const ROOT = dirname(fileURLToPath(import.meta.url));
@@ -38,10 +30,7 @@ function findBenches(filters: readonly string[]): BenchFile[] {
         .sort()
         .map((file) => ({ area, name: file.slice(0, -3), path: join(ROOT, area, file) })),
     )
-    .filter(
-      ({ area, name }) =>
-        filters.length === 0 || filters.includes(area) || filters.includes(`${area}/${name}`),
-    )
+    .filter(({ area, name }) => filters.length === 0 || filters.includes(area) || filters.includes(`${area}/${name}`))
     .filter(hasSource)
     .filter(hasRun);
 }

@@ -23,9 +23,7 @@ const LINES = [
 
 /** Runs `main` for each line in a process of its own, with a new heap. Returns whether all have passed. */
 export function measureManual(main: string): boolean {
-  console.log(
-    `load of the machine: ${loadavg()[0]?.toFixed(1)}; publish only figures of an idle one`,
-  );
+  console.log(`load of the machine: ${loadavg()[0]?.toFixed(1)}; publish only figures of an idle one`);
   const failed = LINES.filter((line) => {
     console.log(`\nnpm run bench -- ${line}`);
     const args = [main, ...line.split(" ")];

@@ -93,10 +93,7 @@ function $lazy(space, name, make) {
 function withLazyTypes(code) {
   const type = /^ {4}(\w+)\.(\w+) = \(function\(\) \{$(.*?)^ {4}\}\)\(\);$/gms;
   if (code.search(type) < 0) throw new Error("protobufjs-cli has changed the layout of its code");
-  return (
-    code.replace(type, (_, space, name, body) => `$lazy(${space}, "${name}", () => {${body}});`) +
-    LAZY_TYPE
-  );
+  return code.replace(type, (_, space, name, body) => `$lazy(${space}, "${name}", () => {${body}});`) + LAZY_TYPE;
 }
 
 /** Returns static code for everything in `root`. 64-bit fields are always Long. */
@@ -122,8 +119,7 @@ function staticCode(root, rootName) {
     output = text;
   });
   // Every process parses all of it, and nobody reads it.
-  return transformSync(withLazyTypes(output), { minify: true, target: "node20", lineLimit: 1000 })
-    .code;
+  return transformSync(withLazyTypes(output), { minify: true, target: "node20", lineLimit: 1000 }).code;
 }
 
 function generate(files) {

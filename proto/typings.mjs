@@ -78,8 +78,7 @@ function messageLines(type, indent) {
 
 function enumLines(type, indent) {
   const lines = [`type ${type.name} = number;`, `const ${type.name}: {`];
-  for (const [name, value] of Object.entries(type.values))
-    lines.push(`  readonly ${name}: ${value};`);
+  for (const [name, value] of Object.entries(type.values)) lines.push(`  readonly ${name}: ${value};`);
   lines.push("  readonly [value: number]: string;", "};");
   return lines.map((line) => indent + line);
 }
@@ -108,8 +107,7 @@ function servicesOf(namespace) {
   const found = [];
   for (const nested of namespace.nestedArray) {
     if (nested instanceof Service) found.push(nested);
-    else if (nested instanceof Namespace && !(nested instanceof Type))
-      found.push(...servicesOf(nested));
+    else if (nested instanceof Namespace && !(nested instanceof Type)) found.push(...servicesOf(nested));
   }
   return found;
 }

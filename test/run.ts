@@ -66,9 +66,7 @@ function chosenRuns(): Run[] {
     last === undefined || (last === "quick" && wanted.length > 0)
       ? allRuns()
       : [...setsUpTo(last)].flatMap(([name, set]) => (flags[name] ? set : []));
-  return runs.filter(
-    (run) => (wanted.length === 0 || matches(run, wanted)) && !matches(run, unwanted),
-  );
+  return runs.filter((run) => (wanted.length === 0 || matches(run, wanted)) && !matches(run, unwanted));
 }
 
 /** Joins the modules again if only `tsc` ran after a change. */
@@ -125,8 +123,7 @@ async function runAndReport(runs: readonly Run[]): Promise<boolean> {
   const jobs = isWhole ? joined(runs) : runs.map((run): Job => [run]);
   const noted = readPassed(flags.passed);
   const earlier = jobs.flatMap((job) => noted.get(jobNameOf(job)) ?? []);
-  if (earlier.length > 0)
-    console.log(`${earlier.length} runs have passed earlier, and count again`);
+  if (earlier.length > 0) console.log(`${earlier.length} runs have passed earlier, and count again`);
   const outcomes: Outcome[] = [];
   const due = jobs.filter((job) => !noted.has(jobNameOf(job)));
   await runAll(due, CORES, async (job) => {
@@ -144,8 +141,7 @@ async function runAndReport(runs: readonly Run[]): Promise<boolean> {
   const skipped = sum(outcomes.map((each) => each.skipped));
   const ran = passed + failed + skipped;
   if (jobs.length === 0) console.log("the filters and options leave no run");
-  else if (ran === 0 && flags.title !== undefined)
-    console.log(`no case has "${flags.title}" in its title`);
+  else if (ran === 0 && flags.title !== undefined) console.log(`no case has "${flags.title}" in its title`);
   console.log(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ""}`);
   return failed === 0 && ran > 0;
 }

@@ -82,9 +82,7 @@ async function writes(rounds: number, ms: number): Promise<Report[]> {
         await sleep(ms / 10);
       }
     }
-    reports.push(
-      ...sides.map(({ series }, at) => figure(load.name, series, rates[at] ?? [], "-", "pairs/s")),
-    );
+    reports.push(...sides.map(({ series }, at) => figure(load.name, series, rates[at] ?? [], "-", "pairs/s")));
   }
   await Promise.all(sides.map(({ db }) => db.close()));
   return reports;
@@ -93,9 +91,7 @@ async function writes(rounds: number, ms: number): Promise<Report[]> {
 /** Returns a backup with an empty base, and a log of so many pairs. */
 async function logOf(count: number): Promise<string> {
   const folder = tmpDir("continuous");
-  await (
-    await open(tmpDir("empty"), { config: { ...SMALL, "backup.continuous": folder } })
-  ).close();
+  await (await open(tmpDir("empty"), { config: { ...SMALL, "backup.continuous": folder } })).close();
   const target = new LogTarget(backupPlace(folder));
   const part = { kind: "txn", cf: "", keyspace: "" } as const;
   let last = await target.head((await target.numbers()).at(-1) ?? 0);
@@ -103,10 +99,7 @@ async function logOf(count: number): Promise<string> {
     const builder = new SegmentBuilder();
     const toTs = last.toTs + 1n;
     for (; index < count && builder.bytes < SEGMENT_BYTES; index++)
-      builder.add(
-        part,
-        packChanges([{ ts: toTs, expiresTs: 0n, ...pairAt(index, REPLAYED_VALUE_BYTES) }]),
-      );
+      builder.add(part, packChanges([{ ts: toTs, expiresTs: 0n, ...pairAt(index, REPLAYED_VALUE_BYTES) }]));
     const links = { number: last.number + 1, id: randomUUID(), previousId: last.id };
     last = { ...last, ...links, fromTs: last.toTs, toTs, logBytes: last.logBytes + builder.bytes };
     await target.append(last, await builder.finish(last));
@@ -139,9 +132,7 @@ async function replay(megabytes: number): Promise<Report[]> {
   const startMs = performance.now();
   const db = await open(dir, { config: SMALL });
   for (let from = 0; from < count; from += BATCH)
-    await db.batchPut(
-      Array.from({ length: BATCH }, (_, i) => pairAt(from + i, REPLAYED_VALUE_BYTES)),
-    );
+    await db.batchPut(Array.from({ length: BATCH }, (_, i) => pairAt(from + i, REPLAYED_VALUE_BYTES)));
   await db.close();
   const ofBatches = (performance.now() - startMs) / 1000;
   rmSync(dir, { recursive: true });
@@ -172,12 +163,8 @@ export async function run({ flags = {}, mode }: BenchContext): Promise<Report[]>
   const rows = flags.rows ?? "writes,replay,segments";
   const ms = positive("seconds", flags.seconds ?? usual.seconds) * 1000;
   return [
-    ...(rows.includes("writes")
-      ? await writes(positive("rounds", flags.rounds ?? usual.rounds), ms)
-      : []),
-    ...(rows.includes("replay")
-      ? await replay(positive("records", flags.records ?? usual.megabytes))
-      : []),
+    ...(rows.includes("writes") ? await writes(positive("rounds", flags.rounds ?? usual.rounds), ms) : []),
+    ...(rows.includes("replay") ? await replay(positive("records", flags.records ?? usual.megabytes)) : []),
     ...(rows.includes("segments") ? await smallSegments(usual.segments) : []),
   ];
 }

@@ -72,8 +72,7 @@ async function measure(
 /** Bench entry. */
 export async function run({ flags = {}, mode }: BenchContext): Promise<Report[]> {
   const { binding = benchBinding() } = flags;
-  if (binding !== "rocksdb" && binding !== "librocksdb")
-    throw new UsageError("--binding is rocksdb or librocksdb");
+  if (binding !== "rocksdb" && binding !== "librocksdb") throw new UsageError("--binding is rocksdb or librocksdb");
   const rounds = positive("rounds", flags.rounds ?? USUAL[mode].rounds);
   const megabytes = positive("records", flags.records ?? USUAL[mode].megabytes);
   const dir = tmpDir("passes");
@@ -99,8 +98,5 @@ export async function run({ flags = {}, mode }: BenchContext): Promise<Report[]>
   } finally {
     await server.stop();
   }
-  return [
-    figure("processor time", "engine", [await enginePass(binding, dir)], "-", "ms", "lower"),
-    ...reports,
-  ];
+  return [figure("processor time", "engine", [await enginePass(binding, dir)], "-", "ms", "lower"), ...reports];
 }

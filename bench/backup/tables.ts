@@ -88,31 +88,17 @@ function byTidb(work: (tidb: Tidb) => Promise<unknown>): Driver {
   };
 }
 
-const byStatement = (sql: string): Driver =>
-  byTidb(async (tidb) => (await tidb.connect()).run(sql));
+const byStatement = (sql: string): Driver => byTidb(async (tidb) => (await tidb.connect()).run(sql));
 
 function byCtl(...args: string[]): Driver {
   return async (pd, begin) => {
     await begin();
-    const timed = [
-      "-c",
-      '"$@" >/dev/null && times',
-      "-",
-      process.execPath,
-      MAIN,
-      "ctl",
-      "--pd",
-      pd,
-      ...args,
-    ];
+    const timed = ["-c", '"$@" >/dev/null && times', "-", process.execPath, MAIN, "ctl", "--pd", pd, ...args];
     const { code, stderr, stdout } = await runAsync("bash", timed, process.env, 0);
     if (code !== 0) throw new Error(stderr);
     // The second line has the user and system time of the shell's children.
     const times = [...(stdout.split("\n")[1] ?? "").matchAll(/(\d+)m([\d.]+)s/g)];
-    return times.reduce(
-      (sum, [, minutes, seconds]) => sum + 1e6 * (60 * Number(minutes) + Number(seconds)),
-      0,
-    );
+    return times.reduce((sum, [, minutes, seconds]) => sum + 1e6 * (60 * Number(minutes) + Number(seconds)), 0);
   };
 }
 
@@ -153,19 +139,9 @@ export async function run({ flags = {}, mode }: BenchContext): Promise<Report[]>
   // `ctl` has no counterpart to BR's checksums by the coprocessor.
   const steps = [
     ["backup", "ctl", source, byCtl("backup", ofCtl)],
-    [
-      "backup",
-      "BR",
-      source,
-      byStatement(`backup database shop to 'local://${ofBr}' checksum = false`),
-    ],
+    ["backup", "BR", source, byStatement(`backup database shop to 'local://${ofBr}' checksum = false`)],
     ["restore", "ctl", path("restored"), byCtl("restore", ofCtl)],
-    [
-      "restore",
-      "BR",
-      path("restored"),
-      byStatement(`restore database shop from 'local://${ofBr}' checksum = false`),
-    ],
+    ["restore", "BR", path("restored"), byStatement(`restore database shop from 'local://${ofBr}' checksum = false`)],
   ] as const;
   const reports: Report[] = [];
   for (const [name, series, dir, driver] of steps) {

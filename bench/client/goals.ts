@@ -98,11 +98,7 @@ function replicatedRows(ycsb: Ycsb): Rows {
       peers: ["etcd"],
       isReplicated: true,
     });
-    return [
-      timeOf(load, ...goals),
-      { title: `${load.name}, p99`, load, metric: LATENCY_P99, goals },
-      rateOf(load),
-    ];
+    return [timeOf(load, ...goals), { title: `${load.name}, p99`, load, metric: LATENCY_P99, goals }, rateOf(load)];
   };
   return { raw_replicated: linesOf("raw", "raw"), txn_replicated: linesOf("transactional", "txn") };
 }
@@ -125,9 +121,7 @@ function furtherRows(ycsb: Ycsb, own: OwnClient): Rows {
   return {
     ...rows,
     "2pc_insert": [rateOf(twoPhases), timeOf(twoPhases)],
-    v2_put: bothTimes(
-      own.load("raw put on API V2, rutile/client", "V2", (it, key) => it.put(key, VALUE)),
-    ),
+    v2_put: bothTimes(own.load("raw put on API V2, rutile/client", "V2", (it, key) => it.put(key, VALUE))),
     v2_txn_put: bothTimes(
       own.load("transaction of one put, rutile/client", "V2", (it, key) =>
         it.transaction(async (txn) => txn.put(key, VALUE)),

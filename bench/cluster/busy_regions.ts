@@ -32,12 +32,7 @@ async function sideOf(series: string, node: Rutile, regions: number): Promise<Si
   };
 }
 
-async function compare(
-  name: "put" | "get",
-  sides: readonly Side[],
-  rounds: number,
-  ms: number,
-): Promise<Report[]> {
+async function compare(name: "put" | "get", sides: readonly Side[], rounds: number, ms: number): Promise<Report[]> {
   const results = sides.map((side) => ({ ...side, rates: [] as number[], costs: [] as number[] }));
   for (let round = 0; round < rounds; round++) {
     for (const { client, costs, keys, node, rates } of results) {
@@ -59,8 +54,7 @@ async function compare(
 
 /** Bench entry. */
 export async function run({ mode }: BenchContext): Promise<Report[]> {
-  const [regions, settleMs, rounds, ms] =
-    mode === "smoke" ? [20, 0, 1, 10] : [10_000, 45_000, 7, 2000];
+  const [regions, settleMs, rounds, ms] = mode === "smoke" ? [20, 0, 1, 10] : [10_000, 45_000, 7, 2000];
   const [alone, crowded] = [startNode(), startNode()];
   const sides: Side[] = [];
   try {
@@ -69,10 +63,7 @@ export async function run({ mode }: BenchContext): Promise<Report[]> {
     sides.push(await sideOf("alone", alone, 1));
     sides.push(await sideOf("beside idle", crowded, 1));
     sides.push(await sideOf("spread", crowded, regions / 10));
-    return [
-      ...(await compare("put", sides, rounds, ms)),
-      ...(await compare("get", sides, rounds, ms)),
-    ];
+    return [...(await compare("put", sides, rounds, ms)), ...(await compare("get", sides, rounds, ms))];
   } finally {
     for (const { client } of sides) client.close();
     await Promise.all([alone.stop(), crowded.stop()]);

@@ -41,8 +41,7 @@ function etcdCall({ kind }: Case): { path: string; body: Uint8Array } {
 }
 
 function perOp(before: ClusterUsage, after: ClusterUsage, ops: number): string {
-  const each = (field: keyof ClusterUsage): string =>
-    ((after[field] - before[field]) / ops).toFixed(3);
+  const each = (field: keyof ClusterUsage): string => ((after[field] - before[field]) / ops).toFixed(3);
   return (
     `CPU ${each("cpuUs")} us/op, ${each("syncs")} syncs/op, ${each("messages")} messages/op in ` +
     `${each("frames")} frames/op, ${each("bytes")} bytes/op`

@@ -13,18 +13,12 @@ import { figure } from "../server/support/loads.js";
 import { profilerFlags, usageOf } from "../server/support/processes.js";
 import { growRegions } from "./pd_delay.js";
 
-const HEAP_FLAGS = [
-  "--expose-gc",
-  "--import",
-  new URL("../server/process/live_heap.js", import.meta.url).href,
-];
+const HEAP_FLAGS = ["--expose-gc", "--import", new URL("../server/process/live_heap.js", import.meta.url).href];
 
 /** Once for a process. */
 async function liveHeapOf(store: Rutile): Promise<number> {
   store.child.kill("SIGUSR2");
-  return Number(
-    await eventually("the live heap", () => /live heap (\d+)\n/.exec(store.stdout)?.[1]),
-  );
+  return Number(await eventually("the live heap", () => /live heap (\d+)\n/.exec(store.stdout)?.[1]));
 }
 
 async function measure({ mode }: BenchContext, hibernates: boolean): Promise<Report[]> {
@@ -60,23 +54,12 @@ async function measure({ mode }: BenchContext, hibernates: boolean): Promise<Rep
     await delay(ms);
     const { cpuUs, rss } = usageOf(store.child.pid);
     const row = (name: string, value: number, unit: string): Report =>
-      figure(
-        `${regions} idle regions: ${name}`,
-        hibernates ? "hibernating" : "awake",
-        [value],
-        "-",
-        unit,
-        "lower",
-      );
+      figure(`${regions} idle regions: ${name}`, hibernates ? "hibernating" : "awake", [value], "-", unit, "lower");
     return [
       row("store", (cpuUs - storeUs) / 10 / ms, "% of a core"),
       row("PD", (usageOf(pd.child.pid).cpuUs - pdUs) / 10 / ms, "% of a core"),
       row("memory", rss / 1e6, "MB"),
-      row(
-        "heap",
-        Math.max(0, (await liveHeapOf(store)) - emptyHeap) / regions / 1024,
-        "KiB a region",
-      ),
+      row("heap", Math.max(0, (await liveHeapOf(store)) - emptyHeap) / regions / 1024, "KiB a region"),
       row("restart", restartMs, "ms"),
     ];
   } finally {

@@ -49,9 +49,7 @@ export async function run({ flags = {}, mode }: BenchContext): Promise<Report[]>
     }
     // The first reports and checks of new Regions are no cost of idle ones.
     await sleep(mode === "real" ? SETTLE_MS : 0);
-    return (
-      await Promise.all(sides.map(({ build, cluster }) => measure(build, cluster, ms)))
-    ).flat();
+    return (await Promise.all(sides.map(({ build, cluster }) => measure(build, cluster, ms)))).flat();
   } finally {
     await Promise.all(sides.map(({ cluster }) => cluster.close()));
   }

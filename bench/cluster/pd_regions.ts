@@ -77,9 +77,7 @@ class Stores {
     const endKey = index === this.regions - 1 ? EMPTY_BYTES : keyOf(index + 1);
     const region = { id, startKey, endKey, confVer: 3, version: 2, peers };
     const sizes = { approximateSize: 96 * MIB, approximateKeys: 1_000_000 };
-    must(
-      await this.pd.regionHeartbeat({ region, leaderPeerId: id + 1, term: 6n, ...sizes, ...FLOW }),
-    );
+    must(await this.pd.regionHeartbeat({ region, leaderPeerId: id + 1, term: 6n, ...sizes, ...FLOW }));
   }
 
   private async beat(): Promise<void> {
@@ -100,12 +98,7 @@ class Stores {
  * Returns the time of each look-up, ascending, us. A client in this process would mostly measure
  * itself and the stores that it plays; h2load asks for one key a round.
  */
-async function lookUp(
-  context: BenchContext,
-  port: number,
-  clusterId: bigint,
-  rounds: number,
-): Promise<number[]> {
+async function lookUp(context: BenchContext, port: number, clusterId: bigint, rounds: number): Promise<number[]> {
   const logFile = join(tmpDir("look-ups"), "log");
   for (let round = 0; round < rounds; round++) {
     const request = {
@@ -134,13 +127,7 @@ export async function run(context: BenchContext): Promise<Report[]> {
     return [];
   }
   const [regions, ms, rounds] = context.mode === "smoke" ? [100, 20, 1] : [100_000, 30_000, 7];
-  const args = [
-    "pd",
-    "--client-urls",
-    "127.0.0.1:0",
-    "--data-dir",
-    join(tmpDir("pd-regions"), "data"),
-  ];
+  const args = ["pd", "--client-urls", "127.0.0.1:0", "--data-dir", join(tmpDir("pd-regions"), "data")];
   const server = new Rutile(args, { nodeFlags: profilerFlags() });
   const address = (await server.ready()).pd as string;
   const port = Number(address.split(":")[1]);
@@ -153,10 +140,7 @@ export async function run(context: BenchContext): Promise<Report[]> {
     const before = usageOf(server.child.pid);
     await stores.reportFor(ms);
     const { cpuUs, rss } = usageOf(server.child.pid);
-    const [times] = await Promise.all([
-      lookUp(context, port, clusterId, rounds),
-      stores.reportFor(ms),
-    ]);
+    const [times] = await Promise.all([lookUp(context, port, clusterId, rounds), stores.reportFor(ms)]);
     const row = (name: string, value: number, unit: string): Report =>
       figure(`${regions} regions: ${name}`, "PD", [value], "-", unit, "lower");
     return [

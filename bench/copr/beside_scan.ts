@@ -12,13 +12,7 @@ import { unary } from "../../test/support/store/tikv_server.js";
 import { type BenchContext, type Report, sizeOf } from "../harness.js";
 import { VERSION_TS } from "../server/support/data.js";
 import { figure, keysOf, loadOnce, type StoreLoad } from "../server/support/loads.js";
-import {
-  ANY_CORE,
-  benchBinding,
-  contextOf,
-  type StoreProcess,
-  withStore,
-} from "../server/support/processes.js";
+import { ANY_CORE, benchBinding, contextOf, type StoreProcess, withStore } from "../server/support/processes.js";
 import { aggregation, scan, sumOf } from "./plans.js";
 
 const ROWS = 10_000_000;
@@ -43,17 +37,11 @@ async function scanOnce(client: Client, { address }: StoreProcess, rows: number)
   });
   const [chunk] = tipb.SelectResponse.decode(answer.data).chunks;
   const sum = chunk && readDecimal(chunk.rowsData, 1).value.toString();
-  if (sum !== String((rows * (rows - 1)) / 2))
-    throw new Error(`the scan answered ${JSON.stringify(answer)}`);
+  if (sum !== String((rows * (rows - 1)) / 2)) throw new Error(`the scan answered ${JSON.stringify(answer)}`);
   return (performance.now() - start) / 1000;
 }
 
-async function measure(
-  context: BenchContext,
-  store: StoreProcess,
-  client: Client,
-  rows: number,
-): Promise<Report[]> {
+async function measure(context: BenchContext, store: StoreProcess, client: Client, rows: number): Promise<Report[]> {
   const isSmoke = context.mode === "smoke";
   const scanSeconds = await scanOnce(client, store, rows);
   console.log(`a scan of ${rows} rows alone: ${scanSeconds.toFixed(1)} s`);
@@ -66,10 +54,7 @@ async function measure(
     const scanAll = async (): Promise<void> => {
       while (loads["beside a scan"].length === round) await scanOnce(client, store, rows);
     };
-    await Promise.all([
-      scanAll(),
-      load("beside a scan").then((result) => loads["beside a scan"].push(result)),
-    ]);
+    await Promise.all([scanAll(), load("beside a scan").then((result) => loads["beside a scan"].push(result))]);
   }
   return Object.entries(loads).flatMap(([series, results]) => [
     figure(

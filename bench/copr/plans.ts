@@ -2,18 +2,12 @@
 
 import { tipb } from "../../src/format/pb/tipb/index.js";
 import { TYPE } from "../../src/store/copr/field_type.js";
-import {
-  columnExpr,
-  constantExpr,
-  functionExpr,
-  parseExpression,
-} from "../../test/support/copr/expressions.js";
+import { columnExpr, constantExpr, functionExpr, parseExpression } from "../../test/support/copr/expressions.js";
 import { encodeI64 } from "../../test/support/copr/i64.js";
 
 const { ExecType, ExprType } = tipb;
 const INT = { tp: TYPE.longlong } as const;
-export const column = (offset: number, tp: number = TYPE.longlong): tipb.IExpr =>
-  columnExpr(offset, { tp } as never);
+export const column = (offset: number, tp: number = TYPE.longlong): tipb.IExpr => columnExpr(offset, { tp } as never);
 export const sumOf = (offset: number, tp?: number): tipb.IExpr => ({
   tp: ExprType.Sum,
   children: [column(offset, tp)],
@@ -56,8 +50,6 @@ export const count: tipb.IExpr = { tp: ExprType.Count, children: [constant], fie
 /** As TiDB sends it: integers are summed as decimals. */
 export const sumOfKey: tipb.IExpr = {
   tp: ExprType.Sum,
-  children: [
-    functionExpr(parseExpression("CastIntAsDecimal(int 0) -> decimal(20,0)"), [column(0)]),
-  ],
+  children: [functionExpr(parseExpression("CastIntAsDecimal(int 0) -> decimal(20,0)"), [column(0)])],
   fieldType: { tp: TYPE.decimal },
 };

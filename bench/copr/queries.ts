@@ -9,18 +9,8 @@ import type { Engine } from "../../src/engine/index.js";
 import { tipb } from "../../src/format/pb/tipb/index.js";
 import { encodeDecimal, parseDecimal } from "../../src/store/copr/datum/decimal.js";
 import { TYPE } from "../../src/store/copr/field_type.js";
-import {
-  type AnalyzeRun,
-  DagRun,
-  type OpenPairs,
-  openAnalyze,
-} from "../../src/store/copr/index.js";
-import {
-  openKernelScan,
-  openVersionScan,
-  type ReadPoint,
-  Statistics,
-} from "../../src/store/mvcc/index.js";
+import { type AnalyzeRun, DagRun, type OpenPairs, openAnalyze } from "../../src/store/copr/index.js";
+import { openKernelScan, openVersionScan, type ReadPoint, Statistics } from "../../src/store/mvcc/index.js";
 import type { ReadDelegate } from "../../src/store/raftstore/index.js";
 import { RangePairs } from "../../src/store/storage/read/ranges.js";
 import { BoundedSnapshot } from "../../src/store/storage/region/kv_engine.js";
@@ -33,17 +23,7 @@ import { withDiskEngine } from "../hierarchy/disk_engine.js";
 import { measureRounds, type RoundCase } from "../hierarchy/rounds.js";
 import { VERSION_TS } from "../server/support/data.js";
 import { writeVersions } from "../server/support/versions.js";
-import {
-  aggregation,
-  column,
-  count,
-  indexScan,
-  scan,
-  sumOf,
-  sumOfKey,
-  where,
-  withNumber,
-} from "./plans.js";
+import { aggregation, column, count, indexScan, scan, sumOf, sumOfKey, where, withNumber } from "./plans.js";
 
 const ROWS = 10_000;
 const SMOKE_ROWS = 500;
@@ -87,22 +67,10 @@ const ALL_COLUMNS = scan({ ...INTEGERS, 4: TYPE.decimal, 5: TYPE.varchar, 6: TYP
 /** Plans by what they ask; the number of columns that they answer. */
 const QUERIES: Readonly<Record<string, readonly [plan: tipb.IExecutor[], columns: number]>> = {
   "index: count(*)": [[indexScan, aggregation([count])], 1],
-  "index: sum(k) where k >": [
-    [indexScan, where(withNumber("GTInt", 0, 5000)), aggregation([sumOfKey])],
-    1,
-  ],
-  "index: group by k % 10": [
-    [indexScan, aggregation([count, sumOfKey], [withNumber("ModInt", 0, 10)])],
-    3,
-  ],
-  "sum(k) where j < 100": [
-    [scan({ 1: INT, 3: INT }), where(withNumber("LTInt", 0, 100)), aggregation([sumOf(1)])],
-    1,
-  ],
-  "sum(price) group by": [
-    [scan({ 2: INT, 4: TYPE.decimal }), aggregation([sumOf(1, TYPE.decimal)], [column(0)])],
-    2,
-  ],
+  "index: sum(k) where k >": [[indexScan, where(withNumber("GTInt", 0, 5000)), aggregation([sumOfKey])], 1],
+  "index: group by k % 10": [[indexScan, aggregation([count, sumOfKey], [withNumber("ModInt", 0, 10)])], 3],
+  "sum(k) where j < 100": [[scan({ 1: INT, 3: INT }), where(withNumber("LTInt", 0, 100)), aggregation([sumOf(1)])], 1],
+  "sum(price) group by": [[scan({ 2: INT, 4: TYPE.decimal }), aggregation([sumOf(1, TYPE.decimal)], [column(0)])], 2],
   "three integers": [[scan(INTEGERS)], 3],
   "all columns": [[ALL_COLUMNS], 6],
 };
@@ -153,11 +121,7 @@ const JOBS: readonly (readonly [name: string, job: Job])[] = [
   ["analyze", { range: WHOLE_TABLE, begin: (open) => openAnalyze(ANALYZE, { open, seed: 1n }) }],
 ];
 
-async function runJob(
-  engine: Engine,
-  kernels: Kernels,
-  { begin, range }: Job,
-): Promise<Uint8Array> {
+async function runJob(engine: Engine, kernels: Kernels, { begin, range }: Job): Promise<Uint8Array> {
   const region = new BoundedSnapshot(WHOLE_REGION, engine.snapshot(), 0n);
   const source = { snapshot: new TxnSnapshot(region), statistics: new Statistics() };
   const open = openKernelScan(kernels, openVersionScan);

@@ -26,8 +26,7 @@ const IDLE_MS = 10_000;
 const keyOf = (n: number): string => `${PREFIX}${String(n).padStart(9, "0")}`;
 
 function valueFor(n: number): string {
-  const word = (i: number) =>
-    (Math.imul(n + 1, 2654435761 + 2 * i) >>> 0).toString(36).padStart(10, "x");
+  const word = (i: number) => (Math.imul(n + 1, 2654435761 + 2 * i) >>> 0).toString(36).padStart(10, "x");
   return Array.from({ length: VALUE_BYTES / 10 }, (_, i) => word(i)).join("");
 }
 
@@ -38,9 +37,7 @@ function anyNumber(): number {
 }
 
 async function openStore(path: string): Promise<ComparedStore> {
-  return typeof store === "string"
-    ? PEER_STORES[store](path)
-    : openRutile(path, store.build, store.binding);
+  return typeof store === "string" ? PEER_STORES[store](path) : openRutile(path, store.build, store.binding);
 }
 
 /** Returns the processor time of all threads for one of `count` calls, in microseconds. */
@@ -65,8 +62,7 @@ async function loops(): Promise<StoreFigures> {
   const batch = (i: number) => db.batch(all.slice(i * BATCH_PAIRS, (i + 1) * BATCH_PAIRS));
   const get = async (): Promise<void> => {
     const n = anyNumber();
-    if ((await db.get(keyOf(n))) !== all[n]?.value)
-      throw new Error(`a wrong value for ${keyOf(n)}`);
+    if ((await db.get(keyOf(n))) !== all[n]?.value) throw new Error(`a wrong value for ${keyOf(n)}`);
   };
   const scan = async (): Promise<void> => {
     if ((await db.scan()) !== pairs * VALUE_BYTES) throw new Error("a scan has missed pairs");

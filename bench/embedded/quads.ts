@@ -23,10 +23,7 @@ interface Quadstore extends Pick<QuadStore, "clear" | "close"> {
 type Ours = { readonly build: string; readonly binding: string };
 
 async function openBackend(dir: string, ours: Ours | undefined): Promise<Backend> {
-  if (!ours)
-    return new (peer<{ ClassicLevel: new (dir: string) => Backend }>("classic-level").ClassicLevel)(
-      dir,
-    );
+  if (!ours) return new (peer<{ ClassicLevel: new (dir: string) => Backend }>("classic-level").ClassicLevel)(dir);
   const file = pathToFileURL(join(ours.build, "build/app/src/open/level.js")).href;
   const { RutileLevel } = (await import(file)) as typeof import("../../src/open/level.js");
   return new RutileLevel(dir, { client: { config: { "engine.binding": ours.binding } } });
@@ -39,8 +36,7 @@ export async function openQuads(dir: string, ours: Ours | undefined): Promise<Qu
   const store = new Quadstore({ backend, dataFactory: terms });
   await store.open();
   const node = (name: string) => terms.namedNode(`http://example.org/${name}`);
-  const quad = (n: number) =>
-    terms.quad(node(`s${n >> 3}`), node(`p${n % 8}`), terms.literal(`value ${n}`));
+  const quad = (n: number) => terms.quad(node(`s${n >> 3}`), node(`p${n % 8}`), terms.literal(`value ${n}`));
   return {
     load: (from, count) => store.multiPut(Array.from({ length: count }, (_, i) => quad(from + i))),
     isEmpty: async () => (await store.get({}, { limit: 1 })).items.length === 0,

@@ -3,9 +3,7 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 
-export const PEERS_FOLDER = fileURLToPath(
-  new URL("../../../../bench/embedded/peers", import.meta.url),
-);
+export const PEERS_FOLDER = fileURLToPath(new URL("../../../../bench/embedded/peers", import.meta.url));
 export const PREFIX = "user/";
 const END = "user0";
 
@@ -27,11 +25,7 @@ export function peer<T>(name: string): T {
 }
 
 /** `build` is a built checkout. */
-export async function openRutile(
-  dir: string,
-  build: string,
-  binding: string,
-): Promise<ComparedStore> {
+export async function openRutile(dir: string, build: string, binding: string): Promise<ComparedStore> {
   const main = pathToFileURL(join(build, "build/app/src/open/index.js")).href;
   const { open } = (await import(main)) as typeof import("../../src/open/index.js");
   const db = (await open(dir, { config: { "engine.binding": binding } })).text;
@@ -62,9 +56,7 @@ interface Level extends Pick<ComparedStore, "get" | "close"> {
 }
 
 function openLevel(dir: string): ComparedStore {
-  const db = new (peer<{ ClassicLevel: new (dir: string) => Level }>("classic-level").ClassicLevel)(
-    dir,
-  );
+  const db = new (peer<{ ClassicLevel: new (dir: string) => Level }>("classic-level").ClassicLevel)(dir);
   const batch = (pairs: readonly Pair[]) =>
     db.batch(
       pairs.map((pair) => ({ type: "put", ...pair })),
@@ -123,9 +115,7 @@ function overSynchronous(db: Synchronous): ComparedStore {
 
 function openLmdb(path: string): ComparedStore {
   const { open } = peer<{ open(options: object): Synchronous }>("lmdb");
-  return overSynchronous(
-    open({ path, noSubdir: false, encoding: "string", overlappingSync: false }),
-  );
+  return overSynchronous(open({ path, noSubdir: false, encoding: "string", overlappingSync: false }));
 }
 
 interface Sqlite {

@@ -49,10 +49,7 @@ interface Column extends Omit<StoreTask, "part"> {
 const isOurs = ({ store }: Column): boolean => typeof store !== "string";
 
 async function measure({ figures, ...task }: Column, part: StoreTask["part"]): Promise<void> {
-  const { stdout } = await promisify(execFile)(process.execPath, [
-    PROGRAM,
-    JSON.stringify({ part, ...task }),
-  ]);
+  const { stdout } = await promisify(execFile)(process.execPath, [PROGRAM, JSON.stringify({ part, ...task })]);
   Object.assign(figures, JSON.parse(stdout));
 }
 
@@ -69,10 +66,7 @@ async function measureLoops(column: Column): Promise<boolean> {
   const blocks = names.reduce((sum, name) => sum + statSync(join(column.dir, name)).blocks, 0);
   column.figures.disk = (blocks * 512) / 1e6;
   if (isOurs(column)) await measure(column, "memory");
-  if (
-    (isOurs(column) || column.label === BASE) &&
-    existsSync(join(PEERS_FOLDER, "node_modules/quadstore"))
-  ) {
+  if ((isOurs(column) || column.label === BASE) && existsSync(join(PEERS_FOLDER, "node_modules/quadstore"))) {
     await measure({ ...column, dir: tmpDir("quads") }, "quads");
   }
   return true;

@@ -47,9 +47,7 @@ function keyBatches(
   readonly first: readonly Uint8Array[];
 } {
   const next = seededU32();
-  const batches = Array.from({ length: 64 }, () =>
-    Array.from({ length: size }, () => keyOf(next() % count)),
-  );
+  const batches = Array.from({ length: 64 }, () => Array.from({ length: size }, () => keyOf(next() % count)));
   let at = 0;
   const take = (): readonly Uint8Array[] => batches[at++ % batches.length] as Uint8Array[];
   return Object.assign(take, { first: batches[0] as readonly Uint8Array[] });
@@ -178,10 +176,5 @@ function writes(engine: Engine, count: number): EngineCase[] {
 
 /** Returns the cases in the order in which they must run: reads before writes. */
 export function engineCases(engine: Engine, count: number): EngineCase[] {
-  return [
-    ...pointReads(engine, count),
-    arenaReads(engine, count),
-    ...scans(engine, count),
-    ...writes(engine, count),
-  ];
+  return [...pointReads(engine, count), arenaReads(engine, count), ...scans(engine, count), ...writes(engine, count)];
 }

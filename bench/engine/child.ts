@@ -18,12 +18,7 @@ const KEYS_SMOKE = 2_000;
 const REAL = { time: 300, warmupTime: 50 };
 const SMOKE = { time: 0, iterations: 2, warmup: false };
 
-async function measure(
-  item: EngineCase,
-  binding: string,
-  keys: number,
-  smoke: boolean,
-): Promise<Report> {
+async function measure(item: EngineCase, binding: string, keys: number, smoke: boolean): Promise<Report> {
   const bench = new Bench({ ...(smoke ? SMOKE : REAL), throws: true });
   bench.add(item.name, () => item.call());
   const [task] = await bench.run();

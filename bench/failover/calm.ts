@@ -40,9 +40,7 @@ async function measure(name: StrainName, ms: number, options: TrialOptions): Pro
   } finally {
     await trial.close();
   }
-  return counts.map(([what, count]) =>
-    figure(`${name}: ${what}`, "count", [count], "-", "times", "lower"),
-  );
+  return counts.map(([what, count]) => figure(`${name}: ${what}`, "count", [count], "-", "times", "lower"));
 }
 
 /** Bench entry. */

@@ -29,11 +29,7 @@ interface Run extends TrialResult {
 }
 
 function trialOptions(flags: Flags): TrialOptions {
-  const clients = chosen(
-    "clients",
-    flags.clients ?? (flags.hosts ? OF_HOSTS.clients : "all"),
-    CLIENTS,
-  );
+  const clients = chosen("clients", flags.clients ?? (flags.hosts ? OF_HOSTS.clients : "all"), CLIENTS);
   if (flags.hosts && clients.includes("etcd"))
     throw new UsageError("with --hosts no client reaches etcd; name others with --clients");
   return {
@@ -87,8 +83,7 @@ export async function run({ flags = {}, mode }: BenchContext): Promise<Report[]>
   console.log("each run: longest gap in s/slowest call in s/failed calls");
   const waiting = Array.from({ length: rounds }, () => faults).flat();
   const done: Run[] = [];
-  while (waiting.length > 0)
-    done.push(...(await runSideBySide(waiting.splice(0, parallel), options)));
+  while (waiting.length > 0) done.push(...(await runSideBySide(waiting.splice(0, parallel), options)));
 
   const rows = faults
     .flatMap((fault) =>

@@ -8,12 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { NULL_LOGGER, NULL_METRICS, ok, type Timers, utf8 } from "../../src/base/index.js";
 import { REAL_CLOCK } from "../../src/base/timers/real_clock.js";
-import {
-  type Engine,
-  type EngineBinding,
-  librocksdbPresent,
-  openEngine,
-} from "../../src/engine/index.js";
+import { type Engine, type EngineBinding, librocksdbPresent, openEngine } from "../../src/engine/index.js";
 import { GcMetrics } from "../../src/store/storage/gc/metrics.js";
 import { GcWorker } from "../../src/store/storage/gc/worker.js";
 import { BoundedSnapshot } from "../../src/store/storage/region/kv_engine.js";

@@ -76,9 +76,7 @@ export function goalOptions(context: BenchContext): GoalOptions {
     rows: flags.rows?.split(",") ?? (isSmoke ? ["all"] : undefined),
     bindings: bindingsOf(context),
     builds: buildsOf(flags),
-    connections: (flags.connections ?? usual.connections)
-      .split(",")
-      .map((count) => positive("connections", count)),
+    connections: (flags.connections ?? usual.connections).split(",").map((count) => positive("connections", count)),
     hasPeers: flags.alone !== true,
     hasWarmUp: !isSmoke,
     rounds: positive("rounds", flags.rounds ?? usual.rounds),

@@ -7,8 +7,7 @@ import { type Goal, type Line, type Load, labelOf, type Measured, shown } from "
 /** Returns a line's figure in each round; no figures where that side did not run. */
 type Figures = (name: string, load?: Load) => number[];
 
-const meanOf = (values: readonly number[]): number =>
-  values.reduce((sum, value) => sum + value, 0) / values.length;
+const meanOf = (values: readonly number[]): number => values.reduce((sum, value) => sum + value, 0) / values.length;
 
 function rangeOf(values: readonly number[], unit: string): string {
   if (values.length === 0) return "";
@@ -23,12 +22,7 @@ function goalText({ metric }: Line, { factor, of }: Goal): string {
 }
 
 /** Compares the means of the rounds, for each binding that the goal applies to. */
-function verdictOf(
-  { metric }: Line,
-  { factor, of }: Goal,
-  bindings: readonly Binding[],
-  figures: Figures,
-): string {
+function verdictOf({ metric }: Line, { factor, of }: Goal, bindings: readonly Binding[], figures: Figures): string {
   const verdicts = bindings
     .filter((binding) => binding !== of)
     .flatMap((binding) => {
@@ -56,11 +50,7 @@ function cellsOf(line: Line, bindings: readonly Binding[], figures: Figures): st
 }
 
 /** Returns the table of one build with one number of connections. */
-export function goalTable(
-  lines: readonly Line[],
-  measured: readonly Measured[],
-  bindings: readonly Binding[],
-): string {
+export function goalTable(lines: readonly Line[], measured: readonly Measured[], bindings: readonly Binding[]): string {
   const head = ["load", ...bindings, "beside it", "goal", "met"];
   const body = lines
     .filter((line) => measured.some(({ load }) => load === line.load))
@@ -70,26 +60,16 @@ export function goalTable(
         return found?.samples.map(line.metric.of) ?? [];
       }),
     );
-  return [head, head.map(() => "---"), ...body]
-    .map((cells) => `| ${cells.join(" | ")} |`)
-    .join("\n");
+  return [head, head.map(() => "---"), ...body].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
 }
 
 /** Prints a table for each build and number of connections, and returns all figures as reports. */
-export function printGoals(
-  lines: readonly Line[],
-  measured: readonly Measured[],
-  options: GoalOptions,
-): Report[] {
+export function printGoals(lines: readonly Line[], measured: readonly Measured[], options: GoalOptions): Report[] {
   for (const build of options.builds) {
     for (const connections of options.connections) {
-      const part = measured.filter(
-        (it) => it.connections === connections && (it.side.build ?? build) === build,
-      );
+      const part = measured.filter((it) => it.connections === connections && (it.side.build ?? build) === build);
       if (part.length === 0) continue;
-      const over = part.some(({ load }) => load.hasConnections)
-        ? `, ${connections} connections`
-        : "";
+      const over = part.some(({ load }) => load.hasConnections) ? `, ${connections} connections` : "";
       console.log(`\n${build}${over}, ${options.records} records`);
       console.log("Times are the server's processor time for one operation, unless said.\n");
       console.log(goalTable(lines, part, options.bindings));
@@ -99,14 +79,7 @@ export function printGoals(
     measured
       .filter((it) => it.load === load && (hidesPeers !== true || it.side.build !== undefined))
       .map(({ connections, samples, side }) => ({
-        ...figure(
-          title,
-          labelOf(side, options),
-          samples.map(metric.of),
-          "-",
-          metric.unit,
-          metric.better,
-        ),
+        ...figure(title, labelOf(side, options), samples.map(metric.of), "-", metric.unit, metric.better),
         params: load.hasConnections ? { connections } : {},
       })),
   );

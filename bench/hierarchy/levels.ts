@@ -63,18 +63,14 @@ function cycle<T>(count: number, make: (index: number) => T): () => T {
 
 function getCases({ engine, txn, ctx, context, stream }: Stack, keys: number): RoundCase[] {
   const next = seededU32();
-  const groups = Array.from({ length: FRAMES }, () =>
-    Array.from({ length: GROUP }, () => next() % keys),
-  );
+  const groups = Array.from({ length: FRAMES }, () => Array.from({ length: GROUP }, () => next() % keys));
   const group = cycle(FRAMES, (i) => (groups[i] as number[]).map(encodedKey));
   const stored = cycle(FRAMES, (i) =>
     (groups[i] as number[]).map((key) => dataKey(keyAppendTs(encodedKey(key), COMMIT_TS))),
   );
   const version = fromBigInt(1000n);
   const kvGets = cycle(FRAMES, (i) =>
-    frameOf(
-      (groups[i] as number[]).map((key) => ({ Get: { context, key: userKey(key), version } })),
-    ),
+    frameOf((groups[i] as number[]).map((key) => ({ Get: { context, key: userKey(key), version } }))),
   );
   const rawGets = cycle(FRAMES, (i) =>
     frameOf((groups[i] as number[]).map((key) => ({ RawGet: { context, key: userKey(key) } }))),
@@ -207,13 +203,9 @@ const RULES_MANAGER = new ConcurrencyManager(0n);
 function txnCases(stack: Stack, keys: number): RoundCase[] {
   const transactions = new Transactions(keys);
   const { txn, ctx, context, stream } = stack;
-  const all = async (
-    commit: (index: number, startTs: bigint, commitTs: bigint) => Promise<void>,
-  ) => {
+  const all = async (commit: (index: number, startTs: bigint, commitTs: bigint) => Promise<void>) => {
     const group = transactions.group();
-    await Promise.all(
-      group.map(({ index, startTs, commitTs }) => commit(index, startTs, commitTs)),
-    );
+    await Promise.all(group.map(({ index, startTs, commitTs }) => commit(index, startTs, commitTs)));
   };
   const run = async <K extends "prewrite" | "commit">(request: RequestOf<K>): Promise<void> => {
     const reply = await txn.run<K>(ctx, request, newDetails());
@@ -295,8 +287,7 @@ export async function run(context: BenchContext): Promise<Report[]> {
   await stack.close();
   shares("get", gets);
   shares("1-key transaction", txns);
-  const of = (series: string): number =>
-    (gets.find((report) => report.series === series) as Report).median;
+  const of = (series: string): number => (gets.find((report) => report.series === series) as Report).median;
   const ratio = of("gRPC RawGet") / of("gRPC");
   console.log(`snapshot get over BatchCommands: ${ratio.toFixed(2)} of RawGet, client included`);
   return [...gets, ...txns];

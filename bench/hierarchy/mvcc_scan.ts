@@ -8,14 +8,7 @@
 import { concatBytes, EMPTY_BYTES, utf8 } from "../../src/base/index.js";
 import { loadKernels } from "../../src/base/kernel/index.js";
 import type { Engine, Snapshot } from "../../src/engine/index.js";
-import {
-  dataKey,
-  encodeU64,
-  encodeWrite,
-  keyAppendTs,
-  keyFromRaw,
-  newWrite,
-} from "../../src/format/codec/index.js";
+import { dataKey, encodeU64, encodeWrite, keyAppendTs, keyFromRaw, newWrite } from "../../src/format/codec/index.js";
 import {
   type OpenVersionScan,
   openKernelScan,
@@ -56,8 +49,7 @@ const openers = {
   kernel: openKernelScan(loadKernels(), openVersionScan),
 } as const;
 
-const encodedKey = (i: number): Uint8Array =>
-  keyFromRaw(utf8(`user${String(i).padStart(12, "0")}`));
+const encodedKey = (i: number): Uint8Array => keyFromRaw(utf8(`user${String(i).padStart(12, "0")}`));
 
 async function load(engine: Engine, keys: number, versions: number): Promise<void> {
   const next = seededU32();
@@ -65,9 +57,7 @@ async function load(engine: Engine, keys: number, versions: number): Promise<voi
   for (let i = 0; i < keys; i++) {
     for (let v = 1; v <= versions; v++) {
       const startTs = TS + BigInt(10 * v);
-      const record = encodeWrite(
-        newWrite({ type: 0x50, startTs, shortValue: randomBytes(next, VALUE_BYTES) }),
-      );
+      const record = encodeWrite(newWrite({ type: 0x50, startTs, shortValue: randomBytes(next, VALUE_BYTES) }));
       batch.put("write", dataKey(keyAppendTs(encodedKey(i), startTs + 5n)), record);
     }
     if (batch.count < BATCH_RECORDS) continue;
@@ -79,12 +69,7 @@ async function load(engine: Engine, keys: number, versions: number): Promise<voi
 }
 
 /** Scans `rows` rows from key `first` on; returns keys, values and commit timestamps. */
-function scanOnce(
-  take: () => Snapshot,
-  open: OpenVersionScan,
-  first: number,
-  rows: number,
-): Uint8Array[] {
+function scanOnce(take: () => Snapshot, open: OpenVersionScan, first: number, rows: number): Uint8Array[] {
   const snapshot = new BoundedSnapshot(WHOLE_REGION, take(), 0n);
   const range = { lower: encodedKey(first), upper: EMPTY_BYTES, reverse: false };
   const options = { ...range, limit: rows, keyOnly: false, sampleStep: 0 };
@@ -123,11 +108,7 @@ function casesOf(engine: Engine, keys: number, rows: number): RoundCase[] {
   }));
 }
 
-async function measured(
-  context: BenchContext,
-  engine: Engine,
-  versions: number,
-): Promise<Report[]> {
+async function measured(context: BenchContext, engine: Engine, versions: number): Promise<Report[]> {
   const keys = Math.floor((context.mode === "smoke" ? SMOKE_ENTRIES : ENTRIES) / versions);
   await load(engine, keys, versions);
   const reports: Report[] = [];

@@ -66,8 +66,7 @@ const WORKLOADS: Readonly<Record<string, Workload>> = {
     put: (client, i) => client.transaction(async (txn) => txn.put(keyOf(i), VALUE)),
     reads: {
       get: (client, i) => client.transaction((txn) => txn.get(keyOf(i))),
-      [`scan of ${SCAN_ROWS} rows`]: (client, i) =>
-        client.transaction((txn) => drain(txn.scan(rangeAt(i)))),
+      [`scan of ${SCAN_ROWS} rows`]: (client, i) => client.transaction((txn) => drain(txn.scan(rangeAt(i)))),
     },
   },
 };
@@ -108,12 +107,7 @@ async function fill({ client }: Side, put: Operation): Promise<void> {
 }
 
 /** Returns the server's microseconds of processor time for one operation. */
-async function costOf(
-  { client, pid }: Side,
-  operation: Operation,
-  workers: number,
-  ms: number,
-): Promise<number> {
+async function costOf({ client, pid }: Side, operation: Operation, workers: number, ms: number): Promise<number> {
   const before = usageOf(pid).cpuUs;
   const count = await repeat((index) => operation(client, index), workers, ms);
   return (usageOf(pid).cpuUs - before) / count;
@@ -131,8 +125,7 @@ async function compare(
   // V8 compiles the hot code during this round, so it does not count.
   for (const side of sides) await costOf(side, operation, workers, 2 * ms);
   for (let round = 0; round < rounds; round++) {
-    for (const [i, side] of sides.entries())
-      costs[i]?.push(await costOf(side, operation, workers, ms));
+    for (const [i, side] of sides.entries()) costs[i]?.push(await costOf(side, operation, workers, ms));
   }
   return sides.map(({ series }, i) => figure(name, series, costs[i] ?? [], "-", "us/op", "lower"));
 }
@@ -147,15 +140,7 @@ export async function run(context: BenchContext): Promise<Report[]> {
         reports.push(...(await compare(context, sides, `server, ${kind} ${name}`, operation)));
       }
       if (batch === undefined) return;
-      reports.push(
-        ...(await compare(
-          context,
-          sides,
-          `server, ${kind} batch of ${BATCH_KEYS}`,
-          batch,
-          BATCH_WORKERS,
-        )),
-      );
+      reports.push(...(await compare(context, sides, `server, ${kind} batch of ${BATCH_KEYS}`, batch, BATCH_WORKERS)));
     });
   }
   return reports;

@@ -24,13 +24,7 @@ import {
   mvccPoint,
   mvccScan,
 } from "../../src/base/kernel/index.js";
-import {
-  encodeLock,
-  encodeWrite,
-  keyFromRaw,
-  newLock,
-  newWrite,
-} from "../../src/format/codec/index.js";
+import { encodeLock, encodeWrite, keyFromRaw, newLock, newWrite } from "../../src/format/codec/index.js";
 import {
   type BlockEntry,
   lockEntry,
@@ -40,14 +34,7 @@ import {
   setParam,
   writeEntry,
 } from "../../test/support/txn/mvcc_blocks.js";
-import {
-  type BenchContext,
-  measureSync,
-  type Report,
-  randomBytes,
-  type SyncCase,
-  seededU32,
-} from "../harness.js";
+import { type BenchContext, measureSync, type Report, randomBytes, type SyncCase, seededU32 } from "../harness.js";
 import { bothSides } from "./support.js";
 
 const MEMORY_BYTES = 16 << 20;

@@ -14,8 +14,7 @@ function encodeWork(items: number): KernelWork {
     value: randomBytes(next, 100),
     commitTs: 0n,
   }));
-  const encode = (kernels: Kernels, rows: number): Uint8Array =>
-    pairsEncode(kernels, rows, items) as Uint8Array;
+  const encode = (kernels: Kernels, rows: number): Uint8Array => pairsEncode(kernels, rows, items) as Uint8Array;
   return {
     place(kernels) {
       const { input, u8 } = kernels.arena;

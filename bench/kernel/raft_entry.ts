@@ -11,13 +11,7 @@ import {
   SLICE_BYTES,
 } from "../../src/base/kernel/index.js";
 import { eraftpb } from "../../src/format/pb/index.js";
-import {
-  entryBytes,
-  entryField,
-  type PlainEntry,
-  placeEntries,
-  placeSlices,
-} from "../../test/support/raft/tables.js";
+import { entryBytes, entryField, type PlainEntry, placeEntries, placeSlices } from "../../test/support/raft/tables.js";
 import { type BenchContext, type Report, randomBytes, seededU32 } from "../harness.js";
 import { benchKernel, type KernelWork } from "./support.js";
 

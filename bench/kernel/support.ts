@@ -37,11 +37,7 @@ export function bothSides(memoryBytes: number): Kernels[] {
   return [loadKernels({ backend: TWINS, memoryBytes }), loadKernels({ memoryBytes })];
 }
 
-function* cases(
-  name: string,
-  work: (items: number) => KernelWork,
-  sizes: readonly number[],
-): Generator<SyncCase> {
+function* cases(name: string, work: (items: number) => KernelWork, sizes: readonly number[]): Generator<SyncCase> {
   const loaded = bothSides(MEMORY_BYTES);
   for (const items of sizes) {
     const { place, copied, plain } = work(items);

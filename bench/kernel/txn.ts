@@ -3,13 +3,7 @@ import { utf8 } from "../../src/base/index.js";
 import { loadKernels } from "../../src/base/kernel/index.js";
 import { openMemoryEngine, type Snapshot } from "../../src/engine/index.js";
 import { kvrpcpb } from "../../src/format/pb/index.js";
-import {
-  batchOf,
-  byKernels,
-  byRules,
-  contextOn,
-  type Message,
-} from "../../test/support/txn/both_ways.js";
+import { batchOf, byKernels, byRules, contextOn, type Message } from "../../test/support/txn/both_ways.js";
 import { type BenchContext, measureSync, type Report, type SyncCase } from "../harness.js";
 
 const VALUE = new Uint8Array(100);
@@ -47,9 +41,7 @@ export async function run(context: BenchContext): Promise<Report[]> {
   const cases: SyncCase[] = [];
   for (const items of [1, 256]) {
     const engine = openMemoryEngine(console.error);
-    const keys = Array.from({ length: items }, (_, i) =>
-      utf8(`user${String(i).padStart(12, "0")}`),
-    );
+    const keys = Array.from({ length: items }, (_, i) => utf8(`user${String(i).padStart(12, "0")}`));
     const commit = kvrpcpb.CommitRequest.encode({
       keys,
       startVersion: 20,

@@ -1,11 +1,6 @@
 /** write_batch: raw puts, keys of 16 bytes, values of 100 bytes. */
 
-import {
-  type Kernels,
-  WRITE_BATCH_PUT,
-  WRITE_ROW_BYTES,
-  writeBatchBuild,
-} from "../../src/base/kernel/index.js";
+import { type Kernels, WRITE_BATCH_PUT, WRITE_ROW_BYTES, writeBatchBuild } from "../../src/base/kernel/index.js";
 import { WriteBatchBuilder } from "../../src/engine/index.js";
 import { setWriteRow } from "../../test/support/kernel_tables.js";
 import { type BenchContext, type Report, randomBytes, seededU32 } from "../harness.js";

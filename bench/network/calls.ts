@@ -77,9 +77,7 @@ const TABLES: Readonly<Record<string, Table>> = {
   far: {
     own: { [`${servers.ROUND_TRIP_MS} ms away`]: servers.farServer },
     rows: [
-      ...(["get", "put", "increment", "swap", "scan", "add"] as const).map(
-        (call): Row => [call, 1, { [TRIP]: 1.5 }],
-      ),
+      ...(["get", "put", "increment", "swap", "scan", "add"] as const).map((call): Row => [call, 1, { [TRIP]: 1.5 }]),
       ["transaction", 1, { [TRIP]: 2.5 }],
     ],
   },
@@ -122,16 +120,9 @@ function play({ program }: Series, round: Round): Promise<Figures> {
   return program.ask(JSON.stringify(round));
 }
 
-async function measureRow(
-  [call, atOnce]: Row,
-  all: readonly Series[],
-  size: Size,
-): Promise<Cell[]> {
-  const serverUs = ({ pids }: Series): number =>
-    pids.reduce<number>((sum, pid) => sum + servers.treeUs(pid), 0);
-  const cells = all.map(
-    (series): Cell => ({ series, values: [], usage: { count: 0, programUs: 0, serverUs: 0 } }),
-  );
+async function measureRow([call, atOnce]: Row, all: readonly Series[], size: Size): Promise<Cell[]> {
+  const serverUs = ({ pids }: Series): number => pids.reduce<number>((sum, pid) => sum + servers.treeUs(pid), 0);
+  const cells = all.map((series): Cell => ({ series, values: [], usage: { count: 0, programUs: 0, serverUs: 0 } }));
   for (const series of all) await play(series, { call, atOnce, ms: size.warmMs });
   for (let round = 0; round < size.rounds; round++) {
     for (const { series, usage, values } of round % 2 === 0 ? cells : cells.toReversed()) {
@@ -168,8 +159,7 @@ function verdictsOf([, atOnce, goals = {}]: Row, cells: readonly Cell[]): string
 /** Prints a line of the table, and returns its figures. */
 function report(table: string, row: Row, cells: readonly Cell[]): Report[] {
   const [call, atOnce] = row;
-  const [unit, better] =
-    atOnce === 1 ? (["us", "lower"] as const) : (["calls/s", "higher"] as const);
+  const [unit, better] = atOnce === 1 ? (["us", "lower"] as const) : (["calls/s", "higher"] as const);
   const name = `${table}: ${call}, ${atOnce} at a time`;
   const texts = cells.map(({ usage: { count, programUs, serverUs }, values }) => {
     const costs = [programUs, serverUs].map((us) => Math.round(us / count)).join(" + ");
@@ -187,10 +177,7 @@ async function measureTable(name: string, context: BenchContext, size: Size): Pr
     ...builds.flatMap((build, i) =>
       Object.entries(own).map(
         ([series, start]) =>
-          [
-            i === 0 ? series : `${series} of ${basename(build)}`,
-            () => start({ build, binding }),
-          ] as const,
+          [i === 0 ? series : `${series} of ${basename(build)}`, () => start({ build, binding })] as const,
       ),
     ),
     ...(hasPeers ? Object.entries(peers) : []),
@@ -205,8 +192,7 @@ async function measureTable(name: string, context: BenchContext, size: Size): Pr
       all.push(await startSeries(series, served, size.pairs, stops));
     }
     if (all.length === 0) return [];
-    for (const series of warmsLong ? all : [])
-      await play(series, { call: "put", atOnce: 1, ms: 10 * size.warmMs });
+    for (const series of warmsLong ? all : []) await play(series, { call: "put", atOnce: 1, ms: 10 * size.warmMs });
     console.log(`\n| | ${all.map((series) => series.name).join(" | ")} | goals |`);
     const reports: Report[] = [];
     for (const row of rows) reports.push(...report(name, row, await measureRow(row, all, size)));

@@ -21,11 +21,7 @@ const SIZES = {
 const STAGES = ["first", "second", "third"];
 
 /** The program prints its processor time when it has opened and read, and after the calls that each line asks for. */
-function start(
-  build: string,
-  dir: string,
-  call: string,
-): { child: Child; end(): Promise<unknown> } {
+function start(build: string, dir: string, call: string): { child: Child; end(): Promise<unknown> } {
   const program = `import { createInterface } from "node:readline";
     let last = process.cpuUsage();
     const tell = () => {
@@ -73,9 +69,7 @@ export async function run({ flags = {}, mode }: BenchContext): Promise<Report[]>
       }
       const count = calls * turns;
       for (const { build, us } of sides)
-        reports.push(
-          figure(`${name}: the ${stage} ${count}`, build, [us / count], "-", "us", "lower"),
-        );
+        reports.push(figure(`${name}: the ${stage} ${count}`, build, [us / count], "-", "us", "lower"));
     }
     for (const side of sides) await side.end();
   }
@@ -89,8 +83,5 @@ export async function run({ flags = {}, mode }: BenchContext): Promise<Report[]>
       await end();
     }
   }
-  return [
-    ...reports,
-    ...sides.map(({ build, ms }) => figure("import, open, get", build, ms, "-", "ms", "lower")),
-  ];
+  return [...reports, ...sides.map(({ build, ms }) => figure("import, open, get", build, ms, "-", "ms", "lower"))];
 }

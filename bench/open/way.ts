@@ -44,9 +44,7 @@ export const ROWS: Readonly<Record<string, Row>> = {
 function callsIn(folder: string): Tally {
   const calls = new Tally();
   for (const file of readdirSync(folder)) {
-    const scripts: Profiler.ScriptCoverage[] = JSON.parse(
-      readFileSync(join(folder, file), "utf8"),
-    ).result;
+    const scripts: Profiler.ScriptCoverage[] = JSON.parse(readFileSync(join(folder, file), "utf8")).result;
     for (const { functions, url } of scripts.filter(({ url }) => !url.endsWith("base/assert.js"))) {
       for (const {
         ranges: [whole],
@@ -59,8 +57,7 @@ function callsIn(folder: string): Tally {
 
 async function countsOf({ call, connect }: Row, times: number): Promise<Tally> {
   const counted = { NODE_V8_COVERAGE: tmpDir("coverage") };
-  const server =
-    connect && (await startRutile({ env: counted, config: 'engine.binding = "rocksdb"' }));
+  const server = connect && (await startRutile({ env: counted, config: 'engine.binding = "rocksdb"' }));
   const start = server
     ? `${connect}("${server.ready.pd}")`
     : `open(${JSON.stringify(tmpDir("way"))}, { config: { "engine.binding": "rocksdb" } })`;
@@ -96,9 +93,7 @@ export async function run({ flags = {}, mode }: BenchContext): Promise<Report[]>
       functions: passed.length,
     };
     for (const [what, count] of Object.entries(counts))
-      reports.push(
-        figure(`${name}: ${what}`, "npm binding", [Math.round(count)], "-", "each", "lower"),
-      );
+      reports.push(figure(`${name}: ${what}`, "npm binding", [Math.round(count)], "-", "each", "lower"));
   }
   return reports;
 }

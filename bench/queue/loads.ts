@@ -16,11 +16,7 @@ function cpuUs({ pid }: Side): number {
   return system + user + (pid === undefined ? 0 : usageOf(pid).cpuUs);
 }
 
-export async function costOf(
-  side: Side,
-  jobs: number,
-  load: () => Promise<unknown>,
-): Promise<Cost> {
+export async function costOf(side: Side, jobs: number, load: () => Promise<unknown>): Promise<Cost> {
   const [beganUs, beganMs] = [cpuUs(side), performance.now()];
   await load();
   return {
@@ -54,12 +50,7 @@ export function startWorkers(side: Side, length: number, concurrency: number) {
 }
 
 /** Runs the jobs that wait. The time counts from the first of them, so it leaves out connecting. */
-export async function drain(
-  side: Side,
-  jobs: number,
-  length: number,
-  concurrency: number,
-): Promise<Cost> {
+export async function drain(side: Side, jobs: number, length: number, concurrency: number): Promise<Cost> {
   const workers = startWorkers(side, length, concurrency);
   const ran = workers.ran(jobs);
   await workers.first;
@@ -75,8 +66,7 @@ export async function paired<S extends Side & { readonly params?: Report["params
 ): Promise<Report[]> {
   const all = sides.map((side) => ({ side, costs: [] as Cost[] }));
   for (let round = 0; round <= rounds; round++) {
-    for (const { costs, side } of round % 2 === 0 ? all : all.toReversed())
-      costs.push(await measure(side));
+    for (const { costs, side } of round % 2 === 0 ? all : all.toReversed()) costs.push(await measure(side));
   }
   return all.flatMap(({ costs, side: { params = {}, series } }): Report[] => {
     const figures = (field: keyof Cost) => {

@@ -37,15 +37,11 @@ export async function run({ flags, mode }: BenchContext): Promise<Report[]> {
       const jobs = atOnce === 1 ? many / 10 : many;
       if (atOnce !== 8)
         reports.push(
-          ...(await paired(`add, ${atOnce} at a time`, sides, rounds, (side) =>
-            adding(side, jobs, atOnce),
-          )),
+          ...(await paired(`add, ${atOnce} at a time`, sides, rounds, (side) => adding(side, jobs, atOnce))),
         );
       // One worker and eight take turns too.
       const counts = atOnce === 64 ? [1] : [1, CLIENTS];
-      const teams = counts.flatMap((workers) =>
-        sides.map((side) => ({ params: { workers }, ...side })),
-      );
+      const teams = counts.flatMap((workers) => sides.map((side) => ({ params: { workers }, ...side })));
       const figures = await paired(`run, concurrency ${atOnce}`, teams, rounds, async (team) => {
         await fill(team, many);
         return drain(team, many, team.params.workers, atOnce);

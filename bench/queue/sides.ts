@@ -58,32 +58,14 @@ interface BullMq {
 
 /** Starts a Redis that syncs every write. Returns no side if it or BullMQ is missing. */
 export async function bullSides(): Promise<Side[]> {
-  if (
-    !existsSync(`${PEERS}node_modules/bullmq`) ||
-    spawnSync("redis-server", ["--version"]).error
-  ) {
+  if (!existsSync(`${PEERS}node_modules/bullmq`) || spawnSync("redis-server", ["--version"]).error) {
     console.log(`SKIP BullMQ, needs redis-server and npm install --prefix ${PEERS}`);
     return [];
   }
   const { Queue, Worker } = createRequire(PEERS)("bullmq") as BullMq;
   const connection = { host: "127.0.0.1", port: await freePort() };
-  const place = [
-    "--bind",
-    connection.host,
-    "--port",
-    `${connection.port}`,
-    "--dir",
-    tmpDir("redis"),
-  ];
-  const redis = spawn("redis-server", [
-    ...place,
-    "--appendonly",
-    "yes",
-    "--appendfsync",
-    "always",
-    "--save",
-    "",
-  ]);
+  const place = ["--bind", connection.host, "--port", `${connection.port}`, "--dir", tmpDir("redis")];
+  const redis = spawn("redis-server", [...place, "--appendonly", "yes", "--appendfsync", "always", "--save", ""]);
   process.once("exit", () => redis.kill());
   let log = "";
   redis.stdout.on("data", (chunk) => {

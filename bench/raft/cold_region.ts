@@ -26,11 +26,7 @@ const REAL: Shape = { regions: 10_000, turns: 3000, rounds: 3 };
 const SMOKE: Shape = { regions: 50, turns: 40, rounds: 1 };
 
 /** Puts at the fixed rate; returns the 99th percentile of the probe, us. */
-async function probe(
-  stores: BenchStores,
-  { regions, turns }: Shape,
-  hot: boolean,
-): Promise<number> {
+async function probe(stores: BenchStores, { regions, turns }: Shape, hot: boolean): Promise<number> {
   const cold = regions >> 1;
   const latenciesUs: number[] = [];
   let next = 0;
@@ -84,9 +80,7 @@ export async function run({ mode }: BenchContext): Promise<Report[]> {
   }
   const ratios = hot.map((value, round) => value / (even[round] as number));
   const shown = ratios.map((ratio) => ratio.toFixed(2)).join(" ");
-  console.log(
-    `${NAME}: p99 beside a hot one ${medianOf(ratios).toFixed(2)} of even load (${shown})`,
-  );
+  console.log(`${NAME}: p99 beside a hot one ${medianOf(ratios).toFixed(2)} of even load (${shown})`);
   return [
     figure(NAME, "load spread evenly", even, "-", "us, p99", "lower"),
     figure(NAME, "one hot region", hot, "-", "us, p99", "lower"),

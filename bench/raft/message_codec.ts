@@ -8,11 +8,7 @@
 import { concatBytes, utf8 } from "../../src/base/index.js";
 import { loadKernels } from "../../src/base/kernel/index.js";
 import { tikvpb } from "../../src/format/pb/index.js";
-import {
-  type DecodedFrame,
-  MessageCodec,
-  type RaftMessage,
-} from "../../src/store/raftstore/index.js";
+import { type DecodedFrame, MessageCodec, type RaftMessage } from "../../src/store/raftstore/index.js";
 import { appendTo, showMessage } from "../../test/support/raft/messages.js";
 import { decodeFramePlain, raftMessageToWire } from "../../test/support/raft/wire.js";
 import { type BenchContext, measureSync, type Report, type SyncCase } from "../harness.js";
@@ -28,9 +24,7 @@ interface Codec {
 }
 
 const PROTOBUFJS: Codec = {
-  encode: (messages) => [
-    tikvpb.BatchRaftMessage.encode({ msgs: messages.map(raftMessageToWire) }).finish(),
-  ],
+  encode: (messages) => [tikvpb.BatchRaftMessage.encode({ msgs: messages.map(raftMessageToWire) }).finish()],
   decode: (frames) => frames.map(decodeFramePlain),
 };
 
@@ -54,8 +48,7 @@ function answerOf(region: number): RaftMessage {
 
 const KINDS = {
   append: (region: number): RaftMessage => appendTo(region, 1_000_000, 1, ENTRY_BYTES),
-  "append, 16 entries": (region: number): RaftMessage =>
-    appendTo(region, 1_000_000, 16, ENTRY_BYTES),
+  "append, 16 entries": (region: number): RaftMessage => appendTo(region, 1_000_000, 16, ENTRY_BYTES),
   "append, 2 kB": (region: number): RaftMessage => appendTo(region, 1_000_000, 1, 2000),
   "append, 16 kB": (region: number): RaftMessage => appendTo(region, 1_000_000, 1, 16_000),
   heartbeat: answerOf,

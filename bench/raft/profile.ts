@@ -3,10 +3,7 @@ import { type Profiler, Session } from "node:inspector";
 
 /** Parts and the files that belong to them; the first pattern that matches decides. */
 const PARTS: readonly (readonly [part: string, pattern: RegExp])[] = [
-  [
-    "codec",
-    /\/src\/store\/raftstore\/(wire\/|log\/cmd_)|\/src\/format\/pb\/|\/build\/pb\/|protobufjs/,
-  ],
+  ["codec", /\/src\/store\/raftstore\/(wire\/|log\/cmd_)|\/src\/format\/pb\/|\/build\/pb\/|protobufjs/],
   ["kernel", /^wasm:|\/src\/base\/kernel\//],
   ["raft", /\/src\/store\/raft\//],
   ["engine", /\/src\/engine\/|koffi/],
@@ -23,13 +20,7 @@ const META: Readonly<Record<string, string>> = {
 };
 
 /** The names of all parts, for tables. */
-export const PART_NAMES: readonly string[] = [
-  ...PARTS.map(([part]) => part),
-  "gc",
-  "native",
-  "other",
-  "idle",
-];
+export const PART_NAMES: readonly string[] = [...PARTS.map(([part]) => part), "gc", "native", "other", "idle"];
 
 /** Returns the part of a frame; undefined for built-in functions, which count for their caller. */
 function partOf({ functionName, url }: Profiler.ProfileNode["callFrame"]): string | undefined {

@@ -135,9 +135,7 @@ function reportsOf(options: StoresOptions, column: number, measured: Measured): 
     figure("propose: cpu", "us a put", "lower", measured.cpuPerPut),
     figure("propose: syncs", "a put", "lower", measured.syncsPerPut),
     figure("propose: messages", "a put", "lower", measured.messagesPerPut),
-    ...PART_NAMES.map((part) =>
-      figure(`propose: share of ${part}`, "%", "lower", 100 * (parts.get(part) ?? 0)),
-    ),
+    ...PART_NAMES.map((part) => figure(`propose: share of ${part}`, "%", "lower", 100 * (parts.get(part) ?? 0))),
   ];
 }
 

@@ -9,12 +9,7 @@ import { EMPTY_BYTES, NULL_LOGGER, NULL_METRICS, Prng, utf8 } from "../../src/ba
 import { type Kernels, loadKernels } from "../../src/base/kernel/index.js";
 import { realTimers } from "../../src/base/timers/index.js";
 import { type Engine, openEngine, WriteBatchBuilder } from "../../src/engine/index.js";
-import {
-  applyStateKey,
-  dataKey,
-  raftStateKey,
-  regionStateKey,
-} from "../../src/format/codec/index.js";
+import { applyStateKey, dataKey, raftStateKey, regionStateKey } from "../../src/format/codec/index.js";
 import type { Region } from "../../src/format/region/index.js";
 import {
   enginePort,
@@ -65,9 +60,7 @@ export interface BenchStore {
  * Returns the start key of region `index`; empty for the first region and for the end of the last.
  */
 function boundary(index: number, regions: number): Uint8Array {
-  return index === 0 || index === regions
-    ? EMPTY_BYTES
-    : utf8(`r${String(index).padStart(5, "0")}`);
+  return index === 0 || index === regions ? EMPTY_BYTES : utf8(`r${String(index).padStart(5, "0")}`);
 }
 
 /** Returns a key in region `index`. */
@@ -118,12 +111,7 @@ class LoopbackTransport implements Transport {
   flush(): void {
     if (this._messages.length === 0) return;
     this.messages += this._messages.length;
-    const frames = this.codec.encodeFrames(
-      this._messages,
-      this.targets,
-      this.storeCount,
-      FRAME_LIMITS,
-    );
+    const frames = this.codec.encodeFrames(this._messages, this.targets, this.storeCount, FRAME_LIMITS);
     this._messages = [];
     this.targets = [];
     this.frames += frames.length;
@@ -213,8 +201,7 @@ export class BenchStores {
   private async findLeaders(): Promise<void> {
     this.leaders.length = 0;
     for (let index = 0; index < this.options.regions; index++) {
-      const serving = (): BenchStore | undefined =>
-        this.all.find(({ store }) => serves(peerOf(store, index)));
+      const serving = (): BenchStore | undefined => this.all.find(({ store }) => serves(peerOf(store, index)));
       this.leaders.push(await eventually(`a leader of region ${index}`, serving));
     }
   }

@@ -11,18 +11,13 @@ import { PROCESSES, play } from "./support/shoppers.js";
 
 const LEVELS = ["snapshot", "serializable"] as const;
 
-async function measure(
-  all: readonly Series[],
-  widths: readonly number[],
-  context: BenchContext,
-): Promise<Report[]> {
+async function measure(all: readonly Series[], widths: readonly number[], context: BenchContext): Promise<Report[]> {
   const { flags = {} } = context;
   const isSmoke = context.mode === "smoke";
   const ms = isSmoke ? 0 : 1000 * positive("seconds", flags.seconds ?? 3);
   const rounds = positive("rounds", flags.rounds ?? (isSmoke ? 1 : 2));
   // The load itself is too slow to make the 10,000 calls that V8 needs to compile a path.
-  for (const { programs } of all)
-    await play(programs, { load: "uncontended", mode: "default", callers: 32, ms });
+  for (const { programs } of all) await play(programs, { load: "uncontended", mode: "default", callers: 32, ms });
   const reports: Report[] = [];
   for (const mode of LEVELS)
     for (const callers of widths) {
@@ -36,16 +31,11 @@ export function run(context: BenchContext): Promise<Report[]> {
   const { flags = {}, mode } = context;
   const { builds, hasPeers } = goalOptions(context);
   const binding = BINDINGS[(flags.binding ?? "npm") as Binding];
-  const widths = (flags.clients ?? (mode === "smoke" ? "4" : "32,8"))
-    .split(",")
-    .map((it) => positive("clients", it));
+  const widths = (flags.clients ?? (mode === "smoke" ? "4" : "32,8")).split(",").map((it) => positive("clients", it));
   // A session for each caller, since a function keeps its own while it awaits, and one for the price.
   const sessions = Math.ceil(Math.max(...widths) / PROCESSES) + 1;
   const own = builds.map(
-    (build): Start => [
-      builds.length > 1 ? basename(build) : "server",
-      () => servers.server({ build, binding }),
-    ],
+    (build): Start => [builds.length > 1 ? basename(build) : "server", () => servers.server({ build, binding })],
   );
   return withSeries(
     hasPeers && mode !== "smoke" ? [["postgres", servers.postgres], ...own] : own,

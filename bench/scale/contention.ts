@@ -33,9 +33,7 @@ async function measure(
   const { flags = {} } = context;
   const isSmoke = context.mode === "smoke";
   const ms = isSmoke ? 0 : 1000 * positive("seconds", flags.seconds ?? 3);
-  const widths = (flags.clients ?? (isSmoke ? "4" : "32,256,1"))
-    .split(",")
-    .map((it) => positive("clients", it));
+  const widths = (flags.clients ?? (isSmoke ? "4" : "32,256,1")).split(",").map((it) => positive("clients", it));
   const loads = Object.keys(LOADS) as (keyof typeof LOADS)[];
   const rounds = positive("rounds", flags.rounds ?? 1);
   for (const { programs, served } of all) {
@@ -46,14 +44,7 @@ async function measure(
   const reports: Report[] = [];
   for (const load of loads)
     for (const callers of widths)
-      reports.push(
-        ...(await alternate(
-          all,
-          `${load}, ${callers} at a time`,
-          { load, mode, callers, ms },
-          rounds,
-        )),
-      );
+      reports.push(...(await alternate(all, `${load}, ${callers} at a time`, { load, mode, callers, ms }, rounds)));
   return reports;
 }
 
@@ -67,14 +58,9 @@ export async function run(context: BenchContext): Promise<Report[]> {
     const column = COLUMNS[name] as Column;
     const own = name === "postgres" ? builds.slice(0, 1) : builds;
     const starts = own.map(
-      (build): Start => [
-        own.length > 1 ? `${name} ${basename(build)}` : name,
-        () => column.start({ build, binding }),
-      ],
+      (build): Start => [own.length > 1 ? `${name} ${basename(build)}` : name, () => column.start({ build, binding })],
     );
-    reports.push(
-      ...(await withSeries(starts, { rowsMax }, (all) => measure(all, column, context))),
-    );
+    reports.push(...(await withSeries(starts, { rowsMax }, (all) => measure(all, column, context))));
   }
   return reports;
 }

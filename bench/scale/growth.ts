@@ -64,14 +64,7 @@ class Steps {
 
   noteMemory(when: string, { stores }: JoinedCluster): void {
     this.add(
-      figure(
-        `most memory of a host, ${when}`,
-        this.series,
-        [Math.max(...stores.map(peakMib))],
-        "-",
-        "MiB",
-        "lower",
-      ),
+      figure(`most memory of a host, ${when}`, this.series, [Math.max(...stores.map(peakMib))], "-", "MiB", "lower"),
     );
   }
 
@@ -81,18 +74,12 @@ class Steps {
   }
 }
 
-async function grow(
-  steps: Steps,
-  db: Pick<Table, "batchPut" | "get">,
-  records: number,
-  ms: number,
-): Promise<void> {
+async function grow(steps: Steps, db: Pick<Table, "batchPut" | "get">, records: number, ms: number): Promise<void> {
   let next = 0;
   const loadTo = async (end: number): Promise<number> => {
     const first = next;
     await timesOf(LOADERS, 0, async () => {
-      while (next < end)
-        await db.batchPut(Array.from({ length: BATCH_RECORDS }, () => indexed(next++)).flat());
+      while (next < end) await db.batchPut(Array.from({ length: BATCH_RECORDS }, () => indexed(next++)).flat());
     });
     return next - first;
   };
@@ -100,8 +87,7 @@ async function grow(
     for (let tenth = 1; tenth <= 10; tenth++)
       await steps.measure(`load, tenth ${tenth}`, () => loadTo((records * tenth) / 10));
   });
-  const get = async (n = randomInt(records)) =>
-    ok((await db.get(keyOf("doc", n)))?.startsWith(`${n} `));
+  const get = async (n = randomInt(records)) => ok((await db.get(keyOf("doc", n)))?.startsWith(`${n} `));
   const calls = {
     "gets, cold": get,
     "gets, warm": get,
@@ -154,12 +140,8 @@ async function withHost<T>(
 }
 
 async function isEven(cluster: JoinedCluster): Promise<boolean> {
-  const voters = (await cluster.regions())
-    .flatMap(({ peers }) => peers)
-    .filter(({ role }) => role === PEER_ROLE.voter);
-  const counts = cluster.stores.map(
-    ({ id }) => voters.filter(({ storeId }) => storeId === id).length,
-  );
+  const voters = (await cluster.regions()).flatMap(({ peers }) => peers).filter(({ role }) => role === PEER_ROLE.voter);
+  const counts = cluster.stores.map(({ id }) => voters.filter(({ storeId }) => storeId === id).length);
   return Math.min(...counts) >= Math.floor(Math.max(...counts) / 2);
 }
 
@@ -185,9 +167,7 @@ async function operate(
     await rm(backup, { recursive: true });
   }
   const mayFail = async () => (await runCtl("--pd", cluster.endpoints.join(), "status")).code === 0;
-  await steps.measure("from one host to three", () =>
-    underLightLoad(db, addTwoHosts(cluster, mayFail)),
-  );
+  await steps.measure("from one host to three", () => underLightLoad(db, addTwoHosts(cluster, mayFail)));
   if (rows.includes("five"))
     await steps.measure("until five hosts are even", () =>
       underLightLoad(

@@ -19,8 +19,7 @@ const NOISE = randomBytes(1 << 22).toString("base64");
 
 const pad = (n: number): string => `${n}`.padStart(10, "0");
 const skewed = (n: number): number => Math.floor(n ** Math.random()) - 1;
-const noise = (bytes: number, at = randomInt(NOISE.length - bytes)): string =>
-  NOISE.slice(at, at + bytes);
+const noise = (bytes: number, at = randomInt(NOISE.length - bytes)): string => NOISE.slice(at, at + bytes);
 
 class Run {
   readonly reports: Report[] = [];
@@ -33,15 +32,10 @@ class Run {
   ) {}
 
   /** Calls `write` for the numbers up to `count`, `size` at a time. */
-  async inBatches(
-    count: number,
-    size: number,
-    write: (numbers: number[]) => Promise<unknown>,
-  ): Promise<void> {
+  async inBatches(count: number, size: number, write: (numbers: number[]) => Promise<unknown>): Promise<void> {
     let next = 0;
     await timesOf(LOADERS, 0, async () => {
-      while (next < count)
-        await write(Array.from({ length: Math.min(size, count - next) }, () => next++));
+      while (next < count) await write(Array.from({ length: Math.min(size, count - next) }, () => next++));
     });
   }
 
@@ -59,11 +53,7 @@ class Run {
   async measure(name: string, call: () => Promise<unknown>, callers = CALLERS): Promise<void> {
     const [pid] = this.served.pids;
     const first = await timesOf(callers, this.ms, call);
-    const [beganMs, beganUs, beganLoopUs] = [
-      performance.now(),
-      servers.treeUs(pid),
-      mainThreadUs(pid),
-    ];
+    const [beganMs, beganUs, beganLoopUs] = [performance.now(), servers.treeUs(pid), mainThreadUs(pid)];
     const times = await timesOf(callers, this.ms, call);
     const cpuUs = servers.treeUs(pid) - beganUs;
     const cost = (what: string, value: number, unit: string): Report =>
@@ -78,12 +68,8 @@ class Run {
       ),
     ];
     if (this.served.target.kind === "rutile")
-      reports.push(
-        cost("event loop", (100 * (mainThreadUs(pid) - beganLoopUs)) / (cpuUs || 1), "%"),
-      );
-    console.log(
-      `${this.series}, ${name}: ${reports.map((it) => `${Math.round(it.median)} ${it.unit}`).join(", ")}`,
-    );
+      reports.push(cost("event loop", (100 * (mainThreadUs(pid) - beganLoopUs)) / (cpuUs || 1), "%"));
+    console.log(`${this.series}, ${name}: ${reports.map((it) => `${Math.round(it.median)} ${it.unit}`).join(", ")}`);
     this.reports.push(...reports);
   }
 }
@@ -122,30 +108,22 @@ const LOADS = {
       key: `state/${pad(n % LISTS)}/${pad(n % rows)}`,
       value: noise(300),
     });
-    const list = (reverse = false) =>
-      run.scan(`state/${pad(randomInt(LISTS))}/`, LIST_ROWS, reverse);
+    const list = (reverse = false) => run.scan(`state/${pad(randomInt(LISTS))}/`, LIST_ROWS, reverse);
     await run.fill(rows, 100, rowOf);
     await run.measure("scan of new rows", list);
     await run.fill(records, 50, rowOf);
     await run.measure("scan of updated rows", list);
     await run.measure("scan of updated rows, in reverse", () => list(true));
-    await run.measure("scan beside updates", () =>
-      randomInt(2) ? list() : run.db.batchPut([rowOf(randomInt(rows))]),
-    );
+    await run.measure("scan beside updates", () => (randomInt(2) ? list() : run.db.batchPut([rowOf(randomInt(rows))])));
   },
 
   async deleted(run: Run, records: number): Promise<void> {
     const step = Math.max(2, Math.ceil(records / 12_000));
     const count = LISTS * LIST_ROWS * step;
-    const keyOf = (n: number): string =>
-      `task/${pad(Math.floor(n / (LIST_ROWS * step)))}/${pad(n)}`;
+    const keyOf = (n: number): string => `task/${pad(Math.floor(n / (LIST_ROWS * step)))}/${pad(n)}`;
     await run.fill(count, 500, (n) => ({ key: keyOf(n), value: noise(100) }));
-    await run.inBatches(count, 500, (numbers) =>
-      run.db.batchDelete(numbers.filter((n) => n % step > 0).map(keyOf)),
-    );
-    await run.measure("scan among deleted rows", () =>
-      run.scan(`task/${pad(randomInt(LISTS))}/`, LIST_ROWS),
-    );
+    await run.inBatches(count, 500, (numbers) => run.db.batchDelete(numbers.filter((n) => n % step > 0).map(keyOf)));
+    await run.measure("scan among deleted rows", () => run.scan(`task/${pad(randomInt(LISTS))}/`, LIST_ROWS));
   },
 
   async events(run: Run, records: number): Promise<void> {

@@ -43,11 +43,8 @@ async function measure(clients: readonly Client[], context: BenchContext): Promi
       rates: [] as number[],
     }));
     for (let round = 0; round < rounds; round++)
-      for (const { rates, size } of teams)
-        rates.push(await rateOf(clients.slice(0, size), 1000 * seconds, write));
-    reports.push(
-      ...teams.map(({ name, rates }) => figure(`${row} of three keys`, name, rates, "-")),
-    );
+      for (const { rates, size } of teams) rates.push(await rateOf(clients.slice(0, size), 1000 * seconds, write));
+    reports.push(...teams.map(({ name, rates }) => figure(`${row} of three keys`, name, rates, "-")));
   }
   return reports;
 }

@@ -7,13 +7,7 @@ import { type BenchContext, hashOf, type Report } from "../harness.js";
 import { keyAt, VERSION_TS, valueAt } from "./support/data.js";
 import { callOnce } from "./support/etcd.js";
 import { figure } from "./support/loads.js";
-import {
-  benchBinding,
-  contextOf,
-  type StoreAddress,
-  type StoreStats,
-  withStore,
-} from "./support/processes.js";
+import { benchBinding, contextOf, type StoreAddress, type StoreStats, withStore } from "./support/processes.js";
 
 const SIZES = [10_000, 100_000, 600_000];
 const SIZES_SMOKE = [2000];

@@ -14,11 +14,7 @@ import { benchBinding } from "./support/processes.js";
 const ALL = { startKey: EMPTY_BYTES, endKey: EMPTY_BYTES };
 const BATCH = 1000;
 
-async function measure(
-  context: BenchContext,
-  series: string,
-  readThreadAfterMs: number,
-): Promise<Report[]> {
+async function measure(context: BenchContext, series: string, readThreadAfterMs: number): Promise<Report[]> {
   const engine = await openDiskEngine(benchBinding(), join(tmpDir("long-reads"), "db"));
   const { ctx, store } = await startFixture({
     engine,

@@ -10,12 +10,7 @@ import { ON_TWINS_ENV } from "../../test/diff/twins/index.js";
 import type { BenchContext, Report } from "../harness.js";
 import type { MultiGet } from "./support/job.js";
 import { figure, keysOf, loadOnce, loadRounds, medianOf, type Series } from "./support/loads.js";
-import {
-  benchBinding,
-  type StoreProcess,
-  startEchoProcess,
-  withStore,
-} from "./support/processes.js";
+import { benchBinding, type StoreProcess, startEchoProcess, withStore } from "./support/processes.js";
 
 const NAME = "RawGet";
 const MILLION = 1_000_000;
@@ -33,11 +28,7 @@ const gets = (series: string, perMessage: number, window: number): Series => ({
 const BATCH_128 = gets("128 a message", 128, 4);
 
 /** Alternates between multi-gets and the load; reports both and their ratio. */
-async function againstMultiGet(
-  context: BenchContext,
-  series: Series,
-  store: StoreProcess,
-): Promise<Report[]> {
+async function againstMultiGet(context: BenchContext, series: Series, store: StoreProcess): Promise<Report[]> {
   const isSmoke = context.mode === "smoke";
   const multiGets: number[] = [];
   const loads: number[] = [];
@@ -78,13 +69,9 @@ export async function run(context: BenchContext): Promise<Report[]> {
     return [base, load, ...small, ratio] as Report[];
   });
   const js = { ...BATCH_128, series: "128, twins" };
-  reports.push(
-    await withStore([{ binding, keys }, ON_TWINS_ENV], (store) => loadRounds(context, js, store)),
-  );
+  reports.push(await withStore([{ binding, keys }, ON_TWINS_ENV], (store) => loadRounds(context, js, store)));
   const npm = { ...BATCH_128, series: "128, npm binding" };
-  reports.push(
-    await withStore([{ binding: "rocksdb", keys }], (store) => loadRounds(context, npm, store)),
-  );
+  reports.push(await withStore([{ binding: "rocksdb", keys }], (store) => loadRounds(context, npm, store)));
   const echo = { ...BATCH_128, series: "grpc-js echo", echo: true };
   const echoServer = await startEchoProcess(BATCH_128.perMessage);
   reports.push(await loadRounds(context, echo, echoServer));
@@ -92,8 +79,6 @@ export async function run(context: BenchContext): Promise<Report[]> {
   const million = keysOf(context, MILLION);
   const compacted = { ...BATCH_128, name: "RawGet 1M compacted", keys: million };
   const large = { binding, keys: million, compact: true };
-  reports.push(
-    ...(await withStore([large], (store) => againstMultiGet(context, compacted, store))),
-  );
+  reports.push(...(await withStore([large], (store) => againstMultiGet(context, compacted, store))));
   return reports;
 }

@@ -26,10 +26,8 @@ interface Bench {
   readonly next: () => number;
 }
 
-const keyOf = (prefix: string, index: number): string =>
-  `${prefix}/${String(index).padStart(6, "0")}`;
-const numberOf = (value: Uint8Array | undefined): number =>
-  Number(value === undefined ? "0" : utf8Decode(value));
+const keyOf = (prefix: string, index: number): string => `${prefix}/${String(index).padStart(6, "0")}`;
+const numberOf = (value: Uint8Array | undefined): number => Number(value === undefined ? "0" : utf8Decode(value));
 
 async function fill(client: TxnClient, prefix: string, keys: number, value: number): Promise<void> {
   for (let from = 0; from < keys; from += SETUP_KEYS) {
@@ -65,8 +63,7 @@ async function add(
   pairs: readonly (readonly [key: string, amount: number])[],
   forUpdate: boolean,
 ): Promise<void> {
-  const read = (key: string): Promise<Uint8Array | undefined> =>
-    forUpdate ? txn.getForUpdate(key) : txn.get(key);
+  const read = (key: string): Promise<Uint8Array | undefined> => (forUpdate ? txn.getForUpdate(key) : txn.get(key));
   const values: (Uint8Array | undefined)[] = [];
   if (forUpdate) for (const [key] of pairs) values.push(await read(key));
   else values.push(...(await Promise.all(pairs.map(([key]) => read(key)))));
@@ -81,11 +78,7 @@ interface Case {
 }
 
 /** Alternates between cases; returns the attempts of each case, round by round. */
-async function turns(
-  { context, client }: Bench,
-  name: string,
-  cases: readonly Case[],
-): Promise<Attempts[][]> {
+async function turns({ context, client }: Bench, name: string, cases: readonly Case[]): Promise<Attempts[][]> {
   const isSmoke = context.mode === "smoke";
   const all: Attempts[][] = cases.map(() => []);
   for (let round = 0; round < (isSmoke ? 1 : ROUNDS); round++) {
@@ -123,9 +116,7 @@ async function bank(bench: Bench, accounts: number): Promise<Report[]> {
   const sum = await sumOf(client, "bank");
   if (sum !== accounts * BALANCE) throw new Error(`${name}: the sum became ${sum}`);
   const hash = hashOf(Buffer.from(String(sum)));
-  return cases.map(({ series }, i) =>
-    figure(name, series, ratesOf(all[i] as Attempts[]), hash, "commits/s"),
-  );
+  return cases.map(({ series }, i) => figure(name, series, ratesOf(all[i] as Attempts[]), hash, "commits/s"));
 }
 
 async function contention(bench: Bench, counters: number, theta: number): Promise<Report[]> {

@@ -14,11 +14,7 @@ const SHAPES = [
   { perMessage: 1, window: 64 },
 ] as const;
 
-function series(
-  name: string,
-  kind: LoadKind,
-  shape: Pick<Series, "perMessage" | "window"> & Partial<Series>,
-): Series {
+function series(name: string, kind: LoadKind, shape: Pick<Series, "perMessage" | "window"> & Partial<Series>): Series {
   const { perMessage, perCommand = 1 } = shape;
   const label = perCommand === 1 ? `${perMessage} a message` : `${perCommand} keys`;
   return { ...{ name, kind, series: label, connections: 4 }, ...shape };

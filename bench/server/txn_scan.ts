@@ -16,7 +16,5 @@ export async function run(context: BenchContext): Promise<Report[]> {
     compact: true,
   };
   const txn = { ...SCANS, name: "KvScan", kind: "txnScan" as const };
-  return withStore([options], (store) =>
-    ratioRounds(context, { raw: SCANS, txn, isRead: true }, store),
-  );
+  return withStore([options], (store) => ratioRounds(context, { raw: SCANS, txn, isRead: true }, store));
 }

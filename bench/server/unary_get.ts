@@ -5,23 +5,9 @@
 import { etcdserverpb, kvrpcpb } from "../../src/format/pb/index.js";
 import { type BenchContext, hashOf, type Report } from "../harness.js";
 import { keyAt, valueAt } from "./support/data.js";
-import {
-  callOnce,
-  countsOf,
-  h2load,
-  hasPeers,
-  startEtcd,
-  type UnaryCall,
-  type Usage,
-} from "./support/etcd.js";
+import { callOnce, countsOf, h2load, hasPeers, startEtcd, type UnaryCall, type Usage } from "./support/etcd.js";
 import { figure, keysOf } from "./support/loads.js";
-import {
-  benchBinding,
-  contextOf,
-  type StoreAddress,
-  type StoreStats,
-  withStore,
-} from "./support/processes.js";
+import { benchBinding, contextOf, type StoreAddress, type StoreStats, withStore } from "./support/processes.js";
 
 const NAME = "unary get 2048 in flight";
 const SHAPE = { inFlight: 2048, connections: 16 };

@@ -70,8 +70,7 @@ interface Bench {
   readonly sides: readonly [Side, Side];
 }
 
-const keyOf = ({ name }: Side, index: number): string =>
-  `${name}/${String(index).padStart(8, "0")}`;
+const keyOf = ({ name }: Side, index: number): string => `${name}/${String(index).padStart(8, "0")}`;
 const endOf = ({ name }: Side): string => `${name}0`;
 
 async function load(side: Side, from: number, to: number): Promise<void> {
@@ -160,10 +159,7 @@ async function measure(binding: EngineBinding, { mode }: BenchContext): Promise<
   });
   await cluster.start();
   const { pdEndpoints } = cluster;
-  const [raw, txn] = [
-    await RawClient.connect({ pdEndpoints }),
-    await TxnClient.connect({ pdEndpoints }),
-  ];
+  const [raw, txn] = [await RawClient.connect({ pdEndpoints }), await TxnClient.connect({ pdEndpoints })];
   try {
     const bench: Bench = {
       binding,

@@ -5,13 +5,7 @@ import { Tidb } from "../../test/support/tidb/server.js";
 import { CREATE_TABLE, insertsOf } from "../../test/support/tidb/sysbench.js";
 import type { Sample, Side } from "../goals/rows.js";
 import { startBuild } from "../goals/servers.js";
-import {
-  LOADER_CORE,
-  mainThreadUs,
-  onCore,
-  outputOf,
-  usageOf,
-} from "../server/support/processes.js";
+import { LOADER_CORE, mainThreadUs, onCore, outputOf, usageOf } from "../server/support/processes.js";
 
 export const TABLE = "sbtest1";
 const FILL_CLIENTS = 4;

@@ -80,8 +80,7 @@ class SqlLoads {
   }
 
   private load(name: string, measure: (db: Database) => Promise<Sample>): Load {
-    const open = (side: Side) =>
-      this.databases.of(side, "", () => Database.open(side, this.options.records));
+    const open = (side: Side) => this.databases.of(side, "", () => Database.open(side, this.options.records));
     return { name, peers: ["embedded"], measure: async (side) => measure(await open(side)) };
   }
 
@@ -89,11 +88,7 @@ class SqlLoads {
     const { seconds, threads = THREADS } = this.options;
     const events = Math.ceil(EVENTS[script] * seconds);
     db.isUpdated ||= script === "read_write";
-    return db.sysbench(`oltp_${script}`, [
-      `--threads=${threads}`,
-      `--events=${events}`,
-      "--time=0",
-    ]);
+    return db.sysbench(`oltp_${script}`, [`--threads=${threads}`, `--events=${events}`, "--time=0"]);
   }
 }
 
@@ -116,10 +111,7 @@ function rowsOf(loads: SqlLoads): Rows {
   const groups = `select k % 10, count(*), sum(k) from ${table} group by k % 10`;
   const ofStore = { metric: SERVER_TIME, goals: [NPM_WITHIN_TWICE], hidesPeers: true };
   return {
-    point_select: [
-      { title: pointSelect.name, load: pointSelect, ...ofStore },
-      withTidb(pointSelect),
-    ],
+    point_select: [{ title: pointSelect.name, load: pointSelect, ...ofStore }, withTidb(pointSelect)],
     read_only: [withTidb(loads.sysbench("read_only"))],
     read_write: withStore(withTidb(loads.sysbench("read_write"), embedded(3))),
     update_index: [withTidb(loads.sysbench("update_index"))],

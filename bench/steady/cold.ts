@@ -9,14 +9,7 @@ import { open } from "../../src/open/index.js";
 import { callUnary, openChannel } from "../../src/pd_client/index.js";
 import { ANY_PORTS } from "../../test/support/process/rutile.js";
 import type { GoalOptions } from "../goals/options.js";
-import {
-  type Line,
-  type Load,
-  type Rows,
-  type Sample,
-  SERVER_TIME,
-  type Side,
-} from "../goals/rows.js";
+import { type Line, type Load, type Rows, type Sample, SERVER_TIME, type Side } from "../goals/rows.js";
 import { type Mode, randomBytes, seededU32 } from "../harness.js";
 import { startEtcd } from "../server/support/etcd.js";
 import { MemberProcesses, type OwnSide } from "./support/members.js";
@@ -48,10 +41,7 @@ interface Subject extends Record<Call, (key: Uint8Array, value: Uint8Array) => P
 
 const keyOf = (n: number): Uint8Array => utf8(`user/${String(n).padStart(9, "0")}`);
 
-async function startOwn(
-  side: OwnSide,
-  fill: (subject: Subject) => Promise<void>,
-): Promise<Subject> {
+async function startOwn(side: OwnSide, fill: (subject: Subject) => Promise<void>): Promise<Subject> {
   const members = new MemberProcesses(side);
   for (let isFilled = false; ; isFilled = true) {
     const member = members.spawn("node", ["start", ...ANY_PORTS], { env: CACHES });
@@ -89,15 +79,7 @@ async function startPeer(fill: (subject: Subject) => Promise<void>): Promise<Sub
     get: (key) => must(callUnary(channel, range, { key }, TIMEOUT_MS)),
     scan: (key) => must(callUnary(channel, range, tenAround(key), TIMEOUT_MS)),
     update: (key, value) => subject.put([{ key, value }]),
-    put: (pairs) =>
-      must(
-        callUnary(
-          channel,
-          txn,
-          { success: pairs.map((requestPut) => ({ requestPut })) },
-          TIMEOUT_MS,
-        ),
-      ),
+    put: (pairs) => must(callUnary(channel, txn, { success: pairs.map((requestPut) => ({ requestPut })) }, TIMEOUT_MS)),
     cpuUs: async () => (await etcd.stats()).cpuUs,
     stop() {
       channel.close();
@@ -113,8 +95,7 @@ async function samplesOf(side: Side, pairs: number, seconds: number): Promise<Ma
   const random = seededU32();
   const fill = async ({ put }: Subject): Promise<void> => {
     const values = Array.from({ length: BATCH_PAIRS }, () => randomBytes(random, VALUE_BYTES));
-    for (let n = 0; n < pairs; n += BATCH_PAIRS)
-      await put(values.map((value, i) => ({ key: keyOf(n + i), value })));
+    for (let n = 0; n < pairs; n += BATCH_PAIRS) await put(values.map((value, i) => ({ key: keyOf(n + i), value })));
   };
   const subject = await (side.build === undefined ? startPeer(fill) : startOwn(side, fill));
   const value = randomBytes(random, VALUE_BYTES);

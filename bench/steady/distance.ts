@@ -20,11 +20,7 @@ const BYTE_RATE: Metric = {
 };
 
 /** Puts values while `goesOn`, and returns their number. */
-async function write(
-  members: FarMembers,
-  writers: number,
-  goesOn: (count: number) => boolean,
-): Promise<number> {
+async function write(members: FarMembers, writers: number, goesOn: (count: number) => boolean): Promise<number> {
   let count = 0;
   const writer = async (): Promise<void> => {
     do {
@@ -40,8 +36,7 @@ function writesLine(roundTripMs: number, { seconds, threads = WRITERS }: GoalOpt
   const title = `puts of 32 kB, three members, round trip of ${roundTripMs} ms`;
   const measure: Load["measure"] = async (side) => {
     const links = new Links();
-    const members =
-      side.build === undefined ? await farEtcd(links) : await FarStores.start(side, links, 3);
+    const members = side.build === undefined ? await farEtcd(links) : await FarStores.start(side, links, 3);
     const round = (): Promise<number> => {
       const endMs = performance.now() + 1000 * seconds;
       return write(members, threads, () => performance.now() < endMs);
@@ -91,9 +86,6 @@ export function distanceRows(options: GoalOptions, mode: Mode): Rows {
   return {
     far_put: [writesLine(50, options)],
     near_put: [writesLine(2, options)],
-    new_replica: [
-      near,
-      { ...replicaLine(50, replicaBytes), goals: [{ factor: 0.5, of: near.load }] },
-    ],
+    new_replica: [near, { ...replicaLine(50, replicaBytes), goals: [{ factor: 0.5, of: near.load }] }],
   };
 }

@@ -3,15 +3,7 @@ import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { BINDINGS, type GoalOptions } from "../goals/options.js";
-import {
-  type Line,
-  type Load,
-  type Rows,
-  type Sample,
-  SERVER_TIME,
-  type Side,
-  shown,
-} from "../goals/rows.js";
+import { type Line, type Load, type Rows, type Sample, SERVER_TIME, type Side, shown } from "../goals/rows.js";
 import { etcdQueues, ownQueues, type QueueKind, type QueueServer } from "./support/queues.js";
 
 /** Next to each other lie a head and a history, two heads, and two histories. */
@@ -53,10 +45,7 @@ async function pass(server: QueueServer, from: number, to: number): Promise<void
   for (let at = from; at < to; at += BATCH_JOBS) {
     const length = Math.min(BATCH_JOBS, to - at) + 1;
     for (const { prefix, reverse } of QUEUES) {
-      const keys = Array.from(
-        { length },
-        (_, i) => `${prefix}${5e8 + (reverse ? -1 : 1) * (at + i)}`,
-      );
+      const keys = Array.from({ length }, (_, i) => `${prefix}${5e8 + (reverse ? -1 : 1) * (at + i)}`);
       await server.put(keys.slice(1));
       await server.delete(keys.slice(0, -1));
     }
@@ -72,20 +61,13 @@ async function readHeads(server: QueueServer, seconds: number, readsMin = 0): Pr
       count++;
     } while (count < readsMin || performance.now() < startMs + 1000 * seconds);
   };
-  await Promise.all(
-    QUEUES.flatMap((queue) => Array.from({ length: READERS_PER_QUEUE }, () => read(queue))),
-  );
+  await Promise.all(QUEUES.flatMap((queue) => Array.from({ length: READERS_PER_QUEUE }, () => read(queue))));
   const perSecond = (1000 * count) / (performance.now() - startMs);
   return { perSecond, serverUs: ((await server.cpuUs()) - serverUs) / count, clientUs: 0 };
 }
 
 /** Returns the samples after a tenth of the jobs, after all, and after a restart. The first reads do not count. */
-async function lifeOf(
-  side: Side,
-  kind: QueueKind,
-  jobs: number,
-  seconds: number,
-): Promise<Sample[]> {
+async function lifeOf(side: Side, kind: QueueKind, jobs: number, seconds: number): Promise<Sample[]> {
   const server = await (side.build === undefined ? etcdQueues() : ownQueues(side, kind));
   const samples: Sample[] = [];
   const measure = async (): Promise<void> => {
@@ -107,10 +89,7 @@ async function lifeOf(
 /** Gives each line after the first the goal of at most twice its cost. */
 function steadyLines(first: Load, ...later: Load[]): Line[] {
   const lineOf = (load: Load): Line => ({ title: load.name, load, metric: SERVER_TIME });
-  return [
-    lineOf(first),
-    ...later.map((load) => ({ ...lineOf(load), goals: [{ factor: 2, of: first }] })),
-  ];
+  return [lineOf(first), ...later.map((load) => ({ ...lineOf(load), goals: [{ factor: 2, of: first }] }))];
 }
 
 function queueLines(kind: QueueKind, { records, seconds }: GoalOptions): Line[] {
@@ -150,9 +129,7 @@ function gcLoad(versions: number): Load {
 export function historyRows(options: GoalOptions): Rows {
   const { records } = options;
   return {
-    ...Object.fromEntries(
-      Object.entries(KINDS).map(([name, kind]) => [name, queueLines(kind, options)]),
-    ),
+    ...Object.fromEntries(Object.entries(KINDS).map(([name, kind]) => [name, queueLines(kind, options)])),
     gc_one_key: steadyLines(gcLoad(Math.ceil(records / 10)), gcLoad(records)),
   };
 }

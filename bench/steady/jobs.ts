@@ -11,14 +11,7 @@ import { ANY_PORTS, type Ready } from "../../test/support/process/rutile.js";
 import { unary } from "../../test/support/store/tikv_server.js";
 import { growRegions, keyOf } from "../cluster/pd_delay.js";
 import type { GoalOptions } from "../goals/options.js";
-import {
-  BOTH_TIMES,
-  figureIn,
-  type Line,
-  type Load,
-  type Rows,
-  type Sample,
-} from "../goals/rows.js";
+import { BOTH_TIMES, figureIn, type Line, type Load, type Rows, type Sample } from "../goals/rows.js";
 import type { Mode } from "../harness.js";
 import { MemberProcesses } from "./support/members.js";
 import { sampleOf } from "./support/sample.js";
@@ -37,10 +30,7 @@ interface Node {
 }
 
 /** Returns the loads before and after a change of circumstances. They share one life of a node. */
-function pairOf(
-  names: readonly [string, string],
-  live: (node: Node) => Promise<Sample[]>,
-): [Load, Load] {
+function pairOf(names: readonly [string, string], live: (node: Node) => Promise<Sample[]>): [Load, Load] {
   const lives = new Map<object, Sample[]>();
   const loadOf = (at: 0 | 1): Load => ({
     name: names[at],
@@ -84,13 +74,9 @@ async function getsDuring(node: Node, job: Promise<unknown>): Promise<Sample> {
   };
   const gets = [get()];
   const timer = setInterval(() => gets.push(get()), GET_INTERVAL_MS);
-  const sample = await sampleOf(node, () =>
-    job.finally(() => clearInterval(timer)).then(() => gets.length),
-  );
+  const sample = await sampleOf(node, () => job.finally(() => clearInterval(timer)).then(() => gets.length));
   const times = (await Promise.all(gets)).sort((a, b) => a - b);
-  const [p50Us = 0, p99Us = 0] = [0.5, 0.99].map(
-    (share) => times[Math.floor(share * times.length)],
-  );
+  const [p50Us = 0, p99Us = 0] = [0.5, 0.99].map((share) => times[Math.floor(share * times.length)]);
   return { ...sample, p50Us, p99Us, figure: p99Us };
 }
 

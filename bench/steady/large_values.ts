@@ -30,11 +30,7 @@ const REFUSAL_TIME: Metric = { ...figureIn("ms"), of: ({ p50Us = Number.NaN }) =
 const keyOf = (index: number): Uint8Array => utf8(`picture/${index % KEYS}`);
 
 /** Gets values, `atOnce` at a time, while `goesOn`. Returns how many. */
-async function read(
-  server: ValueServer,
-  atOnce: number,
-  goesOn: (count: number) => boolean,
-): Promise<number> {
+async function read(server: ValueServer, atOnce: number, goesOn: (count: number) => boolean): Promise<number> {
   let count = 0;
   const reader = async (): Promise<void> => {
     do {
@@ -50,11 +46,7 @@ function measured({ pid }: ValueServer, work: () => Promise<number>): Promise<Sa
 }
 
 /** Returns a load on a new server that has served `warmUp` gets. Its figure is the peak of memory, or its own. */
-function loadOf(
-  name: string,
-  warmUp: number,
-  run: (server: ValueServer, side: Side) => Promise<Sample>,
-): Load {
+function loadOf(name: string, warmUp: number, run: (server: ValueServer, side: Side) => Promise<Sample>): Load {
   const measure: Load["measure"] = async (side) => {
     const server = await startValueServer(side);
     try {
@@ -88,12 +80,7 @@ function getsLines(gets: number): Line[] {
     }),
   ) as [Load, Load];
   const goals = [{ factor: 2, of: few }];
-  return [
-    lineOf(few, SERVER_TIME),
-    { ...lineOf(all, SERVER_TIME), goals },
-    memoryLine(few),
-    memoryLine(all),
-  ];
+  return [lineOf(few, SERVER_TIME), { ...lineOf(all, SERVER_TIME), goals }, memoryLine(few), memoryLine(all)];
 }
 
 function collectionsLine(values: number): Line {
@@ -145,17 +132,12 @@ function overloadLines(warmUp: number, { seconds }: GoalOptions): Line[] {
   const bestRates = new Map<string, number>();
   const best = loadOf("gets of 256 KiB, best rate", warmUp, async (server, { build, name }) => {
     const endMs = performance.now() + 1000 * seconds;
-    const sample = await measured(server, () =>
-      read(server, READERS, () => performance.now() < endMs),
-    );
+    const sample = await measured(server, () => read(server, READERS, () => performance.now() < endMs));
     bestRates.set(name + build, sample.perSecond);
     return sample;
   });
-  const over = loadOf(
-    `gets of 256 KiB, ${OVERLOAD} times that load`,
-    warmUp,
-    (server, { build, name }) =>
-      flood(server, OVERLOAD * (bestRates.get(name + build) as number), seconds),
+  const over = loadOf(`gets of 256 KiB, ${OVERLOAD} times that load`, warmUp, (server, { build, name }) =>
+    flood(server, OVERLOAD * (bestRates.get(name + build) as number), seconds),
   );
   return [
     lineOf(best, RATE),

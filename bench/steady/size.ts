@@ -2,15 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { open } from "../../src/open/index.js";
 import type { GoalOptions } from "../goals/options.js";
-import {
-  figureIn,
-  type Line,
-  type Load,
-  type Metric,
-  type Rows,
-  type Sample,
-  shown,
-} from "../goals/rows.js";
+import { figureIn, type Line, type Load, type Metric, type Rows, type Sample, shown } from "../goals/rows.js";
 import { LargeStore } from "./support/large_store.js";
 import { MemberProcesses, type OwnSide } from "./support/members.js";
 import { MixedLoad, RECORD_BYTES } from "./support/mixed_load.js";
@@ -32,10 +24,7 @@ async function restart(store: LargeStore, memtable?: string): Promise<Sample> {
 }
 
 /** Loading takes longest, so one store goes through all stages. */
-async function lifeOf(
-  side: OwnSide,
-  { records, seconds }: GoalOptions,
-): Promise<Map<Stage, Sample>> {
+async function lifeOf(side: OwnSide, { records, seconds }: GoalOptions): Promise<Map<Stage, Sample>> {
   const members = new MemberProcesses(side);
   const pd = await members.startPd();
   const store = new LargeStore(members, pd);
@@ -85,8 +74,7 @@ export function sizeRows(options: GoalOptions): Rows {
       return lives.get(side)?.get(name) as Sample;
     },
   });
-  const sizeOf = (share: number): string =>
-    `${shown((share * options.records * RECORD_BYTES) / 1e6)} MB`;
+  const sizeOf = (share: number): string => `${shown((share * options.records * RECORD_BYTES) / 1e6)} MB`;
   const start = (name: Stage, share: number): Line => ({
     title: `a start after a clean stop, ${sizeOf(share)}`,
     load: loadOf(name),
@@ -102,11 +90,7 @@ export function sizeRows(options: GoalOptions): Rows {
     load,
     metric: figureIn("MB"),
   });
-  const [small, quiet, jobs] = [
-    start("small start", SMALL_SHARE),
-    loadOf("no job"),
-    JOBS.map(loadOf),
-  ];
+  const [small, quiet, jobs] = [start("small start", SMALL_SHARE), loadOf("no job"), JOBS.map(loadOf)];
   return {
     large_store: [
       small,

@@ -88,9 +88,7 @@ export async function run({ mode }: BenchContext): Promise<Report[]> {
         for (const [i, side] of sides.entries()) delays[i]?.push(...(await measure(side, puts)));
       }
     });
-    const reports = sides.map(({ series }, i) =>
-      delayReport("put to event", series, delays[i] ?? []),
-    );
+    const reports = sides.map(({ series }, i) => delayReport("put to event", series, delays[i] ?? []));
     const [peer, own] = reports;
     if (peer && own) {
       const ratio = (own.median / peer.median).toFixed(2);

@@ -15,11 +15,7 @@ const BATCHES_UNDER_WAY_MAX = 64;
 const END = "end";
 
 /** Reads a watch up to the key END. Each value is the time at which its batch was due. */
-async function read(
-  watch: Watch<string, string>,
-  count: number,
-  delaysMs: number[],
-): Promise<void> {
+async function read(watch: Watch<string, string>, count: number, delaysMs: number[]): Promise<void> {
   const seen = new Set<string>();
   let lastTs = 0n;
   for await (const { key, timestamp, value } of watch) {

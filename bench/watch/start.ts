@@ -34,9 +34,7 @@ export async function run({ mode }: BenchContext): Promise<Report[]> {
       for (const { name } of ranges) await db.watch({ prefix: `${name}/` }).ready;
       for (let round = 0; round < rounds; round++)
         for (const { name, timesMs } of ranges) timesMs.push(await startMs(`${name}/`));
-      return ranges.map(({ name, timesMs }) =>
-        delayReport("start of 1,000 further watches", `${name} range`, timesMs),
-      );
+      return ranges.map(({ name, timesMs }) => delayReport("start of 1,000 further watches", `${name} range`, timesMs));
     });
   } finally {
     await db.close();

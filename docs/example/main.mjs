@@ -5,10 +5,7 @@ import * as shop from "./shop.mjs";
 const db = (await open(":memory:")).values;
 
 // A unique index: only one of these sign-ups succeeds.
-await Promise.all([
-  shop.signUp(db, "Ada", "ada@example.com"),
-  shop.signUp(db, "Ada", "ADA@example.com"),
-]);
+await Promise.all([shop.signUp(db, "Ada", "ada@example.com"), shop.signUp(db, "Ada", "ADA@example.com")]);
 console.log(await db.count({ prefix: ["user"] })); // → 1
 const adaId = await db.get(shop.emailKey("ada@example.com"));
 

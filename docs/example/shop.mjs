@@ -29,9 +29,7 @@ export async function signUp(db, name, email) {
 
 /** Returns one page of users, and the cursor to pass as `after` for the next. */
 export async function usersByName(db, after, limit = 20) {
-  const entries = await db
-    .scan({ prefix: ["user-by-name"], after, limit, keyOnly: true })
-    .toArray();
+  const entries = await db.scan({ prefix: ["user-by-name"], after, limit, keyOnly: true }).toArray();
   const users = await db.batchGet(entries.map(({ key }) => ["user", key[2]]));
   return { users, next: entries.length === limit ? entries.at(-1).key : undefined };
 }
@@ -70,11 +68,8 @@ export function logOutEverywhere(db, userId) {
 export function addToCart(db, userId, products) {
   return db.transaction(
     async (txn) => {
-      await txn.batchPut(
-        products.map(({ name, cents }) => ({ key: ["cart", userId, name], value: cents })),
-      );
-      if ((await txn.count({ prefix: ["cart", userId] })) > 100)
-        throw new Error("the cart is full"); // rolls back
+      await txn.batchPut(products.map(({ name, cents }) => ({ key: ["cart", userId, name], value: cents })));
+      if ((await txn.count({ prefix: ["cart", userId] })) > 100) throw new Error("the cart is full"); // rolls back
     },
     { isolation: "serializable" },
   );

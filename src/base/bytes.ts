@@ -55,13 +55,7 @@ export function compareParts(
 const LOOP_BYTES_MAX = 64;
 
 /** Copies `length` bytes from `source` at `from` to another array. */
-export function copyPart(
-  source: Uint8Array,
-  from: number,
-  length: number,
-  target: Uint8Array,
-  to: number,
-): void {
+export function copyPart(source: Uint8Array, from: number, length: number, target: Uint8Array, to: number): void {
   if (length > LOOP_BYTES_MAX) target.set(source.subarray(from, from + length), to);
   else for (let i = 0; i < length; i++) target[to + i] = source[from + i] as number;
 }

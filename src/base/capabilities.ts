@@ -87,9 +87,7 @@ export function heldBackText(capability: string, lacking: Lacking): string {
   const older = olderStoreIds(lacking);
   const ids = older.length > 0 ? older : lacking.unregisteredStoreIds;
   const [who, run, them] =
-    ids.length === 1
-      ? [`store ${ids[0]}`, "runs", "it"]
-      : [`stores ${ids.join(", ")}`, "run", "them"];
+    ids.length === 1 ? [`store ${ids[0]}`, "runs", "it"] : [`stores ${ids.join(", ")}`, "run", "them"];
   return older.length > 0
     ? `${capability} is off because ${who} ${run} an older version of Rutile: upgrade or remove ${them}`
     : `${capability} waits for ${who} to register with the rebuilt PD: start or remove ${them}`;

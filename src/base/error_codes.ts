@@ -66,8 +66,7 @@ export const ERROR_CODES = {
     remedy: "Check the path, its owner, its permissions and the free space.",
   },
   "RUTILE:Engine:Deadline": {
-    cause:
-      "The npm RocksDB binding holds a write back after a failed flush, or its worker has ended.",
+    cause: "The npm RocksDB binding holds a write back after a failed flush, or its worker has ended.",
     remedy: "Check the disk and the machine's load, then restart the process.",
   },
   "RUTILE:Engine:Busy": {
@@ -87,8 +86,7 @@ export const ERROR_CODES = {
     remedy: "Check the location that the message names, its credentials and its free space.",
   },
   "KV:SstImporter:WrongKeyPrefix": {
-    cause:
-      "A key of a backup, or the range of its download, does not begin as the rewrite rule says.",
+    cause: "A key of a backup, or the range of its download, does not begin as the rewrite rule says.",
     remedy: "Restore the files together with the backupmeta that was written with them.",
   },
   "KV:SstImporter:BadFormat": {
@@ -137,8 +135,7 @@ export const ERROR_CODES = {
     remedy: "Read its last line, which the message ends with, and the lines above.",
   },
   "RUTILE:Host:EtcdProgram": {
-    cause:
-      "A host has no etcd binary of version 3.4 or newer, or one that is incompatible with the others.",
+    cause: "A host has no etcd binary of version 3.4 or newer, or one that is incompatible with the others.",
     remedy: "Install etcd, or name the program in etcd.program.",
   },
   "RUTILE:Host:Join": {
@@ -147,8 +144,7 @@ export const ERROR_CODES = {
   },
   "RUTILE:Host:File": {
     cause: "The file HOST in PD's directory is damaged, or is of a newer version.",
-    remedy:
-      "Start the version that wrote it. Or keep this directory, retire the host, and join with a new --data-dir.",
+    remedy: "Start the version that wrote it. Or keep this directory, retire the host, and join with a new --data-dir.",
   },
   "RUTILE:Host:Removed": {
     cause: "This host was removed from its cluster, or was declared lost.",
@@ -161,8 +157,7 @@ export const ERROR_CODES = {
   },
   "RUTILE:Host:Recover": {
     cause: "This host has no usable copy of PD's data, or a host that seems lost still runs.",
-    remedy:
-      "Recover on another host, or rebuild PD with `rutile ctl pd recover --data-dir DIR STORES`.",
+    remedy: "Recover on another host, or rebuild PD with `rutile ctl pd recover --data-dir DIR STORES`.",
   },
   "RUTILE:Pd:Etcd": {
     cause: "The etcd that holds PD's data does not answer, or refuses.",
@@ -227,8 +222,7 @@ export const ERROR_CODES = {
     remedy: DAMAGED,
   },
   "KV:Storage:KeyTooLarge": {
-    cause:
-      "A key is longer than storage.max-key-size. That of a transaction counts with its encoding, an eighth more.",
+    cause: "A key is longer than storage.max-key-size. That of a transaction counts with its encoding, an eighth more.",
     remedy: "Use shorter keys, or raise storage.max-key-size on the stores.",
   },
   "KV:Storage:TtlNotEnabled": {
@@ -264,8 +258,7 @@ export const ERROR_CODES = {
     remedy: "Run the transaction again; lock keys in the same order everywhere.",
   },
   "KV:Storage:TxnNotFound": {
-    cause:
-      "The transaction no longer has a lock: it was committed, or another client rolled it back.",
+    cause: "The transaction no longer has a lock: it was committed, or another client rolled it back.",
     remedy: "Run the transaction again; keep it shorter than the TTL of its locks.",
   },
   "KV:Storage:AssertionFailed": {
@@ -277,8 +270,7 @@ export const ERROR_CODES = {
     remedy: "Run the transaction again; transaction(fn) does so by itself.",
   },
   "RUTILE:Client:GcTooEarly": {
-    cause:
-      "GC has deleted old versions that the transaction or snapshot must see, or they are older than the store.",
+    cause: "GC has deleted old versions that the transaction or snapshot must see, or they are older than the store.",
     remedy: "Begin a new one; to read further back, raise PD's gc.life-time.",
   },
   "RUTILE:Client:TxnFinished": {
@@ -330,8 +322,7 @@ export const ERROR_CODES = {
     remedy: "Nothing to do; a write may have happened.",
   },
   "RUTILE:Client:Undetermined": {
-    cause:
-      "The outcome of a raw write is unknown: its answer was lost, and no store could say what became of it.",
+    cause: "The outcome of a raw write is unknown: its answer was lost, and no store could say what became of it.",
     remedy: "Read the key to see whether the write happened.",
   },
   "RUTILE:Client:Undecodable": {
@@ -339,8 +330,7 @@ export const ERROR_CODES = {
     remedy: "Read it as bytes: without .text, .json or .values.",
   },
   "RUTILE:Client:WatchTooOld": {
-    cause:
-      "GC has deleted changes that a watch would have to report, or they are older than the store.",
+    cause: "GC has deleted changes that a watch would have to report, or they are older than the store.",
     remedy: "Start over with initial: true; to resume from further back, raise PD's gc.life-time.",
   },
   "RUTILE:Client:JobLost": {

@@ -8,8 +8,7 @@ const K1 = 0xb492b66fbe98f273n;
 const K2 = 0x9ae16a3b2f90404fn;
 
 const wrap = (value: bigint): bigint => BigInt.asUintN(64, value);
-const rotate = (value: bigint, bits: bigint): bigint =>
-  wrap((value >> bits) | (value << (64n - bits)));
+const rotate = (value: bigint, bits: bigint): bigint => wrap((value >> bits) | (value << (64n - bits)));
 const shiftMix = (value: bigint): bigint => value ^ (value >> 47n);
 
 /** Mixes two halves into one. */

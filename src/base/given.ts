@@ -136,10 +136,7 @@ export type Defined<T> = { [Name in keyof T]-?: Exclude<T[Name], undefined> };
 export type Exact<T> = { [Name in keyof T]: Exclude<T[Name], undefined> };
 
 /** Returns `defaults` with the options of `given` that are neither undefined nor null on top. */
-export function withDefaults<D extends object, G extends object>(
-  defaults: D,
-  given: G,
-): D & Exact<G> {
+export function withDefaults<D extends object, G extends object>(defaults: D, given: G): D & Exact<G> {
   const set = Object.entries(given).filter(([, value]) => value !== undefined && value !== null);
   return { ...defaults, ...(Object.fromEntries(set) as Exact<G>) };
 }

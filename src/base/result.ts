@@ -4,9 +4,7 @@
  */
 import type { ErrorCode } from "./error_codes.js";
 
-export type Result<T, E> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly error: E };
+export type Result<T, E> = { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: E };
 
 /** Returns a successful Result. */
 export function ok<T>(value: T): { readonly ok: true; readonly value: T } {

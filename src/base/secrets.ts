@@ -12,8 +12,5 @@ export function namesSecret(text: string): boolean {
 
 /** Returns a message without the secrets of the URLs that it quotes. */
 export function withoutSecrets(message: string): string {
-  return message
-    .replace(USER_AND_PASSWORD, "$1…@")
-    .replace(S3_QUERY, "$1…")
-    .replace(KEY_VALUES, "$1…");
+  return message.replace(USER_AND_PASSWORD, "$1…@").replace(S3_QUERY, "$1…").replace(KEY_VALUES, "$1…");
 }

@@ -48,8 +48,5 @@ export function varintU64(bytes: Uint8Array, start: number, end: number): bigint
   if (end - start <= EXACT_VARINT_BYTES) return BigInt(varintNumber(bytes, start, end));
   // Four bytes hold 28 bits, so the fifth lies across the halves.
   const upper = varintNumber(bytes, start + 4, end);
-  return u64FromParts(
-    (varintNumber(bytes, start, start + 4) | (upper << 28)) >>> 0,
-    (upper / 16) >>> 0,
-  );
+  return u64FromParts((varintNumber(bytes, start, start + 4) | (upper << 28)) >>> 0, (upper / 16) >>> 0);
 }

@@ -33,12 +33,11 @@ export function registerCert(program: Command): void {
     .command("cert")
     .description("make or renew TLS certificates for a small cluster")
     .option("--dir <dir>", "output directory", "certs")
-    .option(
-      "--hosts <names,...>",
-      "names and IP addresses under which servers are reached",
-      hostsOf,
-      ["localhost", "127.0.0.1", "::1"],
-    )
+    .option("--hosts <names,...>", "names and IP addresses under which servers are reached", hostsOf, [
+      "localhost",
+      "127.0.0.1",
+      "::1",
+    ])
     .option("--client <name>", "a client; repeat the flag (default: client)", addClient, [])
     .option("--days <days>", "how long the certificates are valid", daysOf, DAYS_DEFAULT)
     .addHelpText("after", HELP)
@@ -52,9 +51,7 @@ function hostsOf(text: string): readonly string[] {
   if (hosts.every((host) => HOST.test(host) && (!host.includes(":") || isIP(host) === 6))) {
     return hosts;
   }
-  throw new InvalidArgumentError(
-    "Expected names or IP addresses without ports, separated by commas.",
-  );
+  throw new InvalidArgumentError("Expected names or IP addresses without ports, separated by commas.");
 }
 
 /** A name is also a file's, and an authority or server must not be overwritten by a client. */

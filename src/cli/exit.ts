@@ -38,8 +38,6 @@ export function exitFailed(error: unknown): never {
 /** Says that PD has removed this store or host, and exits 0, so that no supervisor starts it again. */
 export function exitRemoved(removal: unknown): never {
   const isHost = removal instanceof TikvError && removal.code === "RUTILE:Host:Removed";
-  console.error(
-    `rutile: this ${isHost ? "host" : "store"} was removed from the cluster: ${failureLine(removal)}`,
-  );
+  console.error(`rutile: this ${isHost ? "host" : "store"} was removed from the cluster: ${failureLine(removal)}`);
   process.exit(EXIT.ok);
 }

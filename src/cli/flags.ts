@@ -5,8 +5,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { DATA_DIR_DEFAULT, DATA_DIR_VARIABLE, type FlagValue } from "../base/config/index.js";
 
 /** The description of `rutile ctl`, for help that does not load it. */
-export const CTL_DESCRIPTION =
-  "work with the keys of a cluster or a directory, back it up, and run it";
+export const CTL_DESCRIPTION = "work with the keys of a cluster or a directory, back it up, and run it";
 
 /** Where `up` keeps its data. */
 export const UP_DIR_DEFAULT = `${DATA_DIR_DEFAULT}/up`;
@@ -242,11 +241,7 @@ export function addFlags(command: Command, role: FlagSet): void {
   command
     .option("--memory", "keep all data in memory; nothing is written, nothing outlives the process")
     .option("--port-retry", "take the next free port when one is taken")
-    .option(
-      "--ready-file <file>",
-      "write addresses as JSON to this file once requests are served",
-      pathOf,
-    )
+    .option("--ready-file <file>", "write addresses as JSON to this file once requests are served", pathOf)
     .option("--stop-with-stdin", "stop when standard input ends, as with SIGTERM")
     .option("--config-check", "check the configuration and exit: 0 = valid, 1 = not")
     .option("--print-default-config", "print every setting with its default and exit");
@@ -258,8 +253,7 @@ export function keyFlagValues(command: Command, role: FlagSet): FlagValue[] {
   for (const { flags, key } of KEY_FLAGS[role]) {
     const flag = longName(flags);
     const option = command.options.find(({ long }) => long === flag);
-    const value: FlagValue["value"] | undefined =
-      option && command.getOptionValue(option.attributeName());
+    const value: FlagValue["value"] | undefined = option && command.getOptionValue(option.attributeName());
     if (value !== undefined) values.push({ flag, key, value });
   }
   return values;

@@ -14,10 +14,7 @@ export function registerPd(program: Command): void {
   const command = program
     .command("pd")
     .description("run the placement driver")
-    .option(
-      "--move-to-etcd",
-      "move the data of a stopped PD from --data-dir to --etcd-endpoints and exit",
-    )
+    .option("--move-to-etcd", "move the data of a stopped PD from --data-dir to --etcd-endpoints and exit")
     .addHelpText("after", HELP)
     .action(() => pd(command));
   addFlags(command, "pd");
@@ -29,7 +26,5 @@ async function pd(command: Command): Promise<void> {
   const { movePdToEtcd, runPd } = await import("../node/index.js");
   if (command.getOptionValue("moveToEtcd") !== true) return runPd(config, runOptions(command));
   const records = await movePdToEtcd(config.values);
-  console.log(
-    `rutile: PD's data is in etcd (${records} records copied); start without --move-to-etcd`,
-  );
+  console.log(`rutile: PD's data is in etcd (${records} records copied); start without --move-to-etcd`);
 }

@@ -60,8 +60,7 @@ export function prepare<R extends Role>(
     // The check may run on another machine than the member, so it does not look at directories.
     const { unmet } = loaded.config;
     for (const demand of unmet) console.error(`rutile: warning: ${formatProblem(demand)}`);
-    const limit =
-      unmet.length > 0 ? " only for a directory that has data; a new one is refused" : "";
+    const limit = unmet.length > 0 ? " only for a directory that has data; a new one is refused" : "";
     console.log(`rutile: the configuration is valid${limit}`);
     return undefined;
   }
@@ -70,8 +69,7 @@ export function prepare<R extends Role>(
 
 /** Returns what a start would refuse about a continuous backup. It sends no request. */
 function backupProblems(values: object): string[] {
-  const { "backup.continuous": target = "", "backup.key-path": keyPath }: Partial<PdConfig> =
-    values;
+  const { "backup.continuous": target = "", "backup.key-path": keyPath }: Partial<PdConfig> = values;
   if (target.trim() === "") return [];
   const problemOf = (prefix: string, check: () => unknown): string[] => {
     try {

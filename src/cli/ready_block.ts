@@ -66,16 +66,10 @@ export function upBlock(info: UpInfo, seconds: number): string {
   return block(rows, seconds, info.not_ready);
 }
 
-function block(
-  rows: readonly (readonly [string, string])[],
-  seconds: number,
-  lack?: string,
-): string {
+function block(rows: readonly (readonly [string, string])[], seconds: number, lack?: string): string {
   const width = Math.max(8, ...rows.map(([name]) => name.length + 1));
   const lines = rows.map(([name, value]) => `  ${name.padEnd(width)}${value}`);
   const state =
-    lack === undefined
-      ? `is ready after ${seconds.toFixed(2)} s`
-      : `runs, but its cluster is incomplete: ${lack}`;
+    lack === undefined ? `is ready after ${seconds.toFixed(2)} s` : `runs, but its cluster is incomplete: ${lack}`;
   return [`Rutile ${VERSION} ${state}`, ...lines].join("\n");
 }

@@ -58,12 +58,7 @@ export function registerUp(program: Command): void {
         .conflicts("testApi"),
     )
     .option("--base-port <port>", "first port; 0 = any free ones", wholeNumber(0, PORT_MAX - 50))
-    .option(
-      "--labels <k=v,...>",
-      "of one store; repeat the flag, the stores cycle through the values",
-      collect,
-      [],
-    )
+    .option("--labels <k=v,...>", "of one store; repeat the flag, the stores cycle through the values", collect, [])
     .option("--tls", "encrypt all connections, with certificates that up makes")
     .option(
       "--test-api <port>",
@@ -100,16 +95,8 @@ async function up(command: Command): Promise<void> {
     ports: portsFrom(flags.basePort),
     labels: flags.labels,
   };
-  const {
-    CHOSEN_KEYS,
-    checkDemands,
-    checkUpDir,
-    dataState,
-    runUp,
-    stderrLines,
-    wantsOthers,
-    writeCertificates,
-  } = await import("../node/index.js");
+  const { CHOSEN_KEYS, checkDemands, checkUpDir, dataState, runUp, stderrLines, wantsOthers, writeCertificates } =
+    await import("../node/index.js");
   if (!inMemory) checkUpDir(options.dataDir);
   const state = dataState("up", options.dataDir);
   const error = (text: string): void => console.error(`rutile: error: ${text}`);

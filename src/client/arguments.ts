@@ -28,15 +28,7 @@ import { checkOptions, isGiven, joinOptions, type OptionRule, takes } from "./op
 import { KEY_SIZE_MAX_BYTES, SCAN_PAGE_DEFAULT } from "./options.js";
 import { earlierEnd } from "./region/locator.js";
 import type { ScanPlan } from "./region/scan.js";
-import type {
-  ArrayKey,
-  BytesLike,
-  KeyLike,
-  KeyRange,
-  OperationOptions,
-  OrNull,
-  ScanOptions,
-} from "./types.js";
+import type { ArrayKey, BytesLike, KeyLike, KeyRange, OperationOptions, OrNull, ScanOptions } from "./types.js";
 
 export const BYTES_EXPECTED = "text or bytes (a string, a Buffer, any view or ArrayBuffer)";
 
@@ -98,11 +90,7 @@ export function toBytes(what: string, given: BytesLike): Uint8Array {
 /**
  * Returns the results of `read` for each item. Throws InvalidArgument if `given` is not an array.
  */
-export function readList<T, R>(
-  what: string,
-  given: readonly T[],
-  read: (item: T, index: number) => R,
-): R[] {
+export function readList<T, R>(what: string, given: readonly T[], read: (item: T, index: number) => R): R[] {
   if (!Array.isArray(given)) throw invalidArgument(invalidValueText(what, given, "an array"));
   // Not map(), which skips holes.
   const results: R[] = [];
@@ -144,10 +132,7 @@ export function toKeyBytes(mode: KeyMode, what: string, key: KeyLike): Uint8Arra
 function toPrefixRange(mode: KeyMode, prefix: KeyLike, startsWith?: BytesLike): WireRange {
   const stem = toBytes("startsWith", startsWith ?? "");
   if (isArrayKey(prefix) && isGiven(startsWith)) {
-    return arrayStemRange(
-      toParts(mode, "prefix", prefix),
-      typeof startsWith === "string" ? startsWith : stem,
-    );
+    return arrayStemRange(toParts(mode, "prefix", prefix), typeof startsWith === "string" ? startsWith : stem);
   }
   if (isArrayKey(prefix) && prefix.length > 0) {
     return arrayPrefixRange(toParts(mode, "prefix", prefix));
@@ -157,10 +142,7 @@ function toPrefixRange(mode: KeyMode, prefix: KeyLike, startsWith?: BytesLike): 
 }
 
 /** Returns whether the keys of a range that are arrays come back as arrays. `after` has no say: all pages are alike. */
-export function givesArrays(
-  mode: KeyMode,
-  { end, prefix, start, startsWith }: KeyRange<KeyLike>,
-): boolean {
+export function givesArrays(mode: KeyMode, { end, prefix, start, startsWith }: KeyRange<KeyLike>): boolean {
   const bounds = [prefix, startsWith, start, end].filter(isGiven);
   if (bounds.some(isArrayKey)) return true;
   return mode.arrayKeys === "found" && !bounds.some((bound) => typeof bound === "object");
@@ -186,9 +168,7 @@ export function toWireKey(mode: KeyMode, key: KeyLike, what = "the key"): Uint8A
   const bytes = toKeyBytes(mode, what, key);
   if (bytes.length === 0) throw invalidArgument(`${what} is empty`);
   if (bytes.length > KEY_SIZE_MAX_BYTES) {
-    throw invalidArgument(
-      `${what} has ${bytes.length} bytes, more than ${KEY_SIZE_MAX_BYTES}: ${quoteKey(bytes)}`,
-    );
+    throw invalidArgument(`${what} has ${bytes.length} bytes, more than ${KEY_SIZE_MAX_BYTES}: ${quoteKey(bytes)}`);
   }
   return mode.toWire(bytes);
 }
@@ -199,11 +179,7 @@ export function toWireRange(mode: KeyMode, range: KeyRange<KeyLike>): WireRange 
   let from = start === undefined ? EMPTY_BYTES : toKeyBytes(mode, "start", start);
   let to = end === undefined ? EMPTY_BYTES : toKeyBytes(mode, "end", end);
   if (prefix !== undefined || isGiven(startsWith)) {
-    const { end: next, start: first } = toPrefixRange(
-      mode,
-      prefix === undefined ? "" : prefix,
-      startsWith,
-    );
+    const { end: next, start: first } = toPrefixRange(mode, prefix === undefined ? "" : prefix, startsWith);
     if (compareBytes(first, from) > 0) from = first;
     if (to.length === 0 || (next.length > 0 && compareBytes(next, to) < 0)) to = next;
   }
@@ -214,11 +190,7 @@ export function toWireRange(mode: KeyMode, range: KeyRange<KeyLike>): WireRange 
  * As toWireRange() for a read, where null is no bound and `after` narrows the range. A deletion refuses null: a
  * bound that is missing by mistake must not make it delete more.
  */
-export function toReadRange(
-  mode: KeyMode,
-  options: ScanOptions<KeyLike>,
-  reverse = false,
-): WireRange {
+export function toReadRange(mode: KeyMode, options: ScanOptions<KeyLike>, reverse = false): WireRange {
   const { after, end, prefix = "", start, startsWith } = options;
   const range = toWireRange(mode, { prefix, startsWith, start: start ?? "", end: end ?? "" });
   const last = toKeyBytes(mode, "after", after ?? "");
@@ -232,11 +204,7 @@ export function toReadRange(
  * Throws InvalidArgument if the range or the limit in `options` leaves out one of the keys that a
  * call names. Nobody could tell whether the caller wants that key to be used or not.
  */
-export function checkCovered(
-  mode: KeyMode,
-  keys: readonly Uint8Array[],
-  options: CallOptions,
-): void {
+export function checkCovered(mode: KeyMode, keys: readonly Uint8Array[], options: CallOptions): void {
   const { after, end, limit, prefix, reverse, start, startsWith } = options;
   if (isGiven(limit) && keys.length > limit) {
     throw invalidArgument(`limit is ${limit}, but the call names ${keys.length} keys`);
@@ -244,9 +212,7 @@ export function checkCovered(
   if (!isGiven(prefix ?? startsWith ?? start ?? end ?? after)) return;
   const range = toReadRange(mode, { ...options, prefix: prefix ?? "" }, reverse);
   if (keys.every((key) => keyInRange(key, range.start, range.end))) return;
-  throw invalidArgument(
-    "the call names a key outside of the prefix, startsWith, start, end or after in its options",
-  );
+  throw invalidArgument("the call names a key outside of the prefix, startsWith, start, end or after in its options");
 }
 
 /** Returns the key of a call as requests carry it; see checkCovered(). */
@@ -257,11 +223,7 @@ export function toCoveredKey(mode: KeyMode, key: KeyLike, options: CallOptions):
 }
 
 /** Returns the keys of a call as requests carry them; see checkCovered(). */
-export function toCoveredKeys(
-  mode: KeyMode,
-  keys: readonly KeyLike[],
-  options: CallOptions,
-): Uint8Array[] {
+export function toCoveredKeys(mode: KeyMode, keys: readonly KeyLike[], options: CallOptions): Uint8Array[] {
   const wires = readList("keys", keys, (key, i) => toWireKey(mode, key, `keys[${i}]`));
   checkCovered(mode, wires, options);
   return wires;
@@ -292,17 +254,7 @@ export type KeyScanArguments<B extends KeyLike = KeyLike> =
   | [range: OrNull<ScanOptions<B>> & { readonly keyOnly: true }, options?: OrNull<ScanOptions<B>>]
   | [range: OrNull<ScanOptions<B>>, options: OrNull<ScanOptions<B>> & { readonly keyOnly: true }];
 
-const SCAN_NAMES = takes(
-  "prefix",
-  "startsWith",
-  "start",
-  "end",
-  "after",
-  "limit",
-  "reverse",
-  "keyOnly",
-  "pageSize",
-);
+const SCAN_NAMES = takes("prefix", "startsWith", "start", "end", "after", "limit", "reverse", "keyOnly", "pageSize");
 
 /** Throws InvalidArgument for a key in place of a range: it could mean a prefix, a start, or itself. */
 export function checkNoKey(range: unknown): void {

@@ -104,10 +104,7 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
    * repeated. If `work` throws, rolls the transaction back and throws the same. A commit whose
    * outcome is unknown is never repeated: throws CommitUndetermined.
    */
-  async transaction<T>(
-    work: (txn: Transaction<F>) => Promise<T>,
-    options: TransactionOptions = {},
-  ): Promise<T> {
+  async transaction<T>(work: (txn: Transaction<F>) => Promise<T>, options: TransactionOptions = {}): Promise<T> {
     return this.#transactions().run(this.#coding, work, options);
   }
 
@@ -136,9 +133,7 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
     ...given: WatchArguments<BytesLike>
   ): Watch<NoInfer<K>, NoInfer<V>>;
   /** The same for a key or range that is given by arrays. Its keys come as arrays. */
-  watch<V extends Named<F> = F["value"], K = KeyPart[]>(
-    ...given: WatchArguments
-  ): Watch<NoInfer<K>, NoInfer<V>>;
+  watch<V extends Named<F> = F["value"], K = KeyPart[]>(...given: WatchArguments): Watch<NoInfer<K>, NoInfer<V>>;
   watch(...given: WatchArguments): Watch<unknown, unknown> {
     return beginWatch(this.#shared.watches, this.#coding, given);
   }

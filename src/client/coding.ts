@@ -3,26 +3,13 @@
  * applied where arguments come in and results go out, the same for raw pairs and transactions.
  */
 import { isDeepStrictEqual } from "node:util";
-import {
-  EMPTY_BYTES,
-  equalBytes,
-  errorMessage,
-  invalidValueText,
-  rethrowAssertion,
-} from "../base/index.js";
+import { EMPTY_BYTES, equalBytes, errorMessage, invalidValueText, rethrowAssertion } from "../base/index.js";
 import { decodeArrayKey, type KeyPart, quoteKey } from "../format/codec/index.js";
 import { BYTES_EXPECTED, isBytes, type ScanCall, toBytes } from "./arguments.js";
 import { ClientError, invalidArgument, type UserKey, userKeyOf } from "./errors.js";
 import { jsonText } from "./json_text.js";
 import type { KeyMode } from "./key_mode.js";
-import {
-  isLockKey,
-  mayBeRecord,
-  parsed,
-  readRecord,
-  splitHeaded,
-  writeRecord,
-} from "./records/recognize.js";
+import { isLockKey, mayBeRecord, parsed, readRecord, splitHeaded, writeRecord } from "./records/recognize.js";
 import type { BytesLike, KvPair, OwnBytes } from "./types.js";
 import { isMarked, isUndefined } from "./values/layout.js";
 import { readValue } from "./values/read.js";
@@ -40,9 +27,7 @@ export interface Form {
 }
 
 /** What a call may name as the type of a view's values. */
-export type Named<F extends Form> =
-  | F["value"]
-  | (F["value"] extends Uint8Array ? Uint8Array : never);
+export type Named<F extends Form> = F["value"] | (F["value"] extends Uint8Array ? Uint8Array : never);
 
 /** Keys and values are bytes; text is accepted too. */
 export interface BytesForm extends Form {
@@ -82,12 +67,7 @@ export interface Coding<F extends Form> {
   /** Returns a copy of a value as bytes; `what` names it in an error. Throws InvalidArgument. */
   readonly bytes: (what: string, given: F["given"]) => Uint8Array;
   /** As bytes(), for the value of a key. What value() has read from a queue or lock gets its stored form back. */
-  readonly stored: (
-    what: string,
-    given: F["given"],
-    wireKey: Uint8Array,
-    mode: KeyMode,
-  ) => Uint8Array;
+  readonly stored: (what: string, given: F["given"], wireKey: Uint8Array, mode: KeyMode) => Uint8Array;
   /** Returns whether `stored` reads as the value of which bytes() has made `given`. */
   readonly isSame: (stored: Uint8Array, given: Uint8Array) => boolean;
   /** In a view that can store undefined: returns whether `stored` reads as a missing key does. */
@@ -112,9 +92,7 @@ const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Throws if the bytes are no UTF-8. Buffer's decoder is quicker, but puts U+FFFD in place of such bytes. */
 function decodeText(bytes: Uint8Array): string {
-  const text = (
-    Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
-  ).toString();
+  const text = (Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)).toString();
   return text.includes("\ufffd") ? UTF8.decode(bytes) : text;
 }
 
@@ -153,12 +131,7 @@ function viewOf(bytes: Uint8Array): string | undefined {
   return parsed(bytes) === undefined ? "text" : "json";
 }
 
-function undecodable(
-  what: string,
-  key: Uint8Array,
-  bytes: Uint8Array,
-  cause: unknown,
-): UndecodableError {
+function undecodable(what: string, key: Uint8Array, bytes: Uint8Array, cause: unknown): UndecodableError {
   const view = viewOf(bytes);
   const remedy = view && `The view ${view} reads it, as in db.${view}.get(key).`;
   return new UndecodableError(`the value of ${quoteKey(key)} is no ${what}`, key, cause, remedy);
@@ -238,10 +211,7 @@ const READ_FROM = new WeakMap<object, Uint8Array>();
  * Returns how a view reads values with `parse`. Queues and locks lie among a program's keys, so every view reads
  * their records too. A job of another view has its bytes as its value.
  */
-function readerOf(
-  parse: (bytes: Uint8Array) => unknown,
-  expected: (cause: unknown) => string,
-): Coding<Form>["value"] {
+function readerOf(parse: (bytes: Uint8Array) => unknown, expected: (cause: unknown) => string): Coding<Form>["value"] {
   const inRecord = (bytes: Uint8Array): unknown => {
     try {
       return parse(bytes);
@@ -267,10 +237,7 @@ function readerOf(
 }
 
 /** The reverse of readerOf(), for the records of queues. */
-function writerOf(
-  write: Coding<Form>["bytes"],
-  isSame: Coding<Form>["isSame"],
-): Coding<Form>["stored"] {
+function writerOf(write: Coding<Form>["bytes"], isSame: Coding<Form>["isSame"]): Coding<Form>["stored"] {
   return (what, given, wireKey, mode) => {
     if (!mayBeRecord(given)) return write(what, given);
     const inRecord = (value: unknown): Uint8Array => {
@@ -315,9 +282,7 @@ export const VALUES: Coding<ValuesForm> = {
   noValue: undefined,
   bytes: writeValue,
   stored: (what, given, wireKey, mode) =>
-    isLockKey(userPart(wireKey, mode))
-      ? writeJson(what, given)
-      : storeValue(what, given, wireKey, mode),
+    isLockKey(userPart(wireKey, mode)) ? writeJson(what, given) : storeValue(what, given, wireKey, mode),
   isSame: isSameValue,
   isUndefined,
 };

@@ -8,12 +8,7 @@ import type { Link } from "../rpc/link/index.js";
 import { ClientError, invalidArgument } from "./errors.js";
 import { type KeyMode, keyModeOf } from "./key_mode.js";
 import { checkEndpoints } from "./option_kinds.js";
-import {
-  type ApiVersionName,
-  CLIENT_DEFAULTS,
-  type ClientOptions,
-  FOR_BACKUPS,
-} from "./options.js";
+import { type ApiVersionName, CLIENT_DEFAULTS, type ClientOptions, FOR_BACKUPS } from "./options.js";
 import type { ClientPd, ClientTime, PdPort, StoreRpc } from "./ports.js";
 import { numberedPd } from "./published_pd.js";
 import { awakeTime, REAL_TIME } from "./real_time.js";
@@ -84,11 +79,7 @@ export function partsOver(ports: ClientPorts<bigint | number>, options: PartsOpt
 }
 
 /** Builds the parts of a client on `ports`. */
-export function assembleParts(
-  ports: NumberedPorts,
-  options: PartsOptions,
-  spans?: Spans,
-): ClientParts {
+export function assembleParts(ports: NumberedPorts, options: PartsOptions, spans?: Spans): ClientParts {
   const { clusterId, mode, pd, rpc, time } = ports;
   const { log, requestTimeoutMs, scansFillCache = true } = options;
   const locator = new RegionLocator(pd, mode, options, () => time.nowMs());
@@ -172,9 +163,7 @@ export async function openConnection(
     const clusterId = await untilAnswered(op, () => approach?.ask(pd) ?? pd.clusterId());
     await checkOneCluster(pd);
     const apiVersion =
-      options.apiVersion === "auto"
-        ? await findApiVersion({ getAllStores }, rpc, clusterId, op)
-        : options.apiVersion;
+      options.apiVersion === "auto" ? await findApiVersion({ getAllStores }, rpc, clusterId, op) : options.apiVersion;
     approach?.onWait(false);
     if (apiVersion !== "V2" && keyspace !== "" && keyspace !== CLIENT_DEFAULTS.keyspace) {
       const fix = "leave it out, or use stores and a client of API V2";

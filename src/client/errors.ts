@@ -37,8 +37,7 @@ export class ClientError extends TikvError {
 
   /** Returns the message and the fields for JSON.stringify, with bigints, such as timestamps, as decimal text. */
   toJSON(): Record<string, unknown> {
-    const withoutBigints = (_: string, value: unknown): unknown =>
-      typeof value === "bigint" ? `${value}` : value;
+    const withoutBigints = (_: string, value: unknown): unknown => (typeof value === "bigint" ? `${value}` : value);
     const fields = { ...Object.fromEntries(Object.entries(this)), message: this.message };
     return JSON.parse(JSON.stringify(fields, withoutBigints));
   }

@@ -76,11 +76,7 @@ const TXN_V1: KeyMode = {
 };
 
 /** Returns the key mode of an API version; `keyspaceId` is used in V2 only. */
-export function keyModeOf(
-  version: ApiVersionName,
-  kind: "raw" | "txn",
-  keyspaceId: number,
-): KeyMode {
+export function keyModeOf(version: ApiVersionName, kind: "raw" | "txn", keyspaceId: number): KeyMode {
   if (version !== "V2") return kind === "raw" ? RAW_V1 : TXN_V1;
   const prefix = keyspacePrefix(kind, keyspaceId);
   return {

@@ -25,20 +25,13 @@ import { type ClientOptions, FOR_BACKUPS, type GivenOptions, SCAN_PAGE_MAX } fro
 import type { KeyLike, PutOptions, ScanOptions } from "./types.js";
 
 /** The options of all calls. */
-export type CallOptions = PutOptions &
-  ScanOptions<KeyLike> &
-  LockKeysOptions &
-  Omit<TransactionOptions, "lock">;
+export type CallOptions = PutOptions & ScanOptions<KeyLike> & LockKeysOptions & Omit<TransactionOptions, "lock">;
 
 /** arguments.ts checks ranges: it knows what a missing key means. */
 const ANYTHING: OptionKind = { expected: "", accepts: () => true };
 const SIGNAL: OptionKind = {
   expected: "an AbortSignal",
-  accepts: (given) =>
-    typeof given === "object" &&
-    given !== null &&
-    "aborted" in given &&
-    "addEventListener" in given,
+  accepts: (given) => typeof given === "object" && given !== null && "aborted" in given && "addEventListener" in given,
 };
 const ISOLATION = oneOf("snapshot", "readCommitted", "serializable");
 const ASSERTIONS = oneOf("off", "fast", "strict");

@@ -36,9 +36,7 @@ export function isGiven<T>(option: T | null | undefined): option is T {
 
 /** For calls of transactions that could be taken to set the expiry of the pairs that they write. */
 export const NO_EXPIRY: OptionRule = ({ ttlSeconds }) =>
-  ttlSeconds
-    ? "ttlSeconds: this call sets no expiry by that option; give it to each put or insert"
-    : undefined;
+  ttlSeconds ? "ttlSeconds: this call sets no expiry by that option; give it to each put or insert" : undefined;
 
 /** For calls that always read values. */
 export const WITH_VALUES: OptionRule = ({ keyOnly }) =>
@@ -58,9 +56,7 @@ export const FROM_FIRST: OptionRule = ({ limit, reverse }) =>
 
 /** For calls on a range that have no direction in which they could go on behind a key. */
 export const NO_AFTER: OptionRule = ({ after }) =>
-  isGiven(after)
-    ? "after: only scan and reverseScan continue after a key; give start or end"
-    : undefined;
+  isGiven(after) ? "after: only scan and reverseScan continue after a key; give start or end" : undefined;
 
 /** For expire(), whose seconds are an argument. */
 export const NO_TTL_OPTION: OptionRule = ({ ttlSeconds }) =>

@@ -129,9 +129,7 @@ export interface GivenRawOptions extends GivenOptions {
 export const FOR_BACKUPS = Symbol("for backups");
 
 /** Options with defaults for those that were not given. */
-export type Complete<G extends GivenOptions> = Defined<
-  Omit<G, "log" | "signal" | "pdTimeoutMs" | "tls">
-> & {
+export type Complete<G extends GivenOptions> = Defined<Omit<G, "log" | "signal" | "pdTimeoutMs" | "tls">> & {
   readonly tls: TlsOptions | undefined;
   readonly log: Logger;
   /** Optional, because programs that build these options themselves may not know it. */

@@ -5,23 +5,14 @@
 
 import type { Timers } from "../base/index.js";
 import type { PdReply } from "../format/region/index.js";
-import type {
-  CallOptions,
-  LocatedRegion,
-  PdClient,
-  StoreRecord,
-  WithIds,
-} from "../pd_client/index.js";
+import type { CallOptions, LocatedRegion, PdClient, StoreRecord, WithIds } from "../pd_client/index.js";
 import type { HasMoved, SendReply } from "./rpc/batch_conn.js";
 import type { CommandName } from "./rpc/commands.js";
 import type { DirectPort } from "./rpc/direct_port.js";
 import type { FeedCall, FeedListener } from "./rpc/feed_call.js";
 
 /** Regions, stores and timestamps. */
-export type PdPort = Pick<
-  PdClient,
-  "getRegion" | "getPrevRegion" | "getStore" | "getTimestamps" | "close"
-> &
+export type PdPort = Pick<PdClient, "getRegion" | "getPrevRegion" | "getStore" | "getTimestamps" | "close"> &
   /** Without them, the client holds back neither GC nor the removal of raw versions, and knows of no restore. */
   Partial<Pick<PdClient, "updateServiceGcSafePoint" | "agreeOnCapabilities" | "getHistory">>;
 
@@ -30,10 +21,7 @@ export interface ClientPd<Id extends bigint | number = bigint>
   extends Omit<PdPort, "getRegion" | "getPrevRegion" | "getStore"> {
   getRegion(key: Uint8Array, options?: CallOptions): RegionAnswer<Id>;
   getPrevRegion(key: Uint8Array, options?: CallOptions): RegionAnswer<Id>;
-  getStore(
-    id: bigint,
-    options?: CallOptions,
-  ): Promise<PdReply<WithIds<StoreRecord, Id> | undefined>>;
+  getStore(id: bigint, options?: CallOptions): Promise<PdReply<WithIds<StoreRecord, Id> | undefined>>;
 }
 
 type RegionAnswer<Id> = Promise<PdReply<WithIds<LocatedRegion, Id> | undefined>>;

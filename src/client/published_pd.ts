@@ -1,13 +1,6 @@
 /** PD as programs see it, with bigints as ids and epochs, and as the client uses it, with Numbers. */
 import { ok } from "../base/index.js";
-import type {
-  PdReply,
-  Region,
-  RegionOrder,
-  RegionReport,
-  StoreInfo,
-  StoreStats,
-} from "../format/region/index.js";
+import type { PdReply, Region, RegionOrder, RegionReport, StoreInfo, StoreStats } from "../format/region/index.js";
 import {
   type CallOptions,
   converted,
@@ -41,11 +34,9 @@ function idMethods(pd: PdClient) {
     getAllStores: (withTombstones?: boolean, options?: CallOptions) =>
       published(pd.getAllStores(withTombstones, options)),
     getRegion: (key: Uint8Array, options?: CallOptions) => published(pd.getRegion(key, options)),
-    getPrevRegion: (key: Uint8Array, options?: CallOptions) =>
-      published(pd.getPrevRegion(key, options)),
+    getPrevRegion: (key: Uint8Array, options?: CallOptions) => published(pd.getPrevRegion(key, options)),
     getRegionById: (id: bigint) => published(pd.getRegionById(Number(id))),
-    locateRegionById: (id: bigint, options?: CallOptions) =>
-      published(pd.locateRegionById(Number(id), options)),
+    locateRegionById: (id: bigint, options?: CallOptions) => published(pd.locateRegionById(Number(id), options)),
     getStoreAddress: (id: bigint) => pd.getStoreAddress(Number(id)),
     askBatchSplit: async (of: Published<Region>, count: number) =>
       published(pd.askBatchSplit(withNumbers<Region>(of), count)),
@@ -53,14 +44,10 @@ function idMethods(pd: PdClient) {
       pd.reportBatchSplit(regions.map((region) => withNumbers<Region>(region))),
     scanRegions: (start: Uint8Array, end: Uint8Array, limit: number, options?: CallOptions) =>
       published(pd.scanRegions(start, end, limit, options)),
-    storeHeartbeat: async (stats: Published<StoreStats>) =>
-      pd.storeHeartbeat(withNumbers<StoreStats>(stats)),
-    reportMinResolvedTs: (storeId: bigint, ts: bigint) =>
-      pd.reportMinResolvedTs(Number(storeId), ts),
-    regionHeartbeat: async (report: Published<RegionReport>) =>
-      pd.regionHeartbeat(withNumbers<RegionReport>(report)),
-    onOrder: (take: (order: Published<RegionOrder>) => void) =>
-      pd.onOrder((order) => take(withBigints(order))),
+    storeHeartbeat: async (stats: Published<StoreStats>) => pd.storeHeartbeat(withNumbers<StoreStats>(stats)),
+    reportMinResolvedTs: (storeId: bigint, ts: bigint) => pd.reportMinResolvedTs(Number(storeId), ts),
+    regionHeartbeat: async (report: Published<RegionReport>) => pd.regionHeartbeat(withNumbers<RegionReport>(report)),
+    onOrder: (take: (order: Published<RegionOrder>) => void) => pd.onOrder((order) => take(withBigints(order))),
   };
 }
 
@@ -74,9 +61,7 @@ export function publishedPd(pd: PdClient): PublishedPd {
   return Object.assign(Object.create(pd) as PdClient, idMethods(pd));
 }
 
-async function numbered<T>(
-  asked: Promise<PdReply<WithIds<T, bigint | number>>>,
-): Promise<PdReply<T>> {
+async function numbered<T>(asked: Promise<PdReply<WithIds<T, bigint | number>>>): Promise<PdReply<T>> {
   const reply = await asked;
   return reply.ok ? converted(() => withNumbers<T>(reply.value)) : reply;
 }
@@ -88,8 +73,7 @@ export function numberedPd(pd: ClientPd<bigint | number>): PdPort {
   const history = pd.getHistory?.bind(pd);
   return {
     getRegion: (key, options) => numbered<LocatedRegion | undefined>(pd.getRegion(key, options)),
-    getPrevRegion: (key, options) =>
-      numbered<LocatedRegion | undefined>(pd.getPrevRegion(key, options)),
+    getPrevRegion: (key, options) => numbered<LocatedRegion | undefined>(pd.getPrevRegion(key, options)),
     getStore: (id, options) => numbered<StoreRecord | undefined>(pd.getStore(BigInt(id), options)),
     getTimestamps: (count) => pd.getTimestamps(count),
     close: () => pd.close(),

@@ -1,13 +1,6 @@
 /** The machine's clock, timers and random numbers. */
 import { randomBytes } from "node:crypto";
-import {
-  callAfter,
-  monotonicMs,
-  offAbort,
-  onAbort,
-  startTimer,
-  suspendedMs,
-} from "../base/timers/index.js";
+import { callAfter, monotonicMs, offAbort, onAbort, startTimer, suspendedMs } from "../base/timers/index.js";
 import type { ClientTime } from "./ports.js";
 
 export const REAL_TIME: ClientTime = {

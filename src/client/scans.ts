@@ -1,11 +1,6 @@
 /** The public scans, which clients, transactions and snapshots share. */
 import type { KeyPart } from "../format/codec/index.js";
-import {
-  type KeyScanArguments,
-  type ScanArguments,
-  type ScanCall,
-  scanCaller,
-} from "./arguments.js";
+import { type KeyScanArguments, type ScanArguments, type ScanCall, scanCaller } from "./arguments.js";
 import type { Form, Named } from "./coding.js";
 import type { KeyMode } from "./key_mode.js";
 import type { OptionRule } from "./option_rules.js";
@@ -31,21 +26,15 @@ export abstract class Scans<F extends Form> {
     ...given: KeyScanArguments<BytesLike>
   ): Scan<NoInfer<K>, F["noValue"]>;
   /** With `keyOnly`, for a range that is given by arrays. */
-  scan<_V extends Named<F> = F["value"], K = KeyPart[]>(
-    ...given: KeyScanArguments
-  ): Scan<NoInfer<K>, F["noValue"]>;
+  scan<_V extends Named<F> = F["value"], K = KeyPart[]>(...given: KeyScanArguments): Scan<NoInfer<K>, F["noValue"]>;
   /**
    * Yields the pairs of `[start, end)`, or those with a prefix, in key order. Pages are read as they are
    * needed; a transaction's own writes after the first page may be missed. After open(), keys that are
    * arrays come as arrays unless the range is given in bytes: name their type as `K` if it has some.
    */
-  scan<V extends Named<F> = F["value"], K = F["key"]>(
-    ...given: BytesScanArguments
-  ): Scan<NoInfer<K>, NoInfer<V>>;
+  scan<V extends Named<F> = F["value"], K = F["key"]>(...given: BytesScanArguments): Scan<NoInfer<K>, NoInfer<V>>;
   /** The same for a range that is given by arrays. Its keys come as arrays. */
-  scan<V extends Named<F> = F["value"], K = KeyPart[]>(
-    ...given: ScanArguments
-  ): Scan<NoInfer<K>, NoInfer<V>>;
+  scan<V extends Named<F> = F["value"], K = KeyPart[]>(...given: ScanArguments): Scan<NoInfer<K>, NoInfer<V>>;
   scan(...given: ScanArguments): Scan<unknown, unknown> {
     return this.#scan(given, false);
   }
@@ -63,9 +52,7 @@ export abstract class Scans<F extends Form> {
     ...given: BytesScanArguments
   ): Scan<NoInfer<K>, NoInfer<V>>;
   /** As scan() with `reverse`: from the last pair to the first. */
-  reverseScan<V extends Named<F> = F["value"], K = KeyPart[]>(
-    ...given: ScanArguments
-  ): Scan<NoInfer<K>, NoInfer<V>>;
+  reverseScan<V extends Named<F> = F["value"], K = KeyPart[]>(...given: ScanArguments): Scan<NoInfer<K>, NoInfer<V>>;
   reverseScan(...given: ScanArguments): Scan<unknown, unknown> {
     return this.#scan(given, true);
   }

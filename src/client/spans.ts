@@ -33,11 +33,7 @@ export class Spans {
   }
 
   /** Returns what `run` returns, in a span. That gets the attributes which `counts` returns at the end. */
-  async during<T>(
-    operation: string,
-    run: () => Promise<T>,
-    counts?: () => Record<string, number>,
-  ): Promise<T> {
+  async during<T>(operation: string, run: () => Promise<T>, counts?: () => Record<string, number>): Promise<T> {
     const span = this.#start(operation);
     try {
       return await run();
@@ -76,10 +72,6 @@ export class Spans {
 }
 
 /** Returns what `run` returns, in a span if there are `spans`. */
-export function traced<T>(
-  spans: Spans | undefined,
-  operation: string,
-  run: () => Promise<T>,
-): Promise<T> {
+export function traced<T>(spans: Spans | undefined, operation: string, run: () => Promise<T>): Promise<T> {
   return spans === undefined ? run() : spans.during(operation, run);
 }

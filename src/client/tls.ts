@@ -31,10 +31,7 @@ const NAMES = { ca: "tls.ca", cert: "tls.cert", key: "tls.key" };
  * Reads the certificates of a client. Throws InvalidArgument if they cannot be used, or if an endpoint
  * is "https://…" and there are none.
  */
-export function openTls(
-  options: TlsOptions | undefined,
-  endpoints: readonly string[],
-): ClientTls | undefined {
+export function openTls(options: TlsOptions | undefined, endpoints: readonly string[]): ClientTls | undefined {
   if (options === undefined) {
     const secure = endpoints.findIndex((endpoint) => endpoint.trim().startsWith("https:"));
     if (secure < 0) return undefined;

@@ -69,13 +69,7 @@ function fillRow(
 }
 
 /** Fills the row of an entry whose key lies at `at`, followed by its value. Returns the end of its bytes. */
-export function setEntryRow(
-  view: DataView,
-  row: number,
-  at: number,
-  keyLength: number,
-  valueLength: number,
-): number {
+export function setEntryRow(view: DataView, row: number, at: number, keyLength: number, valueLength: number): number {
   view.setUint32(row, at, true);
   view.setUint32(row + 4, keyLength, true);
   view.setUint32(row + 8, at + keyLength, true);

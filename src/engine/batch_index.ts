@@ -49,11 +49,7 @@ export class BatchIndex {
     while (at < bytes.length) {
       const tag = bytes[at];
       const first = places.length;
-      if (
-        tag !== WRITE_BATCH_PUT &&
-        tag !== WRITE_BATCH_DELETE &&
-        tag !== WRITE_BATCH_DELETE_RANGE
-      ) {
+      if (tag !== WRITE_BATCH_PUT && tag !== WRITE_BATCH_DELETE && tag !== WRITE_BATCH_DELETE_RANGE) {
         throw damaged(`unknown tag ${tag}`, at);
       }
       at = addString(places, bytes, at + 1);
@@ -88,13 +84,7 @@ export class BatchIndex {
   /** Returns the index that `toWords` has written, as a view. */
   static fromWords(words: Int32Array): BatchIndex {
     const places = words.subarray(HEAD_WORDS);
-    return new BatchIndex(
-      words[0] as number,
-      places.length / PLACES,
-      words[1] as number,
-      places,
-      NONE,
-    );
+    return new BatchIndex(words[0] as number, places.length / PLACES, words[1] as number, places, NONE);
   }
 
   get hasLocks(): boolean {
@@ -135,18 +125,13 @@ export class BatchIndex {
   visitLocks(bytes: Uint8Array, visitor: RecordVisitor): void {
     this.forPlaces(0, HAS_LOCKS, (places, shift) => {
       for (let at = 0; at < places.length; at += PLACES) {
-        if (bytes[(places[at] as number) + shift] === CF_PREFIX.lock)
-          visitAt(places, at, shift, visitor);
+        if (bytes[(places[at] as number) + shift] === CF_PREFIX.lock) visitAt(places, at, shift, visitor);
       }
     });
   }
 
   /** Calls `use` for each part that has `flags`, with the distance by which joins have moved its records. */
-  private forPlaces(
-    shift: number,
-    flags: number,
-    use: (places: ArrayLike<number>, shift: number) => void,
-  ): void {
+  private forPlaces(shift: number, flags: number, use: (places: ArrayLike<number>, shift: number) => void): void {
     if ((this.flags & flags) !== flags) return;
     if (this.places.length > 0) {
       use(this.places, shift);
@@ -160,12 +145,7 @@ export class BatchIndex {
   }
 }
 
-function visitAt(
-  places: ArrayLike<number>,
-  at: number,
-  shift: number,
-  visitor: RecordVisitor,
-): void {
+function visitAt(places: ArrayLike<number>, at: number, shift: number, visitor: RecordVisitor): void {
   const keyAt = (places[at] as number) + shift;
   const keyEnd = (places[at + 1] as number) + shift;
   const valueAt = places[at + 2] as number;

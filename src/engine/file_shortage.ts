@@ -19,11 +19,7 @@ const RECORD_BYTES = 64;
  * Returns a port whose writes wait for spare descriptors if they may fill the memtable. RocksDB then opens files, and
  * takes no write ever again if that fails. Other writes go on, because the program may close its files only after them.
  */
-export function withSpareFiles(
-  port: WritePort,
-  memtableBytes: number,
-  property: (name: string) => number,
-): WritePort {
+export function withSpareFiles(port: WritePort, memtableBytes: number, property: (name: string) => number): WritePort {
   if (isMainThread) return port;
   const stepBytes = memtableBytes / LOOKS_PER_MEMTABLE;
   let [usedBytes, lookAtBytes] = [0, 0];

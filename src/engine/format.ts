@@ -81,8 +81,5 @@ function readMarker(path: string): string | undefined {
 
 /** Writes the marker atomically: after a crash it is either whole or absent. */
 function writeMarker(path: string, format: number): void {
-  replaceFileSync(
-    join(path, FORMAT_FILE),
-    `rutile-engine-format ${format}\nwritten-by ${VERSION}\n`,
-  );
+  replaceFileSync(join(path, FORMAT_FILE), `rutile-engine-format ${format}\nwritten-by ${VERSION}\n`);
 }

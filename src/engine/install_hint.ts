@@ -8,8 +8,7 @@ export interface System {
   readonly osRelease: string;
 }
 
-const FROM_CONDA =
-  "micromamba create -p DIR -c conda-forge rocksdb, with LD_LIBRARY_PATH=DIR/lib for Rutile";
+const FROM_CONDA = "micromamba create -p DIR -c conda-forge rocksdb, with LD_LIBRARY_PATH=DIR/lib for Rutile";
 const TOO_OLD = `${FROM_CONDA} (this system's own package is older than version ${VERSION_MIN})`;
 
 /** By ID and VERSION_ID of os-release, then by ID alone, then by the systems in ID_LIKE. */
@@ -43,8 +42,7 @@ function thisSystem(): System {
 /** Returns the command that installs librocksdb. */
 export function installCommand({ osRelease, platform }: System = thisSystem()): string {
   if (platform === "darwin") return "brew install rocksdb";
-  const read = (name: string): string =>
-    new RegExp(`^${name}=["']?([^"'\\n]*)`, "m").exec(osRelease)?.[1] ?? "";
+  const read = (name: string): string => new RegExp(`^${name}=["']?([^"'\\n]*)`, "m").exec(osRelease)?.[1] ?? "";
   const id = read("ID");
   const names = [`${id} ${read("VERSION_ID")}`, id, ...read("ID_LIKE").split(" ")];
   return names.map((name) => COMMANDS.get(name)).find(Boolean) ?? FROM_CONDA;

@@ -39,9 +39,7 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
     if (readOnly === undefined) prepareDirectory(path);
     // When a worker thread ends, the npm binding closes its databases. Those of librocksdb may run on.
     const outlivesThread = binding === "librocksdb";
-    lock = readOnly
-      ? lockForReading(path, outlivesThread, readOnly)
-      : await lockAfterReaders(path, outlivesThread);
+    lock = readOnly ? lockForReading(path, outlivesThread, readOnly) : await lockAfterReaders(path, outlivesThread);
     prepareMarker(path, readOnly !== undefined);
     const engine = await (binding === "librocksdb"
       ? openLibrocksdbEngine(onDisk, lock)
@@ -58,11 +56,7 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
   }
 }
 
-function lockForReading(
-  path: string,
-  outlivesThread: boolean,
-  { onWanted }: ReadOnlyOptions,
-): DirectoryLock {
+function lockForReading(path: string, outlivesThread: boolean, { onWanted }: ReadOnlyOptions): DirectoryLock {
   const lock = lockDirectory(path, outlivesThread, true);
   const watch = onWanted && watchForWriter(lock.pinnedPath, onWanted);
   const release = (): void => {

@@ -76,9 +76,7 @@ function endHelp(): void {
 }
 
 /** As `new Promise(start)`, for such work of another thread. */
-export function helped<T>(
-  start: (resolve: (result: T) => void, reject: (error: Error) => void) => void,
-): Promise<T> {
+export function helped<T>(start: (resolve: (result: T) => void, reject: (error: Error) => void) => void): Promise<T> {
   if (!HAS_THREAD_EXIT) return new Promise(start);
   const end = beginHelp();
   return new Promise(start).finally(end);

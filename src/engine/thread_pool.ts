@@ -154,9 +154,7 @@ export class ThreadPool {
     if (!this.threads.has(thread)) return;
     thread.worker?.unref();
     const end = (): void => void this.end(thread);
-    thread.idleTimer = thread.isBackground
-      ? setTimeout(end, BACKGROUND_IDLE_MS)
-      : setTimeout(end, IDLE_MS);
+    thread.idleTimer = thread.isBackground ? setTimeout(end, BACKGROUND_IDLE_MS) : setTimeout(end, IDLE_MS);
     thread.idleTimer.unref();
   }
 

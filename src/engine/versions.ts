@@ -4,14 +4,7 @@
  * another, so the versions of a key lie side by side. Raw keys of API V1 can have any form. Pure. Hot path.
  */
 import { rethrowAssertion } from "../base/index.js";
-import {
-  EXPIRING_PUT,
-  keyAppendTs,
-  keyTs,
-  parseWrite,
-  WRITE_TYPE,
-  type Write,
-} from "../format/codec/index.js";
+import { EXPIRING_PUT, keyAppendTs, keyTs, parseWrite, WRITE_TYPE, type Write } from "../format/codec/index.js";
 import { CF_PREFIX } from "./cf.js";
 
 export const TIMESTAMP_BYTES = 8;
@@ -76,12 +69,7 @@ export function afterVersions(key: Uint8Array): Uint8Array {
 }
 
 /** Returns whether a reader that sees a version needs no older one. Lock and Rollback records hide nothing. */
-export function hidesOlder(
-  cfPrefix: number,
-  bytes: Uint8Array,
-  valueAt: number,
-  valueEnd: number,
-): boolean {
+export function hidesOlder(cfPrefix: number, bytes: Uint8Array, valueAt: number, valueEnd: number): boolean {
   if (cfPrefix !== CF_PREFIX.write) return true;
   const type = valueAt < valueEnd ? bytes[valueAt] : undefined;
   return type === WRITE_TYPE.put || type === WRITE_TYPE.delete || type === EXPIRING_PUT;
@@ -91,8 +79,7 @@ export function hidesOlder(
 export function valueEndOf(record: Uint8Array): bigint | undefined {
   const [type] = record;
   if (type === EXPIRING_PUT) return readableWrite(record)?.expiresTs || undefined;
-  const isEmpty =
-    type === WRITE_TYPE.delete || type === WRITE_TYPE.lock || type === WRITE_TYPE.rollback;
+  const isEmpty = type === WRITE_TYPE.delete || type === WRITE_TYPE.lock || type === WRITE_TYPE.rollback;
   return isEmpty ? 0n : undefined;
 }
 

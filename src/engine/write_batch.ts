@@ -107,10 +107,7 @@ export class WriteBatchBuilder implements WriteBatch {
     this.parts.push(index);
     this.indexedEnd += index.sizeBytes - WRITE_BATCH_HEADER;
     this.indexedCount += index.count;
-    assert(
-      this.indexedEnd === this.end && this.indexedCount === this._count,
-      "an index belongs to its batch",
-    );
+    assert(this.indexedEnd === this.end && this.indexedCount === this._count, "an index belongs to its batch");
   }
 
   private start(tag: number, cf: CfName, key: Uint8Array): void {
@@ -164,8 +161,7 @@ export function mergeRepresentations(
 /** Returns a representation with some records of another. `places` has where each begins and ends, in turn. */
 export function pickRecords(source: Uint8Array, places: readonly number[]): Uint8Array {
   let size = WRITE_BATCH_HEADER;
-  for (let i = 0; i < places.length; i += 2)
-    size += (places[i + 1] as number) - (places[i] as number);
+  for (let i = 0; i < places.length; i += 2) size += (places[i + 1] as number) - (places[i] as number);
   // From Node's pool: most are small.
   const { buffer, byteOffset } = Buffer.allocUnsafe(size);
   const picked = new Uint8Array(buffer, byteOffset, size).fill(0, 0, WRITE_BATCH_HEADER);

@@ -11,14 +11,7 @@
  */
 
 import { bufferBytes } from "../base/config/index.js";
-import {
-  assert,
-  errorMessage,
-  MIB,
-  reportedElsewhere,
-  SpareBuffers,
-  TikvError,
-} from "../base/index.js";
+import { assert, errorMessage, MIB, reportedElsewhere, SpareBuffers, TikvError } from "../base/index.js";
 import { BatchIndex } from "./batch_index.js";
 import { BatchRecords } from "./batch_records.js";
 import type { WriteObserver, WriteOptions } from "./types.js";
@@ -144,11 +137,7 @@ export class WriteQueue {
   private bytesWritten = 0;
 
   /** `onFatal` is called once, with the first error of `port`. */
-  constructor(
-    port: WritePort,
-    onFatal: (error: Error) => void,
-    limits: WriteQueueLimits = WRITE_QUEUE_LIMITS,
-  ) {
+  constructor(port: WritePort, onFatal: (error: Error) => void, limits: WriteQueueLimits = WRITE_QUEUE_LIMITS) {
     this.port = port;
     this.onFatal = onFatal;
     this.limits = limits;
@@ -244,10 +233,7 @@ export class WriteQueue {
     if (this.closing) return new TikvError("RUTILE:Engine:Closed", "the engine is closed");
     if (!this.hasRoom(length)) {
       const waiting = `${this.pendingBytes} bytes of writes wait for the disk`;
-      return new TikvError(
-        "RUTILE:Engine:Busy",
-        `${waiting}; at most ${this.limits.pendingBytesMax} may`,
-      );
+      return new TikvError("RUTILE:Engine:Busy", `${waiting}; at most ${this.limits.pendingBytesMax} may`);
     }
     return undefined;
   }
@@ -307,7 +293,5 @@ export class WriteQueue {
 }
 
 function asError(error: unknown): Error {
-  return error instanceof Error
-    ? error
-    : new TikvError("KV:Engine:Engine", errorMessage(error), { cause: error });
+  return error instanceof Error ? error : new TikvError("KV:Engine:Engine", errorMessage(error), { cause: error });
 }

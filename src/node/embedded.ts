@@ -84,9 +84,7 @@ function invalid(text: string): TikvError {
 
 /** Returns the configuration with these keys of the file. Throws InvalidArgument. */
 export function embeddedConfig(keys: ProgramKeys): Loaded<"start"> {
-  const foreign = Object.keys(keys).find((key) =>
-    NOT_EMBEDDED.some((pattern) => pattern.test(key)),
-  );
+  const foreign = Object.keys(keys).find((key) => NOT_EMBEDDED.some((pattern) => pattern.test(key)));
   if (foreign !== undefined) {
     throw invalid(`config: ${foreign} is for a server; leave it out, or use rutile start`);
   }
@@ -112,14 +110,7 @@ export async function startEmbedded(
   dir: string,
   config: Loaded<"start">,
   logger: Logger,
-  {
-    beforeStart,
-    dirs: given,
-    failure = new AbortController(),
-    isReadOnly,
-    makeWay,
-    nowMs,
-  }: EmbeddedHooks = {},
+  { beforeStart, dirs: given, failure = new AbortController(), isReadOnly, makeWay, nowMs }: EmbeddedHooks = {},
 ): Promise<EmbeddedNode> {
   // Each client listens.
   setMaxListeners(0, failure.signal);
@@ -154,8 +145,7 @@ export async function startEmbedded(
       });
     };
     const { duties, ...started } = await Promise.race([start(), failed]);
-    if (!isInMemory && !isReadOnly && makeWay === undefined)
-      overdue = new OverdueDuties(duties, env);
+    if (!isInMemory && !isReadOnly && makeWay === undefined) overdue = new OverdueDuties(duties, env);
     // The barrier of a continuous backup may have expired, so GC waits until that has caught up.
     if (backup === undefined) overdue?.runSoon();
     giveBackNearLimit(env.signal);
@@ -242,10 +232,7 @@ async function startRoles(
   // Before the IPC server opens: no new transaction may be taken for an old one.
   if (dir !== "") await oldLocks.resolve(() => true);
   const serve = (pipe: Pipe): void => links.serve(oldLocks.following(pipe));
-  const ipcServer = await openNodeIpc(
-    { ...node, dir: readOnly ? "" : dir, addresses, makeWay, listen, serve },
-    env,
-  );
+  const ipcServer = await openNodeIpc({ ...node, dir: readOnly ? "" : dir, addresses, makeWay, listen, serve }, env);
   backup?.start({
     leads: () => !env.signal.aborted,
     source: async () => ({ way: await ipcServer.pass() }),
@@ -260,10 +247,7 @@ const START_MAX_SECONDS = 120;
 /** A server waits for its PD without end, because somebody may bring that back. Here nobody would. */
 function limitStart({ fatal }: Environment): { stop(): void } {
   const text = `the store has not started within ${START_MAX_SECONDS} s; the option log shows what it waits for`;
-  return startAwakeTimer(
-    () => fatal(new TikvError("RUTILE:Client:Timeout", text)),
-    START_MAX_SECONDS * 1000,
-  );
+  return startAwakeTimer(() => fatal(new TikvError("RUTILE:Client:Timeout", text)), START_MAX_SECONDS * 1000);
 }
 
 /** Each time that the thread wakes is a noticeable part of what an idle program costs. */
@@ -279,8 +263,7 @@ async function startOwnPd(
   const toStore = onlyStoreAt(values["server.addr"], links.connect());
   let pd: Promise<LinkedPd> | undefined;
   const { runDueGc } = await startPdNode(values, dir, "the path", env, {
-    start: (options, deps) =>
-      (pd = startLinkedPd(options, { ...deps, ...toStore, tickAtRestMs: PD_REST_MS }, links)),
+    start: (options, deps) => (pd = startLinkedPd(options, { ...deps, ...toStore, tickAtRestMs: PD_REST_MS }, links)),
     connect: () => links.connect(),
     ...ways,
   });
@@ -316,9 +299,7 @@ function forProgram(error: unknown, dir: string, hasWaited = false): unknown {
   if (!(error instanceof TikvError)) return error;
   const message = errorMessage(error);
   if (error.code === "RUTILE:Start:Directory") {
-    return invalid(
-      `${message}. To reach a server, open its URL, such as "rutile://127.0.0.1:2379"`,
-    );
+    return invalid(`${message}. To reach a server, open its URL, such as "rutile://127.0.0.1:2379"`);
   }
   if (error.code === "RUTILE:Engine:Locked") {
     const what = `${dir} is open in ${holderIn(error)}${hasWaited ? SINCE_THE_WAIT : ""}`;

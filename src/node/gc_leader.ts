@@ -15,13 +15,7 @@
  * Source of the order: tidb pkg/store/gcworker/gc_worker.go.
  */
 import { setMaxListeners } from "node:events";
-import {
-  errorMessage,
-  firstWaitMs,
-  LOGICAL_BITS,
-  type Logger,
-  rethrowAssertion,
-} from "../base/index.js";
+import { errorMessage, firstWaitMs, LOGICAL_BITS, type Logger, rethrowAssertion } from "../base/index.js";
 import { startTimer, type Timer } from "../base/timers/index.js";
 import { tsPhysical } from "../format/codec/index.js";
 import { READ_PAUSE_MAX_MS } from "../format/region/index.js";
@@ -197,9 +191,7 @@ export class GcLeader {
     const reached = await pd.publish(below);
     if (!reached.ok) return this.failed(reached.error);
     this.lastFailure = "";
-    return reached.value > gcSafePoint
-      ? { kind: "published", safePoint: reached.value }
-      : { kind: "nothing" };
+    return reached.value > gcSafePoint ? { kind: "published", safePoint: reached.value } : { kind: "nothing" };
   }
 
   private failed(reason: string): GcRound {

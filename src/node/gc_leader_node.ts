@@ -2,12 +2,7 @@
 
 import type { PdConfig } from "../base/config/index.js";
 import { type ErrorCode, errorMessage, rethrowAssertion, TikvError } from "../base/index.js";
-import {
-  connectTxnAdmin,
-  type GcLocksResult,
-  type TxnAdmin,
-  tlsOptionOf,
-} from "../client/internal.js";
+import { connectTxnAdmin, type GcLocksResult, type TxnAdmin, tlsOptionOf } from "../client/internal.js";
 import type { PdGc } from "../pd/index.js";
 import type { Link } from "../rpc/link/index.js";
 import type { ClientTls } from "../rpc/tls/index.js";
@@ -68,10 +63,7 @@ class GcLockResolver {
    * Creates a client for each round: rounds are minutes apart, so what an older client knows is
    * outdated.
    */
-  private async with(
-    version: (typeof API_VERSIONS)[number] | undefined,
-    safePoint: bigint,
-  ): Promise<GcLocksResult> {
+  private async with(version: (typeof API_VERSIONS)[number] | undefined, safePoint: bigint): Promise<GcLocksResult> {
     const logger = this.env.logger.child({ component: "gc leader" });
     const service = await connectTxnAdmin({
       pdEndpoints: [this.pd.address],

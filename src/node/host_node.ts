@@ -13,13 +13,7 @@ import {
   startPd,
   startStandbyPd,
 } from "../pd/index.js";
-import {
-  type Front,
-  HostAgent,
-  hostHooks,
-  type PdFronts,
-  systemPorts,
-} from "../pd/membership/index.js";
+import { type Front, HostAgent, hostHooks, type PdFronts, systemPorts } from "../pd/membership/index.js";
 import { addressOf } from "../pd_client/index.js";
 import { awaitLeadersBackup } from "./continuous_backup/follower.js";
 import { continuousBackupOf } from "./continuous_backup/start.js";
@@ -67,12 +61,9 @@ class NodeFronts implements PdFronts {
     );
 
   voter: PdFronts["voter"] = (etcd, name) =>
-    this.open({ ...this.config, name }, (options, deps, signal) =>
-      startElectedPd(options, etcd, deps, signal),
-    );
+    this.open({ ...this.config, name }, (options, deps, signal) => startElectedPd(options, etcd, deps, signal));
 
-  move: PdFronts["move"] = async (etcd) =>
-    void (await moveDirectory(this.config, this.role.dir, etcd));
+  move: PdFronts["move"] = async (etcd) => void (await moveDirectory(this.config, this.role.dir, etcd));
 
   private open<P extends Pd>(
     config: PdConfig,
@@ -84,8 +75,7 @@ class NodeFronts implements PdFronts {
     let pd: P;
     const started = startPdNode(config, this.role.dir, this.role.flag, env, {
       backup: this.backup,
-      start: async (options, deps) =>
-        (pd = await start(options, { ...deps, hosts: this.hooks() }, starting.signal)),
+      start: async (options, deps) => (pd = await start(options, { ...deps, hosts: this.hooks() }, starting.signal)),
     }).then((node) => {
       this.node = node;
       // The next front takes the port that this one got.
@@ -131,11 +121,7 @@ function backupStarter(
 }
 
 /** Starts PD and waits until its port serves a cluster. Ends the process if the host was removed. */
-export async function startHostNode(
-  config: Loaded<"pd">,
-  role: HostRole,
-  env: Environment,
-): Promise<HostNode> {
+export async function startHostNode(config: Loaded<"pd">, role: HostRole, env: Environment): Promise<HostNode> {
   const { values } = config;
   const backup = continuousBackupOf(values, env);
   if (values["etcd.endpoints"].length > 0) {

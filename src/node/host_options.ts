@@ -40,12 +40,7 @@ export function wantsOthers(values: PdConfig): boolean {
 }
 
 /** Returns why this directory cannot do what the keys of membership ask. */
-function whyNotJoining(
-  values: PdConfig,
-  own: string,
-  state: DataState,
-  dir: string,
-): string | undefined {
+function whyNotJoining(values: PdConfig, own: string, state: DataState, dir: string): string | undefined {
   const join = values.join.map(withoutScheme);
   if (!wantsOthers(values) || hasHostFile(dir)) return undefined;
   if (state === "memory") return "a PD in memory cannot be one of several; give it a --data-dir";
@@ -62,16 +57,9 @@ function whyNotJoining(
   return membershipProblem(values);
 }
 
-function peerAddresses(
-  values: PdConfig,
-  listen: Host,
-  own: Host,
-): Pick<HostSettings, "peerAdvertised" | "peerListen"> {
-  const initialPeer = parseAddress(
-    initialMembersOf(values["initial-cluster"])?.get(values.name) ?? "",
-  );
-  const advertised =
-    hostOf(values["advertise-peer-urls"]) ?? (wantsOthers(values) ? initialPeer : undefined);
+function peerAddresses(values: PdConfig, listen: Host, own: Host): Pick<HostSettings, "peerAdvertised" | "peerListen"> {
+  const initialPeer = parseAddress(initialMembersOf(values["initial-cluster"])?.get(values.name) ?? "");
+  const advertised = hostOf(values["advertise-peer-urls"]) ?? (wantsOthers(values) ? initialPeer : undefined);
   const port = advertised?.port ?? (listen.port === 0 ? 0 : listen.port + 1);
   const peerListen = hostOf(values["peer-urls"]) ?? { host: listen.host, port };
   const isNamed = values["peer-urls"].length > 0 && !isUnspecified(formatAddress(peerListen));
@@ -90,11 +78,7 @@ function hostTls(values: PdConfig): HostSettings["tls"] {
 }
 
 /** Throws RUTILE:Host:Join or RUTILE:Tls:Files. */
-export function hostSettings(
-  { given, values }: Loaded<"pd">,
-  role: HostRole,
-  logger: Logger,
-): HostSettings {
+export function hostSettings({ given, values }: Loaded<"pd">, role: HostRole, logger: Logger): HostSettings {
   const { dir } = role;
   const listen = hostOf(values["client-urls"]) as Host;
   const own = hostOf(values["advertise-client-urls"]) ?? listen;
@@ -106,8 +90,7 @@ export function hostSettings(
   if (refusal !== undefined) logger.error(`join and initial-cluster have no effect: ${refusal}`);
   const initialMembers = initialMembersOf(values["initial-cluster"]) ?? new Map<string, string>();
   const host = values["server.host"];
-  const byHost =
-    host === "" ? undefined : `pd-${host}${own.port === PD_PORT ? "" : `-${own.port}`}`;
+  const byHost = host === "" ? undefined : `pd-${host}${own.port === PD_PORT ? "" : `-${own.port}`}`;
   // A file that was printed with the defaults gives all hosts the same name.
   const isNamed = given.has("name") && (values.name !== "pd" || initialMembers.size > 1);
   return {

@@ -1,14 +1,7 @@
 /** What other processes find at the IPC server of a node's directory (src/rpc/ipc). */
 import { errorMessage, reportedElsewhere, rethrowAssertion, TikvError } from "../base/index.js";
 import { onceWithFiles } from "../base/os/index.js";
-import {
-  IpcClient,
-  IpcServer,
-  type IpcServerOptions,
-  type Pass,
-  type Serve,
-  SocketPipe,
-} from "../rpc/ipc/index.js";
+import { IpcClient, IpcServer, type IpcServerOptions, type Pass, type Serve, SocketPipe } from "../rpc/ipc/index.js";
 import type { Pipe } from "../rpc/link/index.js";
 import { acceptPortless, type PortlessAddresses, routePortless } from "../rpc/tls/index.js";
 import type { Environment } from "./process/environment.js";
@@ -35,10 +28,7 @@ export interface NodeIpc {
 }
 
 /** The IPC server closes as soon as the stop begins, so that no client holds the stop up. */
-async function openIpcServer(
-  options: IpcServerOptions,
-  { signal }: Environment,
-): Promise<IpcServer> {
+async function openIpcServer(options: IpcServerOptions, { signal }: Environment): Promise<IpcServer> {
   const ipcServer = await IpcServer.open(options).catch((cause: unknown) => {
     const text = `other processes cannot reach this store: ${errorMessage(cause)}`;
     throw new TikvError("RUTILE:Net:Listen", text, { cause });
@@ -49,11 +39,7 @@ async function openIpcServer(
 }
 
 /** Lets clients of the directory of `rutile start` learn the address of its PD. */
-export async function openServerIpc(
-  dir: string,
-  pdAddress: string,
-  env: Environment,
-): Promise<void> {
+export async function openServerIpc(dir: string, pdAddress: string, env: Environment): Promise<void> {
   const owner = { kind: "server", pdAddress, keyMode: "" };
   await openIpcServer({ dir, owner, services: {} }, env).catch((error: unknown) => {
     rethrowAssertion(error);

@@ -56,11 +56,7 @@ export function contradictedModeKey(
 }
 
 /** Returns why the `given` keys of `config` keep a store out of a cluster with this mode. */
-export function whyNotKeyMode(
-  mode: string,
-  config: TikvConfig,
-  given: ReadonlySet<string>,
-): string | undefined {
+export function whyNotKeyMode(mode: string, config: TikvConfig, given: ReadonlySet<string>): string | undefined {
   const wrong = contradictedModeKey(mode, config, given);
   if (wrong === undefined) return undefined;
   const advice = "leave that out, and this host takes the cluster's mode";

@@ -85,11 +85,7 @@ function refuseStore(dir: string): void {
   const isEngine = basename(resolve(dir)) === ENGINE_DIR && hasEngine(dir) && has(parent, SNAP_DIR);
   if (!isEngine && !hasEngine(dir, ENGINE_DIR)) return;
   const command = `rutile store --data-dir ${isEngine ? parent : dir}`;
-  throw refusal(
-    dir,
-    "the data of one store",
-    `run it with ${command}, or choose another directory`,
-  );
+  throw refusal(dir, "the data of one store", `run it with ${command}, or choose another directory`);
 }
 
 /** Refuses the directory of a single member: another would arise inside it, without its data. */

@@ -18,9 +18,7 @@ export function clusterPage(
   return pageListener({
     view,
     http,
-    keys: config["dashboard.enable-key-browser"]
-      ? new ClientKeyReader({ endpoint, tls })
-      : undefined,
+    keys: config["dashboard.enable-key-browser"] ? new ClientKeyReader({ endpoint, tls }) : undefined,
     nowMs: () => clock.nowMs(),
     startedMs: clock.nowMs(),
     logger: logger.child({ component: "page" }),

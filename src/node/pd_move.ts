@@ -12,23 +12,16 @@ import { etcdOptions } from "./pd_options.js";
 export async function movePdToEtcd(config: PdConfig): Promise<number> {
   const etcd = etcdOptions(config, NULL_LOGGER);
   const dataDir = config["data-dir"];
-  if (etcd === undefined)
-    throw new TikvError("RUTILE:Pd:Move", "--move-to-etcd needs --etcd-endpoints");
-  if (!existsSync(dataDir))
-    throw new TikvError("RUTILE:Pd:Move", `there is no directory ${dataDir}: check --data-dir`);
+  if (etcd === undefined) throw new TikvError("RUTILE:Pd:Move", "--move-to-etcd needs --etcd-endpoints");
+  if (!existsSync(dataDir)) throw new TikvError("RUTILE:Pd:Move", `there is no directory ${dataDir}: check --data-dir`);
   checkPdDir(dataDir);
   refuseHost(dataDir);
   return moveDirectory(config, dataDir, etcd);
 }
 
 /** As `movePdToEtcd`, for a directory that is known to be a PD's. */
-export function moveDirectory(
-  config: PdConfig,
-  dataDir: string,
-  etcd: EtcdOptions,
-): Promise<number> {
+export function moveDirectory(config: PdConfig, dataDir: string, etcd: EtcdOptions): Promise<number> {
   const directory = { dataDir, binding: config["engine.binding"] };
-  const open: typeof openEngine = (options) =>
-    openEngine({ ...options, library: config["engine.library"] });
+  const open: typeof openEngine = (options) => openEngine({ ...options, library: config["engine.library"] });
   return withPdDirectory(directory, open, (kv) => moveToEtcd(kv, etcd, REAL_CLOCK));
 }

@@ -89,8 +89,7 @@ export async function startPdNode(
     access: tls?.access,
     metrics,
     metricsText: () => metrics.scrape(),
-    settings: () =>
-      pdConfigJson({ ...config, "log.level": level }, engine?.binding ?? config["engine.binding"]),
+    settings: () => pdConfigJson({ ...config, "log.level": level }, engine?.binding ?? config["engine.binding"]),
     setLogLevel: (wanted) => {
       level = wanted;
       env.logger.setLevel(level);
@@ -115,9 +114,7 @@ export async function startPdNode(
       ...pdOptions(config, dataDir, address, at),
       isReadOnly: readOnly !== undefined,
     };
-    return etcd === undefined
-      ? start(options, deps)
-      : startElectedPd(options, etcd, deps, env.signal);
+    return etcd === undefined ? start(options, deps) : startElectedPd(options, etcd, deps, env.signal);
   });
   const advertised = pd.clientUrls.flatMap((url) => addressOf(url) ?? []);
   for (const each of advertised) env.addOwnAddress(each, pd.address);
@@ -125,13 +122,7 @@ export async function startPdNode(
   shutdown.add("pd", () => pd.stop());
   // Not earlier: with --port-retry, earlier attempts opened engines that are closed again.
   if (engine !== undefined) bindEngineMetrics(metrics, engine, "pd");
-  if (!readOnly)
-    gcLeader = startGcLeader(
-      config,
-      { address: endpoint, gc: pd.gc, connect, isTool },
-      tls?.client,
-      env,
-    );
+  if (!readOnly) gcLeader = startGcLeader(config, { address: endpoint, gc: pd.gc, connect, isTool }, tls?.client, env);
   return {
     address: pd.address,
     advertisedAddress: endpoint,
@@ -139,7 +130,6 @@ export async function startPdNode(
     clientTls: tls?.client,
     runDueGc: async () => void (await gcLeader?.runDue()),
     leads: () => pd.gc.isBootstrapped,
-    timestampsAtOnce: (count, clusterId) =>
-      clusterId === pd.clusterId ? pd.timestampsAtOnce?.(count) : undefined,
+    timestampsAtOnce: (count, clusterId) => (clusterId === pd.clusterId ? pd.timestampsAtOnce?.(count) : undefined),
   };
 }

@@ -1,12 +1,6 @@
 /** Maps the configuration to PD's options, and to how PD reaches the etcd that holds its data. */
 import { readFileSync } from "node:fs";
-import {
-  type Host,
-  isHttps,
-  type PdConfig,
-  tlsPaths,
-  withoutScheme,
-} from "../base/config/index.js";
+import { type Host, isHttps, type PdConfig, tlsPaths, withoutScheme } from "../base/config/index.js";
 import { errorMessage, type Logger, TikvError } from "../base/index.js";
 import { type EtcdOptions, PD_DEFAULTS, type PdOptions, type ScheduleConfig } from "../pd/index.js";
 import { Certificates, type ClientTls } from "../rpc/tls/index.js";

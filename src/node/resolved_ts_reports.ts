@@ -18,10 +18,7 @@ const CHECKS_PER_REPEAT = 10;
 const REGIONS_PER_CHECK = 1000;
 
 /** Starts the reports; returns how to stop them. */
-export function startResolvedTsReports(
-  store: RunningStore,
-  pd: Pick<PdClient, "reportMinResolvedTs">,
-): () => void {
+export function startResolvedTsReports(store: RunningStore, pd: Pick<PdClient, "reportMinResolvedTs">): () => void {
   let isUnderWay = false;
   let ts = 0n;
   let checksUntilSearch = 0;

@@ -17,14 +17,7 @@ import { whileLive } from "./process/early_ports.js";
 import type { Environment, RunOptions } from "./process/environment.js";
 import type { ReadyInfo } from "./process/ready_file.js";
 import { startBesidePd } from "./process/removal.js";
-import {
-  announce,
-  noStoreInfo,
-  openRun,
-  pdInfo,
-  startAndAnnounce,
-  storeInfo,
-} from "./process/run.js";
+import { announce, noStoreInfo, openRun, pdInfo, startAndAnnounce, storeInfo } from "./process/run.js";
 import { awaitRestore, restoreBeforeStart, warnOfNoRestore } from "./restore/before_start.js";
 import { RESTORE_IF_EMPTY } from "./restore/keys.js";
 import { hasMark, refuseUnfinished } from "./restore/mark.js";
@@ -45,11 +38,7 @@ function quietLog(config: Loaded<"start">): LogOptions {
 }
 
 /** Runs PD and a store until a signal. Throws TikvError when it cannot start. */
-export async function runStart(
-  config: Loaded<"start">,
-  wanted: NodeDirs,
-  run: RunOptions,
-): Promise<void> {
+export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: RunOptions): Promise<void> {
   const log = quietLog(config);
   const values = { ...config.values, "log.level": log.level };
   const graceMs = values["server.graceful-shutdown-timeout"];
@@ -79,17 +68,11 @@ export async function runStart(
       ...{ dir: dirs.pd, flag: "--pd-addr", joinsByFlag: run.joinsByFlag === true },
       whyNotKeyMode: (mode: string) => whyNotKeyMode(mode, values, given),
     };
-    const { agent, ownTimestamps, pd, startBackup } = await startHostNode(
-      { ...config, values },
-      role,
-      roleEnv("pd"),
-    );
+    const { agent, ownTimestamps, pd, startBackup } = await startHostNode({ ...config, values }, role, roleEnv("pd"));
     refuseUnfinished(dirs.base);
     const pdEndpoints = [pd.advertisedAddress, ...(agent?.voterAddresses ?? [])];
     const inherited =
-      dataState("store", dirs.store) === "new"
-        ? await joinedKeyMode(values, given, agent?.keyMode, pd)
-        : {};
+      dataState("store", dirs.store) === "new" ? await joinedKeyMode(values, given, agent?.keyMode, pd) : {};
     const options = {
       config: { ...values, ...inherited },
       given,
@@ -114,9 +97,7 @@ export async function runStart(
     startBackup(graceMs);
     warnOfOpenPorts(values, env.logger);
     const storePart =
-      store === undefined
-        ? { ...noStoreInfo(pd, dirs.base), warning: removalText(dirs) }
-        : storeInfo(store, dirs.base);
+      store === undefined ? { ...noStoreInfo(pd, dirs.base), warning: removalText(dirs) } : storeInfo(store, dirs.base);
     const info = { ...pdInfo(pd), ...storePart, ...shownTls(values) };
     const findLack = () => missingMajority(pd.advertisedAddress, info.store, pd.clientTls);
     const lack = await findLack();
@@ -128,11 +109,7 @@ export async function runStart(
 }
 
 /** A host of a cluster gets its data from the others, and never from a backup. */
-async function restoreIfSingle(
-  dirs: NodeDirs,
-  config: Loaded<"start">,
-  env: Environment,
-): Promise<void> {
+async function restoreIfSingle(dirs: NodeDirs, config: Loaded<"start">, env: Environment): Promise<void> {
   const { values } = config;
   if (wantsOthers(values) || values["etcd.endpoints"].length > 0 || hasHostFile(dirs.pd)) {
     warnOfNoRestore(values, "this host is a member of a cluster", env.logger);

@@ -20,12 +20,7 @@ import {
 import { assert, formatSize, Prng, reportedElsewhere } from "../base/index.js";
 import { type Kernels, loadKernels } from "../base/kernel/index.js";
 import { realTimers } from "../base/timers/index.js";
-import {
-  type Engine,
-  markExpiryFormat,
-  openEngine,
-  type ReadOnlyOptions,
-} from "../engine/index.js";
+import { type Engine, markExpiryFormat, openEngine, type ReadOnlyOptions } from "../engine/index.js";
 import { OWN_CALLER } from "../format/region/index.js";
 import { PdClient, type PdClientConfig } from "../pd_client/index.js";
 import type { ClientTls } from "../rpc/tls/index.js";
@@ -50,12 +45,7 @@ import {
   type TikvListener,
 } from "../store/server/index.js";
 import { listenStatus, type StatusSources } from "../store/status/index.js";
-import {
-  KeyLoad,
-  type OpenDeadlockTransport,
-  type RunningStore,
-  startStore,
-} from "../store/storage/index.js";
+import { KeyLoad, type OpenDeadlockTransport, type RunningStore, startStore } from "../store/storage/index.js";
 import { diagnosticsHandlers } from "./diagnostics/service.js";
 import { type StoreFacts, storeConfigJson } from "./effective_config.js";
 import { inKeyModeOf } from "./key_mode.js";
@@ -126,16 +116,7 @@ const COMPACTION_THREADS = "rocksdb:low";
 
 /** Starts a store and waits until it serves requests, for as long as PD is absent. */
 export async function startTikvNode(options: TikvNodeOptions, env: Environment): Promise<TikvNode> {
-  const {
-    config: asked,
-    dataDir,
-    given,
-    handsOver,
-    openPd,
-    pdEndpoints,
-    readOnly,
-    serve,
-  } = options;
+  const { config: asked, dataDir, given, handsOver, openPd, pdEndpoints, readOnly, serve } = options;
   const { metrics, clock, signal, shutdown, fatal } = env;
   const logger = env.logger.child({ component: "tikv" });
   const engine = await openStoreEngine(asked, options, env);
@@ -148,8 +129,7 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
   const kernels = serve === undefined ? loadKernels() : sharedKernels();
   const running: { store?: RunningStore } = {};
   const budget = new ReadBudget(serverOptions(config), metrics);
-  const bind = (): Promise<TikvListener> =>
-    bindStore(config, { budget, dataDir, kernels, tls }, env);
+  const bind = (): Promise<TikvListener> => bindStore(config, { budget, dataDir, kernels, tls }, env);
   const listener = serve === undefined ? await bind() : undefined;
   const bound = { host: hostOf(config).host, port: (listener ?? hostOf(config)).port };
   const address = advertised(config["server.advertise-addr"], hostOf(config), bound);
@@ -174,12 +154,8 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
   const raft = raftTransport(config, { kernels, pd, tls: tls?.client }, env);
   const starting = startStore(
     {
-      raftstore: live.follow((now) =>
-        raftstoreOptions(readOnly ? withoutUpkeep(now) : now, placement),
-      ),
-      storage: live.follow((now) =>
-        storageOptions(readOnly ? withoutUpkeep(now) : now, usableMemoryBytes()),
-      ),
+      raftstore: live.follow((now) => raftstoreOptions(readOnly ? withoutUpkeep(now) : now, placement)),
+      storage: live.follow((now) => storageOptions(readOnly ? withoutUpkeep(now) : now, usableMemoryBytes())),
     },
     {
       ...{ engine, pd, clock, logger, metrics, kernels, signal, onFatal: fatal },
@@ -286,11 +262,7 @@ interface RaftStarterDeps {
 }
 
 /** Returns a starter for the traffic with other stores; it waits until this store has its id. */
-function raftTransport(
-  config: TikvConfig,
-  { kernels, pd, tls }: RaftStarterDeps,
-  env: Environment,
-): RaftStarter {
+function raftTransport(config: TikvConfig, { kernels, pd, tls }: RaftStarterDeps, env: Environment): RaftStarter {
   const { metrics } = env;
   let own: RaftSource | undefined;
   const starter: RaftStarter = {

@@ -29,19 +29,13 @@ export interface Placement {
 }
 
 /** Options of the engine; `path` is empty in memory. */
-export function engineOptions(
-  config: TikvConfig,
-  path: string,
-  onFatal: (error: Error) => void,
-): EngineOptions {
+export function engineOptions(config: TikvConfig, path: string, onFatal: (error: Error) => void): EngineOptions {
   return {
     path,
     binding: path === "" ? "memory" : config["engine.binding"],
     library: config["engine.library"],
     blockCacheBytes: blockCacheBytes(config),
-    rangeCache: rangeCacheLimits(
-      config["in-memory-engine.enable"] ? config["in-memory-engine.capacity"] : 0,
-    ),
+    rangeCache: rangeCacheLimits(config["in-memory-engine.enable"] ? config["in-memory-engine.capacity"] : 0),
     writeBufferBytes: config["rocksdb.defaultcf.write-buffer-size"],
     openTablesMax: fileShares().storeTables,
     flushAtClose: true,
@@ -85,9 +79,7 @@ export function storageOptions(config: TikvConfig, memoryBytes = Infinity): Stor
     consistencyCheckIntervalMs: config["raftstore.consistency-check-interval"],
     compactCheckIntervalMs: config["raftstore.region-compact-check-interval"],
     gcPollIntervalMs: config["gc.poll-interval"],
-    advanceTsIntervalMs: config["resolved-ts.enable"]
-      ? config["resolved-ts.advance-ts-interval"]
-      : 0,
+    advanceTsIntervalMs: config["resolved-ts.enable"] ? config["resolved-ts.advance-ts-interval"] : 0,
     enableRequestBatch: config["server.enable-request-batch"],
     txn: txnOptions(config),
     feed: {
@@ -114,10 +106,8 @@ export function storageOptions(config: TikvConfig, memoryBytes = Infinity): Stor
       enabled: config["storage.flow-control.enable"],
       memtablesMax: config["storage.flow-control.memtables-threshold"],
       level0FilesMax: config["storage.flow-control.l0-files-threshold"],
-      pendingCompactionSoftBytes:
-        config["storage.flow-control.soft-pending-compaction-bytes-limit"],
-      pendingCompactionHardBytes:
-        config["storage.flow-control.hard-pending-compaction-bytes-limit"],
+      pendingCompactionSoftBytes: config["storage.flow-control.soft-pending-compaction-bytes-limit"],
+      pendingCompactionHardBytes: config["storage.flow-control.hard-pending-compaction-bytes-limit"],
     },
   };
 }

@@ -40,12 +40,7 @@ export class BackupThreads implements Backups {
 
   async run(given: string | URL, options: BackupOptions): Promise<BackupResult> {
     const target = targetOf(given);
-    const problem = optionsProblem(
-      "options",
-      options,
-      { ...CALL_KINDS, keyFile: TEXT },
-      () => OWN_OPTIONS,
-    );
+    const problem = optionsProblem("options", options, { ...CALL_KINDS, keyFile: TEXT }, () => OWN_OPTIONS);
     if (problem !== undefined) throw invalidArgument(problem);
     const configured = this.config?.["backup.key-path"];
     const keyFile = options.keyFile ?? (configured ? `${configured}` : undefined);

@@ -38,10 +38,7 @@ export interface Hold extends Pick<Lease, "failed" | "keyMode" | "release"> {
 }
 
 /** Throws TikvError. */
-export async function holdStore(
-  wanted: Wanted,
-  { connectTimeoutMs, signal }: ConnectOptions,
-): Promise<Hold> {
+export async function holdStore(wanted: Wanted, { connectTimeoutMs, signal }: ConnectOptions): Promise<Hold> {
   const { keys, log, path, readOnly: isReadOnly, shared } = wanted;
   if (path === IN_MEMORY) return inMemory(wanted, signal);
   const dir = resolve(path);
@@ -55,9 +52,7 @@ export async function holdStore(
   const owning = presenceIn(dir, () => true);
   if (!shared) return asOwner(await leaseAlone(sharing, signal), owning);
   if (keys["engine.binding"] === "memory") {
-    throw invalidArgument(
-      'shared: the engine "memory" keeps nothing in the directory; choose another',
-    );
+    throw invalidArgument('shared: the engine "memory" keeps nothing in the directory; choose another');
   }
   if (isReadOnly) return asReadingGuest(wanted, patienceMs, signal);
   // Any other guest needs no thread. Wrong keys must show here, and not when this process takes over.
@@ -90,18 +85,11 @@ function checkExists({ createIfMissing, keys, readOnly }: Wanted, dir: string): 
   if (keys["engine.binding"] === "memory")
     throw invalidArgument(`${option}: the engine "memory" reads no directory; choose another`);
   if (holdsData(dir)) return;
-  throw new ClientError(
-    "RUTILE:Client:NoStore",
-    `${dir} holds no store, and ${option} creates none`,
-  );
+  throw new ClientError("RUTILE:Client:NoStore", `${dir} holds no store, and ${option} creates none`);
 }
 
 /** A reader never becomes the owner. While there is none, it visits a node of its own, which makes way for one. */
-async function asReadingGuest(
-  wanted: Wanted,
-  patienceMs: number,
-  signal?: AbortSignal,
-): Promise<Hold> {
+async function asReadingGuest(wanted: Wanted, patienceMs: number, signal?: AbortSignal): Promise<Hold> {
   const { keys, log, path } = wanted;
   const dir = realpathSync(path);
   let opening = signal;
@@ -121,8 +109,7 @@ async function asReadingGuest(
     return {
       ...hold,
       release: () => hold.release().finally(() => node.stop()),
-      backupSource: async () =>
-        node.isRunning ? { way: await (await node.lease()).pass() } : hold.backupSource(),
+      backupSource: async () => (node.isRunning ? { way: await (await node.lease()).pass() } : hold.backupSource()),
     };
   } catch (error) {
     await node.stop();

@@ -14,12 +14,10 @@ import type { OpenOptions } from "./target.js";
 function methodsForKeyv6(store: KeyvRutile) {
   return {
     has: async (key: string) => (await store.get(key)) !== undefined,
-    hasMany: async (keys: readonly string[]) =>
-      (await store.getMany(keys)).map((value) => value !== undefined),
+    hasMany: async (keys: readonly string[]) => (await store.getMany(keys)).map((value) => value !== undefined),
     setMany: async (entries: readonly { key: string; value: string; ttl?: number }[]) =>
       Promise.all(entries.map(({ key, ttl, value }) => store.set(key, value, ttl))),
-    deleteMany: async (keys: readonly string[]) =>
-      Promise.all(keys.map((key) => store.delete(key))),
+    deleteMany: async (keys: readonly string[]) => Promise.all(keys.map((key) => store.delete(key))),
   };
 }
 
@@ -137,13 +135,9 @@ export class KeyvRutile extends EventEmitter {
   }
 
   /** Keyv 5 drops the entries that are not of the namespace that was named last, so only that one can be walked. */
-  private async *entries<Value>(
-    asked: string | undefined,
-  ): AsyncGenerator<[string, Awaited<Value>], void> {
+  private async *entries<Value>(asked: string | undefined): AsyncGenerator<[string, Awaited<Value>], void> {
     if (this.shared !== undefined && asked !== this.namespace) throw sharedAdapter(this.shared);
-    yield* (await this.call(async (pairs) => pairs.entries())) as AsyncGenerator<
-      [string, Awaited<Value>]
-    >;
+    yield* (await this.call(async (pairs) => pairs.entries())) as AsyncGenerator<[string, Awaited<Value>]>;
   }
 
   /** Every method takes this way, so all reach the client in the order of their calls. */
@@ -157,9 +151,7 @@ export class KeyvRutile extends EventEmitter {
     const Pairs = this.isOfKeyv6 ? Keyv6Pairs : KeyvPairs;
     const working = this.client
       .get()
-      .then(({ text }) =>
-        work(shared ? new SharedPairs(text, namespace, shared) : new Pairs(text, namespace)),
-      );
+      .then(({ text }) => work(shared ? new SharedPairs(text, namespace, shared) : new Pairs(text, namespace)));
     this.underWay.add(working);
     return working.finally(() => this.underWay.delete(working));
   }

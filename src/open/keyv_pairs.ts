@@ -48,8 +48,7 @@ export class KeyvPairs {
   }
 
   async *entries(source: Reader = this.client): AsyncGenerator<[string, string]> {
-    for await (const { key, value } of source.scan({ prefix: this.prefix() }))
-      yield [nameOf(key), value];
+    for await (const { key, value } of source.scan({ prefix: this.prefix() })) yield [nameOf(key), value];
   }
 
   protected prefix(): ArrayKey {
@@ -123,8 +122,7 @@ export class SharedPairs extends MovingPairs {
   }
 
   override async *entries(): AsyncGenerator<[string, string]> {
-    for await (const entry of super.entries())
-      if (entry[0].startsWith(`${this.namespace}:`)) yield entry;
+    for await (const entry of super.entries()) if (entry[0].startsWith(`${this.namespace}:`)) yield entry;
   }
 
   protected override keyOf(key: string): ArrayKey {
@@ -146,8 +144,7 @@ export class Keyv6Pairs extends MovingPairs {
   protected override readonly hiddenBy = this.namespace === "" ? UNNAMED_CLEARED : undefined;
 
   override async clear(): Promise<void> {
-    const mixed =
-      this.namespace === "" ? this.leaveMixed() : this.client.deleteRange(this.mixedRange());
+    const mixed = this.namespace === "" ? this.leaveMixed() : this.client.deleteRange(this.mixedRange());
     await Promise.all([mixed, super.clear()]);
   }
 
@@ -158,8 +155,7 @@ export class Keyv6Pairs extends MovingPairs {
       yield* super.entries(snapshot);
       if (!(await this.seesFormer(snapshot))) return;
       const { length } = nameOf(this.formerKeyOf(""));
-      for await (const { key, value } of snapshot.scan(this.mixedRange()))
-        yield [nameOf(key).slice(length), value];
+      for await (const { key, value } of snapshot.scan(this.mixedRange())) yield [nameOf(key).slice(length), value];
     } finally {
       snapshot.close();
     }

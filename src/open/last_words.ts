@@ -62,7 +62,6 @@ export function catchUpAtExit(client: BackedUpClient): () => void {
   if (clients.size === 0) process.on("beforeExit", onBeforeExit).on("exit", onExit);
   clients.set(client, undefined);
   return () => {
-    if (clients.delete(client) && clients.size === 0)
-      process.off("beforeExit", onBeforeExit).off("exit", onExit);
+    if (clients.delete(client) && clients.size === 0) process.off("beforeExit", onBeforeExit).off("exit", onExit);
   };
 }

@@ -135,13 +135,11 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
     end: Key,
     options: Pick<AbstractGetOptions<Key, V>, "keyEncoding"> = {},
   ): Promise<number> {
-    if (this.status === "opening")
-      return this.deferAsync(() => this.approximateSize(start, end, options));
+    if (this.status === "opening") return this.deferAsync(() => this.approximateSize(start, end, options));
     if (this.status !== "open") await this.open({ passive: true });
     const encoding = this.keyEncoding<Key, Key>(options.keyEncoding as never);
     const bytesOf = (what: string, key: Key): Encoded => {
-      if (key === undefined || key === null)
-        throw invalidArgument(invalidValueText(what, key, "a key"));
+      if (key === undefined || key === null) throw invalidArgument(invalidValueText(what, key, "a key"));
       return encoding.encode(key) as Encoded;
     };
     const range = this.rangeOf({ gte: bytesOf("start", start), lt: bytesOf("end", end) });
@@ -171,14 +169,9 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
     await this.source.close();
   }
 
-  protected async _get(
-    key: Encoded,
-    { snapshot, valueEncoding }: ReadOptions,
-  ): Promise<Encoded | undefined> {
+  protected async _get(key: Encoded, { snapshot, valueEncoding }: ReadOptions): Promise<Encoded | undefined> {
     const own = this.keyOf(key);
-    const value = await (snapshot
-      ? (await snapshot.taking).get(own)
-      : this.beforeWrites(this.client.get(own)));
+    const value = await (snapshot ? (await snapshot.taking).get(own) : this.beforeWrites(this.client.get(own)));
     return value && inFormat(value, valueEncoding);
   }
 
@@ -222,8 +215,7 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
 
   protected _clear(options: RangeOptions): Promise<void> {
     const range = this.rangeOf(options);
-    if (!options.snapshot && options.limit < 0)
-      return this.inOrder(range, () => this.client.deleteRange(range));
+    if (!options.snapshot && options.limit < 0) return this.inOrder(range, () => this.client.deleteRange(range));
     return this.inOrder(range, async () => {
       const source = (await options.snapshot?.taking) ?? this.client;
       const keys: Uint8Array[] = [];
@@ -320,10 +312,7 @@ class LevelIterator<D> extends AbstractIterator<D, Encoded, Encoded> {
     const { done, value: pair } = await this.pairs.next();
     if (done) return undefined;
     const { keyEncoding, valueEncoding } = this.options;
-    return [
-      inFormat(pair.key.slice(this.scanned.prefix.length), keyEncoding),
-      inFormat(pair.value, valueEncoding),
-    ];
+    return [inFormat(pair.key.slice(this.scanned.prefix.length), keyEncoding), inFormat(pair.value, valueEncoding)];
   }
 
   _seek(target: Encoded): void {

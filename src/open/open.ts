@@ -32,14 +32,7 @@ export async function open(target: OpenTarget, options: OpenOptions = {}): Promi
   if (typeof options !== "object" || options === null) {
     throw invalidArgument(invalidValueText("the options", options, "an object"));
   }
-  const {
-    clock,
-    config = {},
-    createIfMissing = true,
-    readOnly = false,
-    shared = false,
-    ...ofClient
-  } = options;
+  const { clock, config = {}, createIfMissing = true, readOnly = false, shared = false, ...ofClient } = options;
   checkClientOptions(ofClient, OPEN_OPTIONS);
   if (typeof config !== "object" || config === null || Array.isArray(config)) {
     const expected = 'an object such as { "gc.life-time": "1h" }';
@@ -48,8 +41,7 @@ export async function open(target: OpenTarget, options: OpenOptions = {}): Promi
   if (clock !== undefined) checkClock(clock, place);
   const how = { createIfMissing, readOnly, shared };
   for (const [name, given] of Object.entries(how)) {
-    if (typeof given !== "boolean")
-      throw invalidArgument(invalidValueText(name, given, "true or false"));
+    if (typeof given !== "boolean") throw invalidArgument(invalidValueText(name, given, "true or false"));
   }
   if ("cluster" in place) {
     if (config["backup.continuous"]) {
@@ -61,8 +53,7 @@ export async function open(target: OpenTarget, options: OpenOptions = {}): Promi
     return connectTransactional(place.cluster, ofClient, backups, readOnly);
   }
   if (place.isDoubtful) {
-    const reason =
-      "a directory of that name exists. Write ./ before it, or move it away if it was made by mistake";
+    const reason = "a directory of that name exists. Write ./ before it, or move it away if it was made by mistake";
     warnProgram("open() takes its target for a directory", {
       reason,
       target: withoutSecrets(place.path),

@@ -78,15 +78,13 @@ function startOf(pid: number): string | undefined {
 
 function ownScope(): string {
   if (process.platform !== "linux") return `${process.platform}:${hostIn(processName())}`;
-  const numberOf = (kind: string): string =>
-    orUnknown(() => readlinkSync(`/proc/self/ns/${kind}`).replace(/\D/g, ""));
+  const numberOf = (kind: string): string => orUnknown(() => readlinkSync(`/proc/self/ns/${kind}`).replace(/\D/g, ""));
   // A namespace of time shifts the starts that its processes read.
   return numberOf("pid") === UNKNOWN ? UNKNOWN : `${numberOf("pid")}:${numberOf("time")}`;
 }
 
 function markOf(text: string): ProcessMark {
-  const [name = "", boot = UNKNOWN, scope = UNKNOWN, started = UNKNOWN, store = UNKNOWN] =
-    text.split(" ");
+  const [name = "", boot = UNKNOWN, scope = UNKNOWN, started = UNKNOWN, store = UNKNOWN] = text.split(" ");
   return { name, boot, scope, started, store };
 }
 
@@ -109,7 +107,6 @@ export function presenceIn(dir: string, serves: () => boolean): Presence {
   };
   return {
     mark,
-    hasEnded: (other) =>
-      other !== mark() && hasEnded(markOf(other), markOf(mark()), { startOf, store }),
+    hasEnded: (other) => other !== mark() && hasEnded(markOf(other), markOf(mark()), { startOf, store }),
   };
 }

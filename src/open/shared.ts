@@ -35,11 +35,7 @@ export interface Sharing<T = Lease | Visit> {
 const ADVICE = "stop that process, or raise connectTimeoutMs";
 
 /** Becomes a guest of the owner, or the owner. Throws TikvError. */
-export function visitOrLease(
-  sharing: Sharing,
-  signal?: AbortSignal,
-  known?: KnownStore,
-): Promise<Lease | Visit> {
+export function visitOrLease(sharing: Sharing, signal?: AbortSignal, known?: KnownStore): Promise<Lease | Visit> {
   const { dir, lease, patienceMs } = sharing;
   const ways = { visit: () => visit(dir, signal), own: lease, known };
   return visitOrOwn<Lease | Visit>(dir, ways, { patienceMs, signal, advice: ADVICE });

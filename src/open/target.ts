@@ -14,9 +14,7 @@ export interface OpenOptions extends Omit<ConnectOptions, "pdEndpoints" | "cf" |
    * `{ "gc.life-time": "1h" }`. A cluster has its own configuration, and ignores this one.
    * @default none
    */
-  readonly config?:
-    | Readonly<Record<string, string | number | boolean | readonly string[]>>
-    | undefined;
+  readonly config?: Readonly<Record<string, string | number | boolean | readonly string[]>> | undefined;
   /**
    * For a directory: if another process has it open, become a client of that process, and take the
    * directory over when it closes or dies. That process needs no option. A cluster and ":memory:" ignore it.
@@ -62,8 +60,7 @@ export function placeOf(target: OpenTarget): Place {
   if (Array.isArray(target)) return { cluster: target };
   const text: unknown = target instanceof URL ? target.href : target;
   // With one slash too few, an address would silently become a new, empty directory.
-  const isMistyped =
-    typeof text === "string" && /^\s*(rutile:(?!\/\/|\d)|:memory(?!:$))/i.test(text);
+  const isMistyped = typeof text === "string" && /^\s*(rutile:(?!\/\/|\d)|:memory(?!:$))/i.test(text);
   if (typeof text !== "string" || text.trim() === "" || text.includes("\0") || isMistyped) {
     throw invalidArgument(invalidValueText("the target", text, EXPECTED));
   }
@@ -71,9 +68,7 @@ export function placeOf(target: OpenTarget): Place {
   if (SCHEME.test(text) || ADDRESSES.test(text)) return clusterAt(text);
   const isAddresses = looksLikeAddresses(text);
   const isMisspelt =
-    HALF_SCHEME.test(text) ||
-    insideQuotes(text) !== undefined ||
-    text.trim().toLowerCase() === IN_MEMORY;
+    HALF_SCHEME.test(text) || insideQuotes(text) !== undefined || text.trim().toLowerCase() === IN_MEMORY;
   if (text === IN_MEMORY || !(isAddresses || isMisspelt)) return { path: text };
   if (isDirectory(text)) return { path: text, isDoubtful: true };
   if (isAddresses) return clusterAt(text);

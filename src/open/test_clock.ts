@@ -3,12 +3,7 @@
  * into memory that both share: before each call leaves, which therefore sees the time at which it was made, and
  * on a timer, for the workers and watches that wait.
  */
-import {
-  errorMessage,
-  invalidValueText,
-  rethrowAssertion,
-  SuspensionMeter,
-} from "../base/index.js";
+import { errorMessage, invalidValueText, rethrowAssertion, SuspensionMeter } from "../base/index.js";
 import { monotonicMs, startInterval, type Timer } from "../base/timers/index.js";
 import type { ClientTime } from "../client/index.js";
 import { invalidArgument } from "../client/internal.js";
@@ -79,8 +74,7 @@ export class TestClock {
       this.read();
     } catch (error) {
       rethrowAssertion(error);
-      if (!this.hasWarned)
-        warnProgram("the clock of a store stands still", { reason: errorMessage(error) });
+      if (!this.hasWarned) warnProgram("the clock of a store stands still", { reason: errorMessage(error) });
       this.hasWarned = true;
     }
     const gainedMs = this.gain.read();

@@ -5,14 +5,7 @@
  */
 import { resolve } from "node:path";
 import { MessageChannel, Worker } from "node:worker_threads";
-import {
-  errorMessage,
-  type Logger,
-  NULL_LOGGER,
-  rethrowAssertion,
-  TikvError,
-  VERSION,
-} from "../base/index.js";
+import { errorMessage, type Logger, NULL_LOGGER, rethrowAssertion, TikvError, VERSION } from "../base/index.js";
 import { guardExit, startWorker } from "../base/os/index.js";
 import { offAbort, onAbort } from "../base/timers/index.js";
 import { invalidArgument } from "../client/internal.js";
@@ -197,11 +190,7 @@ class NodePort {
         return;
       case "log":
         if (log === NULL_LOGGER) warnProgram(message.message, message.fields);
-        log[message.level](
-          message.message,
-          message.fields,
-          message.error && errorOf(message.error),
-        );
+        log[message.level](message.message, message.fields, message.error && errorOf(message.error));
     }
   }
 }
@@ -224,8 +213,7 @@ export async function leaseNode(
 ): Promise<Lease> {
   const absolute = path === IN_MEMORY ? "" : resolve(path);
   const port = new NodePort(log, makeWay);
-  const abort = (): void =>
-    port.end(new TikvError("RUTILE:Client:Aborted", "aborted", { cause: signal?.reason }));
+  const abort = (): void => port.end(new TikvError("RUTILE:Client:Aborted", "aborted", { cause: signal?.reason }));
   port.ask({ path: absolute, keys, isReadOnly, clock });
   if (signal) onAbort(signal, abort);
   return port.opened.finally(() => signal && offAbort(signal, abort));

@@ -34,8 +34,7 @@ const ROOT = "unstorage";
 const SEPARATOR = ":";
 const AFTER_SEPARATOR = ";";
 
-const bufferOver = ({ buffer, byteOffset, length }: Uint8Array): Buffer =>
-  Buffer.from(buffer, byteOffset, length);
+const bufferOver = ({ buffer, byteOffset, length }: Uint8Array): Buffer => Buffer.from(buffer, byteOffset, length);
 const textOf = (bytes: Uint8Array | undefined): string | null =>
   bytes === undefined ? null : bufferOver(bytes).toString();
 
@@ -47,8 +46,7 @@ class Items {
   private readonly watches = new Set<AbortController>();
 
   constructor({ base, driver: _, target, ttl, ...options }: RutileDriverOptions) {
-    if (typeof (base ?? "") !== "string")
-      throw invalidArgument(invalidValueText("base", base, "a text"));
+    if (typeof (base ?? "") !== "string") throw invalidArgument(invalidValueText("base", base, "a text"));
     this.client = new AdapterClient(target, { ...options, shared: options.shared ?? true });
     this.isLent = isClient(target);
     this.prefix = [ROOT, base ?? ""];
@@ -76,8 +74,7 @@ class Items {
   expiryOf(options: TransactionOptions | undefined): { readonly ttlSeconds: number } {
     const given = options?.ttl ?? this.ttl ?? 0;
     // A setting from the environment is a text. One that is no number stays as it is, for the client's message.
-    const seconds =
-      typeof given === "string" && !Number.isNaN(Number(given)) ? Number(given) : given;
+    const seconds = typeof given === "string" && !Number.isNaN(Number(given)) ? Number(given) : given;
     if (seconds === Infinity) return { ttlSeconds: 0 };
     // A time that is over already must not turn into 0, which means never.
     return { ttlSeconds: seconds < 0 ? Number.MIN_VALUE : seconds };
@@ -106,9 +103,7 @@ class Items {
     };
     void follow()
       // Assertions: the watch ends, and the program gets a warning.
-      .catch((error: unknown) =>
-        warnProgram("a watch of unstorage has ended", { reason: errorMessage(error) }),
-      )
+      .catch((error: unknown) => warnProgram("a watch of unstorage has ended", { reason: errorMessage(error) }))
       .finally(() => this.watches.delete(ending));
     return () => ending.abort();
   }
@@ -120,19 +115,13 @@ class Items {
 }
 
 /** `createStorage({ driver: rutileDriver({ target: "./data" }) })`. It opens its target at the first call. */
-export function rutileDriver(
-  options: RutileDriverOptions,
-): Driver<RutileDriverOptions, Promise<Client>> {
+export function rutileDriver(options: RutileDriverOptions): Driver<RutileDriverOptions, Promise<Client>> {
   if (options?.target === undefined) {
-    throw invalidArgument(
-      'the driver needs the option target, such as "./data" or "rutile://host:2379"',
-    );
+    throw invalidArgument('the driver needs the option target, such as "./data" or "rutile://host:2379"');
   }
   const items = new Items(options);
-  const read = async (key: string): Promise<Uint8Array | undefined> =>
-    (await items.db()).get(items.keyOf(key));
-  const ttlOf = async (key: string): Promise<number | undefined> =>
-    (await items.db()).ttl(items.keyOf(key));
+  const read = async (key: string): Promise<Uint8Array | undefined> => (await items.db()).get(items.keyOf(key));
+  const ttlOf = async (key: string): Promise<number | undefined> => (await items.db()).ttl(items.keyOf(key));
   return {
     name: "rutile",
     options,

@@ -5,7 +5,7 @@
  * Threads and child processes run the ES modules in every case.
  */
 import { readdir, readFile, rm } from "node:fs/promises";
-import { dirname, join, relative } from "node:path";
+import { join, relative } from "node:path";
 import { build } from "esbuild";
 import { relativeImport } from "./imports.mjs";
 import { writeIfChanged } from "./write.mjs";
@@ -33,7 +33,9 @@ const FILE_BY_FILE = {
   name: "file-by-file",
   setup({ onResolve }) {
     onResolve({ filter: /^/ }, ({ importer, path }) =>
-      importer.startsWith(APP) && path !== JOINED ? { path: relativeImport(path, relative(APP, importer)), external: true } : undefined,
+      importer.startsWith(APP) && path !== JOINED
+        ? { path: relativeImport(path, relative(APP, importer)), external: true }
+        : undefined,
     );
   },
 };

@@ -61,8 +61,7 @@ export class PdCaller {
       member.release();
       if (reply.ok) return this.check(reply.value, leader.value);
       const lost = isLeaderChange(reply.error) || member.isSilent;
-      if (lost || reply.error.status === status.DEADLINE_EXCEEDED)
-        this.members.forget(leader.value);
+      if (lost || reply.error.status === status.DEADLINE_EXCEEDED) this.members.forget(leader.value);
       if (!lost || !retry || attempt > 0) return err(callFailure(reply.error));
     }
   }

@@ -27,12 +27,7 @@ import { PdCaller } from "./caller.js";
 import { converted, keyspaceInfo, storeMessage } from "./convert.js";
 import { unavailable } from "./failure.js";
 import * as gc from "./gc.js";
-import {
-  type OnRegionOrder,
-  RegionHeartbeats,
-  reportMinResolvedTs,
-  storeHeartbeat,
-} from "./heartbeat.js";
+import { type OnRegionOrder, RegionHeartbeats, reportMinResolvedTs, storeHeartbeat } from "./heartbeat.js";
 import { exchangeMarks } from "./marks.js";
 import { PdMembers } from "./members.js";
 import { PD_CLIENT_DEFAULTS, type PdClientOptions } from "./options.js";
@@ -112,12 +107,7 @@ export class PdClient {
    */
   async bootstrap(store: StoreInfo, first: Region): Promise<PdReply<void>> {
     const body = { store: storeMessage(store), region: regionToPb(first) };
-    const reply = await this.caller.call(
-      BOOTSTRAP,
-      (header) => ({ header, ...body }),
-      undefined,
-      false,
-    );
+    const reply = await this.caller.call(BOOTSTRAP, (header) => ({ header, ...body }), undefined, false);
     return reply.ok ? ok(undefined) : reply;
   }
 
@@ -147,15 +137,7 @@ export class PdClient {
     if (!reply.ok) return reply;
     return converted(() =>
       reply.value.capabilities.map(
-        ({
-          name,
-          isDemanded,
-          isInUse,
-          isUncertain,
-          rawLostTs,
-          lackingStoreIds,
-          unregisteredStoreIds,
-        }) => ({
+        ({ name, isDemanded, isInUse, isUncertain, rawLostTs, lackingStoreIds, unregisteredStoreIds }) => ({
           name,
           isInUse,
           ...(isUncertain && { isUncertain }),
@@ -212,10 +194,7 @@ export class PdClient {
   }
 
   /** Returns the region before the one that holds `key`. */
-  getPrevRegion(
-    key: Uint8Array,
-    options?: CallOptions,
-  ): Promise<PdReply<LocatedRegion | undefined>> {
+  getPrevRegion(key: Uint8Array, options?: CallOptions): Promise<PdReply<LocatedRegion | undefined>> {
     return region.getPrevRegion(this.caller, key, options);
   }
 
@@ -325,11 +304,7 @@ export class PdClient {
   }
 
   /** Sets a GC barrier, or moves one; `ttlSeconds` undefined = for ever. */
-  setGcBarrier(
-    id: string,
-    ts: bigint,
-    ttlSeconds: bigint | undefined,
-  ): Promise<PdReply<gc.GcBarrier>> {
+  setGcBarrier(id: string, ts: bigint, ttlSeconds: bigint | undefined): Promise<PdReply<gc.GcBarrier>> {
     return gc.setGcBarrier(this.caller, id, ts, ttlSeconds);
   }
 

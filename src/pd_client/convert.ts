@@ -23,13 +23,7 @@ import {
   type StoreInfo,
   type StoreStats,
 } from "../format/region/index.js";
-import type {
-  KeyspaceInfo,
-  LocatedRegion,
-  MemberInfo,
-  StoreRecord,
-  StoreStateName,
-} from "./types.js";
+import type { KeyspaceInfo, LocatedRegion, MemberInfo, StoreRecord, StoreStateName } from "./types.js";
 
 /** Returns a peer. A role that only later versions know counts as a voter, which may answer. */
 export function peerInfo(peer: metapb.IPeer): PeerInfo {

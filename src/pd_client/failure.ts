@@ -11,9 +11,7 @@ const WRONG_CLUSTER = /mismatch cluster id/;
 
 /** Returns a failure of kind "unavailable". */
 export function unavailable(message: string, grpcStatus?: number): PdFailure {
-  return grpcStatus === undefined
-    ? { kind: "unavailable", message }
-    : { kind: "unavailable", message, grpcStatus };
+  return grpcStatus === undefined ? { kind: "unavailable", message } : { kind: "unavailable", message, grpcStatus };
 }
 
 /** Returns whether a PD has answered that it cannot serve for want of a leader. */
@@ -31,9 +29,7 @@ export function callFailure(failure: CallFailure): PdFailure {
   const { status: grpcStatus, message } = failure;
   if (WRONG_CLUSTER.test(message)) return { kind: "clusterMismatch", message, grpcStatus };
   const mayRetry =
-    isLeaderChange(failure) ||
-    grpcStatus === status.DEADLINE_EXCEEDED ||
-    grpcStatus === status.CANCELLED;
+    isLeaderChange(failure) || grpcStatus === status.DEADLINE_EXCEEDED || grpcStatus === status.CANCELLED;
   return { kind: mayRetry ? "unavailable" : "refused", message, grpcStatus };
 }
 

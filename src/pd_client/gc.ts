@@ -2,13 +2,7 @@
 
 import { status } from "@grpc/grpc-js";
 import { err, ok, utf8 } from "../base/index.js";
-import {
-  fromBigInt,
-  fromSignedBigInt,
-  methodInfo,
-  type pdpb,
-  toBigInt,
-} from "../format/pb/index.js";
+import { fromBigInt, fromSignedBigInt, methodInfo, type pdpb, toBigInt } from "../format/pb/index.js";
 import type { PdReply } from "../format/region/index.js";
 import type { PdCaller } from "./caller.js";
 
@@ -121,10 +115,7 @@ export async function setGcBarrier(
 }
 
 /** Removes a barrier; returns it, undefined when there was none. */
-export async function deleteGcBarrier(
-  caller: PdCaller,
-  id: string,
-): Promise<PdReply<GcBarrier | undefined>> {
+export async function deleteGcBarrier(caller: PdCaller, id: string): Promise<PdReply<GcBarrier | undefined>> {
   const body = { keyspaceScope: NULL_KEYSPACE, barrierId: id };
   const reply = await caller.call(DELETE_GC_BARRIER, (header) => ({ header, ...body }));
   if (!reply.ok) return reply;
@@ -149,10 +140,7 @@ export async function updateServiceGcSafePoint(
 }
 
 /** Moves the txn safe point towards `target`. Only for a GC leader: PD's own leader stops then. */
-export async function advanceTxnSafePoint(
-  caller: PdCaller,
-  target: bigint,
-): Promise<PdReply<TxnSafePointAdvance>> {
+export async function advanceTxnSafePoint(caller: PdCaller, target: bigint): Promise<PdReply<TxnSafePointAdvance>> {
   const body = { keyspaceScope: NULL_KEYSPACE, target: fromBigInt(target) };
   const reply = await caller.call(ADVANCE_TXN_SAFE_POINT, (header) => ({ header, ...body }));
   if (!reply.ok) return reply;
@@ -162,10 +150,7 @@ export async function advanceTxnSafePoint(
 }
 
 /** Moves the GC safe point to `target`, at most the txn safe point. Only for a GC leader. */
-export async function advanceGcSafePoint(
-  caller: PdCaller,
-  target: bigint,
-): Promise<PdReply<bigint>> {
+export async function advanceGcSafePoint(caller: PdCaller, target: bigint): Promise<PdReply<bigint>> {
   const body = { keyspaceScope: NULL_KEYSPACE, target: fromBigInt(target) };
   const reply = await caller.call(ADVANCE_GC_SAFE_POINT, (header) => ({ header, ...body }));
   return reply.ok ? ok(toBigInt(reply.value.newGcSafePoint)) : reply;

@@ -43,11 +43,7 @@ export async function storeHeartbeat(
 }
 
 /** Reports up to which timestamp all replicas of a store answer stale reads. */
-export async function reportMinResolvedTs(
-  caller: PdCaller,
-  storeId: number,
-  ts: bigint,
-): Promise<PdReply<void>> {
+export async function reportMinResolvedTs(caller: PdCaller, storeId: number, ts: bigint): Promise<PdReply<void>> {
   const message = { storeId, minResolvedTs: fromBigInt(ts) };
   const reply = await caller.call(REPORT_MIN_RESOLVED_TS, (header) => ({ header, ...message }));
   return reply.ok ? ok(undefined) : reply;
@@ -129,9 +125,7 @@ export class RegionHeartbeats {
     const { link, tls } = this.caller.options;
     const { path } = REGION_HEARTBEAT;
     const stream: Reports =
-      link === undefined
-        ? new ReportStream(address, path, events, tls)
-        : { hasRoom: true, ...link.open(path, events) };
+      link === undefined ? new ReportStream(address, path, events, tls) : { hasRoom: true, ...link.open(path, events) };
     this.stream = stream;
     this.leader = leader;
     this.caller.members.watchLeader();

@@ -100,8 +100,7 @@ export class Line {
         limit.stop();
         resolve(socket);
       });
-      const giveUp = (): void =>
-        void socket.destroy(new Error(`connect ETIMEDOUT ${this.address}`));
+      const giveUp = (): void => void socket.destroy(new Error(`connect ETIMEDOUT ${this.address}`));
       const limit = startAwakeTimer(giveUp, CONNECT_MS);
       this.sockets.add(socket);
       socket.on("error", reject);

@@ -7,12 +7,7 @@
 import { err, ok, withPortHint } from "../base/index.js";
 import { monotonicMs, sleep, startTimer, type Timer } from "../base/timers/index.js";
 import { type pdpb, toBigInt } from "../format/pb/index.js";
-import {
-  type HostsTimeline,
-  type PdFailure,
-  type PdReply,
-  whyOtherTimeline,
-} from "../format/region/index.js";
+import { type HostsTimeline, type PdFailure, type PdReply, whyOtherTimeline } from "../format/region/index.js";
 import { callUnary } from "./channel.js";
 import { ClusterIds, GET_MEMBERS } from "./cluster_ids.js";
 import { memberInfo } from "./convert.js";
@@ -67,9 +62,7 @@ export class PdMembers {
   }
 
   /** See PdClient.compareClusters. */
-  async compareClusters(
-    onLater: (conflict: string, ownId: bigint) => void,
-  ): Promise<string | undefined> {
+  async compareClusters(onLater: (conflict: string, ownId: bigint) => void): Promise<string | undefined> {
     const conflict = await this.ids.compare((later) => onLater(later, this.keepId()));
     this.keepId();
     return conflict;
@@ -203,15 +196,13 @@ export class PdMembers {
     if (clusterId === 0n) return err(unavailable("PD has no cluster id yet"));
     if (this.clusterId !== 0n && this.clusterId !== clusterId) {
       const message = `mismatch cluster id, need ${this.clusterId} but got ${clusterId}`;
-      if (clusterId !== this.foreignId)
-        this.options.log.error("PD members of two clusters", { reason: message });
+      if (clusterId !== this.foreignId) this.options.log.error("PD members of two clusters", { reason: message });
       this.foreignId = clusterId;
       return err({ kind: "clusterMismatch", message });
     }
     const timeline = { epoch: response.epoch, soleAddress: response.soleAddress };
     const other = whyOtherTimeline(this.timeline, timeline);
-    if (other !== undefined)
-      return err(unavailable(`${other}; to use it all the same, restart this client`));
+    if (other !== undefined) return err(unavailable(`${other}; to use it all the same, restart this client`));
     const address = response.leader?.clientUrls.map(addressOf).find((url) => url !== undefined);
     const member = address === undefined ? undefined : this.member(address);
     if (address === undefined || member === undefined) {

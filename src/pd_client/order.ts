@@ -1,12 +1,6 @@
 /** PD's orders to region leaders as plain values. */
 import type { metapb, pdpb } from "../format/pb/index.js";
-import {
-  epochFromPb,
-  idFromPb,
-  type PeerInfo,
-  type RegionOrder,
-  regionFromPb,
-} from "../format/region/index.js";
+import { epochFromPb, idFromPb, type PeerInfo, type RegionOrder, regionFromPb } from "../format/region/index.js";
 import { peerInfo } from "./convert.js";
 
 /**

@@ -25,9 +25,7 @@ async function queryRegion<ReqIn>(
   const reply = await caller.call(info, build, options);
   if (!reply.ok) return reply;
   const { region, leader, downPeers, pendingPeers } = reply.value;
-  return converted(() =>
-    region === null ? undefined : locatedRegion(region, leader, downPeers, pendingPeers),
-  );
+  return converted(() => (region === null ? undefined : locatedRegion(region, leader, downPeers, pendingPeers)));
 }
 
 /** Returns the region that holds `key`, which is encoded as region boundaries are. */

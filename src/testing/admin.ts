@@ -5,14 +5,7 @@ import { poll } from "../base/timers/index.js";
 import { type KeyKind, kindOfBoundaries } from "../format/codec/index.js";
 import { type MethodInfo, methodInfo } from "../format/pb/index.js";
 import type { PdReply } from "../format/region/index.js";
-import {
-  askPdAt,
-  callUnary,
-  type LocatedRegion,
-  openChannel,
-  PdClient,
-  type StoreRecord,
-} from "../pd_client/index.js";
+import { askPdAt, callUnary, type LocatedRegion, openChannel, PdClient, type StoreRecord } from "../pd_client/index.js";
 import type { ClientTls } from "../rpc/tls/index.js";
 import { ClusterError } from "./options.js";
 import { POLL_MS, until } from "./poll.js";
@@ -143,16 +136,14 @@ export class Admin {
     await until(limitMs, `removal of store ${storeId}`, async () => {
       const store = (await this.stores()).find(({ id }) => id === storeId);
       if (store === undefined || store.removed) return undefined;
-      const wrong =
-        store.state === "Up" ? await this.#http("DELETE", `store/${storeId}`) : undefined;
+      const wrong = store.state === "Up" ? await this.#http("DELETE", `store/${storeId}`) : undefined;
       return wrong ?? `it is ${store.state}`;
     });
   }
 
   /** Asks PD until it answers; throws ClusterError if it refuses or does not answer in time. */
   async #must<T>(ask: () => Promise<PdReply<T>>): Promise<T> {
-    const isFinal = (it: PdReply<T>): boolean =>
-      it.ok || it.error.kind !== "unavailable" || this.#isClosed;
+    const isFinal = (it: PdReply<T>): boolean => it.ok || it.error.kind !== "unavailable" || this.#isClosed;
     const reply = await poll({ pauseMs: POLL_MS, limitMs: PD_WAIT_MS }, ask, isFinal);
     if (reply.ok) return reply.value;
     throw new ClusterError(`PD: ${reply.error.message}`);

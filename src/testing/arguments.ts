@@ -35,8 +35,7 @@ export const REGION_ID: OptionKind = {
 };
 export const LABELS: OptionKind = {
   expected: 'labels such as "zone=z1,host=h1"',
-  accepts: (given) =>
-    given === "" || (typeof given === "string" && TIKV_FIELDS["server.labels"].parse(given).ok),
+  accepts: (given) => given === "" || (typeof given === "string" && TIKV_FIELDS["server.labels"].parse(given).ok),
 };
 
 const OBJECT: OptionKind = {

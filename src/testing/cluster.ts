@@ -8,13 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { keyModeName, type Loaded, type TlsPaths, tlsPaths } from "../base/config/index.js";
 import { Prng, reportedElsewhere } from "../base/index.js";
-import type {
-  ApiVersionName,
-  Client,
-  ConnectOptions,
-  KeyLike,
-  RawClient,
-} from "../client/index.js";
+import type { ApiVersionName, Client, ConnectOptions, KeyLike, RawClient } from "../client/index.js";
 import { connectLikeRaw } from "../client/internal.js";
 import { kindOfBoundaries } from "../format/codec/index.js";
 import { writeCertificates } from "../node/index.js";
@@ -48,14 +42,7 @@ import { Fronts } from "./proxy/fronts.js";
 import type { RegionErrorKind } from "./region_errors.js";
 import { type RpcFault, RpcFaults } from "./rpc_faults.js";
 import { splitKeyOf } from "./split_key.js";
-import type {
-  ClusterRegion,
-  ClusterStore,
-  KeyOptions,
-  LinkFilter,
-  RequestFilter,
-  SplitOptions,
-} from "./types.js";
+import type { ClusterRegion, ClusterStore, KeyOptions, LinkFilter, RequestFilter, SplitOptions } from "./types.js";
 
 const READY_MS = 60_000;
 const STORES_DEFAULT = 3;
@@ -391,8 +378,7 @@ export class Cluster {
     if (labels !== undefined) check("labels", labels, LABELS);
     this.#checkRunning();
     const index = this.#stores.length;
-    const others =
-      this.#options.mode === "inProcess" ? this.#stores.map((store) => store.index) : [];
+    const others = this.#options.mode === "inProcess" ? this.#stores.map((store) => store.index) : [];
     await this.#fronts.open(index, others, this.#options.ports?.store(index));
     for (const other of others) await this.#fronts.addUser(other, index);
     const list = this.#options.labels ?? [];
@@ -499,8 +485,6 @@ export class Cluster {
     };
     const sources = from === undefined ? all : [known(from)];
     const targets = to === undefined ? all : [known(to)];
-    return sources.flatMap((a) =>
-      targets.filter((b) => a !== b).map((b): [Party, Party] => [a, b]),
-    );
+    return sources.flatMap((a) => targets.filter((b) => a !== b).map((b): [Party, Party] => [a, b]));
   }
 }

@@ -63,8 +63,7 @@ export class ControlServer {
     const path = (request.url ?? "/").replace(/^\//, "").replace(/\?.*$/, "");
     if (path === "cluster" || path === "regions") {
       if (request.method !== "GET") return failure(405, `${path} takes GET`);
-      const body =
-        path === "cluster" ? clusterJson(this.#cluster) : await regionsJson(this.#cluster);
+      const body = path === "cluster" ? clusterJson(this.#cluster) : await regionsJson(this.#cluster);
       return { status: 200, body };
     }
     const verb = Object.hasOwn(VERBS, path) ? VERBS[path] : undefined;
@@ -100,7 +99,6 @@ async function readBody(request: IncomingMessage): Promise<Body> {
   } catch {
     throw new ClusterError("the body is not JSON");
   }
-  if (typeof parsed === "object" && parsed !== null && !Array.isArray(parsed))
-    return parsed as Body;
+  if (typeof parsed === "object" && parsed !== null && !Array.isArray(parsed)) return parsed as Body;
   throw new ClusterError("the body is not a JSON object");
 }

@@ -125,9 +125,7 @@ export class InProcessBackend implements Backend {
 
   #environment(name: string): Environment {
     const logger = lineLogger((line) => this.#hooks.onLine(name, line));
-    const env = memberEnvironment(logger, STOP_MS, (error) =>
-      this.#hooks.onDeath(name, String(error)),
-    );
+    const env = memberEnvironment(logger, STOP_MS, (error) => this.#hooks.onDeath(name, String(error)));
     return { ...env, clock: { ...env.clock, nowMs: this.#nowMs ?? env.clock.nowMs } };
   }
 }
@@ -166,9 +164,7 @@ function lineLogger(take: (line: string) => void): RootLogger {
   const at =
     (level: string) =>
     (message: string, fields?: LogFields, error?: unknown): void => {
-      const shown = Object.entries(fields ?? {}).map(
-        ([key, value]) => ` [${key}=${String(value)}]`,
-      );
+      const shown = Object.entries(fields ?? {}).map(([key, value]) => ` [${key}=${String(value)}]`);
       take(`[${level}] ${message}${shown.join("")}${error === undefined ? "" : ` ${error}`}`);
     };
   const logger: Logger = {

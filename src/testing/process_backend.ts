@@ -41,9 +41,7 @@ export class ProcessBackend implements Backend {
 
   async startStore(index: number, labels: string): Promise<RunningStore> {
     const isNew = this.#cluster.stores[index] === undefined;
-    const store = isNew
-      ? await this.#cluster.addStore(labels)
-      : await this.#cluster.restartStore(index);
+    const store = isNew ? await this.#cluster.addStore(labels) : await this.#cluster.restartStore(index);
     return {
       port: portOf(store.ready.listen),
       statusAddress: store.ready.status,

@@ -1,23 +1,11 @@
 /** The verbs of the control server: their parameters, and the methods of Cluster that they call. */
 import { HOUR_MS, parseBytes } from "../base/index.js";
 import type { KeyLike } from "../client/index.js";
-import {
-  type KeyKind,
-  parseArrayKey,
-  printWireKey,
-  textOrHex,
-  wireKeyOf,
-} from "../format/codec/index.js";
+import { type KeyKind, parseArrayKey, printWireKey, textOrHex, wireKeyOf } from "../format/codec/index.js";
 import type { Party } from "./network.js";
 import { ClusterError } from "./options.js";
 import { REGION_ERROR_KINDS, type RegionErrorKind } from "./region_errors.js";
-import type {
-  ClusterRegion,
-  ClusterStore,
-  LinkFilter,
-  RequestFilter,
-  SplitOptions,
-} from "./types.js";
+import type { ClusterRegion, ClusterStore, LinkFilter, RequestFilter, SplitOptions } from "./types.js";
 
 /** The part of a Cluster that the verbs use; cluster.ts documents each member. */
 export interface ClusterControls {
@@ -63,9 +51,7 @@ const FILTER = ["store", "method", "count"];
 const LINK = ["from", "to", "one_way"];
 
 function wrong(name: string, given: unknown, expected: string): never {
-  throw new ClusterError(
-    `${name}: given ${JSON.stringify(given) ?? "nothing"}, expected ${expected}`,
-  );
+  throw new ClusterError(`${name}: given ${JSON.stringify(given) ?? "nothing"}, expected ${expected}`);
 }
 
 function number(body: Body, name: string, max: number): number {
@@ -79,11 +65,7 @@ function whole(body: Body, name: string): number {
   return Number.isInteger(given) ? given : wrong(name, given, "a whole number");
 }
 
-function optional<T>(
-  body: Body,
-  name: string,
-  read: (body: Body, name: string) => T,
-): T | undefined {
+function optional<T>(body: Body, name: string, read: (body: Body, name: string) => T): T | undefined {
   return body[name] === undefined ? undefined : read(body, name);
 }
 
@@ -95,9 +77,7 @@ function text(body: Body, name: string): string {
 function party(body: Body, name: string): Party {
   const given = body[name];
   if (given === "pd" || given === "clients") return given;
-  return typeof given === "number"
-    ? whole(body, name)
-    : wrong(name, given, 'a store, "pd" or "clients"');
+  return typeof given === "number" ? whole(body, name) : wrong(name, given, 'a store, "pd" or "clients"');
 }
 
 function key(body: Body, name: string): KeyLike {
@@ -122,8 +102,7 @@ function filterOf(body: Body): RequestFilter {
 
 function linkOf(body: Body): LinkFilter {
   const oneWay = body.one_way;
-  if (oneWay !== undefined && typeof oneWay !== "boolean")
-    wrong("one_way", oneWay, "true or false");
+  if (oneWay !== undefined && typeof oneWay !== "boolean") wrong("one_way", oneWay, "true or false");
   return {
     from: optional(body, "from", party),
     to: optional(body, "to", party),
@@ -198,13 +177,11 @@ export const VERBS: Readonly<Record<string, Verb>> = {
   },
   "transfer-leader": {
     takes: ["region", "store", "timeout_ms"],
-    run: (cluster, body) =>
-      cluster.transferLeader(BigInt(whole(body, "region")), whole(body, "store"), limitOf(body)),
+    run: (cluster, body) => cluster.transferLeader(BigInt(whole(body, "region")), whole(body, "store"), limitOf(body)),
   },
   "inject-region-error": {
     takes: [...FILTER, "error"],
-    run: (cluster, body) =>
-      cluster.injectRegionError(whole(body, "store"), errorKind(body), filterOf(body)),
+    run: (cluster, body) => cluster.injectRegionError(whole(body, "store"), errorKind(body), filterOf(body)),
   },
   "delay-requests": {
     takes: [...FILTER, "ms"],

@@ -7,10 +7,7 @@ import { type Application, folderOf, markOf, VERSIONS } from "./installed.js";
 
 const run = promisify(execFile);
 
-async function install(
-  application: Application,
-  recipe: (folder: string) => Promise<unknown>,
-): Promise<void> {
+async function install(application: Application, recipe: (folder: string) => Promise<unknown>): Promise<void> {
   if (existsSync(markOf(application))) return;
   console.log(`installing ${application}`);
   const folder = folderOf(application);

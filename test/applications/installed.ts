@@ -22,7 +22,5 @@ export function markOf(application: Application): string {
 /** Returns `test`, or `test.skip` if the application is missing. */
 export function testWith(application: Application): Test["skip"] {
   const isThere = () => existsSync(markOf(application));
-  return requires(`${application}, from test/applications/install.ts`, isThere)
-    ? (test as Test["skip"])
-    : test.skip;
+  return requires(`${application}, from test/applications/install.ts`, isThere) ? (test as Test["skip"]) : test.skip;
 }

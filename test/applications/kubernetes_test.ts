@@ -38,8 +38,7 @@ async function outlive(endpoints: readonly string[], kill: () => Promise<unknown
 
 check("kube-apiserver loses nothing when its only PD is killed", async () => {
   const folder = tmpDir("pd");
-  const start = (address: string) =>
-    new Rutile(["pd", "--data-dir", folder, "--client-urls", address]);
+  const start = (address: string) => new Rutile(["pd", "--data-dir", folder, "--client-urls", address]);
   let pd = start("127.0.0.1:0");
   try {
     const address = (await pd.ready()).pd as string;

@@ -16,9 +16,7 @@ import { ROOT } from "../support/interop.js";
 import { tmpDir } from "../support/tmp.js";
 
 const NITRO = "nitropack@2.14.0";
-const SETTINGS = /```json\n(.*?)```/s.exec(
-  sectionOf("docs/guide/client.md", "Nuxt and Nitro"),
-)?.[1];
+const SETTINGS = /```json\n(.*?)```/s.exec(sectionOf("docs/guide/client.md", "Nuxt and Nitro"))?.[1];
 
 const FILES = {
   "package.json": '{ "name": "site", "type": "module" }',
@@ -38,34 +36,21 @@ const FILES = {
 };
 
 function build(site: string): void {
-  const env = Object.fromEntries(
-    Object.entries(process.env).filter(([name]) => !/^npm_|^INIT_CWD/i.test(name)),
-  );
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^npm_|^INIT_CWD/i.test(name)));
   const run = (cwd: string, program: string, ...args: string[]): string =>
     execFileSync(program, args, { cwd, env, encoding: "utf8" }).trim();
   for (const [name, text] of Object.entries(FILES)) {
     mkdirSync(dirname(join(site, name)), { recursive: true });
     writeFileSync(join(site, name), text);
   }
-  const tarball = run(
-    ROOT,
-    "npm",
-    "pack",
-    "--silent",
-    "--ignore-scripts",
-    "--pack-destination",
-    site,
-  )
+  const tarball = run(ROOT, "npm", "pack", "--silent", "--ignore-scripts", "--pack-destination", site)
     .split("\n")
     .at(-1);
   run(site, "npm", "install", "--no-audit", "--no-fund", "--prefer-offline", `./${tarball}`, NITRO);
   run(site, process.execPath, "node_modules/.bin/nitro", "build");
 }
 
-async function served<T>(
-  site: string,
-  use: (get: (path: string) => Promise<string>) => Promise<T>,
-): Promise<T> {
+async function served<T>(site: string, use: (get: (path: string) => Promise<string>) => Promise<T>): Promise<T> {
   // Nitro takes port 0 for its default port, so the test serves the built handler itself.
   const program = `const { listener } = await import("./.output/server/index.mjs");
     const server = (await import("node:http")).createServer(listener);
@@ -77,9 +62,7 @@ async function served<T>(
   const ended = once(child, "exit");
   try {
     const [port] = await Promise.race([once(child.stdout as NodeJS.ReadableStream, "data"), ended]);
-    return await use(async (path) =>
-      (await fetch(`http://127.0.0.1:${Number(`${port}`)}/${path}`)).text(),
-    );
+    return await use(async (path) => (await fetch(`http://127.0.0.1:${Number(`${port}`)}/${path}`)).text());
   } finally {
     child.kill("SIGKILL");
     await ended;

@@ -101,10 +101,7 @@ export class ObjectLoad {
   private async watch(first: string): Promise<void> {
     await eventually("the last event", async () => {
       const from = this.changes.at(-1)?.object.metadata.resourceVersion ?? first;
-      const input = await this.server.open(
-        "GET",
-        `${this.resource}?watch=1&resourceVersion=${from}`,
-      );
+      const input = await this.server.open("GET", `${this.resource}?watch=1&resourceVersion=${from}`);
       for await (const line of createInterface({ input })) {
         const change: Change = JSON.parse(line);
         assert.not.match(line, '"code":410', `the history of ${this.resource} is gone: ${line}`);

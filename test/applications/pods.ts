@@ -64,10 +64,7 @@ class Pod {
   }
 }
 
-const pods: Pod[] = Array.from(
-  { length: spec.replicas },
-  (_, at) => new Pod(`${metadata.name}-${at}`),
-);
+const pods: Pod[] = Array.from({ length: spec.replicas }, (_, at) => new Pod(`${metadata.name}-${at}`));
 const list = pods.map(({ host }) => host).join();
 const machines = new Machines();
 const startMs = Date.now();
@@ -94,10 +91,7 @@ try {
   const [first] = pods as [Pod];
   await first.process?.kill();
   rmSync(first.name, { recursive: true });
-  await Promise.all([
-    first.start(),
-    machines.must(`rutile ctl --pd ${list} host remove ${first.host}`),
-  ]);
+  await Promise.all([first.start(), machines.must(`rutile ctl --pd ${list} host remove ${first.host}`)]);
   await isWhole("a lost volume", application);
 
   const last = pods.at(-1) as Pod;

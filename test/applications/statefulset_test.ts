@@ -56,8 +56,7 @@ check("the StatefulSet is valid, and outlives restarts that change its addresses
   writeFileSync(join(dir, "hosts"), "127.0.0.1 localhost\n");
   writeFileSync(join(dir, "nsswitch.conf"), "hosts: files\n");
   // The pods get a file of names of their own, which stands for the cluster's DNS.
-  const script =
-    'mount --bind hosts /etc/hosts && mount --bind nsswitch.conf /etc/nsswitch.conf && exec "$@"';
+  const script = 'mount --bind hosts /etc/hosts && mount --bind nsswitch.conf /etc/nsswitch.conf && exec "$@"';
   const line = ["-Urm", "sh", "-c", script, "pods", process.execPath, PODS];
   const child = spawn("unshare", line, { cwd: dir, stdio: ["ignore", "inherit", "pipe"] });
   const [said, [code]] = await Promise.all([text(child.stderr), once(child, "close")]);

@@ -7,21 +7,10 @@ import { collatorOf } from "../../src/store/copr/collation/index.js";
 import { writeChunkColumn } from "../../src/store/copr/datum/chunk.js";
 import { StoredColumn, ValueColumn } from "../../src/store/copr/datum/column.js";
 import { datumEnd, readDatum, writeDatum } from "../../src/store/copr/datum/datum.js";
-import {
-  encodeDecimal,
-  parseDecimal,
-  readDecimal,
-  writeDecimalChunk,
-} from "../../src/store/copr/datum/decimal.js";
+import { encodeDecimal, parseDecimal, readDecimal, writeDecimalChunk } from "../../src/store/copr/datum/decimal.js";
 import { RowReader } from "../../src/store/copr/datum/row.js";
 import { checkRowKey, handleOf, tableIdOf } from "../../src/store/copr/datum/table_key.js";
-import {
-  packTime,
-  type Time,
-  timeBits,
-  timeOfBits,
-  unpackTime,
-} from "../../src/store/copr/datum/time.js";
+import { packTime, type Time, timeBits, timeOfBits, unpackTime } from "../../src/store/copr/datum/time.js";
 import { ByteWriter } from "../../src/store/copr/datum/writer.js";
 import { TimeZone } from "../../src/store/copr/datum/zone.js";
 import { IndexScan } from "../../src/store/copr/executors/index_scan.js";
@@ -31,22 +20,14 @@ import type { JsonNode } from "../../src/store/copr/json/node.js";
 import { jsonText, parseJson } from "../../src/store/copr/json/text.js";
 import { COLLATIONS, printValue } from "../support/copr/expressions.js";
 import { arraySource } from "../support/copr/plans.js";
-import {
-  sqlType,
-  sqlValue,
-  type TypedValue,
-  typedValue,
-  typedValues,
-} from "../support/copr/sql_values.js";
+import { sqlType, sqlValue, type TypedValue, typedValue, typedValues } from "../support/copr/sql_values.js";
 
 const { utc } = TimeZone;
 const FILE = new URL("../../../../test/compat/coprocessor.tsv", import.meta.url);
 const ROWS = readFileSync(FILE, "utf8")
   .trim()
   .split("\n")
-  .map(
-    (line) => line.split("\t") as [kind: string, input: string, expected: string, source: string],
-  );
+  .map((line) => line.split("\t") as [kind: string, input: string, expected: string, source: string]);
 
 /** Runs a test for each row of a kind. */
 function each(kind: string, run: (input: string, expected: string) => void): void {
@@ -56,9 +37,7 @@ function each(kind: string, run: (input: string, expected: string) => void): voi
 }
 
 const printed = ({ type, value }: TypedValue): string =>
-  [TYPE.vector, TYPE.set, TYPE.enum].includes(type.tp as 225)
-    ? String(value)
-    : printValue(value, type);
+  [TYPE.vector, TYPE.set, TYPE.enum].includes(type.tp as 225) ? String(value) : printValue(value, type);
 
 /** Bounds of ranges are no values. */
 const isBound = (text: string): boolean => /^m(in-not-null|ax-value)$/.test(text);
@@ -141,10 +120,7 @@ each("json.bin", (input, expected) => {
 });
 
 /** Returns the values of columns in a row, by their ids. */
-function readRow(
-  bytes: Uint8Array,
-  columns: readonly { id: number; type: FieldType }[],
-): TypedValue[] {
+function readRow(bytes: Uint8Array, columns: readonly { id: number; type: FieldType }[]): TypedValue[] {
   const stored = columns.map(({ type }) => new StoredColumn(type, utc));
   const onMissing = (column: number): void => assert.unreachable(`column ${column} is missing`);
   new RowReader(
@@ -195,17 +171,12 @@ each("chunk.column", (input, expected) => {
   );
   const size = type.tp === TYPE.float ? 4 : 8;
   const isFixed = type.tp !== TYPE.varchar;
-  assert.is(
-    toHex(out.finish()),
-    isFixed ? withoutNulls(fromHex(expected), values, size) : expected,
-  );
+  assert.is(toHex(out.finish()), isFixed ? withoutNulls(fromHex(expected), values, size) : expected);
 });
 
 /** Reads a text that is quoted as in Python. */
 function unquote(text: string): Uint8Array {
-  const json = text.replace(/\\U000(\w{5})/g, (_, hex: string) =>
-    String.fromCodePoint(Number.parseInt(hex, 16)),
-  );
+  const json = text.replace(/\\U000(\w{5})/g, (_, hex: string) => String.fromCodePoint(Number.parseInt(hex, 16)));
   return utf8(JSON.parse(json.replace(/\\x/g, "\\u00")) as string);
 }
 
@@ -260,9 +231,7 @@ each("index.key", (input, expected) => {
   const [, pk] = /^common handle v1 \((.*?)\), /.exec(input) ?? [];
   const [, list = ""] = /unique (?:global (?:v1 )?)?\((.*?)\)/.exec(input) ?? [];
   // The primary key's text is written without its type.
-  const primary = typedValues(
-    (pk ?? "").replace("'Ab' general_ci", "varchar 'Ab' utf8mb4_general_ci"),
-  );
+  const primary = typedValues((pk ?? "").replace("'Ab' general_ci", "varchar 'Ab' utf8mb4_general_ci"));
   const indexed = typedValues(list);
   // Column 2 of the tables has text that compares by its bytes, column 3 has other text.
   const first = pk === undefined && !list.includes("general_ci") ? 2 : 3;
@@ -274,10 +243,7 @@ each("index.key", (input, expected) => {
   const partition = /partition (\d+)/.exec(input)?.[1];
   if (partition !== undefined) columns.push({ id: -3, ...typedValue(`int ${partition}`) });
   const primaryIds = primary.map((_, i) => 1 + i);
-  assert.equal(
-    scanEntry(fromHex(expected), fromHex(value), columns, primaryIds),
-    columns.map(printed),
-  );
+  assert.equal(scanEntry(fromHex(expected), fromHex(value), columns, primaryIds), columns.map(printed));
 });
 
 test.run();

@@ -49,10 +49,7 @@ function spelled(text: string): string {
     .trim()
     .split(" | ");
   const given = value
-    .replace(
-      /^real (.*)$/,
-      (_, number) => `real ${Object.is(Number(number), -0) ? "-0" : Number(number)}`,
-    )
+    .replace(/^real (.*)$/, (_, number) => `real ${Object.is(Number(number), -0) ? "-0" : Number(number)}`)
     .replace(/^string (".*")$/s, (_, quoted) => {
       return `string ${JSON.stringify(JSON.parse(quoted.replace(/\\x/g, "\\u00")))}`;
     });
@@ -101,9 +98,7 @@ for (const [, input, expected, source] of ROWS) {
     const columns = args.map((arg) => new ValueColumn(arg.type, [arg.value], TimeZone.utc));
     // The unit of an interval is always a constant.
     const isUnit = (place: number): boolean => /^(Add|Sub)Date/.test(input) && place === 2;
-    const refs = args.map((arg, place) =>
-      isUnit(place) ? constantExpr(arg) : columnExpr(place, arg.type),
-    );
+    const refs = args.map((arg, place) => (isUnit(place) ? constantExpr(arg) : columnExpr(place, arg.type)));
     assert.is(run(functionExpr(expression, refs), columns, type), wanted, "columns");
   });
 }

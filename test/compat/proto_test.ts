@@ -76,9 +76,7 @@ function typeOf(field: protobuf.Field): string {
 const PACKABLE = /^(u?int|sint|s?fixed)(32|64)$|^(bool|float|double)$/;
 
 function isPackable(field: protobuf.Field): boolean {
-  return (
-    field.repeated && (field.resolvedType instanceof protobuf.Enum || PACKABLE.test(field.type))
-  );
+  return field.repeated && (field.resolvedType instanceof protobuf.Enum || PACKABLE.test(field.type));
 }
 
 /** One line per fact, so that a difference names the field and what is wrong with it. */
@@ -119,21 +117,10 @@ function factsOfFiles(): string[] {
 }
 
 function fieldFact(row: readonly string[]): string {
-  const [message, id, name, type, label, flags = ""] = row as [
-    string,
-    string,
-    string,
-    string,
-    string,
-    string?,
-  ];
+  const [message, id, name, type, label, flags = ""] = row as [string, string, string, string, string, string?];
   const marks = flags.split(",");
   const map = type === "map";
-  const packed = marks.includes("packed")
-    ? " packed"
-    : marks.includes("unpacked")
-      ? " unpacked"
-      : "";
+  const packed = marks.includes("packed") ? " packed" : marks.includes("unpacked") ? " unpacked" : "";
   const deprecated = marks.includes("deprecated") ? " deprecated" : "";
   return `field ${message} ${id} ${name} ${map ? label : type} ${map ? "map" : label}${packed}${deprecated}`;
 }
@@ -148,15 +135,12 @@ function factsOfTables(): string[] {
     for (const [name, value, number, flags] of table(`${set}-enums.tsv`)) {
       facts.add(`enum ${name} ${value} ${number}${flags === "deprecated" ? " deprecated" : ""}`);
     }
-    for (const [service, method, request, response, client, server] of table(
-      `${set}-services.tsv`,
-    )) {
+    for (const [service, method, request, response, client, server] of table(`${set}-services.tsv`)) {
       facts.add(`rpc ${service} ${method} ${request} ${response} ${client}${server}`);
     }
   }
   for (const set of ["kvproto", "tipb"]) {
-    for (const [scope, , item] of table(`${set}-reserved.tsv`))
-      facts.add(`reserved ${scope} ${item}`);
+    for (const [scope, , item] of table(`${set}-reserved.tsv`)) facts.add(`reserved ${scope} ${item}`);
   }
   return [...facts].sort();
 }
@@ -186,20 +170,14 @@ test("files have the syntax, the package and the imports of the tables", () => {
     ["kvproto", "."],
     ["tipb", "tipb"],
   ] as const) {
-    for (const [file, pkg, syntax, messages, fields, , , imports = ""] of table(
-      `${set}-syntax.tsv`,
-    )) {
+    for (const [file, pkg, syntax, messages, fields, , , imports = ""] of table(`${set}-syntax.tsv`)) {
       const text = readFileSync(join(ROOT, "proto", folder, file as string), "utf8");
       assert.match(text, `syntax = "${syntax}";`, `${file} syntax`);
       assert.match(text, `package ${pkg};`, `${file} package`);
       const found = [...text.matchAll(/^import "(?:tipb\/)?(.+)";$/gm)].map((match) => match[1]);
       assert.equal(found, imports.split(" ").filter(Boolean), `${file} imports`);
       const own = OWN_MESSAGES.filter((name) => name.startsWith(`${pkg}.`));
-      assert.is(
-        [...text.matchAll(/^ *message /gm)].length - own.length,
-        Number(messages),
-        `${file} messages`,
-      );
+      assert.is([...text.matchAll(/^ *message /gm)].length - own.length, Number(messages), `${file} messages`);
       assert.is([...text.matchAll(/ = \d+( \[.*\])?;$/gm)].length >= Number(fields), true, file);
       compared++;
     }
@@ -225,9 +203,7 @@ test("the generated service table has every method with its codecs", () => {
     }
   }
   const all = [...table("kvproto-services.tsv"), ...table("etcd-services.tsv")];
-  const rows = all.filter(
-    ([name = ""]) => !UNUSED.has(name) && !UNUSED.has(name.split(".")[0] ?? ""),
-  );
+  const rows = all.filter(([name = ""]) => !UNUSED.has(name) && !UNUSED.has(name.split(".")[0] ?? ""));
   assert.is(methods, rows.length);
   for (const [service, method, , , client, server] of rows) {
     const info = methodsOf(service as never)[method as string];

@@ -9,12 +9,7 @@ import { MIB } from "../../src/base/index.js";
 import type { RangeCacheLimits } from "../../src/engine/cache/limits.js";
 import { type EngineBinding, rangeCacheLimits } from "../../src/engine/index.js";
 import { CachedEngine } from "../support/engine/cached_engine.js";
-import {
-  bindingOfEnvironment,
-  bindingPresent,
-  diskHarness,
-  memoryHarness,
-} from "../support/engine/harness.js";
+import { bindingOfEnvironment, bindingPresent, diskHarness, memoryHarness } from "../support/engine/harness.js";
 import { engineSuite } from "./engine_suite.js";
 
 const TINY = { capacityBytes: 24 * 1024, pageBytes: 256, missesPerLoad: 2 };

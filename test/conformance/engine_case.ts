@@ -40,11 +40,7 @@ export function apply(engine: Engine, changes: readonly Change[], sync = false):
 }
 
 /** Returns the value of a key as text. */
-export function getText(
-  reader: Pick<Engine | Snapshot, "get">,
-  cf: CfName,
-  key: string,
-): string | undefined {
+export function getText(reader: Pick<Engine | Snapshot, "get">, cf: CfName, key: string): string | undefined {
   const value = reader.get(cf, utf8(key));
   return value === undefined ? undefined : utf8Decode(value);
 }

@@ -76,10 +76,7 @@ class Block {
     const [keyAt, keyLength, valueAt, valueLength] = [0, 4, 8, 12].map((field) =>
       this.view.getUint32(TABLE + item * 16 + field, true),
     ) as [number, number, number, number];
-    return [
-      this.memory.slice(keyAt, keyAt + keyLength),
-      this.memory.slice(valueAt, valueAt + valueLength),
-    ];
+    return [this.memory.slice(keyAt, keyAt + keyLength), this.memory.slice(valueAt, valueAt + valueLength)];
   }
 
   text(item: number): string {

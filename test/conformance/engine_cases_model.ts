@@ -78,11 +78,7 @@ function check(snapshot: Snapshot, model: Model, what: string): void {
     assert.equal(engineScan(snapshot, cf, true), want, `${what}, ${cf} in reverse`);
     const keys = [...want.map(([key]) => fromHex(key)), utf8("absent")];
     const values = snapshot.multiGet(cf, keys).map((value) => value && toHex(value));
-    assert.equal(
-      values,
-      [...want.map(([, value]) => value), undefined],
-      `${what}, ${cf}, multiGet`,
-    );
+    assert.equal(values, [...want.map(([, value]) => value), undefined], `${what}, ${cf}, multiGet`);
   }
 }
 
@@ -141,9 +137,7 @@ class Run {
 }
 
 const cf = fc.constantFrom(...CF_NAMES);
-const key = fc
-  .array(fc.constantFrom(0x00, 0x01, 0x61, 0xff), { maxLength: 3 })
-  .map((bytes) => Uint8Array.from(bytes));
+const key = fc.array(fc.constantFrom(0x00, 0x01, 0x61, 0xff), { maxLength: 3 }).map((bytes) => Uint8Array.from(bytes));
 const value = fc.uint8Array({ maxLength: 20 });
 const op: fc.Arbitrary<Op> = fc.oneof(
   { weight: 12, arbitrary: fc.record({ kind: fc.constant("put" as const), cf, key, value }) },

@@ -13,14 +13,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, KIB, MIB, Prng, utf8, utf8Decode } from "../../src/base/index.js";
-import {
-  attempt,
-  type Engine,
-  Miss,
-  openEngine,
-  readThrough,
-  type Snapshot,
-} from "../../src/engine/index.js";
+import { attempt, type Engine, Miss, openEngine, readThrough, type Snapshot } from "../../src/engine/index.js";
 import { workOf } from "../support/cliffs/work.js";
 import { coldEngine } from "../support/engine/cached_engine.js";
 import { bindingOfEnvironment, bindingPresent } from "../support/engine/harness.js";
@@ -33,11 +26,7 @@ const SEED = seedOf(1);
 const KEYS = 600;
 const keyOf = (n: number): string => `k${100_000 + n}`;
 
-async function open(
-  cacheBytes: number,
-  cutsShort = false,
-  blockCacheBytes = cacheBytes + 1,
-): Promise<Engine> {
+async function open(cacheBytes: number, cutsShort = false, blockCacheBytes = cacheBytes + 1): Promise<Engine> {
   const rangeCache = { capacityBytes: cacheBytes, pageBytes: 1024, missesPerLoad: 4 };
   if (binding === "memory") return coldEngine({ delay: nextTurn, cutsShort }, rangeCache);
   const sizes = { blockCacheBytes, writeBufferBytes: 8 * MIB, rangeCache };
@@ -58,13 +47,7 @@ async function filled(keys: number, valueBytes: number): Promise<Engine> {
   return engine;
 }
 
-function scan(
-  snapshot: Snapshot,
-  lower: string,
-  upper: string,
-  limit: number,
-  reverse: boolean,
-): string[] {
+function scan(snapshot: Snapshot, lower: string, upper: string, limit: number, reverse: boolean): string[] {
   const iter = snapshot.iterate("default", { lower: utf8(lower), upper: utf8(upper) });
   try {
     if (reverse) iter.seekToLast();
@@ -109,24 +92,14 @@ type State = ReadonlyMap<string, string>;
 function drawRead(prng: Prng): [(snapshot: Snapshot) => unknown, (state: State) => unknown] {
   if (prng.ratio(1, 3)) {
     // The hint may be wrong: some keys are absent, and others lie between them. Tables often begin alike.
-    const [first, gap, areNeighbours] = [
-      100 * prng.below(3),
-      prng.pick([1, 1, 3]),
-      prng.ratio(2, 3),
-    ];
-    const keys = Array.from({ length: prng.pick([1, 7, 12, 40]) }, (_, i) =>
-      keyOf(first + gap * i),
-    );
-    return [
-      (snapshot) => getTable(snapshot, keys, areNeighbours),
-      (state) => keys.map((key) => state.get(key)),
-    ];
+    const [first, gap, areNeighbours] = [100 * prng.below(3), prng.pick([1, 1, 3]), prng.ratio(2, 3)];
+    const keys = Array.from({ length: prng.pick([1, 7, 12, 40]) }, (_, i) => keyOf(first + gap * i));
+    return [(snapshot) => getTable(snapshot, keys, areNeighbours), (state) => keys.map((key) => state.get(key))];
   }
   if (prng.ratio(1, 2)) {
     const keys = Array.from({ length: prng.pick([1, 5, 40]) }, () => keyOf(prng.below(KEYS)));
     return [
-      (snapshot) =>
-        snapshot.multiGet("default", keys.map(utf8)).map((value) => value && utf8Decode(value)),
+      (snapshot) => snapshot.multiGet("default", keys.map(utf8)).map((value) => value && utf8Decode(value)),
       (state) => keys.map((key) => state.get(key)),
     ];
   }
@@ -135,9 +108,7 @@ function drawRead(prng: Prng): [(snapshot: Snapshot) => unknown, (state: State) 
   const [limit, reverse] = [prng.pick([1, 10, 200]), prng.ratio(1, 2)];
   const expected = (state: State): string[] => {
     const keys = [...state.keys()].filter((key) => lower <= key && key < upper).sort();
-    return (reverse ? keys.reverse() : keys)
-      .slice(0, limit)
-      .map((key) => `${key}=${state.get(key)}`);
+    return (reverse ? keys.reverse() : keys).slice(0, limit).map((key) => `${key}=${state.get(key)}`);
   };
   return [(snapshot) => scan(snapshot, lower, upper, limit, reverse), expected];
 }
@@ -162,18 +133,13 @@ for (const cacheBytes of [0, 32 * KIB, MIB]) {
   check(`reads show their snapshot, with caches of ${cacheBytes} bytes`, async () => {
     const prng = new Prng((BigInt(SEED) << 32n) + BigInt(cacheBytes));
     const engine = await open(cacheBytes, true);
-    const read = async (
-      possible: readonly State[],
-      startsAfter?: Promise<unknown>,
-    ): Promise<void> => {
+    const read = async (possible: readonly State[], startsAfter?: Promise<unknown>): Promise<void> => {
       const snapshot = engine.snapshot();
       if (startsAfter !== undefined) await startsAfter;
       for (let states = possible, left = 4; left > 0; left--) {
         const [run, expected] = drawRead(prng);
         const found = await readThrough(snapshot, () => run(snapshot), prng.pick([1, 2, 20]));
-        const matching = states.filter(
-          (state) => JSON.stringify(expected(state)) === JSON.stringify(found),
-        );
+        const matching = states.filter((state) => JSON.stringify(expected(state)) === JSON.stringify(found));
         if (matching.length === 0) deepStrictEqual(found, expected(states[0] as State));
         states = matching;
       }
@@ -217,41 +183,34 @@ check("a read that is larger than the caches needs few runs", async () => {
   };
   assert.ok((await runsOf((snapshot) => scan(snapshot, "", "", 5000, false))) <= 10);
   const keys = Array.from({ length: 4000 }, (_, n) => keyOf(n));
-  assert.is(
-    await runsOf((snapshot) => keys.flatMap((key) => scan(snapshot, key, `${key}0`, 1, false))),
-    2,
-  );
+  assert.is(await runsOf((snapshot) => keys.flatMap((key) => scan(snapshot, key, `${key}0`, 1, false))), 2);
   await engine.close();
 });
 
-check(
-  "pages are loaded after their reader has ended, and once for seeks that want the same",
-  async () => {
-    const engine = await open(4 * MIB);
-    const batch = engine.newWriteBatch();
-    for (let n = 0; n < 1000; n++) batch.put("write", utf8(keyOf(n)), new Uint8Array(20));
-    await engine.write(batch, { sync: false });
-    const loads = () => engine.stats().rangeCache?.loads;
-    const snapshot = engine.snapshot();
-    await readThrough(snapshot, () => {
-      const iter = snapshot.iterate("write", { lower: EMPTY_BYTES, upper: EMPTY_BYTES });
-      // A page has 16 entries.
-      for (const n of [100, 101, 102, 103, 104, 500]) iter.seek(utf8(keyOf(n)));
-      iter.close();
-    });
-    assert.is(loads(), 0);
-    await workOf(async () => snapshot.close());
-    assert.is(loads(), 2);
-    await engine.close();
-  },
-);
+check("pages are loaded after their reader has ended, and once for seeks that want the same", async () => {
+  const engine = await open(4 * MIB);
+  const batch = engine.newWriteBatch();
+  for (let n = 0; n < 1000; n++) batch.put("write", utf8(keyOf(n)), new Uint8Array(20));
+  await engine.write(batch, { sync: false });
+  const loads = () => engine.stats().rangeCache?.loads;
+  const snapshot = engine.snapshot();
+  await readThrough(snapshot, () => {
+    const iter = snapshot.iterate("write", { lower: EMPTY_BYTES, upper: EMPTY_BYTES });
+    // A page has 16 entries.
+    for (const n of [100, 101, 102, 103, 104, 500]) iter.seek(utf8(keyOf(n)));
+    iter.close();
+  });
+  assert.is(loads(), 0);
+  await workOf(async () => snapshot.close());
+  assert.is(loads(), 2);
+  await engine.close();
+});
 
 check("a snapshot that is read in slices frees what it has passed", async () => {
   const engine = await filled(4000, 1000);
   const snapshot = engine.snapshot();
   const slice = (from: number) => () => scan(snapshot, keyOf(from), "", 100, false);
-  for (let from = 0; from < 4000; from += 100)
-    assert.is((await readThrough(snapshot, slice(from), 101)).length, 100);
+  for (let from = 0; from < 4000; from += 100) assert.is((await readThrough(snapshot, slice(from), 101)).length, 100);
   assert.not.instance(attempt(snapshot, slice(3900)), Miss);
   assert.instance(attempt(snapshot, slice(0)), Miss);
   snapshot.close();
@@ -305,10 +264,7 @@ if (binding === "librocksdb") {
     batch.put("default", utf8("a"), EMPTY_BYTES);
     await engine.write(batch, { sync: false });
     const snapshot = engine.snapshot();
-    const read = () => [
-      snapshot.get("default", utf8("a")),
-      ...snapshot.multiGet("default", ["a", "b"].map(utf8)),
-    ];
+    const read = () => [snapshot.get("default", utf8("a")), ...snapshot.multiGet("default", ["a", "b"].map(utf8))];
     assert.equal(attempt(snapshot, read), [EMPTY_BYTES, EMPTY_BYTES, undefined]);
     snapshot.close();
     await engine.close();

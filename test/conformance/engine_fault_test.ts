@@ -7,8 +7,6 @@ function unexpectedFatal(error: Error): void {
   throw error;
 }
 
-const harness = memoryHarness(
-  (engine) => new FaultEngine(engine, new EngineFaults(), unexpectedFatal),
-);
+const harness = memoryHarness((engine) => new FaultEngine(engine, new EngineFaults(), unexpectedFatal));
 
 engineSuite("fault", harness).run();

@@ -53,20 +53,10 @@ import {
   expireTsOf,
   rawValueSuffix,
 } from "../../src/format/codec/index.js";
-import {
-  fromBigInt,
-  type kvrpcpb,
-  tikvpb,
-  toBigInt,
-  type Wire64,
-} from "../../src/format/pb/index.js";
+import { fromBigInt, type kvrpcpb, tikvpb, toBigInt, type Wire64 } from "../../src/format/pb/index.js";
 import { rawFormat } from "../../src/store/raw/index.js";
 import { splitFrame } from "../../src/store/server/batch/oversize.js";
-import {
-  BatchTables,
-  type DecodedCommand,
-  type DecodedSub,
-} from "../support/server/batch_tables.js";
+import { BatchTables, type DecodedCommand, type DecodedSub } from "../support/server/batch_tables.js";
 import { agree, bytesArbitrary, forAll } from "./support.js";
 
 type Request = tikvpb.BatchCommandsRequest.IRequest;
@@ -80,8 +70,7 @@ const wire64 = u64.map(fromBigInt);
 const u32 = fc.oneof(fc.constantFrom(0, 1, 127, 128, 0xffff_ffff), fc.nat(0xffff_ffff));
 const seldom = fc.constantFrom(false, false, false, true);
 const cf = fc.constantFrom("", "", "", "default", "write", "defaulT", "lock");
-const optional = <T>(arbitrary: fc.Arbitrary<T>): fc.Arbitrary<T | null> =>
-  fc.option(arbitrary, { freq: 4 });
+const optional = <T>(arbitrary: fc.Arbitrary<T>): fc.Arbitrary<T | null> => fc.option(arbitrary, { freq: 4 });
 
 const contextArbitrary: fc.Arbitrary<kvrpcpb.IContext> = fc.record({
   regionId: wire64,
@@ -197,15 +186,8 @@ function txnRequest(context: fc.Arbitrary<kvrpcpb.IContext | null>): fc.Arbitrar
     },
     some,
   );
-  const Get = fc.record(
-    { context, key, version: wire64, needCommitTs: seldom, needExpiry: fc.boolean() },
-    some,
-  );
-  return fc.oneof(
-    fc.record({ Prewrite }),
-    fc.record({ Commit }),
-    fc.record({ Get }),
-  ) as fc.Arbitrary<Request>;
+  const Get = fc.record({ context, key, version: wire64, needCommitTs: seldom, needExpiry: fc.boolean() }, some);
+  return fc.oneof(fc.record({ Prewrite }), fc.record({ Commit }), fc.record({ Get })) as fc.Arbitrary<Request>;
 }
 
 const otherRequest: fc.Arbitrary<Request> = fc.oneof(
@@ -232,9 +214,7 @@ const framesArbitrary: fc.Arbitrary<Frame[]> = fewContexts.chain((contexts) => {
   const frame = fc
     .array(request, { maxLength: 8 })
     .chain((requests) =>
-      fc
-        .array(u64, { minLength: requests.length, maxLength: requests.length })
-        .map((ids) => ({ requests, ids })),
+      fc.array(u64, { minLength: requests.length, maxLength: requests.length }).map((ids) => ({ requests, ids })),
     );
   return fc.array(frame, { maxLength: 4 });
 });
@@ -310,9 +290,9 @@ const GROUPED: Readonly<Record<string, readonly [group: number, names: string]>>
   Prewrite: [BATCH_GROUP_TXN_WRITES, ""],
 };
 
-type AnyRequest = Partial<
-  kvrpcpb.RawBatchPutRequest & kvrpcpb.PrewriteRequest & kvrpcpb.GetRequest
-> & { readonly keys?: Uint8Array[] };
+type AnyRequest = Partial<kvrpcpb.RawBatchPutRequest & kvrpcpb.PrewriteRequest & kvrpcpb.GetRequest> & {
+  readonly keys?: Uint8Array[];
+};
 
 /** Whether a request has something that only the slow path knows. */
 function isUnusual(request: AnyRequest): boolean {
@@ -338,10 +318,7 @@ function expectedOf(stream: number, id: bigint, request: Request): DecodedComman
   const name = Object.keys(request)[0];
   const cmd = name === undefined ? 0 : (cmdNumbers[name] as number);
   const encoded = tikvpb.BatchCommandsRequest.Request.encode(request).finish();
-  const requests = splitFrame(
-    concatBytes(Uint8Array.of(0x0a), lengthOf(encoded), encoded, Uint8Array.of(0x10, 1)),
-    1,
-  );
+  const requests = splitFrame(concatBytes(Uint8Array.of(0x0a), lengthOf(encoded), encoded, Uint8Array.of(0x10, 1)), 1);
   assert.ok(Array.isArray(requests));
   const body = hexOf(requests[0]?.body);
   const plain = { stream, id, cmd, body, group: BATCH_GROUP_NONE };
@@ -349,9 +326,7 @@ function expectedOf(stream: number, id: bigint, request: Request): DecodedComman
   const message = (decoded as unknown as Record<string, AnyRequest>)[name ?? ""] as AnyRequest;
   const [group, names = ""] = GROUPED[name ?? ""] ?? [];
   if (group === undefined || isUnusual(message)) return plain;
-  const slots = names
-    .split(",")
-    .map((field, i) => [i + 2, slotOf(message[field as keyof AnyRequest])] as const);
+  const slots = names.split(",").map((field, i) => [i + 2, slotOf(message[field as keyof AnyRequest])] as const);
   const fields = Object.fromEntries(slots.filter(([, value]) => value !== "" && value !== 0n));
   const context = contextOf(message.context) as NonNullable<DecodedCommand["context"]>;
   return {
@@ -375,9 +350,7 @@ test("decode says what protobufjs says, on every build", () => {
     fc.tuple(framesArbitrary, fc.nat(9)),
     ([frames, offset]) => {
       const encoded = frames.map(encodeFrame);
-      const seen = agree(
-        (functions, arena) => decodeAll(functions, arena, encoded, offset).seen,
-      ) as {
+      const seen = agree((functions, arena) => decodeAll(functions, arena, encoded, offset).seen) as {
         done: number;
         results: { status: number }[];
         rows: DecodedCommand[];
@@ -506,10 +479,7 @@ test("named refusals", () => {
   for (const [name, bytes] of bad) {
     assert.is(statusOf(Uint8Array.from(bytes)), BATCH_STATUS_MALFORMED, name);
   }
-  const groups = [
-    ...Array.from({ length: 100 }, () => 0x3b),
-    ...Array.from({ length: 100 }, () => 0x3c),
-  ];
+  const groups = [...Array.from({ length: 100 }, () => 0x3b), ...Array.from({ length: 100 }, () => 0x3c)];
   assert.is(statusOf(Uint8Array.from(groups)), BATCH_STATUS_OK, "100 nested groups are skipped");
   const unpacked = Uint8Array.of(0x0a, 0x00, 0x0a, 0x00, 0x10, 0x05, 0x10, 0x06);
   assert.is(statusOf(unpacked), BATCH_STATUS_OK, "unpacked ids");
@@ -539,11 +509,7 @@ test("full tables stop before the frame that does not fit, and nothing of it sta
     agree((functions, arena) => {
       const tables = new BatchTables(arena, sizes);
       tables.addFrames(frames, 0);
-      assert.is(
-        functions.batchCommandsDecode(tables.layout.params),
-        expected,
-        JSON.stringify(sizes),
-      );
+      assert.is(functions.batchCommandsDecode(tables.layout.params), expected, JSON.stringify(sizes));
       const commands = [0, 3, 5, 9, 10][expected] as number;
       assert.equal(tables.counts(), { contexts: commands, commands, subs: 2 * commands });
       return tables.commands();
@@ -617,14 +583,9 @@ test("plan sorts commands and builds engine keys and write rows", () => {
         const { layout } = tables;
         const commands = tables.commands();
         const classes = commands.map((command) => classOf(command, mode));
-        const indices = (wanted: string): number[] =>
-          classes.flatMap((name, i) => (name === wanted ? [i] : []));
+        const indices = (wanted: string): number[] => classes.flatMap((name, i) => (name === wanted ? [i] : []));
         const slow = list(tables, layout.restCommands, tables.get(BATCH_PARAM_REST_COUNT));
-        const writes = list(
-          tables,
-          layout.writeCommands,
-          tables.get(BATCH_PARAM_WRITE_COMMAND_COUNT),
-        );
+        const writes = list(tables, layout.writeCommands, tables.get(BATCH_PARAM_WRITE_COMMAND_COUNT));
         assert.equal(slow, indices("slow"));
         assert.equal(writes, indices("write"));
         assert.is(hot, commands.length - slow.length);
@@ -632,27 +593,17 @@ test("plan sorts commands and builds engine keys and write rows", () => {
         const gets = Array.from({ length: getCount }, (_, i) => {
           const at = tables.word(layout.keyTable + i * SLICE_BYTES);
           const length = tables.word(layout.keyTable + i * SLICE_BYTES + 4);
-          return [
-            tables.word(layout.getCommands + 4 * i),
-            toHex(arena.u8.subarray(at, at + length)),
-          ] as const;
+          return [tables.word(layout.getCommands + 4 * i), toHex(arena.u8.subarray(at, at + length))] as const;
         });
         const expectedGets = indices("get").flatMap((i) => {
-          return entriesOf(commands[i] as DecodedCommand).map(
-            ([k]) => [i, toHex(PREFIX) + k] as const,
-          );
+          return entriesOf(commands[i] as DecodedCommand).map(([k]) => [i, toHex(PREFIX) + k] as const);
         });
         assert.equal(gets, expectedGets);
         const rows = Array.from({ length: tables.get(BATCH_PARAM_WRITE_COUNT) }, (_, i) => {
           const row = layout.writes + i * WRITE_ROW_BYTES;
           const suffix = arena.u8.slice(row + 20, row + 20 + (arena.u8[row + 1] as number));
           const isPut = arena.u8[row] === 1;
-          return [
-            arena.u8[row],
-            tables.hex(row + 4),
-            isPut ? tables.hex(row + 12) : "",
-            toHex(suffix),
-          ];
+          return [arena.u8[row], tables.hex(row + 4), isPut ? tables.hex(row + 12) : "", toHex(suffix)];
         });
         const expectedRows = indices("write").flatMap((i) => {
           const command = commands[i] as DecodedCommand;
@@ -735,11 +686,7 @@ function decodeMessages(messages: readonly { stream: number; bytes: Uint8Array }
   });
 }
 
-function expectedAnswer(
-  { cmd, fields, subs = [] }: DecodedCommand,
-  store: Stored,
-  mode: ApiVersion,
-): unknown {
+function expectedAnswer({ cmd, fields, subs = [] }: DecodedCommand, store: Stored, mode: ApiVersion): unknown {
   const live = (k: string): Uint8Array | undefined => {
     const found = store.get(k);
     return found && rawFormat(mode).liveValue(found, NOW);
@@ -758,12 +705,7 @@ function expectedAnswer(
 
 const getsArbitrary = fc
   .array(
-    fc.tuple(
-      bytesArbitrary,
-      bytesArbitrary,
-      fc.constantFrom(undefined, 0n, 1n, 999n, 1000n, 1001n, 1n << 40n),
-      seldom,
-    ),
+    fc.tuple(bytesArbitrary, bytesArbitrary, fc.constantFrom(undefined, 0n, 1n, 999n, 1000n, 1001n, 1n << 40n), seldom),
     {
       minLength: 1,
       maxLength: 8,
@@ -773,9 +715,7 @@ const getsArbitrary = fc
     const key = fc.oneof(fc.constantFrom(...stored.map(([k]) => k)), bytesArbitrary);
     const request = fc.oneof(
       key.map((k): Request => ({ RawGet: { context: {}, key: k } })),
-      fc
-        .array(key, { minLength: 1, maxLength: 4 })
-        .map((keys): Request => ({ RawBatchGet: { context: {}, keys } })),
+      fc.array(key, { minLength: 1, maxLength: 4 }).map((keys): Request => ({ RawBatchGet: { context: {}, keys } })),
     );
     const frame = fc
       .array(request, { maxLength: 8 })
@@ -799,10 +739,7 @@ test("collect and encode answer every get with what is stored, however the work 
     ),
     ([{ stored, frames }, mode, streams, step, message, room]) => {
       const store = new Map(
-        stored.map(([k, value, expireTs, isDelete]) => [
-          toHex(k),
-          encodeRawValue(mode, { value, expireTs, isDelete }),
-        ]),
+        stored.map(([k, value, expireTs, isDelete]) => [toHex(k), encodeRawValue(mode, { value, expireTs, isDelete })]),
       );
       const encoded = frames.map(encodeFrame);
       agree((functions, arena) => {

@@ -61,18 +61,12 @@ const rowArbitrary: fc.Arbitrary<RowSpec> = fc.record({
 
 const rowOf = ({ cells, isBig }: RowSpec): Uint8Array => newRow(cells, isBig);
 
-const rowKeyOf = (handle: bigint): Uint8Array =>
-  keyFromRaw(concatBytes(PREFIX, fromHex("72"), encodeI64(handle)));
+const rowKeyOf = (handle: bigint): Uint8Array => keyFromRaw(concatBytes(PREFIX, fromHex("72"), encodeI64(handle)));
 
 /** Datums: NULL, or 8 bytes after a flag; the last flags are of other forms. */
 const datumArbitrary = fc
-  .tuple(
-    fc.constantFrom(0, 3, 3, 3, 4, 4, 5, 7, 1, 6),
-    fc.uint8Array({ minLength: 8, maxLength: 8 }),
-  )
-  .map(([flag, bytes]) =>
-    flag === 0 ? Uint8Array.of(0) : concatBytes(Uint8Array.of(flag), bytes),
-  );
+  .tuple(fc.constantFrom(0, 3, 3, 3, 4, 4, 5, 7, 1, 6), fc.uint8Array({ minLength: 8, maxLength: 8 }))
+  .map(([flag, bytes]) => (flag === 0 ? Uint8Array.of(0) : concatBytes(Uint8Array.of(flag), bytes)));
 
 const indexKeyOf = (datums: readonly Uint8Array[]): Uint8Array =>
   keyFromRaw(concatBytes(PREFIX, fromHex("69"), encodeI64(1n), ...datums));
@@ -139,22 +133,14 @@ function decode(entries: readonly Entry[], specs: readonly ColumnSpec[], room = 
       u32.set(spec, (columns + i * COLUMN_BYTES) >>> 2);
     });
     const out = output.start + 3;
-    const code = functions.columnsDecode(
-      rows,
-      entries.length,
-      columns,
-      specs.length,
-      out,
-      out + room,
-    );
+    const code = functions.columnsDecode(rows, entries.length, columns, specs.length, out, out + room);
     assertUntouched(arena, out + room);
     if (code < 0) return { code, item: arena.errItem, columns: [] };
     return {
       code,
       end: arena.outEnd - out,
       columns: specs.map((_, i) => {
-        const at = (field: number): number =>
-          u32[(columns + i * COLUMN_BYTES + field) >>> 2] as number;
+        const at = (field: number): number => u32[(columns + i * COLUMN_BYTES + field) >>> 2] as number;
         const hex = (from: number, end: number): string => toHex(u8.subarray(from, end));
         return {
           found: at(COLUMN_FOUND),
@@ -175,9 +161,7 @@ test("all builds agree on entries of every form, damaged ones and too little roo
   };
   const room = fc.constantFrom(0, 40, 100, 300, 4096);
   forAll(fc.tuple(fc.array(entryArbitrary, { maxLength: 6 }), specs, room), (all) => check(...all));
-  forAll(fc.tuple(fc.array(damagedArbitrary, { maxLength: 2 }), specs, room), (all) =>
-    check(...all),
-  );
+  forAll(fc.tuple(fc.array(damagedArbitrary, { maxLength: 2 }), specs, room), (all) => check(...all));
   assert.ok(decoded > 30, `${decoded} inputs were decoded`);
 });
 
@@ -236,10 +220,7 @@ test("an integer that no double holds makes its column wide", () => {
     [-edge, true],
   ] as const) {
     const spec = [COLUMN_FROM_ROW_KEY, 0, COLUMN_IS_SIGNED] as const;
-    const { columns } = decode(
-      [{ key: rowKeyOf(value), value: rowOf({ cells: [], isBig: false }) }],
-      [spec],
-    );
+    const { columns } = decode([{ key: rowKeyOf(value), value: rowOf({ cells: [], isBig: false }) }], [spec]);
     const cell = Buffer.alloc(8);
     cell.writeBigInt64LE(value);
     assert.is(columns[0]?.slots, isWide ? cell.toString("hex") : f64(Number(value)));

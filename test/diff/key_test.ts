@@ -3,12 +3,7 @@ import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { U64_MAX } from "../../src/base/index.js";
-import {
-  type Arena,
-  memcomparableLength,
-  SLICE_BYTES,
-  TS_BYTES,
-} from "../../src/base/kernel/index.js";
+import { type Arena, memcomparableLength, SLICE_BYTES, TS_BYTES } from "../../src/base/kernel/index.js";
 import {
   agree,
   bytesArbitrary,

@@ -45,8 +45,7 @@ function encodeAll(items: readonly Uint8Array[], placement: Placement, desc: num
 }
 
 const ROOMY: Placement = { inputOffset: 3, outputOffset: 5, chunk: 10_000, shortage: -64 };
-const fromHexRows = (rows: string[]): Uint8Array[] =>
-  rows.map((row) => Uint8Array.from(Buffer.from(row, "hex")));
+const fromHexRows = (rows: string[]): Uint8Array[] => rows.map((row) => Uint8Array.from(Buffer.from(row, "hex")));
 
 test("encode agrees on any input, alignment, chunking and room", () => {
   forAll(casesArbitrary, ({ items, placement, desc }) => {

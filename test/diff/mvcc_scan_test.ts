@@ -122,8 +122,7 @@ function scan(
   history: readonly KeyHistory[],
   cut: Cut,
 ): ScanLog {
-  const order = (entries: BlockEntry[]): BlockEntry[] =>
-    cut.reverse ? entries.reverse() : entries;
+  const order = (entries: BlockEntry[]): BlockEntry[] => (cut.reverse ? entries.reverse() : entries);
   let writes = order(writeBlock(history));
   let locks = reader.isolation === "rc" ? [] : order(lockBlock(history));
   const seen: Seen[] = [];
@@ -158,9 +157,10 @@ function scan(
     const done = param(arena, params, MVCC_ROWS_DONE);
     assert.is(code, code === OUT_FULL ? OUT_FULL : done);
     const stop = param(arena, params, MVCC_STOP);
-    const [writesDone, locksDone] = [MVCC_WRITES_DONE, MVCC_LOCKS_DONE].map((field) =>
-      param(arena, params, field),
-    ) as [number, number];
+    const [writesDone, locksDone] = [MVCC_WRITES_DONE, MVCC_LOCKS_DONE].map((field) => param(arena, params, field)) as [
+      number,
+      number,
+    ];
     const rows = readRows(arena, params, done);
     const lookedAt = param(arena, params, MVCC_LOOKED_AT);
     log.push(`${code} stop ${stop} at ${writesDone} ${locksDone} looked ${lookedAt}`);
@@ -200,9 +200,7 @@ test("a range in one block is what the naive reader sees, in both directions", (
     arbitrary,
     ([history, reader, reverse, offset]) => {
       const cut = { ...WHOLE, reverse, offset };
-      const { seen } = agree((functions, arena) =>
-        scan(functions, arena, reader, history, cut),
-      ) as ScanLog;
+      const { seen } = agree((functions, arena) => scan(functions, arena, reader, history, cut)) as ScanLog;
       assert.equal(seen, expected(reader, history, reverse));
     },
     500,
@@ -213,9 +211,7 @@ test("blocks cut anywhere, few rows, little room: the same rows", () => {
   forAll(
     fc.tuple(historyArbitrary(14), readerArbitrary, cutArbitrary),
     ([history, reader, cut]) => {
-      const { seen } = agree((functions, arena) =>
-        scan(functions, arena, reader, history, cut),
-      ) as ScanLog;
+      const { seen } = agree((functions, arena) => scan(functions, arena, reader, history, cut)) as ScanLog;
       assert.equal(seen, expected(reader, history, cut.reverse));
     },
     500,
@@ -237,9 +233,7 @@ function point(
   const params = placeReader(arena, { readTs: 0n, flags, bypass, access, capacity, outBytes });
   const newest = reader.isolation === "rcCheckTs" ? TS_MAX : readTs;
   const parts = history.map((ofKey) =>
-    writeBlock([
-      { ...ofKey, versions: ofKey.versions.filter(({ commitTs }) => commitTs <= newest) },
-    ]),
+    writeBlock([{ ...ofKey, versions: ofKey.versions.filter(({ commitTs }) => commitTs <= newest) }]),
   );
   // A seek delivers what follows, be it of another key.
   const blocks = parts.map((part, i) => {
@@ -374,10 +368,7 @@ const damageArbitrary = fc.record({
   changes: fc.array(fc.tuple(fc.nat(60), fc.nat(255)), { maxLength: 2 }),
 });
 
-function damage(
-  record: Uint8Array,
-  how: { cut: number; extra: Uint8Array; changes: [number, number][] },
-) {
+function damage(record: Uint8Array, how: { cut: number; extra: Uint8Array; changes: [number, number][] }) {
   const bytes = Uint8Array.from([...record.subarray(0, how.cut), ...how.extra]);
   for (const [at, byte] of how.changes) if (at < bytes.length) bytes[at] = byte;
   return bytes;

@@ -29,8 +29,7 @@ const entryArbitrary: fc.Arbitrary<PlainEntry> = fc.record({
   syncLog: fc.boolean(),
   context: fc.oneof(fc.constant(new Uint8Array(0)), bytesArbitrary),
 });
-const sizeOf = (all: readonly Uint8Array[]): number =>
-  all.reduce((sum, { length }) => sum + length, 0);
+const sizeOf = (all: readonly Uint8Array[]): number => all.reduce((sum, { length }) => sum + length, 0);
 
 function entryOf(index: number, dataBytes: number): PlainEntry {
   return {
@@ -85,9 +84,7 @@ test("entries of protobufjs decode to their fields, and encode to the same again
 test("1, 16 and 64 entries around varint steps, and none", () => {
   for (const count of [0, 1, 16, 64]) {
     const lengths = [0, 1, 126, 127, 128, 129, 255, 256, 1000];
-    const entries = Array.from({ length: count }, (_, i) =>
-      entryOf(i + 120, lengths[i % lengths.length] as number),
-    );
+    const entries = Array.from({ length: count }, (_, i) => entryOf(i + 120, lengths[i % lengths.length] as number));
     const want = entries.map(entryField);
     const seen = agree((functions, arena) => {
       const rows = placeEntries(arena, entries);
@@ -112,10 +109,7 @@ test("1, 16 and 64 entries around varint steps, and none", () => {
 });
 
 /** Damages `bytes` as `edits` say: overwrite, cut or insert. */
-function damage(
-  bytes: Uint8Array,
-  edits: readonly (readonly [number, number, number])[],
-): Uint8Array {
+function damage(bytes: Uint8Array, edits: readonly (readonly [number, number, number])[]): Uint8Array {
   let out = bytes;
   for (const [kind, at, value] of edits) {
     const place = out.length === 0 ? 0 : at % out.length;

@@ -27,24 +27,11 @@ import {
 } from "../../src/format/codec/index.js";
 import { fromBigInt, raft_serverpb } from "../../src/format/pb/index.js";
 import { checkRepresentation } from "../support/engine/records.js";
-import {
-  entryBytes,
-  type PlainEntry,
-  type PlainReady,
-  placeReadies,
-} from "../support/raft/tables.js";
+import { entryBytes, type PlainEntry, type PlainReady, placeReadies } from "../support/raft/tables.js";
 import { agree, assertUntouched, bytesArbitrary, forAll } from "./support.js";
 
 const u64Arbitrary = fc.oneof(
-  fc.constantFrom(
-    0n,
-    1n,
-    0xffff_fffen,
-    0xffff_ffffn,
-    1n << 32n,
-    (1n << 53n) - 1n,
-    (1n << 63n) - 1n,
-  ),
+  fc.constantFrom(0n, 1n, 0xffff_fffen, 0xffff_ffffn, 1n << 32n, (1n << 53n) - 1n, (1n << 63n) - 1n),
   fc.bigInt({ min: 0n, max: (1n << 63n) - 1n }),
 );
 const entryArbitrary: fc.Arbitrary<PlainEntry> = fc.record({
@@ -71,8 +58,7 @@ const readyArbitrary: fc.Arbitrary<PlainReady> = fc.record({
 });
 
 function raftStateBytes(state: readonly [bigint, bigint, bigint, bigint]): Uint8Array {
-  const field = (name: string, value: bigint) =>
-    value === 0n ? {} : { [name]: fromBigInt(value) };
+  const field = (name: string, value: bigint) => (value === 0n ? {} : { [name]: fromBigInt(value) });
   const [term, vote, commit, lastIndex] = state;
   const hardState = { ...field("term", term), ...field("vote", vote), ...field("commit", commit) };
   return raft_serverpb.RaftLocalState.encode({
@@ -147,9 +133,9 @@ test("in any room, drained batches hold whole Readies and merge to the same", ()
   );
   forAll(arbitrary, ([readies, spare]) => {
     const largest = Math.max(...readies.map((ready) => expected([ready]).length));
-    const seen = agree((functions, arena) =>
-      build(functions, arena, readies, 3, largest + spare),
-    ) as { batches: string[] };
+    const seen = agree((functions, arena) => build(functions, arena, readies, 3, largest + spare)) as {
+      batches: string[];
+    };
     const parts = seen.batches.map((hex) => Uint8Array.from(Buffer.from(hex, "hex")));
     assert.is(toHex(mergeRepresentations(parts)), toHex(expected(readies)));
   });
@@ -208,12 +194,7 @@ test("nothing writes an applied index but a received snapshot", () => {
 });
 
 /** Groups with the kernel; returns the code and the groups. */
-function group(
-  functions: KernelFunctions,
-  arena: Arena,
-  targets: readonly number[],
-  stores: number,
-) {
+function group(functions: KernelFunctions, arena: Arena, targets: readonly number[], stores: number) {
   const table = arena.scratch.reserve(targets.length * 4 + 4, 4);
   const offsets = arena.scratch.reserve((stores + 2) * 4, 4);
   const order = arena.scratch.reserve(targets.length * 4 + 4, 4);
@@ -229,10 +210,7 @@ function group(
 }
 
 test("messages are grouped by target store, in their order; unknown stores are refused", () => {
-  const arbitrary = fc.tuple(
-    fc.array(fc.nat(9), { maxLength: 60 }),
-    fc.integer({ min: 0, max: 10 }),
-  );
+  const arbitrary = fc.tuple(fc.array(fc.nat(9), { maxLength: 60 }), fc.integer({ min: 0, max: 10 }));
   forAll(arbitrary, ([targets, stores]) => {
     const seen = agree((functions, arena) => group(functions, arena, targets, stores));
     const unknown = targets.findIndex((target) => target >= stores);

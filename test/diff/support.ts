@@ -36,10 +36,7 @@ export function agree(run: (functions: KernelFunctions, arena: Arena) => unknown
   return expected;
 }
 
-function onDirtyMemory(
-  kernels: Kernels,
-  run: (functions: KernelFunctions, arena: Arena) => unknown,
-): unknown {
+function onDirtyMemory(kernels: Kernels, run: (functions: KernelFunctions, arena: Arena) => unknown): unknown {
   const { arena } = kernels;
   for (const region of [arena.input, arena.output, arena.scratch]) {
     region.reset();
@@ -49,11 +46,7 @@ function onDirtyMemory(
 }
 
 /** Checks a property over `arbitrary` with a fixed seed. */
-export function forAll<T>(
-  arbitrary: fc.Arbitrary<T>,
-  property: (value: T) => void,
-  runs = 150,
-): void {
+export function forAll<T>(arbitrary: fc.Arbitrary<T>, property: (value: T) => void, runs = 150): void {
   fc.assert(fc.property(arbitrary, property), { seed: SEED, numRuns: runs });
 }
 

@@ -12,12 +12,7 @@ import { encodeLock, LAST_CHANGE_UNKNOWN, type Lock } from "../../src/format/cod
 import { kvrpcpb } from "../../src/format/pb/index.js";
 import { capabilityFor } from "../../src/store/storage/txn/capabilities.js";
 import { requestBytes } from "../../src/store/storage/txn/check.js";
-import {
-  commandOf,
-  type ProcessContext,
-  raisedMaxTs,
-  type WriteOutcome,
-} from "../../src/store/txn/index.js";
+import { commandOf, type ProcessContext, raisedMaxTs, type WriteOutcome } from "../../src/store/txn/index.js";
 import { CachedEngine } from "../support/engine/cached_engine.js";
 import { testPrng } from "../support/seeds.js";
 import {
@@ -32,18 +27,14 @@ import {
 } from "../support/txn/both_ways.js";
 import { RandomWrite } from "../support/txn/random_writes.js";
 
-const BUILDS = (["debug", "release"] as const).map((build) =>
-  loadKernels({ build, memoryBytes: 4 * MIB }),
-);
+const BUILDS = (["debug", "release"] as const).map((build) => loadKernels({ build, memoryBytes: 4 * MIB }));
 
 const plainEngine = (): Engine => openMemoryEngine((error) => assert.unreachable(error.message));
 
 function tracesIn({ concurrencyManager, statistics }: ProcessContext) {
   const locks: string[] = [];
   concurrencyManager.readRangeCheck(EMPTY_BYTES, EMPTY_BYTES, (key, lock: Lock) => {
-    locks.push(
-      `${toHex(key)} ${lock.useOnePc} ${toHex(encodeLock({ ...lock, lastChange: LAST_CHANGE_UNKNOWN }))}`,
-    );
+    locks.push(`${toHex(key)} ${lock.useOnePc} ${toHex(encodeLock({ ...lock, lastChange: LAST_CHANGE_UNKNOWN }))}`);
   });
   return {
     locks,
@@ -53,28 +44,21 @@ function tracesIn({ concurrencyManager, statistics }: ProcessContext) {
   };
 }
 
-function effectsOf(
-  { guards, modifies, records, released, ...answer }: WriteOutcome<unknown>,
-  context: ProcessContext,
-) {
+function effectsOf({ guards, modifies, records, released, ...answer }: WriteOutcome<unknown>, context: ProcessContext) {
   const traces = tracesIn(context);
   for (const guard of guards) guard.release();
   assert.is(context.concurrencyManager.size, 0);
   const locks = modifies.filter(({ cf }) => cf === "lock");
   const replaced =
-    records?.replaced ??
-    locks.map(({ key }) => key).filter((key) => context.snapshot.memoryLocks?.get(key));
-  const acquired =
-    records?.acquired().map(({ key, lock }) => ({ key, value: encodeLock(lock) })) ?? locks;
+    records?.replaced ?? locks.map(({ key }) => key).filter((key) => context.snapshot.memoryLocks?.get(key));
+  const acquired = records?.acquired().map(({ key, lock }) => ({ key, value: encodeLock(lock) })) ?? locks;
   return {
     answer,
     traces,
     batch: toHex(records?.batch ?? batchOf(modifies)),
     count: records?.count ?? modifies.length,
     released: (records?.released() ?? released).map((lock) => ({ ...lock, key: toHex(lock.key) })),
-    acquired: acquired.flatMap(({ key, value }) =>
-      value === undefined ? [] : [toHex(key), toHex(value)],
-    ),
+    acquired: acquired.flatMap(({ key, value }) => (value === undefined ? [] : [toHex(key), toHex(value)])),
     replaced: replaced.map(toHex),
   };
 }
@@ -122,12 +106,7 @@ async function compare(
     await outcome.fetch();
   }
   if (outcome === undefined) assert.equal(tracesIn(ofKernels), tracesIn(ofRules));
-  else
-    assert.equal(
-      effectsOf(outcome, ofKernels),
-      effectsOf(byRules(message, ofRules), ofRules),
-      drawn.shape,
-    );
+  else assert.equal(effectsOf(outcome, ofKernels), effectsOf(byRules(message, ofRules), ofRules), drawn.shape);
   snapshot.close();
   return outcome !== undefined;
 }
@@ -145,17 +124,12 @@ async function forCases(
     const drawn = new RandomWrite(prng);
     if (await run(drawn, prng)) shapes.push(drawn.shape);
   }
-  assert.ok(
-    shapes.length >= shareMin * count,
-    `the kernels took ${shapes.length} of ${count} requests`,
-  );
+  assert.ok(shapes.length >= shareMin * count, `the kernels took ${shapes.length} of ${count} requests`);
   return new Set(shapes);
 }
 
 test("the kernels write what the rules write, for every way to commit", async () => {
-  const shapes = await forCases(1, 3000, 0.4, (drawn, prng) =>
-    compare(prng.pick(BUILDS), drawn, drawn.message),
-  );
+  const shapes = await forCases(1, 3000, 0.4, (drawn, prng) => compare(prng.pick(BUILDS), drawn, drawn.message));
   assert.is(shapes.size, 18);
 });
 

@@ -37,9 +37,7 @@ import {
 function forwards(range: Change): Change {
   const order = compareBytes(range.key, range.value);
   if (order < 0 || range.value.length === 0) return range;
-  return order === 0
-    ? { ...range, value: new Uint8Array(0) }
-    : { ...range, key: range.value, value: range.key };
+  return order === 0 ? { ...range, value: new Uint8Array(0) } : { ...range, key: range.value, value: range.key };
 }
 
 interface Change {
@@ -51,12 +49,7 @@ interface Change {
 
 const changeArbitrary: fc.Arbitrary<Change> = fc
   .record({
-    op: fc.constantFrom(
-      WRITE_BATCH_PUT,
-      WRITE_BATCH_PUT,
-      WRITE_BATCH_DELETE,
-      WRITE_BATCH_DELETE_RANGE,
-    ),
+    op: fc.constantFrom(WRITE_BATCH_PUT, WRITE_BATCH_PUT, WRITE_BATCH_DELETE, WRITE_BATCH_DELETE_RANGE),
     key: bytesArbitrary,
     value: bytesArbitrary,
     suffix: fc.uint8Array({ maxLength: 12 }),
@@ -138,25 +131,22 @@ test("builds the bytes that the builder makes, exactly full", () => {
     const [changes, placement] = value;
     const want = expected(changes);
     const whole = { ...placement, chunk: 10_000 };
-    const seen = agree((functions, arena) =>
-      build(functions, arena, changes, whole, want.length),
-    ) as { batches: string[] };
+    const seen = agree((functions, arena) => build(functions, arena, changes, whole, want.length)) as {
+      batches: string[];
+    };
     assert.equal(seen.batches, [toHex(want)]);
   });
 });
 
 test("drained batches, in any chunking and room, merge to the same records", () => {
   const arbitrary = fc.tuple(fc.array(changeArbitrary, { maxLength: 40 }), placementArbitrary);
-  forAll(
-    fc.tuple(arbitrary, fc.integer({ min: 1500, max: 4000 })),
-    ([[changes, placement], room]) => {
-      const seen = agree((functions, arena) => build(functions, arena, changes, placement, room));
-      const { batches } = seen as { batches: string[] };
-      const merged = mergeRepresentations(batches.map(bytesOf));
-      assert.is(compareBytes(merged, expected(changes)), 0);
-      assert.is(checkRepresentation(merged), changes.length);
-    },
-  );
+  forAll(fc.tuple(arbitrary, fc.integer({ min: 1500, max: 4000 })), ([[changes, placement], room]) => {
+    const seen = agree((functions, arena) => build(functions, arena, changes, placement, room));
+    const { batches } = seen as { batches: string[] };
+    const merged = mergeRepresentations(batches.map(bytesOf));
+    assert.is(compareBytes(merged, expected(changes)), 0);
+    assert.is(checkRepresentation(merged), changes.length);
+  });
 });
 
 test("room that is too small: needed says what would do", () => {

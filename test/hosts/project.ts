@@ -1,16 +1,7 @@
 /** A user's project with the packed package in it, and the hosts that `install.sh` has installed. */
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import {
-  closeSync,
-  cpSync,
-  existsSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { closeSync, cpSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import { type Test, test } from "uvu";
@@ -36,9 +27,7 @@ const OFFLINE = {
 };
 /** Without what npm and the runner tell their children. */
 const USERS_ENV = Object.fromEntries(
-  Object.entries(process.env).filter(
-    ([name]) => !/^(npm_|INIT_CWD|RUTILE_|NODE_OPTIONS)/.test(name),
-  ),
+  Object.entries(process.env).filter(([name]) => !/^(npm_|INIT_CWD|RUTILE_|NODE_OPTIONS)/.test(name)),
 );
 
 /** Returns `test`, or `test.skip` if the host or a program that it needs is missing. */
@@ -184,12 +173,7 @@ export class Project {
   }
 
   /** Runs a test file of the checkout on a binding. */
-  async assertPasses(
-    { env, line }: Host,
-    name: string,
-    binding: string,
-    drive = "",
-  ): Promise<void> {
+  async assertPasses({ env, line }: Host, name: string, binding: string, drive = ""): Promise<void> {
     const file = join(drive, ROOT, `build/js/test/${name}_test.js`);
     const output = await this.run({ line, env: { ...env, RUTILE_ENGINE: binding } }, file);
     assert.match(output, /Passed: +[1-9]/);

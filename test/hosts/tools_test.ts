@@ -38,14 +38,7 @@ for (const pool of ["forks", "threads"]) {
     const ofJest = readFileSync(join(project().folder, "db.test.js"), "utf8");
     project().write("db.test.mjs", `import { expect, test, vi as jest } from "vitest";\n${ofJest}`);
     const files = ["db.test.mjs", "cases.test.mjs"];
-    const output = await runTool(
-      "vitest",
-      "run",
-      PATIENT,
-      `--pool=${pool}`,
-      "--maxWorkers=1",
-      ...files,
-    );
+    const output = await runTool("vitest", "run", PATIENT, `--pool=${pool}`, "--maxWorkers=1", ...files);
     assert.match(output, "6 passed (6)");
   });
 }
@@ -77,45 +70,36 @@ withTools("esbuild: a bundle that leaves the package external opens a directory"
   assert.is(await project().run(NODE, "bundle.mjs", "./bundled"), "value");
 });
 
-withTools(
-  "esbuild: a whole bundle reaches a cluster, and says why it opens no directory",
-  async () => {
-    await bundle("whole.cjs");
-    const alone = join(tmpDir("bundle"), "app/whole.cjs");
-    cpSync(join(project().folder, "whole.cjs"), alone);
-    const server = new Rutile(["start", "--memory", ...ANY_PORTS]);
-    try {
-      assert.is(await project().run(NODE, alone, `rutile://${(await server.ready()).pd}`), "value");
-    } finally {
-      await server.kill();
-    }
-    for (const target of ["./never", ":memory:"]) {
-      const output = await project().run(NODE, alone, target);
-      assert.match(output, /^RUTILE:\S*Unavailable .*"rutile" must stay external/, output);
-    }
-  },
-);
+withTools("esbuild: a whole bundle reaches a cluster, and says why it opens no directory", async () => {
+  await bundle("whole.cjs");
+  const alone = join(tmpDir("bundle"), "app/whole.cjs");
+  cpSync(join(project().folder, "whole.cjs"), alone);
+  const server = new Rutile(["start", "--memory", ...ANY_PORTS]);
+  try {
+    assert.is(await project().run(NODE, alone, `rutile://${(await server.ready()).pd}`), "value");
+  } finally {
+    await server.kill();
+  }
+  for (const target of ["./never", ":memory:"]) {
+    const output = await project().run(NODE, alone, target);
+    assert.match(output, /^RUTILE:\S*Unavailable .*"rutile" must stay external/, output);
+  }
+});
 
 withTools("node:cluster: workers share a directory, and outlive its owner", async () => {
   assert.is(await project().run(NODE, "workers.mjs"), "1 2 3 4 5");
 });
 
-testWith("yarn")(
-  "Yarn's Plug'n'Play: threads find their packages, and no other preload",
-  async () => {
-    const own = new Project();
-    const { env, line } = await own.withYarn();
-    // Node's own thread for loaders runs it too, so it looks for the worker of the npm binding.
-    own.write(
-      "once.cjs",
-      'if (require("node:worker_threads").workerData?.binding) throw new Error("preloaded again");',
-    );
-    const yarn = { line, env: { ...env, NODE_OPTIONS: "--require ./once.cjs" } };
-    assert.match(await own.run(yarn, "visits.mjs"), /^3 visits$/m);
-    const flags = ["-r", "./.pnp.cjs", "--loader", "./.pnp.loader.mjs"];
-    assert.match(await own.run(NODE, ...flags, "visits.mjs"), /^3 visits$/m);
-  },
-);
+testWith("yarn")("Yarn's Plug'n'Play: threads find their packages, and no other preload", async () => {
+  const own = new Project();
+  const { env, line } = await own.withYarn();
+  // Node's own thread for loaders runs it too, so it looks for the worker of the npm binding.
+  own.write("once.cjs", 'if (require("node:worker_threads").workerData?.binding) throw new Error("preloaded again");');
+  const yarn = { line, env: { ...env, NODE_OPTIONS: "--require ./once.cjs" } };
+  assert.match(await own.run(yarn, "visits.mjs"), /^3 visits$/m);
+  const flags = ["-r", "./.pnp.cjs", "--loader", "./.pnp.loader.mjs"];
+  assert.match(await own.run(NODE, ...flags, "visits.mjs"), /^3 visits$/m);
+});
 
 type Get = (path: string) => Promise<string>;
 

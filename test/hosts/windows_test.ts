@@ -46,18 +46,13 @@ withWine("the project and the temporary folder have the user's name in their pat
   assert.match(output, new RegExp(`^C:.*${USER}.*,C:.*${USER}`), output);
 });
 
-withWine("a directory survives a kill", () =>
-  project().assertCycle(WINE, "./données", NPM_BINDING),
-);
+withWine("a directory survives a kill", () => project().assertCycle(WINE, "./données", NPM_BINDING));
 
 withWine("the library notices damage", () => project().assertNoticesDamage(WINE, "Z:"));
 
-withWine(
-  "workers share a directory, which is locked for others, and outlive its owner",
-  async () => {
-    assert.is(await project().run(WINE, "workers.mjs"), "1 2 3 4 5");
-  },
-);
+withWine("workers share a directory, which is locked for others, and outlive its owner", async () => {
+  assert.is(await project().run(WINE, "workers.mjs"), "1 2 3 4 5");
+});
 
 withWine("a guest, a backup and a second open", async () => {
   assert.is(await project().run(WINE, "visits.mjs"), "3 visits");

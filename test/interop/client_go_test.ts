@@ -64,9 +64,7 @@ async function checkFollow(program: string, batch: boolean): Promise<void> {
 async function assertWasmServed(status: string): Promise<void> {
   const metrics = await (await fetch(`http://${status}/metrics`)).text();
   const calls = (kernel: string): number => {
-    const rows = metrics.matchAll(
-      new RegExp(`^kernel_calls_total\\{([^}]*kernel="${kernel}"[^}]*)\\} (\\d+)`, "gm"),
-    );
+    const rows = metrics.matchAll(new RegExp(`^kernel_calls_total\\{([^}]*kernel="${kernel}"[^}]*)\\} (\\d+)`, "gm"));
     let sum = 0;
     for (const [, labels, count] of rows) {
       if (/impl="wasm"/.test(labels as string)) sum += Number(count);
@@ -77,8 +75,7 @@ async function assertWasmServed(status: string): Promise<void> {
 }
 
 const present =
-  requires("go", () => hasProgram("go")) &&
-  (BINDING !== "librocksdb" || requires("librocksdb", librocksdbLoads));
+  requires("go", () => hasProgram("go")) && (BINDING !== "librocksdb" || requires("librocksdb", librocksdbLoads));
 const program = present ? await buildGo(CLIENT, "raw") : "";
 for (const batch of [true, false]) {
   const how = `batching ${batch ? "on" : "off"}`;

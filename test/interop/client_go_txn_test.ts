@@ -46,8 +46,7 @@ async function checkClient(program: string, stores: 1 | 3, batch: boolean): Prom
 }
 
 const present =
-  requires("go", () => hasProgram("go")) &&
-  (BINDING !== "librocksdb" || requires("librocksdb", librocksdbLoads));
+  requires("go", () => hasProgram("go")) && (BINDING !== "librocksdb" || requires("librocksdb", librocksdbLoads));
 for (const { batch, name, stores } of CLIENTS) {
   const program = present ? await buildGo(name, "txn") : "";
   const title = `client-go ${name}, transactions, batching ${batch ? "on" : "off"}, ${stores} stores`;

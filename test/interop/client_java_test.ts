@@ -34,9 +34,7 @@ function changesOf(lines: readonly string[]): string[] {
   for (const line of lines) {
     if (line.startsWith("RESOLVED ")) resolvedTs = BigInt(line.slice("RESOLVED ".length));
     if (!line.startsWith("ROW ")) continue;
-    const [type, op, key, value, old, startTs, commitTs = "0"] = line
-      .slice("ROW ".length)
-      .split(",");
+    const [type, op, key, value, old, startTs, commitTs = "0"] = line.slice("ROW ".length).split(",");
     const [name, own] = [`${key} ${startTs}`, `${op} ${key}: ${old} -> ${value}`];
     if (type === "PREWRITE") prewrites.set(name, own);
     if (commitTs === "0") continue;
@@ -44,9 +42,7 @@ function changesOf(lines: readonly string[]): string[] {
     const text = type === "COMMITTED" ? own : (prewrites.get(name) ?? `no prewrite of ${name}`);
     changes.push({ commitTs: BigInt(commitTs), text });
   }
-  const ordered = changes.sort(
-    (a, b) => Number(a.commitTs - b.commitTs) || (a.text < b.text ? -1 : 1),
-  );
+  const ordered = changes.sort((a, b) => Number(a.commitTs - b.commitTs) || (a.text < b.text ? -1 : 1));
   return ordered.map(({ text }) => text);
 }
 
@@ -125,27 +121,24 @@ function loadWithTtl(pd: string) {
   }
 });
 
-(present ? test : test.skip)(
-  "RawKVClient loads pairs with a TTL into two regions of three stores",
-  async () => {
-    const { cluster, stop } = await startTxnCluster({ stores: 3, config: KEY_MODES.V1TTL });
-    const client = await cluster.client(NO_DEADLINES);
-    try {
-      await cluster.splitAt("k11000");
-      await cluster.ready();
-      const ran = await loadWithTtl(cluster.pdEndpoints[0] as string);
-      assert.is(ran.code, 0, ran.stderr);
-      const pairs = await client.text.scan({}).toArray();
-      const wanted = Array.from({ length: 2000 }, (_, i) => `k${10_000 + i}=v${i}`);
-      assert.equal(
-        pairs.map(({ key, value }) => `${key}=${value}`),
-        wanted,
-      );
-      assert.ok(Number(await client.getKeyTtl("k11999")) > 90_000);
-    } finally {
-      await stop();
-    }
-  },
-);
+(present ? test : test.skip)("RawKVClient loads pairs with a TTL into two regions of three stores", async () => {
+  const { cluster, stop } = await startTxnCluster({ stores: 3, config: KEY_MODES.V1TTL });
+  const client = await cluster.client(NO_DEADLINES);
+  try {
+    await cluster.splitAt("k11000");
+    await cluster.ready();
+    const ran = await loadWithTtl(cluster.pdEndpoints[0] as string);
+    assert.is(ran.code, 0, ran.stderr);
+    const pairs = await client.text.scan({}).toArray();
+    const wanted = Array.from({ length: 2000 }, (_, i) => `k${10_000 + i}=v${i}`);
+    assert.equal(
+      pairs.map(({ key, value }) => `${key}=${value}`),
+      wanted,
+    );
+    assert.ok(Number(await client.getKeyTtl("k11999")) > 90_000);
+  } finally {
+    await stop();
+  }
+});
 
 test.run();

@@ -15,8 +15,7 @@ const BINDING = process.env.RUTILE_ENGINE ?? "rocksdb";
 const CHECKS = 6;
 
 const present =
-  requires("cargo", () => hasProgram("cargo")) &&
-  (BINDING !== "librocksdb" || requires("librocksdb", librocksdbLoads));
+  requires("cargo", () => hasProgram("cargo")) && (BINDING !== "librocksdb" || requires("librocksdb", librocksdbLoads));
 const program = present ? await buildRust() : "";
 
 const CONFIG = `[engine]\nbinding = "${BINDING}"\n`;
@@ -32,17 +31,13 @@ async function checkClient(options: StartOptions, ...args: string[]): Promise<vo
   }
 }
 
-(present ? test : test.skip)("client-rust RawClient, one node", () =>
-  checkClient({ config: CONFIG }),
-);
+(present ? test : test.skip)("client-rust RawClient, one node", () => checkClient({ config: CONFIG }));
 
 (present ? test : test.skip)("client-rust RawClient, three stores", () =>
   checkClient({ args: THREE_STORES, config: CONFIG }),
 );
 
-(present ? test : test.skip)("client-rust TransactionClient, one node", () =>
-  checkClient({ config: CONFIG }, "txn"),
-);
+(present ? test : test.skip)("client-rust TransactionClient, one node", () => checkClient({ config: CONFIG }, "txn"));
 
 (present ? test : test.skip)("client-rust TransactionClient, three stores", () =>
   checkClient({ args: THREE_STORES, config: CONFIG }, "txn"),

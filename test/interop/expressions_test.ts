@@ -35,18 +35,12 @@ const UNCOMPARABLE = /^(SysDate|UUID|Rand|Vec)|VectorFloat32|DurationAsTime|Date
 /** Functions that answer otherwise than in 2021, or than TiDB does; rows of coprocessor.tsv test them. */
 const CHANGED: readonly (readonly [names: RegExp, why: string])[] = [
   [/^Cast(Time|Duration|String)AsJson/, "documents have types for times and bytes"],
-  [
-    /^CastJsonAs(Int|Real|Decimal|Time|Duration)/,
-    "only numbers and texts in documents are converted",
-  ],
+  [/^CastJsonAs(Int|Real|Decimal|Time|Duration)/, "only numbers and texts in documents are converted"],
   [/^CastRealAsInt/, "on the way to an unsigned integer TiKV rounds halves away from 0"],
   [/^Cast(Real|Decimal|Int)As(Time|Duration)/, "the fraction of a number belongs to its seconds"],
   [/^MultiplyInt$/, "one negative factor is out of the range of an unsigned product"],
   [/^(Add|Sub)Date(?!(Datetime|String)Int$)/, "amounts that are no integers are read as TiKV does"],
-  [
-    /^CastStringAs/,
-    "binary constants are numbers of their bytes; a date is a duration that is cut",
-  ],
+  [/^CastStringAs/, "binary constants are numbers of their bytes; a date is a duration that is cut"],
   [/^(Upper|Lower)$/, "binary text has no cases"],
   [/^JsonValidOthers/, "NULL stays NULL"],
   [/^JsonLength/, "a path that leads nowhere has no length"],
@@ -56,10 +50,7 @@ const CHANGED: readonly (readonly [names: RegExp, why: string])[] = [
 /** Calls that differ, with TiDB's answer and ours, that are no rule of a function. */
 const KNOWN: readonly (readonly [call: RegExp, why: string])[] = [
   [/-00-\d\d|-00[ :]/, "a date without a month or a day has no weeks, and does not move"],
-  [
-    /^\w+Date\w+Int\(.*(\d{16}|\.\d+ \/|\.\d+$)/,
-    "amounts beyond 64 bits; the type says how many digits are shown",
-  ],
+  [/^\w+Date\w+Int\(.*(\d{16}|\.\d+ \/|\.\d+$)/, "amounts beyond 64 bits; the type says how many digits are shown"],
   [/\(.*\w\(.*ERROR$/, "all arguments are evaluated, and one fails"],
   [/^DivideReal.*ERROR \/ NULL$/, "a quotient that is too large is NULL"],
   [/CastRealAsJson\(\w+\(/, "the last digits of angles differ"],
@@ -67,10 +58,7 @@ const KNOWN: readonly (readonly [call: RegExp, why: string])[] = [
   [/(Upper|Lower)\(\w+\(/, "binary text has no cases, wherever it comes from"],
   [/(Plus|Minus|Multiply)Decimal\(.*9{60}/, "a result of more than 65 digits"],
   [/"\d+:00:00"|DateString\w+\(CastDurationAsString\(/, "read as a date, it has no month"],
-  [
-    /^(Ceil|Floor)IntToInt\(\w+\(/,
-    "a signed argument of an unsigned result, which TiDB never plans",
-  ],
+  [/^(Ceil|Floor)IntToInt\(\w+\(/, "a signed argument of an unsigned result, which TiDB never plans"],
   [/=> PANIC/, "a bug of the module"],
   [/\(FromDays\(/, "days before the year 1 are the zero date"],
   [/\$\*\*/, "what may name several places answers an array"],
@@ -83,9 +71,7 @@ const PUSHED = TIKV_FUNCTIONS.filter(({ isPushed, name }) => isPushed && !UNCOMP
 const signaturesOf = (functions: readonly { number: number }[]): Signature[] =>
   functions.map(({ number }) => signatureOf(number) as Signature);
 const ALL = signaturesOf(PUSHED);
-const UNCHANGED = signaturesOf(
-  PUSHED.filter(({ name }) => !CHANGED.some(([names]) => names.test(name))),
-);
+const UNCHANGED = signaturesOf(PUSHED.filter(({ name }) => !CHANGED.some(([names]) => names.test(name))));
 
 function* plansOf(seed: number, signatures: readonly Signature[]): Generator<RandomPlan> {
   const random = new RandomExpressions(new Prng(BigInt(seed)), signatures);
@@ -101,10 +87,7 @@ const isError = (answer: string): boolean => answer.startsWith("ERROR");
 
 /** Constants of binary text are numbers of their bytes, and those of durations have all digits. */
 const dependsOnConstants = ({ columns }: RandomPlan): boolean =>
-  columns.some(
-    ({ type }) =>
-      type.tp === TYPE.duration || (type.flag & FLAG.binary) !== 0 || type.collate === -63,
-  );
+  columns.some(({ type }) => type.tp === TYPE.duration || (type.flag & FLAG.binary) !== 0 || type.collate === -63);
 
 /** Spells an answer as both sides do: digits of doubles, zeros of fractions, error codes differ. */
 function spelled(answer: string): string {
@@ -125,22 +108,14 @@ test("batches, rows and constants agree", () => {
       const rows = evaluateRows(plan);
       const batch = evaluateBatch(plan);
       if (rows.some(isError)) assert.ok(batch.every(isError), describe(plan.expr, plan, 0));
-      else
-        assert.equal(
-          batch.map(withoutWarnings),
-          rows.map(withoutWarnings),
-          describe(plan.expr, plan, 0),
-        );
+      else assert.equal(batch.map(withoutWarnings), rows.map(withoutWarnings), describe(plan.expr, plan, 0));
       if (!dependsOnConstants(plan)) assert.equal(evaluateConstants(plan), rows);
     }
   }
 });
 
 /** Asks TiDB's evaluator; its answers have one text a row. */
-function askTidb(
-  program: string,
-  plans: readonly RandomPlan[],
-): { error?: string; rows: string[] }[] {
+function askTidb(program: string, plans: readonly RandomPlan[]): { error?: string; rows: string[] }[] {
   const input = `${plans.map(requestLine).join("\n")}\n`;
   const run = spawnSync(program, { input, encoding: "utf8", maxBuffer: 2 ** 28 });
   assert.is(run.status, 0, run.stderr);

@@ -37,11 +37,7 @@ const present = tidbPresent() && requires("etcd", () => hasProgram("etcd"));
     await run("replace into old values (1)");
     const leader = await pds.leader();
     const follower = pds.endpoints.find((address) => address !== leader.address) as string;
-    const result = await runChecks(
-      program,
-      [follower],
-      async () => void (await leader.process.kill()),
-    );
+    const result = await runChecks(program, [follower], async () => void (await leader.process.kill()));
     assert.equal(result, { passed: ["before", "after"], failed: [] });
     await run("create table if not exists fresh (n int primary key)");
     await run("replace into fresh select n + 1 from old");

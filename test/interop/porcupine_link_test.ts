@@ -21,9 +21,7 @@ import { TxnFaults } from "../support/txn/faults.js";
 const SEED = seedOf(Date.now());
 
 async function metricsOf({ stores }: Cluster): Promise<string> {
-  const pages = stores.map(async (it) =>
-    (await fetch(`http://${it.statusAddress}/metrics`)).text(),
-  );
+  const pages = stores.map(async (it) => (await fetch(`http://${it.statusAddress}/metrics`)).text());
   return (await Promise.all(pages)).join();
 }
 
@@ -43,17 +41,11 @@ async function recorded(
     await cluster.ready();
     await load.start(cluster.pdEndpoints, SEED);
     const keys = RECORDED_KEYS.map((key) => boundaryAt(mode, "txn", key));
-    await work(
-      new TxnFaults({ cluster, load, keys, prng: new Prng(BigInt(SEED)), wall: undefined }),
-    );
+    await work(new TxnFaults({ cluster, load, keys, prng: new Prng(BigInt(SEED)), wall: undefined }));
     assert.equal(cluster.deaths, []);
     const metrics = await metricsOf(cluster);
     for (const call of ["read", "scan", "write", "update"])
-      assert.match(
-        metrics,
-        new RegExp(`_count\\{type="link_${call}".*\\} [1-9]`),
-        `no link_${call}`,
-      );
+      assert.match(metrics, new RegExp(`_count\\{type="link_${call}".*\\} [1-9]`), `no link_${call}`);
     return await load.finish(program);
   } finally {
     await load.close();
@@ -80,11 +72,7 @@ for (const [mode, binding] of [
           await faults.passLeadersAround();
         };
         const verdict = await recorded(mode, binding, work, stores);
-        assert.equal(
-          verdict,
-          { passed: ["recorded"], failed: [] },
-          `seed ${SEED}: ${verdict.failed}`,
-        );
+        assert.equal(verdict, { passed: ["recorded"], failed: [] }, `seed ${SEED}: ${verdict.failed}`);
       },
     );
 }
@@ -93,22 +81,16 @@ for (const [bug, stores, step] of [
   [STALE_TIMESTAMP.name, 3, "passLeadersAround"],
   ["joint_write_torn", 1, "roundOfOneStore"],
 ] as const)
-  (hasGo ? test : test.skip)(
-    `porcupine refuses the history of ${stores} stores with the bug ${bug}`,
-    async () => {
-      process.env.RUTILE_NODE_OPTIONS = `--import ${new URL("../sim/bugs/preload.js", import.meta.url).href}`;
-      process.env.PLANTED_BUG = bug;
-      try {
-        const twice = (faults: TxnFaults) => faults[step]().then(() => faults[step]());
-        const { failed } = await recorded("V1", "rocksdb", twice, stores);
-        assert.match(
-          failed.join(),
-          /^recorded: the \d+ operations on the keys are not linearizable/,
-        );
-      } finally {
-        delete process.env.RUTILE_NODE_OPTIONS;
-      }
-    },
-  );
+  (hasGo ? test : test.skip)(`porcupine refuses the history of ${stores} stores with the bug ${bug}`, async () => {
+    process.env.RUTILE_NODE_OPTIONS = `--import ${new URL("../sim/bugs/preload.js", import.meta.url).href}`;
+    process.env.PLANTED_BUG = bug;
+    try {
+      const twice = (faults: TxnFaults) => faults[step]().then(() => faults[step]());
+      const { failed } = await recorded("V1", "rocksdb", twice, stores);
+      assert.match(failed.join(), /^recorded: the \d+ operations on the keys are not linearizable/);
+    } finally {
+      delete process.env.RUTILE_NODE_OPTIONS;
+    }
+  });
 
 test.run();

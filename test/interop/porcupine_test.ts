@@ -23,10 +23,7 @@ const BINDING = process.env.RUTILE_ENGINE ?? "rocksdb";
 const SEED = seedOf(Date.now());
 
 /** Runs `work` while the Go clients do; resolves with porcupine's verdict. */
-async function recorded(
-  mode: KeyModeName,
-  work: (faults: TxnFaults) => Promise<void>,
-): Promise<CheckResult> {
+async function recorded(mode: KeyModeName, work: (faults: TxnFaults) => Promise<void>): Promise<CheckResult> {
   const log: string[] = [];
   const cluster = new Cluster({
     config: { ...QUICK, ...BUSY_TTL_PASS, ...KEY_MODES[mode], "engine.binding": BINDING },
@@ -52,45 +49,35 @@ async function recorded(
 }
 
 const present =
-  requires("go", () => hasProgram("go")) &&
-  (BINDING !== "librocksdb" || requires("librocksdb", librocksdbLoads));
+  requires("go", () => hasProgram("go")) && (BINDING !== "librocksdb" || requires("librocksdb", librocksdbLoads));
 const program = present ? await buildGo("current", "history") : "";
 
 for (const mode of KEY_MODE_NAMES) {
-  (present ? test : test.skip)(
-    `${mode}: what client-go sees under faults is linearizable`,
-    async () => {
-      const verdict = await recorded(mode, async (faults) => {
-        await faults.passLeadersAround();
-        await faults.round([0, 0]);
-        await faults.merge();
-      });
-      const passed = mode === "V1TTL" ? ["raw"] : ["raw", "txn"];
-      assert.equal(verdict, { passed, failed: [] }, `seed ${SEED}: ${verdict.failed.join("\n")}`);
-    },
-  );
+  (present ? test : test.skip)(`${mode}: what client-go sees under faults is linearizable`, async () => {
+    const verdict = await recorded(mode, async (faults) => {
+      await faults.passLeadersAround();
+      await faults.round([0, 0]);
+      await faults.merge();
+    });
+    const passed = mode === "V1TTL" ? ["raw"] : ["raw", "txn"];
+    assert.equal(verdict, { passed, failed: [] }, `seed ${SEED}: ${verdict.failed.join("\n")}`);
+  });
 }
 
 // The bug lies above the engine, so one binding shows it.
 if (BINDING === "rocksdb") {
-  (present ? test : test.skip)(
-    "porcupine refuses the history of stores with a planted bug",
-    async () => {
-      const preload = new URL("../sim/bugs/preload.js", import.meta.url).href;
-      process.env.RUTILE_NODE_OPTIONS = `--import ${preload}`;
-      process.env.PLANTED_BUG = "timestamps_outlive_the_term";
-      try {
-        const { failed, passed } = await recorded("V2", (faults) => faults.passLeadersAround());
-        assert.match(
-          failed.join(),
-          /^raw: the \d+ operations on \S+ are not linearizable; no order /,
-        );
-        assert.equal(passed, ["txn"]);
-      } finally {
-        delete process.env.RUTILE_NODE_OPTIONS;
-      }
-    },
-  );
+  (present ? test : test.skip)("porcupine refuses the history of stores with a planted bug", async () => {
+    const preload = new URL("../sim/bugs/preload.js", import.meta.url).href;
+    process.env.RUTILE_NODE_OPTIONS = `--import ${preload}`;
+    process.env.PLANTED_BUG = "timestamps_outlive_the_term";
+    try {
+      const { failed, passed } = await recorded("V2", (faults) => faults.passLeadersAround());
+      assert.match(failed.join(), /^raw: the \d+ operations on \S+ are not linearizable; no order /);
+      assert.equal(passed, ["txn"]);
+    } finally {
+      delete process.env.RUTILE_NODE_OPTIONS;
+    }
+  });
 }
 
 test.run();

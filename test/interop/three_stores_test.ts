@@ -64,8 +64,7 @@ async function checkClient(program: string, api: string, batch: boolean): Promis
 }
 
 const present =
-  requires("go", () => hasProgram("go")) &&
-  (BINDING !== "librocksdb" || requires("librocksdb", librocksdbLoads));
+  requires("go", () => hasProgram("go")) && (BINDING !== "librocksdb" || requires("librocksdb", librocksdbLoads));
 for (const { name, api, batch } of CLIENTS) {
   const program = present ? await buildGo(name, "raw") : "";
   const title = `client-go ${name}, ${api}, batching ${batch ? "on" : "off"}, three stores`;

@@ -78,10 +78,7 @@ function start(job: Job, timeoutMs: number, { title, nodes }: ExecuteOptions) {
   if (!file.tags.has("registry")) env.NODE_EXTRA_CA_CERTS = undefined;
   const urlOf = (path: string): URL => new URL(`../${path}.js`, import.meta.url);
   const preloads = ["runner/preload", "runner/bundled_threads"];
-  const programs = [
-    ...(job.length > 1 ? ["runner/together"] : []),
-    ...job.map((run) => run.file.path),
-  ];
+  const programs = [...(job.length > 1 ? ["runner/together"] : []), ...job.map((run) => run.file.path)];
   const line = [
     ...preloads.flatMap((path) => ["--import", urlOf(path).href]),
     ...programs.map((path) => fileURLToPath(urlOf(path))),
@@ -132,8 +129,7 @@ export function execute(job: Job, options: ExecuteOptions): Promise<Outcome> {
 function verdictOf(output: string, code: number | null, { title }: ExecuteOptions) {
   const [passed, skipped] = [countOf(output, "Passed"), countOf(output, "Skipped")];
   const failed = countOf(output, "Total") - passed || Number(code !== 0);
-  if (passed + skipped + failed > 0 || title !== undefined)
-    return { passed, skipped, failed, output };
+  if (passed + skipped + failed > 0 || title !== undefined) return { passed, skipped, failed, output };
   const hint = "no test ran; does the file end in .run()?";
   return { passed, skipped, failed: 1, output: `${output}\n${hint}\n` };
 }

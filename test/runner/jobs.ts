@@ -36,11 +36,7 @@ export function joined(runs: readonly Run[]): Job[] {
   const open = new Map<string, Run[]>();
   for (const run of runs) {
     const { file, variant, node } = run;
-    const kind = JSON.stringify([
-      mayShare(run) ? file.path.split("/")[0] : file.path,
-      variant,
-      node,
-    ]);
+    const kind = JSON.stringify([mayShare(run) ? file.path.split("/")[0] : file.path, variant, node]);
     const shared = open.get(kind);
     if (shared !== undefined && hasRoom(shared)) shared.push(run);
     else {
@@ -62,11 +58,7 @@ function coresOf([{ file }]: Job, { wall, cpu }: Cost): number {
  * Runs as many jobs at once as keep `cores` cores busy by their recorded costs, and one at least. The
  * longest begin first, so that no core ends alone.
  */
-export async function runAll(
-  jobs: readonly Job[],
-  cores: number,
-  execute: (job: Job) => Promise<void>,
-): Promise<void> {
+export async function runAll(jobs: readonly Job[], cores: number, execute: (job: Job) => Promise<void>): Promise<void> {
   const queue = jobs
     .map((job) => ({ job, cost: sumOf(job.map(costOf)) }))
     .sort((a, b) => b.cost.wall - a.cost.wall)

@@ -17,8 +17,7 @@ async function fetchNode(major: number): Promise<string> {
 export async function nodesFor(runs: readonly Run[]): Promise<Map<number, string>> {
   const paths = new Map<number, string>();
   for (const major of new Set(runs.flatMap(({ node }) => node ?? []))) {
-    if (major !== Number.parseInt(process.versions.node, 10))
-      paths.set(major, await fetchNode(major));
+    if (major !== Number.parseInt(process.versions.node, 10)) paths.set(major, await fetchNode(major));
   }
   return paths;
 }

@@ -32,9 +32,7 @@ export function coverPairwise(matrix: readonly Run[], done: readonly Run[]): Run
   };
 
   // A run of @quick has only a part of its file's work.
-  const whole = new Set(
-    done.filter(({ file }) => file.quick === undefined).map(({ file }) => file),
-  );
+  const whole = new Set(done.filter(({ file }) => file.quick === undefined).map(({ file }) => file));
   for (const file of new Set(matrix.map((run) => run.file))) {
     if (whole.has(file)) continue;
     const runs = matrix.filter((run) => run.file === file && run.node === matrix[0]?.node);

@@ -88,10 +88,7 @@ export const GATE = {
     "interop/porcupine_link_test",
     "interop/porcupine_test [rocksdb]",
   ],
-  "manual and protocol": [
-    "integration/docs/programs_test",
-    "integration/compatibility/methods_test",
-  ],
+  "manual and protocol": ["integration/docs/programs_test", "integration/compatibility/methods_test"],
   TiDB: ["interop/tidb/sql_test [1]"],
   tarball: ["integration/package/install_test [tarball]"],
   upgrade: ["integration/procedures/upgrade_test [514c5127]"],
@@ -125,14 +122,12 @@ const shortRuns = (node?: number): Run[] =>
 
 export const allRuns = (node?: number): Run[] => TEST_FILES.flatMap((file) => runsOf(file, node));
 
-const named = (filters: readonly string[], node: number): Run[] =>
-  allRuns(node).filter((run) => matches(run, filters));
+const named = (filters: readonly string[], node: number): Run[] => allRuns(node).filter((run) => matches(run, filters));
 
 /** These bring their own runtimes, or test the tests, so one version of Node is enough. */
 const isForOneNode = ({ file }: Run): boolean => /^(applications|hosts|sim|tidy)\//.test(file.path);
 
-const matrix = (): Run[] =>
-  NODES.flatMap(allRuns).filter((run) => run.node === NEWEST_NODE || !isForOneNode(run));
+const matrix = (): Run[] => NODES.flatMap(allRuns).filter((run) => run.node === NEWEST_NODE || !isForOneNode(run));
 
 const WANTED: Record<SetName, (earlier: readonly Run[]) => Run[]> = {
   quick: () => shortRuns().filter(isQuick),

@@ -20,9 +20,7 @@ const UNKNOWN: Cost = { wall: 1, cpu: 1 };
 export function readCosts(path: string): Costs {
   const text = existsSync(path) ? readFileSync(path, "utf8") : "";
   const rows = [...text.matchAll(/^(.+)\t([\d.]+)\t([\d.]+)\r?$/gm)];
-  return new Map(
-    rows.map(([, name = "", wall, cpu]) => [name, { wall: Number(wall), cpu: Number(cpu) }]),
-  );
+  return new Map(rows.map(([, name = "", wall, cpu]) => [name, { wall: Number(wall), cpu: Number(cpu) }]));
 }
 
 /** Updates the rows of `costs`, and drops those of runs that no longer exist. */

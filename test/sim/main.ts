@@ -61,8 +61,7 @@ function print(result: SeedResult): void {
 if (flags.bug !== undefined) plant(flags.bug);
 for (const seed of seeds()) {
   const result = await runSeed(seed, flags);
-  if (flags.ledger !== undefined)
-    appendFileSync(flags.ledger, `${jsonOf(result, { commit: headCommit() })}\n`);
+  if (flags.ledger !== undefined) appendFileSync(flags.ledger, `${jsonOf(result, { commit: headCommit() })}\n`);
   print(result);
   if (!(result instanceof SimFailure)) continue;
   process.exitCode = 1;

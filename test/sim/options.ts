@@ -39,13 +39,7 @@ export const FAULT_KINDS = [
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
 /** What the nemesis does as an operator (nemesis/operator.ts), in drawn clusters only. */
-export const PROCEDURES = [
-  "addStore",
-  "removeStore",
-  "drainStore",
-  "pdFromCopy",
-  "pdRecover",
-] as const;
+export const PROCEDURES = ["addStore", "removeStore", "drainStore", "pdFromCopy", "pdRecover"] as const;
 export type Procedure = (typeof PROCEDURES)[number];
 
 export const ACTS = [...FAULT_KINDS, ...PROCEDURES] as const;
@@ -134,12 +128,7 @@ export interface SimOptions {
 }
 
 /** Kinds of faults that the gate requires in every run. */
-const ALWAYS: ReadonlySet<FaultKind> = new Set([
-  "crash",
-  "partitionHalf",
-  "split",
-  "transferLeader",
-]);
+const ALWAYS: ReadonlySet<FaultKind> = new Set(["crash", "partitionHalf", "split", "transferLeader"]);
 
 /** The random streams of a run. */
 export interface SimStreams {

@@ -7,11 +7,7 @@ const SEARCHED = 200;
 export type Inside = Record<string, unknown>;
 export type Method = (this: Inside, ...args: unknown[]) => unknown;
 
-export function plant(
-  owner: { prototype: object },
-  name: string,
-  wrong: (right: Method) => Method,
-) {
+export function plant(owner: { prototype: object }, name: string, wrong: (right: Method) => Method) {
   return (): (() => void) => {
     const methods = owner.prototype as Record<string, Method>;
     const right = methods[name];

@@ -46,8 +46,7 @@ const HOTTEST_MIN = 200;
 /** Returns why a run proves too little; empty if it proves enough. */
 export function poorness(report: SimReport): string[] {
   const { faults } = report;
-  const partitions =
-    faults.partitionOneWay + faults.partitionHalf + faults.partitionRing + faults.isolateLeader;
+  const partitions = faults.partitionOneWay + faults.partitionHalf + faults.partitionRing + faults.isolateLeader;
   const wanted: [string, number, number][] = [
     ["simulated seconds", report.simulatedSeconds, SECONDS_MIN],
     ["clients", report.clients, CLIENTS_MIN],
@@ -63,9 +62,7 @@ export function poorness(report: SimReport): string[] {
 
 /** Returns a readable line. */
 export function describeReport(report: SimReport): string {
-  const faults = ACTS.filter((kind) => report.faults[kind] > 0).map(
-    (kind) => `${kind}=${report.faults[kind]}`,
-  );
+  const faults = ACTS.filter((kind) => report.faults[kind] > 0).map((kind) => `${kind}=${report.faults[kind]}`);
   const { simulatedSeconds, realSeconds } = report;
   return [
     `seed ${report.seed} hash ${report.traceHash}`,
@@ -93,11 +90,7 @@ export class SimFailure extends Error {
   /** Name of the checker that failed; empty if production code threw. */
   readonly checker: string;
 
-  constructor(
-    seed: bigint,
-    details: { readonly checker: string; readonly lines: readonly string[] },
-    cause: unknown,
-  ) {
+  constructor(seed: bigint, details: { readonly checker: string; readonly lines: readonly string[] }, cause: unknown) {
     super(cause instanceof Error ? cause.message : String(cause), { cause });
     this.seed = seed;
     this.lines = details.lines;

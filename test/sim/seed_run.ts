@@ -68,10 +68,6 @@ export async function runSeed(seed: bigint, flags: Flags): Promise<SeedResult> {
 /** Returns the line of --json, with u64 as text. */
 export function jsonOf(result: SeedResult, first: object = {}): string {
   const fields =
-    result instanceof SimFailure
-      ? { seed: result.seed, failure: result.message, checker: result.checker }
-      : result;
-  return JSON.stringify({ ...first, ...fields }, (_key, item) =>
-    typeof item === "bigint" ? `${item}` : item,
-  );
+    result instanceof SimFailure ? { seed: result.seed, failure: result.message, checker: result.checker } : result;
+  return JSON.stringify({ ...first, ...fields }, (_key, item) => (typeof item === "bigint" ? `${item}` : item));
 }

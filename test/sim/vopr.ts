@@ -11,14 +11,7 @@ import { newCheckers, OneLeader, stuckReasons, zombieReasons } from "./checkers/
 import { SimCluster, type StoreKind } from "./cluster/cluster.js";
 import { sharedKernels } from "./cluster/kernels.js";
 import { SimStoreProcess } from "./cluster/store.js";
-import {
-  allPeers,
-  type Checker,
-  CheckFailed,
-  type ClusterView,
-  isSameState,
-  type PeerView,
-} from "./cluster/view.js";
+import { allPeers, type Checker, CheckFailed, type ClusterView, isSameState, type PeerView } from "./cluster/view.js";
 import { describeCluster } from "./draw/draw.js";
 import { ExpiryWorkload } from "./expiry/workload.js";
 import { CommitLog } from "./feed/model.js";
@@ -61,18 +54,10 @@ export const PRODUCTION: StoreKind = {
 };
 
 /** Creates the workload of a run. */
-export type NewWorkload = (
-  cluster: SimCluster,
-  options: SimOptions,
-  streams: SimStreams,
-) => Workload;
+export type NewWorkload = (cluster: SimCluster, options: SimOptions, streams: SimStreams) => Workload;
 
 /** `log` is given in a run with readers of the change feed. */
-function newWorkload(
-  cluster: SimCluster,
-  streams: SimStreams,
-  log: CommitLog | undefined,
-): Workload {
+function newWorkload(cluster: SimCluster, streams: SimStreams, log: CommitLog | undefined): Workload {
   const { options } = cluster.deps;
   const { drawn, isTxn } = options;
   const hosts = cluster.clientHosts;
@@ -132,8 +117,7 @@ export class Vopr {
     this.nemesis.onFault = () => {
       if (this.sleepingLeaders().length > 0) this.faultsAsleep++;
     };
-    this.workload =
-      hooks.workload?.(this.cluster, options, streams) ?? newWorkload(this.cluster, streams, log);
+    this.workload = hooks.workload?.(this.cluster, options, streams) ?? newWorkload(this.cluster, streams, log);
   }
 
   /** Executes the run. Rejects with SimFailure. */
@@ -214,8 +198,7 @@ export class Vopr {
     await this.rest();
     if (this.options.hibernates) await this.fallAsleep();
     else await this.runUntil(MEET_US, () => false);
-    const leader =
-      this.sleepingLeaders()[0] ?? allPeers(this.cluster.view()).find((peer) => peer.isLeader);
+    const leader = this.sleepingLeaders()[0] ?? allPeers(this.cluster.view()).find((peer) => peer.isLeader);
     if (leader !== undefined) await loseLeader(this.cluster, leader, this.runUntil);
     await this.rest();
     for (const checker of this.checkers) checker.atRest?.(this.cluster.view());
@@ -240,10 +223,7 @@ export class Vopr {
   }
 
   private async rest(): Promise<void> {
-    const isAtRest = await this.runUntil(
-      this.options.livenessMaxUs,
-      () => this.restReasons().length === 0,
-    );
+    const isAtRest = await this.runUntil(this.options.livenessMaxUs, () => this.restReasons().length === 0);
     if (!isAtRest) throw new CheckFailed("stuck region", this.restReasons().join("; "));
   }
 

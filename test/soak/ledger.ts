@@ -75,9 +75,7 @@ export class Ledger {
     const lines = this.lines.filter((line) => line.lane === lane);
     const minutes = lines.reduce((sum, { seconds }) => sum + seconds, 0) / 60;
     const failed = lines.filter(({ failure }) => failure !== undefined).map(({ seed }) => seed);
-    const clusters = lines.flatMap(({ cluster }) =>
-      cluster === undefined ? [] : [{ [cluster]: 1 }],
-    );
+    const clusters = lines.flatMap(({ cluster }) => (cluster === undefined ? [] : [{ [cluster]: 1 }]));
     return [
       `${lane}: ${lines.length} seeds, ${minutes.toFixed(0)} minutes, failed: ${failed.join(" ") || "none"}`,
       ...(clusters.length === 0 ? [] : [`  clusters: ${totals(clusters)}`]),

@@ -55,10 +55,7 @@ const hasMatrix = (flags.only ?? "matrix") === "matrix";
 if (lanes.length === 0 && !hasMatrix) refuse(`there is no lane "${flags.only}"`);
 const modes = flags.modes
   .split(",")
-  .map(
-    (name) =>
-      KEY_MODE_NAMES.find((mode) => mode === name) ?? refuse(`there is no key mode "${name}"`),
-  );
+  .map((name) => KEY_MODE_NAMES.find((mode) => mode === name) ?? refuse(`there is no key mode "${name}"`));
 const thinkMs = amountOf("think-ms");
 const stopMs = performance.now() + amountOf("minutes") * 60_000;
 const ledger = new Ledger(flags.ledger, headCommit());
@@ -77,8 +74,7 @@ async function soakModes(): Promise<void> {
   }
 }
 
-const run = (lane: Lane): Promise<void> =>
-  lane === "simulator" ? soakSimulator(ledger, stopMs) : soakModes();
+const run = (lane: Lane): Promise<void> => (lane === "simulator" ? soakSimulator(ledger, stopMs) : soakModes());
 
 await Promise.all(lanes.map(run));
 for (const lane of lanes) console.log(ledger.summary(lane));
@@ -91,8 +87,6 @@ function findsCliffs(): boolean {
 }
 
 const hasCliffs = hasMatrix && findsCliffs();
-const matrixFails =
-  hasMatrix &&
-  spawnSync("bash", [".ci/run", "matrix"], { cwd: ROOT, stdio: "inherit" }).status !== 0;
+const matrixFails = hasMatrix && spawnSync("bash", [".ci/run", "matrix"], { cwd: ROOT, stdio: "inherit" }).status !== 0;
 // After a failure, SQL clients would go on trying to log in.
 process.exit(ledger.failures === 0 && !hasCliffs && !matrixFails ? 0 : 1);

@@ -146,11 +146,7 @@ function checkFlat(rounds: readonly LedgerLine[]): void {
 }
 
 /** Runs one round at least, and ends at the first failure. */
-export async function soakProcesses(
-  ledger: Ledger,
-  stopMs: number,
-  options: ProcessOptions,
-): Promise<void> {
+export async function soakProcesses(ledger: Ledger, stopMs: number, options: ProcessOptions): Promise<void> {
   const { engine, hasSql, mode, thinkMs } = options;
   const log: string[] = [];
   const wall = FAKETIME === undefined ? undefined : new WallClock(FAKETIME);
@@ -165,10 +161,7 @@ export async function soakProcesses(
     await cluster.start();
     await cluster.ready();
     for (const key of ["fork0", "list1"]) await cluster.splitAt(boundaryAt(mode, "txn", key));
-    const tidb =
-      hasSql && mode !== "V1TTL"
-        ? await Tidb.start({ pd: cluster.pdEndpoints[0] as string })
-        : undefined;
+    const tidb = hasSql && mode !== "V1TTL" ? await Tidb.start({ pd: cluster.pdEndpoints[0] as string }) : undefined;
     // An order has about ten statements.
     const sql = tidb && new OrderLoad(tidb, ledger.nextSeed(LANE), 10 * thinkMs);
     await sql?.start();
@@ -186,9 +179,7 @@ export async function soakProcesses(
     checkFlat(warmRounds);
   } catch (error) {
     console.log(log.join("\n"));
-    ledger.add(
-      failedLine(LANE, ledger.nextSeed(LANE), `${mode}, ${engine}: ${(error as Error).stack}`),
-    );
+    ledger.add(failedLine(LANE, ledger.nextSeed(LANE), `${mode}, ${engine}: ${(error as Error).stack}`));
   } finally {
     wall?.restore();
     await Tidb.killAll();

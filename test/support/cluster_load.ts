@@ -47,8 +47,7 @@ const SHORT = { timeoutMs: OPERATION_MS };
 
 const micros = (): number => Math.round(performance.now() * 1000);
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
-const textOf = (bytes: Uint8Array | undefined): string | null =>
-  bytes === undefined ? null : utf8Decode(bytes);
+const textOf = (bytes: Uint8Array | undefined): string | null => (bytes === undefined ? null : utf8Decode(bytes));
 
 export class ClusterLoad {
   readonly history = new History();
@@ -172,9 +171,7 @@ export class ClusterLoad {
   }
 
   /** No operation is repeated, but PD is asked until it answers: it may be cut off, or busy. */
-  private async client(
-    retries: { retryBudgetMs?: number } = { retryBudgetMs: 0 },
-  ): Promise<RawClient> {
+  private async client(retries: { retryBudgetMs?: number } = { retryBudgetMs: 0 }): Promise<RawClient> {
     const options = { timeoutMs: CONNECT_MS, ...retries, atomic: true };
     const client = await eventually("a client's first answer of PD", () =>
       this.cluster.client(options).catch(() => undefined),
@@ -201,9 +198,7 @@ export class ClusterLoad {
 
   private async think(): Promise<void> {
     const phaseMs = performance.now() % PERIOD_MS;
-    const ms =
-      this.thinkMs ??
-      (phaseMs < BURST_MS ? 0 : Math.min(PERIOD_MS - phaseMs, this.prng.below(THINK_MAX_MS)));
+    const ms = this.thinkMs ?? (phaseMs < BURST_MS ? 0 : Math.min(PERIOD_MS - phaseMs, this.prng.below(THINK_MAX_MS)));
     if (ms > 0) await pause(ms);
   }
 

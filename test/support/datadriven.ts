@@ -104,9 +104,7 @@ export function runScript(path: string, handle: (item: DataCase) => string): num
   for (const { head, item } of cases) {
     const actual = handle(item).replace(/\n+$/, "");
     if (!rewrite && actual !== item.expected.replace(/\n+$/, ""))
-      throw new Error(
-        `${path}:${item.line}: ${item.verb}\nexpected:\n${item.expected}\nactual:\n${actual}`,
-      );
+      throw new Error(`${path}:${item.line}: ${item.verb}\nexpected:\n${item.expected}\nactual:\n${actual}`);
     const fence = /^\s*$/m.test(actual) && actual !== "" ? `\n${SEPARATOR}` : "";
     const close = fence === "" ? "" : `\n${SEPARATOR}\n${SEPARATOR}`;
     text += `${head}${fence}${actual === "" ? "" : `\n${actual}`}${close}\n`;

@@ -1,10 +1,5 @@
 /** Runs a check program of test/interop, which prints "PASS name" or "FAIL name: reason" lines. */
-import {
-  type ChildProcessWithoutNullStreams,
-  execFile,
-  execFileSync,
-  spawn,
-} from "node:child_process";
+import { type ChildProcessWithoutNullStreams, execFile, execFileSync, spawn } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { createInterface } from "node:readline";
@@ -48,11 +43,7 @@ function inputsOf({ folder, tool, args }: Recipe): string[] {
 function build(recipe: Recipe): Promise<string> {
   const { name, folder, tool, args } = recipe;
   return cached(name, inputsOf(recipe), (out) => {
-    const line = [
-      join(CACHE, `.${basename(folder)}`),
-      tool,
-      ...args.map((arg) => arg.replace("OUT", out)),
-    ];
+    const line = [join(CACHE, `.${basename(folder)}`), tool, ...args.map((arg) => arg.replace("OUT", out))];
     const cwd = join(ROOT, "test/interop", folder);
     return promisify(execFile)("flock", line, { cwd, env: { ...process.env, ...QUICK_GO } });
   });
@@ -159,10 +150,7 @@ export interface CheckResult {
  * Resolves with the named checks when the program has ended; one that dies without a FAIL line
  * counts as a failed check. `onLine` sees each line of its output.
  */
-export function verdictOf(
-  child: ChildProcessWithoutNullStreams,
-  onLine: (line: string) => void,
-): Promise<CheckResult> {
+export function verdictOf(child: ChildProcessWithoutNullStreams, onLine: (line: string) => void): Promise<CheckResult> {
   const passed: string[] = [];
   const failed: string[] = [];
   let errors = "";

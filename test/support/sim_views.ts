@@ -65,11 +65,7 @@ export function peer(storeId: number, change: PeerChange = {}): PeerView {
   };
 }
 
-export function store(
-  storeId: number,
-  peers: readonly PeerView[],
-  change: Partial<StoreView> = {},
-): StoreView {
+export function store(storeId: number, peers: readonly PeerView[], change: Partial<StoreView> = {}): StoreView {
   const appliedState = (regionId: number): AppliedState | undefined => {
     const found = peers.find((view) => view.regionId === regionId);
     if (found?.region === undefined) return undefined;
@@ -78,10 +74,7 @@ export function store(
   return { storeId, incarnation: 1, isUp: true, peers, appliedState, ...change };
 }
 
-export function cluster(
-  stores: readonly StoreView[],
-  pdRegions: readonly RegionView[] = [region()],
-): ClusterView {
+export function cluster(stores: readonly StoreView[], pdRegions: readonly RegionView[] = [region()]): ClusterView {
   return { nowUs: 1_000_000, stores, pdRegions };
 }
 

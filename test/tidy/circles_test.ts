@@ -21,9 +21,7 @@ function circular(imports: ReadonlyMap<string, readonly string[]>): string[] {
 /** Returns the imports of each file of src but ONE_CLASS. */
 function importsOfSrc(): Map<string, string[]> {
   const files = filesBelow("src", ".ts").filter((file) => file !== ONE_CLASS);
-  return new Map(
-    files.map((file) => [file, importsOf(file).flatMap(({ target }) => target ?? [])]),
-  );
+  return new Map(files.map((file) => [file, importsOf(file).flatMap(({ target }) => target ?? [])]));
 }
 
 test("imports form no cycle", () => {

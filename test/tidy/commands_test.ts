@@ -38,10 +38,7 @@ async function refusalOf(line: string, isWhole = true): Promise<string | undefin
   const parsed = new Error("it would run");
   program.hook("preAction", () => Promise.reject(parsed));
   const error: unknown = await program.parseAsync(words, { from: "user" }).catch((it) => it);
-  if (
-    error === parsed ||
-    (!isWhole && error instanceof CommanderError && INCOMPLETE.test(error.code))
-  )
+  if (error === parsed || (!isWhole && error instanceof CommanderError && INCOMPLETE.test(error.code)))
     return undefined;
   return String(error);
 }
@@ -67,8 +64,7 @@ test("every printed command parses", async () => {
   for (const { isWhole, line } of lines) {
     const refusal = await refusalOf(line, isWhole);
     // unfinished_test.ts runs the commands whose name is filled in.
-    if (refusal?.includes(`unknown command '${FILLED_IN}'`) === false)
-      refusals.push(`${line}: ${refusal}`);
+    if (refusal?.includes(`unknown command '${FILLED_IN}'`) === false) refusals.push(`${line}: ${refusal}`);
   }
   assert.equal(refusals, []);
 });

@@ -19,9 +19,7 @@ const SOURCES = [
 ];
 
 const PAGES = filesBelow(".", ".md");
-const SCRIPTS = Object.keys(
-  (JSON.parse(textOf("package.json")) as { scripts: Record<string, string> }).scripts,
-);
+const SCRIPTS = Object.keys((JSON.parse(textOf("package.json")) as { scripts: Record<string, string> }).scripts);
 
 function proseOf(page: string): string {
   return textOf(page).replace(/```[\s\S]*?```/g, "");
@@ -89,9 +87,7 @@ test("comments refer to pages and headings that exist", () => {
       if (!found) problems.push(`${file}: ${link}`);
     }
     // A document by its nickname and a number: nobody could find it.
-    for (const [cited] of text.matchAll(
-      /\b(?:semantics|bad-input|design|house) (?:§ ?)?[A-Z]?\d/gi,
-    )) {
+    for (const [cited] of text.matchAll(/\b(?:semantics|bad-input|design|house) (?:§ ?)?[A-Z]?\d/gi)) {
       problems.push(`${file}: ${cited}`);
     }
   }
@@ -108,11 +104,7 @@ test("the README has every page in its table, and takes its figures from the pag
   assert.ok(figures.length > 0, "the README has headline figures");
   const measured = textOf("docs/reference/performance.md");
   assert.is(
-    figures
-      .filter(
-        (figure) => !measured.includes(`| ${figure} |`) && !measured.includes(`| ${figure} (`),
-      )
-      .join("\n"),
+    figures.filter((figure) => !measured.includes(`| ${figure} |`) && !measured.includes(`| ${figure} (`)).join("\n"),
     "",
   );
 });
@@ -149,9 +141,7 @@ test("commands name tests, benches and programs that exist", () => {
 
 test("every room has a README, or else each of its folders", () => {
   const folders = new Set(
-    filesBelow("src", ".ts").flatMap(
-      (path) => /^src\/((format|rpc|store|tools)\/)?\w+(?=\/)/.exec(path)?.[0] ?? [],
-    ),
+    filesBelow("src", ".ts").flatMap((path) => /^src\/((format|rpc|store|tools)\/)?\w+(?=\/)/.exec(path)?.[0] ?? []),
   );
   const without = [...folders].filter((folder) => !existsSync(join(ROOT, folder, "README.md")));
   assert.is(without.join("\n"), "");

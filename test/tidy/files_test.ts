@@ -39,9 +39,7 @@ test("file names are snake_case", () => {
 test("no folder is a list", () => {
   const counts = new Map<string, number>();
   for (const folder of SOURCES.map(dirname)) counts.set(folder, (counts.get(folder) ?? 0) + 1);
-  const long = [...counts].filter(
-    ([folder, count]) => count > FOLDER_FILES_MAX && !FLAT_FOLDERS.has(folder),
-  );
+  const long = [...counts].filter(([folder, count]) => count > FOLDER_FILES_MAX && !FLAT_FOLDERS.has(folder));
   assert.equal(long, []);
 });
 
@@ -82,9 +80,7 @@ test("every kernel has its façade, twin, differential test and bench", () => {
 });
 
 test("every test file runs its tests", () => {
-  const idle = filesBelow("test", "_test.ts").filter(
-    (path) => !/\.run\(\);?\s*$/.test(textOf(path)),
-  );
+  const idle = filesBelow("test", "_test.ts").filter((path) => !/\.run\(\);?\s*$/.test(textOf(path)));
   assert.is(idle.join("\n"), "");
 });
 
@@ -117,9 +113,7 @@ test("sizes", () => {
     .map((path) => ({ path, count: textOf(path).split("\n").length }))
     .sort((a, b) => b.count - a.count);
   const at = (share: number): number => lines[Math.floor(lines.length * (1 - share))]?.count ?? 0;
-  console.log(
-    `src: ${lines.length} files, median ${at(0.5)} lines, p90 ${at(0.9)} lines; largest:`,
-  );
+  console.log(`src: ${lines.length} files, median ${at(0.5)} lines, p90 ${at(0.9)} lines; largest:`);
   for (const { path, count } of lines.slice(0, 10)) console.log(`  ${count} ${path}`);
   assert.ok(lines.length > 0);
 });

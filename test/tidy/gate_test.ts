@@ -19,19 +19,13 @@ const lacking = (runs: readonly Run[], filters: readonly string[]): string[] =>
   filters.filter((filter) => !runs.some((run) => matches(run, [filter])));
 
 /** Returns the values of `keyOf` that some of `all` have, and none of `runs`. */
-function uncovered(
-  runs: readonly Run[],
-  all: readonly Run[],
-  keyOf: (run: Run) => string,
-): string[] {
+function uncovered(runs: readonly Run[], all: readonly Run[], keyOf: (run: Run) => string): string[] {
   const covered = new Set(runs.map(keyOf));
   return [...new Set(all.map(keyOf))].filter((key) => !covered.has(key));
 }
 
 test("every file has a recorded time", () => {
-  const names = FULL.filter((run) => recordedCostOf(run) === undefined).map(
-    ({ file }) => file.path,
-  );
+  const names = FULL.filter((run) => recordedCostOf(run) === undefined).map(({ file }) => file.path);
   assert.ok(names.length === 0, `run: node build/js/test/run.js --record ${names.join(" ")}`);
 });
 
@@ -53,12 +47,7 @@ test("every filter of a set matches a run", () => {
 });
 
 test("`npm test` tries a lock, a queue, a restore and the simulator", () => {
-  const folders = [
-    "integration/locks/",
-    "integration/queue/",
-    "integration/tools/backup/",
-    "sim/gates/",
-  ];
+  const folders = ["integration/locks/", "integration/queue/", "integration/tools/backup/", "sim/gates/"];
   assert.equal(lacking(QUICK, folders), []);
 });
 
@@ -86,9 +75,7 @@ test("the full gate has every file whole, every variant in each folder, and each
     uncovered(FULL, varied, ({ file, variant }) => `${dirname(file.path)} ${variant?.value}`),
     [],
   );
-  const bound = NODES.flatMap(allRuns).filter(
-    ({ variant }) => variant?.variable === "RUTILE_ENGINE",
-  );
+  const bound = NODES.flatMap(allRuns).filter(({ variant }) => variant?.variable === "RUTILE_ENGINE");
   assert.equal(
     uncovered(FULL, bound, ({ node, variant }) => JSON.stringify([node, variant])),
     [],

@@ -20,17 +20,7 @@ const MARKER_LINES = 3;
 /** Functions that throw a failed assertion, log it as an error, or hand the error itself to a caller. */
 const TAKERS = [
   ...["rethrowAssertion", "fallbackTo", "raiseAssertion", "logAssertion", "reportedElsewhere"],
-  ...[
-    "reject",
-    "fail",
-    "report",
-    "throw",
-    "throwToCaller",
-    "tolerate",
-    "onThrown",
-    "onFatal",
-    "exitFailed",
-  ],
+  ...["reject", "fail", "report", "throw", "throwToCaller", "tolerate", "onThrown", "onFatal", "exitFailed"],
 ].join("|");
 
 /** Calls that run none of our code, besides those of imported packages. */
@@ -67,8 +57,7 @@ function cut(code: string, isEnd: (at: number) => boolean): string[] {
 
 function statementsOf(body: string): string[] {
   const goesOn = /^\s*(?:else\b|catch\b|finally\b|as\b|[;=:,.?])/;
-  const isEnd = (at: number) =>
-    ";}".includes(body[at] as string) && !goesOn.test(body.slice(at + 1));
+  const isEnd = (at: number) => ";}".includes(body[at] as string) && !goesOn.test(body.slice(at + 1));
   return cut(body, isEnd).map((statement) => statement.trim());
 }
 
@@ -127,24 +116,16 @@ function passesOn(name: string, body: string): boolean {
       `|\\bthrow [^;]*(?:[(,]\\s*${name}\\s*[,)]|: ${name};)(?<!errorMessage\\(${name}\\))`,
   );
   // Tests that no AssertionError passes, and the constants that hold their results.
-  const kinds = [
-    `${name} instanceof (?!Error\\b)\\w+`,
-    `is[A-Z]\\w*\\(${name}\\)`,
-    "[^&|!]*code ===.*",
-  ];
+  const kinds = [`${name} instanceof (?!Error\\b)\\w+`, `is[A-Z]\\w*\\(${name}\\)`, "[^&|!]*code ===.*"];
   const isKind = (test: string): boolean => new RegExp(`^(?:${kinds.join("|")})$`).test(test);
   const operands = (test: string, operator: string): string[] =>
-    cut(test, (at) => test.startsWith(operator, at - 1)).map((it) =>
-      it.replace(/(&&|\|\|)$/, "").trim(),
-    );
+    cut(test, (at) => test.startsWith(operator, at - 1)).map((it) => it.replace(/(&&|\|\|)$/, "").trim());
   const neverHolds = (test: string): boolean =>
     operands(test, "||").every((either) => operands(either, "&&").some(isKind));
   const alwaysHolds = (test: string): boolean =>
     operands(test, "||").some((either) =>
       operands(either, "&&").every(
-        (it) =>
-          /code !==/.test(it) ||
-          neverHolds(/^!\((.*)\)$|^!(.*)$/s.exec(it)?.slice(1).join("") || "true"),
+        (it) => /code !==/.test(it) || neverHolds(/^!\((.*)\)$|^!(.*)$/s.exec(it)?.slice(1).join("") || "true"),
       ),
     );
   for (const statement of statementsOf(body)) {

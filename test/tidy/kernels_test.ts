@@ -18,9 +18,7 @@ function kernelsOf(code: string): string[] {
  * point reaches, so a façade that only dead code calls is missing from it.
  */
 function uncalled(kernels: readonly string[], callers: string, bundle: string): string[] {
-  return kernels.filter(
-    (name) => !new RegExp(`\\b${name}\\(`).test(callers) || !bundle.includes(`functions.${name}(`),
-  );
+  return kernels.filter((name) => !new RegExp(`\\b${name}\\(`).test(callers) || !bundle.includes(`functions.${name}(`));
 }
 
 const INDEX = codeOf("assembly/index.ts");
@@ -31,10 +29,7 @@ test("the product calls every kernel", () => {
   assert.not.match(INDEX, /export \*/, "every export has its name in assembly/index.ts");
   const callers = filesBelow("src", ".ts").filter((path) => !path.startsWith("src/base/kernel/"));
   const bundle = filesBelow("build/app", ".js");
-  assert.equal(
-    uncalled(KERNELS, callers.map(codeOf).join("\n"), bundle.map(textOf).join("\n")),
-    [],
-  );
+  assert.equal(uncalled(KERNELS, callers.map(codeOf).join("\n"), bundle.map(textOf).join("\n")), []);
 });
 
 test("the rule notices a kernel without a caller, and one that only dead code calls", () => {
@@ -44,8 +39,7 @@ test("the rule notices a kernel without a caller, and one that only dead code ca
 });
 
 test("the table of kernels lists those that run", () => {
-  const section =
-    textOf("docs/internals/architecture.md").split("\n## Kernels\n")[1]?.split("\n## ")[0] ?? "";
+  const section = textOf("docs/internals/architecture.md").split("\n## Kernels\n")[1]?.split("\n## ")[0] ?? "";
   const listed = [...section.matchAll(/^\|[^|]*\|([^|]*)\|/gm)].flatMap(([, cell = ""]) =>
     [...cell.matchAll(/`(\w+)`/g)].map(([, name]) => name),
   );

@@ -58,8 +58,7 @@ const FORBIDDEN: readonly (readonly [from: RegExp, to: RegExp])[] = [
 /** The folders behind PD's index.ts, which import each other's files. */
 const INSIDE_PD = /^pd\/(?!dashboard|membership)/;
 
-const layerOf = (layers: Layers, name: string): number =>
-  layers.findIndex((names) => names.includes(name));
+const layerOf = (layers: Layers, name: string): number => layers.findIndex((names) => names.includes(name));
 
 function placeOf(path: string) {
   const [room = "", folder = ""] = (insideSrc(path) as string).split("/");

@@ -35,9 +35,7 @@ const TEXTS: Texts = new Map(
 function declared(texts: Texts, pattern: RegExp): { name: string; path: string }[] {
   return [...texts]
     .filter(([path]) => path.startsWith("src/") && path.endsWith(".ts"))
-    .flatMap(([path, text]) =>
-      [...text.matchAll(pattern)].map((match) => ({ name: match[1] as string, path })),
-    );
+    .flatMap(([path, text]) => [...text.matchAll(pattern)].map((match) => ({ name: match[1] as string, path })));
 }
 
 /** Returns the classes of src whose name another class or an exported type has too. */
@@ -66,9 +64,7 @@ function deadExports(texts: Texts): string[] {
   const isAlone = ({ name }: { name: string }): boolean => filesNaming.get(name) === 1;
   const types = declared(texts, EXPORTED_TYPE)
     .filter(isAlone)
-    .filter(
-      ({ name, path }) => texts.get(path)?.match(new RegExp(`\\b${name}\\b`, "g"))?.length === 1,
-    );
+    .filter(({ name, path }) => texts.get(path)?.match(new RegExp(`\\b${name}\\b`, "g"))?.length === 1);
   const values = declared(texts, EXPORTED_VALUE).filter(isAlone);
   return [...values, ...types].map(({ name, path }) => `${path}: ${name}`);
 }

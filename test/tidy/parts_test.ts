@@ -69,10 +69,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
 };
 
 /** The programs of threads. A pool starts them without importing them, so they may import any part. */
-const PROGRAMS = new Set([
-  "src/store/storage/threads/read_program.ts",
-  "src/store/storage/threads/file_program.ts",
-]);
+const PROGRAMS = new Set(["src/store/storage/threads/read_program.ts", "src/store/storage/threads/file_program.ts"]);
 
 interface Place {
   readonly folder: string;

@@ -12,9 +12,7 @@ test("nobody else makes a region error", () => {
   const own = [...new Set(kinds)].filter((kind) => !SHARED.has(kind as string));
   assert.ok(own.length > 10, "the kinds are found");
   const made = new RegExp(`\\bkind: "(?:${own.join("|")})"[,\\s}]`);
-  const others = filesBelow("src", ".ts").filter(
-    (path) => path !== HOME && made.test(textOf(path)),
-  );
+  const others = filesBelow("src", ".ts").filter((path) => path !== HOME && made.test(textOf(path)));
   assert.equal(others, []);
 });
 

@@ -7,9 +7,7 @@ import { codeOf, filesBelow } from "./sources.js";
 const OWN_SEEDS = [/= new Prng\(\d/, /\bseed: [\d_]+(?:n|, numRuns)/, /\benv\.SEED\b/];
 
 function problemsOf(path: string, code: string): string[] {
-  return code
-    .split("\n")
-    .flatMap((line, i) => (OWN_SEEDS.some((rule) => rule.test(line)) ? [`${path}:${i + 1}`] : []));
+  return code.split("\n").flatMap((line, i) => (OWN_SEEDS.some((rule) => rule.test(line)) ? [`${path}:${i + 1}`] : []));
 }
 
 test("no test has a seed that SEED cannot replace", () => {

@@ -11,34 +11,15 @@ import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  type Line,
-  type Load,
-  type Measured,
-  RATE,
-  SERVER_TIME,
-  type Side,
-} from "../../bench/goals/rows.js";
+import { type Line, type Load, type Measured, RATE, SERVER_TIME, type Side } from "../../bench/goals/rows.js";
 import { goalTable } from "../../bench/goals/table.js";
-import {
-  hashOf,
-  measureSync,
-  type Report,
-  type SyncCase,
-  tableOf,
-  tablesOf,
-} from "../../bench/harness.js";
+import { hashOf, measureSync, type Report, type SyncCase, tableOf, tablesOf } from "../../bench/harness.js";
 
 const MAIN = fileURLToPath(new URL("../../bench/main.js", import.meta.url));
 const CORE_AREAS = ["kernel", "server"];
 const IS_CORE = process.env.BENCHES !== "others";
 const AREAS = readdirSync(dirname(MAIN)).filter((name) => CORE_AREAS.includes(name) === IS_CORE);
-const KERNEL_BENCHES = [
-  "crc64 pairs",
-  "key append ts",
-  "memcomparable encode",
-  "write batch build",
-];
+const KERNEL_BENCHES = ["crc64 pairs", "key append ts", "memcomparable encode", "write batch build"];
 const SERVER_ROWS = [
   "RawGet",
   "RawGet / multi-get",

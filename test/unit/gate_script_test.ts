@@ -80,13 +80,7 @@ test("every commit gets the same set, and each longer mode adds to the shorter",
   assert.equal(repository.gate().calls, gate);
   repository.commit("src/store/any.ts");
   assert.equal(repository.gate().calls, gate);
-  const full = [
-    ...gate,
-    "interop/build.js",
-    "applications/install.js",
-    "run.js --full",
-    "sim/fresh.js --count",
-  ];
+  const full = [...gate, "interop/build.js", "applications/install.js", "run.js --full", "sim/fresh.js --count"];
   assert.equal(repository.gate({}, "matrix").calls, [...full, "run.js --matrix"]);
   assert.equal(repository.gate({}, "full").calls, full);
 });

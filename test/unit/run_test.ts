@@ -78,8 +78,7 @@ test("--list sums the recorded times", () => {
 
 const BUSY_SECONDS = 0.5;
 const NO_OPTIONS = { title: undefined, stallMaxMs: 0, nodes: new Map() };
-const jobOf = (...filters: string[]) =>
-  allRuns().filter((run) => matches(run, filters)) as unknown as Job;
+const jobOf = (...filters: string[]) => allRuns().filter((run) => matches(run, filters)) as unknown as Job;
 
 test("a child computes", () => {
   const busy = `while (process.cpuUsage().user + process.cpuUsage().system < ${BUSY_SECONDS}e6);`;

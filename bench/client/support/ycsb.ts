@@ -133,12 +133,7 @@ export class Ycsb {
     return this.servers.stop();
   }
 
-  private async measure(
-    load: YcsbLoad,
-    side: Side,
-    connections: number,
-    isWarmUp: boolean,
-  ): Promise<Sample> {
+  private async measure(load: YcsbLoad, side: Side, connections: number, isWarmUp: boolean): Promise<Sample> {
     const { records, threads = load.threads ?? THREADS } = this.options;
     // Raw pairs and transactions must not share a store of API V1.
     const purpose = side.build !== undefined && load.api !== "raw" ? "transactions" : "";
@@ -155,11 +150,7 @@ export class Ycsb {
       return this.sample(server, "insert", [...timed, ...keys, "requestdistribution=uniform"]);
     }
     if (!server.hasRecords) {
-      await this.run(server, "fill", [
-        ...shared,
-        `threadcount=${THREADS}`,
-        `recordcount=${records}`,
-      ]);
+      await this.run(server, "fill", [...shared, `threadcount=${THREADS}`, `recordcount=${records}`]);
       server.hasRecords = true;
     }
     const mix = WORKLOADS[load.workload];
@@ -168,8 +159,7 @@ export class Ycsb {
 
   /** Operations that failed, such as those that met a conflict, cost time but do not count as done. */
   private async sample(server: Server, phase: string, properties: string[]): Promise<Sample> {
-    const usedUs = (): number =>
-      server.pids.reduce((sum: number, pid) => sum + usageOf(pid).cpuUs, 0);
+    const usedUs = (): number => server.pids.reduce((sum: number, pid) => sum + usageOf(pid).cpuUs, 0);
     const loopUs = (): number => mainThreadUs(server.pids[0]);
     let before = { server: 0, loop: 0 };
     let sample: Sample | undefined;
@@ -180,8 +170,7 @@ export class Ycsb {
       sample = {
         perSecond: done / seconds,
         serverUs: (usedUs() - before.server) / done,
-        ...(server.driver === "tikv" &&
-          server.isReplicated !== true && { loopUs: (loopUs() - before.loop) / done }),
+        ...(server.driver === "tikv" && server.isReplicated !== true && { loopUs: (loopUs() - before.loop) / done }),
         clientUs: clientUs / done,
         p50Us,
         p99Us,

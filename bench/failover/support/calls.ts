@@ -38,9 +38,7 @@ export class Calls {
   flows(sinceMs: number): boolean {
     const end = this.calls.findLastIndex(({ endedMs }) => endedMs !== undefined) + 1;
     const past = this.calls.slice(0, end);
-    const good = past
-      .slice(-FLOWING_CALLS)
-      .filter((call) => call.beganMs > sinceMs && hasSucceeded(call));
+    const good = past.slice(-FLOWING_CALLS).filter((call) => call.beganMs > sinceMs && hasSucceeded(call));
     return good.length === FLOWING_CALLS && past.every(({ endedMs }) => endedMs !== undefined);
   }
 
@@ -54,9 +52,7 @@ export class Calls {
     const endOf = ({ endedMs = nowMs }: Call): number => endedMs;
     const calls = this.calls.filter((call) => endOf(call) > sinceMs);
     // The last call ends a gap that no success has ended.
-    const ends = [...this.calls.filter(hasSucceeded), ...calls.slice(-1)]
-      .map(endOf)
-      .sort((a, b) => a - b);
+    const ends = [...this.calls.filter(hasSucceeded), ...calls.slice(-1)].map(endOf).sort((a, b) => a - b);
     const gaps = ends.map((ms, at) => (ms > sinceMs ? ms - (ends[at - 1] ?? sinceMs) : 0));
     return {
       gapMs: Math.max(0, ...gaps),

@@ -9,12 +9,7 @@ import { runCtl } from "../../../test/support/client/ctl.js";
 import { scrape } from "../../../test/support/metrics/page.js";
 import { callersAmong } from "../../../test/support/net/callers.js";
 import { Links } from "../../../test/support/net/links.js";
-import {
-  Host,
-  type Program,
-  type Settings,
-  THIS_PROGRAM,
-} from "../../../test/support/procedures/host.js";
+import { Host, type Program, type Settings, THIS_PROGRAM } from "../../../test/support/procedures/host.js";
 import { until } from "../../../test/support/procedures/site.js";
 import { tmpDir } from "../../../test/support/tmp.js";
 import { growRegions } from "../../cluster/pd_delay.js";
@@ -45,10 +40,7 @@ export async function allStarted(starts: readonly Promise<unknown>[]): Promise<v
   await Promise.all(starts);
 }
 
-export async function putLeaderFirst<T>(
-  members: T[],
-  leads: (member: T) => boolean | Promise<boolean>,
-): Promise<void> {
+export async function putLeaderFirst<T>(members: T[], leads: (member: T) => boolean | Promise<boolean>): Promise<void> {
   const at = await until("a leader", async () => {
     const index = (await Promise.all(members.map(leads))).indexOf(true);
     return index >= 0 && index;
@@ -89,9 +81,7 @@ export class Cluster {
 
   /** Returns the members of a host, in the order in which it shuts them down. */
   host(index: number): Member[] {
-    return [this.stores[index], this.pds[index], this.etcds[index]].filter(
-      (it) => it !== undefined,
-    );
+    return [this.stores[index], this.pds[index], this.etcds[index]].filter((it) => it !== undefined);
   }
 
   /** The leaders come first in each list of endpoints, which makes their loss the worst one. */
@@ -139,8 +129,7 @@ export class Cluster {
     await until("the first store leads", async () => {
       const first = this.stores[0] as Host;
       const others = (await this.regions()).filter(({ leader }) => leader?.storeId !== first.id);
-      for (const { id } of others)
-        await this.ctl("operator", "add", "transfer-leader", id, first.id);
+      for (const { id } of others) await this.ctl("operator", "add", "transfer-leader", id, first.id);
       return others.length === 0;
     });
   }
@@ -176,10 +165,7 @@ export class Cluster {
 
   /** Waits until nearly all of `count` Regions sleep. */
   async asleep(count: number): Promise<void> {
-    await until(
-      "the Regions sleep",
-      async () => (await this.sleepingRegions()) >= count * ASLEEP_SHARE,
-    );
+    await until("the Regions sleep", async () => (await this.sleepingRegions()) >= count * ASLEEP_SHARE);
   }
 
   async ctl(...args: (string | number)[]): Promise<void> {
@@ -225,10 +211,7 @@ export class Cluster {
   }
 
   private findLeadingEtcd(): Promise<void> {
-    return putLeaderFirst(
-      this.etcds,
-      async (it) => (await it.metric("etcd_server_is_leader")) === 1,
-    );
+    return putLeaderFirst(this.etcds, async (it) => (await it.metric("etcd_server_is_leader")) === 1);
   }
 
   private findLeadingPd(): Promise<void> {
@@ -246,13 +229,7 @@ export class Cluster {
 
   private newHost(role: Host["role"], all: Host[], settings: Settings): Host {
     const name = `${role}-${all.length + 1}`;
-    const host = new Host(
-      role,
-      name,
-      join(this.dir, name),
-      this.options.program ?? THIS_PROGRAM,
-      settings,
-    );
+    const host = new Host(role, name, join(this.dir, name), this.options.program ?? THIS_PROGRAM, settings);
     all.push(host);
     return host;
   }
@@ -263,9 +240,7 @@ export class Cluster {
   }
 
   private async route(member: Member): Promise<string> {
-    const port = await this.links.openTo(() =>
-      connect(Number(member.address.split(":")[1]), "127.0.0.1"),
-    );
+    const port = await this.links.openTo(() => connect(Number(member.address.split(":")[1]), "127.0.0.1"));
     this.memberAtPort.set(port, member);
     this.proxies.set(member, `127.0.0.1:${port}`);
     return this.addressOf(member);

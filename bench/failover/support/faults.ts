@@ -32,9 +32,7 @@ function cutLink(title: string, isLost: (from: Side, to: Side) => boolean): Faul
       if (member === undefined) return "client";
       return cluster.host(0).includes(member) ? "lost" : "other";
     };
-    return cluster.cut(
-      (from, to) => sideOf(from) !== sideOf(to) && isLost(sideOf(from), sideOf(to)),
-    );
+    return cluster.cut((from, to) => sideOf(from) !== sideOf(to) && isLost(sideOf(from), sideOf(to)));
   };
   return { title, goalMs: 4000, prepare: () => ({ hasLinks: true, inject }) };
 }
@@ -64,10 +62,7 @@ export const FAULTS = {
   cut: cutLink("link cut in both directions", (from, to) => from === "lost" || to === "lost"),
   deaf: cutLink("link cut towards the host", (_, to) => to === "lost"),
   mute: cutLink("link cut away from the host", (from) => from === "lost"),
-  apart: cutLink(
-    "cut from hosts, not from clients",
-    (from, to) => from !== "client" && to !== "client",
-  ),
+  apart: cutLink("cut from hosts, not from clients", (from, to) => from !== "client" && to !== "client"),
   fsync: { title: "the store's fsync hangs", goalMs: 8000, prepare: hangDisk },
   kill: {
     title: "kill -9",

@@ -5,11 +5,7 @@ import { buildsOf, programOf } from "../../goals/options.js";
 import { type Flags, UsageError } from "../../harness.js";
 
 /** Returns the names of `table` that a flag lists, in the table's order. */
-export function chosen<Name extends string>(
-  flag: keyof Flags,
-  list: string,
-  table: Record<Name, unknown>,
-): Name[] {
+export function chosen<Name extends string>(flag: keyof Flags, list: string, table: Record<Name, unknown>): Name[] {
   const all = Object.keys(table) as Name[];
   if (list === "all") return all;
   const names = list.split(",");

@@ -22,8 +22,7 @@ function seconds(ms: number): string {
 /** Returns the line of one run, and below it the first error of each client. */
 export function runText({ findings, outcomes }: TrialResult): string {
   const cells = [...outcomes].map(
-    ([client, { errors, gapMs, slowestMs }]) =>
-      `${client} ${seconds(gapMs)}/${seconds(slowestMs)}/${errors.length}`,
+    ([client, { errors, gapMs, slowestMs }]) => `${client} ${seconds(gapMs)}/${seconds(slowestMs)}/${errors.length}`,
   );
   const errors = [...outcomes].flatMap(
     ([
@@ -41,8 +40,7 @@ function verdictOf(runs: readonly Outcome[], goalMs: number): string {
   const misses = [
     medianOf(gaps) > goalMs && "median gap",
     Math.max(...gaps) >= 2 * goalMs && "worst gap",
-    medianOf(runs.map(({ gapMs, slowestMs }) => slowestMs - gapMs)) > STRAGGLER_MS &&
-      "slowest call",
+    medianOf(runs.map(({ gapMs, slowestMs }) => slowestMs - gapMs)) > STRAGGLER_MS && "slowest call",
     runs.some(({ errors }) => errors.length > 0) && "failed calls",
   ].filter(Boolean);
   return misses.length === 0 ? "yes" : `NO: ${misses.join(", ")}`;
@@ -64,16 +62,6 @@ function cellsOf({ client, fault, runs }: Row): string[] {
 
 /** A cell has the median of the runs, and in parentheses the worst. */
 export function gapTable(rows: readonly Row[]): string {
-  const head = [
-    "fault",
-    "client",
-    "longest gap, s",
-    "slowest call, s",
-    "failed calls",
-    "goal, s",
-    "met",
-  ];
-  return [head, head.map(() => "---"), ...rows.map(cellsOf)]
-    .map((cells) => `| ${cells.join(" | ")} |`)
-    .join("\n");
+  const head = ["fault", "client", "longest gap, s", "slowest call, s", "failed calls", "goal, s", "met"];
+  return [head, head.map(() => "---"), ...rows.map(cellsOf)].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
 }

@@ -53,8 +53,7 @@ export class Trial {
         if (index === 0) store.program = { ...program, env: { ...program.env, ...injection.env } };
       },
     };
-    this.cluster =
-      joinedHosts === undefined ? new Cluster(plan) : new JoinedCluster(plan, joinedHosts);
+    this.cluster = joinedHosts === undefined ? new Cluster(plan) : new JoinedCluster(plan, joinedHosts);
   }
 
   async start(): Promise<void> {
@@ -97,8 +96,7 @@ export class Trial {
 
   private async recover(all: readonly Calls[]): Promise<void> {
     const sinceMs = performance.now();
-    const isLate = (graceMs = 0): boolean =>
-      performance.now() > sinceMs + this.options.patienceMs + graceMs;
+    const isLate = (graceMs = 0): boolean => performance.now() > sinceMs + this.options.patienceMs + graceMs;
     await until("calls flow again", () => isLate() || all.every((calls) => calls.flows(sinceMs)));
     for (const calls of all) calls.stop();
     // The newest calls of a client that flows must not count as unanswered.

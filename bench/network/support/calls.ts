@@ -64,9 +64,7 @@ interface Row {
 }
 
 interface Session {
-  query(
-    query: string | { name: string; text: string; values: unknown[] },
-  ): Promise<{ rows: Row[] }>;
+  query(query: string | { name: string; text: string; values: unknown[] }): Promise<{ rows: Row[] }>;
 }
 
 interface Pool extends Session {
@@ -138,11 +136,8 @@ function etcd(port: number): Calls {
     get: (key) => db.get(key).string(),
     put: (key) => db.put(key).value(VALUE).exec(),
     increment: (key) =>
-      db
-        .stm({ retries: 100 })
-        .transact(async (txn) => txn.put(key).value(Number(await txn.get(key).string()) + 1)),
-    scan: async (start) =>
-      (await db.getAll().inRange({ start, end: END }).limit(SCANNED).exec()).kvs.length,
+      db.stm({ retries: 100 }).transact(async (txn) => txn.put(key).value(Number(await txn.get(key).string()) + 1)),
+    scan: async (start) => (await db.getAll().inRange({ start, end: END }).limit(SCANNED).exec()).kvs.length,
   };
 }
 

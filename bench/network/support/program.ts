@@ -31,8 +31,7 @@ const db = await callsOn(target);
 const random = seededU32();
 const any = (): number => random() % (pairs - SCANNED);
 const keyOf = (number: number): string => `user/${String(number).padStart(9, "0")}`;
-const together = (length: number, loop: () => Promise<void>) =>
-  Promise.all(Array.from({ length }, loop));
+const together = (length: number, loop: () => Promise<void>) => Promise.all(Array.from({ length }, loop));
 
 const WORK: Record<CallName, () => Promise<unknown> | undefined> = {
   async get() {
@@ -43,8 +42,7 @@ const WORK: Record<CallName, () => Promise<unknown> | undefined> = {
   async scan() {
     if ((await db.scan(keyOf(any()))) !== SCANNED) throw new Error("a scan is short");
   },
-  transaction: (first = any()) =>
-    db.transaction?.(keyOf(first), keyOf((first + (pairs >> 1)) % pairs)),
+  transaction: (first = any()) => db.transaction?.(keyOf(first), keyOf((first + (pairs >> 1)) % pairs)),
   swap: () => db.swap?.(keyOf(any())),
   add: () => db.add?.(),
 };

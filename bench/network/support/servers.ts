@@ -78,10 +78,7 @@ export async function guest({ binding, build }: Own): Promise<Served> {
 }
 
 /** The first host leads the Region. Unless it leads PD too, as after the start, a timestamp costs a further trip. */
-export async function hosts(
-  { binding, build }: Own,
-  pdLeader: number,
-): Promise<Served | undefined> {
+export async function hosts({ binding, build }: Own, pdLeader: number): Promise<Served | undefined> {
   if (!isThere("three hosts", "etcd", hasProgram("etcd"))) return undefined;
   const program = { main: programOf(build), env: { RUTILE_ENGINE_BINDING: binding } };
   const cluster = new JoinedCluster({ program }, 3);

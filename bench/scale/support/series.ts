@@ -30,12 +30,7 @@ export async function withSeries(
 }
 
 /** Returns the rate and the 99th percentile of each series. */
-export async function alternate(
-  all: readonly Series[],
-  row: string,
-  round: Round,
-  rounds: number,
-): Promise<Report[]> {
+export async function alternate(all: readonly Series[], row: string, round: Round, rounds: number): Promise<Report[]> {
   const taken = all.map((series) => ({ ...series, rates: [] as number[], p99s: [] as number[] }));
   for (let i = 0; i < rounds; i++)
     for (const { p99s, programs, rates } of taken) {

@@ -57,8 +57,7 @@ async function raised(access: Access, keys: string[]): Promise<Pair[]> {
 }
 
 function booking(...keys: string[]): Work {
-  return async (access) =>
-    access.write([...(await raised(access, keys)), fresh(`history/${randomUUID()}`)]);
+  return async (access) => access.write([...(await raised(access, keys)), fresh(`history/${randomUUID()}`)]);
 }
 
 /** Each draws one transaction. `bank` has the shape of TPC-B, and `orders` that of TPC-C's New-Order and Payment. */
@@ -66,36 +65,19 @@ export const LOADS = {
   uncontended: (): Work => booking(`user/${randomUUID()}`),
   bank(): Work {
     const teller = randomInt(ROWS.teller);
-    return booking(
-      `account/${randomInt(ROWS.account)}`,
-      `branch/${teller % ROWS.branch}`,
-      `teller/${teller}`,
-    );
+    return booking(`account/${randomInt(ROWS.account)}`, `branch/${teller % ROWS.branch}`, `teller/${teller}`);
   },
   orders(): Work {
     const id = randomInt(ROWS.customer);
     const site = id % ROWS.warehouse;
-    const [customer, district, warehouse] = [
-      `customer/${id}`,
-      `district/${id % ROWS.district}`,
-      `warehouse/${site}`,
-    ];
+    const [customer, district, warehouse] = [`customer/${id}`, `district/${id % ROWS.district}`, `warehouse/${site}`];
     if (randomInt(2) === 0) return booking(customer, district, warehouse);
-    const items = [
-      ...new Set(Array.from({ length: randomInt(5, 16) }, () => randomInt(ROWS.item))),
-    ];
+    const items = [...new Set(Array.from({ length: randomInt(5, 16) }, () => randomInt(ROWS.item)))];
     return async (access) => {
       await access.read([warehouse, customer, ...items.map((item) => `item/${item}`)]);
       const [next] = (await raised(access, [district])) as [Pair];
-      const stock = await raised(
-        access,
-        items.map((item) => `stock/${site * ROWS.item + item}`).sort(),
-      );
-      await access.write([
-        next,
-        ...stock,
-        ...items.map((item) => fresh(`line/${district}/${next.value.n}/${item}`)),
-      ]);
+      const stock = await raised(access, items.map((item) => `stock/${site * ROWS.item + item}`).sort());
+      await access.write([next, ...stock, ...items.map((item) => fresh(`line/${district}/${next.value.n}/${item}`))]);
     };
   },
   counter: (): Work => booking("counter/0"),
@@ -112,8 +94,7 @@ export function awaiting(): Work {
   };
 }
 
-export const newPrice: Work = (access) =>
-  access.write([{ key: PRICE, value: { n: randomInt(1e9) } }]);
+export const newPrice: Work = (access) => access.write([{ key: PRICE, value: { n: randomInt(1e9) } }]);
 
 export const UPSERT =
   "insert into kv select * from unnest($1::text[], $2::text[]) on conflict (k) do update set v = excluded.v";

@@ -11,22 +11,17 @@ const PROGRAM = fileURLToPath(new URL("./shopper.js", import.meta.url));
 export const PROCESSES = 4;
 
 export async function splitByTable(place: string): Promise<void> {
-  const ctl = (...words: string[]) =>
-    runCtl("--pd", place.replace("rutile://", ""), "--json", ...words);
+  const ctl = (...words: string[]) => runCtl("--pd", place.replace("rutile://", ""), "--json", ...words);
   const regions = async (): Promise<{ id: number }[]> => JSON.parse((await ctl("regions")).out);
   const tables = Object.keys(ROWS);
   await until("a Region for each table", async () => {
     const all = await regions();
-    if (all.length === 1)
-      await ctl("operator", "add", "--txn", "split-region", `${all[0]?.id}`, ...tables);
+    if (all.length === 1) await ctl("operator", "add", "--txn", "split-region", `${all[0]?.id}`, ...tables);
     return all.length > tables.length;
   });
 }
 
-export async function play(
-  programs: readonly Child[],
-  round: Round,
-): Promise<{ rate: number; p99Ms: number }> {
+export async function play(programs: readonly Child[], round: Round): Promise<{ rate: number; p99Ms: number }> {
   const [used, beganMs] = [programs.slice(0, round.callers), performance.now()];
   const callers = Math.ceil(round.callers / used.length);
   const order = (i: number): string =>
@@ -44,10 +39,7 @@ export interface Setup {
 }
 
 /** Starts the programs, of which the first fills the tables, and stops them after `use`. */
-export async function withShoppers<T>(
-  setup: Setup,
-  use: (programs: readonly Child[]) => Promise<T>,
-): Promise<T> {
+export async function withShoppers<T>(setup: Setup, use: (programs: readonly Child[]) => Promise<T>): Promise<T> {
   const programs: Child[] = [];
   const processes = [];
   try {

@@ -54,9 +54,10 @@ async function postgresTable(port: number): Promise<Table> {
     get: async (key) => (await ask("get", key))[0]?.v,
     batchGet: async (keys) => (await ask("batchGet", keys)).map(({ v }) => v),
     scan: async (prefix, limit, reverse) =>
-      (await ask(reverse ? "reverse" : "scan", prefix, `${prefix}~`, `${limit}`)).map(
-        ({ k, v }) => ({ key: k, value: v }),
-      ),
+      (await ask(reverse ? "reverse" : "scan", prefix, `${prefix}~`, `${limit}`)).map(({ k, v }) => ({
+        key: k,
+        value: v,
+      })),
     batchPut: (pairs) =>
       ask(
         "batchPut",

@@ -3,12 +3,7 @@
  * the upper limit of the transport. Argument: the responses per message. Prints its port.
  */
 import { Server, ServerCredentials, type ServerDuplexStream } from "@grpc/grpc-js";
-import {
-  fromBigInt,
-  methodInfo,
-  rawMethodDefinition,
-  tikvpb,
-} from "../../../src/format/pb/index.js";
+import { fromBigInt, methodInfo, rawMethodDefinition, tikvpb } from "../../../src/format/pb/index.js";
 import { valueAt } from "../support/data.js";
 
 const count = Number(process.argv[2]);

@@ -8,15 +8,7 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:h
 import { fromBigInt, tikvpb, toBigInt } from "../../../src/format/pb/index.js";
 import { HASH_KEYS, keyAt, randomIndices, SCAN_LIMIT, valueAt } from "../support/data.js";
 import type { LoadJob, LoadResult } from "../support/job.js";
-import {
-  isRefused,
-  isTxn,
-  newestRequest,
-  rowsOf,
-  Timestamps,
-  txnRequest,
-  valuesOf,
-} from "../support/txn_frames.js";
+import { isRefused, isTxn, newestRequest, rowsOf, Timestamps, txnRequest, valuesOf } from "../support/txn_frames.js";
 
 const WARMUP_SHARE = 0.2;
 const FRAMES_MAX = 512;
@@ -98,9 +90,7 @@ function prepared(): Buffer[] {
   if (isScan) return scanStarts.map((_, scan) => frameOf([scan], 1 + scan));
   const keys = job.perMessage * job.perCommand;
   const length = Math.min(FRAMES_MAX, Math.ceil(job.seconds * FRAMES_A_SECOND));
-  return Array.from({ length }, (_, f) =>
-    frameOf(Array.from({ length: keys }, nextIndex), 1 + f * keys),
-  );
+  return Array.from({ length }, (_, f) => frameOf(Array.from({ length: keys }, nextIndex), 1 + f * keys));
 }
 
 /** Extracts gRPC messages from a stream of chunks. */
@@ -141,10 +131,7 @@ function responsesOf(message: Buffer): number {
   return count;
 }
 
-function open(
-  session: ClientHttp2Session,
-  onMessage: (message: Buffer) => void,
-): ClientHttp2Stream {
+function open(session: ClientHttp2Session, onMessage: (message: Buffer) => void): ClientHttp2Stream {
   const stream = session.request({
     ":method": "POST",
     ":path": job.path,

@@ -8,12 +8,7 @@ import { createHash } from "node:crypto";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { createInterface } from "node:readline";
 import { NULL_LOGGER, NULL_METRICS } from "../../../src/base/index.js";
-import {
-  type ArenaSegment,
-  type Kernels,
-  loadKernels,
-  SLICE_BYTES,
-} from "../../../src/base/kernel/index.js";
+import { type ArenaSegment, type Kernels, loadKernels, SLICE_BYTES } from "../../../src/base/kernel/index.js";
 import { type Engine, openEngine } from "../../../src/engine/index.js";
 import { RAFTSTORE_DEFAULTS } from "../../../src/store/raftstore/index.js";
 import { SERVER_DEFAULTS } from "../../../src/store/server/index.js";
@@ -88,10 +83,7 @@ async function main(job: StoreJob): Promise<void> {
   );
   const prefix = store.storage.batch.rawKeyPrefix.subarray(1);
   await fill(engine, prefix, job);
-  const server = await startTikvServer(
-    { ...SERVER_DEFAULTS, port: 0 },
-    { ...common, storage: store.storage },
-  );
+  const server = await startTikvServer({ ...SERVER_DEFAULTS, port: 0 }, { ...common, storage: store.storage });
   const [region] = store.regions();
   const [peer] = region?.peers ?? [];
   const ids = {

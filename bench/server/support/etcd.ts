@@ -62,12 +62,7 @@ interface Ports {
   readonly advertised: number;
 }
 
-function startMember(
-  index: number,
-  addresses: readonly Ports[],
-  directory: string,
-  core: string,
-): Member {
+function startMember(index: number, addresses: readonly Ports[], directory: string, core: string): Member {
   const peerUrlOf = (peer: number): string => `http://127.0.0.1:${peer}`;
   const cluster = addresses.map(({ advertised }, i) => `m${i}=${peerUrlOf(advertised)}`).join(",");
   const { advertised, port, peer } = addresses[index] as Ports;
@@ -95,8 +90,7 @@ const isServing = ({ url }: Member): Promise<boolean> =>
     () => false,
   );
 
-const metricsOf = async ({ url }: Member): Promise<string> =>
-  (await fetch(`${url}/metrics`)).text();
+const metricsOf = async ({ url }: Member): Promise<string> => (await fetch(`${url}/metrics`)).text();
 
 async function usageOfMember(member: Member): Promise<Usage> {
   const text = await metricsOf(member);
@@ -125,8 +119,7 @@ export async function startEtcd(members = 1, route = async (port: number) => por
     await Promise.all(ended);
     rmSync(directory, { recursive: true, force: true });
   };
-  const serves = async (): Promise<boolean> =>
-    (await Promise.all(all.map(isServing))).every(Boolean);
+  const serves = async (): Promise<boolean> => (await Promise.all(all.map(isServing))).every(Boolean);
   const leader = async (): Promise<Member | undefined> => {
     const texts = await Promise.all(all.map(metricsOf));
     return all[texts.findIndex((text) => /^etcd_server_is_leader 1$/m.test(text))];
@@ -145,8 +138,7 @@ export async function startEtcd(members = 1, route = async (port: number) => por
 
 /** Returns the total usage of several servers. */
 export function sumOf(usages: readonly Usage[]): Usage {
-  const sum = (field: keyof Usage): number =>
-    usages.reduce((total, usage) => total + usage[field], 0);
+  const sum = (field: keyof Usage): number => usages.reduce((total, usage) => total + usage[field], 0);
   return { cpuUs: sum("cpuUs"), rss: sum("rss"), syncs: sum("syncs") };
 }
 

@@ -122,11 +122,7 @@ export async function loadOnce(
 }
 
 /** Runs some rounds of a load. */
-export async function loadRounds(
-  context: BenchContext,
-  series: Series,
-  store: StoreProcess,
-): Promise<Report> {
+export async function loadRounds(context: BenchContext, series: Series, store: StoreProcess): Promise<Report> {
   const results: LoadResult[] = [];
   for (let round = 0; round < (context.mode === "smoke" ? 1 : ROUNDS); round++) {
     results.push(await loadOnce(context, series, store));

@@ -188,10 +188,7 @@ export interface StoreProcess {
  * Starts a store process. `env`: further variables; `program`: the store program of another build.
  */
 async function startStoreProcess(
-  {
-    core = SERVER_CORE,
-    ...options
-  }: Pick<StoreJob, "binding" | "keys"> & Partial<StoreJob & { core: string }>,
+  { core = SERVER_CORE, ...options }: Pick<StoreJob, "binding" | "keys"> & Partial<StoreJob & { core: string }>,
   env = {},
   program = script("store"),
 ): Promise<StoreProcess> {
@@ -217,9 +214,7 @@ export async function withStore<T>(
 
 /** Starts the echo server. */
 export async function startEchoProcess(responses: number): Promise<StoreProcess> {
-  const child = new Child(
-    pinned(SERVER_CORE, process.execPath, [script("echo"), String(responses)]),
-  );
+  const child = new Child(pinned(SERVER_CORE, process.execPath, [script("echo"), String(responses)]));
   const { port } = await child.read<{ port: number }>();
   const none = { clusterId: "0", regionId: "0", confVer: "0", version: "0" };
   return { child, address: { port, ...none, peerId: "0", storeId: "0" } };

@@ -2,12 +2,7 @@
  * The loader's transactional requests and their answers: reads at a timestamp, and 1PC puts, whose
  * start_ts is written into the encoded frame just before it is sent.
  */
-import {
-  fromBigInt,
-  kvrpcpb as kv,
-  type kvrpcpb,
-  type tikvpb,
-} from "../../../src/format/pb/index.js";
+import { fromBigInt, kvrpcpb as kv, type kvrpcpb, type tikvpb } from "../../../src/format/pb/index.js";
 import { SCAN_LIMIT, VERSION_TS } from "./data.js";
 import type { LoadJob } from "./job.js";
 

@@ -47,11 +47,7 @@ function ratiosOf(label: string, rounds: readonly Round[]): { rate: number[]; cp
 }
 
 /** Measures both loads; reports each of them, and their ratio in percent. */
-export async function ratioRounds(
-  context: BenchContext,
-  against: Against,
-  store: StoreProcess,
-): Promise<Report[]> {
+export async function ratioRounds(context: BenchContext, against: Against, store: StoreProcess): Promise<Report[]> {
   const { raw, txn } = against;
   const rounds: Round[] = [];
   for (let round = 0; round < (context.mode === "smoke" ? 1 : ROUNDS); round++) {

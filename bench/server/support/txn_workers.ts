@@ -1,10 +1,5 @@
 /** Runs workers, each of which runs one transaction after the other, and counts their results. */
-import {
-  ClientError,
-  CommitUndeterminedError,
-  type Transaction,
-  type TxnClient,
-} from "../../../src/client/index.js";
+import { ClientError, CommitUndeterminedError, type Transaction, type TxnClient } from "../../../src/client/index.js";
 
 export interface Attempts {
   readonly committed: number;

@@ -3,12 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "@grpc/grpc-js";
 import { EMPTY_BYTES } from "../../../src/base/index.js";
 import { methodInfo } from "../../../src/format/pb/index.js";
-import {
-  callUnary,
-  type LocatedRegion,
-  openChannel,
-  PdClient,
-} from "../../../src/pd_client/index.js";
+import { callUnary, type LocatedRegion, openChannel, PdClient } from "../../../src/pd_client/index.js";
 import { eventually } from "../../../test/support/eventually.js";
 import { freePort } from "../../../test/support/free_ports.js";
 import type { Links } from "../../../test/support/net/links.js";
@@ -94,8 +89,7 @@ export class FarStores implements FarMembers {
   replicated(): Promise<void> {
     return this.until(
       "a voter on each store",
-      ({ peers, pendingPeerIds }) =>
-        pendingPeerIds.length === 0 && peers.every(({ role }) => role === 0),
+      ({ peers, pendingPeerIds }) => pendingPeerIds.length === 0 && peers.every(({ role }) => role === 0),
     );
   }
 

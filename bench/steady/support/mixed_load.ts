@@ -32,8 +32,7 @@ export class MixedLoad {
       while (this.records < records) {
         const length = Math.min(BATCH_RECORDS, records - this.records);
         const ids = Array.from({ length }, () => this.records++);
-        const pairs = (kind: string, bytes: number) =>
-          ids.map((id) => ({ key: [kind, id], value: this.value(bytes) }));
+        const pairs = (kind: string, bytes: number) => ids.map((id) => ({ key: [kind, id], value: this.value(bytes) }));
         await this.db.batchPut(pairs("large", RECORD_BYTES));
         for (const _ of ["old", "new"]) await this.db.batchPut(pairs("small", SMALL_BYTES));
       }
@@ -43,8 +42,7 @@ export class MixedLoad {
 
   /** Fills the caches, which would otherwise grow through all stages. */
   async fillCaches(): Promise<void> {
-    for (let id = 0; id < Math.min(this.records, CACHED_RECORDS); id++)
-      await this.db.get(["large", id]);
+    for (let id = 0; id < Math.min(this.records, CACHED_RECORDS); id++) await this.db.get(["large", id]);
     for (let id = 0; id < this.records; id += HOT_RECORDS) await this.db.get(["small", id]);
   }
 

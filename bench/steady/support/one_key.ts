@@ -11,7 +11,6 @@ const [binding, versions] = [process.argv[2] as EngineBinding, Number(process.ar
 
 await collectGarbage(binding, 1, Math.min(versions, WARM_UP_VERSIONS));
 const { cpuUs, metrics, seconds } = await collectGarbage(binding, 1, versions);
-if (metrics.deleted.write !== versions - 1)
-  throw new Error(`GC deleted ${metrics.deleted.write} versions`);
+if (metrics.deleted.write !== versions - 1) throw new Error(`GC deleted ${metrics.deleted.write} versions`);
 const sample: Sample = { perSecond: versions / seconds, serverUs: cpuUs / versions, clientUs: 0 };
 console.log(JSON.stringify(sample));

@@ -68,16 +68,9 @@ export async function etcdQueues(): Promise<QueueServer> {
       const success = keys
         .slice(at, at + ETCD_OPS_MAX)
         .map((key) =>
-          isPut
-            ? { requestPut: { key: utf8(key), value: VALUE } }
-            : { requestDeleteRange: { key: utf8(key) } },
+          isPut ? { requestPut: { key: utf8(key), value: VALUE } } : { requestDeleteRange: { key: utf8(key) } },
         );
-      const answer = await callUnary(
-        channel,
-        methodInfo("etcdserverpb.KV", "Txn"),
-        { success },
-        TIMEOUT_MS,
-      );
+      const answer = await callUnary(channel, methodInfo("etcdserverpb.KV", "Txn"), { success }, TIMEOUT_MS);
       if (!answer.ok) throw new Error(answer.error.message);
     }
   };
@@ -91,12 +84,7 @@ export async function etcdQueues(): Promise<QueueServer> {
         limit: 1,
         sortOrder: reverse ? ETCD_DESCEND : 0,
       };
-      const answer = await callUnary(
-        channel,
-        methodInfo("etcdserverpb.KV", "Range"),
-        range,
-        TIMEOUT_MS,
-      );
+      const answer = await callUnary(channel, methodInfo("etcdserverpb.KV", "Range"), range, TIMEOUT_MS);
       if (!answer.ok) throw new Error(answer.error.message);
       return answer.value.kvs.length > 0;
     },

@@ -2,12 +2,7 @@
 import { readFileSync } from "node:fs";
 import type { Client } from "@grpc/grpc-js";
 import { EMPTY_BYTES } from "../../../src/base/index.js";
-import {
-  methodDefinition,
-  methodInfo,
-  type tikvpb,
-  toNumber,
-} from "../../../src/format/pb/index.js";
+import { methodDefinition, methodInfo, type tikvpb, toNumber } from "../../../src/format/pb/index.js";
 import { callUnary, openChannel, PdClient } from "../../../src/pd_client/index.js";
 import { eventually } from "../../../test/support/eventually.js";
 import { ANY_PORTS } from "../../../test/support/process/rutile.js";
@@ -101,15 +96,8 @@ async function ownServer(side: OwnSide): Promise<ValueServer> {
 
 /** Returns a function that sends a request. Those of one turn share a message. */
 function batchStream(channel: Client): (request: Request) => Promise<Response> {
-  const stream = channel.makeBidiStreamRequest(
-    BATCH.path,
-    BATCH.requestSerialize,
-    BATCH.responseDeserialize,
-  );
-  const waiting = new Map<
-    number,
-    { resolve(response: Response): void; reject(error: Error): void }
-  >();
+  const stream = channel.makeBidiStreamRequest(BATCH.path, BATCH.requestSerialize, BATCH.responseDeserialize);
+  const waiting = new Map<number, { resolve(response: Response): void; reject(error: Error): void }>();
   let next = { requests: [] as Request[], requestIds: [] as number[] };
   let lastId = 0;
   stream.on("data", ({ requestIds, responses }: tikvpb.BatchCommandsResponse) => {

@@ -88,8 +88,7 @@ export function parseClusterUrl(given: string): Result<ClusterUrl, string> {
   const url = /^rutile:\/\/((?::\/\/|\/(?=\s*[,;])|[^/?])*)([^?]*)\??(.*)$/is.exec(text);
   const [, list = text, path = "", query = ""] = url ?? [];
   // A password may have a slash, and then its end seems to be the path.
-  if (`${list}${path}`.includes("@"))
-    return err("an address has a user or password, which PD does not take");
+  if (`${list}${path}`.includes("@")) return err("an address has a user or password, which PD does not take");
   const addresses: string[] = [];
   for (const entry of entriesOf(list)) {
     const read = readEntry(entry);

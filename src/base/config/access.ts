@@ -1,13 +1,5 @@
 /** `[[security.access-rules]]`: the tables, and their text form. */
-import {
-  err,
-  integerFrom,
-  ok,
-  parseBytes,
-  type Result,
-  rethrowAssertion,
-  toHex,
-} from "../index.js";
+import { err, integerFrom, ok, parseBytes, type Result, rethrowAssertion, toHex } from "../index.js";
 import { type Field, field, isTable, quote, type TomlValue } from "./schema.js";
 
 /** Each includes those before it. */
@@ -53,8 +45,7 @@ function ruleOf(table: TomlValue): AccessRule | undefined {
   }
   const bytes = prefixOf(prefix);
   const right = ACCESS_RIGHTS.find((known) => known === allow);
-  const isOne =
-    (name === "") !== (token === "") && (token === "" || /^[0-9a-fA-F]{64}$/.test(token));
+  const isOne = (name === "") !== (token === "") && (token === "" || /^[0-9a-fA-F]{64}$/.test(token));
   if (bytes === undefined || right === undefined || !isOne) return undefined;
   const given = table["keyspace-id"];
   const id = typeof given === "bigint" ? Number(given) : given;

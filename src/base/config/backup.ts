@@ -1,35 +1,19 @@
 /** `[backup]` and `[import]`: PD's continuous backup; backups and restores by BR, and where a store may put them. */
 import { err, ok, type Result } from "../index.js";
-import {
-  bool,
-  duration,
-  type Field,
-  filePath,
-  int,
-  online,
-  size,
-  type TomlValue,
-  text,
-  texts,
-} from "./schema.js";
+import { bool, duration, type Field, filePath, int, online, size, type TomlValue, text, texts } from "./schema.js";
 
 /** The entry that stands for what suits one machine; see external_storage/allowed.ts. */
 const AUTO = "auto";
 const ENDPOINT = /^https?:\/\/(\*\.)?[^\s/@?#*]+\/?$/i;
 
 /** A list whose default is "auto". `problemOf` returns what was expected in place of a wrong entry. */
-function places(
-  doc: string,
-  problemOf: (entry: string) => string | undefined,
-): Field<readonly string[]> {
+function places(doc: string, problemOf: (entry: string) => string | undefined): Field<readonly string[]> {
   const list = texts(doc);
   const parse = (value: TomlValue): Result<readonly string[], string> => {
     const parsed = list.parse(value);
     if (!parsed.ok) return parsed;
     const entries = parsed.value.map((entry) => entry.trim());
-    const problem = entries
-      .map((entry) => (entry === AUTO ? undefined : problemOf(entry)))
-      .find(Boolean);
+    const problem = entries.map((entry) => (entry === AUTO ? undefined : problemOf(entry))).find(Boolean);
     return problem === undefined ? ok(entries) : err(problem);
   };
   return { ...list, parse, defaultValue: [AUTO] };
@@ -39,8 +23,7 @@ export const BACKUP_FIELDS = {
   "backup.allowed-folders": places(
     'Directories that BR may read and write through this store. While server.addr is a loopback address, "auto" ' +
       "stands for the working directory, the home directory and the temporary directory.",
-    (entry) =>
-      entry === "" || entry.includes("://") ? 'folders, such as ["/mnt/backups"]' : undefined,
+    (entry) => (entry === "" || entry.includes("://") ? 'folders, such as ["/mnt/backups"]' : undefined),
   ),
   "backup.allowed-endpoints": places(
     'S3 endpoints that BR may access through this store, such as "https://*.amazonaws.com". While server.addr is a ' +
@@ -50,18 +33,9 @@ export const BACKUP_FIELDS = {
         ? undefined
         : 'endpoints, such as ["http://minio:9000", "https://*.amazonaws.com"]',
   ),
-  "backup.num-threads": online(
-    int(2, 1, 1024, "Number of Regions backed up concurrently, one per thread."),
-  ),
-  "backup.sst-max-size": size(
-    "144MiB",
-    "1B",
-    "1PiB",
-    "Data size at which a backup starts a new file.",
-  ),
-  "import.num-threads": online(
-    int(2, 1, 1024, "Number of files that a restore reads concurrently, one per thread."),
-  ),
+  "backup.num-threads": online(int(2, 1, 1024, "Number of Regions backed up concurrently, one per thread.")),
+  "backup.sst-max-size": size("144MiB", "1B", "1PiB", "Data size at which a backup starts a new file."),
+  "import.num-threads": online(int(2, 1, 1024, "Number of files that a restore reads concurrently, one per thread.")),
 } as const;
 
 export const CONTINUOUS_FIELDS = {
@@ -75,21 +49,14 @@ export const CONTINUOUS_FIELDS = {
     "3650d",
     "Retention period of the continuous backup: how far back it can restore.",
   ),
-  "backup.interval": duration(
-    "5s",
-    "100ms",
-    "1h",
-    "How often the continuous backup uploads changes.",
-  ),
+  "backup.interval": duration("5s", "100ms", "1h", "How often the continuous backup uploads changes."),
   "backup.gc-hold-time": duration(
     "24h",
     "1s",
     "365d",
     "How long GC waits for a continuous backup that makes no progress; after that it needs a new base.",
   ),
-  "backup.key-path": filePath(
-    "File with the key that encrypts the continuous backup and those of db.backup().",
-  ),
+  "backup.key-path": filePath("File with the key that encrypts the continuous backup and those of db.backup()."),
   "backup.restore-if-empty": bool(
     false,
     "Whether a single store with an empty directory restores the latest state of backup.continuous at startup.",

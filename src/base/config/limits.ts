@@ -12,12 +12,7 @@ export const LIMIT_FIELDS = {
     1_000_000,
     "Maximum open connections; further ones are closed immediately. A low limit of open files allows fewer.",
   ),
-  "limits.sniff-timeout": duration(
-    "10s",
-    "10ms",
-    "1m",
-    "Timeout for the first bytes of a connection.",
-  ),
+  "limits.sniff-timeout": duration("10s", "10ms", "1m", "Timeout for the first bytes of a connection."),
   "limits.header-list-size": size("16KiB", "1KiB", "1MiB", "Maximum header size of a request."),
   "limits.receive-message-size": size(
     "0B",
@@ -25,12 +20,7 @@ export const LIMIT_FIELDS = {
     "2GiB",
     "Largest request message; 0B = no limit but the memory, as in TiKV.",
   ),
-  "limits.request-timeout": duration(
-    "30s",
-    "10ms",
-    "1h",
-    "Timeout for receiving a complete request.",
-  ),
+  "limits.request-timeout": duration("30s", "10ms", "1h", "Timeout for receiving a complete request."),
   "limits.batch-requests-max": int(
     LIMITS.batchCommandsRequestsMax,
     1,
@@ -81,10 +71,5 @@ export const LIMIT_FIELDS = {
     1_000_000,
     "Calls that a client may cancel in a burst; above it, its connection takes no new ones. At most 500.",
   ),
-  "limits.reset-rate": int(
-    33,
-    1,
-    1_000_000,
-    "Calls per second that refill reset-burst. At most 33.",
-  ),
+  "limits.reset-rate": int(33, 1, 1_000_000, "Calls per second that refill reset-burst. At most 33."),
 } as const;

@@ -8,14 +8,9 @@ export type LogLevel = (typeof LOG_LEVELS)[number];
 /** Fields of `[log]` and `[log.file]`. */
 export const LOG_FIELDS = {
   "log.level": online(
-    oneOf(
-      LOG_LEVELS,
-      "info",
-      "Minimum log level. Without a log file, the default of rutile start is warn.",
-      {
-        aliases: { warning: "warn", critical: "error", fatal: "error" },
-      },
-    ),
+    oneOf(LOG_LEVELS, "info", "Minimum log level. Without a log file, the default of rutile start is warn.", {
+      aliases: { warning: "warn", critical: "error", fatal: "error" },
+    }),
   ),
   "log.format": oneOf(["text", "json"], "text", "TiKV's unified log format, or JSON lines."),
   "log.enable-timestamp": bool(true, "Whether lines begin with the time."),

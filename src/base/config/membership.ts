@@ -19,8 +19,7 @@ import {
 } from "./schema.js";
 import type { FlagValue } from "./validate.js";
 
-const HOST_NAME =
-  /^[A-Za-z0-9_]([A-Za-z0-9_.-]*[A-Za-z0-9_])?$|^[0-9A-Fa-f.]*(:[0-9A-Fa-f.]*){2,}$/;
+const HOST_NAME = /^[A-Za-z0-9_]([A-Za-z0-9_.-]*[A-Za-z0-9_])?$|^[0-9A-Fa-f.]*(:[0-9A-Fa-f.]*){2,}$/;
 
 /** Returns a name or IP without the brackets of IPv6; undefined for anything else. */
 function hostNameOf(given: string): string | undefined {
@@ -33,21 +32,15 @@ function hostField(doc: string): Field<string> {
     const host = typeof value === "string" && value !== "" ? hostNameOf(value) : undefined;
     const isReachable = host !== undefined && !isUnspecified(formatAddress({ host, port: 0 }));
     if (value === "" || isReachable) return ok(host ?? "");
-    return err(
-      'the name or IP by which others reach this host, without a port, such as "10.0.0.1"',
-    );
+    return err('the name or IP by which others reach this host, without a port, such as "10.0.0.1"');
   };
   return field({ parse, format: quote }, "", doc);
 }
 
 /** Both stand for other keys (`spellOut`). */
 export const SHORTHAND_FIELDS = {
-  "server.host": hostField(
-    "Name or IP of this host: it sets all addresses, with their default ports.",
-  ),
-  "security.certs-dir": filePath(
-    "A directory written by `rutile cert`: it sets the CA, certificate and key.",
-  ),
+  "server.host": hostField("Name or IP of this host: it sets all addresses, with their default ports."),
+  "security.certs-dir": filePath("A directory written by `rutile cert`: it sets the CA, certificate and key."),
 } as const;
 
 export const MEMBERSHIP_FIELDS = {
@@ -56,20 +49,13 @@ export const MEMBERSHIP_FIELDS = {
     "Hosts or PDs of the cluster to join. Empty hosts bootstrap one only if all of them have this list.",
     "urls",
   ),
-  "peer-urls": addresses(
-    [],
-    "Listen URL for etcd peer traffic; empty = the port after that of client-urls.",
-    "urls",
-  ),
+  "peer-urls": addresses([], "Listen URL for etcd peer traffic; empty = the port after that of client-urls.", "urls"),
   "advertise-peer-urls": addresses(
     [],
     "Peer URL advertised to the other etcd members; empty = that port at the host of advertise-client-urls.",
     "urls",
   ),
-  "initial-cluster": text(
-    "",
-    "PDs that bootstrap a cluster together: NAME=PEER-URL, separated by commas.",
-  ),
+  "initial-cluster": text("", "PDs that bootstrap a cluster together: NAME=PEER-URL, separated by commas."),
   "force-new-cluster": bool(
     false,
     "Whether this PD removes the other members if it finds no quorum. Set it for one start only.",
@@ -118,8 +104,7 @@ export function spellOut(values: readonly FlagValue[], fields: Fields): FlagValu
 export function initialMembersOf(given: string): Map<string, string> | undefined {
   const initialMembers = new Map<string, string>();
   for (const entry of given.split(",").filter((it) => it.trim() !== "")) {
-    const [, name, peer = ""] =
-      /^\s*([^=\s]+)\s*=\s*(?:https?:\/\/)?(\S+?)\/?\s*$/.exec(entry) ?? [];
+    const [, name, peer = ""] = /^\s*([^=\s]+)\s*=\s*(?:https?:\/\/)?(\S+?)\/?\s*$/.exec(entry) ?? [];
     if (name === undefined || parseAddress(peer) === undefined) return undefined;
     // A member with several URLs is listed once for each.
     if (!initialMembers.has(name)) initialMembers.set(name, peer);
@@ -130,9 +115,7 @@ export function initialMembersOf(given: string): Map<string, string> | undefined
 type MembershipValues = Values<typeof MEMBERSHIP_FIELDS>;
 
 /** Returns what keeps these keys from starting a new PD. One that has data needs none of them. */
-export function membershipProblem(
-  values: MembershipValues & { readonly name: string },
-): string | undefined {
+export function membershipProblem(values: MembershipValues & { readonly name: string }): string | undefined {
   const given = values["initial-cluster"];
   const initialMembers = initialMembersOf(given);
   if (initialMembers === undefined)

@@ -28,20 +28,13 @@ let usableBytes: number | undefined;
 /** Returns the bytes of memory that this process may use: the machine's, or a lower limit. */
 export function usableMemoryBytes(): number {
   // Node's own figure needs no mountinfo, but it leaves out the groups above. It is 0 without a limit.
-  usableBytes ??= Math.min(
-    totalmem(),
-    cgroupMemoryLimit(),
-    process.constrainedMemory() || Infinity,
-  );
+  usableBytes ??= Math.min(totalmem(), cgroupMemoryLimit(), process.constrainedMemory() || Infinity);
   return usableBytes;
 }
 
 /** Returns `wantedBytes`, or this share of the memory if that is less. */
 function withinMemory(wantedBytes: number, share: number, memoryBytes: number): number {
-  return Math.min(
-    wantedBytes,
-    Math.max(FOLLOWING_MIN_BYTES, Math.floor((memoryBytes * share) / MIB) * MIB),
-  );
+  return Math.min(wantedBytes, Math.max(FOLLOWING_MIN_BYTES, Math.floor((memoryBytes * share) / MIB) * MIB));
 }
 
 /** Returns how many threads one pool may have. Each takes 10 to 30 MiB. */

@@ -36,8 +36,7 @@ export function loadProgramKeys(
     return err([`unknown keys: ${names.join(", ")}`, ...advice].join(". "));
   }
   const missing = given.find(([, value]) => value === null);
-  if (missing !== undefined)
-    return err(`${missing[0]}: given null; omit the setting to use its default`);
+  if (missing !== undefined) return err(`${missing[0]}: given null; omit the setting to use its default`);
   const flags = given.map(([key, value]) => ({ flag: "config", key, value: toml(value) }));
   const loaded = loadConfig("start", undefined, [...flags, ...moreFlags]);
   return loaded.ok ? ok(loaded.config) : err(loaded.problems.map(({ text }) => text).join("; "));

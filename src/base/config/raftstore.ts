@@ -36,21 +36,9 @@ export const RAFTSTORE_FIELDS = {
     "Time without contact after which a store counts as failed, and the Regions that it led hold elections. If " +
       "the tick, the election timeout or the lease is set, the default is the election timeout.",
   ),
-  "raftstore.raft-max-size-per-msg": size(
-    "1MiB",
-    "1B",
-    "3GiB",
-    "Maximum size of the entries in one append message.",
-  ),
-  "raftstore.raft-max-inflight-msgs": int(
-    256,
-    1,
-    16_384,
-    "Maximum in-flight append messages to one peer.",
-  ),
-  "raftstore.raft-log-gc-tick-interval": online(
-    duration("3s", "1ms", "1d", "How often logs are truncated."),
-  ),
+  "raftstore.raft-max-size-per-msg": size("1MiB", "1B", "3GiB", "Maximum size of the entries in one append message."),
+  "raftstore.raft-max-inflight-msgs": int(256, 1, 16_384, "Maximum in-flight append messages to one peer."),
+  "raftstore.raft-log-gc-tick-interval": online(duration("3s", "1ms", "1d", "How often logs are truncated.")),
   "raftstore.raft-log-gc-threshold": online(
     int(50, 1, COUNT_MAX, "Minimum number of entries to truncate, once all replicas have them."),
   ),
@@ -98,10 +86,7 @@ export const RAFTSTORE_FIELDS = {
     true,
     "Whether the right-most part of a split keeps the id, else the left-most.",
   ),
-  "raftstore.hibernate-regions": bool(
-    true,
-    "Whether idle Regions stop their ticks and heartbeats.",
-  ),
+  "raftstore.hibernate-regions": bool(true, "Whether idle Regions stop their ticks and heartbeats."),
   "raftstore.peer-stale-state-check-interval": duration(
     "5m",
     "1ms",
@@ -144,12 +129,7 @@ export const RAFTSTORE_FIELDS = {
     "1h",
     "How often a Region that is being merged asks its neighbour to take over.",
   ),
-  "raftstore.messages-per-tick": int(
-    4096,
-    1,
-    COUNT_MAX,
-    "Maximum messages processed for one Region in one round.",
-  ),
+  "raftstore.messages-per-tick": int(4096, 1, COUNT_MAX, "Maximum messages processed for one Region in one round."),
   "raftstore.notify-capacity": int(
     40_960,
     1,
@@ -176,18 +156,8 @@ export const RAFTSTORE_FIELDS = {
     "Rounds that apply entries for each round with low priority. In TiKV these are threads.",
   ),
   "raftstore.apply-max-batch-size": int(256, 1, BATCH_MAX, "Maximum Regions in one apply batch."),
-  "raftstore.apply-reschedule-duration": duration(
-    "5s",
-    "1ms",
-    "1h",
-    "As store-reschedule-duration, for applying.",
-  ),
-  "raftstore.apply-yield-write-size": size(
-    "32KiB",
-    "1B",
-    "1GiB",
-    "As apply-reschedule-duration, in bytes written.",
-  ),
+  "raftstore.apply-reschedule-duration": duration("5s", "1ms", "1h", "As store-reschedule-duration, for applying."),
+  "raftstore.apply-yield-write-size": size("32KiB", "1B", "1GiB", "As apply-reschedule-duration, in bytes written."),
   "raftstore.max-apply-unpersisted-log-limit": int(
     1024,
     0,
@@ -199,12 +169,7 @@ export const RAFTSTORE_FIELDS = {
     size("256MiB", "1B", "1TiB", "Target size of the Regions that a split creates."),
   ),
   "coprocessor.region-max-size": online(
-    size(
-      "384MiB",
-      "1B",
-      "1TiB",
-      "Size above which a Region is split; the default is 3/2 of region-split-size.",
-    ),
+    size("384MiB", "1B", "1TiB", "Size above which a Region is split; the default is 3/2 of region-split-size."),
   ),
   "coprocessor.region-split-keys": online(
     int(
@@ -215,12 +180,7 @@ export const RAFTSTORE_FIELDS = {
     ),
   ),
   "coprocessor.region-max-keys": online(
-    int(
-      3_840_000,
-      1,
-      COUNT_MAX,
-      "Keys above which a Region is split; the default is 3/2 of region-split-keys.",
-    ),
+    int(3_840_000, 1, COUNT_MAX, "Keys above which a Region is split; the default is 3/2 of region-split-keys."),
   ),
   "coprocessor.batch-split-limit": online(int(10, 1, 1000, "Maximum Regions that one split adds.")),
 } as const;
@@ -248,14 +208,11 @@ const KEYS_PER_MIB = 10_000;
 
 /** Defaults that follow another key, which is filled in before them. */
 const FOLLOWING: Partial<Record<keyof RaftValues, (values: RaftValues) => number>> = {
-  "raftstore.raft-store-max-leader-lease": (v) =>
-    Math.min(v["raftstore.raft-store-max-leader-lease"], leaseMaxMs(v)),
+  "raftstore.raft-store-max-leader-lease": (v) => Math.min(v["raftstore.raft-store-max-leader-lease"], leaseMaxMs(v)),
   "raftstore.raft-log-gc-count-limit": (v) =>
     Math.max(1, Math.floor((v["coprocessor.region-split-size"] * 3) / 4 / KIB)),
-  "raftstore.raft-log-gc-size-limit": (v) =>
-    Math.max(1, Math.floor((v["coprocessor.region-split-size"] * 3) / 4)),
-  "raftstore.region-split-check-diff": (v) =>
-    Math.max(1, Math.floor(v["coprocessor.region-split-size"] / 16)),
+  "raftstore.raft-log-gc-size-limit": (v) => Math.max(1, Math.floor((v["coprocessor.region-split-size"] * 3) / 4)),
+  "raftstore.region-split-check-diff": (v) => Math.max(1, Math.floor(v["coprocessor.region-split-size"] / 16)),
   "coprocessor.region-max-size": (v) => Math.floor((v["coprocessor.region-split-size"] * 3) / 2),
   "coprocessor.region-split-keys": (v) =>
     Math.max(1, Math.floor((v["coprocessor.region-split-size"] / MIB) * KEYS_PER_MIB)),
@@ -305,21 +262,18 @@ const RELATIONS: readonly Relation[] = [
   {
     key: TICKS,
     holds: (v) => v[TICKS] > v["raftstore.raft-heartbeat-ticks"],
-    expected: (v) =>
-      `more than raftstore.raft-heartbeat-ticks, which is ${v["raftstore.raft-heartbeat-ticks"]}`,
+    expected: (v) => `more than raftstore.raft-heartbeat-ticks, which is ${v["raftstore.raft-heartbeat-ticks"]}`,
   },
   {
     key: "raftstore.raft-store-max-leader-lease",
     holds: (v) => v["raftstore.raft-store-max-leader-lease"] <= leaseMaxMs(v),
     expected: (v) =>
-      `at most ${formatDuration(leaseMaxMs(v))}: ${TICKS} less one, times ` +
-      "raftstore.raft-base-tick-interval",
+      `at most ${formatDuration(leaseMaxMs(v))}: ${TICKS} less one, times ` + "raftstore.raft-base-tick-interval",
   },
   {
     key: "raftstore.peer-stale-state-check-interval",
     holds: (v) => v["raftstore.peer-stale-state-check-interval"] >= 2 * electionTimeoutMs(v),
-    expected: (v) =>
-      `at least twice the election timeout, ${formatDuration(2 * electionTimeoutMs(v))}`,
+    expected: (v) => `at least twice the election timeout, ${formatDuration(2 * electionTimeoutMs(v))}`,
   },
   atMost("raftstore.peer-stale-state-check-interval", "raftstore.abnormal-leader-missing-duration"),
   atMost("raftstore.abnormal-leader-missing-duration", "raftstore.max-leader-missing-duration"),
@@ -329,10 +283,7 @@ const RELATIONS: readonly Relation[] = [
 ];
 
 /** Returns every relation that `values`, with its defaults filled in, does not keep. */
-export function checkRaftstore(
-  values: RaftValues,
-  where: Validated<typeof RAFTSTORE_FIELDS>["where"],
-): Problem[] {
+export function checkRaftstore(values: RaftValues, where: Validated<typeof RAFTSTORE_FIELDS>["where"]): Problem[] {
   return RELATIONS.filter(({ holds }) => !holds(values)).map(({ expected, key }) => ({
     where: where(key),
     text: `${key}: given ${show(key, values)}, expected ${expected(values)}`,

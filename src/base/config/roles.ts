@@ -75,10 +75,7 @@ export function loadConfig<R extends Role>(
   const environment = readVariables(fields, variables);
   const flags = [
     ...(document === undefined ? [] : shorthandsOf(document, fields)),
-    ...[environment.values, flagValues].flatMap((values) => [
-      ...spellOut(values, fields),
-      ...withImpliedTtl(values),
-    ]),
+    ...[environment.values, flagValues].flatMap((values) => [...spellOut(values, fields), ...withImpliedTtl(values)]),
   ];
   const sources = document === undefined ? { flags } : { document, flags };
   const checked = validate(fields, sources, Object.keys(START_FIELDS));
@@ -119,10 +116,7 @@ function filledStore(values: TikvConfig, given: ReadonlySet<string>): TikvConfig
   return followThreads(followMemory(followed, given), given);
 }
 
-function filled<R extends Role>(
-  role: R,
-  { given, values }: Validated<FieldsOf[R]>,
-): Values<FieldsOf[R]> {
+function filled<R extends Role>(role: R, { given, values }: Validated<FieldsOf[R]>): Values<FieldsOf[R]> {
   const all: unknown = role === "pd" ? values : filledStore(values as unknown as TikvConfig, given);
   const plain: Record<string, unknown> = { ...(all as object) };
   for (const key of URL_KEYS) {

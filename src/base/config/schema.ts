@@ -108,17 +108,14 @@ export function float(defaultValue: number, min: number, max: number, doc: strin
     const fits = typeof number === "number" && number >= min && number <= max;
     return fits ? ok(number) : err(`a number from ${min} to ${max}`);
   };
-  const format = (value: number): string =>
-    Number.isInteger(value) ? value.toFixed(1) : String(value);
+  const format = (value: number): string => (Number.isInteger(value) ? value.toFixed(1) : String(value));
   return field({ parse, format }, defaultValue, doc);
 }
 
 /** Any text without control characters. */
 export function text(defaultValue: string, doc: string): Field<string> {
   const parse = (value: TomlValue): Result<string, string> =>
-    typeof value === "string" && !/\p{Cc}/u.test(value)
-      ? ok(value)
-      : err('a string in quotes, such as "abc"');
+    typeof value === "string" && !/\p{Cc}/u.test(value) ? ok(value) : err('a string in quotes, such as "abc"');
   return field({ parse, format: quote }, defaultValue, doc);
 }
 
@@ -137,8 +134,7 @@ const NAME = /^[A-Za-z0-9]([A-Za-z0-9_./-]*[A-Za-z0-9])?$/;
 export function names(doc: string): Field<readonly string[]> {
   const expected = 'a list of names, such as ["zone", "host"]';
   const parse = (value: TomlValue): Result<readonly string[], string> => {
-    const given =
-      typeof value === "string" ? value.split(",").filter((name) => name !== "") : value;
+    const given = typeof value === "string" ? value.split(",").filter((name) => name !== "") : value;
     if (!Array.isArray(given)) return err(expected);
     const fits = given.every((name) => typeof name === "string" && NAME.test(name));
     return fits && new Set(given).size === given.length ? ok(given as string[]) : err(expected);
@@ -149,10 +145,8 @@ export function names(doc: string): Field<readonly string[]> {
 /** A list of texts that are not empty. Text: "a,b". */
 export function texts(doc: string): Field<readonly string[]> {
   const parse = (value: TomlValue): Result<readonly string[], string> => {
-    const given =
-      typeof value === "string" ? value.split(",").filter((item) => item !== "") : value;
-    const fits =
-      Array.isArray(given) && given.every((item) => typeof item === "string" && item !== "");
+    const given = typeof value === "string" ? value.split(",").filter((item) => item !== "") : value;
+    const fits = Array.isArray(given) && given.every((item) => typeof item === "string" && item !== "");
     return fits ? ok(given as string[]) : err('a list of strings, such as ["client", "tidb"]');
   };
   return field({ parse, format: (list) => `[${list.map(quote).join(", ")}]` }, [], doc);
@@ -175,11 +169,7 @@ export function oneOf<const T extends string>(
 }
 
 /** A whole number from a closed set. */
-export function intOf<const T extends number>(
-  numbers: readonly T[],
-  defaultValue: NoInfer<T>,
-  doc: string,
-): Field<T> {
+export function intOf<const T extends number>(numbers: readonly T[], defaultValue: NoInfer<T>, doc: string): Field<T> {
   const parse = (value: TomlValue): Result<T, string> => {
     const number = numbers.find((known) => typeof value === "bigint" && BigInt(known) === value);
     return number === undefined ? err(numbers.join(" or ")) : ok(number);
@@ -188,15 +178,12 @@ export function intOf<const T extends number>(
 }
 
 /** Milliseconds in `[minMs, maxMs]`, written with units: "100ms", "1h30m". */
-export function duration(
-  defaultText: string,
-  minText: string,
-  maxText: string,
-  doc: string,
-): Field<number> {
-  const [defaultMs, minMs, maxMs] = [defaultText, minText, maxText].map(
-    (limit) => parseDuration(limit) as number,
-  ) as [number, number, number];
+export function duration(defaultText: string, minText: string, maxText: string, doc: string): Field<number> {
+  const [defaultMs, minMs, maxMs] = [defaultText, minText, maxText].map((limit) => parseDuration(limit) as number) as [
+    number,
+    number,
+    number,
+  ];
   const parse = (value: TomlValue): Result<number, string> => {
     const ms = typeof value === "string" ? parseDuration(value) : undefined;
     if (ms === undefined) return err('a duration with units d, h, m, s, ms, such as "1m30s"');
@@ -207,12 +194,7 @@ export function duration(
 }
 
 /** Bytes in `[min, max]`, written with units of 1024: "8MiB" = "8MB"; a plain number is bytes. */
-export function size(
-  defaultText: string,
-  minText: string,
-  maxText: string,
-  doc: string,
-): Field<number> {
+export function size(defaultText: string, minText: string, maxText: string, doc: string): Field<number> {
   const [defaultBytes, minBytes, maxBytes] = [defaultText, minText, maxText].map(
     (limit) => parseSize(limit) as number,
   ) as [number, number, number];
@@ -220,9 +202,7 @@ export function size(
     const given = typeof value === "bigint" ? String(value) : value;
     const bytes = typeof given === "string" ? parseSize(given) : undefined;
     if (bytes === undefined) return err('a size with units B, KiB, MiB, GiB, such as "8MiB"');
-    return bytes >= minBytes && bytes <= maxBytes
-      ? ok(bytes)
-      : err(`a size from ${minText} to ${maxText}`);
+    return bytes >= minBytes && bytes <= maxBytes ? ok(bytes) : err(`a size from ${minText} to ${maxText}`);
   };
   const format = (bytes: number): string => quote(formatSize(bytes));
   return field({ parse, format, toJson: formatSize }, defaultBytes, doc);
@@ -293,9 +273,7 @@ export function addresses(
   const parse = (value: TomlValue): Result<readonly string[], string> => {
     const given = typeof value === "string" ? (value === "" ? [] : value.split(",")) : value;
     if (!Array.isArray(given)) return err(expected);
-    const found = given.map((url: TomlValue) =>
-      typeof url === "string" ? parseUrl(url) : undefined,
-    );
+    const found = given.map((url: TomlValue) => (typeof url === "string" ? parseUrl(url) : undefined));
     if (found.includes(undefined) || (found.length === 0 && defaultValue.length > 0)) {
       return err(expected);
     }
@@ -314,10 +292,7 @@ export function pdAddresses(
   doc: string,
   form: "list" | "urls",
 ): Field<readonly string[]> {
-  const expected =
-    form === "list"
-      ? ADDRESS_LIST
-      : 'hosts such as "10.0.0.1" or "10.0.0.1:2379", separated by commas';
+  const expected = form === "list" ? ADDRESS_LIST : 'hosts such as "10.0.0.1" or "10.0.0.1:2379", separated by commas';
   const parse = (value: TomlValue): Result<readonly string[], string> => {
     // PD writes `join = ""` for a member that joins nobody.
     const given = typeof value === "string" ? (value === "" ? [] : [value]) : value;

@@ -57,18 +57,8 @@ export const TIKV_FIELDS = {
     "Dotted host names by which browsers may reach the status port, besides those of the store's addresses.",
   ),
   "server.labels": labels('Location of this store for PD, such as { zone = "z1", host = "h1" }.'),
-  "server.grpc-concurrent-stream": int(
-    1024,
-    1,
-    1_000_000,
-    "Maximum concurrent streams per connection.",
-  ),
-  "server.grpc-keepalive-time": duration(
-    "10s",
-    "1s",
-    "1d",
-    "Idle time before a keepalive ping is sent.",
-  ),
+  "server.grpc-concurrent-stream": int(1024, 1, 1_000_000, "Maximum concurrent streams per connection."),
+  "server.grpc-keepalive-time": duration("10s", "1s", "1d", "Idle time before a keepalive ping is sent."),
   "server.grpc-keepalive-timeout": duration("3s", "1ms", "1h", "Timeout of a keepalive ping."),
   "server.enable-request-batch": bool(
     true,
@@ -151,12 +141,7 @@ export const TIKV_FIELDS = {
     "16GiB",
     "Size of a memtable. If not set, at most 1/32 of the memory.",
   ),
-  "raftstore.capacity": size(
-    "0B",
-    "0B",
-    "1PiB",
-    "Storage capacity of the store; 0B = the whole disk.",
-  ),
+  "raftstore.capacity": size("0B", "0B", "1PiB", "Storage capacity of the store; 0B = the whole disk."),
   "raftstore.disk-stall-timeout": duration(
     "3s",
     "100ms",
@@ -170,22 +155,9 @@ export const TIKV_FIELDS = {
     "A probe of the disk that takes longer raises the store's slow score; 0s = no score.",
   ),
   "raftstore.raft-entry-max-size": size("8MiB", "1KiB", "1GiB", "Largest write."),
-  "raftstore.pd-heartbeat-tick-interval": duration(
-    "1m",
-    "10ms",
-    "1d",
-    "Time between region heartbeats.",
-  ),
-  "raftstore.pd-store-heartbeat-tick-interval": duration(
-    "10s",
-    "10ms",
-    "1d",
-    "Time between store heartbeats.",
-  ),
-  "resolved-ts.enable": bool(
-    true,
-    "Whether replicas learn up to which timestamp they may answer stale reads.",
-  ),
+  "raftstore.pd-heartbeat-tick-interval": duration("1m", "10ms", "1d", "Time between region heartbeats."),
+  "raftstore.pd-store-heartbeat-tick-interval": duration("10s", "10ms", "1d", "Time between store heartbeats."),
+  "resolved-ts.enable": bool(true, "Whether replicas learn up to which timestamp they may answer stale reads."),
   "resolved-ts.advance-ts-interval": online(
     duration("20s", "10ms", "1d", "How often the timestamp for stale reads advances."),
   ),
@@ -219,8 +191,7 @@ export function checkTikv(checked: Validated<typeof TIKV_FIELDS>): Problem[] {
   }
   const refusesTtl = checked.given.has("storage.enable-ttl") && !values["storage.enable-ttl"];
   if (values["storage.api-version"] === 2 && refusesTtl) {
-    const text =
-      "storage.enable-ttl: given false, but storage.api-version 2 always has TTLs; leave it out";
+    const text = "storage.enable-ttl: given false, but storage.api-version 2 always has TTLs; leave it out";
     problems.push({ where: where("storage.enable-ttl"), text });
   }
   if (values["storage.max-key-size"] >= values["raftstore.raft-entry-max-size"]) {
@@ -232,10 +203,7 @@ export function checkTikv(checked: Validated<typeof TIKV_FIELDS>): Problem[] {
     const text = `${soft}: must not be greater than the hard-pending-compaction-bytes-limit beside it`;
     problems.push({ where: where(soft), text });
   }
-  if (
-    values["server.addr"] === values["server.status-addr"] &&
-    !/:0$/.test(values["server.addr"])
-  ) {
+  if (values["server.addr"] === values["server.status-addr"] && !/:0$/.test(values["server.addr"])) {
     const text = `server.status-addr: given "${values["server.addr"]}", which is server.addr too`;
     problems.push({ where: where("server.status-addr"), text });
   }

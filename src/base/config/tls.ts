@@ -63,9 +63,7 @@ export function checkTls(
     ["security.key-path", values["security.key-path"]],
   ] as const;
   const given = paths.find(([, path]) => path !== "")?.[0];
-  const missing = paths
-    .filter(([key, path]) => path === "" && (needsCa || key !== authority.key))
-    .map(([key]) => key);
+  const missing = paths.filter(([key, path]) => path === "" && (needsCa || key !== authority.key)).map(([key]) => key);
   if (given !== undefined && missing.length > 0) {
     add(given, `TLS also needs ${missing.join(" and ")}`);
   }

@@ -22,18 +22,8 @@ export const TRANSPORT_FIELDS = {
     "1m",
     "Initial backoff before reconnecting to a store.",
   ),
-  "server.raft-client-max-backoff": duration(
-    "5s",
-    "1ms",
-    "10m",
-    "Maximum backoff before reconnecting to a store.",
-  ),
-  "server.max-grpc-send-msg-len": size(
-    "10MiB",
-    "1MiB",
-    "2GiB",
-    "Maximum size of one frame of messages.",
-  ),
+  "server.raft-client-max-backoff": duration("5s", "1ms", "10m", "Maximum backoff before reconnecting to a store."),
+  "server.max-grpc-send-msg-len": size("10MiB", "1MiB", "2GiB", "Maximum size of one frame of messages."),
   "server.heavy-load-threshold": int(
     75,
     1,

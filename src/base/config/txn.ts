@@ -30,18 +30,10 @@ export const TXN_FIELDS = {
     "How often PD's clock is read for storage.max-ts.max-drift.",
   ),
   "storage.flow-control.enable": online(
-    bool(
-      true,
-      "Whether writes are slowed down and refused when the engine's flushes and compactions lag.",
-    ),
+    bool(true, "Whether writes are slowed down and refused when the engine's flushes and compactions lag."),
   ),
   "storage.flow-control.memtables-threshold": online(
-    int(
-      2,
-      1,
-      1_000,
-      "Above this many memtables that wait to be flushed, writes are slowed down. TiKV's default is 5.",
-    ),
+    int(2, 1, 1_000, "Above this many memtables that wait to be flushed, writes are slowed down. TiKV's default is 5."),
   ),
   "storage.flow-control.l0-files-threshold": online(
     int(20, 1, 100_000, "Above this many files in level 0, writes are slowed down."),
@@ -63,47 +55,21 @@ export const TXN_FIELDS = {
     ),
   ),
   "pessimistic-txn.wait-for-lock-timeout": online(
-    duration(
-      "1s",
-      "1ms",
-      "1h",
-      "Longest time that a pessimistic lock request waits for another transaction's lock.",
-    ),
+    duration("1s", "1ms", "1h", "Longest time that a pessimistic lock request waits for another transaction's lock."),
   ),
   "pessimistic-txn.wake-up-delay-duration": online(
-    duration(
-      "20ms",
-      "0s",
-      "1h",
-      "After a lock is released: how long all waiting requests but the first keep waiting.",
-    ),
+    duration("20ms", "0s", "1h", "After a lock is released: how long all waiting requests but the first keep waiting."),
   ),
   "pessimistic-txn.pipelined": online(
-    bool(
-      true,
-      "Whether a pessimistic lock is answered when it is proposed; it is lost if the leader fails then.",
-    ),
+    bool(true, "Whether a pessimistic lock is answered when it is proposed; it is lost if the leader fails then."),
   ),
   "pessimistic-txn.in-memory": online(
-    bool(
-      true,
-      "Whether pessimistic locks are kept only in the leader's memory; they are lost if it fails.",
-    ),
+    bool(true, "Whether pessimistic locks are kept only in the leader's memory; they are lost if it fails."),
   ),
   "pessimistic-txn.in-memory-peer-size-limit": online(
-    size(
-      "512KiB",
-      "0B",
-      "1TiB",
-      "Bytes of a region's locks in memory; above it, locks are written.",
-    ),
+    size("512KiB", "0B", "1TiB", "Bytes of a region's locks in memory; above it, locks are written."),
   ),
   "pessimistic-txn.in-memory-instance-size-limit": online(
-    size(
-      "100MiB",
-      "0B",
-      "1TiB",
-      "Bytes of all locks in memory. If not set, at most 1/16 of the memory.",
-    ),
+    size("100MiB", "0B", "1TiB", "Bytes of all locks in memory. If not set, at most 1/16 of the memory."),
   ),
 } as const;

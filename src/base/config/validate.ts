@@ -56,11 +56,7 @@ class Validation {
     }
   }
 
-  table(
-    document: TomlDocument,
-    table: { readonly [key: string]: TomlValue },
-    prefix: string,
-  ): void {
+  table(document: TomlDocument, table: { readonly [key: string]: TomlValue }, prefix: string): void {
     for (const [name, value] of Object.entries(table)) {
       const key = `${prefix}${name}`;
       const where = document.where(key);
@@ -102,8 +98,7 @@ class Validation {
     }
     const names = [...Object.keys(this._fields), ...this.unused, ...this.sections];
     const near = nearestName(key, names);
-    const hint =
-      near === undefined ? "expected a setting listed by --print-default-config" : undefined;
+    const hint = near === undefined ? "expected a setting listed by --print-default-config" : undefined;
     const text = `unknown key ${key} (given ${showValue(value)}); ${hint ?? `did you mean ${near}?`}`;
     this.problems.push({ where, text });
   }

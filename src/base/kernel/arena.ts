@@ -117,10 +117,7 @@ export class Arena implements LinearMemory {
     assert(memory.u32.length * 4 === bytes, "the u32 view covers the memory");
     assert(memory.view.byteLength === bytes, "the DataView covers the memory");
     const { inputShare, outputShare } = options;
-    assert(
-      inputShare > 0 && outputShare > 0 && inputShare + outputShare < 1,
-      "each segment of the arena gets a share",
-    );
+    assert(inputShare > 0 && outputShare > 0 && inputShare + outputShare < 1, "each segment of the arena gets a share");
     this.u8 = memory.u8;
     this.u32 = memory.u32;
     this.view = memory.view;

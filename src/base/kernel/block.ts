@@ -9,11 +9,7 @@ import type { ArenaSegment, LinearMemory } from "./arena.js";
  * Copies `items` one after the other into `segment`, after a slice table that lists them. Returns
  * the table's address, or 0 when they do not fit (nothing is reserved then).
  */
-export function writeSlices(
-  memory: LinearMemory,
-  segment: ArenaSegment,
-  items: readonly Uint8Array[],
-): number {
+export function writeSlices(memory: LinearMemory, segment: ArenaSegment, items: readonly Uint8Array[]): number {
   let bytes = 0;
   for (const item of items) bytes += item.length;
   const table = segment.reserve(items.length * SLICE_BYTES + bytes);

@@ -15,12 +15,7 @@ export interface PairsChecksum {
  * Sums of several calls combine by XOR and addition. Needs 16 bytes of scratch during the call;
  * undefined when scratch is full.
  */
-export function crc64Pairs(
-  kernels: Kernels,
-  keys: number,
-  values: number,
-  count: number,
-): PairsChecksum | undefined {
+export function crc64Pairs(kernels: Kernels, keys: number, values: number, count: number): PairsChecksum | undefined {
   const { arena } = kernels;
   assert(((keys | values) & 3) === 0, "slice tables are aligned");
   const result = arena.scratch.reserve(CRC_RESULT_BYTES);

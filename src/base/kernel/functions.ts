@@ -35,51 +35,18 @@ export interface KernelFunctions {
     out: number,
     outEnd: number,
   ): number;
-  columnsDecode(
-    rows: number,
-    count: number,
-    columns: number,
-    columnCount: number,
-    out: number,
-    outEnd: number,
-  ): number;
+  columnsDecode(rows: number, count: number, columns: number, columnCount: number, out: number, outEnd: number): number;
   crc64Pairs(keys: number, values: number, count: number, result: number): number;
   mvccPoint(params: number): number;
   mvccScan(params: number): number;
   pairsEncode(rows: number, count: number, out: number, outEnd: number): number;
-  raftEntryEncode(
-    rows: number,
-    count: number,
-    outTable: number,
-    out: number,
-    outEnd: number,
-  ): number;
+  raftEntryEncode(rows: number, count: number, outTable: number, out: number, outEnd: number): number;
   raftEntryDecode(table: number, count: number, rows: number): number;
   readyBatch(rows: number, count: number, entries: number, out: number, outEnd: number): number;
-  readyGroup(
-    targets: number,
-    count: number,
-    stores: number,
-    offsets: number,
-    order: number,
-  ): number;
-  txnPack(
-    block: number,
-    length: number,
-    isCommit: number,
-    userKeys: number,
-    keysMax: number,
-    outEnd: number,
-  ): number;
+  readyGroup(targets: number, count: number, stores: number, offsets: number, order: number): number;
+  txnPack(block: number, length: number, isCommit: number, userKeys: number, keysMax: number, outEnd: number): number;
   txnKeys(block: number, ofVersions: number, table: number, out: number): number;
-  txnMatch(
-    seekKeys: number,
-    from: number,
-    count: number,
-    entries: number,
-    entryCount: number,
-    found: number,
-  ): number;
+  txnMatch(seekKeys: number, from: number, count: number, entries: number, entryCount: number, found: number): number;
   txnPrewrite(block: number, locks: number, newest: number, out: number, outEnd: number): number;
   txnCommit(block: number, locks: number, out: number, outEnd: number): number;
 }

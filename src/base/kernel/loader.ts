@@ -5,21 +5,9 @@
  */
 import { readFileSync } from "node:fs";
 import { assert, errorMessage, TikvError } from "../index.js";
-import {
-  ABI_VERSION,
-  HEADER_ABI_VERSION,
-  HEADER_MAGIC,
-  HEADER_PTR,
-  HEADER_STATIC_END,
-  MAGIC,
-} from "./abi.js";
+import { ABI_VERSION, HEADER_ABI_VERSION, HEADER_MAGIC, HEADER_PTR, HEADER_STATIC_END, MAGIC } from "./abi.js";
 import { Arena, type LinearMemory, linearMemory, PAGE_BYTES } from "./arena.js";
-import {
-  KERNEL_NAMES,
-  type KernelFunctions,
-  type KernelName,
-  newKernelCalls,
-} from "./functions.js";
+import { KERNEL_NAMES, type KernelFunctions, type KernelName, newKernelCalls } from "./functions.js";
 import type { KernelImpl, Kernels } from "./kernels.js";
 
 const MEMORY_BYTES_DEFAULT = 64 << 20;
@@ -112,9 +100,7 @@ function moduleOf(api: WebAssemblyApi, build: KernelBuild): object {
   let module = compiled.get(build);
   if (module !== undefined) return module;
   try {
-    module = new api.Module(
-      readFileSync(new URL(`../../../../${BUILD_PATHS[build]}`, import.meta.url)),
-    );
+    module = new api.Module(readFileSync(new URL(`../../../../${BUILD_PATHS[build]}`, import.meta.url)));
   } catch (error) {
     throw unavailable(`cannot load ${build}.wasm: ${errorMessage(error)}`, error);
   }

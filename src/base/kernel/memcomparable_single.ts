@@ -47,12 +47,7 @@ export function memcomparableEncodeInto(
  * Returns the length of the encoding that starts at source[from] and ends before `end`, group by
  * group up to the first group with padding; -1 when it is cut, has a bad marker or bad padding.
  */
-export function memcomparableScan(
-  source: Uint8Array,
-  from: number,
-  end: number,
-  flip: number,
-): number {
+export function memcomparableScan(source: Uint8Array, from: number, end: number, flip: number): number {
   for (let at = from; end - at >= MEMCOMPARABLE_GROUP_ENCODED; at += MEMCOMPARABLE_GROUP_ENCODED) {
     const marker = (source[at + MEMCOMPARABLE_GROUP] as number) ^ flip;
     if (marker === MARKER_FULL) continue;
@@ -66,12 +61,7 @@ export function memcomparableScan(
 }
 
 /** Returns the length of what an encoding that `memcomparableScan` accepted decodes to. */
-export function memcomparableDecodedLength(
-  source: Uint8Array,
-  from: number,
-  length: number,
-  flip = 0,
-): number {
+export function memcomparableDecodedLength(source: Uint8Array, from: number, length: number, flip = 0): number {
   const padding = MARKER_FULL - ((source[from + length - 1] as number) ^ flip);
   return (length / MEMCOMPARABLE_GROUP_ENCODED) * MEMCOMPARABLE_GROUP - padding;
 }

@@ -23,12 +23,7 @@ export function raftEntryEncode(
 }
 
 /** Decodes the entries of a slice table. Returns count, or CORRUPT with `arena.errItem`. */
-export function raftEntryDecode(
-  kernels: Kernels,
-  table: number,
-  count: number,
-  rows: number,
-): number {
+export function raftEntryDecode(kernels: Kernels, table: number, count: number, rows: number): number {
   checkPlaces(kernels, table | rows, 0, 0);
   kernels.calls.raftEntryDecode++;
   return kernels.functions.raftEntryDecode(table, count, rows);

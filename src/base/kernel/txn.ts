@@ -16,13 +16,7 @@ export function txnPack(
   return kernels.functions.txnPack(block, length, isCommit ? 1 : 0, userKeys, keysMax, outEnd);
 }
 
-export function txnKeys(
-  kernels: Kernels,
-  block: number,
-  ofVersions: boolean,
-  table: number,
-  out: number,
-): void {
+export function txnKeys(kernels: Kernels, block: number, ofVersions: boolean, table: number, out: number): void {
   checkPlaces(kernels, block | table, out, out);
   kernels.calls.txnKeys++;
   kernels.functions.txnKeys(block, ofVersions ? 1 : 0, table, out);
@@ -43,12 +37,7 @@ export function txnMatch(
 }
 
 /** Writes to the free part of the arena's output, as `txnCommit` does. */
-export function txnPrewrite(
-  kernels: Kernels,
-  block: number,
-  locks: number,
-  newest: number,
-): number {
+export function txnPrewrite(kernels: Kernels, block: number, locks: number, newest: number): number {
   const { end, next } = kernels.arena.output;
   checkPlaces(kernels, block | locks | newest, next, end);
   kernels.calls.txnPrewrite++;

@@ -26,10 +26,7 @@ export function writeBatchBuild(
   assert((rows & 3) === 0, "the table of changes is aligned");
   assert(prefix.length <= KEY_PREFIX_MAX, "a key prefix is short");
   // The end of "all keys with this prefix" is the prefix with its last byte increased.
-  assert(
-    prefix.length === 0 || arena.u8[prefix.ptr + prefix.length - 1] !== 0xff,
-    "a key prefix does not end in 0xff",
-  );
+  assert(prefix.length === 0 || arena.u8[prefix.ptr + prefix.length - 1] !== 0xff, "a key prefix does not end in 0xff");
   assert(out <= outEnd && outEnd <= arena.scratch.end, "the output is inside the arena");
   kernels.calls.writeBatchBuild++;
   return kernels.functions.writeBatchBuild(rows, count, prefix.ptr, prefix.length, out, outEnd);

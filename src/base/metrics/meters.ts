@@ -14,11 +14,7 @@ import {
 } from "./registry.js";
 
 /** A number, within one level of keys for each label. What is undefined is not shown. */
-export type Values =
-  | number
-  | undefined
-  | ReadonlyMap<string, Values>
-  | { readonly [label: string]: Values };
+export type Values = number | undefined | ReadonlyMap<string, Values> | { readonly [label: string]: Values };
 
 export interface Meter {
   value: number;
@@ -41,11 +37,7 @@ function optionsOf(series: string, help: string): Required<MetricOptions> {
 }
 
 /** The keys of objects are names of fields, which become labels in snake case; those of maps stay as they are. */
-function* rowsOf(
-  values: Values,
-  names: readonly string[],
-  labels?: Labels,
-): Generator<[number, Labels | undefined]> {
+function* rowsOf(values: Values, names: readonly string[], labels?: Labels): Generator<[number, Labels | undefined]> {
   if (values === undefined) return;
   if (typeof values === "number") return yield [values, labels];
   const [name = "", ...rest] = names;
@@ -88,11 +80,7 @@ export class Scrape<S> {
     });
   }
 
-  private copy(
-    { labelNames }: Required<MetricOptions>,
-    read: (state: S) => Values,
-    set: Gauge["set"],
-  ): this {
+  private copy({ labelNames }: Required<MetricOptions>, read: (state: S) => Values, set: Gauge["set"]): this {
     this.copies.push((state) => {
       for (const [value, labels] of rowsOf(read(state), labelNames)) set(value, labels);
     });

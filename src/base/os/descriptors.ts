@@ -8,9 +8,7 @@ const SPARE_FILES = 16;
 
 /** Returns whether an error of RocksDB or of Node says that no descriptor was left. */
 export function lacksFiles(error: unknown): boolean {
-  return /too many open files|no file descriptors available|\bE[MN]FILE\b/i.test(
-    errorMessage(error),
-  );
+  return /too many open files|no file descriptors available|\bE[MN]FILE\b/i.test(errorMessage(error));
 }
 
 export function hasSpareFiles(): boolean {
@@ -34,8 +32,7 @@ export function onceWithFiles<T>(load: () => Promise<T>): () => Promise<T> {
   let loading: Promise<T> | undefined;
   return async () => {
     if (loading === undefined && !hasSpareFiles()) {
-      const text =
-        "this process has too many open files; try again when it has closed some, or raise ulimit -n";
+      const text = "this process has too many open files; try again when it has closed some, or raise ulimit -n";
       throw new TikvError("RUTILE:Client:StoreUnavailable", text);
     }
     loading ??= load();

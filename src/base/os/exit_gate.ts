@@ -27,8 +27,7 @@ export function guardExit(): void {
 
 /** Runs `load`, and an exit waits for it. Throws if the exit has begun. */
 export function throughExitGate<T>(load: () => T): T {
-  const gate =
-    IS_NODE && !isMainThread ? (getEnvironmentData(NAME) as Int32Array | undefined) : undefined;
+  const gate = IS_NODE && !isMainThread ? (getEnvironmentData(NAME) as Int32Array | undefined) : undefined;
   if (gate === undefined) return load();
   Atomics.add(gate, LOADING, 1);
   try {

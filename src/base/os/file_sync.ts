@@ -47,8 +47,7 @@ export function syncNames(path: string): void {
  * sandbox, or lie on a file system that cannot sync it. Only a fault of the disk counts.
  */
 export function throwIfDiskFault(error: unknown): void {
-  if (["EIO", "ENOSPC", "EDQUOT"].includes((error as NodeJS.ErrnoException).code ?? ""))
-    throw error;
+  if (["EIO", "ENOSPC", "EDQUOT"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
 }
 
 /** Makes the names that lead to a directory durable: each of them may be as new as the directory. */

@@ -45,8 +45,7 @@ function isPassedOn(option: NodeOption): boolean {
 
 /** Returns the value of NODE_OPTIONS that has these options. */
 export function nodeOptionsText(options: readonly NodeOption[]): string {
-  const quoted = (word: string): string =>
-    /[ "]/.test(word) ? `"${word.replace(/["\\]/g, "\\$&")}"` : word;
+  const quoted = (word: string): string => (/[ "]/.test(word) ? `"${word.replace(/["\\]/g, "\\$&")}"` : word);
   return options.flat().map(quoted).join(" ");
 }
 

@@ -43,9 +43,9 @@ function countedOpen(open: Call<{ close(): Promise<void> }>): Call<unknown> {
 }
 
 const { close, promises } = fs;
-const closeLater = counted(
-  (descriptor: number) => new Promise<Error | null>((end) => close(descriptor, end)),
-) as (descriptor: number) => Promise<Error | null>;
+const closeLater = counted((descriptor: number) => new Promise<Error | null>((end) => close(descriptor, end))) as (
+  descriptor: number,
+) => Promise<Error | null>;
 
 for (const name of ["appendFile", "readFile", "truncate", "writeFile"] as const) {
   Object.assign(promises, { [name]: counted<unknown>(promises[name]) });

@@ -10,10 +10,7 @@ import { FileClosingWorker } from "./thread_files.js";
  * open. Do not rely on `resourceLimits` for a bound: V8's flags, such as --max-old-space-size, override them
  * in all threads.
  */
-export function startWorker(
-  program: URL,
-  given: Pick<WorkerOptions, "resourceLimits" | "workerData"> = {},
-): Worker {
+export function startWorker(program: URL, given: Pick<WorkerOptions, "resourceLimits" | "workerData"> = {}): Worker {
   for (let options = ownNodeOptions(process); ; ) {
     const NODE_OPTIONS = nodeOptionsText(options);
     const isInherited = NODE_OPTIONS === (process.env.NODE_OPTIONS ?? "");

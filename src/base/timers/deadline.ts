@@ -52,10 +52,7 @@ export function startDeadline(callback: () => void, delayMs: number): Timer {
 }
 
 /** Returns what `work` does, whose signal fires at such a deadline. */
-export async function withDeadline<T>(
-  delayMs: number,
-  work: (signal: AbortSignal) => Promise<T>,
-): Promise<T> {
+export async function withDeadline<T>(delayMs: number, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const late = new AbortController();
   const deadline = startDeadline(() => late.abort(), delayMs);
   try {

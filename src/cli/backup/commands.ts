@@ -3,14 +3,7 @@ import type { Command } from "commander";
 import { backUp } from "../../tools/backup/index.js";
 import type { CtlContext } from "../ctl/context.js";
 import { addRestoreCommand } from "./restore.js";
-import {
-  inSession,
-  KEY_FLAG,
-  type KeyFlags,
-  keyOfFlags,
-  noteBeside,
-  reportFiles,
-} from "./shared.js";
+import { inSession, KEY_FLAG, type KeyFlags, keyOfFlags, noteBeside, reportFiles } from "./shared.js";
 import { addStatusCommands } from "./status.js";
 import { addUndoCommand } from "./undo.js";
 
@@ -32,9 +25,7 @@ Examples:
 
 /** Adds the commands to `ctl`. */
 export function addBackupCommands(ctl: Command, context: CtlContext): void {
-  const backup = ctl
-    .command("backup")
-    .description("copies a whole cluster into a directory, or to S3");
+  const backup = ctl.command("backup").description("copies a whole cluster into a directory, or to S3");
   backup.addHelpText("after", BACKUP_HELP);
   backup
     .command("create", { isDefault: true })

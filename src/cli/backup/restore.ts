@@ -26,12 +26,7 @@ import {
   type Session,
 } from "../../tools/backup/index.js";
 import { markRestoring, pointInTimeText, timeOf } from "../../tools/import_export/index.js";
-import {
-  POINT_IN_TIME_HELP,
-  type PointInTime,
-  parsePointInTime,
-  timestampAt,
-} from "../ctl/arguments.js";
+import { POINT_IN_TIME_HELP, type PointInTime, parsePointInTime, timestampAt } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 import {
   addRangeFlags,
@@ -76,20 +71,14 @@ export function addRestoreCommand(ctl: Command, context: CtlContext): void {
     .command("restore")
     .description("restores a backup into an empty cluster")
     .argument("<dir>", "directory of the backup, or s3://…")
-    .option(
-      "--at <time>",
-      `of a continuous backup: ${POINT_IN_TIME_HELP} (default: the newest)`,
-      parsePointInTime,
-    )
+    .option("--at <time>", `of a continuous backup: ${POINT_IN_TIME_HELP} (default: the newest)`, parsePointInTime)
     .option(...GENERATION_FLAG)
     .option("--pd-data-dir <dir>", "only prepares the directory of a PD that has never run")
     .option("--force", "restore into a non-empty cluster, overwriting keys that the backup has")
     .option(...KEY_FLAG);
   addRangeFlags(command)
     .addHelpText("after", RESTORE_HELP)
-    .action((given: string, flags: RestoreFlags) =>
-      context.guard(() => run(context, given, flags)),
-    );
+    .action((given: string, flags: RestoreFlags) => context.guard(() => run(context, given, flags)));
   ctl
     .command("restore-abandon")
     .description("lets a half-restored cluster serve as it is")
@@ -134,11 +123,7 @@ async function run(context: CtlContext, from: string, flags: RestoreFlags): Prom
 }
 
 /** No PD of the backup is at hand. But if its clock was ahead, the present is at least the newest point in time. */
-async function timestampFor(
-  context: CtlContext,
-  place: BackupPlace,
-  time: PointInTime,
-): Promise<bigint> {
+async function timestampFor(context: CtlContext, place: BackupPlace, time: PointInTime): Promise<bigint> {
   if (time.kind !== "age") return time.ts;
   const ownTs = composeTs(BigInt(Date.now()), 0n);
   const { newest } = await overviewOf(await continuousAt(place), false);
@@ -187,12 +172,9 @@ async function intoDirectory(job: Run, path: string): Promise<void> {
     throw new ToolError(`--data-dir: ${path} holds other files; name a new or empty directory`);
   const former = readMark(path);
   // Among other keys, only the same point in time leaves nothing of the first attempt.
-  const isPinned =
-    former?.isDisposable === false && former.source === sourceOf(request.from).source;
+  const isPinned = former?.isDisposable === false && former.source === sourceOf(request.from).source;
   const point = await job.find(isPinned ? BigInt(former.at) : undefined);
-  const { checkDataDir, nodeDirs, restoreDirectory, withRestoreLock } = await import(
-    "../../node/restore/index.js"
-  );
+  const { checkDataDir, nodeDirs, restoreDirectory, withRestoreLock } = await import("../../node/restore/index.js");
   const { timeout } = context.options;
   const command = restoreCommand(request, point);
   let report = (): void => {};
@@ -216,8 +198,7 @@ async function intoDirectory(job: Run, path: string): Promise<void> {
   };
   const untilMs = performance.now() + timeout * 1000;
   const onBusy = (): void => {
-    if (performance.now() > untilMs)
-      throw new ToolError(`another restore runs in ${path}; wait for it, or stop it`);
+    if (performance.now() > untilMs) throw new ToolError(`another restore runs in ${path}; wait for it, or stop it`);
   };
   checkDataDir(path);
   await tellingState(
@@ -250,9 +231,7 @@ async function tellingState<T>(
     const left = state();
     if (left === undefined) throw cause;
     const text = `${errorMessage(cause).replace(/\.$/, "")}; ${left}`;
-    throw cause instanceof TikvError
-      ? new TikvError(cause.code, text, { cause })
-      : new ToolError(text);
+    throw cause instanceof TikvError ? new TikvError(cause.code, text, { cause }) : new ToolError(text);
   } finally {
     forget();
   }

@@ -1,11 +1,7 @@
 /** What the commands of backups share: flags, the session with the cluster, and the list of files. */
 import { type Command, InvalidArgumentError } from "commander";
 import { compareBytes, EMPTY_BYTES, type KeyRange, prefixNext } from "../../base/index.js";
-import {
-  type BackupPlace,
-  backupPlace,
-  readBackupKey,
-} from "../../engine/external_storage/index.js";
+import { type BackupPlace, backupPlace, readBackupKey } from "../../engine/external_storage/index.js";
 import { arrayPrefixRange, parseArrayKey } from "../../format/codec/index.js";
 import { filesByPart, type Manifest, type Session } from "../../tools/backup/index.js";
 import { ProgressLine, summedTotals } from "../../tools/import_export/index.js";
@@ -18,10 +14,7 @@ export const GENERATION_FLAG = [
   countFrom(1),
 ] as const;
 
-export const KEY_FLAG = [
-  "--key-file <file>",
-  "the key of an encrypted backup: 32 bytes as hex",
-] as const;
+export const KEY_FLAG = ["--key-file <file>", "the key of an encrypted backup: 32 bytes as hex"] as const;
 
 export interface KeyFlags {
   readonly keyFile?: string;
@@ -52,9 +45,7 @@ function nonEmpty<T>(parse: (text: string) => T): (text: string) => T {
 
 function prefixRangeOf(text: string): KeyRange {
   const parts = parseArrayKey(text);
-  return parts === undefined
-    ? { start: bytesOf(text), end: prefixNext(bytesOf(text)) }
-    : arrayPrefixRange(parts);
+  return parts === undefined ? { start: bytesOf(text), end: prefixNext(bytesOf(text)) } : arrayPrefixRange(parts);
 }
 
 export function addRangeFlags(command: Command): Command {
@@ -72,9 +63,7 @@ export function addRangeFlags(command: Command): Command {
 export function rangeOfFlags({ end, prefix, start }: RangeFlags): KeyRange | undefined {
   if ((end ?? prefix ?? start) === undefined) return undefined;
   const starts = [start, prefix?.start].filter((key) => key !== undefined).sort(compareBytes);
-  const ends = [end, prefix?.end].filter(
-    (key): key is Uint8Array => key !== undefined && key.length > 0,
-  );
+  const ends = [end, prefix?.end].filter((key): key is Uint8Array => key !== undefined && key.length > 0);
   const range = {
     start: starts.at(-1) ?? EMPTY_BYTES,
     end: ends.sort(compareBytes)[0] ?? EMPTY_BYTES,
@@ -91,28 +80,19 @@ export function noteBeside(context: CtlContext, { progress }: Session): (text: s
   };
 }
 
-export function inSession(
-  context: CtlContext,
-  work: (session: Session) => Promise<void>,
-): Promise<void> {
+export function inSession(context: CtlContext, work: (session: Session) => Promise<void>): Promise<void> {
   return context.guard(() => withSession(context, work));
 }
 
 /** As inSession, for a caller that must know of a failure. */
-export async function withSession<T>(
-  context: CtlContext,
-  work: (session: Session) => Promise<T>,
-): Promise<T> {
+export async function withSession<T>(context: CtlContext, work: (session: Session) => Promise<T>): Promise<T> {
   const progress = new ProgressLine();
   const config = await context.patientOptions();
   return context.usePd((pd) => work({ config, pd, progress })).finally(() => progress.end());
 }
 
 /** Prints a line for the files of each part, and a note for each thing that the backup leaves out. */
-export function reportFiles(
-  context: CtlContext,
-  { files, leftOut = [], timestamp }: Manifest,
-): void {
+export function reportFiles(context: CtlContext, { files, leftOut = [], timestamp }: Manifest): void {
   for (const what of leftOut) context.note(`left out: ${what}`);
   context.print(
     filesByPart(files).map((own) => ({

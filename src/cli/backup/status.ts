@@ -2,12 +2,7 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { parseDuration, ToolError } from "../../base/index.js";
 import { tsPhysical } from "../../format/codec/index.js";
-import {
-  continuousAt,
-  overviewOf,
-  readManifest,
-  verifiedBackup,
-} from "../../tools/backup/index.js";
+import { continuousAt, overviewOf, readManifest, verifiedBackup } from "../../tools/backup/index.js";
 import { timeOf } from "../../tools/import_export/index.js";
 import type { CtlContext } from "../ctl/context.js";
 import { KEY_FLAG, type KeyFlags, placeOfFlags, reportFiles } from "./shared.js";
@@ -32,9 +27,7 @@ export function addStatusCommands(backup: Command, context: CtlContext): void {
       .description(description)
       .argument("<dir>", "directory of the backup, or s3://…")
       .option(...KEY_FLAG)
-      .action((given: string, flags: LookFlags) =>
-        context.guard(() => look(context, given, flags, name === "verify")),
-      );
+      .action((given: string, flags: LookFlags) => context.guard(() => look(context, given, flags, name === "verify")));
   add("status", "shows the points in time that a backup can restore").option(
     "--max-age <age>",
     "exit 1 unless the newest restorable point in time is at most this old, such as 5m",
@@ -57,13 +50,9 @@ function checkAge(newestTs: bigint, maxAgeMs: number): void {
   const ageMs = Date.now() - Number(tsPhysical(newestTs));
   const what = `the newest point in time, ${timeOf(newestTs)},`;
   if (ageMs > maxAgeMs)
-    throw new ToolError(
-      `${what} is ${Math.ceil(ageMs / 1000)} s old; the store's warnings say why`,
-    );
+    throw new ToolError(`${what} is ${Math.ceil(ageMs / 1000)} s old; the store's warnings say why`);
   if (-ageMs > maxAgeMs + SKEW_MS)
-    throw new ToolError(
-      `${what} lies in the future, so its age is unknown; check the clocks of this host and of PD`,
-    );
+    throw new ToolError(`${what} lies in the future, so its age is unknown; check the clocks of this host and of PD`);
 }
 
 async function look(
@@ -91,8 +80,7 @@ async function look(
   for (const { end, lastTs } of spans)
     if (end !== undefined) context.note(`the restorable period ends at ${timeOf(lastTs)}: ${end}`);
   // A health check is about the newest point in time. A loss that a new base has fixed lasts for the whole retention.
-  const isFixed =
-    maxAge !== undefined && newest !== undefined && !problems.includes(newest.end ?? "");
+  const isFixed = maxAge !== undefined && newest !== undefined && !problems.includes(newest.end ?? "");
   if (isFixed) for (const text of problems) context.note(text);
   else if (problems.length > 0) throw new ToolError(problems.join("; "));
   if (newest === undefined) throw new ToolError(`${place.pathOf()} has no complete base yet`);

@@ -46,10 +46,7 @@ export function addUndoCommand(ctl: Command, context: CtlContext): void {
     .description("reverts a range of keys to a point in time")
     .option("--at <time>", POINT_IN_TIME_HELP, parsePointInTime);
   addRangeFlags(command)
-    .option(
-      "--from <backup>",
-      "read from the backup in this directory or s3://…; without --at, its latest state",
-    )
+    .option("--from <backup>", "read from the backup in this directory or s3://…; without --at, its latest state")
     .option(...GENERATION_FLAG)
     .option(...KEY_FLAG)
     .option("--no-txn", "raw keys in place of transactional ones; needs --from")
@@ -104,17 +101,13 @@ function report(
   const total = counts.restore + counts.change + counts.delete;
   const numbers = `${counts.restore} to restore, ${counts.change} to change, ${counts.delete} to delete`;
   const lines = [
-    ...(rows.length === 0
-      ? []
-      : [table(rows), total > rows.length ? `and ${total - rows.length} more\n` : ""]),
+    ...(rows.length === 0 ? [] : [table(rows), total > rows.length ? `and ${total - rows.length} more\n` : ""]),
     `Keys that differ${isDone ? "ed" : ""} from ${pointInTimeText(at)}: ${numbers}.`,
   ];
   if (jobs.past + jobs.present > 0)
     lines.push(`Jobs: the ${jobs.past} from that time are requeued, replacing ${jobs.present}.`);
   if (!isDone && !isReversible)
-    lines.push(
-      "Raw keys have no old versions. To be able to undo this undo, run rutile ctl backup first.",
-    );
+    lines.push("Raw keys have no old versions. To be able to undo this undo, run rutile ctl backup first.");
   const wayBack = isReversible
     ? `The same command with --at ${before} undoes it.`
     : `To undo it, name by --from a backup that holds the keys as of ${pointInTimeText(before)}.`;

@@ -77,8 +77,7 @@ export function timestampOf(text: string): bigint {
   throw new InvalidArgumentError("Expected a timestamp, as ctl tso prints it.");
 }
 
-export const POINT_IN_TIME_HELP =
-  "a timestamp, a date such as 2026-03-01T14:05:00Z, or an age such as 5m";
+export const POINT_IN_TIME_HELP = "a timestamp, a date such as 2026-03-01T14:05:00Z, or an age such as 5m";
 
 /** A point in time as the user gave it. An age is relative to the current time; see timestampAt. */
 export type PointInTime = { readonly text: string } & (
@@ -87,8 +86,7 @@ export type PointInTime = { readonly text: string } & (
 );
 
 /** ISO 8601, and the times of our log and of PostgreSQL. */
-const DATE =
-  /^(\d{4}([-/])\d\d\2\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?))? ?(Z|UTC|[+-]\d\d(?::?\d\d)?)?$/i;
+const DATE = /^(\d{4}([-/])\d\d\2\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?))? ?(Z|UTC|[+-]\d\d(?::?\d\d)?)?$/i;
 /** Milliseconds in one unit of Unix time, by its number of digits in this century. */
 const UNIX_UNITS: Readonly<Record<number, number>> = { 10: 1000, 13: 1 };
 
@@ -114,9 +112,7 @@ export function parsePointInTime(given: string): PointInTime {
   if (ms !== undefined && ms <= Date.now()) return { text, kind: "age", ms };
   const atMs = isNumber ? Number(text) * (UNIX_UNITS[text.length] ?? Number.NaN) : timeOfDate(text);
   if (atMs >= 0) return { text, kind: "time", ts: composeTs(BigInt(atMs), 0n) };
-  throw new InvalidArgumentError(
-    `Expected ${POINT_IN_TIME_HELP}, or Unix seconds or milliseconds.`,
-  );
+  throw new InvalidArgumentError(`Expected ${POINT_IN_TIME_HELP}, or Unix seconds or milliseconds.`);
 }
 
 /** Returns the timestamp of a point in time; an age counts back from `nowTs`. */

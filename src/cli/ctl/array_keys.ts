@@ -4,12 +4,7 @@
  */
 import { InvalidArgumentError } from "commander";
 import { compareBytes, EMPTY_BYTES, utf8, utf8Decode } from "../../base/index.js";
-import {
-  arrayPrefixRange,
-  encodeArrayKey,
-  type KeyPart,
-  parseArrayKey,
-} from "../../format/codec/index.js";
+import { arrayPrefixRange, encodeArrayKey, type KeyPart, parseArrayKey } from "../../format/codec/index.js";
 import { bytesText } from "./output.js";
 
 export const ARRAY_HELP = `keys are arrays such as '["user",10,7n,true,0x00ff]' (default: if only those exist)`;

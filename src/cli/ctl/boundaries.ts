@@ -11,12 +11,7 @@ import {
   parseArrayKey,
 } from "../../format/codec/index.js";
 import type { PdClient } from "../../pd_client/index.js";
-import {
-  ClusterKinds,
-  checkTransactional,
-  mustPd,
-  storeMode,
-} from "../../tools/import_export/index.js";
+import { ClusterKinds, checkTransactional, mustPd, storeMode } from "../../tools/import_export/index.js";
 import { spelledKeyOf } from "./arguments.js";
 import type { CtlContext } from "./context.js";
 
@@ -47,8 +42,7 @@ async function kindsOf(context: CtlContext): Promise<ClusterKinds | undefined> {
   try {
     return await ClusterKinds.of({ ...(await context.rawOptions()), cf: "" });
   } catch (error) {
-    if (!(error instanceof TikvError && error.code === "RUTILE:Client:StoreUnavailable"))
-      throw error;
+    if (!(error instanceof TikvError && error.code === "RUTILE:Client:StoreUnavailable")) throw error;
     context.note("no store tells its key mode, so this assumes API V1; see --api-version");
     return undefined;
   }
@@ -63,9 +57,7 @@ async function isTxnInV1(
 ): Promise<boolean> {
   if (kinds?.showsVersions === true) {
     if (txn !== false) return true;
-    throw new ToolError(
-      "the cluster holds transactional keys, so a raw key cannot be a boundary; leave --no-txn out",
-    );
+    throw new ToolError("the cluster holds transactional keys, so a raw key cannot be a boundary; leave --no-txn out");
   }
   if (txn !== undefined) return txn;
   if ((await splitKind(pd)) === "raw" || (await kinds?.seemsToHaveRaw({}))) return false;
@@ -86,8 +78,7 @@ export async function boundariesAt(
   const kinds = await kindsOf(context);
   let prefix = EMPTY_BYTES;
   if (kinds?.mode === "V2") {
-    const isTxn =
-      flags.txn ?? (!(await kinds.seemsToHaveRaw({})) || (await kinds.isTransactional()));
+    const isTxn = flags.txn ?? (!(await kinds.seemsToHaveRaw({})) || (await kinds.isTransactional()));
     prefix = await prefixOf(context, pd, isTxn ? "txn" : "raw");
   } else if (kinds?.mode === "V1TTL") {
     if (flags.txn === true) checkTransactional(kinds.mode, "leave --txn out");
@@ -104,11 +95,7 @@ export async function boundariesAt(
  * Returns a transactional key as requests carry it. Text and hex name all of its bytes; an array cannot,
  * so it gets the prefix of its keyspace here.
  */
-export async function wireKeyNamed(
-  context: CtlContext,
-  pd: PdClient,
-  text: string,
-): Promise<Uint8Array> {
+export async function wireKeyNamed(context: CtlContext, pd: PdClient, text: string): Promise<Uint8Array> {
   const key = spelledKeyOf(text);
   if (parseArrayKey(text) === undefined) return key;
   const isV2 = (await storeMode(await context.clientOptions())) === "V2";

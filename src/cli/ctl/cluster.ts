@@ -1,12 +1,6 @@
 /** `rutile ctl` stores, regions, region, tso: questions to PD. */
 import { type Command, InvalidArgumentError } from "commander";
-import {
-  EMPTY_BYTES,
-  errorMessage,
-  LOGICAL_BITS,
-  rethrowAssertion,
-  ToolError,
-} from "../../base/index.js";
+import { EMPTY_BYTES, errorMessage, LOGICAL_BITS, rethrowAssertion, ToolError } from "../../base/index.js";
 import { printWireKey, wireKeyOf } from "../../format/codec/index.js";
 import { hasMajority } from "../../format/region/index.js";
 import type { LocatedRegion, PdClient } from "../../pd_client/index.js";
@@ -77,10 +71,7 @@ export async function allRegions(pd: PdClient, limit: number): Promise<LocatedRe
  * Returns the states of stores by id, from PD's HTTP API; empty without it. The states that gRPC
  * reports do not show silent stores.
  */
-async function storeStates(
-  context: CtlContext,
-  pd: PdClient,
-): Promise<ReadonlyMap<string, string>> {
+async function storeStates(context: CtlContext, pd: PdClient): Promise<ReadonlyMap<string, string>> {
   try {
     const answer = await askPd(pd, "GET", "stores?state=0&state=1&state=2");
     const { stores } = answer as { readonly stores: readonly StoreAnswer[] };
@@ -134,9 +125,7 @@ export function addClusterCommands(ctl: Command, context: CtlContext): void {
         }
         const path = `regions/check/${encodeURIComponent(options.check)}`;
         const found = (await askPd(pd, "GET", path)) as { readonly regions: { id: number }[] };
-        const regions = within(found.regions).map(async ({ id }) =>
-          mustPd(await pd.locateRegionById(id)),
-        );
+        const regions = within(found.regions).map(async ({ id }) => mustPd(await pd.locateRegionById(id)));
         const known = (await Promise.all(regions)).filter((region) => region !== undefined);
         return regionRows(context, known, live);
       }),
@@ -153,12 +142,9 @@ export function addClusterCommands(ctl: Command, context: CtlContext): void {
       const text = id === undefined ? context.takeKey() : undefined;
       return context.withPd(async (pd) => {
         const key = text === undefined ? undefined : spelledKeyOf(text);
-        if ((id === undefined) === (key === undefined))
-          throw new InvalidArgumentError("give an id or --key");
+        if ((id === undefined) === (key === undefined)) throw new InvalidArgumentError("give an id or --key");
         const reply =
-          id === undefined
-            ? await regionOfKey(context, pd, key ?? EMPTY_BYTES, flags)
-            : await pd.locateRegionById(id);
+          id === undefined ? await regionOfKey(context, pd, key ?? EMPTY_BYTES, flags) : await pd.locateRegionById(id);
         const region = mustPd(reply);
         if (region === undefined) throw new ToolError("PD knows no such region");
         return regionRows(context, [region], await noteOutage(context, pd));

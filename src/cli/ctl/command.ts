@@ -65,12 +65,7 @@ const COMMANDS_BY_TASK = {
     addDrainCommands,
     addConfigCommands,
   ],
-  "Balance Regions and free space:": [
-    addOperatorCommands,
-    addSchedulerCommands,
-    addGcCommands,
-    addCompactCommand,
-  ],
+  "Balance Regions and free space:": [addOperatorCommands, addSchedulerCommands, addGcCommands, addCompactCommand],
   "Inspect transactions and replicas:": [addTxnCommands, addRaftCommand, addReplicaCommands],
   "Recover from a loss:": [addRecoverCommand, addUnsafeCommands],
 };
@@ -88,13 +83,8 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
     .command("ctl")
     .description(CTL_DESCRIPTION)
     .addOption(
-      new Option(
-        "--pd, --pd-endpoints <list>",
-        "placement drivers, separated by commas; the port is 2379 unless given",
-      )
-        .argParser((text, before: readonly string[]) =>
-          endpointsOf(text, before === PD_DEFAULT ? [] : before),
-        )
+      new Option("--pd, --pd-endpoints <list>", "placement drivers, separated by commas; the port is 2379 unless given")
+        .argParser((text, before: readonly string[]) => endpointsOf(text, before === PD_DEFAULT ? [] : before))
         .default(PD_DEFAULT, PD_DEFAULT.join()),
     )
     .option("--data-dir <dir>", "in place of --pd: a directory, whether it is open or not")
@@ -116,10 +106,7 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
     .option("--keyspace <name>", "API V2: the keyspace", "DEFAULT")
     .option("--cf <name>", "column family", "")
     .option("--timeout <seconds>", "timeout of one request", secondsOf, 10)
-    .option(
-      "--certs <dir>",
-      "a directory written by rutile cert, instead of the next three flags; turns TLS on",
-    )
+    .option("--certs <dir>", "a directory written by rutile cert, instead of the next three flags; turns TLS on")
     .option("--cacert <file>", "CA certificates of the cluster (PEM); turns TLS on")
     .option("--cert <file>", "this client's certificate (PEM)")
     .option("--key <file>", "the private key of --cert (PEM); before the command", keepAll)

@@ -1,12 +1,6 @@
 /** `rutile ctl compact`: makes stores rewrite their files, which frees the space of deleted data. */
 import type { Command } from "commander";
-import {
-  EMPTY_BYTES,
-  errorMessage,
-  type KeyRange,
-  rethrowAssertion,
-  ToolError,
-} from "../../base/index.js";
+import { EMPTY_BYTES, errorMessage, type KeyRange, rethrowAssertion, ToolError } from "../../base/index.js";
 import { dataRange } from "../../format/codec/index.js";
 import { debugpb, methodInfo } from "../../format/pb/index.js";
 import type { PdClient } from "../../pd_client/index.js";
@@ -38,11 +32,7 @@ async function allStoreIds(pd: PdClient): Promise<number[]> {
   return answer.stores.map(({ store }) => store.id).sort((a, b) => a - b);
 }
 
-async function scopeOf(
-  pd: PdClient,
-  storeId: number | undefined,
-  regionId: number | undefined,
-): Promise<Scope> {
+async function scopeOf(pd: PdClient, storeId: number | undefined, regionId: number | undefined): Promise<Scope> {
   if (regionId === undefined) {
     const storeIds = storeId === undefined ? await allStoreIds(pd) : [storeId];
     return {
@@ -53,8 +43,7 @@ async function scopeOf(
   }
   const { endKey, peers, startKey } = await mustLocate(pd, regionId);
   const storeIds = peers.map((peer) => peer.storeId).filter((id) => id === (storeId ?? id));
-  if (storeIds.length === 0)
-    throw new ToolError(`region ${regionId} has no peer on store ${storeId}`);
+  if (storeIds.length === 0) throw new ToolError(`region ${regionId} has no peer on store ${storeId}`);
   return { storeIds, cfs: DATA_CFS, range: dataRange(startKey, endKey) };
 }
 
@@ -107,12 +96,10 @@ export function addCompactCommand(ctl: Command, context: CtlContext): void {
         const { cf } = context.options;
         const cfs = cf === "" ? scope.cfs : [cf];
         await advanceSafePoint(pd, context);
-        for (const id of scope.storeIds)
-          rows.push(await compactStore(debug, id, { ...scope, cfs }));
+        for (const id of scope.storeIds) rows.push(await compactStore(debug, id, { ...scope, cfs }));
         return rows;
       });
       const failed = rows.filter(({ problem }) => problem !== undefined).map(({ store }) => store);
-      if (failed.length > 0)
-        context.fail(new ToolError(`not compacted: store ${failed.join(", ")}`));
+      if (failed.length > 0) context.fail(new ToolError(`not compacted: store ${failed.join(", ")}`));
     });
 }

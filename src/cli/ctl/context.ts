@@ -4,13 +4,7 @@
  */
 
 import { type Command, CommanderError, InvalidArgumentError } from "commander";
-import {
-  errorMessage,
-  TikvError,
-  ToolError,
-  utf8Decode,
-  withoutSecrets,
-} from "../../base/index.js";
+import { errorMessage, TikvError, ToolError, utf8Decode, withoutSecrets } from "../../base/index.js";
 import type { ApiVersionOption, Client } from "../../client/index.js";
 import type { TxnAdmin } from "../../client/internal.js";
 import { printWireKey } from "../../format/codec/index.js";
@@ -212,8 +206,7 @@ export class CtlContext {
     // The flags are for the times when a server has the directory.
     if ((await this.endpoints()).some(isPortless)) return undefined;
     const given = { files: { ca, cert, key }, names: TLS_FLAGS };
-    const { files, names } =
-      certs === undefined ? given : (await import("./flags/certs.js")).withFolder(certs, given);
+    const { files, names } = certs === undefined ? given : (await import("./flags/certs.js")).withFolder(certs, given);
     return { certificates: new Certificates(files, names), serverName: "" };
   }
 
@@ -365,8 +358,7 @@ export class CtlContext {
   async guard(work: () => Promise<void>): Promise<void> {
     try {
       await work();
-      if (this.hasShortened)
-        this.note("long values are shortened; --full or --json prints them whole");
+      if (this.hasShortened) this.note("long values are shortened; --full or --json prints them whole");
       this.hasShortened = false;
     } catch (error) {
       this.fail(error);

@@ -2,13 +2,7 @@
 import { type Client, status } from "@grpc/grpc-js";
 import { ToolError } from "../../base/index.js";
 import { deserializer, type MethodInfo, serializer } from "../../format/pb/index.js";
-import {
-  callUnary,
-  deadlineAfter,
-  type LocatedRegion,
-  openChannel,
-  type PdClient,
-} from "../../pd_client/index.js";
+import { callUnary, deadlineAfter, type LocatedRegion, openChannel, type PdClient } from "../../pd_client/index.js";
 import { mustPd } from "../../tools/import_export/index.js";
 import type { CtlContext } from "./context.js";
 import type { Row } from "./output.js";
@@ -52,11 +46,7 @@ export class DebugClient {
   }
 
   /** Returns all answers of a stream. */
-  async collect<Q, R>(
-    store: StoreName,
-    method: MethodInfo<Q, unknown, never, R>,
-    request: Q,
-  ): Promise<R[]> {
+  async collect<Q, R>(store: StoreName, method: MethodInfo<Q, unknown, never, R>, request: Q): Promise<R[]> {
     const channel = await this.channel(store);
     const [encode, decode] = [serializer(method.request), deserializer(method.response)];
     return channel
@@ -71,8 +61,7 @@ export class DebugClient {
   private async channel(store: StoreName): Promise<Client> {
     const known = this.channels.get(store);
     if (known !== undefined) return known;
-    const address =
-      typeof store === "string" ? store : mustPd(await this.pd.getStore(store))?.address;
+    const address = typeof store === "string" ? store : mustPd(await this.pd.getStore(store))?.address;
     if (!address) throw new ToolError(`PD knows no address of store ${store}`);
     const channel = this.channels.get(store) ?? openChannel(address, this.pd.tls);
     this.channels.set(store, channel);

@@ -46,10 +46,9 @@ async function regionsAt(pd: PdClient, path: string): Promise<readonly RegionSta
 
 /** Returns whether the voters on other stores that keep up are a majority. */
 export function survives(region: RegionStatus, without: ReadonlySet<number>): boolean {
-  const lagging = [
-    ...(region.pending_peers ?? []),
-    ...(region.down_peers ?? []).map(({ peer }) => peer),
-  ].map(({ store_id }) => store_id);
+  const lagging = [...(region.pending_peers ?? []), ...(region.down_peers ?? []).map(({ peer }) => peer)].map(
+    ({ store_id }) => store_id,
+  );
   const peers = (region.peers ?? []).map(({ id, role = PEER_ROLE.voter, store_id }) => {
     return { id, role, storeId: store_id };
   });
@@ -119,11 +118,7 @@ async function drain(context: CtlContext, pd: PdClient, id: number, waitMs: numb
     shown = found;
     return found === undefined;
   };
-  const obstacle = await poll(
-    { pauseMs: POLL_MS, limitMs: waitMs },
-    () => state.obstacle(),
-    isOver,
-  );
+  const obstacle = await poll({ pauseMs: POLL_MS, limitMs: waitMs }, () => state.obstacle(), isOver);
   if (obstacle === undefined) return;
   const undo = `it stays without new leaders until: rutile ctl undrain ${id}`;
   throw new ToolError(`store ${id} cannot stop yet: ${obstacle}; ${undo}`);

@@ -22,15 +22,12 @@ async function healthRows(pd: PdClient): Promise<Row[]> {
 
 /** Adds the commands to `ctl`. */
 export function addMemberCommands(ctl: Command, context: CtlContext): void {
-  const send = (method: Method, path: string): Promise<void> =>
-    sendToPd(context, method, async () => ({ path }));
+  const send = (method: Method, path: string): Promise<void> => sendToPd(context, method, async () => ({ path }));
   ctl
     .command("members")
     .description("placement drivers, with their client URLs")
     .action(() => context.withPd(memberRows));
-  const member = ctl
-    .command("member")
-    .description("health and leader of several placement drivers");
+  const member = ctl.command("member").description("health and leader of several placement drivers");
   member
     .command("health")
     .description("which members answer the leader")

@@ -88,14 +88,8 @@ export function addOperatorCommands(ctl: Command, context: CtlContext): void {
       const found = (await askPd(pd, "GET", `${path}?object=true`)) as OperatorJson[];
       return found.map(operatorRow);
     });
-  operator
-    .command("list", { isDefault: true })
-    .description("operators under way")
-    .action(list("operators"));
-  operator
-    .command("history")
-    .description("finished operators and their outcomes")
-    .action(list("operators/records"));
+  operator.command("list", { isDefault: true }).description("operators under way").action(list("operators"));
+  operator.command("history").description("finished operators and their outcomes").action(list("operators/records"));
   operator
     .command("why")
     .description("why Regions that need an operator get none")
@@ -121,8 +115,7 @@ export function addOperatorCommands(ctl: Command, context: CtlContext): void {
         return shown.steps.map((step, at) => ({
           step: at + 1,
           what: step,
-          state:
-            at < shown.current_step ? "done" : at === shown.current_step ? shown.status : undefined,
+          state: at < shown.current_step ? "done" : at === shown.current_step ? shown.status : undefined,
         }));
       }),
     );
@@ -141,9 +134,7 @@ export function addOperatorCommands(ctl: Command, context: CtlContext): void {
       sendToPd(context, "POST", async (pd) => {
         const make = Object.hasOwn(ADD, name) ? ADD[name] : undefined;
         if (make === undefined) throw new InvalidArgumentError(`no operator ${name}`);
-        const own = await make(args, name, region, (keys) =>
-          boundariesAt(context, pd, keys, flags),
-        );
+        const own = await make(args, name, region, (keys) => boundariesAt(context, pd, keys, flags));
         const body = { name, region_id: region, ...own };
         return { path: "operators", body };
       }),
@@ -152,7 +143,5 @@ export function addOperatorCommands(ctl: Command, context: CtlContext): void {
     .command("cancel")
     .description("cancels the operator of a Region")
     .argument("<region>", "region id", idOf)
-    .action((region: number) =>
-      sendToPd(context, "DELETE", async () => ({ path: `operators/${region}` })),
-    );
+    .action((region: number) => sendToPd(context, "DELETE", async () => ({ path: `operators/${region}` })));
 }

@@ -33,10 +33,7 @@ function keyText(hex: string, ifEmpty: string): string {
  * Notes disks in trouble, and which keys cannot be read because Regions lack a majority. Returns the ids of
  * the stores that run; undefined if no Region lacks one, or if the dashboard does not answer this client.
  */
-export async function noteOutage(
-  context: CtlContext,
-  pd: PdClient,
-): Promise<ReadonlySet<number> | undefined> {
+export async function noteOutage(context: CtlContext, pd: PdClient): Promise<ReadonlySet<number> | undefined> {
   const asking = askPd(pd, "GET", "/dashboard/api/overview") as Promise<Overview>;
   const overview = await asking.catch(rethrowAssertion);
   for (const { disk, id } of overview?.stores ?? [])
@@ -45,8 +42,7 @@ export async function noteOutage(
   if (overview === undefined || !unavailable?.withoutMajority) return undefined;
   const { ranges, rangesTotal, stores, withoutMajority } = unavailable;
   const named = ranges.map(
-    ({ end, start }) =>
-      `from ${keyText(start, "the first key")} to ${keyText(end, "the last key")}`,
+    ({ end, start }) => `from ${keyText(start, "the first key")} to ${keyText(end, "the last key")}`,
   );
   if (rangesTotal > ranges.length) named.push(`and in ${rangesTotal - ranges.length} more ranges`);
   const regions = withoutMajority === 1 ? "1 Region has" : `${withoutMajority} Regions have`;

@@ -25,8 +25,7 @@ export const PROCESS_IO: CtlIo = {
   out: (text) => void process.stdout.write(`${text}\n`),
   bytes: (bytes) => void process.stdout.write(bytes),
   drained: () => new Promise((resolve) => process.stdout.write("", () => resolve())),
-  deliver: (text) =>
-    new Promise((resolve) => process.stdout.write(`${text}\n`, (error) => resolve(!error))),
+  deliver: (text) => new Promise((resolve) => process.stdout.write(`${text}\n`, (error) => resolve(!error))),
   isTerminal: () => process.stdout.isTTY === true,
   input: () => readWhole(process.stdin),
   error: (text) => void process.stderr.write(`${text}\n`),

@@ -9,11 +9,7 @@ import type { CtlContext } from "./context.js";
 const SKEW_NOTED_MS = 60_000;
 
 /** An age counts back from PD's present. */
-export async function timestampIn(
-  context: CtlContext,
-  pd: PdClient,
-  time: PointInTime,
-): Promise<bigint> {
+export async function timestampIn(context: CtlContext, pd: PdClient, time: PointInTime): Promise<bigint> {
   if (time.kind === "timestamp") return time.ts;
   const nowTs = mustPd(await pd.getTimestamps(1));
   if (Math.abs(Number(tsPhysical(nowTs)) - Date.now()) > SKEW_NOTED_MS) {
@@ -24,14 +20,9 @@ export async function timestampIn(
 }
 
 /** As timestampIn, for a point in time whose keys are read. Throws ToolError if it is older than the store. */
-export async function readableIn(
-  context: CtlContext,
-  pd: PdClient,
-  time: PointInTime,
-): Promise<bigint> {
+export async function readableIn(context: CtlContext, pd: PdClient, time: PointInTime): Promise<bigint> {
   const at = await timestampIn(context, pd, time);
-  const fix =
-    "a backup has earlier points in time: rutile ctl restore --at, or rutile ctl undo --from";
+  const fix = "a backup has earlier points in time: rutile ctl restore --at, or rutile ctl undo --from";
   await checkInHistory(pd, at, fix);
   return at;
 }

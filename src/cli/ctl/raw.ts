@@ -1,14 +1,7 @@
 /** `rutile ctl` get, put, delete, scan: raw keys and values, or with --txn transactional ones. */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { EMPTY_BYTES, rethrowAssertion, TikvError, ToolError } from "../../base/index.js";
-import type {
-  KeyRange,
-  KvPair,
-  RawClient,
-  RawClientConfig,
-  Snapshot,
-  Transaction,
-} from "../../client/index.js";
+import type { KeyRange, KvPair, RawClient, RawClientConfig, Snapshot, Transaction } from "../../client/index.js";
 import { quoteKey } from "../../format/codec/index.js";
 import {
   ClusterKinds,
@@ -28,14 +21,7 @@ import {
   parsePointInTime,
   rangeOfKey,
 } from "./arguments.js";
-import {
-  ARRAY_HELP,
-  type ArrayFlags,
-  type Bounds,
-  isSpelledAsArray,
-  keyNamed,
-  rangeNamed,
-} from "./array_keys.js";
+import { ARRAY_HELP, type ArrayFlags, type Bounds, isSpelledAsArray, keyNamed, rangeNamed } from "./array_keys.js";
 import type { CtlContext } from "./context.js";
 import { bytesText, decodedText, linesText, type Row, shownKey, wholeText } from "./output.js";
 import { readableIn } from "./point_in_time.js";
@@ -101,19 +87,14 @@ async function transactional<T>(site: Site, work: () => Promise<T>): Promise<T> 
   try {
     return await work();
   } catch (error) {
-    const isMismatch =
-      error instanceof TikvError && error.code === "KV:Storage:ApiVersionNotMatched";
+    const isMismatch = error instanceof TikvError && error.code === "KV:Storage:ApiVersionNotMatched";
     if (isMismatch) checkTransactional((await site.kinds()).mode, "leave --txn out");
     throw error;
   }
 }
 
 /** Returns whether `range` has keys of the kind that the command does not take. */
-async function hasOtherKind(
-  { kinds }: Site,
-  { txn }: SideFlags,
-  range: KeyRange<Uint8Array>,
-): Promise<boolean> {
+async function hasOtherKind({ kinds }: Site, { txn }: SideFlags, range: KeyRange<Uint8Array>): Promise<boolean> {
   if (txn === false) return false;
   return txn ? (await kinds()).seemsToHaveRaw(range) : (await kinds()).hasTransactional(range);
 }
@@ -140,11 +121,7 @@ async function readsTransactional(site: Site, { txn }: SideFlags): Promise<boole
 }
 
 /** Runs `work` with the cluster of a command that reads. */
-function reading(
-  context: CtlContext,
-  flags: ReadFlags,
-  work: (site: Site) => Promise<void>,
-): Promise<void> {
+function reading(context: CtlContext, flags: ReadFlags, work: (site: Site) => Promise<void>): Promise<void> {
   return context.guard(async () => {
     if (flags.txn !== true && flags.at !== undefined) {
       throw new InvalidArgumentError("--at needs --txn: raw keys have no versions");
@@ -154,11 +131,7 @@ function reading(
 }
 
 /** Runs `work` with a reader of raw or of transactional keys. */
-function read<T>(
-  site: Site,
-  { txn }: SideFlags,
-  work: (from: RawClient | Snapshot) => Promise<T>,
-): Promise<T> {
+function read<T>(site: Site, { txn }: SideFlags, work: (from: RawClient | Snapshot) => Promise<T>): Promise<T> {
   if (txn !== true) return withRawClient(site.config, work);
   return transactional(site, () =>
     withTxnClient(site.config, async (client) => work(await snapshotAt(client, site.at))),
@@ -225,8 +198,7 @@ function get(context: CtlContext, given: Uint8Array, flags: GetFlags): Promise<v
     const key = await keyIn(site, given, flags);
     let value = await read(site, flags, (client) => client.get(key));
     // A server is spared the question: scripts on raw keys ask it often.
-    const mayHide =
-      value !== undefined && flags.txn === undefined && context.dataPath() !== undefined;
+    const mayHide = value !== undefined && flags.txn === undefined && context.dataPath() !== undefined;
     if (mayHide && (await hasOtherKind(site, flags, rangeOfKey(key)))) {
       context.note(`this is a raw key; ${otherKeyText(flags)}`);
     }
@@ -267,8 +239,7 @@ function scan(context: CtlContext, given: Bounds, flags: ScanFlags): Promise<voi
     const isTxn = hasStrays ? await hasOtherKind(site, flags, range) : prefersTxn;
     const chosen = isTxn ? { ...flags, txn: true } : flags;
     await read(site, chosen, (client) => printScan(context, site, client, range, chosen));
-    if (isTxn && hasStrays)
-      context.note("the range also has a few raw keys, which a scan with --no-txn shows");
+    if (isTxn && hasStrays) context.note("the range also has a few raw keys, which a scan with --no-txn shows");
   });
 }
 
@@ -331,10 +302,7 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .option("--ttl <seconds>", "time to live; a raw key needs stores with TTLs", countFrom(0), 0)
     .option("--raw", "reads the value from standard input, byte for byte")
     .addOption(
-      new Option(
-        "--view <view>",
-        "values: store JSON as the view values does; bytes: as it is",
-      ).choices(VIEWS),
+      new Option("--view <view>", "values: store JSON as the view values does; bytes: as it is").choices(VIEWS),
     )
     .option("--txn", TXN_HELP)
     .option("--no-txn", NO_TXN_HELP)
@@ -342,9 +310,7 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .addHelpText("after", PUT_HELP)
     .action(async (key: Uint8Array, given: Uint8Array | undefined, flags: PutFlags) => {
       if ((given === undefined) !== (flags.raw === true)) {
-        return context.fail(
-          new InvalidArgumentError("give a value, or --raw and the value as input"),
-        );
+        return context.fail(new InvalidArgumentError("give a value, or --raw and the value as input"));
       }
       let value: Uint8Array | undefined;
       return write(context, flags, key, async (to, named) => {
@@ -362,21 +328,14 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .option("--txn", TXN_HELP)
     .option("--no-txn", NO_TXN_HELP)
     .option("--array", ARRAY_HELP)
-    .action((key: Uint8Array, flags: SideFlags) =>
-      write(context, flags, key, (from, named) => from.delete(named)),
-    );
+    .action((key: Uint8Array, flags: SideFlags) => write(context, flags, key, (from, named) => from.delete(named)));
   ctl
     .command("scan")
     .description("prints the pairs of [start, end)")
     .argument("[start]", "first key; none: from the beginning", bytesOf)
     .argument("[end]", "end, exclusive; none: to the end", bytesOf)
     .option("--prefix <key>", "only keys with this prefix", bytesOf)
-    .option(
-      "--limit <count>",
-      "maximum number of pairs; a note says when there are more",
-      countFrom(0),
-      100,
-    )
+    .option("--limit <count>", "maximum number of pairs; a note says when there are more", countFrom(0), 100)
     .option("--reverse", "in reverse key order")
     .option("--keys-only", "without values")
     .option("--txn", "transactional keys")

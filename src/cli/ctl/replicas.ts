@@ -33,10 +33,7 @@ interface Replica {
   readonly properties: ReadonlyMap<string, string>;
 }
 
-function replicasOf(
-  debug: DebugClient,
-  { id: regionId, peers }: LocatedRegion,
-): Promise<Replica[]> {
+function replicasOf(debug: DebugClient, { id: regionId, peers }: LocatedRegion): Promise<Replica[]> {
   const ask = async (storeId: number): Promise<[string, string][]> => {
     try {
       const { props } = await debug.ask(storeId, PROPERTIES, { regionId }, NO_TIMEOUT);
@@ -46,18 +43,13 @@ function replicasOf(
       return [["problem", errorMessage(error)]];
     }
   };
-  return Promise.all(
-    peers.map(async ({ storeId }) => ({ storeId, properties: new Map(await ask(storeId)) })),
-  );
+  return Promise.all(peers.map(async ({ storeId }) => ({ storeId, properties: new Map(await ask(storeId)) })));
 }
 
 function propertyRows(replicas: readonly Replica[]): Row[] {
   const names = new Set(replicas.flatMap(({ properties }) => [...properties.keys()]));
   return [...names].map((name) => {
-    const values = replicas.map(({ properties, storeId }) => [
-      `store_${storeId}`,
-      properties.get(name),
-    ]);
+    const values = replicas.map(({ properties, storeId }) => [`store_${storeId}`, properties.get(name)]);
     return { name, ...Object.fromEntries(values) };
   });
 }
@@ -66,8 +58,7 @@ function verdictOf(
   replicas: readonly Replica[],
   [sum, ...conditions]: Reading,
 ): { result: string; detail: string | undefined } {
-  const all = (name: string): (string | undefined)[] =>
-    replicas.map(({ properties }) => properties.get(name));
+  const all = (name: string): (string | undefined)[] => replicas.map(({ properties }) => properties.get(name));
   const agree = (name: string): boolean => new Set(all(name)).size === 1;
   const shown = (name: string): string =>
     `${name}: ${replicas.map(({ properties, storeId }) => `${properties.get(name)} on store ${storeId}`).join(", ")}`;
@@ -85,8 +76,7 @@ async function checkRow(debug: DebugClient, region: LocatedRegion, tries: number
   let firstIndex: number | undefined;
   for (let left = tries - 1; ; left--) {
     const replicas = await replicasOf(debug, region);
-    const indexes = (name: string): number[] =>
-      replicas.map(({ properties }) => Number(properties.get(name)));
+    const indexes = (name: string): number[] => replicas.map(({ properties }) => Number(properties.get(name)));
     // A sum of an earlier check says nothing about today's data.
     firstIndex ??= Math.max(0, ...indexes("region.applied_index").filter(Number.isFinite));
     const isMarked = Math.min(...indexes("check.index")) > firstIndex;
@@ -96,9 +86,7 @@ async function checkRow(debug: DebugClient, region: LocatedRegion, tries: number
       return { region: region.id, replicas: region.peers.length, ...verdict };
     // Only the leader takes it, and that may have changed.
     await Promise.all(
-      region.peers.map(({ storeId }) =>
-        debug.ask(storeId, CHECK, { regionId: region.id }).catch(rethrowAssertion),
-      ),
+      region.peers.map(({ storeId }) => debug.ask(storeId, CHECK, { regionId: region.id }).catch(rethrowAssertion)),
     );
     await sleep(RETRY_MS * (tries - left));
   }
@@ -111,9 +99,7 @@ export function addReplicaCommands(ctl: Command, context: CtlContext): void {
     .description("rows, versions and bytes of a Region on each of its stores")
     .argument("<region>", "region id", idOf)
     .action((id: number) =>
-      withDebug(context, async (debug, pd) =>
-        propertyRows(await replicasOf(debug, await mustLocate(pd, id))),
-      ),
+      withDebug(context, async (debug, pd) => propertyRows(await replicasOf(debug, await mustLocate(pd, id)))),
     );
   ctl
     .command("consistency-check")
@@ -123,15 +109,11 @@ export function addReplicaCommands(ctl: Command, context: CtlContext): void {
     .addHelpText("after", CHECK_HELP)
     .action((id: number | undefined, { tries }: { tries: number }) =>
       withDebug(context, async (debug, pd) => {
-        const regions =
-          id === undefined
-            ? await allRegions(pd, Number.POSITIVE_INFINITY)
-            : [await mustLocate(pd, id)];
+        const regions = id === undefined ? await allRegions(pd, Number.POSITIVE_INFINITY) : [await mustLocate(pd, id)];
         const rows: Row[] = [];
         for (const region of regions) rows.push(await checkRow(debug, region, tries));
         const open = rows.filter(({ result }) => result !== "equal").length;
-        if (open > 0)
-          context.fail(new ToolError(`${open} of ${rows.length} regions differ or are undecided`));
+        if (open > 0) context.fail(new ToolError(`${open} of ${rows.length} regions differ or are undecided`));
         return rows;
       }),
     );

@@ -51,18 +51,14 @@ async function list(context: CtlContext, pd: PdClient): Promise<void> {
       return `${name} is paused ${until(resume_at)}; to end that: rutile ctl scheduler resume ${name}`;
     }),
     ...temporary.map(({ ends_at, key, value }) => `${key} is ${value} ${until(ends_at)}`),
-    ...(temporary.length > 0
-      ? ["to end the temporary values: rutile ctl config end-temporary"]
-      : []),
+    ...(temporary.length > 0 ? ["to end the temporary values: rutile ctl config end-temporary"] : []),
   ];
   if (lines.length > 0) context.printBelow(lines.join("\n"));
 }
 
 /** Adds `scheduler` to `ctl`. */
 export function addSchedulerCommands(ctl: Command, context: CtlContext): void {
-  const scheduler = ctl
-    .command("scheduler")
-    .description("manages the schedulers that balance the cluster");
+  const scheduler = ctl.command("scheduler").description("manages the schedulers that balance the cluster");
   const pause = (name: string, delay: number): Promise<void> =>
     sendToPd(context, "POST", async () => ({
       path: `schedulers/${encodeURIComponent(name)}`,

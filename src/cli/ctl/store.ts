@@ -38,9 +38,7 @@ function fieldRows({ status, store }: StoreAnswer): Row[] {
 
 /** Adds `store` to `ctl`. */
 export function addStoreCommands(ctl: Command, context: CtlContext): void {
-  const store = ctl
-    .command("store")
-    .description("stores: load and scores, removing and restoring them");
+  const store = ctl.command("store").description("stores: load and scores, removing and restoring them");
   store
     .command("show", { isDefault: true })
     .description("all that PD knows about a store, or the load of each store")
@@ -72,9 +70,7 @@ export function addStoreCommands(ctl: Command, context: CtlContext): void {
     .command("up")
     .description("cancels a delete that is under way")
     .argument("<id>", "store id", idOf)
-    .action((id: number) =>
-      sendToPd(context, "POST", async () => ({ path: `store/${id}/state?state=Up` })),
-    );
+    .action((id: number) => sendToPd(context, "POST", async () => ({ path: `store/${id}/state?state=Up` })));
   store
     .command("label")
     .description('sets labels; an empty value removes one: "zone="')

@@ -1,14 +1,7 @@
 /** `rutile ctl` mvcc, locks, resolve-locks, txn: transactions and their locks. */
 
 import type { Command } from "commander";
-import {
-  EMPTY_BYTES,
-  errorMessage,
-  fromHex,
-  LOGICAL_BITS,
-  rethrowAssertion,
-  startsWith,
-} from "../../base/index.js";
+import { EMPTY_BYTES, errorMessage, fromHex, LOGICAL_BITS, rethrowAssertion, startsWith } from "../../base/index.js";
 import type { LockView, TxnAdmin } from "../../client/internal.js";
 import { wireKeyOf } from "../../format/codec/index.js";
 import { kvrpcpb, toBigInt } from "../../format/pb/index.js";
@@ -71,11 +64,7 @@ export function addTxnCommands(ctl: Command, context: CtlContext): void {
     .description("locks of transactions, in key order")
     .argument("[start]", "first key; none: from the beginning", bytesOf)
     .argument("[end]", "end, exclusive; none: to the end", bytesOf)
-    .option(
-      "--before <timestamp>",
-      "of transactions that began at or before it (default: now)",
-      timestampOf,
-    )
+    .option("--before <timestamp>", "of transactions that began at or before it (default: now)", timestampOf)
     .option("--limit <count>", "most locks", countFrom(1), 100)
     .option("--array", ARRAY_HELP)
     .addHelpText("after", LOCKS_HELP)
@@ -103,16 +92,12 @@ export function addTxnCommands(ctl: Command, context: CtlContext): void {
     );
   ctl
     .command("txn")
-    .description(
-      "transactions on each store: commands, lock waits, GC, max_ts, resolved_ts, contended keys",
-    )
+    .description("transactions on each store: commands, lock waits, GC, max_ts, resolved_ts, contended keys")
     .action(() =>
       context.guard(() =>
         context.usePd(async (pd) => {
           const stores = mustPd(await pd.getAllStores(false));
-          const reports = await Promise.all(
-            stores.map(({ id, statusAddress }) => reportOf(id, statusAddress, pd.tls)),
-          );
+          const reports = await Promise.all(stores.map(({ id, statusAddress }) => reportOf(id, statusAddress, pd.tls)));
           printReports(context, reports);
         }),
       ),
@@ -227,11 +212,7 @@ interface TxnPage {
 }
 
 /** Returns what a store's status page says about transactions. */
-async function reportOf(
-  store: number,
-  statusAddress: string,
-  tls: ClientTls | undefined,
-): Promise<StoreReport> {
+async function reportOf(store: number, statusAddress: string, tls: ClientTls | undefined): Promise<StoreReport> {
   const report = (page: TxnPage | undefined, problem?: string): StoreReport => ({
     contended: page?.contended_keys ?? [],
     row: {

@@ -4,14 +4,7 @@ import { EMPTY_BYTES } from "../../base/index.js";
 import type { Change, Client } from "../../client/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import { mustPd } from "../../tools/import_export/index.js";
-import {
-  bytesOf,
-  countFrom,
-  keyOf,
-  POINT_IN_TIME_HELP,
-  type PointInTime,
-  parsePointInTime,
-} from "./arguments.js";
+import { bytesOf, countFrom, keyOf, POINT_IN_TIME_HELP, type PointInTime, parsePointInTime } from "./arguments.js";
 import { type Bounds, isSpelledAsArray, keyNamed, rangeNamed } from "./array_keys.js";
 import type { CtlContext } from "./context.js";
 import { decodedText, shownKey, wholeText } from "./output.js";
@@ -46,11 +39,7 @@ export function addWatchCommand(ctl: Command, context: CtlContext): void {
     .option("--start <key>", "first key", bytesOf)
     .option("--end <key>", "end, exclusive", bytesOf)
     .option("--initial", "report the existing pairs first")
-    .option(
-      "--since <time>",
-      `the changes after ${POINT_IN_TIME_HELP} (default: now)`,
-      parsePointInTime,
-    )
+    .option("--since <time>", `the changes after ${POINT_IN_TIME_HELP} (default: now)`, parsePointInTime)
     .option("--limit <count>", "exit after this many lines", countFrom(1))
     .option("--txn", "transactional keys, as those of open() are (the default)")
     .option("--no-txn", "raw keys, which needs API V2")

@@ -15,12 +15,7 @@ import {
   savedTotals,
   totalsText,
 } from "../../tools/import_export/index.js";
-import {
-  bytesOf,
-  POINT_IN_TIME_HELP,
-  type PointInTime,
-  parsePointInTime,
-} from "../ctl/arguments.js";
+import { bytesOf, POINT_IN_TIME_HELP, type PointInTime, parsePointInTime } from "../ctl/arguments.js";
 import { ARRAY_HELP, type ArrayFlags, rangeNamed } from "../ctl/array_keys.js";
 import type { CtlContext } from "../ctl/context.js";
 import { readableIn } from "../ctl/point_in_time.js";
@@ -53,25 +48,16 @@ export function addDataCommands(ctl: Command, context: CtlContext): void {
     .description("writes pairs into a file")
     .argument("<file>", "output file; - for standard output")
     .addOption(formatOption())
-    .option(
-      "--txn",
-      "transactional keys, as of one timestamp (default: if raw ones are absent or stray)",
-    )
+    .option("--txn", "transactional keys, as of one timestamp (default: if raw ones are absent or stray)")
     .option("--no-txn", "raw keys, also if there are only transactional ones")
-    .option(
-      "--at <time>",
-      `with --txn: as of ${POINT_IN_TIME_HELP} (default: now)`,
-      parsePointInTime,
-    )
+    .option("--at <time>", `with --txn: as of ${POINT_IN_TIME_HELP} (default: now)`, parsePointInTime)
     .option("--no-ttl", "omits expiry times")
     .option("--start <key>", "first key; 0x… for hex", bytesOf)
     .option("--end <key>", "end, exclusive", bytesOf)
     .option("--prefix <key>", "only keys with this prefix", bytesOf)
     .option("--array", ARRAY_HELP)
     .addHelpText("after", EXPORT_HELP)
-    .action((path: string, flags: DataFlags) =>
-      context.guard(() => runExport(context, path, flags)),
-    );
+    .action((path: string, flags: DataFlags) => context.guard(() => runExport(context, path, flags)));
   addImportCommand(ctl, context);
   addUsageCommand(ctl, context);
 }
@@ -140,11 +126,7 @@ async function runExport(context: CtlContext, path: string, flags: DataFlags): P
   });
 }
 
-async function rangeOf(
-  context: CtlContext,
-  flags: DataFlags,
-  at: bigint | undefined,
-): Promise<KeyRange<Uint8Array>> {
+async function rangeOf(context: CtlContext, flags: DataFlags, at: bigint | undefined): Promise<KeyRange<Uint8Array>> {
   const { end, prefix, start, txn } = flags;
   const given = {
     start: start ?? EMPTY_BYTES,
@@ -166,12 +148,7 @@ async function rangeOf(
 }
 
 /** Prints the last line; beside the data where they go to standard output. */
-function report(
-  context: CtlContext,
-  { timestamp, totals }: Exported,
-  seconds: number,
-  isBeside: boolean,
-): void {
+function report(context: CtlContext, { timestamp, totals }: Exported, seconds: number, isBeside: boolean): void {
   const at = timestamp === undefined ? "" : `, timestamp ${timestamp}`;
   const text = `${totalsText(totals, seconds)}${at}`;
   const value = { ...savedTotals(totals), seconds, timestamp: timestamp?.toString() };

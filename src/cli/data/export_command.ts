@@ -38,11 +38,7 @@ export interface ExportOrder {
 }
 
 /** Without a flag, an export takes transactional keys if its range has no others, or only strays. */
-async function chooseTxn(
-  context: CtlContext,
-  kinds: ClusterKinds,
-  { range, txn }: ExportOrder,
-): Promise<boolean> {
+async function chooseTxn(context: CtlContext, kinds: ClusterKinds, { range, txn }: ExportOrder): Promise<boolean> {
   if (txn !== undefined) return txn;
   if (context.options.cf !== "" || !(await kinds.hasTransactional(range))) return false;
   if (!(await kinds.hasRaw(range))) {
@@ -71,19 +67,12 @@ async function shares(
   const version = apiVersion === "auto" ? stores : apiVersion;
   const id = version === "V2" ? (await patiently(() => pd.loadKeyspace(keyspace))).id : 0;
   const mode = keyModeOf(version, isTxn ? "txn" : "raw", id);
-  const range = mode.range(
-    start ?? prefix ?? EMPTY_BYTES,
-    end ?? (prefix ? prefixNext(prefix) : EMPTY_BYTES),
-  );
+  const range = mode.range(start ?? prefix ?? EMPTY_BYTES, end ?? (prefix ? prefixNext(prefix) : EMPTY_BYTES));
   const found = await RegionShare.of(pd, mode.toPd(range.start), mode.toPd(range.end));
   return (key) => found.before(mode.toPd(mode.toWire(key)));
 }
 
-export async function exportFromCluster(
-  context: CtlContext,
-  pd: PdClient,
-  order: ExportOrder,
-): Promise<Exported> {
+export async function exportFromCluster(context: CtlContext, pd: PdClient, order: ExportOrder): Promise<Exported> {
   const { at, format, path, progress, range, ttl } = order;
   const config = await context.patientOptions();
   const kinds = await ClusterKinds.of(config);
@@ -98,8 +87,7 @@ export async function exportFromCluster(
     saveMs: SAVE_MS,
     progress,
     onResume: (pairs) => context.note(`resumes after ${pairs} pairs`),
-    onEmptyKey: () =>
-      context.note("left out: the pair with the empty key, which no import can write"),
+    onEmptyKey: () => context.note("left out: the pair with the empty key, which no import can write"),
   };
   if (isTxn) {
     checkTransactional(kinds.mode, "leave --txn out");
@@ -115,8 +103,7 @@ export async function exportFromCluster(
     }
     return done;
   }
-  const from = (reader: Reader): Promise<Exported> =>
-    exportPairs({ ...plan, open: async () => reader });
+  const from = (reader: Reader): Promise<Exported> => exportPairs({ ...plan, open: async () => reader });
   if (ttl && kinds.mode !== "V1") return withTtlReader(config, from);
   return withRawClient(config, (client) =>
     kinds.showsVersions ? withRawOnlyReader(config, client, from) : from(rawReader(client)),

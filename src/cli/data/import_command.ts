@@ -58,20 +58,14 @@ export function addImportCommand(ctl: Command, context: CtlContext): void {
     .option("--value-column <name>", "the one with the values (default: value)")
     .option("--ttl-column <name>", "the one with the seconds to live (default: ttl)")
     .addOption(rowAsJson.conflicts("valueColumn"))
-    .option(
-      "--columns <names>",
-      "the columns of a table without a header, such as key,value",
-      namesOf,
-    )
+    .option("--columns <names>", "the columns of a table without a header, such as key,value", namesOf)
     .option("--txn", "as transactional keys (default: the kind that the file names, else raw)")
     .option("--no-txn", "as raw keys, also if the file says that they are transactional")
     .option("--no-ttl", "imports pairs without their expiry")
     .option("--array", `parse the keys as arrays, such as ["user",10,7n]`)
     .option("--dry-run", "checks the file against the cluster's limits, and writes nothing")
     .addHelpText("after", HELP)
-    .action((path: string, flags: ImportFlags) =>
-      context.guard(() => runImport(context, path, flags)),
-    );
+    .action((path: string, flags: ImportFlags) => context.guard(() => runImport(context, path, flags)));
 }
 
 function namesOf(list: string): string[] {
@@ -111,16 +105,10 @@ async function checkTarget(config: RawClientConfig, side: ImportSide): Promise<v
 }
 
 /** A dry run needs no cluster: it says what it could not find out, and assumes the defaults. */
-async function dryLimits(
-  context: CtlContext,
-  pd: PdClient,
-  side: ImportSide,
-): Promise<ImportLimits> {
+async function dryLimits(context: CtlContext, pd: PdClient, side: ImportSide): Promise<ImportLimits> {
   const config = await context.patientOptions();
   const { pdEndpoints, timeout } = context.options;
-  const limits = (await pd.clusterId()).ok
-    ? await askLimits(pd, config, timeout * 1000)
-    : undefined;
+  const limits = (await pd.clusterId()).ok ? await askLimits(pd, config, timeout * 1000) : undefined;
   const { entryBytes, keyBytes } = DEFAULT_SIZES;
   const defaults = `keys of ${formatSize(keyBytes)} and writes of ${formatSize(entryBytes)}`;
   if (limits?.mode === undefined) {
@@ -151,23 +139,13 @@ async function runImport(context: CtlContext, path: string, flags: ImportFlags):
     const config = await context.patientOptions();
     const cluster = await patiently(() => pd.clusterId());
     const { apiVersion, cf, keyspace } = config;
-    const identity = JSON.stringify([
-      `${cluster}`,
-      apiVersion,
-      keyspace,
-      cf,
-      Object.entries(flags).sort(),
-    ]);
+    const identity = JSON.stringify([`${cluster}`, apiVersion, keyspace, cf, Object.entries(flags).sort()]);
     const prepare = preparing(flags, side, await askLimits(pd, config, SIZES_WAIT_MS), note);
-    const totals = await side.writing(config, (writer) =>
-      importPairs({ ...plan, prepare, identity, writer }),
-    );
+    const totals = await side.writing(config, (writer) => importPairs({ ...plan, prepare, identity, writer }));
     if (side.lockKeys > 0) note(`${side.lockKeys} of the pairs belong to locks and are left out`);
     return totals;
   };
-  const totals = await context
-    .usePd(flags.dryRun === true ? dryRun : write)
-    .finally(() => progress.end());
+  const totals = await context.usePd(flags.dryRun === true ? dryRun : write).finally(() => progress.end());
   const { seconds } = progress;
   context.printOne(totalsText(totals, seconds), { ...savedTotals(totals), seconds });
 }

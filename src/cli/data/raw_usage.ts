@@ -2,12 +2,7 @@
 import type { RawClient, RawClientConfig } from "../../client/index.js";
 import type { UsageSource } from "../../client/internal.js";
 import { KEYSPACE_PREFIX_BYTES } from "../../format/codec/index.js";
-import {
-  type ClusterKinds,
-  type Reader,
-  withRawClient,
-  withRawOnlyReader,
-} from "../../tools/import_export/index.js";
+import { type ClusterKinds, type Reader, withRawClient, withRawOnlyReader } from "../../tools/import_export/index.js";
 
 /** In API V1, raw keys lie among the long values of transactions. This limits the search for them. */
 export interface RawSearch {

@@ -2,14 +2,7 @@
  * What the stores of a cluster refuse: long keys, large values, and what their key mode lacks. An
  * import checks each pair first, so that it can name the line, and a dry run refuses the same.
  */
-import {
-  formatSize,
-  isJsonObject,
-  LIMITS,
-  parseSize,
-  TikvError,
-  varintSize,
-} from "../../base/index.js";
+import { formatSize, isJsonObject, LIMITS, parseSize, TikvError, varintSize } from "../../base/index.js";
 import { memcomparableLength } from "../../base/kernel/index.js";
 import { firstWithin } from "../../base/timers/index.js";
 import type { ApiVersionName, RawClientConfig } from "../../client/index.js";
@@ -38,11 +31,7 @@ const ASKED_MAX = 3;
 const CONFIG_BYTES_MAX = 1 << 20;
 
 /** Returns the limits of a cluster whose PD answers. A status port gets `waitMs` to answer. */
-export async function askLimits(
-  pd: PdClient,
-  config: RawClientConfig,
-  waitMs: number,
-): Promise<ImportLimits> {
+export async function askLimits(pd: PdClient, config: RawClientConfig, waitMs: number): Promise<ImportLimits> {
   const mode = await storeMode(config).catch((error: unknown) => {
     if (error instanceof TikvError && /Unavailable$/.test(error.code)) return undefined;
     throw error;
@@ -60,9 +49,7 @@ async function askSizes(pd: PdClient, waitMs: number): Promise<Sizes | undefined
     .slice(0, ASKED_MAX);
   return firstWithin(waitMs, asked, async ({ statusAddress }, signal) => {
     const request = { signal, bytesMax: CONFIG_BYTES_MAX };
-    const config: unknown = JSON.parse(
-      (await askHttp(statusAddress, "/config", request, pd.tls)).text,
-    );
+    const config: unknown = JSON.parse((await askHttp(statusAddress, "/config", request, pd.tls)).text);
     return {
       keyBytes: sizeIn(config, "storage", "max-key-size"),
       entryBytes: sizeIn(config, "raftstore", "raft-entry-max-size"),
@@ -112,11 +99,7 @@ function storedSizes(pair: DataPair, isTxn: boolean, mode: ApiVersionName | unde
 }
 
 /** Returns why the key mode has no place for a pair. */
-function modeProblem(
-  pair: DataPair,
-  isTxn: boolean,
-  mode: ImportLimits["mode"],
-): string | undefined {
+function modeProblem(pair: DataPair, isTxn: boolean, mode: ImportLimits["mode"]): string | undefined {
   if (isTxn && mode === "V1TTL") {
     const fix = "give --no-txn to write raw keys, or use a cluster of API V2";
     return `the stores use API V1 with TTL, which has no transactional keys; ${fix}`;
@@ -128,11 +111,7 @@ function modeProblem(
   return `the pair ${quoted(pair.key)} expires, but TTL is not enabled on the stores; ${fix}`;
 }
 
-function sizeProblem(
-  pair: DataPair,
-  isTxn: boolean,
-  { mode, sizes }: ImportLimits,
-): string | undefined {
+function sizeProblem(pair: DataPair, isTxn: boolean, { mode, sizes }: ImportLimits): string | undefined {
   if (sizes === undefined) return undefined;
   const stored = storedSizes(pair, isTxn, mode);
   const sizeText = (own: number, counted: number, limit: number, key: string): string =>

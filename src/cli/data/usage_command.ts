@@ -31,12 +31,7 @@ interface UsageFlags extends ArrayFlags {
 type Group = Usage & { readonly raw?: true };
 
 /** Returns the groups of the kinds of keys that the flags name, the largest first. */
-async function groupsOf(
-  context: CtlContext,
-  admin: TxnAdmin,
-  given: Uint8Array,
-  flags: UsageFlags,
-): Promise<Group[]> {
+async function groupsOf(context: CtlContext, admin: TxnAdmin, given: Uint8Array, flags: UsageFlags): Promise<Group[]> {
   const { usageBelow } = await import("../../client/internal.js");
   const { txn } = flags;
   const config = await context.rawOptions();
@@ -47,11 +42,8 @@ async function groupsOf(
     if (kinds === undefined) return [];
     const search = { pagesLeft: hasTxn ? SEARCHED_PAGES_MAX : Number.POSITIVE_INFINITY };
     try {
-      const groups = await withRawSource(config, kinds, search, (it) =>
-        usageBelow(it, prefix, limit),
-      );
-      if (search.pagesLeft < 0)
-        notes.add("the search for raw keys has stopped early; --no-txn finds all");
+      const groups = await withRawSource(config, kinds, search, (it) => usageBelow(it, prefix, limit));
+      if (search.pagesLeft < 0) notes.add("the search for raw keys has stopped early; --no-txn finds all");
       return groups.map((group) => ({ ...group, raw: true }));
     } catch (error) {
       rethrowAssertion(error);
@@ -76,12 +68,7 @@ export function addUsageCommand(ctl: Command, context: CtlContext): void {
     .command("usage")
     .description("keys and bytes by prefix, the largest first")
     .argument("[prefix]", "only keys with this prefix", bytesOf)
-    .option(
-      "--limit <count>",
-      "maximum number of groups of each kind; further keys share one row",
-      countFrom(1),
-      100,
-    )
+    .option("--limit <count>", "maximum number of groups of each kind; further keys share one row", countFrom(1), 100)
     .option("--txn", "only transactional keys")
     .option("--no-txn", "only raw keys")
     .option("--array", ARRAY_HELP)

@@ -6,14 +6,7 @@ import { realpathSync } from "node:fs";
 import { NULL_LOGGER, TikvError } from "../../base/index.js";
 import { refuseUnfinished } from "../../node/restore/internal.js";
 import { holdsData, type Lease, leaseNode, YieldingNode } from "../../open/internal.js";
-import {
-  type Entry,
-  IpcClient,
-  KnownStore,
-  OwnerRoutes,
-  type Service,
-  visitOrOwn,
-} from "../../rpc/ipc/index.js";
+import { type Entry, IpcClient, KnownStore, OwnerRoutes, type Service, visitOrOwn } from "../../rpc/ipc/index.js";
 
 /** Settings of the config file. */
 export type ConfigKeys = Readonly<Record<string, string | number | boolean>>;

@@ -33,8 +33,7 @@ async function showPage(context: CtlContext, port: number | undefined): Promise<
   const { PAGE_PATH, servePage } = await import("./relay.js");
   const show = (url: string): void => context.printOne(url, { url });
   const [address = ""] = await context.endpoints();
-  if (isPortless(address))
-    return servePage({ find: async () => ({ address }), tls: undefined }, port ?? 0, show);
+  if (isPortless(address)) return servePage({ find: async () => ({ address }), tls: undefined }, port ?? 0, show);
   return context.usePd(async (pd) => {
     // A cluster that cannot be reached is an error now, and not later in the browser.
     const url = await leaderUrl(pd);

@@ -26,7 +26,6 @@ export const READING: ReadonlyMap<string, (command: Command) => boolean> = new M
 /** `command` lies below `ctl`, and is about to run. */
 export function onlyReads(ctl: Command, command: Command): boolean {
   const words: string[] = [];
-  for (let at: Command | null = command; at !== null && at !== ctl; at = at.parent)
-    words.unshift(at.name());
+  for (let at: Command | null = command; at !== null && at !== ctl; at = at.parent) words.unshift(at.name());
   return READING.get(words.join(" "))?.(command) === true;
 }

@@ -24,10 +24,7 @@ export interface Upstream {
 
 function refuse(response: ServerResponse, status: number, error: string): void {
   if (response.headersSent) response.destroy();
-  else
-    response
-      .writeHead(status, { "content-type": "application/json" })
-      .end(JSON.stringify({ error }));
+  else response.writeHead(status, { "content-type": "application/json" }).end(JSON.stringify({ error }));
 }
 
 async function passOn(
@@ -54,11 +51,7 @@ async function passOn(
 }
 
 /** Serves until a signal. Every user of the machine reaches the port, so its paths begin with a secret. */
-export async function servePage(
-  upstream: Upstream,
-  port: number,
-  show: (url: string) => void,
-): Promise<void> {
+export async function servePage(upstream: Upstream, port: number, show: (url: string) => void): Promise<void> {
   const root = `/${randomBytes(16).toString("hex")}/`;
   // PD sees a request of this program, and cannot tell which site has caused it.
   const guard = webGuard();

@@ -4,13 +4,7 @@ import { parseAddress } from "../../base/config/index.js";
 import { errorMessage, type Result, ToolError } from "../../base/index.js";
 import { retry } from "../../base/timers/index.js";
 import { type MethodInfo, methodInfo, type rutilepb } from "../../format/pb/index.js";
-import {
-  addressOf,
-  type CallFailure,
-  callUnary,
-  openChannel,
-  type PdClient,
-} from "../../pd_client/index.js";
+import { addressOf, type CallFailure, callUnary, openChannel, type PdClient } from "../../pd_client/index.js";
 import { askPd, mustPd, PdRefusal } from "../../tools/import_export/index.js";
 
 const POLL_MS = 250;
@@ -37,20 +31,14 @@ export async function callHost<Request, Response>(
   const channel = openChannel(address, pd.tls);
   const reply = await callUnary(channel, method, request, CALL_TIMEOUT_MS);
   channel.close();
-  if (
-    reply.ok ||
-    ![status.FAILED_PRECONDITION, status.PERMISSION_DENIED].includes(reply.error.status)
-  )
-    return reply;
+  if (reply.ok || ![status.FAILED_PRECONDITION, status.PERMISSION_DENIED].includes(reply.error.status)) return reply;
   throw new FinalAnswer(reply.error.message);
 }
 
 /** Repeats `work` while it throws something that may pass. After `limitMs` it throws that. */
 export function patiently<T>(limitMs: number, work: () => Promise<T>): Promise<T> {
   const mayPass = (error: unknown): boolean =>
-    error instanceof PdRefusal
-      ? error.status === 503
-      : error instanceof ToolError && !(error instanceof FinalAnswer);
+    error instanceof PdRefusal ? error.status === 503 : error instanceof ToolError && !(error instanceof FinalAnswer);
   return retry({ pauseMs: POLL_MS, limitMs }, work, mayPass).catch((error) => {
     throw mayPass(error) ? new ToolError(`${errorMessage(error)}; run the command again`) : error;
   });
@@ -74,9 +62,7 @@ export async function askToLeave(
 /** Resolves once the hosts `ids` have no part in the cluster. */
 export function retireHosts(pd: PdClient, ids: string[], limitMs: number): Promise<void> {
   return patiently(limitMs, async () => {
-    const left = (await askToLeave(pd, ids, false)).find(
-      ({ id, state }) => ids.includes(id) && state !== "removed",
-    );
+    const left = (await askToLeave(pd, ids, false)).find(({ id, state }) => ids.includes(id) && state !== "removed");
     if (left !== undefined) throw new ToolError(`${left.address} still has its member of etcd`);
   });
 }
@@ -91,11 +77,7 @@ interface StoresAnswer {
 /** Returns the stores that are no Tombstones, or with `areRemoved` those that are. */
 export async function storesOf(pd: PdClient, areRemoved = false): Promise<StoreState[]> {
   if (!mustPd(await pd.isBootstrapped())) return [];
-  const { stores } = (await askPd(
-    pd,
-    "GET",
-    areRemoved ? "stores?state=2" : "stores",
-  )) as StoresAnswer;
+  const { stores } = (await askPd(pd, "GET", areRemoved ? "stores?state=2" : "stores")) as StoresAnswer;
   return stores
     .filter(({ store }) => (store.state_name === "Tombstone") === areRemoved)
     .map((it) => ({
@@ -106,10 +88,7 @@ export async function storesOf(pd: PdClient, areRemoved = false): Promise<StoreS
 }
 
 /** A host without a store has no address for it, and neither has a store that has lost its own. */
-export function hasStoreAt(
-  hosts: readonly Pick<rutilepb.HostRecord, "storeAddress">[],
-  address: string,
-): boolean {
+export function hasStoreAt(hosts: readonly Pick<rutilepb.HostRecord, "storeAddress">[], address: string): boolean {
   return address !== "" && hosts.some(({ storeAddress }) => storeAddress === address);
 }
 

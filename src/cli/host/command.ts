@@ -21,22 +21,15 @@ const WAIT_HELP = "how long to wait; the removal continues afterwards";
 
 /** Adds the commands to `ctl`. */
 export function addHostCommands(ctl: Command, context: CtlContext): void {
-  const host = ctl
-    .command("host")
-    .description("removes hosts, and recovers from the loss of several");
+  const host = ctl.command("host").description("removes hosts, and recovers from the loss of several");
   host
     .command("remove")
     .description("retires a live or dead host with its store, its PD and its member of etcd")
-    .argument(
-      "<address>",
-      "its host name, its IP or the name of its PD; with the port of its PD if hosts share that",
-    )
+    .argument("<address>", "its host name, its IP or the name of its PD; with the port of its PD if hosts share that")
     .option("--wait <seconds>", WAIT_HELP, countFrom(1), 3600)
     .addHelpText("after", REMOVE_HELP)
     .action((address: string, { wait }: { wait: number }) =>
-      context.withPd(async (pd) =>
-        (await import("./remove.js")).removeHost(context, pd, address, wait * 1000),
-      ),
+      context.withPd(async (pd) => (await import("./remove.js")).removeHost(context, pd, address, wait * 1000)),
     );
   host
     .command("recover")
@@ -45,9 +38,7 @@ export function addHostCommands(ctl: Command, context: CtlContext): void {
     .addHelpText("after", RECOVER_HELP)
     .action(({ yes }: { yes?: true }) =>
       context.guard(() =>
-        context.usePd(async (pd) =>
-          (await import("./recover.js")).recoverHosts(context, pd, yes === true),
-        ),
+        context.usePd(async (pd) => (await import("./recover.js")).recoverHosts(context, pd, yes === true)),
       ),
     );
 }

@@ -8,15 +8,7 @@ import { askHttp } from "../../rpc/tls/index.js";
 import { askPd, unlessMissing } from "../../tools/import_export/index.js";
 import type { CtlContext } from "../ctl/context.js";
 import { removeFailedStores } from "../ctl/unsafe.js";
-import {
-  askToLeave,
-  callHost,
-  FinalAnswer,
-  PATIENCE_MS,
-  patiently,
-  retireHosts,
-  storesOf,
-} from "./calls.js";
+import { askToLeave, callHost, FinalAnswer, PATIENCE_MS, patiently, retireHosts, storesOf } from "./calls.js";
 import { type RecoveryTools, recover } from "./recovery.js";
 
 const RECOVER = methodInfo("rutilepb.Hosts", "Recover");
@@ -25,8 +17,7 @@ const LOOK_TIMEOUT_MS = 3000;
 /** A host of an older version takes the look for a question about losses, which needs more time. */
 async function look(pd: PdClient, address: string): Promise<string | undefined> {
   const signal = AbortSignal.timeout(LOOK_TIMEOUT_MS);
-  if (!(await askHttp(address, "/live", { signal }, pd.tls).catch(fallbackTo(false))))
-    return undefined;
+  if (!(await askHttp(address, "/live", { signal }, pd.tls).catch(fallbackTo(false)))) return undefined;
   try {
     const reply = await callHost(pd, address, RECOVER, { isLook: true });
     if (!reply.ok) return reply.error.status === status.UNIMPLEMENTED ? undefined : "";
@@ -38,19 +29,14 @@ async function look(pd: PdClient, address: string): Promise<string | undefined> 
   }
 }
 
-export async function recoverHosts(
-  context: CtlContext,
-  pd: PdClient,
-  isConfirmed: boolean,
-): Promise<void> {
+export async function recoverHosts(context: CtlContext, pd: PdClient, isConfirmed: boolean): Promise<void> {
   const tools: RecoveryTools = {
     endpoints: (await context.endpoints()).map((endpoint) => addressOf(endpoint) ?? endpoint),
     ask: async (address, request) => {
       const reply = await callHost(pd, address, RECOVER, request);
       if (reply.ok) return reply.value;
       if (reply.error.status !== status.UNIMPLEMENTED) return reply.error.message;
-      const advice =
-        "use `rutile ctl unsafe remove-failed-stores` and `rutile ctl pd recover --data-dir DIR STORES`";
+      const advice = "use `rutile ctl unsafe remove-failed-stores` and `rutile ctl pd recover --data-dir DIR STORES`";
       throw new ToolError(`the PD at ${address} does not run its own etcd; ${advice}`);
     },
     look: (address) => look(pd, address),

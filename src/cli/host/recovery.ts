@@ -33,8 +33,7 @@ const LOST_WRITES = [
   "A range that had no replica on a survivor comes back empty.",
 ];
 const NO_LOSS = "No range has lost its majority, so no write is lost.";
-const LOST_SETTINGS =
-  "PD continues from this host's copy, which may lack the last changes of its settings.";
+const LOST_SETTINGS = "PD continues from this host's copy, which may lack the last changes of its settings.";
 const SPLIT =
   "If the lost hosts still run behind a network partition, the result is split-brain, and their writes are lost too.";
 /** The roster is part of every meeting of hosts. */
@@ -74,8 +73,7 @@ async function giveUpStores(
     hasStoreAt(lost, address) || (isOn(lost, address) && !isOn(survivors, address));
   const stores = (await tools.stores(false)).filter(isLost);
   const hadBegun = lost.some(
-    (host) =>
-      host.storeAddress !== "" && !stores.some(({ address }) => hasStoreAt([host], address)),
+    (host) => host.storeAddress !== "" && !stores.some(({ address }) => hasStoreAt([host], address)),
   );
   // PD buries the stores first, so a run that was cut off may have left Regions without a majority.
   const ids = [...stores, ...(hadBegun ? await tools.stores(true) : [])].map(({ id }) => id);
@@ -103,9 +101,7 @@ export async function recover(tools: RecoveryTools, isConfirmed: boolean): Promi
   if (isDue && lostIds.length > 0) tools.note(SPLIT);
   const loss = isDue ? await tools.ask(address, { isConfirmed, hasLooked: true, lostIds }) : found;
   if (typeof loss === "string") throw new ToolError(`${address}: ${loss}; run the command again`);
-  const [lost = [], survivors = []] = [loss.lost, loss.survivors].map((hosts) =>
-    hosts.map((host) => host.address),
-  );
+  const [lost = [], survivors = []] = [loss.lost, loss.survivors].map((hosts) => hosts.map((host) => host.address));
   const facts = { lost, survivors, pd_is_rebuilt: loss.isForced, is_done: isConfirmed };
   const { lines: lastLines = [], lostIds: lastIds = [] } = loss.verdict ?? {};
   if (lost.length === 0 && !loss.isForced) {
@@ -118,9 +114,7 @@ export async function recover(tools: RecoveryTools, isConfirmed: boolean): Promi
   const canAsk = isConfirmed || !loss.isForced;
   if (canAsk) tools.note("Asking the surviving stores for their replicas; this can take a minute.");
   const generation = canAsk ? await tools.backupGeneration?.() : undefined;
-  const { hadBegun, ranges } = canAsk
-    ? await giveUpStores(tools, loss, !isConfirmed)
-    : { hadBegun: false, ranges: [] };
+  const { hadBegun, ranges } = canAsk ? await giveUpStores(tools, loss, !isConfirmed) : { hadBegun: false, ranges: [] };
   const isRepeat = ranges.length === 0 && loss.lost.every(({ id }) => lastIds.includes(id));
   const wasForced = loss.isForced || loss.lost.some(({ state }) => state === "lost");
   const verdictOf = (named: readonly string[]): string[] =>
@@ -133,8 +127,7 @@ export async function recover(tools: RecoveryTools, isConfirmed: boolean): Promi
           ...(ranges.length > 0 && generation !== undefined ? [backupText(generation)] : []),
           ...(wasForced ? [LOST_SETTINGS] : []),
         ];
-  if (isConfirmed)
-    await tools.retire({ lostIds: loss.lost.map(({ id }) => id), lines: verdictOf(kept(ranges)) });
+  if (isConfirmed) await tools.retire({ lostIds: loss.lost.map(({ id }) => id), lines: verdictOf(kept(ranges)) });
   const lines = [
     ...verdictOf(ranges),
     ...(!canAsk && lost.length > 0 ? [SPLIT] : []),

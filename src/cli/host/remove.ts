@@ -20,12 +20,7 @@ import {
   storesOf,
 } from "./calls.js";
 
-async function retireStore(
-  context: CtlContext,
-  pd: PdClient,
-  { id }: StoreState,
-  waitMs: number,
-): Promise<void> {
+async function retireStore(context: CtlContext, pd: PdClient, { id }: StoreState, waitMs: number): Promise<void> {
   await patiently(PATIENCE_MS, () => askPd(pd, "DELETE", `store/${id}?shrink=true`));
   context.note(`Waiting until store ${id} has given up its replicas.`);
   await patiently(waitMs, async () => {
@@ -35,17 +30,10 @@ async function retireStore(
 }
 
 /** Returns a row for each role that has ended. */
-export async function removeHost(
-  context: CtlContext,
-  pd: PdClient,
-  given: string,
-  waitMs: number,
-): Promise<Row[]> {
+export async function removeHost(context: CtlContext, pd: PdClient, given: string, waitMs: number): Promise<Row[]> {
   const named = given.trim().replace(/^https?:\/\/|\/$/g, "");
   const isNamed = (address: string): boolean =>
-    parseAddress(named) === undefined
-      ? hostPartOf(address) === hostPartOf(named)
-      : address === named;
+    parseAddress(named) === undefined ? hostPartOf(address) === hostPartOf(named) : address === named;
   // The host may have led a moment ago. But a wrong --pd should show soon.
   const timeoutMs = context.options.timeout * 1000;
   const members = await patiently(timeoutMs, async () => mustPd(await pd.getMembers()));
@@ -55,18 +43,13 @@ export async function removeHost(
   const hosts = meant.filter(({ state }) => state !== "removed");
   const allStores = await patiently(PATIENCE_MS, () => storesOf(pd));
   const stores = allStores.filter(({ address }) => isNamed(address) || hasStoreAt(hosts, address));
-  const pds =
-    roster.length > 0
-      ? []
-      : members.filter(({ clientUrls: [url = ""] }) => isNamed(addressOf(url) ?? url));
+  const pds = roster.length > 0 ? [] : members.filter(({ clientUrls: [url = ""] }) => isNamed(addressOf(url) ?? url));
   if (hosts.length + stores.length + pds.length === 0) {
     if (meant.length > 0) return [{ role: "host", address: named, state: "removed" }];
     const known = [...roster.filter(({ state }) => state !== "removed"), ...allStores].map((it) =>
       hostPartOf(it.address),
     );
-    throw new ToolError(
-      `the cluster has no host ${named}; it has ${[...new Set(known)].join(", ")}`,
-    );
+    throw new ToolError(`the cluster has no host ${named}; it has ${[...new Set(known)].join(", ")}`);
   }
 
   const ids = hosts.map(({ id }) => id);

@@ -34,14 +34,9 @@ export function addRecoverCommand(ctl: Command, context: CtlContext): void {
     )
     .addHelpText("after", HELP)
     .action((stores: string[], { lost }: { lost: number[] }, command: Command) => {
-      const dataDir =
-        context.takeDataDir() ??
-        command.error(`error: required option '${DATA_DIR}' not specified`);
+      const dataDir = context.takeDataDir() ?? command.error(`error: required option '${DATA_DIR}' not specified`);
       return withDebug(context, async (debug) => {
-        const [{ factsOf }, { rebuildPd }] = await Promise.all([
-          import("./facts.js"),
-          import("./rebuild.js"),
-        ]);
+        const [{ factsOf }, { rebuildPd }] = await Promise.all([import("./facts.js"), import("./rebuild.js")]);
         const engine = context.engine();
         const facts = await Promise.all(stores.map((store) => factsOf(store, debug, engine)));
         const row = await rebuildPd({ dataDir, ...engine }, facts, lost, Date.now());

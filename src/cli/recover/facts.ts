@@ -7,13 +7,7 @@ import { realTimers } from "../../base/timers/index.js";
 import { type Engine, openEngine } from "../../engine/index.js";
 import { DATA_MAX_KEY, DATA_MIN_KEY } from "../../format/codec/index.js";
 import { methodInfo, toBigInt } from "../../format/pb/index.js";
-import {
-  idFromPb,
-  type Region,
-  regionFromPb,
-  type StoreMemory,
-  storeMemoryFromPb,
-} from "../../format/region/index.js";
+import { idFromPb, type Region, regionFromPb, type StoreMemory, storeMemoryFromPb } from "../../format/region/index.js";
 import { ENGINE_DIR, REAL_CLOCK } from "../../node/index.js";
 import { addressOf } from "../../pd_client/index.js";
 import { JobScheduler } from "../../store/jobs/index.js";
@@ -37,18 +31,10 @@ const SERVICE = "debugpb.Debug";
 async function asked(address: string, debug: DebugClient): Promise<StoreFacts> {
   const { clusterId } = await debug.ask(address, methodInfo(SERVICE, "GetClusterInfo"), {});
   const { storeId } = await debug.ask(address, methodInfo(SERVICE, "GetStoreInfo"), {});
-  const { regions: ids } = await debug.ask(
-    address,
-    methodInfo(SERVICE, "GetAllRegionsInStore"),
-    {},
-  );
+  const { regions: ids } = await debug.ask(address, methodInfo(SERVICE, "GetAllRegionsInStore"), {});
   const regions: Region[] = [];
   for (const regionId of ids) {
-    const { regionLocalState: state } = await debug.ask(
-      address,
-      methodInfo(SERVICE, "RegionInfo"),
-      { regionId },
-    );
+    const { regionLocalState: state } = await debug.ask(address, methodInfo(SERVICE, "RegionInfo"), { regionId });
     if (state?.region) regions.push(regionFromPb(state.region));
   }
   const whole = await debug.ask(address, methodInfo(SERVICE, "GetRangeProperties"), {}, NO_TIMEOUT);
@@ -62,9 +48,7 @@ async function asked(address: string, debug: DebugClient): Promise<StoreFacts> {
 
 async function read(directory: string, choice: EngineChoice): Promise<StoreFacts> {
   const path = join(directory, ENGINE_DIR);
-  const noStore = new ToolError(
-    `${directory} is neither host:port nor the data directory of a store`,
-  );
+  const noStore = new ToolError(`${directory} is neither host:port nor the data directory of a store`);
   // Opening would create a database.
   if (!existsSync(join(path, "CURRENT"))) throw noStore;
   const engine = await openEngine({
@@ -110,11 +94,7 @@ export async function factsIn(engine: Engine, clock: Clock): Promise<StoreFacts 
   }
 }
 
-export function factsOf(
-  store: string,
-  debug: DebugClient,
-  choice: EngineChoice,
-): Promise<StoreFacts> {
+export function factsOf(store: string, debug: DebugClient, choice: EngineChoice): Promise<StoreFacts> {
   const address = addressOf(store);
   return address === undefined ? read(store, choice) : asked(address, debug);
 }

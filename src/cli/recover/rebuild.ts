@@ -3,19 +3,8 @@
 import { NANOS_PER_MS, SNAPSHOTS_ADVICE, ToolError } from "../../base/index.js";
 import { printWireKey, tsPhysical, wireKeyOf } from "../../format/codec/index.js";
 import { metapb } from "../../format/pb/index.js";
-import {
-  highestIdOf,
-  mergeMarks,
-  NO_MARKS,
-  NO_MEMORY,
-  type Region,
-} from "../../format/region/index.js";
-import {
-  type MoreRecords,
-  type PdPlace,
-  type Predecessor,
-  prepareNewPd,
-} from "../../node/restore/index.js";
+import { highestIdOf, mergeMarks, NO_MARKS, NO_MEMORY, type Region } from "../../format/region/index.js";
+import { type MoreRecords, type PdPlace, type Predecessor, prepareNewPd } from "../../node/restore/index.js";
 import {
   BasicCluster,
   NODE_STATE,
@@ -53,11 +42,7 @@ function newestRegions(stores: readonly StoreFacts[]): Region[] {
 }
 
 /** A store that is left out might know newer regions, ids and timestamps than all others. */
-function checkStores(
-  stores: readonly StoreFacts[],
-  regions: readonly Region[],
-  lost: readonly number[],
-): void {
+function checkStores(stores: readonly StoreFacts[], regions: readonly Region[], lost: readonly number[]): void {
   if (new Set(stores.map(({ clusterId }) => clusterId)).size > 1) {
     const each = stores.map(({ clusterId, storeId }) => `store ${storeId} to ${clusterId}`);
     throw new ToolError(`the stores belong to different clusters: ${each.join(", ")}`);

@@ -62,19 +62,15 @@ async function firstUser(txn: Transaction, name?: Uint8Array): Promise<LockUser 
 /** Tells who has asked `ctl locks` that there are locks of the other kind. */
 export async function noteNamedLocks(context: CtlContext): Promise<void> {
   // It is only a hint, and the command's rights may not reach there.
-  const user = await context
-    .useClient((client) => client.transaction((txn) => firstUser(txn)))
-    .catch(rethrowAssertion);
-  if (user !== undefined)
-    context.note("programs hold or wait for named locks, which rutile ctl lock shows");
+  const user = await context.useClient((client) => client.transaction((txn) => firstUser(txn))).catch(rethrowAssertion);
+  if (user !== undefined) context.note("programs hold or wait for named locks, which rutile ctl lock shows");
 }
 
 function nameIn(txn: Transaction, given: Uint8Array): Promise<Uint8Array> {
   return keyNamed(given, {}, async (name) => (await firstUser(txn, name)) !== undefined);
 }
 
-const timeOf = (ms: number | undefined): string | undefined =>
-  ms === undefined ? ms : new Date(ms).toJSON();
+const timeOf = (ms: number | undefined): string | undefined => (ms === undefined ? ms : new Date(ms).toJSON());
 
 function rowOf({ showKey }: CtlContext, user: LockUser): Row {
   const { name, process, renewedMs, role, sinceMs, token, ttlSeconds } = user;
@@ -96,20 +92,14 @@ async function list(
   await context.printUpTo(limit, rows());
 }
 
-async function free(
-  context: CtlContext,
-  client: Client,
-  given: Uint8Array,
-  token: string | undefined,
-): Promise<void> {
+async function free(context: CtlContext, client: Client, given: Uint8Array, token: string | undefined): Promise<void> {
   const { freeLock } = await import("../../client/internal.js");
   // After a conflict, the lock may have passed on to one that the operator has not meant.
   let meant = token;
   const holder = await client.transaction(async (txn) => {
     const name = await nameIn(txn, given);
     const user = await firstUser(txn, name);
-    if (user?.role !== "holder")
-      throw new ToolError(`nobody holds the lock ${quoteKey(name)}; see rutile ctl lock`);
+    if (user?.role !== "holder") throw new ToolError(`nobody holds the lock ${quoteKey(name)}; see rutile ctl lock`);
     meant ??= user.token;
     if (user.token !== meant)
       throw new ToolError(

@@ -58,15 +58,11 @@ export function addQueueCommands(ctl: Command, context: CtlContext): void {
   named("jobs", "its jobs, the failed ones first")
     .addOption(new Option("--state <state>", "only those in this state").choices(STATES))
     .option("--limit <count>", "most jobs", countFrom(1), 100)
-    .action((name: KeyPart[], flags: JobsFlags) =>
-      on(name, (queue) => listJobs(context, queue, flags)),
-    );
+    .action((name: KeyPart[], flags: JobsFlags) => on(name, (queue) => listJobs(context, queue, flags)));
   named("show", "one job, with its whole value and the stack of its error")
     .argument("<job>", "its id, or the key that it was added with")
     .action((name: KeyPart[], job: string) => on(name, (queue) => showJob(context, queue, job)));
-  named("schedules", "its schedules").action((name: KeyPart[]) =>
-    on(name, (queue) => listSchedules(context, queue)),
-  );
+  named("schedules", "its schedules").action((name: KeyPart[]) => on(name, (queue) => listSchedules(context, queue)));
   for (const [verb, change] of Object.entries(CHANGES)) {
     named(verb, change.description)
       .argument("[ids...]", "the jobs")
@@ -84,12 +80,7 @@ async function countsRow(name: readonly KeyPart[], queue: Queue): Promise<Row> {
   return { queue: shownName(name), ...counts, schedules: schedules.length };
 }
 
-async function listQueues(
-  context: CtlContext,
-  client: Client,
-  prefix: KeyPart[],
-  limit: number,
-): Promise<void> {
+async function listQueues(context: CtlContext, client: Client, prefix: KeyPart[], limit: number): Promise<void> {
   const { findQueues } = await import("../../client/internal.js");
   const search = { prefix, queuesMax: limit, keysEach: Infinity, keysMax: Infinity };
   const { isComplete, names } = await client.transaction((txn) => findQueues(txn, search));
@@ -118,11 +109,7 @@ function factsOf({ attempts, dueAt, id, key, schedule, state }: ListedJob): Row 
   return { id, state, attempts, due: dueAt?.toJSON(), key, schedule: schedule?.name };
 }
 
-async function listJobs(
-  context: CtlContext,
-  queue: Queue,
-  { limit, state }: JobsFlags,
-): Promise<void> {
+async function listJobs(context: CtlContext, queue: Queue, { limit, state }: JobsFlags): Promise<void> {
   const rows = async function* (): AsyncGenerator<Row> {
     for (const each of state === undefined ? STATES : [state]) {
       for await (const job of jobsIn(queue, each)) {
@@ -197,8 +184,7 @@ async function changeJobs(
   let count = 0;
   const missed: string[] = [];
   if (ids === undefined) {
-    for await (const { id } of jobsIn(queue, "failed"))
-      count += Number(await change.apply(queue, id));
+    for await (const { id } of jobsIn(queue, "failed")) count += Number(await change.apply(queue, id));
   }
   for (const id of new Set(ids)) {
     if (await change.apply(queue, id)) count++;

@@ -8,11 +8,9 @@ import { decodedText } from "../ctl/output.js";
 export const VIEWS = ["bytes", "values"] as const;
 export type ViewName = (typeof VIEWS)[number];
 
-const ADVICE =
-  "give --view values to store JSON as such a record, or --view bytes to store the value as it is";
+const ADVICE = "give --view values to store JSON as such a record, or --view bytes to store the value as it is";
 
-const isRecord = (value: Uint8Array | undefined): boolean =>
-  value !== undefined && decodedText(value) !== undefined;
+const isRecord = (value: Uint8Array | undefined): boolean => value !== undefined && decodedText(value) !== undefined;
 
 /** Returns the bytes that a view stores for a value of the command line. */
 export async function storedIn(view: ViewName | undefined, given: Uint8Array): Promise<Uint8Array> {
@@ -23,9 +21,7 @@ export async function storedIn(view: ViewName | undefined, given: Uint8Array): P
     value = JSON.parse(utf8Decode(given).replace(/^\uFEFF/, ""));
   } catch (error) {
     rethrowAssertion(error);
-    throw new InvalidArgumentError(
-      `--view values: the value is not JSON; a text needs its quotes, as in '"Ada"'`,
-    );
+    throw new InvalidArgumentError(`--view values: the value is not JSON; a text needs its quotes, as in '"Ada"'`);
   }
   return VALUES.bytes("the value", value);
 }

@@ -16,9 +16,7 @@ const NAME_BYTES_MAX = 1024;
 export function toLockLayout(mode: KeyMode, name: KeyLike): LockLayout {
   const bytes = toKeyBytes(mode, "the lock's name", name);
   if (bytes.length > 0 && bytes.length <= NAME_BYTES_MAX) return new LockLayout(bytes);
-  throw invalidArgument(
-    `the lock's name has ${bytes.length} bytes, expected 1 to ${NAME_BYTES_MAX}`,
-  );
+  throw invalidArgument(`the lock's name has ${bytes.length} bytes, expected 1 to ${NAME_BYTES_MAX}`);
 }
 
 /** Throws InvalidArgument. */

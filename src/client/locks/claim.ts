@@ -50,12 +50,7 @@ export class LockClaim {
   #mayWait = false;
   #mayHold = false;
 
-  constructor(
-    transactions: Transactions,
-    keys: LockLayout,
-    ttlSeconds: number,
-    presence: Presence,
-  ) {
+  constructor(transactions: Transactions, keys: LockLayout, ttlSeconds: number, presence: Presence) {
     this.keys = keys;
     this.ttlSeconds = ttlSeconds;
     this.time = transactions.machinery.context.parts.time;
@@ -124,19 +119,14 @@ export class LockClaim {
   async #obstacle(txn: Txn, sightings: Sightings): Promise<Obstacle | undefined> {
     const { keys, time } = this;
     const line = new WaitingLine(txn, keys, this.#ticket, this.#presence);
-    const [lease, { ahead, isPlaced }] = await Promise.all([
-      readLease(txn, keys.lease),
-      line.neighbours(),
-    ]);
+    const [lease, { ahead, isPlaced }] = await Promise.all([readLease(txn, keys.lease), line.neighbours()]);
     if (this.#owns(lease)) return undefined;
     const isDead = (): boolean => isGone(this.#presence, lease?.process);
     const freeMs = lease && !isDead() ? sightings.endMs(lease, time.nowMs()) : -Infinity;
     const isFree = time.nowMs() >= freeMs;
     const seen = { seenTs: txn.startTs, isPlaced, isDead };
     if (ahead === undefined)
-      return isFree
-        ? undefined
-        : { kind: "holder", keys: { key: keys.lease }, endMs: freeMs, ...seen };
+      return isFree ? undefined : { kind: "holder", keys: { key: keys.lease }, endMs: freeMs, ...seen };
     const endMs = isFree ? await this.#hurry(line, sightings) : Infinity;
     return {
       kind: "waiter",

@@ -59,10 +59,7 @@ export function leaseIn(value: unknown): Lease | undefined {
 }
 
 /** Throws Undecodable if the key has a value that is no lease. */
-export async function readLease(
-  txn: Transaction<JsonForm>,
-  key: Uint8Array,
-): Promise<Lease | undefined> {
+export async function readLease(txn: Transaction<JsonForm>, key: Uint8Array): Promise<Lease | undefined> {
   const value = await txn.get(key);
   const lease = leaseIn(value);
   if (value === undefined || lease !== undefined) return lease;

@@ -113,8 +113,7 @@ export class Waiter {
     let cancel = lookLater();
     try {
       for await (const { value } of watch) {
-        if (kind === "holder" || value === undefined || parsed(value as Uint8Array) === CALLED)
-          return;
+        if (kind === "holder" || value === undefined || parsed(value as Uint8Array) === CALLED) return;
       }
     } finally {
       cancel();

@@ -1,10 +1,5 @@
 /** The options of connect(): from the target's text, from an object, or from both. */
-import {
-  invalidValueText,
-  type LogFields,
-  parseAddresses,
-  withDefaults,
-} from "../../base/index.js";
+import { invalidValueText, type LogFields, parseAddresses, withDefaults } from "../../base/index.js";
 import { invalidArgument } from "../errors.js";
 import { type GivenRawOptions, RAW_CLIENT_DEFAULTS } from "../options.js";
 import { parseTarget } from "./target.js";

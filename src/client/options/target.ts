@@ -20,9 +20,7 @@ export function parseTarget(given: string, advice = ""): Target {
   const { addresses, path, query } = url.value;
   const keyspace = decoded(path);
   if (keyspace.includes("/")) {
-    throw invalidArgument(
-      `the target has the path ${JSON.stringify(`/${path}`)}, expected /KEYSPACE`,
-    );
+    throw invalidArgument(`the target has the path ${JSON.stringify(`/${path}`)}, expected /KEYSPACE`);
   }
   return {
     pdEndpoints: addresses.map((address) => address.toLowerCase()),

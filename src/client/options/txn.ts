@@ -142,8 +142,7 @@ export interface BeginOptions {
 }
 
 /** Options of commit; those of the transaction by default. */
-export type CommitOptions = OperationOptions &
-  Pick<BeginOptions, "asyncCommit" | "onePc" | "assertions">;
+export type CommitOptions = OperationOptions & Pick<BeginOptions, "asyncCommit" | "onePc" | "assertions">;
 
 /** Options of transaction(). */
 export interface TransactionOptions extends BeginOptions {

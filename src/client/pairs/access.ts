@@ -26,10 +26,7 @@ export interface PairAccess {
   readonly readRule: OptionRule;
   get(key: Uint8Array, options: OperationOptions): Promise<Uint8Array | undefined>;
   /** Returns the values by map key; missing keys are left out. */
-  batchGet(
-    keys: readonly Uint8Array[],
-    options: OperationOptions,
-  ): Promise<ReadonlyMap<string, Uint8Array>>;
+  batchGet(keys: readonly Uint8Array[], options: OperationOptions): Promise<ReadonlyMap<string, Uint8Array>>;
   put(key: Uint8Array, value: Uint8Array, options: PutOptions): Promise<void>;
   delete(key: Uint8Array, options: OperationOptions): Promise<void>;
   /** No key is among both, and none is put twice. Pairs without a TTL get that of `options`. */

@@ -1,11 +1,5 @@
 /** Arguments of the calls in operations.ts: pairs with TTLs, and the ranges of deleteRange and checksum. */
-import {
-  compareBytes,
-  integerFrom,
-  invalidValueText,
-  nearestName,
-  problemOf,
-} from "../../base/index.js";
+import { compareBytes, integerFrom, invalidValueText, nearestName, problemOf } from "../../base/index.js";
 import {
   checkCovered,
   checkNoKey,
@@ -21,15 +15,7 @@ import type { Coding, Form } from "../coding.js";
 import { invalidArgument } from "../errors.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
 import { TTL_SECONDS } from "../option_kinds.js";
-import {
-  checkOptions,
-  isGiven,
-  joinOptions,
-  NO_AFTER,
-  type OptionRule,
-  TAKES_RANGE,
-  takes,
-} from "../option_rules.js";
+import { checkOptions, isGiven, joinOptions, NO_AFTER, type OptionRule, TAKES_RANGE, takes } from "../option_rules.js";
 import type { Keyed } from "../region/chunks.js";
 import type { IncrementOptions, KeyLike, OperationOptions, OrNull } from "../types.js";
 import type { RangeOptions, RawPair, SummedRange } from "./types.js";
@@ -93,9 +79,7 @@ export function toCoveredPairs<F extends Form>(
 }
 
 function lastOfEachKey(pairs: readonly WirePair[]): readonly WirePair[] {
-  const ascends = pairs.every(
-    ({ key }, i) => i === 0 || compareBytes((pairs[i - 1] as WirePair).key, key) < 0,
-  );
+  const ascends = pairs.every(({ key }, i) => i === 0 || compareBytes((pairs[i - 1] as WirePair).key, key) < 0);
   return ascends ? pairs : [...new Map(pairs.map((pair) => [mapKey(pair.key), pair])).values()];
 }
 
@@ -103,22 +87,15 @@ const INCREMENT_NAMES = takes("ttlSeconds", "initialTtlSeconds");
 const SAFE_INTEGER = integerFrom(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
 
 /** Throws InvalidArgument unless an increment can add `by` with these options. Other calls refuse its own option. */
-export function checkIncrement(
-  by: number,
-  options: IncrementOptions,
-  ...rules: readonly OptionRule[]
-): void {
+export function checkIncrement(by: number, options: IncrementOptions, ...rules: readonly OptionRule[]): void {
   const hasOwn = typeof options === "object" && options !== null && "initialTtlSeconds" in options;
   const { initialTtlSeconds, ...shared } = hasOwn ? options : {};
   checkOptions(hasOwn ? shared : options, INCREMENT_NAMES, ...rules);
   const problem =
-    problemOf("by", by, SAFE_INTEGER) ??
-    problemOf("initialTtlSeconds", initialTtlSeconds ?? 0, TTL_SECONDS);
+    problemOf("by", by, SAFE_INTEGER) ?? problemOf("initialTtlSeconds", initialTtlSeconds ?? 0, TTL_SECONDS);
   if (problem !== undefined) throw invalidArgument(problem);
   if (isGiven(initialTtlSeconds) && isGiven(options.ttlSeconds)) {
-    throw invalidArgument(
-      "initialTtlSeconds is for a new key, and ttlSeconds for every key; give one of them",
-    );
+    throw invalidArgument("initialTtlSeconds is for a new key, and ttlSeconds for every key; give one of them");
   }
 }
 
@@ -127,19 +104,13 @@ const isObject = (given: unknown): given is object =>
 
 /** Returns the RangeArguments of a call as one object. Throws InvalidArgument. */
 export function rangeCall(
-  [first, second, third]: readonly [
-    (KeyLike | OrNull<SummedRange>)?,
-    (KeyLike | RangeOptions)?,
-    RangeOptions?,
-  ],
+  [first, second, third]: readonly [(KeyLike | OrNull<SummedRange>)?, (KeyLike | RangeOptions)?, RangeOptions?],
   ...rules: readonly OptionRule[]
 ): SummedRange {
   let range = { start: first, end: second } as SummedRange;
   if (isObject(first)) {
     if (isGiven(second) && !isObject(second)) {
-      throw invalidArgument(
-        invalidValueText("end", second, "nothing but options after an object with the range"),
-      );
+      throw invalidArgument(invalidValueText("end", second, "nothing but options after an object with the range"));
     }
     range = joinOptions(first as SummedRange, second ?? undefined, TAKES_RANGE, ...rules);
   }
@@ -158,14 +129,10 @@ export function toDeletedRange(mode: KeyMode, range: SummedRange): WireRange {
   const { end, prefix = "", start, startsWith } = range;
   // As with the other bounds, one that is missing by mistake must not delete more.
   if ("startsWith" in range && !isGiven(startsWith)) {
-    throw invalidArgument(
-      invalidValueText("startsWith", startsWith, "a text or bytes, or leave the name out"),
-    );
+    throw invalidArgument(invalidValueText("startsWith", startsWith, "a text or bytes, or leave the name out"));
   }
   const isBounded =
-    toKeyBytes(mode, "prefix", prefix).length +
-      toKeyBytes(mode, "startsWith", startsWith ?? "").length >
-    0;
+    toKeyBytes(mode, "prefix", prefix).length + toKeyBytes(mode, "startsWith", startsWith ?? "").length > 0;
   if (!isBounded && start === undefined) {
     throw invalidArgument('start is missing, expected a key, or "" for the first one');
   }

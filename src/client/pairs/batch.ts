@@ -33,12 +33,7 @@ export class Batch<F extends Form> {
   /** Adds a pair. */
   put(key: KeyLike, value: F["given"], options: Pick<RawPair, "ttlSeconds"> = {}): this {
     checkOptions(options, TAKES_TTL);
-    const pair = toWirePair(
-      { key, value, ttlSeconds: options.ttlSeconds },
-      this.size,
-      this.#pairs.mode,
-      this.#coding,
-    );
+    const pair = toWirePair({ key, value, ttlSeconds: options.ttlSeconds }, this.size, this.#pairs.mode, this.#coding);
     checkCovered(this.#pairs.mode, [pair.key], options);
     this.#writes.set(mapKey(pair.key), pair);
     return this;
@@ -67,9 +62,7 @@ export class Batch<F extends Form> {
     );
     const ttlSeconds = options.ttlSeconds ?? this.#ttlSeconds;
     const deletes = writes.filter((write) => !isPut(write));
-    await this.#pairs
-      .write(writes.filter(isPut), deletes, { ...options, ttlSeconds })
-      .catch(throwToCaller);
+    await this.#pairs.write(writes.filter(isPut), deletes, { ...options, ttlSeconds }).catch(throwToCaller);
     // What was added meanwhile stays.
     for (const [i, name] of names.entries()) {
       if (this.#writes.get(name) === writes[i]) this.#writes.delete(name);

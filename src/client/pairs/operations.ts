@@ -19,31 +19,12 @@ import {
 } from "../arguments.js";
 import { type BytesForm, type Coding, type Form, type Named, pairReader } from "../coding.js";
 import { throwToCaller } from "../errors.js";
-import {
-  checkOptions,
-  FROM_FIRST,
-  NO_TTL_OPTION,
-  TAKES_TTL,
-  WITH_VALUES,
-} from "../option_rules.js";
+import { checkOptions, FROM_FIRST, NO_TTL_OPTION, TAKES_TTL, WITH_VALUES } from "../option_rules.js";
 import type { PagePair } from "../region/scan.js";
 import { Scans } from "../scans.js";
-import type {
-  IncrementOptions,
-  KeyLike,
-  OperationOptions,
-  OrNull,
-  PutOptions,
-  Scan,
-} from "../types.js";
+import type { IncrementOptions, KeyLike, OperationOptions, OrNull, PutOptions, Scan } from "../types.js";
 import type { PairAccess, Swap } from "./access.js";
-import {
-  checkIncrement,
-  checkNoSingleKey,
-  rangeCall,
-  toCoveredPairs,
-  toDeletedRange,
-} from "./arguments.js";
+import { checkIncrement, checkNoSingleKey, rangeCall, toCoveredPairs, toDeletedRange } from "./arguments.js";
 import { Batch } from "./batch.js";
 import { itemsOfPages } from "./page_items.js";
 import type {
@@ -87,11 +68,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
     checkOptions(options, TAKES_TTL);
     const wire = this.#key(key, options);
     try {
-      await this.#pairs.put(
-        wire,
-        this.#coding.stored("the value", value, wire, this.#pairs.mode),
-        options,
-      );
+      await this.#pairs.put(wire, this.#coding.stored("the value", value, wire, this.#pairs.mode), options);
     } catch (error) {
       throwToCaller(error);
     }
@@ -123,10 +100,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
    * of their own. After open(), all are written at once or none. Raw pairs are written in batches of
    * 16 KiB per region: after an error, some may be written.
    */
-  async batchPut(
-    pairs: readonly RawPair<KeyLike, F["given"]>[],
-    options: PutOptions = {},
-  ): Promise<void> {
+  async batchPut(pairs: readonly RawPair<KeyLike, F["given"]>[], options: PutOptions = {}): Promise<void> {
     checkOptions(options, TAKES_TTL);
     const puts = toCoveredPairs(this.#pairs.mode, pairs, this.#coding, options);
     await this.#pairs.write(puts, [], options).catch(throwToCaller);
@@ -161,9 +135,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
    */
   async deleteRange(...given: RangeArguments<DeletedRange>): Promise<void> {
     const call = rangeCall(given, FROM_FIRST);
-    await this.#pairs
-      .deleteRange(toDeletedRange(this.#pairs.mode, call), limitOf(call), call)
-      .catch(throwToCaller);
+    await this.#pairs.deleteRange(toDeletedRange(this.#pairs.mode, call), limitOf(call), call).catch(throwToCaller);
   }
 
   /**
@@ -234,21 +206,13 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
    * Lets a key expire after `seconds`; with null, never, and so with 0, which warns. Returns whether there is
    * such a key. It is atomic as compareAndSwap is.
    */
-  async expire(
-    key: KeyLike,
-    seconds: number | null,
-    options: OperationOptions = {},
-  ): Promise<boolean> {
+  async expire(key: KeyLike, seconds: number | null, options: OperationOptions = {}): Promise<boolean> {
     checkOptions(options, NO_TTL_OPTION);
-    return await this.#pairs
-      .expire(this.#key(key, options), toExpirySeconds(seconds), options)
-      .catch(throwToCaller);
+    return await this.#pairs.expire(this.#key(key, options), toExpirySeconds(seconds), options).catch(throwToCaller);
   }
 
   /** Returns how many keys a range has, at most `limit`; without a range, how many there are. */
-  async count(
-    ...given: RangeArguments<OrNull<SummedRange>> | [range?: OrNull<SummedRange>]
-  ): Promise<number> {
+  async count(...given: RangeArguments<OrNull<SummedRange>> | [range?: OrNull<SummedRange>]): Promise<number> {
     checkNoSingleKey(given);
     const call = rangeCall(given, this.#pairs.readRule);
     return this.#pairs.count(toReadRange(this.#pairs.mode, call), limitOf(call), call);

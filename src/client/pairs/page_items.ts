@@ -23,10 +23,7 @@ class PagePlace<P, T> {
 }
 
 /** At the top level, because each closure of a generator function makes a prototype of its own. */
-async function* allItems<P, T>(
-  place: PagePlace<P, T>,
-  begin: () => Begun<P, T>,
-): AsyncGenerator<T, void> {
+async function* allItems<P, T>(place: PagePlace<P, T>, begin: () => Begun<P, T>): AsyncGenerator<T, void> {
   const { convert, pages } = begin();
   place.convert = convert;
   try {
@@ -42,9 +39,7 @@ async function* allItems<P, T>(
  * Yields `convert` of each item of each page. A step of a generator costs more than reading a pair, so `next` and
  * `toArray` pass the generator by while that rests within a page.
  */
-export function itemsOfPages<P, T>(
-  begin: () => Begun<P, T>,
-): AsyncGenerator<T, void> & { toArray(): Promise<T[]> } {
+export function itemsOfPages<P, T>(begin: () => Begun<P, T>): AsyncGenerator<T, void> & { toArray(): Promise<T[]> } {
   const place = new PagePlace<P, T>();
   const items = allItems(place, begin);
   const counted =

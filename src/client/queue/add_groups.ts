@@ -44,11 +44,7 @@ export class AddGroups {
   }
 
   /** Adds a job by itself: with `transact`, which must ask for its timestamp at once, or else by a direct call. */
-  async alone(
-    transact: () => Promise<string>,
-    operation: OperationOptions,
-    stampable?: Stampable,
-  ): Promise<string> {
+  async alone(transact: () => Promise<string>, operation: OperationOptions, stampable?: Stampable): Promise<string> {
     this.#open = undefined;
     const [id] = await this.#inOrder(
       async () => [await transact()],

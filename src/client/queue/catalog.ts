@@ -58,9 +58,7 @@ class KeyWalk {
         return undefined;
       }
       if (found && name) this.names.set(name, found.queue);
-      const passed = found
-        ? arrayPrefixRange([...found.queue, found.section])
-        : this.#rangeToSkip(parts);
+      const passed = found ? arrayPrefixRange([...found.queue, found.section]) : this.#rangeToSkip(parts);
       if (passed !== undefined) return passed.end;
     }
     return undefined;

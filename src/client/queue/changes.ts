@@ -35,8 +35,7 @@ export class JobChanges {
     const add = (txn: Transaction): Promise<string> => this.#enqueue(txn, job, within);
     if (given !== undefined && key === undefined) return add(given);
     const isPlain = key === undefined && job.delayMs === 0 && Object.keys(operation).length === 0;
-    if (isPlain && bytes.length <= GROUPED_BYTES_MAX)
-      return this.#groups.run(add, bytes, job.atMs === undefined);
+    if (isPlain && bytes.length <= GROUPED_BYTES_MAX) return this.#groups.run(add, bytes, job.atMs === undefined);
     if (key === undefined) {
       const addAtStart = (txn: Transaction): Promise<string> => {
         innerOf(txn).followOnlyStart();
@@ -44,11 +43,7 @@ export class JobChanges {
       };
       const stampable = { values: [bytes], delayMs: job.delayMs };
       const transact = (): Promise<string> => this.#jobs.transact(addAtStart, operation);
-      return this.#groups.alone(
-        transact,
-        operation,
-        job.atMs === undefined ? stampable : undefined,
-      );
+      return this.#groups.alone(transact, operation, job.atMs === undefined ? stampable : undefined);
     }
     const addOnce = async (txn: Transaction): Promise<string> => {
       const finder = new LockingFinder(this.#jobs, txn, within);
@@ -56,16 +51,14 @@ export class JobChanges {
       const holder = await (job.replaces ? finder.take({ key }) : finder.find({ key }));
       return holder === undefined || job.replaces ? add(txn) : holder.job.id;
     };
-    const latched = (): Promise<string> =>
-      this.#jobs.latched(this.#jobs.layout.key("job-key", key), within, addOnce);
+    const latched = (): Promise<string> => this.#jobs.latched(this.#jobs.layout.key("job-key", key), within, addOnce);
     return given === undefined ? this.#groups.alone(latched, operation) : latched();
   }
 
   /** Deletes a job that waits, and returns whether there was one. */
   cancel(name: JobName, within: Within): Promise<boolean> {
     const jobs = this.#jobs;
-    const latch =
-      "key" in name ? jobs.layout.key("job-key", name.key) : jobs.layout.key("failed", name.id);
+    const latch = "key" in name ? jobs.layout.key("job-key", name.key) : jobs.layout.key("failed", name.id);
     return jobs.latched(latch, within, async (txn) => {
       const finder = new LockingFinder(jobs, txn, within);
       const found = await finder.take(name);
@@ -73,8 +66,7 @@ export class JobChanges {
       const key = "key" in name ? name.key : found?.job.key;
       const pointer = key === undefined ? undefined : await finder.pointerOf(key);
       // A pointer without a job is left by an older worker that has ended the job.
-      if (pointer && (found === undefined || found.job.id === pointer.job))
-        await jobs.freeKey(txn, { key });
+      if (pointer && (found === undefined || found.job.id === pointer.job)) await jobs.freeKey(txn, { key });
       return found !== undefined;
     });
   }

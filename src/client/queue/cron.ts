@@ -30,17 +30,14 @@ function nextInstant(next: NextLocal, zone: CronZone, afterMs: number): number |
   const localMs = next(afterMs + offset);
   if (localMs === undefined) return undefined;
   const ms = localMs - offset;
-  return zone.offsetAt(ms) === offset
-    ? ms
-    : nextInstant(next, zone, zone.changeBetween(afterMs + 1, ms) - 1);
+  return zone.offsetAt(ms) === offset ? ms : nextInstant(next, zone, zone.changeBetween(afterMs + 1, ms) - 1);
 }
 
 /** Returns the first time after `afterMs`; undefined if none is left. Throws InvalidArgument. */
 export function nextTime({ cron, timeZone }: Times, afterMs: number): number | undefined {
   const zone = new CronZone(timeZone);
   // The library would take such a text for a date.
-  if (cron.includes(":"))
-    throw invalidArgument(`cron: ${JSON.stringify(cron)} has a colon, ${EXPECTED}`);
+  if (cron.includes(":")) throw invalidArgument(`cron: ${JSON.stringify(cron)} has a colon, ${EXPECTED}`);
   try {
     const pattern = new Cron(cron, { utcOffset: 0, ...SYNTAX });
     const next: NextLocal = (localMs) => pattern.nextRun(new Date(localMs))?.getTime();

@@ -17,12 +17,7 @@ export interface Located {
   readonly job: StoredJob;
 }
 
-export function located(
-  section: Located["section"],
-  key: Uint8Array,
-  stored: Uint8Array,
-  spareId = "",
-): Located {
+export function located(section: Located["section"], key: Uint8Array, stored: Uint8Array, spareId = ""): Located {
   return { section, key, job: decodeJob(stored, () => spareId) };
 }
 
@@ -37,9 +32,7 @@ export class JobFinder {
 
   async any(name: JobName): Promise<Located | undefined> {
     if ("key" in name) return this.holderOf(name.key);
-    return (
-      (await this.failed(name.id)) ?? (JOB_ID.test(name.id) ? this.living(name.id) : undefined)
-    );
+    return (await this.failed(name.id)) ?? (JOB_ID.test(name.id) ? this.living(name.id) : undefined);
   }
 
   /** Returns the waiting or active job that has a key. */
@@ -74,9 +67,7 @@ export class JobFinder {
   async active(): Promise<Located[]> {
     const [jobs, txn] = [this.#jobs, this.#txn];
     const leases = await jobs.leases(txn);
-    const claims = await Promise.all(
-      leases.map((it) => txn.scan(jobs.layout.claimsOf(it)).toArray()),
-    );
+    const claims = await Promise.all(leases.map((it) => txn.scan(jobs.layout.claimsOf(it)).toArray()));
     return claims.flat().map(({ key, value }) => located("active", key, value));
   }
 

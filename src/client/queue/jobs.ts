@@ -106,11 +106,7 @@ export class Jobs {
   }
 
   /** Runs `work`, which reads `key` before it writes, after the earlier calls of this client or transaction on it. */
-  latched<T>(
-    key: Uint8Array,
-    { operation, txn }: Within,
-    work: (txn: Transaction) => Promise<T>,
-  ): Promise<T> {
+  latched<T>(key: Uint8Array, { operation, txn }: Within, work: (txn: Transaction) => Promise<T>): Promise<T> {
     if (txn === undefined) {
       const op = this.context.newOp(operation);
       const run = (): Promise<T> => this.transact(work, { retry: KEYED_RETRIES, ...operation });
@@ -127,9 +123,7 @@ export class Jobs {
   join(given: unknown): Transaction {
     const txn = bytesViewOf(given, this.context.parts);
     if (txn !== undefined) return txn;
-    throw invalidArgument(
-      invalidValueText("txn", given, "a transaction of the client that created this queue"),
-    );
+    throw invalidArgument(invalidValueText("txn", given, "a transaction of the client that created this queue"));
   }
 
   /** Returns when a delay ends. The time of a timestamp may be one step behind, and no job should be early. */
@@ -159,11 +153,7 @@ export class Jobs {
       txn.delete(layout.key("bell", dueMs, stampOf(txn.startTs)), options),
       txn.put(layout.key("waiting", dueMs, place), encodeJob(job), options),
       job.key !== undefined &&
-        txn.put(
-          layout.key("job-key", job.key),
-          encodePointer({ job: job.id, dueMs, place }),
-          options,
-        ),
+        txn.put(layout.key("job-key", job.key), encodePointer({ job: job.id, dueMs, place }), options),
     ]);
   }
 
@@ -176,9 +166,7 @@ export class Jobs {
   async withOwnKeys(txn: Transaction, jobs: readonly StoredJob[]): Promise<readonly StoredJob[]> {
     const keyed = jobs.filter(({ key }) => key !== undefined);
     if (keyed.length === 0) return jobs;
-    const pointers = await txn.batchGet(
-      keyed.map(({ key = "" }) => this.layout.key("job-key", key)),
-    );
+    const pointers = await txn.batchGet(keyed.map(({ key = "" }) => this.layout.key("job-key", key)));
     const lost = keyed.filter(({ id }, i) => decodePointer(pointers[i])?.job !== id);
     return jobs.map((job) => (lost.includes(job) ? { ...job, key: undefined } : job));
   }
@@ -209,12 +197,7 @@ export class Jobs {
   }
 
   /** Requeues the jobs of an expired lease. */
-  async recover(
-    txn: Transaction,
-    writes: RoundWrites,
-    lease: Lease,
-    attemptsMax: number,
-  ): Promise<void> {
+  async recover(txn: Transaction, writes: RoundWrites, lease: Lease, attemptsMax: number): Promise<void> {
     const claims = await txn.scan(this.layout.claimsOf(lease), { limit: BATCH_MAX }).toArray();
     const found = claims.map(({ value }) => this.decode(txn, value));
     for (const [i, left] of (await this.withOwnKeys(txn, found)).entries()) {

@@ -98,10 +98,8 @@ export function addedMsOf(id: string): number {
   return msOf(BigInt(`0x${id.slice(0, STAMP_DIGITS)}`));
 }
 
-const textIn = (field: unknown): string | undefined =>
-  typeof field === "string" ? field : undefined;
-const numberIn = (field: unknown): number | undefined =>
-  typeof field === "number" ? field : undefined;
+const textIn = (field: unknown): string | undefined => (typeof field === "string" ? field : undefined);
+const numberIn = (field: unknown): number | undefined => (typeof field === "number" ? field : undefined);
 
 function headOf(job: StoredJob): object {
   const { atMs, attempts, error, errorName, id, key, schedule, scheduledMs, stack } = job;

@@ -20,9 +20,7 @@ export class Listing {
   }
 
   stateOf({ key, section }: Located): JobState {
-    return section === "waiting" && this.#jobs.layout.dueMsOf(key) >= this.#futureMs
-      ? "delayed"
-      : section;
+    return section === "waiting" && this.#jobs.layout.dueMsOf(key) >= this.#futureMs ? "delayed" : section;
   }
 
   async counts(limit: number): Promise<QueueCounts> {
@@ -30,8 +28,7 @@ export class Listing {
     const waiting = await countIn(txn, this.#rangeOf("waiting"), limit);
     const delayed = await countIn(txn, this.#rangeOf("delayed"), limit);
     let active = 0;
-    for (const lease of await this.#jobs.leases(txn))
-      active += await txn.count(layout.claimsOf(lease));
+    for (const lease of await this.#jobs.leases(txn)) active += await txn.count(layout.claimsOf(lease));
     const failed = await countIn(txn, layout.failed, limit);
     return { waiting, delayed, active: Math.min(active, limit), failed };
   }
@@ -60,9 +57,7 @@ export class Listing {
 
   #rangeOf(state: "waiting" | "delayed"): SectionRange {
     const { layout } = this.#jobs;
-    return state === "waiting"
-      ? layout.dueBetween(0, this.#futureMs)
-      : layout.dueBetween(this.#futureMs, Infinity);
+    return state === "waiting" ? layout.dueBetween(0, this.#futureMs) : layout.dueBetween(this.#futureMs, Infinity);
   }
 
   /** For a job that no longer waits, returns a position at or before its former one, so that no job is skipped. */

@@ -45,8 +45,7 @@ export class LockingFinder {
   /** Returns a job that waits or runs. */
   async find(name: JobName): Promise<Located | undefined> {
     const { operation, txn } = this.#within;
-    if (txn !== undefined && "key" in name)
-      await txn.lockKeys([this.#jobs.layout.key("job-key", name.key)], operation);
+    if (txn !== undefined && "key" in name) await txn.lockKeys([this.#jobs.layout.key("job-key", name.key)], operation);
     const present = txn && new LatestReads(this.#jobs, await innerOf(txn).presentView(operation));
     const finder = new JobFinder(this.#jobs, present ?? this.#txn);
     return "key" in name ? finder.holderOf(name.key) : finder.living(name.id);

@@ -42,8 +42,7 @@ export const WORK_DEFAULTS: WorkPlan = {
 const DELAY = numberFrom(0, Number.MAX_SAFE_INTEGER);
 const TIME: OptionKind = {
   expected: "a valid Date, or milliseconds since 1970",
-  accepts: (given) =>
-    (isDate(given) || typeof given === "number") && Math.abs(+given) <= TIME_MAX_MS,
+  accepts: (given) => (isDate(given) || typeof given === "number") && Math.abs(+given) <= TIME_MAX_MS,
 };
 /** Of a job's key and of a schedule. A zero would end the part of a stored key. */
 export const NAME: OptionKind = {
@@ -96,15 +95,12 @@ export function checkedOperation(options: OperationOptions, kinds: OptionKinds):
 
 export function checkSize({ length }: Uint8Array): void {
   const advice = "store the data under a key, and add that key";
-  if (length > JOB_BYTES_MAX)
-    refuse(`the job has ${length} bytes, more than ${JOB_BYTES_MAX}; ${advice}`);
+  if (length > JOB_BYTES_MAX) refuse(`the job has ${length} bytes, more than ${JOB_BYTES_MAX}; ${advice}`);
 }
 
 export function toNewJob(bytes: Uint8Array, { at, delayMs, key, replace }: AddOptions): NewJob {
-  if (isGiven(at) && isGiven(delayMs))
-    refuse("at and delayMs both say when the job is due; give one of them");
-  if (replace && !isGiven(key))
-    refuse("replace: it needs the option key, which names the job to replace");
+  if (isGiven(at) && isGiven(delayMs)) refuse("at and delayMs both say when the job is due; give one of them");
+  if (replace && !isGiven(key)) refuse("replace: it needs the option key, which names the job to replace");
   const atMs = isGiven(at) ? +at : undefined;
   return { bytes, delayMs: delayMs ?? 0, atMs, key: key ?? undefined, replaces: replace ?? false };
 }
@@ -114,8 +110,7 @@ export function toJobName(given: JobRef): JobName {
   const { id, key } = Object(given) as { readonly id?: unknown; readonly key?: unknown };
   // A job of list() or of a handler may have both, and the id is more specific.
   if (typeof id === "string") return { id };
-  if (isGiven(id) || !isGiven(key))
-    refuse(invalidValueText("the job", given, "its id, { id } or { key }"));
+  if (isGiven(id) || !isGiven(key)) refuse(invalidValueText("the job", given, "its id, { id } or { key }"));
   check("key", key, NAME);
   return { key: key as string };
 }

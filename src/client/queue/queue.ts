@@ -100,16 +100,9 @@ export class Queue<V = Uint8Array> {
    * Lets the queue's workers add a job with this value at each of the times. Any number of processes may declare a
    * schedule at each of their starts. It stays until unschedule().
    */
-  async schedule(
-    name: string,
-    times: ScheduleTimes,
-    value: Given<V>,
-    options: OperationOptions = {},
-  ): Promise<void> {
+  async schedule(name: string, times: ScheduleTimes, value: Given<V>, options: OperationOptions = {}): Promise<void> {
     const [checked, bytes] = [toTimes(times), this.#bytesOf(value)];
-    return this.#changeSchedule(name, options, (schedules) =>
-      schedules.declare(name, checked, bytes),
-    );
+    return this.#changeSchedule(name, options, (schedules) => schedules.declare(name, checked, bytes));
   }
 
   /** Ends a schedule, and returns whether there was one. The jobs that it has added stay. */
@@ -119,9 +112,7 @@ export class Queue<V = Uint8Array> {
 
   /** Returns all schedules, in the order of their names. */
   async schedules(options: OperationOptions = {}): Promise<Schedule<V>[]> {
-    const all = await this.#read(options, KINDS.operation, (txn) =>
-      new Schedules(this.#jobs, txn).all(),
-    );
+    const all = await this.#read(options, KINDS.operation, (txn) => new Schedules(this.#jobs, txn).all());
     return all.map(({ nextMs, ...schedule }) => ({
       ...schedule,
       value: this.#valueOf(schedule.bytes),
@@ -185,11 +176,7 @@ export class Queue<V = Uint8Array> {
     return { txn: isGiven(options.txn) ? this.#jobs.join(options.txn) : undefined, operation };
   }
 
-  #read<T>(
-    options: OperationOptions,
-    kinds: OptionKinds,
-    read: (txn: Transaction) => Promise<T>,
-  ): Promise<T> {
+  #read<T>(options: OperationOptions, kinds: OptionKinds, read: (txn: Transaction) => Promise<T>): Promise<T> {
     return this.#jobs.transact(read, checkedOperation(options, kinds));
   }
 
@@ -201,9 +188,7 @@ export class Queue<V = Uint8Array> {
     check("the schedule's name", name, NAME);
     const jobs = this.#jobs;
     const within = this.#within(options, KINDS.operation);
-    return jobs.latched(jobs.layout.key("job-schedule", name), within, (txn) =>
-      change(new Schedules(jobs, txn)),
-    );
+    return jobs.latched(jobs.layout.key("job-schedule", name), within, (txn) => change(new Schedules(jobs, txn)));
   }
 
   #bytesOf(value: unknown): Uint8Array {

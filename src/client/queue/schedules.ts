@@ -26,11 +26,7 @@ export class Schedules {
   }
 
   /** A time that is due and has no job yet still gets one. Throws InvalidArgument. */
-  async declare(
-    name: string,
-    times: Times & Pick<StoredSchedule, "key">,
-    bytes: Uint8Array,
-  ): Promise<void> {
+  async declare(name: string, times: Times & Pick<StoredSchedule, "key">, bytes: Uint8Array): Promise<void> {
     const comingMs = nextTime(times, this.#nowMs);
     const key = this.#keyOf(name);
     const stored = await this.#txn.get(key);
@@ -57,8 +53,7 @@ export class Schedules {
     const stored = await this.#txn.get(this.#keyOf(name));
     const schedule = stored && decodeSchedule(stored);
     const scheduledMs = schedule?.nextMs;
-    if (schedule === undefined || scheduledMs === undefined || scheduledMs > this.#nowMs)
-      return scheduledMs;
+    if (schedule === undefined || scheduledMs === undefined || scheduledMs > this.#nowMs) return scheduledMs;
     const nextMs = nextTime(schedule, this.#nowMs);
     const id = this.#jobs.newId(this.#txn);
     const { bytes, key } = schedule;
@@ -74,10 +69,8 @@ export class Schedules {
   }
 
   async #checkNew({ cron }: Times, comingMs: number | undefined): Promise<void> {
-    if (comingMs === undefined)
-      throw invalidArgument(`cron: ${JSON.stringify(cron)} matches no future time`);
-    if ((await countIn(this.#txn, this.#jobs.layout.schedules, SCHEDULES_MAX)) < SCHEDULES_MAX)
-      return;
+    if (comingMs === undefined) throw invalidArgument(`cron: ${JSON.stringify(cron)} matches no future time`);
+    if ((await countIn(this.#txn, this.#jobs.layout.schedules, SCHEDULES_MAX)) < SCHEDULES_MAX) return;
     const advice = "let one schedule add the jobs of many, or add each with the option at";
     throw invalidArgument(`the queue has ${SCHEDULES_MAX} schedules already; ${advice}`);
   }

@@ -11,14 +11,9 @@ export interface SectionRead {
   readonly pageSize?: number;
 }
 
-export async function* pairsIn(
-  txn: KeyReads,
-  section: SectionRange,
-  read: SectionRead = {},
-): AsyncGenerator<KvPair> {
+export async function* pairsIn(txn: KeyReads, section: SectionRange, read: SectionRead = {}): AsyncGenerator<KvPair> {
   const { end, start } = section;
-  for await (const pair of txn.scan({ start, end, ...read }))
-    if (isOwnKey(section, pair.key)) yield pair;
+  for await (const pair of txn.scan({ start, end, ...read })) if (isOwnKey(section, pair.key)) yield pair;
 }
 
 /** Returns the first `limit` pairs. It asks for no more than that while it meets only its own. */
@@ -39,14 +34,9 @@ export async function firstIn(
   return own;
 }
 
-export async function countIn(
-  txn: KeyReads,
-  section: SectionRange,
-  limit: number,
-): Promise<number> {
+export async function countIn(txn: KeyReads, section: SectionRange, limit: number): Promise<number> {
   const pageSize = Math.max(1, Math.min(limit, SCAN_PAGE_MAX));
   let count = 0;
-  for await (const _ of pairsIn(txn, section, { keyOnly: true, pageSize }))
-    if (++count >= limit) break;
+  for await (const _ of pairsIn(txn, section, { keyOnly: true, pageSize })) if (++count >= limit) break;
   return Math.min(count, limit);
 }

@@ -26,14 +26,8 @@ export async function addStamped(
 ): Promise<string[] | undefined> {
   const { context, layout } = jobs;
   const { mode } = context.parts;
-  const [notifications, waiting] = [
-    mode.toWire(layout.key("bell")),
-    mode.toWire(layout.key("waiting")),
-  ];
-  const size = values.reduce(
-    (sum, bytes) => sum + layout.bytesToStore({ id: "", attempts: 0, bytes }),
-    0,
-  );
+  const [notifications, waiting] = [mode.toWire(layout.key("bell")), mode.toWire(layout.key("waiting"))];
+  const size = values.reduce((sum, bytes) => sum + layout.bytesToStore({ id: "", attempts: 0, bytes }), 0);
   const route = directRoute(context, [notifications, mode.toWire(layout.waiting.end)]);
   if (route === undefined || size > directBytesMax(context)) return undefined;
   const unstamped = values.map(() => jobs.newId({ startTs: 0n }));
@@ -46,8 +40,7 @@ export async function addStamped(
   pairs.unshift({ prefix: notifications, suffix: EMPTY_BYTES, head: undefined, tail: EMPTY_BYTES });
   const laterMs = jobs.dueAfter({ startTs: 0n }, delayMs);
   // A notification key that is never written. No other transaction has this key.
-  const fenceKeyOf = (ts: bigint): Uint8Array =>
-    mode.toWire(layout.key("bell", msOf(ts), stampOf(ts)));
+  const fenceKeyOf = (ts: bigint): Uint8Array => mode.toWire(layout.key("bell", msOf(ts), stampOf(ts)));
   const pack = (startTs: bigint | undefined): Uint8Array => {
     const fenceKey = startTs === undefined ? undefined : fenceKeyOf(startTs);
     return packStamp(startTs, {
@@ -69,9 +62,7 @@ export async function addStamped(
       laterMs,
       serial: (unstamped[0] as string).slice(STAMP_DIGITS),
     };
-    const stamp = outcome.seen
-      ? stampOf(outcome.seen.ts)
-      : await stampOfLost(jobs, lost, op).catch(rethrowAssertion);
+    const stamp = outcome.seen ? stampOf(outcome.seen.ts) : await stampOfLost(jobs, lost, op).catch(rethrowAssertion);
     if (stamp === undefined) throw undetermined(op, "the ids of the added jobs cannot be read");
     return unstamped.map((id) => stamp + id.slice(STAMP_DIGITS));
   } finally {
@@ -102,9 +93,7 @@ async function stampOfLost(
     pageSize: SEARCH_PAGE_KEYS,
     keyOnly: true,
   };
-  const deps = new SnapshotReader(commitTs, context, resolver).scanDeps(true, true, () =>
-    op.fork(),
-  );
+  const deps = new SnapshotReader(commitTs, context, resolver).scanDeps(true, true, () => op.fork());
   for await (const page of scanPages(plan, deps, true)) {
     for (const { key } of page) {
       const place = lastPartOf(mode.fromWire(key));

@@ -16,8 +16,7 @@ export class CronZone {
   }
 
   offsetAt(ms: number): number {
-    const [, sign, hours = 0, minutes = 0] =
-      /GMT(.)(\d+):(\d+)/.exec(this.#format.format(ms)) ?? [];
+    const [, sign, hours = 0, minutes = 0] = /GMT(.)(\d+):(\d+)/.exec(this.#format.format(ms)) ?? [];
     return (sign === "+" ? 1 : -1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
   }
 
@@ -38,9 +37,6 @@ export class CronZone {
     // A day is above every offset, and below the time between two changes of one.
     const byOld = localMs - this.offsetAt(localMs - DAY_MS);
     const byNew = localMs - this.offsetAt(localMs + DAY_MS);
-    return (
-      [byOld, byNew].find((ms) => ms + this.offsetAt(ms) === localMs) ??
-      this.changeBetween(byNew, byOld)
-    );
+    return [byOld, byNew].find((ms) => ms + this.offsetAt(ms) === localMs) ?? this.changeBetween(byNew, byOld);
   }
 }

@@ -95,11 +95,7 @@ export class Counters {
           sums.answer();
         } else if (lost++ > 0) {
           // The first failed swap only reads the value; later ones mean contention, so back off.
-          const pauseMs = backoffMs(
-            BACKOFFS.txnLockFast,
-            Math.min(lost - 1, 5),
-            parts.time.random(),
-          );
+          const pauseMs = backoffMs(BACKOFFS.txnLockFast, Math.min(lost - 1, 5), parts.time.random());
           await parts.time.sleep(pauseMs, [closing]);
         }
       } catch (error) {

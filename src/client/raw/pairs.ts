@@ -44,10 +44,7 @@ export class RawPairs implements PairAccess {
     return response.notFound ? undefined : response.value;
   }
 
-  async batchGet(
-    keys: readonly Uint8Array[],
-    options: OperationOptions,
-  ): Promise<ReadonlyMap<string, Uint8Array>> {
+  async batchGet(keys: readonly Uint8Array[], options: OperationOptions): Promise<ReadonlyMap<string, Uint8Array>> {
     const found = new Map<string, Uint8Array>();
     const { cf } = this.#requests.options;
     const { sender, sizes } = this.#requests.parts;
@@ -87,24 +84,14 @@ export class RawPairs implements PairAccess {
   }
 
   /** Runs a write once it has passed the gate, with the time that is left then. */
-  #write<T>(
-    keys: readonly Uint8Array[],
-    options: PutOptions,
-    write: (options: PutOptions) => Promise<T>,
-  ): Promise<T> {
+  #write<T>(keys: readonly Uint8Array[], options: PutOptions, write: (options: PutOptions) => Promise<T>): Promise<T> {
     const opening = this.#gate.opening(keys);
     if (opening === undefined) return write(options);
     const op = this.#requests.op(options);
-    return beforeEnd(op, this.#requests.parts.time, opening).then(() =>
-      write({ ...options, timeoutMs: op.leftMs() }),
-    );
+    return beforeEnd(op, this.#requests.parts.time, opening).then(() => write({ ...options, timeoutMs: op.leftMs() }));
   }
 
-  async #writeAll(
-    puts: readonly WirePair[],
-    deletes: readonly Keyed[],
-    options: PutOptions,
-  ): Promise<void> {
+  async #writeAll(puts: readonly WirePair[], deletes: readonly Keyed[], options: PutOptions): Promise<void> {
     if (deletes.length === 0) return putAll(this.#requests, puts, options);
     if (puts.length === 0) return deleteAll(this.#requests, deletes, options);
     // Assertions: the next line throws the first failure.
@@ -153,10 +140,7 @@ export class RawPairs implements PairAccess {
     );
   }
 
-  async #swapBytes(
-    { expected, key, value }: Omit<Swap, "matches">,
-    options: PutOptions,
-  ): Promise<CasResult> {
+  async #swapBytes({ expected, key, value }: Omit<Swap, "matches">, options: PutOptions): Promise<CasResult> {
     // A store that does not know the field `delete` writes this, so a deletion sends the old value.
     const sent = value ?? expected;
     if (sent === undefined) {

@@ -103,11 +103,7 @@ export async function sumRange(
   return sumAll(requests, { start: range.start, end: nextKey(last.key) }, step());
 }
 
-async function sumAll(
-  requests: RawRequests,
-  range: WireRange,
-  options: OperationOptions,
-): Promise<RawChecksum> {
+async function sumAll(requests: RawRequests, range: WireRange, options: OperationOptions): Promise<RawChecksum> {
   const sum = { checksum: 0n, totalKvs: 0n, totalBytes: 0n };
   await requests.ranges("RawChecksum", range, options, async (region, { end, start }, op) => {
     const algorithm = kvrpcpb.ChecksumAlgorithm.Crc64_Xor;

@@ -12,14 +12,7 @@ import type { CachedRegion } from "../region/cache.js";
 import { type ChunkLimit, type Keyed, type SendChunk, sendChunks } from "../region/chunks.js";
 import { earlierEnd } from "../region/locator.js";
 import { RELOAD } from "../region/request.js";
-import {
-  lastOfFull,
-  type Page,
-  type ScanPages,
-  type ScanPlan,
-  scanBounds,
-  scanPages,
-} from "../region/scan.js";
+import { lastOfFull, type Page, type ScanPages, type ScanPlan, scanBounds, scanPages } from "../region/scan.js";
 import type { CommandName, RequestOf, ResponseOf } from "../rpc/commands.js";
 import { traced } from "../spans.js";
 import type { OperationOptions } from "../types.js";
@@ -48,12 +41,7 @@ export class RawRequests {
   readonly #admit: () => void;
 
   /** `admit` throws if the client cannot use raw keys. */
-  constructor(
-    parts: ClientParts,
-    options: RawClientOptions,
-    closing: AbortSignal,
-    admit = (): void => {},
-  ) {
+  constructor(parts: ClientParts, options: RawClientOptions, closing: AbortSignal, admit = (): void => {}) {
     this.parts = parts;
     this.options = options;
     this.closing = closing;
@@ -143,9 +131,7 @@ export class RawRequests {
           ...extension,
         };
         const attempts =
-          requestSource === undefined
-            ? undefined
-            : { context: { requestSource }, sent: 0, isOpen: false };
+          requestSource === undefined ? undefined : { context: { requestSource }, sent: 0, isOpen: false };
         const response = await sender.send(region, "RawScan", body, op, attempts);
         if (response === RELOAD) return RELOAD;
         const failed = response.kvs.find(({ error }) => error !== null);

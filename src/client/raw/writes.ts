@@ -17,11 +17,7 @@ const PAIR_LIMIT: ChunkLimit<WirePair> = {
 };
 
 /** Writes pairs with distinct keys; those without a TTL of their own get that of `options`. */
-export function putAll(
-  requests: RawRequests,
-  pairs: readonly WirePair[],
-  options: PutOptions,
-): Promise<void> {
+export function putAll(requests: RawRequests, pairs: readonly WirePair[], options: PutOptions): Promise<void> {
   const { atomic: forCas, cf } = requests.options;
   const ttlOf = ({ ttl }: WirePair): number => rawTtl(ttl ?? options.ttlSeconds);
   return requests.chunks("RawBatchPut", pairs, PAIR_LIMIT, options, async (region, items, op) => {
@@ -32,11 +28,7 @@ export function putAll(
 }
 
 /** Deletes keys. */
-export function deleteAll(
-  requests: RawRequests,
-  keys: readonly Keyed[],
-  options: OperationOptions,
-): Promise<void> {
+export function deleteAll(requests: RawRequests, keys: readonly Keyed[], options: OperationOptions): Promise<void> {
   const { atomic: forCas, cf } = requests.options;
   return requests.chunks("RawBatchDelete", keys, KEY_LIMIT, options, async (region, items, op) => {
     const body = { keys: items.map(({ key }) => key), cf, forCas };

@@ -4,12 +4,7 @@
  * src/client/queue/README.md and docs/reference/formats.md.
  */
 import { keyInRange, latin1, rethrowAssertion, utf8, utf8Decode } from "../../base/index.js";
-import {
-  arrayPrefixRange,
-  decodeArrayKey,
-  type KeyPart,
-  LOCK_PREFIX,
-} from "../../format/codec/index.js";
+import { arrayPrefixRange, decodeArrayKey, type KeyPart, LOCK_PREFIX } from "../../format/codec/index.js";
 import { jsonText } from "../json_text.js";
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -68,8 +63,7 @@ export function queuePlaceOf(parts: readonly KeyPart[]): QueuePlace | undefined 
     const at = parts.length - shape.length - 1;
     if (at < 1 || parts[at] !== section) continue;
     const rest = parts.slice(at + 1);
-    if (shape.every((fits, i) => fits(rest[i])))
-      return { queue: parts.slice(0, at), section, rest };
+    if (shape.every((fits, i) => fits(rest[i]))) return { queue: parts.slice(0, at), section, rest };
   }
   return undefined;
 }
@@ -125,11 +119,7 @@ export function splitHeaded(stored: Uint8Array): Headed {
  * Returns the value of a pair that a queue or a lock has written; undefined for any other pair. A job or schedule is
  * the fields of its head, with `read` of its bytes as `value`.
  */
-export function readRecord(
-  key: Uint8Array,
-  stored: Uint8Array,
-  read: (bytes: Uint8Array) => unknown,
-): unknown {
+export function readRecord(key: Uint8Array, stored: Uint8Array, read: (bytes: Uint8Array) => unknown): unknown {
   const section = queueRecordOf(key, stored)?.section;
   if (section === undefined) return isLockKey(key) ? parsed(stored) : undefined;
   if (!SECTIONS[section].isHeaded) return parsed(stored);

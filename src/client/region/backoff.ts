@@ -73,12 +73,7 @@ interface Waits {
 }
 
 /** Returns the wait before attempt `n` (from 0) of `kind`, after waits of `spentMs` in all. */
-export function backoffMs(
-  kind: BackoffKind,
-  n: number,
-  random: number,
-  spentMs = Infinity,
-): number {
+export function backoffMs(kind: BackoffKind, n: number, random: number, spentMs = Infinity): number {
   const earlyMs = Math.max(kind.earlyMs ?? Infinity, spentMs * EARLY_SHARE);
   const full = Math.min(kind.capMs, earlyMs, kind.baseMs * 2 ** Math.min(n, 30));
   return kind.jitter === "none" ? full : full / 2 + random * (full / 2);
@@ -173,8 +168,7 @@ export class Backoffer {
     const part = new Backoffer(options, this.#deps);
     part.#deadlineMs = this.#deadlineMs;
     part.#spentMs = this.#spentMs;
-    part.#waits =
-      this.#waits && new Map([...this.#waits].map(([name, waits]) => [name, { ...waits }]));
+    part.#waits = this.#waits && new Map([...this.#waits].map(([name, waits]) => [name, { ...waits }]));
     part.#attempts = this.#attempts?.map((attempt) => ({ ...attempt }));
     return part;
   }
@@ -210,12 +204,7 @@ export class Backoffer {
    * the latest may be a consequence. Throws Timeout when the wait would end after the deadline,
    * Aborted or Closed when a signal fires.
    */
-  async wait(
-    name: BackoffName,
-    reason: string,
-    leastMs = 0,
-    mostMs = Number.POSITIVE_INFINITY,
-  ): Promise<void> {
+  async wait(name: BackoffName, reason: string, leastMs = 0, mostMs = Number.POSITIVE_INFINITY): Promise<void> {
     const kind: BackoffKind = BACKOFFS[name];
     // Recorded first, so that an error thrown here names it.
     this.note(`${name}: ${reason}`);
@@ -240,12 +229,7 @@ export class Backoffer {
   }
 
   /** Waits as wait() does, and then until `end` fires, for at most `mostMs` and within the budget. */
-  async waitFor(
-    name: BackoffName,
-    reason: string,
-    end: AbortSignal,
-    mostMs: number,
-  ): Promise<void> {
+  async waitFor(name: BackoffName, reason: string, end: AbortSignal, mostMs: number): Promise<void> {
     await this.wait(name, reason);
     if (end.aborted) return;
     const beganMs = this.#deps.nowMs();

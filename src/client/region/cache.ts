@@ -58,8 +58,7 @@ export class RegionCache {
     const index = end.length === 0 ? this.#regions.length - 1 : this.#lastBefore(end);
     const region = this.#regions[index];
     if (region === undefined || nowMs - region.loadedMs > this.#ttlMs) return undefined;
-    const holds =
-      region.endKey.length === 0 || (end.length > 0 && compareBytes(end, region.endKey) <= 0);
+    const holds = region.endKey.length === 0 || (end.length > 0 && compareBytes(end, region.endKey) <= 0);
     return holds ? region : undefined;
   }
 
@@ -90,11 +89,7 @@ export class RegionCache {
     return this.#regions;
   }
 
-  #fresh(
-    region: CachedRegion | undefined,
-    key: Uint8Array,
-    nowMs: number,
-  ): CachedRegion | undefined {
+  #fresh(region: CachedRegion | undefined, key: Uint8Array, nowMs: number): CachedRegion | undefined {
     if (region === undefined || nowMs - region.loadedMs > this.#ttlMs) return undefined;
     return keyInRange(key, region.startKey, region.endKey) ? region : undefined;
   }

@@ -14,11 +14,7 @@ export interface Keyed {
   readonly key: Uint8Array;
 }
 
-export type SendKeys = (
-  region: CachedRegion,
-  keys: Uint8Array[],
-  op: Backoffer,
-) => Promise<object | typeof RELOAD>;
+export type SendKeys = (region: CachedRegion, keys: Uint8Array[], op: Backoffer) => Promise<object | typeof RELOAD>;
 
 /** Most items and bytes of one request; a single item may be larger. */
 export interface ChunkLimit<T> {
@@ -70,9 +66,7 @@ async function toChunks<T extends Keyed>(
     if (group === undefined) groups.set(region, [item]);
     else group.push(item);
   }
-  return [...groups].flatMap(([region, group]) =>
-    cutChunks(group, limit).map((part) => ({ region, items: part })),
-  );
+  return [...groups].flatMap(([region, group]) => cutChunks(group, limit).map((part) => ({ region, items: part })));
 }
 
 export interface ChunkDeps {

@@ -76,8 +76,6 @@ export function onRegionError(error: errorpb.Error): RegionErrorAction {
 export function regionErrorText(error: errorpb.Error): string {
   const fields = Object.keys(error).filter((name) => name !== "message");
   const reason = (error.serverIsBusy ?? error.diskFull ?? error.readIndexNotReady)?.reason;
-  const words = [fields[0], reason, error.message].filter(
-    (word) => word !== undefined && word !== "",
-  );
+  const words = [fields[0], reason, error.message].filter((word) => word !== undefined && word !== "");
   return words.length === 0 ? "unknown region error" : words.join(": ");
 }

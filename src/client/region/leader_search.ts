@@ -157,8 +157,7 @@ export class LeaderSearches {
       return;
     }
     const hint = error.notLeader?.leader;
-    search.isConfirmed =
-      hint === null || search.region.peers.some(({ id }) => hint && id === toSafeNumber(hint.id));
+    search.isConfirmed = hint === null || search.region.peers.some(({ id }) => hint && id === toSafeNumber(hint.id));
   }
 
   async #askPd(search: OpenSearch): Promise<void> {
@@ -167,12 +166,10 @@ export class LeaderSearches {
     search.checkedMs = Infinity;
     this.#pdQuestions++;
     // An answer that makes no sense is reported to the call that next locates the key.
-    const newest = await this.#deps.locator
-      .renew(region, probe.body.startKey)
-      .catch((error: unknown) => {
-        logAssertion(this.#deps.log, error);
-        return region;
-      });
+    const newest = await this.#deps.locator.renew(region, probe.body.startKey).catch((error: unknown) => {
+      logAssertion(this.#deps.log, error);
+      return region;
+    });
     this.#pdQuestions--;
     search.checkedMs = newest === undefined ? checkedMs : this.#deps.time.nowMs();
     if (newest === undefined || newest === region) return;

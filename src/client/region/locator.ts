@@ -21,19 +21,13 @@ export interface LocatorOptions {
   readonly regionTtlMs: number;
 }
 
-type RegionQuery = (
-  timeoutMs: number,
-  signal?: AbortSignal,
-) => Promise<PdReply<LocatedRegion | undefined>>;
+type RegionQuery = (timeoutMs: number, signal?: AbortSignal) => Promise<PdReply<LocatedRegion | undefined>>;
 
 /** Waits before another attempt, or throws if another attempt cannot succeed. */
 export async function onPdFailure(op: Backoffer, failure: PdFailure): Promise<void> {
   if (failure.kind === "unavailable") return op.wait("pdRpc", failure.message);
   op.check();
-  const code =
-    failure.kind === "clusterMismatch"
-      ? "RUTILE:Client:ClusterMismatch"
-      : "RUTILE:Client:PdRefused";
+  const code = failure.kind === "clusterMismatch" ? "RUTILE:Client:ClusterMismatch" : "RUTILE:Client:PdRefused";
   throw op.error(code, failure.message);
 }
 
@@ -96,11 +90,7 @@ export class RegionLocator {
     return region;
   }
 
-  async #find(
-    op: Backoffer,
-    find: () => CachedRegion | undefined,
-    ask: RegionQuery,
-  ): Promise<CachedRegion> {
+  async #find(op: Backoffer, find: () => CachedRegion | undefined, ask: RegionQuery): Promise<CachedRegion> {
     for (;;) {
       const cached = find();
       if (cached !== undefined) return cached;
@@ -157,10 +147,7 @@ export class RegionLocator {
   }
 }
 
-function callOptions(
-  timeoutMs: number,
-  signal?: AbortSignal,
-): { timeoutMs: number; signal?: AbortSignal } {
+function callOptions(timeoutMs: number, signal?: AbortSignal): { timeoutMs: number; signal?: AbortSignal } {
   const bounded = Math.min(timeoutMs, 3000);
   return signal === undefined ? { timeoutMs: bounded } : { timeoutMs: bounded, signal };
 }

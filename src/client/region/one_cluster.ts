@@ -15,10 +15,7 @@ function warnProcess(text: string): void {
  */
 export async function checkOneCluster(pd: PdClient, warn = warnProcess): Promise<void> {
   const conflict = await pd.compareClusters((later, ownId) => {
-    warn(
-      `${later}. This client stays with cluster ${ownId}, which may be the wrong one. ${REMEDY}`,
-    );
+    warn(`${later}. This client stays with cluster ${ownId}, which may be the wrong one. ${REMEDY}`);
   });
-  if (conflict !== undefined)
-    throw new ClientError("RUTILE:Client:ClusterMismatch", conflict, { remedy: REMEDY });
+  if (conflict !== undefined) throw new ClientError("RUTILE:Client:ClusterMismatch", conflict, { remedy: REMEDY });
 }

@@ -28,12 +28,7 @@ export function rangeProbe(isRaw: boolean, { end, start }: WireRange): Probe {
 }
 
 /** Returns the probe for a key of a request, because access rules may forbid all other keys. */
-export function requestProbe(
-  command: CommandName,
-  body: object,
-  region: CachedRegion,
-  mode: KeyMode,
-): Probe {
+export function requestProbe(command: CommandName, body: object, region: CachedRegion, mode: KeyMode): Probe {
   const key = keyOf(body) ?? mode.range(EMPTY_BYTES, EMPTY_BYTES).start;
   const start = compareBytes(key, region.startKey) < 0 ? region.startKey : key;
   return rangeProbe(command.startsWith("Raw"), { start, end: nextKey(start) });

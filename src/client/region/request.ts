@@ -5,13 +5,7 @@
  */
 
 import { type Logger, logAssertion } from "../../base/index.js";
-import {
-  CLIENT_SOURCE,
-  fromBigInt,
-  kvrpcpb,
-  type metapb,
-  toSafeNumber,
-} from "../../format/pb/index.js";
+import { CLIENT_SOURCE, fromBigInt, kvrpcpb, type metapb, toSafeNumber } from "../../format/pb/index.js";
 import type { PeerInfo } from "../../format/region/index.js";
 import { ClientError, refusal, withLongKey } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
@@ -77,10 +71,7 @@ interface MadeContext {
 }
 
 /** Makes the body of each attempt just before it leaves; RELOAD ends the attempts. */
-export type MakeBody<C extends CommandName> = () =>
-  | Promise<RequestOf<C>>
-  | RequestOf<C>
-  | typeof RELOAD;
+export type MakeBody<C extends CommandName> = () => Promise<RequestOf<C>> | RequestOf<C> | typeof RELOAD;
 
 type Step = "again" | typeof RELOAD;
 
@@ -103,10 +94,7 @@ interface OpenAttempt {
   readonly reply: SendReply;
 }
 
-const ENDED_BY_CALLER: ReadonlySet<string> = new Set([
-  "RUTILE:Client:Aborted",
-  "RUTILE:Client:Closed",
-]);
+const ENDED_BY_CALLER: ReadonlySet<string> = new Set(["RUTILE:Client:Aborted", "RUTILE:Client:Closed"]);
 
 /** Callers' own ports read ids as they read all 64-bit fields. */
 function longOf(id: number): ReturnType<typeof fromBigInt> {
@@ -253,9 +241,7 @@ export class RegionSender {
     const { mode, requestTimeoutMs, rpc } = this.#deps;
     const mostMs = op.leftMs();
     const timeoutMs = Math.min(requestTimeoutMs, mostMs);
-    const hasMoved = this.hasMoved(region, address, () =>
-      requestProbe("Get", { key }, region, mode),
-    );
+    const hasMoved = this.hasMoved(region, address, () => requestProbe("Get", { key }, region, mode));
     const patience = { timeoutMs, mostMs, signal: op.signal, hasMoved };
     return (rpc.direct as DirectPort).call(path, request, patience, address);
   }
@@ -272,9 +258,7 @@ export class RegionSender {
 
   async #onMiss(reply: SendReply, miss: Miss): Promise<Step> {
     try {
-      return await (reply.ok
-        ? this.#onRegionError(reply.value, miss)
-        : this.#onSendFailure(reply.error, miss));
+      return await (reply.ok ? this.#onRegionError(reply.value, miss) : this.#onSendFailure(reply.error, miss));
     } catch (error) {
       this.#onCallFailed(miss);
       throw error;
@@ -300,10 +284,7 @@ export class RegionSender {
       // Any other code would hide that the swap may have been executed.
       throw op.error(FAILURES.undetermined, "no store has said what became of the request", error);
     }
-    throw op.error(
-      FAILURES.undetermined,
-      "the leader does not remember what became of the request",
-    );
+    throw op.error(FAILURES.undetermined, "the leader does not remember what became of the request");
   }
 
   async #sendProbe(
@@ -325,12 +306,7 @@ export class RegionSender {
     return peers.length > 1 && this.#deps.rpc.noticesSilence === true;
   }
 
-  #attempt(
-    command: CommandName,
-    region: CachedRegion,
-    peer: PeerInfo,
-    attempts?: Attempts,
-  ): kvrpcpb.IContext {
+  #attempt(command: CommandName, region: CachedRegion, peer: PeerInfo, attempts?: Attempts): kvrpcpb.IContext {
     let routing = this.#context(region, peer).context;
     if (this.#deps.scansFillCache === false && (command === "Scan" || command === "RawScan"))
       routing = { ...routing, notFillCache: true };
@@ -376,9 +352,7 @@ export class RegionSender {
     region.failingSinceMs = nowMs;
     for (const { storeId } of region.peers) stores.refresh(storeId);
     // An answer that makes no sense is reported to the call that next locates the key.
-    locator
-      .renew(region, probe().body.startKey)
-      .catch((error: unknown) => logAssertion(this.#deps.log, error));
+    locator.renew(region, probe().body.startKey).catch((error: unknown) => logAssertion(this.#deps.log, error));
   }
 
   async #onSendFailure(failure: SendFailure, miss: Miss): Promise<Step> {

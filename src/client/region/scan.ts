@@ -34,8 +34,7 @@ export interface Page {
   readonly sum?: kvrpcpb.ScanSum;
 }
 
-export type PagePair = Pick<kvrpcpb.KvPair, "key" | "value"> &
-  Partial<Pick<kvrpcpb.KvPair, "commitTs" | "expiresTs">>;
+export type PagePair = Pick<kvrpcpb.KvPair, "key" | "value"> & Partial<Pick<kvrpcpb.KvPair, "commitTs" | "expiresTs">>;
 
 /** Reads a page from one region, which contains the range. */
 export type ReadPage = (
@@ -148,11 +147,7 @@ export function summedPage(sum: kvrpcpb.ScanSum): Page {
 }
 
 /** Returns the last key of a full page, undefined if the page is not full. `isCut`: full by its bytes. */
-export function lastOfFull(
-  keys: readonly Uint8Array[],
-  limit: number,
-  isCut = false,
-): Uint8Array | undefined {
+export function lastOfFull(keys: readonly Uint8Array[], limit: number, isCut = false): Uint8Array | undefined {
   return isCut || keys.length >= limit ? keys.at(-1) : undefined;
 }
 

@@ -36,11 +36,7 @@ export class WriteIds {
 }
 
 /** Returns whether a store that has not applied an attempt of this age and epoch would remember if it had. */
-export function isKnownLost(
-  answer: kvrpcpb.RawScanResponse,
-  ageMs: number,
-  epoch: RegionEpoch,
-): boolean {
+export function isKnownLost(answer: kvrpcpb.RawScanResponse, ageMs: number, epoch: RegionEpoch): boolean {
   if (ageMs < TRUSTED_SHARE * toNumberSaturating(answer.writesKnownMs)) return true;
   if (!answer.writesKnownAfter) return false;
   // The version of a key's Region only grows. conf_ver compares only within one version: a merge brings another's.

@@ -5,22 +5,8 @@
  * opens a new stream. Nothing is sent to a silent store, or before there is a connection. Hot path.
  */
 import { type Client, Metadata, status } from "@grpc/grpc-js";
-import {
-  assert,
-  type ErrorCode,
-  err,
-  errorMessage,
-  type Logger,
-  logAssertion,
-  type Result,
-} from "../../base/index.js";
-import {
-  monotonicMs,
-  offAbort,
-  onAbort,
-  startDeadline,
-  type Timer,
-} from "../../base/timers/index.js";
+import { assert, type ErrorCode, err, errorMessage, type Logger, logAssertion, type Result } from "../../base/index.js";
+import { monotonicMs, offAbort, onAbort, startDeadline, type Timer } from "../../base/timers/index.js";
 import { DirectCall } from "../../rpc/grpc/index.js";
 import { LATE_CHECK_MS, MESSAGE_BYTES_MAX } from "../options.js";
 import type { Arrivals } from "./arrivals.js";
@@ -77,10 +63,7 @@ export interface Dialect<Q, A> {
   scheduler(flush: () => void): () => void;
   encode(calls: readonly Named<Q>[]): Uint8Array;
   /** Gives `answer` each id, or its low 32 bits, and the reply to a request by its name. Throws at damage. */
-  decode(
-    message: Buffer,
-    answer: (id: number, replyTo: (name: string) => Result<A, SendFailure>) => void,
-  ): void;
+  decode(message: Buffer, answer: (id: number, replyTo: (name: string) => Result<A, SendFailure>) => void): void;
 }
 
 interface Pending<Q, A> extends Named<Q> {
@@ -305,12 +288,7 @@ export class BatchConn<Q, A> {
     this.#timer = undefined;
   }
 
-  #fail(
-    id: number,
-    kind: SendFailure["kind"],
-    message: string,
-    known?: Partial<SendFailure>,
-  ): void {
+  #fail(id: number, kind: SendFailure["kind"], message: string, known?: Partial<SendFailure>): void {
     const pending = this.#pending.get(id);
     if (pending === undefined) return;
     this.#forget(pending);

@@ -84,9 +84,6 @@ const unaryMethods: Partial<Record<CommandName, UnaryMethod>> = {};
 
 /** Returns the unary method of a command. */
 export function unaryMethod(command: CommandName): UnaryMethod {
-  unaryMethods[command] ??= methodInfo(
-    "tikvpb.Tikv",
-    unaryName(command) as TikvMethod,
-  ) as unknown as UnaryMethod;
+  unaryMethods[command] ??= methodInfo("tikvpb.Tikv", unaryName(command) as TikvMethod) as unknown as UnaryMethod;
   return unaryMethods[command];
 }

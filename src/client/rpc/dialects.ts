@@ -3,14 +3,7 @@ import { status } from "@grpc/grpc-js";
 import { err, ok, utf8Decode } from "../../base/index.js";
 import { setImmediate } from "../../base/timers/index.js";
 import { methodInfo, type tikvpb, toSafeNumber } from "../../format/pb/index.js";
-import {
-  batchOf,
-  FRAME,
-  framesOf,
-  Gatherer,
-  LINK_MESSAGE,
-  LINK_PATH,
-} from "../../rpc/link/index.js";
+import { batchOf, FRAME, framesOf, Gatherer, LINK_MESSAGE, LINK_PATH } from "../../rpc/link/index.js";
 import type { Dialect } from "./batch_conn.js";
 import type { AnyResponse } from "./commands.js";
 

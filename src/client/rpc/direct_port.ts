@@ -10,10 +10,5 @@ export interface DirectPort {
   /** Returns whether a store that says it serves direct calls gets them. A port without it leads to one store. */
   reaches?(address: string): boolean;
   /** Never rejects. */
-  call(
-    path: string,
-    request: Uint8Array,
-    patience: Patience,
-    address: string,
-  ): Promise<DirectReply>;
+  call(path: string, request: Uint8Array, patience: Patience, address: string): Promise<DirectReply>;
 }

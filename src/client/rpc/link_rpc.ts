@@ -36,8 +36,7 @@ export class LinkRpc {
     this.#options = options;
     this.direct = {
       stampsWrites: options.stampsWrites === true,
-      call: (path, request, { mostMs, signal }) =>
-        this.#call(path, request, request.length, mostMs, signal),
+      call: (path, request, { mostMs, signal }) => this.#call(path, request, request.length, mostMs, signal),
     };
   }
 

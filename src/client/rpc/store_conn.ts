@@ -32,13 +32,7 @@ import {
   type SendReply,
   type Waiting,
 } from "./batch_conn.js";
-import {
-  type AnyResponse,
-  type CommandName,
-  isBatched,
-  isRawWrite,
-  unaryMethod,
-} from "./commands.js";
+import { type AnyResponse, type CommandName, isBatched, isRawWrite, unaryMethod } from "./commands.js";
 import { COMMANDS_DIALECT, LINK_DIALECT } from "./dialects.js";
 import type { DirectReply } from "./direct_port.js";
 import { type FeedCall, type FeedListener, openFeedCall } from "./feed_call.js";
@@ -64,11 +58,7 @@ const LINKED_BYTES_MAX = LINK_MESSAGE.bytesMax - KIB;
 /** So long a store, or a proxy before it, gets no direct calls after it has refused their stream. */
 const LINK_PAUSE_MS = 60_000;
 /** With these, a stream ends because its store or its connection does. */
-const INTERRUPTIONS: ReadonlySet<status> = new Set([
-  status.OK,
-  status.CANCELLED,
-  status.UNAVAILABLE,
-]);
+const INTERRUPTIONS: ReadonlySet<status> = new Set([status.OK, status.CANCELLED, status.UNAVAILABLE]);
 
 interface Connection {
   readonly line: Line;
@@ -89,9 +79,7 @@ interface UnaryCall {
 export function sendFailure({ message, status: code }: CallFailure): SendFailure {
   if (code === status.DEADLINE_EXCEEDED) return { kind: "timeout", message, sent: true };
   if (code === status.CANCELLED) return { kind: "aborted", message, sent: true };
-  const refused = /No connection established|ECONNREFUSED|shut down|before call started/.test(
-    message,
-  );
+  const refused = /No connection established|ECONNREFUSED|shut down|before call started/.test(message);
   const text = `${status[code]}: ${message}`;
   if (code === status.UNAVAILABLE || code === status.INTERNAL) {
     return { kind: "unreachable", message: text, sent: !refused };
@@ -125,12 +113,7 @@ export class StoreConn {
   #linkRefusedMs: number | undefined;
 
   /** Each connection is opened at its first request. `onQuiet`: see SilenceOwner. */
-  constructor(
-    address: string,
-    options: RpcPoolOptions,
-    tls: ClientTls | undefined,
-    onQuiet: () => void,
-  ) {
+  constructor(address: string, options: RpcPoolOptions, tls: ClientTls | undefined, onQuiet: () => void) {
     const onEnd = (code: status, hasAnswered: boolean): void => {
       // A proxy may end an idle stream with any status.
       if (!hasAnswered && !INTERRUPTIONS.has(code)) this.#linkRefusedMs = monotonicMs();
@@ -291,8 +274,7 @@ export class StoreConn {
     }
     const { sent } = failure;
     if (call.isMoved) return err({ kind: "unreachable", message: MOVED_TEXT, sent, isMoved: true });
-    if (call.deadline.hasExpired)
-      return err({ kind: "timeout", message: "no answer in time", sent });
+    if (call.deadline.hasExpired) return err({ kind: "timeout", message: "no answer in time", sent });
     return err(failure);
   }
 

@@ -8,8 +8,7 @@ import { ClientError } from "../errors.js";
 import { type Diagnosis, diagnose, type Outlook } from "./diagnosis.js";
 
 const CHECK = "Check the address, and that PD runs (rutile start, rutile up).";
-const CHECK_STORES =
-  "Check that a store runs; with the option apiVersion the client connects without asking one.";
+const CHECK_STORES = "Check that a store runs; with the option apiVersion the client connects without asking one.";
 const WAIT_FOR_LEADER =
   "PD may be electing a leader: try again, or raise connectTimeoutMs. rutile ctl status tells more.";
 const WAIT_FOR_HOST =
@@ -68,8 +67,7 @@ export class Contact {
     }
     const some = this.#addresses.length > 1 ? "one or more of " : "";
     const answers = `PD answers at ${some}${this.#addresses.join(", ")}`;
-    if (!this.#waitsForStores)
-      return leaderless(`${answers}, but its leader does not serve${within}`);
+    if (!this.#waitsForStores) return leaderless(`${answers}, but its leader does not serve${within}`);
     const text = `${answers}, but no store does${within}`;
     return new ClientError("RUTILE:Client:StoreUnavailable", text, {
       attempts,
@@ -103,14 +101,12 @@ export class Contact {
   }
 
   #look(pd: PdClient): Promise<void> {
-    this.#looking ??= Promise.all(this.#addresses.map((at) => diagnose(at, pd.tls))).then(
-      (found) => {
-        this.#looking = undefined;
-        this.#found = found;
-        this.#foundMs = monotonicMs();
-        this.#hasAnswer ||= this.#has("pd") || this.#has("busy");
-      },
-    );
+    this.#looking ??= Promise.all(this.#addresses.map((at) => diagnose(at, pd.tls))).then((found) => {
+      this.#looking = undefined;
+      this.#found = found;
+      this.#foundMs = monotonicMs();
+      this.#hasAnswer ||= this.#has("pd") || this.#has("busy");
+    });
     return this.#looking;
   }
 

@@ -46,8 +46,7 @@ const SILENT: Diagnosis = {
 
 /** Returns why host:port is no PD, or not yet. `tls`: how the client connects. */
 export async function diagnose(address: string, tls: ClientTls | undefined): Promise<Diagnosis> {
-  if (isPortless(address))
-    return { reason: "the directory has no owner that answers", outlook: "absent" };
+  if (isPortless(address)) return { reason: "the directory has no owner that answers", outlook: "absent" };
   const found = (await tcpFailure(address)) ?? (await askPd(address, tls));
   const hasPort = found.outlook === "pd" || found.reason === STORE || found.reason === NOT_PD;
   return hasPort ? found : { ...found, reason: withPortHint(address, found.reason) };
@@ -68,8 +67,7 @@ async function askPd(address: string, tls: ClientTls | undefined): Promise<Diagn
     }
     // Its connections say what is wrong with certificates.
     if (tls !== undefined) return { reason: message, outlook: "absent" };
-    if (await speaksTls(address))
-      return { reason: "the port expects TLS: give the option tls", outlook: "never" };
+    if (await speaksTls(address)) return { reason: "the port expects TLS: give the option tls", outlook: "never" };
     return { reason: (await isOtherServer(address)) ? NOT_PD : message, outlook: "absent" };
   } finally {
     channel.close();

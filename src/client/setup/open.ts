@@ -11,19 +11,9 @@ import { Locks } from "../locks/locks.js";
 import { checkClientOptions, clientOptions } from "../option_kinds.js";
 import { checkNoColumnFamily, isDefaultCf } from "../option_rules.js";
 import type { Backups } from "../options/backup.js";
-import {
-  CONNECT_TIMEOUT_MS,
-  type ConnectOptions,
-  type ConnectTarget,
-  connectOptions,
-} from "../options/connect.js";
+import { CONNECT_TIMEOUT_MS, type ConnectOptions, type ConnectTarget, connectOptions } from "../options/connect.js";
 import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "../options/txn.js";
-import {
-  type ApiVersionName,
-  type ApiVersionOption,
-  RAW_CLIENT_DEFAULTS,
-  type RawClientOptions,
-} from "../options.js";
+import { type ApiVersionName, type ApiVersionOption, RAW_CLIENT_DEFAULTS, type RawClientOptions } from "../options.js";
 import { readOnlyPairs } from "../pairs/read_only.js";
 import { patientPd } from "../patient_pd.js";
 import type { ClientTime } from "../ports.js";
@@ -48,10 +38,7 @@ import { processHold } from "./process_hold.js";
  * this machine. Throws PdUnavailable with the address and the reason: soon if no host answers, and
  * otherwise when an operation would, or at connectTimeoutMs.
  */
-export async function connect(
-  target?: ConnectTarget | ConnectOptions,
-  options: ConnectOptions = {},
-): Promise<Client> {
+export async function connect(target?: ConnectTarget | ConnectOptions, options: ConnectOptions = {}): Promise<Client> {
   const { connection, raw, txn } = await reach(connectOptions(target, options), "raw");
   return clientOn(connection, raw, txn);
 }
@@ -92,9 +79,7 @@ export function checkedOptions(options: ConnectOptions): TxnClientOptions {
   const { txn } = optionsOf({ ...options, pdEndpoints: [] });
   checkNoColumnFamily(options.cf);
   if (options.pdEndpoints !== undefined) {
-    throw invalidArgument(
-      "pdEndpoints: the target is a directory; give the addresses as the target",
-    );
+    throw invalidArgument("pdEndpoints: the target is a directory; give the addresses as the target");
   }
   checkHasTransactions(txn.apiVersion);
   newBackoffer(txn, REAL_TIME, options.signal ? { signal: options.signal } : {}).check();
@@ -130,10 +115,7 @@ interface Reached {
 }
 
 /** The codes with which an operation ends that has used up its retries. */
-const OUT_OF_RETRIES: readonly ErrorCode[] = [
-  "RUTILE:Client:PdUnavailable",
-  "RUTILE:Client:StoreUnavailable",
-];
+const OUT_OF_RETRIES: readonly ErrorCode[] = ["RUTILE:Client:PdUnavailable", "RUTILE:Client:StoreUnavailable"];
 
 /** `call`: the kind of operation whose limits hold while hosts answer. */
 async function reach(located: Located, call: "raw" | "txn"): Promise<Reached> {
@@ -173,8 +155,7 @@ async function reach(located: Located, call: "raw" | "txn"): Promise<Reached> {
 export async function connectLikeRaw(config: Located): Promise<RawClient & Client> {
   const { raw, txn } = optionsOf(config);
   const { connectTimeoutMs: timeoutMs, signal } = config;
-  const limits =
-    timeoutMs === undefined ? raw : { timeoutMs, retryBudgetMs: Number.POSITIVE_INFINITY };
+  const limits = timeoutMs === undefined ? raw : { timeoutMs, retryBudgetMs: Number.POSITIVE_INFINITY };
   const closing = new AbortController();
   const client = clientOn(await openConnection(raw, { ...limits, signal }), raw, txn, closing);
   const closeAll = client.close.bind(client);
@@ -223,19 +204,14 @@ function clientOn(
   // With V2 both kinds lie in the same regions, and share what is known of them. Otherwise
   // boundaries have another form for each kind, and a client uses one kind only.
   const rawParts =
-    apiVersion === "V2"
-      ? { ...parts, mode: rawMode }
-      : assembleParts({ ...connection, mode: rawMode }, raw, spans);
+    apiVersion === "V2" ? { ...parts, mode: rawMode } : assembleParts({ ...connection, mode: rawMode }, raw, spans);
   const admit = (): void => kinds.admit("raw pairs");
   const transactions = new Transactions(parts, txn);
   const gate = new Gate();
   const admitWatch = (): void => {
     if (apiVersion !== "V2") throw rawPairsUnwatchable(apiVersion);
     if (!isDefaultCf(raw.cf))
-      throw watchUnsupported(
-        `the column family "${raw.cf}" has no change feed`,
-        "Leave the option cf out.",
-      );
+      throw watchUnsupported(`the column family "${raw.cf}" has no change feed`, "Leave the option cf out.");
   };
   const queues = new Queues(transactions, BY_NAME);
   const watches = new Watches(transactions, { parts: rawParts, gate, admit: admitWatch });

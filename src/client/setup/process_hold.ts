@@ -13,8 +13,7 @@ export interface ProcessHold {
 }
 
 export function processHold({ link, pd, rpc }: Connection): ProcessHold {
-  if (link !== undefined)
-    return { hold: (isHeld) => link.hold(isHeld), endHold: () => link.hold(true) };
+  if (link !== undefined) return { hold: (isHeld) => link.hold(isHeld), endHold: () => link.hold(true) };
   // A channel of grpc-js holds the process as long as it has a stream; the next call opens a new one.
   const rest = (): void => {
     rpc.endIdleStreams?.();

@@ -4,13 +4,7 @@
  */
 
 import type { kvrpcpb } from "../../format/pb/index.js";
-import {
-  type ClientParts,
-  type ClientPorts,
-  connectParts,
-  type Linked,
-  partsOver,
-} from "../connect.js";
+import { type ClientParts, type ClientPorts, connectParts, type Linked, partsOver } from "../connect.js";
 import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "../options/txn.js";
 import { TxnClientContext } from "./context.js";
 import { GcLocks, type GcLocksResult } from "./lock/gc_locks.js";
@@ -53,10 +47,7 @@ export async function connectTxnAdmin(
 }
 
 /** Returns the same on the caller's ports, for tests and simulators. */
-export function txnAdminOver(
-  ports: ClientPorts<bigint | number>,
-  config: Partial<TxnClientOptions> = {},
-): TxnAdmin {
+export function txnAdminOver(ports: ClientPorts<bigint | number>, config: Partial<TxnClientOptions> = {}): TxnAdmin {
   const options = { ...TXN_CLIENT_DEFAULTS, pdEndpoints: [], ...config };
   return adminOf(partsOver(ports, options), options);
 }
@@ -68,8 +59,7 @@ function adminOf(parts: ClientParts, options: TxnClientOptions): TxnAdmin {
   const { mode, sender } = parts;
   return {
     resolve: (safePoint) => new GcLocks(context, resolver, safePoint).resolve(),
-    endAll: async (isDead) =>
-      new GcLocks(context, resolver, await context.timestamp(context.newOp())).resolve(isDead),
+    endAll: async (isDead) => new GcLocks(context, resolver, await context.timestamp(context.newOp())).resolve(isDead),
     async *locks(start, end, maxTs) {
       for await (const { locks } of lockPages(context, mode.range(start, end), maxTs)) {
         for (const lock of locks) {
@@ -86,11 +76,7 @@ function adminOf(parts: ClientParts, options: TxnClientOptions): TxnAdmin {
       return info ?? {};
     },
     async usage(prefix, limit) {
-      const reader = new SnapshotReader(
-        await context.timestamp(context.newOp()),
-        context,
-        resolver,
-      );
+      const reader = new SnapshotReader(await context.timestamp(context.newOp()), context, resolver);
       return usageBelow(txnUsageSource(context, reader), prefix, limit);
     },
     close: () => {

@@ -48,11 +48,7 @@ export async function writeAll(call: LatchedCall, writes: readonly KeyWrite[]): 
   }
 }
 
-export async function deleteFirst(
-  call: LatchedCall,
-  range: WireRange,
-  limit: number,
-): Promise<void> {
+export async function deleteFirst(call: LatchedCall, range: WireRange, limit: number): Promise<void> {
   const deletes: KeyWrite[] = [];
   let bytes = 0;
   const isSpared = sparedIn(range, call.view.mode);
@@ -79,8 +75,7 @@ export async function addTo(
   by: number,
   lifetimes: Lifetimes,
 ): Promise<number> {
-  const entry: Entry | undefined = await (locked?.lockEntry(key, options, view.newOp()) ??
-    readEntry(view, key));
+  const entry: Entry | undefined = await (locked?.lockEntry(key, options, view.newOp()) ?? readEntry(view, key));
   own.lock(key);
   const sum = sumOf(entry?.value, by);
   const value = encodeCounter(sum);

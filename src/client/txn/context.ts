@@ -161,12 +161,7 @@ export class TxnClientContext {
   }
 
   /** Sends keys to their regions, in requests of at most TXN_BATCH_BYTES_MAX; see sendChunks(). */
-  sendKeys(
-    keys: readonly Uint8Array[],
-    op: Backoffer,
-    send: SendKeys,
-    settle = false,
-  ): Promise<void> {
+  sendKeys(keys: readonly Uint8Array[], op: Backoffer, send: SendKeys, settle = false): Promise<void> {
     const items = keys.map((key) => ({ key }));
     const { concurrencyMax } = this.options;
     const deps = { locator: this.parts.locator, op, concurrencyMax, settle };

@@ -41,8 +41,6 @@ export async function* pagesWithExpiry(
 }
 
 /** The same, pair by pair. */
-export function scanWithExpiry(
-  ...scan: Parameters<typeof pagesWithExpiry>
-): AsyncGenerator<PairWithExpiry, void> {
+export function scanWithExpiry(...scan: Parameters<typeof pagesWithExpiry>): AsyncGenerator<PairWithExpiry, void> {
   return pairsOf(pagesWithExpiry(...scan));
 }

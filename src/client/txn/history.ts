@@ -36,7 +36,6 @@ export class HistoryCheck {
       return op.join(this.#asking);
     });
     if (ts < restoredTs) throw new GcTooEarlyError(ts, restoredTs, "restore");
-    if (ts < createdTs && ts >= FIRST_REAL_TS && !isDate)
-      throw new GcTooEarlyError(ts, createdTs, "creation");
+    if (ts < createdTs && ts >= FIRST_REAL_TS && !isDate) throw new GcTooEarlyError(ts, createdTs, "creation");
   }
 }

@@ -30,11 +30,7 @@ const ABORTED = /PessimisticLock(NotFound|RolledBack)|pessimistic lock .*not fou
 const TOO_EARLY = /GC life time is shorter than transaction duration.* (\d+)$/;
 
 /** Returns the locks of `errors`; throws the first error that is not a lock. */
-export function locksOf(
-  errors: readonly kvrpcpb.KeyError[],
-  startTs: bigint,
-  mode: KeyMode,
-): LockView[] {
+export function locksOf(errors: readonly kvrpcpb.KeyError[], startTs: bigint, mode: KeyMode): LockView[] {
   const other = errors.find(({ locked }) => locked === null);
   if (other !== undefined) throw errorOf(other, startTs, mode);
   return errors.flatMap((error) => {

@@ -68,15 +68,11 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
     const view = this.readView(options);
     const wires = toCoveredKeys(view.mode, keys, options);
     const values = await traced(this.#spans, "BatchGet", () => readMany(view, wires));
-    return values.map(
-      (value, i) => value && (this.#coding.value(value, wires[i] as Uint8Array, view.mode) as V),
-    );
+    return values.map((value, i) => value && (this.#coding.value(value, wires[i] as Uint8Array, view.mode) as V));
   }
 
   /** Returns how many keys a scan of a range would find, at most `limit`; without a range, of all keys. */
-  async count(
-    ...given: RangeArguments<OrNull<SummedRange>> | [range?: OrNull<SummedRange>]
-  ): Promise<number> {
+  async count(...given: RangeArguments<OrNull<SummedRange>> | [range?: OrNull<SummedRange>]): Promise<number> {
     checkNoSingleKey(given);
     const call = rangeCall(given, this.#rule);
     const view = this.readView(call);

@@ -51,21 +51,13 @@ export class LockedKeys {
   }
 
   /** Locks keys; returns their newest values with `returnValues`, and otherwise none. */
-  async lock(
-    keys: readonly Uint8Array[],
-    options: GroupedOptions,
-    op: Backoffer,
-  ): Promise<(Uint8Array | undefined)[]> {
+  async lock(keys: readonly Uint8Array[], options: GroupedOptions, op: Backoffer): Promise<(Uint8Array | undefined)[]> {
     const known = await this.#lock(keys, options, false, op);
     return options.returnValues ? this.#newest(keys, known, op) : [];
   }
 
   /** Locks a key, and returns its newest value with the expiry. Throws what `checkNotStale` throws. */
-  async lockEntry(
-    key: Uint8Array,
-    options: LockOptions,
-    op: Backoffer,
-  ): Promise<Entry | undefined> {
+  async lockEntry(key: Uint8Array, options: LockOptions, op: Backoffer): Promise<Entry | undefined> {
     const { own, readerAt } = this.#deps;
     const [value] = await this.lock([key], { ...options, returnValues: true }, op);
     await this.checkNotStale(key, op);
@@ -75,16 +67,10 @@ export class LockedKeys {
   }
 
   /** Locks the keys of a batch. Throws what `checkNotStale` throws. */
-  async lockToWrite(
-    keys: readonly Uint8Array[],
-    options: LockOptions,
-    op: Backoffer,
-  ): Promise<void> {
+  async lockToWrite(keys: readonly Uint8Array[], options: LockOptions, op: Backoffer): Promise<void> {
     await this.#lock(keys, options, false, op);
     for (let at = 0; at < keys.length; at += CHECKS_AT_ONCE) {
-      await Promise.all(
-        keys.slice(at, at + CHECKS_AT_ONCE).map((key) => this.checkNotStale(key, op)),
-      );
+      await Promise.all(keys.slice(at, at + CHECKS_AT_ONCE).map((key) => this.checkNotStale(key, op)));
     }
   }
 
@@ -112,11 +98,7 @@ export class LockedKeys {
     // A lock at start_ts has shown that there is no newer version.
     if (forUpdateTs !== startTs) {
       const { mode } = context.parts;
-      await checkKeys(
-        [key],
-        { earlier: readerAt(startTs), later: readerAt(forUpdateTs), mode },
-        op,
-      );
+      await checkKeys([key], { earlier: readerAt(startTs), later: readerAt(forUpdateTs), mode }, op);
     }
     this.#unchanged.set(mapKey(key), key);
   }
@@ -142,8 +124,7 @@ export class LockedKeys {
     const { own } = this.#deps;
     const distinct = new Map(wanted.map((key) => [mapKey(key), key]));
     const keys = [...distinct.values()].filter((key) => !this.locks.has(key));
-    const values: LockedValues =
-      keys.length === 0 ? new Map() : await this.#take(keys, options, mustBeAbsent, op);
+    const values: LockedValues = keys.length === 0 ? new Map() : await this.#take(keys, options, mustBeAbsent, op);
     // Also the keys that a retry has locked in advance: from here on they are part of the commit.
     for (const key of wanted) own.lock(key);
     return values;
@@ -173,11 +154,7 @@ export class LockedKeys {
    * Returns the newest values of locked keys: own writes first, then `known` values from the
    * answers to lock requests, then reads.
    */
-  async #newest(
-    keys: readonly Uint8Array[],
-    known: LockedValues,
-    op: Backoffer,
-  ): Promise<(Uint8Array | undefined)[]> {
+  async #newest(keys: readonly Uint8Array[], known: LockedValues, op: Backoffer): Promise<(Uint8Array | undefined)[]> {
     const { own, readerAt } = this.#deps;
     const unknown = keys.filter((key) => !known.has(mapKey(key)) && own.get(key) === undefined);
     // No commit can change a locked key, so its value at for_update_ts is the newest.

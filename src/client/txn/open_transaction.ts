@@ -23,23 +23,12 @@ import {
 import { type Backoffer, beforeEnd } from "../region/backoff.js";
 import type { OperationOptions } from "../types.js";
 import { Heartbeat } from "./commit/heartbeat.js";
-import {
-  type CommitMutation,
-  choosePrimary,
-  fitsAsyncCommit,
-  leavesLock,
-  toMutations,
-} from "./commit/plan.js";
+import { type CommitMutation, choosePrimary, fitsAsyncCommit, leavesLock, toMutations } from "./commit/plan.js";
 import type { CommitInput } from "./commit/prewrite.js";
 import { commitTwoPhase } from "./commit/two_phase.js";
 import type { LatchedCall } from "./compound_writes.js";
 import type { TxnClientContext } from "./context.js";
-import {
-  CommitUndeterminedError,
-  KeyExistsError,
-  TxnTooLargeError,
-  WriteConflictError,
-} from "./errors.js";
+import { CommitUndeterminedError, KeyExistsError, TxnTooLargeError, WriteConflictError } from "./errors.js";
 import type { Entry, Expiry } from "./expiry.js";
 import type { Guard } from "./isolation/guard.js";
 import { type OpenReads, ReadSet } from "./isolation/read_set.js";
@@ -126,10 +115,7 @@ export class OpenTransaction {
     resolver: LockResolver,
     { guard, mayRetry = false, start }: Opening = {},
   ) {
-    assert(
-      start === undefined || start.locks.forUpdateTs === startTs,
-      "a retry reads after its locks",
-    );
+    assert(start === undefined || start.locks.forUpdateTs === startTs, "a retry reads after its locks");
     this.startTs = startTs;
     this.lockTs = start?.locks.startTs ?? startTs;
     this.isPessimistic = options.pessimistic ?? false;
@@ -150,9 +136,7 @@ export class OpenTransaction {
     const { managedTtlMs } = context.options;
     const locks =
       start?.locks ??
-      (this.isPessimistic
-        ? new PessimisticLocks({ startTs, ageMs: 0 }, context, resolver, managedTtlMs)
-        : undefined);
+      (this.isPessimistic ? new PessimisticLocks({ startTs, ageMs: 0 }, context, resolver, managedTtlMs) : undefined);
     const beganMs = context.parts.time.nowMs();
     this.#elapsedMs = locks?.elapsedMs ?? (() => context.parts.time.nowMs() - beganMs);
     this.#locks = locks;
@@ -181,8 +165,7 @@ export class OpenTransaction {
 
   /** Returns its start_ts for the locks of its retry, if it has failed and no store knows that timestamp. */
   get unusedStart(): StartTime | undefined {
-    if (this.#state !== "rolledBack" || this.#locks !== undefined || this.#hasPrewritten)
-      return undefined;
+    if (this.#state !== "rolledBack" || this.#locks !== undefined || this.#hasPrewritten) return undefined;
     return { startTs: this.lockTs, ageMs: this.#elapsedMs() };
   }
 
@@ -205,12 +188,7 @@ export class OpenTransaction {
   async giveWay(key: Uint8Array): Promise<void> {
     if (this.lockTs === this.startTs || this.#state !== "active") return;
     const reason = "wanted by a call of this transaction's own function";
-    this.#gaveWay ??= new WriteConflictError(
-      this.#context.parts.mode.fromWire(key),
-      0n,
-      0n,
-      reason,
-    );
+    this.#gaveWay ??= new WriteConflictError(this.#context.parts.mode.fromWire(key), 0n, 0n, reason);
     await this.#locks?.release();
   }
 
@@ -253,11 +231,7 @@ export class OpenTransaction {
   }
 
   /** Runs a write of several steps under the latches of `span`; see compound_writes.ts. */
-  latched<T>(
-    span: KeySpan,
-    given: LockOptions,
-    write: (call: LatchedCall) => Promise<T>,
-  ): Promise<T> {
+  latched<T>(span: KeySpan, given: LockOptions, write: (call: LatchedCall) => Promise<T>): Promise<T> {
     const [own, locked, options] = [this.#own, this.#locked, { ...given }];
     const outer = this.readView(options);
     const run = (op: Backoffer): Promise<T> => {
@@ -274,10 +248,7 @@ export class OpenTransaction {
    * value for each key with `returnValues`, otherwise none. Throws LockTimeout, Deadlock,
    * TxnAborted.
    */
-  async lockKeys(
-    wires: readonly Uint8Array[],
-    options: LockKeysOptions,
-  ): Promise<(Uint8Array | undefined)[]> {
+  async lockKeys(wires: readonly Uint8Array[], options: LockKeysOptions): Promise<(Uint8Array | undefined)[]> {
     const returnValues = options.returnValues ?? false;
     const locked = this.#locked;
     if (locked === undefined) {
@@ -313,12 +284,7 @@ export class OpenTransaction {
   }
 
   /** Writes a pair. Pessimistic: throws what lockKeys throws, and WriteConflict. */
-  async put(
-    key: Uint8Array,
-    value: Uint8Array,
-    options: LockOptions,
-    expiry?: Expiry,
-  ): Promise<void> {
+  async put(key: Uint8Array, value: Uint8Array, options: LockOptions, expiry?: Expiry): Promise<void> {
     return this.#write(key, value.length, options, () => this.#own.put(key, value, expiry));
   }
 
@@ -357,12 +323,7 @@ export class OpenTransaction {
    * Writes a pair whose key must have no value. Throws KeyExists immediately if the transaction is
    * pessimistic or has put the key itself; otherwise commit throws it.
    */
-  async insert(
-    key: Uint8Array,
-    value: Uint8Array,
-    options: LockOptions,
-    expiry?: Expiry,
-  ): Promise<void> {
+  async insert(key: Uint8Array, value: Uint8Array, options: LockOptions, expiry?: Expiry): Promise<void> {
     // An insert tells whether the key exists, even if it leaves no lock in the end.
     if (this.#isolation === "serializable") this.#reads?.add(key);
     const insert = (): void => {
@@ -392,11 +353,7 @@ export class OpenTransaction {
     if (this.#state === "committing") await this.#committed;
   }
 
-  async #commit(
-    options: CommitOptions,
-    isSingleCall: boolean,
-    op: Backoffer,
-  ): Promise<bigint | undefined> {
+  async #commit(options: CommitOptions, isSingleCall: boolean, op: Backoffer): Promise<bigint | undefined> {
     let heartbeat: Heartbeat | undefined;
     let committed: readonly CommitMutation[] = [];
     try {
@@ -405,8 +362,7 @@ export class OpenTransaction {
       if (advance && this.#gaveWay) throw this.#gaveWay;
       // The other locks name the primary, so it is part of the commit even if this run has not written it.
       if (advance) this.#own.lock(advance.primary as Uint8Array);
-      const inserted =
-        advance && !this.isPessimistic ? await joinLocks(advance, this.#own, op) : [];
+      const inserted = advance && !this.isPessimistic ? await joinLocks(advance, this.#own, op) : [];
       const absent = [...inserted, ...this.#own.keepLocksOfUndoneInserts()];
       if (absent.length > 0) await this.#checkAbsent(absent, op);
       const input = this.#commitInput(options, isSingleCall);
@@ -436,8 +392,7 @@ export class OpenTransaction {
       return this.#own.isReadOnly ? undefined : commitTs;
     } catch (error) {
       // After a bug in the middle of the protocol, nothing is known.
-      const isOpen =
-        error instanceof CommitUndeterminedError || (heartbeat && !(error instanceof TikvError));
+      const isOpen = error instanceof CommitUndeterminedError || (heartbeat && !(error instanceof TikvError));
       this.#state = isOpen ? "undetermined" : "rolledBack";
       throw this.#withLongKey(error, () => this.#own.writes().map(({ key }) => key));
     } finally {
@@ -460,11 +415,7 @@ export class OpenTransaction {
 
   /** Throws if a call fails that the caller has not awaited: it may count on that call. */
   async #completeWrites(op: Backoffer): Promise<void> {
-    await beforeEnd(
-      op,
-      this.#context.parts.time,
-      Promise.all([...this.#changes, this.#latches.idle()]),
-    );
+    await beforeEnd(op, this.#context.parts.time, Promise.all([...this.#changes, this.#latches.idle()]));
     if (this.#atCommit === undefined) return;
     const nowTs = await this.#context.timestamp(op);
     for (const step of this.#atCommit) step(nowTs);
@@ -522,9 +473,7 @@ export class OpenTransaction {
     const reads = this.#isolation === "serializable" ? this.#reads : this.#guard && new ReadSet();
     if (reads === undefined) return undefined;
     // An optimistic prewrite checks each key that it locks.
-    const open = reads.without(
-      this.#locked?.unchanged ?? mutations.filter(leavesLock).map(({ key }) => key),
-    );
+    const open = reads.without(this.#locked?.unchanged ?? mutations.filter(leavesLock).map(({ key }) => key));
     return new SerialCheck(open, this, this.#context, this.#resolver, this.#guard);
   }
 
@@ -563,11 +512,7 @@ export class OpenTransaction {
   }
 
   /** Runs `work` under the latches of `keys`, after all earlier lock calls have ended. */
-  #locking<T>(
-    keys: KeySpan,
-    options: OperationOptions,
-    work: (op: Backoffer) => Promise<T>,
-  ): Promise<T> {
+  #locking<T>(keys: KeySpan, options: OperationOptions, work: (op: Backoffer) => Promise<T>): Promise<T> {
     this.#checkActive();
     const before = this.#lastLocking;
     this.#lockGroup = undefined;
@@ -606,11 +551,7 @@ export class OpenTransaction {
   /** Returns a view of the own writes over the present state. What it reads is not checked at the commit. */
   async presentView(options: OperationOptions): Promise<ReadView> {
     const view = this.readView(options);
-    const reader = new SnapshotReader(
-      await this.#context.timestamp(view.newOp()),
-      this.#context,
-      this.#resolver,
-    );
+    const reader = new SnapshotReader(await this.#context.timestamp(view.newOp()), this.#context, this.#resolver);
     return { ...view, reads: undefined, reader: async () => reader };
   }
 
@@ -630,10 +571,8 @@ export class OpenTransaction {
 
   #newOp(options: OperationOptions): Backoffer {
     const own = this.#options.signal;
-    const timeoutMs =
-      options.timeoutMs ?? this.#options.timeoutMs ?? this.#context.options.timeoutMs;
-    if (!own)
-      return this.#context.newOp({ timeoutMs, ...(options.signal && { signal: options.signal }) });
+    const timeoutMs = options.timeoutMs ?? this.#options.timeoutMs ?? this.#context.options.timeoutMs;
+    if (!own) return this.#context.newOp({ timeoutMs, ...(options.signal && { signal: options.signal }) });
     const signal = options.signal ? AbortSignal.any([own, options.signal]) : own;
     return this.#context.newOp({ timeoutMs, signal });
   }
@@ -652,10 +591,7 @@ export class OpenTransaction {
 }
 
 /** Returns the primary's key as it is in `mutations`: the first locked key, if there is one. */
-function primaryOf(
-  mutations: readonly CommitMutation[],
-  locked: Uint8Array | undefined,
-): Uint8Array | undefined {
+function primaryOf(mutations: readonly CommitMutation[], locked: Uint8Array | undefined): Uint8Array | undefined {
   if (locked === undefined) return choosePrimary(mutations);
   return mutations.find(({ key }) => mapKey(key) === mapKey(locked))?.key;
 }

@@ -59,10 +59,7 @@ export async function readEntry(
 }
 
 /** Returns one value for each key, not copies; undefined where there is none. */
-export async function readMany(
-  view: ReadView,
-  keys: readonly Uint8Array[],
-): Promise<(Uint8Array | undefined)[]> {
+export async function readMany(view: ReadView, keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
   const op = view.newOp();
   const written = await view.own(keys, op, (writes) => keys.map((key) => ownOf(view, writes, key)));
   const unwritten = keys.filter((_, i) => written[i] === undefined);

@@ -11,13 +11,7 @@
 import { assert, keyInRange } from "../../base/index.js";
 import { TS_MAX, tsPhysical } from "../../format/codec/index.js";
 import { fromBigInt, fromMs, kvrpcpb, toBigInt } from "../../format/pb/index.js";
-import {
-  DIRECT,
-  LOCKED_KEYS_MAX,
-  lockAnswerOf,
-  type Part,
-  packLockRead,
-} from "../../rpc/link/index.js";
+import { DIRECT, LOCKED_KEYS_MAX, lockAnswerOf, type Part, packLockRead } from "../../rpc/link/index.js";
 import { mapKey } from "../arguments.js";
 import { ClientError } from "../errors.js";
 import { STORE_WAIT_MS, TXN_BATCH_BYTES_MAX, UNDO_WAIT_MS } from "../options/txn.js";
@@ -99,10 +93,7 @@ export class PessimisticLocks {
   /** Keys that may have a shared lock. They are not part of the commit. */
   readonly #shared = new Map<string, Uint8Array>();
   /** Keys that were locked for a request that has yet to come. */
-  readonly #ahead = new Map<
-    string,
-    { readonly key: Uint8Array; readonly value: Uint8Array | undefined }
-  >();
+  readonly #ahead = new Map<string, { readonly key: Uint8Array; readonly value: Uint8Array | undefined }>();
   /** The keys of the call that is running. */
   #pending: readonly Uint8Array[] = [];
   #primary: Uint8Array | undefined;
@@ -118,12 +109,7 @@ export class PessimisticLocks {
   #isEnded = false;
 
   /** The locks outlive a client that dies by `ttlMs`. */
-  constructor(
-    { ageMs, startTs }: StartTime,
-    context: TxnClientContext,
-    resolver: LockResolver,
-    ttlMs: number,
-  ) {
+  constructor({ ageMs, startTs }: StartTime, context: TxnClientContext, resolver: LockResolver, ttlMs: number) {
     this.startTs = startTs;
     this.#context = context;
     this.#resolver = resolver;
@@ -182,9 +168,7 @@ export class PessimisticLocks {
       this.#isReleasing = true;
       if (this.#primary === undefined) this.#stopHeartbeat();
       const keys = [...request.keys, ...this.#dropAhead()];
-      await this.#context.background.run("release locks", () =>
-        this.#rollBack(keys, this.#forUpdateTs),
-      );
+      await this.#context.background.run("release locks", () => this.#rollBack(keys, this.#forUpdateTs));
       throw error;
     } finally {
       this.#pending = [];
@@ -217,12 +201,10 @@ export class PessimisticLocks {
   unshare(keys: readonly Uint8Array[], op: Backoffer): Promise<void> | undefined {
     const held = keys.filter((key) => this.shares(key));
     if (held.length === 0) return undefined;
-    return rollbackPessimistic(this.#context, held, this.startTs, this.#forUpdateTs, op).then(
-      () => {
-        for (const key of held) this.#shared.delete(mapKey(key));
-        return this.#renew(op);
-      },
-    );
+    return rollbackPessimistic(this.#context, held, this.startTs, this.#forUpdateTs, op).then(() => {
+      for (const key of held) this.#shared.delete(mapKey(key));
+      return this.#renew(op);
+    });
   }
 
   /**
@@ -234,19 +216,12 @@ export class PessimisticLocks {
     this.#stopHeartbeat();
     for (const { key } of committed) this.#locked.delete(mapKey(key));
     const pending = this.#pending.filter((key) => !this.shares(key));
-    const keys = [
-      ...this.#locked.values(),
-      ...this.#shared.values(),
-      ...pending,
-      ...this.#dropAhead(),
-    ];
+    const keys = [...this.#locked.values(), ...this.#shared.values(), ...pending, ...this.#dropAhead()];
     this.#locked.clear();
     this.#shared.clear();
     this.#pending = [];
     if (keys.length === 0) return;
-    await this.#context.background.runAwhile("release locks", UNDO_WAIT_MS, () =>
-      this.#rollBack(keys, TS_MAX),
-    );
+    await this.#context.background.runAwhile("release locks", UNDO_WAIT_MS, () => this.#rollBack(keys, TS_MAX));
   }
 
   #newCall(request: LockRequest): Call {
@@ -293,8 +268,7 @@ export class PessimisticLocks {
     const { primary, request, values } = call;
     const own = new Set(request.keys.map(mapKey));
     const isAhead = (key: Uint8Array): boolean => !own.has(mapKey(key));
-    const ahead =
-      request.ahead?.filter((key) => isAhead(key) && !this.has(key) && !this.shares(key)) ?? [];
+    const ahead = request.ahead?.filter((key) => isAhead(key) && !this.has(key) && !this.shares(key)) ?? [];
     for (let left = [...request.keys, ...ahead]; left.length > ahead.length; ) {
       const sentMs = this.elapsedMs();
       let step = await this.#sendDirect(call, left, op);
@@ -308,8 +282,7 @@ export class PessimisticLocks {
       const locked = left.slice(0, count);
       if (request.returnValues) takeValues(locked, response, values);
       const early = ahead.length > 0 ? locked.filter(isAhead) : [];
-      for (const key of early)
-        this.#ahead.set(mapKey(key), { key, value: values.get(mapKey(key)) });
+      for (const key of early) this.#ahead.set(mapKey(key), { key, value: values.get(mapKey(key)) });
       this.#checkNotEnded();
       if (count > 0 && this.#heartbeat === undefined) {
         // Not only when the call ends: it may wait for its other keys for longer than the primary's lock lives.
@@ -337,22 +310,13 @@ export class PessimisticLocks {
   }
 
   /** Asks for the first keys, as far as they fit into one request. Returns undefined if their Region has changed. */
-  async #sendByRegion(
-    call: Call,
-    left: readonly Uint8Array[],
-    op: Backoffer,
-  ): Promise<Step | undefined> {
+  async #sendByRegion(call: Call, left: readonly Uint8Array[], op: Backoffer): Promise<Step | undefined> {
     const { locator, sender } = this.#context.parts;
     const region = await locator.locate(left[0] as Uint8Array, op);
     const keys: Uint8Array[] = [];
     let bytes = 0;
     for (const key of left) {
-      if (
-        bytes >= TXN_BATCH_BYTES_MAX ||
-        this.shares(key) ||
-        !keyInRange(key, region.startKey, region.endKey)
-      )
-        break;
+      if (bytes >= TXN_BATCH_BYTES_MAX || this.shares(key) || !keyInRange(key, region.startKey, region.endKey)) break;
       bytes += key.length;
       keys.push(key);
     }
@@ -366,11 +330,7 @@ export class PessimisticLocks {
   }
 
   /** Asks for the first keys, as far as one store leads them. Returns undefined if that has not served the call. */
-  async #sendDirect(
-    call: Call,
-    left: readonly Uint8Array[],
-    op: Backoffer,
-  ): Promise<Step | undefined> {
+  async #sendDirect(call: Call, left: readonly Uint8Array[], op: Backoffer): Promise<Step | undefined> {
     const context = this.#context;
     const { locator, sender } = context.parts;
     if (this.#expected !== undefined || !hasDirectCalls(context)) return undefined;
@@ -389,19 +349,11 @@ export class PessimisticLocks {
     const body = kvrpcpb.PessimisticLockRequest.encode(this.#body(call, keys, waitMs)).finish();
     const lock = withContext(route, body);
     const reads = isCurrent && keys.length === left.length ? call.reads : undefined;
-    const [path, request] = reads
-      ? [DIRECT.lockRead, packLockRead({ lock, reads })]
-      : [DIRECT.lock, lock];
+    const [path, request] = reads ? [DIRECT.lockRead, packLockRead({ lock, reads })] : [DIRECT.lock, lock];
     // The store takes the locks whether or not the caller still waits, so the call outlasts a caller that may give up.
     const mayGiveUp = op.signal !== undefined || op.leftMs() <= 2 * waitMs;
     const sent = sender
-      .sendDirect(
-        route,
-        path,
-        request,
-        keys[0] as Uint8Array,
-        mayGiveUp ? context.backgroundOp() : op,
-      )
+      .sendDirect(route, path, request, keys[0] as Uint8Array, mayGiveUp ? context.backgroundOp() : op)
       .then((reply) => {
         if (!reply.ok && reply.error.sent) this.#expected ??= new Map();
         return reply.ok ? lockAnswerOf(reply.value) : noteFailure(op, route, reply.error);
@@ -419,9 +371,7 @@ export class PessimisticLocks {
       return { count: response.notFounds.length, response };
     } catch (error) {
       // A lock that was taken over a newer version has that as its for_update_ts, so the release needs a new timestamp.
-      const released = sent.then(async () =>
-        this.#rollBack(keys, await context.timestamp(context.backgroundOp())),
-      );
+      const released = sent.then(async () => this.#rollBack(keys, await context.timestamp(context.backgroundOp())));
       // Assertions: the background logs those of `released`.
       this.#abandoned = Promise.allSettled([this.#abandoned, released]);
       await context.background.run("release locks", () => released);
@@ -430,11 +380,7 @@ export class PessimisticLocks {
   }
 
   /** A lock reads the newest state, and for a value that expires, that depends on the time. */
-  async #hasExpired(
-    response: kvrpcpb.PessimisticLockResponse,
-    { request }: Call,
-    op: Backoffer,
-  ): Promise<boolean> {
+  async #hasExpired(response: kvrpcpb.PessimisticLockResponse, { request }: Call, op: Backoffer): Promise<boolean> {
     const expiresTs = firstExpiryIn(response);
     if (expiresTs === 0n) return false;
     await this.#renew(op);
@@ -521,8 +467,7 @@ export class PessimisticLocks {
   }
 
   #checkNotEnded(): void {
-    if (this.#isEnded)
-      throw new ClientError("RUTILE:Client:TxnFinished", "the transaction has released its locks");
+    if (this.#isEnded) throw new ClientError("RUTILE:Client:TxnFinished", "the transaction has released its locks");
   }
 
   #stopHeartbeat(): void {

@@ -28,12 +28,7 @@ export class Snapshot<F extends Form = BytesForm> extends KeyReads<F> {
   readonly #reader: SnapshotReader;
   readonly #release: () => void;
 
-  private constructor(
-    reader: SnapshotReader,
-    release: () => void,
-    context: TxnClientContext,
-    coding: Coding<F>,
-  ) {
+  private constructor(reader: SnapshotReader, release: () => void, context: TxnClientContext, coding: Coding<F>) {
     super(coding, context.parts, OF_SNAPSHOT);
     this.ts = reader.ts;
     this.#context = context;

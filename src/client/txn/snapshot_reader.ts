@@ -17,14 +17,7 @@ import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
 import { type ChunkLimit, type Keyed, sendChunks } from "../region/chunks.js";
 import { type Attempts, RELOAD } from "../region/request.js";
-import {
-  lastOfFull,
-  type Page,
-  type PagePair,
-  type ScanDeps,
-  scanBounds,
-  summedPage,
-} from "../region/scan.js";
+import { lastOfFull, type Page, type PagePair, type ScanDeps, scanBounds, summedPage } from "../region/scan.js";
 import { freshAttempts, type TxnClientContext } from "./context.js";
 import { readDirect } from "./direct/calls.js";
 import { WriteConflictError } from "./errors.js";
@@ -78,12 +71,7 @@ export class SnapshotReader {
   readonly #committed = new Set<bigint>();
   readonly #options: ReaderOptions;
 
-  constructor(
-    ts: bigint,
-    context: TxnClientContext,
-    resolver: LockResolver,
-    options: ReaderOptions = {},
-  ) {
+  constructor(ts: bigint, context: TxnClientContext, resolver: LockResolver, options: ReaderOptions = {}) {
     this.#options = options;
     this.ts = ts;
     this.#context = context;
@@ -150,36 +138,24 @@ export class SnapshotReader {
    * Returns the dependencies of a scan; each page has its own retries. With `needExpiry`, pairs that
    * expire have `expiresTs`.
    */
-  scanDeps(
-    keyOnly: boolean,
-    reverse: boolean,
-    newOp: () => Backoffer,
-    needs: ScanNeeds = {},
-  ): ScanDeps {
+  scanDeps(keyOnly: boolean, reverse: boolean, newOp: () => Backoffer, needs: ScanNeeds = {}): ScanDeps {
     return {
       locator: this.#context.parts.locator,
       sizes: keyOnly ? undefined : this.#context.parts.sizes,
       newOp,
-      readPage: (region, range, limit, op) =>
-        this.#readPage(region, range, { limit, keyOnly, reverse, ...needs }, op),
+      readPage: (region, range, limit, op) => this.#readPage(region, range, { limit, keyOnly, reverse, ...needs }, op),
     };
   }
 
-  #readDirect(
-    keys: readonly Uint8Array[],
-    op: Backoffer,
-  ): Promise<ReadAnswer | undefined> | undefined {
+  #readDirect(keys: readonly Uint8Array[], op: Backoffer): Promise<ReadAnswer | undefined> | undefined {
     // A direct read passes no locks.
     if (keys.length === 0 || this.#nextAttempts() !== undefined) return undefined;
     if (this.firstReads.length + keys.length <= PREFETCHED_KEYS_MAX) this.firstReads.push(...keys);
-    return (this.#takeKnown(keys) ?? readDirect(this.#context, keys, op, this.ts))?.then(
-      (answer) => {
-        const { onExpiry } = this.#options;
-        if (answer && onExpiry)
-          for (const [i, key] of keys.entries()) onExpiry(key, answer.expiries[i] ?? 0n);
-        return answer;
-      },
-    );
+    return (this.#takeKnown(keys) ?? readDirect(this.#context, keys, op, this.ts))?.then((answer) => {
+      const { onExpiry } = this.#options;
+      if (answer && onExpiry) for (const [i, key] of keys.entries()) onExpiry(key, answer.expiries[i] ?? 0n);
+      return answer;
+    });
   }
 
   #takeKnown(keys: readonly Uint8Array[]): Promise<ReadAnswer | undefined> | undefined {
@@ -336,10 +312,7 @@ export class SnapshotReader {
 }
 
 /** Returns the values of `keys`, which are in their order, by map key. */
-export function byMapKey(
-  keys: readonly Uint8Array[],
-  values: readonly Part[],
-): Map<string, Uint8Array> {
+export function byMapKey(keys: readonly Uint8Array[], values: readonly Part[]): Map<string, Uint8Array> {
   const found = new Map<string, Uint8Array>();
   for (const [i, key] of keys.entries()) if (values[i]) found.set(mapKey(key), values[i]);
   return found;

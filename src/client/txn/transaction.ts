@@ -57,18 +57,10 @@ const COMMIT_NAMES = takes("asyncCommit", "onePc", "assertions");
  * As UnionStore.adopt, for a load of many pairs in an optimistic transaction; not for applications. A value expires at
  * `atTs`, unless that is 0n. Only the stores limit its size.
  */
-export let adoptWrite: (
-  txn: Transaction,
-  key: Uint8Array,
-  value: Uint8Array | undefined,
-  atTs: bigint,
-) => void;
+export let adoptWrite: (txn: Transaction, key: Uint8Array, value: Uint8Array | undefined, atTs: bigint) => void;
 
 /** Returns the view of bytes, if `given` is a transaction of the client with these parts; not for applications. */
-export let bytesViewOf: (
-  given: unknown,
-  parts: TxnClientContext["parts"],
-) => Transaction | undefined;
+export let bytesViewOf: (given: unknown, parts: TxnClientContext["parts"]) => Transaction | undefined;
 
 /** Returns what is behind a transaction; not for applications. */
 export let innerOf: (txn: Transaction) => OpenTransaction;
@@ -94,9 +86,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
     adoptWrite = (txn, key, value, atTs) =>
       txn.#open.own.adopt(txn.#key(key, {}), value, value && atTs !== 0n ? { atTs } : undefined);
     bytesViewOf = (given, parts) =>
-      given instanceof Transaction && given.#parts === parts
-        ? new Transaction(given.#open, parts, BYTES)
-        : undefined;
+      given instanceof Transaction && given.#parts === parts ? new Transaction(given.#open, parts, BYTES) : undefined;
     innerOf = (txn) => txn.#open;
   }
 
@@ -143,10 +133,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
    * value for each key with `returnValues`, otherwise none. Throws LockTimeout, Deadlock,
    * TxnAborted.
    */
-  lockKeys(
-    keys: readonly KeyLike[],
-    options: LockKeysOptions = {},
-  ): Promise<(F["value"] | undefined)[]> {
+  lockKeys(keys: readonly KeyLike[], options: LockKeysOptions = {}): Promise<(F["value"] | undefined)[]> {
     return this.#open.change(async () => {
       checkOptions(options, this.#open.rule, LOCK_KEYS_NAMES);
       if (options.returnValues) checkOptions(options, WITH_VALUES);
@@ -208,15 +195,14 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
    * Writes all pairs, or none if it throws; of two with the same key the later wins. `ttlSeconds` is for the
    * pairs that have none of their own. Throws what put throws.
    */
-  batchPut(
-    pairs: readonly RawPair<KeyLike, F["given"]>[],
-    options: TxnPutOptions = {},
-  ): Promise<void> {
+  batchPut(pairs: readonly RawPair<KeyLike, F["given"]>[], options: TxnPutOptions = {}): Promise<void> {
     return this.#open.change(async () => {
       checkOptions(options, this.#open.rule, TAKES_TTL, TAKES_LOCK_WAIT);
-      const puts = toCoveredPairs(this.#mode, pairs, this.#coding, options).map(
-        ({ key, ttl, value }) => ({ key, value, expiry: expiryAfter(ttl ?? options.ttlSeconds) }),
-      );
+      const puts = toCoveredPairs(this.#mode, pairs, this.#coding, options).map(({ key, ttl, value }) => ({
+        key,
+        value,
+        expiry: expiryAfter(ttl ?? options.ttlSeconds),
+      }));
       return this.#writeAll(puts, options);
     });
   }
@@ -309,18 +295,11 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
 
   #writeAll(writes: readonly KeyWrite[], options: LockOptions): Promise<void> {
     const keys = writes.map(({ key }) => key);
-    return this.#write("Batch", () =>
-      this.#open.latched(keys, options, (held) => writeAll(held, writes)),
-    );
+    return this.#write("Batch", () => this.#open.latched(keys, options, (held) => writeAll(held, writes)));
   }
 
-  async #lock(
-    keys: readonly Uint8Array[],
-    options: LockKeysOptions,
-  ): Promise<(F["value"] | undefined)[]> {
+  async #lock(keys: readonly Uint8Array[], options: LockKeysOptions): Promise<(F["value"] | undefined)[]> {
     const values = await this.#traced("Lock", () => this.#open.lockKeys(keys, options));
-    return values.map(
-      (value, i) => value && this.#coding.value(value, keys[i] as Uint8Array, this.#mode),
-    );
+    return values.map((value, i) => value && this.#coding.value(value, keys[i] as Uint8Array, this.#mode));
   }
 }

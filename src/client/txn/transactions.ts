@@ -7,21 +7,9 @@ import { composeTs, TS_MAX } from "../../format/codec/index.js";
 import type { Coding, Form } from "../coding.js";
 import type { ClientParts } from "../connect.js";
 import { ClientError, invalidArgument, readOnlyError } from "../errors.js";
-import {
-  checkOptions,
-  NO_EXPIRY,
-  NO_RANGE,
-  OF_SNAPSHOT,
-  takes,
-  WITH_VALUES,
-} from "../option_rules.js";
+import { checkOptions, NO_EXPIRY, NO_RANGE, OF_SNAPSHOT, takes, WITH_VALUES } from "../option_rules.js";
 import type { Lock } from "../options/lock.js";
-import {
-  type BeginOptions,
-  RETRIES_DEFAULT,
-  type TransactionOptions,
-  type TxnClientOptions,
-} from "../options/txn.js";
+import { type BeginOptions, RETRIES_DEFAULT, type TransactionOptions, type TxnClientOptions } from "../options/txn.js";
 import type { OperationOptions } from "../types.js";
 import { TxnClientContext } from "./context.js";
 import { isRetryable } from "./errors.js";
@@ -35,15 +23,7 @@ import { TxnPairs } from "./single/pairs.js";
 import { Snapshot } from "./snapshot.js";
 import { Transaction } from "./transaction.js";
 
-const BEGIN_NAMES = takes(
-  "isolation",
-  "pessimistic",
-  "lock",
-  "lockWaitMs",
-  "asyncCommit",
-  "onePc",
-  "assertions",
-);
+const BEGIN_NAMES = takes("isolation", "pessimistic", "lock", "lockWaitMs", "asyncCommit", "onePc", "assertions");
 const RUN_NAMES = takes("retry");
 
 export class Transactions {
@@ -84,9 +64,7 @@ export class Transactions {
   ): Promise<Snapshot<F>> {
     const ts = isDate(time) && time.getTime() >= 0 ? composeTs(BigInt(time.getTime()), 0n) : time;
     if (ts !== undefined && (typeof ts !== "bigint" || ts < 0n || ts > TS_MAX)) {
-      throw invalidArgument(
-        invalidValueText("the timestamp", ts, "a bigint, as timestamp() returns, or a Date"),
-      );
+      throw invalidArgument(invalidValueText("the timestamp", ts, "a bigint, as timestamp() returns, or a Date"));
     }
     checkOptions(options, OF_SNAPSHOT, NO_RANGE, WITH_VALUES);
     const at = ts ?? (await this.timestamp(options));
@@ -116,8 +94,7 @@ export class Transactions {
     const { guard, start } = opening;
     try {
       checkOptions(options, BEGIN_NAMES, NO_EXPIRY, NO_RANGE, WITH_VALUES);
-      if (this.#closed !== undefined)
-        throw new ClientError("RUTILE:Client:Closed", "the client was closed");
+      if (this.#closed !== undefined) throw new ClientError("RUTILE:Client:Closed", "the client was closed");
       guard?.check();
     } catch (error) {
       await start?.locks.release();

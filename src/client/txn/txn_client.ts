@@ -48,10 +48,7 @@ export class TxnClient {
    * Returns a client on the caller's ports instead of sockets and the machine's clock, for
    * simulators.
    */
-  static over(
-    ports: ClientPorts<bigint | number>,
-    config: Partial<TxnClientOptions> = {},
-  ): TxnClient {
+  static over(ports: ClientPorts<bigint | number>, config: Partial<TxnClientOptions> = {}): TxnClient {
     const options = clientOptions({ ...TXN_CLIENT_DEFAULTS, pdEndpoints: [] }, config);
     return new TxnClient(partsOver(ports, options), options);
   }
@@ -80,10 +77,7 @@ export class TxnClient {
    * effects that cannot be repeated. If `work` throws, rolls the transaction back and throws the
    * same. A commit whose outcome is unknown is never repeated: throws CommitUndetermined.
    */
-  transaction<T>(
-    work: (txn: Transaction) => Promise<T>,
-    options: TransactionOptions = {},
-  ): Promise<T> {
+  transaction<T>(work: (txn: Transaction) => Promise<T>, options: TransactionOptions = {}): Promise<T> {
     return this.#transactions.run(BYTES, work, options);
   }
 

@@ -179,8 +179,7 @@ export class UnionStore {
     const write = { key: own, kind, value: copy, mustBeAbsent, wasAbsent, mustExist };
     this.#writes.set(name, expiry === undefined ? write : { expiry, ...write });
     this.#bytes += copy.length - (before === undefined ? -own.length : before.value.length);
-    this.#changes +=
-      (kind === "lock" ? 0 : 1) - (before === undefined || before.kind === "lock" ? 0 : 1);
+    this.#changes += (kind === "lock" ? 0 : 1) - (before === undefined || before.kind === "lock" ? 0 : 1);
     if (before === undefined && this.#order !== undefined) {
       this.#order.splice(
         lowerBound(this.#order, (other) => other < name),

@@ -127,8 +127,7 @@ class CborReader {
 
   /** The length is only a claim, so nothing is allocated for it. Infinity reads up to a break code. */
   #list(length: number): unknown[] {
-    if (++this.#depth > DEPTH_MAX)
-      throw new Error(`it is nested more than ${DEPTH_MAX} levels deep`);
+    if (++this.#depth > DEPTH_MAX) throw new Error(`it is nested more than ${DEPTH_MAX} levels deep`);
     const items: unknown[] = [];
     while (items.length < length) {
       const token = this.#tokens.next();

@@ -4,14 +4,7 @@
  */
 import { types } from "node:util";
 import { encode, Token, Type } from "cborg";
-import {
-  describeGiven,
-  errorMessage,
-  fromHex,
-  invalidValueText,
-  MIB,
-  rethrowAssertion,
-} from "../../base/index.js";
+import { describeGiven, errorMessage, fromHex, invalidValueText, MIB, rethrowAssertion } from "../../base/index.js";
 import { ClientError, invalidArgument } from "../errors.js";
 import { propertyText } from "../json_text.js";
 import { BIGINT_BYTES_MAX, CONTENT_MAX, DEPTH_MAX, ITEMS_MAX, TAG } from "./layout.js";

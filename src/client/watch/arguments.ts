@@ -1,14 +1,6 @@
 /** The arguments of watch(), and their checks. */
 
-import {
-  BOOLEAN,
-  compareBytes,
-  integerFrom,
-  MIB,
-  nextKey,
-  type OptionKind,
-  optionsProblem,
-} from "../../base/index.js";
+import { BOOLEAN, compareBytes, integerFrom, MIB, nextKey, type OptionKind, optionsProblem } from "../../base/index.js";
 import { TS_MAX } from "../../format/codec/index.js";
 import { givesArrays, isArrayKey, isBytes, toWireKey, toWireRange } from "../arguments.js";
 import { invalidArgument } from "../errors.js";
@@ -51,14 +43,10 @@ export interface WatchOptions<B extends KeyLike = KeyLike> extends KeyRange<B> {
 }
 
 /** A key, or an object with the key or range; then further options. */
-export type WatchArguments<B extends KeyLike = KeyLike> = [
-  target?: B | WatchOptions<B>,
-  options?: WatchOptions<B>,
-];
+export type WatchArguments<B extends KeyLike = KeyLike> = [target?: B | WatchOptions<B>, options?: WatchOptions<B>];
 
 const TIMESTAMP: OptionKind = {
-  expected:
-    "a bigint, such as the checkpoint of a watch or what timestamp() returns, or a checkpointText",
+  expected: "a bigint, such as the checkpoint of a watch or what timestamp() returns, or a checkpointText",
   accepts: (given) =>
     typeof given === "string"
       ? /^\d{1,20}$/.test(given) && BigInt(given) <= TS_MAX

@@ -7,14 +7,7 @@
  * subscribes again at its position when the reader has caught up.
  */
 import { setMaxListeners } from "node:events";
-import {
-  assert,
-  type Capability,
-  logAssertion,
-  ok,
-  reportedElsewhere,
-  rethrowAssertion,
-} from "../../base/index.js";
+import { assert, type Capability, logAssertion, ok, reportedElsewhere, rethrowAssertion } from "../../base/index.js";
 import { untilAnswered } from "../connect.js";
 import { ClientError, invalidArgument } from "../errors.js";
 import type { Backoffer } from "../region/backoff.js";
@@ -125,11 +118,7 @@ export class OpenWatch {
   take(ts: bigint): WireChange[] {
     if (this.#failure !== undefined) throw this.#failure.error;
     const taken: WireChange[] = [];
-    for (
-      let next = this.#queue[this.#head];
-      next && next.timestamp <= ts;
-      next = this.#queue[this.#head]
-    ) {
+    for (let next = this.#queue[this.#head]; next && next.timestamp <= ts; next = this.#queue[this.#head]) {
       taken.push(next);
       this.#dequeue(next);
     }
@@ -149,9 +138,7 @@ export class OpenWatch {
     const ts = this.#hasInitialLeft ? this.#began.fromTs : this.#timeline.position;
     // If GC has passed, the stores say so when the watch needs what is gone.
     if (ts !== this.#hold?.ts)
-      this.#holdGc(ts).catch((error: unknown) =>
-        logAssertion(this.#deps.context.options.log, error),
-      );
+      this.#holdGc(ts).catch((error: unknown) => logAssertion(this.#deps.context.options.log, error));
   }
 
   /** Ends the watch without an error for its reader. `why` is for those who await `ready`. */
@@ -247,8 +234,7 @@ export class OpenWatch {
       newOp: (signal) => this.#newOp(signal),
       isPatient: () => this.#isReady,
       onChanges: (changes) => {
-        for (const change of packForLog ? runsOf(changes, packForLog) : changes)
-          timeline.add(change);
+        for (const change of packForLog ? runsOf(changes, packForLog) : changes) timeline.add(change);
       },
       onReset: (range) => {
         this.#interruptions++;

@@ -21,13 +21,7 @@ import type { LockResolver } from "../txn/lock/resolver.js";
 import { lockPages } from "../txn/lock/scan.js";
 import { WatchTooOldError, watchUnsupported } from "./errors.js";
 import { pauseAfter, tolerate } from "./patience.js";
-import type {
-  FeedStreams,
-  StoreSubscription,
-  StoreWatch,
-  SubscribeRequest,
-  SubscriptionEnd,
-} from "./streams.js";
+import type { FeedStreams, StoreSubscription, StoreWatch, SubscribeRequest, SubscriptionEnd } from "./streams.js";
 import type { FeedChange, Witness } from "./types.js";
 
 /** What all watches of a client share. */
@@ -139,9 +133,7 @@ export class RangeFeed {
     this.#isResolvingLocks = true;
     // A failure does no harm, because the next tick tries again.
     const { log } = this.#deps.context.options;
-    const resolving = stuck.map((span) =>
-      this.#resolveLocks(span).catch((error: unknown) => logAssertion(log, error)),
-    );
+    const resolving = stuck.map((span) => this.#resolveLocks(span).catch((error: unknown) => logAssertion(log, error)));
     void Promise.all(resolving).then(() => {
       this.#isResolvingLocks = false;
     });
@@ -168,8 +160,7 @@ export class RangeFeed {
     this.#summary = new Map();
     for (const span of this.#spans) {
       const watch = watchOf(span);
-      if (span.resolvedTs <= (this.#summary.get(watch) ?? TS_MAX))
-        this.#summary.set(watch, span.resolvedTs);
+      if (span.resolvedTs <= (this.#summary.get(watch) ?? TS_MAX)) this.#summary.set(watch, span.resolvedTs);
     }
     return this.#summary;
   }
@@ -246,11 +237,7 @@ export class RangeFeed {
    * pairs finds it with the time-outs and retries of any request. It also meets the access rules and
    * the check of the key mode, so that a watch that breaks them fails alone and not with its stream.
    */
-  async #findLeader(
-    region: CachedRegion,
-    range: WireRange,
-    op: Backoffer,
-  ): Promise<string | undefined> {
+  async #findLeader(region: CachedRegion, range: WireRange, op: Backoffer): Promise<string | undefined> {
     const { isRaw, parts } = this.#deps;
     const { body, command } = rangeProbe(isRaw, range);
     const answer = await parts.sender.send(region, command, body, op);

@@ -154,11 +154,7 @@ export class FeedStreams {
   }
 
   /** Subscribes at the store with this address. The listener is called in later turns only. */
-  subscribe(
-    address: string,
-    request: SubscribeRequest,
-    listener: SubscriptionListener,
-  ): StoreSubscription {
+  subscribe(address: string, request: SubscribeRequest, listener: SubscriptionListener): StoreSubscription {
     const stream = this.#streams.get(address) ?? this.#open(address);
     const regionId = request.region.id;
     // After a merge, two parts of a watch lie in one region. A store tells them apart by their ids.
@@ -239,10 +235,7 @@ export class FeedStreams {
   }
 
   /** Passes an event to its listener, and returns that. */
-  #dispatch(
-    stream: Stream,
-    event: rutilepb.WatchEvent,
-  ): Pick<SubscriptionListener, "afterMessage"> | undefined {
+  #dispatch(stream: Stream, event: rutilepb.WatchEvent): Pick<SubscriptionListener, "afterMessage"> | undefined {
     const [watchId, regionId] = [toNearestNumber(event.watchId), toNearestNumber(event.regionId)];
     const group = stream.groups.get(watchId);
     if (group === undefined) return undefined;
@@ -260,12 +253,10 @@ export class FeedStreams {
     }
     if (listener === undefined) return undefined;
     if (event.end) listener.onEnd(endOf(event.end));
-    else if (event.isInitialized)
-      listener.onInitialized(event.witness ? changeOf(event.witness) : undefined);
+    else if (event.isInitialized) listener.onInitialized(event.witness ? changeOf(event.witness) : undefined);
     else if (event.changes.length > 0) {
       const changes = event.changes.map(group.isForLog ? loggedChangeOf : changeOf);
-      for (const { commitTs } of group.isForLog ? [] : changes)
-        if (commitTs > group.askedTs) group.askedTs = commitTs;
+      for (const { commitTs } of group.isForLog ? [] : changes) if (commitTs > group.askedTs) group.askedTs = commitTs;
       listener.onChanges(changes);
     } else listener.onResolved(toBigInt(event.resolvedTs), event.isHeldByLock);
     return listener;

@@ -21,9 +21,7 @@ export type Change<K = Uint8Array, V = Uint8Array> = (
 };
 
 /** The changes of some keys in the order of their commits. Leaving a loop over it ends it. */
-export interface Watch<K = Uint8Array, V = Uint8Array>
-  extends AsyncIterableIterator<Change<K, V>>,
-    AsyncDisposable {
+export interface Watch<K = Uint8Array, V = Uint8Array> extends AsyncIterableIterator<Change<K, V>>, AsyncDisposable {
   /**
    * Resolves with the timestamp after which the watch reports changes. Each write that anybody begins
    * from then on is reported. The writes of the same client are reported from the call of watch() on.

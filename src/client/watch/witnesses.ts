@@ -22,8 +22,7 @@ export class Witnesses {
   }
 
   note(regionId: number, { commitTs, key }: Witness): void {
-    if (commitTs > (this.#newest.get(regionId)?.commitTs ?? 0n))
-      this.#newest.set(regionId, { commitTs, key });
+    if (commitTs > (this.#newest.get(regionId)?.commitTs ?? 0n)) this.#newest.set(regionId, { commitTs, key });
   }
 
   /** Ends dead writers that keep a store from answering. */
@@ -70,8 +69,7 @@ export class Witnesses {
         onProgress: () => {
           if (feed.resolvedTs >= commitTs) end(() => resolve(true));
         },
-        onFailed: (error) =>
-          end(() => (error instanceof WatchTooOldError ? resolve(false) : reject(error))),
+        onFailed: (error) => end(() => (error instanceof WatchTooOldError ? resolve(false) : reject(error))),
       });
       this.#asking.add(feed);
       if (signal.aborted) onAbort();

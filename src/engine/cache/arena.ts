@@ -83,11 +83,7 @@ class Answers {
 }
 
 /** Like Engine.multiGetArena; `ask` is the engine's. */
-export function getTable(
-  request: ArenaGet,
-  finder: Finder,
-  ask: (misses: ArenaGet) => ArenaGetResult,
-): ArenaGetResult {
+export function getTable(request: ArenaGet, finder: Finder, ask: (misses: ArenaGet) => ArenaGetResult): ArenaGetResult {
   checkArenaGet(request);
   const { memory, outEnd, valueTable } = request;
   const answers = new Answers(request, finder);
@@ -95,9 +91,7 @@ export function getTable(
   let known = request.count;
   if (misses.length === known) return ask(request);
   if (misses.length > 0) {
-    const { done, outUsedEnd } = answers.withMisses(() =>
-      ask({ ...request, count: misses.length }),
-    );
+    const { done, outUsedEnd } = answers.withMisses(() => ask({ ...request, count: misses.length }));
     const copy = answers.copyOut(outUsedEnd);
     for (let miss = 0, row = valueTable; miss < done; miss++, row += ARENA_ROW_BYTES) {
       const length = view.getUint32(row + 4, true);

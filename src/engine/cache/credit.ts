@@ -16,8 +16,7 @@ const LOADS_EARNED = 2;
 /** The numbers of readers begin again here, so that they stay small integers. */
 export const READER_NUMBERS = 1 << 30;
 
-const readersBetween = (first: number, last: number): number =>
-  (last - first) & (READER_NUMBERS - 1);
+const readersBetween = (first: number, last: number): number => (last - first) & (READER_NUMBERS - 1);
 
 export class LoadCredit {
   /** Misses that have not paid for a load yet, by the prefix byte of their CF. */

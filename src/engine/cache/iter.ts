@@ -7,16 +7,7 @@ import { assert, compareBytes, EMPTY_BYTES, nextKey } from "../../base/index.js"
 import { arenaView } from "../arena_get.js";
 import { ARENA_ENTRY_BYTES, checkArenaTake, setEntryRow } from "../arena_take.js";
 import { CF_PREFIX, cfKey, cfUpperBound } from "../cf.js";
-import type {
-  ArenaSeek,
-  ArenaTake,
-  ArenaTakeResult,
-  CfName,
-  Entries,
-  Iter,
-  IterOptions,
-  Snapshot,
-} from "../types.js";
+import type { ArenaSeek, ArenaTake, ArenaTakeResult, CfName, Entries, Iter, IterOptions, Snapshot } from "../types.js";
 import { seekTable } from "./arena.js";
 import type { Bounds } from "./load.js";
 import type { CachePage } from "./page.js";

@@ -41,11 +41,7 @@ export interface LoadRequest {
 }
 
 /** `key` is copied. */
-export function loadRequest(
-  key: Uint8Array,
-  reverse: boolean,
-  bounds: Bounds | undefined,
-): LoadRequest {
+export function loadRequest(key: Uint8Array, reverse: boolean, bounds: Bounds | undefined): LoadRequest {
   const cfPrefix = (bounds?.start ?? key)[0] as number;
   return {
     cfPrefix,
@@ -94,28 +90,20 @@ export function pageOf(need: Need, found: Found, since: number, valueBytesMax: n
     places[PLACES * (need.kind === "reverse" ? count - 1 - slot : slot) + which] as number;
   const valueBytes = (slot: number): number => place(slot, 3) - place(slot, 2);
   const isPoint = need.kind === "point";
-  const keyBytes = (slot: number): number =>
-    isPoint ? need.key.length : place(slot, 1) - place(slot, 0);
+  const keyBytes = (slot: number): number => (isPoint ? need.key.length : place(slot, 1) - place(slot, 0));
   let size = 0;
   for (let slot = 0; slot < count; slot++)
     size += keyBytes(slot) + (valueBytes(slot) > valueBytesMax ? 1 : valueBytes(slot));
   const { start, end } = rangeOf(need, found);
   // A view would keep the answers of the whole job in memory.
-  const page = new CachePage(
-    start.buffer === bytes.buffer ? start.slice() : start,
-    end,
-    since,
-    count,
-    size,
-  );
+  const page = new CachePage(start.buffer === bytes.buffer ? start.slice() : start, end, since, count, size);
   for (let slot = 0; slot < count; slot++) {
     const isKept = valueBytes(slot) <= valueBytesMax;
     page.appendSlot(0, keyBytes(slot), isKept ? valueBytes(slot) : 1, isKept ? since : NEVER_KNOWN);
     if (isPoint) page.appendBytes(need.key, 0, need.key.length);
     else page.appendBytes(bytes, place(slot, 0), place(slot, 1));
     page.appendBytes(bytes, place(slot, 2), isKept ? place(slot, 3) : place(slot, 2) + 1);
-    if (found.isThin && page.timestamp(slot) >= (page.horizon ?? 0n))
-      page.horizon = page.timestamp(slot);
+    if (found.isThin && page.timestamp(slot) >= (page.horizon ?? 0n)) page.horizon = page.timestamp(slot);
   }
   return page;
 }

@@ -19,15 +19,11 @@ import type { Pages } from "./pages.js";
 import { joined } from "./thin.js";
 
 /** Reads the newest state of the engine, and calls `done` once. */
-export type PageSource = (
-  needs: readonly Need[],
-  done: (found: readonly (Found | Error)[]) => void,
-) => void;
+export type PageSource = (needs: readonly Need[], done: (found: readonly (Found | Error)[]) => void) => void;
 
 /** Returns the source of a binding that answers jobs by `fetch`. For both, snapshot 0 is the newest state. */
 export function pageSourceOf(fetch: (job: Uint8Array) => Promise<Frames>): PageSource {
-  const read = async (job: { need: Need }[]) =>
-    answersOf(job, await fetch(encodeNeeds(job, () => 0))).found;
+  const read = async (job: { need: Need }[]) => answersOf(job, await fetch(encodeNeeds(job, () => 0))).found;
   return (needs, done) =>
     void read(needs.map((need) => ({ need })))
       .catch((error: Error) => {
@@ -99,8 +95,7 @@ export class PageLoader {
   request(requests: readonly LoadRequest[]): void {
     const { queue } = this;
     for (const request of requests)
-      if (queue.filter(({ cfPrefix }) => cfPrefix === request.cfPrefix).length < REQUESTS_MAX)
-        queue.push(request);
+      if (queue.filter(({ cfPrefix }) => cfPrefix === request.cfPrefix).length < REQUESTS_MAX) queue.push(request);
     this.start();
   }
 
@@ -118,8 +113,7 @@ export class PageLoader {
     const { job } = this;
     if (job === undefined) return;
     job.bytes += bytes.length;
-    if (job.bytes <= LATER_BYTES_MAX)
-      job.writes.push(new BatchRecords(new Uint8Array(bytes), index));
+    if (job.bytes <= LATER_BYTES_MAX) job.writes.push(new BatchRecords(new Uint8Array(bytes), index));
   }
 
   private start(): void {
@@ -127,8 +121,7 @@ export class PageLoader {
     if (this.isStarting) return;
     this.isStarting = true;
     try {
-      while (this.job === undefined && this.queue.length > 0 && !this.host.isStopped)
-        this.run(this.nextLoads());
+      while (this.job === undefined && this.queue.length > 0 && !this.host.isStopped) this.run(this.nextLoads());
     } finally {
       this.isStarting = false;
     }
@@ -141,9 +134,7 @@ export class PageLoader {
   private nextLoads(): Load[] {
     const { credit, hasRoom, limits } = this.host;
     const requests = this.queue.splice(0);
-    let othersLeft = requests.some(({ cfPrefix }) => cfPrefix === CF_PREFIX.write)
-      ? 1
-      : JOB_LOADS_MAX;
+    let othersLeft = requests.some(({ cfPrefix }) => cfPrefix === CF_PREFIX.write) ? 1 : JOB_LOADS_MAX;
     const loads: Load[] = [];
     for (const request of requests) {
       const { cfPrefix } = request;
@@ -172,10 +163,7 @@ export class PageLoader {
     const { bounds, cfPrefix, reverse } = request;
     for (let passed = 0; ; ) {
       const { key } = request;
-      if (
-        bounds &&
-        (reverse ? compareBytes(key, bounds.start) <= 0 : compareBytes(key, bounds.end) >= 0)
-      )
+      if (bounds && (reverse ? compareBytes(key, bounds.start) <= 0 : compareBytes(key, bounds.end) >= 0))
         return undefined;
       const page = this.host.pages.at(key, reverse);
       if (page === undefined)
@@ -202,13 +190,9 @@ export class PageLoader {
         this.job = undefined;
         for (const resolve of job.onEnd) resolve();
         if (job.bytes <= LATER_BYTES_MAX && !host.isStopped) {
-          assert(
-            state + job.writes.length === host.started,
-            "a new page gets every write after its state",
-          );
+          assert(state + job.writes.length === host.started, "a new page gets every write after its state");
           const answers = [...found];
-          for (const load of loads)
-            this.finish(load, answers.splice(0, load.needs.length), state, job.writes);
+          for (const load of loads) this.finish(load, answers.splice(0, load.needs.length), state, job.writes);
         }
         this.start();
       },
@@ -257,8 +241,7 @@ export class PageLoader {
     const loaded = pages.at(edge, reverse);
     if (loaded === undefined || bounds?.visibleAt === undefined) return false;
     const page = this.host.thin(loaded, bounds.visibleAt);
-    const hasRoom = (it: CachePage): boolean =>
-      it.horizon !== undefined && 2 * it.liveBytes() <= limits.pageBytes;
+    const hasRoom = (it: CachePage): boolean => it.horizon !== undefined && 2 * it.liveBytes() <= limits.pageBytes;
     const before = pages.at(edge, !reverse);
     if (!hasRoom(page) || before === undefined || !hasRoom(before)) return hasRoom(page);
     const [left, right] = reverse ? [page, before] : [before, page];

@@ -71,8 +71,7 @@ export class CachePage {
       count += slots.length;
       for (const slot of slots) bytes += source.entryBytes(slot);
     }
-    if (extraBytes !== undefined)
-      [count, bytes] = [withRoom(count, 1), withRoom(bytes, extraBytes)];
+    if (extraBytes !== undefined) [count, bytes] = [withRoom(count, 1), withRoom(bytes, extraBytes)];
     const page = new CachePage(start, end, since, count, bytes);
     for (const [source, slots] of parts) page.takeOver(source, slots);
     return page;
@@ -216,14 +215,7 @@ export class CachePage {
    * Records that write `stamp` has set the key `source[keyAt, keyEnd)` to the value at `valueAt`, or
    * has deleted it. Returns false, and changes nothing, if there is no room.
    */
-  set(
-    source: Uint8Array,
-    keyAt: number,
-    keyEnd: number,
-    valueAt: number,
-    valueLength: number,
-    stamp: number,
-  ): boolean {
+  set(source: Uint8Array, keyAt: number, keyEnd: number, valueAt: number, valueLength: number, stamp: number): boolean {
     const { slots, stamps } = this;
     const found = this.find(source, keyAt, keyEnd, this.sought);
     const exists = found >= 0;
@@ -278,8 +270,7 @@ export class CachePage {
 
   /** Appends slots of another page, and inherits its limits and its record of use. */
   private takeOver(source: CachePage, slots: readonly number[]): void {
-    if (source.horizon !== undefined && source.horizon >= (this.horizon ?? 0n))
-      this.horizon = source.horizon;
+    if (source.horizon !== undefined && source.horizon >= (this.horizon ?? 0n)) this.horizon = source.horizon;
     this.lacksKeys ||= source.lacksKeys;
     this.heat = Math.max(this.heat, source.heat);
     this.readers = source.readers;
@@ -294,12 +285,7 @@ export class CachePage {
         this.appendBytes(source.bytes, runAt, runEnd);
         runAt = runEnd = source.keyAt(slot);
       }
-      this.appendSlot(
-        runEnd - runAt,
-        source.keyLength(slot),
-        source.valueLength(slot),
-        source.stamp(slot),
-      );
+      this.appendSlot(runEnd - runAt, source.keyLength(slot), source.valueLength(slot), source.stamp(slot));
       runEnd += source.entryBytes(slot);
     }
     this.appendBytes(source.bytes, runAt, runEnd);
@@ -319,13 +305,7 @@ export class CachePage {
     return compareParts(this.bytes, keyAt, keyAt + this.keyLength(slot), source, at, end, same);
   }
 
-  private fillSlot(
-    slot: number,
-    at: number,
-    keyLength: number,
-    valueLength: number,
-    stamp: number,
-  ): void {
+  private fillSlot(slot: number, at: number, keyLength: number, valueLength: number, stamp: number): void {
     this.slots[slot * SLOT_WORDS] = at;
     this.slots[slot * SLOT_WORDS + 1] = keyLength;
     this.slots[slot * SLOT_WORDS + 2] = valueLength;

@@ -97,10 +97,7 @@ export class Pages {
     for (const page of fresh) this.sizeBytes += page.sizeBytes;
     const last = Math.min(index + fresh.length, sorted.length - 1);
     for (let at = Math.max(index, 1); at <= last; at++) {
-      const order = compareBytes(
-        (sorted[at - 1] as CachePage).end,
-        (sorted[at] as CachePage).start,
-      );
+      const order = compareBytes((sorted[at - 1] as CachePage).end, (sorted[at] as CachePage).start);
       assert(order <= 0, "pages do not overlap");
     }
   }

@@ -73,8 +73,7 @@ export class CachedPoints implements PointReads, Finder {
     }
     // The store's reads of its own state are no misses that an operator could do something about.
     // Their pages have one key, and cost no more than the miss.
-    if (bytes[at] === CF_PREFIX.raft)
-      reader.host.credit.earn(CF_PREFIX.raft, reader.host.limits.missesPerLoad);
+    if (bytes[at] === CF_PREFIX.raft) reader.host.credit.earn(CF_PREFIX.raft, reader.host.limits.missesPerLoad);
     else reader.onMiss(bytes[at] as number, GET_WEIGHT);
     return "unknown";
   }
@@ -96,11 +95,7 @@ export class CachedPoints implements PointReads, Finder {
   /** No page keeps a large value, and its neighbours are likely to be large too. Only the last run knows the length. */
   private isWorthPage(cfPrefix: number, valueBytes = 0): boolean {
     const { reader } = this;
-    return (
-      valueBytes <= reader.host.limits.pageBytes &&
-      reader.cold?.isInVain !== true &&
-      reader.mayLoad(cfPrefix)
-    );
+    return valueBytes <= reader.host.limits.pageBytes && reader.cold?.isInVain !== true && reader.mayLoad(cfPrefix);
   }
 
   private value(): Uint8Array {

@@ -69,10 +69,7 @@ export class RangeCache implements LoaderHost, ReaderHost {
       apply: (representation, sync, records) => {
         const flanks = loadsFlanks && records.index.hasRanges ? flanksOf(records) : undefined;
         const loading = flanks?.length ? this.loader.loadFirst(flanks) : undefined;
-        return (
-          loading?.then(() => apply(representation, sync, records)) ??
-          apply(representation, sync, records)
-        );
+        return loading?.then(() => apply(representation, sync, records)) ?? apply(representation, sync, records);
       },
     };
   }
@@ -80,21 +77,13 @@ export class RangeCache implements LoaderHost, ReaderHost {
   /** Returns `inner`, a snapshot that was taken in this turn, with the cache in front of it. */
   snapshot(inner: Snapshot): Snapshot {
     if (this.isStopped) return inner;
-    return new CachedSnapshot(
-      new CacheReader(this, this.ended, true, inner.cold),
-      inner,
-      this.handles,
-    );
+    return new CachedSnapshot(new CacheReader(this, this.ended, true, inner.cold), inner, this.handles);
   }
 
   /** Like `snapshot`, for reads that use pages and load none. */
   passing(inner: Snapshot): Snapshot {
     if (this.pages.count === 0) return inner;
-    return new CachedSnapshot(
-      new CacheReader(this, this.ended, false, inner.cold),
-      inner,
-      this.handles,
-    );
+    return new CachedSnapshot(new CacheReader(this, this.ended, false, inner.cold), inner, this.handles);
   }
 
   /** Returns `engine`'s reads of the newest state, with the cache in front. For this turn only. */
@@ -140,8 +129,7 @@ export class RangeCache implements LoaderHost, ReaderHost {
   add(page: CachePage, writes: readonly BatchRecords[]): void {
     const room = this.limits.capacityBytes - page.sizeBytes;
     // A range delete may have left its page there meanwhile.
-    if (room < 0 || this.isStopped || this.pages.overlapping(page.start, page.end).length > 0)
-      return;
+    if (room < 0 || this.isStopped || this.pages.overlapping(page.start, page.end).length > 0) return;
     this.pages.shrinkTo(room, this.onEvicted);
     // Its miss counts as a read. Otherwise the next load could evict it before any reader has come.
     page.heat = 1;
@@ -179,8 +167,7 @@ export class RangeCache implements LoaderHost, ReaderHost {
     this.running = undefined;
   }
 
-  private readonly onEvicted = (page: CachePage): void =>
-    this.credit.onEvicted(page, this.lastReader);
+  private readonly onEvicted = (page: CachePage): void => this.credit.onEvicted(page, this.lastReader);
 
   private update(records: BatchRecords, stamp: number, only?: KeyRange): void {
     const { limits, pages } = this;

@@ -8,8 +8,7 @@ import { type LoaderHost, type PageLoader, REQUESTS_MAX } from "./loader.js";
 import { type CachePage, NEVER_KNOWN } from "./page.js";
 
 /** What readers need of the cache. Slots move only when `started` grows. */
-export interface ReaderHost
-  extends Pick<LoaderHost, "credit" | "hasRoom" | "limits" | "pages" | "started" | "thin"> {
+export interface ReaderHost extends Pick<LoaderHost, "credit" | "hasRoom" | "limits" | "pages" | "started" | "thin"> {
   readonly loader: PageLoader;
   hits: number;
   misses: number;
@@ -71,8 +70,7 @@ export class CacheReader {
 
   /** Asks for a page with `key`, or in `reverse` with the keys below it. It is loaded after `close`. */
   request(key: Uint8Array, reverse: boolean, bounds?: Bounds): void {
-    if (!this.mayLoad((bounds?.start ?? key)[0] as number) || this.host.pages.at(key, reverse))
-      return;
+    if (!this.mayLoad((bounds?.start ?? key)[0] as number) || this.host.pages.at(key, reverse)) return;
     this.requests ??= [];
     this.requests.push(loadRequest(key, reverse, bounds));
   }

@@ -4,15 +4,7 @@ import { assert } from "../../base/index.js";
 import type { ColdReads } from "../cold/attempt.js";
 import { isForLocks, LockSnapshot } from "../locks/snapshot.js";
 import type { OpenHandles } from "../open_handles.js";
-import type {
-  ArenaGet,
-  ArenaGetResult,
-  CfName,
-  Iter,
-  IterOptions,
-  LentSnapshot,
-  Snapshot,
-} from "../types.js";
+import type { ArenaGet, ArenaGetResult, CfName, Iter, IterOptions, LentSnapshot, Snapshot } from "../types.js";
 import { CachedIter } from "./iter.js";
 import { CachedPoints } from "./points.js";
 import type { CacheReader } from "./reader.js";
@@ -44,9 +36,7 @@ export class CachedSnapshot implements Snapshot {
 
   multiGetArena(request: ArenaGet): ArenaGetResult {
     this.mustBeOpen();
-    return (this.passesBy("lock") && isForLocks(request) ? this.inner : this.points).multiGetArena(
-      request,
-    );
+    return (this.passesBy("lock") && isForLocks(request) ? this.inner : this.points).multiGetArena(request);
   }
 
   iterate(cf: CfName, options: IterOptions): Iter {

@@ -26,8 +26,7 @@ export function thinned(page: CachePage, how: Thinning, slotsMin: number): Cache
   if (page.count <= slotsMin || !hasOnlyVersions(page)) return undefined;
   for (let first = 0, limit = 0; first < page.count; first = limit) {
     for (limit = first + 1; limit < page.count && page.isVersionOf(first, limit); ) limit++;
-    const cut =
-      limit > first + 1 || dropsDead ? cutOf(page, first, limit, how, dropsDead) : undefined;
+    const cut = limit > first + 1 || dropsDead ? cutOf(page, first, limit, how, dropsDead) : undefined;
     for (let slot = first; slot < (cut?.slot ?? limit); slot++) kept.push(slot);
     if (cut === undefined) continue;
     if (cut.horizon > horizon) horizon = cut.horizon;
@@ -61,18 +60,13 @@ function cutOf(
   let settled = limit;
   while (settled > first && page.stamp(settled - 1) <= state) settled--;
   let hider = settled;
-  while (
-    hider < limit &&
-    !(page.hidesOlder(hider) && (limit === first + 1 || page.timestamp(hider) <= ts))
-  )
-    hider++;
+  while (hider < limit && !(page.hidesOlder(hider) && (limit === first + 1 || page.timestamp(hider) <= ts))) hider++;
   const hidden = Math.min(hider + 1, limit);
   let [slot, horizon] = [hidden, 0n];
   // If older versions lay beyond the page, they would be visible without the deletion.
   const isWhole = limit < page.count || compareBytes(afterVersions(page.key(first)), page.end) <= 0;
   for (; dropsDead && isWhole && slot > settled; slot--) {
-    const endTs =
-      page.valueLength(slot - 1) === DELETED ? 0n : valueEndOf(page.valueView(slot - 1));
+    const endTs = page.valueLength(slot - 1) === DELETED ? 0n : valueEndOf(page.valueView(slot - 1));
     if (endTs === undefined || endTs > ts || page.timestamp(slot - 1) > ts) break;
     if (endTs > horizon) horizon = endTs;
   }
@@ -88,20 +82,13 @@ function cutOf(
 export function joined(left: CachePage, right: CachePage): CachePage | undefined {
   if (!equalBytes(left.end, right.start)) return undefined;
   if (left.horizon !== undefined || right.horizon !== undefined) {
-    if (![left, right].every((page) => page.horizon !== undefined || hasOnlyVersions(page)))
-      return undefined;
+    if (![left, right].every((page) => page.horizon !== undefined || hasOnlyVersions(page))) return undefined;
     // What the left page lacks of its last key would lie between two slots of that key.
     const next = right.count > 0 && left.horizon !== undefined ? right.key(0) : undefined;
     if (next !== undefined && left.hasKeyOf(left.count - 1, next, 0, next.length)) return undefined;
   }
-  const parts = [left, right].map(
-    (page) => [page, Array.from({ length: page.count }, (_, slot) => slot)] as const,
-  );
-  return CachePage.of(
-    { start: left.start, end: right.end },
-    Math.max(left.since, right.since),
-    parts,
-  );
+  const parts = [left, right].map((page) => [page, Array.from({ length: page.count }, (_, slot) => slot)] as const);
+  return CachePage.of({ start: left.start, end: right.end }, Math.max(left.since, right.since), parts);
 }
 
 /**
@@ -134,8 +121,7 @@ export function onWriteToThin(
     return isHidden ? "ignore" : "drop";
   }
   const goesOnHiding =
-    valueLength !== DELETED &&
-    hidesOlder(source[keyAt] as number, source, valueAt, valueAt + valueLength);
+    valueLength !== DELETED && hidesOlder(source[keyAt] as number, source, valueAt, valueAt + valueLength);
   if (goesOnHiding || !page.hidesOlder(found)) return "set";
   // The slot may be all that hides the versions below it. A newer one must take that over, as it does in GC.
   for (let newer = found - 1; page.hasKeyOf(newer, source, keyAt, keyEnd); newer--) {

@@ -47,8 +47,7 @@ export class Walk {
   /** Goes to the first entry at or after the key `bytes[at, end)`. */
   seek(bytes: Uint8Array, at: number, end: number): Outcome {
     const { start, end: upper } = this.bounds;
-    if (compareParts(bytes, at, end, start, 0, start.length, 0) < 0)
-      return this.seek(start, 0, start.length);
+    if (compareParts(bytes, at, end, start, 0, start.length, 0) < 0) return this.seek(start, 0, start.length);
     if (compareParts(bytes, at, end, upper, 0, upper.length, 0) >= 0) return "end";
     return this.enter(bytes, at, end) ? this.next() : this.unknown(bytes.subarray(at, end));
   }
@@ -193,8 +192,7 @@ export class Walk {
     const { start } = this.bounds;
     this.page = page;
     this.slot = slot;
-    this.limit =
-      (compareBytes(start, page.start) <= 0 ? 0 : page.search(start, 0, start.length)) - 1;
+    this.limit = (compareBytes(start, page.start) <= 0 ? 0 : page.search(start, 0, start.length)) - 1;
     return true;
   }
 
@@ -202,13 +200,10 @@ export class Walk {
     const { reader } = this;
     const page = reader.use(found, this.fillCache);
     const { visibleAt } = this.bounds;
-    if (page === undefined || visibleAt === undefined || this.isForGets || !this.fillCache)
-      return page;
+    if (page === undefined || visibleAt === undefined || this.isForGets || !this.fillCache) return page;
     // The conflict check of a write has no time by which keys could be dead.
     if (visibleAt === TS_MAX && page.start[0] === CF_PREFIX.write) return page;
-    return page.scans++ % SCANS_PER_THINNING === 1
-      ? reader.host.thin(page, visibleAt, reader.state)
-      : page;
+    return page.scans++ % SCANS_PER_THINNING === 1 ? reader.host.thin(page, visibleAt, reader.state) : page;
   }
 
   /** A read at the largest timestamp wants the newest version of each key, also if that is dead. */

@@ -59,10 +59,7 @@ export function checkExisting(directory: string, options: DirectoryCheckOptions)
  * Checks a RocksDB directory; returns undefined if it holds no database yet. Throws
  * RUTILE:Engine:Corruption, which names the file, the offset and the problem.
  */
-export function checkDirectory(
-  directory: string,
-  options: DirectoryCheckOptions,
-): DirectoryState | undefined {
+export function checkDirectory(directory: string, options: DirectoryCheckOptions): DirectoryState | undefined {
   if (!existsSync(directory)) return undefined;
   const names = readdirSync(directory);
   if (!names.includes("CURRENT")) {

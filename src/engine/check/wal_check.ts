@@ -41,11 +41,7 @@ interface End extends TornEnd {
  * Checks `logs` (numbers of live *.log files, ascending) against `lastSequence` of the MANIFEST.
  * Throws RUTILE:Engine:Corruption.
  */
-export function checkWals(
-  directory: string,
-  logs: readonly number[],
-  lastSequence: number,
-): WalState {
+export function checkWals(directory: string, logs: readonly number[], lastSequence: number): WalState {
   const replay = new Replay(lastSequence);
   for (const number of logs) replay.read(logPath(directory, number));
   return replay.state();
@@ -66,9 +62,7 @@ class Replay {
   constructor(private readonly lastInManifest: number) {}
 
   read(file: string): void {
-    const { records, badAt, badWhy, badKind, goodAfter, recordsAfter, repeatedBytes } = readLog(
-      readFileSync(file),
-    );
+    const { records, badAt, badWhy, badKind, goodAfter, recordsAfter, repeatedBytes } = readLog(readFileSync(file));
     for (const record of records) this.take(file, record);
     this.isAfterEmptyLog = this.last === undefined;
     if (badAt === undefined) return;

@@ -2,15 +2,7 @@
  * What has been fetched for one snapshot: values of keys, and spans of entries. Nothing but the
  * snapshot's own progress removes them, so a read that runs again finds them whatever the caches do.
  */
-import {
-  compareBytes,
-  compareParts,
-  copyPart,
-  type KeyRange,
-  latin1,
-  lowerBound,
-  MIB,
-} from "../../base/index.js";
+import { compareBytes, compareParts, copyPart, type KeyRange, latin1, lowerBound, MIB } from "../../base/index.js";
 import { type Found, type Need, PLACES, rangeOf, sizeOf } from "./need.js";
 
 /** What a snapshot keeps of the reads that it has finished. */
@@ -102,15 +94,7 @@ export function finderOf(
   let next = PLACES * first;
   return (at, end) => {
     while (next < places.length) {
-      const order = compareParts(
-        bytes,
-        places[next] as number,
-        places[next + 1] as number,
-        keys,
-        at,
-        end,
-        0,
-      );
+      const order = compareParts(bytes, places[next] as number, places[next + 1] as number, keys, at, end, 0);
       if (order > 0) break;
       next += PLACES;
       if (order === 0) return bytes.subarray(places[next - 2], places[next - 1]);
@@ -132,8 +116,7 @@ export class Fetched {
 
   add(name: string, need: Need, found: Found | Error): void {
     this.bytes += ANSWER_BYTES + (found instanceof Error ? 0 : sizeOf(found));
-    if (found instanceof Error || need.kind === "point" || need.only.length > 0)
-      this.named.set(name, found);
+    if (found instanceof Error || need.kind === "point" || need.only.length > 0) this.named.set(name, found);
     else {
       this.addSpans(need, found);
       if (found.value !== undefined) this.named.set(latin1(found.value.key), found.value.found);
@@ -198,11 +181,7 @@ export class Fetched {
   }
 }
 
-function spanAmong(
-  spans: readonly FetchedSpan[],
-  key: Uint8Array,
-  reverse: boolean,
-): FetchedSpan | undefined {
+function spanAmong(spans: readonly FetchedSpan[], key: Uint8Array, reverse: boolean): FetchedSpan | undefined {
   const least = reverse ? 0 : 1;
   const span = spans[lowerBound(spans, ({ end }) => compareBytes(end, key) < least)];
   return span !== undefined && compareBytes(span.start, key) < least ? span : undefined;

@@ -130,12 +130,7 @@ export class Fetcher<S extends DiskSnapshot> {
     order.unsent = [];
     this.queue.delete(order);
     for (const { reject } of order.waiters.splice(0)) {
-      reject(
-        new TikvError(
-          "RUTILE:Engine:Closed",
-          "the snapshot was closed while its read waited for the disk",
-        ),
-      );
+      reject(new TikvError("RUTILE:Engine:Closed", "the snapshot was closed while its read waited for the disk"));
     }
     if (order.sent === 0) this.finish(order);
   }

@@ -3,16 +3,7 @@ import { assert, compareBytes, copyPart, EMPTY_BYTES, nextKey } from "../../base
 import { arenaView } from "../arena_get.js";
 import { ARENA_ENTRY_BYTES, arenaSeekByMoves, checkArenaTake, setEntryRow } from "../arena_take.js";
 import { cfKey, cfUpperBound } from "../cf.js";
-import type {
-  ArenaSeek,
-  ArenaTake,
-  ArenaTakeResult,
-  CfName,
-  Entries,
-  Iter,
-  IterOptions,
-  ReadAhead,
-} from "../types.js";
+import type { ArenaSeek, ArenaTake, ArenaTakeResult, CfName, Entries, Iter, IterOptions, ReadAhead } from "../types.js";
 import { afterVersions } from "../versions.js";
 import type { FetchedSpan } from "./fetched.js";
 import type { Need } from "./need.js";
@@ -104,10 +95,7 @@ export class ColdIter implements Iter {
     while (this.span !== undefined && keys.length < maxItems && bytes < maxBytes) {
       const { entry: from, span } = this;
       const step = reverse ? -1 : 1;
-      const most = Math.min(
-        maxItems - keys.length,
-        reverse ? from + 1 - this.first : this.limit - from,
-      );
+      const most = Math.min(maxItems - keys.length, reverse ? from + 1 - this.first : this.limit - from);
       let count = 0;
       for (let at = from; count < most && bytes < maxBytes; at += step, count++) {
         bytes += span.place(at, 1) - span.place(at, 0) - 1;
@@ -130,15 +118,10 @@ export class ColdIter implements Iter {
     const view = arenaView(memory);
     let end = request.out;
     let items = 0;
-    for (
-      let row = request.table;
-      this.span !== undefined && items < itemsMax;
-      row += ARENA_ENTRY_BYTES
-    ) {
+    for (let row = request.table; this.span !== undefined && items < itemsMax; row += ARENA_ENTRY_BYTES) {
       const { entry, span } = this;
       const keyLength = span.place(entry, 1) - span.place(entry, 0);
-      const valueLength =
-        this.options.keysOnly === true ? 0 : span.place(entry, 3) - span.place(entry, 2);
+      const valueLength = this.options.keysOnly === true ? 0 : span.place(entry, 3) - span.place(entry, 2);
       if (end + keyLength + valueLength > outEnd) break;
       copyPart(span.found.bytes, span.place(entry, 0), keyLength, memory, end);
       copyPart(span.found.bytes, span.place(entry, 2), valueLength, memory, end + keyLength);
@@ -152,8 +135,7 @@ export class ColdIter implements Iter {
   seekArena(request: ArenaSeek): ArenaTakeResult {
     const seek = (target: Uint8Array): boolean => {
       const key = cfKey(this.cf, target);
-      const upper =
-        request.versionsOnly === true ? smaller(afterVersions(key), this.upper) : this.upper;
+      const upper = request.versionsOnly === true ? smaller(afterVersions(key), this.upper) : this.upper;
       return this.go(greater(key, this.lower), false, undefined, upper, ONE_ENTRY);
     };
     return arenaSeekByMoves(request, this.cf, {

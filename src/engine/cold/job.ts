@@ -26,11 +26,7 @@ import { hasHistory, readVisible, type Versions, type VersionsReading } from "./
 type Steps<Result> = Generator<readonly NeedAt[], Result, Frames>;
 
 /** Answers a job by a binding that blocks its thread. A seek costs it as much as `seekCost` entries. */
-export function runJob(
-  job: Uint8Array,
-  seekCost: number,
-  read: (needs: readonly NeedAt[]) => Frames,
-): Frames {
+export function runJob(job: Uint8Array, seekCost: number, read: (needs: readonly NeedAt[]) => Frames): Frames {
   const steps = stepsOf(job, seekCost);
   let step = steps.next();
   while (!step.done) step = steps.next(read(step.value));

@@ -74,10 +74,7 @@ export class Misses {
       this.seeks.push(need);
     } else {
       const items = (GROWTH * after.found.places.length) / PLACES;
-      const bytes = Math.min(
-        GROWTH * sizeOf(after.found),
-        Math.max(ONWARD_BYTES, this.fetched.bytes),
-      );
+      const bytes = Math.min(GROWTH * sizeOf(after.found), Math.max(ONWARD_BYTES, this.fetched.bytes));
       widen(need, Math.max(items, expected, ONWARD_ITEMS_MIN), Math.max(bytes, SEEK_BYTES_MAX));
       this.onward ??= new Set();
       if (known === undefined && this.onward.has(name)) this.fetched.keepMore();

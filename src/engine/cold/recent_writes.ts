@@ -2,13 +2,7 @@
  * The last native writes, kept while reads wait for the disk. They tell whether the newest state
  * still shows what a snapshot shows.
  */
-import {
-  compareBytes,
-  type KeyRange,
-  lowerBound,
-  MIB,
-  reportedElsewhere,
-} from "../../base/index.js";
+import { compareBytes, type KeyRange, lowerBound, MIB, reportedElsewhere } from "../../base/index.js";
 import { BatchRecords } from "../batch_records.js";
 import type { OpenHandles } from "../open_handles.js";
 import type { WritePort } from "../write_queue.js";
@@ -29,9 +23,7 @@ export class RecentWrite {
     const { keys, ranges } = this.changes;
     const key = keys[lowerBound(keys, (written) => compareBytes(written, start) < 0)];
     if (key !== undefined && compareBytes(key, end) < 0) return true;
-    return ranges.some(
-      (range) => compareBytes(range.start, end) < 0 && compareBytes(start, range.end) < 0,
-    );
+    return ranges.some((range) => compareBytes(range.start, end) < 0 && compareBytes(start, range.end) < 0);
   }
 
   private parse(): { keys: Uint8Array[]; ranges: KeyRange[] } {
@@ -39,12 +31,7 @@ export class RecentWrite {
     const keys: Uint8Array[] = [];
     const ranges: KeyRange[] = [];
     const add = (at: number, end: number): void => void keys.push(bytes.subarray(at, end));
-    const deleteRange = (
-      startAt: number,
-      startEnd: number,
-      endAt: number,
-      endEnd: number,
-    ): void => {
+    const deleteRange = (startAt: number, startEnd: number, endAt: number, endEnd: number): void => {
       ranges.push({ start: bytes.subarray(startAt, startEnd), end: bytes.subarray(endAt, endEnd) });
     };
     this.records.visit({ put: add, delete: add, deleteRange });
@@ -96,11 +83,7 @@ export class RecentWrites {
     const { kept } = this;
     this.ended++;
     this.running = undefined;
-    if (
-      this.ended > this.keepsUntil ||
-      this.handles.snapshots === 0 ||
-      representation.length > BYTES_MAX
-    ) {
+    if (this.ended > this.keepsUntil || this.handles.snapshots === 0 || representation.length > BYTES_MAX) {
       kept.length = 0;
       this.keptBytes = 0;
       return;

@@ -135,8 +135,7 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
     if (result !== undefined) return result;
     const peek = this.firstPeek();
     if (peek === undefined) return arenaGetByLookup(request, (key) => this.lookUp(key));
-    if (request.count < 2 * SAMPLE_KEYS || !this.fetcher.isMissing)
-      return this.peekTable(peek, request);
+    if (request.count < 2 * SAMPLE_KEYS || !this.fetcher.isMissing) return this.peekTable(peek, request);
     // A peek that fails costs half as much as the fetch. If the first ones fail, the read waits anyway.
     const sample = this.peekTable(peek, { ...request, count: SAMPLE_KEYS });
     if (sample.done < SAMPLE_KEYS) return sample;
@@ -159,9 +158,7 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
   }
 
   showsRunningWrite(): boolean | undefined {
-    return this.source.showsRunningWrite?.(
-      this.isAttempting ? (key) => this.lookUp(key) : undefined,
-    );
+    return this.source.showsRunningWrite?.(this.isAttempting ? (key) => this.lookUp(key) : undefined);
   }
 
   lend(): LentSnapshot | undefined {
@@ -229,10 +226,7 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
     if (span?.need.kind === "forward") {
       this.use(span);
       const find = finderOf(span.found, memory, span.search(first));
-      return arenaGetByPlace(
-        request,
-        (at, end) => find(at, end) ?? this.lookUpStray(memory.subarray(at, end)),
-      );
+      return arenaGetByPlace(request, (at, end) => find(at, end) ?? this.lookUpStray(memory.subarray(at, end)));
     }
     if (count <= (this.fetcher.port.getsMax ?? 0)) return this.getListed(request, first);
     if (count < NEIGHBOURS_MIN || span !== undefined) return undefined;
@@ -261,10 +255,7 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
     if (found instanceof Error) return undefined;
     if (found !== undefined) {
       const find = finderOf(found, memory);
-      return arenaGetByPlace(
-        request,
-        (at, end) => find(at, end) ?? this.lookUp(memory.subarray(at, end)),
-      );
+      return arenaGetByPlace(request, (at, end) => find(at, end) ?? this.lookUp(memory.subarray(at, end)));
     }
     const keys: Uint8Array[] = [];
     const result = arenaGetByPlace(request, (at, end) => {

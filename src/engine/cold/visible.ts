@@ -6,14 +6,7 @@
  */
 import { compareBytes, nextKey } from "../../base/index.js";
 import { keyAppendTs } from "../../format/codec/index.js";
-import {
-  afterVersions,
-  beforeVersions,
-  hidesOlder,
-  isVersion,
-  sharesKey,
-  timestampAt,
-} from "../versions.js";
+import { afterVersions, beforeVersions, hidesOlder, isVersion, sharesKey, timestampAt } from "../versions.js";
 import { ALL_KEYS, type Found, type Need, PLACES } from "./need.js";
 
 interface Entry {
@@ -48,19 +41,13 @@ export function hasHistory({ items }: Need, { bytes, isWhole, places }: Found): 
   let further = 0;
   for (let at = PLACES; at < places.length; at += PLACES) {
     const [lastAt, lastEnd] = [places[at - PLACES] as number, places[at - PLACES + 1] as number];
-    if (sharesKey(bytes, lastAt, lastEnd, bytes, places[at] as number, places[at + 1] as number))
-      further++;
+    if (sharesKey(bytes, lastAt, lastEnd, bytes, places[at] as number, places[at + 1] as number)) further++;
   }
   return further >= FURTHER_MIN && 2 * further > count;
 }
 
 /** `first` is the binding's answer to `need`. A seek costs the binding as much as `seekCost` entries. */
-export function readVisible(
-  need: Need,
-  ts: bigint,
-  first: Found,
-  seekCost: number,
-): VersionsReading {
+export function readVisible(need: Need, ts: bigint, first: Found, seekCost: number): VersionsReading {
   const reader = new VisibleReader(need, ts, seekCost);
   const chunk = versionsOf(first);
   return need.kind === "reverse" ? reader.reverse(chunk) : reader.forward(chunk, need.bound);
@@ -129,8 +116,7 @@ class VisibleReader {
       kept.push(entry);
       this.items++;
       this.bytes += key.length + value.length;
-      if (!isNewer && hidesOlder(key[0] as number, value, 0, value.length))
-        return afterVersions(key);
+      if (!isNewer && hidesOlder(key[0] as number, value, 0, value.length)) return afterVersions(key);
     }
     const { key } = versions.at(-1) as Entry;
     return isNewer ? keyAppendTs(beforeVersions(key), this.ts) : nextKey(key);
@@ -150,8 +136,7 @@ class VisibleReader {
     isSingle = this.singlesLeft > 0,
   ): VersionsReading {
     const { need } = this;
-    if (this.items >= need.items || this.bytes >= need.bytes || this.seeks >= SEEKS_MAX)
-      return undefined;
+    if (this.items >= need.items || this.bytes >= need.bytes || this.seeks >= SEEKS_MAX) return undefined;
     this.seeks += isSingle ? 1 : CHUNK_SEEKS;
     const items = isSingle ? 1 : CHUNK_SEEKS * this.seekCost;
     const found = yield {
@@ -184,8 +169,7 @@ function byKey(entries: readonly Entry[]): Entry[][] {
   let last: Uint8Array | undefined;
   for (const entry of entries) {
     const { key } = entry;
-    if (last !== undefined && sharesKey(last, 0, last.length, key, 0, key.length))
-      keys.at(-1)?.push(entry);
+    if (last !== undefined && sharesKey(last, 0, last.length, key, 0, key.length)) keys.at(-1)?.push(entry);
     else keys.push([entry]);
     last = key;
   }

@@ -46,19 +46,11 @@ interface Libc {
  * Node closes the descriptors of a worker thread that ends, but not one that `outlivesThread`. Throws what the
  * file system throws.
  */
-export function openLocked(
-  path: string,
-  outlivesThread: boolean,
-  isShared: boolean,
-): Descriptor | undefined {
+export function openLocked(path: string, outlivesThread: boolean, isShared: boolean): Descriptor | undefined {
   if (process.platform === "darwin") return openLockedOnDarwin(path, isShared);
   const libc = process.platform === "linux" ? loadLibc() : undefined;
-  const opened =
-    libc === undefined
-      ? openByNode(path)
-      : (outlivesThread ? openByLibc : openForThread)(libc, path);
-  const attempt =
-    libc === undefined ? lockByProgram(opened.fd, isShared) : lockByLibc(libc, opened.fd, isShared);
+  const opened = libc === undefined ? openByNode(path) : (outlivesThread ? openByLibc : openForThread)(libc, path);
+  const attempt = libc === undefined ? lockByProgram(opened.fd, isShared) : lockByLibc(libc, opened.fd, isShared);
   if (attempt !== "busy") return { ...opened, isLocked: attempt === "taken" };
   opened.close();
   return undefined;

@@ -2,14 +2,7 @@
  * Finds the process that has a data directory open, in Linux's /proc. Other systems and other
  * containers hide it.
  */
-import {
-  constants,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  realpathSync,
-  statSync,
-} from "node:fs";
+import { constants, readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 import { rethrowAssertion, TikvError } from "../../base/index.js";
 import { OWNER_FLAG } from "./descriptor.js";

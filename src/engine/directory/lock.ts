@@ -25,11 +25,7 @@ export interface DirectoryLock {
  * `outlivesThread`. Readers ask for a lock that `isShared`. Throws RUTILE:Engine:Locked, or what the file
  * system throws.
  */
-export function lockDirectory(
-  path: string,
-  outlivesThread: boolean,
-  isShared = false,
-): DirectoryLock {
+export function lockDirectory(path: string, outlivesThread: boolean, isShared = false): DirectoryLock {
   if (process.platform === "win32") {
     const lock = lockOnWindows(path, isShared);
     if (lock === undefined) throw lockedError(path);
@@ -44,8 +40,7 @@ export function lockDirectory(
     descriptor = undefined;
   };
   // Without flock, the descriptor itself is the claim. Of two that claim at once, at least one sees the other.
-  const isClaimed = (): boolean =>
-    isHeldBy("self", path, fd) || (!isLocked && otherHolder(path) !== undefined);
+  const isClaimed = (): boolean => isHeldBy("self", path, fd) || (!isLocked && otherHolder(path) !== undefined);
   // RocksDB does not take its own lock for a reader, and that is the only one which an older version holds.
   if (isShared && isLocked ? lockHolder(path) !== undefined : isClaimed()) {
     release();

@@ -15,10 +15,7 @@ const POLL_MS = 50;
 const POLLS_MAX = 100;
 
 /** As `lockDirectory` for a writer, but it asks readers to leave, and waits a moment for them. */
-export async function lockAfterReaders(
-  path: string,
-  outlivesThread: boolean,
-): Promise<DirectoryLock> {
+export async function lockAfterReaders(path: string, outlivesThread: boolean): Promise<DirectoryLock> {
   for (let polls = 0; ; polls++) {
     try {
       return lockDirectory(path, outlivesThread);

@@ -1,14 +1,6 @@
 /** The lock of a directory on Windows, and a name for it that the npm binding can open. */
 import { spawnSync } from "node:child_process";
-import {
-  closeSync,
-  constants,
-  mkdtempSync,
-  openSync,
-  rmdirSync,
-  symlinkSync,
-  unlinkSync,
-} from "node:fs";
+import { closeSync, constants, mkdtempSync, openSync, rmdirSync, symlinkSync, unlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
 import { identityOf } from "./place.js";
@@ -30,9 +22,7 @@ interface PlainName {
 
 /** Locks a directory; returns undefined if another handle has the lock. Throws as `plainName` does. */
 export function lockOnWindows(path: string, isShared = false): PlainName | undefined {
-  const flags = isShared
-    ? constants.O_RDONLY
-    : constants.O_RDWR | constants.O_CREAT | UV_FS_O_EXLOCK;
+  const flags = isShared ? constants.O_RDONLY : constants.O_RDWR | constants.O_CREAT | UV_FS_O_EXLOCK;
   let fd: number | undefined;
   try {
     fd = openSync(join(path, OWNER_FILE), flags);

@@ -27,9 +27,7 @@ const LOOPBACK_HOST = /^(localhost|\[::1\]|127(\.\d+){3})$/;
 function covers(entry: string, { hostname, port, protocol }: URL): boolean {
   const allowed = new URL(entry.replace("*.", ""));
   if (allowed.protocol !== protocol || allowed.port !== port) return false;
-  return entry.includes("*.")
-    ? hostname.endsWith(`.${allowed.hostname}`)
-    : hostname === allowed.hostname;
+  return entry.includes("*.") ? hostname.endsWith(`.${allowed.hostname}`) : hostname === allowed.hostname;
 }
 
 function listed(entries: readonly string[]): string {

@@ -17,8 +17,7 @@ export class ExactReader {
       this.parts.push(next.value);
       this.length += next.value.length;
     }
-    const all =
-      this.parts.length === 1 ? (this.parts[0] as Uint8Array) : concatBytes(...this.parts);
+    const all = this.parts.length === 1 ? (this.parts[0] as Uint8Array) : concatBytes(...this.parts);
     const taken = all.subarray(0, count);
     this.parts = [all.subarray(taken.length)];
     this.length -= taken.length;

@@ -12,10 +12,7 @@ export function readBackupKey(path: string, name: string): Uint8Array {
   let bytes: Buffer;
   try {
     const found = statSync(path);
-    bytes =
-      found.size <= FILE_BYTES_MAX && !found.isCharacterDevice()
-        ? readFileSync(path)
-        : Buffer.alloc(0);
+    bytes = found.size <= FILE_BYTES_MAX && !found.isCharacterDevice() ? readFileSync(path) : Buffer.alloc(0);
   } catch (error) {
     rethrowAssertion(error);
     throw refusal(`cannot read ${path}: ${errorMessage(error)}`);

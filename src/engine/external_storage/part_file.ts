@@ -2,16 +2,7 @@
  * A file that appears under its name only when it is complete. Until then it is NAME.part, beside which
  * NAME.part.json records its progress: the same command resumes there after a kill.
  */
-import {
-  type FileHandle,
-  open,
-  readFile,
-  realpath,
-  rm,
-  stat,
-  truncate,
-  writeFile,
-} from "node:fs/promises";
+import { type FileHandle, open, readFile, realpath, rm, stat, truncate, writeFile } from "node:fs/promises";
 import { isatty } from "node:tty";
 import { isJsonObject, rethrowAssertion, ToolError } from "../../base/index.js";
 import { finishFile, replaceFile, syncFileData } from "../../base/os/index.js";
@@ -122,11 +113,7 @@ class PartFile<S> implements Output<S> {
 }
 
 /** Standard output, a named pipe, or a device: it cannot be resumed. */
-function pipeTo<S>(
-  fd: number,
-  put: (bytes: Uint8Array) => Promise<void>,
-  close: () => Promise<void>,
-) {
+function pipeTo<S>(fd: number, put: (bytes: Uint8Array) => Promise<void>, close: () => Promise<void>) {
   const finish = async (last: Uint8Array): Promise<void> => {
     await put(last);
     await close();
@@ -149,11 +136,7 @@ export async function isOrdinary(path: string): Promise<boolean> {
 }
 
 /** Opens the output of a command; commands that write different things differ in `identity`. */
-export async function openOutput<S>(
-  path: string,
-  identity: string,
-  saveMs: number,
-): Promise<Output<S>> {
+export async function openOutput<S>(path: string, identity: string, saveMs: number): Promise<Output<S>> {
   if (path === "-") return pipeTo(process.stdout.fd, toStdout, async () => {});
   if (!(await isOrdinary(path))) {
     const file = await open(path, "w");

@@ -31,9 +31,7 @@ export interface PlaceOptions {
 }
 
 function unlessMissing<T>(work: Promise<T>): Promise<T | undefined> {
-  return work.catch((error: NodeJS.ErrnoException) =>
-    error.code === "ENOENT" ? undefined : Promise.reject(error),
-  );
+  return work.catch((error: NodeJS.ErrnoException) => (error.code === "ENOENT" ? undefined : Promise.reject(error)));
 }
 
 async function createNewFile(path: string, bytes: Uint8Array): Promise<boolean> {
@@ -46,9 +44,7 @@ async function createNewFile(path: string, bytes: Uint8Array): Promise<boolean> 
     // Unlike a rename, a link replaces nothing. Some file systems have none.
     const isNew = await link(unfinished, path).then(
       () => true,
-      async () =>
-        (await unlessMissing(stat(path))) === undefined &&
-        rename(unfinished, path).then(() => true),
+      async () => (await unlessMissing(stat(path))) === undefined && rename(unfinished, path).then(() => true),
     );
     await syncDirectory(dirname(path));
     return isNew;
@@ -84,16 +80,14 @@ function inFolder(folder: string): BackupPlace {
   return {
     pathOf,
     below: (name) => inFolder(pathOf(name)),
-    exists: async () =>
-      (await onFile("read", folder, () => unlessMissing(stat(folder)))) !== undefined,
+    exists: async () => (await onFile("read", folder, () => unlessMissing(stat(folder)))) !== undefined,
     make: () => onFile("make", folder, make),
     list,
     input,
     stream: async (name) => (await input(name))?.chunks(),
     output: (name, identity, saveMs) => openOutput(pathOf(name), identity, saveMs),
     replace: (name, bytes) => onFile("write", pathOf(name), () => replaceFile(pathOf(name), bytes)),
-    createNew: (name, bytes) =>
-      onFile("write", pathOf(name), () => createNewFile(pathOf(name), bytes)),
+    createNew: (name, bytes) => onFile("write", pathOf(name), () => createNewFile(pathOf(name), bytes)),
     remove,
     removeAll: () => onFile("remove", folder, () => rm(folder, { recursive: true, force: true })),
     removeUnfinished: async () => {
@@ -155,9 +149,7 @@ function inS3(storage: S3Storage, cancel: AbortController, options: PlaceOptions
     list: (range) => storage.list(range),
     input: async (name) => {
       const file = await storage.open(name);
-      return (
-        file && { size: file.size, chunks: () => chunksOfObject({ file, first: EMPTY_BYTES }) }
-      );
+      return file && { size: file.size, chunks: () => chunksOfObject({ file, first: EMPTY_BYTES }) };
     },
     stream: async (name) => {
       const begun = await storage.begin(name, S3_READ_BYTES);

@@ -56,12 +56,8 @@ export class S3Storage implements ExternalStorage {
     const headers = { ...request.headers, "if-none-match": "*" };
     const status = this.requests.refusesConditions
       ? NOT_IMPLEMENTED
-      : await this.requests.send(
-          { ...request, headers, answers: [NAME_TAKEN, NOT_IMPLEMENTED] },
-          (answer) =>
-            answer.status >= 400 || etagOf(answer).ok
-              ? ok(answer.status)
-              : notOfS3("the object got no ETag"),
+      : await this.requests.send({ ...request, headers, answers: [NAME_TAKEN, NOT_IMPLEMENTED] }, (answer) =>
+          answer.status >= 400 || etagOf(answer).ok ? ok(answer.status) : notOfS3("the object got no ETag"),
         );
     if (status === NOT_IMPLEMENTED) {
       await this.requests.send(request, etagOf);

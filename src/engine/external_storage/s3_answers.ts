@@ -1,13 +1,6 @@
 /** What an answer of S3 says: its XML, and whether a failure may pass. Source: S3's API reference. */
 import { parseXml, XmlElement } from "@rgrove/parse-xml";
-import {
-  err,
-  errorMessage,
-  ok,
-  type Result,
-  rethrowAssertion,
-  utf8Decode,
-} from "../../base/index.js";
+import { err, errorMessage, ok, type Result, rethrowAssertion, utf8Decode } from "../../base/index.js";
 
 export interface S3Answer {
   readonly status: number;

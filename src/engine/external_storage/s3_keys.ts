@@ -5,15 +5,7 @@
  * The provider is asked when a variable names a source for it, or when the service refuses an unsigned request.
  * So an open bucket neither waits for a metadata service, nor gets the keys of an account that it does not know.
  */
-import {
-  err,
-  errorMessage,
-  ok,
-  type Result,
-  rethrowAssertion,
-  type Timers,
-  withoutSecrets,
-} from "../../base/index.js";
+import { err, errorMessage, ok, type Result, rethrowAssertion, type Timers, withoutSecrets } from "../../base/index.js";
 import type { S3Location } from "./types.js";
 
 const PEER = "@aws-sdk/credential-provider-node";
@@ -96,8 +88,7 @@ export class S3Keys {
 
   /** Takes the keys that the service has refused. Returns whether there are others, or why there are none. */
   async renew(refused: Keys | undefined): Promise<Result<boolean, string>> {
-    const areOther = (keys: Keys | undefined): boolean =>
-      JSON.stringify(keys) !== JSON.stringify(refused);
+    const areOther = (keys: Keys | undefined): boolean => JSON.stringify(keys) !== JSON.stringify(refused);
     if (areOther(this.latest)) return ok(true);
     const keys = await this.lookUp();
     return keys.ok ? ok(areOther(keys.value)) : keys;
@@ -131,9 +122,7 @@ export class S3Keys {
     } catch (error) {
       rethrowAssertion(error);
       const reason = withoutSecrets(errorMessage(error)).slice(0, REASON_LENGTH_MAX);
-      return err(
-        `AWS's provider has no credentials for ${namedSource() ?? "this machine"}: ${reason}`,
-      );
+      return err(`AWS's provider has no credentials for ${namedSource() ?? "this machine"}: ${reason}`);
     } finally {
       endWait();
     }

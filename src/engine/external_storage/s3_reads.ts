@@ -1,15 +1,7 @@
 /** Reads of S3: ranges of an object, and the keys below a prefix. */
 import { EMPTY_BYTES, err, MIB, ok, type Result, utf8, utf8Decode } from "../../base/index.js";
 import { compareNames, namesIn } from "./names.js";
-import {
-  childrenOf,
-  documentOf,
-  notOfS3,
-  type Problem,
-  passing,
-  type S3Answer,
-  textOf,
-} from "./s3_answers.js";
+import { childrenOf, documentOf, notOfS3, type Problem, passing, type S3Answer, textOf } from "./s3_answers.js";
 import type { S3Requests } from "./s3_requests.js";
 import type { FileReader, NameRange } from "./types.js";
 
@@ -34,10 +26,7 @@ function headOf({ headers, status }: S3Answer): Result<Head | undefined, Problem
 }
 
 /** Returns undefined if there is no such object. */
-export async function openObject(
-  requests: S3Requests,
-  key: string,
-): Promise<FileReader | undefined> {
+export async function openObject(requests: S3Requests, key: string): Promise<FileReader | undefined> {
   const head = await requests.send({ method: "HEAD", key, mayBeMissing: true }, headOf);
   return head && readerOf(requests, key, head);
 }
@@ -55,8 +44,7 @@ function readerOf(requests: S3Requests, key: string, { etag, size }: Head): File
       const sent = answer.headers.get("content-range");
       // rclone sends a range with the status 200.
       const isRange = sent?.startsWith(`bytes ${span}/`) ?? (status === 206 || length === size);
-      if (!isRange)
-        return err({ kind: "final", text: `got ${sent ?? "the whole object"} for ${range}` });
+      if (!isRange) return err({ kind: "final", text: `got ${sent ?? "the whole object"} for ${range}` });
       return body.length === length ? ok(body) : passing(`got ${body.length} bytes for ${range}`);
     });
   };
@@ -77,11 +65,7 @@ function sizeOf({ headers, status }: S3Answer): number | undefined {
 }
 
 /** As `openObject`, but the one request also brings up to `length` bytes. */
-export async function beginObject(
-  requests: S3Requests,
-  key: string,
-  length: number,
-): Promise<BegunObject | undefined> {
+export async function beginObject(requests: S3Requests, key: string, length: number): Promise<BegunObject | undefined> {
   const range = `bytes=0-${length - 1}`;
   const manner = { answerBytesMax: length, mayBeMissing: true, answers: [NO_SUCH_RANGE] };
   const begun = await requests.send<BegunObject | "missing" | "unsized">(
@@ -91,8 +75,7 @@ export async function beginObject(
       if (status === 404) return ok("missing");
       const size = sizeOf(answer);
       if (size === undefined) return ok("unsized");
-      if (first.length !== Math.min(length, size))
-        return passing(`got ${first.length} bytes for ${range}`);
+      if (first.length !== Math.min(length, size)) return passing(`got ${first.length} bytes for ${range}`);
       return ok({ first, file: readerOf(requests, key, { size, etag: headers.get("etag") }) });
     },
   );
@@ -123,11 +106,7 @@ function pageOf(answer: S3Answer, tokens: ReadonlySet<string>): Result<Page, Pro
 }
 
 /** Returns the names of a range below `prefix`, without it. They are complete, or it throws. */
-export async function listNames(
-  requests: S3Requests,
-  prefix: string,
-  range: NameRange,
-): Promise<string[]> {
+export async function listNames(requests: S3Requests, prefix: string, range: NameRange): Promise<string[]> {
   const { after = "", limit = Number.POSITIVE_INFINITY } = range;
   const request = { method: "GET", key: "", answerBytesMax: PAGE_BYTES_MAX } as const;
   const [names, tokens] = [[] as string[], new Set<string>()];
@@ -139,9 +118,7 @@ export async function listNames(
   // Only whole pages show that, so no request has max-keys.
   while (names.length < limit || !isInOrder) {
     const query = { "list-type": "2", prefix, ...from };
-    const { keys, next } = await requests.send({ query, ...request }, (answer) =>
-      pageOf(answer, tokens),
-    );
+    const { keys, next } = await requests.send({ query, ...request }, (answer) => pageOf(answer, tokens));
     for (const name of keys.map((key) => key.slice(prefix.length))) {
       isInOrder &&= compareNames(last, name) <= 0;
       last = name;

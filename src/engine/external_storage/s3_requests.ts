@@ -117,9 +117,7 @@ function shown({ advice, text }: Problem, keys: Keys | undefined, tries: number)
     .sort((a, b) => b.length - a.length)
     .reduce((rest, key) => rest.replaceAll(key, "…"), text);
   const said = hidden.slice(0, PROBLEM_LENGTH_MAX);
-  return escapeControls(
-    `${said}${tries > 1 ? ` (${tries} tries)` : ""}${advice ? `; ${advice}` : ""}`,
-  );
+  return escapeControls(`${said}${tries > 1 ? ` (${tries} tries)` : ""}${advice ? `; ${advice}` : ""}`);
 }
 
 export function md5Of(bytes: Uint8Array): string {
@@ -152,9 +150,7 @@ export class S3Requests {
     this.timers = timers;
     this.triesMax = triesMax;
     this.origin = origin;
-    this.bucketUrl = isInHost
-      ? `${protocol}//${bucket}.${host}${path}`
-      : `${origin}${path}/${bucket}`;
+    this.bucketUrl = isInHost ? `${protocol}//${bucket}.${host}${path}` : `${origin}${path}/${bucket}`;
   }
 
   /** Returns what `read` makes of the answer. It repeats the request after a failure that may pass. */
@@ -180,11 +176,7 @@ export class S3Requests {
     return storageFailure(`failed to ${what} ${place} at ${this.origin}: ${problem}`);
   }
 
-  private async repeat<T>(
-    request: S3Request,
-    read: ReadAnswer<T>,
-    cancel: AbortSignal,
-  ): Promise<T> {
+  private async repeat<T>(request: S3Request, read: ReadAnswer<T>, cancel: AbortSignal): Promise<T> {
     const { triesMax = this.triesMax } = request;
     let mayRenew = this.keys.areRenewable;
     /** What is known of the keys, once the service has refused them. */
@@ -202,8 +194,7 @@ export class S3Requests {
         // Keys that follow an unsigned try may be too old themselves.
         mayRenew = keys === undefined && renewed.ok;
         if (renewed.ok && renewed.value) continue;
-        if (!renewed.ok)
-          keysAdvice = `${keys ? "" : "the request had no credentials; "}${renewed.error}`;
+        if (!renewed.ok) keysAdvice = `${keys ? "" : "the request had no credentials; "}${renewed.error}`;
       }
       if (problem.kind === "final" || tries >= (this.hasAnswered ? triesMax : DOUBTFUL_TRIES_MAX)) {
         const advice = (problem.blames && keysAdvice) ?? problem.advice;
@@ -232,8 +223,7 @@ export class S3Requests {
     const { headers, url } = await this.signed(request, keys).catch((error: unknown) => {
       rethrowAssertion(error);
       // The error quotes the header.
-      const problem =
-        "a key or a parameter has a character that HTTP forbids, such as a line break";
+      const problem = "a key or a parameter has a character that HTTP forbids, such as a line break";
       throw this.failure(request, problem);
     });
     const end = new AbortController();
@@ -262,8 +252,7 @@ export class S3Requests {
       }
       const { status } = response;
       const answer = { status, headers: response.headers, body: concatBytes(...chunks) };
-      const isExpected =
-        (mayBeMissing && status === 404) || request.answers?.includes(status) === true;
+      const isExpected = (mayBeMissing && status === 404) || request.answers?.includes(status) === true;
       return response.ok || isExpected ? ok(answer) : err(problemOf(answer));
     } catch (error) {
       rethrowAssertion(error);
@@ -274,14 +263,9 @@ export class S3Requests {
     }
   }
 
-  private async signed(
-    request: S3Request,
-    keys: Keys | undefined,
-  ): Promise<{ url: string; headers: Headers }> {
+  private async signed(request: S3Request, keys: Keys | undefined): Promise<{ url: string; headers: Headers }> {
     const { body, key, method, query = {} } = request;
-    const search = Object.entries(query).map(
-      ([name, text]) => `${name}=${encodeURIComponent(text)}`,
-    );
+    const search = Object.entries(query).map(([name, text]) => `${name}=${encodeURIComponent(text)}`);
     const path = key.split("/").map(encodeURIComponent).join("/");
     const url = `${this.bucketUrl}/${path}${search.length > 0 ? "?" : ""}${search.join("&")}`;
     let headers = new Headers(request.headers);

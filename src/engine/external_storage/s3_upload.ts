@@ -1,14 +1,6 @@
 /** Writes one object of S3. A small one is one request. A larger one goes in parts, of which one is in memory. */
 import { assert, KIB, MIB, ok, type Result, rethrowAssertion, utf8 } from "../../base/index.js";
-import {
-  documentOf,
-  errorCodeOf,
-  etagOf,
-  notOfS3,
-  type Problem,
-  type S3Answer,
-  textOf,
-} from "./s3_answers.js";
+import { documentOf, errorCodeOf, etagOf, notOfS3, type Problem, type S3Answer, textOf } from "./s3_answers.js";
 import { openObject } from "./s3_reads.js";
 import { md5Of, type S3Requests } from "./s3_requests.js";
 import type { FileWriter } from "./types.js";
@@ -119,8 +111,7 @@ export class Upload implements FileWriter {
     const md5 = md5Of(body);
     const request = { method: "PUT", key, body, headers: { "content-md5": md5 } } as const;
     if (this.aborting !== undefined) throw requests.failure(request, "cancelled");
-    if (parts.length === PARTS_MAX)
-      throw requests.failure(request, `it has more than ${PARTS_MAX} parts`);
+    if (parts.length === PARTS_MAX) throw requests.failure(request, `it has more than ${PARTS_MAX} parts`);
     // Without its id, an upload cannot be aborted.
     this.uploadId ??= requests.send(
       { method: "POST", key, query: { uploads: "" }, headers, outlivesCancel: true },
@@ -144,9 +135,7 @@ export class Upload implements FileWriter {
       key: this.key,
       query: { uploadId },
       headers: { "content-type": "application/xml" },
-      body: utf8(
-        `<CompleteMultipartUpload xmlns="${XMLNS}">${listed.join("")}</CompleteMultipartUpload>`,
-      ),
+      body: utf8(`<CompleteMultipartUpload xmlns="${XMLNS}">${listed.join("")}</CompleteMultipartUpload>`),
       mayBeMissing: true,
     } as const;
     if ((await this.requests.send(request, completionOf)) === "stored") return;

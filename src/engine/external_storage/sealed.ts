@@ -5,15 +5,7 @@
  * of a chunk is its number and whether it is the last. So a file that was cut, reordered or renamed fails.
  */
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto";
-import {
-  concatBytes,
-  equalBytes,
-  KIB,
-  rethrowAssertion,
-  ToolError,
-  utf8,
-  utf8Decode,
-} from "../../base/index.js";
+import { concatBytes, equalBytes, KIB, rethrowAssertion, ToolError, utf8, utf8Decode } from "../../base/index.js";
 import { ExactReader } from "./exact_reader.js";
 import type { Output } from "./part_file.js";
 import type { BackupPlace, InputFile } from "./types.js";
@@ -79,12 +71,7 @@ class Sealer {
   }
 }
 
-async function* opened(
-  chunks: Chunks,
-  key: Uint8Array,
-  name: string,
-  path: string,
-): AsyncGenerator<Uint8Array> {
+async function* opened(chunks: Chunks, key: Uint8Array, name: string, path: string): AsyncGenerator<Uint8Array> {
   const source = chunks[Symbol.asyncIterator]();
   try {
     const reader = new ExactReader(source);
@@ -100,9 +87,7 @@ async function* opened(
       else {
         // A chunk that opens proves the key, whatever the head says.
         const problem = chunk === undefined ? keyProblemOf(head, key) : undefined;
-        throw problem === undefined
-          ? new ToolError(`${path} is damaged`)
-          : new BackupKeyError(`${path} ${problem}`);
+        throw problem === undefined ? new ToolError(`${path} is damaged`) : new BackupKeyError(`${path} ${problem}`);
       }
     }
   } finally {
@@ -110,8 +95,7 @@ async function* opened(
   }
 }
 
-const idIn = (head: Uint8Array): Uint8Array =>
-  head.subarray(MAGIC.length, MAGIC.length + KEY_ID_BYTES);
+const idIn = (head: Uint8Array): Uint8Array => head.subarray(MAGIC.length, MAGIC.length + KEY_ID_BYTES);
 
 /**
  * Takes the head of a file that does not open, and says why if the key is to blame. No checksum covers a head,
@@ -120,13 +104,11 @@ const idIn = (head: Uint8Array): Uint8Array =>
 function keyProblemOf(head: Uint8Array, key: Uint8Array): string | undefined {
   const id = idOf(key);
   if (idIn(head).filter((byte, i) => byte === id[i]).length >= TELLING_BYTES) return undefined;
-  if (PLAIN_START.test(utf8Decode(head)))
-    return "is not encrypted; if it never was, leave the key out";
+  if (PLAIN_START.test(utf8Decode(head))) return "is not encrypted; if it never was, leave the key out";
   if (!isSealed(head) || head.length < HEAD_BYTES) return undefined;
   const random = head.subarray(MAGIC.length);
   const isFilled = random.some(
-    (byte, at) =>
-      at >= TELLING_BYTES && random.subarray(at - TELLING_BYTES, at).every((it) => it === byte),
+    (byte, at) => at >= TELLING_BYTES && random.subarray(at - TELLING_BYTES, at).every((it) => it === byte),
   );
   return isFilled ? undefined : "was encrypted with another key";
 }
@@ -150,9 +132,7 @@ async function* unlessSealed(chunks: Chunks, path: string): AsyncGenerator<Uint8
   let isFirst = true;
   for await (const chunk of chunks) {
     if (isFirst && isSealed(chunk))
-      throw new BackupKeyError(
-        `${path} is encrypted; give its key by --key-file or backup.key-path`,
-      );
+      throw new BackupKeyError(`${path} is encrypted; give its key by --key-file or backup.key-path`);
     isFirst = false;
     yield chunk;
   }
@@ -167,9 +147,7 @@ function plainSize(stored: number): number {
 export function sealed(place: BackupPlace, key: Uint8Array | undefined): BackupPlace {
   const below = (name: string): BackupPlace => sealed(place.below(name), key);
   const plain = (chunks: Chunks, name: string): Chunks =>
-    key === undefined
-      ? unlessSealed(chunks, place.pathOf(name))
-      : opened(chunks, key, name, place.pathOf(name));
+    key === undefined ? unlessSealed(chunks, place.pathOf(name)) : opened(chunks, key, name, place.pathOf(name));
   const input = async (name: string): Promise<InputFile | undefined> => {
     const file = await place.input(name);
     if (file === undefined) return undefined;

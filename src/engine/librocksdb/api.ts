@@ -29,18 +29,7 @@ const LIBROCKSDB = {
   rocksdb_get_pinned: [POINTER, POINTER, POINTER, POINTER, SIZE, POINTER],
   rocksdb_pinnableslice_value: [POINTER, POINTER, POINTER],
   rocksdb_pinnableslice_destroy: ["void", POINTER],
-  rocksdb_key_may_exist: [
-    BYTE,
-    POINTER,
-    POINTER,
-    POINTER,
-    SIZE,
-    POINTER,
-    POINTER,
-    POINTER,
-    SIZE,
-    POINTER,
-  ],
+  rocksdb_key_may_exist: [BYTE, POINTER, POINTER, POINTER, SIZE, POINTER, POINTER, POINTER, SIZE, POINTER],
   rocksdb_multi_get: ["void", POINTER, POINTER, SIZE, POINTER, POINTER, POINTER, POINTER, POINTER],
   rocksdb_write: ["void", POINTER, POINTER, POINTER, POINTER],
   rocksdb_writebatch_create_from: [POINTER, "const void *", SIZE],
@@ -61,17 +50,7 @@ const LIBROCKSDB = {
   rocksdb_iter_key: [POINTER, POINTER, POINTER],
   rocksdb_iter_value: [POINTER, POINTER, POINTER],
   rocksdb_iter_get_error: ["void", POINTER, POINTER],
-  rocksdb_approximate_sizes: [
-    "void",
-    POINTER,
-    INT,
-    POINTER,
-    POINTER,
-    POINTER,
-    POINTER,
-    POINTER,
-    POINTER,
-  ],
+  rocksdb_approximate_sizes: ["void", POINTER, INT, POINTER, POINTER, POINTER, POINTER, POINTER, POINTER],
   rocksdb_property_value: [POINTER, POINTER, TEXT],
   rocksdb_compact_range_opt: ["void", POINTER, POINTER, POINTER, SIZE, POINTER, SIZE],
   rocksdb_compactoptions_create: [POINTER],
@@ -137,9 +116,7 @@ export interface NativeCall {
   async(...args: (number | string | ((error: Error | null, result: number) => void))[]): void;
 }
 
-export type Librocksdb = Readonly<
-  Record<keyof typeof LIBROCKSDB | keyof typeof LIBC, NativeCall>
-> & {
+export type Librocksdb = Readonly<Record<keyof typeof LIBROCKSDB | keyof typeof LIBC, NativeCall>> & {
   /** For example "7.8.3"; if the system does not reveal it, the name of the loaded library. */
   readonly version: string;
   /** The path or name by which it was loaded. */
@@ -226,10 +203,7 @@ function bind(name: string): Librocksdb {
   if (old !== undefined) throw new Error(`${old} is too old`);
   if (unfit !== undefined && unfit !== name) throw new Error(`this process has loaded ${unfit}`);
   const functions: Record<string, NativeCall> = {};
-  const declare = (
-    library: ReturnType<typeof loadLibrary>,
-    table: Readonly<Record<string, Signature>>,
-  ): void => {
+  const declare = (library: ReturnType<typeof loadLibrary>, table: Readonly<Record<string, Signature>>): void => {
     for (const [symbol, [result, ...parameters]] of Object.entries(table)) {
       functions[symbol] = library.func(symbol, result, [...parameters]) as NativeCall;
     }

@@ -26,8 +26,7 @@ export class Compactor {
     const options = api.rocksdb_compactoptions_create();
     // RocksDB's own compactions must go on meanwhile, or writes would stall.
     api.rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0);
-    if (rewrite)
-      api.rocksdb_compactoptions_set_bottommost_level_compaction(options, BOTTOMMOST_FORCE);
+    if (rewrite) api.rocksdb_compactoptions_set_bottommost_level_compaction(options, BOTTOMMOST_FORCE);
     const span = [keys.address, first.length, keys.address + first.length, last.length];
     try {
       await this.run(api.rocksdb_compact_range_opt, [db, options, ...span], keys);

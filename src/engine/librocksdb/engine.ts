@@ -57,10 +57,7 @@ import { Writers } from "./writers.js";
  * Opens a locked directory; `close` releases the lock. Errs with TikvError RUTILE:Engine:Unavailable,
  * Locked, Corruption or Io, and then RocksDB is closed.
  */
-export async function openLibrocksdbEngine(
-  options: EngineOptions,
-  lock: DirectoryLock,
-): Promise<Engine> {
+export async function openLibrocksdbEngine(options: EngineOptions, lock: DirectoryLock): Promise<Engine> {
   const api = loadLibrocksdb();
   // RocksDB verifies each block that it reads, but it does not detect gaps and lost ends.
   const { path, readOnly } = options;
@@ -187,8 +184,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     super();
     const { api } = database;
     const atThreadEnd = threadEndOf(api.file);
-    this.keepLocked =
-      lock.lastingFd === undefined ? undefined : atThreadEnd("close", lock.lastingFd);
+    this.keepLocked = lock.lastingFd === undefined ? undefined : atThreadEnd("close", lock.lastingFd);
     this.keepOpen = atThreadEnd("rocksdb_close", database.db);
     this.database = database;
     this.path = database.path;
@@ -255,10 +251,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
 
   private engineSnapshot(): Snapshot {
     this.handles.mustBeOpen();
-    return new ColdSnapshot(
-      this.fetcher,
-      new LibrocksdbSnapshot(this.database, this.multi, this.handles),
-    );
+    return new ColdSnapshot(this.fetcher, new LibrocksdbSnapshot(this.database, this.multi, this.handles));
   }
 
   probeDisk(): Promise<void> {
@@ -358,8 +351,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     const isSmall = representation.length <= INLINE_BYTES_MAX && records <= INLINE_RECORDS_MAX;
     try {
       const isWritten = !sync && isSmall && this.writeInline(batch);
-      if (!isWritten)
-        await this.database.callAsync(this.writers, "rocksdb_write", db, options, batch);
+      if (!isWritten) await this.database.callAsync(this.writers, "rocksdb_write", db, options, batch);
       this.unsynced.wrote(records, sync);
       // The note goes through libuv's pool, for which no write may wait.
       if (this.note?.isDueAfter(representation.length)) void this.note.update();

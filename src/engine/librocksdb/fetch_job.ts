@@ -63,8 +63,7 @@ class NeedsReader {
     const { answers, database } = this;
     const { api, db, errorAddress, lengthAddress } = database;
     this.pointOptions ||= api.rocksdb_readoptions_create();
-    if (snapshot !== this.pointSnapshot)
-      api.rocksdb_readoptions_set_snapshot(this.pointOptions, snapshot);
+    if (snapshot !== this.pointSnapshot) api.rocksdb_readoptions_set_snapshot(this.pointOptions, snapshot);
     this.pointSnapshot = snapshot;
     const pinned = api.rocksdb_get_pinned(
       db,
@@ -98,16 +97,8 @@ class NeedsReader {
     api.rocksdb_readoptions_set_snapshot(rangeOptions, need.snapshot);
     api.rocksdb_readoptions_set_max_skippable_internal_keys(rangeOptions, need.skipMax);
     api.rocksdb_readoptions_set_fill_cache(rangeOptions, fillsCache ? 1 : 0);
-    api.rocksdb_readoptions_set_iterate_lower_bound(
-      rangeOptions,
-      keysAt + start.byteOffset,
-      start.length,
-    );
-    api.rocksdb_readoptions_set_iterate_upper_bound(
-      rangeOptions,
-      keysAt + end.byteOffset,
-      end.length,
-    );
+    api.rocksdb_readoptions_set_iterate_lower_bound(rangeOptions, keysAt + start.byteOffset, start.length);
+    api.rocksdb_readoptions_set_iterate_upper_bound(rangeOptions, keysAt + end.byteOffset, end.length);
     const iterator = api.rocksdb_create_iterator(db, rangeOptions);
     try {
       if (reverse) api.rocksdb_iter_seek_to_last(iterator);

@@ -33,14 +33,7 @@ function systemPlaces(): LibraryPlaces {
     libraryPath: process.env.LD_LIBRARY_PATH ?? "",
     condaPrefix: process.env.CONDA_PREFIX,
     linkerCache: "/etc/ld.so.cache",
-    directories: [
-      multiarch,
-      "/usr/lib64",
-      "/usr/lib",
-      "/usr/local/lib64",
-      "/usr/local/lib",
-      LINUXBREW,
-    ],
+    directories: [multiarch, "/usr/lib64", "/usr/lib", "/usr/local/lib64", "/usr/local/lib", LINUXBREW],
   };
 }
 
@@ -54,9 +47,7 @@ function versionedNames(list: () => string): string[] {
     // No system has all of the places.
     return [];
   }
-  return [...new Set(listing.match(VERSIONED))]
-    .filter(mayBeUsable)
-    .sort((a, b) => versionOf(a) - versionOf(b));
+  return [...new Set(listing.match(VERSIONED))].filter(mayBeUsable).sort((a, b) => versionOf(a) - versionOf(b));
 }
 
 /** Returns 9010 for "librocksdb.so.9.10.0". */
@@ -79,9 +70,7 @@ export function tooOldFile(path: string): string | undefined {
 }
 
 function librariesIn(directory: string): string[] {
-  return versionedNames(() => readdirSync(directory).join(" ")).map((name) =>
-    join(directory, name),
-  );
+  return versionedNames(() => readdirSync(directory).join(" ")).map((name) => join(directory, name));
 }
 
 /** Returns the names and paths to try to load, in order. */

@@ -6,15 +6,7 @@ import { assert, compareBytes, EMPTY_BYTES } from "../../base/index.js";
 import { checkArenaSeek, checkArenaTake } from "../arena_take.js";
 import { cfKey, cfUpperBound } from "../cf.js";
 import type { OpenHandles } from "../open_handles.js";
-import type {
-  ArenaSeek,
-  ArenaTake,
-  ArenaTakeResult,
-  CfName,
-  Entries,
-  Iter,
-  IterOptions,
-} from "../types.js";
+import type { ArenaSeek, ArenaTake, ArenaTakeResult, CfName, Entries, Iter, IterOptions } from "../types.js";
 import { allocateFixed, type FixedBlock } from "./api.js";
 import { PieceBlock } from "./block.js";
 import type { NativeDatabase } from "./native.js";
@@ -66,11 +58,7 @@ export class LibrocksdbIter implements Iter {
     }
     if (options.fillCache === false) api.rocksdb_readoptions_set_fill_cache(this.readOptions, 0);
     api.rocksdb_readoptions_set_iterate_lower_bound(this.readOptions, address, this.lower.length);
-    api.rocksdb_readoptions_set_iterate_upper_bound(
-      this.readOptions,
-      address + this.lower.length,
-      this.upper.length,
-    );
+    api.rocksdb_readoptions_set_iterate_upper_bound(this.readOptions, address + this.lower.length, this.upper.length);
     this.iterator = api.rocksdb_create_iterator(db, this.readOptions);
     handles.iterators++;
   }
@@ -206,13 +194,7 @@ export class LibrocksdbIter implements Iter {
   }
 
   /** Copies the current entry to `at` and fills its row. Returns its end, 0 if it does not fit. */
-  private place(
-    address: number,
-    words: Uint32Array,
-    row: number,
-    at: number,
-    outEnd: number,
-  ): number {
+  private place(address: number, words: Uint32Array, row: number, at: number, outEnd: number): number {
     const { database, iterator, keysOnly } = this;
     const { api, lengthAddress } = database;
     // The pointers to key and value stay valid until the next move.

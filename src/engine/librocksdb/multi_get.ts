@@ -22,15 +22,7 @@ import {
 } from "../arena_get.js";
 import { CF_PREFIX } from "../cf.js";
 import type { ArenaGet, ArenaGetResult, CfName } from "../types.js";
-import {
-  BLOCK_BYTES,
-  loadU64,
-  type NativeDatabase,
-  SCRATCH_AT,
-  statusError,
-  storeU64,
-  takeText,
-} from "./native.js";
+import { BLOCK_BYTES, loadU64, type NativeDatabase, SCRATCH_AT, statusError, storeU64, takeText } from "./native.js";
 
 /** Serves the batched reads of one database. */
 export class MultiGet {
@@ -127,12 +119,7 @@ export class MultiGet {
   }
 
   /** Reads in portions that are likely to fit: RocksDB copies every value of a call, also those left over. */
-  private read(
-    request: ArenaGet,
-    words: Uint32Array,
-    address: number,
-    readOptions: number,
-  ): ArenaGetResult {
+  private read(request: ArenaGet, words: Uint32Array, address: number, readOptions: number): ArenaGetResult {
     for (let rest = request; ; ) {
       const count = Math.min(
         rest.count,
@@ -142,8 +129,7 @@ export class MultiGet {
       const portion = count === rest.count ? rest : { ...rest, count };
       this.fetch(portion, words, address, readOptions);
       const { done, outUsedEnd } = this.gather(portion, words, address, readOptions);
-      if (done < count || portion === rest)
-        return { done: request.count - rest.count + done, outUsedEnd };
+      if (done < count || portion === rest) return { done: request.count - rest.count + done, outUsedEnd };
       rest = arenaRest(rest, { done, outUsedEnd });
     }
   }
@@ -179,12 +165,7 @@ export class MultiGet {
   }
 
   /** Fills the same arrays as rocksdb_multi_get, by single gets. */
-  private fetchEach(
-    request: ArenaGet,
-    words: Uint32Array,
-    address: number,
-    readOptions: number,
-  ): void {
+  private fetchEach(request: ArenaGet, words: Uint32Array, address: number, readOptions: number): void {
     const { api, db } = this.database;
     const column = request.count * 8;
     for (let at = request.scratch; at < request.scratch + column; at += 8) {
@@ -203,12 +184,7 @@ export class MultiGet {
   }
 
   /** Copies values until the out area is full, and frees all of RocksDB's buffers. */
-  private gather(
-    request: ArenaGet,
-    words: Uint32Array,
-    address: number,
-    readOptions: number,
-  ): ArenaGetResult {
+  private gather(request: ArenaGet, words: Uint32Array, address: number, readOptions: number): ArenaGetResult {
     const { count, outEnd } = request;
     const { api } = this.database;
     const column = count * 8;
@@ -236,11 +212,7 @@ export class MultiGet {
         if (this.isPeek && length === 0 && error + value !== 0) {
           const isKnown =
             error === 0 &&
-            this.database.isKnownEmpty(
-              readOptions,
-              loadU64(words, at - 2 * column),
-              loadU64(words, at - column),
-            );
+            this.database.isKnownEmpty(readOptions, loadU64(words, at - 2 * column), loadU64(words, at - column));
           if (!isKnown) words[row + 1] = ARENA_UNKNOWN;
         }
         row += 2;

@@ -172,14 +172,7 @@ export class NativeDatabase {
   get(readOptions: number, cf: CfName, key: Uint8Array, isPeek = false): Uint8Array | undefined {
     const { address, length } = this.placeKey(cf, key);
     const { errorAddress, lengthAddress } = this;
-    const value = this.api.rocksdb_get(
-      this.db,
-      readOptions,
-      address,
-      length,
-      lengthAddress,
-      errorAddress,
-    );
+    const value = this.api.rocksdb_get(this.db, readOptions, address, length, lengthAddress, errorAddress);
     const failure = isPeek ? loadU64(this.block.words, ERROR_AT) : 0;
     if (failure !== 0) {
       this.api.rocksdb_free(failure);
@@ -190,9 +183,7 @@ export class NativeDatabase {
     if (value === 0) return undefined;
     const out = this.copyOut(value, this.lengthFound);
     this.api.rocksdb_free(value);
-    return isPeek && out.length === 0 && !this.isKnownEmpty(readOptions, address, length)
-      ? UNKNOWN
-      : out;
+    return isPeek && out.length === 0 && !this.isKnownEmpty(readOptions, address, length) ? UNKNOWN : out;
   }
 
   /**
@@ -204,17 +195,7 @@ export class NativeDatabase {
     const [valueAt, flagAt] = [block.address + VALUE_AT, block.address + FLAG_AT];
     storeU64(block.words, VALUE_AT, 0);
     block.bytes[FLAG_AT] = 0;
-    const mayExist = api.rocksdb_key_may_exist(
-      db,
-      readOptions,
-      address,
-      length,
-      valueAt,
-      lengthAddress,
-      0,
-      0,
-      flagAt,
-    );
+    const mayExist = api.rocksdb_key_may_exist(db, readOptions, address, length, valueAt, lengthAddress, 0, 0, flagAt);
     api.rocksdb_free(loadU64(block.words, VALUE_AT));
     return mayExist !== 0 && block.bytes[FLAG_AT] !== 0 && this.lengthFound === 0;
   }

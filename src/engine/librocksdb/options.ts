@@ -74,10 +74,7 @@ export async function withNativeOptions<T>(
   api.rocksdb_options_set_compression(native, COMPRESSION_SNAPPY);
   api.rocksdb_options_set_write_buffer_size(native, options.writeBufferBytes);
   api.rocksdb_options_set_max_write_buffer_number(native, MEMTABLES_MAX);
-  api.rocksdb_options_set_max_background_jobs(
-    native,
-    Math.min(BACKGROUND_JOBS_MAX, usableCores() + 1),
-  );
+  api.rocksdb_options_set_max_background_jobs(native, Math.min(BACKGROUND_JOBS_MAX, usableCores() + 1));
   api.rocksdb_options_set_max_open_files(native, options.openTablesMax ?? OPEN_TABLES_MAX);
   api.rocksdb_options_set_bytes_per_sync(native, BYTES_PER_SYNC);
   // A reader may have nowhere to write. RocksDB does without a log that it cannot create.

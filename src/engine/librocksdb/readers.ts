@@ -25,11 +25,7 @@ const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 4 };
 export class DiskReaders implements DiskPort<LibrocksdbSnapshot> {
   private readonly pool: ThreadPool;
 
-  private readonly threadsMax = Math.min(
-    THREADS_MAX,
-    THREADS_PER_CORE * usableCores(),
-    threadsInMemory(),
-  );
+  private readonly threadsMax = Math.min(THREADS_MAX, THREADS_PER_CORE * usableCores(), threadsInMemory());
 
   constructor(private readonly database: NativeDatabase) {
     const start: ReaderStart = { library: database.api.file, db: database.db, path: database.path };

@@ -12,8 +12,7 @@ type Calls = Pick<NativeDatabase, "api" | "block">;
 
 /** Returns how often this thread has slept; NaN where the system does not say. */
 function sleeps({ api, block }: Calls): number {
-  const isKnown =
-    process.platform === "linux" && api.getrusage(RUSAGE_THREAD, block.address + SCRATCH_AT) === 0;
+  const isKnown = process.platform === "linux" && api.getrusage(RUSAGE_THREAD, block.address + SCRATCH_AT) === 0;
   // Each thread has slept for its first job, so 0 comes from a sandbox that does not count.
   return (isKnown && loadU64(block.words, SCRATCH_AT + SLEEPS_AT)) || Number.NaN;
 }

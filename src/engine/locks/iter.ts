@@ -8,15 +8,7 @@ import { arenaSeekByMoves, arenaTakeByMoves } from "../arena_take.js";
 import { MemoryIter } from "../memory/iter.js";
 import type { TreeNode } from "../memory/tree.js";
 import type { OpenHandles } from "../open_handles.js";
-import type {
-  ArenaSeek,
-  ArenaTake,
-  ArenaTakeResult,
-  Entries,
-  Iter,
-  IterOptions,
-  Snapshot,
-} from "../types.js";
+import type { ArenaSeek, ArenaTake, ArenaTakeResult, Entries, Iter, IterOptions, Snapshot } from "../types.js";
 
 /** Keys of the first block after a seek, and of the largest block. */
 const BLOCK_FIRST = 8;
@@ -39,13 +31,7 @@ export class LockIter implements Iter {
   private passedKeys = 0;
 
   /** `keys` must hold at least the keys of all locks of `source` within the bounds. */
-  constructor(
-    source: Snapshot,
-    keys: TreeNode,
-    options: IterOptions,
-    handles: OpenHandles,
-    onClose: () => void,
-  ) {
+  constructor(source: Snapshot, keys: TreeNode, options: IterOptions, handles: OpenHandles, onClose: () => void) {
     this.source = source;
     this.keysOnly = options.keysOnly === true;
     this.candidates = new MemoryIter(keys, "lock", options, handles, onClose);

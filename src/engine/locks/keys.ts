@@ -16,14 +16,7 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { bufferBytes } from "../../base/config/index.js";
-import {
-  assert,
-  compareBytes,
-  EMPTY_BYTES,
-  type KeyRange,
-  lowerBound,
-  nextKey,
-} from "../../base/index.js";
+import { assert, compareBytes, EMPTY_BYTES, type KeyRange, lowerBound, nextKey } from "../../base/index.js";
 import { raiseAssertion } from "../../base/timers/index.js";
 import type { BatchRecords } from "../batch_records.js";
 import { cfKey } from "../cf.js";
@@ -98,11 +91,7 @@ export class LockKeys {
    * `engineSnapshot` returns a snapshot that reads only the engine; it throws if the engine is
    * closed.
    */
-  constructor(
-    handles: OpenHandles,
-    engineSnapshot: () => Snapshot,
-    bytesMax = bufferBytes("lockKeys"),
-  ) {
+  constructor(handles: OpenHandles, engineSnapshot: () => Snapshot, bytesMax = bufferBytes("lockKeys")) {
     this.handles = handles;
     this.engineSnapshot = engineSnapshot;
     this.bytesMax = bytesMax;
@@ -161,26 +150,20 @@ export class LockKeys {
   }
 
   /** Loads the keys from `lower` on; returns the start of the next slice, undefined at the end. */
-  private async loadSlice(
-    tree: MemoryTree,
-    lower: Uint8Array,
-    isServing: boolean,
-  ): Promise<Uint8Array | undefined> {
+  private async loadSlice(tree: MemoryTree, lower: Uint8Array, isServing: boolean): Promise<Uint8Array | undefined> {
     const snapshot = this.engineSnapshot();
     const deleted: KeyRange[] = [];
     this.waiting.set(snapshot, deleted);
     try {
       // `cancelLoad` closes the snapshot while the load waits.
-      const read = (): Slice =>
-        this.tree === tree ? sliceOf(snapshot, lower) : { keys: [], rest: undefined };
+      const read = (): Slice => (this.tree === tree ? sliceOf(snapshot, lower) : { keys: [], rest: undefined });
       const slice = isServing ? readThrough(snapshot, read, SLICE_KEYS + 1) : read();
       const { keys, rest } = slice instanceof Promise ? await slice : slice;
       // The tree may have been dropped meanwhile, and another load may already have finished.
       if (this.tree !== tree) return undefined;
       this.loaded = rest === undefined;
       // A key that was deleted and put again has entered the tree by that write.
-      const at = (bound: Uint8Array): number =>
-        lowerBound(keys, (key) => compareBytes(key, bound) < 0);
+      const at = (bound: Uint8Array): number => lowerBound(keys, (key) => compareBytes(key, bound) < 0);
       for (const { start, end } of deleted) keys.splice(at(start), at(end) - at(start));
       for (const key of keys) tree.set(key, EMPTY_BYTES);
       this.checkBound(tree);

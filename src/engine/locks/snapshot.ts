@@ -10,15 +10,7 @@ import { CF_PREFIX, cfKey, cfUpperBound } from "../cf.js";
 import type { ColdReads } from "../cold/attempt.js";
 import { type TreeNode, treeGet, treeIsEmpty } from "../memory/tree.js";
 import type { OpenHandles } from "../open_handles.js";
-import type {
-  ArenaGet,
-  ArenaGetResult,
-  CfName,
-  Iter,
-  IterOptions,
-  LentSnapshot,
-  Snapshot,
-} from "../types.js";
+import type { ArenaGet, ArenaGetResult, CfName, Iter, IterOptions, LentSnapshot, Snapshot } from "../types.js";
 import type { LockChanges } from "./changes.js";
 import { LockIter } from "./iter.js";
 import { bufferOn, type LockValues } from "./values.js";
@@ -61,13 +53,9 @@ export class LockSnapshot implements Snapshot {
     this.mustBeOpen();
     const known = keys.map((key): Known => {
       const prefixed = cfKey(cf, key);
-      return this.mayHold(prefixed)
-        ? (this.values.get(latin1(prefixed), this.state) ?? key)
-        : undefined;
+      return this.mayHold(prefixed) ? (this.values.get(latin1(prefixed), this.state) ?? key) : undefined;
     });
-    return this.complete(known).map((value) =>
-      typeof value === "string" ? bytesOf(value) : value,
-    );
+    return this.complete(known).map((value) => (typeof value === "string" ? bytesOf(value) : value));
   }
 
   multiGetArena(request: ArenaGet): ArenaGetResult {
@@ -84,8 +72,7 @@ export class LockSnapshot implements Snapshot {
       const isLikely = item > 0 && known[item - 1] !== undefined;
       if (!isLikely && !this.mayHold(memory.subarray(at, end))) continue;
       known[item] = this.values.get(buffer.toString("latin1", at, end), this.state);
-      if (known[item] === undefined && this.mayHold(memory.subarray(at, end)))
-        known[item] = memory.slice(at + 1, end);
+      if (known[item] === undefined && this.mayHold(memory.subarray(at, end))) known[item] = memory.slice(at + 1, end);
     }
     let done = 0;
     let end = request.out;
@@ -94,10 +81,7 @@ export class LockSnapshot implements Snapshot {
       if (typeof value === "string") buffer.write(value, end, value.length, "latin1");
       else if (value !== undefined) memory.set(value, end);
       buffer.writeUInt32LE(end, valueTable + done * ARENA_ROW_BYTES);
-      buffer.writeUInt32LE(
-        value?.length ?? ARENA_NOT_FOUND,
-        valueTable + done++ * ARENA_ROW_BYTES + 4,
-      );
+      buffer.writeUInt32LE(value?.length ?? ARENA_NOT_FOUND, valueTable + done++ * ARENA_ROW_BYTES + 4);
       end += value?.length ?? 0;
     }
     return { done, outUsedEnd: end };
@@ -144,15 +128,12 @@ export class LockSnapshot implements Snapshot {
   private withoutAbsent(known: readonly Known[]): readonly Known[] {
     if (this.changes === undefined) return known;
     const { absentAfter, absentBefore } = this.changes;
-    const names = known.map((each) =>
-      typeof each === "object" ? latin1(cfKey("lock", each)) : "",
-    );
+    const names = known.map((each) => (typeof each === "object" ? latin1(cfKey("lock", each)) : ""));
     if (!names.some((name) => absentBefore.has(name) || absentAfter.has(name))) return known;
     const misses = this.cold?.missCount;
     const isAfter = this.inner.showsRunningWrite?.();
     // After a miss any answer will do, and the keys must not be fetched yet.
-    if (isAfter === undefined)
-      return this.cold?.missCount === misses ? known : known.map(() => undefined);
+    if (isAfter === undefined) return this.cold?.missCount === misses ? known : known.map(() => undefined);
     const absent = isAfter ? absentAfter : absentBefore;
     return known.map((each, i) => (absent.has(names[i] as string) ? undefined : each));
   }
@@ -170,8 +151,7 @@ export class LockSnapshot implements Snapshot {
 export function isForLocks({ memory, count, keyTable }: ArenaGet): boolean {
   const view = arenaView(memory);
   for (let item = 0; item < count; item++) {
-    if (memory[view.getUint32(keyTable + item * ARENA_ROW_BYTES, true)] !== CF_PREFIX.lock)
-      return false;
+    if (memory[view.getUint32(keyTable + item * ARENA_ROW_BYTES, true)] !== CF_PREFIX.lock) return false;
   }
   return true;
 }

@@ -10,16 +10,7 @@ import { cfKey, cfUpperBound } from "../cf.js";
 import { OpenHandles } from "../open_handles.js";
 import { NO_PRESSURE } from "../pressure.js";
 import { QueuedEngine } from "../queued_engine.js";
-import type {
-  ArenaGet,
-  ArenaGetResult,
-  CfName,
-  Engine,
-  EngineStats,
-  Iter,
-  IterOptions,
-  Snapshot,
-} from "../types.js";
+import type { ArenaGet, ArenaGetResult, CfName, Engine, EngineStats, Iter, IterOptions, Snapshot } from "../types.js";
 import { WriteQueue } from "../write_queue.js";
 import { MemoryIter } from "./iter.js";
 import { MemoryTree, TreeCursor, type TreeNode, treeGet, treeIsEmpty } from "./tree.js";
@@ -96,16 +87,12 @@ function applyTo(tree: MemoryTree, bytes: Uint8Array, index = BatchIndex.of(byte
   index.visit({
     put: (at, end, valueAt, valueEnd) => tree.set(copy(at, end), copy(valueAt, valueEnd)),
     delete: (at, end) => tree.delete(bytes.subarray(at, end)),
-    deleteRange: (at, end, endAt, endEnd) =>
-      tree.deleteRange(bytes.subarray(at, end), bytes.subarray(endAt, endEnd)),
+    deleteRange: (at, end, endAt, endEnd) => tree.deleteRange(bytes.subarray(at, end), bytes.subarray(endAt, endEnd)),
   });
 }
 
 /** Returns an open engine on `disk`, by default a new disk. Throws RUTILE:Engine:Locked. */
-export function openMemoryEngine(
-  onFatal: (error: Error) => void,
-  disk: MemoryDisk = new MemoryDisk(),
-): MemoryEngine {
+export function openMemoryEngine(onFatal: (error: Error) => void, disk: MemoryDisk = new MemoryDisk()): MemoryEngine {
   return new MemoryEngine(onFatal, disk);
 }
 

@@ -3,15 +3,7 @@ import { assert, compareBytes, EMPTY_BYTES, nextKey } from "../../base/index.js"
 import { arenaSeekByMoves, arenaTakeByMoves, takeByMoves } from "../arena_take.js";
 import { cfKey, cfUpperBound } from "../cf.js";
 import type { OpenHandles } from "../open_handles.js";
-import type {
-  ArenaSeek,
-  ArenaTake,
-  ArenaTakeResult,
-  CfName,
-  Entries,
-  Iter,
-  IterOptions,
-} from "../types.js";
+import type { ArenaSeek, ArenaTake, ArenaTakeResult, CfName, Entries, Iter, IterOptions } from "../types.js";
 import { TreeCursor, type TreeNode } from "./tree.js";
 
 /** See Iter in engine/types.ts. */
@@ -26,13 +18,7 @@ export class MemoryIter implements Iter {
   private isValid = false;
   private closed = false;
 
-  constructor(
-    root: TreeNode,
-    cf: CfName,
-    options: IterOptions,
-    handles: OpenHandles,
-    onClose: () => void,
-  ) {
+  constructor(root: TreeNode, cf: CfName, options: IterOptions, handles: OpenHandles, onClose: () => void) {
     this.cursor = new TreeCursor(root);
     this.cf = cf;
     this.lower = cfKey(cf, options.lower);

@@ -163,8 +163,7 @@ export class OverlayEngine extends QueuedEngine implements Engine {
   private apply({ bytes, index }: BatchRecords): void {
     const copy = (at: number, end: number): Uint8Array => new Uint8Array(bytes.subarray(at, end));
     index.visit({
-      put: (at, end, valueAt, valueEnd) =>
-        this.changes.set(copy(at, end), toChange(bytes.subarray(valueAt, valueEnd))),
+      put: (at, end, valueAt, valueEnd) => this.changes.set(copy(at, end), toChange(bytes.subarray(valueAt, valueEnd))),
       delete: (at, end) => this.changes.set(copy(at, end), DELETED),
       deleteRange: (at, end, endAt, endEnd) => this.deleteRange(copy(at, end), copy(endAt, endEnd)),
     });
@@ -179,8 +178,7 @@ export class OverlayEngine extends QueuedEngine implements Engine {
     const snapshot = this.base.snapshot();
     const stored = snapshot.iterate(cf, { ...bounds, keysOnly: true, fillCache: false });
     try {
-      for (let on = stored.seekToFirst(); on; on = stored.next())
-        this.changes.set(cfKey(cf, stored.key()), DELETED);
+      for (let on = stored.seekToFirst(); on; on = stored.next()) this.changes.set(cfKey(cf, stored.key()), DELETED);
     } finally {
       stored.close();
       snapshot.close();

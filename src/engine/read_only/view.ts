@@ -2,15 +2,7 @@
  * What RocksDB opens in place of a read-only directory that it could not read as it is: a temporary folder with
  * links to the directory's files, and corrected copies of those that a power cut or a full disk has torn.
  */
-import {
-  linkSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { linkSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
 import { errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
@@ -32,11 +24,7 @@ export interface DirectoryView {
  * Returns a view of the directory that `state` describes; that is the directory itself unless a file is torn.
  * RocksDB finds `lastBatch` after all that the logs hold. Throws RUTILE:Engine:Io.
  */
-export function viewOf(
-  directory: string,
-  state: DirectoryState,
-  lastBatch?: Uint8Array,
-): DirectoryView {
+export function viewOf(directory: string, state: DirectoryState, lastBatch?: Uint8Array): DirectoryView {
   const ends = new Map(tornEndsOf(state).map(({ file, offset }) => [basename(file), offset]));
   if (ends.size === 0 && lastBatch === undefined) return { path: directory, remove: () => {} };
   const fill = (path: string): void => {

@@ -76,9 +76,7 @@ export class Applier {
   /** Returns false if no batch has begun to change `key` since the state that has `marker`. */
   mayHaveChanged(key: Uint8Array, marker: Uint8Array): boolean {
     const ageOf = (number: number): number => (this.batches + 1 - number) >>> 0;
-    const state = equalBytes(marker, this.inheritedMarker)
-      ? this.markerStart
-      : batchNumberOf(marker);
+    const state = equalBytes(marker, this.inheritedMarker) ? this.markerStart : batchNumberOf(marker);
     return ageOf(this.changes[hashBytes(key) % CHANGE_SLOTS] as number) < ageOf(state);
   }
 
@@ -103,11 +101,9 @@ export class Applier {
   private async addWithRanges(batch: NativeBatch, index: BatchIndex, view: View): Promise<void> {
     const records: { key: Uint8Array; value?: Uint8Array; end?: Uint8Array }[] = [];
     index.visit({
-      put: (at, end, valueAt, valueEnd) =>
-        records.push({ key: view(at, end), value: view(valueAt, valueEnd) }),
+      put: (at, end, valueAt, valueEnd) => records.push({ key: view(at, end), value: view(valueAt, valueEnd) }),
       delete: (at, end) => records.push({ key: view(at, end) }),
-      deleteRange: (at, end, endAt, endEnd) =>
-        records.push({ key: view(at, end), end: view(endAt, endEnd) }),
+      deleteRange: (at, end, endAt, endEnd) => records.push({ key: view(at, end), end: view(endAt, endEnd) }),
     });
     const earlierPuts: Uint8Array[] = [];
     for (const { end, key, value } of records) {
@@ -129,11 +125,7 @@ export class Applier {
     await this.write(this.db.batch(), true);
   }
 
-  private async deleteStored(
-    batch: NativeBatch,
-    start: Uint8Array,
-    end: Uint8Array,
-  ): Promise<void> {
+  private async deleteStored(batch: NativeBatch, start: Uint8Array, end: Uint8Array): Promise<void> {
     if (compareBytes(start, end) >= 0) return;
     const cursor = new Cursor(this.db.iterator(false), false);
     try {

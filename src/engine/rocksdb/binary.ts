@@ -107,9 +107,7 @@ function installedFile(): string | undefined {
     return undefined;
   }
   const directory = dirname(manifest);
-  const nodeGypBuild = createRequire(join(directory, "binding.js"))(
-    "node-gyp-build",
-  ) as NodeGypBuild;
+  const nodeGypBuild = createRequire(join(directory, "binding.js"))("node-gyp-build") as NodeGypBuild;
   try {
     return nodeGypBuild.path(directory);
   } catch (error) {
@@ -151,16 +149,12 @@ function adaptedCopy(name: string, read: () => Buffer): string {
     .find(existsSync);
   if (kept !== undefined) return kept;
   const bytes = read();
-  if (
-    process.platform === "linux" &&
-    hideSymbols(bytes, (symbol) => CONFLICTING.test(symbol)) === 0
-  ) {
+  if (process.platform === "linux" && hideSymbols(bytes, (symbol) => CONFLICTING.test(symbol)) === 0) {
     throw damagedBinary("no symbols");
   }
   if (hasCrc) useCrcInstruction(bytes);
   const file = stem + (correctIterators(bytes) ? CORRECTED : ".node");
-  if (makesLatin1(file))
-    renameImport(bytes, "napi_create_string_utf8", "napi_create_string_latin1");
+  if (makesLatin1(file)) renameImport(bytes, "napi_create_string_utf8", "napi_create_string_latin1");
   for (const directory of directories) {
     try {
       return writeWhole(join(directory, file), bytes);
@@ -171,8 +165,7 @@ function adaptedCopy(name: string, read: () => Buffer): string {
   }
   const own = mkdtempSync(join(tmpdir(), "rutile-native-"));
   // Windows does not remove a loaded library.
-  if (process.platform !== "win32")
-    process.once("exit", () => rmSync(own, { recursive: true, force: true }));
+  if (process.platform !== "win32") process.once("exit", () => rmSync(own, { recursive: true, force: true }));
   return writeWhole(join(own, file), bytes);
 }
 

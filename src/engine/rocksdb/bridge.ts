@@ -66,16 +66,9 @@ interface Waiter {
   readonly reject: (error: Error) => void;
 }
 
-type Awaited = Exclude<
-  ToWorker,
-  { kind: "write" | "fetch" | "size" | "property" | "pin" | "unpin" }
->;
+type Awaited = Exclude<ToWorker, { kind: "write" | "fetch" | "size" | "property" | "pin" | "unpin" }>;
 /** A message without its id, which the bridge adds. */
-export type Call = Awaited extends infer M
-  ? M extends { id: number }
-    ? Omit<M, "id">
-    : never
-  : never;
+export type Call = Awaited extends infer M ? (M extends { id: number } ? Omit<M, "id"> : never) : never;
 
 export class RocksdbBridge {
   /** The number before that of the first batch; see markers.ts. */
@@ -172,9 +165,7 @@ export class RocksdbBridge {
 
   /** Sends a job of fetch_port.ts and resolves with its answers, however long the disk takes. */
   fetch(needs: Uint8Array): Promise<Frames> {
-    return this.answerTo((id) =>
-      this.worker.postMessage({ kind: "fetch", id, needs } satisfies ToWorker),
-    );
+    return this.answerTo((id) => this.worker.postMessage({ kind: "fetch", id, needs } satisfies ToWorker));
   }
 
   /** Sends a message that has no answer. */
@@ -200,21 +191,15 @@ export class RocksdbBridge {
 
   /** Returns a property of RocksDB. */
   property(name: string): string {
-    return utf8Decode(
-      this.read(this.frame.start().u32(OP_PROPERTY).sized(utf8(name)).frame()).slice(),
-    );
+    return utf8Decode(this.read(this.frame.start().u32(OP_PROPERTY).sized(utf8(name)).frame()).slice());
   }
 
   propertyLater(name: string): Promise<string> {
-    return this.answerTo((id) =>
-      this.worker.postMessage({ kind: "property", id, name } satisfies ToWorker),
-    );
+    return this.answerTo((id) => this.worker.postMessage({ kind: "property", id, name } satisfies ToWorker));
   }
 
   sizeLater(start: Uint8Array, end: Uint8Array): Promise<number> {
-    return this.answerTo((id) =>
-      this.worker.postMessage({ kind: "size", id, start, end } satisfies ToWorker),
-    );
+    return this.answerTo((id) => this.worker.postMessage({ kind: "size", id, start, end } satisfies ToWorker));
   }
 
   private get isAlive(): boolean {
@@ -269,11 +254,9 @@ export class RocksdbBridge {
     Atomics.store(control, WORD_OWNER, OWNER_WORKER);
     this.worker.postMessage(WAKE);
     while (Atomics.load(control, WORD_OWNER) === OWNER_WORKER) {
-      if (Atomics.wait(control, WORD_OWNER, OWNER_WORKER, Math.max(0, left)) !== "timed-out")
-        continue;
+      if (Atomics.wait(control, WORD_OWNER, OWNER_WORKER, Math.max(0, left)) !== "timed-out") continue;
       const mayAnswer = this.isAlive && ++lateWaits < LATE_WAITS_MAX;
-      if (!mayAnswer && graces-- === 0)
-        throw this.fail(this.missed("a read", this.options.readDeadlineMs));
+      if (!mayAnswer && graces-- === 0) throw this.fail(this.missed("a read", this.options.readDeadlineMs));
       left = mayAnswer ? LATE_WAIT_MS : graceMs(this.options.readDeadlineMs);
     }
     if (control[WORD_STATUS] === STATUS_DEAD) {

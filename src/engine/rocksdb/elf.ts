@@ -50,8 +50,7 @@ export function renameImport(bytes: Buffer, from: string, to: string): void {
   const lookedUp = new Set<number>();
   for (const { offset, size, type } of sectionsOf(bytes)) {
     if (type !== RELOCATIONS) continue;
-    for (let at = offset; at < offset + size; at += RELOCATION_BYTES)
-      lookedUp.add(bytes.readUInt32LE(at + 12));
+    for (let at = offset; at < offset + size; at += RELOCATION_BYTES) lookedUp.add(bytes.readUInt32LE(at + 12));
   }
   // A name may be stored as the end of another.
   const isAlone = ({ name, nameAt }: DynamicSymbol): boolean =>
@@ -59,15 +58,10 @@ export function renameImport(bytes: Buffer, from: string, to: string): void {
     symbols.filter((it) => nameAt <= it.nameAt && it.nameAt <= nameAt + name.length).length === 1;
   const spare = symbols.find(
     (it, i) =>
-      it.isDefined &&
-      !lookedUp.has(i) &&
-      it.name.startsWith("_Z") &&
-      it.name.length > to.length &&
-      isAlone(it),
+      it.isDefined && !lookedUp.has(i) && it.name.startsWith("_Z") && it.name.length > to.length && isAlone(it),
   );
   const imported = symbols.find(({ isDefined, name }) => !isDefined && name === from);
-  if (spare === undefined || imported === undefined)
-    throw damagedBinary(`${from} cannot be replaced`);
+  if (spare === undefined || imported === undefined) throw damagedBinary(`${from} cannot be replaced`);
   // The spare symbol keeps its first letter, so that it does not define the import.
   bytes.write(`${to}\0`, spare.nameAt + 1, "latin1");
   bytes.writeUInt32LE(bytes.readUInt32LE(spare.at) + 1, imported.at);

@@ -114,8 +114,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   /** Reads of the newest state that pass the cache by. */
   private readonly uncached: PointReads = {
     get: (cf, key) => this.uncached.multiGet(cf, [key])[0],
-    multiGet: (cf, keys) =>
-      readMany(this.bridge, this.snapshots.frame, PIN_NONE, CF_PREFIX[cf], keys),
+    multiGet: (cf, keys) => readMany(this.bridge, this.snapshots.frame, PIN_NONE, CF_PREFIX[cf], keys),
     multiGetArena: (request) => readManyArena(this.bridge, this.snapshots.frame, PIN_NONE, request),
   };
   readonly tables: TableFiles;
@@ -151,17 +150,13 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     const fetches = new FetchPort(this.bridge, (state) => this.fetcher.writes.after(state));
     this.fetcher = new Fetcher(fetches, this.handles);
     const native = {
-      apply: (_bytes: Uint8Array, sync: boolean, records: BatchRecords) =>
-        this.apply(records, sync),
+      apply: (_bytes: Uint8Array, sync: boolean, records: BatchRecords) => this.apply(records, sync),
       syncLog: () => this.bridge.write(NO_RECORDS, true, PIN_NONE),
     };
     const port = inPlaceOnly(native, () => this.place?.loss());
     const watched = this.cache.watch(this.fetcher.writes.watch(this.locks.watch(port)), true);
     const property = (name: string): number => Number(this.properties.get(name));
-    this.queue = new WriteQueue(
-      withSpareFiles(watched, options.writeBufferBytes, property),
-      options.onFatal,
-    );
+    this.queue = new WriteQueue(withSpareFiles(watched, options.writeBufferBytes, property), options.onFatal);
     this.tables = new RocksdbTables(this, this.handles, {
       property: (name) => this.properties.get(name),
       // The binding cannot rewrite the last level on request.
@@ -207,9 +202,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   /** Its gets load pages, because a miss is a trip to the worker. */
   snapshotForGets(): Snapshot {
     this.handles.mustBeOpen();
-    return this.cache.snapshot(
-      new ColdSnapshot(this.fetcher, this.snapshots.take(this.handles.snapshots)),
-    );
+    return this.cache.snapshot(new ColdSnapshot(this.fetcher, this.snapshots.take(this.handles.snapshots)));
   }
 
   snapshotForSamples(): Snapshot {
@@ -273,9 +266,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     await Promise.all([this.cache.close(), this.queue.close()]);
     await this.probe.close();
     const flushes = this.flushAtClose && this.place?.loss() === undefined;
-    const work = flushes
-      ? closingWork(this.path, this.queue, (name) => Number(this.bridge.property(name)))
-      : "nothing";
+    const work = flushes ? closingWork(this.path, this.queue, (name) => Number(this.bridge.property(name))) : "nothing";
     try {
       await this.bridge.close(work);
       if (flushes && this.locks.count === 0) noteUnlocked(this.path);
@@ -291,8 +282,6 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   }
 
   private compactSpan({ first, last }: TableSpan): Promise<void> {
-    return this.bridge
-      .call({ kind: "compact", first, last })
-      .finally(() => this.properties.forget());
+    return this.bridge.call({ kind: "compact", first, last }).finally(() => this.properties.forget());
   }
 }

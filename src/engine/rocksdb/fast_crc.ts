@@ -30,9 +30,7 @@ const BY_INSTRUCTION = [
 export function hasCrcInstruction(): boolean {
   if (process.platform !== "linux") return false;
   try {
-    return /^cpu:type:x86,.*,0094\b/.test(
-      readFileSync("/sys/devices/system/cpu/modalias", "latin1"),
-    );
+    return /^cpu:type:x86,.*,0094\b/.test(readFileSync("/sys/devices/system/cpu/modalias", "latin1"));
   } catch {
     return false;
   }

@@ -52,8 +52,7 @@ class NeedReading {
       this.error = unreadableBlock();
     } else {
       const pairs = withBytes(parts);
-      while (pairs.length > 0 && this.reaches(pairs.at(-1)))
-        this.add(pairs.pop() as Part, pairs.pop() as Part);
+      while (pairs.length > 0 && this.reaches(pairs.at(-1))) this.add(pairs.pop() as Part, pairs.pop() as Part);
     }
     if (finished && this.pairs.length < 2 * this.need.items) this.isWhole = true;
   }
@@ -101,8 +100,7 @@ export class FetchJobs {
     const answers = new AnswerWriter();
     const apart: Uint8Array[] = [];
     for (const { error, isWhole, need, pairs, value } of readings) {
-      for (let i = 0; i < pairs.length; i += 2)
-        answers.entry(pairs[i] as Part, pairs[i + 1] as Part);
+      for (let i = 0; i < pairs.length; i += 2) answers.entry(pairs[i] as Part, pairs[i + 1] as Part);
       if (error !== undefined) answers.fail(this.described(error));
       else if (
         typeof value === "object" &&
@@ -150,8 +148,7 @@ export class FetchJobs {
     } catch (error) {
       rethrowAssertion(error);
       // A damaged block fails only the keys that lie in it.
-      if (readings.length > 1)
-        for (const reading of readings) await this.readPoints(pin, [reading]);
+      if (readings.length > 1) for (const reading of readings) await this.readPoints(pin, [reading]);
       else (readings[0] as NeedReading).error = error;
     }
   }
@@ -185,8 +182,7 @@ export class FetchJobs {
     const { pins } = this;
     // This brings the blocks of the seek into the system's cache.
     const probe = new NeedReading({ ...need, items: 1 });
-    if (need.kind === "reverse" || !pins.standsAt(need.snapshot, need.key))
-      await this.readNewest(probe);
+    if (need.kind === "reverse" || !pins.standsAt(need.snapshot, need.key)) await this.readNewest(probe);
     try {
       if (probe.error !== undefined) throw probe.error;
       await pins.exclusively(need.snapshot, () => {
@@ -220,12 +216,7 @@ function ascendingRuns(seeks: readonly NeedReading[]): NeedReading[][] {
   let last: NeedAt | undefined;
   for (const reading of seeks) {
     const { kind, key, snapshot } = reading.need;
-    if (
-      kind === "forward" &&
-      last?.kind === kind &&
-      last.snapshot === snapshot &&
-      compareBytes(last.bound, key) <= 0
-    )
+    if (kind === "forward" && last?.kind === kind && last.snapshot === snapshot && compareBytes(last.bound, key) <= 0)
       runs.at(-1)?.push(reading);
     else runs.push([reading]);
     last = reading.need;

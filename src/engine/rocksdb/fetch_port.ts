@@ -40,9 +40,7 @@ export class FetchPort implements DiskPort<RocksdbSnapshot> {
   }
 
   private async ask(job: Job, isPinned: (asked: Job[number]) => boolean): Promise<JobAnswers> {
-    const needs = encodeNeeds(job, (asked) =>
-      isPinned(asked) ? asked.order.source.openPin() : PIN_NONE,
-    );
+    const needs = encodeNeeds(job, (asked) => (isPinned(asked) ? asked.order.source.openPin() : PIN_NONE));
     return answersOf(job, await this.bridge.fetch(needs));
   }
 
@@ -51,8 +49,7 @@ export class FetchPort implements DiskPort<RocksdbSnapshot> {
     const writes = this.writesAfter(order.state);
     if (writes === undefined || equalBytes(need.key, MARKER_KEY)) return true;
     if (writes.length === 0 || found instanceof Error) return false;
-    const range =
-      found === undefined ? { start: need.key, end: nextKey(need.key) } : rangeOf(need, found);
+    const range = found === undefined ? { start: need.key, end: nextKey(need.key) } : rangeOf(need, found);
     const value = found?.value && { start: found.value.key, end: nextKey(found.value.key) };
     return writes.some((write) => write.touches(range) || (value && write.touches(value)));
   }

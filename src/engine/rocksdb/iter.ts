@@ -11,15 +11,7 @@ import { ARENA_ENTRY_BYTES, checkArenaSeek, checkArenaTake } from "../arena_take
 import { cfKey, cfUpperBound } from "../cf.js";
 import { FrameReader, type FrameWriter } from "../frame.js";
 import type { OpenHandles } from "../open_handles.js";
-import type {
-  ArenaSeek,
-  ArenaTake,
-  ArenaTakeResult,
-  CfName,
-  Entries,
-  Iter,
-  IterOptions,
-} from "../types.js";
+import type { ArenaSeek, ArenaTake, ArenaTakeResult, CfName, Entries, Iter, IterOptions } from "../types.js";
 import type { RocksdbBridge } from "./bridge.js";
 import {
   OP_SCAN,
@@ -271,13 +263,7 @@ export class RocksdbIter implements Iter {
     this.fetch(key, SCAN_LOOKAHEAD, reverse, maxItems, maxBytes);
   }
 
-  private fetch(
-    start: Uint8Array,
-    startFlags: number,
-    reverse: boolean,
-    maxItems: number,
-    maxBytes: number,
-  ): void {
+  private fetch(start: Uint8Array, startFlags: number, reverse: boolean, maxItems: number, maxBytes: number): void {
     const request = this.request(OP_SCAN, startFlags | (reverse ? SCAN_REVERSE : 0))
       .u32(Math.max(0, Math.min(maxItems, U32_MAX)))
       .u32(Math.max(0, Math.min(maxBytes, U32_MAX)))

@@ -20,9 +20,7 @@ export const END_MARKER_KEY = Uint8Array.of(0xfe, 0x6d);
  * One after each CF. The binding gives RocksDB no bounds, so a seek at the edge of a CF would otherwise step over all
  * deleted locks or log entries of the next one.
  */
-export const SEPARATOR_KEYS = Object.values(CF_PREFIX).map((prefix) =>
-  Uint8Array.of(prefix + 1, 0x6d),
-);
+export const SEPARATOR_KEYS = Object.values(CF_PREFIX).map((prefix) => Uint8Array.of(prefix + 1, 0x6d));
 
 export const ALL_MARKER_KEYS = [MARKER_KEY, END_MARKER_KEY, ...SEPARATOR_KEYS];
 

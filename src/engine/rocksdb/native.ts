@@ -209,8 +209,7 @@ export class NativeDb {
       native.db_get_many(this.handle, keys, { asBuffer, fillCache: true }, (error, values) => {
         if (error !== null && error !== undefined) return reject(readable(error));
         this.longestValue >>>= 1;
-        for (const value of values)
-          this.longestValue = Math.max(this.longestValue, value?.length ?? 0);
+        for (const value of values) this.longestValue = Math.max(this.longestValue, value?.length ?? 0);
         resolve(values);
       });
     });
@@ -227,9 +226,7 @@ export class NativeDb {
       gte: key,
     };
     const iterator = new NativeIterator(native.iterator_init(this.handle, options));
-    const found = await iterator
-      .next()
-      .then(({ reversedPairs }) => withBytes(reversedPairs).at(-1), rethrowAssertion);
+    const found = await iterator.next().then(({ reversedPairs }) => withBytes(reversedPairs).at(-1), rethrowAssertion);
     await iterator.end();
     this.common.keyAsBuffer = found === undefined || Buffer.compare(found, key) !== 0;
   }

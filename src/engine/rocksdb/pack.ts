@@ -6,14 +6,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { rethrowAssertion } from "../../base/index.js";
-import {
-  PACKED_FOLDER,
-  PREBUILDS,
-  type Prebuild,
-  pack,
-  packedFile,
-  packedLibrary,
-} from "./packed.js";
+import { PACKED_FOLDER, PREBUILDS, type Prebuild, pack, packedFile, packedLibrary } from "./packed.js";
 
 const LICENCES = [
   "LICENSE",

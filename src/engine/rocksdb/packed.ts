@@ -46,11 +46,7 @@ export function packedLibrary(build: Prebuild): Buffer {
 function shiftCalls(bytes: Buffer, direction: 1 | -1): Buffer {
   const near = (target: number): number => (target << 7) >> 7;
   const last = bytes.length - CALL_BYTES;
-  for (
-    let at = bytes.indexOf(CALL);
-    at >= 0 && at <= last;
-    at = bytes.indexOf(CALL, at + CALL_BYTES)
-  ) {
+  for (let at = bytes.indexOf(CALL); at >= 0 && at <= last; at = bytes.indexOf(CALL, at + CALL_BYTES)) {
     const target = bytes.readInt32LE(at + 1);
     if (near(target) === target) bytes.writeInt32LE(near(target + direction * at), at + 1);
   }

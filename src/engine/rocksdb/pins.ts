@@ -11,14 +11,7 @@
  * little else. So point reads ask the newest state, and seek only the keys that were written since the pin.
  */
 
-import {
-  assert,
-  compareBytes,
-  EMPTY_BYTES,
-  equalBytes,
-  rethrowAssertion,
-  TikvError,
-} from "../../base/index.js";
+import { assert, compareBytes, EMPTY_BYTES, equalBytes, rethrowAssertion, TikvError } from "../../base/index.js";
 import { MARKER_KEY } from "./markers.js";
 import type { NativeDb, NativeIterator } from "./native.js";
 import { type Part, withBytes } from "./text_bytes.js";
@@ -110,9 +103,7 @@ export class Cursor {
    * Moves past all entries of a native chunk if `accepts` their number and last key. Returns them as the binding
    * made them, last one first, which saves a long scan a copy and two objects for each.
    */
-  async takeChunk(
-    accepts: (count: number, lastKey: Uint8Array) => boolean,
-  ): Promise<Part[] | undefined> {
+  async takeChunk(accepts: (count: number, lastKey: Uint8Array) => boolean): Promise<Part[] | undefined> {
     if (!(await this.fill())) return undefined;
     const { pairs } = this;
     const lastKey = withBytes(pairs.slice(1, 2))[0] as Uint8Array;
@@ -218,8 +209,7 @@ export class Pins {
 
   get(id: number): Pin {
     const pin = this.open.get(id);
-    if (pin === undefined)
-      throw new TikvError("KV:Engine:Engine", "the snapshot could not be opened");
+    if (pin === undefined) throw new TikvError("KV:Engine:Engine", "the snapshot could not be opened");
     return pin;
   }
 

@@ -23,9 +23,7 @@ export class RecentProperties {
     const last = known.get(name);
     if (last !== undefined && atMs - last.atMs <= AGE_MAX_MS && this.isReading()) {
       // The bridge reports its own failure.
-      bridge
-        .propertyLater(name)
-        .then((value) => known.set(name, { value, atMs }), rethrowAssertion);
+      bridge.propertyLater(name).then((value) => known.set(name, { value, atMs }), rethrowAssertion);
       return last.value;
     }
     const value = bridge.property(name);

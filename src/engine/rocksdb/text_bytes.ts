@@ -8,9 +8,7 @@
 export type Part = Uint8Array | string;
 
 /** Replaces the strings among `parts` by views of one array. */
-export function withBytes<Other extends Uint8Array | undefined>(
-  parts: (string | Other)[],
-): (Uint8Array | Other)[] {
+export function withBytes<Other extends Uint8Array | undefined>(parts: (string | Other)[]): (Uint8Array | Other)[] {
   let bytes = 0;
   for (const part of parts) if (typeof part === "string") bytes += part.length;
   const all = Buffer.allocUnsafe(bytes);

@@ -5,15 +5,7 @@
  */
 
 import { parentPort, workerData } from "node:worker_threads";
-import {
-  assert,
-  compareBytes,
-  errorMessage,
-  rethrowAssertion,
-  TikvError,
-  utf8,
-  utf8Decode,
-} from "../../base/index.js";
+import { assert, compareBytes, errorMessage, rethrowAssertion, TikvError, utf8, utf8Decode } from "../../base/index.js";
 import { raiseAssertion, sleep } from "../../base/timers/index.js";
 import { BatchIndex } from "../batch_index.js";
 import { DamageWatch } from "../check/damage_watch.js";
@@ -185,10 +177,7 @@ async function answerTo(request: FrameReader): Promise<void> {
   }
 }
 
-function onPin(
-  request: FrameReader,
-  read: (pin: number, request: FrameReader) => Promise<void>,
-): Promise<void> {
+function onPin(request: FrameReader, read: (pin: number, request: FrameReader) => Promise<void>): Promise<void> {
   const pin = request.u32();
   return pins.exclusively(pin, () => read(pin, request));
 }

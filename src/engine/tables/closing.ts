@@ -26,11 +26,7 @@ export interface ClosingState {
   readonly freeBytes: number;
 }
 
-export function chooseClosingWork({
-  bytesWritten,
-  freeBytes,
-  property,
-}: ClosingState): ClosingWork {
+export function chooseClosingWork({ bytesWritten, freeBytes, property }: ClosingState): ClosingWork {
   if (bytesWritten === 0 || pressureOf(property).level0Files > LEVEL0_FILES_MAX) return "nothing";
   // The npm binding would repeat a flush that finds no room for ever.
   const room = freeBytes - 2 * property("rocksdb.cur-size-all-mem-tables") - MIB;
@@ -41,11 +37,7 @@ export function chooseClosingWork({
 }
 
 /** Returns the work for the engine in `path`, whose queue is closed. One that has failed writes no more. */
-export function closingWork(
-  path: string,
-  queue: WriteQueue,
-  property: ClosingState["property"],
-): ClosingWork {
+export function closingWork(path: string, queue: WriteQueue, property: ClosingState["property"]): ClosingWork {
   if (queue.hasFailed) return "nothing";
   try {
     const { bavail, bsize } = statfsSync(path);

@@ -38,10 +38,7 @@ export function isStillStored(sample: TableSample, value: Uint8Array | undefined
 }
 
 /** See TableFiles.sample. */
-export async function* sampleTable(
-  file: string,
-  sizeBytes: number,
-): AsyncGenerator<TableSample, void> {
+export async function* sampleTable(file: string, sizeBytes: number): AsyncGenerator<TableSample, void> {
   let handle: FileHandle;
   try {
     handle = await open(file, "r");
@@ -71,8 +68,7 @@ async function* drawFrom(
   while (step.done !== true) step = steps.next(await read(step.value));
   const { cursor } = step.value;
   const { dataBytes = sizeBytes } = cursor;
-  const placeOf = (draw: number): number =>
-    ((draw + (((draw + 1) * GOLDEN_RATIO) % 1)) / DRAWS) * dataBytes;
+  const placeOf = (draw: number): number => ((draw + (((draw + 1) * GOLDEN_RATIO) % 1)) / DRAWS) * dataBytes;
   // An index has tens of thousands of entries. The reads cut its walk into short turns of the event loop.
   for (let draw = 0, place = placeOf(0); cursor.next(); ) {
     if (draw === DRAWS || place >= cursor.end) continue;

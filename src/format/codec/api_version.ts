@@ -68,11 +68,7 @@ function versionsMatch(store: ApiVersion, request: number): boolean {
 }
 
 /** Checks version and keys of a raw request; the first bad key is named. */
-export function checkRawKeys(
-  store: ApiVersion,
-  request: number,
-  keys: readonly Uint8Array[],
-): RawCheck {
+export function checkRawKeys(store: ApiVersion, request: number, keys: readonly Uint8Array[]): RawCheck {
   if (!versionsMatch(store, request)) return NOT_MATCHED;
   if (store !== API_VERSION.V2) return PASSED;
   const key = keys.find((candidate) => keyModeOf(store, candidate) !== "raw");
@@ -83,11 +79,7 @@ export function checkRawKeys(
  * Checks version and ranges of a raw request; the first bad range is named. Ranges are `[start, end)`
  * with start below end, also for reverse scans.
  */
-export function checkRawRanges(
-  store: ApiVersion,
-  request: number,
-  ranges: readonly KeyRange[],
-): RawCheck {
+export function checkRawRanges(store: ApiVersion, request: number, ranges: readonly KeyRange[]): RawCheck {
   if (!versionsMatch(store, request)) return NOT_MATCHED;
   if (store !== API_VERSION.V2) return PASSED;
   const bad = ranges.find(({ start, end }) => rangeModeOf(store, start, end) !== "raw");
@@ -135,10 +127,7 @@ export const KEYSPACE_ID_NULL = 0xffff_ffff;
 
 /** Returns the 4 bytes in front of every user key of a keyspace. */
 export function keyspacePrefix(mode: "raw" | "txn", keyspaceId: number): Uint8Array {
-  assert(
-    Number.isInteger(keyspaceId) && keyspaceId >= 0 && keyspaceId <= KEYSPACE_ID_MAX,
-    "a keyspace id has 24 bits",
-  );
+  assert(Number.isInteger(keyspaceId) && keyspaceId >= 0 && keyspaceId <= KEYSPACE_ID_MAX, "a keyspace id has 24 bits");
   const first = mode === "raw" ? RAW_PREFIX : TXN_PREFIX;
   return Uint8Array.of(first, keyspaceId >> 16, (keyspaceId >> 8) & 0xff, keyspaceId & 0xff);
 }
@@ -154,11 +143,7 @@ export function keyspaceBytesOf(key: Uint8Array): number {
  * Returns `[start, end)` of user keys inside the keyspace of `prefix`; an empty end becomes the end of
  * the keyspace, so that the range is complete.
  */
-export function prefixedRange(
-  prefix: Uint8Array,
-  start: Uint8Array,
-  end: Uint8Array = EMPTY_BYTES,
-): KeyRange {
+export function prefixedRange(prefix: Uint8Array, start: Uint8Array, end: Uint8Array = EMPTY_BYTES): KeyRange {
   return {
     start: concatBytes(prefix, start),
     end: end.length === 0 ? prefixNext(prefix) : concatBytes(prefix, end),

@@ -10,13 +10,7 @@
  * their last element. A null sorts before all else and is no part, so the order stays as it is.
  */
 import { pack, type TupleItem, unpack } from "fdb-tuple";
-import {
-  concatBytes,
-  equalBytes,
-  type KeyRange,
-  prefixNext,
-  rethrowAssertion,
-} from "../../base/index.js";
+import { concatBytes, equalBytes, type KeyRange, prefixNext, rethrowAssertion } from "../../base/index.js";
 
 /** Parts of different types sort in this order: bytes, texts, bigints, numbers, booleans. */
 export type KeyPart = Uint8Array | string | bigint | number | boolean;

@@ -12,8 +12,7 @@ function partText(part: KeyPart): string {
   if (typeof part === "object") return `0x${toHex(part)}`;
   if (typeof part === "bigint") return `${part}n`;
   if (typeof part !== "string") return String(part);
-  const escaped = (char: string): string =>
-    `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  const escaped = (char: string): string => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`;
   return JSON.stringify(part).replace(UNSEEN, escaped);
 }
 

@@ -29,9 +29,7 @@ export function wireKeyOf(boundary: Uint8Array): Uint8Array {
 }
 
 /** Returns the kind of keys for which the Regions of API V1 were split; undefined if nothing tells. */
-export function kindOfBoundaries(
-  regions: readonly { readonly startKey: Uint8Array }[],
-): KeyKind | undefined {
+export function kindOfBoundaries(regions: readonly { readonly startKey: Uint8Array }[]): KeyKind | undefined {
   const boundaries = regions.map(({ startKey }) => startKey).filter((key) => !suitsBothKinds(key));
   if (boundaries.length === 0) return undefined;
   return boundaries.every(isEncodedKey) ? "txn" : "raw";

@@ -8,8 +8,7 @@ import { parseWrite } from "./write.js";
 /** Whether a transaction would take this pair of a column family for the lock or write of such a value. */
 export function isExpiringRecord(cf: string, key: Uint8Array, value: Uint8Array): boolean {
   if (value[0] !== EXPIRING_PUT || (cf !== "lock" && cf !== "write")) return false;
-  const [decodeKey, parse] =
-    cf === "lock" ? [keyToRaw, parseLock] : [keyToRawVersioned, parseWrite];
+  const [decodeKey, parse] = cf === "lock" ? [keyToRaw, parseLock] : [keyToRawVersioned, parseWrite];
   try {
     decodeKey(key);
     parse(value);

@@ -14,10 +14,7 @@ export function parseKey(text: string): Uint8Array {
 const NO_TEXT = /[\p{Cn}\uFFFD]/u;
 
 /** Returns bytes as text if `clean` leaves that as it is, and else as hex after 0x. */
-export function textOrHex(
-  bytes: Uint8Array,
-  clean: (text: string) => string = escapeControls,
-): string {
+export function textOrHex(bytes: Uint8Array, clean: (text: string) => string = escapeControls): string {
   const text = utf8Decode(bytes);
   const isText = !NO_TEXT.test(text) && clean(text) === text && !text.startsWith("0x");
   return isText ? text : `0x${toHex(bytes)}`;
@@ -29,10 +26,7 @@ export function printKey(key: Uint8Array, show: (key: Uint8Array) => string = te
 }
 
 /** As printKey, for a key as requests carry it. One of a keyspace reads `txn/0 ["user",10]`. */
-export function printWireKey(
-  wireKey: Uint8Array,
-  show: (key: Uint8Array) => string = textOrHex,
-): string {
+export function printWireKey(wireKey: Uint8Array, show: (key: Uint8Array) => string = textOrHex): string {
   const found = inKeyspace(wireKey);
   if (found === undefined) return printKey(wireKey, show);
   const { key, keyspaceId, kind } = found;

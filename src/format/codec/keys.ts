@@ -141,9 +141,7 @@ function regionIdIn(key: Uint8Array): number {
 }
 
 /** Returns region id and index of a raft log key; undefined for another key. */
-export function parseRaftLogKey(
-  key: Uint8Array,
-): { readonly regionId: number; readonly index: bigint } | undefined {
+export function parseRaftLogKey(key: Uint8Array): { readonly regionId: number; readonly index: bigint } | undefined {
   if (key.length !== LOG_KEY_BYTES || key[0] !== LOCAL_PREFIX || key[1] !== REGION_RAFT) {
     return undefined;
   }

@@ -77,9 +77,7 @@ export interface Lock {
 }
 
 /** Returns a lock with all optional fields absent, changed by `fields`. */
-export function newLock(
-  fields: Pick<Lock, "type" | "primary" | "startTs" | "ttl"> & Partial<Lock>,
-): Lock {
+export function newLock(fields: Pick<Lock, "type" | "primary" | "startTs" | "ttl"> & Partial<Lock>): Lock {
   return {
     shortValue: undefined,
     forUpdateTs: 0n,
@@ -221,10 +219,7 @@ export function parseLock(record: Uint8Array): Lock {
 }
 
 /** Reads one tagged field. Returns false at an unknown tag, where parsing stops. */
-function readField(
-  reader: RecordReader,
-  fields: { -readonly [F in keyof Lock]: Lock[F] },
-): boolean {
+function readField(reader: RecordReader, fields: { -readonly [F in keyof Lock]: Lock[F] }): boolean {
   switch (reader.byte()) {
     case TAG.shortValue:
       fields.shortValue = reader.take(reader.byte());

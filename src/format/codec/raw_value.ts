@@ -22,11 +22,7 @@ export interface RawValue {
 }
 
 /** Returns the bytes that follow the user value; none in V1. */
-export function rawValueSuffix(
-  version: ApiVersion,
-  expireTs: bigint | undefined,
-  isDelete = false,
-): Uint8Array {
+export function rawValueSuffix(version: ApiVersion, expireTs: bigint | undefined, isDelete = false): Uint8Array {
   if (version === API_VERSION.V1) return EMPTY_BYTES;
   if (version === API_VERSION.V1TTL) return encodeU64(expireTs ?? 0n);
   const flags = (expireTs === undefined ? 0 : FLAG_EXPIRY) | (isDelete ? FLAG_DELETE : 0);

@@ -45,10 +45,7 @@ export class RecordReader {
     const { at, bytes } = this;
     const end = varintEnd(bytes, at);
     if (end === 0 && bytes.length - at < VARINT_BYTES_MAX) throw cut();
-    if (
-      end === 0 ||
-      (end - at === VARINT_BYTES_MAX && (bytes[end - 1] as number) > VARINT_LAST_MAX)
-    )
+    if (end === 0 || (end - at === VARINT_BYTES_MAX && (bytes[end - 1] as number) > VARINT_LAST_MAX))
       throw codecError("KV:Codec:Io", "a number in a record exceeds 64 bits");
     this.at = end;
     return varintU64(bytes, at, end);

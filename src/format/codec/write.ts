@@ -11,12 +11,7 @@
 import { assert, equalBytes, varintEnd } from "../../base/index.js";
 import { codecError } from "./error.js";
 import { beginRecord, EXPIRING_PUT } from "./expiry.js";
-import {
-  LAST_CHANGE_UNKNOWN,
-  type LastChange,
-  readLastChange,
-  SHORT_VALUE_MAX_BYTES,
-} from "./lock.js";
+import { LAST_CHANGE_UNKNOWN, type LastChange, readLastChange, SHORT_VALUE_MAX_BYTES } from "./lock.js";
 import { RecordReader } from "./record_reader.js";
 
 /** PERSISTED: do not renumber. */
@@ -112,10 +107,7 @@ export function parseWrite(record: Uint8Array): Write {
 }
 
 /** Reads one tagged field. Returns false at an unknown tag, where parsing stops. */
-function readField(
-  reader: RecordReader,
-  fields: { -readonly [F in keyof Write]: Write[F] },
-): boolean {
+function readField(reader: RecordReader, fields: { -readonly [F in keyof Write]: Write[F] }): boolean {
   switch (reader.byte()) {
     case TAG.shortValue:
       fields.shortValue = reader.take(reader.byte());
@@ -142,7 +134,6 @@ export function isEncodingOf(write: Write, record: Uint8Array): boolean {
   // Most records are a type, a start_ts without leading zeros, and at most a short value. They need no encoding.
   const end = varintEnd(record, 1);
   const valueBytes = write.shortValue === undefined ? 0 : 2 + write.shortValue.length;
-  const isPlain =
-    record[0] === write.type && record[end - 1] !== 0 && end + valueBytes === record.length;
+  const isPlain = record[0] === write.type && record[end - 1] !== 0 && end + valueBytes === record.length;
   return isPlain || equalBytes(encodeWrite(write), record);
 }

@@ -33,8 +33,7 @@ export interface MethodInfo<ReqIn, Req, ResIn, Res> {
   readonly response: Codec<ResIn, Res>;
 }
 
-type InfoOf<M> =
-  M extends MethodInfo<infer A, infer B, infer C, infer D> ? MethodInfo<A, B, C, D> : never;
+type InfoOf<M> = M extends MethodInfo<infer A, infer B, infer C, infer D> ? MethodInfo<A, B, C, D> : never;
 
 /** The types of one method; ReqIn and ResIn are what encoders take, Req and Res what decoders give. */
 export type MethodOf<S extends ServiceName, M extends MethodName<S>> = InfoOf<Services[S][M]>;
@@ -52,24 +51,17 @@ export interface WireMethod<ReqIn, Req, ResIn, Res> {
 }
 
 /** Returns all methods of a service by name. */
-export function methodsOf(
-  service: ServiceName,
-): Readonly<Record<string, MethodInfo<object, object, object, object>>> {
+export function methodsOf(service: ServiceName): Readonly<Record<string, MethodInfo<object, object, object, object>>> {
   return SERVICES[service] as unknown as Record<string, MethodInfo<object, object, object, object>>;
 }
 
 /** Returns one method, with its types. */
-export function methodInfo<S extends ServiceName, M extends MethodName<S>>(
-  service: S,
-  method: M,
-): MethodOf<S, M> {
+export function methodInfo<S extends ServiceName, M extends MethodName<S>>(service: S, method: M): MethodOf<S, M> {
   return SERVICES[service][method] as unknown as MethodOf<S, M>;
 }
 
 function toBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes)
-    ? bytes
-    : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
 /** Returns the encoder of `codec` as grpc-js wants it. */

@@ -10,11 +10,7 @@ import { MalformedWire } from "./wire_reader.js";
 /** For one `decode`, which throws MalformedWire for a varint of more than ten bytes. */
 export class StrictReader extends protobuf.BufferReader {
   constructor(bytes: Uint8Array) {
-    super(
-      Buffer.isBuffer(bytes)
-        ? bytes
-        : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength),
-    );
+    super(Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength));
   }
 
   /** Skips `length` bytes; without it, a varint. */

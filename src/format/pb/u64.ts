@@ -4,15 +4,7 @@
  * wire themselves.
  */
 import Long from "long";
-import {
-  assert,
-  I64_MAX,
-  I64_MIN,
-  U64_MAX,
-  u64FromParts,
-  u64High,
-  u64Low,
-} from "../../base/index.js";
+import { assert, I64_MAX, I64_MIN, U64_MAX, u64FromParts, u64High, u64Low } from "../../base/index.js";
 
 /** What a decoded 64-bit field holds. */
 export type Wire64 = Long | number;

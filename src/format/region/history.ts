@@ -89,10 +89,7 @@ export interface HostsTimeline {
 
 /** Returns why a client that has used `known` would lose its writes on `found`; undefined if it may go on there. */
 export function whyOtherTimeline(known: HostsTimeline, found: HostsTimeline): string | undefined {
-  if (found.epoch > 0)
-    return found.epoch < known.epoch ? "a recovery of its cluster has left it behind" : undefined;
+  if (found.epoch > 0) return found.epoch < known.epoch ? "a recovery of its cluster has left it behind" : undefined;
   if (found.soleAddress === "" || found.soleAddress === known.soleAddress) return undefined;
-  return known.epoch > 0 || known.soleAddress !== ""
-    ? "it serves a separate copy of the data"
-    : undefined;
+  return known.epoch > 0 || known.soleAddress !== "" ? "it serves a separate copy of the data" : undefined;
 }

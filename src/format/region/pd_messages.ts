@@ -13,12 +13,7 @@ import type { PeerInfo, Region } from "./region.js";
  *   store" …), or its answer makes no sense.
  */
 export interface PdFailure {
-  readonly kind:
-    | "unavailable"
-    | "alreadyBootstrapped"
-    | "storeTombstone"
-    | "clusterMismatch"
-    | "refused";
+  readonly kind: "unavailable" | "alreadyBootstrapped" | "storeTombstone" | "clusterMismatch" | "refused";
   /** PD's text. */
   readonly message: string;
   /** Set when the call itself failed. */

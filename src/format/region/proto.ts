@@ -7,21 +7,8 @@
  * them as they are.
  */
 import { EMPTY_BYTES } from "../../base/index.js";
-import {
-  fromBigInt,
-  MalformedWire,
-  type metapb,
-  toBigInt,
-  toSafeNumber,
-  type Wire64,
-} from "../pb/index.js";
-import {
-  PEER_ROLE,
-  type PeerInfo,
-  type PeerRole,
-  type Region,
-  type RegionEpoch,
-} from "./region.js";
+import { fromBigInt, MalformedWire, type metapb, toBigInt, toSafeNumber, type Wire64 } from "../pb/index.js";
+import { PEER_ROLE, type PeerInfo, type PeerRole, type Region, type RegionEpoch } from "./region.js";
 
 /**
  * Returns the id, or the number of an epoch, in a field. Throws MalformedWire for 2^53 and above,

@@ -87,21 +87,15 @@ export function onSameStores(a: Region, b: Region): boolean {
 }
 
 /** Returns whether the range of `outer` holds that of `inner`. */
-export function coversRange(
-  outer: Pick<Region, "startKey" | "endKey">,
-  inner: typeof outer,
-): boolean {
+export function coversRange(outer: Pick<Region, "startKey" | "endKey">, inner: typeof outer): boolean {
   const reachesEnd =
-    outer.endKey.length === 0 ||
-    (inner.endKey.length > 0 && compareBytes(outer.endKey, inner.endKey) >= 0);
+    outer.endKey.length === 0 || (inner.endKey.length > 0 && compareBytes(outer.endKey, inner.endKey) >= 0);
   return reachesEnd && compareBytes(outer.startKey, inner.startKey) <= 0;
 }
 
 /** Returns whether two peers are the same in every field. */
 function equalPeer(a: PeerInfo, b: PeerInfo): boolean {
-  return (
-    a.id === b.id && a.storeId === b.storeId && a.role === b.role && a.isWitness === b.isWitness
-  );
+  return a.id === b.id && a.storeId === b.storeId && a.role === b.role && a.isWitness === b.isWitness;
 }
 
 /** Returns whether two lists hold the same peers in the same order. */
@@ -124,10 +118,7 @@ export function equalRegions(a: Region, b: Region): boolean {
  * Returns whether the voters on the `live` stores can elect a leader and commit. In a joint state,
  * both the old and the new voters need their majority.
  */
-export function hasMajority(
-  { peers }: Pick<Region, "peers">,
-  live: Pick<ReadonlySet<number>, "has">,
-): boolean {
+export function hasMajority({ peers }: Pick<Region, "peers">, live: Pick<ReadonlySet<number>, "has">): boolean {
   return [PEER_ROLE.incomingVoter, PEER_ROLE.demotingVoter].every((joint) => {
     const voters = peers.filter(({ role }) => role === PEER_ROLE.voter || role === joint);
     return isMajority(voters, ({ storeId }) => live.has(storeId));

@@ -21,8 +21,7 @@ export function spansOverlap(a: KeySpan, b: KeySpan): boolean {
 function spansShared(a: KeySpan, b: KeySpan): readonly KeySpan[] {
   if (!spansOverlap(a, b)) return [];
   const startKey = compareBytes(a.startKey, b.startKey) < 0 ? b.startKey : a.startKey;
-  const endFirst =
-    a.endKey.length > 0 && (b.endKey.length === 0 || compareBytes(a.endKey, b.endKey) < 0);
+  const endFirst = a.endKey.length > 0 && (b.endKey.length === 0 || compareBytes(a.endKey, b.endKey) < 0);
   return [{ startKey, endKey: endFirst ? a.endKey : b.endKey }];
 }
 
@@ -31,9 +30,7 @@ export function mergeSpans(spans: readonly KeySpan[]): KeySpan[] {
   const merged: KeySpan[] = [];
   for (const span of [...spans].sort((a, b) => compareBytes(a.startKey, b.startKey))) {
     const last = merged.at(-1);
-    const apart =
-      last === undefined ||
-      (last.endKey.length > 0 && compareBytes(span.startKey, last.endKey) > 0);
+    const apart = last === undefined || (last.endKey.length > 0 && compareBytes(span.startKey, last.endKey) > 0);
     if (apart) merged.push(span);
     else merged[merged.length - 1] = { startKey: last.startKey, endKey: later(last, span) };
   }
@@ -61,14 +58,8 @@ function later(a: KeySpan, b: KeySpan): Uint8Array {
 /** Returns which of ascending, disjoint spans overlap `span`: those of `[from, to)`. */
 function overlapIn(spans: readonly KeySpan[], span: KeySpan): [from: number, to: number] {
   return [
-    lowerBound(
-      spans,
-      ({ endKey }) => endKey.length > 0 && compareBytes(endKey, span.startKey) <= 0,
-    ),
-    lowerBound(
-      spans,
-      ({ startKey }) => span.endKey.length === 0 || compareBytes(startKey, span.endKey) < 0,
-    ),
+    lowerBound(spans, ({ endKey }) => endKey.length > 0 && compareBytes(endKey, span.startKey) <= 0),
+    lowerBound(spans, ({ startKey }) => span.endKey.length === 0 || compareBytes(startKey, span.endKey) < 0),
   ];
 }
 

@@ -30,8 +30,7 @@ export class ByteReader {
   varint(): number {
     const { at, bytes } = this;
     const end = varintEnd(bytes, at);
-    if (end === 0 || end > this.end)
-      throw new ByteEnd("a number leaves its block, or has more than ten bytes");
+    if (end === 0 || end > this.end) throw new ByteEnd("a number leaves its block, or has more than ten bytes");
     this.at = end;
     return varintNumber(bytes, at, end);
   }

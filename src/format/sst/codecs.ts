@@ -35,20 +35,8 @@ const XXH3_TYPE_FACTOR = 0x6b9083d9;
 /** The part of lz4js that works on blocks; the package has no types. */
 interface Lz4 {
   compressBound(length: number): number;
-  compressBlock(
-    source: Uint8Array,
-    target: Uint8Array,
-    from: number,
-    length: number,
-    hashTable: Uint32Array,
-  ): number;
-  decompressBlock(
-    source: Uint8Array,
-    target: Uint8Array,
-    from: number,
-    length: number,
-    to: number,
-  ): number;
+  compressBlock(source: Uint8Array, target: Uint8Array, from: number, length: number, hashTable: Uint32Array): number;
+  decompressBlock(source: Uint8Array, target: Uint8Array, from: number, length: number, to: number): number;
 }
 
 const loadLz4 = (): Lz4 => createRequire(import.meta.url)("lz4js");
@@ -57,9 +45,7 @@ const loadLz4 = (): Lz4 => createRequire(import.meta.url)("lz4js");
 let zstdLibrary: ReturnType<typeof initZstd> | undefined;
 
 async function initZstd(): Promise<typeof import("@bokuweb/zstd-wasm")> {
-  const zstd: typeof import("@bokuweb/zstd-wasm") = createRequire(import.meta.url)(
-    "@bokuweb/zstd-wasm",
-  );
+  const zstd: typeof import("@bokuweb/zstd-wasm") = createRequire(import.meta.url)("@bokuweb/zstd-wasm");
   await zstd.init();
   return zstd;
 }
@@ -70,9 +56,7 @@ function loadZstd(): ReturnType<typeof initZstd> {
 }
 
 /** In all three formats, the contents begin with the plain length as a varint. */
-function sized(
-  decode: (contents: Uint8Array, bodyAt: number, length: number) => Uint8Array,
-): Decompress {
+function sized(decode: (contents: Uint8Array, bodyAt: number, length: number) => Uint8Array): Decompress {
   return (contents) => {
     const reader = new ByteReader(contents);
     const length = reader.varint();

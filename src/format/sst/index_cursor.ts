@@ -29,8 +29,7 @@ export class IndexCursor implements Handle {
     private readonly indexAt: number,
     properties: ReadonlyMap<string, ByteReader>,
   ) {
-    const number = (name: string): number | undefined =>
-      properties.get(`rocksdb.${name}`)?.varint();
+    const number = (name: string): number | undefined => properties.get(`rocksdb.${name}`)?.varint();
     const type = properties.get("rocksdb.block.based.table.index.type")?.u32() ?? 0;
     if (type > INDEX_TYPE_MAX) throw damaged(file, indexAt, `index type ${type}`);
     this.isDeltaEncoded = number("index.value.is.delta.encoded") === 1;

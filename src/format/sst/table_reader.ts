@@ -50,17 +50,12 @@ export class TableReader {
   *readIndex(): Generator<Span, TableIndex, Uint8Array> {
     const { cursor, metaBlocks } = yield* this.openIndex();
     const blocks: IndexEntry[] = [];
-    while (cursor.next())
-      blocks.push({ offset: cursor.offset, size: cursor.size, bound: cursor.bound() });
+    while (cursor.next()) blocks.push({ offset: cursor.offset, size: cursor.size, bound: cursor.bound() });
     return { blocks, metaBlocks };
   }
 
   /** As `readIndex`, for a caller that walks a large index a part at a time. */
-  *openIndex(): Generator<
-    Span,
-    { cursor: IndexCursor } & Pick<TableIndex, "metaBlocks">,
-    Uint8Array
-  > {
+  *openIndex(): Generator<Span, { cursor: IndexCursor } & Pick<TableIndex, "metaBlocks">, Uint8Array> {
     try {
       const at = this.sizeBytes - FOOTER;
       if (at < 0) throw damaged(this.file, 0, "it is shorter than a footer");
@@ -108,8 +103,7 @@ export class TableReader {
     const [contents, type] = [stored.subarray(0, size), stored[size] as number];
     if (type === BLOCK_TYPE.plain) return contents;
     const decompress = this.kind.decompressors.get(type);
-    if (decompress === undefined)
-      throw damaged(this.file, offset + size, `compression type ${type}`);
+    if (decompress === undefined) throw damaged(this.file, offset + size, `compression type ${type}`);
     try {
       return decompress(contents);
     } catch (error) {

@@ -42,9 +42,7 @@ export class BackupAlarm {
   private startedMs = 0;
   private reason = "";
   private isFault = false;
-  private warned:
-    | { readonly atMs: number; readonly reason: string; readonly count: number }
-    | undefined;
+  private warned: { readonly atMs: number; readonly reason: string; readonly count: number } | undefined;
   private lagWarnedMs: number | undefined;
   private readonly lagMsMax: number;
 
@@ -72,8 +70,7 @@ export class BackupAlarm {
       this.waitFor(news.obstacle?.reason ?? "", news.obstacle?.isFault ?? false);
     } else if (news.kind === "waits") {
       if (news.isFault || !this.isFault) this.waitFor(news.reason, news.isFault);
-    } else if (news.kind === "ended" && news.failure !== undefined)
-      this.waitFor(news.failure, true);
+    } else if (news.kind === "ended" && news.failure !== undefined) this.waitFor(news.failure, true);
   }
 
   health({ monotonicMs, pdMs }: Times): BackupHealth {
@@ -104,10 +101,7 @@ export class BackupAlarm {
         fields: { reason: fault },
       });
     }
-    if (
-      this.lags(lagMs, monotonicMs) &&
-      monotonicMs - (this.lagWarnedMs ?? -REMIND_MS) >= REMIND_MS
-    ) {
+    if (this.lags(lagMs, monotonicMs) && monotonicMs - (this.lagWarnedMs ?? -REMIND_MS) >= REMIND_MS) {
       this.lagWarnedMs = monotonicMs;
       const fields = { lag_ms: lagMs, reason: fault };
       lines.push({ level: "warn", message: "the continuous backup lags", fields });

@@ -25,10 +25,7 @@ function startThread(
 }
 
 /** Returns undefined if the configuration asks for none. Throws TikvError for a wrong target or key. */
-export function continuousBackupOf(
-  config: PdConfig,
-  env: Environment,
-): ContinuousBackup | undefined {
+export function continuousBackupOf(config: PdConfig, env: Environment): ContinuousBackup | undefined {
   const [given, keyPath] = [config["backup.continuous"].trim(), config["backup.key-path"]];
   if (given === "") return undefined;
   const location = parseLocation(given);

@@ -3,13 +3,7 @@
  * log and PD how the backup fares. alarm.ts decides what to say.
  */
 
-import {
-  errorMessage,
-  type Logger,
-  rethrowAssertion,
-  type Timers,
-  withoutSecrets,
-} from "../../base/index.js";
+import { errorMessage, type Logger, rethrowAssertion, type Timers, withoutSecrets } from "../../base/index.js";
 import type { BackupSource } from "../../client/internal.js";
 import type { BackupHealth, BackupRunner, BackupTerm } from "../../pd/index.js";
 import type { ContinuousNews, ContinuousPlan, WriterOrder } from "../../tools/backup/index.js";
@@ -144,8 +138,7 @@ export class ContinuousBackup implements BackupRunner {
       const cancel = this.deps.timers.after(Math.max(0, limitMs), () => settle(false));
       this.listener = (news) => {
         if (news?.kind === kind) settle(true);
-        else if (news === undefined || (news.kind === "ended" && news.failure !== undefined))
-          settle(false);
+        else if (news === undefined || (news.kind === "ended" && news.failure !== undefined)) settle(false);
       };
     });
   }
@@ -174,8 +167,7 @@ export class ContinuousBackup implements BackupRunner {
   }
 
   private say(): void {
-    for (const { fields, level, message } of this.alarm.look(this.times))
-      this.deps.logger[level](message, fields);
+    for (const { fields, level, message } of this.alarm.look(this.times)) this.deps.logger[level](message, fields);
   }
 
   private async startThread(host: BackupHost): Promise<void> {

@@ -17,10 +17,7 @@ const ESCAPE = /\\[pPx]\{[^}]*\}|\\./;
 const CLASS = /\[\^?\]?(?:\[:\^?[a-z]+:\]|\\.|[^\]\\])*\]?/;
 const FLAGS = /\(\?[a-zA-Z-]*\)/;
 const REPEAT = /\{(\d+)(?:,(\d*))?\}/;
-const TOKEN = new RegExp(
-  [QUOTED, ESCAPE, CLASS, FLAGS, REPEAT, /./].map(({ source }) => source).join("|"),
-  "gs",
-);
+const TOKEN = new RegExp([QUOTED, ESCAPE, CLASS, FLAGS, REPEAT, /./].map(({ source }) => source).join("|"), "gs");
 
 /** Returns about how many terms a pattern has once its repeats are written out, as compiling does. */
 function termsOf(pattern: string): number {
@@ -56,14 +53,11 @@ function compiled(pattern: string): RE2JS {
 /** Returns a test of whether a text matches all patterns. Throws InvalidTask. */
 export function matcherOfAll(patterns: readonly string[]): (text: string) => boolean {
   if (patterns.length > PATTERNS_MAX || patterns.some(({ length }) => length > PATTERN_MAX_CHARS))
-    throw new InvalidTask(
-      `a search has at most ${PATTERNS_MAX} patterns of ${PATTERN_MAX_CHARS} characters each`,
-    );
+    throw new InvalidTask(`a search has at most ${PATTERNS_MAX} patterns of ${PATTERN_MAX_CHARS} characters each`);
   if (patterns.reduce((sum, pattern) => sum + termsOf(pattern), 0) > TERMS_MAX)
     throw new InvalidTask(
       `with their repeats written out, the patterns have more than ${TERMS_MAX} terms; use smaller counts, or * and +`,
     );
   const all = patterns.map(compiled);
-  return (text) =>
-    all.every((it, i) => (i < CACHING_PATTERNS_MAX ? it.test(text) : it.matcher(text).find()));
+  return (text) => all.every((it, i) => (i < CACHING_PATTERNS_MAX ? it.test(text) : it.matcher(text).find()));
 }

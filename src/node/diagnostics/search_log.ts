@@ -97,9 +97,7 @@ function rotatedFiles(filename: string, startMs: number): string[] {
     (other.startsWith(name) && /^[.-]\d+$/.test(other.slice(name.length))) ||
     (other.startsWith(stem) &&
       other.endsWith(extension) &&
-      /^-\d{4}-\d\d-\d\dT[\d.-]{12}$/.test(
-        other.slice(stem.length, other.length - extension.length),
-      ));
+      /^-\d{4}-\d\d-\d\dT[\d.-]{12}$/.test(other.slice(stem.length, other.length - extension.length)));
   return readdirSync(folder)
     .filter(isRotated)
     .sort()

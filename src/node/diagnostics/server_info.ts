@@ -6,12 +6,7 @@
 import { readdirSync, realpathSync, statfsSync, statSync } from "node:fs";
 import { arch, cpus, freemem, loadavg, networkInterfaces, totalmem } from "node:os";
 import { basename, join } from "node:path";
-import {
-  cpuCoresQuota,
-  systemText,
-  unescapedPath,
-  usableMemoryBytes,
-} from "../../base/config/index.js";
+import { cpuCoresQuota, systemText, unescapedPath, usableMemoryBytes } from "../../base/config/index.js";
 import { KIB, rethrowAssertion } from "../../base/index.js";
 import { sleep } from "../../base/timers/index.js";
 import type { InfoItem, InfoQuestion } from "./tasks.js";
@@ -32,11 +27,8 @@ const NET_COLUMNS = {
   "tx-errors": 10,
 };
 /** The columns of /proc/diskstats, in order. */
-const IO_COLUMNS =
-  `read_io read_merges read_sectors read_ticks write_io write_merges write_sectors write_ticks
-  in_flight io_ticks time_in_queue discard_io discard_merged discard_sectors discard_ticks`.split(
-    /\s+/,
-  );
+const IO_COLUMNS = `read_io read_merges read_sectors read_ticks write_io write_merges write_sectors write_ticks
+  in_flight io_ticks time_in_queue discard_io discard_merged discard_sectors discard_ticks`.split(/\s+/);
 /** Bits of a network device's flags. */
 const NET_FLAGS = {
   "is-up": 0x1,
@@ -138,11 +130,7 @@ async function load(): Promise<InfoItem[]> {
   const [load1, load5, load15] = loadavg();
   return [
     item("cpu", "cpu", { load1, load5, load15 }),
-    item(
-      "cpu",
-      "usage",
-      Object.fromEntries(CPU_TIMES.map((name, at) => [name, share(times[at] ?? 0, total)])),
-    ),
+    item("cpu", "usage", Object.fromEntries(CPU_TIMES.map((name, at) => [name, share(times[at] ?? 0, total)]))),
     ...memoryLoad(),
     ...rates("net", Object.entries(NET_COLUMNS)),
     ...rates(
@@ -168,9 +156,7 @@ function caches(): Facts {
 function processor(): InfoItem {
   const all = cpus();
   const folder = "/sys/devices/system/cpu";
-  const siblings = namesIn(folder).map((name) =>
-    systemText(join(folder, name, "topology/thread_siblings_list")),
-  );
+  const siblings = namesIn(folder).map((name) => systemText(join(folder, name, "topology/thread_siblings_list")));
   return item("cpu", "cpu", {
     "cpu-logical-cores": cpuCoresQuota(),
     "cpu-physical-cores": new Set(siblings.filter((list) => list !== "")).size || all.length,
@@ -183,9 +169,7 @@ function processor(): InfoItem {
 
 function diskType(device: string): string {
   // A partition has the queue of the disk above it.
-  const queues = ["queue", "../queue"].map(
-    (queue) => `/sys/class/block/${basename(device)}/${queue}`,
-  );
+  const queues = ["queue", "../queue"].map((queue) => `/sys/class/block/${basename(device)}/${queue}`);
   const rotates = queues.map((queue) => systemText(`${queue}/rotational`).trim()).find(Boolean);
   return rotates === undefined ? "Unknown" : rotates === "1" ? "HDD" : "SSD";
 }

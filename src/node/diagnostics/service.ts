@@ -18,14 +18,7 @@ import { errorMessage } from "../../base/index.js";
 import { startWorker } from "../../base/os/index.js";
 import { diagnosticspb, toBigInt, type Wire64 } from "../../format/pb/index.js";
 import { pacedWrite } from "../../rpc/net/index.js";
-import type {
-  DiagnosticsTask,
-  FoundLine,
-  InfoItem,
-  InfoKind,
-  OwnLog,
-  ThreadReply,
-} from "./tasks.js";
+import type { DiagnosticsTask, FoundLine, InfoItem, InfoKind, OwnLog, ThreadReply } from "./tasks.js";
 
 /** Requests at a time; further ones are refused. */
 export const DIAGNOSTICS_THREADS_MAX = 8;
@@ -42,10 +35,7 @@ const KINDS: ReadonlyMap<number, readonly InfoKind[]> = new Map([
 
 type Failure = Pick<StatusObject, "code" | "details">;
 type InfoCall = ServerUnaryCall<diagnosticspb.ServerInfoRequest, diagnosticspb.IServerInfoResponse>;
-type SearchCall = ServerWritableStream<
-  diagnosticspb.SearchLogRequest,
-  diagnosticspb.ISearchLogResponse
->;
+type SearchCall = ServerWritableStream<diagnosticspb.SearchLogRequest, diagnosticspb.ISearchLogResponse>;
 
 export interface DiagnosticsDeps {
   readonly log?: OwnLog;
@@ -122,16 +112,10 @@ function untilAborted(work: Promise<void> | void, signal: AbortSignal): Promise<
 function whyUnsearchable(log: OwnLog): string | undefined {
   if (log.filename === "")
     return "this member logs to stderr, which cannot be searched; start it with log.file.filename (--log-file)";
-  return log.timestamps
-    ? undefined
-    : "the lines of this log have no times; set log.enable-timestamp = true";
+  return log.timestamps ? undefined : "the lines of this log have no times; set log.enable-timestamp = true";
 }
 
-async function searchLog(
-  threads: Threads,
-  log: OwnLog,
-  call: SearchCall,
-): Promise<Failure | undefined> {
+async function searchLog(threads: Threads, log: OwnLog, call: SearchCall): Promise<Failure | undefined> {
   const details = whyUnsearchable(log);
   if (details !== undefined) return { code: status.FAILED_PRECONDITION, details };
   const { endTime, levels, patterns, startTime, target } = call.request;
@@ -157,10 +141,7 @@ export function diagnosticsHandlers(
 ): UntypedServiceImplementation {
   const threads = new Threads(signal);
   return {
-    server_info: async (
-      call: InfoCall,
-      reply: sendUnaryData<diagnosticspb.IServerInfoResponse>,
-    ) => {
+    server_info: async (call: InfoCall, reply: sendUnaryData<diagnosticspb.IServerInfoResponse>) => {
       const wanted = KINDS.get(call.request.tp);
       if (wanted === undefined) {
         reply({
@@ -170,13 +151,9 @@ export function diagnosticsHandlers(
         return;
       }
       let items: InfoItem[] = [];
-      const failure = await threads.run(
-        { kind: "info", wanted, dataDir },
-        call,
-        (all: InfoItem[]) => {
-          items = all;
-        },
-      );
+      const failure = await threads.run({ kind: "info", wanted, dataDir }, call, (all: InfoItem[]) => {
+        items = all;
+      });
       reply(failure ?? null, { items });
     },
     search_log: async (call: SearchCall) => {

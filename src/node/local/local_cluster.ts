@@ -178,8 +178,7 @@ export class LocalCluster {
       });
     }
     if (this._stores.size > 0) return;
-    const text =
-      "the stores were removed from the cluster; start with as many --stores as the directory has";
+    const text = "the stores were removed from the cluster; start with as many --stores as the directory has";
     throw new TikvError("RUTILE:Start:Child", text);
   }
 
@@ -215,9 +214,7 @@ export class LocalCluster {
    */
   async stop(): Promise<boolean> {
     const graceMs = this.options.config.values["server.graceful-shutdown-timeout"];
-    const pds = [...this._pds, ...(this.etcd === undefined ? [] : [this.etcd])].map(
-      ({ child }) => child,
-    );
+    const pds = [...this._pds, ...(this.etcd === undefined ? [] : [this.etcd])].map(({ child }) => child);
     const others = [...this.children].filter((child) => !pds.includes(child));
     const ends = await Promise.all(others.map((child) => stopped(child, graceMs + STOP_MARGIN_MS)));
     assert(
@@ -262,10 +259,7 @@ export class LocalCluster {
     const child = this.spawn(name, [
       "store",
       ...this.shared(name, own),
-      ...[
-        "--pd-endpoints",
-        this.hooks.advertise?.("pd") ?? this._pds.map(({ address }) => address).join(","),
-      ],
+      ...["--pd-endpoints", this.hooks.advertise?.("pd") ?? this._pds.map(({ address }) => address).join(",")],
       ...["--addr", `${LOOPBACK}:${ports.store(index)}`],
       ...["--status-addr", `${LOOPBACK}:${ports.status(index)}`],
       ...(advertise === undefined ? [] : ["--advertise-addr", advertise]),

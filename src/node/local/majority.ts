@@ -35,8 +35,7 @@ export async function missingMajority(
     const running = new Set<number>();
     await Promise.all(
       members.map(async ({ address, id }) => {
-        if (address === ownStore || (address !== "" && (await answers(address, tls))))
-          running.add(id);
+        if (address === ownStore || (address !== "" && (await answers(address, tls)))) running.add(id);
       }),
     );
     if (running.size === members.length) return undefined;

@@ -10,18 +10,13 @@ export interface Lack {
   readonly isFinal: boolean;
 }
 
-function lackOf(
-  region: LocatedRegion,
-  running: ReadonlySet<number>,
-  wanted: number,
-): string | undefined {
+function lackOf(region: LocatedRegion, running: ReadonlySet<number>, wanted: number): string | undefined {
   const { downPeerIds, leader, peers, pendingPeerIds } = region;
   if (leader === undefined) return "has no leader";
   const here = peers.filter(({ storeId }) => running.has(storeId));
   // A learner has no vote, and a voter that lacks the data cannot stand in for another.
   const voters = here.filter(
-    ({ id, role }) =>
-      role === PEER_ROLE.voter && !pendingPeerIds.includes(id) && !downPeerIds.includes(id),
+    ({ id, role }) => role === PEER_ROLE.voter && !pendingPeerIds.includes(id) && !downPeerIds.includes(id),
   );
   if (voters.length >= wanted) return undefined;
   const coming = here.length - voters.length;

@@ -4,13 +4,7 @@ import { EMPTY_BYTES, isJsonObject, utf8 } from "../../base/index.js";
 import { poll, sleep } from "../../base/timers/index.js";
 import { methodInfo } from "../../format/pb/index.js";
 import { OWN_CALLER, type PdReply, storeNameKey } from "../../format/region/index.js";
-import {
-  askPdAt,
-  callUnary,
-  type LocatedRegion,
-  openChannel,
-  PdClient,
-} from "../../pd_client/index.js";
+import { askPdAt, callUnary, type LocatedRegion, openChannel, PdClient } from "../../pd_client/index.js";
 import type { ClientTls } from "../../rpc/tls/index.js";
 import { type Lack, replicaLack } from "./replicas.js";
 import type { UpInfo, UpStore } from "./up_info.js";
@@ -47,12 +41,7 @@ export async function settle(info: UpInfo, deps: SettleDeps): Promise<UpInfo> {
   try {
     const stores = await withIds(pd, info.stores, deps.signal);
     await tellNames(pd, info.pd as string, stores, deps);
-    const lack = await awaitVoters(
-      pd,
-      info.pd as string,
-      new Set(stores.map(({ id }) => id)),
-      deps,
-    );
+    const lack = await awaitVoters(pd, info.pd as string, new Set(stores.map(({ id }) => id)), deps);
     return { ...info, stores, ...(lack !== undefined && { not_ready: lack.text }) };
   } finally {
     pd.close();
@@ -62,19 +51,13 @@ export async function settle(info: UpInfo, deps: SettleDeps): Promise<UpInfo> {
 type KnownStore = UpStore & { readonly id: number };
 
 /** Resolves when PD lists every store at the address that the store advertises. */
-async function withIds(
-  pd: PdClient,
-  stores: readonly UpStore[],
-  signal: AbortSignal,
-): Promise<KnownStore[]> {
+async function withIds(pd: PdClient, stores: readonly UpStore[], signal: AbortSignal): Promise<KnownStore[]> {
   const look = async (): Promise<Map<string, number>> => {
     signal.throwIfAborted();
     const reply = await pd.getAllStores();
     return new Map(reply.ok ? reply.value.map(({ address, id }) => [address, id]) : []);
   };
-  const ids = await poll({ pauseMs: POLL_MS }, look, (it) =>
-    stores.every(({ store }) => it.has(store)),
-  );
+  const ids = await poll({ pauseMs: POLL_MS }, look, (it) => stores.every(({ store }) => it.has(store)));
   return stores.map((store) => ({ ...store, id: ids.get(store.store) as number }));
 }
 
@@ -95,8 +78,7 @@ async function tellNames(
   );
   channel.close();
   const failed = replies.find((reply) => !reply.ok);
-  if (failed?.ok === false)
-    onNotice(`the dashboard shows stores by id only: ${failed.error.message}`);
+  if (failed?.ok === false) onNotice(`the dashboard shows stores by id only: ${failed.error.message}`);
 }
 
 /** Returns what is still missing when waiting has no more use. */
@@ -119,18 +101,9 @@ async function awaitVoters(
   }
 }
 
-async function currentLack(
-  pd: PdClient,
-  address: string,
-  running: ReadonlySet<number>,
-): Promise<Lack | undefined> {
-  const [stores, config, regions] = await Promise.all([
-    pd.getAllStores(),
-    pd.getClusterConfig(),
-    everyRegion(pd),
-  ]);
-  if (!stores.ok || !config.ok || !regions.ok)
-    return { text: "PD does not answer", isFinal: false };
+async function currentLack(pd: PdClient, address: string, running: ReadonlySet<number>): Promise<Lack | undefined> {
+  const [stores, config, regions] = await Promise.all([pd.getAllStores(), pd.getClusterConfig(), everyRegion(pd)]);
+  if (!stores.ok || !config.ok || !regions.ok) return { text: "PD does not answer", isFinal: false };
   // A store that is being removed gets no replicas.
   const staying = stores.value.filter(({ id, state }) => running.has(id) && state === "Up");
   const { maxPeerCount } = config.value;

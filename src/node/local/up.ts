@@ -46,9 +46,7 @@ export async function runUp(
     if (!(await cluster.stop())) throw new Error("a member did not stop cleanly");
   });
   await announceUp(env, output, async () => {
-    const starting = cluster
-      .start()
-      .then(() => settleUp(upInfo(cluster, options.dataDir), config, env, output));
+    const starting = cluster.start().then(() => settleUp(upInfo(cluster, options.dataDir), config, env, output));
     const info = await Promise.race([starting, deaths.first]);
     deaths.isReady = true;
     return info;
@@ -66,22 +64,13 @@ export function openUp(config: Loaded<"start">, run: RunOptions): Environment {
 }
 
 /** Waits until the cluster of `info`, whose members have started, may be called ready: see `settle`. */
-export function settleUp(
-  info: UpInfo,
-  config: Loaded<"start">,
-  env: Environment,
-  output: UpOutput,
-): Promise<UpInfo> {
+export function settleUp(info: UpInfo, config: Loaded<"start">, env: Environment, output: UpOutput): Promise<UpInfo> {
   const tls = openTls(config.values, env.logger)?.client;
   return settle(info, { tls, signal: env.signal, onNotice: output.onNotice });
 }
 
 /** Runs `start` and announces its result. If it fails, stops what was started, then throws. */
-export async function announceUp(
-  env: Environment,
-  output: UpOutput,
-  start: () => Promise<UpInfo>,
-): Promise<void> {
+export async function announceUp(env: Environment, output: UpOutput, start: () => Promise<UpInfo>): Promise<void> {
   let info: UpInfo;
   try {
     info = await start();
@@ -129,8 +118,7 @@ class Deaths {
     const last = child.lastLines.map((line) => `\n  ${line}`).join("");
     this.output.onNotice(`${child.name} (pid ${child.pid}) ended with ${exitText(exit)}${last}`);
     const hasPd = cluster.pds.some((pd) => pd.child.exit === undefined);
-    if (!hasPd || child.name === ETCD_NAME)
-      void this.end("PD has ended, so the cluster was stopped");
+    if (!hasPd || child.name === ETCD_NAME) void this.end("PD has ended, so the cluster was stopped");
     else if (cluster.stores.every((store) => store.child.exit !== undefined)) {
       void this.end("no store is left, so the cluster was stopped");
     }

@@ -2,16 +2,7 @@
  * The destination of log lines: stderr, or a file that is renamed when it is full. A failing disk or
  * a slow reader loses log lines, nothing else.
  */
-import {
-  close,
-  constants,
-  fstatSync,
-  openSync,
-  readdirSync,
-  renameSync,
-  statSync,
-  unlinkSync,
-} from "node:fs";
+import { close, constants, fstatSync, openSync, readdirSync, renameSync, statSync, unlinkSync } from "node:fs";
 import { basename, dirname, extname, join } from "node:path";
 import type { LogOptions } from "../../base/config/index.js";
 import { type Clock, DAY_MS, errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";

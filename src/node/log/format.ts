@@ -19,10 +19,7 @@ export function formatTime(ms: number): string {
 
 /** Returns the text line for a JSON line, with its line feed. */
 export function textLine(jsonLine: string): string {
-  const { time, level, component, message, error, ...fields } = JSON.parse(jsonLine) as Record<
-    string,
-    unknown
-  >;
+  const { time, level, component, message, error, ...fields } = JSON.parse(jsonLine) as Record<string, unknown>;
   const parts = [`[${level}]`, `[${component ?? "rutile"}]`, `[${quoted(message)}]`];
   if (time !== undefined) parts.unshift(`[${time}]`);
   for (const [key, value] of Object.entries(fields)) parts.push(`[${key}=${quoted(value)}]`);

@@ -57,8 +57,7 @@ export class LineWriter {
 
   private readonly flushAtExit = (): void => {
     const nothing = new Int32Array(new SharedArrayBuffer(4));
-    for (let ms = 0; ms < EXIT_WAIT_MS && !this.writeWaiting(); ms += RETRY_MS)
-      Atomics.wait(nothing, 0, 0, RETRY_MS);
+    for (let ms = 0; ms < EXIT_WAIT_MS && !this.writeWaiting(); ms += RETRY_MS) Atomics.wait(nothing, 0, 0, RETRY_MS);
   };
 
   /** Returns whether nothing waits any more. */

@@ -4,14 +4,7 @@
  */
 import { type Logger as Pino, pino } from "pino";
 import type { LogLevel, LogOptions } from "../../base/config/index.js";
-import {
-  type Clock,
-  errorMessage,
-  type LogFields,
-  type Logger,
-  TikvError,
-  toHex,
-} from "../../base/index.js";
+import { type Clock, errorMessage, type LogFields, type Logger, TikvError, toHex } from "../../base/index.js";
 import { openLogSink } from "./file.js";
 import { formatTime, textLine } from "./format.js";
 

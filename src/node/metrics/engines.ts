@@ -9,11 +9,9 @@ import type { Engine } from "../../engine/index.js";
 export function bindEngineMetrics(metrics: MetricsRegistry, engine: Engine, db: "kv" | "pd"): void {
   const scrape = new Scrape(metrics, () => engine.stats())
     .total("tikv_engine_write_served{db}", "Native writes.", (it) => ({ [db]: it.writes }))
-    .total(
-      "rutile_engine_write_batches_total{db}",
-      "Batches submitted; merged in writes.",
-      (it) => ({ [db]: it.batches }),
-    )
+    .total("rutile_engine_write_batches_total{db}", "Batches submitted; merged in writes.", (it) => ({
+      [db]: it.batches,
+    }))
     .total("tikv_engine_wal_file_synced{db}", "Native writes that waited for fdatasync.", (it) => ({
       [db]: it.syncs,
     }))

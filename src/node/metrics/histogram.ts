@@ -7,9 +7,7 @@ import * as prom from "prom-client";
 import type { Histogram, Labels, MetricOptions } from "../../base/index.js";
 
 /** Prometheus' default buckets, for requests of a web server, in seconds. */
-const DEFAULT_BUCKETS: readonly number[] = [
-  0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
-];
+const DEFAULT_BUCKETS: readonly number[] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 const NO_LABELS: Labels = {};
 
 interface Series {

@@ -5,13 +5,7 @@
  */
 import { performance } from "node:perf_hooks";
 import * as prom from "prom-client";
-import type {
-  Counter,
-  Gauge,
-  Histogram,
-  MetricOptions,
-  MetricsRegistry,
-} from "../../base/index.js";
+import type { Counter, Gauge, Histogram, MetricOptions, MetricsRegistry } from "../../base/index.js";
 import { runningTimers } from "../../base/timers/index.js";
 import { CountedHistogram } from "./histogram.js";
 
@@ -55,16 +49,14 @@ export class PromMetrics implements MetricsRegistry {
   counter(options: MetricOptions): Counter {
     const metric = this.once(options.name, () => new prom.Counter(this.shape(options)));
     return {
-      inc: (amount = 1, labels) =>
-        labels === undefined ? metric.inc(amount) : metric.inc(labels, amount),
+      inc: (amount = 1, labels) => (labels === undefined ? metric.inc(amount) : metric.inc(labels, amount)),
     };
   }
 
   gauge(options: MetricOptions): Gauge {
     const metric = this.once(options.name, () => new prom.Gauge(this.shape(options)));
     return {
-      set: (value, labels) =>
-        labels === undefined ? metric.set(value) : metric.set(labels, value),
+      set: (value, labels) => (labels === undefined ? metric.set(value) : metric.set(labels, value)),
     };
   }
 
@@ -92,9 +84,7 @@ export class PromMetrics implements MetricsRegistry {
     });
     // Node reports the time between two samples; the delay is what exceeds the resolution.
     for (const name of ["min", "max", "mean", "p50", "p90", "p99"]) {
-      const gauge = this.registry.getSingleMetric(
-        `nodejs_eventloop_lag_${name}_seconds`,
-      ) as prom.Gauge;
+      const gauge = this.registry.getSingleMetric(`nodejs_eventloop_lag_${name}_seconds`) as prom.Gauge;
       const set = gauge.set.bind(gauge);
       gauge.set = (_labels: unknown, seconds = 0) =>
         set(Math.max(0, Number(seconds) - LOOP_DELAY_RESOLUTION_MS / 1000));

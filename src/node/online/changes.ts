@@ -48,12 +48,10 @@ function whyNotOnline(key: string): string {
   if (Object.hasOwn(FIELDS, key)) {
     return `${key} cannot change while the store runs; set it in the configuration file and restart the store`;
   }
-  if ([...KNOWN_KEYS].includes(key))
-    return `${key} is a setting of TiKV or PD that a store of Rutile does not use`;
+  if ([...KNOWN_KEYS].includes(key)) return `${key} is a setting of TiKV or PD that a store of Rutile does not use`;
   const shown = key.slice(0, SHOWN_CHARS);
   const near = nearestName(shown, Object.keys(FIELDS));
-  const hint =
-    near === undefined ? "GET /config/online lists those that can change" : `did you mean ${near}?`;
+  const hint = near === undefined ? "GET /config/online lists those that can change" : `did you mean ${near}?`;
   return `unknown key ${JSON.stringify(shown)}; ${hint}`;
 }
 
@@ -97,10 +95,7 @@ function problemsOf(values: TikvConfig, given: ReadonlySet<string>): string[] {
 }
 
 /** Returns the configuration with `changes`, or the relations between keys that they break. */
-export function changedValues(
-  configured: Configured,
-  changes: Changes,
-): Result<TikvConfig, readonly string[]> {
+export function changedValues(configured: Configured, changes: Changes): Result<TikvConfig, readonly string[]> {
   if (changes.size === 0) return ok(configured.values);
   const given = new Set([...configured.given, ...changes.keys()]);
   const values = followDefaults({ ...configured.values, ...Object.fromEntries(changes) }, given);

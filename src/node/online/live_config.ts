@@ -14,14 +14,7 @@ import {
 } from "../../base/index.js";
 import { Serial } from "../../base/timers/index.js";
 import type { OnlineKey } from "../../store/status/index.js";
-import {
-  type Changes,
-  type Configured,
-  changedValues,
-  merged,
-  ONLINE_FIELDS,
-  parseChanges,
-} from "./changes.js";
+import { type Changes, type Configured, changedValues, merged, ONLINE_FIELDS, parseChanges } from "./changes.js";
 import { loadChanges, saveChanges } from "./saved.js";
 
 /** Problems that one refusal names. */
@@ -62,16 +55,9 @@ export class LiveConfig {
   }
 
   /** Applies the changes that `dataDir` holds; "" is a store in memory. The caller has locked the directory. */
-  static async open(
-    configured: Configured,
-    dataDir: string,
-    logger: Logger,
-    isReadOnly = false,
-  ): Promise<LiveConfig> {
-    const saved =
-      dataDir === "" ? new Map() : await loadChanges(dataDir, configured, logger, isReadOnly);
-    if (saved.size > 0)
-      logger.info("saved config changes apply", { keys: [...saved.keys()].join() });
+  static async open(configured: Configured, dataDir: string, logger: Logger, isReadOnly = false): Promise<LiveConfig> {
+    const saved = dataDir === "" ? new Map() : await loadChanges(dataDir, configured, logger, isReadOnly);
+    if (saved.size > 0) logger.info("saved config changes apply", { keys: [...saved.keys()].join() });
     return new LiveConfig(configured, isReadOnly ? "" : dataDir, saved, logger);
   }
 
@@ -82,9 +68,7 @@ export class LiveConfig {
   /** Returns the options that `map` makes of the configuration, and keeps that object up to date. */
   follow<T extends object>(map: (config: TikvConfig) => T): T {
     const options = map(this.values_);
-    this.watch(() =>
-      overwrite(options as Record<string, unknown>, map(this.values_) as JsonObject),
-    );
+    this.watch(() => overwrite(options as Record<string, unknown>, map(this.values_) as JsonObject));
     return options;
   }
 
@@ -138,17 +122,14 @@ export class LiveConfig {
   private async save(saved: Changes): Promise<string | undefined> {
     const afterRestart = changedValues(this.configured, saved);
     if (!afterRestart.ok) {
-      const why =
-        "after a restart it would lack a change made with persist=false, so send that one again with it";
+      const why = "after a restart it would lack a change made with persist=false, so send that one again with it";
       return refusal([why, ...afterRestart.error]);
     }
     try {
       await saveChanges(this.dataDir, this.configured, saved);
     } catch (error) {
       rethrowAssertion(error);
-      return refusal([
-        `it cannot be saved (${errorMessage(error)}); with persist=false it holds until a restart`,
-      ]);
+      return refusal([`it cannot be saved (${errorMessage(error)}); with persist=false it holds until a restart`]);
     }
     this.saved = saved;
     return undefined;

@@ -8,21 +8,9 @@
  */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import {
-  errorMessage,
-  isJsonObject,
-  type JsonObject,
-  type Logger,
-  rethrowAssertion,
-} from "../../base/index.js";
+import { errorMessage, isJsonObject, type JsonObject, type Logger, rethrowAssertion } from "../../base/index.js";
 import { replaceFile } from "../../base/os/index.js";
-import {
-  type Changes,
-  type Configured,
-  changedValues,
-  ONLINE_FIELDS,
-  parseChange,
-} from "./changes.js";
+import { type Changes, type Configured, changedValues, ONLINE_FIELDS, parseChange } from "./changes.js";
 
 const FILE = "online-config.json";
 
@@ -32,19 +20,12 @@ function configuredJson({ given, values }: Configured, key: string): unknown {
 }
 
 /** Replaces the file as a whole, durably. Rejects with the error of the file system. */
-export async function saveChanges(
-  dataDir: string,
-  configured: Configured,
-  changes: Changes,
-): Promise<void> {
+export async function saveChanges(dataDir: string, configured: Configured, changes: Changes): Promise<void> {
   const records = [...changes].map(([key, value]) => [
     key,
     { value: ONLINE_FIELDS.get(key)?.toJson(value), configured: configuredJson(configured, key) },
   ]);
-  await replaceFile(
-    join(dataDir, FILE),
-    `${JSON.stringify(Object.fromEntries(records), null, 2)}\n`,
-  );
+  await replaceFile(join(dataDir, FILE), `${JSON.stringify(Object.fromEntries(records), null, 2)}\n`);
 }
 
 async function readRecords(path: string, logger: Logger): Promise<JsonObject> {
@@ -84,11 +65,7 @@ export async function loadChanges(
     else changes.set(key, parsed.value);
   }
   // An edit of another key can contradict some changes: those that the problem names go first.
-  for (
-    let all = changedValues(configured, changes);
-    !all.ok;
-    all = changedValues(configured, changes)
-  ) {
+  for (let all = changedValues(configured, changes); !all.ok; all = changedValues(configured, changes)) {
     const reason = all.error.join("; ");
     const keys = [...changes.keys()];
     drop(keys.find((key) => reason.includes(key)) ?? (keys.at(-1) as string), reason);

@@ -61,11 +61,7 @@ export interface ProcessEnvironment extends Environment {
  * Creates the environment of a member that shares its process with others: it handles no signals
  * and has its own metrics.
  */
-export function memberEnvironment(
-  logger: RootLogger,
-  graceMs: number,
-  onFatal: (error: unknown) => void,
-): Environment {
+export function memberEnvironment(logger: RootLogger, graceMs: number, onFatal: (error: unknown) => void): Environment {
   const shutdown = new Shutdown(logger, graceMs);
   const { signal } = shutdown;
   const rethrow = (error: unknown): never => {

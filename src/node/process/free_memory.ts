@@ -105,8 +105,7 @@ export function giveBackNearLimit(signal?: AbortSignal): void {
     try {
       const bytes = process.memoryUsage.rss();
       leastBytes = Math.min(leastBytes, bytes);
-      if (bytes < Math.max(NEAR_LIMIT_SHARE * usableMemoryBytes(), leastBytes + WORTH_BYTES))
-        return;
+      if (bytes < Math.max(NEAR_LIMIT_SHARE * usableMemoryBytes(), leastBytes + WORTH_BYTES)) return;
       trim(0);
       leastBytes = process.memoryUsage.rss();
     } catch (error) {

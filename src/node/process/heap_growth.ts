@@ -13,11 +13,7 @@ const FLAG = "--heap-growing-percent=200";
 const MEMORY_BYTES_MIN = 4 * GIB;
 
 /** `nodeOptions` are those of the process. Whoever has sized the heap there keeps V8's own policy. */
-export function needsHeapGrowth(
-  v8Version: string,
-  memoryBytes: number,
-  nodeOptions: string,
-): boolean {
+export function needsHeapGrowth(v8Version: string, memoryBytes: number, nodeOptions: string): boolean {
   const isSized = /heap[-_]growing|(space|heap)[-_]size/.test(nodeOptions);
   return v8Version.startsWith("11.") && memoryBytes >= MEMORY_BYTES_MIN && !isSized;
 }
@@ -25,6 +21,5 @@ export function needsHeapGrowth(
 /** Call it after the start: a changed flag invalidates the code cache of Node's own modules. */
 export function letHeapGrow(): void {
   const nodeOptions = [...process.execArgv, process.env["NODE_OPTIONS"]].join(" ");
-  if (IS_NODE && needsHeapGrowth(process.versions.v8, usableMemoryBytes(), nodeOptions))
-    setFlagsFromString(FLAG);
+  if (IS_NODE && needsHeapGrowth(process.versions.v8, usableMemoryBytes(), nodeOptions)) setFlagsFromString(FLAG);
 }

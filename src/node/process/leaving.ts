@@ -19,11 +19,7 @@ interface ServingStore {
 export function addLeaving(
   { handsOver, others, server, store }: ServingStore,
   graceMs: number,
-  {
-    clock,
-    logger,
-    shutdown,
-  }: Pick<Environment, "clock" | "shutdown"> & { readonly logger: Logger },
+  { clock, logger, shutdown }: Pick<Environment, "clock" | "shutdown"> & { readonly logger: Logger },
 ): void {
   let tookMs = 0;
   shutdown.add("grpc server", () => server.stop(Math.max(0, graceMs * DRAIN_SHARE - tookMs)));

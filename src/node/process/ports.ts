@@ -23,10 +23,7 @@ function isTaken(error: unknown): boolean {
  * `retry` is set. `listen` must leave nothing behind when it rejects with RUTILE:Net:AddressInUse.
  * Errs with that code, naming flag, address and the owner's pid where it can be known.
  */
-export async function listenOn<T>(
-  wanted: Listening,
-  listen: (address: Host) => Promise<T>,
-): Promise<T> {
+export async function listenOn<T>(wanted: Listening, listen: (address: Host) => Promise<T>): Promise<T> {
   const { host, port } = wanted.address;
   const tries = wanted.retry && port !== 0 ? PORT_TRIES_MAX : 1;
   let cause: unknown;
@@ -41,10 +38,7 @@ export async function listenOn<T>(
   const owner = portOwner(port);
   const by = owner === undefined ? "in use" : `in use by ${owner}`;
   const range = tries > 1 ? ` (and the ${PORT_TRIES_MAX - 1} ports after it)` : "";
-  const hint =
-    tries > 1
-      ? `choose another ${wanted.flag}`
-      : `choose another ${wanted.flag}, or pass --port-retry`;
+  const hint = tries > 1 ? `choose another ${wanted.flag}` : `choose another ${wanted.flag}, or pass --port-retry`;
   const text = `cannot listen on ${formatAddress(wanted.address)}${range}: ${by}; ${hint}`;
   throw new TikvError("RUTILE:Net:AddressInUse", text, { cause });
 }

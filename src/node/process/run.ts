@@ -13,12 +13,7 @@ import type { PdNode } from "../pd_node.js";
 import { warnOfNoRestore } from "../restore/before_start.js";
 import { startTikvNode, type TikvNode } from "../tikv_node.js";
 import { shownTls, warnOfOpenPorts } from "../tls.js";
-import {
-  type Environment,
-  openEnvironment,
-  type ProcessEnvironment,
-  type RunOptions,
-} from "./environment.js";
+import { type Environment, openEnvironment, type ProcessEnvironment, type RunOptions } from "./environment.js";
 import { giveBackFreeMemory } from "./free_memory.js";
 import { letHeapGrow } from "./heap_growth.js";
 import { clearReadyFile, type ReadyInfo, writeReadyFile } from "./ready_file.js";
@@ -40,10 +35,7 @@ export function openRun(
  * Runs `start` and announces its result once requests are served: in the ready file, to the command
  * line, and in the log. A signal during the start is no failure: the running stop ends the process.
  */
-export async function startAndAnnounce(
-  env: Environment,
-  start: () => Promise<ReadyInfo>,
-): Promise<void> {
+export async function startAndAnnounce(env: Environment, start: () => Promise<ReadyInfo>): Promise<void> {
   let info: ReadyInfo;
   try {
     info = await start();
@@ -72,10 +64,7 @@ export function announce(info: ReadyInfo, env: Environment): void {
 }
 
 /** Returns what the ready file says about PD. */
-export function pdInfo({
-  address,
-  advertisedAddress,
-}: PdNode): Pick<ReadyInfo, "pd" | "advertised_pd"> {
+export function pdInfo({ address, advertisedAddress }: PdNode): Pick<ReadyInfo, "pd" | "advertised_pd"> {
   return {
     pd: address,
     ...(advertisedAddress !== address && { advertised_pd: advertisedAddress }),
@@ -120,10 +109,7 @@ export async function runStore(config: Loaded<"store">, run: RunOptions): Promis
   };
   try {
     await startAndAnnounce(env, async () => {
-      const store = await startTikvNode(
-        { config: values, given, dataDir, pdEndpoints },
-        { ...env, fatal },
-      );
+      const store = await startTikvNode({ config: values, given, dataDir, pdEndpoints }, { ...env, fatal });
       warnOfOpenPorts(values, env.logger);
       return { pd: null, ...storeInfo(store, dataDir), ...shownTls(values) };
     });

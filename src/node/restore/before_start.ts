@@ -22,16 +22,11 @@ export interface Starting {
 
 /** Hosts share one file, so a member that is not a single store ignores the setting. `why` says what it is. */
 export function warnOfNoRestore(values: PdConfig, why: string, logger: Logger): void {
-  if (values[RESTORE_IF_EMPTY])
-    logger.warn(`${RESTORE_IF_EMPTY} is ignored: it is for a single store, and ${why}`);
+  if (values[RESTORE_IF_EMPTY]) logger.warn(`${RESTORE_IF_EMPTY} is ignored: it is for a single store, and ${why}`);
 }
 
 /** Runs `work` when no restore runs in `dir`, however long that takes. */
-function afterOthers(
-  dir: string,
-  { logger, signal }: Starting,
-  work: () => Promise<void>,
-): Promise<void> {
+function afterOthers(dir: string, { logger, signal }: Starting, work: () => Promise<void>): Promise<void> {
   let isTold = false;
   const onBusy = (refusal: unknown): void => {
     signal?.throwIfAborted();
@@ -61,8 +56,7 @@ export async function restoreBeforeStart(
   if (base === "") {
     if (!isWanted) return false;
     const text =
-      `${RESTORE_IF_EMPTY}: a store in memory cannot be restored; ` +
-      "give it a directory, or remove the setting";
+      `${RESTORE_IF_EMPTY}: a store in memory cannot be restored; ` + "give it a directory, or remove the setting";
     throw new TikvError("RUTILE:Start:Restore", text);
   }
   const isDue = (): boolean => isWanted && (readMark(base)?.isAutomatic ?? isNew(dirs));

@@ -21,8 +21,7 @@ const NEEDS_KEYS = ", with the S3 credentials in AWS_ACCESS_KEY_ID and AWS_SECRE
 /** No message shows the query of a URL, so variables stand for the parameters that find the bucket. */
 export function sourceOf(from: string): Pick<RestoreCommand, "needs" | "source" | "variables"> {
   const location = parseLocation(from);
-  if (location.kind === "local")
-    return { source: resolve(location.path), variables: "", needs: "" };
+  if (location.kind === "local") return { source: resolve(location.path), variables: "", needs: "" };
   const variables = Object.entries({ ENDPOINT_URL_S3: location.endpoint, REGION: location.region })
     .filter(([, value]) => value !== "")
     .map(([name, value]) => `AWS_${name}=${shellWord(withoutSecrets(value))} `);
@@ -53,8 +52,7 @@ export function restoreCommand(
   const place = sourceOf(from);
   const [at, range] = [manifest.timestamp, rangeFlags(selection)];
   const key = keyFile === undefined ? [] : ["--key-file", resolve(keyFile)];
-  const generation =
-    (source?.generation ?? 1) === 1 ? [] : ["--generation", `${source?.generation}`];
+  const generation = (source?.generation ?? 1) === 1 ? [] : ["--generation", `${source?.generation}`];
   const words = [...flags, "restore", place.source, "--at", at, ...generation, ...range, ...key];
   const content = [manifest.clusterId, at, ...range].join(" ");
   return { ...place, at, content, words: words.map(shellWord).join(" ") };

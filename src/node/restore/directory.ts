@@ -64,8 +64,7 @@ export async function restoreDirectory(
 ): Promise<void> {
   const { command, dirs, engine, isAutomatic, manifest } = job;
   const former = readMark(dirs.base);
-  const mark = (isDisposable: boolean): void =>
-    writeMark(dirs.base, { ...command, isDisposable, isAutomatic });
+  const mark = (isDisposable: boolean): void => writeMark(dirs.base, { ...command, isDisposable, isAutomatic });
   const startsAnew = former?.isDisposable ?? (isAutomatic || isNew(dirs));
   const goesOn = former?.content === command.content;
   if (startsAnew) {
@@ -107,10 +106,8 @@ async function claim(dirs: NodeDirs, mark: (isDisposable: boolean) => void): Pro
 function clear({ pd, store }: NodeDirs): void {
   const lock = existsSync(pd) ? lockDirectory(pd, false) : undefined;
   try {
-    for (const name of [ENGINE_DIR, SNAP_DIR])
-      rmSync(join(store, name), { recursive: true, force: true });
-    for (const name of lock === undefined ? [] : readdirSync(pd))
-      if (ENGINE_FILE.test(name)) rmSync(join(pd, name));
+    for (const name of [ENGINE_DIR, SNAP_DIR]) rmSync(join(store, name), { recursive: true, force: true });
+    for (const name of lock === undefined ? [] : readdirSync(pd)) if (ENGINE_FILE.test(name)) rmSync(join(pd, name));
   } finally {
     lock?.release();
   }

@@ -45,8 +45,7 @@ export function readMark(dir: string): RestoreMark | undefined {
   try {
     const found: unknown = JSON.parse(readFileSync(join(dir, MARK_FILE), "utf8"));
     const isWhole =
-      isJsonObject(found) &&
-      Object.entries(UNKNOWN).every(([name, value]) => typeof found[name] === typeof value);
+      isJsonObject(found) && Object.entries(UNKNOWN).every(([name, value]) => typeof found[name] === typeof value);
     return isWhole ? { ...UNKNOWN, ...found } : UNKNOWN;
   } catch (error) {
     rethrowAssertion(error);

@@ -22,8 +22,7 @@ async function serveClient({ makesWay, port, wantsLog, ...wanted }: LeaseRequest
     // Assertions: the client gets the error, with its stack.
     if (node) post({ kind: "pass", answer: await node.pass().catch(sentError) });
   };
-  const catchUp = async (): Promise<void> =>
-    post({ kind: "caughtUp", isDone: (await node?.catchUp?.()) ?? true });
+  const catchUp = async (): Promise<void> => post({ kind: "caughtUp", isDone: (await node?.catchUp?.()) ?? true });
   const orders = { pass: sendPass, catchUp, release: () => leave() };
   const pipe = new PortPipe<ToNode>(port, ({ kind }) => orders[kind]());
   port.on("close", leave);

@@ -56,9 +56,7 @@ class SharedNode {
     const logger = sendingLogger((level, component) => this.sinkFor(level, component));
     nodes.add(this);
     const beforeStart: EmbeddedHooks["beforeStart"] =
-      makeWay === undefined && !isReadOnly
-        ? (dirs, env) => restoreBeforeStart(dirs, config, env)
-        : undefined;
+      makeWay === undefined && !isReadOnly ? (dirs, env) => restoreBeforeStart(dirs, config, env) : undefined;
     const hooks = { beforeStart, failure: this.failure, isReadOnly, makeWay, nowMs };
     this.starting = startEmbedded(dir, config, logger, hooks);
     this.starting.then(
@@ -90,9 +88,7 @@ class SharedNode {
   }
 
   private stop(): Promise<void> {
-    this.stopping ??= this.starting
-      .then((node) => node.stop(), reportedElsewhere)
-      .finally(() => nodes.delete(this));
+    this.stopping ??= this.starting.then((node) => node.stop(), reportedElsewhere).finally(() => nodes.delete(this));
     return this.stopping;
   }
 }

@@ -40,10 +40,7 @@ export interface SentLine {
 export type ToNode = { readonly kind: "release" | "pass" | "catchUp" };
 
 export type FromNode =
-  | ({ readonly kind: "opened"; readonly hasBackup: boolean } & Pick<
-      EmbeddedNode,
-      "engineWarning" | "keyMode"
-    >)
+  | ({ readonly kind: "opened"; readonly hasBackup: boolean } & Pick<EmbeddedNode, "engineWarning" | "keyMode">)
   /** The node has not started, or has stopped. */
   | { readonly kind: "failed"; readonly error: SentError }
   | { readonly kind: "pass"; readonly answer: Pass | SentError }

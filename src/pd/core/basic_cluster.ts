@@ -100,9 +100,7 @@ export class BasicCluster {
 
   /** Returns up to `count` different regions of a store by its role in them, picked at random. */
   sampleRegions(storeId: number, role: RegionRole, prng: Prng, count: number): RegionInfo[] {
-    return this.byStore
-      .sample(storeId, role, prng, count)
-      .map((id) => this.regions.get(id) as RegionInfo);
+    return this.byStore.sample(storeId, role, prng, count).map((id) => this.regions.get(id) as RegionInfo);
   }
 
   /** Forgets a store that is gone for good. */
@@ -141,10 +139,7 @@ export class BasicCluster {
     this.tree.set(region);
     this.regions.set(region.meta.id, region);
     this.count(region, 1);
-    assert(
-      this.tree.size === this.regions.size,
-      "each region id has one range, and each range one id",
-    );
+    assert(this.tree.size === this.regions.size, "each region id has one range, and each range one id");
     return { kind: "ok", save, changed, isSplit, evicted };
   }
 
@@ -152,12 +147,7 @@ export class BasicCluster {
    * Returns the regions that touch `[start, end)` in order, at most `limit` (<= 0: all).
    * With `mustCover`, a hole in the range is an error instead.
    */
-  scanRegions(
-    start: Uint8Array,
-    end: Uint8Array,
-    limit: number,
-    mustCover = false,
-  ): RegionInfo[] | RangeHole {
+  scanRegions(start: Uint8Array, end: Uint8Array, limit: number, mustCover = false): RegionInfo[] | RangeHole {
     const found: RegionInfo[] = [];
     let covered = start;
     let hole = false;

@@ -19,10 +19,7 @@ export function storesLacking(stores: readonly StoreInfo[], capability: string):
 }
 
 /** Returns why `store` cannot register in a cluster that has used `inUse`, or undefined. */
-export function checkCapabilities(
-  store: StoreDescriptor,
-  inUse: Iterable<string>,
-): Refusal | undefined {
+export function checkCapabilities(store: StoreDescriptor, inUse: Iterable<string>): Refusal | undefined {
   const unknown = [...inUse].filter((name) => !understands(store.gitHash, name));
   if (unknown.length === 0) return undefined;
   const message =

@@ -141,10 +141,7 @@ function merged(column: FlowColumn): FlowColumn {
   if (keys.length <= RANGES_MAX) return column;
   const totals = sum(flows);
   const weights = flows.map((each) =>
-    totals.reduce(
-      (weight, total, kind) => weight + (total > 0 ? (each[kind] ?? 0) / total : 0),
-      1 / keys.length,
-    ),
+    totals.reduce((weight, total, kind) => weight + (total > 0 ? (each[kind] ?? 0) / total : 0), 1 / keys.length),
   );
   // Two neighbours together exceed the limit, so it ends the search when it is a few times as high.
   let limit = 1 / RANGES_MAX;
@@ -167,8 +164,7 @@ function projected({ flows, keys }: FlowColumn, to: readonly Uint8Array[]): read
   flows.forEach((each, i) => {
     const [start, next] = [keys[i] as Uint8Array, keys[i + 1]];
     const from = Math.max(0, lowerBound(to, (key) => compareBytes(key, start) <= 0) - 1);
-    const end =
-      next === undefined ? to.length : lowerBound(to, (key) => compareBytes(key, next) < 0);
+    const end = next === undefined ? to.length : lowerBound(to, (key) => compareBytes(key, next) < 0);
     const parts = found.slice(from, Math.max(end, from + 1));
     for (const part of parts)
       each.forEach((value, kind) => {

@@ -10,8 +10,7 @@ export type Id = StoreDescriptor["id"];
  * an id, and answers show the text that was given.
  */
 export function parseId(given: unknown): Id | undefined {
-  if (typeof given === "number")
-    return Number.isSafeInteger(given) && given >= 0 ? given : undefined;
+  if (typeof given === "number") return Number.isSafeInteger(given) && given >= 0 ? given : undefined;
   if (typeof given !== "string" || !/^[0-9]{1,20}$/.test(given)) return undefined;
   return BigInt(given) <= U64_MAX ? Number(given) : undefined;
 }

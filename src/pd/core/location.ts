@@ -35,8 +35,7 @@ export function differsAt(a: StoreInfo, b: StoreInfo, labels: readonly string[])
   if (labels.length === 0) return isOneHost ? -1 : 0;
   for (const [at, key] of labels.entries()) {
     const [left, right] = [labelValue(a, key), labelValue(b, key)];
-    if (left === "" || right === "" ? !isOneHost : left.toLowerCase() !== right.toLowerCase())
-      return at;
+    if (left === "" || right === "" ? !isOneHost : left.toLowerCase() !== right.toLowerCase()) return at;
   }
   return -1;
 }
@@ -48,11 +47,7 @@ export function distance(a: StoreInfo, b: StoreInfo, labels: readonly string[]):
 }
 
 /** Returns how far `store` is from `others`, itself left out. Higher is safer. */
-export function distinctScore(
-  labels: readonly string[],
-  others: readonly StoreInfo[],
-  store: StoreInfo,
-): number {
+export function distinctScore(labels: readonly string[], others: readonly StoreInfo[], store: StoreInfo): number {
   let score = 0;
   for (const other of others) {
     if (other.meta.id !== store.meta.id) score += distance(store, other, labels);

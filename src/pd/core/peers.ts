@@ -22,9 +22,7 @@ export function isLearnerOrDemoting(peer: PeerInfo): boolean {
 
 /** Returns whether some peer is between two configurations. */
 export function inJointState(peers: readonly PeerInfo[]): boolean {
-  return peers.some(
-    (peer) => peer.role === PEER_ROLE.incomingVoter || peer.role === PEER_ROLE.demotingVoter,
-  );
+  return peers.some((peer) => peer.role === PEER_ROLE.incomingVoter || peer.role === PEER_ROLE.demotingVoter);
 }
 
 /** Returns the peer of the region on a store, whatever its role. */

@@ -3,13 +3,7 @@
  * Used by the gRPC service and by storage, whose records are PD's protobuf messages. Byte fields of
  * decoded messages are views into the frame; what is kept is copied here.
  */
-import {
-  fromBigInt,
-  fromSignedBigInt,
-  type metapb,
-  type pdpb,
-  toBigInt,
-} from "../../format/pb/index.js";
+import { fromBigInt, fromSignedBigInt, type metapb, type pdpb, toBigInt } from "../../format/pb/index.js";
 import { idFromPb, peerFromPb, peerToPb, regionFromPb } from "../../format/region/index.js";
 import type { DownPeer, RegionInfo } from "./region_info.js";
 import type { StoreDescriptor, StoreFlow, StoreStatus } from "./store_info.js";
@@ -44,9 +38,7 @@ export function regionFromHeartbeat(request: pdpb.RegionHeartbeatRequest): Regio
     meta: regionFromPb(region),
     leader: peerFromPb(leader),
     downPeers: request.downPeers.flatMap((down) =>
-      down.peer === null
-        ? []
-        : [{ peer: peerFromPb(down.peer), seconds: toBigInt(down.downSeconds) }],
+      down.peer === null ? [] : [{ peer: peerFromPb(down.peer), seconds: toBigInt(down.downSeconds) }],
     ),
     pendingPeers: request.pendingPeers.map(peerFromPb),
     buckets:
@@ -58,8 +50,7 @@ export function regionFromHeartbeat(request: pdpb.RegionHeartbeatRequest): Regio
           },
     stats: {
       term: toBigInt(request.term),
-      approximateSizeMiB:
-        bytes > 0n && sizeMiB < REGION_SIZE_MIN_MIB ? REGION_SIZE_MIN_MIB : sizeMiB,
+      approximateSizeMiB: bytes > 0n && sizeMiB < REGION_SIZE_MIN_MIB ? REGION_SIZE_MIN_MIB : sizeMiB,
       approximateKeys: toBigInt(request.approximateKeys),
       bytesWritten: toBigInt(request.bytesWritten),
       bytesRead: toBigInt(request.bytesRead),

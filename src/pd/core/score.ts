@@ -43,12 +43,7 @@ export function regionScore(
   return scoreOf(stats, sizeMiB, deltaMiB, lowSpaceRatio) / Math.max(WEIGHT_MIN, weight);
 }
 
-function scoreOf(
-  stats: StoreStatus | undefined,
-  sizeMiB: number,
-  deltaMiB: number,
-  lowSpaceRatio: number,
-): number {
+function scoreOf(stats: StoreStatus | undefined, sizeMiB: number, deltaMiB: number, lowSpaceRatio: number): number {
   const size = sizeMiB + deltaMiB < 0 ? sizeMiB : sizeMiB + deltaMiB;
   const capacity = Number(stats?.capacity ?? 0n) / GIB;
   const available = availableAfter(stats, capacity, sizeMiB, deltaMiB);
@@ -66,12 +61,7 @@ function scoreOf(
  * Returns the free GiB after a change by `deltaMiB`. An estimate that at least halves or doubles
  * the used space is ignored.
  */
-function availableAfter(
-  stats: StoreStatus | undefined,
-  capacity: number,
-  sizeMiB: number,
-  deltaMiB: number,
-): number {
+function availableAfter(stats: StoreStatus | undefined, capacity: number, sizeMiB: number, deltaMiB: number): number {
   const available = Number(stats?.available ?? 0n) / GIB;
   if (sizeMiB === 0) return available;
   const used = Number(stats?.usedSize ?? 0n) / GIB;

@@ -131,11 +131,7 @@ export function isRemoving(meta: StoreDescriptor): boolean {
  * lowSpaceRatio is free. A store that holds few regions may fill up until 1 GiB is free (PD: 8 GiB,
  * too much for a cluster on one laptop).
  */
-export function isLowSpace(
-  stats: StoreStatus | undefined,
-  regionCount: number,
-  lowSpaceRatio: number,
-): boolean {
+export function isLowSpace(stats: StoreStatus | undefined, regionCount: number, lowSpaceRatio: number): boolean {
   if (stats === undefined || stats.capacity === 0n) return false;
   if (regionCount < FEW_REGIONS && stats.available > FEW_REGIONS_FREE_BYTES) return false;
   return Number(stats.available) / Number(stats.capacity) < 1 - lowSpaceRatio;
@@ -165,10 +161,7 @@ function nodeStateName(nodeState: number): string {
  * Returns old labels overwritten and extended by new ones; a label set to "" is removed. Keys
  * compare without case. Source: pd pkg/core/store.go MergeLabels.
  */
-export function mergeLabels(
-  known: readonly StoreLabel[],
-  given: readonly StoreLabel[],
-): StoreLabel[] {
+export function mergeLabels(known: readonly StoreLabel[], given: readonly StoreLabel[]): StoreLabel[] {
   const merged = known.map((label) => ({ ...label }));
   for (const label of given) {
     const at = merged.findIndex((old) => old.key.toLowerCase() === label.key.toLowerCase());

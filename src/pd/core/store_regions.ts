@@ -64,8 +64,7 @@ export class RegionsByStore {
     const id = region.meta.id;
     for (const peer of region.meta.peers) {
       const held = this.of(peer.storeId);
-      for (const role of ["leader", "follower", "learner", "pending"] as const)
-        held[role].delete(id);
+      for (const role of ["leader", "follower", "learner", "pending"] as const) held[role].delete(id);
       this.size(held, region, region.leader?.id === peer.id, -1);
     }
   }

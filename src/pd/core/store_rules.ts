@@ -24,14 +24,7 @@ import {
 
 /** An expected refusal, with the text that PD answers. */
 export interface Refusal {
-  readonly kind:
-    | "invalid"
-    | "tombstone"
-    | "duplicate"
-    | "cloned"
-    | "unknown"
-    | "conflict"
-    | "early";
+  readonly kind: "invalid" | "tombstone" | "duplicate" | "cloned" | "unknown" | "conflict" | "early";
   readonly message: string;
 }
 
@@ -51,10 +44,7 @@ function wayOut(id: number): string {
  * Returns why `store` cannot register, or undefined. `known` are all stores of the cluster. The
  * address of a removed store is free.
  */
-export function checkPutStore(
-  store: StoreDescriptor,
-  known: readonly StoreInfo[],
-): Refusal | undefined {
+export function checkPutStore(store: StoreDescriptor, known: readonly StoreInfo[]): Refusal | undefined {
   const same = known.find((other) => other.meta.id === store.id);
   if (same !== undefined && isRemoved(same.meta)) return TOMBSTONE;
   if (store.id === 0) {
@@ -97,14 +87,9 @@ export function displaceableBy(store: StoreDescriptor, known: readonly StoreInfo
 }
 
 /** Returns why a store without all location labels cannot register, or undefined. */
-export function checkLocation(
-  store: StoreDescriptor,
-  labels: readonly string[],
-): Refusal | undefined {
+export function checkLocation(store: StoreDescriptor, labels: readonly string[]): Refusal | undefined {
   const has = (key: string): boolean =>
-    store.labels.some(
-      (label) => label.key.toLowerCase() === key.toLowerCase() && label.value !== "",
-    );
+    store.labels.some((label) => label.key.toLowerCase() === key.toLowerCase() && label.value !== "");
   const missing = labels.find((key) => !has(key));
   if (missing === undefined) return undefined;
   const message = `label configuration is incorrect, need to specify the key: ${missing}`;
@@ -115,11 +100,7 @@ export function checkLocation(
  * Returns the store after it registered (again); PD keeps what it knows of the store. `seenMs` is
  * the current monotonic time.
  */
-export function registeredStore(
-  store: StoreDescriptor,
-  known: StoreInfo | undefined,
-  seenMs: number,
-): StoreInfo {
+export function registeredStore(store: StoreDescriptor, known: StoreInfo | undefined, seenMs: number): StoreInfo {
   if (known === undefined) {
     const meta = { ...store, state: STORE_STATE.up, nodeState: NODE_STATE.serving };
     return { meta, stats: undefined, instanceStartTime: 0, seenMs };
@@ -183,8 +164,7 @@ export function storeAfterHeartbeat(
   if (known === undefined) return { kind: "unknown", message: `store ${id} not found` };
   if (isRemoved(known.meta)) return TOMBSTONE;
   // The record was rebuilt from the store's data; the refusal makes the store register.
-  if (!hasRegistered(known.meta))
-    return { kind: "unknown", message: `store ${id} must register again` };
+  if (!hasRegistered(known.meta)) return { kind: "unknown", message: `store ${id} must register again` };
   if (stats.startTime !== 0 && stats.startTime < known.instanceStartTime) {
     const message =
       `duplicated store id: two processes send heartbeats as store ${id}, started at ` +

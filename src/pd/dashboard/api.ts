@@ -123,11 +123,7 @@ async function changed(deps: ApiDeps, query: URLSearchParams): Promise<ChangedJs
   return (await keys.changed?.(placeIn(query), range, BigInt(since))) ?? { hasChanged: false };
 }
 
-function reading<T>(
-  deps: ApiDeps,
-  query: URLSearchParams,
-  read: (client: Client) => Promise<T>,
-): Promise<T> {
+function reading<T>(deps: ApiDeps, query: URLSearchParams, read: (client: Client) => Promise<T>): Promise<T> {
   return keyReader(deps).withClient(placeIn(query).keyspace, read);
 }
 

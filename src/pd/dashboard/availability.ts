@@ -20,10 +20,7 @@ export interface Liveness {
 }
 
 /** Returns why the keys of a Region cannot be read; undefined if they can. */
-export function outageOf(
-  { leader, meta }: RegionInfo,
-  { leaderless, live }: Liveness,
-): Outage | undefined {
+export function outageOf({ leader, meta }: RegionInfo, { leaderless, live }: Liveness): Outage | undefined {
   if (!hasMajority(meta, live)) return "no-majority";
   if (leader === undefined || !live.has(leader.storeId)) return "no-leader";
   // A leader that is cut off from the other stores steps down, and PD does not hear of it.
@@ -31,10 +28,7 @@ export function outageOf(
 }
 
 /** Returns the keys that cannot be read, with neighbouring Regions joined; undefined if there are none. */
-export function unavailableOf(
-  regions: readonly RegionInfo[],
-  liveness: Liveness,
-): UnavailableJson | undefined {
+export function unavailableOf(regions: readonly RegionInfo[], liveness: Liveness): UnavailableJson | undefined {
   const ranges: { start: Uint8Array; end: Uint8Array }[] = [];
   const stores = new Set<number>();
   let [count, withoutMajority] = [0, 0];

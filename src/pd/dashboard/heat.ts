@@ -36,9 +36,7 @@ function commonPrefix(keys: readonly string[]): string {
 /** Divides sorted keys by the first byte in which they differ, into at most `most` parts. */
 function branchesOf(keys: readonly string[], most: number): string[][] {
   const length = commonPrefix(keys).length + 2;
-  const starts = keys.flatMap((key, at) =>
-    key.slice(0, length) === keys[at - 1]?.slice(0, length) ? [] : [at],
-  );
+  const starts = keys.flatMap((key, at) => (key.slice(0, length) === keys[at - 1]?.slice(0, length) ? [] : [at]));
   const step = Math.ceil(starts.length / most);
   const kept = starts.filter((_, at) => at % step === 0);
   return kept.map((start, at) => keys.slice(start, kept[at + 1]));
@@ -82,11 +80,7 @@ function rowOf(starts: readonly string[], key: string): number {
  * Returns the last hour of `heat` with its Regions divided; `heat` itself if the samples are too few.
  * `loads` has the answer of each store, or undefined where it gave none.
  */
-export function dividedHeat(
-  heat: HeatJson,
-  kind: FlowKind,
-  loads: readonly (KeyLoadJson | undefined)[],
-): HeatJson {
+export function dividedHeat(heat: HeatJson, kind: FlowKind, loads: readonly (KeyLoadJson | undefined)[]): HeatJson {
   const nowMs = heat.columns.at(-1)?.endMs ?? 0;
   const samples = loads.flatMap((load) => load?.samples ?? []).filter(([age]) => age < SAMPLED_MS);
   if (samples.length < SAMPLES_MIN) return heat;

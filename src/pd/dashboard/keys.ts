@@ -4,13 +4,7 @@
  */
 import { EMPTY_BYTES, fromHex, MIB, TikvError, toHex, utf8Decode } from "../../base/index.js";
 import { startTimer } from "../../base/timers/index.js";
-import {
-  type Client,
-  connect,
-  type KeyRange,
-  type KvPair,
-  type Transaction,
-} from "../../client/index.js";
+import { type Client, connect, type KeyRange, type KvPair, type Transaction } from "../../client/index.js";
 import {
   connectTransactional,
   connectTxnAdmin,
@@ -104,11 +98,7 @@ export class ClientKeyReader implements KeyReader {
     return { kind, ...(await this.listIn(keyspace, kind, { start, end, prefix: first }, query)) };
   }
 
-  private async startOf(
-    keyspace: string | undefined,
-    kind: KeyKind,
-    query: KeyQuery,
-  ): Promise<Uint8Array> {
+  private async startOf(keyspace: string | undefined, kind: KeyKind, query: KeyQuery): Promise<Uint8Array> {
     const { start } = query;
     const parts = parseArrayKey(utf8Decode(start));
     if (parts === undefined) return start;
@@ -124,10 +114,9 @@ export class ClientKeyReader implements KeyReader {
       const raw = client.apiVersion === "V2" ? await client.count(some) : 0;
       if (raw === some.limit) return false;
       // Past locks, as the list reads.
-      const keys = await client.transaction(
-        (txn) => txn.scan({ ...some, limit: raw + 1 }).toArray(),
-        { isolation: "readCommitted" },
-      );
+      const keys = await client.transaction((txn) => txn.scan({ ...some, limit: raw + 1 }).toArray(), {
+        isolation: "readCommitted",
+      });
       return isMainlyTransactional(keys.length, raw, isPortless(this.deps.endpoint()));
     };
     try {
@@ -175,11 +164,7 @@ export class ClientKeyReader implements KeyReader {
     return { ...arrayOf(key), ...value };
   }
 
-  async changed(
-    { keyspace }: KeyPlace,
-    range: KeyRange<Uint8Array>,
-    since: bigint,
-  ): Promise<ChangedJson> {
+  async changed({ keyspace }: KeyPlace, range: KeyRange<Uint8Array>, since: bigint): Promise<ChangedJson> {
     if (this.followers >= FOLLOWERS_MAX) return { hasChanged: false };
     const { pdEndpoints, ...options } = this.config(keyspace);
     let client: Client | undefined;
@@ -216,18 +201,12 @@ export class ClientKeyReader implements KeyReader {
     return { valueBytes: 0, versions: versionsOf(info, key) };
   }
 
-  async withAdmin<T>(
-    keyspace: string | undefined,
-    read: (admin: TxnAdmin) => Promise<T>,
-  ): Promise<T> {
+  async withAdmin<T>(keyspace: string | undefined, read: (admin: TxnAdmin) => Promise<T>): Promise<T> {
     const admin = await connectTxnAdmin(this.config(keyspace));
     return read(admin).finally(() => admin.close());
   }
 
-  async withClient<T>(
-    keyspace: string | undefined,
-    read: (client: Client) => Promise<T>,
-  ): Promise<T> {
+  async withClient<T>(keyspace: string | undefined, read: (client: Client) => Promise<T>): Promise<T> {
     const client = await connect({ ...this.config(keyspace), connectTimeoutMs: TIMEOUT_MS });
     try {
       return await read(client);
@@ -300,11 +279,7 @@ function includes(bytes: Uint8Array, part: Uint8Array): boolean {
  * Returns the first `limit` pairs whose key or value `contains` some bytes. It returns fewer when their
  * values are long, or when it has searched far.
  */
-export async function pageOf(
-  pairs: AsyncIterable<KvPair>,
-  limit: number,
-  contains = EMPTY_BYTES,
-): Promise<KeysJson> {
+export async function pageOf(pairs: AsyncIterable<KvPair>, limit: number, contains = EMPTY_BYTES): Promise<KeysJson> {
   const page: PairJson[] = [];
   let [bytes, examined, examinedBytes] = [0, 0, 0];
   for await (const { key, value } of pairs) {

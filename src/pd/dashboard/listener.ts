@@ -63,11 +63,7 @@ class PageServer {
     } else send(response, 200, headers, body);
   }
 
-  private async answer(
-    response: ServerResponse,
-    name: string,
-    query: URLSearchParams,
-  ): Promise<void> {
+  private async answer(response: ServerResponse, name: string, query: URLSearchParams): Promise<void> {
     const ask = Object.hasOwn(API, name) ? API[name] : undefined;
     if (ask === undefined) {
       this.fail(response, 404, `404 page not found: ${API_PATH}${name}`);

@@ -1,12 +1,6 @@
 /** Chooses, orders and pages regions for the dashboard. PURE. */
 import { compareBytes, concatBytes, rethrowAssertion, toHex, utf8 } from "../../base/index.js";
-import {
-  DEFAULT_KEYSPACE_ID,
-  inKeyspace,
-  keyspacePrefix,
-  parseKey,
-  wireKeyOf,
-} from "../../format/codec/index.js";
+import { DEFAULT_KEYSPACE_ID, inKeyspace, keyspacePrefix, parseKey, wireKeyOf } from "../../format/codec/index.js";
 import { PEER_ROLE_NAMES } from "../../format/region/index.js";
 import type { PdView, RegionInfo } from "../index.js";
 import { type Liveness, outageOf } from "./availability.js";
@@ -77,8 +71,7 @@ function regionJson(view: PdView, liveness: Liveness, region: RegionInfo): Regio
       store: peer.storeId,
       role: PEER_ROLE_NAMES[peer.role],
       isLeader: isLed && peer.id === leader?.id,
-      isDown:
-        !liveness.live.has(peer.storeId) || downPeers.some((down) => down.peer.id === peer.id),
+      isDown: !liveness.live.has(peer.storeId) || downPeers.some((down) => down.peer.id === peer.id),
       isPending: pendingPeers.some(({ id }) => id === peer.id),
     })),
   };
@@ -97,9 +90,7 @@ function filterOf({ find, problem, store }: RegionQuery, view: PdView, liveness:
   return (region: RegionInfo): boolean => {
     const { meta } = region;
     if (store !== undefined && !meta.peers.some(({ storeId }) => storeId === store)) return false;
-    const isFound = isId
-      ? String(meta.id) === find
-      : find === "" || keys.some((key) => holds(region, key));
+    const isFound = isId ? String(meta.id) === find : find === "" || keys.some((key) => holds(region, key));
     if (!isFound) return false;
     if (problem === "") return true;
     const problems = problemsOf(view, liveness, region);

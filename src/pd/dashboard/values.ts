@@ -10,13 +10,7 @@ const VALUE_BYTES = 64 * KIB;
 /** PD's event loop decodes, so the values of one answer share this many items. Larger ones stay bytes. */
 const ANSWER_ITEMS = 20_000;
 
-function shown(
-  value: Uint8Array,
-  count: number,
-  length: number,
-  layout: InspectOptions,
-  key?: Uint8Array,
-): ShownValue {
+function shown(value: Uint8Array, count: number, length: number, layout: InspectOptions, key?: Uint8Array): ShownValue {
   const bytes = { value: toHex(value.subarray(0, length)), valueBytes: value.length };
   const itemsMax = Math.ceil(ANSWER_ITEMS / count);
   const options = { itemsMax, maxStringLength: length, ...layout };

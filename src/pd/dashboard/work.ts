@@ -28,10 +28,7 @@ export interface JobsQuery {
 }
 
 /** Returns undefined for a cluster that holds only raw keys: it has neither queues nor locks. */
-async function inTransaction<T>(
-  client: Client,
-  read: (txn: Transaction) => Promise<T>,
-): Promise<T | undefined> {
+async function inTransaction<T>(client: Client, read: (txn: Transaction) => Promise<T>): Promise<T | undefined> {
   if (client.apiVersion === "V1TTL") return undefined;
   try {
     return await client.transaction(read);

@@ -6,13 +6,7 @@
 import { err, ok, type Result } from "../../base/index.js";
 import { GC_WORKER_SERVICE_ID, GLOBAL_SERVICE_ID } from "../../format/region/index.js";
 import { type GcState, TTL_NEVER } from "./gc_state.js";
-import {
-  advanceTxnSafePoint,
-  type BarrierKind,
-  deleteBarrier,
-  type MinStartTs,
-  setBarrier,
-} from "./safe_points.js";
+import { advanceTxnSafePoint, type BarrierKind, deleteBarrier, type MinStartTs, setBarrier } from "./safe_points.js";
 
 export interface ServiceSafePointRequest {
   readonly serviceId: string;
@@ -52,8 +46,6 @@ export function updateServiceSafePoint(
     ok({ next, serviceId: GC_WORKER_SERVICE_ID, ts: next.txnSafePoint });
   if (ttl > 0n && ts < state.txnSafePoint) return least(state);
   const updated =
-    ttl > 0n
-      ? setBarrier(state, { kind, id: serviceId, ts, ttl }, nowSeconds)
-      : deleteBarrier(state, kind, serviceId);
+    ttl > 0n ? setBarrier(state, { kind, id: serviceId, ts, ttl }, nowSeconds) : deleteBarrier(state, kind, serviceId);
   return updated.ok ? least(updated.value.next) : updated;
 }

@@ -65,9 +65,7 @@ export class RollCall {
   judge(storeId: number, marks: MarkCounters): MarkCounters | undefined {
     const { loaded } = this;
     const knowsMore =
-      marks.idEnd > loaded.idEnd ||
-      marks.timestampMs > loaded.timestampMs ||
-      marks.etcdRevision > loaded.etcdRevision;
+      marks.idEnd > loaded.idEnd || marks.timestampMs > loaded.timestampMs || marks.etcdRevision > loaded.etcdRevision;
     if (!knowsMore || this.heard.has(storeId) || marks.idEnd > ID_CREDIBLE_MAX) return undefined;
     this._isOldCopy = true;
     const revision = marks.etcdRevision > loaded.etcdRevision ? marks : loaded;

@@ -83,8 +83,7 @@ export function createdKeyspace(
   lost: LostKeyspaces = new Map(),
 ): Result<Keyspace, string> {
   const { name, config, id = freeId(keyspaces, lost, name) } = request;
-  if (!NAME.test(name))
-    return err(`illegal keyspace name ${name}, should contain only alphanumerical and underline`);
+  if (!NAME.test(name)) return err(`illegal keyspace name ${name}, should contain only alphanumerical and underline`);
   if (keyspaces.has(id) || findKeyspace(keyspaces, name) !== undefined) return err(KEYSPACE_EXISTS);
   if (id < 0 || id > KEYSPACE_ID_MAX)
     return err(`illegal keyspace id ${id}, larger than spaceID Max ${KEYSPACE_ID_MAX}`);
@@ -129,8 +128,7 @@ export function keyspaceWithConfig(
   expected: ConfigPatch,
 ): Result<Keyspace, ConfigRefusal> {
   const refuse = (message: string, isConflict = false) => err({ isConflict, message });
-  if (!isReadable(keyspace))
-    return refuse(`cannot change config for keyspace with state ${keyspace.state}`);
+  if (!isReadable(keyspace)) return refuse(`cannot change config for keyspace with state ${keyspace.state}`);
   for (const [key, value] of Object.entries(expected)) {
     const actual = Object.hasOwn(keyspace.config, key) ? keyspace.config[key] : null;
     if (actual === value) continue;
@@ -147,20 +145,13 @@ export function keyspaceWithConfig(
   if (hasOwnGc(changed) === hasOwnGc(keyspace)) return ok(changed);
   // The other safe points may lie behind those that clients have seen.
   return refuse(
-    "[PD:keyspace:ErrUnsupportedOperationInKeyspace]it's a unsupported operation: " +
-      `${GC_TYPE} cannot be changed`,
+    "[PD:keyspace:ErrUnsupportedOperationInKeyspace]it's a unsupported operation: " + `${GC_TYPE} cannot be changed`,
   );
 }
 
 /** Returns at most `limit` keyspaces (0: all) from an id on, in order of id. */
-export function keyspacesFrom(
-  keyspaces: Keyspaces,
-  startId: number,
-  limit: number,
-): readonly Keyspace[] {
-  const found = [...keyspaces.values()]
-    .filter(({ id }) => id >= startId)
-    .sort((a, b) => a.id - b.id);
+export function keyspacesFrom(keyspaces: Keyspaces, startId: number, limit: number): readonly Keyspace[] {
+  const found = [...keyspaces.values()].filter(({ id }) => id >= startId).sort((a, b) => a.id - b.id);
   return limit > 0 ? found.slice(0, limit) : found;
 }
 
@@ -177,8 +168,6 @@ export function keyspaceBorders(keyspaces: Keyspaces): readonly KeyspaceBorder[]
   const alive = [...keyspaces.values()].filter(({ state }) => state !== "TOMBSTONE");
   if (alive.every(({ id }) => id === DEFAULT_KEYSPACE.id)) return [];
   const ids = new Set(alive.flatMap(({ id }) => [id, Math.min(id + 1, KEYSPACE_ID_MAX)]));
-  const keys = [...ids].flatMap((id) =>
-    (["raw", "txn"] as const).map((mode) => encodeBytes(keyspacePrefix(mode, id))),
-  );
+  const keys = [...ids].flatMap((id) => (["raw", "txn"] as const).map((mode) => encodeBytes(keyspacePrefix(mode, id))));
   return keys.sort(compareBytes).map((startKey) => ({ startKey }));
 }

@@ -96,9 +96,7 @@ export class HostAgent {
 
   /** The PDs of the other hosts that can lead. */
   get voterAddresses(): string[] {
-    return votersOf(this.machine.roster).flatMap(({ address, id }) =>
-      id === this.id ? [] : [address],
-    );
+    return votersOf(this.machine.roster).flatMap(({ address, id }) => (id === this.id ? [] : [address]));
   }
 
   /** Undefined unless this host leads. */
@@ -236,9 +234,7 @@ export class HostAgent {
 
   private async force(): Promise<void> {
     if (!(await this.recover(true)).isForced)
-      this.deps.logger.warn(
-        "force-new-cluster has no effect, because a majority of the PDs answers",
-      );
+      this.deps.logger.warn("force-new-cluster has no effect, because a majority of the PDs answers");
   }
 
   /** Ends early if the roles need reconciling. Without `ms` only that ends it. */
@@ -352,12 +348,10 @@ export class HostAgent {
       this.keeper = undefined;
       return;
     }
-    if (this.keeper?.pd !== voter)
-      this.keeper = await RosterKeeper.open(this.report(), voter, member.api, this.deps);
+    if (this.keeper?.pd !== voter) this.keeper = await RosterKeeper.open(this.report(), voter, member.api, this.deps);
     const { keeper } = this;
     const admission = await keeper.admit(this.report());
-    if (this.leading === keeper)
-      this.driver.tell((machine, inputs) => machine.onOwnAdmission(admission, inputs));
+    if (this.leading === keeper) this.driver.tell((machine, inputs) => machine.onOwnAdmission(admission, inputs));
     await keeper.round();
   }
 
@@ -374,12 +368,10 @@ export class HostAgent {
     if (!this.member.isLeader || !(isLeaving || this.deps.signal.aborted)) return;
     // etcd takes no writes for a second if it hands over to a dead member.
     const silent = this.leading?.silentAddresses();
-    const runs = (address: string): boolean =>
-      silent === undefined ? address === leader : !silent.includes(address);
+    const runs = (address: string): boolean => (silent === undefined ? address === leader : !silent.includes(address));
     const successor = votersOf(roster).find(({ address, id }) => id !== this.id && runs(address));
     // If this fails, etcd tries it again when it stops.
-    if (successor !== undefined)
-      await member.api.handOver(successor.memberId).catch(rethrowAssertion);
+    if (successor !== undefined) await member.api.handOver(successor.memberId).catch(rethrowAssertion);
   }
 
   /** A member that has started without a majority does not respond, so its database file is read instead. */

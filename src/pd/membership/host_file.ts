@@ -25,8 +25,7 @@ function parse(text: string): HostFile {
   const json: unknown = JSON.parse(text);
   if (!isJsonObject(json)) throw new Error("it is no object");
   const { droppedMemberId, format, id, peerPort, roster, seat, token } = json;
-  if (format !== FORMAT)
-    throw new Error(`it has format ${format}, and this version reads ${FORMAT}`);
+  if (format !== FORMAT) throw new Error(`it has format ${format}, and this version reads ${FORMAT}`);
   const task = TASKS.find((known) => known === json.task);
   const hasTexts = typeof id === "string" && typeof droppedMemberId === "string";
   if (!hasTexts || typeof peerPort !== "number" || !isJsonObject(roster) || task !== json.task)

@@ -78,12 +78,7 @@ export class RosterKeeper {
     this.startMs = deps.clock.monotonicMs();
   }
 
-  static async open(
-    own: HostReport,
-    pd: ElectedPd,
-    api: Member["api"],
-    deps: KeeperDeps,
-  ): Promise<RosterKeeper> {
+  static async open(own: HostReport, pd: ElectedPd, api: Member["api"], deps: KeeperDeps): Promise<RosterKeeper> {
     const first = { clusterId: `${pd.clusterId}`, epoch: own.roster.epoch, hosts: [] };
     const keeper = new RosterKeeper(first, own, pd, api, deps);
     await keeper.read();
@@ -148,11 +143,7 @@ export class RosterKeeper {
   }
 
   /** Starts removing hosts. If that is not possible, returns the reason and changes nothing. */
-  remove(
-    ids: readonly string[],
-    isCheck: boolean,
-    verdict?: LossVerdict,
-  ): Promise<string | undefined> {
+  remove(ids: readonly string[], isCheck: boolean, verdict?: LossVerdict): Promise<string | undefined> {
     return this.serial.run(async () => {
       const named = present(this.roster).filter(({ id }) => ids.includes(id));
       const refusal = named.length === 0 ? undefined : whyNotRemovable(ids, this.topology());
@@ -168,11 +159,7 @@ export class RosterKeeper {
     return this.serial.run(async () => {
       await this.read();
       if (!this.hasHeardAll) return;
-      for (
-        let step = nextStep(this.topology());
-        step && this.pd.leads();
-        step = nextStep(this.topology())
-      ) {
+      for (let step = nextStep(this.topology()); step && this.pd.leads(); step = nextStep(this.topology())) {
         if (!(await this.attempt(step))) break;
         await this.read();
       }
@@ -195,8 +182,7 @@ export class RosterKeeper {
     if (recorded === undefined || recorded === host.address) return undefined;
     const heard = this.heard.get(host.id);
     const isOwn = host.id === this.ownId && host.address === this.ownAddress;
-    if (isOwn || (this.hasWaited && (heard === undefined || !this.isFresh(heard))))
-      return undefined;
+    if (isOwn || (this.hasWaited && (heard === undefined || !this.isFresh(heard)))) return undefined;
     const nowMs = this.deps.clock.monotonicMs();
     const contestedMs = heard?.contestedMs ?? nowMs;
     if (heard !== undefined) this.heard.set(host.id, { ...heard, contestedMs });
@@ -223,8 +209,7 @@ export class RosterKeeper {
   private async read(): Promise<void> {
     this.stored = await this.api.get(ROSTER_KEY);
     this.members = await this.api.members();
-    if (this.stored !== undefined)
-      this.kept = rosterFromPb(rutilepb.Roster.decode(this.stored.value));
+    if (this.stored !== undefined) this.kept = rosterFromPb(rutilepb.Roster.decode(this.stored.value));
   }
 
   private async write(roster: Roster): Promise<void> {
@@ -237,24 +222,20 @@ export class RosterKeeper {
     const admitted = admit(this.kept, host);
     if (!admitted.ok) return admitted.error;
     const isNew = !this.kept.hosts.some(({ id }) => id === host.id);
-    const isSecond =
-      isNew && host.hasStore && present(this.kept).filter((it) => it.hasStore).length === 1;
+    const isSecond = isNew && host.hasStore && present(this.kept).filter((it) => it.hasStore).length === 1;
     const obstacle = isSecond ? await this.avoidTwoVoters() : undefined;
     if (obstacle !== undefined) return obstacle;
     await this.write(admitted.value);
-    if (isNew)
-      this.deps.logger.info("a host has joined", { address: host.address, name: host.name });
+    if (isNew) this.deps.logger.info("a host has joined", { address: host.address, name: host.name });
     return undefined;
   }
 
   /** It must be on before a second store registers, or each Region would need both. */
   private async avoidTwoVoters(): Promise<Obstacle | undefined> {
-    const failure = await this.pd
-      .changeConfig({ "replication.avoid-two-voters": true })
-      .catch((error: unknown) => {
-        rethrowAssertion(error);
-        return errorMessage(error);
-      });
+    const failure = await this.pd.changeConfig({ "replication.avoid-two-voters": true }).catch((error: unknown) => {
+      rethrowAssertion(error);
+      return errorMessage(error);
+    });
     if (failure === undefined) return undefined;
     return { text: `PD cannot change its configuration: ${failure}`, isFinal: false };
   }

@@ -1,13 +1,6 @@
 /** A host's calls to other hosts: one connection for each. */
 import { type Client, status } from "@grpc/grpc-js";
-import {
-  err,
-  errorMessage,
-  ok,
-  type Result,
-  rethrowAssertion,
-  withPortHint,
-} from "../../base/index.js";
+import { err, errorMessage, ok, type Result, rethrowAssertion, withPortHint } from "../../base/index.js";
 import { methodInfo } from "../../format/pb/index.js";
 import { type CallFailure, callUnary, openChannel } from "../../pd_client/index.js";
 import type { ClientTls } from "../../rpc/tls/index.js";
@@ -70,8 +63,7 @@ export class Meetings {
 
   /** Closes the idle connections to all others. */
   keepOnly(addresses: ReadonlySet<string>): void {
-    for (const [address, { calls }] of this.channels)
-      if (!addresses.has(address) && calls === 0) this.hangUp(address);
+    for (const [address, { calls }] of this.channels) if (!addresses.has(address) && calls === 0) this.hangUp(address);
   }
 
   close(): void {

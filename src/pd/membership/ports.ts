@@ -11,8 +11,7 @@ import type { HostSetup } from "./rules/phases.js";
 import type { HostReport, Meeting, Obstacle } from "./rules/roster.js";
 import type { StoredMembers } from "./rules/versions.js";
 
-export interface HostSettings
-  extends Omit<HostSetup, "id" | "isInMemory" | "name" | "peerAddress"> {
+export interface HostSettings extends Omit<HostSetup, "id" | "isInMemory" | "name" | "peerAddress"> {
   /** PD's directory; empty in memory. */
   readonly dir: string;
   /** If undefined, a joining host generates one. */

@@ -2,15 +2,7 @@
  * Reconciles a host's roles with its state machine: a front end on PD's port, and an etcd member. The host file is
  * written first and the roles follow it, so crash recovery uses the same code path as normal operation.
  */
-import {
-  assert,
-  EMPTY_BYTES,
-  err,
-  errorMessage,
-  type Result,
-  rethrowAssertion,
-  TikvError,
-} from "../../base/index.js";
+import { assert, EMPTY_BYTES, err, errorMessage, type Result, rethrowAssertion, TikvError } from "../../base/index.js";
 import { Serial } from "../../base/timers/index.js";
 import { rutilepb } from "../../format/pb/index.js";
 import {
@@ -83,8 +75,7 @@ export class HostRoles {
       const { file, machine } = this.driver;
       if (machine.phase.kind !== "running" || file === undefined) return this.openPort();
       if (this.runningKey !== memberKey(file)) await this.stopMember();
-      if (file.task === "restore" && this.member === undefined)
-        this.ports.disk.wipeMember(file.roster.epoch);
+      if (file.task === "restore" && this.member === undefined) this.ports.disk.wipeMember(file.roster.epoch);
       const member = file.seat && (this.member ?? (await this.startMember(file)));
       if (member !== undefined && file.task !== undefined) await this.finishTask(file, member);
       if (member === undefined || file.seat?.isVoter !== true) await this.openStandby();
@@ -95,13 +86,7 @@ export class HostRoles {
   /** Drops a voter whose data directory is gone. If restarted, it would have forgotten its votes. */
   checkMemberData(): void {
     const { roster, seat } = this.driver.file ?? {};
-    if (
-      !roster ||
-      !seat?.isVoter ||
-      seat.memberId === "" ||
-      this.ports.disk.hasMember(roster.epoch)
-    )
-      return;
+    if (!roster || !seat?.isVoter || seat.memberId === "" || this.ports.disk.hasMember(roster.epoch)) return;
     this.giveUpMember("is gone");
   }
 
@@ -123,8 +108,7 @@ export class HostRoles {
       this.throwIfEnded();
       if (this.driver.machine.roster.epoch > epoch) return;
       // The front end and the member must stay up to send the answer. Without a quorum the member writes nothing.
-      if (!this.ports.disk.readCopy(epoch).has(ROSTER_KEY))
-        throw new TikvError("RUTILE:Host:Recover", NO_COPY);
+      if (!this.ports.disk.readCopy(epoch).has(ROSTER_KEY)) throw new TikvError("RUTILE:Host:Recover", NO_COPY);
       this.driver.tell((machine, inputs) => machine.onRebootstrap(lost, inputs));
     });
   }
@@ -240,8 +224,7 @@ export class HostRoles {
     // A learner, or a member that has never run, holds nothing that others count on.
     const isSpare = file.seat?.isVoter === false || (!file.token && !disk.hasMember(epoch));
     // One that etcd has removed must not count as a voter, or no recovery would see the need for a new etcd.
-    if (isSpare || reason.includes("permanently removed"))
-      this.driver.tell((machine) => machine.onMemberLost());
+    if (isSpare || reason.includes("permanently removed")) this.driver.tell((machine) => machine.onMemberLost());
     else if (failedStarts === STARTS_MAX) {
       const dir = disk.folderOf(epoch);
       const advice = `if ${dir} is damaged and the other voters run, move it aside and keep it, and restart this host`;

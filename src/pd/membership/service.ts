@@ -11,10 +11,7 @@ import { meetingToPb, reportFromPb, rosterToPb, verdictFromPb, verdictToPb } fro
 const POLL_MS = 100;
 
 /** Returns the keeper once it can tell silent hosts from those that have not reported yet. */
-async function keeperOf(
-  agent: HostAgent,
-  { sleep }: Pick<HostPorts, "sleep">,
-): Promise<RosterKeeper> {
+async function keeperOf(agent: HostAgent, { sleep }: Pick<HostPorts, "sleep">): Promise<RosterKeeper> {
   while (agent.leading?.hasHeardAll === false) await sleep(POLL_MS);
   const keeper = agent.leading;
   if (keeper === undefined) throw statusError(status.UNAVAILABLE, "not leader");
@@ -22,10 +19,7 @@ async function keeperOf(
 }
 
 /** Maps errors to gRPC statuses. */
-async function answering<T>(
-  work: () => Promise<T>,
-  { onFatal }: Pick<HostDeps, "onFatal">,
-): Promise<T> {
+async function answering<T>(work: () => Promise<T>, { onFatal }: Pick<HostDeps, "onFatal">): Promise<T> {
   try {
     return await work();
   } catch (error) {
@@ -59,13 +53,9 @@ export function hostHooks(
         answering(async () => {
           // The only PD has no roster in etcd.
           const { roster } = agent.report();
-          if (roster.epoch === 0 && roster.clusterId !== "" && ids.length === 0)
-            return { roster: rosterToPb(roster) };
+          if (roster.epoch === 0 && roster.clusterId !== "" && ids.length === 0) return { roster: rosterToPb(roster) };
           if (roster.epoch === 0 && roster.clusterId !== "")
-            throw statusError(
-              status.FAILED_PRECONDITION,
-              "it runs the only PD; let another host join first",
-            );
+            throw statusError(status.FAILED_PRECONDITION, "it runs the only PD; let another host join first");
           const keeper = await keeperOf(agent, deps);
           const refusal = await keeper.remove(ids, isCheck, verdictFromPb(verdict));
           if (refusal !== undefined) throw statusError(status.FAILED_PRECONDITION, refusal);
@@ -76,8 +66,7 @@ export function hostHooks(
           const hostId = agent.id;
           if (isLook) return { hostId };
           // It may wait to replace a host, and then the command asks the next.
-          if (agent.report().roster.clusterId === "")
-            throw statusError(status.UNAVAILABLE, "this host has no cluster");
+          if (agent.report().roster.clusterId === "") throw statusError(status.UNAVAILABLE, "this host has no cluster");
           const silentIds = hasLooked ? lostIds : undefined;
           const { isForced, lost, survivors } = await agent.recover(isConfirmed, silentIds);
           const verdict = verdictToPb(agent.report().roster.verdict);
@@ -96,8 +85,7 @@ export function hostHooks(
       const keeper = await keeperOf(agent, deps);
       const host = present(keeper.roster).find((it) => it.name === name);
       if (host === undefined) return undefined;
-      if (host.hasStore)
-        return `it has a store too; retire both with \`${removeCommand(host, keeper.roster)}\``;
+      if (host.hasStore) return `it has a store too; retire both with \`${removeCommand(host, keeper.roster)}\``;
       return keeper.remove([host.id], false);
     },
   };

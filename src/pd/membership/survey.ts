@@ -105,9 +105,7 @@ export class HostSurvey {
     const own = this.driver.machine.report(this.driver.inputs());
     const reachedBy = new Map(
       all.flatMap(({ links, report }) =>
-        report.host.id === own.host.id
-          ? []
-          : (links?.reachedIds ?? []).map((id) => [id, report.host.address] as const),
+        report.host.id === own.host.id ? [] : (links?.reachedIds ?? []).map((id) => [id, report.host.address] as const),
       ),
     );
     const reports = all.map(({ report }) => report);
@@ -136,11 +134,7 @@ export class HostSurvey {
    * Returns undefined unless the host with that id answers. With `probeMs` above 0 it probes its connections first. A
    * failure is not passed to the state machine, because the timeout is short.
    */
-  private async ask(
-    { address, id }: HostRecord,
-    probeMs: number,
-    timeoutMs: number,
-  ): Promise<Surveyed | undefined> {
+  private async ask({ address, id }: HostRecord, probeMs: number, timeoutMs: number): Promise<Surveyed | undefined> {
     const { driver } = this;
     const report = driver.machine.report(driver.inputs());
     const met = await this.network.meet(

@@ -13,14 +13,7 @@ import { databaseIn, hasMemberData, OWN_PREFIX } from "./etcd/member.js";
 import { askPeer } from "./etcd/peer.js";
 import { readConflict, readHostFile, writeConflict, writeHostFile } from "./host_file.js";
 import { Meetings } from "./meetings.js";
-import type {
-  HostDeps,
-  HostDisk,
-  HostNetwork,
-  HostPorts,
-  HostSettings,
-  PdFronts,
-} from "./ports.js";
+import type { HostDeps, HostDisk, HostNetwork, HostPorts, HostSettings, PdFronts } from "./ports.js";
 
 function diskOf(dir: string): HostDisk {
   const folderOf = (epoch: number): string => join(dir, `etcd-${epoch}`);

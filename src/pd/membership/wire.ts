@@ -24,8 +24,7 @@ function oneOf<T extends string>(known: readonly T[], given: string): T {
 
 /** Throws MalformedWire, as the others here do. */
 function hostFromPb(host: rutilepb.HostRecord): HostRecord {
-  const { address, founds, hasStore, id, keyMode, memberId, name, peerAddress, storeAddress } =
-    host;
+  const { address, founds, hasStore, id, keyMode, memberId, name, peerAddress, storeAddress } = host;
   const facts = {
     id,
     name,
@@ -41,8 +40,7 @@ function hostFromPb(host: rutilepb.HostRecord): HostRecord {
   return { ...facts, state: oneOf(HOST_STATES, host.state), seat: oneOf(ETCD_ROLES, host.seat) };
 }
 
-const listOrNone = (list: readonly string[]): readonly string[] | undefined =>
-  list.length === 0 ? undefined : list;
+const listOrNone = (list: readonly string[]): readonly string[] | undefined => (list.length === 0 ? undefined : list);
 
 export function verdictFromPb(verdict: rutilepb.LossVerdict | null): LossVerdict | undefined {
   return verdict === null ? undefined : { lostIds: verdict.lostIds, lines: verdict.lines };
@@ -80,8 +78,7 @@ export function rosterToPb(roster: Roster): rutilepb.IRoster {
 }
 
 export function reportFromPb(report: rutilepb.HostReport | null): HostReport {
-  if (report?.host == null || report.host.id === "")
-    throw new MalformedWire("a report has no host");
+  if (report?.host == null || report.host.id === "") throw new MalformedWire("a report has no host");
   const { droppedMemberId, isMisplaced, leader, leadsEtcd, revision, wallMs } = report;
   if (!Number.isFinite(wallMs + revision)) throw new MalformedWire("a time is not a number");
   return {
@@ -111,9 +108,7 @@ export function reportToPb(report: HostReport): rutilepb.IHostReport {
 export function meetingFromPb(answer: rutilepb.MeetResponse): Meeting {
   const { isAdmitted, isRefused, obstacle: text, reachedIds, report, seat, unreached } = answer;
   const obstacle = text === "" ? undefined : { text, isFinal: isRefused };
-  const admission: Admission = isAdmitted
-    ? { isAdmitted, seat: assignmentFromPb(seat) }
-    : { isAdmitted, obstacle };
+  const admission: Admission = isAdmitted ? { isAdmitted, seat: assignmentFromPb(seat) } : { isAdmitted, obstacle };
   return { report: reportFromPb(report), admission, links: { reachedIds, unreached } };
 }
 

@@ -3,15 +3,7 @@
  * limited time. PURE: the caller converts times. Source: pd pkg/schedule/labeler/rules.go.
  */
 
-import {
-  compareBytes,
-  EMPTY_BYTES,
-  err,
-  isJsonObject,
-  JsonFields,
-  ok,
-  type Result,
-} from "../../base/index.js";
+import { compareBytes, EMPTY_BYTES, err, isJsonObject, JsonFields, ok, type Result } from "../../base/index.js";
 import type { KeySpan } from "../../format/region/index.js";
 import { badHexText, keyOfHex } from "./rule.js";
 import { type Segment, segmentsOf } from "./segments.js";
@@ -64,8 +56,7 @@ function labelOf(given: unknown, times: LabelTimes): Result<RegionLabel, string>
   if (label.value === "") return invalid("empty region label value");
   if (label.ttl === "") return ok({ ...label, startAt, expiresMs: undefined });
   const time = times(label.ttl, startAt);
-  if (time === undefined)
-    return invalid(`region label with invalid ttl info ${label.ttl} ${startAt}`.trimEnd());
+  if (time === undefined) return invalid(`region label with invalid ttl info ${label.ttl} ${startAt}`.trimEnd());
   return ok({ ...label, ...time });
 }
 
@@ -78,8 +69,7 @@ function rangeOfJson(given: unknown): Result<LabelRange, string> {
   const [start, end] = [keyOfHex(range.startKey), keyOfHex(range.endKey)];
   if (start === undefined) return err(badHexText(range.startKey));
   if (end === undefined) return err(badHexText(range.endKey));
-  if (end.length > 0 && compareBytes(end, start) <= 0)
-    return invalid("endKey should be greater than startKey");
+  if (end.length > 0 && compareBytes(end, start) <= 0) return invalid("endKey should be greater than startKey");
   return ok(range);
 }
 
@@ -91,11 +81,7 @@ function allOf<T>(results: readonly Result<T, string>[]): Result<readonly T[], s
 }
 
 /** Returns the rule in parsed JSON. */
-export function labelRuleFromJson(
-  given: unknown,
-  times: LabelTimes,
-  nowMs: number,
-): Result<LabelRule, string> {
+export function labelRuleFromJson(given: unknown, times: LabelTimes, nowMs: number): Result<LabelRule, string> {
   const fields = new JsonFields(given, "label rule");
   const [id, index, type] = [fields.text("id"), fields.whole("index"), fields.text("rule_type")];
   const labels = allOf(fields.list("labels").map((label) => labelOf(label, times)));
@@ -109,15 +95,12 @@ export function labelRuleFromJson(
   if (type !== KEY_RANGE) return invalid(`invalid rule type: ${type}`);
   const ranges = allOf(data.map(rangeOfJson));
   if (!ranges.ok) return ranges;
-  return ranges.value.length === 0
-    ? invalid("no key ranges")
-    : ok({ ...rule, ranges: ranges.value });
+  return ranges.value.length === 0 ? invalid("no key ranges") : ok({ ...rule, ranges: ranges.value });
 }
 
 /** Returns the rule without its expired labels; undefined if none is left. */
 export function aliveRule(rule: LabelRule, nowMs: number): LabelRule | undefined {
-  const isAlive = ({ expiresMs }: RegionLabel): boolean =>
-    expiresMs === undefined || expiresMs >= nowMs;
+  const isAlive = ({ expiresMs }: RegionLabel): boolean => expiresMs === undefined || expiresMs >= nowMs;
   if (rule.labels.every(isAlive)) return rule;
   const labels = rule.labels.filter(isAlive);
   return labels.length === 0 ? undefined : { ...rule, labels };

@@ -135,8 +135,7 @@ export function ruleFromJson(given: unknown, groupId = ""): Result<Rule, string>
     return invalid(`an ID has at most ${NAME_MAX} letters`);
   if (rule.role === undefined) return invalid(`invalid role ${role}`);
   if (rule.count <= 0) return invalid(`invalid count ${rule.count}`);
-  if (rule.role === "leader" && rule.count > 1)
-    return invalid(`define multiple leaders by count ${rule.count}`);
+  if (rule.role === "leader" && rule.count > 1) return invalid(`define multiple leaders by count ${rule.count}`);
   const wrong = constraints.find((constraint) => !constraint.ok);
   if (wrong !== undefined && !wrong.ok) return wrong;
   return ok({ ...rule, startKey, endKey, role: rule.role });
@@ -167,10 +166,7 @@ function shown({ key, op, values }: LabelConstraint) {
 }
 
 /** Returns the group in parsed JSON. */
-export function groupFromJson(
-  given: unknown,
-  names: GroupNames = GROUP,
-): Result<RuleGroup, string> {
+export function groupFromJson(given: unknown, names: GroupNames = GROUP): Result<RuleGroup, string> {
   const fields = new JsonFields(given, "rule group");
   const group = {
     id: fields.text(names.id),

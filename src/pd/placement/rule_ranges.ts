@@ -25,10 +25,7 @@ function byText(a: string, b: string): number {
 export function ruleOrder(groups: Groups): (a: Rule, b: Rule) => number {
   const groupIndex = ({ groupId }: Rule): number => groups.get(groupId)?.index ?? 0;
   return (a, b) =>
-    groupIndex(a) - groupIndex(b) ||
-    byText(a.groupId, b.groupId) ||
-    a.index - b.index ||
-    byText(a.id, b.id);
+    groupIndex(a) - groupIndex(b) || byText(a.groupId, b.groupId) || a.index - b.index || byText(a.id, b.id);
 }
 
 /** Returns the rules that no later rule of their group and no later group overrides. */
@@ -47,8 +44,7 @@ function appliedRules(rules: readonly Rule[], groups: Groups): readonly Rule[] {
 }
 
 function problemOf(rules: readonly Rule[]): string | undefined {
-  const count = (role: string): number =>
-    rules.reduce((sum, rule) => sum + (rule.role === role ? rule.count : 0), 0);
+  const count = (role: string): number => rules.reduce((sum, rule) => sum + (rule.role === role ? rule.count : 0), 0);
   if (count("leader") > 1) return "multiple leader replicas";
   return count("leader") + count("voter") < 1 ? "needs at least one leader or voter" : undefined;
 }
@@ -63,12 +59,10 @@ export function ruleRanges(rules: Iterable<Rule>, groups: Groups): Result<RuleRa
     const range = `{${toHex(from).toUpperCase()}, ${toHex(to).toUpperCase()}}`;
     return err(`[PD:placement:ErrBuildRuleList]build rule list failed, ${what} for range ${range}`);
   };
-  if (ordered.length === 0)
-    return err("[PD:placement:ErrBuildRuleList]build rule list failed, no rule left");
+  if (ordered.length === 0) return err("[PD:placement:ErrBuildRuleList]build rule list failed, no rule left");
   const segments = segmentsOf(ordered);
   const [first] = segments;
-  if (first !== undefined && first.startKey.length > 0)
-    return failed("no rule", EMPTY_BYTES, first.startKey);
+  if (first !== undefined && first.startKey.length > 0) return failed("no rule", EMPTY_BYTES, first.startKey);
   const ranges: RuleRange[] = [];
   for (const [at, { items: rules, startKey }] of segments.entries()) {
     const endKey = segments[at + 1]?.startKey ?? EMPTY_BYTES;

@@ -55,24 +55,16 @@ export function hasSettings({ index, override }: RuleGroup): boolean {
 }
 
 /** Returns the set of these rules and groups; an error if some keys would lack a leader or voter. */
-export function ruleSet(
-  rules: ReadonlyMap<string, Rule>,
-  settings: Iterable<RuleGroup>,
-): Result<RuleSet, string> {
+export function ruleSet(rules: ReadonlyMap<string, Rule>, settings: Iterable<RuleGroup>): Result<RuleSet, string> {
   const groups = new Map<string, RuleGroup>();
   for (const group of settings) if (hasSettings(group)) groups.set(group.id, group);
-  for (const { groupId: id } of rules.values())
-    if (!groups.has(id)) groups.set(id, { id, index: 0, override: false });
+  for (const { groupId: id } of rules.values()) if (!groups.has(id)) groups.set(id, { id, index: 0, override: false });
   const ranges = ruleRanges(rules.values(), groups);
   return ranges.ok ? ok({ rules, groups, ranges: ranges.value }) : ranges;
 }
 
 /** Returns the set with a patch applied. A changed rule keeps its age and counts its versions. */
-export function patched(
-  set: RuleSet,
-  patch: RulePatch,
-  nowSeconds: number,
-): Result<RuleSet, string> {
+export function patched(set: RuleSet, patch: RulePatch, nowSeconds: number): Result<RuleSet, string> {
   const rules = new Map(set.rules);
   for (const [key, rule] of patch.rules) {
     const old = set.rules.get(key);
@@ -82,8 +74,7 @@ export function patched(
       rules.set(key, { ...rule, version, createdAt: old?.createdAt ?? nowSeconds });
     }
   }
-  if (rules.size > RULES_MAX)
-    return err(`too many placement rules: ${rules.size}, at most ${RULES_MAX}`);
+  if (rules.size > RULES_MAX) return err(`too many placement rules: ${rules.size}, at most ${RULES_MAX}`);
   return ruleSet(rules, new Map([...set.groups, ...patch.groups]).values());
 }
 

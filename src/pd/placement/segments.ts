@@ -22,9 +22,7 @@ export function segmentsOf<T extends KeySpan>(given: readonly T[]): Segment<T>[]
   for (const [at, startKey] of borders.entries()) {
     const next = borders[at + 1];
     if (next !== undefined && compareBytes(startKey, next) === 0) continue;
-    active = active.filter(
-      ({ endKey }) => endKey.length === 0 || compareBytes(endKey, startKey) > 0,
-    );
+    active = active.filter(({ endKey }) => endKey.length === 0 || compareBytes(endKey, startKey) > 0);
     for (let item = starts[started]; item !== undefined; item = starts[++started]) {
       if (compareBytes(item.startKey, startKey) > 0) break;
       active.push(item);

@@ -32,11 +32,7 @@ export function idsFor(step: Step): number {
 }
 
 /** Returns the orders by store. */
-export function ordersOf(
-  step: Step,
-  survey: Survey,
-  facts: OrderFacts,
-): ReadonlyMap<number, Orders> {
+export function ordersOf(step: Step, survey: Survey, facts: OrderFacts): ReadonlyMap<number, Orders> {
   const all = new Map<number, OpenOrders>();
   const to = (storeId: number): OpenOrders => {
     const orders = all.get(storeId) ?? { freezes: [], commits: [], replacements: [], creates: [] };
@@ -60,10 +56,7 @@ function addRescues(
   { knownVersion, lastId, storeIds }: OrderFacts,
   to: (storeId: number) => OpenOrders,
 ): void {
-  const highest = survey.replicas.reduce(
-    (most, { region }) => Math.max(most, region.version),
-    knownVersion,
-  );
+  const highest = survey.replicas.reduce((most, { region }) => Math.max(most, region.version), knownVersion);
   let id = lastId - idsFor(step);
   assert(id >= 0, "ids were allocated for all new regions");
   const regionOf = ({ endKey, startKey }: KeySpan, storeId: number): Region => ({

@@ -54,13 +54,7 @@ export function nextStep(survey: Survey): Step {
 }
 
 /** Returns a store on which no replica is in the way of a new, empty region. */
-export function homeOf(
-  span: KeySpan,
-  storeIds: readonly number[],
-  { replicas }: Survey,
-): number | undefined {
-  const inTheWay = replicas.filter(
-    ({ region }) => region.peers.length > 0 && spansOverlap(region, span),
-  );
+export function homeOf(span: KeySpan, storeIds: readonly number[], { replicas }: Survey): number | undefined {
+  const inTheWay = replicas.filter(({ region }) => region.peers.length > 0 && spansOverlap(region, span));
   return storeIds.find((id) => inTheWay.every(({ storeId }) => storeId !== id));
 }

@@ -62,8 +62,7 @@ function isHealthy(group: Group, live: ReadonlySet<number>): boolean {
 function laggards(group: Group): Replica[] {
   const { peers, version } = furthest(group).region;
   return group.filter(
-    ({ region, storeId }) =>
-      region.version < version && peers.some((peer) => peer.storeId === storeId),
+    ({ region, storeId }) => region.version < version && peers.some((peer) => peer.storeId === storeId),
   );
 }
 
@@ -74,9 +73,7 @@ export class Surveyor {
   /** `reports`: one of each live store. */
   survey(reports: readonly RecoveryReport[], nowMs: number): Survey {
     const live = new Set(reports.map(({ storeId }) => storeId));
-    const replicas = reports.flatMap(({ replicas, storeId }) =>
-      replicas.map((replica) => ({ ...replica, storeId })),
-    );
+    const replicas = reports.flatMap(({ replicas, storeId }) => replicas.map((replica) => ({ ...replica, storeId })));
     const healthy: Region[] = [];
     const lost: Group[] = [];
     const awaited: (readonly Replica[])[] = [];

@@ -4,12 +4,7 @@
  * Source: pd pkg/mcs/resourcemanager/server/{keyspace_manager,resource_group}.go.
  */
 import { err, ok, type Result } from "../../base/index.js";
-import {
-  fromBigInt,
-  fromSignedBigInt,
-  resource_manager as rm,
-  toBigInt,
-} from "../../format/pb/index.js";
+import { fromBigInt, fromSignedBigInt, resource_manager as rm, toBigInt } from "../../format/pb/index.js";
 import { UNLIMITED } from "./token_bucket.js";
 
 type Group = rm.IResourceGroup;
@@ -45,8 +40,7 @@ export function defaultGroup(): Group {
 
 /** Returns a new group as it is kept. */
 export function newGroup(given: rm.ResourceGroup | null): Result<Group, string> {
-  if (given === null || given.name === "" || given.name.length > NAME_MAX)
-    return invalid("the group name");
+  if (given === null || given.name === "" || given.name.length > NAME_MAX) return invalid("the group name");
   if (given.priority > PRIORITY_MAX) return invalid("the group priority");
   if (given.mode !== rm.GroupMode.RUMode) return invalid("the mode: only RUMode is served");
   return ok(given);
@@ -58,10 +52,8 @@ export function changedGroup(old: Group, given: rm.ResourceGroup): Result<Group,
     const what = "maybe you should delete and create a new one";
     return err(`only support reconfigure in same mode, ${what}`);
   }
-  if (given.priority > PRIORITY_MAX)
-    return err("invalid resource group priority, the value should be in [0,16]");
-  if (given.rUSettings === null)
-    return err("invalid resource group settings, RU mode should set RU settings");
+  if (given.priority > PRIORITY_MAX) return err("invalid resource group priority, the value should be in [0,16]");
+  if (given.rUSettings === null) return err("invalid resource group settings, RU mode should set RU settings");
   // Without a bucket, the limits stay as they are.
   return ok(given.rUSettings.rU?.settings ? given : { ...given, rUSettings: old.rUSettings });
 }

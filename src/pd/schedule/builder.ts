@@ -41,11 +41,7 @@ export interface BuildState {
 }
 
 /** Returns the operator, or why there is none. Peer ids are taken for peers that are added. */
-export function buildOperator(
-  context: FilterContext,
-  region: RegionInfo,
-  options: BuildOptions,
-): Built {
+export function buildOperator(context: FilterContext, region: RegionInfo, options: BuildOptions): Built {
   const { leader, meta } = region;
   if (leader === undefined) return err("the region has no leader");
   if (inJointState(meta.peers)) return err("the region is in a joint state");
@@ -58,8 +54,7 @@ export function buildOperator(
   }
   const state: BuildState = { steps: [], kinds: new Set(), leader: leader.storeId };
   const isJoint =
-    options.isOnlyWay === true ||
-    (context.cluster.config.enableJointConsensus && needsJoint(diff.value, options));
+    options.isOnlyWay === true || (context.cluster.config.enableJointConsensus && needsJoint(diff.value, options));
   const problem = isJoint
     ? jointSteps(context, region, diff.value, options, state)
     : simpleSteps(context, region, diff.value, options, state);
@@ -113,9 +108,7 @@ function jointSteps(
     pickLeader(context, region, options.target, promote) ??
     (options.isOnlyWay ? lastThatStays(context, region, options.target) : undefined);
   if (target === undefined) return "no store can lead the region";
-  const votedBefore = region.meta.peers.some(
-    (peer) => peer.storeId === target && peer.role === PEER_ROLE.voter,
-  );
+  const votedBefore = region.meta.peers.some((peer) => peer.storeId === target && peer.role === PEER_ROLE.voter);
   const oldLeads = !demote.some(({ storeId }) => storeId === state.leader);
   const enterAndLeave = (between?: number): void => {
     if (promote.length + demote.length === 0) {

@@ -79,9 +79,7 @@ export function lastThatStays(
   region: RegionInfo,
   target: readonly TargetPeer[],
 ): number | undefined {
-  const staying = target.filter(
-    ({ storeId }) => checkStore(context.cluster, storeId) === undefined,
-  );
+  const staying = target.filter(({ storeId }) => checkStore(context.cluster, storeId) === undefined);
   return lastResort(context, region, staying);
 }
 

@@ -80,9 +80,7 @@ export class Coordinator {
     // Without a term, the leader was only expected after a split.
     if (from === undefined || from === to || before.stats.term === 0n) return;
     const operator = this.operators.get(region.meta.id);
-    const isOrdered = operator?.steps.some(
-      (step) => step.kind === "transfer_leader" && step.to === to,
-    );
+    const isOrdered = operator?.steps.some((step) => step.kind === "transfer_leader" && step.to === to);
     if (isOrdered !== true) this.probation.noteLoss(from);
   }
 
@@ -99,8 +97,7 @@ export class Coordinator {
   halt(isRecovering: boolean): void {
     this.isRecovering = isRecovering;
     if (!isRecovering) return;
-    for (const { regionId } of this.operators.all())
-      this.operators.cancel(regionId, "unsafe recovery");
+    for (const { regionId } of this.operators.all()) this.operators.cancel(regionId, "unsafe recovery");
   }
 
   /** Does what is due. */
@@ -120,8 +117,7 @@ export class Coordinator {
     if (this.prepared) return true;
     const { regionCount, leaderlessCount } = this.cluster.basic;
     const reported = regionCount - leaderlessCount;
-    this.prepared =
-      nowMs - this.createdMs >= PREPARE_MAX_MS || reported >= regionCount * PREPARED_SHARE;
+    this.prepared = nowMs - this.createdMs >= PREPARE_MAX_MS || reported >= regionCount * PREPARED_SHARE;
     return this.prepared;
   }
 }

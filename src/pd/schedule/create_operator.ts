@@ -79,9 +79,7 @@ export function changeRoleOperator(
   role: TargetPeer["role"],
   info: OperatorInfo,
 ): Built {
-  const target = targetOf(region.meta.peers).map((peer) =>
-    peer.storeId === storeId ? { ...peer, role } : peer,
-  );
+  const target = targetOf(region.meta.peers).map((peer) => (peer.storeId === storeId ? { ...peer, role } : peer));
   return buildOperator(context, region, { ...info, target });
 }
 
@@ -95,9 +93,7 @@ export function changeVotersOperator(
 ): Built {
   const target = targetOf(region.meta.peers)
     .filter(({ storeId }) => !removed.includes(storeId))
-    .map(
-      (peer): TargetPeer => (promoted.includes(peer.storeId) ? { ...peer, role: "voter" } : peer),
-    );
+    .map((peer): TargetPeer => (promoted.includes(peer.storeId) ? { ...peer, role: "voter" } : peer));
   return buildOperator(context, region, { ...info, target, isOnlyWay: true });
 }
 
@@ -136,9 +132,7 @@ export function leaveJointOperator(context: FilterContext, region: RegionInfo): 
   if (leader === undefined) return err("the region has no leader");
   if (!inJointState(meta.peers)) return err("the region is not in a joint state");
   const inRole = (role: number): StepPeer[] =>
-    meta.peers
-      .filter((peer) => peer.role === role)
-      .map(({ storeId, id }) => ({ storeId, peerId: id }));
+    meta.peers.filter((peer) => peer.role === role).map(({ storeId, id }) => ({ storeId, peerId: id }));
   const [promote, demote] = [inRole(PEER_ROLE.incomingVoter), inRole(PEER_ROLE.demotingVoter)];
   const steps: OpStep[] = [];
   const kinds: OperatorKind[] = ["replica"];
@@ -175,7 +169,5 @@ export function splitRegionOperator(
   const steps: OpStep[] = [{ kind: "split_region", startKey, endKey, keys }];
   const kinds: OperatorKind[] = [...new Set([info.kind, "split"] as const)];
   const brief = keys.length === 0 ? "split: by size" : `split: at ${keys.length} keys`;
-  return ok(
-    new Operator(region, { desc: info.desc, brief, kinds, steps }, context.cluster.nowMs()),
-  );
+  return ok(new Operator(region, { desc: info.desc, brief, kinds, steps }, context.cluster.nowMs()));
 }

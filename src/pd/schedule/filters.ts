@@ -52,9 +52,7 @@ function isMissing({ cluster }: FilterContext, store: StoreInfo): Refusal | unde
 
 /** Returns why no leader should be moved off a store. */
 export function leaderSource(context: FilterContext, store: StoreInfo): Refusal | undefined {
-  return context.stops.isFilled(store.meta.id)
-    ? "pause-leader-transfer"
-    : isMissing(context, store);
+  return context.stops.isFilled(store.meta.id) ? "pause-leader-transfer" : isMissing(context, store);
 }
 
 /** Returns why a store cannot take a leader. */
@@ -91,10 +89,7 @@ export function regionSource(context: FilterContext, store: StoreInfo): Refusal 
  * Returns why a store cannot take a region for good: it is removed or being removed, dead or full.
  * Obstacles that soon pass do not count, so that replicas need not move twice.
  */
-export function regionTargetLasting(
-  { cluster }: FilterContext,
-  store: StoreInfo,
-): Refusal | undefined {
+export function regionTargetLasting({ cluster }: FilterContext, store: StoreInfo): Refusal | undefined {
   if (isRemoved(store.meta)) return "tombstone";
   if (isRemoving(store.meta)) return "offline";
   const { config, basic } = cluster;

@@ -50,8 +50,7 @@ export class HotRegions {
 
   /** Returns the hot regions, the hottest first. */
   list(flow: Flow, nowMs: number): readonly HotRegion[] {
-    for (const [id, { atMs }] of this.hot[flow])
-      if (nowMs - atMs > STALE_MS) this.hot[flow].delete(id);
+    for (const [id, { atMs }] of this.hot[flow]) if (nowMs - atMs > STALE_MS) this.hot[flow].delete(id);
     return [...this.hot[flow].values()].sort((a, b) => b.bytes - a.bytes);
   }
 
@@ -63,13 +62,7 @@ export class HotRegions {
     });
   }
 
-  private note(
-    flow: Flow,
-    region: RegionInfo,
-    rates: readonly [number, number],
-    seconds: number,
-    atMs: number,
-  ): void {
+  private note(flow: Flow, region: RegionInfo, rates: readonly [number, number], seconds: number, atMs: number): void {
     const { id } = region.meta;
     const known = this.hot[flow].get(id);
     const share = Math.min(1, seconds / WHOLE_SECONDS);

@@ -8,15 +8,7 @@ import type { RegionInfo } from "../core/index.js";
 import { type OpStep, stepConfVer, stepFinished, stepText, stepTimeoutMs } from "./steps.js";
 
 /** What an operator changes, or who asked for it. The first of an operator's kinds is counted. */
-const OPERATOR_KINDS = [
-  "admin",
-  "replica",
-  "split",
-  "merge",
-  "hot-region",
-  "region",
-  "leader",
-] as const;
+const OPERATOR_KINDS = ["admin", "replica", "split", "merge", "hot-region", "region", "leader"] as const;
 export type OperatorKind = (typeof OPERATOR_KINDS)[number];
 
 /**
@@ -25,14 +17,7 @@ export type OperatorKind = (typeof OPERATOR_KINDS)[number];
  * - cancelled: it cannot go on, or a request cancelled it. - replaced: a more urgent one took its
  *   place.
  */
-export type OperatorStatus =
-  | "created"
-  | "started"
-  | "success"
-  | "timeout"
-  | "cancelled"
-  | "expired"
-  | "replaced";
+export type OperatorStatus = "created" | "started" | "success" | "timeout" | "cancelled" | "expired" | "replaced";
 
 /** Milliseconds within which a created operator must start. Source: pd OperatorExpireTime. */
 const OPERATOR_EXPIRE_MS = 3000;

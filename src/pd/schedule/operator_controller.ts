@@ -238,8 +238,7 @@ export class OperatorController {
 
   /** An order of balancing that is repeated would reach a store just when it is back. */
   private failedTarget({ isUrgent, kind, steps }: Operator, step: OpStep): string | undefined {
-    const isBalancing =
-      !isUrgent && steps.length === 1 && (kind === "leader" || kind === "hot-region");
+    const isBalancing = !isUrgent && steps.length === 1 && (kind === "leader" || kind === "hot-region");
     const hasFailed = step.kind === "transfer_leader" && this.context.probation.has(step.to);
     return isBalancing && hasFailed ? `target store ${step.to} has just failed` : undefined;
   }

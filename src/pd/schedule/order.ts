@@ -9,10 +9,7 @@ import type { RegionInfo } from "../core/index.js";
 export const CHANGE_TYPE = { addNode: 0, removeNode: 1, addLearnerNode: 2 } as const;
 
 /** What the leader is asked to do: exactly one of the parts. */
-export type OrderBody = Pick<
-  RegionOrder,
-  "changePeers" | "transferLeader" | "splitRegion" | "merge"
->;
+export type OrderBody = Pick<RegionOrder, "changePeers" | "transferLeader" | "splitRegion" | "merge">;
 
 /** An order as PD makes it: it always names the leader that gets it. */
 export interface AddressedOrder extends RegionOrder {

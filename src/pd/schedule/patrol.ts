@@ -76,8 +76,7 @@ export class Patrol {
 
   private roundMs(nowMs: number): number {
     const ms = this.cluster.basic.regionCount * ROUND_MS_PER_REGION;
-    const quietMs =
-      nowMs - this.busyMs > QUIET_AFTER_MS ? Math.min(QUIET_ROUND_MAX_MS, QUIET_FACTOR * ms) : 0;
+    const quietMs = nowMs - this.busyMs > QUIET_AFTER_MS ? Math.min(QUIET_ROUND_MAX_MS, QUIET_FACTOR * ms) : 0;
     return Math.max(ROUND_MIN_MS, ms, quietMs);
   }
 

@@ -1,13 +1,6 @@
 /** Where replicas and leaders may be, by placement rules or by `replication.*`. PURE. */
 import type { PeerInfo } from "../../format/region/index.js";
-import {
-  distinctScore,
-  type Id,
-  type RegionInfo,
-  type StoreInfo,
-  storePeer,
-  voters,
-} from "../core/index.js";
+import { distinctScore, type Id, type RegionInfo, type StoreInfo, storePeer, voters } from "../core/index.js";
 import { breaksIsolation, type FilterContext } from "./filters.js";
 import { fitRegion, isPlaced, type ReplicaRule, ruleAllows, rulesFor } from "./placement.js";
 
@@ -43,19 +36,12 @@ export function placeBeside(
  * Returns whether the replica on `from` may move to `to` for balance: `to` holds none, and the region
  * is placed as well there.
  */
-export function fitsPlace(
-  context: FilterContext,
-  region: RegionInfo,
-  from: StoreInfo,
-  to: StoreInfo,
-): boolean {
+export function fitsPlace(context: FilterContext, region: RegionInfo, from: StoreInfo, to: StoreInfo): boolean {
   if (storePeer(region.meta, to.meta.id) !== undefined) return false;
   const found = placeBeside(context, region, from.meta.id);
   if (found === undefined || !found.place.allows(to)) return false;
   const { place } = found;
-  const others = found.others.flatMap(
-    ({ storeId }) => context.cluster.basic.getStore(storeId) ?? [],
-  );
+  const others = found.others.flatMap(({ storeId }) => context.cluster.basic.getStore(storeId) ?? []);
   if (breaksIsolation(place, others, to)) return false;
   const labels = place.locationLabels;
   return distinctScore(labels, others, to) >= distinctScore(labels, others, from);
@@ -65,14 +51,9 @@ export function fitsPlace(
  * Returns how welcome the region's leader is on a store: 0 where the rules want it, 1 where a voter
  * belongs but another store should lead, 2 where none may lead.
  */
-export function leaderRank(
-  { cluster }: FilterContext,
-  region: RegionInfo,
-  store: StoreInfo,
-): 0 | 1 | 2 {
+export function leaderRank({ cluster }: FilterContext, region: RegionInfo, store: StoreInfo): 0 | 1 | 2 {
   const rules = rulesFor(cluster, region.meta);
-  const wants = (role: string): boolean =>
-    rules.some((rule) => rule.role === role && ruleAllows(rule, store));
+  const wants = (role: string): boolean => rules.some((rule) => rule.role === role && ruleAllows(rule, store));
   if (wants("leader")) return 0;
   if (!wants("voter")) return 2;
   return rules.some(({ role }) => role === "leader") ? 1 : 0;

@@ -89,17 +89,11 @@ function hasRole(region: RegionInfo, peer: PeerInfo, role: RuleRole): boolean {
 function choices<T>(items: readonly T[], count: number): T[][] {
   if (count === 0) return [[]];
   if (count >= items.length) return count === items.length ? [[...items]] : [];
-  return items.flatMap((item, at) =>
-    choices(items.slice(at + 1), count - 1).map((rest) => [item, ...rest]),
-  );
+  return items.flatMap((item, at) => choices(items.slice(at + 1), count - 1).map((rest) => [item, ...rest]));
 }
 
 function compareFits(a: RuleFit, b: RuleFit): number {
-  return (
-    a.peers.length - b.peers.length ||
-    b.misplaced.length - a.misplaced.length ||
-    a.isolation - b.isolation
-  );
+  return a.peers.length - b.peers.length || b.misplaced.length - a.misplaced.length || a.isolation - b.isolation;
 }
 
 function compareAll(a: readonly RuleFit[], b: readonly RuleFit[]): number {
@@ -121,8 +115,7 @@ export function fitRegion(
   rules: readonly ReplicaRule[],
 ): RegionFit {
   const storeOf = (peer: PeerInfo): StoreInfo | undefined => cluster.basic.getStore(peer.storeId);
-  const illness = ({ id }: PeerInfo): number =>
-    isDown(region, id) ? 2 : isPending(region, id) ? 1 : 0;
+  const illness = ({ id }: PeerInfo): number => (isDown(region, id) ? 2 : isPending(region, id) ? 1 : 0);
   const leaves = (peer: PeerInfo): number => {
     const store = storeOf(peer);
     return store !== undefined && isLeaving(store.meta) ? 1 : 0;

@@ -41,13 +41,7 @@ export const DEFAULT_SCHEDULERS: readonly string[] = [
 ];
 
 /** What a scheduler does now, in PD's words. */
-export type SchedulerStatus =
-  | "disabled"
-  | "halted"
-  | "paused"
-  | "pending"
-  | "scheduling"
-  | "normal";
+export type SchedulerStatus = "disabled" | "halted" | "paused" | "pending" | "scheduling" | "normal";
 
 /** The state of a scheduler, for display. */
 export interface SchedulerState {
@@ -197,9 +191,7 @@ function wrongSettings(scheduler: Scheduler, settings: JsonObject): SchedulerRef
  * Returns the scheduler and the store in a name such as "evict-leader-scheduler-1", by which older
  * versions of pd-ctl remove a store.
  */
-export function namedStore(
-  text: string,
-): { readonly name: string; readonly storeId: Id } | undefined {
+export function namedStore(text: string): { readonly name: string; readonly storeId: Id } | undefined {
   const [, name = "", digits = ""] = /^((?:evict|grant)-leader-scheduler)-(\d+)$/.exec(text) ?? [];
   const storeId = parseId(digits);
   return storeId === undefined ? undefined : { name, storeId };

@@ -226,11 +226,7 @@ export function isHeardAfter(cluster: ScheduleCluster, storeId: number, sinceMs:
  * Returns why the step must not go on with the region as it is, or undefined. A step that is not
  * safe ends its operator.
  */
-export function stepProblem(
-  step: OpStep,
-  cluster: ScheduleCluster,
-  region: RegionInfo,
-): string | undefined {
+export function stepProblem(step: OpStep, cluster: ScheduleCluster, region: RegionInfo): string | undefined {
   const { meta, leader } = region;
   switch (step.kind) {
     case "add_learner":

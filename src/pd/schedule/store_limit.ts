@@ -31,8 +31,7 @@ export class StoreLimits {
   /** Returns the rate of a store, in peers per minute. */
   rate(storeId: number, kind: LimitKind): number {
     const config = this.config();
-    const everywhere =
-      kind === "add-peer" ? config.storeLimitAddPerMinute : config.storeLimitRemovePerMinute;
+    const everywhere = kind === "add-peer" ? config.storeLimitAddPerMinute : config.storeLimitRemovePerMinute;
     return this.rates.get(`${storeId}/${kind}`) ?? everywhere;
   }
 

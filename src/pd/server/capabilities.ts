@@ -25,14 +25,7 @@ import {
   type StoreDescriptor,
   storesLacking,
 } from "../core/index.js";
-import {
-  type Kv,
-  keyPath,
-  loadRawLostTs,
-  loadRecords,
-  rawLostTsChange,
-  recordChange,
-} from "../storage/index.js";
+import { type Kv, keyPath, loadRawLostTs, loadRecords, rawLostTsChange, recordChange } from "../storage/index.js";
 import { KvWriter } from "./kv_writer.js";
 
 const RAW_FEED: Capability = "raw-feed";

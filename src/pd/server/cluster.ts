@@ -75,13 +75,7 @@ import { StoreRegistry } from "./registry.js";
 import type { ConfigChanges } from "./scheduling/config.js";
 import { ConfigManager } from "./scheduling/config_manager.js";
 import { Scheduling } from "./scheduling/scheduling.js";
-import {
-  checkAskSplit,
-  checkReportSplit,
-  regionsAfterSplit,
-  type SplitIds,
-  splitIds,
-} from "./scheduling/split_ids.js";
+import { checkAskSplit, checkReportSplit, regionsAfterSplit, type SplitIds, splitIds } from "./scheduling/split_ids.js";
 
 /** How often a heartbeat that changes only the store's time is saved. Source: pd. */
 const STORE_PERSIST_INTERVAL_MS = 5 * 60_000;
@@ -95,8 +89,7 @@ const BOOTSTRAPPED_BEFORE =
   "stores of this cluster exist, but PD's data is from before the cluster began: " +
   "rebuild it from the stores with `rutile ctl pd recover --data-dir DIR STORES`";
 
-const BURIAL_WAITS =
-  "store seems empty, and becomes a tombstone once the leaders of all regions have reported";
+const BURIAL_WAITS = "store seems empty, and becomes a tombstone once the leaders of all regions have reported";
 
 const REGIONS_UNHEARD =
   "PD has not heard from all Regions since it began to lead, so it cannot tell where their copies are; " +
@@ -260,9 +253,7 @@ export class RaftCluster {
       await this.bootstrapSaved;
       return { kind: "already" };
     }
-    const wrong = this.marks.rollCall.isOldCopy
-      ? BOOTSTRAPPED_BEFORE
-      : checkBootstrap(store, region, this.id);
+    const wrong = this.marks.rollCall.isOldCopy ? BOOTSTRAPPED_BEFORE : checkBootstrap(store, region, this.id);
     if (wrong !== undefined || store === undefined || region === undefined) {
       return { kind: "invalid", message: wrong ?? "" };
     }
@@ -334,10 +325,7 @@ export class RaftCluster {
    * Starts to remove a store: its regions move to other stores first. Returns the refusal, if any.
    * With `isCheck` it only answers.
    */
-  async removeStore(
-    id: number,
-    removal: Removal & { readonly isCheck?: boolean } = {},
-  ): Promise<Refusal | undefined> {
+  async removeStore(id: number, removal: Removal & { readonly isCheck?: boolean } = {}): Promise<Refusal | undefined> {
     const { isCheck = false, physicallyDestroyed = false, shrinks = false } = removal;
     const running = shrinks ? await this.registry.runningAmong(this.basic.getStores()) : undefined;
     const next = removedStore(id, this.basic.getStores(), this.config.maxReplicas, removal);
@@ -363,11 +351,7 @@ export class RaftCluster {
   }
 
   /** Sets labels of a store. "" removes a label; `force` removes all that are not given. */
-  async setStoreLabels(
-    id: number,
-    labels: readonly StoreLabel[],
-    force: boolean,
-  ): Promise<Refusal | undefined> {
+  async setStoreLabels(id: number, labels: readonly StoreLabel[], force: boolean): Promise<Refusal | undefined> {
     const known = this.basic.getStore(id);
     if (known === undefined) return { kind: "unknown", message: `store ${id} not found` };
     const merged = mergeLabels(force ? [] : known.meta.labels, labels);
@@ -380,10 +364,7 @@ export class RaftCluster {
       return isRemoved(meta) && this.basic.storeLoad(meta.id).regionCount === 0;
     });
     for (const { meta } of gone) this.basic.removeStore(meta.id);
-    const removals = gone.flatMap(({ meta: { id } }) => [
-      storeRemoval(this.id, id),
-      this.marks.forget(id),
-    ]);
+    const removals = gone.flatMap(({ meta: { id } }) => [storeRemoval(this.id, id), this.marks.forget(id)]);
     if (removals.length > 0) await this.save(removals);
     return gone.length;
   }
@@ -420,12 +401,10 @@ export class RaftCluster {
       if (next.kind === "cloned") this.deps.logger.error(next.message, { store_id: id });
       return next;
     }
-    if (known?.stats !== undefined && isDisconnected(known, monotonicMs))
-      this.coordinator.probation.begin(id);
+    if (known?.stats !== undefined && isDisconnected(known, monotonicMs)) this.coordinator.probation.begin(id);
     this.basic.putStore(next);
     const savedMs = this.storeSavedMs.get(id);
-    if (savedMs !== undefined && monotonicMs - savedMs < STORE_PERSIST_INTERVAL_MS)
-      return undefined;
+    if (savedMs !== undefined && monotonicMs - savedMs < STORE_PERSIST_INTERVAL_MS) return undefined;
     this.storeSavedMs.set(id, monotonicMs);
     await this.save([storeChange(this.id, next.meta)]);
     return undefined;
@@ -457,10 +436,7 @@ export class RaftCluster {
     return outcome;
   }
 
-  private async putChangedStore(
-    next: StoreInfo,
-    also: readonly KvChange[] = [],
-  ): Promise<undefined> {
+  private async putChangedStore(next: StoreInfo, also: readonly KvChange[] = []): Promise<undefined> {
     this.basic.putStore(next);
     await this.save([storeChange(this.id, next.meta), ...also]);
     return undefined;

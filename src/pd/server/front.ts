@@ -70,11 +70,10 @@ export async function openClientPort(
     server.addService(serviceDefinition("diagnosticspb.Diagnostics"), deps.diagnostics);
   const listener = withLogLevel(deps, services.http);
   const grpc = grpcInjector(server);
-  const http = http1Injector(
-    access === undefined ? listener : guardedListener(access, listener),
-    HTTP1_DEFAULTS,
-    { names: [host, ...advertiseClientUrls, ...allowedHosts], key: "dashboard.allowed-hosts" },
-  );
+  const http = http1Injector(access === undefined ? listener : guardedListener(access, listener), HTTP1_DEFAULTS, {
+    names: [host, ...advertiseClientUrls, ...allowedHosts],
+    key: "dashboard.allowed-hosts",
+  });
   const front = await listenFront(
     { host, port, connectionsMax: limits.connectionsMax, sniffTimeoutMs: limits.sniffTimeoutMs },
     {

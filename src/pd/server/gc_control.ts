@@ -32,12 +32,7 @@ export interface PdGc {
 const METHOD = "builtin gc leader";
 
 /** Returns what PD's own GC leader needs of it. */
-export function pdGc(
-  cluster: RaftCluster,
-  tso: TsoService,
-  gc: GcManager,
-  readers: GcReaders,
-): PdGc {
+export function pdGc(cluster: RaftCluster, tso: TsoService, gc: GcManager, readers: GcReaders): PdGc {
   return {
     get isLedOutside() {
       return gc.isLedOutside;
@@ -56,9 +51,7 @@ export function pdGc(
     state: async () => {
       const { barriers, gcSafePoint, globalBarriers } = await gc.state();
       const { nowSeconds } = gc;
-      const alive = [...barriers, ...globalBarriers].filter(
-        (barrier) => !isExpired(barrier, nowSeconds),
-      );
+      const alive = [...barriers, ...globalBarriers].filter((barrier) => !isExpired(barrier, nowSeconds));
       return { gcSafePoint, barriers: alive.map(({ ts }) => ts) };
     },
     oldestRead: (pauseMs, signal) => readers.oldest(pauseMs, signal),

@@ -173,8 +173,7 @@ export class GcManager {
 
   /** Records it for tools. Only a change is written. */
   saveLifeTime(ms: number | undefined): void {
-    if (ms !== this.loadLifeTime())
-      void this.deps.kvWriter.save([gcLifeTimeChange(this.clusterId, ms)]);
+    if (ms !== this.loadLifeTime()) void this.deps.kvWriter.save([gcLifeTimeChange(this.clusterId, ms)]);
   }
 
   /** Moves the txn safe point towards `target`; see ../gc. */
@@ -232,8 +231,7 @@ export class GcManager {
     // sets no barrier but drops expired ones: the exact time, so that none ends early.
     const nowSeconds = isLeader ? this.nowSeconds : this.nowSeconds + 1n;
     const updated = updateServiceSafePoint(state, request, this.minStartTs(keyspaceId), nowSeconds);
-    if (isLeader && leads(request.ts, state.txnSafePoint))
-      this.noteMove(keyspaceId, "external", method);
+    if (isLeader && leads(request.ts, state.txnSafePoint)) this.noteMove(keyspaceId, "external", method);
     if (!updated.ok) return this.refused(method, updated);
     const { next, serviceId, ts } = updated.value;
     await this.become(keyspaceId, next, method);
@@ -241,10 +239,7 @@ export class GcManager {
   }
 
   /** Sets a barrier, or moves one. */
-  async setBarrier(
-    request: BarrierRequest,
-    keyspaceId = NULL_KEYSPACE_ID,
-  ): Promise<Result<GcBarrier, string>> {
+  async setBarrier(request: BarrierRequest, keyspaceId = NULL_KEYSPACE_ID): Promise<Result<GcBarrier, string>> {
     // A global barrier must be in time for every keyspace.
     const scope = request.kind === "globalBarriers" ? this.furthestScope() : keyspaceId;
     // Rounded up, so that it holds at least as long as requested.
@@ -301,21 +296,14 @@ export class GcManager {
     if (collected <= this.leastGcSafePoint()) return;
     for (const scope of [NULL_KEYSPACE_ID, ...this.own.keys()]) {
       // `kvWriter` reports a failed write as fatal, and every answer waits for it.
-      this.become(scope, afterCollected(this.stateOf(scope), collected), "marks").catch(
-        rethrowAssertion,
-      );
+      this.become(scope, afterCollected(this.stateOf(scope), collected), "marks").catch(rethrowAssertion);
     }
-    assert(
-      this.leastGcSafePoint() >= collected,
-      "PD promises no versions that stores have deleted",
-    );
+    assert(this.leastGcSafePoint() >= collected, "PD promises no versions that stores have deleted");
   }
 
   private stateOf(keyspaceId: number): GcState {
     const own = this.own.get(keyspaceId);
-    return own === undefined
-      ? this.current
-      : { ...own, globalBarriers: this.current.globalBarriers };
+    return own === undefined ? this.current : { ...own, globalBarriers: this.current.globalBarriers };
   }
 
   private leastGcSafePoint(): bigint {
@@ -355,12 +343,7 @@ export class GcManager {
    * Adopts the next state and saves its changes; `mirror` also updates the key that older clients
    * read.
    */
-  private async become(
-    keyspaceId: number,
-    next: GcState,
-    method: string,
-    mirror = true,
-  ): Promise<void> {
+  private async become(keyspaceId: number, next: GcState, method: string, mirror = true): Promise<void> {
     const { etcd, logger, kvWriter } = this.deps;
     const scope = this.scopeOf(keyspaceId);
     const before = this.stateOf(scope);

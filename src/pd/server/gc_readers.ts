@@ -64,11 +64,7 @@ export class GcReaders {
     return oldest;
   }
 
-  private async ask(
-    store: StoreInfo,
-    pauseMs: number,
-    signal: AbortSignal,
-  ): Promise<OldestRead | undefined> {
+  private async ask(store: StoreInfo, pauseMs: number, signal: AbortSignal): Promise<OldestRead | undefined> {
     const { callStore: send = callStore, clock, tls } = this.deps;
     const { address, id } = store.meta;
     const request = rutilepb.OldestReadRequest.encode({ pauseMs }).finish();

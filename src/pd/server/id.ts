@@ -96,10 +96,7 @@ export class IdService {
   }
 
   private async save(end: number): Promise<void> {
-    assert(
-      !this.isSaving,
-      "one window is saved at a time, so that its end never goes back on disk",
-    );
+    assert(!this.isSaving, "one window is saved at a time, so that its end never goes back on disk");
     assert(end >= this.savedEnd, "no window is written that ends before the one on disk");
     this.isSaving = true;
     try {

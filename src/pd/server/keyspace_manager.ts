@@ -43,8 +43,7 @@ export class KeyspaceManager {
     private readonly clusterId: bigint,
     private readonly deps: KeyspaceDeps,
   ) {
-    for (const keyspace of loadKeyspaces(deps.kv, clusterId))
-      this.keyspaces.set(keyspace.id, keyspace);
+    for (const keyspace of loadKeyspaces(deps.kv, clusterId)) this.keyspaces.set(keyspace.id, keyspace);
   }
 
   /** Whether there is a keyspace with this id. */
@@ -110,11 +109,7 @@ export class KeyspaceManager {
     return this.adopt(keyspaceInState(found, state, this.nowSeconds));
   }
 
-  async setConfig(
-    name: string,
-    patch: ConfigPatch,
-    expected: ConfigPatch,
-  ): Promise<Result<Keyspace, ConfigRefusal>> {
+  async setConfig(name: string, patch: ConfigPatch, expected: ConfigPatch): Promise<Result<Keyspace, ConfigRefusal>> {
     const found = this.lookup(name);
     if (found === undefined) return err({ isConflict: false, message: KEYSPACE_NOT_FOUND });
     return this.adopt(keyspaceWithConfig(found, patch, expected));

@@ -46,11 +46,7 @@ export function pdRoutes(grpc: ClientPortServices["grpc"], tso: TsoService): Rou
 }
 
 /** Returns the interceptor that serves the link on the port. `pendingMax` calls of a stream may wait. */
-export function linkInterceptor(
-  tso: TsoService,
-  clusterId: bigint,
-  pendingMax: number,
-): ServerInterceptor {
+export function linkInterceptor(tso: TsoService, clusterId: bigint, pendingMax: number): ServerInterceptor {
   const give = timestampRoute(timestampSource(tso));
   const route: CallRoute = (request, caller) => {
     if (request.length !== 2 * U64_BYTES)

@@ -52,20 +52,15 @@ export function bindStateMetrics(registry: MetricsRegistry, deps: StateMetricsDe
   const tsoEvents = meters.counter("pd_tso_events{type}", "Events of the timestamp oracle.");
   meters
     .scrape(() => deps.gc)
-    .gauge(
-      "pd_server_info{version}",
-      "Version of this PD; the value is 1.",
-      () => new Map([[PD_VERSION, 1]]),
-    )
+    .gauge("pd_server_info{version}", "Version of this PD; the value is 1.", () => new Map([[PD_VERSION, 1]]))
     .gauge("pd_gc_gc_safepoint{type}", "Safe points, as timestamps.", ({ unsettled }) => ({
       gcSafepoint: Number(unsettled.gcSafePoint),
       txnSafepoint: Number(unsettled.txnSafePoint),
     }))
-    .gauge(
-      "rutile_gc_leader{type}",
-      "1 for who leads GC: builtin or external.",
-      ({ isLedOutside }) => ({ builtin: Number(!isLedOutside), external: Number(isLedOutside) }),
-    );
+    .gauge("rutile_gc_leader{type}", "1 for who leads GC: builtin or external.", ({ isLedOutside }) => ({
+      builtin: Number(!isLedOutside),
+      external: Number(isLedOutside),
+    }));
   const seen = new Map<string, number>();
   bindScheduleMetrics(registry, deps.cluster, deps.monotonicMs, (type, value) => {
     status.set(value, { type });
@@ -78,11 +73,7 @@ export function bindStateMetrics(registry: MetricsRegistry, deps: StateMetricsDe
     const counts = new Map<StoreStateName, number>(STATES.map((state) => [state, 0]));
     let leaders = 0;
     for (const store of deps.cluster.basic.getStores()) {
-      const state = storeStateName(
-        store,
-        deps.monotonicMs(),
-        deps.cluster.config.maxStoreDownTimeMs,
-      );
+      const state = storeStateName(store, deps.monotonicMs(), deps.cluster.config.maxStoreDownTimeMs);
       counts.set(state, (counts.get(state) ?? 0) + 1);
       leaders += deps.cluster.basic.storeLoad(store.meta.id).leaderCount;
     }

@@ -22,10 +22,7 @@ const WRITE_BUFFER_BYTES = 4 * MIB;
 
 type PdDirectory = Pick<PdOptions, "binding" | "dataDir">;
 
-function engineOptions(
-  { binding, dataDir }: PdDirectory,
-  onFatal: PdDeps["onFatal"],
-): EngineOptions {
+function engineOptions({ binding, dataDir }: PdDirectory, onFatal: PdDeps["onFatal"]): EngineOptions {
   return {
     path: binding === "memory" ? "" : dataDir,
     binding,
@@ -74,19 +71,11 @@ export interface LinkedPd extends Pd {
 }
 
 /** Starts a PD that serves `links`, and has no port until somebody needs one. Rejects as startPd(). */
-export function startLinkedPd(
-  options: PdOptions,
-  deps: PdDeps,
-  links: LinkServer,
-): Promise<LinkedPd> {
+export function startLinkedPd(options: PdOptions, deps: PdDeps, links: LinkServer): Promise<LinkedPd> {
   return start(options, deps, links);
 }
 
-async function start(
-  options: PdOptions,
-  given: PdDeps,
-  links: LinkServer | undefined,
-): Promise<LinkedPd> {
+async function start(options: PdOptions, given: PdDeps, links: LinkServer | undefined): Promise<LinkedPd> {
   const deps = { ...given, onFatal: onceOnly(given.onFatal) };
   const engine = await deps.openEngine(engineOptions(options, deps.onFatal));
   try {
@@ -155,12 +144,7 @@ async function startOn(
   }
 }
 
-function openPort(
-  term: Term,
-  health: PdHealth,
-  options: PdOptions,
-  deps: PdDeps,
-): Promise<ClientPort> {
+function openPort(term: Term, health: PdHealth, options: PdOptions, deps: PdDeps): Promise<ClientPort> {
   const grpc = [...term.grpc, health.service({ ...deps, metrics: pdMetrics(deps.metrics) })];
   const frontDeps = { ...deps, tls: deps.tls?.server };
   // The port is open only while this PD has its data, and it leads for all that time.

@@ -71,8 +71,7 @@ function lossesOf(rescues: readonly Rescue[]): string[] {
       if (from === undefined) return `${keys}: ALL DATA IS LOST, no replica is left`;
       const { region, storeId } = from;
       return (
-        `${keys}: region ${region.id} continues from store ${storeId}; ` +
-        "writes that only failed stores had are lost"
+        `${keys}: region ${region.id} continues from store ${storeId}; ` + "writes that only failed stores had are lost"
       );
     }),
   );
@@ -109,9 +108,7 @@ export class UnsafeRecovery {
     this.step = Math.max(this.step + 1, Math.floor(clock.nowMs()));
     this.journal = [];
     this.deps.halt(true);
-    this.note("Unsafe recovery enters collect report stage", [
-      `failed stores ${failedIds.join(", ")}`,
-    ]);
+    this.note("Unsafe recovery enters collect report stage", [`failed stores ${failedIds.join(", ")}`]);
     return undefined;
   }
 
@@ -189,8 +186,7 @@ export class UnsafeRecovery {
   }
 
   private noteStep(step: Exclude<Step, { readonly kind: "done" }>): void {
-    const details =
-      step.kind === "rescue" ? lossesOf(step.rescues) : [`${step.replicas.length} replicas`];
+    const details = step.kind === "rescue" ? lossesOf(step.rescues) : [`${step.replicas.length} replicas`];
     this.note(`Unsafe recovery enters ${step.kind} stage`, details);
   }
 
@@ -215,11 +211,7 @@ export class UnsafeRecovery {
 
   private isAway(id: number): boolean {
     const store = this.deps.basic.getStore(id);
-    return (
-      store === undefined ||
-      isRemoved(store.meta) ||
-      isDisconnected(store, this.deps.clock.monotonicMs())
-    );
+    return store === undefined || isRemoved(store.meta) || isDisconnected(store, this.deps.clock.monotonicMs());
   }
 
   private note(info: string, details: readonly string[]): void {

@@ -126,9 +126,7 @@ export class StoreRegistry {
       const answer = await probe(address, id, this.cluster.id, this.deps.probeTimeoutMs);
       if (isRunning(answer, !isDisconnected(store, clock.monotonicMs()))) running.add(id);
     };
-    await Promise.all(
-      stores.filter(({ meta }) => hasRegistered(meta) && !isRemoved(meta)).map(ask),
-    );
+    await Promise.all(stores.filter(({ meta }) => hasRegistered(meta) && !isRemoved(meta)).map(ask));
     return running;
   }
 
@@ -138,9 +136,7 @@ export class StoreRegistry {
    */
   private async freeAddress(address: string): Promise<void> {
     const { rollCall } = this.cluster.marks;
-    const holder = this.cluster.basic
-      .getStores()
-      .find(({ meta }) => meta.address === address && !isRemoved(meta));
+    const holder = this.cluster.basic.getStores().find(({ meta }) => meta.address === address && !isRemoved(meta));
     if (!rollCall.isOldCopy || holder === undefined || rollCall.hasHeard(holder.meta.id)) return;
     const fields = { store_id: holder.meta.id, address };
     this.deps.logger.warn("a newer store has the address of a store in the old copy", fields);
@@ -150,10 +146,7 @@ export class StoreRegistry {
   }
 
   /** Returns why a store cannot register, even if it gets the addresses of the `displaced` ones. */
-  private checkRegistration(
-    store: StoreDescriptor,
-    displaced: readonly StoreInfo[],
-  ): Refusal | undefined {
+  private checkRegistration(store: StoreDescriptor, displaced: readonly StoreInfo[]): Refusal | undefined {
     const { locationLabels, strictlyMatchLabel } = this.cluster.config;
     const others = this.cluster.basic.getStores().filter((other) => !displaced.includes(other));
     return (
@@ -176,10 +169,7 @@ export class StoreRegistry {
     }
     const wrong = checkPutStore(store, this.cluster.basic.getStores());
     assert(wrong === undefined, "a store registers in the same step in which it was checked");
-    assert(
-      known === this.cluster.basic.getStore(store.id),
-      "a registration builds on the newest record",
-    );
+    assert(known === this.cluster.basic.getStore(store.id), "a registration builds on the newest record");
     this.cluster.marks.seeStore(store.id);
     const hasRun = known !== undefined && known.meta.lastHeartbeat !== 0n;
     if (hasRun && known.meta.startTimestamp !== store.startTimestamp)
@@ -191,10 +181,7 @@ export class StoreRegistry {
     return undefined;
   }
 
-  private async askOldAddress(
-    store: StoreDescriptor,
-    known: StoreInfo,
-  ): Promise<Refusal | undefined> {
+  private async askOldAddress(store: StoreDescriptor, known: StoreInfo): Promise<Refusal | undefined> {
     const { clock, probe } = this.deps;
     const old = known.meta;
     const answer = await probe(old.address, store.id, this.cluster.id, this.deps.probeTimeoutMs);

@@ -2,16 +2,7 @@
  * Keeps resource groups where clients watch them: under PD's keys of the etcd API. What groups have used
  * is kept beside them and saved once a minute.
  */
-import {
-  type Clock,
-  EMPTY_BYTES,
-  err,
-  ok,
-  prefixNext,
-  type Result,
-  rethrowAssertion,
-  utf8,
-} from "../../base/index.js";
+import { type Clock, EMPTY_BYTES, err, ok, prefixNext, type Result, rethrowAssertion, utf8 } from "../../base/index.js";
 import { resource_manager as rm, toBigInt, type Wire64 } from "../../format/pb/index.js";
 import { NULL_KEYSPACE_ID } from "../gc/index.js";
 import {
@@ -106,9 +97,7 @@ export class ResourceManager {
   /** Returns the groups of a keyspace, in order of their names. */
   async list(keyspaceId: number, withStats: boolean): Promise<readonly rm.IResourceGroup[]> {
     const start = utf8(settingsPath(keyspaceId));
-    const saved = this.deps.etcd
-      .range(start, prefixNext(start))
-      .map(({ value }) => rm.ResourceGroup.decode(value));
+    const saved = this.deps.etcd.range(start, prefixNext(start)).map(({ value }) => rm.ResourceGroup.decode(value));
     const hasDefault = saved.some(({ name }) => name === DEFAULT_GROUP);
     const groups = hasDefault ? saved : [defaultGroup(), ...saved];
     await this.deps.kvWriter.settled();
@@ -117,16 +106,10 @@ export class ResourceManager {
       .map((group) => this.shown(keyspaceId, group, withStats));
   }
 
-  async get(
-    keyspaceId: number,
-    name: string,
-    withStats: boolean,
-  ): Promise<Result<rm.IResourceGroup, string>> {
+  async get(keyspaceId: number, name: string, withStats: boolean): Promise<Result<rm.IResourceGroup, string>> {
     const group = this.find(keyspaceId, name);
     await this.deps.kvWriter.settled();
-    return group === undefined
-      ? err(noGroupText(name))
-      : ok(this.shown(keyspaceId, group, withStats));
+    return group === undefined ? err(noGroupText(name)) : ok(this.shown(keyspaceId, group, withStats));
   }
 
   async add(given: rm.ResourceGroup | null): Promise<Result<undefined, string>> {
@@ -143,8 +126,7 @@ export class ResourceManager {
   }
 
   async delete(keyspaceId: number, name: string): Promise<Result<undefined, string>> {
-    if (name === DEFAULT_GROUP)
-      return err("[PD:resourcemanager:ErrDeleteReservedGroup]cannot delete reserved group");
+    if (name === DEFAULT_GROUP) return err("[PD:resourcemanager:ErrDeleteReservedGroup]cannot delete reserved group");
     if (this.find(keyspaceId, name) === undefined) return err(noGroupText(name));
     const { etcd, kvWriter } = this.deps;
     const path = settingsPath(keyspaceId) + name;
@@ -190,8 +172,7 @@ export class ResourceManager {
     periodMs: number,
   ): rm.IGrantedRUTokenBucket {
     const settings = group.rUSettings?.rU?.settings;
-    const number = (value: Wire64 | undefined | null): number =>
-      Number(BigInt.asIntN(64, toBigInt(value ?? 0)));
+    const number = (value: Wire64 | undefined | null): number => Number(BigInt.asIntN(64, toBigInt(value ?? 0)));
     const limit = {
       fillRate: number(settings?.fillRate),
       burstLimit: number(settings?.burstLimit),
@@ -215,19 +196,12 @@ export class ResourceManager {
     return name === DEFAULT_GROUP ? defaultGroup() : undefined;
   }
 
-  private shown(
-    keyspaceId: number,
-    group: rm.IResourceGroup,
-    withStats: boolean,
-  ): rm.IResourceGroup {
+  private shown(keyspaceId: number, group: rm.IResourceGroup, withStats: boolean): rm.IResourceGroup {
     const used = this.used.get(settingsPath(keyspaceId) + group.name) ?? NO_CONSUMPTION;
     return { ...group, keyspaceId: { value: keyspaceId }, RUStats: withStats ? used : null };
   }
 
-  private async put(
-    group: rm.IResourceGroup,
-    keyspace: rm.KeyspaceIDValue | null,
-  ): Promise<Result<undefined, string>> {
+  private async put(group: rm.IResourceGroup, keyspace: rm.KeyspaceIDValue | null): Promise<Result<undefined, string>> {
     const { etcd, kvWriter } = this.deps;
     const keyspaceId = keyspaceIdOf(keyspace);
     const value = rm.ResourceGroup.encode({ ...group, RUStats: null }).finish();

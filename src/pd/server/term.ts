@@ -88,10 +88,7 @@ function agreedClock({ clock, hosts }: PdDeps): Clock {
 }
 
 /** Returns the configuration in effect, under PD's names. */
-function configJson(
-  { cluster, deps, membership, options }: TermParts,
-  section: typeof configSection,
-): Json {
+function configJson({ cluster, deps, membership, options }: TermParts, section: typeof configSection): Json {
   const { clientUrls } = membership.self();
   const settings = deps.settings?.() as Readonly<Record<string, Record<string, Json>>> | undefined;
   return {
@@ -151,11 +148,7 @@ function grpcServices(parts: TermParts): ClientPortServices["grpc"] {
   ];
 }
 
-function httpListener(
-  parts: TermParts,
-  inspector: Inspector,
-  survey: PdView["survey"],
-): RequestListener {
+function httpListener(parts: TermParts, inspector: Inspector, survey: PdView["survey"]): RequestListener {
   const { deps } = parts;
   const { clock, metricsText } = deps;
   const verdict: PdView["verdict"] = () => inspector.verdict();
@@ -171,9 +164,7 @@ function httpListener(
     metricsText: metricsText && (() => inspector.refresh().then(metricsText)),
     runGc: deps.runGc,
     setLogLevel: deps.setLogLevel,
-    page: deps.page?.(
-      pdView({ ...parts, member: () => parts.membership.self(), config, clock, survey, verdict }),
-    ),
+    page: deps.page?.(pdView({ ...parts, member: () => parts.membership.self(), config, clock, survey, verdict })),
     logger: deps.logger,
   });
 }

@@ -29,8 +29,7 @@ export class ExternalTimestamp {
   /** Sets it; it only grows, and is never ahead of `now`, a new timestamp. */
   async set(ts: bigint, now: bigint): Promise<Result<undefined, string>> {
     if (ts > now) return err("the external timestamp should not be larger than global ts");
-    if (ts <= this.current)
-      return err("the external timestamp should be larger than current external timestamp");
+    if (ts <= this.current) return err("the external timestamp should be larger than current external timestamp");
     this.current = ts;
     await this.deps.kvWriter.save([externalTimestampChange(this.clusterId, ts)]);
     return ok(undefined);

@@ -187,9 +187,7 @@ export class TsoService {
     await this.saving;
     if (usedMs >= this.windowEndMs) return;
     // Without the note, the next term skips the window as after a crash.
-    await saveTimestampUsed(this.kv, this.clusterId, usedMs, this.windowEndMs).catch(
-      rethrowAssertion,
-    );
+    await saveTimestampUsed(this.kv, this.clusterId, usedMs, this.windowEndMs).catch(rethrowAssertion);
   }
 
   /**

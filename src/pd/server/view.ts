@@ -76,9 +76,7 @@ export interface PdView {
   readonly gcSafePoint: string;
 }
 
-export interface ViewDeps
-  extends Pick<SharedState, "flowHistory" | "keyspaces">,
-    Pick<PdView, "survey" | "verdict"> {
+export interface ViewDeps extends Pick<SharedState, "flowHistory" | "keyspaces">, Pick<PdView, "survey" | "verdict"> {
   readonly store: EtcdStore;
   readonly cluster: RaftCluster;
   readonly gc: GcManager;
@@ -91,12 +89,8 @@ function problemsOf(cluster: RaftCluster, region: RegionInfo): readonly string[]
   const found = PROBLEMS.filter((name) => REGION_CHECKS[name]?.(region, cluster));
   if (!found.includes("miss-peer")) return found;
   // A cluster with few stores cannot have more replicas: nothing is wrong.
-  const stores = cluster.basic
-    .getStores()
-    .filter(({ meta }) => !isRemoving(meta) && !isRemoved(meta));
-  return voters(region.meta).length < stores.length
-    ? found
-    : found.filter((name) => name !== "miss-peer");
+  const stores = cluster.basic.getStores().filter(({ meta }) => !isRemoving(meta) && !isRemoved(meta));
+  return voters(region.meta).length < stores.length ? found : found.filter((name) => name !== "miss-peer");
 }
 
 export function storeViews({
@@ -177,9 +171,7 @@ export function pdView(deps: ViewDeps): PdView {
     problemsOf: (region) => problemsOf(cluster, region),
     heatMap: (kind) => flowHistory.heatMap(kind, clock.nowMs(), allRegions(cluster)),
     keyspaces: async () =>
-      (await deps.keyspaces.list()).flatMap(({ name, state }) =>
-        state === "ENABLED" ? [name] : [],
-      ),
+      (await deps.keyspaces.list()).flatMap(({ name, state }) => (state === "ENABLED" ? [name] : [])),
     operators: () => operatorsJson(deps),
     holds: () => holds(deps),
   };

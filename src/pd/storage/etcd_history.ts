@@ -35,8 +35,7 @@ export interface HistoryLimits {
 
 export const HISTORY_LIMITS: HistoryLimits = { revisionsMax: 10_000, bytesMax: 32 * MIB };
 
-const pathOf = (revision: bigint): string =>
-  REVISION_PREFIX + revision.toString(16).padStart(16, "0");
+const pathOf = (revision: bigint): string => REVISION_PREFIX + revision.toString(16).padStart(16, "0");
 
 export class EtcdHistory {
   /** Invariant: in order, none left out, the last one is that of the store. */
@@ -98,9 +97,7 @@ export class EtcdHistory {
       bytes -= this.revisions[dropped++]?.bytes as number;
     }
     const changes: KvChange[] = [{ key: pathOf(revision), value }, ...this.cleanUp()];
-    return dropped === 0
-      ? changes
-      : [...changes, ...this.compact(this.oldestKnown + BigInt(dropped))];
+    return dropped === 0 ? changes : [...changes, ...this.compact(this.oldestKnown + BigInt(dropped))];
   }
 
   /** Forgets what led to revisions before this one; returns what must be written. */
@@ -127,11 +124,7 @@ export class EtcdHistory {
   }
 
   /** Returns a range as it was at a revision, from what it is. */
-  undone(
-    current: readonly EtcdEntry[],
-    revision: bigint,
-    isInside: (key: Uint8Array) => boolean,
-  ): EtcdEntry[] {
+  undone(current: readonly EtcdEntry[], revision: bigint, isInside: (key: Uint8Array) => boolean): EtcdEntry[] {
     const entries = [...current];
     for (const { events } of this.since(revision + 1n).toReversed()) {
       for (const { key, old } of events.toReversed()) {
@@ -165,11 +158,7 @@ export class EtcdHistory {
 const { EventType } = mvccpb.Event;
 
 /** Returns an event of `revision` as etcd sends it; with the old entry only if `withOld`. */
-export function eventToPb(
-  { key, entry, old }: EtcdEvent,
-  revision: bigint,
-  withOld: boolean,
-): mvccpb.IEvent {
+export function eventToPb({ key, entry, old }: EtcdEvent, revision: bigint, withOld: boolean): mvccpb.IEvent {
   return {
     type: entry === undefined ? EventType.DELETE : EventType.PUT,
     // Clients resume after the revision of the last event that they got, which may be a delete.

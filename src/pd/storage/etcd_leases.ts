@@ -11,8 +11,7 @@ export interface EtcdLease {
   readonly ttlSeconds: bigint;
 }
 
-const pathOf = (id: bigint): string =>
-  LEASE_PREFIX + BigInt.asUintN(64, id).toString(16).padStart(16, "0");
+const pathOf = (id: bigint): string => LEASE_PREFIX + BigInt.asUintN(64, id).toString(16).padStart(16, "0");
 
 export function loadLeases(kv: Kv): EtcdLease[] {
   const leases: EtcdLease[] = [];

@@ -6,15 +6,7 @@
  * Changes happen in memory at once; `commit` hands over what must be written. The caller must make
  * each read wait for the writes before it.
  */
-import {
-  assert,
-  compareBytes,
-  EMPTY_BYTES,
-  fromHex,
-  lowerBound,
-  MIB,
-  toHex,
-} from "../../base/index.js";
+import { assert, compareBytes, EMPTY_BYTES, fromHex, lowerBound, MIB, toHex } from "../../base/index.js";
 import { mvccpb } from "../../format/pb/index.js";
 import { decodeValue, loadU64, u64Bytes } from "./endpoint/value.js";
 import { type EtcdEntry, entryOf, pairOf } from "./etcd_entry.js";

@@ -72,9 +72,7 @@ export class CopyProgress {
     for (const { downPeers, meta, pendingPeers, stats } of regions) {
       const sizeMiB = Number(stats.approximateSizeMiB);
       const behind = [...pendingPeers, ...downPeers.map(({ peer }) => peer)].map(({ id }) => id);
-      const current = meta.peers.filter(
-        ({ id, storeId }) => stores.has(storeId) && !behind.includes(id),
-      );
+      const current = meta.peers.filter(({ id, storeId }) => stores.has(storeId) && !behind.includes(id));
       const have = Math.min(current.length, wanted);
       wholeMiB += sizeMiB * Math.max(0, have - 1);
       missingMiB += sizeMiB * (wanted - have);
@@ -91,10 +89,7 @@ export class CopyProgress {
       transfer: wholeMiB + scale * sumOf("incomingBytes"),
       apply: wholeMiB + scale * sumOf("appliedBytes"),
     };
-    const [copiedMiB, totalMiB] = [
-      Math.floor(weighed(now, APPLY_COST_GUESS)),
-      wholeMiB + missingMiB,
-    ];
+    const [copiedMiB, totalMiB] = [Math.floor(weighed(now, APPLY_COST_GUESS)), wholeMiB + missingMiB];
     const text = `${roundedSize(copiedMiB * MIB)} of about ${roundedSize(totalMiB * MIB)} are copied`;
     this.rate ??= new CopyRate(now, wholeMiB);
     const leftMs = this.rate.leftMs(now, totalMiB);

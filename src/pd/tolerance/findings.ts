@@ -1,13 +1,6 @@
 /** Why a host may not fail, and what to do about it, in words for people. */
 import { CERTIFICATE_ENDS_SOON_MS, clockGapText, HOUR_MS } from "../../base/index.js";
-import {
-  type DiskTrouble,
-  type Facts,
-  type HostFacts,
-  hostsOf,
-  type MemberFacts,
-  type Way,
-} from "./facts.js";
+import { type DiskTrouble, type Facts, type HostFacts, hostsOf, type MemberFacts, type Way } from "./facts.js";
 import type { ReplicaCount } from "./replicas.js";
 
 /** Values of the label `kind` of rutile_host_findings. */
@@ -68,8 +61,7 @@ function downFindings(host: string, roles: readonly Role[], mayRetire: boolean):
   let advice = "Start it again with its data.";
   if (down.every(({ isExternal }) => isExternal))
     advice = "Start it, or replace it with `etcdctl member remove` and `etcdctl member add`.";
-  else if (isWhole && mayRetire)
-    advice = `Start it, or retire it with \`rutile ctl host remove ${host}\`.`;
+  else if (isWhole && mayRetire) advice = `Start it, or retire it with \`rutile ctl host remove ${host}\`.`;
   return [{ kind: "down", text, advice }];
 }
 
@@ -103,12 +95,7 @@ function roleFindings({ disk, host, isDown, obstacle, title }: Role): Finding[] 
 }
 
 /** Returns what is wrong on one host. No host can be retired while Regions lack a majority. */
-export function hostFindings(
-  host: string,
-  roles: readonly Role[],
-  nowMs: number,
-  { lost }: ReplicaCount,
-): Finding[] {
+export function hostFindings(host: string, roles: readonly Role[], nowMs: number, { lost }: ReplicaCount): Finding[] {
   return [
     ...downFindings(host, roles, lost === 0),
     ...roles.flatMap(roleFindings),
@@ -120,8 +107,7 @@ export function hostFindings(
 export function ownFindings({ clockGapMs, host, unreached }: HostFacts, facts: Facts): Finding[] {
   const { etcd, pds, stores } = facts;
   const members = { PD: pds, etcd: etcd?.members ?? [], store: stores };
-  const runs = (link: Way): boolean =>
-    members[link.role].some((it) => it.host === link.host && !it.isDown);
+  const runs = (link: Way): boolean => members[link.role].some((it) => it.host === link.host && !it.isDown);
   const broken = unreached.filter(runs).map(({ address, role }) => `${role} at ${address}`);
   const found: Finding[] = [];
   if (broken.length > 0) {
@@ -189,9 +175,7 @@ export function replicaFindings(facts: Facts, count: ReplicaCount): Finding[] {
   }
   const { copyProgress } = facts;
   const waiting = copyProgress && found.find(({ advice }) => advice.startsWith("Wait"));
-  return found.map((it) =>
-    it === waiting ? { ...it, advice: `${it.advice} ${copyProgress}` } : it,
-  );
+  return found.map((it) => (it === waiting ? { ...it, advice: `${it.advice} ${copyProgress}` } : it));
 }
 
 export function solePdFinding(host: string, { etcd }: Facts): Finding {
@@ -217,10 +201,8 @@ export function soleEndpointFinding(host: string): Finding {
 export function backupFindings({ backup }: Facts): Finding[] {
   if (backup === undefined) return [];
   if (backup === "orphaned") {
-    const text =
-      "The continuous backup has stopped, because the leading PD has no backup.continuous.";
-    const advice =
-      "Set it on every host. To end the backup, run `rutile ctl gc barrier-delete rutile-backup`.";
+    const text = "The continuous backup has stopped, because the leading PD has no backup.continuous.";
+    const advice = "Set it on every host. To end the backup, run `rutile ctl gc barrier-delete rutile-backup`.";
     return [{ kind: "backup", text, advice }];
   }
   const text = `The continuous backup is ${Math.round(backup.lagMs / 1000)} s behind: ${backup.reason}.`;

@@ -72,8 +72,7 @@ export function countReplicas({ regions, stores }: Facts): ReplicaCount {
   /** Returns whether the peers that count are a majority without those on the host `failed`. */
   const outlasts = (region: RegionFacts, counts: Counts, failed: string | undefined): boolean => {
     const has = (storeId: number): boolean =>
-      byId.get(storeId)?.host !== failed &&
-      counts(storePeer(region.meta, storeId) as PeerInfo, region);
+      byId.get(storeId)?.host !== failed && counts(storePeer(region.meta, storeId) as PeerInfo, region);
     return hasMajority(region.meta, { has });
   };
   const outlastsEach = (region: RegionFacts, counts: Counts): boolean =>
@@ -92,12 +91,10 @@ export function countReplicas({ regions, stores }: Facts): ReplicaCount {
     count.atRisk += size;
     const voters = region.meta.peers.filter(({ role }) => role !== PEER_ROLE.learner);
     if (!hasMajority(region.meta, running)) count.lost += size;
-    else if (voters.some((peer) => sound.has(peer.storeId) && !isSound(peer, region)))
-      count.behind += size;
+    else if (voters.some((peer) => sound.has(peer.storeId) && !isSound(peer, region))) count.behind += size;
     if (!outlastsEach(region, isKnown)) count.crowded += size;
     const copies = region.meta.peers.filter((peer) => isSound(peer, region));
-    if (hostsOf(copies.flatMap(({ storeId }) => byId.get(storeId) ?? [])).size < 2)
-      count.uncopied += size;
+    if (hostsOf(copies.flatMap(({ storeId }) => byId.get(storeId) ?? [])).size < 2) count.uncopied += size;
     const present = voters.filter(({ storeId }) => running.has(storeId));
     for (const host of new Set(present.map(({ storeId }) => byId.get(storeId)?.host))) {
       if (host !== undefined && !outlasts(region, isSound, host))

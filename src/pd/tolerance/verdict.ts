@@ -57,8 +57,7 @@ function rolesOf({ etcd, pds, stores }: Facts): Role[] {
 
 /** Returns the hosts without which fewer than `least` of `members` are left. */
 function neededAmong(members: readonly MemberFacts[], least: number): string[] {
-  const leftWithout = (failed: string): number =>
-    members.filter(({ host }) => host !== failed).length;
+  const leftWithout = (failed: string): number => members.filter(({ host }) => host !== failed).length;
   return [...hostsOf(members)].filter((host) => leftWithout(host) < least);
 }
 
@@ -112,10 +111,7 @@ export function verdictOf(facts: Facts): Verdict {
   const hosts = names.map((host): HostVerdict => {
     const own = roles.filter((role) => role.host === host);
     const said = facts.hosts?.filter((it) => it.host === host) ?? [];
-    const found = [
-      ...hostFindings(host, own, facts.nowMs, replicas),
-      ...said.flatMap((it) => ownFindings(it, facts)),
-    ];
+    const found = [...hostFindings(host, own, facts.nowMs, replicas), ...said.flatMap((it) => ownFindings(it, facts))];
     findings.push(...found);
     const regions = replicas.needing.get(host);
     const needed = [
@@ -128,8 +124,7 @@ export function verdictOf(facts: Facts): Verdict {
   });
   findings.push(...replicaFindings(facts, replicas));
   // Below three hosts, the advice to add some says it all.
-  if (names.length > 2 || replicas.crowded === 0)
-    findings.push(...pd.layout, ...(etcd?.layout ?? []));
+  if (names.length > 2 || replicas.crowded === 0) findings.push(...pd.layout, ...(etcd?.layout ?? []));
   if (facts.etcd?.members.length === 0) findings.push(UNKNOWN_ETCD);
   if (facts.etcd?.isNearQuota) findings.push(ETCD_QUOTA);
   findings.push(...backupFindings(facts));

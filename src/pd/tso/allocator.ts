@@ -173,8 +173,7 @@ export class TsoAllocator<T> {
   private follow(timestamp: Timestamp, count: number): void {
     const { logical, physical } = this.last;
     const isLater =
-      timestamp.physical > physical ||
-      (timestamp.physical === physical && timestamp.logical - count >= logical);
+      timestamp.physical > physical || (timestamp.physical === physical && timestamp.logical - count >= logical);
     assert(isLater, "each block of timestamps lies after the one before");
     assert(timestamp.physical < this.windowEndMs, "a timestamp lies inside the saved window");
     this.last = timestamp;
@@ -183,10 +182,7 @@ export class TsoAllocator<T> {
   private perform(step: OracleStep, effects: TsoEffects<T>): void {
     if (step.kind === "done") return;
     assert(!this.saving, "one window is saved at a time, so that its end never goes back on disk");
-    assert(
-      step.untilMs > this.windowEndMs,
-      "no window is written that ends before the one on disk",
-    );
+    assert(step.untilMs > this.windowEndMs, "no window is written that ends before the one on disk");
     this.saving = true;
     this.metrics.saves++;
     effects.save = step.untilMs;

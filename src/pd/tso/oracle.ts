@@ -33,9 +33,7 @@ export function timestampToU64(timestamp: Timestamp): bigint {
 }
 
 /** What a move of the clock needs: nothing, or a persisted window first. */
-export type OracleStep =
-  | { readonly kind: "done" }
-  | { readonly kind: "save"; readonly untilMs: number };
+export type OracleStep = { readonly kind: "done" } | { readonly kind: "save"; readonly untilMs: number };
 
 export class TimestampOracle {
   /** Invariant: once synced, physical < savedMs: no timestamp at or above the persisted end. */

@@ -188,10 +188,7 @@ export class TsoClient {
     if (!checked.ok || batch === undefined) {
       this.members.forget(this.leader as Leader);
       stream.cancel();
-      this.onEnd(
-        stream,
-        checked.ok ? unavailable("PD answered more than it was asked") : checked.error,
-      );
+      this.onEnd(stream, checked.ok ? unavailable("PD answered more than it was asked") : checked.error);
       return;
     }
     this.inFlight.shift();

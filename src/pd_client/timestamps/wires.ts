@@ -3,15 +3,7 @@ import { err, ok, utf8Decode } from "../../base/index.js";
 import { composeTsUnchecked } from "../../format/codec/index.js";
 import { methodInfo, toBigInt } from "../../format/pb/index.js";
 import type { PdReply } from "../../format/region/index.js";
-import {
-  batchOf,
-  FRAME,
-  framesOf,
-  LINK_PATH,
-  leadingU64,
-  TIMESTAMPS_PATH,
-  U64_BYTES,
-} from "../../rpc/link/index.js";
+import { batchOf, FRAME, framesOf, LINK_PATH, leadingU64, TIMESTAMPS_PATH, U64_BYTES } from "../../rpc/link/index.js";
 import { requestHeader } from "../caller.js";
 import { callFailure, headerFailure } from "../failure.js";
 import type { Leader } from "../members.js";

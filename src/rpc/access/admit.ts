@@ -47,8 +47,7 @@ export class Admitter {
       const isResolving = method === "KvResolveLock" || method === "KVPessimisticRollback";
       return (isResolving && this.ownLocksOnly(request as Resolving)) || err(refusal);
     }
-    if (method === "KvCheckTxnStatus")
-      return ok(this.expiredPrimaryOnly(request as kvrpcpb.CheckTxnStatusRequest));
+    if (method === "KvCheckTxnStatus") return ok(this.expiredPrimaryOnly(request as kvrpcpb.CheckTxnStatusRequest));
     if (method === "UpdateServiceGCSafePoint")
       return this.ownBarrierOnly(request as pdpb.UpdateServiceGCSafePointRequest);
     return ok(request);

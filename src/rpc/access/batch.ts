@@ -6,9 +6,7 @@ import { ok } from "../../base/index.js";
 import { tikvpb } from "../../format/pb/index.js";
 import type { Admission } from "./admit.js";
 
-const TEXT = new Set(
-  "RawGet RawPut RawBatchPut RawDelete RawBatchDelete RawDeleteRange DeleteRange Import".split(" "),
-)
+const TEXT = new Set("RawGet RawPut RawBatchPut RawDelete RawBatchDelete RawDeleteRange DeleteRange Import".split(" "))
   .add("RawCoprocessor")
   .add("FlashbackToVersion")
   .add("PrepareFlashbackToVersion");
@@ -48,9 +46,7 @@ export function checkBatch(
   admit: (method: string, request: object) => Admission | Promise<Admission>,
 ): BatchParts | Promise<BatchParts> {
   const batch = message as tikvpb.BatchCommandsRequest;
-  const commands = batch.requests.map(
-    (request) => tikvpb.BatchCommandsRequest.Request.create(request).cmd,
-  );
+  const commands = batch.requests.map((request) => tikvpb.BatchCommandsRequest.Request.create(request).cmd);
   const admissions = commands.map((cmd, index) => {
     const body = (cmd && batch.requests[index]?.[cmd]) ?? {};
     return cmd === undefined || cmd === "Empty" ? ok(body) : admit(methodOf(cmd), body);

@@ -6,12 +6,7 @@
 import { createHash } from "node:crypto";
 import type { RequestListener } from "node:http";
 import type { TLSSocket } from "node:tls";
-import {
-  type Metadata,
-  type ServerInterceptingCallInterface,
-  type ServerInterceptor,
-  status,
-} from "@grpc/grpc-js";
+import { type Metadata, type ServerInterceptingCallInterface, type ServerInterceptor, status } from "@grpc/grpc-js";
 import { errorMessage } from "../../base/index.js";
 import { raiseAssertion, setImmediate } from "../../base/timers/index.js";
 import { methodsOf, type ServiceName } from "../../format/pb/index.js";
@@ -99,8 +94,7 @@ class GuardedCall {
       },
       onReceiveMessage: (message) => {
         if (this.isOver) return;
-        const checked =
-          this.admitter === undefined ? { message } : this.check(this.admitter, message);
+        const checked = this.admitter === undefined ? { message } : this.check(this.admitter, message);
         if (!(checked instanceof Promise)) this.pass(checked, listener);
         else {
           this.checking = checked
@@ -172,10 +166,7 @@ class GuardedCall {
 }
 
 /** Runs `next` at once unless `value` is a promise: nearly all messages pass without a turn of the loop. */
-function whenKnown<T>(
-  value: T | Promise<T>,
-  next: (known: T) => Checked,
-): Checked | Promise<Checked> {
+function whenKnown<T>(value: T | Promise<T>, next: (known: T) => Checked): Checked | Promise<Checked> {
   return value instanceof Promise ? value.then(next) : next(value);
 }
 

@@ -70,9 +70,7 @@ const JUDGES: Readonly<Record<keyof typeof DIRECT, Judge>> = {
   },
   stamp: (request) => {
     const { pairs, fenceKey } = stampRequestOf(request);
-    const keys = pairs.map(
-      ({ prefix }): KeyRange => ({ start: prefix, end: concatBytes(prefix, ABOVE_ARRAYS) }),
-    );
+    const keys = pairs.map(({ prefix }): KeyRange => ({ start: prefix, end: concatBytes(prefix, ABOVE_ARRAYS) }));
     return { need: { right: "write", keys: fenceKey ? [...keys, single(fenceKey)] : keys } };
   },
   prewrite: (request) => {
@@ -84,11 +82,7 @@ const JUDGES: Readonly<Record<keyof typeof DIRECT, Judge>> = {
   lock: (request) => message("KvPessimisticLock", kvrpcpb.PessimisticLockRequest, request),
   lockRead: (request) => {
     const { lock: given, reads } = lockReadOf(request);
-    const { body: lock, need } = message(
-      "KvPessimisticLock",
-      kvrpcpb.PessimisticLockRequest,
-      given,
-    );
+    const { body: lock, need } = message("KvPessimisticLock", kvrpcpb.PessimisticLockRequest, given);
     return { need, also: like("KvBatchGet", { keys: reads }), body: packLockRead({ lock, reads }) };
   },
   reserve: (request) => {
@@ -102,9 +96,7 @@ const JUDGES: Readonly<Record<keyof typeof DIRECT, Judge>> = {
 };
 
 const BY_PATH = new Map<string, Judge>([
-  ...Object.entries(DIRECT).map(
-    ([name, path]) => [path, JUDGES[name as keyof typeof DIRECT]] as const,
-  ),
+  ...Object.entries(DIRECT).map(([name, path]) => [path, JUDGES[name as keyof typeof DIRECT]] as const),
   [TIMESTAMPS_PATH, () => ({ need: "membership" })],
 ]);
 
@@ -122,9 +114,7 @@ export function checkLink(
   for (const frame of frames.filter(({ kind }) => kind === FRAME.call)) {
     try {
       const judged = BY_PATH.get(frame.label)?.(frame.body);
-      const details =
-        refusalOf(judged?.need ?? onEverything("admin")) ??
-        (judged?.also && refusalOf(judged.also));
+      const details = refusalOf(judged?.need ?? onEverything("admin")) ?? (judged?.also && refusalOf(judged.also));
       if (details === undefined) rest.push({ ...frame, body: judged?.body ?? frame.body });
       else answers.push(answerFrame(frame.id, { code: status.PERMISSION_DENIED, details }));
     } catch (error) {

@@ -47,15 +47,9 @@ type KeysOf = (request: Fields) => readonly KeyRange[];
 type NeedOf = (request: Fields) => Need;
 
 /** Reverse scans name the higher bound first. Bounds in the wrong order both count. */
-function between(
-  from: Uint8Array = EMPTY_BYTES,
-  to: Uint8Array = EMPTY_BYTES,
-  isReverse = false,
-): KeyRange {
+function between(from: Uint8Array = EMPTY_BYTES, to: Uint8Array = EMPTY_BYTES, isReverse = false): KeyRange {
   const [low, high] = isReverse ? [to, from] : [from, to];
-  return high.length > 0 && compareBytes(low, high) > 0
-    ? { start: high, end: low }
-    : { start: low, end: high };
+  return high.length > 0 && compareBytes(low, high) > 0 ? { start: high, end: low } : { start: low, end: high };
 }
 
 const key: KeysOf = (request) => [single(request.key)];
@@ -68,8 +62,7 @@ const ranges: KeysOf = ({ ranges: given = [], reverse }) =>
 /** Of one region, and of others of the same store. */
 const queried: KeysOf = (request) => [request, ...(request.tasks ?? [])].flatMap(ranges);
 /** A request without keys covers all locks of a transaction in a region. */
-const resolved: KeysOf = (request) =>
-  (request.keys ?? []).length === 0 ? [between()] : keys(request);
+const resolved: KeysOf = (request) => ((request.keys ?? []).length === 0 ? [between()] : keys(request));
 /** Whoever meets one of these locks writes a rollback at the primary and the secondaries it names. */
 const locked: KeysOf = (request) => [
   ...(request.mutations ?? []).map((change) => single(change.key)),
@@ -103,8 +96,7 @@ const txnStatus: NeedOf = (request) =>
 /** rutile/client learns the API version from a get of this key in no region, which reads nothing. */
 const VERSION_PROBE = Buffer.from("r\0\0\0version?");
 const rawGet: NeedOf = (request) =>
-  VERSION_PROBE.equals(request.key ?? EMPTY_BYTES) &&
-  toBigInt(request.context?.regionId ?? 0) === 0n
+  VERSION_PROBE.equals(request.key ?? EMPTY_BYTES) && toBigInt(request.context?.regionId ?? 0) === 0n
     ? "membership"
     : reads(key)(request);
 

@@ -23,10 +23,7 @@ function within(keyspaceId: number, { end, start }: KeyRange): KeyRange[] {
  * A prefix that spells an array covers the arrays that begin with its parts, beside the texts.
  * A rule also covers the locks whose names it covers.
  */
-export function rangesOf(
-  { keyspaceId, prefix, spelling = "" }: AccessRule,
-  isV2: boolean,
-): KeyRange[] {
+export function rangesOf({ keyspaceId, prefix, spelling = "" }: AccessRule, isV2: boolean): KeyRange[] {
   const parts = parseArrayKey(spelling);
   const ranges = [{ start: prefix, end: prefixNext(prefix) }];
   if (parts !== undefined) ranges.push(arrayPrefixRange(parts));

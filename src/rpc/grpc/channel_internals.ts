@@ -44,10 +44,7 @@ function onConnector(channel: Client, adapt: (connector: Connector) => void): vo
 }
 
 /** Calls `adapt` with each connection that a new channel makes, before its first call. */
-export function onSession(
-  channel: Client,
-  adapt: (session: ClientHttp2Session, socket: Socket) => void,
-): void {
+export function onSession(channel: Client, adapt: (session: ClientHttp2Session, socket: Socket) => void): void {
   onConnector(channel, (connector) => {
     const create = connector.createSession.bind(connector);
     connector.createSession = async (...given) => {

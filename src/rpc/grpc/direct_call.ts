@@ -6,13 +6,7 @@
  * has left: one message in a turn of the event loop.
  */
 import type { ClientHttp2Stream } from "node:http2";
-import {
-  type Client,
-  type ClientDuplexStream,
-  type Metadata,
-  type StatusObject,
-  status,
-} from "@grpc/grpc-js";
+import { type Client, type ClientDuplexStream, type Metadata, type StatusObject, status } from "@grpc/grpc-js";
 import { KIB } from "../../base/index.js";
 import { onSession } from "./channel_internals.js";
 import { FRAME_HEADER_BYTES, FrameSplitter, frameHeaderOf, frameOf, messageOf } from "./frames.js";

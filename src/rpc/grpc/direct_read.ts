@@ -5,12 +5,7 @@
  */
 import type { ServerInterceptor } from "@grpc/grpc-js";
 import { FRAME_HEADER_BYTES, firstMessageOf } from "./frames.js";
-import {
-  BETWEEN_MESSAGES,
-  forgetChunks,
-  type ReadingCall,
-  readingCall,
-} from "./server_internals.js";
+import { BETWEEN_MESSAGES, forgetChunks, type ReadingCall, readingCall } from "./server_internals.js";
 
 /** Returns the bytes of the first message; 0, without any effect, if grpc-js must handle it. */
 function deliver(call: ReadingCall, chunk: Buffer): number {

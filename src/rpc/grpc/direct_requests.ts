@@ -16,10 +16,7 @@ import { RequestReader } from "./request_reader.js";
 type End = Pick<StatusObject, "code" | "details">;
 
 /** The handler of a method that takes a stream of requests and gives one answer. */
-type RequestsHandler = (
-  call: DirectRequests,
-  respond: (error: End | null, answer?: Buffer) => void,
-) => void;
+type RequestsHandler = (call: DirectRequests, respond: (error: End | null, answer?: Buffer) => void) => void;
 
 /** What such a handler uses of a call of grpc-js. It emits "data", "end" and "cancelled". */
 export class DirectRequests extends EventEmitter {
@@ -72,13 +69,8 @@ function serve(call: ServerInterceptingCallInterface, handler: RequestsHandler):
 }
 
 /** Takes over the calls of some methods of a service. `prefix` is what their paths have before the name. */
-export function directRequests(
-  prefix: string,
-  handlers: Readonly<Record<string, RequestsHandler>>,
-): ServerInterceptor {
-  const byPath = new Map(
-    Object.entries(handlers).map(([name, handler]) => [prefix + name, handler]),
-  );
+export function directRequests(prefix: string, handlers: Readonly<Record<string, RequestsHandler>>): ServerInterceptor {
+  const byPath = new Map(Object.entries(handlers).map(([name, handler]) => [prefix + name, handler]));
   return ({ path }, call) => {
     const handler = byPath.get(path);
     return (handler === undefined ? call : forwardCall(call, () => serve(call, handler))) as never;

@@ -106,13 +106,9 @@ export function divertChunks(call: ServerInterceptingCallInterface, take: TakeCh
 }
 
 /** Lets a new call refuse a message above `bytesMax`, packed or not. Returns false if its limit is no higher. */
-export function lowerMessageLimit(
-  call: ServerInterceptingCallInterface,
-  bytesMax: number,
-): boolean {
+export function lowerMessageLimit(call: ServerInterceptingCallInterface, bytesMax: number): boolean {
   const reading = readingCall(call);
-  if (reading.maxReceiveMessageSize !== -1 && reading.maxReceiveMessageSize <= bytesMax)
-    return false;
+  if (reading.maxReceiveMessageSize !== -1 && reading.maxReceiveMessageSize <= bytesMax) return false;
   reading.maxReceiveMessageSize = bytesMax;
   reading.decoder.maxReadMessageLength = bytesMax;
   return true;

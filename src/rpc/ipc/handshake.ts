@@ -41,10 +41,7 @@ const LINE_BYTES_MAX = 4096;
 const NEWLINE = 0x0a;
 
 /** Returns the JSON object in `text` if it has a text under each of the names. */
-export function fieldsOf<Name extends string>(
-  text: string,
-  names: readonly Name[],
-): Record<Name, string> | undefined {
+export function fieldsOf<Name extends string>(text: string, names: readonly Name[]): Record<Name, string> | undefined {
   try {
     const value: unknown = JSON.parse(text);
     if (!isJsonObject(value)) return undefined;

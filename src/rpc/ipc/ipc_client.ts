@@ -5,23 +5,8 @@ import type { Socket } from "node:net";
 import { err, errorMessage, ok, type Result, TikvError, VERSION } from "../../base/index.js";
 import { startAwakeTimer } from "../../base/timers/index.js";
 import { dial } from "./dial.js";
-import {
-  fieldsOf,
-  type Owner,
-  type Pass,
-  PROTOCOL,
-  readLine,
-  type Service,
-  writeLine,
-} from "./handshake.js";
-import {
-  networkScope,
-  type OwnerFile,
-  readOwnerFile,
-  socketPath,
-  socketScope,
-  tidyAway,
-} from "./owner_file.js";
+import { fieldsOf, type Owner, type Pass, PROTOCOL, readLine, type Service, writeLine } from "./handshake.js";
+import { networkScope, type OwnerFile, readOwnerFile, socketPath, socketScope, tidyAway } from "./owner_file.js";
 import { AccessProof } from "./rights.js";
 
 /** A directory, whoever owns it; or one owner. */
@@ -37,8 +22,7 @@ export interface Entry {
 const HANDSHAKE_MS = 5000;
 
 /** These complete "DIR is open in process N, which …". */
-const UNANNOUNCED =
-  "does not share it: it is still starting, may not listen, or is a server or an older version";
+const UNANNOUNCED = "does not share it: it is still starting, may not listen, or is a server or an older version";
 const ELSEWHERE = "runs in another container, out of the reach of a local socket";
 const ABSTRACT = "has a socket that only programs on Linux can reach";
 const SILENT = "does not answer: it is stopped, still starting, or on another machine";
@@ -80,8 +64,7 @@ export class IpcClient {
 
   private findOwner(): Result<Pick<OwnerFile, "key" | "kind" | "scope">, string> {
     const scope = networkScope();
-    if (this.dir === "" && this.pass !== undefined)
-      return ok({ key: this.pass.key, kind: "", scope: socketScope() });
+    if (this.dir === "" && this.pass !== undefined) return ok({ key: this.pass.key, kind: "", scope: socketScope() });
     const ownerFile = readOwnerFile(this.dir);
     if (ownerFile === undefined) return err(UNANNOUNCED);
     if (ownerFile.scope === "" || ownerFile.scope === scope) return ok(ownerFile);

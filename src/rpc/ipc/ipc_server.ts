@@ -16,14 +16,7 @@ import {
   type Service,
   writeLine,
 } from "./handshake.js";
-import {
-  OWNER_FILE,
-  readOwnerFile,
-  socketPath,
-  socketScope,
-  tidyAway,
-  writeOwnerFile,
-} from "./owner_file.js";
+import { OWNER_FILE, readOwnerFile, socketPath, socketScope, tidyAway, writeOwnerFile } from "./owner_file.js";
 import { AccessProof, proofFolders } from "./rights.js";
 
 /** Any local user can connect. Above this many unauthenticated connections, the oldest is closed. */
@@ -112,12 +105,10 @@ export class IpcServer {
   }
 
   private async onConnection(socket: Socket): Promise<void> {
-    const forget = (it: Socket): boolean =>
-      this.unauthenticated.delete(it) || this.ipcClients.delete(it);
+    const forget = (it: Socket): boolean => this.unauthenticated.delete(it) || this.ipcClients.delete(it);
     socket.on("error", () => {}).once("close", () => forget(socket));
     const [oldest] = this.unauthenticated;
-    if (oldest !== undefined && this.unauthenticated.size >= UNAUTHENTICATED_MAX)
-      forget(oldest.destroy());
+    if (oldest !== undefined && this.unauthenticated.size >= UNAUTHENTICATED_MAX) forget(oldest.destroy());
     this.unauthenticated.add(socket);
     try {
       await this.admit(socket, await this.examine(socket));

@@ -47,8 +47,7 @@ export class KnownStore {
   }
 
   private readNames(): string {
-    const nameIn = (folder: string): string =>
-      readFileSync(join(folder, NAME_FILE), "latin1").trim();
+    const nameIn = (folder: string): string => readFileSync(join(folder, NAME_FILE), "latin1").trim();
     return this.folders.map((folder) => this.look(() => nameIn(folder))).join();
   }
 

@@ -38,11 +38,7 @@ export function holderIn(locked: unknown): string {
  * Alternates between both ways. Only the lock of the directory decides who owns it, so an owner that is slow
  * or stopped is waited for, and never replaced. Throws Locked with the reason, Aborted, or what a way throws.
  */
-export async function visitOrOwn<T>(
-  dir: string,
-  ways: Ways<T>,
-  { advice, patienceMs, signal }: Waiting,
-): Promise<T> {
+export async function visitOrOwn<T>(dir: string, ways: Ways<T>, { advice, patienceMs, signal }: Waiting): Promise<T> {
   let isLate = false;
   const startPatience = (): { stop(): void } => {
     isLate = false;
@@ -56,8 +52,7 @@ export async function visitOrOwn<T>(
       ways.known?.check();
       const visit = await ways.visit();
       if (visit.ok) return visit.value;
-      if (signal?.aborted)
-        throw new TikvError("RUTILE:Client:Aborted", "aborted", { cause: signal.reason });
+      if (signal?.aborted) throw new TikvError("RUTILE:Client:Aborted", "aborted", { cause: signal.reason });
       ways.known?.check();
       const owned = await unlessLocked(ways.own);
       if (owned.ok) return owned.value;

@@ -34,8 +34,7 @@ function needsOf(dir: string): Need[] {
 
 /** On Windows all files seem to be root's; there the pipe keeps other users out. */
 function ownsStore(dir: string, uid: number): boolean {
-  const owns = (folder: string): boolean =>
-    (unlessMissing(() => statSync(join(folder, LOCK_FILE)).uid) ?? uid) === uid;
+  const owns = (folder: string): boolean => (unlessMissing(() => statSync(join(folder, LOCK_FILE)).uid) ?? uid) === uid;
   return uid === ROOT || engineFolders(dir).every(owns);
 }
 

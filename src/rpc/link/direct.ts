@@ -32,12 +32,7 @@ export const DIRECT = {
 } as const;
 
 export function isDirectWrite(path: string): boolean {
-  return (
-    path === DIRECT.write ||
-    path === DIRECT.update ||
-    path === DIRECT.stamp ||
-    path === DIRECT.prewrite
-  );
+  return path === DIRECT.write || path === DIRECT.update || path === DIRECT.stamp || path === DIRECT.prewrite;
 }
 
 /** The answer to a call that has had no effect. */
@@ -219,9 +214,7 @@ export function packPage(request: PageRequest): Uint8Array {
 const u32Of = (part: Part): number => Number(BigInt.asUintN(32, needed(numberOf(part))));
 
 export function pageRequestOf(bytes: Uint8Array): PageRequest {
-  const [context, startKey, endKey, limit, keyOnly, reverse, needSum, bytesMax] = needed(
-    partsOf(bytes),
-  );
+  const [context, startKey, endKey, limit, keyOnly, reverse, needSum, bytesMax] = needed(partsOf(bytes));
   return {
     context: needed(context),
     startKey: needed(startKey),
@@ -265,15 +258,7 @@ export function writeOf(bytes: Uint8Array): Started<WriteRequest> {
 
 export function packUpdate(startTs: bigint | undefined, request: UpdateRequest): Uint8Array {
   const { context, key, kind = UPDATE.look, life, operand, value } = request;
-  return packParts([
-    partOf(startTs),
-    context,
-    key,
-    Uint8Array.of(kind),
-    operand,
-    value,
-    partOf(life),
-  ]);
+  return packParts([partOf(startTs), context, key, Uint8Array.of(kind), operand, value, partOf(life)]);
 }
 
 export function updateOf(bytes: Uint8Array): Started<UpdateRequest> {
@@ -291,8 +276,7 @@ export function updateOf(bytes: Uint8Array): Started<UpdateRequest> {
 
 export function packStamp(startTs: bigint | undefined, request: StampRequest): Uint8Array {
   const parts = [partOf(startTs), request.context, request.fenceKey, u64Bytes(request.delayMs)];
-  for (const { head, prefix, suffix, tail } of request.pairs)
-    parts.push(prefix, suffix, head, tail);
+  for (const { head, prefix, suffix, tail } of request.pairs) parts.push(prefix, suffix, head, tail);
   return packParts(parts);
 }
 

@@ -15,14 +15,7 @@ import { assert, MIB } from "../../base/index.js";
 import { methodInfo, serviceDefinition } from "../../format/pb/index.js";
 import { forwardCall, RequestReader } from "../grpc/index.js";
 import { answerFrame, FRAME, FrameSender, framesOf, type LinkFrame } from "./frames.js";
-import {
-  answerOf,
-  type LinkAnswer,
-  type LinkCaller,
-  type LinkStatus,
-  type Routes,
-  type RouteTable,
-} from "./routes.js";
+import { answerOf, type LinkAnswer, type LinkCaller, type LinkStatus, type Routes, type RouteTable } from "./routes.js";
 
 export const LINK_PATH = methodInfo("rutilepb.Link", "Open").path;
 
@@ -41,8 +34,7 @@ const BROKEN = {
 export const LINK_SERVICE = [
   serviceDefinition("rutilepb.Link", ["Open"]),
   {
-    Open: (call: EventEmitter) =>
-      call.emit("error", { code: status.UNAVAILABLE, details: "not leader" }),
+    Open: (call: EventEmitter) => call.emit("error", { code: status.UNAVAILABLE, details: "not leader" }),
   } as UntypedServiceImplementation,
 ] as const;
 

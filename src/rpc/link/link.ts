@@ -4,14 +4,7 @@
  */
 import { status } from "@grpc/grpc-js";
 import { err, ok, type Result, utf8Decode } from "../../base/index.js";
-import {
-  monotonicMs,
-  offAbort,
-  onAbort,
-  setImmediate,
-  startDeadline,
-  type Timer,
-} from "../../base/timers/index.js";
+import { monotonicMs, offAbort, onAbort, setImmediate, startDeadline, type Timer } from "../../base/timers/index.js";
 import { FRAME, FrameSender, framesOf, type LinkFrame, WANTS_TAKEN } from "./frames.js";
 import type { Pipe } from "./pipe.js";
 
@@ -81,12 +74,7 @@ export class Link {
   }
 
   /** Calls a method once; never rejects. */
-  call(
-    path: string,
-    request: Uint8Array,
-    timeoutMs: number,
-    signal?: AbortSignal,
-  ): Promise<LinkReply> {
+  call(path: string, request: Uint8Array, timeoutMs: number, signal?: AbortSignal): Promise<LinkReply> {
     const { out } = this;
     if (out === undefined) return Promise.resolve(err(this.down(false)));
     if (signal?.aborted) {

@@ -33,16 +33,14 @@ export function partsOf(bytes: Uint8Array): Part[] | undefined {
   for (const reader = new WireReader(bytes, 1); reader.more; ) {
     if (parts.length === PARTS_MAX) throw new MalformedWire(`more than ${PARTS_MAX} parts`);
     const length = reader.number() - 1;
-    if (length < -1 || length > reader.end - reader.at)
-      throw new MalformedWire("a part is truncated");
+    if (length < -1 || length > reader.end - reader.at) throw new MalformedWire("a part is truncated");
     parts.push(length < 0 ? undefined : new Uint8Array(buffer, byteOffset + reader.at, length));
     reader.at += Math.max(0, length);
   }
   return parts;
 }
 
-export const partOf = (number: bigint | undefined): Part =>
-  number === undefined ? undefined : u64Bytes(number);
+export const partOf = (number: bigint | undefined): Part => (number === undefined ? undefined : u64Bytes(number));
 export const flagOf = (isSet: boolean): Part => (isSet ? EMPTY_BYTES : undefined);
 export const numberOf = (part: Part): bigint | undefined => part && leadingU64(part);
 

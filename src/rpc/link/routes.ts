@@ -21,10 +21,7 @@ export interface LinkCaller {
   onTaken: (() => void) | undefined;
 }
 
-export type CallRoute = (
-  request: Uint8Array,
-  caller: LinkCaller,
-) => LinkAnswer | Promise<LinkAnswer>;
+export type CallRoute = (request: Uint8Array, caller: LinkCaller) => LinkAnswer | Promise<LinkAnswer>;
 
 type Method = MethodInfo<object, object, object, object>;
 

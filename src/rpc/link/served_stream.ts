@@ -23,11 +23,7 @@ export class ServedStream extends Duplex {
     super({ objectMode: true });
     this.on("error", (error: Error & Partial<LinkStatus>) => {
       const { code = status.UNKNOWN, details } = error;
-      finish(
-        details === undefined
-          ? { code: status.INTERNAL, details: error.message }
-          : { code, details },
-      );
+      finish(details === undefined ? { code: status.INTERNAL, details: error.message } : { code, details });
     });
   }
 

@@ -3,14 +3,7 @@
 import { status } from "@grpc/grpc-js";
 import { EMPTY_BYTES } from "../../base/index.js";
 import { isDirectWrite } from "./direct.js";
-import {
-  answerFrame,
-  FRAME,
-  FrameSender,
-  framesOf,
-  type LinkFrame,
-  WANTS_TAKEN,
-} from "./frames.js";
+import { answerFrame, FRAME, FrameSender, framesOf, type LinkFrame, WANTS_TAKEN } from "./frames.js";
 import { Link } from "./link.js";
 import { type Pipe, pipePair } from "./pipe.js";
 import {
@@ -100,11 +93,7 @@ class ServedLink {
       if (this.streams.has(id)) this.send(id, end);
       this.forget(id);
     };
-    const stream = new ServedStream(
-      route.method,
-      (message) => this.send(id, message, WANTS_TAKEN),
-      finish,
-    );
+    const stream = new ServedStream(route.method, (message) => this.send(id, message, WANTS_TAKEN), finish);
     this.streams.set(id, stream);
     route.handler(stream);
   }

@@ -26,8 +26,7 @@ export function leadingU64(bytes: Uint8Array): bigint {
 }
 
 export function timestampRoute(source: TimestampSource): CallRoute {
-  const answer = (given: bigint | LinkStatus): LinkAnswer =>
-    typeof given === "bigint" ? u64Bytes(given) : given;
+  const answer = (given: bigint | LinkStatus): LinkAnswer => (typeof given === "bigint" ? u64Bytes(given) : given);
   return (count) => {
     const given = source(Number(leadingU64(count)));
     return given instanceof Promise ? given.then(answer) : answer(given);

@@ -6,14 +6,7 @@
  * With TLS, the same happens to what the handshake yields, so the servers behind it notice nothing.
  */
 import { createServer, type Server, type Socket } from "node:net";
-import {
-  assert,
-  type Clock,
-  errorMessage,
-  type Logger,
-  type MetricsRegistry,
-  TikvError,
-} from "../../base/index.js";
+import { assert, type Clock, errorMessage, type Logger, type MetricsRegistry, TikvError } from "../../base/index.js";
 import { startAwakeTimer } from "../../base/timers/index.js";
 import { isPortless, listenPortless } from "../tls/index.js";
 import { PROCESS_CONNECTIONS } from "./connection_budget.js";
@@ -183,9 +176,7 @@ class FrontListener implements Front {
     await this.stopListening();
     // A socket emits "close" after the listener does. Wait for it, so that no connection is left
     // after this call.
-    const closed = [...this.sockets].map(
-      (socket) => new Promise((resolve) => socket.once("close", resolve)),
-    );
+    const closed = [...this.sockets].map((socket) => new Promise((resolve) => socket.once("close", resolve)));
     for (const socket of this.sockets) socket.destroy();
     await Promise.all([this.closing, ...closed]);
     PROCESS_CONNECTIONS.closePort(this.share);
@@ -252,8 +243,7 @@ class FrontListener implements Front {
   }
 
   private dispatch(socket: Socket, sniffed: Exclude<Sniffed, "more">, head: Buffer): void {
-    const handler =
-      sniffed === "h2" ? this.handlers.h2 : sniffed === "http1" ? this.handlers.http1 : undefined;
+    const handler = sniffed === "h2" ? this.handlers.h2 : sniffed === "http1" ? this.handlers.http1 : undefined;
     if (handler === undefined) {
       this.refuse(socket, sniffed as Refusal);
       return;
@@ -295,11 +285,7 @@ function listenError(host: string, port: number, cause: NodeJS.ErrnoException): 
  * Listens on `options.host:options.port`. Rejects with RUTILE:Net:AddressInUse when the port is
  * taken and RUTILE:Net:Listen for any other refusal of the operating system.
  */
-export async function listenFront(
-  options: FrontOptions,
-  handlers: FrontHandlers,
-  deps: FrontDeps,
-): Promise<Front> {
+export async function listenFront(options: FrontOptions, handlers: FrontHandlers, deps: FrontDeps): Promise<Front> {
   const front = new FrontListener(options, handlers, deps);
   await front.listen();
   return front;

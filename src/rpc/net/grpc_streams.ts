@@ -37,8 +37,7 @@ export function linkStreams(server: Http2Server, options: LinkOptions): void {
 
 function linkStream(stream: Writing, link: GrpcLink): void {
   const { _write: write, _writev: writeMany } = stream;
-  const writePlain = (bytes: Buffer, done: WriteDone): void =>
-    write.call(stream, bytes, BYTES, done);
+  const writePlain = (bytes: Buffer, done: WriteDone): void => write.call(stream, bytes, BYTES, done);
   const send = (bytes: Buffer, done: WriteDone): void => {
     const isPiece = bytes.length <= PIECE_MIN_BYTES;
     if (bytes.length <= SMALL_BYTES || (isPiece && link.mayPass(bytes.length))) {

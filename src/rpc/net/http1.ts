@@ -3,12 +3,7 @@
  * port. It limits the size of headers and the time in which a request must arrive, and it
  * answers no browser that acts for another web site.
  */
-import {
-  createServer,
-  type IncomingMessage,
-  type RequestListener,
-  type ServerResponse,
-} from "node:http";
+import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { connectionName, PROCESS_CONNECTIONS } from "./connection_budget.js";
 import { type OwnHosts, webGuard } from "./web_guard.js";
@@ -61,11 +56,7 @@ export async function readBody(request: IncomingMessage, max: number): Promise<s
 const CHECKS_PER_TIMEOUT = 4;
 
 /** Returns an HTTP/1.1 server that calls `listener` for each request that web_guard.ts lets in. */
-export function http1Injector(
-  listener: RequestListener,
-  options: Http1Options,
-  hosts?: OwnHosts,
-): Http1Injector {
+export function http1Injector(listener: RequestListener, options: Http1Options, hosts?: OwnHosts): Http1Injector {
   const refusalOf = webGuard(hosts);
   const server = createServer(
     {

@@ -2,10 +2,7 @@
 import type { ServerWritableStream } from "@grpc/grpc-js";
 
 /** Writes a message; resolves when the client can take more, or is gone. */
-export async function pacedWrite<Q, R>(
-  stream: ServerWritableStream<Q, R>,
-  message: R,
-): Promise<void> {
+export async function pacedWrite<Q, R>(stream: ServerWritableStream<Q, R>, message: R): Promise<void> {
   if (stream.write(message) || stream.cancelled) return;
   await new Promise<void>((resolve) => {
     const done = (): void => {

@@ -10,9 +10,7 @@ export type Sniffed = "h2" | "http1" | "tls" | "garbage" | "more";
 export const SNIFF_BYTES_MAX = 14;
 
 const H2_PREFACE = utf8("PRI * HTTP/2.0");
-const HTTP1_METHODS = ["GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "PATCH"].map((method) =>
-  utf8(`${method} `),
-);
+const HTTP1_METHODS = ["GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "PATCH"].map((method) => utf8(`${method} `));
 const TLS_HANDSHAKE = 0x16;
 const TLS_MAJOR_VERSION = 0x03;
 

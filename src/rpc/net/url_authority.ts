@@ -77,11 +77,7 @@ function allowUrl(frame: Buffer): void {
 }
 
 /** Takes a socket whose first unread bytes are an HTTP/2 connection's, and passes it on. */
-export function admitUrlAuthority(
-  socket: Socket,
-  streamsMax: number,
-  next: (socket: Socket) => void,
-): void {
+export function admitUrlAuthority(socket: Socket, streamsMax: number, next: (socket: Socket) => void): void {
   let bytes: Buffer = Buffer.alloc(0);
   let reads = 0;
   let isGreeted = false;

@@ -7,13 +7,7 @@
 import { X509Certificate } from "node:crypto";
 import { statSync } from "node:fs";
 import { createSecureContext, type SecureContext } from "node:tls";
-import {
-  CERTIFICATE_ENDS_SOON_MS,
-  errorMessage,
-  type Logger,
-  NULL_LOGGER,
-  TikvError,
-} from "../../base/index.js";
+import { CERTIFICATE_ENDS_SOON_MS, errorMessage, type Logger, NULL_LOGGER, TikvError } from "../../base/index.js";
 import { raiseAssertion } from "../../base/timers/index.js";
 import { isText, type PemTexts, readPemTexts, type TlsFiles, type TlsNames } from "./pem.js";
 
@@ -78,8 +72,7 @@ export class Certificates {
   /** Returns the certificates for a new connection. Never throws. */
   current(): Loaded {
     const signature = signatureOf(this.files);
-    const isRetryDue =
-      this.failure !== undefined && performance.now() - this.failure.atMs >= RETRY_MS;
+    const isRetryDue = this.failure !== undefined && performance.now() - this.failure.atMs >= RETRY_MS;
     if (signature === this.signature && !isRetryDue) return this.loaded;
     this.signature = signature;
     try {
@@ -119,8 +112,7 @@ export class Certificates {
     }
     const leftMs = (until?.date.getTime() ?? Number.POSITIVE_INFINITY) - Date.now();
     if (leftMs < 0) this.logger.error("a certificate has expired", { ...until });
-    else if (leftMs < CERTIFICATE_ENDS_SOON_MS)
-      this.logger.warn("a certificate expires soon", { ...until });
+    else if (leftMs < CERTIFICATE_ENDS_SOON_MS) this.logger.warn("a certificate expires soon", { ...until });
     return { context, texts };
   }
 }

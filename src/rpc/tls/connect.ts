@@ -2,19 +2,10 @@
  * The client's side: connections with TLS or without, for grpc-js and for Node's HTTP/2. Without TLS it
  * adds nothing but a reason when the server closes the connection unanswered.
  */
-import {
-  type ClientHttp2Session,
-  type ClientSessionOptions,
-  connect as connectHttp2,
-} from "node:http2";
+import { type ClientHttp2Session, type ClientSessionOptions, connect as connectHttp2 } from "node:http2";
 import { isIP, type Socket } from "node:net";
 import { type ConnectionOptions, checkServerIdentity, connect, type TLSSocket } from "node:tls";
-import {
-  type CallCredentials,
-  type ChannelCredentials,
-  credentials,
-  Metadata,
-} from "@grpc/grpc-js";
+import { type CallCredentials, type ChannelCredentials, credentials, Metadata } from "@grpc/grpc-js";
 import { credentialsWith } from "../grpc/index.js";
 import type { Certificates } from "./certificates.js";
 import { explainClientError, explainCut, explainPlaintextCut } from "./explain.js";

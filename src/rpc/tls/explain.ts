@@ -5,26 +5,17 @@ import { errorMessage } from "../../base/index.js";
 const CLIENT_TEXTS: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: "the certificate of % has expired; renew it there",
   CERT_NOT_YET_VALID: "the certificate of % is not valid yet; check the clocks of both machines",
-  SELF_SIGNED_CERT_IN_CHAIN:
-    "the certificate of % is signed by an authority that is not in the given CA file",
+  SELF_SIGNED_CERT_IN_CHAIN: "the certificate of % is signed by an authority that is not in the given CA file",
   DEPTH_ZERO_SELF_SIGNED_CERT: "the certificate of % is signed by itself, not by the given CA",
-  UNABLE_TO_VERIFY_LEAF_SIGNATURE:
-    "the certificate of % is signed by an authority that is not in the given CA file",
-  UNABLE_TO_GET_ISSUER_CERT:
-    "the certificate of % is signed by an authority that is not in the given CA file",
-  UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
-    "the certificate of % is signed by an authority that is not in the given CA file",
-  CERT_SIGNATURE_FAILURE:
-    "the certificate of % is signed by another authority with the same name as the given CA",
-  ERR_SSL_WRONG_VERSION_NUMBER:
-    "% does not use TLS on this port; connect without TLS, or turn it on there",
-  ERR_SSL_PACKET_LENGTH_TOO_LONG:
-    "% does not use TLS on this port; connect without TLS, or turn it on there",
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: "the certificate of % is signed by an authority that is not in the given CA file",
+  UNABLE_TO_GET_ISSUER_CERT: "the certificate of % is signed by an authority that is not in the given CA file",
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: "the certificate of % is signed by an authority that is not in the given CA file",
+  CERT_SIGNATURE_FAILURE: "the certificate of % is signed by another authority with the same name as the given CA",
+  ERR_SSL_WRONG_VERSION_NUMBER: "% does not use TLS on this port; connect without TLS, or turn it on there",
+  ERR_SSL_PACKET_LENGTH_TOO_LONG: "% does not use TLS on this port; connect without TLS, or turn it on there",
   ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED: "% wants a client certificate; give cert and key",
-  ERR_SSL_SSLV3_ALERT_HANDSHAKE_FAILURE:
-    "% refused the TLS handshake; it may want a client certificate (cert and key)",
-  ERR_SSL_TLSV1_ALERT_UNKNOWN_CA:
-    "% does not know the authority that signed this client's certificate",
+  ERR_SSL_SSLV3_ALERT_HANDSHAKE_FAILURE: "% refused the TLS handshake; it may want a client certificate (cert and key)",
+  ERR_SSL_TLSV1_ALERT_UNKNOWN_CA: "% does not know the authority that signed this client's certificate",
   ERR_SSL_SSLV3_ALERT_BAD_CERTIFICATE: "% refused this client's certificate",
   ERR_SSL_SSLV3_ALERT_CERTIFICATE_EXPIRED: "% refused this client's certificate: it has expired",
 };
@@ -73,12 +64,10 @@ const SERVER_TEXTS: Readonly<Record<string, string>> = {
   UNABLE_TO_GET_ISSUER_CERT: "the client's certificate is signed by an unknown authority",
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: "the client's certificate is signed by an unknown authority",
   CERT_SIGNATURE_FAILURE: "the client's certificate is signed by an unknown authority",
-  ERR_SSL_TLSV1_ALERT_UNKNOWN_CA:
-    "the client does not know the authority of this server's certificate",
+  ERR_SSL_TLSV1_ALERT_UNKNOWN_CA: "the client does not know the authority of this server's certificate",
   ERR_SSL_SSLV3_ALERT_CERTIFICATE_UNKNOWN: "the client does not accept this server's certificate",
   ERR_SSL_SSLV3_ALERT_BAD_CERTIFICATE: "the client does not accept this server's certificate",
   ERR_SSL_UNSUPPORTED_PROTOCOL: "the client speaks only versions below TLS 1.2",
   ERR_TLS_HANDSHAKE_TIMEOUT: "the handshake took too long",
-  ECONNRESET:
-    "the client closed the connection during the handshake; it may not accept this server's certificate",
+  ECONNRESET: "the client closed the connection during the handshake; it may not accept this server's certificate",
 };

@@ -51,8 +51,7 @@ function watchCertificate(request: ClientRequest, onEnd: (endMs: number) => void
     socket.once("secureConnect", () => {
       // A root is its own issuer.
       const chain = new Set([(socket as TLSSocket).getPeerCertificate(true)]);
-      for (const { issuerCertificate } of chain)
-        if (issuerCertificate) chain.add(issuerCertificate);
+      for (const { issuerCertificate } of chain) if (issuerCertificate) chain.add(issuerCertificate);
       onEnd(Math.min(...[...chain].map(({ valid_to }) => Date.parse(valid_to))));
     }),
   );
@@ -62,13 +61,7 @@ function watchCertificate(request: ClientRequest, onEnd: (endMs: number) => void
 export function askHttp(
   address: string,
   path: string,
-  {
-    body,
-    bytesMax = Number.POSITIVE_INFINITY,
-    method = "GET",
-    onCertificateEnd,
-    signal,
-  }: HttpRequest,
+  { body, bytesMax = Number.POSITIVE_INFINITY, method = "GET", onCertificateEnd, signal }: HttpRequest,
   tls: ClientTls | undefined,
 ): Promise<HttpAnswer> {
   const text = body === undefined ? undefined : JSON.stringify(body);
@@ -78,8 +71,7 @@ export function askHttp(
   };
   return new Promise((resolve, reject) => {
     const request = openHttp(address, path, { method, headers, ...(signal && { signal }) }, tls);
-    if (tls !== undefined && onCertificateEnd !== undefined)
-      watchCertificate(request, onCertificateEnd);
+    if (tls !== undefined && onCertificateEnd !== undefined) watchCertificate(request, onCertificateEnd);
     request.on("error", (error) => {
       if (tls !== undefined) error.message = explainClientError(error, address, false);
       reject(error);

@@ -67,8 +67,7 @@ const SERIAL_BYTES = 16;
 
 const extension = (id: string, ...content: readonly Buffer[]): Buffer =>
   sequence(objectId(id), octets(Buffer.concat(content)));
-const critical = (id: string, content: Buffer): Buffer =>
-  sequence(objectId(id), yes(), octets(content));
+const critical = (id: string, content: Buffer): Buffer => sequence(objectId(id), yes(), octets(content));
 
 const nameOf = (name: string): Buffer => sequence(set(sequence(objectId(COMMON_NAME), text(name))));
 
@@ -84,14 +83,10 @@ function ipBytes(host: string): Buffer {
   const groups = (part: string): string[] => (part === "" ? [] : part.split(":"));
   const [before, after] = [groups(head), groups(tail ?? "")];
   const zeros = new Array<string>(8 - before.length - after.length).fill("0");
-  return Buffer.from(
-    [...before, ...zeros, ...after].map((group) => group.padStart(4, "0")).join(""),
-    "hex",
-  );
+  return Buffer.from([...before, ...zeros, ...after].map((group) => group.padStart(4, "0")).join(""), "hex");
 }
 
-const altName = (host: string): Buffer =>
-  isIP(host) === 0 ? tagged(2, Buffer.from(host)) : tagged(7, ipBytes(host));
+const altName = (host: string): Buffer => (isIP(host) === 0 ? tagged(2, Buffer.from(host)) : tagged(7, ipBytes(host)));
 
 interface Signer {
   readonly name: Buffer;
@@ -119,12 +114,7 @@ function signerOf({ cert, key }: Issued): Signer {
   };
 }
 
-function build(
-  options: IssueOptions,
-  own: KeyObject,
-  signer: Signer,
-  isAuthority: boolean,
-): Issued {
+function build(options: IssueOptions, own: KeyObject, signer: Signer, isAuthority: boolean): Issued {
   const { from, hosts, name, until } = options;
   const publicKey = createPublicKey(own);
   const usage = isAuthority

@@ -33,8 +33,7 @@ export interface PemTexts {
 }
 
 const PEM_START = "-----BEGIN ";
-const CERTIFICATE =
-  /-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----[\s\S]*?-----END [A-Z0-9 ]+-----/g;
+const CERTIFICATE = /-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----[\s\S]*?-----END [A-Z0-9 ]+-----/g;
 const CERTIFICATE_START = /^-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----/gm;
 const KEY = /-----BEGIN (?:[A-Z0-9]+ )*PRIVATE KEY-----/;
 const ENCRYPTED = /-----BEGIN ENCRYPTED PRIVATE KEY-----|Proc-Type: 4,ENCRYPTED/;
@@ -89,9 +88,7 @@ function readCertificates(name: string, given: string): readonly X509Certificate
   const found = text.match(CERTIFICATE) ?? [];
   if (found.length === 0) {
     const isKey = KEY.test(text);
-    fail(
-      `${place}: expected a certificate, found ${isKey ? "a private key" : "another PEM block"}`,
-    );
+    fail(`${place}: expected a certificate, found ${isKey ? "a private key" : "another PEM block"}`);
   }
   // A file that is being written may end in the middle of a chain.
   if ((text.match(CERTIFICATE_START) ?? []).length > found.length) {
@@ -116,8 +113,7 @@ function readKey(name: string, given: string): { readonly text: string; readonly
         "openssl pkey -in FILE -out NEW writes it without one",
     );
   }
-  if (!KEY.test(text))
-    fail(`${place}: expected a private key, found a certificate or another block`);
+  if (!KEY.test(text)) fail(`${place}: expected a private key, found a certificate or another block`);
   try {
     return { text, key: createPrivateKey(text) };
   } catch (error) {
@@ -125,8 +121,7 @@ function readKey(name: string, given: string): { readonly text: string; readonly
   }
 }
 
-const pemOf = (certificates: readonly X509Certificate[]): string =>
-  certificates.map(String).join("");
+const pemOf = (certificates: readonly X509Certificate[]): string => certificates.map(String).join("");
 
 /** What OpenSSL reads after a certificate as "trusted to sign for servers and clients". */
 const TRUST_SETTINGS = sequence(sequence(objectId(SERVER_AUTH), objectId(CLIENT_AUTH)));
@@ -176,8 +171,7 @@ export function readPemTexts(files: TlsFiles, names: TlsNames): PemTexts {
 /** Returns the common names of a certificate, of which one is usual. */
 export function commonNames(cert: string): readonly string[] {
   // The text of `subject` escapes commas and other signs. This form has a name as the peer sees it.
-  const names: string | string[] | undefined = new X509Certificate(cert).toLegacyObject().subject
-    ?.CN;
+  const names: string | string[] | undefined = new X509Certificate(cert).toLegacyObject().subject?.CN;
   return [names ?? []].flat();
 }
 

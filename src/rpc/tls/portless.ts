@@ -80,8 +80,7 @@ export function portlessStream(address: string): Duplex {
     },
     read: () => void socket?.resume(),
     // Node's HTTP ends a request with an empty write, by when the server may have answered and closed.
-    write: (chunk: Buffer, _encoding, done) =>
-      chunk.length === 0 ? done() : void socket?.write(chunk, done),
+    write: (chunk: Buffer, _encoding, done) => (chunk.length === 0 ? done() : void socket?.write(chunk, done)),
     final(done) {
       socket?.end();
       done();

@@ -33,11 +33,9 @@ export class BatchMetrics extends Meters {
       .total("tikv_channel_full_total{type}", "Messages that a full mailbox refused.", (it) => ({
         [type]: it.channelFull,
       }))
-      .total(
-        "tikv_batch_system_fsm_reschedule_total{type}",
-        "Hot FSMs moved to the end of the ready queue.",
-        (it) => ({ [type]: it.rescheduled }),
-      );
+      .total("tikv_batch_system_fsm_reschedule_total{type}", "Hot FSMs moved to the end of the ready queue.", (it) => ({
+        [type]: it.rescheduled,
+      }));
   }
 
   /** Observes the round that ends. */

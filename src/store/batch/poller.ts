@@ -17,9 +17,7 @@ import type { FsmScheduler } from "./scheduler.js";
  * leaves with `progress` messages unread on purpose (0 unless it waits for an event), and comes
  * back when more arrive or it is resumed.
  */
-export type HandleResult =
-  | { readonly kind: "keepProcessing" }
-  | { readonly kind: "stopAt"; readonly progress: number };
+export type HandleResult = { readonly kind: "keepProcessing" } | { readonly kind: "stopAt"; readonly progress: number };
 
 export const KEEP_PROCESSING: HandleResult = { kind: "keepProcessing" };
 const DONE: HandleResult = { kind: "stopAt", progress: 0 };
@@ -88,8 +86,7 @@ export class Poller<N extends Fsm, M, C extends Fsm, K> {
     handler.lightEnd(batch);
     handler.end(batch);
     this.leaveAll();
-    this.hasWork =
-      batch.length > 0 || this.control !== undefined || scheduler.waiting(this.priority) > 0;
+    this.hasWork = batch.length > 0 || this.control !== undefined || scheduler.waiting(this.priority) > 0;
     metrics.onRound(clock.monotonicMs() - startMs, handled);
   }
 

@@ -14,8 +14,7 @@ const AES_BLOCK_BYTES = 16;
 
 /** Returns why a key or an IV does not fit its cipher. */
 export function cipherProblem({ bits, key }: Cipher, iv?: Uint8Array): string | undefined {
-  if (key.length !== bits / 8)
-    return `AES-${bits} needs a key of ${bits / 8} bytes, not ${key.length}`;
+  if (key.length !== bits / 8) return `AES-${bits} needs a key of ${bits / 8} bytes, not ${key.length}`;
   if (iv === undefined || iv.length === AES_BLOCK_BYTES) return undefined;
   return `an encrypted file needs a cipher_iv of ${AES_BLOCK_BYTES} bytes, not ${iv.length}`;
 }
@@ -25,12 +24,7 @@ export function randomIv(): Uint8Array {
 }
 
 /** Encrypts or decrypts, which is the same, the bytes that lie at `offset` of a file. */
-export function applyCipher(
-  { bits, key }: Cipher,
-  iv: Uint8Array,
-  offset: number,
-  bytes: Uint8Array,
-): Uint8Array {
+export function applyCipher({ bits, key }: Cipher, iv: Uint8Array, offset: number, bytes: Uint8Array): Uint8Array {
   const counter = Uint8Array.from(iv);
   let carry = Math.floor(offset / AES_BLOCK_BYTES);
   for (let at = AES_BLOCK_BYTES - 1; at >= 0; at--) {

@@ -17,13 +17,7 @@ import {
   keyTs,
   parseWrite,
 } from "../../format/codec/index.js";
-import {
-  BlockCursor,
-  damaged,
-  KEY_TRAILER_BYTES,
-  KIND_PUT,
-  namingFile,
-} from "../../format/sst/index.js";
+import { BlockCursor, damaged, KEY_TRAILER_BYTES, KIND_PUT, namingFile } from "../../format/sst/index.js";
 import { RemoteTable } from "./remote_table.js";
 import { rangeInFile, rewriteKey, shownKey } from "./rewrite.js";
 import type { Download, Pace } from "./types.js";
@@ -49,11 +43,7 @@ export interface DownloadDeps {
   readonly storeVersion: ApiVersion;
   readonly pace: Pace;
   /** Gets each entry, and what is known up to it. If it returns a promise, the reading waits for that. */
-  readonly take?: (
-    key: Uint8Array,
-    value: Uint8Array,
-    found: Downloaded,
-  ) => Promise<void> | undefined;
+  readonly take?: (key: Uint8Array, value: Uint8Array, found: Downloaded) => Promise<void> | undefined;
 }
 
 class EntryChecks {
@@ -86,8 +76,7 @@ class EntryChecks {
       return value;
     } catch (error) {
       if (!(error instanceof TikvError)) throw error;
-      const hint =
-        "it may be the backup of a cluster with another storage.api-version or enable-ttl";
+      const hint = "it may be the backup of a cluster with another storage.api-version or enable-ttl";
       throw badFormat(key, `${error.message}; ${hint}`);
     }
   }
@@ -128,11 +117,7 @@ function regionKeyOf(stored: Uint8Array): Uint8Array {
   return stored.subarray(1, end);
 }
 
-async function readEntries(
-  table: RemoteTable,
-  download: Download,
-  deps: DownloadDeps,
-): Promise<Downloaded> {
+async function readEntries(table: RemoteTable, download: Download, deps: DownloadDeps): Promise<Downloaded> {
   const entries = new EntryChecks(download, deps.storeVersion);
   const range = rangeInFile(download);
   for await (const block of table.blocksOf(range)) {

@@ -2,14 +2,7 @@
  * The stored entries of a range, in blocks that can move to another thread without a copy. A backup reads
  * nothing else. So it runs in its thread whether that thread can read the engine, or has to ask for blocks.
  */
-import {
-  assert,
-  compareBytes,
-  EMPTY_BYTES,
-  type KeyRange,
-  KIB,
-  nextKey,
-} from "../../base/index.js";
+import { assert, compareBytes, EMPTY_BYTES, type KeyRange, KIB, nextKey } from "../../base/index.js";
 import { ENTRY_ROW_BYTES, MVCC_PREFIX_BYTES } from "../../base/kernel/index.js";
 import type { MvccCf, MvccSnapshot } from "../mvcc/index.js";
 
@@ -28,12 +21,7 @@ export interface StoredBlock {
 export type ReadEntries = (cf: MvccCf, range: KeyRange) => Promise<StoredBlock>;
 
 /** Returns the first entries of a range of region keys: at least one, if it has any. */
-export function readEntries(
-  snapshot: MvccSnapshot,
-  cf: MvccCf,
-  range: KeyRange,
-  most = BLOCK,
-): StoredBlock {
+export function readEntries(snapshot: MvccSnapshot, cf: MvccCf, range: KeyRange, most = BLOCK): StoredBlock {
   const cursor = snapshot.cursor(cf, { lower: range.start, upper: range.end });
   try {
     assert(cursor.takeBlock !== undefined, "a backup reads an engine");

@@ -4,13 +4,7 @@
  * Source: tikv components/engine_rocks/src/{properties,mvcc_properties}.rs.
  */
 import { concatBytes, EMPTY_BYTES, MIB } from "../../base/index.js";
-import {
-  dataKey,
-  encodeU64,
-  TS_MAX,
-  WRITE_TYPE,
-  type WriteType,
-} from "../../format/codec/index.js";
+import { dataKey, encodeU64, TS_MAX, WRITE_TYPE, type WriteType } from "../../format/codec/index.js";
 
 /** The distance of two points in the index of sizes. */
 const POINT_BYTES = 4 * MIB;
@@ -32,8 +26,7 @@ export class TikvProperties {
     this.bytes += 1 + key.length + value.length;
     this.keys++;
     this.lastKey = key;
-    const isFar =
-      this.bytes - this.pointBytes >= POINT_BYTES || this.keys - this.pointKeys >= POINT_KEYS;
+    const isFar = this.bytes - this.pointBytes >= POINT_BYTES || this.keys - this.pointKeys >= POINT_KEYS;
     if (isFar || this.keys === 1) this.addPoint();
   }
 

@@ -13,10 +13,7 @@ export interface RangeDeps extends Pick<PiecesDeps, "crc64Pairs" | "onPiece" | "
 }
 
 /** Returns what keeps it from reading, such as a lock. Throws if the storage fails. */
-export async function backUpRange(
-  backup: RangeBackup,
-  deps: RangeDeps,
-): Promise<ReadError | undefined> {
+export async function backUpRange(backup: RangeBackup, deps: RangeDeps): Promise<ReadError | undefined> {
   const { cipher, selection, storedRange } = backup;
   const pieces = new Pieces(backup, {
     ...deps,

@@ -49,9 +49,7 @@ export async function backUpRawPairs(
     }
     const newKey = concatBytes(CONVERTED_PREFIX, userKey);
     const newValue = encodeRawValue(fileVersion, decodeRawValue(storeVersion, value));
-    pieces
-      .add(cf, encodeRawKey(fileVersion, newKey, CONVERTED_TS), newValue)
-      .count(newKey, userValue);
+    pieces.add(cf, encodeRawKey(fileVersion, newKey, CONVERTED_TS), newValue).count(newKey, userValue);
   }
   return undefined;
 }

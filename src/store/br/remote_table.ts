@@ -39,8 +39,7 @@ export class RemoteTable {
     backupTables ??= loadBackupTables();
     const table = new TableReader(this.place, this.file.size, await backupTables);
     const { blocks } = await this.indexOf(table);
-    const firstWith = (key: Uint8Array): number =>
-      lowerBound(blocks, ({ bound }) => compareBytes(bound, key) < 0);
+    const firstWith = (key: Uint8Array): number => lowerBound(blocks, ({ bound }) => compareBytes(bound, key) < 0);
     // With open ends all blocks are read, so that a file with foreign keys is refused, not taken for empty.
     const from = start.length === 0 ? 0 : firstWith(dataKey(start));
     const wanted = blocks.slice(from, end.length === 0 ? undefined : firstWith(dataKey(end)) + 1);
@@ -60,8 +59,7 @@ export class RemoteTable {
   }
 
   private async check(table: TableReader, name: string, handle: Handle): Promise<void> {
-    if (UNREADABLE_BLOCKS.includes(name))
-      throw damaged(this.place, handle.offset, `it has ${name}`);
+    if (UNREADABLE_BLOCKS.includes(name)) throw damaged(this.place, handle.offset, `it has ${name}`);
     table.verify(handle, await this.read(table.spanOf(handle)));
   }
 

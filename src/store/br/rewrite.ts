@@ -12,14 +12,7 @@ import {
   TikvError,
   toHex,
 } from "../../base/index.js";
-import {
-  keyAppendTs,
-  keyFromRaw,
-  keySplitTs,
-  keyToRaw,
-  keyTruncateTs,
-  keyTs,
-} from "../../format/codec/index.js";
+import { keyAppendTs, keyFromRaw, keySplitTs, keyToRaw, keyTruncateTs, keyTs } from "../../format/codec/index.js";
 import type { Download, RewriteRule } from "./types.js";
 
 const SHOWN_KEY_BYTES = 64;
@@ -40,12 +33,10 @@ export function rangeInFile({ isEndExclusive, range, rule }: Download): KeyRange
   const { isOnUserKeys, newPrefix, oldPrefix } = rule;
   const old = (what: string, bound: Uint8Array): Uint8Array =>
     bound.length === 0 ? bound : withPrefix(what, bound, newPrefix, oldPrefix);
-  const stored = (bound: Uint8Array): Uint8Array =>
-    isOnUserKeys && bound.length > 0 ? keyFromRaw(bound) : bound;
+  const stored = (bound: Uint8Array): Uint8Array => (isOnUserKeys && bound.length > 0 ? keyFromRaw(bound) : bound);
   const start = stored(old("SST start range", range.start));
   if (range.end.length === 0) return { start, end: range.end };
-  if (equalBytes(range.end, prefixNext(newPrefix)))
-    return { start, end: stored(prefixNext(oldPrefix)) };
+  if (equalBytes(range.end, prefixNext(newPrefix))) return { start, end: stored(prefixNext(oldPrefix)) };
   const end = stored(old("SST end range", range.end));
   // An empty end would be open, but this one lies below all keys.
   return { start, end: isEndExclusive && end.length > 0 ? end : nextKey(end) };
@@ -61,10 +52,7 @@ export function rewriteKey(key: Uint8Array, rule: RewriteRule): Uint8Array | und
 }
 
 /** Returns a new array. */
-function movedKey(
-  key: Uint8Array,
-  { isOnUserKeys, newPrefix, oldPrefix }: RewriteRule,
-): Uint8Array {
+function movedKey(key: Uint8Array, { isOnUserKeys, newPrefix, oldPrefix }: RewriteRule): Uint8Array {
   const what = "Key in SST";
   const hasPrefix = oldPrefix.length + newPrefix.length > 0;
   if (!isOnUserKeys || !hasPrefix) return withPrefix(what, key, oldPrefix, newPrefix);

@@ -134,9 +134,7 @@ export class FeedChannel {
     const wasHeld = this.isHeld;
     const waiting = this.queue.slice(this.head);
     for (const item of waiting) if (item instanceof HeldPlace) item.isDropped = true;
-    this.queue = waiting.filter(
-      (item) => !(item instanceof HeldPlace) && item.event.type === "end",
-    );
+    this.queue = waiting.filter((item) => !(item instanceof HeldPlace) && item.event.type === "end");
     this.head = 0;
     this.count(-this._queuedBytes);
     if (wasHeld) this.onEvent();

@@ -5,14 +5,7 @@
  */
 import { assert, equalBytes, latin1 } from "../../base/index.js";
 import { type BatchRecords, CF_PREFIX } from "../../engine/index.js";
-import {
-  API_VERSION,
-  keyModeOf,
-  keySplitTs,
-  keyToRaw,
-  LOAD_BEGIN_KEY,
-  WRITE_TYPE,
-} from "../../format/codec/index.js";
+import { API_VERSION, keyModeOf, keySplitTs, keyToRaw, LOAD_BEGIN_KEY, WRITE_TYPE } from "../../format/codec/index.js";
 import type { FeedQuota } from "./channel.js";
 import { EntryRows, type RowsRead } from "./entry_rows.js";
 import { textSpanOf } from "./key_span.js";
@@ -100,8 +93,7 @@ export class FeedDelegate {
     this.index = index;
     let isInLoad = false;
     const { bytes } = batch;
-    const keyOf = (at: number, end: number): Uint8Array =>
-      bytes.subarray(at + KEY_PREFIX_BYTES, end);
+    const keyOf = (at: number, end: number): Uint8Array => bytes.subarray(at + KEY_PREFIX_BYTES, end);
     batch.visit({
       put: (at, end, valueAt, valueEnd) => {
         const cf = bytes[at] as number;
@@ -115,8 +107,7 @@ export class FeedDelegate {
       },
       delete: (at, end) => {
         // A bulk load writes versions of any past timestamp, which may be resolved already.
-        if (bytes[at] === CF_PREFIX.raft)
-          isInLoad = equalBytes(bytes.subarray(at + 1, end), LOAD_BEGIN_KEY);
+        if (bytes[at] === CF_PREFIX.raft) isInLoad = equalBytes(bytes.subarray(at + 1, end), LOAD_BEGIN_KEY);
         else if (!isInLoad && bytes[at] === CF_PREFIX.lock) this.dropLock(entry, keyOf(at, end));
       },
       deleteRange: (at, end, endAt, endEnd) => {
@@ -136,8 +127,7 @@ export class FeedDelegate {
 
   private summarizeRaw(key: Uint8Array, value: Uint8Array): void {
     const { raw } = this.summaries;
-    if (raw.needsWrites && keyModeOf(API_VERSION.V2, key) === "raw")
-      raw.onWrite(rawChangeOf(key, value));
+    if (raw.needsWrites && keyModeOf(API_VERSION.V2, key) === "raw") raw.onWrite(rawChangeOf(key, value));
   }
 
   private onPut(entry: EntryRows, cf: number, key: Uint8Array, value: Uint8Array): void {
@@ -198,8 +188,7 @@ export class FeedDelegate {
     const whole: RowsRead = (reader) => [reader.committed(version, longValue)];
     let decision: RowsRead | undefined;
     for (const subscription of subscriptions) {
-      if (entry.index <= subscription.scannedIndex || !subscription.wantsSource(txnSource))
-        continue;
+      if (entry.index <= subscription.scannedIndex || !subscription.wantsSource(txnSource)) continue;
       const isWanted = subscription.wantsCommit(ts, txnSource);
       if (subscription.request.isForLog === true) {
         const logged: RowsRead = (reader) => [reader.logged(version)];

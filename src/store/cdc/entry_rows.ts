@@ -21,10 +21,7 @@ export class EntryRows {
   /** The entry's puts into the default CF, by versioned key. */
   readonly longValues = new Map<string, Uint8Array>();
   /** Its raw versions likewise. A batch may name a key twice, and then only the last value is stored. */
-  readonly rawVersions = new Map<
-    string,
-    { readonly key: Uint8Array; readonly value: Uint8Array }
-  >();
+  readonly rawVersions = new Map<string, { readonly key: Uint8Array; readonly value: Uint8Array }>();
   /** Commits that were not above a resolved timestamp: their client has broken the protocol. */
   lateCommits = 0;
   needsSnapshot = false;

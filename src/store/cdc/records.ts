@@ -66,10 +66,7 @@ export function changeLockOf(encoded: Uint8Array, record: Uint8Array): ChangeLoc
 }
 
 /** Returns an entry of the write CF. */
-export function writeVersionOf(
-  versioned: Uint8Array,
-  record: Uint8Array,
-): WriteVersion | undefined {
+export function writeVersionOf(versioned: Uint8Array, record: Uint8Array): WriteVersion | undefined {
   return unlessForeign(() => {
     const { key, ts } = keySplitTs(versioned);
     return { key: feedKeyOf(key), ts, write: parseWrite(record) };

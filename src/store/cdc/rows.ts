@@ -15,13 +15,7 @@ import {
   type Write,
 } from "../../format/codec/index.js";
 import { MvccReader, type MvccSnapshot, Statistics } from "../mvcc/index.js";
-import {
-  type ChangeLock,
-  type FeedKey,
-  rawExpiresTs,
-  readTsOf,
-  type WriteVersion,
-} from "./records.js";
+import { type ChangeLock, type FeedKey, rawExpiresTs, readTsOf, type WriteVersion } from "./records.js";
 import type { FeedRow, FeedValue } from "./types.js";
 
 /** What a row takes in memory besides its keys and values, bytes. */
@@ -64,11 +58,7 @@ export function commitRow({ key, ts, write }: WriteVersion): FeedRow {
   };
 }
 
-function committedRow(
-  { key, ts, write }: WriteVersion,
-  value: FeedValue | undefined,
-  oldValue?: FeedValue,
-): FeedRow {
+function committedRow({ key, ts, write }: WriteVersion, value: FeedValue | undefined, oldValue?: FeedValue): FeedRow {
   return {
     type: "committed",
     key: key.user,
@@ -181,12 +171,7 @@ export class RowBuilder {
 }
 
 /** Returns the row of a stored version of a raw key. */
-export function rawRow(
-  key: FeedKey,
-  ts: bigint,
-  stored: Uint8Array,
-  oldValue?: FeedValue,
-): FeedRow {
+export function rawRow(key: FeedKey, ts: bigint, stored: Uint8Array, oldValue?: FeedValue): FeedRow {
   return {
     type: "committed",
     key: key.user,

@@ -51,12 +51,7 @@ export interface FeedScan {
 }
 
 /** With `deadBy`, it may leave out the keys that have no value at that timestamp and no record above it. */
-function openCursor(
-  snapshot: MvccSnapshot,
-  cf: MvccCf,
-  { start, end }: KeyRange,
-  deadBy?: bigint,
-): EntryCursor {
+function openCursor(snapshot: MvccSnapshot, cf: MvccCf, { start, end }: KeyRange, deadBy?: bigint): EntryCursor {
   const skipping = deadBy !== undefined && { live: { reverse: false, time: deadBy } };
   const inner = snapshot.cursor(cf, { lower: start, upper: end, ...skipping });
   return new EntryCursor(inner, new Statistics().of(cf), {
@@ -66,10 +61,7 @@ function openCursor(
 }
 
 /** Returns the part of its range that a cursor has not passed; undefined at its end. */
-function restOf(
-  cursor: EntryCursor | undefined,
-  range: KeyRange | undefined,
-): KeyRange | undefined {
+function restOf(cursor: EntryCursor | undefined, range: KeyRange | undefined): KeyRange | undefined {
   return cursor?.valid === true && range !== undefined
     ? { start: new Uint8Array(cursor.key), end: range.end }
     : undefined;

@@ -74,8 +74,7 @@ export class Subscription {
 
   /** Notes a change at or below the checkpoint by its key with the timestamp. Repeating that changes nothing. */
   noteStanding(versionKey: Uint8Array, commitTs: bigint): void {
-    if (commitTs > (this.witness?.commitTs ?? 0n))
-      this.witness = { key: new Uint8Array(versionKey), commitTs };
+    if (commitTs > (this.witness?.commitTs ?? 0n)) this.witness = { key: new Uint8Array(versionKey), commitTs };
   }
 
   /** Begins the scan of a snapshot that holds the entries up to `appliedIndex`. */

@@ -58,16 +58,7 @@ export interface FieldType {
 }
 
 /** How an expression sees a type. */
-export type EvalKind =
-  | "int"
-  | "real"
-  | "decimal"
-  | "string"
-  | "time"
-  | "duration"
-  | "json"
-  | "enum"
-  | "vector";
+export type EvalKind = "int" | "real" | "decimal" | "string" | "time" | "duration" | "json" | "enum" | "vector";
 
 const KINDS: Readonly<Record<number, EvalKind>> = {
   [TYPE.tiny]: "int",

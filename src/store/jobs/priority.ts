@@ -21,10 +21,7 @@ function attempt(change: () => void): void {
 }
 
 function lower(threadId: number): void {
-  setPriority(
-    threadId,
-    Math.min(getPriority(process.pid) + NICER_BY, constants.priority.PRIORITY_LOW),
-  );
+  setPriority(threadId, Math.min(getPriority(process.pid) + NICER_BY, constants.priority.PRIORITY_LOW));
 }
 
 /** Lowers the priority of the calling thread. Idempotent. */

@@ -148,11 +148,7 @@ export class JobScheduler {
       let found: Found | Miss;
       try {
         // One more entry shows whether the range goes on.
-        found = attempt(
-          step.snapshot,
-          () => step.read(portion),
-          (step.ahead?.(portion) ?? ITEMS_MAX) + 1,
-        );
+        found = attempt(step.snapshot, () => step.read(portion), (step.ahead?.(portion) ?? ITEMS_MAX) + 1);
       } catch (error) {
         fail(error);
         return;

@@ -126,10 +126,8 @@ export class EntryCursor {
   private walk(target: Uint8Array): boolean {
     // On cold data the end may be made up, and a walk would need entries that no seek has fetched.
     const { cold } = this.cursor;
-    const isCold =
-      cold !== undefined && (cold.isInVain || cold.isRerun || this.options.avoidsDisk === true);
-    const mayFetch =
-      !isCold && (this.farTargets < FAR_TARGETS_MAX || this.farTargets % WALK_RETRY === 0);
+    const isCold = cold !== undefined && (cold.isInVain || cold.isRerun || this.options.avoidsDisk === true);
+    const mayFetch = !isCold && (this.farTargets < FAR_TARGETS_MAX || this.farTargets % WALK_RETRY === 0);
     let passed = 0;
     while (this.valid) {
       const { at, keys } = this;

@@ -4,24 +4,14 @@
  */
 import { EMPTY_BYTES } from "../../base/index.js";
 import { LOCK_TYPE, parseLock } from "../../format/codec/index.js";
-import {
-  pairsOf,
-  type ReadPair,
-  type ReadSource,
-  rowOfLock,
-  type VersionRow,
-} from "./scanner/version_scan.js";
+import { pairsOf, type ReadPair, type ReadSource, rowOfLock, type VersionRow } from "./scanner/version_scan.js";
 
 /**
  * Returns what the transaction `startTs` has written to encoded keys, in their order. A key that it
  * deleted, or whose value has expired, has an empty value; one that it has not written is left out,
  * whoever else locks it.
  */
-export function flushedPairs(
-  source: ReadSource,
-  keys: readonly Uint8Array[],
-  startTs: bigint,
-): ReadPair[] {
+export function flushedPairs(source: ReadSource, keys: readonly Uint8Array[], startTs: bigint): ReadPair[] {
   const { snapshot, statistics } = source;
   const rows: VersionRow[] = [];
   const records = snapshot.multiGet("lock", keys);

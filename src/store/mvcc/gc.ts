@@ -161,8 +161,7 @@ class Gc {
       }
       if (below === "idempotent" && isData) {
         below = "all";
-        const isGone =
-          write.type === WRITE_TYPE.delete || hasExpired(write, this.request.safePoint);
+        const isGone = write.type === WRITE_TYPE.delete || hasExpired(write, this.request.safePoint);
         if (isGone) last = { versionedKey, write };
         continue;
       }

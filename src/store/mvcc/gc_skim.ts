@@ -100,9 +100,7 @@ export class GcSkimmer {
   }
 
   private userKey(row: number): Uint8Array {
-    return keyTruncateTs(
-      this.memory.slice(this.word(row, 0) + MVCC_PREFIX_BYTES, this.word(row, 2)),
-    );
+    return keyTruncateTs(this.memory.slice(this.word(row, 0) + MVCC_PREFIX_BYTES, this.word(row, 2)));
   }
 
   /** Returns a word of a row: key address, key length, value address, value length. */

@@ -89,8 +89,7 @@ export function lockConflict(
   const userKey = keyToRaw(key);
   // A read of the newest data sees what is committed when the primary is read; only the leader
   // knows that.
-  const newestOfPrimary =
-    ts === TS_MAX && !point.isReplicaRead && equalBytes(userKey, lock.primary);
+  const newestOfPrimary = ts === TS_MAX && !point.isReplicaRead && equalBytes(userKey, lock.primary);
   if (newestOfPrimary && !lock.useAsyncCommit && !lock.useOnePc) return undefined;
   return { kind: "keyIsLocked", lock: { key: userKey, lock } };
 }

@@ -4,14 +4,7 @@
  * Source: tikv src/storage/mvcc/reader/point_getter.rs. Hot path.
  */
 import { assert, EMPTY_BYTES } from "../../base/index.js";
-import {
-  isVersionOf,
-  keyAppendTs,
-  keyTs,
-  parseLock,
-  parseWrite,
-  TS_MAX,
-} from "../../format/codec/index.js";
+import { isVersionOf, keyAppendTs, keyTs, parseLock, parseWrite, TS_MAX } from "../../format/codec/index.js";
 import { EntryCursor } from "./entry_cursor.js";
 import { checkTsConflict, type ReadError, type ReadPoint, rcConflict } from "./lock_check.js";
 import { belowSafePoint } from "./safe_point.js";
@@ -115,9 +108,7 @@ export function rowOfLockRecord(
   const check = checkTsConflict(key, lock, point);
   if (check === "pass") return "pass";
   statistics.lock.processedKeys++;
-  return check === "readFromLock"
-    ? rowOfLock(key, lock, point.ts)
-    : { type: "error", key, error: check };
+  return check === "readFromLock" ? rowOfLock(key, lock, point.ts) : { type: "error", key, error: check };
 }
 
 /** Finds what a reader sees in the versions of a key, with a forward cursor of the write CF. */

@@ -15,13 +15,7 @@ import {
 import { TS_MAX } from "../../format/codec/index.js";
 import { GET_SCRATCH_BYTES, type PointItem, placeKeys, TS_BYTES } from "./kernel/point_keys.js";
 import type { LockProbe } from "./lock_probe.js";
-import type {
-  MvccCursor,
-  MvccSnapshot,
-  NewestRecord,
-  PrefetchedKey,
-  PrefetchedKeys,
-} from "./snapshot.js";
+import type { MvccCursor, MvccSnapshot, NewestRecord, PrefetchedKey, PrefetchedKeys } from "./snapshot.js";
 
 /** Bytes of the locks of a scope; commands read further locks themselves. */
 const LOCK_BYTES_MAX = 256 * 1024;
@@ -88,11 +82,7 @@ export function prefetchKeys(
   return { of: (key) => found.get(key) };
 }
 
-function findsNoLocks(
-  snapshot: MvccSnapshot,
-  keys: readonly Uint8Array[],
-  lockProbe: LockProbe,
-): boolean {
+function findsNoLocks(snapshot: MvccSnapshot, keys: readonly Uint8Array[], lockProbe: LockProbe): boolean {
   let [first] = keys;
   let last = first;
   if (first === undefined || last === undefined) return false;
@@ -153,13 +143,7 @@ function locksOf(
 }
 
 /** Seeks `count` keys. */
-function blockOf(
-  arena: Arena,
-  cursor: MvccCursor,
-  count: number,
-  seekKeys: number,
-  rows: number,
-): Block {
+function blockOf(arena: Arena, cursor: MvccCursor, count: number, seekKeys: number, rows: number): Block {
   const start = arena.input.next;
   const place = { out: start, outEnd: arena.input.end, versionsOnly: true };
   const request = { memory: arena.u8, count, keyTable: seekKeys, table: rows, ...place };
@@ -168,11 +152,7 @@ function blockOf(
 }
 
 /** Returns the entry that was found for key `i`, if it is a version of it. */
-function newestOf(
-  { u32, view }: Arena,
-  { bytes, rows, seekKeys, start }: Block,
-  i: number,
-): NewestRecord | undefined {
+function newestOf({ u32, view }: Arena, { bytes, rows, seekKeys, start }: Block, i: number): NewestRecord | undefined {
   const row = (rows + i * ENTRY_ROW_BYTES) >>> 2;
   const seek = (seekKeys + i * SLICE_BYTES) >>> 2;
   const [key, length] = [u32[row] as number, u32[row + 1] as number];

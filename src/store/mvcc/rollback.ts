@@ -47,12 +47,7 @@ export function collapsePrevRollback(txn: MvccTxn, reader: MvccReader, key: Uint
  * this start_ts and so overwrite the rollback's record. Only async commit and 1PC choose a
  * commit_ts that equals the start_ts of another transaction.
  */
-export function markRollbackOnMismatchingLock(
-  txn: MvccTxn,
-  key: Uint8Array,
-  lock: Lock,
-  isProtected: boolean,
-): void {
+export function markRollbackOnMismatchingLock(txn: MvccTxn, key: Uint8Array, lock: Lock, isProtected: boolean): void {
   assert(lock.startTs !== txn.startTs, "the lock is of another transaction");
   if (!isProtected || !lock.useAsyncCommit || txn.startTs < lock.minCommitTs) return;
   txn.putLock(key, { ...lock, rollbackTs: [...lock.rollbackTs, txn.startTs] });

@@ -7,10 +7,7 @@ import type { GcTooEarly } from "./lock_check.js";
 import type { MvccSnapshot } from "./snapshot.js";
 
 /** Returns the error if the data at `ts` may be incomplete; undefined = it is complete. */
-export function belowSafePoint(
-  { gcSafePoint }: Pick<MvccSnapshot, "gcSafePoint">,
-  ts: bigint,
-): GcTooEarly | undefined {
+export function belowSafePoint({ gcSafePoint }: Pick<MvccSnapshot, "gcSafePoint">, ts: bigint): GcTooEarly | undefined {
   // At 0 nothing was ever committed, so nothing is missing.
   if (ts >= gcSafePoint || ts === 0n) return undefined;
   return { kind: "gcTooEarly", startTs: ts, gcSafePoint };

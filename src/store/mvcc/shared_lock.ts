@@ -16,12 +16,7 @@ export function holderOf(lock: Lock | undefined, startTs: bigint): Lock | undefi
 }
 
 /** Writes the lock of one holder, new or changed; `shared` is the lock on the key so far. */
-export function putHolder(
-  txn: MvccTxn,
-  key: Uint8Array,
-  shared: Lock | undefined,
-  holder: Lock,
-): void {
+export function putHolder(txn: MvccTxn, key: Uint8Array, shared: Lock | undefined, holder: Lock): void {
   const others = (shared?.sharedBy ?? []).filter(({ startTs }) => startTs !== holder.startTs);
   txn.putLock(key, newSharedLock([...others, holder], shared?.isShrinkOnly === true));
 }

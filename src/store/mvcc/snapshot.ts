@@ -106,8 +106,5 @@ export interface PrefetchedKeys {
 export interface MemoryLocks {
   get(key: Uint8Array): Lock | undefined;
   /** Those in `[start, end)`, empty end = +inf, ascending. */
-  range(
-    start: Uint8Array,
-    end: Uint8Array,
-  ): readonly { readonly key: Uint8Array; readonly lock: Lock }[];
+  range(start: Uint8Array, end: Uint8Array): readonly { readonly key: Uint8Array; readonly lock: Lock }[];
 }

@@ -2,13 +2,7 @@
  * Collects the changes of a command. Which records those are is decided in txn/actions; the command
  * itself keeps the guards of memory locks. Source: tikv src/storage/mvcc/txn.rs.
  */
-import {
-  encodeLock,
-  encodeWrite,
-  keyAppendTs,
-  type Lock,
-  type Write,
-} from "../../format/codec/index.js";
+import { encodeLock, encodeWrite, keyAppendTs, type Lock, type Write } from "../../format/codec/index.js";
 import type { MvccCf } from "./snapshot.js";
 
 /**

@@ -59,10 +59,7 @@ function dataAt(
   const record = source.snapshot.get("write", keyAppendTs(key, commitTs));
   if (record === undefined) return undefined;
   const write = parseWrite(record);
-  assert(
-    write.type === WRITE_TYPE.put || write.type === WRITE_TYPE.delete,
-    "last_change points to a Put or Delete",
-  );
+  assert(write.type === WRITE_TYPE.put || write.type === WRITE_TYPE.delete, "last_change points to a Put or Delete");
   return { commitTs, write };
 }
 

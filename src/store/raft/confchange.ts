@@ -9,13 +9,7 @@
 import { assert, err, ok, type Result } from "../../base/index.js";
 import type { Progress } from "./progress.js";
 import type { ProgressFactory, TrackerConfig } from "./tracker.js";
-import {
-  type ConfChangeSingle,
-  ConfChangeTransition,
-  ConfChangeType,
-  type ConfChangeV2,
-  NONE,
-} from "./types.js";
+import { type ConfChangeSingle, ConfChangeTransition, ConfChangeType, type ConfChangeV2, NONE } from "./types.js";
 
 export interface Members {
   readonly config: TrackerConfig;
@@ -179,11 +173,7 @@ export function leavesJoint(change: ConfChangeV2): boolean {
 }
 
 /** Applies a committed or proposed change in the way that its transition and size ask for. */
-export function applyChange(
-  members: Members,
-  change: ConfChangeV2,
-  context: ConfChangeContext,
-): ConfChangeResult {
+export function applyChange(members: Members, change: ConfChangeV2, context: ConfChangeContext): ConfChangeResult {
   if (leavesJoint(change)) return leaveJoint(members, context);
   if (change.transition === ConfChangeTransition.Auto && change.changes.length <= 1)
     return simpleChange(members, change.changes, context);
@@ -209,13 +199,7 @@ function assertMembers(config: TrackerConfig, progress: ReadonlyMap<number, Prog
     assert(progress.get(id)?.isLearner === true, "a learner's progress says so");
   }
   for (const id of learnersNext)
-    assert(
-      votersOutgoing.includes(id) && !voters.includes(id),
-      "future learners vote in the outgoing half",
-    );
-  assert(
-    votersOutgoing.length > 0 || learnersNext.length === 0,
-    "only a joint state has future learners",
-  );
+    assert(votersOutgoing.includes(id) && !voters.includes(id), "future learners vote in the outgoing half");
+  assert(votersOutgoing.length > 0 || learnersNext.length === 0, "only a joint state has future learners");
   assert(votersOutgoing.length > 0 || !config.autoLeave, "only a joint state leaves by itself");
 }

@@ -7,12 +7,7 @@ import {
   enterJoint,
   simpleChange,
 } from "./confchange.js";
-import {
-  type ConfChangeSingle,
-  ConfChangeType,
-  type ConfState,
-  EMPTY_CONF_STATE,
-} from "./types.js";
+import { type ConfChangeSingle, ConfChangeType, type ConfState, EMPTY_CONF_STATE } from "./types.js";
 
 /** Returns the members that `state` describes; asserts that it is a state that changes can reach. */
 export function restoreMembers(state: ConfState, context: ConfChangeContext): ChangedMembers {
@@ -21,11 +16,7 @@ export function restoreMembers(state: ConfState, context: ConfChangeContext): Ch
     type: ConfChangeType.AddLearnerNode,
     id,
   });
-  const incoming = [
-    ...state.voters.map(add),
-    ...state.learners.map(addLearner),
-    ...state.learnersNext.map(addLearner),
-  ];
+  const incoming = [...state.voters.map(add), ...state.learners.map(addLearner), ...state.learnersNext.map(addLearner)];
   let members: ChangedMembers = { config: EMPTY_CONF_STATE, progress: new Map() };
   const take = (result: ConfChangeResult): void => {
     assert(result.ok, "a stored configuration is one that changes can reach");

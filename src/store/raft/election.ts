@@ -94,14 +94,9 @@ function owesVote(raft: Raft): boolean {
 export function answerVote(raft: Raft, request: Message): void {
   const pre = request.type === MessageType.RequestPreVote;
   const free =
-    raft.vote === request.from ||
-    (raft.vote === NONE && raft.leader === NONE) ||
-    (pre && request.term > raft.term);
+    raft.vote === request.from || (raft.vote === NONE && raft.leader === NONE) || (pre && request.term > raft.term);
   const granted = free && raft.log.isUpToDate(request.index, request.logTerm);
-  const answer = newMessage(
-    pre ? MessageType.RequestPreVoteResponse : MessageType.RequestVoteResponse,
-    request.from,
-  );
+  const answer = newMessage(pre ? MessageType.RequestPreVoteResponse : MessageType.RequestVoteResponse, request.from);
   answer.reject = !granted;
   // By this a driver knows which of its questions is answered.
   if (pre) answer.context = request.context;
@@ -118,10 +113,7 @@ export function answerVote(raft: Raft, request: Message): void {
 
 function isTransfer(request: Message): boolean {
   const { context } = request;
-  return (
-    context.length === CAMPAIGN_TRANSFER.length &&
-    context.every((byte, i) => byte === CAMPAIGN_TRANSFER[i])
-  );
+  return context.length === CAMPAIGN_TRANSFER.length && context.every((byte, i) => byte === CAMPAIGN_TRANSFER[i]);
 }
 
 /**

@@ -30,9 +30,7 @@ export class Inflights {
 
   /** Returns whether no further message may leave. One message may overshoot the byte limit. */
   full(): boolean {
-    return (
-      this.used >= this.messagesMax || (this.bytesMax !== 0 && this.usedBytes >= this.bytesMax)
-    );
+    return this.used >= this.messagesMax || (this.bytesMax !== 0 && this.usedBytes >= this.bytesMax);
   }
 
   /** Notes a message whose last entry is `index`; asserts that there is room. */

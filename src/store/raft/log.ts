@@ -60,9 +60,7 @@ export class RaftLog {
   /** Returns the term of an entry, or undefined if it was compacted or is not there yet. */
   term(index: number): number | undefined {
     const { storage, unstable } = this;
-    return index < unstable.offset && unstable.snapshot === null
-      ? storage.term(index)
-      : unstable.term(index);
+    return index < unstable.offset && unstable.snapshot === null ? storage.term(index) : unstable.term(index);
   }
 
   matchTerm(index: number, term: number): boolean {
@@ -80,8 +78,7 @@ export class RaftLog {
     if (start >= end) return NO_ENTRIES;
     if (start < this.firstIndex()) return "Compacted";
     const offset = this.unstable.offset;
-    if (start >= offset)
-      return limitEntries(this.unstable.entries.slice(start - offset, end - offset), bytesMax);
+    if (start >= offset) return limitEntries(this.unstable.entries.slice(start - offset, end - offset), bytesMax);
     const stable = this.storage.entries(start, Math.min(end, offset), bytesMax, context);
     if (typeof stable === "string") return stable;
     if (end <= offset || stable.length < offset - start) return stable;
@@ -101,12 +98,7 @@ export class RaftLog {
    * prevIndex.
    * Source: raft §5.3.
    */
-  maybeAppend(
-    prevIndex: number,
-    prevTerm: number,
-    commit: number,
-    entries: readonly Entry[],
-  ): number | undefined {
+  maybeAppend(prevIndex: number, prevTerm: number, commit: number, entries: readonly Entry[]): number | undefined {
     if (!this.matchTerm(prevIndex, prevTerm)) return undefined;
     const last = prevIndex + entries.length;
     const different = entries.findIndex((entry) => !this.matchTerm(entry.index, entry.term));
@@ -132,10 +124,7 @@ export class RaftLog {
   /** Commits up to `index`; never goes back. */
   commitTo(index: number): void {
     if (index <= this.committed) return;
-    assert(
-      index <= this.lastIndex(),
-      "the commit index is after the last entry: was a part of the log lost?",
-    );
+    assert(index <= this.lastIndex(), "the commit index is after the last entry: was a part of the log lost?");
     this.committed = index;
   }
 
@@ -161,8 +150,7 @@ export class RaftLog {
   }
 
   hasToApply(): boolean {
-    if (this.committed <= this.applying || this.fetchingCommitted || this.awaitsSnapshot())
-      return false;
+    if (this.committed <= this.applying || this.fetchingCommitted || this.awaitsSnapshot()) return false;
     return this.applyEnd() > this.applying + 1;
   }
 

@@ -94,8 +94,7 @@ export function validateOptions(options: RaftOptions): string[] {
   whole("inflightMessagesMax", 1);
   whole("inflightBytesMax", 0);
   whole("readsPendingMax", 1);
-  if (options.electionTicks <= options.heartbeatTicks)
-    problems.push("electionTicks must exceed heartbeatTicks");
+  if (options.electionTicks <= options.heartbeatTicks) problems.push("electionTicks must exceed heartbeatTicks");
   if (options.readOnly === "lease" && !options.checkQuorum)
     problems.push("readOnly lease needs checkQuorum: without it followers vote at any time");
   return problems;

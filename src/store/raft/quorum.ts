@@ -11,10 +11,7 @@ export const COMMITTED_ALL = Number.POSITIVE_INFINITY;
 export type VoteResult = "won" | "lost" | "pending";
 
 /** Returns the highest index that a majority of `voters` has acknowledged. */
-export function majorityCommitted(
-  voters: readonly number[],
-  acknowledged: (id: number) => number,
-): number {
+export function majorityCommitted(voters: readonly number[], acknowledged: (id: number) => number): number {
   if (voters.length === 0) return COMMITTED_ALL;
   const indexes: number[] = [];
   for (let i = 0; i < voters.length; i++) indexes.push(acknowledged(voters[i] as number));
@@ -28,17 +25,11 @@ export function jointCommitted(
   outgoing: readonly number[],
   acknowledged: (id: number) => number,
 ): number {
-  return Math.min(
-    majorityCommitted(incoming, acknowledged),
-    majorityCommitted(outgoing, acknowledged),
-  );
+  return Math.min(majorityCommitted(incoming, acknowledged), majorityCommitted(outgoing, acknowledged));
 }
 
 /** Returns the outcome of a vote; `voteOf` returns undefined for a peer that has not answered. */
-function majorityVote(
-  voters: readonly number[],
-  voteOf: (id: number) => boolean | undefined,
-): VoteResult {
+function majorityVote(voters: readonly number[], voteOf: (id: number) => boolean | undefined): VoteResult {
   if (voters.length === 0) return "won";
   let granted = 0;
   let missing = 0;

@@ -137,9 +137,7 @@ export class Raft {
   /** The commit index that this leader sends to others. */
   toldCommit(): number {
     const { committed, applied } = this.log;
-    return this.options.commitTellsApplied && !this.leaves
-      ? Math.min(committed, applied)
-      : committed;
+    return this.options.commitTellsApplied && !this.leaves ? Math.min(committed, applied) : committed;
   }
 
   /** Returns whether the leader has committed in its term, and so knows what is committed. */
@@ -244,9 +242,7 @@ export class Raft {
     message.from = this.id;
     const { type } = message;
     const passedOn =
-      type === MessageType.Propose ||
-      type === MessageType.ReadIndex ||
-      type === MessageType.TransferLeader;
+      type === MessageType.Propose || type === MessageType.ReadIndex || type === MessageType.TransferLeader;
     if (!passedOn && message.term === 0) message.term = this.term;
     const atOnce = passedOn || type === MessageType.RequestPreVote || this.role === Role.Leader;
     (atOnce ? this.messages : this.messagesAfterPersist).push(message);
@@ -293,8 +289,7 @@ export class Raft {
 
   onEntriesFetched(context: FetchContext): void {
     if (context.kind === "committed") this.log.fetchingCommitted = false;
-    if (context.kind === "append" && this.role === Role.Leader)
-      sendAppendNonEmpty(this, context.to);
+    if (context.kind === "append" && this.role === Role.Leader) sendAppendNonEmpty(this, context.to);
     if (context.kind === "campaign" && this.leader === NONE) hup(this, false);
   }
 
@@ -384,8 +379,7 @@ export class Raft {
       return;
     }
     bcastAppend(this);
-    if (this.leadTransferee !== NONE && !this.tracker.isVoter(this.leadTransferee))
-      abortTransfer(this);
+    if (this.leadTransferee !== NONE && !this.tracker.isVoter(this.leadTransferee)) abortTransfer(this);
     answerConfirmed(this);
   }
 
@@ -415,10 +409,7 @@ export class Raft {
       // A term that is asked for or promised in a pre-vote does not exist yet.
       if (type === MessageType.RequestPreVote) return true;
       if (type === MessageType.RequestPreVoteResponse && !message.reject) return true;
-      const fromLeader =
-        type === MessageType.Append ||
-        type === MessageType.Heartbeat ||
-        type === MessageType.Snapshot;
+      const fromLeader = type === MessageType.Append || type === MessageType.Heartbeat || type === MessageType.Snapshot;
       this.becomeFollower(term, fromLeader ? message.from : NONE);
       return true;
     }
@@ -439,10 +430,7 @@ export class Raft {
       const answer = newMessage(MessageType.RequestPreVoteResponse, message.from);
       answer.reject = true;
       this.send(answer);
-    } else if (
-      (checkQuorum || preVote) &&
-      (type === MessageType.Append || type === MessageType.Heartbeat)
-    ) {
+    } else if ((checkQuorum || preVote) && (type === MessageType.Append || type === MessageType.Heartbeat)) {
       this.send(newMessage(MessageType.AppendResponse, message.from));
     }
   }

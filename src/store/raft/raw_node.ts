@@ -228,8 +228,7 @@ export class RawNode {
     const mustSync =
       entries.length > 0 ||
       snapshot !== null ||
-      (hardState !== null &&
-        (hardState.term !== this.lastHard.term || hardState.vote !== this.lastHard.vote));
+      (hardState !== null && (hardState.term !== this.lastHard.term || hardState.vote !== this.lastHard.vote));
     if (hardState !== null) {
       this.lastHard = hardState;
       this.handedStates.push({ number, hardState });

@@ -106,8 +106,7 @@ export class ReadOnly {
     while (this.starts.length > 0 && (this.starts[0] as RoundStart).round <= round)
       this.leaseTick = (this.starts.shift() as RoundStart).tick;
     let count = 0;
-    while (count < this.pending.length && (this.pending[count] as PendingRead).round <= round)
-      count++;
+    while (count < this.pending.length && (this.pending[count] as PendingRead).round <= round) count++;
     return this.pending.splice(0, count);
   }
 }
@@ -125,10 +124,8 @@ export function addRead(raft: Raft, from: number, context: Uint8Array): boolean 
 /** Leader: answers the reads that acknowledgements of heartbeats have confirmed. */
 export function answerConfirmed(raft: Raft): void {
   const round = raft.tracker.confirmedRound();
-  if (round > raft.readOnly.confirmed)
-    raft.readOnly.confirmers = raft.tracker.confirmersOf(round, raft.id);
-  for (const read of raft.readOnly.confirm(round))
-    answerRead(raft, read.from, read.context, read.index);
+  if (round > raft.readOnly.confirmed) raft.readOnly.confirmers = raft.tracker.confirmersOf(round, raft.id);
+  for (const read of raft.readOnly.confirm(round)) answerRead(raft, read.from, read.context, read.index);
 }
 
 /** Leader: takes up the reads that waited for the first commit of the term. */

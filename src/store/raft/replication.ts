@@ -26,12 +26,7 @@ export function sendAppendNonEmpty(raft: Raft, to: number): void {
  * Sends one append, or a snapshot if the entries are gone. Returns false if it sent nothing: the
  * peer is paused, entries are being fetched, or there are none and `allowEmpty` is false.
  */
-export function sendAppend(
-  raft: Raft,
-  to: number,
-  progress: Progress,
-  allowEmpty: boolean,
-): boolean {
+export function sendAppend(raft: Raft, to: number, progress: Progress, allowEmpty: boolean): boolean {
   if (progress.isPaused()) return false;
   const { log } = raft;
   const previous = progress.next - 1;

@@ -57,9 +57,7 @@ export function stepLeader(raft: Raft, message: Message): StepError | null {
 export function appendOwn(raft: Raft, proposals: readonly Entry[]): number {
   const { log, term } = raft;
   let index = log.lastIndex();
-  const entries = proposals.map((it) =>
-    newProposal(it.type, it.lazy ?? it.data, it.context, term, ++index),
-  );
+  const entries = proposals.map((it) => newProposal(it.type, it.lazy ?? it.data, it.context, term, ++index));
   log.append(entries);
   return index;
 }
@@ -83,11 +81,7 @@ function onPropose(raft: Raft, proposals: readonly Entry[]): StepError | null {
     confIndex = raft.log.lastIndex() + 1 + i;
   }
   // A proposal without payload, as leaving a joint state is, always passes.
-  if (
-    bytes > 0 &&
-    raft.uncommittedBytes > 0 &&
-    raft.uncommittedBytes + bytes > options.uncommittedSizeMaxBytes
-  )
+  if (bytes > 0 && raft.uncommittedBytes > 0 && raft.uncommittedBytes + bytes > options.uncommittedSizeMaxBytes)
     return "UncommittedTooLarge";
   raft.uncommittedBytes += bytes;
   if (confIndex !== 0) {
@@ -141,9 +135,7 @@ function onAppendResponse(raft: Raft, progress: Progress, message: Message): voi
   if (message.reject) {
     // The follower's hint skips the part where its terms differ; the own log skips more.
     const hint =
-      message.logTerm > 0
-        ? raft.log.findConflictByTerm(message.rejectHint, message.logTerm).index
-        : message.rejectHint;
+      message.logTerm > 0 ? raft.log.findConflictByTerm(message.rejectHint, message.logTerm).index : message.rejectHint;
     if (!progress.maybeDecreaseTo(index, hint)) return;
     if (progress.state === ProgressState.Replicate) progress.becomeProbe();
     sendAppend(raft, from, progress, true);
@@ -156,16 +148,14 @@ function onAppendResponse(raft: Raft, progress: Progress, message: Message): voi
   const agreed = progress.state === ProgressState.Probe && progress.match === index;
   if (!news && !agreed) return;
   onProgress(raft, from, progress, wasPaused);
-  if (from === raft.leadTransferee && progress.match === raft.log.lastIndex())
-    sendTimeoutNow(raft, from);
+  if (from === raft.leadTransferee && progress.match === raft.log.lastIndex()) sendTimeoutNow(raft, from);
 }
 
 function onHeartbeatResponse(raft: Raft, progress: Progress, message: Message): void {
   progress.recentActive = true;
   // A follower that answers is not cut off: what seems under way may be lost.
   progress.probeSent = false;
-  if (progress.state === ProgressState.Replicate && progress.inflights.full())
-    progress.inflights.freeFirst();
+  if (progress.state === ProgressState.Replicate && progress.inflights.full()) progress.inflights.freeFirst();
   if (progress.match < raft.log.lastIndex() || progress.state === ProgressState.Probe)
     sendAppend(raft, message.from, progress, true);
   const round = decodeRound(message.context);

@@ -60,9 +60,7 @@ export class Tracker {
 
   /** Returns whether a quorum answered since the last call, `self` counting as present. */
   takeQuorumActive(self: number): boolean {
-    const isActive = this.isQuorum(
-      (id) => id === self || this.progress.get(id)?.recentActive === true,
-    );
+    const isActive = this.isQuorum((id) => id === self || this.progress.get(id)?.recentActive === true);
     for (const progress of this.progress.values()) progress.recentActive = false;
     return isActive;
   }

@@ -149,9 +149,7 @@ export const EMPTY_CONF_STATE: ConfState = {
 /** Returns whether the peer is a member in any role. */
 export function isMember(state: ConfState, id: number): boolean {
   // A peer in learnersNext is still a voter of the outgoing half.
-  return (
-    state.voters.includes(id) || state.learners.includes(id) || state.votersOutgoing.includes(id)
-  );
+  return state.voters.includes(id) || state.learners.includes(id) || state.votersOutgoing.includes(id);
 }
 
 /** Returns a message with every other field at its default. */
@@ -194,9 +192,7 @@ export function newProposal(
   term = 0,
   index = 0,
 ): Entry {
-  return "encoded" in data
-    ? new LazyEntry(type, term, index, data, context)
-    : { type, term, index, data, context };
+  return "encoded" in data ? new LazyEntry(type, term, index, data, context) : { type, term, index, data, context };
 }
 
 export function dataBytes(entry: Entry): number {

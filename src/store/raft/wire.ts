@@ -86,8 +86,7 @@ function confStateToWire(state: ConfState): eraftpb.IConfState {
 }
 
 function confStateOf(state: eraftpb.IConfState | null | undefined): ConfState {
-  const list = (ids: readonly Wire64[] | null | undefined): number[] =>
-    (ids ?? []).map(num).sort((a, b) => a - b);
+  const list = (ids: readonly Wire64[] | null | undefined): number[] => (ids ?? []).map(num).sort((a, b) => a - b);
   return {
     voters: list(state?.voters),
     learners: list(state?.learners),
@@ -144,9 +143,7 @@ export function confChangeOfEntry(entry: Entry): ConfChangeV2 | undefined {
       const change = eraftpb.ConfChangeV2.decode(entry.data);
       return {
         transition: enumOf<ConfChangeTransition>(change.transition, ENUM_MAX),
-        changes: change.changes.map((single) =>
-          singleOf(single.changeType ?? 0, single.nodeId ?? 0),
-        ),
+        changes: change.changes.map((single) => singleOf(single.changeType ?? 0, single.nodeId ?? 0)),
         context: change.context,
       };
     }

@@ -38,12 +38,7 @@ import {
 const SYNC = { sync: true } as const;
 
 /** Returns the first key of CF `cf` in `[lower, upper)`; undefined when there is none. */
-function firstKey(
-  snapshot: Snapshot,
-  cf: CfName,
-  lower: Uint8Array,
-  upper: Uint8Array,
-): Uint8Array | undefined {
+function firstKey(snapshot: Snapshot, cf: CfName, lower: Uint8Array, upper: Uint8Array): Uint8Array | undefined {
   const iter = snapshot.iterate(cf, { lower, upper, keysOnly: true, fillCache: false });
   try {
     return iter.seekToFirst() ? iter.key() : undefined;
@@ -84,9 +79,7 @@ export function checkStore(engine: Engine, clusterId: bigint): StoreIdent | unde
 
 /** Writes the ident of a new store. Throws when the directory already holds data. */
 export async function bootstrapStore(engine: Engine, ident: StoreIdent): Promise<void> {
-  const found = withSnapshot(engine, (snapshot) =>
-    firstKey(snapshot, "default", EMPTY_BYTES, EMPTY_BYTES),
-  );
+  const found = withSnapshot(engine, (snapshot) => firstKey(snapshot, "default", EMPTY_BYTES, EMPTY_BYTES));
   if (found !== undefined) {
     throw new TikvError("RUTILE:Store:NotEmpty", "kv store is not empty and has already had data.");
   }
@@ -106,11 +99,7 @@ async function writeStoreIdent(engine: Engine, ident: StoreIdent): Promise<void>
  * Refuses to open data under an API version other than the one it was written in; stores the new
  * version when no data depends on it. Throws RUTILE:Store:ApiVersionSwitch.
  */
-export async function checkApiVersion(
-  engine: Engine,
-  ident: StoreIdent,
-  apiVersion: number,
-): Promise<StoreIdent> {
+export async function checkApiVersion(engine: Engine, ident: StoreIdent, apiVersion: number): Promise<StoreIdent> {
   if (ident.apiVersion === apiVersion) return ident;
   checkKeyModeSwitch(engine, ident.apiVersion, apiVersion);
   const switched = { ...ident, apiVersion };
@@ -126,21 +115,14 @@ export async function prepareBootstrapCluster(engine: Engine, region: Region): P
   assert(region.peers.length === 1, "the first region has one peer");
   const batch = engine.newWriteBatch();
   batch.put("default", PREPARE_BOOTSTRAP_KEY, encodeRegion(region));
-  batch.put(
-    "raft",
-    regionStateKey(region.id),
-    encodeRegionLocalState({ state: PEER_STATE.Normal, region }),
-  );
+  batch.put("raft", regionStateKey(region.id), encodeRegionLocalState({ state: PEER_STATE.Normal, region }));
   batch.put("raft", applyStateKey(region.id), encodeRaftApplyState(initialApplyState()));
   batch.put("raft", raftStateKey(region.id), encodeRaftLocalState(initialRaftState()));
   await engine.write(batch, SYNC);
 }
 
 /** Removes the prepared region after PD accepted another store's first region. */
-export async function clearPrepareBootstrapCluster(
-  engine: Engine,
-  regionId: number,
-): Promise<void> {
+export async function clearPrepareBootstrapCluster(engine: Engine, regionId: number): Promise<void> {
   const batch = engine.newWriteBatch();
   batch.delete("default", PREPARE_BOOTSTRAP_KEY);
   batch.delete("raft", regionStateKey(regionId));

@@ -5,12 +5,7 @@
  * Source: tikv src/server/raft_server.rs.
  */
 import { type Clock, EMPTY_BYTES, ok, TikvError } from "../../base/index.js";
-import {
-  equalRegions,
-  initialRegion,
-  type Region,
-  type StoreInfo,
-} from "../../format/region/index.js";
+import { equalRegions, initialRegion, type Region, type StoreInfo } from "../../format/region/index.js";
 import {
   bootstrapStore,
   checkApiVersion,

@@ -160,11 +160,7 @@ export class Store implements RegionRouter {
     this.counters = new RaftstoreMetrics(metrics);
     this.raftMetrics = new RaftMetrics(metrics);
     this.router = new RaftRouter(this.raftMetrics);
-    this.peers = new StorePeers(
-      this.router,
-      this.storage,
-      new CacheReserve(options.entryReserveBytes),
-    );
+    this.peers = new StorePeers(this.router, this.storage, new CacheReserve(options.entryReserveBytes));
     const { notify } = this.router;
     this.disk = new DiskMonitor(
       {
@@ -289,8 +285,7 @@ export class Store implements RegionRouter {
     await engine.sync();
     const batch = engine.newWriteBatch();
     for (const { regionId, storage } of peers) {
-      if (truncateSoleLog(engine, batch, storage))
-        this.logGc.deleteLog(batch, regionId, storage.log);
+      if (truncateSoleLog(engine, batch, storage)) this.logGc.deleteLog(batch, regionId, storage.log);
     }
     if (batch.count > 0) await engine.write(batch, { sync: false });
   }
@@ -526,11 +521,7 @@ export class Store implements RegionRouter {
       liveness: this.newLiveness(transport),
       notices: this.notices,
       writeMemory: this.writeMemory,
-      grantedLease: new GrantedLease(
-        this.options.replication.raftStoreMaxLeaderLeaseMs,
-        port,
-        clock,
-      ),
+      grantedLease: new GrantedLease(this.options.replication.raftStoreMaxLeaderLeaseMs, port, clock),
       router,
       transport,
       writer: new RoundWriter({ round: this.roundBatch, clock, kernels, notify, resume }),
@@ -548,8 +539,7 @@ export class Store implements RegionRouter {
         },
       },
       storage: this.storage,
-      onOldCopy: (proof) =>
-        this.marks.disown(() => this.deps.onFatal(oldCopyError(storeId, proof))),
+      onOldCopy: (proof) => this.marks.disown(() => this.deps.onFatal(oldCopyError(storeId, proof))),
     };
   }
 

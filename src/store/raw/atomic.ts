@@ -33,9 +33,7 @@ export function decideCas(
   const previous = stored === undefined ? undefined : format.liveValue(stored, nowSeconds);
   const expected = request.previous;
   const swapped =
-    previous === undefined || expected === undefined
-      ? previous === expected
-      : equalBytes(previous, expected);
+    previous === undefined || expected === undefined ? previous === expected : equalBytes(previous, expected);
   if (!swapped) return { swapped, previous, write: "none" };
   if (!request.remove) return { swapped, previous, write: "put" };
   return { swapped, previous, write: previous === undefined ? "none" : "delete" };

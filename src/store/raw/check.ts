@@ -6,13 +6,7 @@
 
 import { compareBytes, toHex } from "../../base/index.js";
 import type { CfName } from "../../engine/index.js";
-import {
-  API_VERSION,
-  type ApiVersion,
-  checkRawKeys,
-  checkRawRanges,
-  type RawCheck,
-} from "../../format/codec/index.js";
+import { API_VERSION, type ApiVersion, checkRawKeys, checkRawRanges, type RawCheck } from "../../format/codec/index.js";
 import type { KeySpan } from "../../format/region/index.js";
 
 /** TiKV's CommandKind, as its texts and metrics print it. */
@@ -70,18 +64,12 @@ function textOf(check: VersionCheck, result: RawCheck): string | undefined {
 }
 
 /** Checks the API version and, in V2, that each key is a raw key ("r" + keyspace). */
-export function checkApiVersion(
-  check: VersionCheck,
-  keys: readonly Uint8Array[],
-): string | undefined {
+export function checkApiVersion(check: VersionCheck, keys: readonly Uint8Array[]): string | undefined {
   return textOf(check, checkRawKeys(check.storage, check.request, keys));
 }
 
 /** Checks the API version and, in V2, that each range lies within the raw keys. */
-export function checkApiVersionRanges(
-  check: VersionCheck,
-  ranges: readonly KeySpan[],
-): string | undefined {
+export function checkApiVersionRanges(check: VersionCheck, ranges: readonly KeySpan[]): string | undefined {
   const bounded = ranges.map(({ startKey, endKey }) => ({ start: startKey, end: endKey }));
   return textOf(check, checkRawRanges(check.storage, check.request, bounded));
 }

@@ -50,12 +50,7 @@ export function removable(format: RawFormat, slice: StoredSlice, nowSeconds: num
  * and the value that a key had there. Timestamps can be ahead of the clock by which reads judge an
  * expiry, as after `pd recover`, so a value must have expired by both.
  */
-export function removableUpTo(
-  format: RawFormat,
-  slice: StoredSlice,
-  safePoint: bigint,
-  nowSeconds: number,
-): number[] {
+export function removableUpTo(format: RawFormat, slice: StoredSlice, safePoint: bigint, nowSeconds: number): number[] {
   const isOld = (key: Uint8Array): boolean => keyTs(key) <= safePoint;
   const indexes = slice.keys.flatMap((key, i) => (isOld(key) ? [i] : []));
   const old = {

@@ -76,8 +76,7 @@ export class SkippingScan implements SkippedPage {
     // An empty last key would mean the end of the range.
     const isLong = this.readBytes >= this.pageBytes && this.lastKey.length > 0;
     for (let key = this.head; key !== undefined; key = this.head) {
-      if (cf !== "default")
-        this.decide(txnRecordOf(cf, key, this.block.values[this.next] as Uint8Array) === undefined);
+      if (cf !== "default") this.decide(txnRecordOf(cf, key, this.block.values[this.next] as Uint8Array) === undefined);
       else if (!looksVersioned(key) || compareBytes(key, this.recordsFrom) < 0) this.decide(true);
       else {
         const first = keyTruncateTs(key);
@@ -95,11 +94,7 @@ export class SkippingScan implements SkippedPage {
     if (keys.length === 0) while (this.head !== undefined) this.decide(true);
     let used = 0;
     for (; used < keys.length && this.head !== undefined; used++) {
-      const valueKey = txnRecordOf(
-        "write",
-        keys[used] as Uint8Array,
-        values[used] as Uint8Array,
-      )?.valueKey;
+      const valueKey = txnRecordOf("write", keys[used] as Uint8Array, values[used] as Uint8Array)?.valueKey;
       if (valueKey !== undefined && !this.passTo(valueKey)) break;
     }
     if (used > 0) this.recordsFrom = nextKey(keys[used - 1] as Uint8Array);

@@ -44,19 +44,13 @@ export interface RawReader extends RawPointReader {
 }
 
 /** Returns the newest stored value of a V2 key, dead or alive. */
-function newestVersion(
-  reader: RawReader,
-  cf: CfName,
-  encodedKey: Uint8Array,
-): Uint8Array | undefined {
+function newestVersion(reader: RawReader, cf: CfName, encodedKey: Uint8Array): Uint8Array | undefined {
   // No other key starts with a whole encoded key, so these bounds hold its versions only.
   const upper = new Uint8Array(encodedKey.length + 9).fill(0xff);
   upper.set(encodedKey);
   const cursor = reader.cursor(cf, encodedKey, upper, false, true);
   try {
-    return cursor.seekToFirst() && isVersionOf(cursor.key(), encodedKey)
-      ? cursor.value()
-      : undefined;
+    return cursor.seekToFirst() && isVersionOf(cursor.key(), encodedKey) ? cursor.value() : undefined;
   } finally {
     cursor.close();
   }
@@ -90,10 +84,7 @@ export interface RawScanPair {
 }
 
 /** Returns the last key of a scan that `bytesMax` may have ended; undefined for any other. */
-export function lastKeyOfCut(
-  pairs: readonly RawScanPair[],
-  bytesMax: number | undefined,
-): Uint8Array | undefined {
+export function lastKeyOfCut(pairs: readonly RawScanPair[], bytesMax: number | undefined): Uint8Array | undefined {
   if (bytesMax === undefined) return undefined;
   let bytes = 0;
   for (const { key, value } of pairs) bytes += key.length + value.length;

@@ -8,14 +8,7 @@
 import { type Client, status } from "@grpc/grpc-js";
 import { type Logger, U64_MAX } from "../../base/index.js";
 import { monotonicMs, startDeadline } from "../../base/timers/index.js";
-import {
-  fromBigInt,
-  type kvrpcpb,
-  methodInfo,
-  toBigInt,
-  toNumber,
-  toSafeNumber,
-} from "../../format/pb/index.js";
+import { fromBigInt, type kvrpcpb, methodInfo, toBigInt, toNumber, toSafeNumber } from "../../format/pb/index.js";
 import { idFromPb } from "../../format/region/index.js";
 import { callUnary, openUploadChannel } from "../../pd_client/index.js";
 import type { ClientTls } from "../../rpc/tls/index.js";

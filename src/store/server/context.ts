@@ -2,13 +2,7 @@
  * Converts kvrpcpb.Context into what storage checks. The cluster id is checked here. An id or epoch
  * from 2^53 on is rounded: it differs from all that this store has, and is refused as any other.
  */
-import {
-  isZero,
-  type kvrpcpb,
-  toBigInt,
-  toNearestNumber,
-  toNumberSaturating,
-} from "../../format/pb/index.js";
+import { isZero, type kvrpcpb, toBigInt, toNearestNumber, toNumberSaturating } from "../../format/pb/index.js";
 import type { Caller, RequestContext } from "../storage/index.js";
 
 const NO_CONTEXT: RequestContext = {

@@ -9,22 +9,9 @@ import {
   status,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
-import {
-  compareBytes,
-  errorMessage,
-  type KeyRange,
-  type Logger,
-  logAssertion,
-  toHex,
-} from "../../base/index.js";
+import { compareBytes, errorMessage, type KeyRange, type Logger, logAssertion, toHex } from "../../base/index.js";
 import { CF_NAMES, cfKey, cfUpperBound } from "../../engine/index.js";
-import {
-  DATA_MAX_KEY,
-  DATA_MIN_KEY,
-  dataRange,
-  isDataKey,
-  raftLogKey,
-} from "../../format/codec/index.js";
+import { DATA_MAX_KEY, DATA_MIN_KEY, dataRange, isDataKey, raftLogKey } from "../../format/codec/index.js";
 import {
   debugpb,
   eraftpb,
@@ -100,10 +87,8 @@ function regionInfo(storage: Storage, id: number): debugpb.IRegionInfoResponse |
   const records = storage.debug.regionRecords(id);
   if (records === undefined) return undefined;
   const { raftState, applyState, regionState } = records;
-  const raftLocalState =
-    raftState === undefined ? null : raft_serverpb.RaftLocalState.decode(raftState);
-  const raftApplyState =
-    applyState === undefined ? null : raft_serverpb.RaftApplyState.decode(applyState);
+  const raftLocalState = raftState === undefined ? null : raft_serverpb.RaftLocalState.decode(raftState);
+  const raftApplyState = applyState === undefined ? null : raft_serverpb.RaftApplyState.decode(applyState);
   const hardState = raftLocalState?.hardState;
   // The hard state is written only together with entries. A newer commit index is in the apply
   // state.
@@ -114,8 +99,7 @@ function regionInfo(storage: Storage, id: number): debugpb.IRegionInfoResponse |
   return {
     raftLocalState,
     raftApplyState,
-    regionLocalState:
-      regionState === undefined ? null : raft_serverpb.RegionLocalState.decode(regionState),
+    regionLocalState: regionState === undefined ? null : raft_serverpb.RegionLocalState.decode(regionState),
   };
 }
 
@@ -126,8 +110,7 @@ async function scanMvcc(debug: StoreDebug, stream: MvccStream): Promise<void> {
   const { fromKey, limit, toKey } = stream.request;
   const end = toKey.length === 0 ? DATA_MAX_KEY : toKey;
   let start: Uint8Array | undefined = fromKey.length === 0 ? DATA_MIN_KEY : fromKey;
-  if (!isDataKey(start))
-    throw new DebugRefusal(status.INVALID_ARGUMENT, 'from_key must begin with "z"');
+  if (!isDataKey(start)) throw new DebugRefusal(status.INVALID_ARGUMENT, 'from_key must begin with "z"');
   let left = toSafeNumber(limit) || Number.POSITIVE_INFINITY;
   while (start !== undefined && !stream.cancelled) {
     const { next, rows } = debug.mvccPage(ordered({ start, end }));
@@ -140,31 +123,19 @@ async function scanMvcc(debug: StoreDebug, stream: MvccStream): Promise<void> {
   }
 }
 
-function propertyHandlers(
-  { consistency, debug }: Storage,
-  logger: Logger,
-): UntypedServiceImplementation {
+function propertyHandlers({ consistency, debug }: Storage, logger: Logger): UntypedServiceImplementation {
   const admit = (): void => {
     if (debug.isBusy)
-      throw new DebugRefusal(
-        status.RESOURCE_EXHAUSTED,
-        "too many ranges are being read: ask again later",
-      );
+      throw new DebugRefusal(status.RESOURCE_EXHAUSTED, "too many ranges are being read: ask again later");
   };
   const ofRegion = async (id: Wire64, abort: AbortController): Promise<Properties> => {
     admit();
-    return found(
-      await debug.regionProperties(regionIdOf(id), abort),
-      `data of region ${toBigInt(id)}`,
-    );
+    return found(await debug.regionProperties(regionIdOf(id), abort), `data of region ${toBigInt(id)}`);
   };
   return {
     RegionSize: unary(
       logger,
-      async (
-        { cfs, regionId }: debugpb.RegionSizeRequest,
-        abort,
-      ): Promise<debugpb.IRegionSizeResponse> => {
+      async ({ cfs, regionId }: debugpb.RegionSizeRequest, abort): Promise<debugpb.IRegionSizeResponse> => {
         const asked = cfs.map((name) => cfOf(name, DATA_CFS));
         const properties = await ofRegion(regionId, abort);
         return { entries: asked.map((cf) => ({ cf, size: Number(properties[`${cf}cf.size`]) })) };
@@ -219,8 +190,7 @@ async function compact(
   const name = db === debugpb.DB.RAFT ? "raft" : cfOf(cf, CF_NAMES);
   const { start, end } = ordered({ start: cfKey(name, fromKey), end: cfUpperBound(name, toKey) });
   const rewrite = bottommostLevelCompaction === debugpb.BottommostLevelCompaction.Force;
-  if (name === "default" || name === "write")
-    await storage.collect(name, { start: fromKey, end: toKey });
+  if (name === "default" || name === "write") await storage.collect(name, { start: fromKey, end: toKey });
   const result = await storage.compaction.run({ first: start, last: end }, rewrite, signal);
   if (result.ok) return {};
   throw new DebugRefusal(COMPACTION_STATUS[result.error.kind], result.error.message);
@@ -238,22 +208,17 @@ export function debugHandlers(storage: Storage, logger: Logger): UntypedServiceI
         `region ${toBigInt(regionId)} is not led here: ask its leader's store`,
       );
     }),
-    Compact: unary(logger, (request: debugpb.CompactRequest, { signal }) =>
-      compact(storage, request, signal),
-    ),
+    Compact: unary(logger, (request: debugpb.CompactRequest, { signal }) => compact(storage, request, signal)),
     Get: unary(logger, ({ cf, db, key }: debugpb.GetRequest): debugpb.IGetResponse => {
       const value = debug.get(db === debugpb.DB.RAFT ? "raft" : cfOf(cf, CF_NAMES), key);
       return { value: found(value, `value for key ${toHex(key.subarray(0, 256))}`) };
     }),
-    RaftLog: unary(
-      logger,
-      ({ logIndex, regionId }: debugpb.RaftLogRequest): debugpb.IRaftLogResponse => {
-        const index = toBigInt(logIndex);
-        const bytes = debug.get("raft", raftLogKey(regionIdOf(regionId), index));
-        const what = `raft log for region ${toBigInt(regionId)} at index ${index}`;
-        return { entry: eraftpb.Entry.decode(found(bytes, what)) };
-      },
-    ),
+    RaftLog: unary(logger, ({ logIndex, regionId }: debugpb.RaftLogRequest): debugpb.IRaftLogResponse => {
+      const index = toBigInt(logIndex);
+      const bytes = debug.get("raft", raftLogKey(regionIdOf(regionId), index));
+      const what = `raft log for region ${toBigInt(regionId)} at index ${index}`;
+      return { entry: eraftpb.Entry.decode(found(bytes, what)) };
+    }),
     RegionInfo: unary(logger, ({ regionId }: debugpb.RegionInfoRequest) =>
       found(regionInfo(storage, regionIdOf(regionId)), `info for region ${toBigInt(regionId)}`),
     ),
@@ -277,9 +242,6 @@ export function debugHandlers(storage: Storage, logger: Logger): UntypedServiceI
       logger,
       (): debugpb.IGetClusterInfoResponse => ({ clusterId: fromBigInt(storage.clusterId) }),
     ),
-    GetAllRegionsInStore: unary(
-      logger,
-      (): debugpb.IGetAllRegionsInStoreResponse => ({ regions: debug.regionIds() }),
-    ),
+    GetAllRegionsInStore: unary(logger, (): debugpb.IGetAllRegionsInStoreResponse => ({ regions: debug.regionIds() })),
   };
 }

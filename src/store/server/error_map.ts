@@ -85,9 +85,7 @@ export type FailureFields = Pick<kvrpcpb.IRawPutResponse, "regionError" | "error
 
 /** Returns the fields that report `error`. */
 export function failureToProto(error: StorageError): FailureFields {
-  return error.type === "region"
-    ? { regionError: regionErrorToProto(error.error) }
-    : { error: error.message };
+  return error.type === "region" ? { regionError: regionErrorToProto(error.error) } : { error: error.message };
 }
 
 /** Returns the error for a response whose only error field is `region_error`. */

@@ -3,11 +3,7 @@
  * (net/), which recognizes other protocols and closes their connections with a clear log line.
  */
 import type { Socket } from "node:net";
-import {
-  type ServerOptions as GrpcOptions,
-  Server,
-  type UntypedServiceImplementation,
-} from "@grpc/grpc-js";
+import { type ServerOptions as GrpcOptions, Server, type UntypedServiceImplementation } from "@grpc/grpc-js";
 import { assert, type Clock, type Logger, type MetricsRegistry } from "../../base/index.js";
 import type { Kernels } from "../../base/kernel/index.js";
 import { afterPoll } from "../../base/timers/index.js";
@@ -15,13 +11,7 @@ import { type MethodName, methodsOf, serviceDefinition } from "../../format/pb/i
 import { type AccessRules, accessInterceptor } from "../../rpc/access/index.js";
 import { directRead } from "../../rpc/grpc/index.js";
 import { LINK_SERVICE, type LinkStreams, type TimestampSource } from "../../rpc/link/index.js";
-import {
-  type Front,
-  type GrpcInjector,
-  grpcInjector,
-  listenFront,
-  type ServerTls,
-} from "../../rpc/net/index.js";
+import { type Front, type GrpcInjector, grpcInjector, listenFront, type ServerTls } from "../../rpc/net/index.js";
 import type { DiskHealth } from "../raftstore/index.js";
 import type { Storage } from "../storage/index.js";
 import { ReadBudget } from "./admission/budget.js";
@@ -128,10 +118,7 @@ const BATCH_HANDLER: UntypedServiceImplementation = {
  * after PD has answered. Rejects with RUTILE:Net:AddressInUse or RUTILE:Net:Listen if the address
  * cannot be bound.
  */
-export async function listenTikvServer(
-  options: ServerOptions,
-  deps: ListenDeps,
-): Promise<TikvListener> {
+export async function listenTikvServer(options: ServerOptions, deps: ListenDeps): Promise<TikvListener> {
   let services: Services | undefined;
   const h2 = (socket: Socket): void => {
     if (services === undefined) {
@@ -220,10 +207,7 @@ function createServices(options: ServerOptions, deps: ServerDeps): Services {
   });
   server.addService(serviceDefinition("grpc.health.v1.Health"), health.handlers());
   server.addService(serviceDefinition("debugpb.Debug"), debugHandlers(storage, logger));
-  server.addService(
-    serviceDefinition("import_sstpb.ImportSST"),
-    importHandlers(storage.importer, logger),
-  );
+  server.addService(serviceDefinition("import_sstpb.ImportSST"), importHandlers(storage.importer, logger));
   server.addService(serviceDefinition("backup.Backup"), backupHandlers(storage, logger));
   server.addService(serviceDefinition("cdcpb.ChangeData"), changeDataHandlers(storage));
   server.addService(serviceDefinition("rutilepb.ChangeFeed"), watchHandlers(storage));

@@ -3,12 +3,7 @@
  * send, and TiKV's health feedback, which is sent along with batch responses. Not here: measuring
  * the disk (raftstore/watchdog).
  */
-import type {
-  ServerUnaryCall,
-  ServerWritableStream,
-  sendUnaryData,
-  UntypedServiceImplementation,
-} from "@grpc/grpc-js";
+import type { ServerUnaryCall, ServerWritableStream, sendUnaryData, UntypedServiceImplementation } from "@grpc/grpc-js";
 import { status } from "@grpc/grpc-js";
 import type { Clock } from "../../base/index.js";
 import { fromBigInt, grpc, type kvrpcpb, tikvpb } from "../../format/pb/index.js";
@@ -110,10 +105,7 @@ export class HealthController {
   /** Returns the handlers of grpc.health.v1.Health. */
   handlers(): UntypedServiceImplementation {
     return {
-      Check: (
-        call: ServerUnaryCall<CheckRequest, CheckResponse>,
-        respond: sendUnaryData<CheckResponse>,
-      ): void => {
+      Check: (call: ServerUnaryCall<CheckRequest, CheckResponse>, respond: sendUnaryData<CheckResponse>): void => {
         if (!SERVICES.includes(call.request.service)) {
           respond({ code: status.NOT_FOUND, details: "unknown service" });
         } else respond(null, { status: this.status });

@@ -3,12 +3,7 @@ import { type handleUnaryCall, status, type UntypedServiceImplementation } from 
 import { errorMessage } from "../../base/index.js";
 import { raiseAssertion } from "../../base/timers/index.js";
 import { type rutilepb, toBigInt, toSafeNumber } from "../../format/pb/index.js";
-import {
-  type Marks,
-  marksFromPb,
-  type StoreMemory,
-  storeMemoryToPb,
-} from "../../format/region/index.js";
+import { type Marks, marksFromPb, type StoreMemory, storeMemoryToPb } from "../../format/region/index.js";
 import type { Storage } from "../storage/index.js";
 
 /** Keeps the marks, if any, and resolves with what the store remembered before. */

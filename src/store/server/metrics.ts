@@ -2,13 +2,7 @@
  * Metrics of the gRPC layer, with TiKV's names where it has them. Hot code counts in plain numbers
  * (BatchCounters, the kernels' calls), which are copied out at scrape time.
  */
-import {
-  exponentialBuckets,
-  Meters,
-  type MetricsRegistry,
-  snakeCase,
-  zeros,
-} from "../../base/index.js";
+import { exponentialBuckets, Meters, type MetricsRegistry, snakeCase, zeros } from "../../base/index.js";
 import { KERNEL_NAMES, type Kernels } from "../../base/kernel/index.js";
 
 /** What the batch path counts, with the help of each metric. */
@@ -69,8 +63,7 @@ export function registerServerMetrics(
     "Responses of BatchCommands streams a turn.",
     BATCH_SIZE_BUCKETS,
   );
-  const kernelCalls = () =>
-    new Map(KERNEL_NAMES.map((name) => [name, { [kernels.impl]: kernels.calls[name] }]));
+  const kernelCalls = () => new Map(KERNEL_NAMES.map((name) => [name, { [kernels.impl]: kernels.calls[name] }]));
   const scrape = meters
     .scrape(() => counters)
     .gauge(

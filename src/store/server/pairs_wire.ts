@@ -27,8 +27,7 @@ function rawLength(encoded: Uint8Array): number {
 
 /** Returns the encoded message of a pair that has more than a key and a value. */
 function encodedPair(pair: TxnPair, needCommitTs: boolean, needExpiry: boolean): Uint8Array {
-  if ("error" in pair)
-    return kvrpcpb.KvPair.encode({ error: keyErrorToProto(pair.error) }).finish();
+  if ("error" in pair) return kvrpcpb.KvPair.encode({ error: keyErrorToProto(pair.error) }).finish();
   const message: kvrpcpb.IKvPair = { key: keyToRaw(pair.key), value: pair.value };
   if (needCommitTs) message.commitTs = fromBigInt(pair.commitTs);
   if (needExpiry) message.expiresTs = fromBigInt(pair.expiresTs ?? 0n);
@@ -36,11 +35,7 @@ function encodedPair(pair: TxnPair, needCommitTs: boolean, needExpiry: boolean):
 }
 
 /** Returns the encoded `pairs` field, with the commit_ts and the expiry of each pair if asked for. */
-export function encodePairs(
-  pairs: readonly TxnPair[],
-  needCommitTs: boolean,
-  needExpiry = false,
-): Uint8Array {
+export function encodePairs(pairs: readonly TxnPair[], needCommitTs: boolean, needExpiry = false): Uint8Array {
   const isPlain = (pair: TxnPair): pair is Exclude<TxnPair, { error: unknown }> =>
     !(needCommitTs || "error" in pair || (needExpiry && pair.expiresTs !== undefined));
   const sizes: number[] = [];

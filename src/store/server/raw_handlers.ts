@@ -3,33 +3,16 @@
  * BatchCommands. Not hot: the simple raw commands of a batch do not pass through here.
  */
 import { scanPageBytes } from "../../base/config/index.js";
-import {
-  fromBigInt,
-  KEEP_TTL_SOURCE,
-  type kvrpcpb,
-  toBigInt,
-  WITH_TTL_SOURCE,
-} from "../../format/pb/index.js";
+import { fromBigInt, KEEP_TTL_SOURCE, type kvrpcpb, toBigInt, WITH_TTL_SOURCE } from "../../format/pb/index.js";
 import { epochToPb, WRITE_ID_BYTES } from "../../format/region/index.js";
 import { lastKeyOfCut } from "../raw/index.js";
-import type {
-  Caller,
-  KvPair,
-  RawPair,
-  Reply,
-  RequestContext,
-  Storage,
-  StorageError,
-} from "../storage/index.js";
+import type { Caller, KvPair, RawPair, Reply, RequestContext, Storage, StorageError } from "../storage/index.js";
 import { requestContext } from "./context.js";
 import { errorPairs, type FailureFields, failureToProto, regionErrorToProto } from "./error_map.js";
 import { type Answer, answered, type RpcContext } from "./rpc.js";
 
 /** An id of another length is none. */
-function writeContext({
-  context,
-  writeId,
-}: Pick<kvrpcpb.RawPutRequest, "context" | "writeId">): RequestContext {
+function writeContext({ context, writeId }: Pick<kvrpcpb.RawPutRequest, "context" | "writeId">): RequestContext {
   const plain = requestContext(context);
   return writeId.length === WRITE_ID_BYTES ? { writeIds: writeId, ...plain } : plain;
 }
@@ -51,10 +34,7 @@ function got(reply: Reply<Uint8Array | undefined>): kvrpcpb.IRawGetResponse {
 }
 
 /** `not_found` distinguishes a missing key from an empty value. */
-export function rawGet(
-  storage: Storage,
-  request: kvrpcpb.RawGetRequest,
-): Answer<kvrpcpb.IRawGetResponse> {
+export function rawGet(storage: Storage, request: kvrpcpb.RawGetRequest): Answer<kvrpcpb.IRawGetResponse> {
   const { context, cf, key } = request;
   return answered(storage.raw.get(requestContext(context), cf, key), got);
 }
@@ -75,10 +55,7 @@ export function rawBatchGet(
   return answered(storage.raw.batchGet(requestContext(context), cf, keys), gotPairs);
 }
 
-export async function rawPut(
-  storage: Storage,
-  request: kvrpcpb.RawPutRequest,
-): Promise<kvrpcpb.IRawPutResponse> {
+export async function rawPut(storage: Storage, request: kvrpcpb.RawPutRequest): Promise<kvrpcpb.IRawPutResponse> {
   const { key, value, cf, forCas } = request;
   const pair: RawPair = { key, value, ttl: toBigInt(request.ttl) };
   return done(await storage.raw.put(writeContext(request), cf, pair, forCas));

@@ -2,13 +2,7 @@
  * One RPC as a table entry: decodes the request, calls the handler, encodes the response. The same
  * entry serves unary calls and the slow path of BatchCommands.
  */
-import {
-  AssertionError,
-  type Clock,
-  errorMessage,
-  type Logger,
-  TikvError,
-} from "../../base/index.js";
+import { AssertionError, type Clock, errorMessage, type Logger, TikvError } from "../../base/index.js";
 import type { Kernels } from "../../base/kernel/index.js";
 import {
   type kvrpcpb,
@@ -21,13 +15,7 @@ import {
 import type { DiskHealth } from "../raftstore/index.js";
 import type { Caller, Storage } from "../storage/index.js";
 import { isOtherCluster } from "./context.js";
-import {
-  CLUSTER_ID_MISMATCH,
-  DISK_STALLED,
-  type GrpcStatus,
-  internal,
-  invalidArgument,
-} from "./grpc_status.js";
+import { CLUSTER_ID_MISMATCH, DISK_STALLED, type GrpcStatus, internal, invalidArgument } from "./grpc_status.js";
 import { decodeInSlices, encodeInSlices } from "./wire_slices.js";
 
 /** The bytes of a response message, or the status that ends the call (or the batch stream). */
@@ -81,10 +69,7 @@ export type RpcResponse<M extends MethodName<"tikvpb.Tikv">> = Parameters<
 >[0];
 
 /** What a handler returns. */
-export type RpcAnswer<M extends MethodName<"tikvpb.Tikv">> =
-  | RpcResponse<M>
-  | EncodedResponse
-  | NoResponse;
+export type RpcAnswer<M extends MethodName<"tikvpb.Tikv">> = RpcResponse<M> | EncodedResponse | NoResponse;
 
 /** A response, available at once or when the log has confirmed the read. */
 export type Answer<R> = R | Promise<R>;
@@ -124,9 +109,7 @@ export function onThrown(context: RpcContext, path: string, error: unknown): Grp
   if (error instanceof MalformedWire) return invalidArgument(error.message);
   context.logger.error("request handler failed", { path }, error);
   if (context.isLinked)
-    return internal(
-      error instanceof TikvError ? `${error.code} ${error.message}` : errorMessage(error),
-    );
+    return internal(error instanceof TikvError ? `${error.code} ${error.message}` : errorMessage(error));
   return internal("internal error, see the log of the store");
 }
 
@@ -157,11 +140,7 @@ export function rpc<M extends MethodName<"tikvpb.Tikv">>(
     if (answer instanceof NoResponse) return answer.status;
     return encodeInSlices(storage.jobs, info.response, answer);
   };
-  const run = (
-    context: RpcContext,
-    request: Decoded,
-    caller?: Caller,
-  ): Served | Promise<Served> => {
+  const run = (context: RpcContext, request: Decoded, caller?: Caller): Served | Promise<Served> => {
     if (isOtherCluster(request.context ?? null, context.storage.clusterId)) {
       return CLUSTER_ID_MISMATCH;
     }
@@ -171,10 +150,7 @@ export function rpc<M extends MethodName<"tikvpb.Tikv">>(
     }
     try {
       const reply = call(context.storage, request, context, caller);
-      const served =
-        reply instanceof Promise
-          ? reply.then((later) => finish(context, later))
-          : finish(context, reply);
+      const served = reply instanceof Promise ? reply.then((later) => finish(context, later)) : finish(context, reply);
       if (!(served instanceof Promise)) return served;
       return served.catch((error) => onThrown(context, info.path, error));
     } catch (error) {
@@ -190,9 +166,7 @@ export function rpc<M extends MethodName<"tikvpb.Tikv">>(
       const fail = (error: unknown): GrpcStatus =>
         error instanceof AssertionError ? onThrown(context, info.path, error) : undecodable(error);
       try {
-        const request = decodeInSlices(context.storage.jobs, info.request, bytes) as
-          | Decoded
-          | Promise<Decoded>;
+        const request = decodeInSlices(context.storage.jobs, info.request, bytes) as Decoded | Promise<Decoded>;
         if (!(request instanceof Promise)) return run(context, request, caller);
         return request.then((whole) => run(context, whole, caller), fail);
       } catch (error) {

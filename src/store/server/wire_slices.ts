@@ -50,12 +50,7 @@ async function decodeRest(
 }
 
 /** Decodes the next fields. */
-function decodeSlice(
-  codec: Decoder,
-  bytes: Uint8Array,
-  wire: WireReader,
-  items = SLICE_ITEMS,
-): Fields {
+function decodeSlice(codec: Decoder, bytes: Uint8Array, wire: WireReader, items = SLICE_ITEMS): Fields {
   const from = wire.at;
   let field = from;
   try {
@@ -71,11 +66,7 @@ function decodeSlice(
 }
 
 /** Returns the bytes of a message, at once if it has no long list. */
-export function encodeInSlices(
-  jobs: JobScheduler,
-  codec: Encoder,
-  message: object,
-): Uint8Array | Promise<Uint8Array> {
+export function encodeInSlices(jobs: JobScheduler, codec: Encoder, message: object): Uint8Array | Promise<Uint8Array> {
   let long: [string, unknown[]][] | undefined;
   // Every unary answer passes through here: nothing is allocated for those without a long list.
   for (const name of Object.keys(message)) {
@@ -84,9 +75,7 @@ export function encodeInSlices(
     long ??= [];
     long.push([name, value]);
   }
-  return long === undefined
-    ? codec.encode(message).finish()
-    : encodeLists(jobs, codec, message, long);
+  return long === undefined ? codec.encode(message).finish() : encodeLists(jobs, codec, message, long);
 }
 
 async function encodeLists(
@@ -98,8 +87,7 @@ async function encodeLists(
   const rest = { ...message, ...Object.fromEntries(lists.map(([name]) => [name, []])) };
   const parts = [codec.encode(rest).finish()];
   for (const [name, list] of lists) {
-    const encode = (part: readonly unknown[]): Uint8Array =>
-      codec.encode({ [name]: part }).finish();
+    const encode = (part: readonly unknown[]): Uint8Array => codec.encode({ [name]: part }).finish();
     parts.push(...(await inSlices(jobs, list, encode)));
   }
   return Buffer.concat(parts);

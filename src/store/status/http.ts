@@ -8,14 +8,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { TLSSocket } from "node:tls";
 import { errorMessage, isJsonObject, type JsonObject, KIB, type Logger } from "../../base/index.js";
 import { type AccessRules, guardedListener } from "../../rpc/access/index.js";
-import {
-  type FrontDeps,
-  forbid,
-  HTTP1_DEFAULTS,
-  http1Injector,
-  listenFront,
-  readBody,
-} from "../../rpc/net/index.js";
+import { type FrontDeps, forbid, HTTP1_DEFAULTS, http1Injector, listenFront, readBody } from "../../rpc/net/index.js";
 import { type HomeFacts, homePage } from "./home.js";
 import { NOT_STARTED, obstacleOf, type Readiness, readinessJson } from "./readiness.js";
 
@@ -134,14 +127,9 @@ function isRead(method: string | undefined): boolean {
 }
 
 /** As in TiKV, every refusal is a 500 with a text. */
-async function changeAnswer(
-  request: IncomingMessage,
-  query: URLSearchParams,
-  online: OnlineConfig,
-): Promise<Answer> {
+async function changeAnswer(request: IncomingMessage, query: URLSearchParams, online: OnlineConfig): Promise<Answer> {
   const persist = query.get("persist") ?? "true";
-  if (persist !== "true" && persist !== "false")
-    return text(400, "persist: expected true or false");
+  if (persist !== "true" && persist !== "false") return text(400, "persist: expected true or false");
   const body = await readBody(request, BODY_MAX_BYTES);
   if (body === undefined) return text(413, `the body has at most ${BODY_MAX_BYTES} bytes`);
   let changes: unknown;
@@ -150,8 +138,7 @@ async function changeAnswer(
   } catch (error) {
     return text(500, `failed to decode: ${errorMessage(error)}`);
   }
-  if (!isJsonObject(changes))
-    return text(500, 'failed to decode: expected an object such as {"log.level": "info"}');
+  if (!isJsonObject(changes)) return text(500, 'failed to decode: expected an object such as {"log.level": "info"}');
   const wrong = await online.change(changes, persist === "true");
   return wrong === undefined ? text(200, "") : text(500, wrong);
 }
@@ -169,8 +156,7 @@ async function answerOf(
   if (path === "/") return { status: 200, type: HTML, body: homePage(sources.home()) };
   if (path === "/live") return text(200, "");
   // TiKV opens this port last, so those who ask for /status take 200 for a store that serves.
-  if (path === "/status")
-    return sources.readiness().isStarted ? text(200, "") : text(503, NOT_STARTED);
+  if (path === "/status") return sources.readiness().isStarted ? text(200, "") : text(503, NOT_STARTED);
   if (path === "/ready") return readyAnswer(sources.readiness(), query.has("verbose"));
   if (path === "/metrics") {
     return { status: 200, type: METRICS_TYPE, body: await sources.metrics(query.getAll("name[]")) };
@@ -235,27 +221,19 @@ export interface StatusDeps extends FrontDeps {
 }
 
 /** Listens. Throws RUTILE:Net:AddressInUse or RUTILE:Net:Listen. */
-export async function listenStatus(
-  options: StatusOptions,
-  deps: StatusDeps,
-): Promise<StatusServer> {
+export async function listenStatus(options: StatusOptions, deps: StatusDeps): Promise<StatusServer> {
   const listener = (request: IncomingMessage, response: ServerResponse): void => {
     // Scrapers get in without a certificate; a change needs one, as on the gRPC port.
-    const isStranger =
-      deps.tls?.certificates.hasCa === true && !(request.socket as TLSSocket).authorized;
+    const isStranger = deps.tls?.certificates.hasCa === true && !(request.socket as TLSSocket).authorized;
     if (isStranger && !isRead(request.method))
-      forbid(
-        response,
-        "a change needs a client certificate that the cluster's authority has signed",
-      );
+      forbid(response, "a change needs a client certificate that the cluster's authority has signed");
     else void handle(request, response, deps.sources, deps.logger);
   };
   const { access } = deps;
-  const http = http1Injector(
-    access === undefined ? listener : guardedListener(access, listener),
-    HTTP1_DEFAULTS,
-    { names: [options.host, ...(options.hostNames ?? [])], key: "server.status-allowed-hosts" },
-  );
+  const http = http1Injector(access === undefined ? listener : guardedListener(access, listener), HTTP1_DEFAULTS, {
+    names: [options.host, ...(options.hostNames ?? [])],
+    key: "server.status-allowed-hosts",
+  });
   const limits = {
     connectionsMax: CONNECTIONS_MAX,
     // Browsers connect before they know what to ask.

@@ -1,11 +1,6 @@
 /** Failures of raw requests, and of those to regions, as storage answers them. */
 import { err } from "../../base/index.js";
-import {
-  CLOSING,
-  type RegionError,
-  regionNotFound,
-  serverIsBusy,
-} from "../../format/region/index.js";
+import { CLOSING, type RegionError, regionNotFound, serverIsBusy } from "../../format/region/index.js";
 import type { StorageError } from "./request.js";
 
 export type Failure = { readonly ok: false; readonly error: StorageError };
@@ -38,9 +33,7 @@ export function closingFailure(): Failure {
  * here.
  */
 export function undelivered(why: "full" | "closed" | "notFound", regionId: number): RegionError {
-  return why === "full"
-    ? serverIsBusy("too many messages wait for the region")
-    : regionNotFound(regionId);
+  return why === "full" ? serverIsBusy("too many messages wait for the region") : regionNotFound(regionId);
 }
 
 /** The text by which clients and metrics recognise a request that took too long. */

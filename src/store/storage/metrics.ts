@@ -1,10 +1,5 @@
 /** Metrics of storage under TiKV's names. */
-import {
-  COMMAND_SECONDS,
-  exponentialBuckets,
-  Meters,
-  type MetricsRegistry,
-} from "../../base/index.js";
+import { COMMAND_SECONDS, exponentialBuckets, Meters, type MetricsRegistry } from "../../base/index.js";
 import { DEADLINE_EXCEEDED } from "./errors.js";
 import type { KeyLoad } from "./flow/key_load.js";
 import type { RefusalLog } from "./flow/refusal_log.js";
@@ -20,18 +15,9 @@ export type OnCommand = (type: CommandTag, count?: number) => void;
 export type BatchCommand = "raw_batch_get_command" | "raw_batch_write";
 
 export class StorageMetrics extends Meters {
-  readonly commands = this.tally(
-    "tikv_storage_command_total{type}",
-    "Commands received by storage.",
-  );
-  readonly tooBusy = this.tally(
-    "tikv_scheduler_too_busy_total{type}",
-    "Commands refused as too busy.",
-  );
-  readonly ttlActions = this.tally<TtlAction>(
-    "tikv_ttl_checker_actions{type}",
-    "Actions of the TTL checker.",
-  );
+  readonly commands = this.tally("tikv_storage_command_total{type}", "Commands received by storage.");
+  readonly tooBusy = this.tally("tikv_scheduler_too_busy_total{type}", "Commands refused as too busy.");
+  readonly ttlActions = this.tally<TtlAction>("tikv_ttl_checker_actions{type}", "Actions of the TTL checker.");
   readonly localReads = this.count(
     "tikv_raftstore_local_read_executed_requests",
     "Reads answered without asking the log.",
@@ -80,16 +66,8 @@ export class StorageMetrics extends Meters {
 
   bind(gauges: () => StorageGauges): void {
     this.scrape(gauges)
-      .gauge(
-        "tikv_scheduler_writing_bytes",
-        "Bytes of the writes under way.",
-        (it) => it.writingBytes,
-      )
-      .gauge(
-        "tikv_unified_read_pool_running_tasks",
-        "Long reads under way or waiting.",
-        (it) => it.runningReads,
-      )
+      .gauge("tikv_scheduler_writing_bytes", "Bytes of the writes under way.", (it) => it.writingBytes)
+      .gauge("tikv_unified_read_pool_running_tasks", "Long reads under way or waiting.", (it) => it.runningReads)
       .gauge(
         "tikv_ttl_checker_poll_interval",
         "Interval of the TTL checker, milliseconds.",

@@ -7,11 +7,7 @@ import type { Reply } from "./request.js";
 import type { RawStorage } from "./types.js";
 
 /** Holds back the record of a value that expires until the store may keep one. */
-export function guardingExpiry(
-  raw: RawStorage,
-  version: ApiVersion,
-  router: RegionRouter,
-): RawStorage {
+export function guardingExpiry(raw: RawStorage, version: ApiVersion, router: RegionRouter): RawStorage {
   if (version !== API_VERSION.V1) return raw;
   const guarded = <T>(
     cf: string,
@@ -25,11 +21,8 @@ export function guardingExpiry(
   return {
     ...raw,
     put: (ctx, cf, pair, forCas) => guarded(cf, [pair], () => raw.put(ctx, cf, pair, forCas)),
-    batchPut: (ctx, cf, pairs, forCas) =>
-      guarded(cf, pairs, () => raw.batchPut(ctx, cf, pairs, forCas)),
+    batchPut: (ctx, cf, pairs, forCas) => guarded(cf, pairs, () => raw.batchPut(ctx, cf, pairs, forCas)),
     compareAndSwap: (ctx, cf, key, previous, value, ...rest) =>
-      guarded(cf, [{ key, value }], () =>
-        raw.compareAndSwap(ctx, cf, key, previous, value, ...rest),
-      ),
+      guarded(cf, [{ key, value }], () => raw.compareAndSwap(ctx, cf, key, previous, value, ...rest)),
   };
 }

@@ -160,9 +160,7 @@ export class ReadPool {
   }
 
   private get hasWork(): boolean {
-    return (
-      this.active.length > 0 || (this.waiting.length > 0 && this.away < this.options.activeMax)
-    );
+    return this.active.length > 0 || (this.waiting.length > 0 && this.away < this.options.activeMax);
   }
 
   private runNow(): void {
@@ -248,8 +246,7 @@ export class ReadPool {
           this.park(task, finished);
           return true;
         }
-        reply =
-          this.overLimit(read.bytes) ?? (finished ? { ok: true, value: read.result() } : undefined);
+        reply = this.overLimit(read.bytes) ?? (finished ? { ok: true, value: read.result() } : undefined);
       }
     } catch (error) {
       this.heldBytes -= before;
@@ -314,12 +311,10 @@ export class ReadPool {
     const keptBytes = moved.takesResult === true ? 0 : read.bytes;
     this.onEvent("moved");
     this.away++;
-    void threads
-      .run({ read: moved.read, region, bytesMax: this.mostBytes - keptBytes }, caller)
-      .then((answer) => {
-        this.takeBack(task, moved, { ...answer, bytes: keptBytes + answer.bytes });
-        this.schedule();
-      });
+    void threads.run({ read: moved.read, region, bytesMax: this.mostBytes - keptBytes }, caller).then((answer) => {
+      this.takeBack(task, moved, { ...answer, bytes: keptBytes + answer.bytes });
+      this.schedule();
+    });
     return true;
   }
 

@@ -84,8 +84,7 @@ function sumRows(kernels: Kernels, rows: number, count: number): RowsSum | undef
     const encodedAt = u32[(row + MVCC_ROW_KEY_PTR) >>> 2] as number;
     const length = u32[(row + MVCC_ROW_KEY_LENGTH) >>> 2] as number;
     keyAt = scratch.reserve(length, 1);
-    if (keyAt === 0 || memcomparableScan(u8, encodedAt, encodedAt + length, 0) !== length)
-      return undefined;
+    if (keyAt === 0 || memcomparableScan(u8, encodedAt, encodedAt + length, 0) !== length) return undefined;
     keyEnd = memcomparableDecodeInto(u8, keyAt, u8, encodedAt, length, 0);
     const key = (keys + i * SLICE_BYTES) >>> 2;
     const value = (values + i * SLICE_BYTES) >>> 2;

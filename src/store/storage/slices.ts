@@ -25,11 +25,7 @@ export function inSlices<T, R>(
   return list.length <= SLICE_ITEMS ? [use(list)] : sliced(scheduler, list, use);
 }
 
-async function sliced<T, R>(
-  scheduler: JobScheduler,
-  list: readonly T[],
-  use: (part: readonly T[]) => R,
-): Promise<R[]> {
+async function sliced<T, R>(scheduler: JobScheduler, list: readonly T[], use: (part: readonly T[]) => R): Promise<R[]> {
   const results: R[] = [];
   for (let from = 0; from < list.length; ) {
     await nextSlice(scheduler, (items) => {

@@ -191,8 +191,7 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
     incomingBytes: () => store.snapshots.incomingBytes(),
     appliedBytes: () => store.snapshots.appliedBytes(),
     regions: () => store.delegates().map((peer) => peer.region),
-    leaderless: () =>
-      store.delegates().flatMap((peer) => (peer.leader === undefined ? [peer.regionId] : [])),
+    leaderless: () => store.delegates().flatMap((peer) => (peer.leader === undefined ? [peer.regionId] : [])),
     regionMeta: (id) => {
       const peer = store.delegate(id);
       return peer === undefined ? undefined : regionMeta(peer);

@@ -59,13 +59,7 @@ import { UnloggedWrites } from "./region/unlogged.js";
 import { RegionViews } from "./region/views.js";
 import type { WritePlace } from "./region/write_order.js";
 import type { Reply } from "./request.js";
-import {
-  type CheckLeaderPort,
-  type LeaderInfo,
-  NO_STORES,
-  safeTsOfRange,
-  takeLeaders,
-} from "./resolved_ts/leaders.js";
+import { type CheckLeaderPort, type LeaderInfo, NO_STORES, safeTsOfRange, takeLeaders } from "./resolved_ts/leaders.js";
 import { ResolvedTsMetrics, resolvedTsView } from "./resolved_ts/metrics.js";
 import { ReadProgress } from "./resolved_ts/progress.js";
 import { TsResolver } from "./resolved_ts/resolver.js";
@@ -79,14 +73,7 @@ import { LatchQueue } from "./txn/latches.js";
 import { TxnSnapshot } from "./txn/snapshot.js";
 import { txnStatus } from "./txn/status.js";
 import { RaftTxnStorage } from "./txn_storage.js";
-import type {
-  ApiVersion,
-  BatchPath,
-  RawStorage,
-  RegionAdmin,
-  RegionView,
-  Storage,
-} from "./types.js";
+import type { ApiVersion, BatchPath, RawStorage, RegionAdmin, RegionView, Storage } from "./types.js";
 
 export interface StorageDeps {
   readonly engine: Engine;
@@ -118,33 +105,22 @@ export interface StorageDeps {
 }
 
 /** Maps each raw RPC to a read or a write. */
-function rawStorage(
-  reads: RawReads,
-  writes: RawWrites,
-  unlogged: UnloggedWrites,
-  hasFeed: boolean,
-): RawStorage {
-  const guard = <T>(write: () => Promise<Reply<T>>): Promise<Reply<T>> =>
-    hasFeed ? write() : unlogged.guard(write);
+function rawStorage(reads: RawReads, writes: RawWrites, unlogged: UnloggedWrites, hasFeed: boolean): RawStorage {
+  const guard = <T>(write: () => Promise<Reply<T>>): Promise<Reply<T>> => (hasFeed ? write() : unlogged.guard(write));
   return {
     get: (ctx, cf, key) => reads.get(ctx, cf, key),
     batchGet: (ctx, cf, keys) => reads.batchGet(ctx, cf, keys),
     getKeyTtl: (ctx, cf, key) => reads.getKeyTtl(ctx, cf, key),
-    put: (ctx, cf, pair, forCas) =>
-      guard(() => writes.put(ctx, cf, [pair], { command: "raw_put", forCas })),
-    batchPut: (ctx, cf, pairs, forCas) =>
-      guard(() => writes.put(ctx, cf, pairs, { command: "raw_batch_put", forCas })),
-    delete: (ctx, cf, key, forCas) =>
-      guard(() => writes.delete(ctx, cf, [key], { command: "raw_delete", forCas })),
+    put: (ctx, cf, pair, forCas) => guard(() => writes.put(ctx, cf, [pair], { command: "raw_put", forCas })),
+    batchPut: (ctx, cf, pairs, forCas) => guard(() => writes.put(ctx, cf, pairs, { command: "raw_batch_put", forCas })),
+    delete: (ctx, cf, key, forCas) => guard(() => writes.delete(ctx, cf, [key], { command: "raw_delete", forCas })),
     batchDelete: (ctx, cf, keys, forCas) =>
       guard(() => writes.delete(ctx, cf, keys, { command: "raw_batch_delete", forCas })),
-    deleteRange: (ctx, cf, startKey, endKey) =>
-      unlogged.guard(() => writes.deleteRange(ctx, cf, startKey, endKey)),
+    deleteRange: (ctx, cf, startKey, endKey) => unlogged.guard(() => writes.deleteRange(ctx, cf, startKey, endKey)),
     closeWrite: (ctx, key, id) => writes.close(ctx, key, id),
     scan: (ctx, cf, options) => reads.scan(ctx, cf, options),
     scanPastTxnData: (ctx, cf, options) => reads.scanPastTxnData(ctx, cf, options),
-    batchScan: (ctx, cf, ranges, eachLimit, options) =>
-      reads.batchScan(ctx, cf, ranges, eachLimit, options),
+    batchScan: (ctx, cf, ranges, eachLimit, options) => reads.batchScan(ctx, cf, ranges, eachLimit, options),
     compareAndSwap: (ctx, cf, key, previous, value, ttl, remove) =>
       guard(() => writes.compareAndSwap(ctx, cf, key, { previous, value, ttl, remove })),
     checksum: (ctx, ranges) => reads.checksum(ctx, ranges),
@@ -499,11 +475,7 @@ export class RaftStorage implements Storage, BatchPath {
     return this.unlogged.guard(() => this.writeBatch(region, own));
   }
 
-  private async writeBatch(
-    region: RegionView,
-    representation: Uint8Array,
-    place?: WritePlace,
-  ): Promise<Reply<void>> {
+  private async writeBatch(region: RegionView, representation: Uint8Array, place?: WritePlace): Promise<Reply<void>> {
     const { clock } = this.deps;
     const count = representationCount(representation);
     const started = clock.turnMs();
@@ -530,9 +502,7 @@ export class RaftStorage implements Storage, BatchPath {
     }
     const span = { startKey: keyFromRaw(startKey), endKey: keyFromRaw(endKey) };
     if (Buffer.compare(span.startKey, span.endKey) >= 0) return ok(undefined);
-    const reply = await this.unlogged.guard(() =>
-      destroyRange(span, this.deps, this.closing.signal),
-    );
+    const reply = await this.unlogged.guard(() => destroyRange(span, this.deps, this.closing.signal));
     this.feed.onDestroyed({ start: span.startKey, end: span.endKey });
     return reply;
   }
@@ -559,9 +529,7 @@ export class RaftStorage implements Storage, BatchPath {
     const spanOf = ({ start, end }: KeyRange) => ({ startKey: start, endKey: end });
     const peers = this.deps.router
       .delegates()
-      .filter(({ region }) =>
-        spansOverlap(spanOf(dataRange(region.startKey, region.endKey)), spanOf(keys)),
-      );
+      .filter(({ region }) => spansOverlap(spanOf(dataRange(region.startKey, region.endKey)), spanOf(keys)));
     await this.ttlChecker.runOn(peers);
   }
 

@@ -147,9 +147,7 @@ export class RaftTxnStorage implements TxnStorage {
     this.jobs = deps.jobs;
     const txnMetrics = new TxnMetrics(deps.registry);
     // Slices of the pool run in turns of their own, so a scan may enter the arena.
-    const openScan = options.enableRequestBatch
-      ? openKernelScan(deps.kernels, openVersionScan)
-      : openVersionScan;
+    const openScan = options.enableRequestBatch ? openKernelScan(deps.kernels, openVersionScan) : openVersionScan;
     const shared: TxnDeps = { ...deps, options, txnMetrics, concurrencyManager, openScan };
     this.maxTs = new MaxTs(options.txn, { ...deps, concurrencyManager });
     this.readers = new Readers(deps.clock, () => deps.router.gcSafePoint.value);
@@ -177,10 +175,7 @@ export class RaftTxnStorage implements TxnStorage {
       ttlMs: waitForLockTimeoutMs,
       onFound: (found) => this.waits.onDeadlock(found),
     });
-    const manager = new LockManager(
-      { waitForLockTimeoutMs, wakeUpDelayMs, waitersMax: WAITERS_MAX },
-      this.deadlocks,
-    );
+    const manager = new LockManager({ waitForLockTimeoutMs, wakeUpDelayMs, waitersMax: WAITERS_MAX }, this.deadlocks);
     this.manager = manager;
     this.waits = new LockWaitDriver({
       ...deps,
@@ -194,8 +189,7 @@ export class RaftTxnStorage implements TxnStorage {
       ...shared,
       commitWaits: this.commitWaits,
       hasWaitingWriter: (key) => manager.hasWaitingWriter(key),
-      reservedAs: (startTs) =>
-        this.reservedAs.size > 0 ? this.reservedAs.get(startTs) : undefined,
+      reservedAs: (startTs) => (this.reservedAs.size > 0 ? this.reservedAs.get(startTs) : undefined),
       contention: this.contention,
       kernels: deps.kernels,
       quota: deps.quota,
@@ -227,12 +221,7 @@ export class RaftTxnStorage implements TxnStorage {
     return this.patiently(ctx, () => this.reads.get(ctx, key, version, details));
   }
 
-  getMany(
-    ctx: TxnContext,
-    list: PointList,
-    details: ExecDetails,
-    sink: GroupSink,
-  ): boolean | Promise<boolean> {
+  getMany(ctx: TxnContext, list: PointList, details: ExecDetails, sink: GroupSink): boolean | Promise<boolean> {
     return this.points.getMany(ctx, list, details, sink);
   }
 
@@ -268,9 +257,7 @@ export class RaftTxnStorage implements TxnStorage {
   ): Promise<TxnReply<readonly TxnPair[]>> {
     // Only a scan that has failed as a whole can run again: the encoder has taken nothing then.
     const scan = () => this.scans.scan(ctx, request, details, encoder);
-    return Promise.resolve(
-      this.patiently(ctx, scan, (reply) => (reply.ok ? undefined : finishingIn(reply))),
-    );
+    return Promise.resolve(this.patiently(ctx, scan, (reply) => (reply.ok ? undefined : finishingIn(reply))));
   }
 
   /** A reader that knows of other locks resolves them itself, and may hold some that the writer waits for. */
@@ -304,11 +291,7 @@ export class RaftTxnStorage implements TxnStorage {
   }
 
   /** Returns the snapshot that a read of encoded keys at `ts` may use. The caller closes it. */
-  async snapshotAt(
-    ctx: TxnContext,
-    ts: bigint,
-    range: KeyRange,
-  ): Promise<TxnReply<RegionSnapshot>> {
+  async snapshotAt(ctx: TxnContext, ts: bigint, range: KeyRange): Promise<TxnReply<RegionSnapshot>> {
     const { preparer } = this;
     return preparer.raised(ctx, ts, () => {
       const blocked = preparer.blocked({ ctx, tag: "backup" }, readPointOf(ctx, ts), range);
@@ -323,11 +306,7 @@ export class RaftTxnStorage implements TxnStorage {
     });
   }
 
-  scanLock(
-    ctx: TxnContext,
-    request: ScanLockRequest,
-    details: ExecDetails,
-  ): Promise<TxnReply<readonly LockInfo[]>> {
+  scanLock(ctx: TxnContext, request: ScanLockRequest, details: ExecDetails): Promise<TxnReply<readonly LockInfo[]>> {
     return this.scans.scanLock(ctx, request, details);
   }
 
@@ -350,19 +329,11 @@ export class RaftTxnStorage implements TxnStorage {
     return needed && this.deps.router.capabilities?.allows(needed) === false ? needed : undefined;
   }
 
-  prepareFlashback(
-    ctx: TxnContext,
-    range: FlashbackRange,
-    details: ExecDetails,
-  ): Promise<TxnReply<undefined>> {
+  prepareFlashback(ctx: TxnContext, range: FlashbackRange, details: ExecDetails): Promise<TxnReply<undefined>> {
     return this.flashbacks.prepare(ctx, range, details);
   }
 
-  flashback(
-    ctx: TxnContext,
-    range: FlashbackRange,
-    details: ExecDetails,
-  ): Promise<TxnReply<undefined>> {
+  flashback(ctx: TxnContext, range: FlashbackRange, details: ExecDetails): Promise<TxnReply<undefined>> {
     return this.flashbacks.finish(ctx, range, details);
   }
 

@@ -100,10 +100,7 @@ export interface TxnCommand<K extends TxnCommandKind> {
   latchKeys(state: CommandState<K>): readonly Uint8Array[];
   /** Whether `processWrite` reads the newest record of each of its keys. */
   seeksNewest?(request: RequestOf<K>): boolean;
-  processWrite(
-    state: CommandState<K>,
-    context: ProcessContext,
-  ): Result<ProcessOutcome<K>, TxnError>;
+  processWrite(state: CommandState<K>, context: ProcessContext): Result<ProcessOutcome<K>, TxnError>;
   /**
    * Commands without keys first scan the region, without latches, for the locks that they concern:
    * at most a batch from `resumeKey`. Then `processWrite` runs under the latches of those keys.

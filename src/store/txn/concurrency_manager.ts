@@ -6,16 +6,7 @@
  * lock the key's handle, compute min_commit_ts from max_ts, publish the lock, write. So each reader
  * has either raised max_ts before min_commit_ts was computed, or finds the published lock.
  */
-import {
-  assert,
-  compareBytes,
-  EMPTY_BYTES,
-  err,
-  lowerBound,
-  ok,
-  type Result,
-  U64_MAX,
-} from "../../base/index.js";
+import { assert, compareBytes, EMPTY_BYTES, err, lowerBound, ok, type Result, U64_MAX } from "../../base/index.js";
 import type { Lock } from "../../format/codec/index.js";
 
 /** Holds keys in the table; `release` removes their locks. Release exactly once. */
@@ -76,10 +67,7 @@ export class ConcurrencyManager {
   lockKey(key: Uint8Array): LockGuard {
     const holder: Holder = { startTs: undefined, lockAt: () => undefined };
     const publish = (lock: Lock): void => {
-      assert(
-        this.entries[this.lowerBound(key)]?.holder === holder,
-        "a lock is published while its key is held",
-      );
+      assert(this.entries[this.lowerBound(key)]?.holder === holder, "a lock is published while its key is held");
       holder.startTs = lock.startTs;
       holder.lockAt = () => lock;
     };
@@ -87,11 +75,7 @@ export class ConcurrencyManager {
   }
 
   /** Takes keys that ascend strictly, and publishes their locks; their latches must be held. */
-  lockKeys(
-    keys: readonly Uint8Array[],
-    startTs: bigint,
-    lockAt: (index: number) => Lock,
-  ): KeysGuard {
+  lockKeys(keys: readonly Uint8Array[], startTs: bigint, lockAt: (index: number) => Lock): KeysGuard {
     return { key: keys[0] as Uint8Array, release: this.hold(keys, { startTs, lockAt }) };
   }
 
@@ -136,10 +120,7 @@ export class ConcurrencyManager {
     const { entries } = this;
     const head: Entry = { key: keys[0] as Uint8Array, holder, index: 0 };
     const start = this.lowerBound(head.key);
-    assert(
-      start === entries.length || compareBytes((entries[start] as Entry).key, head.key) > 0,
-      HELD_ONCE,
-    );
+    assert(start === entries.length || compareBytes((entries[start] as Entry).key, head.key) > 0, HELD_ONCE);
     entries.splice(start, 0, head);
     if (keys.length > 1) this.mergeRest(keys, holder, start + 1);
     return () => {

@@ -147,12 +147,7 @@ class StreamRelay {
   readonly #source: Party;
   #upstream: ClientHttp2Stream | undefined;
 
-  constructor(
-    stream: ServerHttp2Stream,
-    open: () => ClientHttp2Stream,
-    options: RelayOptions,
-    source: Party,
-  ) {
+  constructor(stream: ServerHttp2Stream, open: () => ClientHttp2Stream, options: RelayOptions, source: Party) {
     this.#stream = stream;
     this.#open = open;
     this.#options = options;

@@ -42,11 +42,7 @@ function holds(pid: number, socket: string): boolean {
 }
 
 /** Returns which of `pids` opened the connection; undefined if none of them did. */
-export function ownerOf(
-  theirPort: number,
-  ourPort: number,
-  pids: Iterable<number>,
-): number | undefined {
+export function ownerOf(theirPort: number, ourPort: number, pids: Iterable<number>): number | undefined {
   if (!CAN_TELL_OWNERS) return undefined;
   const socket = socketOf(theirPort, ourPort);
   if (socket === undefined) return undefined;

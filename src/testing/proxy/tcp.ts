@@ -43,9 +43,8 @@ export class TcpProxy {
    */
   async listen(port: number, source?: Party): Promise<number> {
     // pauseOnConnect: nothing may be read before both sides are connected.
-    const server = createServer(
-      { pauseOnConnect: true, noDelay: true, allowHalfOpen: true },
-      (socket) => this.#accept(socket, source),
+    const server = createServer({ pauseOnConnect: true, noDelay: true, allowHalfOpen: true }, (socket) =>
+      this.#accept(socket, source),
     );
     this.#servers.push(server);
     server.listen(port, LOOPBACK);
@@ -71,9 +70,7 @@ export class TcpProxy {
 
   async close(): Promise<void> {
     this.reset();
-    await Promise.all(
-      this.#servers.map((server) => new Promise((resolve) => server.close(resolve))),
-    );
+    await Promise.all(this.#servers.map((server) => new Promise((resolve) => server.close(resolve))));
   }
 
   #accept(outer: Socket, known: Party | undefined): void {

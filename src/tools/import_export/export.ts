@@ -1,24 +1,8 @@
 /** Writes the pairs of a range into a file or a pipe. */
-import {
-  EMPTY_BYTES,
-  escapeControls,
-  fromHex,
-  nextKey,
-  ToolError,
-  toHex,
-  utf8,
-  utf8Decode,
-} from "../../base/index.js";
+import { EMPTY_BYTES, escapeControls, fromHex, nextKey, ToolError, toHex, utf8, utf8Decode } from "../../base/index.js";
 import { GcTooEarlyError, type KeyRange } from "../../client/index.js";
 import { type Output, openOutput } from "../../engine/external_storage/index.js";
-import {
-  type DataPair,
-  type Encoder,
-  FORMATS,
-  type FormatName,
-  isLargePair,
-  type Totals,
-} from "./format/index.js";
+import { type DataPair, type Encoder, FORMATS, type FormatName, isLargePair, type Totals } from "./format/index.js";
 import type { ProgressLine } from "./progress.js";
 import { ahead, type Reader } from "./sides.js";
 import { loadedTotals, NO_TOTALS, type SavedTotals, savedTotals, withPairs } from "./totals.js";
@@ -94,9 +78,7 @@ async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promis
   const reader = await plan.open(savedTs).catch((error: unknown) => {
     if (savedTs === undefined || !(error instanceof GcTooEarlyError)) throw error;
     const fix = `delete ${plan.path}.part.json and start over`;
-    throw new ToolError(
-      `GC has passed ${savedTs}, the timestamp of this export, or a restore lies after it; ${fix}`,
-    );
+    throw new ToolError(`GC has passed ${savedTs}, the timestamp of this export, or a restore lies after it; ${fix}`);
   });
   let next = saved === undefined ? range.start : fromHex(saved.next);
   let hasExpiry = saved?.hasExpiry === true;
@@ -122,10 +104,7 @@ async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promis
     hasExpiry ||= pairs.some(({ expires }) => expires > 0);
     hasLargePair ||= pairs.some(isLargePair);
     next = nextKey((last as DataPair).key);
-    await output.write(
-      output.isTerminal ? utf8(escapeControls(utf8Decode(bytes), "\n")) : bytes,
-      state,
-    );
+    await output.write(output.isTerminal ? utf8(escapeControls(utf8Decode(bytes), "\n")) : bytes, state);
     progress.show(totals, () => plan.shareBefore(last.key));
   }
   return { totals, timestamp: reader.timestamp, hasExpiry, hasLargePair };

@@ -104,9 +104,7 @@ const REFUSALS: Partial<Record<ErrorCode, ((pair: DataPair) => number) | undefin
 function placed(error: unknown, pairs: readonly DataPair[]): unknown {
   if (!(error instanceof TikvError) || !(error.code in REFUSALS)) return error;
   const measure = REFUSALS[error.code];
-  const ordered = pairs.toSorted(
-    (a, b) => (a.line ?? 0) - (b.line ?? 0) || (a.item ?? 0) - (b.item ?? 0),
-  );
+  const ordered = pairs.toSorted((a, b) => (a.line ?? 0) - (b.line ?? 0) || (a.item ?? 0) - (b.item ?? 0));
   const suspects = measure
     ? [ordered.reduce((a, b) => (measure(b) > measure(a) ? b : a))]
     : [ordered[0] ?? {}, ordered.at(-1) ?? {}];

@@ -42,8 +42,7 @@ export class ImportQueue<P extends Pick<KeyChange, "key" | "value"> = DataPair> 
   async put(pair: P): Promise<void> {
     const { bytes, pairs } = this.writer.most;
     const size = pair.key.length + (pair.value?.length ?? 0);
-    if (this.batch.size >= pairs || (this.taken > 0 && this.bytes + size > bytes))
-      await this.flush();
+    if (this.batch.size >= pairs || (this.taken > 0 && this.bytes + size > bytes)) await this.flush();
     this.batch.set(latin1(pair.key), pair);
     this.taken++;
     this.bytes += size;

@@ -77,9 +77,7 @@ export class ClusterKinds {
   /** Returns whether `range` is seen to have a key of the kind that `txn` names; undefined: of either. */
   async hasKeys(range: KeyRange<Uint8Array>, txn: boolean | undefined): Promise<boolean> {
     if (txn === true) return this.askTransactional(range);
-    return (
-      (txn === undefined && (await this.hasTransactional(range))) || this.seemsToHaveRaw(range)
-    );
+    return (txn === undefined && (await this.hasTransactional(range))) || this.seemsToHaveRaw(range);
   }
 
   /** As hasKeys, for the choice between texts and arrays: a stray text must not hide all arrays. */
@@ -111,9 +109,7 @@ export class ClusterKinds {
     // A call of its own: a server without transactions then answers UNIMPLEMENTED.
     const config = { ...this.config, cf: "", timeoutMs: HINT_MS, batchCommands: false };
     const asked = withTxnClient(config, async (client) => {
-      const snapshot = await (this.at === undefined
-        ? client.snapshot()
-        : snapshotAt(client, this.at));
+      const snapshot = await (this.at === undefined ? client.snapshot() : snapshotAt(client, this.at));
       return countUpTo(limit, snapshot.scan({ ...range, keyOnly: true, limit }));
     });
     return unlessRefused(asked, this.showsVersions ? limit : 0);

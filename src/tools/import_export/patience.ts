@@ -16,7 +16,5 @@ export function mustPd<T>(reply: PdReply<T>): T {
 
 /** As mustPd, once PD answers. */
 export async function patiently<T>(ask: () => Promise<PdReply<T>>): Promise<T> {
-  return mustPd(
-    await poll(PD_PACE, ask, (reply) => reply.ok || reply.error.kind !== "unavailable"),
-  );
+  return mustPd(await poll(PD_PACE, ask, (reply) => reply.ok || reply.error.kind !== "unavailable"));
 }

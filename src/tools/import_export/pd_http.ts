@@ -27,12 +27,7 @@ export async function leaderUrl(pd: PdClient): Promise<string> {
  * Asks the leader of PD; `path` is what follows /pd/api/v1/, or a whole path. Throws ToolError with PD's
  * message.
  */
-export async function askPd(
-  pd: PdClient,
-  method: Method,
-  path: string,
-  body?: object,
-): Promise<unknown> {
+export async function askPd(pd: PdClient, method: Method, path: string, body?: object): Promise<unknown> {
   const url = await leaderUrl(pd);
   const address = url.replace(/^https?:\/\/|\/$/g, "");
   const answer = await askPdAt(address, pd.tls, path, { method, body });

@@ -119,10 +119,7 @@ function expiryOf(ttl: number, now = nowSeconds()): number {
  * Returns the pairs with their expiry. Where the scan has not told a TTL it is asked for, and a pair
  * that is gone by then is left out.
  */
-async function withExpiry(
-  client: Pick<RawClient, "getKeyTtl">,
-  pairs: readonly PairWithTtl[],
-): Promise<DataPair[]> {
+async function withExpiry(client: Pick<RawClient, "getKeyTtl">, pairs: readonly PairWithTtl[]): Promise<DataPair[]> {
   const now = nowSeconds();
   const untold: number[] = [];
   const found = pairs.map(({ key, ttlSeconds, value }, at): DataPair | undefined => {
@@ -148,8 +145,7 @@ export function withoutExpiry(pairs: readonly KvPair[]): DataPair[] {
 /** Returns a reader of raw pairs without expiry. */
 export function rawReader(client: RawClient): Reader {
   const read = async function* (range: KeyRange<Uint8Array>) {
-    for await (const batch of batches(client.scan({ ...range, pageSize: BATCH_PAIRS })))
-      yield withoutExpiry(batch);
+    for await (const batch of batches(client.scan({ ...range, pageSize: BATCH_PAIRS }))) yield withoutExpiry(batch);
   };
   return { timestamp: undefined, read };
 }
@@ -168,10 +164,7 @@ export async function withExportScanner<T>(
 }
 
 /** Runs `work` with a reader of raw pairs and their expiry. The stores must keep TTLs. */
-export function withTtlReader<T>(
-  config: RawClientConfig,
-  work: (reader: Reader) => Promise<T>,
-): Promise<T> {
+export function withTtlReader<T>(config: RawClientConfig, work: (reader: Reader) => Promise<T>): Promise<T> {
   return withRawClient(config, (client) =>
     withExportScanner(config, (scanner) => {
       const read = async function* (range: KeyRange<Uint8Array>) {
@@ -234,9 +227,7 @@ export function txnReader(snapshot: Snapshot, keepsExpiry = true): Reader {
   const read = async function* (range: KeyRange<Uint8Array>) {
     const { pagesWithExpiry } = await import("../../client/internal.js");
     // A page has several batches, and the store reads the next page meanwhile.
-    for await (const page of ahead(
-      pagesWithExpiry(snapshot, range, BATCH_PAIRS, BOUNDED_PAGE_PAIRS),
-    )) {
+    for await (const page of ahead(pagesWithExpiry(snapshot, range, BATCH_PAIRS, BOUNDED_PAGE_PAIRS))) {
       yield* batchesOfPage(
         page.map(({ expiresTs, key, value }) => ({
           key,
@@ -326,10 +317,7 @@ export function txnChangeWriter(client: TxnClient): Writer<KeyChange> {
 }
 
 /** Runs `work` with a client of raw pairs. */
-export async function withRawClient<T>(
-  config: RawClientConfig,
-  work: (client: RawClient) => Promise<T>,
-): Promise<T> {
+export async function withRawClient<T>(config: RawClientConfig, work: (client: RawClient) => Promise<T>): Promise<T> {
   const { RawClient } = await import("../../client/index.js");
   const client = await RawClient.connect({ ...config, ...ANY_SIZE, scansFillCache: false });
   try {
@@ -340,10 +328,7 @@ export async function withRawClient<T>(
 }
 
 /** Runs `work` with a client of transactions. */
-export async function withTxnClient<T>(
-  config: TxnClientConfig,
-  work: (client: TxnClient) => Promise<T>,
-): Promise<T> {
+export async function withTxnClient<T>(config: TxnClientConfig, work: (client: TxnClient) => Promise<T>): Promise<T> {
   const { TxnClient } = await import("../../client/index.js");
   const client = await TxnClient.connect({ ...config, ...ANY_SIZE, scansFillCache: false });
   try {

@@ -5,14 +5,7 @@
 import { compareBytes, nextKey, toHex } from "../../base/index.js";
 import type { KeyRange, KvPair, RawClient, RawClientConfig } from "../../client/index.js";
 import { keyTruncateTs, looksVersioned, txnRecordOf } from "../../format/codec/index.js";
-import {
-  batches,
-  batchesOfPage,
-  type Reader,
-  withExportScanner,
-  withoutExpiry,
-  withRawClient,
-} from "./sides.js";
+import { batches, batchesOfPage, type Reader, withExportScanner, withoutExpiry, withRawClient } from "./sides.js";
 
 /** The column families that hold records: of locks, and of commits and rollbacks. */
 const RECORD_CFS = ["lock", "write"] as const;
@@ -42,8 +35,7 @@ function withRawOnly<T>(
   work: (rawOnly: RawOnly) => Promise<T>,
 ): Promise<T> {
   const { cf = "" } = config;
-  if (cf !== "")
-    return work(async (pairs) => pairs.filter((pair) => !txnRecordOf(cf, pair.key, pair.value)));
+  if (cf !== "") return work(async (pairs) => pairs.filter((pair) => !txnRecordOf(cf, pair.key, pair.value)));
   return withRawClient({ ...config, cf: "lock" }, (lock) =>
     withRawClient({ ...config, cf: "write" }, (write) =>
       work((pairs) => withoutLongValues(pairs, client, { lock, write })),
@@ -90,8 +82,7 @@ export async function* rawPairs(
   let write: RawClient | undefined;
   try {
     write = await RawClient.connect({ ...config, cf: "write", scansFillCache: false });
-    for await (const batch of batches(scanned))
-      yield* await withoutLongValues(batch, client, { lock, write });
+    for await (const batch of batches(scanned)) yield* await withoutLongValues(batch, client, { lock, write });
   } finally {
     lock.close();
     write?.close();

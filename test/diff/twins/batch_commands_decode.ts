@@ -180,10 +180,7 @@ function attachContext(params: number, row: number, end: number): number {
   const table = word(params + BATCH_PARAM_CONTEXTS);
   for (let i = count; i > 0 && count - i < CONTEXTS_SEARCHED; i--) {
     const known = table + (i - 1) * BATCH_CONTEXT_BYTES;
-    if (
-      word(known + BATCH_CONTEXT_LENGTH) === length &&
-      sameBytes(word(known + BATCH_CONTEXT_PTR), pos, length)
-    ) {
+    if (word(known + BATCH_CONTEXT_LENGTH) === length && sameBytes(word(known + BATCH_CONTEXT_PTR), pos, length)) {
       put(row + BATCH_COMMAND_CONTEXT, i - 1);
       seek(end);
       return BATCH_STATUS_OK;

@@ -4,13 +4,7 @@ import type { LinearMemory } from "../../../src/base/kernel/arena.js";
 import { type RunningCrc, updateCrc } from "../../../src/base/kernel/crc_single.js";
 
 /** Twin of the kernel of this name. */
-export function crc64Pairs(
-  memory: LinearMemory,
-  keys: number,
-  values: number,
-  count: number,
-  result: number,
-): number {
+export function crc64Pairs(memory: LinearMemory, keys: number, values: number, count: number, result: number): number {
   const { u8, u32 } = memory;
   let high = 0;
   let low = 0;

@@ -9,12 +9,7 @@ import {
   type LinearMemory,
   linearMemory,
 } from "../../../src/base/kernel/index.js";
-import {
-  batchCommandsCollect,
-  batchCommandsDecode,
-  batchCommandsEncode,
-  batchCommandsPlan,
-} from "./batch_commands.js";
+import { batchCommandsCollect, batchCommandsDecode, batchCommandsEncode, batchCommandsPlan } from "./batch_commands.js";
 import { columnsDecode } from "./columns.js";
 import { crc64Pairs } from "./crc.js";
 import { keyAppendTs } from "./key.js";

@@ -2,18 +2,9 @@
  * Twin of assembly/format/key.ts: prefix · memcomparable(user key) · big-endian NOT(ts).
  * Source: tikv txn_types/src/types.rs (append_ts).
  */
-import {
-  HEADER_ERR_ITEM,
-  HEADER_NEEDED,
-  HEADER_OUT_END,
-  OUT_FULL,
-  TS_BYTES,
-} from "../../../src/base/kernel/abi.js";
+import { HEADER_ERR_ITEM, HEADER_NEEDED, HEADER_OUT_END, OUT_FULL, TS_BYTES } from "../../../src/base/kernel/abi.js";
 import type { LinearMemory } from "../../../src/base/kernel/arena.js";
-import {
-  memcomparableEncodeInto,
-  memcomparableLength,
-} from "../../../src/base/kernel/memcomparable_single.js";
+import { memcomparableEncodeInto, memcomparableLength } from "../../../src/base/kernel/memcomparable_single.js";
 
 /** Twin of the kernel of this name. */
 export function keyAppendTs(

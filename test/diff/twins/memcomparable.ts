@@ -1,15 +1,7 @@
 /** Twin of assembly/format/memcomparable.ts: the functions for single strings, applied to a table. */
-import {
-  HEADER_ERR_ITEM,
-  HEADER_NEEDED,
-  HEADER_OUT_END,
-  OUT_FULL,
-} from "../../../src/base/kernel/abi.js";
+import { HEADER_ERR_ITEM, HEADER_NEEDED, HEADER_OUT_END, OUT_FULL } from "../../../src/base/kernel/abi.js";
 import type { LinearMemory } from "../../../src/base/kernel/arena.js";
-import {
-  memcomparableEncodeInto,
-  memcomparableLength,
-} from "../../../src/base/kernel/memcomparable_single.js";
+import { memcomparableEncodeInto, memcomparableLength } from "../../../src/base/kernel/memcomparable_single.js";
 
 /** Twin of the kernel of this name. */
 export function memcomparableEncode(

@@ -15,15 +15,7 @@ import {
 } from "../../../src/base/kernel/abi.js";
 import { memcomparableLength } from "../../../src/base/kernel/memcomparable_single.js";
 import { byteAt, word } from "./linear.js";
-import {
-  found,
-  isGreater,
-  loadPairBe,
-  readType,
-  readVar,
-  setPair,
-  type U64Pair,
-} from "./mvcc_write.js";
+import { found, isGreater, loadPairBe, readType, readVar, setPair, type U64Pair } from "./mvcc_write.js";
 
 const PUT = 0x50;
 const DELETE = 0x44;

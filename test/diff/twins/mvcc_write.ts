@@ -76,9 +76,7 @@ export function readVar(from: number, end: number): number {
 }
 
 function isWriteType(type: number): boolean {
-  return (
-    type === WRITE_PUT || type === WRITE_DELETE || type === WRITE_LOCK || type === WRITE_ROLLBACK
-  );
+  return type === WRITE_PUT || type === WRITE_DELETE || type === WRITE_LOCK || type === WRITE_ROLLBACK;
 }
 
 /** Reads the field of `tag`. Returns the address after it, 0 if cut; `end` at an unknown tag. */

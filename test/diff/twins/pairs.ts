@@ -33,13 +33,7 @@ function openField(to: number, tag: number, length: number): number {
 }
 
 /** Twin of the kernel of this name. */
-export function pairsEncode(
-  memory: LinearMemory,
-  rows: number,
-  count: number,
-  out: number,
-  outEnd: number,
-): number {
+export function pairsEncode(memory: LinearMemory, rows: number, count: number, out: number, outEnd: number): number {
   use(memory);
   const { u8 } = memory;
   let to = out;

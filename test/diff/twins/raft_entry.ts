@@ -164,12 +164,7 @@ function decodeEntry(row: number, ptr: number, end: number): boolean {
 }
 
 /** Twin of the kernel of this name. */
-export function raftEntryDecode(
-  memory: LinearMemory,
-  table: number,
-  count: number,
-  rows: number,
-): number {
+export function raftEntryDecode(memory: LinearMemory, table: number, count: number, rows: number): number {
   use(memory);
   for (let item = 0; item < count; item++) {
     const ptr = word(table + item * SLICE_BYTES);

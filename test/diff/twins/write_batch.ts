@@ -128,8 +128,7 @@ export function writeBatchBuild(
     const isDelete = u8[row] === WRITE_BATCH_DELETE;
     const keyLength = u32[(row + WRITE_ROW_KEY_LENGTH) >> 2] as number;
     const fullLength = prefixLength + keyLength;
-    const needed =
-      1 + varintLength(fullLength) + fullLength + (isDelete ? 0 : varintLength(second) + second);
+    const needed = 1 + varintLength(fullLength) + fullLength + (isDelete ? 0 : varintLength(second) + second);
     if (needed > outEnd - to) {
       u32[HEADER_ERR_ITEM >> 2] = done;
       u32[HEADER_NEEDED >> 2] = WRITE_BATCH_HEADER + needed;

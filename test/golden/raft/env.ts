@@ -42,12 +42,7 @@ export class Env {
     return text === "" ? "ok" : text;
   }
 
-  addPeer(
-    id: number,
-    voters: readonly number[],
-    learners: readonly number[],
-    options: object,
-  ): void {
+  addPeer(id: number, voters: readonly number[], learners: readonly number[], options: object): void {
     const members: ConfState = { ...EMPTY_CONF_STATE, voters, learners };
     const start = voters.length === 0 ? 0 : START;
     const storage = new MemoryStorage(members, start, start);

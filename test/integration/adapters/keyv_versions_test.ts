@@ -55,8 +55,7 @@ for (const version of [5, 6]) {
   test(`Keyv ${version}: each namespace has its own pairs, and clears only those`, async () => {
     const all = [...NAMESPACES, version === 5 ? "c" : "a::x"].map((namespace) => keyvOf(namespace));
     const keys = ["ab", "x::y", "y", ...(version === 6 ? ["a::y"] : [])].sort();
-    for (const [value, keyv] of all.entries())
-      await keyv.setMany(keys.map((key) => ({ key, value })));
+    for (const [value, keyv] of all.entries()) await keyv.setMany(keys.map((key) => ({ key, value })));
     ok(await db.get(["keyv", "a", version === 5 ? "a:y" : "y"]));
     for (const [value, keyv] of all.entries()) {
       deepEqual(
@@ -85,9 +84,7 @@ for (const version of [5, 6]) {
             KEYS.map((key) => model.get(key)),
           );
           // Without a namespace, Keyv 6 cannot tell the fixture's other pairs from its own.
-          const own = (await entriesOf(keyvOf(name))).filter(
-            ([key]) => name || !/^ab?::/.test(`${key}`),
-          );
+          const own = (await entriesOf(keyvOf(name))).filter(([key]) => name || !/^ab?::/.test(`${key}`));
           deepEqual(own, [...model].sort());
         }
         const [{ model, name }, key, kind] = [prng.pick(spaces), prng.pick(KEYS), prng.below(3)];
@@ -135,9 +132,7 @@ for (const version of [5, 6]) {
         const calls = Array.from({ length: 15 }, (_, i): [Promise<unknown>, unknown] => {
           const key = prng.pick(KEYS);
           if (prng.ratio(1, 2)) return [store.set(key, `${i}`), model.set(key, `${i}`).has(key)];
-          return prng.ratio(3, 4)
-            ? [store.delete(key), model.delete(key)]
-            : [store.clear(), model.clear()];
+          return prng.ratio(3, 4) ? [store.delete(key), model.delete(key)] : [store.clear(), model.clear()];
         });
         deepEqual(
           await Promise.all(calls.map(([call]) => call)),
@@ -157,11 +152,7 @@ for (const version of [5, 6]) {
     const [unused, writer, reader] = [onDisk(), onDisk(), onDisk()];
     await unused.disconnect();
     ok(!existsSync(dir));
-    const [isSet] = await Promise.all([
-      writer.set("k", 1),
-      writer.disconnect(),
-      writer.disconnect(),
-    ]);
+    const [isSet] = await Promise.all([writer.set("k", 1), writer.disconnect(), writer.disconnect()]);
     ok(isSet);
     // A store that still ran would refuse another configuration.
     await (await open(dir, { config: { "gc.life-time": "1h" } })).close();

@@ -32,8 +32,7 @@ test("the suite of abstract-level passes", async () => {
     tap += part;
   });
   let databases = 0;
-  const factory = (options: object) =>
-    new RutileLevel(client, { ...options, prefix: `${databases++}/` });
+  const factory = (options: object) => new RutileLevel(client, { ...options, prefix: `${databases++}/` });
   suite({ test: harness, factory });
   await eventually("the end of the suite", () => /^# pass /m.test(tap));
   await client.close();
@@ -73,8 +72,7 @@ test("close() waits for an approximateSize that runs, or that waits for the open
   const level = new RutileLevel(tmpDir("level"));
   const keys = Array.from({ length: 1000 }, (_, i) => `k${1000 + i}`);
   await level.batch(keys.map((key) => ({ type: "put", key, value: "12345" })));
-  const sizeAtClose = async () =>
-    (await Promise.all([level.approximateSize("a", "z"), level.close()]))[0];
+  const sizeAtClose = async () => (await Promise.all([level.approximateSize("a", "z"), level.close()]))[0];
   assert.is(await sizeAtClose(), 10_000);
   assert.equal(await Promise.all([level.open(), sizeAtClose()]), [undefined, 10_000]);
 });
@@ -83,9 +81,7 @@ test("close() waits for an approximateSize that runs, or that waits for the open
 async function opening(source: string, options: object = {}): Promise<string> {
   const level = new RutileLevel(source, options);
   const causesOf = ({ cause }: Error): string =>
-    cause instanceof Error
-      ? `${Reflect.get(cause, "code")} ${cause.message} ${causesOf(cause)}`
-      : "";
+    cause instanceof Error ? `${Reflect.get(cause, "code")} ${cause.message} ${causesOf(cause)}` : "";
   return level
     .open()
     .then(() => "opened", causesOf)
@@ -95,8 +91,7 @@ async function opening(source: string, options: object = {}): Promise<string> {
 test("createIfMissing and errorIfExists hold for a directory", async () => {
   const empty = tmpDir("level");
   const dir = join(empty, "db");
-  for (const path of [empty, dir])
-    assert.match(await opening(path, { createIfMissing: false }), "does not exist");
+  for (const path of [empty, dir]) assert.match(await opening(path, { createIfMissing: false }), "does not exist");
   assert.not.ok(existsSync(dir));
   assert.is(await opening(dir, { errorIfExists: true }), "opened");
   assert.match(await opening(dir, { errorIfExists: true }), `exists at ${dir}`);

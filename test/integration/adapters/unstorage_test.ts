@@ -46,14 +46,9 @@ each(`calls answer as those in memory do (seed ${SEED})`, async () => {
 each("bytes stay bytes, items expire, and mounts and a program's keys stay apart", async () => {
   await using db = await open(target(), options());
   await db.put("own", "1");
-  const [cache, data] = [
-    mounted({ target: db, base: "cache", ttl: 3600 }),
-    mounted({ target: db, base: "cache2" }),
-  ];
+  const [cache, data] = [mounted({ target: db, base: "cache", ttl: 3600 }), mounted({ target: db, base: "cache2" })];
   const events: string[] = [];
-  await mounted({ target: db, base: "cache" }).watch((event, key) =>
-    events.push(`${event} ${key}`),
-  );
+  await mounted({ target: db, base: "cache" }).watch((event, key) => events.push(`${event} ${key}`));
   const bytes = Buffer.from([0xff, 0, 0xfe]);
   await data.setItemRaw("bytes", bytes);
   await cache.setItem("long", 1);
@@ -64,21 +59,11 @@ each("bytes stay bytes, items expire, and mounts and a program's keys stay apart
   await cache.setItem("text", 1, { ttl: "600" });
   await cache.setItem("endless", 1, { ttl: Infinity });
   const [text, endless] = [await cache.getMeta("text"), await cache.getMeta("endless")];
-  assert.equal(
-    [Math.ceil(Number(text.ttl) / 600), endless.ttl, await cache.getItem("endless")],
-    [1, undefined, 1],
-  );
+  assert.equal([Math.ceil(Number(text.ttl) / 600), endless.ttl, await cache.getItem("endless")], [1, undefined, 1]);
   await cache.clear();
   await cache.dispose();
-  assert.equal(
-    [await cache.getKeys(), await data.getItemRaw("bytes"), await db.text.get("own")],
-    [[], bytes, "1"],
-  );
-  assert.equal(
-    await db.get(["unstorage", "cache2", "bytes"]),
-    new Uint8Array(bytes),
-    "the stored layout",
-  );
+  assert.equal([await cache.getKeys(), await data.getItemRaw("bytes"), await db.text.get("own")], [[], bytes, "1"]);
+  assert.equal(await db.get(["unstorage", "cache2", "bytes"]), new Uint8Array(bytes), "the stored layout");
 });
 
 each("an idle driver lets its process end, and one without a target says so", async () => {

@@ -41,8 +41,7 @@ async function backUpSome(folder: string, batches: number, notes: string[] = [])
   return written;
 }
 
-const sums = ({ files }: Manifest) =>
-  files.map(({ checksum, name, pairs }) => [name, pairs, checksum]);
+const sums = ({ files }: Manifest) => files.map(({ checksum, name, pairs }) => [name, pairs, checksum]);
 
 test.before(async () => {
   started = await startTxnCluster({ config: V2 });

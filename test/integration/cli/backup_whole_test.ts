@@ -61,11 +61,7 @@ async function moved(
   });
 }
 
-async function withRaw<T>(
-  pd: string,
-  cf: string,
-  work: (client: RawClient) => Promise<T>,
-): Promise<T> {
+async function withRaw<T>(pd: string, cf: string, work: (client: RawClient) => Promise<T>): Promise<T> {
   const client = await RawClient.connect({ pdEndpoints: [pd], cf });
   return work(client).finally(() => client.close());
 }
@@ -80,8 +76,7 @@ test("API V1: raw keys that look like versions stay, beside transactions and the
     async (pd, cluster) => {
       const wire = new Wire();
       const txn = await wiredClient(cluster, wire, { onePc: false, asyncCommit: false });
-      for (const value of ["old", "new"])
-        await txn.transaction((writer) => writer.put("long", value + long));
+      for (const value of ["old", "new"]) await txn.transaction((writer) => writer.put("long", value + long));
       await txn.transaction(async (writer) => {
         // The very key under which this transaction would keep a long value.
         alike.push(keyAppendTs(encoded("short"), writer.startTs));
@@ -122,18 +117,13 @@ test("API V1: raw keys that look like locks and write records stay", async () =>
   await moved(
     {},
     async (pd) => {
-      for (const [cf, key] of Object.entries(pairs))
-        await withRaw(pd, cf, (raw) => raw.put(key, "Paris"));
+      for (const [cf, key] of Object.entries(pairs)) await withRaw(pd, cf, (raw) => raw.put(key, "Paris"));
       assert.is((await ctl(pd, "export", join(tmpDir("export"), "a.bin"))).error, "");
     },
     async (pd, leftOut) => {
       assert.is(leftOut, "");
       for (const [cf, key] of Object.entries(pairs)) {
-        assert.is(
-          text(await withRaw(pd, cf, (raw) => raw.get(key))),
-          "Paris",
-          `${cf} ${toHex(key)}`,
-        );
+        assert.is(text(await withRaw(pd, cf, (raw) => raw.get(key))), "Paris", `${cf} ${toHex(key)}`);
       }
     },
   );
@@ -188,11 +178,7 @@ test("PD: what lasts comes back, and what is temporary or names a store is named
       );
       assert.equal(await settings(pd), before);
       assert.ok(((await withRaw(pd, "", (raw) => raw.getKeyTtl("late"))) ?? 0) > 1e10);
-      assert.is(
-        (await verifiedBackup(folder)).files.at(-1)?.pairs,
-        2,
-        "PD's own etcd key, and ours",
-      );
+      assert.is((await verifiedBackup(folder)).files.at(-1)?.pairs, 2, "PD's own etcd key, and ours");
       for (const named of [
         /temporary value \(ttlSecond\) of schedule\.leader-schedule-limit/,
         /the pause of balance-region-scheduler/,
@@ -208,9 +194,7 @@ test("PD: what lasts comes back, and what is temporary or names a store is named
 
 async function tidbKeys(pd: string): Promise<(string | undefined)[]> {
   const tidb = await TxnClient.connect({ pdEndpoints: [pd], apiVersion: "V1" });
-  const values = await tidb
-    .transaction((txn) => txn.batchGet(["mDB", "t1"]))
-    .finally(() => tidb.close());
+  const values = await tidb.transaction((txn) => txn.batchGet(["mDB", "t1"])).finally(() => tidb.close());
   return values.map(text);
 }
 
@@ -222,8 +206,7 @@ test("API V2: the keys of TiDB come back, and an archived keyspace is named", ()
       await tidb.transaction((txn) => txn.put("mDB", "schema").then(() => txn.put("t1", "row")));
       await tidb.close();
       await http(pd, "POST", "v2/keyspaces", { name: "gone" });
-      for (const state of ["DISABLED", "ARCHIVED"])
-        await http(pd, "PUT", "v2/keyspaces/gone/state", { state });
+      for (const state of ["DISABLED", "ARCHIVED"]) await http(pd, "PUT", "v2/keyspaces/gone/state", { state });
       await ctl(pd, "put", "--txn", "k", "v");
       assert.match((await ctl(pd, "export", join(tmpDir("export"), "a.bin"))).error, /--txn/);
     },
@@ -253,8 +236,7 @@ for (const format of [1, 2, 3, 4]) {
         await http(pd, "PUT", "v2/keyspaces/shop/state", { state: "ENABLED" });
         assert.is((await ctl(pd, "--keyspace", "shop", "get", "k")).out, "shop");
       }
-      if (format === 3)
-        assert.match((await ctl(pd, "mvcc", "k")).out, /expires at \d+ \(2[12]\d\d-/);
+      if (format === 3) assert.match((await ctl(pd, "mvcc", "k")).out, /expires at \d+ \(2[12]\d\d-/);
     } finally {
       assert.is(await node.stop(), 0);
     }

@@ -10,9 +10,7 @@ import { tmpDir } from "../../support/tmp.js";
 
 const NAMES = { ca: "ca", cert: "cert", key: "key" };
 
-async function cert(
-  ...args: string[]
-): Promise<{ code: number | null; out: string; error: string }> {
+async function cert(...args: string[]): Promise<{ code: number | null; out: string; error: string }> {
   const command = new Rutile(["cert", ...args], { isServer: false });
   const { code } = await command.exited;
   return { code, out: command.stdout, error: command.stderr };
@@ -21,14 +19,7 @@ async function cert(
 test("a set for a small cluster, renewed with the same authority and keys", async () => {
   const dir = join(tmpDir("cert"), "new", "certs");
   const read = (name: string): string => readFileSync(join(dir, name), "utf8");
-  const first = await cert(
-    "--dir",
-    dir,
-    "--hosts",
-    "pd.example.com,10.0.0.1,::1",
-    "--client",
-    "app",
-  );
+  const first = await cert("--dir", dir, "--hosts", "pd.example.com,10.0.0.1,::1", "--client", "app");
   assert.is(first.code, 0, first.error);
   const own = new X509Certificate(read("server.pem"));
   assert.is(own.checkHost("pd.example.com"), "pd.example.com");

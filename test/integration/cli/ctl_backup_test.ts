@@ -34,12 +34,7 @@ async function refusal(node: RutileProcess, ...args: string[]): Promise<string> 
   return ran.error;
 }
 
-async function post(
-  node: RutileProcess,
-  path: string,
-  body: object,
-  method = "POST",
-): Promise<void> {
+async function post(node: RutileProcess, path: string, body: object, method = "POST"): Promise<void> {
   const url = `http://${node.ready.pd}/pd/api/${path}`;
   const answer = await fetch(url, { method, body: JSON.stringify(body) });
   assert.ok(answer.ok, await answer.text());
@@ -68,8 +63,7 @@ test("API V2: keyspaces, both kinds of keys and PD's state come back; damage is 
   const folder = join(tmpDir("backup"), "monday");
   try {
     await post(node, "v2/keyspaces", { name: "gone", config: {} });
-    for (const state of ["DISABLED", "ARCHIVED"])
-      await post(node, "v2/keyspaces/gone/state", { state }, "PUT");
+    for (const state of ["DISABLED", "ARCHIVED"]) await post(node, "v2/keyspaces/gone/state", { state }, "PUT");
     await post(node, "v2/keyspaces", { name: "shop", config: { a: "b" } });
     for (const keyspace of ["DEFAULT", "shop"]) {
       const options = { pdEndpoints: [node.ready.pd], apiVersion: "V2", keyspace } as const;
@@ -108,15 +102,9 @@ test("API V2: keyspaces, both kinds of keys and PD's state come back; damage is 
     const printed = await ctl(node, "backup", folder);
     assert.match(printed, /^raw-2\.bin +shop +3 /m);
     assert.is(await ctl(node, "backup", "verify", folder), printed);
-    assert.match(
-      await refusal(node, "backup", folder),
-      /monday is not empty; name a new directory/,
-    );
+    assert.match(await refusal(node, "backup", folder), /monday is not empty; name a new directory/);
     const before = await verifiedBackup(folder);
-    assert.match(
-      await refusal(node, "restore", folder),
-      /^error: the cluster is not empty, it has/,
-    );
+    assert.match(await refusal(node, "restore", folder), /^error: the cluster is not empty, it has/);
 
     node = await startedAnew(node, V2);
     for (const [name, damage] of [
@@ -204,14 +192,10 @@ test("API V1: raw keys beside transactional ones, and those of all column famili
 
     node = await startedAnew(node, QUIET);
     await ctl(node, "restore", raw);
-    for (const cf of ["default", "lock", "write"])
-      assert.is(await ctl(node, "--cf", cf, "get", "k"), cf);
+    for (const cf of ["default", "lock", "write"]) assert.is(await ctl(node, "--cf", cf, "get", "k"), cf);
 
     node = await startedAnew(node, V2);
-    assert.match(
-      await refusal(node, "restore", raw),
-      /the backup is of mode V1, the stores have V2/,
-    );
+    assert.match(await refusal(node, "restore", raw), /the backup is of mode V1, the stores have V2/);
   } finally {
     assert.is(await node.stop(), 0);
   }
@@ -229,10 +213,7 @@ test("a new PD begins above the backup, though its clock is a day behind", async
   } as const;
   await writeManifest(backupPlace(folder), { ...content, files: [], pd });
   const before = await startRutile({ config: QUIET });
-  assert.match(
-    await refusal(before, "restore", folder),
-    /timestamps are behind those of the backup/,
-  );
+  assert.match(await refusal(before, "restore", folder), /timestamps are behind those of the backup/);
   await ctl(before, "restore", folder, "--pd-data-dir", join(dataDir, "pd"));
   assert.is(await before.stop(), 0);
   const node = await startRutile({ config: QUIET, dataDir });

@@ -17,8 +17,7 @@ import { tmpDir } from "../../support/tmp.js";
 
 const CONFIG = 'storage.api-version = 2\nstorage.enable-ttl = true\nlog.level = "warn"\n';
 const FILES = ["pairs.jsonl", "pairs.csv", "pairs.bin"];
-const LAST_LINE =
-  /^(\d+ pairs, \d+ bytes), [\d.]+ s, (checksum [0-9a-f]{16})(?:, timestamp (\d+))?$/;
+const LAST_LINE = /^(\d+ pairs, \d+ bytes), [\d.]+ s, (checksum [0-9a-f]{16})(?:, timestamp (\d+))?$/;
 
 /** Two processes start and connect on a machine that has much else to do. */
 const PIPE_MS = 60_000;
@@ -33,8 +32,7 @@ function globals(): string[] {
 
 async function ctl(...args: string[]): Promise<string> {
   const ran = await runCtl(...globals(), ...args);
-  const notes =
-    args[0] === "import" ? ran.error.replace(/^.* are written as raw keys.*$/, "") : ran.error;
+  const notes = args[0] === "import" ? ran.error.replace(/^.* are written as raw keys.*$/, "") : ran.error;
   assert.equal([ran.code, notes], [0, ""], args.join(" "));
   return ran.out;
 }
@@ -114,10 +112,8 @@ test("get, put, delete and scan of transactional keys, now and as of a timestamp
 test("a moment in each of its forms shows array keys that have been deleted since", async () => {
   const key = '["gone",1]';
   await ctl("put", "--txn", "--array", key, "was");
-  const clockMs = async () =>
-    Number(BigInt(JSON.parse(await ctl("--json", "tso"))[0].timestamp) >> 18n);
-  const passed = (ms: number) =>
-    eventually("PD's clock goes on", async () => (await clockMs()) > ms);
+  const clockMs = async () => Number(BigInt(JSON.parse(await ctl("--json", "tso"))[0].timestamp) >> 18n);
+  const passed = (ms: number) => eventually("PD's clock goes on", async () => (await clockMs()) > ms);
   const atMs = (await clockMs()) + 1;
   await passed(atMs);
   await ctl("delete", "--txn", key);
@@ -146,10 +142,7 @@ test("a transactional export shows one moment, which it names", async () => {
   await ctl("import", "--txn", file);
   await ctl("delete", "--txn", "x/5");
   const again = join(folder, "again.jsonl");
-  assert.is(
-    summaryOf(await ctl("export", "--txn", "--prefix", "x/", "--at", at, again)),
-    summaryOf(first),
-  );
+  assert.is(summaryOf(await ctl("export", "--txn", "--prefix", "x/", "--at", at, again)), summaryOf(first));
   assert.equal(readFileSync(again), readFileSync(join(folder, "first.jsonl")));
   assert.is(await ctl("get", "--txn", "x/6"), "new");
   await ctl("import", "--txn", again);
@@ -159,18 +152,12 @@ test("a transactional export shows one moment, which it names", async () => {
 test("pipes: one process exports into another that imports, as transactions", async () => {
   const rutile = `'${process.execPath}' '${MAIN}' ctl ${globals().join(" ")}`;
   const script =
-    `${rutile} export --no-ttl --prefix r/n --format binary - | ` +
-    `${rutile} import --txn --format binary -`;
+    `${rutile} export --no-ttl --prefix r/n --format binary - | ` + `${rutile} import --txn --format binary -`;
   const ran = await runAsync("sh", ["-c", script], process.env, PIPE_MS);
   assert.is(ran.code, 0, ran.stderr);
   assert.is(summaryOf(ran.stdout.trim()), summaryOf(ran.stderr.trim()));
   assert.is(await ctl("get", "--txn", "r/n77"), "77".repeat(9));
-  const head = await runAsync(
-    "sh",
-    ["-c", `${rutile} export --no-ttl - | head -n 1`],
-    process.env,
-    PIPE_MS,
-  );
+  const head = await runAsync("sh", ["-c", `${rutile} export --no-ttl - | head -n 1`], process.env, PIPE_MS);
   assert.equal([head.stdout, head.stderr.includes("rror")], ['{"key":"r/a","value":"1"}\n', false]);
 });
 

@@ -80,16 +80,12 @@ async function assertSizes(rig: Rig, isTxn: boolean, ttlSeconds: number): Promis
   const { cluster } = rig;
   const client = await cluster.client();
   const put = (key: string, value: string): Promise<void> =>
-    isTxn
-      ? client.transaction((txn) => txn.put(key, value, { ttlSeconds }))
-      : client.put(key, value, { ttlSeconds });
+    isTxn ? client.transaction((txn) => txn.put(key, value, { ttlSeconds })) : client.put(key, value, { ttlSeconds });
   const flags = isTxn ? ["--txn"] : [];
   const key = "k".repeat(await greatest(KEY_BYTES, (length) => put("k".repeat(length), "v")));
   await assertBoth(rig, `${key},v,${ttlSeconds}`, flags);
   await assertBoth(rig, `${key}k,v,${ttlSeconds}`, flags, /: line 3: the key .*max-key-size/);
-  const value = "v".repeat(
-    await greatest(ENTRY_BYTES, (length) => put("name", "v".repeat(length))),
-  );
+  const value = "v".repeat(await greatest(ENTRY_BYTES, (length) => put("name", "v".repeat(length))));
   await assertBoth(rig, `name,${value},${ttlSeconds}`, flags);
   await assertBoth(rig, `name,${value}v,${ttlSeconds}`, flags, /: line 3: the value of "name" has/);
 }

@@ -17,10 +17,7 @@ const folder = tmpDir("kinds");
 
 type Ctl = (...args: string[]) => Promise<Ran>;
 
-async function on(
-  config: Record<string, number | boolean>,
-  work: (ctl: Ctl) => Promise<void>,
-): Promise<void> {
+async function on(config: Record<string, number | boolean>, work: (ctl: Ctl) => Promise<void>): Promise<void> {
   const { cluster, stop } = await startTxnCluster({ config });
   const pd = cluster.pdEndpoints[0] as string;
   await work((...args) => runCtl("--pd", pd, "--timeout", "60", ...args)).finally(stop);
@@ -54,9 +51,7 @@ for (const [mode, config] of Object.entries(MODES)) {
       assert.is((await ctl("delete", "t/short")).code, 1);
       assert.match(succeeded(await ctl("export", "--no-txn", file)), /^0 pairs/);
 
-      for (const name of ["csv", "bin", "jsonl"].map((ending) =>
-        join(folder, `${mode}.${ending}`),
-      )) {
+      for (const name of ["csv", "bin", "jsonl"].map((ending) => join(folder, `${mode}.${ending}`))) {
         assert.match(succeeded(await ctl("export", name), /as with --txn/), /^2 pairs/);
         succeeded(await ctl("delete", "--txn", "t/long"));
         succeeded(await ctl("import", name));
@@ -94,8 +89,7 @@ test("an import speaks of raw keys before it writes them, and tables shorten lon
     ]) {
       const table = succeeded(await ctl(...command), /^long values are shortened; --full/);
       assert.match(table, / v{100} … \(5000 bytes\)/);
-      for (const flag of ["--full", "--json"])
-        assert.match(succeeded(await ctl(flag, ...command)), value);
+      for (const flag of ["--full", "--json"]) assert.match(succeeded(await ctl(flag, ...command)), value);
     }
     assert.is(succeeded(await ctl("get", "--txn", "k")), value);
   }));

@@ -81,8 +81,7 @@ test("operator add merge-region: both Regions are held, until the target shows t
     assert.match((await ctl(pd, "operator", "show", "6")).out, /^1 +merge region 2 into region 6/m);
     await leader.report({ ...right, version: 3 });
     const history = (await ctl(pd, "operator", "history")).out;
-    for (const id of [2, 6])
-      assert.match(history, new RegExp(`^${id} +admin-merge-region +admin,merge +success`, "m"));
+    for (const id of [2, 6]) assert.match(history, new RegExp(`^${id} +admin-merge-region +admin,merge +success`, "m"));
     assert.match((await ctl(pd, "regions")).out, /^6 /m);
     assert.not.match((await ctl(pd, "regions")).out, /^2 /m);
   }));
@@ -98,10 +97,7 @@ test("store: show, label, limit, delete, up; what PD refuses is one line and exi
     assert.match((await ctl(pd, "store", "delete", "3")).out, /The store is set as Offline\./);
     const refused = await ctl(pd, "store", "delete", "2");
     assert.is(refused.code, 1);
-    assert.match(
-      refused.error,
-      /^error: PD: can not remove store 2 .*3 up, 3 replicas; .* --shrink`$/,
-    );
+    assert.match(refused.error, /^error: PD: can not remove store 2 .*3 up, 3 replicas; .* --shrink`$/);
     assert.is((await ctl(pd, "store", "up", "3")).code, 0);
   }));
 

@@ -12,9 +12,7 @@ import { type Ran, runCtl, runCtlWith } from "../../support/client/ctl.js";
 type Run = (...args: string[]) => Promise<Ran>;
 
 function withCtl(body: (run: Run, parts: ClientCluster) => Promise<void>): Promise<void> {
-  return withCluster((parts) =>
-    body((...args) => runCtl("--pd-endpoints", parts.pd.address, ...args), parts),
-  );
+  return withCluster((parts) => body((...args) => runCtl("--pd-endpoints", parts.pd.address, ...args), parts));
 }
 
 test("put, get, delete", () =>

@@ -67,10 +67,7 @@ test("mvcc shows the lock and all versions of a key, newest first", async () => 
 
 test("mvcc of a key that is not there is exit code 1 and one line", async () => {
   const missing = await ctl("mvcc", "nothing");
-  assert.equal(
-    [missing.code, missing.error, missing.out],
-    [1, "nothing is stored under this key", ""],
-  );
+  assert.equal([missing.code, missing.error, missing.out], [1, "nothing is stored under this key", ""]);
 });
 
 test("locks are listed, within a range and up to a timestamp, with what is left of their time", async () => {

@@ -16,8 +16,7 @@ const CONFIG = { "raftstore.pd-store-heartbeat-tick-interval": "1s" };
 test("a store that others need is not given free", async () => {
   const cluster = new Cluster({ shortTicks: false, config: CONFIG });
   await cluster.start();
-  const ctl = (...args: string[]): Promise<Ran> =>
-    runCtl("--pd", cluster.pdEndpoints.join(), ...args);
+  const ctl = (...args: string[]): Promise<Ran> => runCtl("--pd", cluster.pdEndpoints.join(), ...args);
   try {
     await cluster.ready();
     const [first, second] = cluster.stores.map(({ id }) => `${id}`);

@@ -32,16 +32,13 @@ const cluster = new Cluster({
   config: { ...QUICK, "raftstore.consistency-check-interval": "1s" },
   dataDir,
 });
-const ctl = (...args: string[]) =>
-  runRutile(["ctl", "--json", "--pd", cluster.pdEndpoints.join(), ...args]);
+const ctl = (...args: string[]) => runRutile(["ctl", "--json", "--pd", cluster.pdEndpoints.join(), ...args]);
 /** A commit of a time when PD's clock was an hour ahead. */
 const AHEAD = composeTs(BigInt(Date.now() + 3_600_000), 1n);
 
 /** Repeats a command until it succeeds: on a busy machine leaders come and go. */
 async function rows(...args: string[]): Promise<Record<string, unknown>[]> {
-  const { stdout } = await eventually(args.join(" "), () =>
-    ctl(...args).then((done) => done.code === 0 && done),
-  );
+  const { stdout } = await eventually(args.join(" "), () => ctl(...args).then((done) => done.code === 0 && done));
   return [JSON.parse(stdout)].flat();
 }
 
@@ -64,9 +61,7 @@ test("replicas agree, and show their rows, versions and log entries", async () =
     ["equal", "equal"],
   );
   const region = `${(await cluster.regions())[0]?.id}`;
-  const counts = (await rows("region-properties", region)).find(
-    ({ name }) => name === "mvcc.num_rows",
-  );
+  const counts = (await rows("region-properties", region)).find(({ name }) => name === "mvcc.num_rows");
   assert.equal(Object.values(counts ?? {}), ["mvcc.num_rows", "1", "1", "1"]);
   const versions = await rows("mvcc-scan", `${cluster.stores[1]?.id}`, "b");
   assert.equal([versions[0]?.key, versions[0]?.value], ["x", "value of x"]);
@@ -111,9 +106,7 @@ test("a replica with other data is found", async () => {
   await engine.close();
   await cluster.restart(2);
   const { code, stdout } = await eventually("a verdict", () =>
-    ctl("consistency-check").then(
-      (done) => /equal/.test(done.stdout) && !/undecided/.test(done.stdout) && done,
-    ),
+    ctl("consistency-check").then((done) => /equal/.test(done.stdout) && !/undecided/.test(done.stdout) && done),
   );
   assert.is(code, 1);
   assert.match(stdout, /"equal".*"DIFFERENT".*checksum: \w+ on store/s);
@@ -129,8 +122,7 @@ test("PD is rebuilt from two running stores and the directory of a third", async
   await cluster.stopStore(2);
   const pdDir = join(dataDir, "pd");
   const running = cluster.stores.slice(0, 2).map(({ address }) => address);
-  const recover = (into: string, ...more: string[]) =>
-    ctl("pd", "recover", "--data-dir", into, ...running, ...more);
+  const recover = (into: string, ...more: string[]) => ctl("pd", "recover", "--data-dir", into, ...running, ...more);
   const [third, thirdId] = [join(dataDir, "store-3"), `${cluster.stores[2]?.id}`];
   assert.match((await recover(pdDir, third)).stderr, "name an empty directory");
   rmSync(pdDir, { recursive: true });

@@ -111,10 +111,7 @@ test("a frozen leader of PD keeps nobody from the answer", async () => {
 test("the certificate of each store and PD counts", async () => {
   for (const { name } of [stores[1] as Host, ...pds]) {
     authority.issue(name, { hosts: HOSTS, until: 5 });
-    await says(
-      new RegExp(`No\\.\n- A certificate on 127.0.0.${name.at(-1)} ends within 5 days`),
-      1,
-    );
+    await says(new RegExp(`No\\.\n- A certificate on 127.0.0.${name.at(-1)} ends within 5 days`), 1);
     authority.issue(name, { hosts: HOSTS });
     await isWell();
   }
@@ -166,9 +163,7 @@ test("ctl page serves the page without TLS, follows the leader, and refuses othe
     await until("the page", async () => (await text("")).includes("<html"));
     const { hostname, pathname, port } = new URL(url);
     const statusOf = (path: string, headers = {}) =>
-      new Promise((done) =>
-        get({ hostname, port, path, headers }, (it) => done(it.resume().statusCode)),
-      );
+      new Promise((done) => get({ hostname, port, path, headers }, (it) => done(it.resume().statusCode)));
     assert.is(await statusOf(pathname, { origin: "http://other.example" }), 403);
     assert.is(await statusOf(pathname, { host: "other.example" }), 403);
     assert.is(await statusOf("/dashboard/"), 404);

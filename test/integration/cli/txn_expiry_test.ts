@@ -64,9 +64,7 @@ for (const mode of ["V1", "V2"] as const) {
       const place = { kind: "txn", keyspace: undefined } as const;
       const all = { prefix: EMPTY_BYTES, start: EMPTY_BYTES, contains: EMPTY_BYTES, limit: 10 };
       const listed = async () =>
-        (await page.list(place, all)).pairs.map(({ ttlSeconds = -1 }) =>
-          Math.round(ttlSeconds / 1000),
-        );
+        (await page.list(place, all)).pairs.map(({ ttlSeconds = -1 }) => Math.round(ttlSeconds / 1000));
       assert.equal(await listed(), [0, 2, 9]);
       const expiresTs = (await page.value(place, utf8("b"))).versions[0]?.expiresTs;
       assert.match(await ctl("mvcc", "b"), new RegExp(`Put +soon .*expires at ${expiresTs} \\(20`));
@@ -75,10 +73,7 @@ for (const mode of ["V1", "V2"] as const) {
       await passSeconds(clock, client, 2001);
       assert.equal(await listed(), [0, 7]);
       assert.not.match(await ctl("scan", "--txn"), "soon");
-      assert.match(
-        (await runCtl("--pd", pd, "--timeout", "60", "get", "--txn", "b")).error,
-        "not found",
-      );
+      assert.match((await runCtl("--pd", pd, "--timeout", "60", "get", "--txn", "b")).error, "not found");
       assert.match(await ctl("get", "--txn", "--at", before, "b"), "soon");
     }));
 

@@ -67,10 +67,7 @@ test("the loss is said first; then all keys are served again, and replicated", a
   assert.match((await unsafe("show")).stdout, "exceeds timeout");
   assert.match(await start({ stores: [idOf(1)] }), `store ${idOf(2)} is disconnected too`);
   const dry = await unsafe("--auto-detect");
-  assert.match(
-    dry.stdout,
-    /\["", "6d"\): region \d+ continues.*\["6d", ""\): ALL DATA IS LOST.*nothing is changed/is,
-  );
+  assert.match(dry.stdout, /\["", "6d"\): region \d+ continues.*\["6d", ""\): ALL DATA IS LOST.*nothing is changed/is);
   assert.is((await cluster.regions())[1]?.id, id);
   const done = await unsafe(`${idOf(1)},${idOf(2)}`, "--yes");
   assert.is(done.code, 0, done.stdout + done.stderr);

@@ -87,10 +87,7 @@ test("three stores serve, PD knows them and keeps three replicas; SIGTERM ends a
     [],
   );
   const again = await startUp(["--data-dir", dir]);
-  assert.equal(
-    await withClient(again.ready.pd, (client) => client.get("k")),
-    new TextEncoder().encode("v"),
-  );
+  assert.equal(await withClient(again.ready.pd, (client) => client.get("k")), new TextEncoder().encode("v"));
   assert.is((await again.up.stop()).code, 0);
 });
 
@@ -174,10 +171,7 @@ test("a port that is taken ends the start with the member's own words", async ()
   const up = await runRutile(["up", "--memory", "--stores", "1", "--base-port", String(port)]);
   taken.close();
   assert.is(up.code, 1);
-  assert.match(
-    up.stderr,
-    /^rutile: pd ended before the cluster was ready \(exit code 1\): cannot listen on 127/m,
-  );
+  assert.match(up.stderr, /^rutile: pd ended before the cluster was ready \(exit code 1\): cannot listen on 127/m);
 });
 
 test("a configuration goes to the members that have the keys, addresses excepted", async () => {
@@ -193,10 +187,7 @@ test("a configuration goes to the members that have the keys, addresses excepted
     ].join("\n"),
   );
   const { up, ready } = await startUp(["--memory", "--stores", "2", "--config", file]);
-  assert.match(
-    up.stderr,
-    /^rutile: warning: up chooses addresses and directories; not used: server.addr$/m,
-  );
+  assert.match(up.stderr, /^rutile: warning: up chooses addresses and directories; not used: server.addr$/m);
   const status = ready.stores[1]?.status;
   const config = (await (await fetch(`http://${status}/config`)).json()) as {
     raftstore: Record<string, unknown>;

@@ -34,17 +34,9 @@ test("the help of ctl has each command under a task", async () => {
 /** Arguments → exit code and all of stderr. */
 const WRONG: readonly (readonly [readonly string[], number, string])[] = [
   [["strat"], 2, "rutile: unknown command 'strat' (Did you mean start?); see rutile --help\n"],
-  [
-    ["start", "--adr", "h:1"],
-    2,
-    "rutile: unknown option '--adr' (Did you mean --addr?); see rutile start --help\n",
-  ],
+  [["start", "--adr", "h:1"], 2, "rutile: unknown option '--adr' (Did you mean --addr?); see rutile start --help\n"],
   [["pd", "--addr", "h:1"], 2, "rutile: unknown option '--addr'; see rutile pd --help\n"],
-  [
-    ["start", "--addr"],
-    2,
-    "rutile: option '-A, --addr <host:port>' argument missing; see rutile start --help\n",
-  ],
+  [["start", "--addr"], 2, "rutile: option '-A, --addr <host:port>' argument missing; see rutile start --help\n"],
   [
     ["start", "now"],
     2,
@@ -119,10 +111,7 @@ test("--config-check reports all problems and warnings, or that there are none",
   ]);
   writeFileSync(file, '[server]\naddr = "h:1"\n');
   const good = await runRutile(["store", "--config", file, "--config-check"]);
-  assert.equal(
-    [good.code, good.stdout, good.stderr],
-    [0, "rutile: the configuration is valid\n", ""],
-  );
+  assert.equal([good.code, good.stdout, good.stderr], [0, "rutile: the configuration is valid\n", ""]);
 });
 
 test("--print-default-config of each command passes --config-check of that command", async () => {

@@ -57,8 +57,7 @@ test("what the caller changes after a call is not sent", () =>
   withCluster(async ({ client, cluster }) => {
     const bytes = (content: string): Uint8Array => new Uint8Array(Buffer.from(content));
     const given = ["a", "1", "b", "2", "c", "3", "x", "y"].map(bytes);
-    const [a, valueA, b, valueB, c, valueC, x, y] = given as [Uint8Array, ...Uint8Array[]] &
-      Record<number, Uint8Array>;
+    const [a, valueA, b, valueB, c, valueC, x, y] = given as [Uint8Array, ...Uint8Array[]] & Record<number, Uint8Array>;
     for (const key of ["x", "y"]) cluster.put(Buffer.from(key), Buffer.from("v"));
     const calls = [
       client.put(a, valueA as Uint8Array),
@@ -84,40 +83,20 @@ const REFUSED: readonly [string, (client: Untyped) => Promise<unknown> | undefin
   ["a promise", (c) => c.put?.("k", Promise.resolve("v")), /given a promise \(await it first\)/],
   ["half a pair as key", (c) => c.get?.("\ud83d"), /^the key: .*surrogate/],
   ["half a pair as value", (c) => c.put?.("k", "a\udc00"), /^the value: .*surrogate/],
-  [
-    "one text for many keys",
-    (c) => c.batchGet?.("abc"),
-    /^keys: given the text "abc", expected an/,
-  ],
+  ["one text for many keys", (c) => c.batchGet?.("abc"), /^keys: given the text "abc", expected an/],
   ["a hole among keys", (c) => c.batchGet?.(new Array(2)), /^keys\[0\]: given undefined/],
   ["an empty key among keys", (c) => c.batchDelete?.(["a", ""]), /^keys\[1\] is empty/],
   ["pairs of another form", (c) => c.batchPut?.([["k", "v"]]), /^pairs\[0\]\.key: given undefined/],
   ["a text as pair", (c) => c.batchPut?.(["k"]), /^pairs\[0\]: given the text "k"/],
   ["a misnamed TTL", (c) => c.batchPut?.([{ key: "k", value: "v", ttl: 5 }]), /mean ttlSeconds\?/],
-  [
-    "a number as expected",
-    (c) => c.compareAndSwap?.("k", 1, "v"),
-    /^the expected value: given the/,
-  ],
+  ["a number as expected", (c) => c.compareAndSwap?.("k", 1, "v"), /^the expected value: given the/],
   ["an unknown option", (c) => c.put?.("k", "v", { ttl: 5 }), /"ttl"; did you mean ttlSeconds\?/],
   ["another habit", (c) => c.get?.("k", { timeout_ms: 5 }), /"timeout_ms"; did you mean timeoutMs/],
-  [
-    "a far name",
-    (c) => c.get?.("k", { consistency: 5 }),
-    /"consistency"; there are timeoutMs, sig/,
-  ],
-  [
-    "a number as options",
-    (c) => c.get?.("k", 500),
-    /^options: given the number 500, expected an obj/,
-  ],
+  ["a far name", (c) => c.get?.("k", { consistency: 5 }), /"consistency"; there are timeoutMs, sig/],
+  ["a number as options", (c) => c.get?.("k", 500), /^options: given the number 500, expected an obj/],
   ["null as options", (c) => c.put?.("k", "v", null), /^options: given null/],
   ["a text as timeout", (c) => c.get?.("k", { timeoutMs: "5" }), /^timeoutMs: given the text "5"/],
-  [
-    "a controller",
-    (c) => c.get?.("k", { signal: new AbortController() }),
-    /given an AbortController/,
-  ],
+  ["a controller", (c) => c.get?.("k", { signal: new AbortController() }), /given an AbortController/],
   ["deletion without an end", (c) => c.deleteRange?.("zz/"), /^end is missing.*\{ prefix \}/],
   ["deletion without a start", (c) => c.deleteRange?.(undefined, "b"), /^start is missing/],
   ["deletion without anything", (c) => c.deleteRange?.(), /^start is missing/],
@@ -127,11 +106,7 @@ const REFUSED: readonly [string, (client: Untyped) => Promise<unknown> | undefin
   ["deletion by undefined", (c) => c.deleteRange?.({ prefix: undefined }), /^start is missing/],
   ["a misnamed prefix", (c) => c.deleteRange?.({ prefx: "a" }), /"prefx"; did you mean prefix\?/],
   ["options as end", (c) => c.deleteRange?.("a", { timeoutMs: 5 }), /^end: given an object/],
-  [
-    "two ends",
-    (c) => c.deleteRange?.({ prefix: "a" }, "b"),
-    /^end: given the text "b", expected no/,
-  ],
+  ["two ends", (c) => c.deleteRange?.({ prefix: "a" }, "b"), /^end: given the text "b", expected no/],
   ["a sum from a number", (c) => c.checksum?.(1, 2), /^start: given the number 1/],
 ];
 
@@ -184,9 +159,7 @@ test("a prefix is a range, alone and within start and end, in both directions", 
     assert.equal(back, ["row/3", "row/2"]);
     const within = { prefix: "row/", start: "row/2", end: "z" };
     assert.equal(await keysOf(client.scan(within)), ["row/2", "row/3"]);
-    assert.equal(await keysOf(client.scan({ prefix: "row/", start: "a", end: "row/2" })), [
-      "row/1",
-    ]);
+    assert.equal(await keysOf(client.scan({ prefix: "row/", start: "a", end: "row/2" })), ["row/1"]);
     assert.equal(await keysOf(client.scan({ prefix: "row/", start: "s" })), []);
     assert.equal(await keysOf(client.scan({ prefix: "" })), await keysOf(client.scan()));
     assert.is((await client.checksum({ prefix: "row/" })).totalKvs, 3n);
@@ -216,29 +189,19 @@ test("a prefix of the highest bytes reaches to the end", () =>
   }));
 
 test("connect says what is missing or unknown, at once", async () => {
-  const connect = (config?: unknown): Promise<string> =>
-    rejection(RawClient.connect(config as never));
+  const connect = (config?: unknown): Promise<string> => rejection(RawClient.connect(config as never));
   const cases: [unknown, RegExp][] = [
     [{}, /: pdEndpoints is missing, expected an array such as \["127\.0\.0\.1:2379"\]\.$/],
     [undefined, /given undefined, expected an object such as \{ pdEndpoints: … \}/],
     ["10.0.0.1:2379", /given the text "10\.0\.0\.1:2379", expected an object such as/],
     [{ pdEndpoints: "10.0.0.1:2379" }, /pdEndpoints: given the text .*expected an array/],
     [{ pdEndpoints: [] }, /pdEndpoints is empty/],
-    [
-      { pdEndpoints: ["nonsense"] },
-      /pdEndpoints\[0\]: given the text "nonsense", expected "host:p/,
-    ],
+    [{ pdEndpoints: ["nonsense"] }, /pdEndpoints\[0\]: given the text "nonsense", expected "host:p/],
     [{ pdEndpoints: ["10.0.0.1:2379", 5] }, /pdEndpoints\[1\]: given the number 5/],
     [{ endpoints: ["10.0.0.1:2379"] }, /"endpoints"; did you mean pdEndpoints\?/],
-    [
-      { pdEndpoints: ["a:1"], apiVersion: "v2" },
-      /apiVersion: given the text "v2", expected "auto" or "V1"/,
-    ],
+    [{ pdEndpoints: ["a:1"], apiVersion: "v2" }, /apiVersion: given the text "v2", expected "auto" or "V1"/],
     [{ pdEndpoints: ["a:1"], concurrencyMax: 0 }, /concurrencyMax: given the number 0/],
-    [
-      { pdEndpoints: ["a:1"], log: console.log },
-      /log: given a function, expected console, a pino logger/,
-    ],
+    [{ pdEndpoints: ["a:1"], log: console.log }, /log: given a function, expected console, a pino logger/],
   ];
   for (const [config, expected] of cases) assert.match(await connect(config), expected);
 });

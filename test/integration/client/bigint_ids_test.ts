@@ -5,12 +5,7 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { ok, utf8 } from "../../../src/base/index.js";
-import {
-  type ClientPd,
-  type ClientPorts,
-  RawClient,
-  TxnClient,
-} from "../../../src/client/index.js";
+import { type ClientPd, type ClientPorts, RawClient, TxnClient } from "../../../src/client/index.js";
 import { keyModeOf } from "../../../src/client/key_mode.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
 import { REAL_TIME } from "../../../src/client/real_time.js";
@@ -58,10 +53,7 @@ test("a client's PD takes and returns bigints", async () => {
 });
 
 /** Returns the ports of a program with its own PD. */
-function portsWith<Id extends bigint | number>(
-  pd: ClientPd<Id>,
-  clusterId: bigint,
-): ClientPorts<Id> {
+function portsWith<Id extends bigint | number>(pd: ClientPd<Id>, clusterId: bigint): ClientPorts<Id> {
   const rpc = new RpcPool(TXN_CLIENT_DEFAULTS);
   return { pd, rpc, time: REAL_TIME, mode: keyModeOf("V1", "txn", 0), clusterId };
 }

@@ -263,8 +263,7 @@ async function checkRow(surface: Surface, name: string, title: string): Promise<
     const outcome = await outcomeOf(surface, name, option);
     const at = `${title} with ${option}: ${outcome.result}`;
     if (verdicts[i] === ".") return assert.equal(outcome, plain, at);
-    const error =
-      verdicts[i] === "r" ? RegExp(`^RUTILE:Client:InvalidArgument.*${option}`) : ENDED[option];
+    const error = verdicts[i] === "r" ? RegExp(`^RUTILE:Client:InvalidArgument.*${option}`) : ENDED[option];
     if (error === undefined) {
       assert.not.match(outcome.result, /^(RUTILE|KV|undefined):/, at);
       return assert.not.equal(outcome, plain, at);
@@ -305,10 +304,7 @@ for (const view of VIEWS) {
   const open = (): object => viewOf(client, view);
   SURFACES[`raw pairs as ${view}`] = { rows: TABLE.raw, isRaw: true, open };
   SURFACES[`transactions as ${view}`] = { rows: TABLE.begins, isRaw: false, open };
-  SURFACES[`a transaction as ${view}`] = transactionOf(
-    async () => viewOf(await client.begin(), view),
-    false,
-  );
+  SURFACES[`a transaction as ${view}`] = transactionOf(async () => viewOf(await client.begin(), view), false);
   SURFACES[`a snapshot as ${view}`] = {
     rows: TABLE.reads,
     isRaw: false,
@@ -359,8 +355,7 @@ test("raw reads of many keys refuse to pass for a snapshot", async () => {
     client.checksum(options),
     client.scan(options).next(),
   ];
-  for (const text of await Promise.all(reads.map(rejection)))
-    assert.match(text, /raw pairs have no snapshots/);
+  for (const text of await Promise.all(reads.map(rejection))) assert.match(text, /raw pairs have no snapshots/);
 });
 
 test("the TTL of a pair takes precedence over that of its call, and that over the batch's", async () => {

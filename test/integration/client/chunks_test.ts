@@ -30,8 +30,7 @@ for (const [name, run] of Object.entries(CALLS)) {
       (stores[0] as Store).script = (_, { context }) => {
         const last = cluster.regions.at(-1);
         const isCurrent =
-          Number(context?.regionId) === last?.id &&
-          Number(context?.regionEpoch?.version) === last.version;
+          Number(context?.regionId) === last?.id && Number(context?.regionEpoch?.version) === last.version;
         if (isCurrent && splits < SPLITS) cluster.split(Buffer.from(keyOf(++splits * 10)));
         return undefined;
       };

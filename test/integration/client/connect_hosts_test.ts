@@ -49,9 +49,7 @@ async function frozen(pd: ScriptedPd): Promise<{ address: string; wake(): void }
   const server = createServer((near) => {
     sockets.push(near.on("error", () => {}));
     // The client may have left by then.
-    void woken.then(
-      () => near.destroyed || pipeline(near, connectTcp(port, "127.0.0.1"), near, () => {}),
-    );
+    void woken.then(() => near.destroyed || pipeline(near, connectTcp(port, "127.0.0.1"), near, () => {}));
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   stops.push(() => {
@@ -99,14 +97,8 @@ test("a silent address does not stop a client, which warns when it answers for a
 });
 
 test("it waits for hosts that answer, as long as a call would, and for no others", async () => {
-  const [electing, busy, gone] = [
-    await leaderless(5n),
-    await frozen(await pdOf(5n)),
-    await pdOf(5n),
-  ];
-  const waiting = [electing, busy].map(({ address }) =>
-    rejection(open(address, V1).then((client) => client.close())),
-  );
+  const [electing, busy, gone] = [await leaderless(5n), await frozen(await pdOf(5n)), await pdOf(5n)];
+  const waiting = [electing, busy].map(({ address }) => rejection(open(address, V1).then((client) => client.close())));
   gone.stop();
   const [refused, explicit, silent, spent] = await Promise.all([
     rejection(open(gone.address, V1)),
@@ -119,10 +111,7 @@ test("it waits for hosts that answer, as long as a call would, and for no others
   assert.equal(await Promise.all(waiting), ["resolved", "resolved"]);
   assert.match(refused, /PdUnavailable: cannot connect to PD within 3000 ms: .*connection refused/);
   assert.match(explicit, /PdUnavailable: PD has answered .* no leader serves within 2500 ms/);
-  assert.match(
-    silent,
-    /PdUnavailable: .* within 4000 ms: .*takes the connection, but gives no answer/,
-  );
+  assert.match(silent, /PdUnavailable: .* within 4000 ms: .*takes the connection, but gives no answer/);
   assert.match(spent, /PdUnavailable: PD has answered .* no leader serves within \d+ ms/);
 });
 

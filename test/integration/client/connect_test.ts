@@ -173,9 +173,7 @@ test("a signal ends the attempt", async () => {
       RawClient.connect({ pdEndpoints: [address], signal: ended }),
       TxnClient.connect({ pdEndpoints: [address], signal: ended }),
     ];
-    for (const { reason: error } of (await Promise.allSettled(
-      attempts,
-    )) as PromiseRejectedResult[]) {
+    for (const { reason: error } of (await Promise.allSettled(attempts)) as PromiseRejectedResult[]) {
       assert.instance(error, ClientError);
       assert.is((error as ClientError).code, "RUTILE:Client:Aborted");
       assert.is((error as ClientError).cause, reason);

@@ -33,10 +33,7 @@ test("puts, swaps and commits go on at the next leader", () =>
       batchCommands: false,
     });
     const wire = new Wire();
-    const twoPhase = await connectTxn(
-      { ...ENDLESS, apiVersion: "V2", onePc: false, asyncCommit: false },
-      wire,
-    );
+    const twoPhase = await connectTxn({ ...ENDLESS, apiVersion: "V2", onePc: false, asyncCommit: false }, wire);
     await Promise.all([batched.put("a", "0"), unary.put("b", "0")]);
     const others = new Promise<Promise<unknown>[]>((resolve) => {
       wire.before = async (command) => {

@@ -67,10 +67,7 @@ for (const mode of ["V1", "V1TTL", "V2"] as const) {
       const asked = nowSeconds();
       const ttl = (await client.getKeyTtl("visits")) ?? 0;
       assert.ok(ttl > 0 && asked + ttl <= latest, `${ttl} s are left of ${latest - asked}`);
-      await Promise.all([
-        other.increment("visits", 1, { ttlSeconds: 9000 }),
-        other.increment("visits"),
-      ]);
+      await Promise.all([other.increment("visits", 1, { ttlSeconds: 9000 }), other.increment("visits")]);
       assert.ok(((await client.getKeyTtl("visits")) ?? 0) > 8000);
       await other.increment("visits", 1, { ttlSeconds: 0 });
       assert.is(await client.getKeyTtl("visits"), 0);
@@ -84,19 +81,13 @@ for (const mode of ["V1", "V1TTL", "V2"] as const) {
   if (mode !== "V2") {
     test(`${mode}: a keyspace is refused where there are none`, async () => {
       const asked = connect(`rutile://${pdEndpoints[0]}/shop`, PATIENT);
-      assert.match(
-        await rejection(asked),
-        /InvalidArgument: keyspace: API V1\w* has no keyspace "shop"/,
-      );
+      assert.match(await rejection(asked), /InvalidArgument: keyspace: API V1\w* has no keyspace "shop"/);
     });
 
     test(`${mode}: a column family is obeyed or refused`, async () => {
       const other = await connect(pdEndpoints, { ...PATIENT, cf: "write" });
       await other.put("log/other", "1");
-      assert.equal(
-        [await other.increment("log/other"), await other.count({ prefix: "log/" })],
-        [2, 1],
-      );
+      assert.equal([await other.increment("log/other"), await other.count({ prefix: "log/" })], [2, 1]);
       assert.match(await rejection(other.checksum({})), /InvalidArgument: cf: /);
       assert.match(await rejection(other.begin()), /InvalidArgument: cf: /);
       await other.close();

@@ -6,8 +6,7 @@ import { type ClientCluster, rejection, withCluster } from "../../support/client
 
 const text = (bytes: Uint8Array | undefined): string | undefined =>
   bytes === undefined ? undefined : Buffer.from(bytes).toString();
-const keys = (count: number): string[] =>
-  Array.from({ length: count }, (_, i) => `k${String(i).padStart(5, "0")}`);
+const keys = (count: number): string[] => Array.from({ length: count }, (_, i) => `k${String(i).padStart(5, "0")}`);
 
 async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
   const out: T[] = [];
@@ -161,10 +160,7 @@ test("bad arguments are refused before anything is sent", () =>
     const long = new Uint8Array(70_000);
     assert.match(await rejection(client.put(long, "")), `${code}: the key has 70000 bytes`);
     assert.match(await rejection(client.put("a", "b", { ttlSeconds: -1 })), `${code}: ttlSeconds`);
-    assert.match(
-      await rejection(client.put("a", "b", { ttlSeconds: Infinity })),
-      `${code}: ttlSeconds`,
-    );
+    assert.match(await rejection(client.put("a", "b", { ttlSeconds: Infinity })), `${code}: ttlSeconds`);
     assert.match(await rejection(client.scan({ pageSize: 0 }).next()), `${code}: pageSize`);
     assert.match(await rejection(client.scan({ limit: Number.NaN }).next()), `${code}: limit`);
     assert.equal(stores[0]?.log, []);
@@ -208,18 +204,13 @@ test("API V2: keys carry the keyspace, boundaries are encoded, callers see neith
       assert.equal(await all(client.reverseScan(highest)), []);
       await client.deleteRange("", "");
       assert.is(cluster.pairs.size, 1);
-      assert.equal(
-        [stores[0]?.contexts[0]?.apiVersion, stores[0]?.contexts[0]?.keyspaceId],
-        [2, 0],
-      );
+      assert.equal([stores[0]?.contexts[0]?.apiVersion, stores[0]?.contexts[0]?.keyspaceId], [2, 0]);
     },
     { apiVersion: "V2" },
   ));
 
 test("an unknown keyspace is refused with PD's words", async () => {
-  const refused = await rejection(
-    withCluster(async () => {}, { apiVersion: "V2", keyspace: "no" }),
-  );
+  const refused = await rejection(withCluster(async () => {}, { apiVersion: "V2", keyspace: "no" }));
   assert.match(refused, /^RUTILE:Client:PdRefused: PD has no keyspace "no"/);
 });
 

@@ -122,10 +122,7 @@ test("errors that no retry repairs are reported at once", () =>
   withCluster(async ({ client, stores }) => {
     const store = stores[0] as Store;
     const cases: [errorpb.IError, RegExp][] = [
-      [
-        { message: "too large", raftEntryTooLarge: {} },
-        /^KV:Raftstore:EntryTooLarge: raftEntryTooLarge/,
-      ],
+      [{ message: "too large", raftEntryTooLarge: {} }, /^KV:Raftstore:EntryTooLarge: raftEntryTooLarge/],
       [{ FlashbackInProgress: {} }, /^RUTILE:Client:Refused/],
     ];
     for (const [error, pattern] of cases) {
@@ -133,18 +130,9 @@ test("errors that no retry repairs are reported at once", () =>
       assert.match(await rejection(client.put("a", "1")), pattern);
     }
     const texts: [string, RegExp][] = [
-      [
-        "max key size exceeded, size: 9000, limit: 8192",
-        /^KV:Storage:KeyTooLarge: key "a": RawPut: max key/,
-      ],
-      [
-        "ttl is not enabled, but get put request with ttl",
-        /^KV:Storage:TtlNotEnabled: .*enable-ttl/,
-      ],
-      [
-        "Api version in request does not match with TiKV storage",
-        /^KV:Storage:ApiVersionNotMatched/,
-      ],
+      ["max key size exceeded, size: 9000, limit: 8192", /^KV:Storage:KeyTooLarge: key "a": RawPut: max key/],
+      ["ttl is not enabled, but get put request with ttl", /^KV:Storage:TtlNotEnabled: .*enable-ttl/],
+      ["Api version in request does not match with TiKV storage", /^KV:Storage:ApiVersionNotMatched/],
       ["something else", /^RUTILE:Client:Refused: RawPut: something else\. Read the store's text/],
     ];
     store.script = () => undefined;
@@ -164,10 +152,7 @@ test("a busy store is waited for, as long as it advises, outside of the budget",
       assert.is(text(await client.get("a")), "1");
       assert.ok(performance.now() - beganMs > 990, "the shortest wait for a busy store is 1 s");
       store.script = () => ({ serverIsBusy: { reason: "deadline is exceeded" } });
-      assert.match(
-        await rejection(client.get("a", { timeoutMs: 950 })),
-        /^RUTILE:Client:(Region|Timeout)/,
-      );
+      assert.match(await rejection(client.get("a", { timeoutMs: 950 })), /^RUTILE:Client:(Region|Timeout)/);
     },
     { retryBudgetMs: 20 },
   ));
@@ -189,10 +174,7 @@ test("an address that belongs to another store now is resolved again", () =>
       const port = first.port;
       first.stop();
       second.stop();
-      const swapped = [
-        await ScriptedStore.start(2, cluster, port),
-        await ScriptedStore.start(1, cluster),
-      ];
+      const swapped = [await ScriptedStore.start(2, cluster, port), await ScriptedStore.start(1, cluster)];
       assert.is(text(await client.get("a")), "1");
       for (const store of swapped) store.stop();
     },
@@ -298,9 +280,7 @@ test("more waiting requests than allowed are refused", () =>
     async ({ client, stores }) => {
       await client.put("a", "1");
       (stores[0] as Store).silent = true;
-      const waiting = Array.from({ length: 10 }, () =>
-        rejection(client.get("a", { timeoutMs: 150 })),
-      );
+      const waiting = Array.from({ length: 10 }, () => rejection(client.get("a", { timeoutMs: 150 })));
       const over = await rejection(client.get("a"));
       assert.match(over, /^RUTILE:Client:TooManyPending: .*10 requests wait.*pendingMax/);
       for (const told of await Promise.all(waiting)) assert.match(told, /^RUTILE:Client:Timeout/);
@@ -358,8 +338,7 @@ test("calls of client.pd are repeated while PD is unavailable, but not when it r
     const limited = await client.pd.getAllStores(false, { timeoutMs: 50 });
     const pending = client.pd.getAllStores();
     client.close();
-    for (const reply of [limited, await pending])
-      assert.is(reply.ok || reply.error.kind, "unavailable");
+    for (const reply of [limited, await pending]) assert.is(reply.ok || reply.error.kind, "unavailable");
   }));
 
 test("a store that cannot delete by a swap gives an error, and gets no key that was absent", () =>

@@ -124,9 +124,7 @@ test("a client of another API version is told so", () =>
 
 test("of many swaps that expect the same value exactly one wins", () =>
   withNode("V1", async (client) => {
-    const rivals = Array.from({ length: 50 }, (_, i) =>
-      client.compareAndSwap("k", undefined, `${i}`),
-    );
+    const rivals = Array.from({ length: 50 }, (_, i) => client.compareAndSwap("k", undefined, `${i}`));
     const results = await Promise.all(rivals);
     assert.is(results.filter(({ swapped }) => swapped).length, 1);
     let counter = 0;

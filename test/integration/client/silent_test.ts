@@ -11,12 +11,7 @@ import { sleep } from "../../../src/base/timers/index.js";
 import { RawClient, type RawClientConfig } from "../../../src/client/index.js";
 import { PdClient } from "../../../src/pd_client/index.js";
 import { Cable } from "../../support/client/cable.js";
-import {
-  type ClientCluster,
-  NO_DEADLINES,
-  rejection,
-  withCluster,
-} from "../../support/client/cluster.js";
+import { type ClientCluster, NO_DEADLINES, rejection, withCluster } from "../../support/client/cluster.js";
 import { FakeCluster, type FakeRegion } from "../../support/client/fake_cluster.js";
 import { ScriptedPd } from "../../support/client/scripted_pd.js";
 import type { ScriptedStore } from "../../support/client/scripted_store.js";
@@ -31,10 +26,7 @@ interface Cabled extends ClientCluster {
   readonly region: FakeRegion;
 }
 
-function withCable(
-  body: (parts: Cabled) => Promise<void>,
-  config: Partial<RawClientConfig> = {},
-): Promise<void> {
+function withCable(body: (parts: Cabled) => Promise<void>, config: Partial<RawClientConfig> = {}): Promise<void> {
   const run = async (parts: ClientCluster): Promise<void> => {
     const [first, second] = parts.stores as [ScriptedStore, ScriptedStore];
     const cable = await Cable.to(first.address);

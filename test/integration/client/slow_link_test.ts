@@ -14,10 +14,7 @@ import { SlowLink } from "../../support/client/slow_link.js";
 import { eventually } from "../../support/eventually.js";
 
 /** Puts a link of `bytesPerSecond` towards the client before the store. */
-async function slowDown(
-  { cluster, stores }: ClientCluster,
-  bytesPerSecond: number,
-): Promise<SlowLink> {
+async function slowDown({ cluster, stores }: ClientCluster, bytesPerSecond: number): Promise<SlowLink> {
   const link = await SlowLink.open(stores[0]?.port as number, bytesPerSecond);
   cluster.addresses.set(1, `127.0.0.1:${link.port}`);
   return link;
@@ -101,10 +98,7 @@ test("messages are bounded by bytes, and so is what waits", () =>
       const puts = ["a", "b", "c", "d", "e", "f"].map((key) => client.put(key, value));
       const ends = await Promise.all(puts.map((put) => rejection(put)));
       assert.equal(ends.slice(0, 5), new Array(5).fill("resolved"));
-      assert.match(
-        ends[5] as string,
-        /requests of 2000\d+ bytes wait for this store, pendingBytesMax is 2100000/,
-      );
+      assert.match(ends[5] as string, /requests of 2000\d+ bytes wait for this store, pendingBytesMax is 2100000/);
       await client.put("g", new Uint8Array(3_000_000));
     },
     { pendingBytesMax: 2_100_000 },

@@ -80,17 +80,9 @@ test("a transaction reads its own writes before its snapshot", () =>
     assert.equal(await pairs(txn.scan(range)), ["own/a=1", "own/c=3", "own/d=four"]);
     assert.equal(await pairs(txn.reverseScan(range)), ["own/d=four", "own/c=3", "own/a=1"]);
     assert.equal(await pairs(txn.scan({ ...range, limit: 2 })), ["own/a=1", "own/c=3"]);
-    assert.equal(await pairs(txn.scan({ ...range, keyOnly: true })), [
-      "own/a=",
-      "own/c=",
-      "own/d=",
-    ]);
+    assert.equal(await pairs(txn.scan({ ...range, keyOnly: true })), ["own/a=", "own/c=", "own/d="]);
     await txn.rollback();
-    assert.equal(await pairs((await client.snapshot()).scan(range)), [
-      "own/a=1",
-      "own/b=2",
-      "own/d=4",
-    ]);
+    assert.equal(await pairs((await client.snapshot()).scan(range)), ["own/a=1", "own/b=2", "own/d=4"]);
   }));
 
 test("scans and batch reads cross regions in both directions", () =>
@@ -104,10 +96,7 @@ test("scans and batch reads cross regions in both directions", () =>
     const snapshot = await client.snapshot();
     for (const pageSize of [7, 50, 256]) {
       assert.equal(await pairs(snapshot.scan({ ...range, pageSize })), expected);
-      assert.equal(
-        await pairs(snapshot.reverseScan({ ...range, pageSize })),
-        [...expected].reverse(),
-      );
+      assert.equal(await pairs(snapshot.reverseScan({ ...range, pageSize })), [...expected].reverse());
     }
     const part = { start: "many/049", end: "many/202", limit: 4 };
     assert.equal(await pairs(snapshot.scan(part)), expected.slice(49, 53));
@@ -126,10 +115,7 @@ test("a large transaction over regions goes in requests of 16 KiB", () =>
     const wire = new Wire();
     const client = await connect({}, wire);
     const value = "x".repeat(1000);
-    const keys = Array.from(
-      { length: 100 },
-      (_, i) => `large/${String(i * 97 + 10).padStart(4, "0")}`,
-    );
+    const keys = Array.from({ length: 100 }, (_, i) => `large/${String(i * 97 + 10).padStart(4, "0")}`);
     await client.transaction(async (txn) => {
       for (const key of keys) await txn.put(key, value);
     });
@@ -266,10 +252,7 @@ test("limits and arguments", () =>
     assert.instance(all, TxnTooLargeError);
     assert.match(all.message, /raise txnBytesMax\.$/);
     assert.is((await failure(txn.get(""))).code, "RUTILE:Client:InvalidArgument");
-    assert.is(
-      (await failure(pairs(txn.scan({ pageSize: 0 })))).code,
-      "RUTILE:Client:InvalidArgument",
-    );
+    assert.is((await failure(pairs(txn.scan({ pageSize: 0 })))).code, "RUTILE:Client:InvalidArgument");
     await txn.rollback();
     await txn.rollback();
     assert.is((await failure(txn.commit())).code, "RUTILE:Client:TxnFinished");

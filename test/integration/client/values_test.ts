@@ -79,10 +79,8 @@ async function assertTransactions(db: Client): Promise<void> {
 }
 
 async function assertTools(db: Client, pd: string): Promise<void> {
-  const ctl = async (...args: string[]) =>
-    (await runCtl("--pd", pd, "--timeout", "60", ...args)).out;
-  const api = async <T>(path: string) =>
-    (await fetch(`http://${pd}/dashboard/api/${path}`)).json() as T;
+  const ctl = async (...args: string[]) => (await runCtl("--pd", pd, "--timeout", "60", ...args)).out;
+  const api = async <T>(path: string) => (await fetch(`http://${pd}/dashboard/api/${path}`)).json() as T;
   const text = "{ tags: Set(1) { '\\x1B' }, cents: 15n }";
   await db.values.put("shown", { tags: new Set(["\x1b"]), cents: 15n });
   await db.values.put("shown as bytes", new Array(20_000).fill(0));

@@ -53,11 +53,7 @@ test("JSON in, JSON out", async () => {
   await json.put("j/2", null);
   const found = await json.get<{ name: string }>("j/1");
   assert.is(found?.name, "alice");
-  assert.equal(await json.batchGet(["j/1", "j/2", "j/9"]), [
-    { name: "alice", tags: [1, null] },
-    null,
-    undefined,
-  ]);
+  assert.equal(await json.batchGet(["j/1", "j/2", "j/9"]), [{ name: "alice", tags: [1, null] }, null, undefined]);
   assert.equal(await listOf(json.reverseScan({ prefix: "j/", keyOnly: true, limit: 1 })), [
     { key: "j/2", value: undefined },
   ]);
@@ -85,10 +81,7 @@ test("a value that does not fit its view names the key, in transactions too", as
   }
   await client.transaction((txn) => txn.delete("bad"));
   await client.put(Uint8Array.of(0xfe), "x");
-  assert.match(
-    await rejection(listOf(client.text.scan({ start: "z" }))),
-    /the key 0xfe is not UTF/,
-  );
+  assert.match(await rejection(listOf(client.text.scan({ start: "z" }))), /the key 0xfe is not UTF/);
   await client.delete(Uint8Array.of(0xfe));
 });
 

@@ -33,9 +33,7 @@ const config = {
     config,
   });
   const client = await wiredClient(cluster, new Wire(), NO_DEADLINES);
-  const channels = cluster.stores.map(
-    ({ address }) => new Client(address, credentials.createInsecure()),
-  );
+  const channels = cluster.stores.map(({ address }) => new Client(address, credentials.createInsecure()));
   const put = (value: string) => client.transaction((txn) => txn.put("k", value));
   const [region] = await cluster.regions();
   assert.ok(region);
@@ -59,8 +57,7 @@ const config = {
       const lines = await call.scanned();
       return lines.at(-1) === "INITIALIZED" && { call, lines, store };
     });
-  const values = (lines: string[]): string[] =>
-    lines.flatMap((line) => / k=(.*) \S+$/.exec(line)?.[1] ?? []);
+  const values = (lines: string[]): string[] => lines.flatMap((line) => / k=(.*) \S+$/.exec(line)?.[1] ?? []);
   try {
     await put("1");
     await put("L".repeat(1000));
@@ -90,10 +87,7 @@ const config = {
     await eventually("the watched region hibernates", sleeps);
     const nowTs = (await client.begin()).startTs;
     const { call } = second;
-    await eventually(
-      "its feed goes on",
-      () => call.errors.length > 0 || call.resolved.some(({ ts }) => ts > nowTs),
-    );
+    await eventually("its feed goes on", () => call.errors.length > 0 || call.resolved.some(({ ts }) => ts > nowTs));
 
     for (const other of cluster.stores.keys()) {
       if (other !== second.store) cluster.cut({ from: second.store, to: other });

@@ -31,9 +31,7 @@ test.after(() => cluster.stop());
 
 /** Returns how often these stores together have called a kernel in WebAssembly. */
 async function callsOf(kernel: KernelName, stores: readonly number[] = STORES): Promise<number> {
-  const pages = await Promise.all(
-    stores.map((store) => scrape(cluster.stores[store]?.statusAddress as string)),
-  );
+  const pages = await Promise.all(stores.map((store) => scrape(cluster.stores[store]?.statusAddress as string)));
   const name = `kernel_calls_total{kernel="${kernel}",impl="wasm"}`;
   return pages.reduce((sum, page) => sum + page.get(name), 0);
 }

@@ -35,10 +35,7 @@ test("a PD from its copy splits with new ids, also while a store is down", () =>
     await cluster.startPd();
     await cluster.ready();
     await cluster.splitAt("g", { kind: "raw" });
-    const known = (await cluster.regions()).flatMap(({ id, peers }) => [
-      id,
-      ...peers.map((peer) => peer.id),
-    ]);
+    const known = (await cluster.regions()).flatMap(({ id, peers }) => [id, ...peers.map((peer) => peer.id)]);
     await cluster.killPd();
     await cluster.kill(2);
     putBack();

@@ -28,9 +28,7 @@ each("the head is right, and is learned again, after a restart and changes of le
   const learns = async (store: number, head: string): Promise<void> => {
     await eventually(`store ${store} has a dead span`, async () => {
       for (const { id } of await cluster.regions()) await cluster.transferLeader(id, store);
-      const metrics = await (
-        await fetch(`http://${cluster.stores[store]?.statusAddress}/metrics`)
-      ).text();
+      const metrics = await (await fetch(`http://${cluster.stores[store]?.statusAddress}/metrics`)).text();
       const found = await db.scan({ prefix: "job/", limit: 1 }).toArray();
       assert.equal(
         found.map(({ key }) => key),

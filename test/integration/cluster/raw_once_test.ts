@@ -201,23 +201,21 @@ async function onOneStore(work: (cluster: Cluster) => Promise<void>): Promise<vo
   await work(cluster).finally(() => cluster.stop());
 }
 
-forgetful(
-  "after a restart, a put does not undo a later one, even if its client was suspended",
-  () =>
-    onOneStore(async (cluster) => {
-      for (const clocks of [{}, { nowMs: () => 0, suspendedMs: () => performance.now() }]) {
-        using client = await meddledClient(cluster, clocks);
-        client.loseAnswer(async () => {
-          await client.db.put(KEY, "B");
-          await cluster.stopStore(0);
-          await cluster.restart(0);
-          await cluster.ready();
-        });
-        const outcome = await rejection(client.db.put(KEY, "A"));
-        assert.is(await client.db.get(KEY), "B");
-        assert.match(outcome, UNDETERMINED);
-      }
-    }),
+forgetful("after a restart, a put does not undo a later one, even if its client was suspended", () =>
+  onOneStore(async (cluster) => {
+    for (const clocks of [{}, { nowMs: () => 0, suspendedMs: () => performance.now() }]) {
+      using client = await meddledClient(cluster, clocks);
+      client.loseAnswer(async () => {
+        await client.db.put(KEY, "B");
+        await cluster.stopStore(0);
+        await cluster.restart(0);
+        await cluster.ready();
+      });
+      const outcome = await rejection(client.db.put(KEY, "A"));
+      assert.is(await client.db.get(KEY), "B");
+      assert.match(outcome, UNDETERMINED);
+    }
+  }),
 );
 
 forgetful("a snapshot hides the writes before it, and none after it", () =>

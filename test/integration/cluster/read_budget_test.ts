@@ -50,15 +50,12 @@ each("large gets wait for the budget on each leader, and give it back", async ()
       await eventually(`reads wait on store ${store}`, async () => {
         await lead(store);
         await burst();
-        return /^rutile_read_budget_reads_total\{type="delayed"\} [1-9]/m.test(
-          await metricsOf(store),
-        );
+        return /^rutile_read_budget_reads_total\{type="delayed"\} [1-9]/m.test(await metricsOf(store));
       });
       await Promise.all([burst(), lead(next)]);
       await eventually(
         "an empty budget",
-        async () =>
-          (await metricsOf(store)).match(/^rutile_read_budget_bytes\S+ 0$/gm)?.length === 2,
+        async () => (await metricsOf(store)).match(/^rutile_read_budget_bytes\S+ 0$/gm)?.length === 2,
       );
     }
   } finally {

@@ -32,16 +32,13 @@ const { engine } = values;
 const wall = FAKETIME === undefined ? undefined : new WallClock(FAKETIME);
 const limitMs = Number(values.seconds) * 1000;
 let rounds = 0;
-const report = await underTransactions(
-  { engine, seed: BigInt(values.seed), wall },
-  async (faults) => {
-    const startedMs = performance.now();
-    while (performance.now() - startedMs < limitMs) {
-      await faults.round(JUMPS[Math.min(rounds, JUMPS.length - 1)] as (typeof JUMPS)[number]);
-      rounds++;
-    }
-  },
-);
+const report = await underTransactions({ engine, seed: BigInt(values.seed), wall }, async (faults) => {
+  const startedMs = performance.now();
+  while (performance.now() - startedMs < limitMs) {
+    await faults.round(JUMPS[Math.min(rounds, JUMPS.length - 1)] as (typeof JUMPS)[number]);
+    rounds++;
+  }
+});
 wall?.restore();
 const { committed, faults, open, seconds } = report;
 const kinds = [...faults.counts].map(([kind, count]) => `${kind} ${count}`).join(", ");

@@ -24,9 +24,7 @@ const canJump = requires("libfaketime", () => FAKETIME !== undefined);
 (present ? test : test.skip)("transactions survive a round of faults", async () => {
   const wall = canJump ? new WallClock(FAKETIME as string) : undefined;
   const seed = BigInt(seedOf(Date.now()));
-  const report = await underTransactions({ engine: ENGINE, seed, wall }, (faults) =>
-    faults.round(JUMPS),
-  );
+  const report = await underTransactions({ engine: ENGINE, seed, wall }, (faults) => faults.round(JUMPS));
   const { committed, faults, open, seconds } = report;
   console.log(`${committed} transactions in ${seconds.toFixed(0)} s, ${open} undetermined`);
   assert.ok(committed >= COMMITTED_MIN, `${committed} transactions`);

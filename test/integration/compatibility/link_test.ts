@@ -36,9 +36,7 @@ async function historyAt(opening: typeof open, place: string): Promise<unknown[]
   const db = await opening(place, PATIENT);
   await db.batchDelete([..."abc"]);
   for (const sum of [1, 2, 3]) {
-    const add = db.text.transaction(async (txn) =>
-      txn.put("a", `${Number((await txn.get("a")) ?? 0) + 1}`),
-    );
+    const add = db.text.transaction(async (txn) => txn.put("a", `${Number((await txn.get("a")) ?? 0) + 1}`));
     assert.is(await add.then(() => db.text.get("a")), `${sum}`);
   }
   return historyOf(db.text, SEED, STEPS).finally(() => db.close());
@@ -52,10 +50,7 @@ async function check(
 ) {
   const openOld = await openOf(old as Program);
   const expected = await historyAt(open, ":memory:");
-  const pd = new Rutile(
-    ["pd", "--client-urls", `http://${ANY}`, "--data-dir", tmpDir("pd")],
-    pdProgram,
-  );
+  const pd = new Rutile(["pd", "--client-urls", `http://${ANY}`, "--data-dir", tmpDir("pd")], pdProgram);
   let store: Rutile | undefined;
   try {
     const address = (await pd.ready()).pd as string;
@@ -73,20 +68,10 @@ async function check(
     store = new Rutile(args, { ...storeProgram, env: { ...storeProgram?.env, ...settings } });
     const { status } = await store.ready();
     const usedLink = async () =>
-      /_count\{type="link_update".*\} [1-9]/.test(
-        await (await fetch(`http://${status}/metrics`)).text(),
-      );
-    assert.equal(
-      await historyAt(openOld, `rutile://${address}`),
-      expected,
-      `an old program, SEED=${SEED}`,
-    );
+      /_count\{type="link_update".*\} [1-9]/.test(await (await fetch(`http://${status}/metrics`)).text());
+    assert.equal(await historyAt(openOld, `rutile://${address}`), expected, `an old program, SEED=${SEED}`);
     assert.not.ok(await usedLink());
-    assert.equal(
-      await historyAt(open, `rutile://${address}`),
-      expected,
-      `a new program, SEED=${SEED}`,
-    );
+    assert.equal(await historyAt(open, `rutile://${address}`), expected, `a new program, SEED=${SEED}`);
     assert.is(await usedLink(), hasLink);
     const openLinked = await openOf(linked as Program);
     assert.equal(
@@ -147,10 +132,7 @@ withOld("a program of 0.5.0 waits for the shared lock of a retry", async () => {
           pessimistic: runs === 3,
           lockWaitMs: 0,
         } as object);
-        assert.is(
-          await write.catch(({ code }) => code),
-          runs < 3 ? undefined : "RUTILE:Client:LockTimeout",
-        );
+        assert.is(await write.catch(({ code }) => code), runs < 3 ? undefined : "RUTILE:Client:LockTimeout");
       },
       { isolation: "serializable" },
     );

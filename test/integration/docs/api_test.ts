@@ -34,8 +34,7 @@ test("every option has a comment", () => {
 test("inherited methods are listed, and private ones are not", () => {
   const namesIn = (type: string): string[] =>
     entries.find(({ name }) => name === type)?.members.map(({ name }) => name) ?? [];
-  for (const name of ["transaction", "put", "scan"])
-    assert.ok(namesIn("Client").includes(name), name);
+  for (const name of ["transaction", "put", "scan"]) assert.ok(namesIn("Client").includes(name), name);
   assert.not.match(namesIn("Client").join(), /#|constructor/);
   assert.equal(namesIn("RutileLevel"), ["constructor", "approximateSize"]);
 });

@@ -24,8 +24,7 @@ import { ROOT } from "../../tidy/sources.js";
 const test = suite("commands of the manual");
 
 const program = new Command("rutile");
-for (const register of [registerCert, registerStart, registerUp, registerPd, registerStore])
-  register(program);
+for (const register of [registerCert, registerStart, registerUp, registerPd, registerStore]) register(program);
 registerCtl(program);
 
 /** Returns what is wrong with the words after `rutile`, undefined = nothing. */

@@ -19,15 +19,12 @@ function each(title: string, work: (db: Client) => Promise<void>): void {
   }
 }
 
-const keysOf = async <K>(scan: rutile.Scan<K, unknown>): Promise<K[]> =>
-  (await scan.toArray()).map(({ key }) => key);
+const keysOf = async <K>(scan: rutile.Scan<K, unknown>): Promise<K[]> => (await scan.toArray()).map(({ key }) => key);
 
 each("startsWith finds what a filter finds, for texts and bytes", async (db) => {
   const prng = testPrng(86);
   const word = (most: number): string =>
-    Array.from({ length: prng.below(most + 1) }, () => ["a", "b", "\0", "ÿ"][prng.below(4)]).join(
-      "",
-    );
+    Array.from({ length: prng.below(most + 1) }, () => ["a", "b", "\0", "ÿ"][prng.below(4)]).join("");
   const part = (most: number): string | Uint8Array =>
     prng.below(3) > 0 ? word(most) : new Uint8Array(Buffer.from(word(most), "latin1"));
   const batch = db.batch().put(["p"], "").put(["p", 1], "");
@@ -39,9 +36,7 @@ each("startsWith finds what a filter finds, for texts and bytes", async (db) => 
     const startsWith = part(2);
     const range = { prefix: ["p"], startsWith };
     const spelled = (it: KeyPart | undefined): string =>
-      it instanceof Uint8Array
-        ? `bytes ${Buffer.from(it).toString("latin1")}`
-        : `${typeof it} ${it}`;
+      it instanceof Uint8Array ? `bytes ${Buffer.from(it).toString("latin1")}` : `${typeof it} ${it}`;
     const expected = all.filter(([, next]) => spelled(next).startsWith(spelled(startsWith)));
     assert.equal(await keysOf(db.scan(range)), expected);
     assert.equal(await keysOf(db.reverseScan(range)), expected.toReversed());
@@ -56,26 +51,11 @@ each("every call on a range obeys startsWith, and the others refuse to leave it"
   for (const key of [["n", "Bob"], ["n", "Ada"], "n/Ada", "n/Bob"]) await db.put(key, "");
   assert.equal((await watch.next()).value?.key, ["n", "Ada"]);
   assert.equal(await keysOf(db.text.scan({ prefix: "n/", startsWith: "A" })), ["n/Ada"]);
-  assert.equal(
-    [await db.count({ startsWith: "n/B" }), await db.count({ prefix: [], startsWith: "n" })],
-    [1, 2],
-  );
-  assert.match(
-    await rejection(db.get(["n", "Bob"], range as object)),
-    "outside of the prefix, startsWith",
-  );
-  assert.match(
-    await rejection(db.begin({ startsWith: "A" } as object)),
-    "startsWith: this call cannot",
-  );
-  assert.match(
-    await rejection(db.count({ startsWith: 5 } as object)),
-    "startsWith: given the number 5",
-  );
-  assert.match(
-    await rejection(db.deleteRange({ ...range, startsWith: undefined })),
-    "startsWith: given undefined",
-  );
+  assert.equal([await db.count({ startsWith: "n/B" }), await db.count({ prefix: [], startsWith: "n" })], [1, 2]);
+  assert.match(await rejection(db.get(["n", "Bob"], range as object)), "outside of the prefix, startsWith");
+  assert.match(await rejection(db.begin({ startsWith: "A" } as object)), "startsWith: this call cannot");
+  assert.match(await rejection(db.count({ startsWith: 5 } as object)), "startsWith: given the number 5");
+  assert.match(await rejection(db.deleteRange({ ...range, startsWith: undefined })), "startsWith: given undefined");
   assert.match(await rejection(db.deleteRange({ startsWith: "" })), "start is missing");
   await db.deleteRange(range);
   assert.equal(await keysOf<unknown>(db.text.scan()), [["n", "Bob"], "n/Ada", "n/Bob"]);
@@ -84,11 +64,7 @@ each("every call on a range obeys startsWith, and the others refuse to leave it"
 /** The optional members of each of `T` that refuse an explicit undefined. */
 type Strict<T> = T extends unknown
   ? {
-      [N in keyof T]-?: object extends Pick<T, N>
-        ? Record<N, undefined> extends Pick<T, N>
-          ? never
-          : N
-        : never;
+      [N in keyof T]-?: object extends Pick<T, N> ? (Record<N, undefined> extends Pick<T, N> ? never : N) : never;
     }[keyof T]
   : never;
 
@@ -121,9 +97,7 @@ type Options =
 each("the types say what happens", async (db) => {
   const strict: [Strict<Options>] extends [never] ? "none" : Strict<Options> = "none";
   await db.json.put("k", { strict }, { ttlSeconds: undefined, signal: undefined });
-  const [bare] = await db.json
-    .scan<{ strict: string }>({ keyOnly: true, limit: undefined })
-    .toArray();
+  const [bare] = await db.json.scan<{ strict: string }>({ keyOnly: true, limit: undefined }).toArray();
   // @ts-expect-error: there is no value.
   assert.throws(() => bare?.value.strict);
   const [empty] = await db.text.reverseScan({ prefix: "k" }, { keyOnly: true }).toArray();
@@ -141,10 +115,7 @@ each("JSON.stringify takes a write conflict", async (db) => {
   await txn.put(["k", 7n], "second");
   const error = await failure(txn.commit());
   const { code, conflictTs, message, userKey } = JSON.parse(JSON.stringify(error));
-  assert.equal(
-    [code, message, userKey],
-    ["KV:Storage:WriteConflict" satisfies ErrorCode, error.message, ["k", "7"]],
-  );
+  assert.equal([code, message, userKey], ["KV:Storage:WriteConflict" satisfies ErrorCode, error.message, ["k", "7"]]);
   assert.match(conflictTs, /^\d+$/);
 });
 
@@ -153,10 +124,7 @@ each("messages name the view, the key and the options that would work", async (d
   await db.batch().put("json", "{}").put("text", "plain").put("bytes", Uint8Array.of(0xff)).write();
   const [wrong, object] = [{ nonsense: 1 } as object, { a: 1 } as unknown as string];
   const own = (names: string): RegExp => new RegExp(`there are timeoutMs, signal${names}\\.$`);
-  const [long, named] = [
-    ["long", "x".repeat(9000)],
-    /KeyTooLarge: key \["long","x+….*max key size/,
-  ];
+  const [long, named] = [["long", "x".repeat(9000)], /KeyTooLarge: key \["long","x+….*max key size/];
   const cases: [() => Promise<unknown>, string | RegExp][] = [
     [() => db.json.get("values"), "The view values reads it"],
     [() => db.text.scan({ prefix: "values" }).toArray(), "The view values reads it"],
@@ -166,10 +134,7 @@ each("messages name the view, the key and the options that would work", async (d
     [() => db.put("k", object), /given an object, .*; db\.json stores/],
     [() => db.text.transaction((txn) => txn.put("k", object)), "db.json stores"],
     [() => db.queue("q").add(object), "db.json stores"],
-    [
-      () => db.scan(["n"] as object).toArray(),
-      "given an array, expected an object such as { prefix }",
-    ],
+    [() => db.scan(["n"] as object).toArray(), "given an array, expected an object such as { prefix }"],
     [() => db.reverseScan("n" as never).toArray(), "such as { prefix }"],
     [() => db.put(`long${"x".repeat(70_000)}`, ""), /bytes, more than 65536: "longx+"…/],
     [() => db.put(long, "v"), named],

@@ -115,10 +115,7 @@ test("shutdown.mjs: two signals let a request finish, and the limit ends one tha
       recipe.stopOnSignal(server, db, ${limitMs});
       console.log(await (await fetch(url)).text());`,
     );
-  assert.is(
-    await stopWith(600_000, 'response.setHeader("connection", "close").end("done");').output(),
-    "done",
-  );
+  assert.is(await stopWith(600_000, 'response.setHeader("connection", "close").end("done");').output(), "done");
   const hanging = stopWith(50, "");
   assert.equal([await hanging.ended, hanging.stderr], [1, ""]);
 });

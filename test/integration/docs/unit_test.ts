@@ -19,9 +19,7 @@ function unitLines(): string[] {
   const command = (/^ExecStart=(.*)/m.exec(textOf("docs/deploy/rutile.service"))?.[1] ?? "")
     .replace(`/usr/bin/node /opt/rutile/${relative(ROOT, MAIN)}`, "rutile")
     .replace("/var/lib/rutile/", "");
-  const files = textOf("docs/operate/deploy.md").matchAll(
-    /^echo 'FLAGS=(.*)' > \/etc\/rutile\/host\.env$/gm,
-  );
+  const files = textOf("docs/operate/deploy.md").matchAll(/^echo 'FLAGS=(.*)' > \/etc\/rutile\/host\.env$/gm);
   return [...files].map(([, flags = ""]) => command.replace("$FLAGS", flags));
 }
 

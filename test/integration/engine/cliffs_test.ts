@@ -9,12 +9,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KIB, MIB, Prng, utf8 } from "../../../src/base/index.js";
-import {
-  type Engine,
-  openEngine,
-  rangeCacheLimits,
-  readThrough,
-} from "../../../src/engine/index.js";
+import { type Engine, openEngine, rangeCacheLimits, readThrough } from "../../../src/engine/index.js";
 import { API_VERSION } from "../../../src/format/codec/index.js";
 import { drawShape, History, PASTS } from "../../support/cliffs/history.js";
 import { readsOf } from "../../support/cliffs/reads.js";
@@ -26,12 +21,7 @@ import { type TxnSetup, withTxnRegions } from "../../support/txn/regions.js";
 
 const binding = bindingOfEnvironment();
 const check = bindingPresent(binding) ? test : test.skip;
-const CACHES = [
-  "empty",
-  "full of other data",
-  "smaller than the history",
-  "just restarted",
-] as const;
+const CACHES = ["empty", "full of other data", "smaller than the history", "just restarted"] as const;
 /** A full cache takes a page in only after some misses. */
 const FIRST_READS = { full: 24, other: 2 };
 const COUNTED_READS = 4;
@@ -78,11 +68,7 @@ for (const seed of seedsFrom(0, 2 * PASTS.length)) {
   const cache = prng.pick(CACHES);
   check(`SEED=${seed}: ${JSON.stringify(shape)}, the cache is ${cache}`, async () => {
     const isFull = cache === "full of other data";
-    const capacityBytes = isFull
-      ? MIB
-      : cache === "smaller than the history"
-        ? 384 * KIB
-        : 64 * MIB;
+    const capacityBytes = isFull ? MIB : cache === "smaller than the history" ? 384 * KIB : 64 * MIB;
     const path = tmpDir("cliffs");
     const history = new History(await open(path, capacityBytes), shape, prng);
     await history.store();
@@ -116,10 +102,7 @@ for (const seed of seedsFrom(0, 2 * PASTS.length)) {
   });
 }
 
-async function stored(
-  shape: { valueBytes: number; depth: number },
-  capacityBytes: number,
-): Promise<History> {
+async function stored(shape: { valueBytes: number; depth: number }, capacityBytes: number): Promise<History> {
   const engine = await open(tmpDir("cliffs"), capacityBytes);
   const history = new History(
     engine,
@@ -131,17 +114,14 @@ async function stored(
   return history;
 }
 
-check(
-  "without a cache, one trip brings versions and values of a batch, and one the rows of a scan",
-  async () => {
-    const history = await stored({ valueBytes: 800, depth: 300 }, 0);
-    await withStorage(history, async (setup) => {
-      const reads = readsOf(setup, history);
-      for (const [name, trips] of Object.entries({ batch: 1, get: 1, count: 1, "reverse scan": 2 }))
-        assert.ok((await workOf(reads[name] as () => Promise<number>)).trips <= trips, name);
-    });
-  },
-);
+check("without a cache, one trip brings versions and values of a batch, and one the rows of a scan", async () => {
+  const history = await stored({ valueBytes: 800, depth: 300 }, 0);
+  await withStorage(history, async (setup) => {
+    const reads = readsOf(setup, history);
+    for (const [name, trips] of Object.entries({ batch: 1, get: 1, count: 1, "reverse scan": 2 }))
+      assert.ok((await workOf(reads[name] as () => Promise<number>)).trips <= trips, name);
+  });
+});
 
 check("gets of large values load no page of values", async () => {
   const history = await stored({ valueBytes: 64_000, depth: 1 }, 64 * MIB);

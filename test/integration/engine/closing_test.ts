@@ -93,17 +93,14 @@ async function damagedDirectory(): Promise<string> {
   return path;
 }
 
-each(
-  "a start reads no block of data, and the merge of a close does not hide a damaged one",
-  async () => {
-    const path = await damagedDirectory();
-    await using(path, (engine) => put(engine, 0, 900));
-    await using(path, (engine) => {
-      assert.ok(has(engine, 500) && has(engine, 1500));
-      assert.throws(() => has(engine, 1000), isCorruption);
-    });
-  },
-);
+each("a start reads no block of data, and the merge of a close does not hide a damaged one", async () => {
+  const path = await damagedDirectory();
+  await using(path, (engine) => put(engine, 0, 900));
+  await using(path, (engine) => {
+    assert.ok(has(engine, 500) && has(engine, 1500));
+    assert.throws(() => has(engine, 1000), isCorruption);
+  });
+});
 
 each("a compaction that meets damage ends the writes, and says why", async () => {
   const failures: Error[] = [];
@@ -148,10 +145,7 @@ each("the note that there are no locks is void after any write", async () => {
   for (const isCompacted of [false, true]) {
     const path = tmpDirInMemory("closing");
     await using(path, (engine) => put(engine, 0, 1));
-    assert.match(
-      readFileSync(join(path, "RUTILE_UNLOCKED"), "utf8"),
-      /^MANIFEST-\d{6} \d+ [0-9a-f]{1,8}\n$/,
-    );
+    assert.match(readFileSync(join(path, "RUTILE_UNLOCKED"), "utf8"), /^MANIFEST-\d{6} \d+ [0-9a-f]{1,8}\n$/);
     assert.ok(isNotedUnlocked(path));
     const lock = async (engine: Engine): Promise<void> => {
       const batch = engine.newWriteBatch();
@@ -161,8 +155,7 @@ each("the note that there are no locks is void after any write", async () => {
     };
     // An older version leaves the note as it is.
     await using(path, lock, { flushAtClose: false });
-    for (let start = 0; start < 2; start++)
-      await using(path, (engine) => assert.is(engine.stats().lockKeys, 1));
+    for (let start = 0; start < 2; start++) await using(path, (engine) => assert.is(engine.stats().lockKeys, 1));
   }
 });
 
@@ -187,12 +180,7 @@ for (const writeBuffer of ["128MiB", "1MiB"]) {
 }
 
 test("a close does no work that could take long, or that may not fit on the disk", () => {
-  const work = (
-    tablesMib: number,
-    writtenMib: number,
-    freeMib: number,
-    level0Files = 1,
-  ): string => {
+  const work = (tablesMib: number, writtenMib: number, freeMib: number, level0Files = 1): string => {
     const properties: Record<string, number> = {
       "rocksdb.total-sst-files-size": tablesMib * MIB,
       "rocksdb.cur-size-all-mem-tables": 10 * MIB,

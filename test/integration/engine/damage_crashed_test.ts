@@ -10,11 +10,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { TikvError } from "../../../src/base/index.js";
-import {
-  bindingOfEnvironment,
-  bindingPresent,
-  openDiskEngine,
-} from "../../support/engine/harness.js";
+import { bindingOfEnvironment, bindingPresent, openDiskEngine } from "../../support/engine/harness.js";
 import { checkSequence, lastSequence } from "../../support/engine/kill_sequence.js";
 import { startEngine } from "../../support/engine/process.js";
 import { tmpDir } from "../../support/tmp.js";
@@ -139,9 +135,7 @@ function damageTests(): void {
     const bytes = readFileSync(join(good, manifest));
     for (let i = 0; i < CASES; i++) {
       const length = Math.floor((i / CASES) * bytes.length);
-      const outcome = await withChange((path) =>
-        writeFileSync(join(path, manifest), bytes.subarray(0, length)),
-      );
+      const outcome = await withChange((path) => writeFileSync(join(path, manifest), bytes.subarray(0, length)));
       assert.type(outcome, "string", `cut at ${length} of ${bytes.length}`);
     }
   });

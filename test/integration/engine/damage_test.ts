@@ -10,11 +10,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { TikvError } from "../../../src/base/index.js";
-import {
-  bindingOfEnvironment,
-  bindingPresent,
-  openDiskEngine,
-} from "../../support/engine/harness.js";
+import { bindingOfEnvironment, bindingPresent, openDiskEngine } from "../../support/engine/harness.js";
 import { checkSequence, lastSequence, sequenceBatch } from "../../support/engine/kill_sequence.js";
 import { tmpDirInMemory } from "../../support/tmp.js";
 
@@ -124,11 +120,9 @@ async function damageAll(
 ): Promise<Tally> {
   const tally: Tally = { refused: 0, whole: 0, short: [] };
   for (const offset of offsets) {
-    const outcome = await damaged(name, (bytes) => change(bytes, offset)).catch(
-      (error: unknown) => {
-        throw new Error(`${name} at ${offset}: ${(error as Error).message}`, { cause: error });
-      },
-    );
+    const outcome = await damaged(name, (bytes) => change(bytes, offset)).catch((error: unknown) => {
+      throw new Error(`${name} at ${offset}: ${(error as Error).message}`, { cause: error });
+    });
     if (typeof outcome === "string") tally.refused++;
     else if (outcome === BATCHES) tally.whole++;
     else tally.short.push({ offset, last: outcome });
@@ -141,8 +135,7 @@ const flip = (bytes: Buffer, offset: number): Buffer => {
   return bytes;
 };
 const ZEROED_BYTES = 600;
-const zero = (bytes: Buffer, offset: number): Buffer =>
-  bytes.fill(0, offset, offset + ZEROED_BYTES);
+const zero = (bytes: Buffer, offset: number): Buffer => bytes.fill(0, offset, offset + ZEROED_BYTES);
 const cut = (bytes: Buffer, offset: number): Buffer => bytes.subarray(0, offset);
 
 function damageTests(): void {

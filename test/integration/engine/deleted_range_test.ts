@@ -7,11 +7,7 @@ import * as assert from "uvu/assert";
 import { MIB, utf8 } from "../../../src/base/index.js";
 import { type Engine, rangeCacheLimits, type WriteBatch } from "../../../src/engine/index.js";
 import { apply, bounds, getText, scanNow, scanText } from "../../conformance/engine_case.js";
-import {
-  bindingOfEnvironment,
-  bindingPresent,
-  openDiskEngine,
-} from "../../support/engine/harness.js";
+import { bindingOfEnvironment, bindingPresent, openDiskEngine } from "../../support/engine/harness.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const KEYS = 6000;

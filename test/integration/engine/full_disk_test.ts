@@ -8,11 +8,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, TikvError, utf8 } from "../../../src/base/index.js";
-import {
-  bindingOfEnvironment,
-  bindingPresent,
-  openDiskEngine,
-} from "../../support/engine/harness.js";
+import { bindingOfEnvironment, bindingPresent, openDiskEngine } from "../../support/engine/harness.js";
 import { withSmallDisk } from "../../support/engine/small_disk.js";
 import { tmpDir } from "../../support/tmp.js";
 

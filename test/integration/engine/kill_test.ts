@@ -7,11 +7,7 @@
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  bindingOfEnvironment,
-  bindingPresent,
-  openDiskEngine,
-} from "../../support/engine/harness.js";
+import { bindingOfEnvironment, bindingPresent, openDiskEngine } from "../../support/engine/harness.js";
 import { checkSequence, lastSequence } from "../../support/engine/kill_sequence.js";
 import { startEngine } from "../../support/engine/process.js";
 import { testPrng } from "../../support/seeds.js";

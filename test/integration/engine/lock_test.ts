@@ -12,11 +12,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { codeOf } from "../../conformance/engine_case.js";
 import { copyFixture } from "../../support/engine/fixture.js";
-import {
-  bindingOfEnvironment,
-  bindingPresent,
-  openDiskEngine,
-} from "../../support/engine/harness.js";
+import { bindingOfEnvironment, bindingPresent, openDiskEngine } from "../../support/engine/harness.js";
 import { sequenceBatch } from "../../support/engine/kill_sequence.js";
 import { readImage } from "../../support/engine/power/disk.js";
 import { engineOutcome, startEngine } from "../../support/engine/process.js";
@@ -25,8 +21,7 @@ import { hasProgram, requires } from "../../support/requires.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const binding = bindingOfEnvironment();
-const each =
-  bindingPresent(binding) && requires("flock", () => hasProgram("flock")) ? test : test.skip;
+const each = bindingPresent(binding) && requires("flock", () => hasProgram("flock")) ? test : test.skip;
 const LOCKED = "RUTILE:Engine:Locked";
 const SUPPORT = new URL("../../support/engine/", import.meta.url).href;
 const HIDES_KOFFI = `--import=${SUPPORT}without_koffi.js`;
@@ -43,8 +38,7 @@ const SYSTEMS = [
 ];
 
 const newPath = (): string => join(tmpDir("lock"), "db");
-const openAndClose = async (path: string): Promise<void> =>
-  (await openDiskEngine(binding, path)).close();
+const openAndClose = async (path: string): Promise<void> => (await openDiskEngine(binding, path)).close();
 
 // librocksdb needs koffi.
 for (const { before, hasFlock, name } of binding === "rocksdb" ? SYSTEMS : SYSTEMS.slice(0, 1)) {

@@ -9,11 +9,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, type TikvError } from "../../../src/base/index.js";
 import { RocksdbBridge } from "../../../src/engine/rocksdb/bridge.js";
-import {
-  bindingOfEnvironment,
-  bindingPresent,
-  openDiskEngine,
-} from "../../support/engine/harness.js";
+import { bindingOfEnvironment, bindingPresent, openDiskEngine } from "../../support/engine/harness.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const binding = bindingOfEnvironment();
@@ -32,20 +28,17 @@ ifPresent("RocksDB keeps no LOG in the directory", async () => {
   );
 });
 
-ifPresent(
-  'the other binding is refused, also after a close; "auto" is the loaded one',
-  async () => {
-    await (await openDiskEngine(binding, join(root, "first"))).close();
-    const other = binding === "rocksdb" ? "librocksdb" : "rocksdb";
-    const path = join(root, "second");
-    const code = await openDiskEngine(other, path).catch((error: TikvError) => error.code);
-    assert.is(code, "RUTILE:Engine:Unavailable");
-    assert.not(existsSync(path));
-    const engine = await openDiskEngine("auto", path);
-    await engine.close();
-    assert.is(engine.binding, binding);
-  },
-);
+ifPresent('the other binding is refused, also after a close; "auto" is the loaded one', async () => {
+  await (await openDiskEngine(binding, join(root, "first"))).close();
+  const other = binding === "rocksdb" ? "librocksdb" : "rocksdb";
+  const path = join(root, "second");
+  const code = await openDiskEngine(other, path).catch((error: TikvError) => error.code);
+  assert.is(code, "RUTILE:Engine:Unavailable");
+  assert.not(existsSync(path));
+  const engine = await openDiskEngine("auto", path);
+  await engine.close();
+  assert.is(engine.binding, binding);
+});
 
 if (binding === "rocksdb") {
   test("seekArena asks the worker once for all keys", async () => {

@@ -23,13 +23,11 @@ each("an engine keeps whole batches in their order, up to the last sync at least
 });
 
 each("open() keeps each acknowledged transaction, and its timestamps go on", async () => {
-  for (const seed of seedsFrom(1, 1))
-    await cutPower("transactions", { seed, rounds: 2, cuts: CUTS / 4 });
+  for (const seed of seedsFrom(1, 1)) await cutPower("transactions", { seed, rounds: 2, cuts: CUTS / 4 });
 });
 
 each("a commit across Regions is whole or absent", async () => {
-  for (const seed of seedsFrom(1, 1))
-    await cutPower("across Regions", { seed, rounds: 1, cuts: CUTS / 2 });
+  for (const seed of seedsFrom(1, 1)) await cutPower("across Regions", { seed, rounds: 1, cuts: CUTS / 2 });
 });
 
 each("the cuts find a missing sync", async () => {

@@ -12,11 +12,7 @@ import { lockDirectory } from "../../../src/engine/directory/lock.js";
 import type { Engine } from "../../../src/engine/index.js";
 import { BatchRecords, mergeRepresentations } from "../../../src/engine/index.js";
 import { RocksdbBridge } from "../../../src/engine/rocksdb/bridge.js";
-import {
-  openRocksdbEngine,
-  ROCKSDB_TUNING,
-  type RocksdbTuning,
-} from "../../../src/engine/rocksdb/engine.js";
+import { openRocksdbEngine, ROCKSDB_TUNING, type RocksdbTuning } from "../../../src/engine/rocksdb/engine.js";
 import { codeOf, NO_BOUNDS } from "../../conformance/engine_case.js";
 import { tmpDir } from "../../support/tmp.js";
 
@@ -87,8 +83,7 @@ test("a write to a worker that gives no sign of life is fatal", async () => {
 test("a worker that lives may take longer than both deadlines", async () => {
   const engine = await open({ readDeadlineMs: 1, writeDeadlineMs: 1 });
   // As a slow disk would, these occupy all threads of libuv's pool.
-  const clog = () =>
-    Promise.all(Array.from({ length: 4 }, () => promisify(pbkdf2)("", "", 50_000, 32, "sha256")));
+  const clog = () => Promise.all(Array.from({ length: 4 }, () => promisify(pbkdf2)("", "", 50_000, 32, "sha256")));
   const batch = engine.newWriteBatch();
   batch.put("default", key(1), key(2));
   await Promise.all([clog(), engine.write(batch, { sync: true })]);

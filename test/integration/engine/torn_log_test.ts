@@ -9,11 +9,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { codeOf } from "../../conformance/engine_case.js";
 import { copyFixture } from "../../support/engine/fixture.js";
-import {
-  bindingOfEnvironment,
-  bindingPresent,
-  openDiskEngine,
-} from "../../support/engine/harness.js";
+import { bindingOfEnvironment, bindingPresent, openDiskEngine } from "../../support/engine/harness.js";
 import { wholeBatches } from "../../support/engine/kill_sequence.js";
 
 const SECTOR = 512;
@@ -35,15 +31,12 @@ async function zeroed(writer: string, from: number, to: number): Promise<number>
 }
 
 for (const writer of ["librocksdb", "rocksdb"]) {
-  each(
-    `a log of ${writer}: zeros after the last sync end it, earlier ones are refused`,
-    async () => {
-      assert.is(await zeroed(writer, 0, 0), 8);
-      assert.is(await zeroed(writer, 12, Infinity), 7);
-      assert.is(await zeroed(writer, 5, 6), 4);
-      assert.is(await codeOf(() => zeroed(writer, 1, 2)), "RUTILE:Engine:Corruption");
-    },
-  );
+  each(`a log of ${writer}: zeros after the last sync end it, earlier ones are refused`, async () => {
+    assert.is(await zeroed(writer, 0, 0), 8);
+    assert.is(await zeroed(writer, 12, Infinity), 7);
+    assert.is(await zeroed(writer, 5, 6), 4);
+    assert.is(await codeOf(() => zeroed(writer, 1, 2)), "RUTILE:Engine:Corruption");
+  });
 }
 
 test.run();

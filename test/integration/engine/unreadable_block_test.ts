@@ -47,9 +47,7 @@ async function openFixture(): Promise<Fixture> {
   const writer = await open();
   // Random values do not compress: they are stored in the table as they are, and can be found there.
   const prng = testPrng(1);
-  const values = Array.from({ length: KEYS }, () =>
-    Uint8Array.from({ length: VALUE_BYTES }, () => prng.below(256)),
-  );
+  const values = Array.from({ length: KEYS }, () => Uint8Array.from({ length: VALUE_BYTES }, () => prng.below(256)));
   const batch = writer.newWriteBatch();
   values.forEach((value, i) => {
     batch.put("write", key(i), value);

@@ -15,26 +15,23 @@ import { hasProgram, requires } from "../../support/requires.js";
 
 const withEtcd = requires("etcd", () => hasProgram("etcd")) ? test : test.skip;
 
-withEtcd(
-  "no call fails when the leading host freezes, and no write is lost or doubled",
-  async () => {
-    const trial = new Trial(FAULTS.freeze.prepare(), {
-      program: THIS_PROGRAM,
-      clients: ["write", "read", "txn", "watch"],
-      regions: 1,
-      sleep: "allowed",
-      patienceMs: LIMIT_MS,
-    });
-    try {
-      await trial.start();
-      const result = await trial.measure();
-      const failed = [...result.outcomes.values()].map(({ errors }) => errors.length);
-      assert.equal(failed, [0, 0, 0, 0], runText(result));
-      assert.equal(result.findings, []);
-    } finally {
-      await trial.close();
-    }
-  },
-);
+withEtcd("no call fails when the leading host freezes, and no write is lost or doubled", async () => {
+  const trial = new Trial(FAULTS.freeze.prepare(), {
+    program: THIS_PROGRAM,
+    clients: ["write", "read", "txn", "watch"],
+    regions: 1,
+    sleep: "allowed",
+    patienceMs: LIMIT_MS,
+  });
+  try {
+    await trial.start();
+    const result = await trial.measure();
+    const failed = [...result.outcomes.values()].map(({ errors }) => errors.length);
+    assert.equal(failed, [0, 0, 0, 0], runText(result));
+    assert.equal(result.findings, []);
+  } finally {
+    await trial.close();
+  }
+});
 
 test.run();

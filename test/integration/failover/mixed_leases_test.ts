@@ -45,12 +45,7 @@ class Replica {
 
   /** Returns undefined if the store refuses or is silent. */
   async get(key: string, timeoutMs = LIMIT_MS): Promise<string | undefined> {
-    const reply = await callUnary(
-      this.channel,
-      RAW_GET,
-      { context: this.context, key: utf8(key) },
-      timeoutMs,
-    );
+    const reply = await callUnary(this.channel, RAW_GET, { context: this.context, key: utf8(key) }, timeoutMs);
     if (!reply.ok || reply.value.regionError || reply.value.error) return undefined;
     return Buffer.from(reply.value.value).toString();
   }
@@ -72,9 +67,7 @@ async function servesNoStaleRead(cluster: Cluster): Promise<void> {
       await cluster.gatherRegions();
       return (await leader.put("k", "old")) && (await leader.get("k")) === "old";
     });
-    await cluster.cut(
-      (...ends) => ends.includes(stores[0]) && stores.slice(1).some((it) => ends.includes(it)),
-    );
+    await cluster.cut((...ends) => ends.includes(stores[0]) && stores.slice(1).some((it) => ends.includes(it)));
     clearInterval(renewal);
     await until("a successor takes a write", async () =>
       (await Promise.all(followers.map((follower) => follower.put("k", "new")))).includes(true),
@@ -116,13 +109,9 @@ function oldAt(...indexes: number[]): (store: Host, index: number) => void {
   };
 }
 
-withOld("an old leader beside new followers serves no stale read", () =>
-  withCluster(oldAt(0), servesNoStaleRead),
-);
+withOld("an old leader beside new followers serves no stale read", () => withCluster(oldAt(0), servesNoStaleRead));
 
-withOld("a new leader beside old followers serves no stale read", () =>
-  withCluster(oldAt(1, 2), servesNoStaleRead),
-);
+withOld("a new leader beside old followers serves no stale read", () => withCluster(oldAt(1, 2), servesNoStaleRead));
 
 onLinux("a leader beside followers with much shorter ticks serves no stale read", () =>
   withCluster((store, index) => {

@@ -26,9 +26,7 @@ async function leader(): Promise<Machine> {
   const rowsOf = async (words: string) => JSON.parse(await machines.must(ctl(`--json ${words}`)));
   const { name } = (await rowsOf("members")).find((it: { leader: boolean }) => it.leader);
   const host = name.replace("pd-", "");
-  const store = (await rowsOf("stores")).find((it: { address: string }) =>
-    it.address.startsWith(`${host}:`),
-  );
+  const store = (await rowsOf("stores")).find((it: { address: string }) => it.address.startsWith(`${host}:`));
   for (const { id } of await rowsOf("regions"))
     await machines.run(ctl(`operator add transfer-leader ${id} ${store.id}`));
   return machines.at(Number(host.split(".")[3]));
@@ -103,10 +101,7 @@ story.step("a disk that was rolled back in place loses nothing", async () => {
 story.step("three hosts become one directory, as the refusal of open() says", async () => {
   const count = await machines.must(ctl("get --txn app/left"));
   const refusal = await open(join(machines.at(1).dir, "data")).then((db) => db.close(), String);
-  assert.match(
-    refusal ?? "it opens",
-    /`rutile ctl backup FOLDER`.*`rutile ctl --data-dir NEW restore FOLDER`/,
-  );
+  assert.match(refusal ?? "it opens", /`rutile ctl backup FOLDER`.*`rutile ctl --data-dir NEW restore FOLDER`/);
   await machines.must(ctl("backup saved"));
   await machines.close();
   await machines.must("rutile ctl --data-dir alone restore saved");

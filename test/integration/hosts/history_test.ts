@@ -73,37 +73,28 @@ story.step("an emptied host beside a lone survivor says what it waits for", asyn
   await second.kill();
 });
 
-story.step(
-  "the recovery of a lagging survivor begins a generation, and names the one that has more",
-  async () => {
-    assert.match(
-      await machines.must("rutile ctl --pd 10.0.0.3 host recover --yes"),
-      "stay in generation 1",
-    );
-    const ts = await put("c");
-    await reaches(target, ts);
-    assert.is((await spansOf(target)).at(-1)?.generation, 2);
-    assert.equal(await restored(target), ["a=1", "b=1", "c=1"]);
-    assert.equal(await restored(target, "--generation", "1"), ["a=1", "b=1", "lost=1"]);
-    await third.kill();
-  },
-);
+story.step("the recovery of a lagging survivor begins a generation, and names the one that has more", async () => {
+  assert.match(await machines.must("rutile ctl --pd 10.0.0.3 host recover --yes"), "stay in generation 1");
+  const ts = await put("c");
+  await reaches(target, ts);
+  assert.is((await spansOf(target)).at(-1)?.generation, 2);
+  assert.equal(await restored(target), ["a=1", "b=1", "c=1"]);
+  assert.equal(await restored(target, "--generation", "1"), ["a=1", "b=1", "lost=1"]);
+  await third.kill();
+});
 
-story.step(
-  "of two hosts with one restore only the first serves, and the other says what to do",
-  async () => {
-    second.wipe();
-    await done("--data-dir", dataOf(first), "restore", target);
-    first.copyTo(second);
-    second.launch();
-    await first.start();
-    const { code, out } = await second.ended();
-    assert.equal([code, /only one host of --join may bring data/.test(out)], [1, true], out);
-    second.wipe();
-    await second.start();
-    await put("d");
-  },
-);
+story.step("of two hosts with one restore only the first serves, and the other says what to do", async () => {
+  second.wipe();
+  await done("--data-dir", dataOf(first), "restore", target);
+  first.copyTo(second);
+  second.launch();
+  await first.start();
+  const { code, out } = await second.ended();
+  assert.equal([code, /only one host of --join may bring data/.test(out)], [1, true], out);
+  second.wipe();
+  await second.start();
+  await put("d");
+});
 
 story.step("an old host is refused by the restored cluster, and keeps its data", async () => {
   const { code, out } = await third.launch().ended();

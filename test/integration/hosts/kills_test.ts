@@ -41,28 +41,17 @@ async function killAt(step: string, machine: Machine, isDue: () => unknown): Pro
       Machine,
     ];
     await first.start(startLine(1));
-    const application = await Application.start(
-      machines.local("rutile://10.0.0.1,10.0.0.2,10.0.0.3"),
-    );
-    const stateOf = ({ file }: Machine, viewer: Machine) =>
-      viewer.file?.roster.hosts.find(({ id }) => id === file?.id);
+    const application = await Application.start(machines.local("rutile://10.0.0.1,10.0.0.2,10.0.0.3"));
+    const stateOf = ({ file }: Machine, viewer: Machine) => viewer.file?.roster.hosts.find(({ id }) => id === file?.id);
     try {
       second.launch(startLine(2));
-      await killAt("the first etcd starts", first, () =>
-        existsSync(join(first.pdDir, "etcd-1/data")),
-      );
+      await killAt("the first etcd starts", first, () => existsSync(join(first.pdDir, "etcd-1/data")));
       await killAt("the move begins", first, () => first.file);
-      await killAt(
-        "the move goes on",
-        first,
-        () => first.file?.task === undefined || first.etcdPid,
-      );
+      await killAt("the move goes on", first, () => first.file?.task === undefined || first.etcdPid);
       await killAt("the move has ended", first, () => first.file?.task === undefined);
       await killAt("the second is admitted", second, () => second.file?.roster.clusterId);
       await killAt("it has a seat", second, () => second.file?.seat);
-      await killAt("its etcd starts", second, () =>
-        existsSync(join(second.pdDir, "etcd-1/data/member")),
-      );
+      await killAt("its etcd starts", second, () => existsSync(join(second.pdDir, "etcd-1/data/member")));
       await application.goesOn();
       third.launch(startLine(3));
       await killAt("two hosts vote", second, () => stateOf(second, first)?.seat === "voter");
@@ -73,10 +62,7 @@ async function killAt(step: string, machine: Machine, isDue: () => unknown): Pro
 
       const { etcdPid } = second;
       process.kill(etcdPid as number, "SIGKILL");
-      await eventually(
-        "etcd runs again",
-        () => second.etcdPid !== undefined && second.etcdPid !== etcdPid,
-      );
+      await eventually("etcd runs again", () => second.etcdPid !== undefined && second.etcdPid !== etcdPid);
       await second.logs(/etcd exited and is restarting.*SIGKILL/);
 
       const { memberId } = third.file?.seat ?? {};
@@ -84,10 +70,7 @@ async function killAt(step: string, machine: Machine, isDue: () => unknown): Pro
       await first.logs(/etcd warns/);
       rmSync(join(third.pdDir, "etcd-1"), { recursive: true });
       await third.start();
-      await eventually(
-        "a new member",
-        () => third.file?.seat?.isVoter && third.file.seat.memberId !== memberId,
-      );
+      await eventually("a new member", () => third.file?.seat?.isVoter && third.file.seat.memberId !== memberId);
       await fourth.start(startLine(4));
       await machines.tolerant();
 
@@ -120,9 +103,7 @@ async function killAt(step: string, machine: Machine, isDue: () => unknown): Pro
     await fourth.launch().logs(/waits for its cluster/);
     const recovery = "rutile ctl --pd 10.0.0.4 host recover --yes";
     const command = machines.launch(recovery);
-    await killAt("the new etcd starts", fourth, () =>
-      existsSync(join(fourth.pdDir, "etcd-2/data/member")),
-    );
+    await killAt("the new etcd starts", fourth, () => existsSync(join(fourth.pdDir, "etcd-2/data/member")));
     await command.kill();
     await fourth.process.ready();
     await machines.must(recovery);

@@ -10,12 +10,7 @@ import { MIB, NULL_LOGGER, utf8 } from "../../../src/base/index.js";
 import { etcdserverpb, type MethodInfo, methodInfo } from "../../../src/format/pb/index.js";
 import { REAL_CLOCK } from "../../../src/node/index.js";
 import { readDatabase, readMembers } from "../../../src/pd/membership/etcd/database.js";
-import {
-  databaseIn,
-  freeAddress,
-  OwnMember,
-  tend,
-} from "../../../src/pd/membership/etcd/member.js";
+import { databaseIn, freeAddress, OwnMember, tend } from "../../../src/pd/membership/etcd/member.js";
 import { askPeer } from "../../../src/pd/membership/etcd/peer.js";
 import { findEtcd } from "../../../src/pd/membership/etcd/program.js";
 import { callUnary, openChannel } from "../../../src/pd_client/index.js";
@@ -104,8 +99,7 @@ withEtcd("the file tells the members, the version and the revision, as etcd did"
     await api.addLearner("https://127.0.0.1:1");
     const members = (await api.members()).map(({ name: _, ...member }) => member);
     const ask = async () =>
-      (await askPeer(`${members.find((it) => !it.isLearner)?.peerUrl.slice(8)}`, undefined))
-        ?.clusterMinor;
+      (await askPeer(`${members.find((it) => !it.isLearner)?.peerUrl.slice(8)}`, undefined))?.clusterMinor;
     const clusterMinor = await eventually("the cluster's version", ask);
     told = { members: new Set(members), clusterMinor, revision: (await api.status()).revision };
   });
@@ -130,10 +124,7 @@ withEtcd("upkeep shrinks a file of free pages, and ends the alarm of a full one"
     await tend(api, MIB);
     const after = await api.status();
     assert.equal([before.isFull, after.isFull], [true, false]);
-    assert.ok(
-      before.sizeBytes > 8 * MIB && after.sizeBytes < 2 * MIB,
-      `${before.sizeBytes} to ${after.sizeBytes}`,
-    );
+    assert.ok(before.sizeBytes > 8 * MIB && after.sizeBytes < 2 * MIB, `${before.sizeBytes} to ${after.sizeBytes}`);
     await call(PUT, { key: utf8("after"), value: utf8("1") });
   });
 });

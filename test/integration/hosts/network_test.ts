@@ -15,9 +15,7 @@ import { Story } from "../../support/hosts/story.js";
 const story = new Story("network", etcdPresent());
 const { machines } = story;
 const hosts = [1, 2, 3].map((number) => machines.at(number));
-const hasIpv6 = Object.values(networkInterfaces()).some((all) =>
-  all?.some(({ address }) => address === "::1"),
-);
+const hasIpv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === "::1"));
 if (!hasIpv6) console.log("this machine has no IPv6, so the hosts take IPv4");
 const ANY = hasIpv6 ? "[::1]:0" : "127.0.0.1:0";
 const PORTS = `--pd-addr ${ANY} --addr ${ANY} --status-addr ${ANY}`;
@@ -25,8 +23,7 @@ const START = `rutile start --data-dir data --certs ../certs ${PORTS}`;
 const pds: string[] = [];
 
 const fileOf = (path: string): string => join(machines.dir, path);
-const ctl = (words: string, at = pds): string =>
-  `rutile ctl --certs certs --pd ${at.join()} ${words}`;
+const ctl = (words: string, at = pds): string => `rutile ctl --certs certs --pd ${at.join()} ${words}`;
 
 story.step("three hosts vote, and their etcd knows of no proxy", async () => {
   await machines.must("rutile cert --dir certs");

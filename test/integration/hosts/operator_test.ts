@@ -19,8 +19,7 @@ const { machines } = story;
 let numbers = [1, 2, 3];
 
 const hosts = () => numbers.map((n) => machines.at(n)) as [Machine, Machine, Machine];
-const ctl = (words: string, at = numbers): string =>
-  `rutile ctl --pd ${at.map((n) => `10.0.0.${n}`).join()} ${words}`;
+const ctl = (words: string, at = numbers): string => `rutile ctl --pd ${at.map((n) => `10.0.0.${n}`).join()} ${words}`;
 
 async function prints(line: string, text: RegExp): Promise<void> {
   await eventually(`${text} from ${line}`, async () => text.test((await machines.run(line)).out));
@@ -58,11 +57,7 @@ story.step("a clone of a running host is refused, also once that has stopped", a
   second.copyTo(clone);
   second.signal("SIGCONT");
   const { code, out } = await clone.launch(sameLine(9)).ended();
-  assert.equal(
-    [code, /is a copy of the host that runs at [\d.]+\.2:2379/.test(out)],
-    [1, true],
-    out,
-  );
+  assert.equal([code, /is a copy of the host that runs at [\d.]+\.2:2379/.test(out)], [1, true], out);
   await second.process.stop();
   assert.match((await clone.launch().ended()).out, /CONFLICT exists/);
 });
@@ -89,13 +84,9 @@ story.step("hosts that all have new addresses find each other", async () => {
 });
 
 story.step("a clock that leaps is named, and timestamps do not follow it", async () => {
-  const members: { name: string; leader: boolean }[] = JSON.parse(
-    await machines.must(ctl("--json members")),
-  );
+  const members: { name: string; leader: boolean }[] = JSON.parse(await machines.must(ctl("--json members")));
   const name = members.find(({ leader }) => leader)?.name;
-  const leader = hosts().find(
-    ({ address }) => name === `pd-10.0.0.${address.split(".")[3]}`,
-  ) as Machine;
+  const leader = hosts().find(({ address }) => name === `pd-10.0.0.${address.split(".")[3]}`) as Machine;
   writeFileSync(join(leader.dir, "ahead"), "");
   await prints(ctl("status"), /No\.\n.*The clock of 10\.0\.0\.\d is 30d\w* ahead/s);
   await leader.logs(/pd no longer leads.*its clock/);
@@ -108,13 +99,8 @@ story.step("a clock that leaps is named, and timestamps do not follow it", async
 story.step("hosts that meet a fork fail, and give up their data as they say", async () => {
   const [first, ...others] = hosts();
   await first.kill();
-  await eventually(
-    "a write",
-    async () => (await machines.run(ctl("put --txn k new", [5, 6]))).code === 0,
-  );
-  await eventually("they note its silence", () =>
-    others.every(({ file }) => file?.roster.silentIds?.length),
-  );
+  await eventually("a write", async () => (await machines.run(ctl("put --txn k new", [5, 6]))).code === 0);
+  await eventually("they note its silence", () => others.every(({ file }) => file?.roster.silentIds?.length));
   for (const other of others) other.signal("SIGSTOP");
   await first.launch().logs(/waits for its cluster/);
   const recovery = ctl("host recover --yes", [4]);
@@ -123,11 +109,7 @@ story.step("hosts that meet a fork fail, and give up their data as they say", as
 
   for (const other of others) other.signal("SIGCONT");
   for (const { code, out } of await Promise.all(others.map((it) => it.ended())))
-    assert.equal(
-      [code, /has split at a recovery.*delete the file CONFLICT/.test(out)],
-      [1, true],
-      out,
-    );
+    assert.equal([code, /has split at a recovery.*delete the file CONFLICT/.test(out)], [1, true], out);
   assert.match(await machines.must(ctl("get --txn k", [4])), "old");
   await first.kill();
   for (const other of others) rmSync(join(other.pdDir, "CONFLICT"));

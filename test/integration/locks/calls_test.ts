@@ -60,25 +60,22 @@ withDb("holders take turns in order with growing tokens, and leave no key", asyn
   await eventually("no key is left", async () => (await db.count(ALL)) === 0);
 });
 
-withDb(
-  "transactions share a lock without conflicts, and commit only while it is held",
-  async (db) => {
-    const lock = await db.lock(["guard", 1]);
-    const write = (i: number) =>
-      db.transaction((txn) => txn.put(["k", i], i), { lock, retry: 0, pessimistic: i % 4 === 0 });
-    await Promise.all(Array.from({ length: 100 }, (_, i) => write(i)));
-    const [writer, reader] = [await db.begin({ lock }), await db.begin({ lock })];
-    await writer.put(["k", -1], 1);
-    await db.deleteRange(ALL);
-    const next = await db.lock(["guard", 1]);
-    assert.match(await rejection(writer.commit()), /LockLost.*taken by another/);
-    assert.match(await rejection(reader.commit()), "LockLost");
-    assert.match(await rejection(write(-2)), "LockLost");
-    assert.is(await db.count({ prefix: ["k"] }), 100);
-    await lock.release();
-    await db.transaction((txn) => txn.put("next", 1), { lock: next });
-  },
-);
+withDb("transactions share a lock without conflicts, and commit only while it is held", async (db) => {
+  const lock = await db.lock(["guard", 1]);
+  const write = (i: number) =>
+    db.transaction((txn) => txn.put(["k", i], i), { lock, retry: 0, pessimistic: i % 4 === 0 });
+  await Promise.all(Array.from({ length: 100 }, (_, i) => write(i)));
+  const [writer, reader] = [await db.begin({ lock }), await db.begin({ lock })];
+  await writer.put(["k", -1], 1);
+  await db.deleteRange(ALL);
+  const next = await db.lock(["guard", 1]);
+  assert.match(await rejection(writer.commit()), /LockLost.*taken by another/);
+  assert.match(await rejection(reader.commit()), "LockLost");
+  assert.match(await rejection(write(-2)), "LockLost");
+  assert.is(await db.count({ prefix: ["k"] }), 100);
+  await lock.release();
+  await db.transaction((txn) => txn.put("next", 1), { lock: next });
+});
 
 withDb("bad arguments are refused, and close() ends holders and waiters", async (db) => {
   const lock = await db.lock("c");
@@ -90,8 +87,7 @@ withDb("bad arguments are refused, and close() ends holders and waiters", async 
     db.begin({ lock: { ...lock } }),
     db.put("k", 1, { lock } as never),
   ];
-  for (const text of await Promise.all(refused.map(rejection)))
-    assert.match(text, "InvalidArgument");
+  for (const text of await Promise.all(refused.map(rejection))) assert.match(text, "InvalidArgument");
   await db.lock(new Uint8Array(1024));
   const waiting = rejection(db.lock("c"));
   await untilWaiting(db, "c", 1);
@@ -115,9 +111,7 @@ each("after unref(), a held lock lets the process end", async () => {
 
 if (place !== "memory") {
   each("the lock of a killed process passes on, also if it has served the directory", async () => {
-    const holder = start(
-      'console.log("token", String((await db.lock("k", { ttlSeconds: 2 })).token));',
-    );
+    const holder = start('console.log("token", String((await db.lock("k", { ttlSeconds: 2 })).token));');
     await holder.printed("\n");
     await using db = await open(target(), shared());
     const waiting = db.lock("k");
@@ -127,30 +121,26 @@ if (place !== "memory") {
     assert.ok((await waiting).token > BigInt(holder.stdout.replace("token", "")));
   });
 
-  each(
-    "waiters that have died or stopped lose their turns, and the living keep their order",
-    async () => {
-      await using db = (await open(target(), shared())).json;
-      const held = await db.lock("t", FOR_A_DAY);
-      const served: number[] = [];
-      const turn = async (number: number): Promise<void> => {
-        await using _ = await db.lock("t", FOR_A_DAY);
-        served.push(number);
-      };
-      const [absent, turns]: [UserProgram[], Promise<void>[]] = [[], []];
-      for (const number of [0, 1, 2, 3, 4]) {
-        if (number % 2 === 0 && number < 4)
-          absent.push(start(`await db.lock("t", ${JSON.stringify(FOR_A_DAY)});`));
-        else turns.push(turn(number));
-        await untilWaiting(db, "t", number + 1);
-      }
-      absent[0]?.child.kill("SIGSTOP");
-      absent[1]?.child.kill("SIGKILL");
-      await Promise.all([held.release(), ...turns]);
-      absent[0]?.child.kill("SIGKILL");
-      assert.equal(served, [1, 3, 4]);
-    },
-  );
+  each("waiters that have died or stopped lose their turns, and the living keep their order", async () => {
+    await using db = (await open(target(), shared())).json;
+    const held = await db.lock("t", FOR_A_DAY);
+    const served: number[] = [];
+    const turn = async (number: number): Promise<void> => {
+      await using _ = await db.lock("t", FOR_A_DAY);
+      served.push(number);
+    };
+    const [absent, turns]: [UserProgram[], Promise<void>[]] = [[], []];
+    for (const number of [0, 1, 2, 3, 4]) {
+      if (number % 2 === 0 && number < 4) absent.push(start(`await db.lock("t", ${JSON.stringify(FOR_A_DAY)});`));
+      else turns.push(turn(number));
+      await untilWaiting(db, "t", number + 1);
+    }
+    absent[0]?.child.kill("SIGSTOP");
+    absent[1]?.child.kill("SIGKILL");
+    await Promise.all([held.release(), ...turns]);
+    absent[0]?.child.kill("SIGKILL");
+    assert.equal(served, [1, 3, 4]);
+  });
 
   each("a stopped process wakes without its lock, and cannot commit", async () => {
     await using db = await open(target(), shared());
@@ -177,9 +167,7 @@ if (place !== "memory") {
 
 if (isDirectory) {
   const holding = async (name: string): Promise<UserProgram> => {
-    const program = start(
-      `await db.lock("${name}", ${JSON.stringify(FOR_A_DAY)}); console.log("held");`,
-    );
+    const program = start(`await db.lock("${name}", ${JSON.stringify(FOR_A_DAY)}); console.log("held");`);
     await program.printed("held");
     return program;
   };
@@ -194,21 +182,18 @@ if (isDirectory) {
     await db.lock("r", { timeoutMs: 0 });
   });
 
-  each(
-    "a living guest keeps its lock through a takeover, and a waiter notices its end",
-    async () => {
-      const [owner, guest] = [await holding("owner"), await holding("guest")];
-      await using db = (await open(target(), shared())).json;
-      owner.child.kill("SIGKILL");
-      await owner.ended;
-      await db.lock("owner", { timeoutMs: 0 });
-      assert.match(await rejection(db.lock("guest", { timeoutMs: 0 })), "Timeout");
-      const waiting = db.lock("guest");
-      await untilWaiting(db, "guest", 1);
-      guest.child.kill("SIGKILL");
-      await waiting;
-    },
-  );
+  each("a living guest keeps its lock through a takeover, and a waiter notices its end", async () => {
+    const [owner, guest] = [await holding("owner"), await holding("guest")];
+    await using db = (await open(target(), shared())).json;
+    owner.child.kill("SIGKILL");
+    await owner.ended;
+    await db.lock("owner", { timeoutMs: 0 });
+    assert.match(await rejection(db.lock("guest", { timeoutMs: 0 })), "Timeout");
+    const waiting = db.lock("guest");
+    await untilWaiting(db, "guest", 1);
+    guest.child.kill("SIGKILL");
+    await waiting;
+  });
 
   each("the fixture's holder and waiter have ended with their machine", async () => {
     await using db = await open(target(), options());
@@ -223,9 +208,7 @@ if (isDirectory) {
     const lease = await db.text.get(pairs[1]?.key as Buffer);
     assert.match(
       `${lease}`,
-      new RegExp(
-        `^{"ticket":"\\d+","ttlSeconds":90,"renewed":"\\d+","process":"${process.pid}@\\S*( \\S+){4}"}$`,
-      ),
+      new RegExp(`^{"ticket":"\\d+","ttlSeconds":90,"renewed":"\\d+","process":"${process.pid}@\\S*( \\S+){4}"}$`),
     );
   });
 }

@@ -14,9 +14,12 @@ import { type RutileProcess, startRutile } from "../../support/process/rutile_pr
 
 const authority = new TestAuthority();
 const server = authority.issue("server");
-const [app, reader, stranger, ops] = ["app", "reader", "stranger", "ops"].map((name) =>
-  authority.issue(name),
-) as [TlsOptions, TlsOptions, TlsOptions, TlsOptions];
+const [app, reader, stranger, ops] = ["app", "reader", "stranger", "ops"].map((name) => authority.issue(name)) as [
+  TlsOptions,
+  TlsOptions,
+  TlsOptions,
+  TlsOptions,
+];
 const TOKEN = "correct horse";
 const CONFIG = `[security]
 ca-path = "${server.ca}"
@@ -46,11 +49,7 @@ allow = "write"
 
 let node: RutileProcess;
 
-async function raw<T>(
-  tls: TlsOptions,
-  work: (client: RawClient) => Promise<T>,
-  batchCommands = true,
-) {
+async function raw<T>(tls: TlsOptions, work: (client: RawClient) => Promise<T>, batchCommands = true) {
   const options = { pdEndpoints: [node.ready.pd], tls, batchCommands, timeoutMs: 20_000 };
   const client = await RawClient.connect(options);
   try {
@@ -74,14 +73,8 @@ test("rules hold for each key, in batches and single calls", async () => {
       async (client) => {
         await client.put("app/a", "1");
         // Both leave in one message: one is refused, the other goes on.
-        const [bad, good] = await Promise.all([
-          refused(client.put("other", "1")),
-          client.get("app/a"),
-        ]);
-        assert.match(
-          bad,
-          /the certificate "app" lacks the right "write" for the keys of the request/,
-        );
+        const [bad, good] = await Promise.all([refused(client.put("other", "1")), client.get("app/a")]);
+        assert.match(bad, /the certificate "app" lacks the right "write" for the keys of the request/);
         assert.is(Buffer.from(good ?? []).toString(), "1");
         assert.match(await refused(client.get("other")), /lacks the right "read"/);
         assert.match(await refused(client.get("missing")), /lacks the right "read"/);
@@ -104,9 +97,7 @@ test("rules hold for each key, in batches and single calls", async () => {
     await refused(raw(stranger, (client) => client.get("app/a"))),
     /no access rule names the certificate "stranger"/,
   );
-  await raw({ ...stranger, token: TOKEN.replace(" ", "-") }, (client) =>
-    client.put("token/a", "1"),
-  );
+  await raw({ ...stranger, token: TOKEN.replace(" ", "-") }, (client) => client.put("token/a", "1"));
 });
 
 test("transactions stay inside of the prefix", async () => {
@@ -133,13 +124,9 @@ test("changes of the cluster and pages with keys need more", async () => {
     "--key",
     files.key ?? "",
   ];
-  const ctl = (files: TlsOptions, ...args: string[]) =>
-    runCtl("--pd", node.ready.pd, ...flags(files), ...args);
+  const ctl = (files: TlsOptions, ...args: string[]) => runCtl("--pd", node.ready.pd, ...flags(files), ...args);
   assert.is((await ctl(app, "stores")).code, 0);
-  assert.match(
-    (await ctl(app, "config", "show")).error,
-    /"app" lacks the right "read" for all keys/,
-  );
+  assert.match((await ctl(app, "config", "show")).error, /"app" lacks the right "read" for all keys/);
   assert.is((await ctl(ops, "config", "show")).code, 0);
   assert.is((await ctl(ops, "put", "other", "1")).out, "ok");
   const { status } = node.ready;

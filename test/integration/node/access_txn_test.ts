@@ -27,8 +27,7 @@ for (const isV2 of [false, true]) {
   const space = isV2 ? Uint8Array.of(0x78, 0, 0, 0) : EMPTY_BYTES;
   const keyOf = (text: string) => concatBytes(space, utf8(text));
   const prefix = `0x${Buffer.from(keyOf("app/")).toString("hex")}`;
-  const rule = (name: Name, allow: string) =>
-    `{ name = "${name}", prefix = "${prefix}", allow = "${allow}" }`;
+  const rule = (name: Name, allow: string) => `{ name = "${name}", prefix = "${prefix}", allow = "${allow}" }`;
   const config = `${isV2 ? "storage.api-version = 2\nstorage.enable-ttl = true" : ""}
 [security]
 ca-path = "${files.server.ca}"
@@ -58,11 +57,7 @@ access-rules = [${rule("reader", "read")}, ${rule("writer", "write")}]`;
         timeoutMs: LIMIT_MS,
         apiVersion: "auto",
       });
-    const [admin, reader, writer] = [
-      await connect("server"),
-      await connect("reader"),
-      await connect("writer"),
-    ];
+    const [admin, reader, writer] = [await connect("server"), await connect("reader"), await connect("writer")];
     const contextOf = async () => {
       const regionKey = keyFromRaw(keyOf("app/"));
       const { leader, region } = await call("server", methodInfo(PD, "GetRegion"), {
@@ -133,22 +128,14 @@ access-rules = [${rule("reader", "read")}, ${rule("writer", "write")}]`;
       // It reads past the locks of committed and of dead transactions.
       const many = Array.from({ length: 40 }, (_, i) => `app/many/${i}`);
       const dead = await prewrite("server", ["app/old", ...many, "other"], 0);
-      const read = (key: string) =>
-        reader.transaction(async (txn) => utf8Decode((await txn.get(key)) ?? EMPTY_BYTES));
-      assert.equal(
-        [await read("app/s"), await read("app/old"), await read("app/many/3")],
-        ["new", "2", ""],
-      );
+      const read = (key: string) => reader.transaction(async (txn) => utf8Decode((await txn.get(key)) ?? EMPTY_BYTES));
+      assert.equal([await read("app/s"), await read("app/old"), await read("app/many/3")], ["new", "2", ""]);
 
       // A writer removes the locks of a large transaction, in a batch and alone, but only in its prefix.
       await writer.transaction(async (txn) => txn.put("app/many/7", "mine"));
-      const resolve = (name: Name) =>
-        call(name, methodInfo(TIKV, "KvResolveLock"), { context, startVersion: dead });
+      const resolve = (name: Name) => call(name, methodInfo(TIKV, "KvResolveLock"), { context, startVersion: dead });
       await denied(resolve("reader"));
-      assert.equal(
-        [(await resolve("writer")).error, await locked()],
-        [null, ["app/living", "app/s", "other"]],
-      );
+      assert.equal([(await resolve("writer")).error, await locked()], [null, ["app/living", "app/s", "other"]]);
 
       const hold = (name: Name, id: string, TTL: number) => {
         const request = { header, serviceId: utf8(id), TTL, safePoint: living };
@@ -156,9 +143,7 @@ access-rules = [${rule("reader", "read")}, ${rule("writer", "write")}]`;
       };
       const barriers = async () => {
         const { gcState } = await call("reader", methodInfo(PD, "GetGCState"), { header });
-        return gcState?.gcBarriers
-          .map(({ barrierId }) => barrierId)
-          .filter((id) => id.startsWith("backup"));
+        return gcState?.gcBarriers.map(({ barrierId }) => barrierId).filter((id) => id.startsWith("backup"));
       };
       await hold("server", "backup", 3600);
       await hold("reader", "backup", 3600);

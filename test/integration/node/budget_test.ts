@@ -34,12 +34,7 @@ function assertFits(what: string, bytes: number): void {
   assert.ok(bytes < LIMIT_BYTES, what);
 }
 
-async function assertProgramFits(
-  what: string,
-  config: object,
-  code: string,
-  dir = tmpDir("budget"),
-): Promise<void> {
+async function assertProgramFits(what: string, config: object, code: string, dir = tmpDir("budget")): Promise<void> {
   const program = `const db = await open(dir, { config });
     ${code}
     await db.close();
@@ -106,12 +101,9 @@ onLinux("a host that sends a new replica, and the store that takes it", async ()
       const { regions } = (await answer.json()) as {
         regions: { peers: unknown[]; pending_peers?: unknown[] }[];
       };
-      return regions.every(
-        ({ peers, pending_peers }) => peers.length === 2 && !pending_peers?.length,
-      );
+      return regions.every(({ peers, pending_peers }) => peers.length === 2 && !pending_peers?.length);
     });
-    for (const [i, { child }] of members.entries())
-      assertFits(`store ${i + 1}`, peakBytes(child.pid));
+    for (const [i, { child }] of members.entries()) assertFits(`store ${i + 1}`, peakBytes(child.pid));
   } finally {
     await Promise.all(members.map((member) => member.kill()));
   }

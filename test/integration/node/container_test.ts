@@ -52,8 +52,7 @@ for (const files of [undefined, new TestAuthority().issue("server")]) {
     try {
       const ready = await rutile.ready();
       await rutile.printed(`--pd-endpoints ${pd.address}`);
-      const ask = (path: string) =>
-        askHttp(ready.pd as string, path, {}, files && clientTls(files));
+      const ask = (path: string) => askHttp(ready.pd as string, path, {}, files && clientTls(files));
       await eventually("the page reads keys", async () => {
         return (await ask("/dashboard/api/keys?kind=raw")).ok;
       });
@@ -96,10 +95,7 @@ test("idle connections on all ports leave files for the engine, and room for a n
       const flood = Array.from({ length: limit }, () => connectHttp2(`http://${address}`));
       sessions.push(...flood);
       const answers = flood.map(
-        (session) =>
-          new Promise((done) =>
-            session.on("remoteSettings", done).on("close", done).on("error", done),
-          ),
+        (session) => new Promise((done) => session.on("remoteSettings", done).on("close", done).on("error", done)),
       );
       await Promise.all(answers);
     }

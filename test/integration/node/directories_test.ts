@@ -93,10 +93,7 @@ async function assertRefused(commands: readonly (Server | "open")[], dir: string
 async function removeStore(pd: string, id: number): Promise<void> {
   const api = `http://${pd}/pd/api/v1`;
   assert.ok((await fetch(`${api}/config`, { method: "POST", body: '{"max-replicas":1}' })).ok);
-  await eventually(
-    "the removal",
-    async () => (await fetch(`${api}/store/${id}`, { method: "DELETE" })).ok,
-  );
+  await eventually("the removal", async () => (await fetch(`${api}/store/${id}`, { method: "DELETE" })).ok);
 }
 
 for (const maker of ["open", "start", "up"] as const) {
@@ -179,8 +176,7 @@ test("up serves a directory in which an earlier version has put empty stores bes
 test("start says that it is ready only once the stores that have joined it give a majority", async () => {
   const [grown, dir] = [await fill(tmpDir("grown")), tmpDir("start")];
   await assertRuns("up", grown, "--stores", "2");
-  for (const name of ["pd", "store", "store-2"])
-    cpSync(join(grown, name), join(dir, name), { recursive: true });
+  for (const name of ["pd", "store", "store-2"]) cpSync(join(grown, name), join(dir, name), { recursive: true });
   const { info, pd, server, stop, url } = await serve("start", dir);
   assert.match(info.not_ready ?? "", /no majority without the stores with the ids \d+; start them/);
   await server.printed("its cluster is incomplete");

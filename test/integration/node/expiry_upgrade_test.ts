@@ -42,8 +42,7 @@ async function refusalOf(old: Program, args: readonly string[]): Promise<string>
   return command.stderr;
 }
 
-const all = (client: TxnClient): Promise<string[]> =>
-  client.transaction((txn) => pairs(txn.scan({})));
+const all = (client: TxnClient): Promise<string[]> => client.transaction((txn) => pairs(txn.scan({})));
 
 async function upgradeFrom(old: Program): Promise<void> {
   await serving(old, async (client, _pd, wire) => {
@@ -71,21 +70,14 @@ async function upgradeFrom(old: Program): Promise<void> {
     }
   });
   assert.match(await refusalOf(old, START), /has format 2, written by v\S+; this is v0.1.0/);
-  await serving(undefined, async (client) =>
-    assert.equal(await all(client), ["a=old", "b=1", "c=new"]),
-  );
+  await serving(undefined, async (client) => assert.equal(await all(client), ["a=old", "b=1", "c=new"]));
   const isEmptyAfterRefusals = async (client: TxnClient, pd: string): Promise<void> => {
     const ctl = ["ctl", "--pd", pd, "--timeout", "60"];
     assert.match(await refusalOf(old, [...ctl, "restore", BACKUP]), "has format 3");
     assert.match(await refusalOf(old, [...ctl, "import", "--txn", EXPORT]), "expires");
     assert.equal(await all(client), []);
   };
-  await serving(old, isEmptyAfterRefusals, [
-    "start",
-    ...ANY_PORTS,
-    "--data-dir",
-    join(folder, "empty"),
-  ]);
+  await serving(old, isEmptyAfterRefusals, ["start", ...ANY_PORTS, "--data-dir", join(folder, "empty")]);
 }
 
 const old = await programOf("f8c8a979");

@@ -12,11 +12,7 @@ import * as assert from "uvu/assert";
 import { toHex, utf8Decode } from "../../../src/base/index.js";
 import { connect } from "../../../src/client/index.js";
 import { librocksdbPresent } from "../../../src/engine/index.js";
-import {
-  FORMATS,
-  type FormatName,
-  formatOf,
-} from "../../../src/tools/import_export/format/index.js";
+import { FORMATS, type FormatName, formatOf } from "../../../src/tools/import_export/format/index.js";
 import { startRutile } from "../../support/process/rutile_process.js";
 import { requires } from "../../support/requires.js";
 import { tmpDir } from "../../support/tmp.js";
@@ -80,8 +76,7 @@ if (binding === "rocksdb" || requires("librocksdb", librocksdbPresent)) {
         // "gone" has expired above a lasting value. "locked" is committed, but still has its lock.
         const read = await client.text.transaction(async (txn) => {
           const found: [string, number, boolean][] = [];
-          for await (const { key, value } of txn.scan({}))
-            found.push([key, value.length, (await txn.ttl(key)) !== 0]);
+          for await (const { key, value } of txn.scan({})) found.push([key, value.length, (await txn.ttl(key)) !== 0]);
           return found;
         });
         assert.equal(read, [

@@ -21,19 +21,14 @@ test("the heap may grow further only on Node 20, with much memory, and if nobody
   assert.ok(needsHeapGrowth("11.3.244.8", 8192 * MIB, "--enable-source-maps"));
   assert.not.ok(needsHeapGrowth("12.4.254.21", 8192 * MIB, ""));
   assert.not.ok(needsHeapGrowth("11.3.244.8", 1024 * MIB, ""));
-  for (const flag of [
-    "--max-old-space-size=200",
-    "--max_heap_size=200",
-    "--heap-growing-percent=0",
-  ])
+  for (const flag of ["--max-old-space-size=200", "--max_heap_size=200", "--heap-growing-percent=0"])
     assert.not.ok(needsHeapGrowth("11.3.244.8", 8192 * MIB, flag), flag);
 });
 
 const { header } = process.report.getReport() as { header: { glibcVersionRuntime?: string } };
 const withGlibc = header.glibcVersionRuntime === undefined ? test.skip : test;
 
-const moduleOf = (path: string): string =>
-  `(await import("${new URL(`../../../src/${path}.js`, import.meta.url)}"))`;
+const moduleOf = (path: string): string => `(await import("${new URL(`../../../src/${path}.js`, import.meta.url)}"))`;
 const STORES = {
   "of a server": [`${moduleOf("node/process/free_memory")}.giveBackFreeMemory(200);`, "", ""],
   "of a program after its backup": [
@@ -59,10 +54,7 @@ for (const [whose, [start, work, end]] of Object.entries(STORES))
     ${end}
     console.log(buffers.filter((buffer) => buffer.equals(Buffer.alloc(40_000, 1))).length);`;
     const args = ["--expose-gc", "--input-type=module", "-e", program];
-    assert.is(
-      execFileSync(process.execPath, args, { encoding: "utf8", timeout: 50_000 }).trim(),
-      "400",
-    );
+    assert.is(execFileSync(process.execPath, args, { encoding: "utf8", timeout: 50_000 }).trim(), "400");
   });
 
 test.run();

@@ -26,9 +26,7 @@ test("a browser gets answers under the server's own names only, a program under 
   // The ready file has the advertised name, which is only ever sent as a header.
   const status = `127.0.0.1:${node.ready.status.split(":")[1]}`;
   const urls = [
-    ...["/pd/api/v1/stores", "/metrics", "/dashboard/", "/dashboard/api/overview"].map(
-      (path) => `http://${pd}${path}`,
-    ),
+    ...["/pd/api/v1/stores", "/metrics", "/dashboard/", "/dashboard/api/overview"].map((path) => `http://${pd}${path}`),
     ...["/", "/config", "/metrics", "/region"].map((path) => `http://${status}${path}`),
   ];
   const rebound = { host: "evil.example", origin: "http://evil.example" };
@@ -41,14 +39,10 @@ test("a browser gets answers under the server's own names only, a program under 
       [BROWSER, 200],
       [{ "user-agent": "Prometheus/2.53", host: "pd-0.pd.svc.example:2379" }, 200],
     ] as const) {
-      for (const url of urls)
-        assert.is(await statusOf(url, headers), expected, `${url} ${JSON.stringify(headers)}`);
+      for (const url of urls) assert.is(await statusOf(url, headers), expected, `${url} ${JSON.stringify(headers)}`);
     }
     assert.is(await statusOf(`http://${pd}/pd/api/v1/store/1`, rebound, "DELETE"), 403);
-    assert.is(
-      await statusOf(`http://${status}/config`, { ...BROWSER, host: "store.example" }),
-      200,
-    );
+    assert.is(await statusOf(`http://${status}/config`, { ...BROWSER, host: "store.example" }), 200);
   } finally {
     await node.stop();
   }

@@ -41,9 +41,7 @@ test("SIGTERM of npm stops the node: exit code 0, and nobody listens any more", 
   npm.stderr.on("data", (chunk: Buffer) => {
     output += chunk.toString();
   });
-  const exited = new Promise<unknown>((resolve) =>
-    npm.once("close", (code, signal) => resolve([code, signal])),
-  );
+  const exited = new Promise<unknown>((resolve) => npm.once("close", (code, signal) => resolve([code, signal])));
   try {
     const ready = await eventually("npm start serves", () => {
       if (npm.exitCode !== null) throw new Error(`npm start ended: ${output}`);

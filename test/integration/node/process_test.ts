@@ -34,11 +34,9 @@ function hasEnded(pid: number): boolean {
   }
 }
 
-withProc(
-  "a child has its own process group; a parent that exits kills it, even a stopped one",
-  async () => {
-    const options = { name: "child", args: ["--version"], runDir: tmpDir("child") };
-    const parent = `
+withProc("a child has its own process group; a parent that exits kills it, even a stopped one", async () => {
+  const options = { name: "child", args: ["--version"], runDir: tmpDir("child") };
+  const parent = `
     import { readFileSync } from "node:fs";
     import { ChildServer } from ${JSON.stringify(CHILD_SERVER)};
     const child = new ChildServer({ ...${JSON.stringify(options)}, onLine() {} });
@@ -46,15 +44,14 @@ withProc(
     const group = readFileSync("/proc/" + child.pid + "/stat", "utf8").split(") ")[1].split(" ")[2];
     console.log(JSON.stringify([child.pid, Number(group)]));
     process.exit(0);`;
-    const printed = execFileSync(process.execPath, ["--input-type=module", "-e", parent]);
-    const [pid, group] = JSON.parse(printed.toString()) as [number, number];
-    try {
-      assert.is(group, pid);
-      await eventually("the end of the child", () => hasEnded(pid));
-    } finally {
-      if (!hasEnded(pid)) process.kill(pid, "SIGKILL");
-    }
-  },
-);
+  const printed = execFileSync(process.execPath, ["--input-type=module", "-e", parent]);
+  const [pid, group] = JSON.parse(printed.toString()) as [number, number];
+  try {
+    assert.is(group, pid);
+    await eventually("the end of the child", () => hasEnded(pid));
+  } finally {
+    if (!hasEnded(pid)) process.kill(pid, "SIGKILL");
+  }
+});
 
 test.run();

@@ -75,10 +75,7 @@ test("a store that is removed exits 0, and again at each later start", async () 
   for (const run of [() => store, () => new Rutile(args, { env })]) {
     const removed = run();
     assert.is((await removed.exited).code, 0, removed.stderr);
-    assert.match(
-      removed.stderrLines.at(-1) as string,
-      /^rutile: this store was removed .*tombstone/,
-    );
+    assert.match(removed.stderrLines.at(-1) as string, /^rutile: this store was removed .*tombstone/);
   }
   assert.is((await cluster.stop()).code, 0);
 });

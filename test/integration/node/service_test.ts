@@ -28,10 +28,7 @@ const DROPPED = "rutile_log_lines_dropped_total";
 
 const start = (flags: readonly string[], options?: SpawnOptions): Rutile =>
   new Rutile(["start", "--memory", ...ANY_PORTS, ...flags], options);
-const preload = (code: string): string[] => [
-  "--import",
-  `data:text/javascript,${encodeURIComponent(code)}`,
-];
+const preload = (code: string): string[] => ["--import", `data:text/javascript,${encodeURIComponent(code)}`];
 const statusOf = async (address: string | null, path: string): Promise<number> =>
   (await fetch(`http://${address}${path}`)).status;
 
@@ -43,8 +40,7 @@ test("signals that arrive together are one, also if the stop holds the event loo
   })))`;
   const rutile = start([], { nodeFlags: preload(echo) });
   await rutile.ready();
-  for (const signal of ["SIGSTOP", "SIGTERM", "SIGINT", "SIGCONT"] as const)
-    rutile.child.kill(signal);
+  for (const signal of ["SIGSTOP", "SIGTERM", "SIGINT", "SIGCONT"] as const) rutile.child.kill(signal);
   assert.equal(await rutile.exited, CLEAN, rutile.stderr);
 });
 
@@ -83,13 +79,10 @@ for (const way of ["a socket", "a pipe", "a pipe as its file"]) {
     const fifo = join(tmpDir("log"), "fifo");
     execFileSync("mkfifo", [fifo]);
     const fd = openSync(fifo, constants.O_RDWR | constants.O_NONBLOCK);
-    const rutile = start(
-      ["--log-level", "info", ...(way.endsWith("file") ? ["--log-file", fifo] : [])],
-      {
-        nodeFlags: LONG_LINES,
-        under: way === "a pipe" ? ["sh", "-c", `exec "$@" 2>"$0"`, fifo] : [],
-      },
-    );
+    const rutile = start(["--log-level", "info", ...(way.endsWith("file") ? ["--log-file", fifo] : [])], {
+      nodeFlags: LONG_LINES,
+      under: way === "a pipe" ? ["sh", "-c", `exec "$@" 2>"$0"`, fifo] : [],
+    });
     const stderr = rutile.child.stderr?.pause();
     const { pd, status } = await rutile.ready();
     await overflowLog(status as string);
@@ -121,9 +114,7 @@ test("if SIGHUP cannot reopen the log file, lines go to the old one until it can
   renameSync(log, `${log}.1`);
   mkdirSync(log);
   rutile.child.kill("SIGHUP");
-  await eventually("the complaint", () =>
-    readFileSync(`${log}.1`, "utf8").includes("cannot open the log file"),
-  );
+  await eventually("the complaint", () => readFileSync(`${log}.1`, "utf8").includes("cannot open the log file"));
   rmSync(log, { recursive: true });
   let count = 0;
   await eventually("a new file", async () => {
@@ -143,10 +134,7 @@ test("both ports are live and not ready while the start waits for a restore", as
   const ports = ["--pd-addr", pd, "--status-addr", status, "--addr", "127.0.0.1:0"];
   const rutile = new Rutile(["start", "--data-dir", dir, "--config", config, ...ports]);
   for (const address of [pd, status]) {
-    assert.is(
-      await eventually("an answer", () => statusOf(address, "/live").catch(() => false)),
-      200,
-    );
+    assert.is(await eventually("an answer", () => statusOf(address, "/live").catch(() => false)), 200);
     const ready = await fetch(`http://${address}/ready`);
     assert.is(ready.status, 503);
     assert.match(await ready.text(), "restore");
@@ -163,11 +151,7 @@ test("a host exports each series on one port, and all on PD's if it has no other
   const [{ pd, status }, alone] = [await two.ready(), await one.ready()];
   const seriesAt = async (address: string | null): Promise<string[]> =>
     (await (await fetch(`http://${address}/metrics`)).text()).match(/^\w.*(?= )/gm) ?? [];
-  const [ofPd, ofStore, all] = [
-    await seriesAt(pd),
-    await seriesAt(status),
-    await seriesAt(alone.pd),
-  ];
+  const [ofPd, ofStore, all] = [await seriesAt(pd), await seriesAt(status), await seriesAt(alone.pd)];
   assert.equal(
     ofPd.filter((series) => ofStore.includes(series)),
     [],

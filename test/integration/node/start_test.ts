@@ -79,14 +79,7 @@ test("port 0 everywhere: the ready file and the block report what was chosen", a
   assert.is(pd.schedule["max-store-down-time"], "30m0s");
   const exit = await rutile.stop();
   assert.equal(exit, { code: 0, signal: null });
-  for (const part of [
-    /is ready after \d+\.\d\d s/,
-    ready.pd,
-    ready.store,
-    ready.status,
-    dir,
-    ready.engine,
-  ]) {
+  for (const part of [/is ready after \d+\.\d\d s/, ready.pd, ready.store, ready.status, dir, ready.engine]) {
     assert.match(rutile.stdout, part as string);
   }
 });
@@ -159,10 +152,7 @@ for (const flag of PORT_FLAGS) {
     assert.is((await refused.exited).code, 1);
     assert.is(refused.stderrLines.length, 1, refused.stderr);
     const owner = existsSync("/proc/net/tcp") ? ` by pid ${process.pid} (` : "";
-    assert.ok(
-      refused.stderr.startsWith(`rutile: cannot listen on ${address}: in use${owner}`),
-      refused.stderr,
-    );
+    assert.ok(refused.stderr.startsWith(`rutile: cannot listen on ${address}: in use${owner}`), refused.stderr);
     assert.ok(refused.stderr.endsWith(`; choose another ${flag}, or pass --port-retry\n`));
     const moved = new Rutile(["start", "--memory", "--port-retry", ...ports]);
     const ready = await moved.ready();

@@ -31,8 +31,7 @@ for (const [mode, keys] of Object.entries(KEY_MODES)) {
       const options = { tls, ...PATIENT };
       const db = await (mode === "V1TTL" ? connect(pd, options) : open(`rutile://${pd}`, options));
       try {
-        for (const key of [["user"], ["user", 1], "app/1", Uint8Array.of(0xfe, 1)])
-          await db.put(key, "1");
+        for (const key of [["user"], ["user", 1], "app/1", Uint8Array.of(0xfe, 1)]) await db.put(key, "1");
         assert.is(await db.count({ prefix: ["user"] }), 2);
         for (const key of [["users"], ["user\0"], "user", "apq", Uint8Array.of(0xff)])
           assert.match(await rejection(db.get(key)), "permission denied");
@@ -45,26 +44,12 @@ for (const [mode, keys] of Object.entries(KEY_MODES)) {
             await (await waiting).release();
           }
           for (const name of [["users"], ["user\0"], "user", "app", "apq"])
-            assert.match(
-              await rejection(db.lock(name)),
-              /the lock .*permission denied.*"write" for its name/,
-            );
+            assert.match(await rejection(db.lock(name)), /the lock .*permission denied.*"write" for its name/);
         }
       } finally {
         await db.close();
       }
-      const flags = [
-        "--pd",
-        pd,
-        "--timeout",
-        "60",
-        "--cacert",
-        tls.ca,
-        "--cert",
-        tls.cert,
-        "--key",
-        tls.key,
-      ];
+      const flags = ["--pd", pd, "--timeout", "60", "--cacert", tls.ca, "--cert", tls.cert, "--key", tls.key];
       const kind = mode === "V1TTL" ? "--no-txn" : "--txn";
       assert.is((await runCtl(...flags, "get", kind, '["user",1]')).out, "1");
       if (mode !== "V1") return;

@@ -52,10 +52,7 @@ async function onWire(
     return getTimestamps(count);
   };
   const wire = new Wire();
-  const transactions = new Transactions(
-    assembleParts({ ...parts, rpc: wire.over(parts.rpc) }, options),
-    options,
-  );
+  const transactions = new Transactions(assembleParts({ ...parts, rpc: wire.over(parts.rpc) }, options), options);
   const shared = { transactions, pairs: transactions.newPairs(), admitTransactions: () => {} };
   const close = () => transactions.close();
   try {
@@ -237,9 +234,7 @@ test("a write waits for a lock, and one that gives up behind it writes nothing",
 test("a write whose answer is lost is said to be undetermined, and is done once", () =>
   onWire({ retryBudgetMs: 250 }, async (client, wire) => {
     wire.unanswered.add("Prewrite");
-    const errors = await Promise.all(
-      [client.increment("lost"), client.increment("lost")].map(failure),
-    );
+    const errors = await Promise.all([client.increment("lost"), client.increment("lost")].map(failure));
     for (const error of errors) assert.instance(error, CommitUndeterminedError);
     // After a stall the store may have declined to commit at once; then the lock expires.
     assert.is((await db.json.get("lost")) ?? 2, 2);
@@ -291,14 +286,9 @@ test("a range of more keys than one transaction deletes is counted, summed and d
   await db.batchPut([...pairs, { key: ["longer"], value: "v" }]);
   assert.is(await db.count({ prefix: ["long"] }), 1100);
   const sum = (...range: [number, number]) => db.checksum(["long", range[0]], ["long", range[1]]);
-  assert.is(
-    (await sum(0, 7)).checksum ^ (await sum(7, 1100)).checksum,
-    (await sum(0, 1100)).checksum,
-  );
+  assert.is((await sum(0, 7)).checksum ^ (await sum(7, 1100)).checksum, (await sum(0, 1100)).checksum);
   await db.deleteRange({ prefix: ["long"] });
-  assert.equal(await db.text.scan({ start: ["long"], end: ["m"] }).toArray(), [
-    { key: ["longer"], value: "v" },
-  ]);
+  assert.equal(await db.text.scan({ start: ["long"], end: ["m"] }).toArray(), [{ key: ["longer"], value: "v" }]);
 });
 
 const keysOf = async (scan: { toArray(): Promise<{ key: unknown }[]> }): Promise<unknown[]> =>
@@ -338,9 +328,7 @@ test("pages that go on after their last key add up to the scan, in both directio
 test("each key comes back in the form in which it was written", async () => {
   const own = await open(":memory:");
   const bytes = Uint8Array.of(0x15, 0x01);
-  await own.batchPut(
-    [["a", 1], "&", [false], "'", [true], "k"].map((key) => ({ key, value: "1" })),
-  );
+  await own.batchPut([["a", 1], "&", [false], "'", [true], "k"].map((key) => ({ key, value: "1" })));
   const all = [["a", 1], "&", [false], "'", [true], "k"];
   assert.equal(await keysOf(own.json.scan()), all);
   assert.equal(await keysOf((await own.text.snapshot()).scan({ prefix: [] })), all);
@@ -359,10 +347,7 @@ test("connect() takes arrays, and returns them only for a range of arrays; RawCl
   assert.is(await db.get(["raw", 1]), undefined);
   const { pdEndpoints } = started.cluster;
   const plain = await RawClient.connect({ pdEndpoints, apiVersion: "V2" });
-  assert.match(
-    await rejection(plain.get([1, 2]).finally(() => plain.close())),
-    /open\(\) and connect/,
-  );
+  assert.match(await rejection(plain.get([1, 2]).finally(() => plain.close())), /open\(\) and connect/);
 });
 
 test("raw pairs are deleted by comparison, and their expiry is set and removed", async () => {

@@ -55,10 +55,7 @@ each("kills and exits skip one window in all, and timestamps never go back", asy
   let last = 0n;
   for (const end of [exit, kill, "await db.close()", kill, exit]) {
     const opens = `const db = await open(args[0], ${JSON.stringify(options)});`;
-    const program = new UserProgram(
-      `${opens} console.log(String(await db.timestamp())); ${end};`,
-      dir,
-    );
+    const program = new UserProgram(`${opens} console.log(String(await db.timestamp())); ${end};`, dir);
     await program.ended;
     assert.ok(BigInt(program.stdout) > last, program.stderr);
     last = BigInt(program.stdout);
@@ -131,10 +128,7 @@ each("replaced while open: no write is acknowledged, and both directories stay w
     const writes = Array.from({ length: 20 }, (_, i) => rejection(old.put(`k${i || ""}`, "lost")));
     for (const refusal of await Promise.all(writes)) assert.match(refusal, DISPLACED);
   });
-  assert.ok(
-    isDeepStrictEqual(readImage(dir), image),
-    "the old store has changed the other's files",
-  );
+  assert.ok(isDeepStrictEqual(readImage(dir), image), "the old store has changed the other's files");
   assert.equal([await valueIn(dir), await valueIn(aside)], ["other", "old"]);
   await eventually("no timer of the failed store is left", () => runningTimers() === 0);
 });

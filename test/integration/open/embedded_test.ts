@@ -34,10 +34,7 @@ test("all names of a directory share one store, until the last client is closed"
   symlinkSync(dir, link);
   const [third, fourth] = [await open(link), await open(pathToFileURL(dir))];
   await first.put("k", "1");
-  assert.match(
-    await rejection(open(dir, { apiVersion: "V2" })),
-    "open in this process with another",
-  );
+  assert.match(await rejection(open(dir, { apiVersion: "V2" })), "open in this process with another");
   await Promise.all([first.close(), first.close(), second.close(), fourth.close()]);
   assert.match(await rejection(first.get("k")), /^RUTILE:Client:Closed/);
   assert.match(await rejection(first.increment("k")), /^RUTILE:Client:Closed/);
@@ -111,12 +108,7 @@ test("old versions and expired values are deleted in the background", async () =
     "gc.poll-interval": "100ms",
   });
   const node = await startEmbedded("", config, NULL_LOGGER);
-  const db = await connectInside(
-    linkTo(node),
-    "V1",
-    {},
-    { ...node, stampsWrites: true, release: node.stop },
-  );
+  const db = await connectInside(linkTo(node), "V1", {}, { ...node, stampsWrites: true, release: node.stop });
   const admin = await connectTxnAdmin({ pdEndpoints: LINK_ENDPOINTS, link: linkTo(node) });
   try {
     for (const value of ["1", "2", "3"]) await db.put("kept", value);
@@ -149,13 +141,9 @@ test("a start that waits in vain ends after 120 s, and frees the directory", asy
   const { setTimeout } = NODE_TIMERS;
   const silence = err({ status: status.UNAVAILABLE, message: "silent", sent: false });
   const { call } = Link.prototype;
-  mock.method(
-    Link.prototype,
-    "call",
-    async function (this: Link, ...args: Parameters<Link["call"]>) {
-      return args[0].endsWith("/AllocID") ? silence : call.apply(this, args);
-    },
-  );
+  mock.method(Link.prototype, "call", async function (this: Link, ...args: Parameters<Link["call"]>) {
+    return args[0].endsWith("/AllocID") ? silence : call.apply(this, args);
+  });
   mock.method(NODE_TIMERS, "setTimeout", (run: () => void, ms: number) =>
     setTimeout(run, ms === 120_000 / AWAKE_STEPS ? 100 : ms),
   );

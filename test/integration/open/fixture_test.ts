@@ -2,14 +2,7 @@
  * The small files beside the data keep their meaning. The fixture is a directory that open() of version 0.3.0 has
  * closed, with the OWNER that it had while it was open, Windows' RUTILE_LOCK, and the GROWN_BY_UP of `rutile up`.
  */
-import {
-  appendFileSync,
-  cpSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  writeFileSync,
-} from "node:fs";
+import { appendFileSync, cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -34,10 +27,7 @@ test("OWNER names the same socket, but only in its own directory, and a dead own
   const ownerFile = { ...stored, directory: directoryIdentity(dir) };
   writeFileSync(join(dir, "OWNER"), JSON.stringify(ownerFile));
   assert.equal(readOwnerFile(dir), ownerFile);
-  assert.is(
-    socketPath(ownerFile.key, ownerFile.scope),
-    "\0rutile-fdb3a74f2c30ecc9d20a62248165b18a".padEnd(108, "-"),
-  );
+  assert.is(socketPath(ownerFile.key, ownerFile.scope), "\0rutile-fdb3a74f2c30ecc9d20a62248165b18a".padEnd(108, "-"));
   const db = await open(dir, { shared: true });
   assert.is(await db.text.get("apple").finally(() => db.close()), "red");
 });

@@ -32,10 +32,8 @@ const LOAD = `
   for (let i = 0; i < 4; i++) repeat(() => db.scan({ prefix: "k", pageSize: 10000 }).toArray());
   repeat(() => db.put("busy", Buffer.alloc(100000)));`;
 
-each(
-  "a directory opens again after a thread has closed it, or was terminated at work",
-  async () => {
-    const thread = `const { parentPort, workerData: args } = require("node:worker_threads");
+each("a directory opens again after a thread has closed it, or was terminated at work", async () => {
+  const thread = `const { parentPort, workerData: args } = require("node:worker_threads");
     import("rutile").then(async ({ open }) => {
       ${OPEN}
       if (args[1]) { ${LOAD} }
@@ -43,7 +41,7 @@ each(
       if (!args[1]) await db.close();
       parentPort.postMessage(count);
     });`;
-    const program = `import { once } from "node:events"; import { Worker } from "node:worker_threads";
+  const program = `import { once } from "node:events"; import { Worker } from "node:worker_threads";
     for (const isBusy of [false, true, true]) {
       const worker = new Worker(args[1], { eval: true, execArgv: [], workerData: [args[0], isBusy] });
       console.log(...await once(worker, "message"));
@@ -52,9 +50,8 @@ each(
     ${OPEN} ${LOAD}
     console.log(await db.increment("n"));
     process.exit();`;
-    assert.is(await new UserProgram(program, tmpDir("open"), thread).output(), "1\n2\n3\n4");
-  },
-);
+  assert.is(await new UserProgram(program, tmpDir("open"), thread).output(), "1\n2\n3\n4");
+});
 
 each("the locks of a killed process are gone when its directory has opened", async () => {
   const dir = tmpDir("open");
@@ -151,10 +148,8 @@ once("a second copy of the package shares a directory with the first", async () 
   assert.is(await new UserProgram(program, tmpDir("open"), copy).output(), "false v");
 });
 
-once(
-  "a start or a call throws when the thread ends, and the next open() starts another",
-  async () => {
-    const program = `import { once } from "node:events";
+once("a start or a call throws when the thread ends, and the next open() starts another", async () => {
+  const program = `import { once } from "node:events";
     const report = (error) => console.log(error.code);
     process.once("worker", (worker) => worker.terminate());
     await open(":memory:").catch(report);
@@ -164,12 +159,8 @@ once(
     await db.close();
     await open(":memory:", { signal: AbortSignal.timeout(1) }).then((it) => it.close(), () => {});
     await open(":memory:", { config: { "gc.enable": () => true } }).catch(report);`;
-    const codes = ["StoreUnavailable", "StoreUnavailable", "InvalidArgument"];
-    assert.is(
-      await new UserProgram(program).output(),
-      codes.map((code) => `RUTILE:Client:${code}`).join("\n"),
-    );
-  },
-);
+  const codes = ["StoreUnavailable", "StoreUnavailable", "InvalidArgument"];
+  assert.is(await new UserProgram(program).output(), codes.map((code) => `RUTILE:Client:${code}`).join("\n"));
+});
 
 test.run();

@@ -126,14 +126,7 @@ async function assertPairs(site: Site, { key, prefix, typed }: Form): Promise<vo
     assert.is(await db.text.get(key(1)), "new");
   }
   if (kind === "txn" || mode === "V2") {
-    const line = await site.out(
-      "watch",
-      flags[0] ?? "--no-txn",
-      "--initial",
-      "--limit",
-      "1",
-      typed(2),
-    );
+    const line = await site.out("watch", flags[0] ?? "--no-txn", "--initial", "--limit", "1", typed(2));
     assert.is(JSON.parse(line).key, typed(2));
   }
   const hex = (text: string) => (text.startsWith("0x") ? text.slice(2) : toHex(utf8(text)));
@@ -196,18 +189,14 @@ async function assertSplits(site: Site, { key, typed }: Form): Promise<void> {
     const region = await regionOf(n);
     assert.is(startOf(region), site.placed(typed(n)));
     if (mode === "V2" && typed(n).startsWith("0x")) continue;
-    const { keyNames, regions } = await site.page<RegionsJson>(
-      `regions?find=${encodeURIComponent(typed(n))}`,
-    );
+    const { keyNames, regions } = await site.page<RegionsJson>(`regions?find=${encodeURIComponent(typed(n))}`);
     const found = regions.find((it) => it.id === Number(region.id));
     assert.ok(found);
     if (Array.isArray(key(n))) assert.is(keyNames?.[found.start], site.placed(typed(n)));
   }
   // The store counts the keys between two splits by their stored form.
   const properties = await site.rows("region-properties", `${(await regionOf(2)).id}`);
-  const rows = properties.find(
-    ({ name }) => name === (kind === "txn" ? "mvcc.num_rows" : "defaultcf.num_entries"),
-  );
+  const rows = properties.find(({ name }) => name === (kind === "txn" ? "mvcc.num_rows" : "defaultcf.num_entries"));
   assert.ok(Number(Object.values(rows ?? {})[1]) > 0, JSON.stringify(properties));
   assert.is(await cluster.leaderOf(key(2), options), 0);
 }
@@ -247,10 +236,7 @@ async function assertOutage(site: Site): Promise<void> {
     assert.match(gap, `no store holds the key "${site.placed(typed(2))}"`);
   }
   await cluster.kill(1);
-  const note = await eventually(
-    "the outage",
-    async () => (await site.run("regions")).error || null,
-  );
+  const note = await eventually("the outage", async () => (await site.run("regions")).error || null);
   for (const { typed } of FORMS) {
     assert.match(note, `from ${site.placed(typed(2))} to ${site.placed(typed(3))}`);
   }
@@ -286,21 +272,11 @@ for (const [mode, kind] of SITES) {
 test("splits of an empty cluster of V1 leave transactions working, and no raw one follows them", () =>
   on("V1", "txn", async (site) => {
     const { id } = await site.cluster.splitAt("m");
-    assert.match(
-      (await site.run("operator", "add", "split-region", `${id}`, "the long key")).error,
-      "--no-txn",
-    );
+    assert.match((await site.run("operator", "add", "split-region", `${id}`, "the long key")).error, "--no-txn");
     await eventually("three regions", async () => (await site.cluster.regions()).length === 3);
     await site.db.batchPut(["a", "m", "z"].map((key) => ({ key, value: "1" })));
     assert.is(await site.db.count(), 3);
-    const { code, error } = await site.run(
-      "operator",
-      "add",
-      "split-region",
-      `${id}`,
-      "x",
-      "--no-txn",
-    );
+    const { code, error } = await site.run("operator", "add", "split-region", `${id}`, "x", "--no-txn");
     assert.equal([code, error.includes("holds transactional keys")], [1, true]);
   }));
 

@@ -20,40 +20,17 @@ async function checkLifetimes(db: Client): Promise<void> {
   await db.expire("expire", 0.5);
   await eventually("all expire", async () => (await db.count()) === 0);
 
-  const first = await Promise.all(
-    upTo(5).map((i) => db.increment("hits", 1, { initialTtlSeconds: 1000 * (i + 1) })),
-  );
-  assert.equal(
-    [first, await db.increment("hits", 1, { initialTtlSeconds: 9000 })],
-    [[1, 2, 3, 4, 5], 6],
-  );
+  const first = await Promise.all(upTo(5).map((i) => db.increment("hits", 1, { initialTtlSeconds: 1000 * (i + 1) })));
+  assert.equal([first, await db.increment("hits", 1, { initialTtlSeconds: 9000 })], [[1, 2, 3, 4, 5], 6]);
   assert.ok(isAbout(await db.ttl("hits"), 1000));
-  await Promise.all([
-    db.increment("lasting"),
-    db.increment("lasting", 1, { initialTtlSeconds: 1000 }),
-  ]);
+  await Promise.all([db.increment("lasting"), db.increment("lasting", 1, { initialTtlSeconds: 1000 })]);
   assert.is(await db.ttl("lasting"), 0);
-  await eventually(
-    "a limiter resets",
-    async () => (await db.increment("rate", 1, { initialTtlSeconds: 1.5 })) > 1,
-  );
-  await eventually(
-    "a limiter resets",
-    async () => (await db.increment("rate", 1, { initialTtlSeconds: 1.5 })) === 1,
-  );
+  await eventually("a limiter resets", async () => (await db.increment("rate", 1, { initialTtlSeconds: 1.5 })) > 1);
+  await eventually("a limiter resets", async () => (await db.increment("rate", 1, { initialTtlSeconds: 1.5 })) === 1);
 
-  assert.match(
-    await rejection(db.increment("k", 1, { initialTtlSeconds: 1, ttlSeconds: 1 })),
-    "give one of them",
-  );
-  assert.match(
-    await rejection(db.increment("k", 1, { initialTtlSeconds: -1 })),
-    "initialTtlSeconds: given",
-  );
-  assert.match(
-    await rejection(db.put("k", "", { initialTtlSeconds: 1 } as never)),
-    "there is no option",
-  );
+  assert.match(await rejection(db.increment("k", 1, { initialTtlSeconds: 1, ttlSeconds: 1 })), "give one of them");
+  assert.match(await rejection(db.increment("k", 1, { initialTtlSeconds: -1 })), "initialTtlSeconds: given");
+  assert.match(await rejection(db.put("k", "", { initialTtlSeconds: 1 } as never)), "there is no option");
   assert.match(await rejection(db.put("k", "", { ttlSeconds: Infinity })), "ttlSeconds: given");
 }
 

@@ -18,11 +18,7 @@ import { PATIENT } from "../../support/client/cluster.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { eventually } from "../../support/eventually.js";
 import { historyOf, LONG, singleCalls } from "../../support/open/call_history.js";
-import {
-  type RutileProcess,
-  startRutile,
-  THREE_STORES,
-} from "../../support/process/rutile_process.js";
+import { type RutileProcess, startRutile, THREE_STORES } from "../../support/process/rutile_process.js";
 import { seedOf } from "../../support/seeds.js";
 
 type Db = Client["text"];
@@ -68,11 +64,7 @@ async function tripsOf(work: () => Promise<unknown>): Promise<number> {
 }
 
 /** A new cluster moves its leaders, and a busy machine makes a store give up on PD. Either costs further trips. */
-function takes(
-  trips: number,
-  work: () => Promise<unknown>,
-  before = async () => {},
-): Promise<unknown> {
+function takes(trips: number, work: () => Promise<unknown>, before = async () => {}): Promise<unknown> {
   return eventually(`${trips} trips for ${work}`, async () => {
     await before();
     return (await tripsOf(work)) === trips;
@@ -80,10 +72,7 @@ function takes(
 }
 
 /** Lets `meddle` handle the next direct call of `path`. */
-function once(
-  path: string,
-  meddle: (send: () => ReturnType<typeof call>) => ReturnType<typeof call>,
-) {
+function once(path: string, meddle: (send: () => ReturnType<typeof call>) => ReturnType<typeof call>) {
   const spy = mock.method(StoreConn.prototype, "call", function (this: StoreConn, ...args: Call) {
     if (args[0] !== path) return call.apply(this, args);
     spy.mock.restore();
@@ -117,21 +106,12 @@ test("both paths answer alike and leave earlier snapshots alone, also if calls g
   };
   const expected = await history(await connected({ batchCommands: false }));
   const prng = new Prng(seed);
-  const spy = mock.method(
-    StoreConn.prototype,
-    "call",
-    async function (this: StoreConn, ...args: Call) {
-      const fault = prng.pick(["none", "none", "request", "answer", "unknown"]);
-      if (fault === "request") return LOST;
-      const reply = await call.call(
-        this,
-        fault === "unknown" ? "/none" : args[0],
-        args[1],
-        args[2],
-      );
-      return fault === "answer" ? LOST : reply;
-    },
-  );
+  const spy = mock.method(StoreConn.prototype, "call", async function (this: StoreConn, ...args: Call) {
+    const fault = prng.pick(["none", "none", "request", "answer", "unknown"]);
+    if (fault === "request") return LOST;
+    const reply = await call.call(this, fault === "unknown" ? "/none" : args[0], args[1], args[2]);
+    return fault === "answer" ? LOST : reply;
+  });
   assert.equal(await history(db), expected, `SEED=${seed}`);
   assert.ok(spy.mock.callCount() > 80);
 });
@@ -181,12 +161,7 @@ test("jobs keep the order of their adds, whether these go alone, together or in 
   const adds: Promise<string>[] = [];
   for (const value of values) {
     adds.push(queue.add(value));
-    await prng.pick([
-      () => adds.at(-1),
-      () => adds.at(-2),
-      () => new Promise(setImmediate),
-      () => {},
-    ])();
+    await prng.pick([() => adds.at(-1), () => adds.at(-2), () => new Promise(setImmediate), () => {}])();
   }
   await Promise.all(adds);
   const jobs = await queue.list({ state: "waiting", limit: Infinity });
@@ -214,10 +189,7 @@ test("a function runs once and has its startTs, whatever has run behind the same
 });
 
 test("an abandoned write never takes effect after a later write of its client", async () => {
-  const abandoned: Record<
-    string,
-    (key: string, options: { signal: AbortSignal }) => Promise<unknown>
-  > = {
+  const abandoned: Record<string, (key: string, options: { signal: AbortSignal }) => Promise<unknown>> = {
     put: (key, options) => db.put(key, "5", options),
     batch: (key, options) =>
       db.batchPut(
@@ -251,11 +223,7 @@ test("an abandoned write never takes effect after a later write of its client", 
           return LOST;
         },
       );
-      assert.match(
-        await write(key, { signal: giveUp.signal }).then(String, ({ code }) => code),
-        "Undetermined",
-        key,
-      );
+      assert.match(await write(key, { signal: giveUp.signal }).then(String, ({ code }) => code), "Undetermined", key);
       spy.mock.restore();
       await overwrite(key);
       await arrive?.();
@@ -314,8 +282,7 @@ if (PLACE !== "cluster") {
 if (PLACE === "cluster") {
   test("calls are one round trip again after each change of leader", async () => {
     const firstRegion = async () =>
-      JSON.parse(await (await fetch(`http://${node.ready.pd}/pd/api/v1/regions`)).text())
-        .regions[0];
+      JSON.parse(await (await fetch(`http://${node.ready.pd}/pd/api/v1/regions`)).text()).regions[0];
     const region = await eventually("three replicas", async () => {
       const found = await firstRegion();
       return found?.peers.length === 3 && found;
@@ -323,15 +290,7 @@ if (PLACE === "cluster") {
     for (const { store_id: storeId } of region.peers) {
       await eventually(`store ${storeId} leads`, async () => {
         if ((await firstRegion()).leader?.store_id === storeId) return true;
-        await runCtl(
-          "--pd",
-          node.ready.pd,
-          "operator",
-          "add",
-          "transfer-leader",
-          `${region.id}`,
-          `${storeId}`,
-        );
+        await runCtl("--pd", node.ready.pd, "operator", "add", "transfer-leader", `${region.id}`, `${storeId}`);
         return false;
       });
       await takes(1, () => db.put("led", `${storeId}`));

@@ -44,8 +44,7 @@ for (const [version, apiVersion] of [
   // The others use no binding.
   if (binding !== "rocksdb") continue;
 
-  test(`${apiVersion} in memory`, () =>
-    runOn(open(":memory:", { apiVersion }), new OpenModel(testPrng(10 + version))));
+  test(`${apiVersion} in memory`, () => runOn(open(":memory:", { apiVersion }), new OpenModel(testPrng(10 + version))));
 
   for (const stores of [1, 3]) {
     test(`${apiVersion} on ${stores} stores, in one Region, then in four with new leaders`, async () => {

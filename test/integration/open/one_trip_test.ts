@@ -22,10 +22,7 @@ import { seedOf } from "../../support/seeds.js";
 const { call } = Link.prototype;
 test.after.each(() => mock.restoreAll());
 
-async function using<T>(
-  options: OpenOptions,
-  work: (db: Client["text"]) => Promise<T>,
-): Promise<T> {
+async function using<T>(options: OpenOptions, work: (db: Client["text"]) => Promise<T>): Promise<T> {
   const db = await open(":memory:", options);
   // The client learns the region, and the store has begun to commit in one phase.
   await db.put("first", "", LONG);
@@ -50,10 +47,7 @@ for (const apiVersion of ["V1", "V2"] as const) {
 }
 
 /** Runs `work` as a guest. A direct call meets the fault that `faultOf` names. */
-async function asGuest<T>(
-  faultOf: () => string,
-  work: (db: Client["text"]) => Promise<T>,
-): Promise<T> {
+async function asGuest<T>(faultOf: () => string, work: (db: Client["text"]) => Promise<T>): Promise<T> {
   const node = await startEmbedded("", embeddedConfig({}), NULL_LOGGER);
   const [own, other] = pipePair();
   node.serve(other);
@@ -62,19 +56,10 @@ async function asGuest<T>(
     const fault = Object.values<string>(DIRECT).includes(path) ? faultOf() : "none";
     const lost = err({ status: status.UNAVAILABLE, message: "lost", sent: true });
     if (fault === "request") return lost;
-    const reply = await Link.prototype.call.call(
-      link,
-      fault === "unknown" ? "/none" : path,
-      ...rest,
-    );
+    const reply = await Link.prototype.call.call(link, fault === "unknown" ? "/none" : path, ...rest);
     return fault === "answer" ? lost : reply;
   };
-  const db = await connectInside(
-    link,
-    "V1",
-    {},
-    { ...node, stampsWrites: false, release: node.stop },
-  );
+  const db = await connectInside(link, "V1", {}, { ...node, stampsWrites: false, release: node.stop });
   return work(db.text).finally(() => db.close());
 }
 
@@ -106,14 +91,10 @@ test("calls that meet the locks of a commit take the complete path", () =>
   using({}, async (db) => {
     await db.put("a", "old");
     const held: (() => void)[] = [];
-    const spy = mock.method(
-      Link.prototype,
-      "call",
-      async function (this: Link, ...args: Parameters<Link["call"]>) {
-        if (args[0].endsWith("/KvCommit")) await new Promise<void>((go) => held.push(go));
-        return call.apply(this, args);
-      },
-    );
+    const spy = mock.method(Link.prototype, "call", async function (this: Link, ...args: Parameters<Link["call"]>) {
+      if (args[0].endsWith("/KvCommit")) await new Promise<void>((go) => held.push(go));
+      return call.apply(this, args);
+    });
     const committing = db.transaction((txn) => txn.put("a", "txn"), {
       onePc: false,
       asyncCommit: false,
@@ -131,15 +112,11 @@ test("calls that meet the locks of a commit take the complete path", () =>
 test("a write whose answer is lost is not sent again, and says that its outcome is unknown", () =>
   using({}, async (db) => {
     const abort = new AbortController();
-    const spy = mock.method(
-      Link.prototype,
-      "call",
-      function (this: Link, ...args: Parameters<Link["call"]>) {
-        const reply = call.apply(this, args);
-        if (args[0] === DIRECT.write) abort.abort();
-        return reply;
-      },
-    );
+    const spy = mock.method(Link.prototype, "call", function (this: Link, ...args: Parameters<Link["call"]>) {
+      const reply = call.apply(this, args);
+      if (args[0] === DIRECT.write) abort.abort();
+      return reply;
+    });
     const refusal = await rejection(db.put("a", "1", { signal: abort.signal }));
     assert.match(refusal, /^RUTILE:Client:CommitUndetermined.*aborted/);
     assert.is(spy.mock.calls.filter((it) => /write/i.test(it.arguments[0])).length, 1);

@@ -23,11 +23,9 @@ const once = binding === "rocksdb" ? test : () => {};
 const config = { "engine.binding": binding };
 const OPEN = `const db = await open(args[0], { config: ${JSON.stringify(config)} });`;
 
-each(
-  "a program has one socket, and no handler and no output of ours, and ends after close()",
-  async () => {
-    const program = new UserProgram(
-      `import { readdirSync, readlinkSync } from "node:fs";
+each("a program has one socket, and no handler and no output of ours, and ends after close()", async () => {
+  const program = new UserProgram(
+    `import { readdirSync, readlinkSync } from "node:fs";
     const link = (fd) => { try { return readlinkSync("/proc/self/fd/" + fd); } catch { return ""; } };
     const sockets = () => readdirSync("/proc/self/fd").filter((fd) => link(fd).startsWith("socket:"));
     const EVENTS = ["SIGINT", "SIGTERM", "SIGHUP", "uncaughtException", "unhandledRejection"];
@@ -38,11 +36,10 @@ each(
     await db.snapshot();
     console.log(state() === before, sockets().length - socketsBefore, await db.text.get("k"));
     await db.close();`,
-      tmpDir("open"),
-    );
-    assert.is(await program.output(), "true 1 v");
-  },
-);
+    tmpDir("open"),
+  );
+  assert.is(await program.output(), "true 1 v");
+});
 
 each("a program that exits while its store loads C libraries keeps its exit code", async () => {
   for (const library of ["koffi", binding === "librocksdb" ? binding : ".node"]) {
@@ -59,26 +56,23 @@ each("a program that exits while its store loads C libraries keeps its exit code
   }
 });
 
-each(
-  "a second process is told what to do; what was acknowledged outlives kill -9 and exit",
-  async () => {
-    const dir = tmpDir("open");
-    const counter = new UserProgram(`${OPEN} for (;;) console.log(await db.increment("n"));`, dir);
-    await counter.printed("\n20\n");
-    const refusal = await rejection(open(dir, { config }));
-    assert.match(refusal, `RUTILE:Engine:Locked: ${dir} is open in process ${counter.child.pid}`);
-    assert.match(refusal, "{ shared: true }");
-    counter.child.kill("SIGKILL");
-    await counter.ended;
-    const acknowledged = Number(counter.stdout.trimEnd().split("\n").at(-1));
+each("a second process is told what to do; what was acknowledged outlives kill -9 and exit", async () => {
+  const dir = tmpDir("open");
+  const counter = new UserProgram(`${OPEN} for (;;) console.log(await db.increment("n"));`, dir);
+  await counter.printed("\n20\n");
+  const refusal = await rejection(open(dir, { config }));
+  assert.match(refusal, `RUTILE:Engine:Locked: ${dir} is open in process ${counter.child.pid}`);
+  assert.match(refusal, "{ shared: true }");
+  counter.child.kill("SIGKILL");
+  await counter.ended;
+  const acknowledged = Number(counter.stdout.trimEnd().split("\n").at(-1));
 
-    const leaves = `${OPEN} await db.json.put(["last"], await db.json.get("n")); process.exit(0);`;
-    await new UserProgram(leaves, dir).output();
-    const db = await open(dir, { config });
-    const found = await db.json.get<number>(["last"]).finally(() => db.close());
-    assert.ok(found === acknowledged || found === acknowledged + 1, `${found} of ${acknowledged}`);
-  },
-);
+  const leaves = `${OPEN} await db.json.put(["last"], await db.json.get("n")); process.exit(0);`;
+  await new UserProgram(leaves, dir).output();
+  const db = await open(dir, { config });
+  const found = await db.json.get<number>(["last"]).finally(() => db.close());
+  assert.ok(found === acknowledged || found === acknowledged + 1, `${found} of ${acknowledged}`);
+});
 
 each("a directory goes from open() to rutile start and back, again and again", async () => {
   const dir = tmpDir("open");
@@ -137,11 +131,7 @@ once("a program that opens only URLs loads no server code", async () => {
     // The joined files name each module that they hold in a comment.
     const folders = urls
       .filter((url) => url.includes("/app/"))
-      .flatMap((url) => [
-        ...readFileSync(new URL(url), "utf8").matchAll(
-          /^\/\/ \S*src\/((?:(?:format|rpc)\/)?\w+)/gm,
-        ),
-      ])
+      .flatMap((url) => [...readFileSync(new URL(url), "utf8").matchAll(/^\/\/ \S*src\/((?:(?:format|rpc)\/)?\w+)/gm)])
       .map(([, folder]) => folder);
     assert.equal([...new Set(folders)].sort(), [
       "base",

@@ -32,11 +32,7 @@ process.env.RUTILE_ENGINE_BINDING = binding;
 
 const newDir = (): string => join(tmpDir("read-only"), "data");
 
-async function using<T>(
-  dir: string,
-  how: OpenOptions,
-  work: (db: Client) => Promise<T>,
-): Promise<T> {
+async function using<T>(dir: string, how: OpenOptions, work: (db: Client) => Promise<T>): Promise<T> {
   const db = await open(dir, { ...options, ...how });
   return work(db).finally(() => db.close());
 }
@@ -90,42 +86,38 @@ async function readsBoth(db: Client): Promise<void> {
 }
 
 for (const apiVersion of ["V1", "V2"] as const) {
-  each(
-    `${apiVersion}: two readers read, watch and back up, and no write gets through`,
-    async () => {
-      const dir = await filled({ apiVersion });
-      const before = imageOf(dir);
-      await using(dir, READER, async (db) => {
-        await using(dir, READER, readsBoth);
-        const jobs = db.queue("jobs");
-        const writes = [
-          () => db.put("a", "x"),
-          () => db.delete("missing"),
-          () => db.batch().put("a", "x").write(),
-          () => db.increment("n"),
-          () => db.compareAndSwap("a", "other", "x"),
-          () => db.expire("a", 1),
-          () => db.deleteRange({ prefix: "a" }),
-          () => db.transaction((txn) => txn.put("a", "x")),
-          () => db.transaction((txn) => txn.getForUpdate("a"), { pessimistic: true }),
-          () => db.lock("name"),
-          () => jobs.add("more"),
-          () => jobs.schedule("often", { cron: "* * * * *" }, "job"),
-          async () => jobs.work(() => {}),
-        ];
-        for (const write of writes)
-          assert.is((await failure(write())).code, "RUTILE:Client:ReadOnly", `${write}`);
-        await readsBoth(db);
-        assert.is((await jobs.counts()).waiting, 1);
-        for await (const { key } of db.text.watch("a", { initial: true })) {
-          assert.is(key, "a");
-          break;
-        }
-        await db.backup(join(tmpDir("backup"), "b"));
-      });
-      assert.equal(imageOf(dir), before);
-    },
-  );
+  each(`${apiVersion}: two readers read, watch and back up, and no write gets through`, async () => {
+    const dir = await filled({ apiVersion });
+    const before = imageOf(dir);
+    await using(dir, READER, async (db) => {
+      await using(dir, READER, readsBoth);
+      const jobs = db.queue("jobs");
+      const writes = [
+        () => db.put("a", "x"),
+        () => db.delete("missing"),
+        () => db.batch().put("a", "x").write(),
+        () => db.increment("n"),
+        () => db.compareAndSwap("a", "other", "x"),
+        () => db.expire("a", 1),
+        () => db.deleteRange({ prefix: "a" }),
+        () => db.transaction((txn) => txn.put("a", "x")),
+        () => db.transaction((txn) => txn.getForUpdate("a"), { pessimistic: true }),
+        () => db.lock("name"),
+        () => jobs.add("more"),
+        () => jobs.schedule("often", { cron: "* * * * *" }, "job"),
+        async () => jobs.work(() => {}),
+      ];
+      for (const write of writes) assert.is((await failure(write())).code, "RUTILE:Client:ReadOnly", `${write}`);
+      await readsBoth(db);
+      assert.is((await jobs.counts()).waiting, 1);
+      for await (const { key } of db.text.watch("a", { initial: true })) {
+        assert.is(key, "a");
+        break;
+      }
+      await db.backup(join(tmpDir("backup"), "b"));
+    });
+    assert.equal(imageOf(dir), before);
+  });
 }
 
 for (const writer of ["rocksdb", "librocksdb"] as const) {
@@ -195,30 +187,13 @@ each("a reader keeps a writer out, unless it is shared: then it follows the writ
 each("the reading commands of ctl change nothing, and the others still write", async () => {
   const dir = await filled();
   const ctl = async (line: string): Promise<string> => {
-    const { code, error, out } = await runCtl(
-      "--data-dir",
-      dir,
-      "--timeout",
-      "60",
-      ...line.split(" "),
-    );
+    const { code, error, out } = await runCtl("--data-dir", dir, "--timeout", "60", ...line.split(" "));
     assert.is(code, 0, `${line}: ${error}${out}`);
     return out;
   };
   const [before, out] = [imageOf(dir), tmpDir("out")];
   assert.is(await ctl("get a"), "1");
-  const lines = [
-    "scan",
-    "queue",
-    "lock",
-    "usage",
-    "regions",
-    "mvcc a",
-    "locks",
-    "gc",
-    "gc leader",
-    "config show",
-  ];
+  const lines = ["scan", "queue", "lock", "usage", "regions", "mvcc a", "locks", "gc", "gc leader", "config show"];
   const files = [`export ${out}/a.jsonl`, `import --dry-run ${out}/a.jsonl`, `backup ${out}/b`];
   for (const line of [...lines, ...files, `undo --from ${out}/b --prefix a`]) {
     await ctl(line);
@@ -231,19 +206,7 @@ each("the reading commands of ctl change nothing, and the others still write", a
 each("ctl watch makes way for a program, and reports its writes", async () => {
   const dir = await filled();
   const watch = new Rutile(
-    [
-      "ctl",
-      "--data-dir",
-      dir,
-      "--timeout",
-      "60",
-      "watch",
-      "--txn",
-      "a",
-      "--initial",
-      "--limit",
-      "2",
-    ],
+    ["ctl", "--data-dir", dir, "--timeout", "60", "watch", "--txn", "a", "--initial", "--limit", "2"],
     { isServer: false },
   );
   await eventually("the first line of the watch", () => watch.stdout !== "");
@@ -255,25 +218,20 @@ each("ctl watch makes way for a program, and reports its writes", async () => {
 });
 
 const mounts = requires("unshare", () => spawnSync("unshare", ["-Urm", "true"]).status === 0);
-(mounts ? each : test.skip)(
-  "ctl reads a crashed directory on a read-only file system",
-  async () => {
-    const dir = await crashed(binding);
-    const script =
-      'mount --bind "$0" "$0" && mount -o remount,bind,ro "$0" && ! touch "$0/x" && exec "$@"';
-    const get = [process.execPath, MAIN, "ctl", "--data-dir", dir, "--timeout", "60", "get", "a"];
-    const { stderr, stdout } = spawnSync("unshare", ["-Urm", "sh", "-c", script, dir, ...get]);
-    assert.is(`${stdout}`, "1\n", `${stderr}`);
-  },
-);
+(mounts ? each : test.skip)("ctl reads a crashed directory on a read-only file system", async () => {
+  const dir = await crashed(binding);
+  const script = 'mount --bind "$0" "$0" && mount -o remount,bind,ro "$0" && ! touch "$0/x" && exec "$@"';
+  const get = [process.execPath, MAIN, "ctl", "--data-dir", dir, "--timeout", "60", "get", "a"];
+  const { stderr, stdout } = spawnSync("unshare", ["-Urm", "sh", "-c", script, dir, ...get]);
+  assert.is(`${stdout}`, "1\n", `${stderr}`);
+});
 
 test("each command that counts as reading exists", () => {
   const program = new Command();
   registerCtl(program);
   const below = (parent: Command | undefined, word: string): Command | undefined =>
     parent?.commands.find((command) => command.name() === word);
-  for (const name of READING.keys())
-    assert.ok(["ctl", ...name.split(" ")].reduce(below, program), name);
+  for (const name of READING.keys()) assert.ok(["ctl", ...name.split(" ")].reduce(below, program), name);
 });
 
 test.run();

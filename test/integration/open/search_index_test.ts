@@ -66,8 +66,7 @@ test("search-index loads, searches and deletes among 2,000 documents, also after
     ok(index.INDEX.STORE instanceof RutileLevel);
     for (const each of [index, onLevelDb]) await each.PUT(structuredClone(documents));
     await compare(documents);
-    for (const each of [index, onLevelDb])
-      await each.DELETE(...documents.slice(0, 50).map(({ _id }) => _id));
+    for (const each of [index, onLevelDb]) await each.DELETE(...documents.slice(0, 50).map(({ _id }) => _id));
     await index.INDEX.STORE.close();
     index = await openIndex(onRutile);
     await compare(documents.slice(50));

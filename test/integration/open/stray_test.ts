@@ -25,10 +25,7 @@ async function withStray(db: Client, ...target: string[]) {
   const ctl = (...args: string[]) => runCtl(...target, "--timeout", "60", ...args);
   /** Asserts that an export and a scan take these keys, and print this note. */
   const takes = async (flags: string[], keys: string[], note: RegExp): Promise<void> => {
-    const ran = [
-      await ctl("export", file, ...flags),
-      await ctl("--json", "scan", ...flags),
-    ] as const;
+    const ran = [await ctl("export", file, ...flags), await ctl("--json", "scan", ...flags)] as const;
     const exported = `[${readFileSync(file, "utf8").trim().split("\n")}]`;
     for (const json of [exported, ran[1].out])
       assert.equal(
@@ -69,10 +66,7 @@ for (const apiVersion of ["V1", "V2"] as const) {
         const region = async (...flags: string[]) =>
           JSON.parse((await ctl("--json", "region", "--key", "a", ...flags)).out)[0].id;
         await ctl("operator", "add", "split-region", `${await region("--txn")}`, "a", "--txn");
-        await eventually(
-          "the split",
-          async () => (await region("--txn")) !== (await region("--no-txn")),
-        );
+        await eventually("the split", async () => (await region("--txn")) !== (await region("--no-txn")));
         assert.is(await region(), await region("--txn"));
       }
 

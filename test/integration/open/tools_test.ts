@@ -33,10 +33,7 @@ async function assertArrays(db: Client, ctl: Ctl): Promise<void> {
   await db.text.batchPut([9, 10].map((id) => ({ key: ["user", id], value: `u${id}` })));
   await db.text.put(["users"], "all");
   assert.is(await out("scan", "--keys-only"), 'key\n["user",9]\n["user",10]\n["users"]\nhello');
-  assert.is(
-    await out("scan", "--keys-only", "--prefix", '["user"]'),
-    'key\n["user",9]\n["user",10]',
-  );
+  assert.is(await out("scan", "--keys-only", "--prefix", '["user"]'), 'key\n["user",9]\n["user",10]');
   assert.is(await out("scan", "--keys-only", '["user",10]', '["users"]'), 'key\n["user",10]');
   assert.match(await out("--hex", "scan", "--limit", "1"), "0x027573657200");
   assert.equal(JSON.parse(await out("--json", "get", '["user", 10]')), {
@@ -60,8 +57,7 @@ async function assertArrays(db: Client, ctl: Ctl): Promise<void> {
 }
 
 async function assertPage(pd: string): Promise<void> {
-  const api = async <T>(path: string): Promise<T> =>
-    (await fetch(`http://${pd}/dashboard/api/${path}`)).json() as T;
+  const api = async <T>(path: string): Promise<T> => (await fetch(`http://${pd}/dashboard/api/${path}`)).json() as T;
   const { kind, pairs } = await api<KeysJson>(`keys?prefix=${toHex(utf8('["user"]'))}`);
   assert.equal([kind, pairs.map(({ array }) => array)], ["txn", ['["user",10]']]);
   const { array, versions } = await api<ValueJson>(`value?key=${pairs[0]?.key}`);
@@ -76,10 +72,7 @@ for (const version of ["1", "2"]) {
         assert.is(await db.text.get("hello"), "world");
         await assertArrays(db, ctl);
         await assertPage(pd);
-        assert.match(
-          (await ctl("delete", "hello")).error,
-          /^error: "hello" is a transactional key/,
-        );
+        assert.match((await ctl("delete", "hello")).error, /^error: "hello" is a transactional key/);
         // A new key without a flag is raw. In V1 it is a stray; in V2 reads are raw beside it.
         assert.match((await ctl("put", "plain", "1")).out, "ok");
         assert.is(await db.text.get("plain"), undefined);
@@ -93,10 +86,7 @@ for (const version of ["1", "2"]) {
 
 test("with --ttl alone, the line writes a raw pair, and open() says what to do", () =>
   afterTrying(["--ttl"], async (pd) => {
-    assert.match(
-      await rejection(open(`rutile://${pd}`, PATIENT)),
-      /needs transactions.*connect\(\)/,
-    );
+    assert.match(await rejection(open(`rutile://${pd}`, PATIENT)), /needs transactions.*connect\(\)/);
     const raw = await connect(pd, PATIENT);
     assert.is(await raw.text.get("hello").finally(() => raw.close()), "world");
   }));

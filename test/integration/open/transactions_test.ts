@@ -84,8 +84,7 @@ for (const pessimistic of [false, true]) {
   const key = (name: string) => [name, pessimistic];
 
   test(`pessimistic ${pessimistic}: ten that get, add one and put come to ten`, async () => {
-    const add: Call = async ({ json }) =>
-      json.put(key("sum"), ((await json.get<number>(key("sum"))) ?? 0) + 1);
+    const add: Call = async ({ json }) => json.put(key("sum"), ((await json.get<number>(key("sum"))) ?? 0) + 1);
     await Promise.all(Array.from({ length: 10 }, () => db.transaction(add, { pessimistic })));
     assert.is(await db.get(key("sum")), "10");
   });
@@ -127,10 +126,7 @@ for (const pessimistic of [false, true]) {
       await txn.put(key("from"), "70");
       const [first, second] = await Promise.all([write(txn), txn.commit()].map(rejection));
       assert.is.not(first, "resolved");
-      assert.equal(
-        [second, txn.state, await db.get(key("from"))],
-        [first, "rolledBack", undefined],
-      );
+      assert.equal([second, txn.state, await db.get(key("from"))], [first, "rolledBack", undefined]);
     }
   });
 
@@ -153,10 +149,7 @@ for (const pessimistic of [false, true]) {
 }
 
 test("a read does not wait for the lock that its transaction wants on another key", async () => {
-  const [holder, txn] = [
-    await db.begin({ pessimistic: true }),
-    await db.begin({ pessimistic: true }),
-  ];
+  const [holder, txn] = [await db.begin({ pessimistic: true }), await db.begin({ pessimistic: true })];
   await holder.lockKeys(["wanted"]);
   const calls = [txn.put("wanted", "mine"), txn.get("wanted")];
   assert.is(await txn.get("free"), undefined);

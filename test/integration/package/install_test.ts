@@ -7,15 +7,7 @@
  * @timeout 900
  */
 import { execFileSync, spawnSync } from "node:child_process";
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { test } from "uvu";
@@ -103,9 +95,7 @@ function assertBundles(project: string): void {
   const folder = join(project, "bundled");
   mkdirSync(folder);
   writeFileSync(join(folder, "app.mjs"), blocksOf("README.md", "js")[0]?.text ?? "");
-  const command = blocksOf("docs/guide/testing.md", "sh").find(({ text }) =>
-    text.startsWith("npx esbuild "),
-  );
+  const command = blocksOf("docs/guide/testing.md", "sh").find(({ text }) => text.startsWith("npx esbuild "));
   assert.ok(command, "the manual shows how to bundle");
   run(folder, join(ROOT, "node_modules/.bin/esbuild"), ...command.text.trim().split(" ").slice(2));
   assert.is(run(folder, process.execPath, "bundle.mjs"), "9 Grace\n10 Ada\n");
@@ -242,10 +232,7 @@ function composeHosts(machines: Machines): [string, Service][] {
 
 /** Writes a pair with the image's own `rutile ctl`, as `docker exec` would. */
 function assertTakesPair(image: Image, { ready }: Container): void {
-  assert.is(
-    image.exec(["rutile", "ctl", "--pd-endpoints", ready.pd as string, "put", "k", "v"]),
-    "",
-  );
+  assert.is(image.exec(["rutile", "ctl", "--pd-endpoints", ready.pd as string, "put", "k", "v"]), "");
 }
 
 if (registry && isFrom("tarball")) {
@@ -278,8 +265,7 @@ if (registry && isFrom("image")) {
       const services = composeServices("compose.roles.yaml");
       assert.equal([...services.keys()], ["pd", "store-1", "store-2", "store-3"]);
       for (const [name, service] of services) {
-        const { RUTILE_ADVERTISE_CLIENT_URLS: url, RUTILE_SERVER_ADVERTISE_ADDR: address } =
-          service.environment;
+        const { RUTILE_ADVERTISE_CLIENT_URLS: url, RUTILE_SERVER_ADVERTISE_ADDR: address } = service.environment;
         assert.is(url ?? address, name === "pd" ? "http://pd:2379" : `${name}:20160`);
         const container = await image.run(name, service, running[1]?.ready.pd ?? "");
         running.push(container);
@@ -310,9 +296,7 @@ if (registry && isFrom("image") && etcdPresent()) {
         await eventually(`${name} is healthy`, () => image.exec(service.check) === "");
       });
       await Promise.all(starts);
-      const shown = [
-        ...textOf("docs/operate/deploy.md").matchAll(/^docker compose exec \S+ (.*)/gm),
-      ];
+      const shown = [...textOf("docs/operate/deploy.md").matchAll(/^docker compose exec \S+ (.*)/gm)];
       assert.match(shown.at(-1)?.[1] ?? "", / status$/);
       for (const [, line = ""] of shown) {
         const words = onLoopback(machines, line.split(" "));

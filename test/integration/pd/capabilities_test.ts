@@ -60,10 +60,7 @@ test("old stores join and come back until the first use; then they are told what
     const pd = await again();
     assert.equal(await merge(pd), [true]);
     for (const id of [1, 2]) {
-      assert.match(
-        await register(pd, id, OLDEST),
-        /too old .* has used merge: start it on the same/,
-      );
+      assert.match(await register(pd, id, OLDEST), /too old .* has used merge: start it on the same/);
     }
     assert.is(await register(pd, 2, "rutile-0.2.0+merge"), "", "it need not know what is unused");
     assert.equal(await merge(pd), [true], "a refused store has changed nothing");

@@ -8,12 +8,7 @@ import { TikvError, utf8 } from "../../../src/base/index.js";
 import { type Engine, type EngineOptions, openEngine } from "../../../src/engine/index.js";
 import { openDiskEngine } from "../../support/engine/harness.js";
 import { eventually } from "../../support/eventually.js";
-import {
-  startBootstrapped,
-  startTestPd,
-  testRegion,
-  testStore,
-} from "../../support/pd/embedded.js";
+import { startBootstrapped, startTestPd, testRegion, testStore } from "../../support/pd/embedded.js";
 import { tmpDir } from "../../support/tmp.js";
 
 /** Opens a memory engine whose writes fail from the moment that `broken.now` is set. */

@@ -6,20 +6,13 @@ import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
 import { toBigInt } from "../../../src/format/pb/index.js";
 import { TTL_NEVER } from "../../../src/pd/gc/index.js";
-import {
-  engineKv,
-  gcLifeTimeChange,
-  loadClusterId,
-  restoredTsChange,
-} from "../../../src/pd/storage/index.js";
+import { engineKv, gcLifeTimeChange, loadClusterId, restoredTsChange } from "../../../src/pd/storage/index.js";
 import { openDiskEngine } from "../../support/engine/harness.js";
 import { startTestPd } from "../../support/pd/embedded.js";
 import { FIXTURE_CLOCK, writeKeyspaceGc } from "../../support/pd/make_gc_fixture.js";
 import { tmpDir } from "../../support/tmp.js";
 
-const FIXTURE = fileURLToPath(
-  new URL("../../../../../test/fixtures/pd_keyspace_gc", import.meta.url),
-);
+const FIXTURE = fileURLToPath(new URL("../../../../../test/fixtures/pd_keyspace_gc", import.meta.url));
 
 /** Keys, with ID for the cluster, and values. The hour of "backup" counts from the next second. */
 const RECORDS = [

@@ -71,10 +71,7 @@ async function collectedUpTo(pd: PdClient, ts: bigint): Promise<void> {
 
 /** Runs `work` behind a barrier, so that the safe point passes no timestamp that it takes. */
 async function holding<T>(pd: PdClient, work: () => Promise<T>): Promise<T> {
-  await eventually(
-    "a barrier",
-    async () => (await pd.setGcBarrier("work", await timestamp(pd), undefined)).ok,
-  );
+  await eventually("a barrier", async () => (await pd.setGcBarrier("work", await timestamp(pd), undefined)).ok);
   const result = await work();
   mustOk(await pd.deleteGcBarrier("work"));
   return result;
@@ -93,11 +90,7 @@ interface Answer {
  * Asks the leader of a key's region; again when it is not the leader any more, as on a busy machine.
  * Returns an answer without a region error.
  */
-async function askLeader<T extends Answer>(
-  parts: Parts,
-  key: string,
-  ask: (place: Place) => Promise<T>,
-): Promise<T> {
+async function askLeader<T extends Answer>(parts: Parts, key: string, ask: (place: Place) => Promise<T>): Promise<T> {
   return eventually(`an answer of the leader of ${key}`, async () => {
     const answer = await atLeader(parts, key, ask);
     return (answer?.regionError ?? null) === null ? answer : undefined;
@@ -134,11 +127,7 @@ interface Locking {
 }
 
 /** Leaves a lock as a client does that dies after its prewrite. */
-async function lock(
-  parts: Parts,
-  key: string,
-  { primary, startTs, ttlMs }: Locking,
-): Promise<void> {
+async function lock(parts: Parts, key: string, { primary, startTs, ttlMs }: Locking): Promise<void> {
   const answer = await askLeader(parts, key, ({ context, rpc }) =>
     unary(rpc, "KvPrewrite", {
       context,
@@ -162,9 +151,7 @@ async function mvccOf(parts: Parts, key: string): Promise<kvrpcpb.IMvccInfo> {
 /** Entries of the write CF that a store has deleted. */
 async function deletedBy(address: string | null): Promise<number> {
   const text = await (await fetch(`http://${address}/metrics`)).text();
-  const line = /^tikv_gcworker_gc_keys\{key_mode="txn",cf="write",tag="deleted"\} (\d+)$/m.exec(
-    text,
-  );
+  const line = /^tikv_gcworker_gc_keys\{key_mode="txn",cf="write",tag="deleted"\} (\d+)$/m.exec(text);
   return Number(line?.[1] ?? 0);
 }
 
@@ -227,9 +214,7 @@ async function deadLocksAreResolved(parts: Parts): Promise<void> {
   for (const key of ["a", "z", "b", "y"]) {
     assert.is((await mvccOf(parts, key)).lock, null, `the lock of ${key}`);
   }
-  const values = await holding(pd, () =>
-    Promise.all(["a", "z", "b", "y"].map((key) => get(client, key))),
-  );
+  const values = await holding(pd, () => Promise.all(["a", "z", "b", "y"].map((key) => get(client, key))));
   assert.equal(values, ["new a", "new z", "old b", "old y"]);
 }
 

@@ -101,12 +101,8 @@ class Rig {
       const { confVer, id, leader: peer, version } = found.value;
       const place = { regionId: id, regionEpoch: { confVer, version }, peer };
       const context = { ...place, requestSource, apiVersion: isV2 ? 2 : 0 };
-      const rpc = this.connect(
-        this.cluster.stores.findIndex((store) => store.id === BigInt(peer.storeId)),
-      );
-      const value = await read(rpc, { context, key, version: fromBigInt(ts) }).finally(() =>
-        rpc.close(),
-      );
+      const rpc = this.connect(this.cluster.stores.findIndex((store) => store.id === BigInt(peer.storeId)));
+      const value = await read(rpc, { context, key, version: fromBigInt(ts) }).finally(() => rpc.close());
       return value?.length ? utf8Decode(value) : undefined;
     });
   }
@@ -196,10 +192,7 @@ test("GC waits for the readers that a store has forgotten in a restart, and then
     const first = await rig.overwritten();
     assert.ok((await pd.setGcBarrier("test", first, undefined)).ok);
     await rig.safePointAfter(25, first);
-    await eventually(
-      "the new time",
-      async () => tsPhysical(await rig.overwritten()) >= rig.clock.nowMs(),
-    );
+    await eventually("the new time", async () => tsPhysical(await rig.overwritten()) >= rig.clock.nowMs());
     const ts = await rig.overwritten();
     await rig.read(scan, ts);
     rig.clock.advance(HOUR_MS);
@@ -213,10 +206,7 @@ test("a server without the service, as a store of an older version is, differs f
   withRig("V1", 1, async ({ cluster }) => {
     const { path } = methodInfo("rutilepb.Readers", "Oldest");
     const options = { tls: undefined, timeoutMs: HOUR_MS };
-    assert.is(
-      await callStore(cluster.pdEndpoints[0] as string, path, EMPTY_BYTES, options),
-      "unimplemented",
-    );
+    assert.is(await callStore(cluster.pdEndpoints[0] as string, path, EMPTY_BYTES, options), "unimplemented");
   }));
 
 test.run();

@@ -50,9 +50,7 @@ function errorOf({ header }: { header: pdpb.ResponseHeader | null }): string {
 async function stateOf(client: PdTestClient): Promise<[bigint, bigint, string[]]> {
   const { gcState } = await client.call("GetGCState", {});
   assert.ok(gcState);
-  const barriers = gcState.gcBarriers.map(
-    (barrier) => `${barrier.barrierId}@${toBigInt(barrier.barrierTs)}`,
-  );
+  const barriers = gcState.gcBarriers.map((barrier) => `${barrier.barrierId}@${toBigInt(barrier.barrierTs)}`);
   return [toBigInt(gcState.txnSafePoint), toBigInt(gcState.gcSafePoint), barriers];
 }
 

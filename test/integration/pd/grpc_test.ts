@@ -3,15 +3,7 @@ import { status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
-import {
-  fromBigInt,
-  grpc,
-  keyspacepb,
-  type metapb,
-  methodsOf,
-  pdpb,
-  toBigInt,
-} from "../../../src/format/pb/index.js";
+import { fromBigInt, grpc, keyspacepb, type metapb, methodsOf, pdpb, toBigInt } from "../../../src/format/pb/index.js";
 import { u64MapEntries } from "../../support/pb.js";
 import {
   collect,
@@ -161,11 +153,7 @@ test("a wrong cluster id is FAILED_PRECONDITION with PD's text, for each method"
       `FAILED_PRECONDITION mismatch cluster id, need ${pd.clusterId} but got ${id}`;
     for (const method of UNARY_CHECKED) {
       const wrong = { header: { clusterId: fromBigInt(LARGE_ID) } };
-      assert.is(
-        await statusOf(client.callRaw("pdpb.PD", method, wrong)),
-        expected(LARGE_ID),
-        method,
-      );
+      assert.is(await statusOf(client.callRaw("pdpb.PD", method, wrong)), expected(LARGE_ID), method);
       assert.is(await statusOf(client.callRaw("pdpb.PD", method, {})), expected(0n), method);
     }
     for (const method of ["Tso", "QueryRegion", "RegionHeartbeat"] as const) {
@@ -220,10 +208,7 @@ test("Bootstrap once; wrong requests first; then ALREADY_BOOTSTRAPPED", () =>
   withPd(async ({ pd, client }) => {
     const store = testStore(1, "127.0.0.1:1");
     const bad = await client.call("Bootstrap", { store, region: testRegion(9) });
-    assert.equal(errorOf(bad), [
-      pdpb.ErrorType.UNKNOWN,
-      `invalid peer store id 9 != 1 for bootstrap ${pd.clusterId}`,
-    ]);
+    assert.equal(errorOf(bad), [pdpb.ErrorType.UNKNOWN, `invalid peer store id 9 != 1 for bootstrap ${pd.clusterId}`]);
     const good = await client.call("Bootstrap", { store, region: testRegion(1) });
     assert.equal(errorOf(good), [0, ""]);
     assert.ok((await client.call("IsBootstrapped", {})).bootstrapped);
@@ -262,9 +247,7 @@ test("a bootstrap race of three stores has exactly one winner, 30 times", async 
 
 test("AllocID: unique under concurrency; a batch answers its last id and its count", () =>
   withPd(async ({ client }) => {
-    const answers = await Promise.all(
-      Array.from({ length: 1500 }, () => client.call("AllocID", {})),
-    );
+    const answers = await Promise.all(Array.from({ length: 1500 }, () => client.call("AllocID", {})));
     const ids = new Set(answers.map((answer) => toBigInt(answer.id)));
     assert.is(ids.size, 1500);
     const batch = await client.call("AllocID", { count: 2500 });
@@ -555,13 +538,9 @@ test("cluster config: read, written; a foreign id is refused", () =>
 test("keyspaces: DEFAULT with id 0 and ENABLED, no others", () =>
   withCluster(async (_pd, client) => {
     const { header } = client;
-    const load = (name: string) =>
-      client.callRaw("keyspacepb.Keyspace", "LoadKeyspace", { header, name });
+    const load = (name: string) => client.callRaw("keyspacepb.Keyspace", "LoadKeyspace", { header, name });
     const { keyspace } = await load("DEFAULT");
-    assert.equal(
-      [keyspace?.id, keyspace?.name, keyspace?.state],
-      [0, "DEFAULT", keyspacepb.KeyspaceState.ENABLED],
-    );
+    assert.equal([keyspace?.id, keyspace?.name, keyspace?.state], [0, "DEFAULT", keyspacepb.KeyspaceState.ENABLED]);
     const [type, text] = errorOf(await load("other"));
     assert.is(type, pdpb.ErrorType.ENTRY_NOT_FOUND);
     assert.match(text, /keyspace does not exist/);

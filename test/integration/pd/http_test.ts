@@ -9,14 +9,7 @@ import { PromMetrics } from "../../../src/node/metrics/registry.js";
 import { durationText, sizeText } from "../../../src/pd/server/http/answers.js";
 import { type Json, jsonText } from "../../../src/pd/server/http/json.js";
 import { eventually } from "../../support/eventually.js";
-import {
-  collect,
-  LARGE_ID,
-  startTestPd,
-  type TestPd,
-  testRegion,
-  testStore,
-} from "../../support/pd/embedded.js";
+import { collect, LARGE_ID, startTestPd, type TestPd, testRegion, testStore } from "../../support/pd/embedded.js";
 
 /** Parsed JSON, for tests that look into it. */
 type Any = { readonly [key: string]: Any } & { readonly [at: number]: Any } & Json;
@@ -237,8 +230,7 @@ test("garbage on the client port is closed while gRPC and HTTP go on", async () 
   const attacks = [0x00, 0x16, 0x50, 0xff].map((first) => closed(Buffer.of(first, 0, 0, 0)));
   attacks.push(closed(Buffer.alloc(0)));
   // On a busy machine these may be silent for 200 ms too, and must connect again.
-  const served = <T>(call: () => Promise<T>) =>
-    eventually("an answer", () => call().catch(() => undefined));
+  const served = <T>(call: () => Promise<T>) => eventually("an answer", () => call().catch(() => undefined));
   assert.ok((await served(() => pd.client.timestamp())) > 0n);
   assert.is((await served(() => get(pd, "/pd/api/v1/version"))).status, 200);
   await Promise.all(attacks);
@@ -271,9 +263,7 @@ test("regions of a key range, with keys that are no text; neighbours; figures by
     assert.equal(await ids(`regions/sibling/${LAST_ID}`), [1, ""]);
     const counted = await get(pd, "/pd/api/v1/stats/region?start_key=%FF&end_key=&count");
     assert.match(JSON.stringify(counted.json), /^{"count":1,"empty_count":0,"storage_size":0,/);
-    const figures = (
-      await get(pd, "/pd/api/v1/stats/region?use_hot&start_key=&end_key=&engine=tikv")
-    ).json;
+    const figures = (await get(pd, "/pd/api/v1/stats/region?use_hot&start_key=&end_key=&engine=tikv")).json;
     assert.equal([figures.store_peer_size, figures.store_engine], [{ "1": 6 }, { "1": "tikv" }]);
   }));
 

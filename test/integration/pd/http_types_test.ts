@@ -102,11 +102,7 @@ const CASES: readonly Case[] = [
   ...gets("statistics.RegionStats http.RegionStats", "stats/", "region region?count"),
   change("POST regions/accelerate-schedule", RANGE),
   change("POST regions/accelerate-schedule/batch", [RANGE]),
-  ...gets(
-    "statistics.StoreHotPeersInfos http.StoreHotPeersInfos",
-    "hotspot/regions/",
-    "read write",
-  ),
+  ...gets("statistics.StoreHotPeersInfos http.StoreHotPeersInfos", "hotspot/regions/", "read write"),
   ["GET hotspot/stores", "handler.HotStoreStats"],
   ...gets(501, "hotspot/", "regions/history buckets"),
 
@@ -123,9 +119,7 @@ const CASES: readonly Case[] = [
   ...["evict-leader", "grant-leader"].map((name) =>
     change("POST schedulers", { name: `${name}-scheduler`, store_id: 3 }),
   ),
-  ...["shuffle-region", "shuffle-hot-region"].map((name) =>
-    change("POST schedulers", { name: `${name}-scheduler` }),
-  ),
+  ...["shuffle-region", "shuffle-hot-region"].map((name) => change("POST schedulers", { name: `${name}-scheduler` })),
   ["POST schedulers", 400, { name: "balance-range-scheduler" }],
   ["GET schedulers", "[]string"],
   ["GET schedulers?status=paused&timestamp", "[]handler.schedulerPausedPeriod"],
@@ -277,10 +271,7 @@ test("ctl, and the route that backups store, show booleans and the names of stat
     await mustAsk(pd, "POST", "v1/operators", { name: "add-learner", region_id: 2, store_id: 4 });
     const shown = (await mustAsk(pd, "GET", "v1/operators?object&kind=admin"))[0];
     assert.equal([shown?.kind, shown?.status], [65, 1]);
-    assert.match(
-      String(await mustAsk(pd, "GET", "v1/operators/2")),
-      /^status: RUNNING, operator: admin-/,
-    );
+    assert.match(String(await mustAsk(pd, "GET", "v1/operators/2")), /^status: RUNNING, operator: admin-/);
     assert.match(await ctl("operator list"), /"admin,region",\s*"status": ?"started"/);
     assert.match(await ctl("operator show 2"), /on store 4",\s*"state": ?"started"/);
   } finally {

@@ -6,8 +6,7 @@ import { keyspacepb, pdpb } from "../../../src/format/pb/index.js";
 import { type TestPd, withPdOnDisk } from "../../support/pd/embedded.js";
 import { type AnyJson, ask, mustAsk } from "../../support/pd/http.js";
 
-const names = (list: AnyJson): unknown[] =>
-  (list.keyspaces as unknown as AnyJson[]).map(({ id, name }) => [id, name]);
+const names = (list: AnyJson): unknown[] => (list.keyspaces as unknown as AnyJson[]).map(({ id, name }) => [id, name]);
 
 test("made over HTTP, found over gRPC and after a restart", () =>
   withPdOnDisk(async (first, again) => {
@@ -36,10 +35,7 @@ test("made over HTTP, found over gRPC and after a restart", () =>
       [0, "DEFAULT"],
       [1, "shop"],
     ]);
-    assert.equal(
-      names(await mustAsk(pd, "GET", `v2/keyspaces?page_token=${list.next_page_token}`)),
-      [[9, "nine"]],
-    );
+    assert.equal(names(await mustAsk(pd, "GET", `v2/keyspaces?page_token=${list.next_page_token}`)), [[9, "nine"]]);
     const scope = { keyspaceScope: { keyspaceId: 1 } };
     assert.is((await pd.client.call("GetGCState", scope)).header?.error, null);
     const unknown = { keyspaceScope: { keyspaceId: 5 } };
@@ -95,10 +91,7 @@ test("a keyspace has safe points of its own; stores get the least until it is ar
     assert.is(await ofStores(first), 10, "never back, and not past the new keyspace");
     await advance(first, 1, 30);
     const pd = await again();
-    assert.equal(
-      [await safePoint(pd, 0), await safePoint(pd, 1), await ofStores(pd)],
-      [50, 30, 30],
-    );
+    assert.equal([await safePoint(pd, 0), await safePoint(pd, 1), await ofStores(pd)], [50, 30, 30]);
     const key = utf8("/keyspaces/tidb/1/tidb/store/gcworker/saved_safe_point");
     const { kvs } = await pd.client.callRaw("etcdserverpb.KV", "Range", { key });
     assert.equal(

@@ -136,9 +136,7 @@ test("a PD from its copy, with a clock that is behind, repeats no number of the 
       assert.is(toBigInt((await pd.client.call("GetGCSafePoint", {})).safePoint), lost.safePoint);
       assert.is(await create(pd, `other${life}`), lost.keyspace + life);
       assert.is(await create(pd, "shop"), lost.keyspace);
-      await eventually("the store is told", async () =>
-        (await recall(pd)).includes(`other${life}`),
-      );
+      await eventually("the store is told", async () => (await recall(pd)).includes(`other${life}`));
       Object.assign(lost, { id, rev, ts });
     });
   }
@@ -196,8 +194,7 @@ test("pd recover begins above the id of a region that was merged away", async ()
 test("a PD on an etcd from its snapshot splits with new ids", async () => {
   if (!requires("etcd", () => hasProgram("etcd") && hasProgram("etcdctl"))) return;
   const dir = tmpDir("snapshot");
-  const etcdctl = (...args: string[]) =>
-    execFileSync("etcdctl", [...PATIENT_ETCDCTL, ...args], { stdio: "pipe" });
+  const etcdctl = (...args: string[]) => execFileSync("etcdctl", [...PATIENT_ETCDCTL, ...args], { stdio: "pipe" });
   const serve = async (etcd: string, at: string): Promise<[Rutile, string]> => {
     const pd = start("pd", "--client-urls", at, "--etcd-endpoints", etcd);
     return [pd, (await pd.ready()).pd as string];

@@ -28,8 +28,7 @@ async function withRegions(body: (pd: TestPd) => Promise<void>): Promise<void> {
   }
 }
 
-const ids = ({ regions }: AnyJson): number[] =>
-  (regions as unknown as { id: number }[]).map(({ id }) => id);
+const ids = ({ regions }: AnyJson): number[] => (regions as unknown as { id: number }[]).map(({ id }) => id);
 
 test("region: top, store, histograms, holes, labels", () =>
   withRegions(async (pd) => {
@@ -73,16 +72,12 @@ test("store: labels, by label, by state, weight and limits over a restart", asyn
     await mustAsk(pd, "DELETE", "v1/store/1?force");
     await pd.stop();
     pd = await startTestPd({ options: { dataDir } });
-    const { leader_weight, region_weight } = (await mustAsk(pd, "GET", "v1/store/1"))
-      .status as AnyJson;
+    const { leader_weight, region_weight } = (await mustAsk(pd, "GET", "v1/store/1")).status as AnyJson;
     assert.equal([leader_weight, region_weight], [2, 0.5]);
     const limits = await mustAsk(pd, "GET", "v1/stores/limit");
     assert.is(limits["1"]?.["add-peer"], 33);
     const leaving = Number(limits["1"]?.["remove-peer"]);
-    assert.ok(
-      leaving > 1e6,
-      "a store that leaves gives its replicas up as fast as others take them",
-    );
+    assert.ok(leaving > 1e6, "a store that leaves gives its replicas up as fast as others take them");
     assert.equal(limits["2"], { "add-peer": 15, "remove-peer": 15 });
   } finally {
     await pd.stop();
@@ -95,10 +90,7 @@ test("hot: what stores and regions read and write", () =>
     const stats = { storeId: 1, startTime: 9, interval, bytesWritten: 20_480, keysRead: 50 };
     await pd.client.call("StoreHeartbeat", { stats });
     const stores = await mustAsk(pd, "GET", "v1/hotspot/stores");
-    assert.equal(
-      [stores["bytes-write-rate"], stores["keys-read-rate"]],
-      [{ "1": 2048 }, { "1": 5 }],
-    );
+    assert.equal([stores["bytes-write-rate"], stores["keys-read-rate"]], [{ "1": 2048 }, { "1": 5 }]);
     const hot = await mustAsk(pd, "GET", "v1/hotspot/regions/write?store_id=1");
     assert.is(hot.as_leader?.["1"]?.store_bytes, 2048);
   }));

@@ -7,14 +7,7 @@ import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
 import { fromBigInt, resource_manager as rm, toBigInt } from "../../../src/format/pb/index.js";
 import { eventually } from "../../support/eventually.js";
-import {
-  collect,
-  startTestPd,
-  type TestPd,
-  testRegion,
-  testStore,
-  withPdOnDisk,
-} from "../../support/pd/embedded.js";
+import { collect, startTestPd, type TestPd, testRegion, testStore, withPdOnDisk } from "../../support/pd/embedded.js";
 import { mustAsk } from "../../support/pd/http.js";
 import { FakeClock } from "../../support/time/fake_clock.js";
 

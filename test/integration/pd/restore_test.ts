@@ -89,9 +89,7 @@ test("reset-ts: later timestamps are above it, also after a restart, and no cloc
     await eventually("the timestamps move on", async () => {
       return (await restarted.client.timestamp()) >> LOGICAL_BITS > (first >> LOGICAL_BITS) + 100n;
     });
-    const log = [...pd.logs.lines, ...restarted.logs.lines]
-      .map(({ message }) => message)
-      .join("\n");
+    const log = [...pd.logs.lines, ...restarted.logs.lines].map(({ message }) => message).join("\n");
     assert.match(log, "timestamps are ahead of the clock since they were reset");
     assert.not.match(log, "set back");
   }));
@@ -158,9 +156,7 @@ test("accelerate-schedule: the regions of a range are checked before the patrol 
     }
     // The clock stands, so the patrol makes one round only. This shows that the last report is checked.
     await eventually("the checks of the reports", async () => {
-      return JSON.stringify(await mustAsk(pd, "GET", "v1/operators/reasons")).includes(
-        '"region_id":4',
-      );
+      return JSON.stringify(await mustAsk(pd, "GET", "v1/operators/reasons")).includes('"region_id":4');
     });
     await mustAsk(pd, "POST", "v1/config", { "max-replicas": 4 });
     const repaired = async (count: number): Promise<number[]> => {
@@ -173,9 +169,7 @@ test("accelerate-schedule: the regions of a range are checked before the patrol 
       end_key: "",
     });
     assert.equal(await repaired(1), [3]);
-    await mustAsk(pd, "POST", "v1/regions/accelerate-schedule/batch", [
-      { start_key: "02", end_key: "" },
-    ]);
+    await mustAsk(pd, "POST", "v1/regions/accelerate-schedule/batch", [{ start_key: "02", end_key: "" }]);
     assert.equal(await repaired(2), [3, 4]);
     for (const body of [{}, { start_key: "zz", end_key: "" }, { start_key: 1, end_key: "" }])
       assert.is((await ask(pd, "POST", "v1/regions/accelerate-schedule", body)).status, 400);
@@ -205,15 +199,9 @@ test("ctl scheduler shows what a failed restore has left, and its commands end i
     await mustAsk(pd, "POST", "v1/schedulers/balance-leader-scheduler", { delay: BR_DELAY });
     await mustAsk(pd, "POST", "v1/schedulers/balance-region-scheduler", { delay: 1e300 });
     await mustAsk(pd, "POST", "v1/config/schedule?ttlSecond=300", PAUSED);
-    assert.is(
-      (await ctl(pd, "config", "set", "--ttl", "60", "schedule.merge-schedule-limit=0")).code,
-      0,
-    );
+    assert.is((await ctl(pd, "config", "set", "--ttl", "60", "schedule.merge-schedule-limit=0")).code, 0);
     const paused = await mustAsk(pd, "GET", "v1/schedulers?status=paused&timestamp=");
-    assert.equal(
-      [paused[0]?.resume_at, paused[1]?.resume_at],
-      Array(2).fill("9999-12-31T23:59:59.000Z"),
-    );
+    assert.equal([paused[0]?.resume_at, paused[1]?.resume_at], Array(2).fill("9999-12-31T23:59:59.000Z"));
     const { out } = await ctl(pd, "scheduler");
     assert.match(out, /^balance-leader-scheduler is paused for more than a year; /m);
     assert.match(out, /^schedule.max-pending-peer-count is 2147483647 until 2\d{3}-/m);
@@ -226,11 +214,7 @@ test("ctl scheduler shows what a failed restore has left, and its commands end i
   }));
 
 test("under access rules, only admins may use these routes", () => {
-  for (const path of [
-    "admin/reset-ts",
-    "regions/accelerate-schedule",
-    "config/schedule?ttlSecond=1",
-  ])
+  for (const path of ["admin/reset-ts", "regions/accelerate-schedule", "config/schedule?ttlSecond=1"])
     assert.equal(httpNeed("POST", `/pd/api/v1/${path}`), onEverything("admin"), path);
 });
 

@@ -6,13 +6,7 @@
 import { createServer, type Server } from "node:net";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  type PdTestClient,
-  startTestPd,
-  type TestPd,
-  testRegion,
-  testStore,
-} from "../../support/pd/embedded.js";
+import { type PdTestClient, startTestPd, type TestPd, testRegion, testStore } from "../../support/pd/embedded.js";
 import { startFakeTikv } from "../../support/pd/fake_tikv.js";
 import { PATIENT_MS } from "../../support/pd/patient.js";
 import { FakeClock } from "../../support/time/fake_clock.js";
@@ -153,10 +147,7 @@ test("two processes at once at two new addresses: one is taken", async () => {
     }),
   );
   assert.is(results.filter((text) => text === "ok").length, 1, results.join("\n"));
-  assert.match(
-    results.find((text) => text !== "ok") ?? "",
-    /^duplicated store id: store 1 is alive/,
-  );
+  assert.match(results.find((text) => text !== "ok") ?? "", /^duplicated store id: store 1 is alive/);
   await pd.stop();
 });
 

@@ -5,14 +5,7 @@ import * as assert from "uvu/assert";
 import { pdpb } from "../../../src/format/pb/index.js";
 import { PromMetrics } from "../../../src/node/metrics/registry.js";
 import { eventually } from "../../support/eventually.js";
-import {
-  PdTestClient,
-  startTestPd,
-  type TestPd,
-  testRegion,
-  testStore,
-  tsOf,
-} from "../../support/pd/embedded.js";
+import { PdTestClient, startTestPd, type TestPd, testRegion, testStore, tsOf } from "../../support/pd/embedded.js";
 
 const FLOOD = 10_000;
 
@@ -33,10 +26,7 @@ function messagesIn(bytes: Buffer): pdpb.TsoResponse[] {
 }
 
 /** A Tso call over node:http2: grpc-js's client is slow with that many messages under way. */
-function rawTso(
-  pd: TestPd,
-  requests: number,
-): { session: ClientHttp2Session; call: ClientHttp2Stream } {
+function rawTso(pd: TestPd, requests: number): { session: ClientHttp2Session; call: ClientHttp2Stream } {
   const session = connect(`http://${pd.pd.address}`);
   const call = session.request({
     ":method": "POST",
@@ -111,9 +101,7 @@ test("streams above the limit of a connection wait or are refused; others are se
     stream.on("error", () => {});
     stream.write({ header: pd.client.header, count: 1 });
   }
-  await Promise.all(
-    streams.map((stream) => new Promise((resolve) => stream.once("data", resolve))),
-  );
+  await Promise.all(streams.map((stream) => new Promise((resolve) => stream.once("data", resolve))));
   let ninth = "waits";
   const extra = pd.client.call("IsBootstrapped", {}).then(
     () => {

@@ -17,9 +17,7 @@ const RECORDS = {
 };
 
 function withKv<T>(dataDir: string, work: (kv: Kv, clusterId: bigint) => Promise<T>): Promise<T> {
-  return withPdDirectory({ binding: "auto", dataDir }, openEngine, (kv) =>
-    work(kv, loadClusterId(kv) ?? 0n),
-  );
+  return withPdDirectory({ binding: "auto", dataDir }, openEngine, (kv) => work(kv, loadClusterId(kv) ?? 0n));
 }
 
 function recordsIn(dataDir: string): Promise<Record<string, bigint>> {

@@ -90,9 +90,7 @@ const FLOODS: readonly (readonly [string, (at: number) => Buffer])[] = [
   [
     "a header block without end on PD's port",
     (at) =>
-      at === 0
-        ? frameBytes(FRAME.HEADERS, 0, 1, requestHeaders(MEMBERS))
-        : frameBytes(FRAME.CONTINUATION, 0, 1),
+      at === 0 ? frameBytes(FRAME.HEADERS, 0, 1, requestHeaders(MEMBERS)) : frameBytes(FRAME.CONTINUATION, 0, 1),
   ],
 ];
 

@@ -1,11 +1,6 @@
 /** DirectCall against an HTTP/2 server that behaves as a test says. */
 import { once } from "node:events";
-import {
-  constants,
-  createServer,
-  type IncomingHttpHeaders,
-  type ServerHttp2Stream,
-} from "node:http2";
+import { constants, createServer, type IncomingHttpHeaders, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { gzipSync } from "node:zlib";
 import { Metadata, status } from "@grpc/grpc-js";
@@ -63,9 +58,7 @@ test("short and long messages keep their order, and the server sees an ordinary 
 test("a compressed answer keeps its place among the others", async () => {
   const zipped = frameOf(gzipSync("c")).fill(1, 0, 1);
   const { got } = await exchange([], (stream) => {
-    respond(stream.resume()).write(Buffer.concat([frame("a"), frame("b"), zipped]), () =>
-      stream.end(frame("d")),
-    );
+    respond(stream.resume()).write(Buffer.concat([frame("a"), frame("b"), zipped]), () => stream.end(frame("d")));
   });
   assert.is(got.join(""), "abcd");
 });

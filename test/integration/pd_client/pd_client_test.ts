@@ -155,10 +155,7 @@ test("PD's words decide the kind of a failure", () =>
   withPd(async (pd, client) => {
     const { ErrorType } = pdpb;
     const cases: [pdpb.IError, string][] = [
-      [
-        { type: ErrorType.ALREADY_BOOTSTRAPPED, message: "cluster is already bootstrapped" },
-        "alreadyBootstrapped",
-      ],
+      [{ type: ErrorType.ALREADY_BOOTSTRAPPED, message: "cluster is already bootstrapped" }, "alreadyBootstrapped"],
       [{ type: ErrorType.STORE_TOMBSTONE, message: "store is tombstone" }, "storeTombstone"],
       [{ type: ErrorType.NOT_BOOTSTRAPPED, message: "cluster is not bootstrapped" }, "unavailable"],
       [{ type: ErrorType.UNKNOWN, message: "duplicated store address: {}" }, "refused"],
@@ -232,15 +229,10 @@ test("regions and stores come as plain values", () =>
 test("timestamps are unique and rise in the order of the calls, few messages for many callers", () =>
   withPd(async (pd, client) => {
     const counts = Array.from({ length: 1000 }, (_, i) => (i % 7) + 1);
-    const largest = (await Promise.all(counts.map((count) => client.getTimestamps(count)))).map(
-      must,
-    );
+    const largest = (await Promise.all(counts.map((count) => client.getTimestamps(count)))).map(must);
     let before = 0n;
     for (const [i, ts] of largest.entries()) {
-      assert.ok(
-        ts - BigInt(counts[i] as number) >= before,
-        `timestamp ${i} overlaps the one before`,
-      );
+      assert.ok(ts - BigInt(counts[i] as number) >= before, `timestamp ${i} overlaps the one before`);
       before = ts;
     }
     assert.ok(pd.tsoMessages < 10, `${pd.tsoMessages} messages`);

@@ -43,8 +43,7 @@ async function hangs(store: Host): Promise<void> {
   await watch.ready;
   disks.get(store)?.hang();
   // One of them reaches the log, and the others wait for its latch.
-  const increment = () =>
-    client.transaction(async (txn) => txn.put(key, `${(await txn.get(key)) ?? ""}+`));
+  const increment = () => client.transaction(async (txn) => txn.put(key, `${(await txn.get(key)) ?? ""}+`));
   await Promise.all(Array.from({ length: INCREMENTS }, increment));
   await client.put(key, "seen");
   for await (const { value } of watch) if (value === "seen") break;

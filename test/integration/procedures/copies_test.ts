@@ -144,26 +144,19 @@ procedure(["A host with many cores"], async () => {
   // An operator puts a second replica onto the first host.
   const isApart = async (): Promise<boolean> =>
     (await regionsOf()).every(
-      ({ peers }) =>
-        peers.length === 3 && new Set(peers.map((it) => hostOf(it.store_id))).size === 3,
+      ({ peers }) => peers.length === 3 && new Set(peers.map((it) => hostOf(it.store_id))).size === 3,
     );
   const setRepair = (isOn: boolean): Promise<string> =>
-    machines.must(
-      `rutile ctl --pd ${HOSTS} config set schedule.enable-location-replacement=${isOn}`,
-    );
+    machines.must(`rutile ctl --pd ${HOSTS} config set schedule.enable-location-replacement=${isOn}`);
   await setRepair(false);
   await eventually("a majority on one host", async () => {
     const [{ id, peers } = { id: 0, peers: [] }] = await regionsOf();
     const from = peers.find((it) => hostOf(it.store_id) === "10.0.0.2")?.store_id;
     const to = stores.find(
-      (it) =>
-        hostOf(Number(it.id)) === "10.0.0.1" &&
-        !peers.some(({ store_id }) => store_id === Number(it.id)),
+      (it) => hostOf(Number(it.id)) === "10.0.0.1" && !peers.some(({ store_id }) => store_id === Number(it.id)),
     );
     if (from === undefined) return peers.length === 3;
-    await machines.run(
-      `rutile ctl --pd ${HOSTS} operator add transfer-peer ${id} ${from} ${to?.id}`,
-    );
+    await machines.run(`rutile ctl --pd ${HOSTS} operator add transfer-peer ${id} ${from} ${to?.id}`);
     return false;
   });
   await setRepair(true);

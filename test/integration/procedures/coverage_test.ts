@@ -51,8 +51,7 @@ const tested = filesBelow("test/integration/procedures", "_test.ts")
 const known = [...tested, ...Object.keys(EXEMPT), ...Object.keys(ELSEWHERE)];
 
 test("sections and rows are found, but not what stands in code or in other tables", () => {
-  const page =
-    "## A\n\n| to | do |\n|---|---|\n| b c | d |\n\n| e | f |\n|---|---|\n| g | h |\n```\n## I\n```\n";
+  const page = "## A\n\n| to | do |\n|---|---|\n| b c | d |\n\n| e | f |\n|---|---|\n| g | h |\n```\n## I\n```\n";
   assert.equal(proceduresIn(page), ["A", "b c"]);
 });
 

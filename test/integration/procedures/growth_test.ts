@@ -20,8 +20,7 @@ const USERS = Array.from({ length: 100 }, (_, id) => ({ key: ["user", id], value
 
 /** The lines of the page. They set only what a Host sets too, which takes addresses of loopback. */
 const PD_LINE = /^rutile pd --data-dir (\S+) --client-urls http:\/\/(\S+)$/m;
-const STORE_LINE =
-  /^rutile store --data-dir (\S+) --addr \S+ --status-addr \S+ --pd-endpoints (\S+)$/gm;
+const STORE_LINE = /^rutile store --data-dir (\S+) --addr \S+ --status-addr \S+ --pd-endpoints (\S+)$/gm;
 
 procedure(["PD and stores as separate processes"], async () => {
   const data = join(site.dir, "data");

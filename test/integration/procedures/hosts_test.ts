@@ -48,11 +48,7 @@ const THINK_MS = 200;
 const old = etcdPresent() && tidbPresent() ? await programOf("b517c8b1") : undefined;
 const story = new Story("hosts", old !== undefined);
 const { machines } = story;
-const [first, second, third] = STARTS.map((line) => machines.of(line)) as [
-  Machine,
-  Machine,
-  Machine,
-];
+const [first, second, third] = STARTS.map((line) => machines.of(line)) as [Machine, Machine, Machine];
 const history = new GoHistory("V1");
 let application: Application | undefined;
 let tidb: Tidb | undefined;
@@ -95,9 +91,7 @@ procedure(["Three hosts"], async () => {
     await db.close();`;
   execFileSync(process.execPath, ["--input-type=module", "--eval", program], { cwd: first.dir });
   await machines.must(lineOf(SECURITY, /^rutile cert/));
-  machines.ctlFlags = /^rutile ctl (--certs \S+)/.exec(
-    lineOf(SECURITY, /^rutile ctl/),
-  )?.[1] as string;
+  machines.ctlFlags = /^rutile ctl (--certs \S+)/.exec(lineOf(SECURITY, /^rutile ctl/))?.[1] as string;
   for (const { dir } of [1, 2, 3, 4, 5].map((n) => machines.at(n))) {
     mkdirSync(join(dir, "certs"));
     for (const name of ["ca.pem", "server.pem", "server-key.pem"])
@@ -134,9 +128,7 @@ procedure(["Three hosts"], async () => {
       () => false,
     );
   const peerPort = `${first.address}:2380`;
-  const reached = await Promise.all(
-    ["server", "tidb", "app"].map((name) => reaches(peerPort, name)),
-  );
+  const reached = await Promise.all(["server", "tidb", "app"].map((name) => reaches(peerPort, name)));
   assert.equal([...reached, await reaches(ownPort, "server")], [true, false, false, false]);
   const channel = openChannel(endpoints[0] as string, clientTls(filesOf("tidb")));
   const met = await callUnary(channel, methodInfo("rutilepb.Hosts", "Meet"), {}, LIMIT_MS);
@@ -165,20 +157,14 @@ procedure(["Remove or replace a host"], async () => {
   await third.kill();
   // Without the dead host, the other two are needed. The stores know that at once, and PD's roster after 3 s.
   const refusal = await machines.run(REMOVE.replace(/3$/, "2"));
-  assert.equal(
-    [refusal.code, /no (live )?majority.*10\.0\.0\.3/.test(refusal.out)],
-    [1, true],
-    refusal.out,
-  );
+  assert.equal([refusal.code, /no (live )?majority.*10\.0\.0\.3/.test(refusal.out)], [1, true], refusal.out);
   await machines.must(REMOVE);
   await allGoOn();
   third.wipe();
   await third.start();
   await isWhole();
 
-  const more = [4, 5].map((n) =>
-    (STARTS[2] as string).replace("--host 10.0.0.3", `--host 10.0.0.${n}`),
-  );
+  const more = [4, 5].map((n) => (STARTS[2] as string).replace("--host 10.0.0.3", `--host 10.0.0.${n}`));
   await Promise.all(more.map((line) => machines.of(line).start(line)));
   await machines.voters(1, 2, 3);
   // One try must do. Its verdict may be no, because replicas are on their way to the new hosts.
@@ -207,10 +193,7 @@ procedure(["Two hosts are lost"], async () => {
     const { code, out } = await machines.run(asking);
     return code === 0 && out;
   });
-  assert.match(
-    warning,
-    /Lost: 10\.0\.0\.[25]:2379, 10\.0\.0\.[25]:2379\..*Acknowledged writes.*add --yes/s,
-  );
+  assert.match(warning, /Lost: 10\.0\.0\.[25]:2379, 10\.0\.0\.[25]:2379\..*Acknowledged writes.*add --yes/s);
   assert.is(first.file?.roster.epoch, 1);
   assert.match(await machines.must(confirming), "serves again");
 

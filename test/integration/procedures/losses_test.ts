@@ -23,10 +23,8 @@ const suite = proceduresOn("losses", site);
 const { procedure } = suite;
 const store = (at: number): Host => site.stores[at] as Host;
 
-const put = (key: string, value: string) =>
-  site.load.client.transaction((txn) => txn.put(key, value));
-const readAt = async (ts: bigint | undefined, key: string) =>
-  (await site.load.client.snapshot(ts)).get(key);
+const put = (key: string, value: string) => site.load.client.transaction((txn) => txn.put(key, value));
+const readAt = async (ts: bigint | undefined, key: string) => (await site.load.client.snapshot(ts)).get(key);
 
 async function gcSafePoint(): Promise<bigint> {
   const rows = await site.ctl("gc", "state");
@@ -139,10 +137,7 @@ procedure(["Permanently lost stores"], async () => {
   const spares = await Promise.all([site.addStore(), site.addStore()]);
   for (const each of lost) await site.hasState(each, "Disconnected");
   const command = ["unsafe", "remove-failed-stores", lost.map(({ id }) => id).join()];
-  await site.shows(
-    new RegExp(`continues from store ${survivor.id}.*nothing is changed`),
-    ...command,
-  );
+  await site.shows(new RegExp(`continues from store ${survivor.id}.*nothing is changed`), ...command);
   await site.shows(/Unsafe recovery Finished"/, ...command, "--yes");
   await site.shows(/Unsafe recovery Finished"/, "unsafe", "remove-failed-stores", "show");
   await site.replicated();

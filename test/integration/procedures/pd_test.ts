@@ -23,12 +23,7 @@ const site = new Site({ mode: "V2" });
 const suite = proceduresOn("PD", site);
 const { procedure } = suite;
 const pd = (at: number): Host => site.pds[at] as Host;
-const ETCD_FLAGS = [
-  "--listen-peer-urls",
-  "http://127.0.0.1:0",
-  "--quota-backend-bytes",
-  `${8 * MIB}`,
-];
+const ETCD_FLAGS = ["--listen-peer-urls", "http://127.0.0.1:0", "--quota-backend-bytes", `${8 * MIB}`];
 let etcd: EtcdProcess;
 
 /** Repeats a command until it succeeds, as the manual advises for one that is cut off. */
@@ -52,8 +47,7 @@ async function moveToEtcd(dir: string): Promise<void> {
 
 async function etcdctl(...args: string[]): Promise<string> {
   const patience = ["--dial-timeout", "60s", "--command-timeout", "60s"];
-  return (await promisify(execFile)("etcdctl", ["--endpoints", etcd.address, ...patience, ...args]))
-    .stdout;
+  return (await promisify(execFile)("etcdctl", ["--endpoints", etcd.address, ...patience, ...args])).stdout;
 }
 
 /** Starts etcd again at its address, on another directory or an empty one. */
@@ -115,24 +109,19 @@ procedure(["Move timestamps forward"], async () => {
 if (requires("etcd", () => hasProgram("etcd") && hasProgram("etcdctl"))) {
   suite.after(() => etcd?.stop());
 
-  procedure(
-    ["From one PD to several", "An external etcd", "add a PD", "see the members"],
-    async () => {
-      etcd = await spawnEtcd(undefined, ETCD_FLAGS);
-      const onEtcd = { "etcd.endpoints": `["${etcd.address}"]` };
-      await site.pd.stop();
-      await moveToEtcd(site.pd.dir);
-      assert.match(await site.pd.refusal(), /etcd/);
-      Object.assign(site.pd.settings, onEtcd);
-      await Promise.all(
-        [site.pd, site.newPd(onEtcd), site.newPd(onEtcd)].map((one) => one.start()),
-      );
-      await until("all are members", async () => (await site.ctl("members")).length === 3);
-      await until("all are healthy", async () =>
-        (await site.ctl("member", "health")).every(({ health }) => health === true),
-      );
-    },
-  );
+  procedure(["From one PD to several", "An external etcd", "add a PD", "see the members"], async () => {
+    etcd = await spawnEtcd(undefined, ETCD_FLAGS);
+    const onEtcd = { "etcd.endpoints": `["${etcd.address}"]` };
+    await site.pd.stop();
+    await moveToEtcd(site.pd.dir);
+    assert.match(await site.pd.refusal(), /etcd/);
+    Object.assign(site.pd.settings, onEtcd);
+    await Promise.all([site.pd, site.newPd(onEtcd), site.newPd(onEtcd)].map((one) => one.start()));
+    await until("all are members", async () => (await site.ctl("members")).length === 3);
+    await until("all are healthy", async () =>
+      (await site.ctl("member", "health")).every(({ health }) => health === true),
+    );
+  });
 
   procedure(["change the leader", "monitor the leader"], async () => {
     const first = await leader();
@@ -171,9 +160,7 @@ if (requires("etcd", () => hasProgram("etcd") && hasProgram("etcdctl"))) {
   procedure(["keep several clusters in one etcd"], async () => {
     const other = new Site({ mode: "V1 raw" });
     try {
-      await other
-        .newPd({ "etcd.endpoints": `["${etcd.address}"]`, "etcd.prefix": '"/other"' })
-        .start();
+      await other.newPd({ "etcd.endpoints": `["${etcd.address}"]`, "etcd.prefix": '"/other"' }).start();
       await other.addStore();
       assert.is((await other.ctl("stores")).length, 1);
       assert.is((await site.ctl("stores")).length, 3);

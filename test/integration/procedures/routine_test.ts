@@ -26,9 +26,7 @@ const set = (...changes: string[]) => site.ctl("config", "set", ...changes);
 function statusOf(address: string, path: string, host = address): Promise<number | undefined> {
   return new Promise((resolve, reject) => {
     const headers = { host, "sec-fetch-site": "none" };
-    get(`http://${address}${path}`, { headers }, (answer) =>
-      resolve(answer.resume().statusCode),
-    ).on("error", reject);
+    get(`http://${address}${path}`, { headers }, (answer) => resolve(answer.resume().statusCode)).on("error", reject);
   });
 }
 
@@ -159,11 +157,7 @@ procedure(["Inspect replicas"], async () => {
 });
 
 procedure(
-  [
-    "Dashboard and metrics",
-    "hide keys and values",
-    "open it by a name with a dot, such as that of a proxy",
-  ],
+  ["Dashboard and metrics", "hide keys and values", "open it by a name with a dot, such as that of a proxy"],
   async () => {
     const { pd } = site;
     const [keys, proxy] = ["/dashboard/api/keys?kind=raw", "rutile.example.org"];

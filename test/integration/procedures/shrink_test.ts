@@ -20,8 +20,7 @@ const running = (): [Host, Host, Host] => site.runningStores as [Host, Host, Hos
 
 /** Waits until every region has just these voters and learners, all up to date. */
 async function hasReplicas(voters: readonly Host[], learners: readonly Host[] = []): Promise<void> {
-  const named = (hosts: readonly Host[], role: number): string[] =>
-    hosts.map(({ id }) => `${id}:${role}`);
+  const named = (hosts: readonly Host[], role: number): string[] => hosts.map(({ id }) => `${id}:${role}`);
   const wanted = [...named(voters, PEER_ROLE.voter), ...named(learners, PEER_ROLE.learner)].sort();
   await until(`the replicas ${wanted}`, async () => {
     for (const { peers, pendingPeerIds } of await site.regions()) {
@@ -126,8 +125,7 @@ procedure(["move stores to other addresses"], async () => {
   swap(b, c);
   await Promise.all([a, b, c].map((store) => store.start()));
   const rows = await site.ctl("stores");
-  for (const { address, id } of [a, b, c])
-    assert.is(rows.find((row) => Number(row.id) === id)?.address, address);
+  for (const { address, id } of [a, b, c]) assert.is(rows.find((row) => Number(row.id) === id)?.address, address);
   await site.replicated();
   await site.ctl("consistency-check");
 });

@@ -36,8 +36,7 @@ async function upgrade(site: Site, store: Host, canDrain: boolean): Promise<void
 async function leadAll(site: Site, store: Host): Promise<void> {
   await until(`${store.name} leads`, async () => {
     const others = (await site.regions()).filter(({ leader }) => leader?.storeId !== store.id);
-    for (const { id } of others)
-      await site.tryCtl("operator", "add", "transfer-leader", id, store.id);
+    for (const { id } of others) await site.tryCtl("operator", "add", "transfer-leader", id, store.id);
     return others.length === 0;
   });
   await site.load.goesOn();
@@ -53,9 +52,7 @@ async function sendSnapshot(site: Site, store: Host): Promise<void> {
   const before = await peerOn();
   await until("the replica leaves", async () => {
     if ((await peerOn()).peerId !== before.peerId) return true;
-    throw new Error(
-      (await site.tryCtl("operator", "add", "remove-peer", before.id, store.id)).error,
-    );
+    throw new Error((await site.tryCtl("operator", "add", "remove-peer", before.id, store.id)).error);
   });
   await site.replicated();
 }

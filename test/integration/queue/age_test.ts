@@ -29,8 +29,7 @@ test("finished jobs split a Region only at four times its limit", () =>
         await reaches(queue);
       }
     };
-    const checks = (type: string) =>
-      metricOf(cluster, `tikv_raftstore_check_split_total{type="${type}"}`);
+    const checks = (type: string) => metricOf(cluster, `tikv_raftstore_check_split_total{type="${type}"}`);
     const { length } = await cluster.regions();
     await run600();
     const before = await checks("ignored");

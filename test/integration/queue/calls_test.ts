@@ -96,8 +96,7 @@ each("a job waits for its delay and its back-off, fails, and can be tried again"
     { attempts: 3, backoffMs: 200 },
   );
   await reaches(queue, { delayed: 1, failed: 1 });
-  for (const i of upTo(3))
-    assert.ok(Number(times[i + 1]) - Number(times[i]) >= 100 * 2 ** i, `${times}`);
+  for (const i of upTo(3)) assert.ok(Number(times[i + 1]) - Number(times[i]) >= 100 * 2 ** i, `${times}`);
   const [job] = await queue.failed();
   assert.equal([job?.id, job?.value, job?.attempts, job?.error], [id, "soon", 3, "run 3"]);
   assert.equal([await queue.retry(id), await queue.retry(id)], [true, false]);
@@ -190,10 +189,7 @@ each(
 );
 
 each("the stored layout is read, and written, as the fixture has it", async (db) => {
-  const pairs = JSON.parse(readFileSync("test/fixtures/queue/pairs.json", "utf8")) as [
-    KeyPart[],
-    string,
-  ][];
+  const pairs = JSON.parse(readFileSync("test/fixtures/queue/pairs.json", "utf8")) as [KeyPart[], string][];
   for (const [key, value] of pairs) await db.put(key, value);
   const queue = db.json.queue("old");
   assert.equal(await queue.counts(), { waiting: 1, delayed: 1, active: 1, failed: 1 });
@@ -232,8 +228,7 @@ each("wrong arguments are refused by name", async (db) => {
     "concurrency: ": () => queue.work(() => {}, { concurrency: 0 }),
     "the job's id: ": () => queue.retry(1 as never),
   };
-  for (const [text, call] of Object.entries(calls))
-    assert.match(await refusalOf(call), `InvalidArgument ${text}`);
+  for (const [text, call] of Object.entries(calls)) assert.match(await refusalOf(call), `InvalidArgument ${text}`);
   await other.close();
   assert.equal(await queue.counts(), NONE);
 });

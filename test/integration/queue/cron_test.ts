@@ -30,8 +30,7 @@ for (const [timeZone, days] of Object.entries(CHANGES)) {
     for (const dayMs of days.map(Date.parse)) {
       const instants = Array.from({ length: 192 }, (_, i) => dayMs - DAY_MS / 2 + i * STEP_MS);
       for (const [cron, times] of Object.entries(PATTERNS)) {
-        const fits = (localMs: number): boolean =>
-          times.test(new Date(localMs).toJSON().slice(11, 16));
+        const fits = (localMs: number): boolean => times.test(new Date(localMs).toJSON().slice(11, 16));
         let dueMs = localAt(instants[0] as number);
         const expected = instants.filter((ms) => {
           const reached: number[] = [];

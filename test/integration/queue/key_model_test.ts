@@ -37,52 +37,42 @@ function replay(calls: readonly Call[]): unknown[] {
 }
 
 for (const [number, modes] of [...MODES.map((mode) => [mode]), MODES].entries()) {
-  each(
-    `calls go by the job that has the key at their commit: ${JSON.stringify(modes)}`,
-    async (db) => {
-      const [queue, prng] = [db.text.queue(["model", number]), testPrng(number)];
-      const commits: { readonly ts: bigint; readonly calls: Call[] }[] = [];
-      const transact = async (caller: number): Promise<void> => {
-        const txn = await db.begin(prng.pick(modes));
-        try {
-          // Its snapshot ages.
-          for (const _ of upTo(prng.below(12))) await db.get("any");
-          await txn.put(["caller", caller], "");
-          const calls: Call[] = [];
-          for (const kind of upTo(1 + prng.below(2)).map(() => prng.pick(KINDS))) {
-            const options = {
-              key,
-              txn,
-              replace: kind === "replace",
-              delayMs: prng.pick([0, HOUR_MS]),
-            };
-            calls.push({
-              kind,
-              result: await (kind === "cancel"
-                ? queue.cancel({ key }, { txn })
-                : queue.add("", options)),
-            });
-          }
-          commits.push({ ts: (await txn.commit()) as bigint, calls });
-        } catch (error) {
-          await txn.rollback();
-          assert.match((error as ClientError).code, /WriteConflict|LockTimeout/);
+  each(`calls go by the job that has the key at their commit: ${JSON.stringify(modes)}`, async (db) => {
+    const [queue, prng] = [db.text.queue(["model", number]), testPrng(number)];
+    const commits: { readonly ts: bigint; readonly calls: Call[] }[] = [];
+    const transact = async (caller: number): Promise<void> => {
+      const txn = await db.begin(prng.pick(modes));
+      try {
+        // Its snapshot ages.
+        for (const _ of upTo(prng.below(12))) await db.get("any");
+        await txn.put(["caller", caller], "");
+        const calls: Call[] = [];
+        for (const kind of upTo(1 + prng.below(2)).map(() => prng.pick(KINDS))) {
+          const options = {
+            key,
+            txn,
+            replace: kind === "replace",
+            delayMs: prng.pick([0, HOUR_MS]),
+          };
+          calls.push({
+            kind,
+            result: await (kind === "cancel" ? queue.cancel({ key }, { txn }) : queue.add("", options)),
+          });
         }
-      };
-      while (commits.length < 24) await Promise.all(upTo(4).map(transact));
-      const expected = replay(
-        commits.sort((a, b) => Number(a.ts - b.ts)).flatMap(({ calls }) => calls),
-      );
-      const left = [
-        ...(await queue.list({ state: "waiting" })),
-        ...(await queue.list({ state: "delayed" })),
-      ];
-      assert.equal(
-        left.map(({ id }) => id),
-        expected,
-      );
-    },
-  );
+        commits.push({ ts: (await txn.commit()) as bigint, calls });
+      } catch (error) {
+        await txn.rollback();
+        assert.match((error as ClientError).code, /WriteConflict|LockTimeout/);
+      }
+    };
+    while (commits.length < 24) await Promise.all(upTo(4).map(transact));
+    const expected = replay(commits.sort((a, b) => Number(a.ts - b.ts)).flatMap(({ calls }) => calls));
+    const left = [...(await queue.list({ state: "waiting" })), ...(await queue.list({ state: "delayed" }))];
+    assert.equal(
+      left.map(({ id }) => id),
+      expected,
+    );
+  });
 }
 
 each("a job that begins or ends after the snapshot counts as running or as gone", async (db) => {
@@ -94,10 +84,7 @@ each("a job that begins or ends after the snapshot counts as running or as gone"
     await db.transaction(async (txn) => {
       queue.work(({ value }) => seen.push(value) && opened);
       await reaches(queue, { active: 1 });
-      assert.equal(
-        [await queue.cancel(id, { txn }), await queue.cancel({ key }, { txn })],
-        [false, false],
-      );
+      assert.equal([await queue.cancel(id, { txn }), await queue.cancel({ key }, { txn })], [false, false]);
     }, mode);
     await db.transaction(async (txn) => {
       open();

@@ -51,30 +51,27 @@ each("the last replacement wins, and a job that runs loses its key and its retri
   assert.equal([await valuesIn(queue, "delayed"), await queue.cancel({ key: "k" })], [[], false]);
 });
 
-each(
-  "a key lasts through a back-off, is free after a failure, and comes back with a retry",
-  async (db) => {
-    const queue = db.text.queue("failing");
-    const id = await queue.add("a", { key: "k" });
-    const fail = () => Promise.reject(new Error("no"));
-    const patient = queue.work(fail, { backoffMs: HOUR_MS });
-    await reaches(queue, { delayed: 1 });
-    await patient.close();
-    assert.equal([await queue.add("b", { key: "k" }), await queue.cancel(id)], [id, true]);
-    const worker = queue.work(fail, { attempts: 1 });
-    const ids = [];
-    for (const failed of [1, 2]) {
-      ids.push(await queue.add("c", { key: "k" }));
-      await reaches(queue, { failed });
-    }
-    await worker.close();
-    for (const each of ids) await queue.retry(each);
-    assert.equal(
-      (await queue.list({ state: "waiting" })).map(({ key }) => key),
-      ["k", undefined],
-    );
-  },
-);
+each("a key lasts through a back-off, is free after a failure, and comes back with a retry", async (db) => {
+  const queue = db.text.queue("failing");
+  const id = await queue.add("a", { key: "k" });
+  const fail = () => Promise.reject(new Error("no"));
+  const patient = queue.work(fail, { backoffMs: HOUR_MS });
+  await reaches(queue, { delayed: 1 });
+  await patient.close();
+  assert.equal([await queue.add("b", { key: "k" }), await queue.cancel(id)], [id, true]);
+  const worker = queue.work(fail, { attempts: 1 });
+  const ids = [];
+  for (const failed of [1, 2]) {
+    ids.push(await queue.add("c", { key: "k" }));
+    await reaches(queue, { failed });
+  }
+  await worker.close();
+  for (const each of ids) await queue.retry(each);
+  assert.equal(
+    (await queue.list({ state: "waiting" })).map(({ key }) => key),
+    ["k", undefined],
+  );
+});
 
 each("keys, replacements and cancellations count only with their transaction", async (db) => {
   const queue = db.text.queue("within");
@@ -85,9 +82,7 @@ each("keys, replacements and cancellations count only with their transaction", a
     await undone.rollback();
     await db.transaction(
       async (txn) => {
-        const twice = await Promise.all(
-          upTo(2).map(() => queue.add("new", { txn, key: "n", ...LATER })),
-        );
+        const twice = await Promise.all(upTo(2).map(() => queue.add("new", { txn, key: "n", ...LATER })));
         assert.is(twice[0], twice[1]);
         await queue.add("gone", { txn, key: "g", ...LATER });
         await sleep(120);
@@ -163,22 +158,12 @@ each("pages go on behind a job, also if that has gone, and in another client", a
     active.map(({ id }) => id),
     ids.slice(1),
   );
-  assert.equal(
-    [(await queue.get(ids[0] as string))?.state, await queue.get("none")],
-    ["active", undefined],
-  );
+  assert.equal([(await queue.get(ids[0] as string))?.state, await queue.get("none")], ["active", undefined]);
   open();
 });
 
 each("a queue whose name continues another's keeps its jobs to itself", async (db) => {
-  const names = [
-    ["failed"],
-    ["failed", "2024"],
-    ["lease"],
-    ["waiting", 5],
-    ["bell", 5],
-    ["job-schedule"],
-  ];
+  const names = [["failed"], ["failed", "2024"], ["lease"], ["waiting", 5], ["bell", 5], ["job-schedule"]];
   const inner = names.map((rest) => db.text.queue(["outer", ...rest]));
   for (const queue of inner) {
     await queue.add("fails");
@@ -188,18 +173,14 @@ each("a queue whose name continues another's keeps its jobs to itself", async (d
     await db.transaction((txn) => Promise.all(upTo(300).map(() => queue.add("inner", { txn }))));
   }
   const outer = db.text.queue("outer");
-  assert.equal(
-    [await outer.counts(), await outer.failed(), await outer.schedules()],
-    [NONE, [], []],
-  );
+  assert.equal([await outer.counts(), await outer.failed(), await outer.schedules()], [NONE, [], []]);
   await outer.add("own");
   assert.equal(await valuesIn(outer, "waiting"), ["own"]);
   const seen: string[] = [];
   outer.work(({ value }) => seen.push(value));
   await reaches(outer);
   assert.equal(seen, ["own"]);
-  for (const queue of inner)
-    assert.equal(await queue.counts(), { ...NONE, waiting: 300, failed: 1 });
+  for (const queue of inner) assert.equal(await queue.counts(), { ...NONE, waiting: 300, failed: 1 });
 });
 
 each("each view scans and watches past the records of its queues and locks", async (db) => {
@@ -211,9 +192,7 @@ each("each view scans and watches past the records of its queues and locks", asy
     await using _ = await view.lock(name);
     const job = { id, attempts: 0, key: "k", value: { to: "ada" } };
     assert.equal((await changes.next()).value?.value, job);
-    const values = (await view.scan({ prefix: [name] }).toArray()).map(({ value }) =>
-      Object(value),
-    );
+    const values = (await view.scan({ prefix: [name] }).toArray()).map(({ value }) => Object(value));
     assert.equal([values[0].job, values[1].value, values[2]], [id, [1], job]);
     assert.is((await view.scan({ prefix: ["rutile"] }).toArray()).length, 2);
     await db.put([name, "waiting", 1, "x"], "{\nno job");
@@ -221,45 +200,36 @@ each("each view scans and watches past the records of its queues and locks", asy
   }
 });
 
-each(
-  "a view writes back what it has scanned, and all queues and locks stay as they are",
-  async (db) => {
-    await db.json.queue(["back", "json"]).add({ to: "ada" }, { key: "k" });
-    await db.values.queue(["back", "values"]).add(Uint8Array.of(1, 2));
-    for (const text of ["no JSON", "1.0", ""]) await db.text.queue(["back", "text"]).add(text);
-    await db.json.queue(["back", "json"]).schedule("s", { cron: "0 0 1 1 *" }, [1]);
-    await using _ = await db.lock("back", { ttlSeconds: 3600 });
-    for (const range of [{ prefix: ["back"] }, { prefix: ["rutile"] }]) {
-      const read = async () =>
-        (await db.scan(range).toArray()).map(({ value }) => Buffer.from(value).toString("latin1"));
-      const stored = await read();
-      for (const view of [db.json, db.values]) {
-        const pairs = await view.scan(range).toArray();
-        const ways = [
-          () => view.batchPut(pairs),
-          () => Promise.all(pairs.map(({ key, value }) => view.put(key, value))),
-          () =>
-            view.transaction((txn) =>
-              Promise.all(pairs.map(({ key, value }) => txn.put(key, value))),
-            ),
-          () =>
-            Promise.all(
-              pairs.map(async ({ key, value }) =>
-                assert.ok((await view.compareAndSwap(key, value, value)).swapped),
-              ),
-            ),
-        ];
-        for (const write of ways) {
-          await write();
-          assert.equal(await read(), stored, String(write));
-        }
+each("a view writes back what it has scanned, and all queues and locks stay as they are", async (db) => {
+  await db.json.queue(["back", "json"]).add({ to: "ada" }, { key: "k" });
+  await db.values.queue(["back", "values"]).add(Uint8Array.of(1, 2));
+  for (const text of ["no JSON", "1.0", ""]) await db.text.queue(["back", "text"]).add(text);
+  await db.json.queue(["back", "json"]).schedule("s", { cron: "0 0 1 1 *" }, [1]);
+  await using _ = await db.lock("back", { ttlSeconds: 3600 });
+  for (const range of [{ prefix: ["back"] }, { prefix: ["rutile"] }]) {
+    const read = async () => (await db.scan(range).toArray()).map(({ value }) => Buffer.from(value).toString("latin1"));
+    const stored = await read();
+    for (const view of [db.json, db.values]) {
+      const pairs = await view.scan(range).toArray();
+      const ways = [
+        () => view.batchPut(pairs),
+        () => Promise.all(pairs.map(({ key, value }) => view.put(key, value))),
+        () => view.transaction((txn) => Promise.all(pairs.map(({ key, value }) => txn.put(key, value)))),
+        () =>
+          Promise.all(
+            pairs.map(async ({ key, value }) => assert.ok((await view.compareAndSwap(key, value, value)).swapped)),
+          ),
+      ];
+      for (const write of ways) {
+        await write();
+        assert.equal(await read(), stored, String(write));
       }
     }
-    for await (const { key, value } of db.json.scan({ prefix: ["back", "json"] }))
-      await db.json.put(key, { version: 2, ...Object(value) });
-    assert.equal((await db.json.queue(["back", "json"]).get({ key: "k" }))?.value, { to: "ada" });
-  },
-);
+  }
+  for await (const { key, value } of db.json.scan({ prefix: ["back", "json"] }))
+    await db.json.put(key, { version: 2, ...Object(value) });
+  assert.equal((await db.json.queue(["back", "json"]).get({ key: "k" }))?.value, { to: "ada" });
+});
 
 each("deleteRange leaves held locks, and does not count them for its limit", async (db) => {
   await using lock = await db.lock("spared");
@@ -298,24 +268,16 @@ each("the longest delay is listed with a valid date", async (db) => {
 });
 
 each("keys, schedules and errors are read, and written, as the fixture has them", async (db) => {
-  const pairs: [KeyPart[], string][] = JSON.parse(
-    readFileSync("test/fixtures/queue/keys_and_schedules.json", "utf8"),
-  );
+  const pairs: [KeyPart[], string][] = JSON.parse(readFileSync("test/fixtures/queue/keys_and_schedules.json", "utf8"));
   for (const [key, value] of pairs) await db.put(key, value);
   const queue = db.json.queue("kept");
   assert.equal(await queue.counts(), { waiting: 0, delayed: 1, active: 1, failed: 1 });
   assert.is((await queue.get({ key: "digest/7" }))?.value, "delayed");
-  const [{ error, errorName, schedule, stack } = assert.unreachable() as never] =
-    await queue.failed();
-  assert.equal(
-    [error, errorName, stack],
-    ["no route", "TypeError", "TypeError: no route\n    at send"],
-  );
+  const [{ error, errorName, schedule, stack } = assert.unreachable() as never] = await queue.failed();
+  assert.equal([error, errorName, stack], ["no route", "TypeError", "TypeError: no route\n    at send"]);
   assert.equal(schedule, { name: "nightly", at: new Date("2023-11-14T02:00Z") });
   const seen: string[] = [];
-  const worker = queue.work(({ schedule, value }) =>
-    seen.push(`${value} ${schedule?.at.toJSON()}`),
-  );
+  const worker = queue.work(({ schedule, value }) => seen.push(`${value} ${schedule?.at.toJSON()}`));
   await eventually("both have run", () => seen.length === 2);
   await worker.close();
   assert.equal(seen.sort(), ["active undefined", "report 2023-11-15T02:00:00.000Z"]);

@@ -44,14 +44,9 @@ function placeAt(target: string, given: OpenOptions) {
   };
   return {
     use,
-    start: (code: string, fate = "") =>
-      new UserProgram(code, target, JSON.stringify(options), fate),
+    start: (code: string, fate = "") => new UserProgram(code, target, JSON.stringify(options), fate),
     fill: (jobs: number) =>
-      use(({ json }) =>
-        json.transaction((txn) =>
-          Promise.all(upTo(jobs).map((i) => json.queue("q").add(i, { txn }))),
-        ),
-      ),
+      use(({ json }) => json.transaction((txn) => Promise.all(upTo(jobs).map((i) => json.queue("q").add(i, { txn }))))),
   };
 }
 
@@ -74,8 +69,7 @@ async function checkKills(
   );
 }
 
-test("on a directory, each job writes once", () =>
-  checkKills(placeAt(tmpDirInMemory(), { config: SMALL }), 1));
+test("on a directory, each job writes once", () => checkKills(placeAt(tmpDirInMemory(), { config: SMALL }), 1));
 
 test("on a shared directory, whose owner dies too", () =>
   checkKills(placeAt(tmpDirInMemory(), { config: SMALL, shared: true }), 2));
@@ -139,51 +133,44 @@ test("on a directory, the jobs of a dead process come back at once, and those of
 
 const old = await programOf("acddc42e");
 
-(old ? test : test.skip)(
-  "workers of acddc42e beside new ones lose no job, and hold no key for ever",
-  () =>
-    onStore({}, async ({ json }, cluster) => {
-      const entry = pathToFileURL(join(old?.main ?? "", "../../open/index.js"));
-      const handler = `async (job) => {
+(old ? test : test.skip)("workers of acddc42e beside new ones lose no job, and hold no key for ever", () =>
+  onStore({}, async ({ json }, cluster) => {
+    const entry = pathToFileURL(join(old?.main ?? "", "../../open/index.js"));
+    const handler = `async (job) => {
       if (job.attempt === 1 && job.value % 3 === 0) throw new Error("once");
       await json.transaction((txn) => txn.put(["effect", txn.startTs], job.value).then(() => job.finish(txn)));
       console.log("ran", job.value);
     }`;
-      const work = (module: string): UserProgram =>
-        new UserProgram(
-          `const { json } = await (await import("${module}")).open(args[0], JSON.parse(args[1]));
+    const work = (module: string): UserProgram =>
+      new UserProgram(
+        `const { json } = await (await import("${module}")).open(args[0], JSON.parse(args[1]));
         json.queue("q").work(${handler}, { concurrency: 4, backoffMs: 300, attempts: Infinity });`,
-          `${cluster.pdEndpoints[0]}`,
-          JSON.stringify(PATIENT),
-        );
-      const queue = json.queue<number>("q");
-      const addAll = (from: number) =>
-        Promise.all(upTo(30).map((i) => queue.add(from + i, { key: `${i}` })));
-      const workers = [work(entry.href)];
-      try {
-        await addAll(0);
-        await queue.schedule("s", { cron: "* * * * * *" }, -1);
-        await reaches(queue);
-        await addAll(30);
-        workers.push(work("rutile"));
-        await eventually("the schedule", () =>
-          workers.some(({ stdout }) => stdout.includes("ran -1")),
-        );
-        await queue.unschedule("s");
-        await reaches(queue);
-        await addAll(60);
-        await reaches(queue);
-      } finally {
-        for (const { child } of workers) child.kill("SIGKILL");
-      }
-      const effects = await json.transaction((txn) =>
-        txn.scan<number>({ prefix: ["effect"] }).toArray(),
+        `${cluster.pdEndpoints[0]}`,
+        JSON.stringify(PATIENT),
       );
-      assert.equal(
-        effects.flatMap(({ value }) => (value < 0 ? [] : [value])).sort((a, b) => a - b),
-        upTo(90),
-      );
-    }),
+    const queue = json.queue<number>("q");
+    const addAll = (from: number) => Promise.all(upTo(30).map((i) => queue.add(from + i, { key: `${i}` })));
+    const workers = [work(entry.href)];
+    try {
+      await addAll(0);
+      await queue.schedule("s", { cron: "* * * * * *" }, -1);
+      await reaches(queue);
+      await addAll(30);
+      workers.push(work("rutile"));
+      await eventually("the schedule", () => workers.some(({ stdout }) => stdout.includes("ran -1")));
+      await queue.unschedule("s");
+      await reaches(queue);
+      await addAll(60);
+      await reaches(queue);
+    } finally {
+      for (const { child } of workers) child.kill("SIGKILL");
+    }
+    const effects = await json.transaction((txn) => txn.scan<number>({ prefix: ["effect"] }).toArray());
+    assert.equal(
+      effects.flatMap(({ value }) => (value < 0 ? [] : [value])).sort((a, b) => a - b),
+      upTo(90),
+    );
+  }),
 );
 
 test("after unref(), a process lives as long as its worker", async () => {

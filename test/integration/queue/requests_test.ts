@@ -73,9 +73,7 @@ test("jobs share commits, an idle worker asks nothing, and its scans leave finis
     onWire(cluster, true, async (wired, wire) => {
       const queue = db.text.queue("q");
       await db.transaction((txn) => Promise.all(upTo(80).map(() => queue.add("", { txn }))));
-      const [last] = await db.transaction((txn) =>
-        txn.reverseScan({ prefix: encodeArrayKey(["q"]) }).toArray(),
-      );
+      const [last] = await db.transaction((txn) => txn.reverseScan({ prefix: encodeArrayKey(["q"]) }).toArray());
       wired.work(() => {}, { concurrency: 8, leaseMs: HOUR_MS });
       await reaches(queue);
       assert.is(wire.sent("Prewrite"), 80 / 8 + 1);
@@ -88,10 +86,7 @@ test("jobs share commits, an idle worker asks nothing, and its scans leave finis
         .of("Scan")
         .map(({ startKey }) => Buffer.from(startKey as Uint8Array))
         .filter((key) => key.includes("waiting"));
-      assert.ok(
-        starts.length > 0 &&
-          starts.every((start) => compareBytes(start, last?.key as Uint8Array) > 0),
-      );
+      assert.ok(starts.length > 0 && starts.every((start) => compareBytes(start, last?.key as Uint8Array) > 0));
     }),
   ));
 
@@ -120,10 +115,7 @@ test("a busy worker lets the store see the jobs and notifications that it has le
         await eventually(`a sweep of ${section}`, () =>
           wire
             .of("Scan")
-            .some(
-              ({ limit, startKey }) =>
-                limit === 1 && compareBytes(startKey as Uint8Array, head) === 0,
-            ),
+            .some(({ limit, startKey }) => limit === 1 && compareBytes(startKey as Uint8Array, head) === 0),
         );
       }
     }),
@@ -172,9 +164,7 @@ test("a claim whose answer is lost still runs", () =>
 test("adds that run at once share commits, and keep their ids and their order", () =>
   onStore({}, (_, cluster) =>
     onWire(cluster, true, async (queue, wire) => {
-      const ids = await Promise.all(
-        upTo(80).map((i) => queue.add(`${i}`, i === 30 ? { timeoutMs: HOUR_MS } : {})),
-      );
+      const ids = await Promise.all(upTo(80).map((i) => queue.add(`${i}`, i === 30 ? { timeoutMs: HOUR_MS } : {})));
       assert.equal(wire.of("Prewrite").map(hasOneTimestamp).sort(), [false, false, true]);
       const seen: string[] = [];
       queue.work(({ id, value }) => seen.push(`${id} ${value}`), { concurrency: 64 });
@@ -193,8 +183,7 @@ test("a worker that is cut off aborts its run, and an idle one takes the job", (
       await queue.add("");
       const attempts: number[] = [];
       const signals: AbortSignal[] = [];
-      const taken = async (): Promise<void> =>
-        void (await eventually("a second run", () => attempts[0]));
+      const taken = async (): Promise<void> => void (await eventually("a second run", () => attempts[0]));
       wired.work(
         ({ signal }) => {
           wire.before = taken;

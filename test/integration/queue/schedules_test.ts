@@ -15,8 +15,7 @@ let db: Client<JsonForm>;
 
 test.before(async () => {
   started = await startTxnCluster({ nowMs: clock.nowMs });
-  const connect = async () =>
-    (await open(started.cluster.pdEndpoints, { ...PATIENT, ...NO_DEADLINES })).json;
+  const connect = async () => (await open(started.cluster.pdEndpoints, { ...PATIENT, ...NO_DEADLINES })).json;
   clients = await Promise.all(upTo(3).map(connect));
   [db] = clients as [Client<JsonForm>];
 });
@@ -39,8 +38,7 @@ async function catchUp(name: string): Promise<Job<unknown>[]> {
   return jobs;
 }
 
-const timesOf = (jobs: readonly Job<unknown>[]) =>
-  jobs.map(({ schedule }) => schedule?.at.toJSON().slice(5, 16));
+const timesOf = (jobs: readonly Job<unknown>[]) => jobs.map(({ schedule }) => schedule?.at.toJSON().slice(5, 16));
 
 test("while PD's time is ahead, as after a crash, a job still waits for its time", async () => {
   const queue = db.queue("ahead");
@@ -61,9 +59,7 @@ test("each time has one job, through both changes of daylight saving time", asyn
     const jobs: Job<unknown>[] = [];
     for (const _ of upTo(8)) {
       const declared = clients.flatMap((client) =>
-        crons.map(([name, cron]) =>
-          client.queue(day).schedule(name, { cron, timeZone: "Europe/Berlin" }, name),
-        ),
+        crons.map(([name, cron]) => client.queue(day).schedule(name, { cron, timeZone: "Europe/Berlin" }, name)),
       );
       await Promise.all(declared);
       await leapTo(clock.nowMs() + HOUR_MS / 2);
@@ -87,10 +83,7 @@ test("a long pause gives one job, also if the schedule is declared anew, with it
   const jobs = await catchUp("pause");
   assert.equal([timesOf(jobs), jobs[0]?.value], [["01-01T03:00"], "new"]);
   const [schedule] = await queue.schedules();
-  assert.equal(
-    [schedule?.cron, schedule?.nextAt?.toJSON()],
-    ["30 0 4 * * *", "2038-02-02T04:00:30.000Z"],
-  );
+  assert.equal([schedule?.cron, schedule?.nextAt?.toJSON()], ["30 0 4 * * *", "2038-02-02T04:00:30.000Z"]);
   assert.equal([await queue.unschedule("s"), await queue.unschedule("s")], [true, false]);
   assert.is(await db.count({ prefix: ["pause"] }), 0);
 });
@@ -100,10 +93,7 @@ test("open workers hear of a schedule, and keep its times while they are busy", 
   const { open: release, opened } = gate();
   const workers = clients.map((client) => client.queue("busy").work(() => opened));
   // One that no process can read must not hold up the others.
-  await db.text.put(
-    ["busy", "job-schedule", "broken"],
-    '{"cron":"x","timeZone":"UTC","nextMs":1}\n0',
-  );
+  await db.text.put(["busy", "job-schedule", "broken"], '{"cron":"x","timeZone":"UTC","nextMs":1}\n0');
   await queue.schedule("s", { cron: "* * * * * *" }, 0);
   for (const jobs of [1, 2, 3, 4, 5]) {
     await leapTo(clock.nowMs() + 1000);
@@ -121,10 +111,7 @@ test("a schedule with a key skips its times while its job runs", async () => {
   await queue.schedule("s", { cron: "* * * * * *", key: "k" }, 0);
   const tick = async (): Promise<void> => {
     await leapTo(clock.nowMs() + 1000);
-    await eventually(
-      "the next time",
-      async () => Number((await queue.schedules())[0]?.nextAt) > clock.nowMs(),
-    );
+    await eventually("the next time", async () => Number((await queue.schedules())[0]?.nextAt) > clock.nowMs());
   };
   for (const _ of upTo(3)) await tick();
   release();
@@ -141,28 +128,16 @@ test("wrong schedules are refused by name, and so is one too many", async () => 
     ["the times: given the text", "s", "* * * * *"],
     ["the times: there is no option", "s", { cron: "* * * * *", tz: "UTC" }],
     ["cron: given undefined", "s", {}],
-    [
-      'cron: "61 * * * *" cannot be read (Invalid value for minute: 61)',
-      "s",
-      { cron: "61 * * * *" },
-    ],
+    ['cron: "61 * * * *" cannot be read (Invalid value for minute: 61)', "s", { cron: "61 * * * *" }],
     ['cron: "0 0 30 2 *" matches no future time', "s", { cron: "0 0 30 2 *" }],
     ['cron: "2099-01-01T00:00:00" has a colon', "s", { cron: "2099-01-01T00:00:00" }],
     ['timeZone: there is no zone "Berlin"', "s", { cron: "* * * * *", timeZone: "Berlin" }],
   ];
   for (const [text, name, times] of wrong)
-    assert.match(
-      await refusalOf(() => queue.schedule(name as string, times as never, 1)),
-      `InvalidArgument ${text}`,
-    );
-  await db.text.batchPut(
-    upTo(1000).map((i) => ({ key: ["wrong", "job-schedule", `${i}`], value: "" })),
-  );
+    assert.match(await refusalOf(() => queue.schedule(name as string, times as never, 1)), `InvalidArgument ${text}`);
+  await db.text.batchPut(upTo(1000).map((i) => ({ key: ["wrong", "job-schedule", `${i}`], value: "" })));
   await queue.schedule("7", { cron: "* * * * *" }, 1);
-  assert.match(
-    await refusalOf(() => queue.schedule("s", { cron: "* * * * *" }, 1)),
-    "has 1000 schedules",
-  );
+  assert.match(await refusalOf(() => queue.schedule("s", { cron: "* * * * *" }, 1)), "has 1000 schedules");
 });
 
 test("no job runs early while PD's time is ahead, as after a kill", async () => {

@@ -1,14 +1,7 @@
 /** What the tests of queues share. */
 import { isDeepStrictEqual } from "node:util";
 import { tsPhysical } from "../../../src/format/codec/index.js";
-import {
-  type Client,
-  type ClientError,
-  connect,
-  open,
-  type Queue,
-  type QueueCounts,
-} from "../../../src/open/index.js";
+import { type Client, type ClientError, connect, open, type Queue, type QueueCounts } from "../../../src/open/index.js";
 import { Cluster } from "../../../src/testing/index.js";
 import { NO_DEADLINES, PATIENT } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
@@ -42,9 +35,7 @@ export function inEachPlace() {
     });
   /** Returns a second client of the same store. One in memory has only one. */
   const reopen = async (db: Client): Promise<Pick<Client, "json" | typeof Symbol.asyncDispose>> =>
-    used.name === "memory"
-      ? { json: db.json, [Symbol.asyncDispose]: async () => {} }
-      : place.open();
+    used.name === "memory" ? { json: db.json, [Symbol.asyncDispose]: async () => {} } : place.open();
   return { each, place, reopen };
 }
 
@@ -59,14 +50,9 @@ export function gate(): { readonly opened: Promise<void>; readonly open: () => v
 }
 
 /** Waits until the queue has these jobs and no others. */
-export async function reaches(
-  queue: Pick<Queue, "counts">,
-  some: Partial<QueueCounts> = {},
-): Promise<void> {
+export async function reaches(queue: Pick<Queue, "counts">, some: Partial<QueueCounts> = {}): Promise<void> {
   const wanted = { ...NONE, ...some };
-  await eventually(JSON.stringify(wanted), async () =>
-    isDeepStrictEqual(await queue.counts(), wanted),
-  );
+  await eventually(JSON.stringify(wanted), async () => isDeepStrictEqual(await queue.counts(), wanted));
 }
 
 /** Returns the code and message of what `call` throws. */

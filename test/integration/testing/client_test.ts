@@ -66,8 +66,7 @@ test("ticks are short unless the options have other timing in mind", () => {
 });
 
 test("CommonJS can require both exports of the package", () => {
-  const program =
-    'console.log(typeof require("rutile/testing").Cluster, typeof require("rutile/client").connect)';
+  const program = 'console.log(typeof require("rutile/testing").Cluster, typeof require("rutile/client").connect)';
   const options = { cwd: new URL("../../../../../", import.meta.url), encoding: "utf8" } as const;
   assert.is(execFileSync(process.execPath, ["-e", program], options), "function function\n");
 });

@@ -35,10 +35,7 @@ for (const [startMs, apiVersion] of [
           nowMs += ttlSeconds * 1000 - 1;
           assert.equal(await db.batchGet(["single", "txn"]), ["v", "v"]);
           nowMs++;
-          assert.equal(
-            [await db.get("single"), await db.count(), await db.scan().toArray()],
-            [undefined, 0, []],
-          );
+          assert.equal([await db.get("single"), await db.count(), await db.scan().toArray()], [undefined, 0, []]);
           assert.is(Number((await db.timestamp()) >> 18n), nowMs);
         }
       },

@@ -23,10 +23,7 @@ const test = suite(`test cluster ${MODE}`);
 const SHORT = { timeoutMs: 400 };
 
 /** Runs `work` on a cluster of one replica, so that every key is on store 0 unless it moves. */
-async function withCluster(
-  options: ClusterOptions,
-  work: (cluster: Cluster) => Promise<void>,
-): Promise<void> {
+async function withCluster(options: ClusterOptions, work: (cluster: Cluster) => Promise<void>): Promise<void> {
   const config = { "replication.max-replicas": 1, ...options.config };
   const cluster = new Cluster({ shortTicks: false, mode: MODE, stores: 1, ...options, config });
   try {

@@ -107,20 +107,8 @@ const WRONG: readonly (readonly [string, string, string | undefined, number, Reg
   ["kill", "POST", "{}", 400, /^store: given nothing, expected a number from 0/],
   ["kill", "POST", '{"store":9}', 400, /^no store 9$/],
   ["kill", "POST", '{"sore":0}', 400, /^kill: unknown sore; it takes store$/],
-  [
-    "drop-requests",
-    "POST",
-    '{"fraction":2}',
-    400,
-    /^fraction: given 2, expected a number from 0 to 1$/,
-  ],
-  [
-    "inject-region-error",
-    "POST",
-    '{"store":0,"error":"x"}',
-    400,
-    /^error: given "x", expected one of notLeader/,
-  ],
+  ["drop-requests", "POST", '{"fraction":2}', 400, /^fraction: given 2, expected a number from 0 to 1$/],
+  ["inject-region-error", "POST", '{"store":0,"error":"x"}', 400, /^error: given "x", expected one of notLeader/],
   ["cut", "POST", '{"from":"x"}', 400, /^from: given "x", expected a store, "pd" or "clients"$/],
 ];
 

@@ -15,8 +15,7 @@ async function ctl(dir: string, ...args: string[]): Promise<string> {
   return out;
 }
 
-const versionsIn = async (dir: string): Promise<number> =>
-  JSON.parse(await ctl(dir, "mvcc", "k")).length;
+const versionsIn = async (dir: string): Promise<number> => JSON.parse(await ctl(dir, "mvcc", "k")).length;
 
 async function writtenYesterday(config: ProgramKeys = {}): Promise<string> {
   const dir = tmpDir("upkeep");

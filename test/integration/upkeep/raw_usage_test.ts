@@ -14,9 +14,7 @@ for (const mode of ["V1", "V1TTL", "V2"] as const) {
       return out;
     };
     const usage = async (...args: string[]): Promise<string[]> =>
-      JSON.parse(await ctl("--json", "usage", ...args)).map((row: object) =>
-        Object.values(row).join(" "),
-      );
+      JSON.parse(await ctl("--json", "usage", ...args)).map((row: object) => Object.values(row).join(" "));
     try {
       for (const key of ["a/1", "a/3", "b"]) await ctl("put", "--no-txn", key, "12345");
       const raw = ["a/ prefix 2 16 false true", "b key 1 6 false true"];

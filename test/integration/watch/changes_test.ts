@@ -57,12 +57,7 @@ const suites = KINDS.map(({ reach, title, version }) => {
     const changes = await take(watch, 2);
     assert.equal(Object.keys(changes[0] ?? {}), ["type", "key", "value", "previous", "timestamp"]);
     assert.equal(
-      changes.map(({ key, previous, timestamp, value }) => [
-        key,
-        previous,
-        value?.length,
-        timestamp > fromTs,
-      ]),
+      changes.map(({ key, previous, timestamp, value }) => [key, previous, value?.length, timestamp > fromTs]),
       [
         ["b/1", undefined, 1000, true],
         ["b/0", "old", 1000, true],
@@ -212,18 +207,12 @@ const suites = KINDS.map(({ reach, title, version }) => {
       other.watch({ prefix: "h/", ...options }),
     );
     assert.ok(signalled && broken && closed);
-    const loops = [
-      count(signalled),
-      count(closed),
-      count(other.watch("h/none", { initial: true })),
-    ];
+    const loops = [count(signalled), count(closed), count(other.watch("h/none", { initial: true }))];
     await other.put("h/1", "v");
     assert.is(await count(broken, 1), 1);
     assert.equal(await broken.next(), { done: true, value: undefined });
     const ts = broken.checkpoint ?? 0n;
-    await eventually("all have it", () =>
-      [signalled, closed].every((it) => (it.checkpoint ?? 0n) > ts),
-    );
+    await eventually("all have it", () => [signalled, closed].every((it) => (it.checkpoint ?? 0n) > ts));
     stopping.abort();
     assert.is(await loops[0], 1);
     const unread = other.watch({ initial: true });

@@ -93,10 +93,7 @@ test("a change asks nobody about each sleeping region, and a leader that is cut 
       return asks.callCount() === asked && stamps.callCount() > stamped;
     });
     for (const other of [1, 2]) cluster.cut({ from: 0, to: other });
-    await eventually(
-      "another store leads",
-      async () => (await cluster.leaderOf("k/z").catch(() => 0)) !== 0,
-    );
+    await eventually("another store leads", async () => (await cluster.leaderOf("k/z").catch(() => 0)) !== 0);
     await change("k/z");
   } finally {
     mock.restoreAll();
@@ -163,10 +160,7 @@ test("the initial pairs wait out an outage that outlasts the retries of a call",
     assert.equal(await lines(watch, 1), ["a=v"]);
     cluster.injectRegionError(0, "staleCommand");
     const rest = lines(watch, 3);
-    await Promise.race([
-      rest,
-      eventually("it waits", () => warnings.join().includes("watch waits")),
-    ]);
+    await Promise.race([rest, eventually("it waits", () => warnings.join().includes("watch waits"))]);
     cluster.clearRequestFaults();
     assert.equal(await rest, ["b=v", "c=v", "d=v"]);
   } finally {

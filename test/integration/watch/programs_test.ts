@@ -133,9 +133,7 @@ test("ctl watch prints JSON Lines, goes on from a checkpoint, and refuses raw ke
   assert.not.match(first.out, "\u202e");
   assert.is(first.error, `watching the changes after ${timestamp}`);
   await json.delete(["note", 1]);
-  const { key, previous, type } = JSON.parse(
-    (await ctl('["note",1]', "--since", `${checkpoint}`, "--limit", "1")).out,
-  );
+  const { key, previous, type } = JSON.parse((await ctl('["note",1]', "--since", `${checkpoint}`, "--limit", "1")).out);
   assert.equal([type, key, previous], ["delete", pair.key, pair.value]);
   assert.match((await ctl("--no-txn")).error, "[RUTILE:Client:WatchUnsupported]");
   assert.is((await ctl("k", "--prefix", "k")).code, 2);

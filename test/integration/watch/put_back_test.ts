@@ -40,9 +40,7 @@ test("a watch ends if the store has lost what it had, and goes on if not", async
     for (const key of ["put", "deleted", "untouched"]) await db.put(key, "old");
     await raw.put("raw", "old");
     for (const watch of [...watches, untouched]) await take(watch, 1);
-    await restart(() =>
-      cpSync(dir, copy, { recursive: true, filter: (it) => !/\.sock$/.test(it) }),
-    );
+    await restart(() => cpSync(dir, copy, { recursive: true, filter: (it) => !/\.sock$/.test(it) }));
 
     await Promise.all([db.put("put", "new"), db.delete("deleted"), raw.put("raw", "new")]);
     for (const watch of watches) await take(watch, 1);

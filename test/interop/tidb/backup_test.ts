@@ -38,11 +38,7 @@ interface Backup {
 /** Runs a statement, and kills and restarts the first store on which a metric grows meanwhile. */
 async function withKill(cluster: Cluster, metric: string, statement: () => Promise<SqlRow[]>) {
   const counts = () =>
-    Promise.all(
-      cluster.stores.map(async ({ statusAddress }) =>
-        (await scrape(statusAddress ?? "")).get(metric),
-      ),
-    );
+    Promise.all(cluster.stores.map(async ({ statusAddress }) => (await scrape(statusAddress ?? "")).get(metric)));
   const before = await counts();
   let isOver = false;
   const running = statement().finally(() => {
@@ -60,10 +56,7 @@ async function withKill(cluster: Cluster, metric: string, statement: () => Promi
   return running;
 }
 
-async function backUp(
-  sql: SqlClient,
-  run: (statement: string) => Promise<SqlRow[]>,
-): Promise<Backup> {
+async function backUp(sql: SqlClient, run: (statement: string) => Promise<SqlRow[]>): Promise<Backup> {
   const folder = tmpDir("br");
   const [answer] = await run(`backup database shop to 'local://${folder}' checksum = true`);
   assert.ok(readdirSync(folder).includes("backupmeta"));
@@ -107,30 +100,23 @@ async function checkRestored(sql: SqlClient, pd: string, { sums }: Backup): Prom
 
 const isPresent = tidbPresent() && bindingPresent("librocksdb");
 
-(isPresent ? test : test.skip)(
-  "BACKUP under load and RESTORE, also with a store killed",
-  async () => {
-    const [undisturbed, disturbed] = await takeBackups();
-    await withCluster(
-      { stores, config: { "engine.binding": BINDINGS[1] as string } },
-      async (cluster, pd) => {
-        const sql = await (await Tidb.start({ pd })).connect();
-        const restore = ({ folder }: Backup): string =>
-          `restore database shop from 'local://${folder}' checksum = true`;
-        await sql.run(restore(undisturbed));
-        await checkRestored(sql, pd, undisturbed);
-        await withKill(cluster, "tikv_import_ingest_bytes_count", () =>
-          sql.rows(`${restore(disturbed)} ${SLOWLY}`),
-        ).catch(async (error: Error) => {
-          // This release gives up when a call breaks. The user repeats it, over the part that is there.
-          assert.match(error.message, /Restore failed: .*Unavailable/, error.message);
-          await cluster.ready();
-          await sql.run(restore(disturbed));
-        });
-        await checkRestored(sql, pd, disturbed);
+(isPresent ? test : test.skip)("BACKUP under load and RESTORE, also with a store killed", async () => {
+  const [undisturbed, disturbed] = await takeBackups();
+  await withCluster({ stores, config: { "engine.binding": BINDINGS[1] as string } }, async (cluster, pd) => {
+    const sql = await (await Tidb.start({ pd })).connect();
+    const restore = ({ folder }: Backup): string => `restore database shop from 'local://${folder}' checksum = true`;
+    await sql.run(restore(undisturbed));
+    await checkRestored(sql, pd, undisturbed);
+    await withKill(cluster, "tikv_import_ingest_bytes_count", () => sql.rows(`${restore(disturbed)} ${SLOWLY}`)).catch(
+      async (error: Error) => {
+        // This release gives up when a call breaks. The user repeats it, over the part that is there.
+        assert.match(error.message, /Restore failed: .*Unavailable/, error.message);
+        await cluster.ready();
+        await sql.run(restore(disturbed));
       },
     );
-  },
-);
+    await checkRestored(sql, pd, disturbed);
+  });
+});
 
 test.run();

@@ -29,12 +29,7 @@ const ANY_VERSION = "--check-requirements=false";
 async function run(name: "br" | "tidb-lightning", args: readonly string[]): Promise<string> {
   const log = join(tmpDir(name), "log");
   const env = { ...process.env, AWS_EC2_METADATA_DISABLED: "true" };
-  const ran = await runAsync(
-    await buildBrTool(name),
-    [...args, "--log-file", log],
-    env,
-    NO_TIMEOUT,
-  );
+  const ran = await runAsync(await buildBrTool(name), [...args, "--log-file", log], env, NO_TIMEOUT);
   if (ran.code === 0) return ran.stdout;
   throw new Error(`${name} ${args[0]}: ${ran.stderr}\n${readFileSync(log, "utf8").slice(-4000)}`);
 }
@@ -44,18 +39,14 @@ const br = (pd: string, storage: string, ...args: string[]): Promise<string> =>
 
 async function pairsOf(client: RawClient): Promise<string> {
   const lines: string[] = [];
-  for await (const { key, value } of client.scan({}))
-    lines.push(`${Buffer.from(key)}=${Buffer.from(value)}`);
+  for await (const { key, value } of client.scan({})) lines.push(`${Buffer.from(key)}=${Buffer.from(value)}`);
   return lines.join("\n");
 }
 
 check("br backs up raw pairs of three regions and restores them, in each compression", () =>
   withCluster({}, async (cluster, pd) => {
     const client = await cluster.client(NO_DEADLINES);
-    const pairs = Array.from(
-      { length: 3000 },
-      (_, i) => [`k${1000 + i}`, `${i}`.repeat(i % 150)] as const,
-    );
+    const pairs = Array.from({ length: 3000 }, (_, i) => [`k${1000 + i}`, `${i}`.repeat(i % 150)] as const);
     await client.batchPut(pairs.map(([key, value]) => ({ key, value: value || "-" })));
     await client.put("z", "outside of the range");
     for (const key of ["k2000", "k3000"]) await cluster.splitAt(key);
@@ -73,56 +64,48 @@ check("br backs up raw pairs of three regions and restores them, in each compres
   }),
 );
 
-check(
-  "br takes a full and an incremental backup to S3, and another cluster gets both",
-  async () => {
-    const s3 = await startSeaweed();
-    try {
-      const [full, increment] = [s3.url("full"), s3.url("increment")];
-      const sums = await withCluster({}, async (_cluster, pd) => {
-        const sql = await (await Tidb.start({ pd })).connect();
-        await sql.run("create database shop", "use shop");
-        await fillArchive(sql, 11);
-        await br(pd, full, "backup", "db", "--db", "shop");
-        const first = await tableSums(sql);
-        await sql.run(
-          "delete from archive where id % 5 = 0",
-          "update archive set body = repeat('changed', id % 90), n = n - 100000 where id % 7 = 0",
-          "insert into empty_one values (1)",
-          "create table later (id int primary key)",
-          "insert into later values (1), (2)",
-        );
-        const lastTs = await br(pd, full, "validate", "decode", "--field", "end-version");
-        await br(pd, increment, "backup", "db", "--db", "shop", "--lastbackupts", lastTs.trim());
-        return [first, await tableSums(sql)];
-      });
-      await withCluster({}, async (_cluster, pd) => {
-        const sql = await (await Tidb.start({ pd })).connect();
-        for (const [i, storage] of [full, increment].entries()) {
-          await br(pd, storage, "restore", "db", "--db", "shop");
-          await sql.run("use shop");
-          await checkTables(sql);
-          assert.equal(await tableSums(sql), sums[i]);
-        }
-      });
-    } finally {
-      await s3.stop();
-    }
-  },
-);
+check("br takes a full and an incremental backup to S3, and another cluster gets both", async () => {
+  const s3 = await startSeaweed();
+  try {
+    const [full, increment] = [s3.url("full"), s3.url("increment")];
+    const sums = await withCluster({}, async (_cluster, pd) => {
+      const sql = await (await Tidb.start({ pd })).connect();
+      await sql.run("create database shop", "use shop");
+      await fillArchive(sql, 11);
+      await br(pd, full, "backup", "db", "--db", "shop");
+      const first = await tableSums(sql);
+      await sql.run(
+        "delete from archive where id % 5 = 0",
+        "update archive set body = repeat('changed', id % 90), n = n - 100000 where id % 7 = 0",
+        "insert into empty_one values (1)",
+        "create table later (id int primary key)",
+        "insert into later values (1), (2)",
+      );
+      const lastTs = await br(pd, full, "validate", "decode", "--field", "end-version");
+      await br(pd, increment, "backup", "db", "--db", "shop", "--lastbackupts", lastTs.trim());
+      return [first, await tableSums(sql)];
+    });
+    await withCluster({}, async (_cluster, pd) => {
+      const sql = await (await Tidb.start({ pd })).connect();
+      for (const [i, storage] of [full, increment].entries()) {
+        await br(pd, storage, "restore", "db", "--db", "shop");
+        await sql.run("use shop");
+        await checkTables(sql);
+        assert.equal(await tableSums(sql), sums[i]);
+      }
+    });
+  } finally {
+    await s3.stop();
+  }
+});
 
 check("Lightning imports files in its local mode, with its checksum", () =>
   withCluster({}, async (_cluster, pd) => {
     const [sqlPort = 0, status = 0] = await freePorts(2);
     const tidb = await Tidb.start({ pd, ports: { sql: sqlPort, status } });
     const source = tmpDir("source");
-    const rows = Array.from({ length: 20_000 }, (_, i) => [
-      i,
-      `name ${i % 977}`,
-      "x".repeat(i % 400),
-    ]);
-    const schema =
-      "create table people (id int primary key, name varchar(20), note text, key (name));";
+    const rows = Array.from({ length: 20_000 }, (_, i) => [i, `name ${i % 977}`, "x".repeat(i % 400)]);
+    const schema = "create table people (id int primary key, name varchar(20), note text, key (name));";
     writeFileSync(join(source, "shop-schema-create.sql"), "create database shop;\n");
     writeFileSync(join(source, "shop.people-schema.sql"), `${schema}\n`);
     writeFileSync(join(source, "shop.people.csv"), ["id,name,note", ...rows, ""].join("\n"));
@@ -138,9 +121,7 @@ check("Lightning imports files in its local mode, with its checksum", () =>
     const sql = await tidb.connect("root", "", "shop");
     await checkTables(sql);
     const notes = rows.reduce((sum, [, , note]) => sum + `${note}`.length, 0);
-    const found = await sql.rows(
-      "select count(*), sum(length(note)), count(distinct name) from people",
-    );
+    const found = await sql.rows("select count(*), sum(length(note)), count(distinct name) from people");
     assert.equal(found, [["20000", `${notes}`, "977"]]);
   }),
 );

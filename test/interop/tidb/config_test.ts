@@ -29,10 +29,7 @@ async function checkTables(sql: SqlClient, stores: number): Promise<void> {
     ["systeminfo", "name = 'kernel.ostype'"],
   ]) {
     const from = `information_schema.cluster_${table} where ${RUTILE} and ${condition}`;
-    const counts = await rows(
-      sql,
-      `select type, count(*) from ${from} group by type order by type`,
-    );
+    const counts = await rows(sql, `select type, count(*) from ${from} group by type order by type`);
     assert.equal(counts, ["pd 1", `tikv ${stores}`], table);
   }
 }
@@ -61,17 +58,12 @@ async function checkSplitSize(sql: SqlClient, stores: number): Promise<void> {
   await rows(sql, "set config tikv `raftstore.split-region-check-tick-interval` = '1s'");
   await rows(sql, "set config tikv `coprocessor.batch-split-limit` = 20");
   await rows(sql, "set config tikv `pessimistic-txn.pipelined` = false");
-  const shown = await sql.rows(
-    "show config where type = 'tikv' and name = 'coprocessor.region-max-size'",
-  );
+  const shown = await sql.rows("show config where type = 'tikv' and name = 'coprocessor.region-max-size'");
   assert.equal(
     shown.map((row) => row[3]),
     Array(stores).fill("768KiB"),
   );
-  await eventually(
-    "the table is split",
-    async () => (await sql.rows("show table big regions")).length >= 3,
-  );
+  await eventually("the table is split", async () => (await sql.rows("show table big regions")).length >= 3);
   await sql.run("admin check table big", "set config tikv `storage.data-dir` = '/tmp'");
   const warnings = await sql.rows("show warnings");
   assert.is(warnings.length, stores);
@@ -90,8 +82,7 @@ for (const [stores, args, format] of [
     const node = await startRutile({ config, ...(args && { args }) });
     try {
       const sql = await (await Tidb.start({ pd: node.ready.pd })).connect("root", "", "test");
-      for (const check of [checkTables, checkLevelsAndLogs, checkSplitSize])
-        await check(sql, stores);
+      for (const check of [checkTables, checkLevelsAndLogs, checkSplitSize]) await check(sql, stores);
     } finally {
       await Tidb.killAll();
       assert.is(await node.stop(), 0, node.output());

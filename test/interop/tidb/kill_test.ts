@@ -44,9 +44,7 @@ async function orderWhileStoresDie(relay: Relay): Promise<void> {
     }
     await load.finish();
     await checkTables(await tidb.connect("root", "", "shop"));
-    console.log(
-      `${load.committed} transactions committed, ${load.failed} failed, ${load.hungUp} undetermined`,
-    );
+    console.log(`${load.committed} transactions committed, ${load.failed} failed, ${load.hungUp} undetermined`);
     assert.equal(cluster.deaths, []);
   } finally {
     await Tidb.killAll();
@@ -54,8 +52,6 @@ async function orderWhileStoresDie(relay: Relay): Promise<void> {
   }
 }
 
-(tidbPresent() ? test : test.skip)("orders and payments while stores are killed", () =>
-  underLaws(orderWhileStoresDie),
-);
+(tidbPresent() ? test : test.skip)("orders and payments while stores are killed", () => underLaws(orderWhileStoresDie));
 
 test.run();

@@ -30,9 +30,7 @@ const column = (offset: bigint): tipb.IExpr => {
 const count = { tp: ExprType.Count, children: [column(1n)], fieldType: INT };
 const PLANS = {
   scan: [],
-  groups: [
-    { tp: ExecType.TypeAggregation, aggregation: { aggFunc: [count], groupBy: [column(0n)] } },
-  ],
+  groups: [{ tp: ExecType.TypeAggregation, aggregation: { aggFunc: [count], groupBy: [column(0n)] } }],
   top: [{ tp: ExecType.TypeTopN, topN: { limit: 80, orderBy: [{ expr: column(0n) }] } }],
   limit: [{ tp: ExecType.TypeLimit, limit: { limit: 80 } }],
 } satisfies Record<string, tipb.IExecutor[]>;
@@ -119,11 +117,7 @@ const FAULTS: readonly (readonly [what: string, fault: Fault, found: RegExp])[] 
     /^as batched tasks .* has 0 answers/m,
   ],
   ["a wrong value in chunks", wrongValueIn(EncodeType.TypeChunk), /^in pages /m],
-  [
-    "a wrong value that the mirrors do not have",
-    wrongValueIn(EncodeType.TypeDefault),
-    /^without kernels /m,
-  ],
+  ["a wrong value that the mirrors do not have", wrongValueIn(EncodeType.TypeDefault), /^without kernels /m],
 ];
 
 for (const [name, executors] of Object.entries(PLANS)) {

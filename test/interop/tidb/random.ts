@@ -7,12 +7,7 @@ import { dirname } from "node:path";
 import { parseArgs } from "node:util";
 import { headCommit } from "../../support/commit.js";
 import { QUERIES_PER_SEED, type SeedKind, scriptOf } from "../../support/tidb/random/compare.js";
-import {
-  type Difference,
-  hasNewCollations,
-  Rig,
-  SEEDS_PER_RIG,
-} from "../../support/tidb/random/rig.js";
+import { type Difference, hasNewCollations, Rig, SEEDS_PER_RIG } from "../../support/tidb/random/rig.js";
 import { Tally } from "../../support/tidb/tally.js";
 
 const USAGE = `node build/js/test/interop/tidb/random.js [--tables N] [--queries N] [--seed FIRST]
@@ -56,9 +51,7 @@ const flags = readFlags();
 
 function countOf(name: "tables" | "queries" | "seed" | "minutes"): number {
   const text = flags[name];
-  return /^\d+$/.test(text)
-    ? Number(text)
-    : refuse(`--${name} takes a whole number, not "${text}"`);
+  return /^\d+$/.test(text) ? Number(text) : refuse(`--${name} takes a whole number, not "${text}"`);
 }
 
 /** A run that was killed may have written half of a line. */
@@ -93,8 +86,7 @@ const isDone = (kind: SeedKind, seed: number): boolean =>
 /** Returns the first seed of `[from, to)` that is still to run. */
 function nextSeed(kind: SeedKind, from: number, to: number): number | undefined {
   if (performance.now() >= stopMs) return undefined;
-  for (let seed = from; seed < Math.min(to, ends[kind]); seed++)
-    if (!isDone(kind, seed)) return seed;
+  for (let seed = from; seed < Math.min(to, ends[kind]); seed++) if (!isDone(kind, seed)) return seed;
   return undefined;
 }
 
@@ -131,9 +123,7 @@ function summarize(): number {
   const differences = blocks.flatMap((block) => block.differences);
   for (const { kind, seed, text } of differences) console.log(`-- ${kind}, seed ${seed}\n${text}`);
   tally.add("differences", differences.length);
-  console.log(
-    `${tally}\nat commits ${[...new Set(blocks.map((block) => block.commit))].join(", ")}`,
-  );
+  console.log(`${tally}\nat commits ${[...new Set(blocks.map((block) => block.commit))].join(", ")}`);
   return differences.length === 0 ? 0 : 1;
 }
 

@@ -46,8 +46,7 @@ async function compareSuite(name: string, [tidb, oracle]: readonly [Tidb, Tidb])
   assert.is(answers?.length, expected?.length);
   for (const [i, answer] of (answers ?? []).entries()) {
     assert.equal(answer, expected?.[i], answer.sql);
-    if (name === "tpch" && answer.sql.startsWith("select"))
-      assert.ok(answer.rows.length > 0, answer.sql);
+    if (name === "tpch" && answer.sql.startsWith("select")) assert.ok(answer.rows.length > 0, answer.sql);
   }
 }
 
@@ -59,8 +58,7 @@ async function sysbenchAnswers(server: Tidb): Promise<unknown[]> {
   const id = (): number => 1 + prng.below(SYSBENCH_ROWS);
   const statements = Object.values(TRANSACTIONS).flatMap((make) => [...make(id), ...make(id)]);
   const answers: unknown[] = [];
-  for (const sql of [...statements, "select * from sbtest order by id"])
-    answers.push([sql, await client.rows(sql)]);
+  for (const sql of [...statements, "select * from sbtest order by id"]) answers.push([sql, await client.rows(sql)]);
   await checkTables(client);
   return answers;
 }
@@ -74,9 +72,7 @@ async function content(tidb: Tidb): Promise<unknown> {
 
 async function checkDetails(tidb: Tidb): Promise<void> {
   const client = await tidb.connect("root", "", "in_schema");
-  const plan = await client.rows(
-    "explain analyze select a, count(*) from t where c > 1 group by a",
-  );
+  const plan = await client.rows("explain analyze select a, count(*) from t where c > 1 group by a");
   const pushed = plan.filter((row) => row[3] === "cop[tikv]").map((row) => row.join(" "));
   assert.ok(pushed.length >= 3, `scan, selection and aggregation: ${JSON.stringify(plan)}`);
   for (const row of pushed) assert.match(row, /tikv_task:\{/);
@@ -116,9 +112,7 @@ async function checkSetup(relay: Relay, stores: number, newCollations: boolean):
 for (const { stores, newCollations } of SETUPS) {
   if (Number(process.env.STORES ?? stores) !== stores) continue;
   const title = `TiDB, ${stores} stores, ${newCollations ? "new" : "old"} collations`;
-  (tidbPresent() ? test : test.skip)(title, () =>
-    underLaws((relay) => checkSetup(relay, stores, newCollations)),
-  );
+  (tidbPresent() ? test : test.skip)(title, () => underLaws((relay) => checkSetup(relay, stores, newCollations)));
 }
 
 test.run();

@@ -47,10 +47,7 @@ export class Bucket {
   }
 
   /** Without a wire, it answers at once and to anybody. */
-  place(
-    key: Uint8Array | undefined,
-    wire: Wire = async (_verb, request) => request(),
-  ): BackupPlace {
+  place(key: Uint8Array | undefined, wire: Wire = async (_verb, request) => request()): BackupPlace {
     return sealed(this.placeAt("", wire), key);
   }
 
@@ -77,13 +74,10 @@ export class Bucket {
       list: ({ after = "", limit } = {}) =>
         wire("read", () => {
           const names = this.below(prefix).map((path) => path.slice(prefix.length));
-          const shown = this.isFolder
-            ? new Set(names.map((it) => it.split("/", 1)[0] ?? ""))
-            : names;
+          const shown = this.isFolder ? new Set(names.map((it) => it.split("/", 1)[0] ?? "")) : names;
           return [...shown].filter((name) => name > after).slice(0, limit);
         }),
-      input: (name) =>
-        get(name).then((bytes) => bytes && { size: bytes.length, chunks: () => chunksOf(bytes) }),
+      input: (name) => get(name).then((bytes) => bytes && { size: bytes.length, chunks: () => chunksOf(bytes) }),
       stream: (name) => get(name).then((bytes) => bytes && chunksOf(bytes)),
       output: () => Promise.reject(new Error("the model writes whole files")),
       replace: (name, bytes) => wire("write", () => this.set(prefix + name, bytes)),

@@ -77,11 +77,7 @@ export const BUGS: Readonly<Record<string, () => () => void>> = {
         return right.call(this, mark);
       },
   ),
-  "a write that bypasses the log leaves no gap": plant(
-    LogState,
-    "noteUnlogged",
-    () => () => undefined,
-  ),
+  "a write that bypasses the log leaves no gap": plant(LogState, "noteUnlogged", () => () => undefined),
   "a segment lacks a change": plant(
     SegmentBuilder,
     "add",

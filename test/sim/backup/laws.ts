@@ -53,20 +53,15 @@ export class Oracle {
     const { thinned } = this.bucket;
     // Files do not change, so a span that has been checked holds until one of its generation goes.
     const isChecked = (span: GenerationSpan): boolean =>
-      !thinned.has(foldersOf(span.generation).join("/")) &&
-      this.spans.some((it) => isDeepStrictEqual(it, span));
+      !thinned.has(foldersOf(span.generation).join("/")) && this.spans.some((it) => isDeepStrictEqual(it, span));
     const fresh = spans.filter((span) => !isChecked(span));
     thinned.clear();
     for (const { firstTs, generation, lastTs } of fresh) {
       const between = firstTs + ((lastTs - firstTs) * BigInt(this.world.prng.below(16))) / 16n;
       for (const at of new Set([between, lastTs])) {
         const restored = await restoredFrom(this.place, at, generation);
-        if (restored instanceof ToolError)
-          throw new Error(`law 1: ${at} is offered, but ${restored.message}`);
-        must(
-          restored.ts === at && this.isExact(restored),
-          `law 1: ${at} of ${generation} is wrong`,
-        );
+        if (restored instanceof ToolError) throw new Error(`law 1: ${at} is offered, but ${restored.message}`);
+        must(restored.ts === at && this.isExact(restored), `law 1: ${at} of ${generation} is wrong`);
         this.restores++;
       }
     }
@@ -86,28 +81,21 @@ export class Oracle {
   /** A base without its log has bypassing writes as it found them, and says so. */
   private isExact({ pairs, point, ts }: Restored): boolean {
     return [...this.writers].some((store) => {
-      const purged = store.versions
-        .filter(({ purgedTs = 0n }) => purgedTs > ts)
-        .map(({ key }) => key);
+      const purged = store.versions.filter(({ purgedTs = 0n }) => purgedTs > ts).map(({ key }) => key);
       const free = new Set(point.log === undefined ? purged : []);
-      const fixed = (all: Restored["pairs"]) =>
-        textOf(new Map([...all].filter(([key]) => !free.has(key))));
+      const fixed = (all: Restored["pairs"]) => textOf(new Map([...all].filter(([key]) => !free.has(key))));
       return fixed(pairs) === fixed(store.pairsAt(ts));
     });
   }
 
   private checkKept(spans: readonly GenerationSpan[]): void {
-    const nowTs = [...this.writers]
-      .map((store) => store.now())
-      .reduce((a, b) => (a > b ? a : b), 0n);
+    const nowTs = [...this.writers].map((store) => store.now()).reduce((a, b) => (a > b ? a : b), 0n);
     const oldestTs = nowTs - composeTs(BigInt(this.world.retentionMs), 0n);
     for (const { firstTs, generation, lastTs } of this.spans) {
       // A base that the log has not passed yet gives way to the span that follows from it.
       if (lastTs <= oldestTs || firstTs === lastTs) continue;
       for (const at of [lastTs, firstTs > oldestTs ? firstTs : oldestTs + 1n]) {
-        const isKept = spans.some(
-          (it) => it.generation === generation && it.firstTs <= at && at <= it.lastTs,
-        );
+        const isKept = spans.some((it) => it.generation === generation && it.firstTs <= at && at <= it.lastTs);
         must(isKept, `law 4: the moment ${at} of generation ${generation} is gone`);
       }
     }

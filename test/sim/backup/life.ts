@@ -156,8 +156,7 @@ export class Life {
 
   /** Returns the timestamp of the last write. */
   private write(store: Store): bigint {
-    for (let count = this.prng.below(3); count > 0; count--)
-      store.write(`${this.prng.below(KEYS)}`, undefined);
+    for (let count = this.prng.below(3); count > 0; count--) store.write(`${this.prng.below(KEYS)}`, undefined);
     return store.write(`${this.prng.below(KEYS)}`, `${this.made++}`);
   }
 
@@ -177,15 +176,11 @@ export class Life {
     const { heir, newcomers, running } = this;
     const isNewcomer = newcomers.delete(store);
     if (heir === store) return;
-    const isIntact =
-      !this.hasCause && this.main.spans.length > 0 && this.main.bucket.rights === "all";
+    const isIntact = !this.hasCause && this.main.spans.length > 0 && this.main.bucket.rights === "all";
     if (heir === "anybody" || (isNewcomer && running.size === 0 && isIntact)) this.heir = store;
     // A stranger, or a restored copy beside the running original, changes nothing.
     else if (!isIntact || heir === undefined) this.heir = undefined;
-    else if (
-      isOfFamily(BigInt(store.clusterId), BigInt(heir.clusterId)) &&
-      !(isNewcomer && this.isSettled(heir))
-    )
+    else if (isOfFamily(BigInt(store.clusterId), BigInt(heir.clusterId)) && !(isNewcomer && this.isSettled(heir)))
       this.heir = undefined;
     if (this.heir !== heir) newcomers.clear();
   }
@@ -211,8 +206,7 @@ export class Life {
     must(isSafe || (this.hasCause && !hasEnded), `law 3: ${run.store.name} is not backed up`);
     const warning = run.warnings[0];
     must(this.hasCause || warning === undefined, `law 3: without a cause, ${warning?.text}`);
-    if (hasEnded && rights === "all" && run.ledger.health().fault === undefined)
-      this.hasCause = false;
+    if (hasEnded && rights === "all" && run.ledger.health().fault === undefined) this.hasCause = false;
     this.note("  the heir is judged");
   }
 
@@ -230,8 +224,7 @@ export class Life {
 
   private async shortRun(store: Store, config = this.config): Promise<void> {
     const known = this.running.get(store);
-    if (known !== undefined && config.bucket !== known.config?.bucket)
-      await this.stop(known, "close");
+    if (known !== undefined && config.bucket !== known.config?.bucket) await this.stop(known, "close");
     const run = this.runOf(store, config);
     for (let count = this.prng.below(3); count > 0; count--) {
       this.write(store);
@@ -258,10 +251,7 @@ export class Life {
       await this.judge(run, written[at] as bigint, false);
       const { fault, restorableTs } = run.ledger.health();
       const isSafe = await this.main.gives(run.store, written[at] as bigint);
-      must(
-        fault !== undefined || (isSafe && restorableTs !== undefined),
-        "law 2: backupStatus() shows no fault",
-      );
+      must(fault !== undefined || (isSafe && restorableTs !== undefined), "law 2: backupStatus() shows no fault");
     }
   }
 
@@ -280,8 +270,7 @@ export class Life {
     const { bucket, key } = this.config;
     // A target that has lost its files takes any key, which would then be the right one.
     if (this.running.size > 0 || this.hasCause || this.main.spans.length === 0) return;
-    const other =
-      key === undefined || this.prng.ratio(1, 2) ? new Uint8Array(32).fill(2) : undefined;
+    const other = key === undefined || this.prng.ratio(1, 2) ? new Uint8Array(32).fill(2) : undefined;
     const { version } = bucket;
     const run = new Run(this.world, this.current, { bucket, key: other });
     const ts = this.write(this.current);
@@ -301,9 +290,7 @@ export class Life {
     const restored = await restoredFrom(main.place, span?.firstTs, span?.generation);
     if (restored instanceof ToolError) return undefined;
     const original = BigInt(restored.point.manifest.clusterId);
-    const store = this.newStore(
-      `${restoredClusterId(original, this.current.wallMs, this.made << 20)}`,
-    );
+    const store = this.newStore(`${restoredClusterId(original, this.current.wallMs, this.made << 20)}`);
     await store.restore(restored);
     this.newcomers.add(store);
     return store;
@@ -324,10 +311,7 @@ export class Life {
     if (original instanceof Store && original === this.heir) {
       const restored = await restoredFrom(this.main.place);
       const pairs = restored instanceof ToolError ? [] : [...restored.pairs.values()];
-      must(
-        !pairs.includes(store.versions.at(-1)?.value ?? ""),
-        "law 3: a copy has displaced its original",
-      );
+      must(!pairs.includes(store.versions.at(-1)?.value ?? ""), "law 3: a copy has displaced its original");
       this.note("  the original stays");
     }
   }
@@ -348,8 +332,7 @@ export class Life {
 
   private changeRights(): void {
     const { bucket } = this.main;
-    bucket.rights =
-      bucket.rights === "all" ? this.prng.pick(["none", "reads", "no deletes"] as const) : "all";
+    bucket.rights = bucket.rights === "all" ? this.prng.pick(["none", "reads", "no deletes"] as const) : "all";
     this.world.say(`  ${bucket.rights}`);
     this.hasCause = true;
   }
@@ -382,20 +365,14 @@ export class Life {
   private async checkChores(): Promise<void> {
     const { current, main, world } = this;
     await this.checkMoments();
-    const files = filesOf(
-      main.place,
-      main.spans.findLast(({ isBranch }) => !isBranch)?.generation ?? 1,
-    );
+    const files = filesOf(main.place, main.spans.findLast(({ isBranch }) => !isBranch)?.generation ?? 1);
     const count = async (): Promise<{ old: number; fresh: number }> => {
-      const ages = (await files.listBases()).marks.map(({ firstTs }) =>
-        msBetween(firstTs, current.now()),
-      );
+      const ages = (await files.listBases()).marks.map(({ firstTs }) => msBetween(firstTs, current.now()));
       const old = ages.filter((ms) => ms > world.retentionMs + HOUR_MS / 4).length;
       return { old, fresh: ages.length - old };
     };
     if ((await count()).old === 0) return;
-    for (let runs = 0; runs < 4 && (await count()).fresh === 0; runs++)
-      await this.shortRun(current);
+    for (let runs = 0; runs < 4 && (await count()).fresh === 0; runs++) await this.shortRun(current);
     const { fresh, old } = await count();
     must(fresh > 0, "law 3: short runs complete no base");
     must(old === 1, "law 3: short runs do not prune");
@@ -410,10 +387,7 @@ export class Life {
     await run.lapse(this.prng.below(2000));
     await this.time.pass(500);
     const isSound = run.store === this.heir && !this.hasCause;
-    must(
-      !isSound || threads === 0 || run.threads === threads,
-      "law 3: a lapse has ended the writer",
-    );
+    must(!isSound || threads === 0 || run.threads === threads, "law 3: a lapse has ended the writer");
   }
 
   private async bypass(): Promise<void> {

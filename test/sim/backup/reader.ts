@@ -30,18 +30,13 @@ export function statusOf(place: BackupPlace): Promise<Overview | ToolError> {
 export async function read(point: RestorePoint): Promise<Restored> {
   const pairs = new Map<string, string>();
   for (const { name } of point.manifest.files)
-    for (const [key, value] of JSON.parse((await textIn(point.base, name)) ?? ""))
-      pairs.set(key, value);
+    for (const [key, value] of JSON.parse((await textIn(point.base, name)) ?? "")) pairs.set(key, value);
   await eachLogged(point, ({ changes }) => {
     for (const { key, value } of changes) apply(pairs, utf8Decode(key), value && utf8Decode(value));
   });
   return { point, pairs, ts: BigInt(point.manifest.timestamp) };
 }
 
-export function restoredFrom(
-  place: BackupPlace,
-  at?: bigint,
-  generation?: number,
-): Promise<Restored | ToolError> {
+export function restoredFrom(place: BackupPlace, at?: bigint, generation?: number): Promise<Restored | ToolError> {
   return restorePoint(place, at, generation).then(read).catch(refusal);
 }

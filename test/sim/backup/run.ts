@@ -1,10 +1,7 @@
 /** One run of a program: production's supervisor, writer and ledger, on a model store and a target in memory. */
 
 import { type Logger, NULL_LOGGER, type Prng } from "../../../src/base/index.js";
-import {
-  ContinuousBackup,
-  type SupervisorDeps,
-} from "../../../src/node/continuous_backup/supervisor.js";
+import { ContinuousBackup, type SupervisorDeps } from "../../../src/node/continuous_backup/supervisor.js";
 import type { BackupLedger } from "../../../src/pd/server/backup/ledger.js";
 import type { ContinuousPlan } from "../../../src/tools/backup/continuous/plan.js";
 import { SourceAway } from "../../../src/tools/backup/continuous/source.js";
@@ -18,8 +15,7 @@ import { Scope, type Time } from "./time.js";
 export const GRACE_MS = 20_000;
 export const PIECE_MS = 700;
 
-export interface World
-  extends Pick<ContinuousPlan, "gcHoldMs" | "intervalMs" | "retentionMs" | "takesUnused"> {
+export interface World extends Pick<ContinuousPlan, "gcHoldMs" | "intervalMs" | "retentionMs" | "takesUnused"> {
   readonly time: Time;
   readonly prng: Prng;
   readonly basePieces: number;

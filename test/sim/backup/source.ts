@@ -80,9 +80,7 @@ async function writeBase(
     const name = `${ts}-${piece}.bin`;
     if ((await place.input(name)) === undefined) {
       await copyPiece();
-      const own = [...store.pairsAt(ts, store.now())].filter(
-        ([key]) => Number(key) % basePieces === piece,
-      );
+      const own = [...store.pairsAt(ts, store.now())].filter(([key]) => Number(key) % basePieces === piece);
       await place.replace(name, utf8(JSON.stringify(own)));
     }
     signal.throwIfAborted();
@@ -121,9 +119,7 @@ export function modelSource(setting: Setting): Source {
         return ledger().claim({ id, number }, toTs, targetId, restorableTs?.toString());
       }),
     remember: ({ isNew, restorableTs, ...texts }) =>
-      ask(() =>
-        ledger().remember({ restorableTs: restorableTs?.toString(), ...texts }, targetId, isNew),
-      ),
+      ask(() => ledger().remember({ restorableTs: restorableTs?.toString(), ...texts }, targetId, isNew)),
     setOrigin: (origin) => ask(() => ledger().setOrigin(recordText(origin))),
     holdGc: (ts) =>
       ask(() => {

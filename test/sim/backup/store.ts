@@ -2,11 +2,7 @@
 import { BUILD_ID, HOUR_MS, type Logger, NULL_LOGGER } from "../../../src/base/index.js";
 import { composeTs, tsPhysical } from "../../../src/format/codec/index.js";
 import { BACKUP_SERVICE_ID } from "../../../src/format/region/index.js";
-import {
-  BackupLedger,
-  type BackupRunner,
-  type LedgerDeps,
-} from "../../../src/pd/server/backup/ledger.js";
+import { BackupLedger, type BackupRunner, type LedgerDeps } from "../../../src/pd/server/backup/ledger.js";
 import type { KvChange } from "../../../src/pd/storage/index.js";
 import { PACE_AHEAD } from "../../../src/pd/tso/physical_clock.js";
 import { recordText } from "../../../src/tools/backup/log/record.js";
@@ -57,10 +53,7 @@ export class Store {
   /** Timestamps never go back, whatever the wall clock does. */
   now(): bigint {
     const { last, time } = this;
-    const physicalMs = Math.max(
-      this.wallMs,
-      last.physicalMs + (time.nowMs - last.atMs) * PACE_AHEAD,
-    );
+    const physicalMs = Math.max(this.wallMs, last.physicalMs + (time.nowMs - last.atMs) * PACE_AHEAD);
     const fresh = composeTs(BigInt(Math.floor(physicalMs)), 0n);
     this.last = { ts: fresh > last.ts ? fresh : last.ts + 1n, physicalMs, atMs: time.nowMs };
     return this.last.ts;

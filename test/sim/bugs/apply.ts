@@ -9,8 +9,7 @@ export const APPLY_BUGS: readonly Bug[] = [
     edits: [
       {
         find: "for (const delegate of this.touched) {",
-        replace:
-          "const states = new this.batch.constructor(); for (const delegate of this.touched) {",
+        replace: "const states = new this.batch.constructor(); for (const delegate of this.touched) {",
       },
       { find: "writeApplyState(this.batch);", replace: "writeApplyState(states);" },
       {
@@ -48,8 +47,7 @@ export const APPLY_BUGS: readonly Bug[] = [
       },
       {
         find: "records.index());",
-        replace:
-          "records.index()); for (const late of this.late?.splice(0) ?? []) this.port.write(...late);",
+        replace: "records.index()); for (const late of this.late?.splice(0) ?? []) this.port.write(...late);",
       },
     ],
   },

@@ -33,9 +33,7 @@ export const EXPIRY_BUGS: readonly Bug[] = [
     what: "a value stands in the way of an insert for a second after it has expired",
     file: "src/store/txn/actions/constraint.ts",
     workload: "expiry",
-    edits: [
-      { find: "hasExpired(put, readTs)", replace: "hasExpired(put, startTs - (1000n << 18n))" },
-    ],
+    edits: [{ find: "hasExpired(put, readTs)", replace: "hasExpired(put, startTs - (1000n << 18n))" }],
   },
   {
     name: "lock_reads_expired",
@@ -49,8 +47,6 @@ export const EXPIRY_BUGS: readonly Bug[] = [
     what: "GC deletes a value that expires, before it has",
     file: "src/store/mvcc/gc.ts",
     workload: "expiry",
-    edits: [
-      { find: "hasExpired(write, this.request.safePoint)", replace: "write.expiresTs !== 0n" },
-    ],
+    edits: [{ find: "hasExpired(write, this.request.safePoint)", replace: "write.expiresTs !== 0n" }],
   },
 ];

@@ -13,37 +13,13 @@ function inFile(file: string, bugs: Record<string, [string, string, string]>): B
 
 export const LIVENESS_BUGS: readonly Bug[] = [
   ...inFile("store/raftstore/liveness/neighbour", {
-    lease_without_support: [
-      "a lease goes on when support ends",
-      "if (!this.isBinding)",
-      "if (true)",
-    ],
-    lease_survives_break: [
-      "a lease comes back with the support",
-      "this.supportSinceMs <= startMs",
-      "true",
-    ],
-    support_counts_from_answer: [
-      "support counts from its arrival",
-      "this.own.startMs + (stamp - 1)",
-      "nowMs",
-    ],
-    support_without_margin: [
-      "clocks are taken to run alike",
-      "TRUSTED_SHARE = 0.9",
-      "TRUSTED_SHARE = 1",
-    ],
+    lease_without_support: ["a lease goes on when support ends", "if (!this.isBinding)", "if (true)"],
+    lease_survives_break: ["a lease comes back with the support", "this.supportSinceMs <= startMs", "true"],
+    support_counts_from_answer: ["support counts from its arrival", "this.own.startMs + (stamp - 1)", "nowMs"],
+    support_without_margin: ["clocks are taken to run alike", "TRUSTED_SHARE = 0.9", "TRUSTED_SHARE = 1"],
     support_ends_a_tick_early: ["the first tick counts as a whole one", "ticks - 1 >=", "ticks >="],
-    shorter_timeout_holds: [
-      "a store ignores the timeout of the other",
-      "beat.timeoutMs / this.own.timeoutMs",
-      "1",
-    ],
-    late_beat_is_a_restart: [
-      "any other process counts as the newer",
-      "beat.heardStamp > this.metStamp",
-      "true",
-    ],
+    shorter_timeout_holds: ["a store ignores the timeout of the other", "beat.timeoutMs / this.own.timeoutMs", "1"],
+    late_beat_is_a_restart: ["any other process counts as the newer", "beat.heardStamp > this.metStamp", "true"],
     deaf_store_is_alive: [
       "a store that hears nothing stays alive",
       "beat.heardStamp > this.counted.heardStamp",
@@ -66,11 +42,7 @@ export const LIVENESS_BUGS: readonly Bug[] = [
     ],
   }),
   ...inFile("store/raftstore/liveness/lease_terms", {
-    old_leader_left_early: [
-      "every lease is taken to need support",
-      "message.rejectHint === message.term",
-      "true",
-    ],
+    old_leader_left_early: ["every lease is taken to need support", "message.rejectHint === message.term", "true"],
     resignation_ignored: [
       "followers wait for a leader that has stepped down",
       "rejectHint === this.leaderTerm",
@@ -85,16 +57,8 @@ export const LIVENESS_BUGS: readonly Bug[] = [
   }),
   ...inFile("store/raftstore/fsm/failover", {
     rivals_split_vote: ["no candidate gives way", "peer.rawNode.defiesRival(request)", "false"],
-    cut_off_leader_stays: [
-      "a leader outlasts its followers' stores",
-      "ctx.liveness.isGone(storeOf(id))",
-      "false",
-    ],
-    transfer_waits_for_gone_store: [
-      "a transfer outlasts its target",
-      "peer.rawNode.abortTransfer();",
-      ";",
-    ],
+    cut_off_leader_stays: ["a leader outlasts its followers' stores", "ctx.liveness.isGone(storeOf(id))", "false"],
+    transfer_waits_for_gone_store: ["a transfer outlasts its target", "peer.rawNode.abortTransfer();", ";"],
   }),
   ...inFile("store/raftstore/hibernate/agree", {
     silence_wakes_nobody: [
@@ -123,11 +87,7 @@ export const LIVENESS_BUGS: readonly Bug[] = [
     ],
   }),
   ...inFile("store/raftstore/peer/send", {
-    leaving_store_takes_leaders: [
-      "a store that stops accepts transfers",
-      " || ctx.peers.isLeaving",
-      "",
-    ],
+    leaving_store_takes_leaders: ["a store that stops accepts transfers", " || ctx.peers.isLeaving", ""],
   }),
   ...inFile("pd/server/election/leader_lease", {
     deaf_pd_renews: ["a PD that hears nothing goes on renewing", "this.isUnanswered = true;", ""],
@@ -150,10 +110,6 @@ export const LIVENESS_BUGS: readonly Bug[] = [
     ],
   }),
   ...inFile("store/raftstore/store/peers", {
-    restart_forgets_granted_lease: [
-      "a restarted peer votes by its new timers",
-      "ctx.grantedLease.owedMs",
-      "0",
-    ],
+    restart_forgets_granted_lease: ["a restarted peer votes by its new timers", "ctx.grantedLease.owedMs", "0"],
   }),
 ];

@@ -28,9 +28,7 @@ export const RAW_BUGS: readonly Bug[] = [
     name: "ttl_pass_takes_transactions",
     what: "API V2: the TTL pass takes the long values of transactions for raw versions",
     file: "src/store/storage/raw/ttl_checker.ts",
-    edits: [
-      { find: '"default", lower, upper, false', replace: '"default", from, EMPTY_BYTES, false' },
-    ],
+    edits: [{ find: '"default", lower, upper, false', replace: '"default", from, EMPTY_BYTES, false' }],
   },
   {
     name: "timestamps_outlive_the_second",

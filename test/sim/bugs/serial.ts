@@ -20,9 +20,7 @@ export const SERIAL_BUGS: readonly Bug[] = [
     name: "phantoms_not_checked",
     what: "a scan counts as a read of the keys that it has found, and not of the gaps between them",
     file: "src/client/txn/isolation/read_set.ts",
-    edits: [
-      { find: "this.#scans.set(scan, key);", replace: "if (key) this.add(new Uint8Array(key));" },
-    ],
+    edits: [{ find: "this.#scans.set(scan, key);", replace: "if (key) this.add(new Uint8Array(key));" }],
     workload: "serializable",
   },
   {

@@ -111,9 +111,7 @@ export const TXN_BUGS: readonly Bug[] = [
     what: "a kernel prewrites without the newest versions of the keys",
     file: "src/store/txn/kernel/writer.ts",
     workload: "txn",
-    edits: [
-      { find: "reader.newest(seeker, context.writtenBelow?.(startTs))", replace: "NO_TABLE" },
-    ],
+    edits: [{ find: "reader.newest(seeker, context.writtenBelow?.(startTs))", replace: "NO_TABLE" }],
   },
   {
     name: "one_pc_below_reads",
@@ -167,8 +165,7 @@ export const TXN_BUGS: readonly Bug[] = [
     edits: [
       {
         find: "const { oldestAlive, resolvedLocks } = await this.deps.resolveLocks(target);",
-        replace:
-          "const { oldestAlive, resolvedLocks } = { oldestAlive: undefined, resolvedLocks: 0 };",
+        replace: "const { oldestAlive, resolvedLocks } = { oldestAlive: undefined, resolvedLocks: 0 };",
       },
     ],
   },

@@ -6,9 +6,7 @@ const BUGS: readonly Omit<Bug, "workload">[] = [
     name: "watch_follows_fastest_region",
     what: "a watch releases changes when one of its regions has resolved them, not all",
     file: "src/client/watch/range_feed.ts",
-    edits: [
-      { find: "if (resolvedTs < least)", replace: "if (least === TS_MAX || resolvedTs > least)" },
-    ],
+    edits: [{ find: "if (resolvedTs < least)", replace: "if (least === TS_MAX || resolvedTs > least)" }],
   },
   {
     name: "joint_watch_passes_locks",
@@ -26,9 +24,7 @@ const BUGS: readonly Omit<Bug, "workload">[] = [
     name: "watch_passes_horizon",
     what: "a watch whose memory was full goes on beyond the changes that it has forgotten",
     file: "src/client/watch/timeline.ts",
-    edits: [
-      { find: "resolvedTs < this.#horizon ? resolvedTs : this.#horizon", replace: "resolvedTs" },
-    ],
+    edits: [{ find: "resolvedTs < this.#horizon ? resolvedTs : this.#horizon", replace: "resolvedTs" }],
   },
   {
     name: "watch_keeps_replaced_expiry",

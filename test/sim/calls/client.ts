@@ -12,10 +12,7 @@ import { RawRequests } from "../../../src/client/raw/requests.js";
 import type { CommandName } from "../../../src/client/rpc/commands.js";
 import type { kvrpcpb } from "../../../src/format/pb/index.js";
 
-export function rawRequestsOver(
-  ports: ClientPorts<number>,
-  config: Partial<RawClientOptions>,
-): RawRequests {
+export function rawRequestsOver(ports: ClientPorts<number>, config: Partial<RawClientOptions>): RawRequests {
   const options = { ...RAW_CLIENT_DEFAULTS, pdEndpoints: [], ...config };
   const { signal: closing } = new AbortController();
   setMaxListeners(0, closing);
@@ -35,8 +32,7 @@ function writtenKeys(
   mode: KeyMode,
   keys: readonly string[],
 ): readonly Written[] {
-  const text = (wire: Uint8Array | null | undefined): string =>
-    utf8Decode(mode.fromWire(wire as Uint8Array));
+  const text = (wire: Uint8Array | null | undefined): string => utf8Decode(mode.fromWire(wire as Uint8Array));
   const put = ({ key, value }: kvrpcpb.IKvPair): Written => ({
     key: text(key),
     value: utf8Decode(value as Uint8Array),

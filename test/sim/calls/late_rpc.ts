@@ -31,8 +31,7 @@ function subjectOf(command: CommandName, request: object): string {
 /** Returns `rpc` with late requests. Calls `onLate` when a store answers one after its repeat. */
 export function lateRpc(rpc: StoreRpc, deps: PortsDeps, onLate: () => void): StoreRpc {
   const { host, prng } = deps;
-  const processAt = (address: string): number | undefined =>
-    deps.storeById(Number(address))?.host.incarnation;
+  const processAt = (address: string): number | undefined => deps.storeById(Number(address))?.host.incarnation;
   /** By subject: what lets the request go on. */
   const held = new Map<string, (isRepeated: boolean) => void>();
   const send: StoreRpc["send"] = async (address, command, request, timeoutMs, signal) => {
@@ -72,11 +71,7 @@ export function lateRpc(rpc: StoreRpc, deps: PortsDeps, onLate: () => void): Sto
 }
 
 /** Returns `port` with writes that arrive late, and with others whose answers are lost. */
-export function latePort(
-  port: DirectPort,
-  { host, prng }: PortsDeps,
-  onLate: () => void,
-): DirectPort {
+export function latePort(port: DirectPort, { host, prng }: PortsDeps, onLate: () => void): DirectPort {
   const call: DirectPort["call"] = async (path, request, patience, address) => {
     const isOvertaken = patience.mostMs <= IMPATIENT_MS;
     if (!isDirectWrite(path) || !(isOvertaken || prng.ratio(1, LATE_EVERY.prewrite)))
@@ -84,11 +79,7 @@ export function latePort(
     const arrive = () => port.call(path, request, { ...patience, signal: undefined }, address);
     if (isOvertaken) await new Promise<void>((resolve) => host.after(IMPATIENT_MS + 1, resolve));
     if (!isOvertaken && prng.ratio(1, 2)) await arrive();
-    else
-      host.afterUs(
-        prng.below(prng.pick(DELAYS_US)),
-        () => void arrive().then(({ ok }) => ok && onLate()),
-      );
+    else host.afterUs(prng.below(prng.pick(DELAYS_US)), () => void arrive().then(({ ok }) => ok && onLate()));
     return BROKEN;
   };
   return { ...port, call };

@@ -4,16 +4,7 @@ import type { ClientError } from "../../../src/client/errors.js";
 import type { kvrpcpb } from "../../../src/format/pb/index.js";
 import { askReplica } from "../txn/ports.js";
 import { SimRawClient, watchingWrites } from "./client.js";
-import {
-  CallsWorker,
-  configOf,
-  type Effect,
-  GET,
-  isFault,
-  seen,
-  type Weighted,
-  type WorkerDeps,
-} from "./worker.js";
+import { CallsWorker, configOf, type Effect, GET, isFault, seen, type Weighted, type WorkerDeps } from "./worker.js";
 
 export class RawWorker extends CallsWorker {
   constructor(deps: WorkerDeps) {
@@ -41,9 +32,7 @@ export class RawWorker extends CallsWorker {
     return this.record([[key, GET]], async () => {
       const read = { command: "RawGet", key: utf8(key), context: { replicaRead: true } } as const;
       const answer = await askReplica<kvrpcpb.RawGetResponse>(ports, prng, options, read);
-      return answer === undefined
-        ? []
-        : [seen(answer.notFound ? undefined : utf8Decode(answer.value))];
+      return answer === undefined ? [] : [seen(answer.notFound ? undefined : utf8Decode(answer.value))];
     });
   }
 }

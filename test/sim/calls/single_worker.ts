@@ -12,14 +12,7 @@ import { Transactions } from "../../../src/client/txn/transactions.js";
 import { STILL, TWINS } from "./keys.js";
 import { IMPATIENT_MS } from "./late_rpc.js";
 import { LONG_TTL_SECONDS } from "./model.js";
-import {
-  CallsWorker,
-  configOf,
-  type Effect,
-  isFault,
-  type Weighted,
-  type WorkerDeps,
-} from "./worker.js";
+import { CallsWorker, configOf, type Effect, isFault, type Weighted, type WorkerDeps } from "./worker.js";
 
 /** Longer than an optimistic commit waits for a pessimistic lock. */
 const HOLD_MAX_MS = 1_600;
@@ -61,8 +54,7 @@ export class SingleWorker extends CallsWorker {
 
   protected override effectOf(error: ClientError): Effect | undefined {
     if (error instanceof CommitUndeterminedError) return "unknown";
-    const isExpected =
-      isFault(error) || isRetryable(error) || error.code === "RUTILE:Client:LockTimeout";
+    const isExpected = isFault(error) || isRetryable(error) || error.code === "RUTILE:Client:LockTimeout";
     return isExpected ? "none" : undefined;
   }
 

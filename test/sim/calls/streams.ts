@@ -24,12 +24,7 @@ class Stream<Q, A> {
     private readonly dialect: Dialect<Q, A>,
   ) {}
 
-  send(
-    name: string,
-    request: Q,
-    timeoutMs: number,
-    signal: AbortSignal | undefined,
-  ): Promise<Reply<A>> {
+  send(name: string, request: Q, timeoutMs: number, signal: AbortSignal | undefined): Promise<Reply<A>> {
     const { host } = this.deps;
     const id = ++this.lastId;
     if (this.calls.push({ id, name, request }) === 1) host.afterUs(0, () => this.flush());
@@ -41,9 +36,7 @@ class Stream<Q, A> {
         resolve(reply);
       };
       const abort = (): void => settle(err({ kind: "aborted", message: "aborted", sent: true }));
-      const cancel = host.after(timeoutMs, () =>
-        settle(err({ kind: "timeout", message: "no answer", sent: true })),
-      );
+      const cancel = host.after(timeoutMs, () => settle(err({ kind: "timeout", message: "no answer", sent: true })));
       signal?.addEventListener("abort", abort, { once: true });
       this.pending.set(id, { name, settle });
     });
@@ -64,9 +57,7 @@ class Stream<Q, A> {
   private readonly sendBack = (bytes: Uint8Array): void => {
     const { host, network } = this.deps;
     const { name: from, localUs: atUs } = this.target.host;
-    network.send({ from, to: host.name, kind: "batch!", bytes, atUs }, () =>
-      host.turn(() => this.receive(bytes)),
-    );
+    network.send({ from, to: host.name, kind: "batch!", bytes, atUs }, () => host.turn(() => this.receive(bytes)));
   };
 
   private receive(bytes: Uint8Array): void {
@@ -95,8 +86,7 @@ export function batchRpc(deps: PortsDeps, unary: StoreRpc): StoreRpc {
     send(address, command, request, timeoutMs, signal) {
       const stream = isBatched(command) ? streamTo(address) : undefined;
       return (
-        stream?.send(command, request, timeoutMs, signal) ??
-        unary.send(address, command, request, timeoutMs, signal)
+        stream?.send(command, request, timeoutMs, signal) ?? unary.send(address, command, request, timeoutMs, signal)
       );
     },
     close: () => undefined,
@@ -112,8 +102,7 @@ export function linkPort(deps: PortsDeps, onAnswer: (path: string) => void): Dir
     async call(path, request, { signal, timeoutMs }, address) {
       const stream = streamTo(address);
       // A late write may find its store replaced.
-      if (stream === undefined)
-        return err({ kind: "unreachable", message: "no store", sent: false });
+      if (stream === undefined) return err({ kind: "unreachable", message: "no store", sent: false });
       const reply = await stream.send(path, request, timeoutMs, signal);
       if (reply.ok) onAnswer(path);
       return reply;

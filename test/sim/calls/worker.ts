@@ -132,8 +132,7 @@ export abstract class CallsWorker {
       async () => {
         const { atomic } = this;
         // Only the first increments give it an expiry; the later ones must keep that.
-        const options =
-          model.hasTtl && !model.counterExpires ? { ttlSeconds: LONG_TTL_SECONDS } : {};
+        const options = model.hasTtl && !model.counterExpires ? { ttlSeconds: LONG_TTL_SECONDS } : {};
         const sum = await (by === 0 ? atomic.get(COUNTER) : atomic.increment(COUNTER, by, options));
         increment.end = { sum: Number(sum ?? 0), returnedUs: host.localUs };
         if (by === 0 && model.counterExpires) {
@@ -165,12 +164,7 @@ export abstract class CallsWorker {
     const expected = prng.pick(this.remembered.get(key) ?? [null]);
     const { ttlSeconds, value } = model.fresh(prng);
     return this.record([[key, model.swapOf(expected, value)]], async () => {
-      const { previous, swapped } = await this.atomic.compareAndSwap(
-        key,
-        expected ?? undefined,
-        value,
-        { ttlSeconds },
-      );
+      const { previous, swapped } = await this.atomic.compareAndSwap(key, expected ?? undefined, value, { ttlSeconds });
       return [{ seen: previous ?? null, swapped }];
     });
   }
@@ -212,9 +206,7 @@ export abstract class CallsWorker {
     const how = prng.pick(["batchPut", "batchPut", "batch", "batch", "batchDelete"] as const);
     const deletes = keys.slice(0, { batchPut: 0, batch: 1, batchDelete: keys.length }[how]);
     const puts = keys.slice(deletes.length).map((key) => ({ key, ...model.fresh(prng) }));
-    const writes = keys.map(
-      (key) => [key, puts.find((put) => put.key === key)?.value ?? null] as const,
-    );
+    const writes = keys.map((key) => [key, puts.find((put) => put.key === key)?.value ?? null] as const);
     return this.write(writes, () => {
       if (how === "batchPut") return client.batchPut(puts);
       if (how === "batchDelete") return client.batchDelete(deletes);
@@ -286,10 +278,7 @@ export abstract class CallsWorker {
     return { keys, range: { start: keys[0] as string, end } };
   }
 
-  protected write(
-    writes: readonly (readonly [string, Value])[],
-    call: () => Promise<void>,
-  ): Promise<boolean> {
+  protected write(writes: readonly (readonly [string, Value])[], call: () => Promise<void>): Promise<boolean> {
     return this.record(
       writes.map(([key, value]) => [key, this.deps.model.writeOf(value)]),
       () => call().then(() => writes.map(() => DONE)),
@@ -312,12 +301,8 @@ export abstract class CallsWorker {
           if (outcome === undefined) return;
           history.complete(record, outcome, host.localUs);
           const { key, operation } = record;
-          const hasWritten =
-            operation.kind === "put" || (operation.kind === "cas" && outcome.swapped);
-          const values = [
-            ...(this.remembered.get(key) ?? []),
-            hasWritten ? operation.value : outcome.seen,
-          ];
+          const hasWritten = operation.kind === "put" || (operation.kind === "cas" && outcome.swapped);
+          const values = [...(this.remembered.get(key) ?? []), hasWritten ? operation.value : outcome.seen];
           this.remembered.set(key, values.slice(-REMEMBERED_MAX));
         }
       },

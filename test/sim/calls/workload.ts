@@ -86,9 +86,8 @@ export class CallsWorkload implements Workload {
     return {
       acknowledged: history.acknowledged,
       acknowledgedHottest: history.acknowledgedOn(hottest),
-      open: history.records.filter(
-        ({ operation, outcome }) => outcome === undefined && operation.kind !== "get",
-      ).length,
+      open: history.records.filter(({ operation, outcome }) => outcome === undefined && operation.kind !== "get")
+        .length,
       staleReads: 0,
     };
   }
@@ -118,11 +117,7 @@ export class CallsWorkload implements Workload {
   }
 
   /** Repeats a task until it succeeds. */
-  private async until(
-    runUntil: RunUntil,
-    what: string,
-    task: () => Promise<boolean>,
-  ): Promise<void> {
+  private async until(runUntil: RunUntil, what: string, task: () => Promise<boolean>): Promise<void> {
     let isDone = false;
     const isInTime = await runUntil(this.options.livenessMaxUs, () => {
       if (this.isIdle && !isDone) {

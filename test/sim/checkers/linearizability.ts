@@ -37,10 +37,7 @@ export function expiriesOf(records: readonly Record[]): Expiries {
   const expiries = new Map<Value, { fromUs: number; untilUs: number }>();
   for (const { calledUs, operation, returnedUs } of records) {
     if (!("value" in operation) || operation.life === undefined) continue;
-    const [fromUs, untilUs] = [
-      calledUs + operation.life.leastUs,
-      returnedUs + operation.life.mostUs,
-    ];
+    const [fromUs, untilUs] = [calledUs + operation.life.leastUs, returnedUs + operation.life.mostUs];
     const known = expiries.get(operation.value) ?? { fromUs, untilUs };
     expiries.set(operation.value, {
       fromUs: Math.min(known.fromUs, fromUs),
@@ -53,18 +50,12 @@ export function expiriesOf(records: readonly Record[]): Expiries {
 /**
  * Returns the value after `record` takes effect, or undefined if its answer contradicts `value`.
  */
-export function step(
-  value: Value,
-  record: Record,
-  expiries?: Expiries,
-): { readonly value: Value } | undefined {
+export function step(value: Value, record: Record, expiries?: Expiries): { readonly value: Value } | undefined {
   const { calledUs, operation, outcome, returnedUs } = record;
   const expiry = expiries?.get(value);
   const canSee = (seen: Value): boolean => {
     if (expiry === undefined) return seen === value;
-    return seen === null
-      ? returnedUs >= expiry.fromUs
-      : seen === value && calledUs < expiry.untilUs;
+    return seen === null ? returnedUs >= expiry.fromUs : seen === value && calledUs < expiry.untilUs;
   };
   switch (operation.kind) {
     case "get":
@@ -74,8 +65,7 @@ export function step(
     case "delete":
       return { value: null };
     case "cas": {
-      if (outcome === undefined)
-        return { value: canSee(operation.expect) ? operation.value : value };
+      if (outcome === undefined) return { value: canSee(operation.expect) ? operation.value : value };
       const swaps = outcome.seen === operation.expect;
       if (outcome.swapped !== swaps || !canSee(outcome.seen)) return undefined;
       return { value: swaps ? operation.value : value };
@@ -330,8 +320,7 @@ function shrink(key: string, records: readonly Record[]): readonly Record[] {
   let high = records.length + 1;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (middle <= records.length && isLinearizable(key, prefixOf(records, middle)))
-      low = middle + 1;
+    if (middle <= records.length && isLinearizable(key, prefixOf(records, middle))) low = middle + 1;
     else high = middle;
   }
   return records.slice(Math.max(0, high - 30), high);

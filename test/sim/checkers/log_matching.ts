@@ -2,13 +2,7 @@
  * Log matching: if two logs of a region have an entry with the same index and term, they agree on
  * that entry and on all earlier ones. Source: raft §5.3.
  */
-import {
-  allPeers,
-  type Checker,
-  CheckFailed,
-  type ClusterView,
-  type PeerView,
-} from "../cluster/view.js";
+import { allPeers, type Checker, CheckFailed, type ClusterView, type PeerView } from "../cluster/view.js";
 
 const NAME = "log matching";
 

@@ -36,8 +36,7 @@ export class OneLease implements Checker {
 
 function compareRanges(a: PeerView, b: PeerView): void {
   if (a.region === undefined || b.region === undefined) return;
-  const isApart = (left: RegionView, right: RegionView): boolean =>
-    left.end !== "" && left.end <= right.start;
+  const isApart = (left: RegionView, right: RegionView): boolean => left.end !== "" && left.end <= right.start;
   if (isApart(a.region, b.region) || isApart(b.region, a.region) || !b.holdsLease) return;
   const both = `${describeRegion(a.region)} and ${describeRegion(b.region)}`;
   throw new CheckFailed(NAME, `peers ${a.peerId} and ${b.peerId} hold leases of ${both}`);

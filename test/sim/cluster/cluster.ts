@@ -3,14 +3,7 @@
  * process on a store's machine is a StoreProcess.
  */
 
-import {
-  errorMessage,
-  type LogFields,
-  type Logger,
-  NULL_LOGGER,
-  type Prng,
-  toHex,
-} from "../../../src/base/index.js";
+import { errorMessage, type LogFields, type Logger, NULL_LOGGER, type Prng, toHex } from "../../../src/base/index.js";
 import { PEER_ROLE, type Region } from "../../../src/format/region/index.js";
 import type { RegionInfo as PdRegion } from "../../../src/pd/core/index.js";
 import { saveClusterId } from "../../../src/pd/storage/index.js";
@@ -87,11 +80,8 @@ function machineLogger(name: string, loop: SimLoop): Logger {
     (message: string, fields?: LogFields, error?: unknown): void => {
       const at = (loop.nowUs / 1e6).toFixed(6);
       const cause = error === undefined ? "" : errorMessage(error);
-      const show = (_key: string, value: unknown): unknown =>
-        typeof value === "bigint" ? `${value}` : value;
-      console.log(
-        `${at} ${name} ${level} ${message} ${JSON.stringify(fields ?? {}, show)}${cause}`,
-      );
+      const show = (_key: string, value: unknown): unknown => (typeof value === "bigint" ? `${value}` : value);
+      console.log(`${at} ${name} ${level} ${message} ${JSON.stringify(fields ?? {}, show)}${cause}`);
     };
   const logger: Logger = {
     debug: write("D"),
@@ -172,9 +162,7 @@ export class SimStore implements FaultStore, StoreView {
     const target = this.cluster.byId(storeId);
     if (target === undefined) return;
     const { host } = this;
-    const bytes = regions
-      .map(({ regionId, readState }) => `${regionId} ${readState.safeTs}`)
-      .join();
+    const bytes = regions.map(({ regionId, readState }) => `${regionId} ${readState.safeTs}`).join();
     this.cluster.network.send(
       { from: host.name, to: target.host.name, kind: "checkLeader", bytes, atUs: host.localUs },
       () => target.host.turn(() => target.process?.applyLeaderInfos(regions)),
@@ -182,11 +170,7 @@ export class SimStore implements FaultStore, StoreView {
   }
 
   /** Asks another store about the leaders that it follows; undefined without an answer. */
-  private ask<T>(
-    storeId: number,
-    text: string,
-    question: (process: StoreProcess) => T,
-  ): Promise<T | undefined> {
+  private ask<T>(storeId: number, text: string, question: (process: StoreProcess) => T): Promise<T | undefined> {
     const target = this.cluster.byId(storeId);
     if (target === undefined) return Promise.resolve(undefined);
     return new Promise((resolve) => {
@@ -236,18 +220,11 @@ export class SimStore implements FaultStore, StoreView {
     const { options, streams, trace, kind } = this.cluster.deps;
     const onFatal = (error: Error): void => {
       trace.line(this.cluster.deps.loop.nowUs, host.name, `fatal: ${error.message}`);
-      const isExpected =
-        options.drawn === undefined || this.isLeaving || DISK_FAULT.test(error.message);
-      if (!isExpected)
-        this.cluster.deps.loop.fail(new CheckFailed("store ends", error.stack ?? ""));
+      const isExpected = options.drawn === undefined || this.isLeaving || DISK_FAULT.test(error.message);
+      if (!isExpected) this.cluster.deps.loop.fail(new CheckFailed("store ends", error.stack ?? ""));
       this.crash();
     };
-    this.pdPort = new SimPdPort(
-      this.cluster.network,
-      this.cluster.pds,
-      host,
-      options.drawn !== undefined,
-    );
+    this.pdPort = new SimPdPort(this.cluster.network, this.cluster.pds, host, options.drawn !== undefined);
     const { cold, disk: weights, rangeCache } = options;
     const aheadMax = options.drawn?.settings["raftstore.max-apply-unpersisted-log-limit"] ?? 0;
     const syncsFirst = aheadMax > 0;
@@ -281,8 +258,7 @@ export class SimStore implements FaultStore, StoreView {
       },
       transport: this.cluster.transport(this),
       // Other runs lack it, because it would change the events of their seeds.
-      deadlockTransport:
-        options.waits && ((hooks) => new DeadlockStream(this.cluster, this, hooks)),
+      deadlockTransport: options.waits && ((hooks) => new DeadlockStream(this.cluster, this, hooks)),
       newBatchCounters: () => this.cluster.newBatchCounters(),
       prng: streams.stores,
       options,
@@ -335,9 +311,7 @@ export class SimCluster implements FaultTarget, KvAccess {
     this.timestamps = new Timestamps((error) => loop.fail(error));
     const count = drawn?.pds ?? 1;
     this.etcd = count > 1 ? new SimEtcd(machine("etcd")) : undefined;
-    this.pds = Array.from({ length: count }, (_, i) =>
-      this.newPd(machine(count > 1 ? `pd${i + 1}` : "pd")),
-    );
+    this.pds = Array.from({ length: count }, (_, i) => this.newPd(machine(count > 1 ? `pd${i + 1}` : "pd")));
     this.lastLeader = this.pds[0] as SimPd;
     this.pdData = this.etcd ?? dataOnDisk(this.lastLeader.disk);
     this.machines = options.stores;
@@ -450,9 +424,7 @@ export class SimCluster implements FaultTarget, KvAccess {
   }
 
   leaderStores(): readonly number[] {
-    return this.stores.flatMap((store) =>
-      store.peers.some((peer) => peer.isLeader) ? [store.storeId] : [],
-    );
+    return this.stores.flatMap((store) => (store.peers.some((peer) => peer.isLeader) ? [store.storeId] : []));
   }
 
   merge({ leader, meta }: PdRegion, target: PdRegion, afterUs: number): void {
@@ -466,9 +438,7 @@ export class SimCluster implements FaultTarget, KvAccess {
       targetPeer: leader,
       merge: { target: target.meta },
     };
-    this.deps.loop.after(afterUs, () =>
-      this.byId(leader.storeId)?.pdPort?.push(this.pd.host, order),
-    );
+    this.deps.loop.after(afterUs, () => this.byId(leader.storeId)?.pdPort?.push(this.pd.host, order));
   }
 
   newBatchCounters(): BatchCounters {

@@ -13,7 +13,5 @@ export function sharedKernels(): Kernels {
 /** Returns those of a store's gRPC layer. In every third seed they leave all prewrites and commits to the rules. */
 export function serverKernels(seed: bigint): Kernels {
   const kernels = sharedKernels();
-  return seed % 3n === 0n
-    ? { ...kernels, functions: { ...kernels.functions, ...TXN_BY_RULES } }
-    : kernels;
+  return seed % 3n === 0n ? { ...kernels, functions: { ...kernels.functions, ...TXN_BY_RULES } } : kernels;
 }

@@ -181,8 +181,7 @@ export class SimPd {
     this.host.start();
     const { drawn, host, logger, prng, sendOrder } = this.deps;
     const onFatal = (): void => this.crash();
-    const openKv = (): Kv =>
-      engineKv(new SimEngine(this.disk, { host, prng, weights: DISK_WEIGHTS, onFatal }));
+    const openKv = (): Kv => engineKv(new SimEngine(this.disk, { host, prng, weights: DISK_WEIGHTS, onFatal }));
     this.process =
       drawn === undefined
         ? new PlainPd(this.deps, openKv(), onFatal)

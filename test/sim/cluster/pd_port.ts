@@ -28,9 +28,7 @@ export class SimPdPort implements PdPort, SchedulePort {
       this.join = join;
     },
     report: (report) =>
-      this.line.call("recovery", `${report.step}`, async (pd) =>
-        ok(await pd.recovery?.onReport(report)),
-      ),
+      this.line.call("recovery", `${report.step}`, async (pd) => ok(await pd.recovery?.onReport(report))),
   };
   /** Only the PD of a drawn cluster offers these. */
   readonly exchangeMarks?: NonNullable<PdPort["exchangeMarks"]>;
@@ -49,8 +47,7 @@ export class SimPdPort implements PdPort, SchedulePort {
     this.line = new PdLine(network, pds, host);
     this.isRecovering = () => pds.some((pd) => pd.recovery?.isRunning);
     if (!isDrawn) return;
-    this.exchangeMarks = (report) =>
-      this.line.call("marks", `${report.storeId}`, (pd) => pd.exchangeMarks(report));
+    this.exchangeMarks = (report) => this.line.call("marks", `${report.storeId}`, (pd) => pd.exchangeMarks(report));
     this.agreeOnCapabilities = (wanted, rawLossTs) => agreeOver(this.line, wanted, rawLossTs);
   }
 
@@ -128,9 +125,7 @@ export class SimPdPort implements PdPort, SchedulePort {
   }
 
   getStoreAddress(id: number): Promise<PdReply<StoreAddress>> {
-    return this.line.call("getStore", `${id}`, async () =>
-      ok({ address: `${id}`, removed: false }),
-    );
+    return this.line.call("getStore", `${id}`, async () => ok({ address: `${id}`, removed: false }));
   }
 
   onOrder(take: (order: RegionOrder) => void): void {

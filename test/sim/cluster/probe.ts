@@ -90,9 +90,7 @@ class PeerProbe implements PeerView {
   }
 
   private get raft(): import("../../../src/store/raft/raft.js").Raft {
-    return (
-      this.peer.rawNode as unknown as { raft: import("../../../src/store/raft/raft.js").Raft }
-    ).raft;
+    return (this.peer.rawNode as unknown as { raft: import("../../../src/store/raft/raft.js").Raft }).raft;
   }
 }
 

@@ -8,12 +8,7 @@ import type { Runner } from "../../../src/store/batch/index.js";
 import type { RaftEvents, SnapshotManager, Transport } from "../../../src/store/raftstore/index.js";
 import type { MemorySnapDisk } from "../../../src/store/raftstore/snapshot/files.js";
 import type { BatchCounters } from "../../../src/store/server/metrics.js";
-import type {
-  CheckLeaderPort,
-  LeaderInfo,
-  OpenDeadlockTransport,
-  Storage,
-} from "../../../src/store/storage/index.js";
+import type { CheckLeaderPort, LeaderInfo, OpenDeadlockTransport, Storage } from "../../../src/store/storage/index.js";
 import type { Timestamps } from "../checkers/timestamps.js";
 import type { SimDisk, SimEngine } from "../machine/disk.js";
 import type { SimHost } from "../machine/host.js";

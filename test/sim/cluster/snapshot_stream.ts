@@ -89,8 +89,7 @@ export class SnapshotStream {
         if (this.isOver) return;
         if (this.chunks++ >= this.chunksMax) return this.breakOff();
         const chunk = this.source?.next();
-        if (chunk === undefined)
-          this.toReceiver("snapshotEnd", new Uint8Array(0), () => this.finish());
+        if (chunk === undefined) this.toReceiver("snapshotEnd", new Uint8Array(0), () => this.finish());
         else this.toReceiver("chunk", chunk.slice(), () => this.writeChunk(chunk));
       }),
     );

@@ -13,9 +13,7 @@ export function splitKeysOf(options: SimOptions): Uint8Array[] {
   const { drawn, isTxn, keys } = options;
   const encoded = (kind: "raw" | "txn", names: readonly (string | Uint8Array)[]): Uint8Array[] => {
     const mode = keyModeFor(options, kind);
-    return names.map((name) =>
-      mode.toPd(mode.toWire(typeof name === "string" ? utf8(name) : name)),
-    );
+    return names.map((name) => mode.toPd(mode.toWire(typeof name === "string" ? utf8(name) : name)));
   };
   if (options.waits) return encoded("txn", SPLIT_KEYS);
   if (options.hasQueues) return encoded("txn", QUEUE_SPLIT_KEYS);

@@ -35,9 +35,7 @@ import type { AppliedState, PeerView } from "./view.js";
 
 /** Simulated Regions are small. With such steps, faults still fall into the middle of their jobs. */
 const STEP_ITEMS = 16;
-const RPCS: ReadonlyMap<string, Rpc> = new Map(
-  [...TIKV_RPCS, ...TXN_RPCS].map((entry) => [entry.method, entry]),
-);
+const RPCS: ReadonlyMap<string, Rpc> = new Map([...TIKV_RPCS, ...TXN_RPCS].map((entry) => [entry.method, entry]));
 /** Capacity of the disk, bytes; a tenth of a percent of it is reserved. */
 const CAPACITY = 1_000_000_000_000;
 const FULL_AVAILABLE = 1_000;

@@ -1,9 +1,5 @@
 /** A store's end of BatchCommands and the link: production's streams, on calls that stand in for those of grpc-js. */
-import {
-  type ServerInterceptingCallInterface,
-  type ServerInterceptor,
-  status,
-} from "@grpc/grpc-js";
+import { type ServerInterceptingCallInterface, type ServerInterceptor, status } from "@grpc/grpc-js";
 import { NULL_METRICS } from "../../../src/base/index.js";
 import { LINK_PATH, type TimestampSource } from "../../../src/rpc/link/index.js";
 import { ReadBudget } from "../../../src/store/server/admission/budget.js";

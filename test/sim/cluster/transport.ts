@@ -6,12 +6,7 @@
  */
 import type { Prng } from "../../../src/base/index.js";
 import { MessageType } from "../../../src/store/raft/index.js";
-import type {
-  RaftEvents,
-  RaftMessage,
-  Transport,
-  TransportResult,
-} from "../../../src/store/raftstore/index.js";
+import type { RaftEvents, RaftMessage, Transport, TransportResult } from "../../../src/store/raftstore/index.js";
 import type { MessageCodec } from "../../../src/store/raftstore/wire/codec.js";
 import type { SimHost } from "../machine/host.js";
 import type { SimNetwork } from "../machine/network.js";
@@ -68,8 +63,7 @@ export class SimTransport implements Transport {
     const target = targetOf(storeId);
     const to = target?.host.name ?? "?";
     const envelope = { from: host.name, to, kind: "raft", bytes, atUs: host.localUs };
-    const hasLeft =
-      target !== undefined && network.send(envelope, () => this.deliver(target, bytes));
+    const hasLeft = target !== undefined && network.send(envelope, () => this.deliver(target, bytes));
     if (hasLeft || !prng.ratio(1, 2)) return;
     host.afterUs(0, () => {
       for (const { regionId, toPeer } of messages) events()?.onUnreachable(regionId, toPeer.id);

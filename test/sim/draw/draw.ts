@@ -7,14 +7,7 @@ import type { ApiVersionName } from "../../../src/client/options.js";
 import { withFeed } from "../feed/options.js";
 import { withDisaster } from "../nemesis/disaster.js";
 import { forResizing } from "../nemesis/resize.js";
-import {
-  DRAWN_FROM,
-  MERGE_WEIGHT,
-  optionsOf,
-  PROCEDURES,
-  type SimOptions,
-  streamsOf,
-} from "../options.js";
+import { DRAWN_FROM, MERGE_WEIGHT, optionsOf, PROCEDURES, type SimOptions, streamsOf } from "../options.js";
 import { TraceHash } from "../trace.js";
 import { describePlan, waitsOptions } from "../waits/draw.js";
 import { CHOICES, type Choice, type Settings } from "./choices.js";
@@ -92,14 +85,10 @@ export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
   if (kind.waits === true) return waitsOptions(seed);
   if (kind.link === true) {
     const options = runOptions(seed, { ...kind, link: false });
-    assert(
-      options.drawn !== undefined,
-      `the plain cluster serves no link: take a seed from ${DRAWN_FROM} on`,
-    );
+    assert(options.drawn !== undefined, `the plain cluster serves no link: take a seed from ${DRAWN_FROM} on`);
     return { ...options, usesLink: true };
   }
-  if (kind.late === true)
-    return { ...runOptions(seed, { ...kind, late: false }), deliversLate: true };
+  if (kind.late === true) return { ...runOptions(seed, { ...kind, late: false }), deliversLate: true };
   if (kind.once === true) {
     const plain = { ...optionsOf(seed), namesWrites: true, deliversLate: true };
     const modes = (["V1TTL", "V1", "V2"] as const).filter((_, at) => BigInt(at) === seed % 3n);
@@ -107,19 +96,14 @@ export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
   }
   if (kind.locks === true) {
     const own = { isTxn: true, hasLocks: true, deliversLate: true, hasGc: seed % 2n === 1n };
-    return withFeed(
-      drawCluster({ ...optionsOf(seed), ...own }, kind.lose === true, streamsOf(seed).cluster),
-    );
+    return withFeed(drawCluster({ ...optionsOf(seed), ...own }, kind.lose === true, streamsOf(seed).cluster));
   }
   if (kind.serializable === true) {
     const hasGc = kind.gc === true || seed % 2n === 1n;
     const own = { isTxn: true, isSerializable: true, deliversLate: true, hasGc };
-    return drawCluster(
-      { ...optionsOf(seed), ...own },
-      kind.lose === true,
-      streamsOf(seed).cluster,
-      [seed % 3n === 1n ? "V2" : "V1"],
-    );
+    return drawCluster({ ...optionsOf(seed), ...own }, kind.lose === true, streamsOf(seed).cluster, [
+      seed % 3n === 1n ? "V2" : "V1",
+    ]);
   }
   if (kind.queues === true) {
     const own = { isTxn: true, hasQueues: true, deliversLate: true, hasGc: seed % 4n >= 2n };
@@ -151,8 +135,7 @@ export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
   const { expiry = false, gc = false, lose = false, txn = false } = kind;
   const hasGc = gc || expiry;
   const plain = { ...optionsOf(seed), isTxn: txn || hasGc, hasGc, hasExpiry: expiry };
-  if (kind.resize === true)
-    return drawCluster({ ...plain, resizes: true }, false, streamsOf(seed).cluster);
+  if (kind.resize === true) return drawCluster({ ...plain, resizes: true }, false, streamsOf(seed).cluster);
   if (seed < DRAWN_FROM) return lose ? withDisaster(plain) : plain;
   return drawCluster(plain, lose, streamsOf(seed).cluster);
 }

@@ -97,9 +97,7 @@ export const NOT_DRAWN: Readonly<Record<string, readonly string[]>> = {
     "replication.isolation-level",
     "server.labels",
   ],
-  "matters only to clusters of fewer stores than replicas, which --resize has": [
-    "replication.avoid-two-voters",
-  ],
+  "matters only to clusters of fewer stores than replicas, which --resize has": ["replication.avoid-two-voters"],
   "belongs to the change feed, whose readers draw it from a random stream of their own": ["cdc.*"],
   "belongs to the files of backups, which threads write and read": ["backup.*", "import.*"],
   "times the rounds of GC, which --gc runs at random intervals": [

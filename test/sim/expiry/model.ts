@@ -44,8 +44,7 @@ export const at = (ts: bigint): ReadTime => ({ versionTs: ts, fromTs: ts, toTs: 
 /** Returns the expiries with which a write explains a read. */
 function fitting({ expiries, value }: ModelWrite, read: ModelRead): bigint[] {
   return expiries.filter((expiresTs) => {
-    const isGone = (ts: bigint): boolean =>
-      value === undefined || (expiresTs !== 0n && expiresTs <= ts);
+    const isGone = (ts: bigint): boolean => value === undefined || (expiresTs !== 0n && expiresTs <= ts);
     if (read.value === undefined) return isGone(read.toTs);
     if (isGone(read.fromTs) || (read.value !== SOME_VALUE && read.value !== value)) return false;
     const leftMs = Number(tsPhysical(expiresTs) - tsPhysical(read.toTs));
@@ -75,10 +74,7 @@ export class ExpiryModel {
     const expiries = write.expiries.filter((expiresTs) => {
       if (ttlSeconds === 0) return expiresTs === 0n;
       const countedFromMs = tsPhysical(expiresTs) - BigInt(ttlSeconds * 1000);
-      return (
-        countedFromMs >= tsPhysical(startTs) &&
-        (commitTs === undefined || countedFromMs <= tsPhysical(commitTs))
-      );
+      return countedFromMs >= tsPhysical(startTs) && (commitTs === undefined || countedFromMs <= tsPhysical(commitTs));
     });
     this.writes.set(key, [...(this.writes.get(key) ?? []), { ...write, expiries }]);
     if (expiries.length > 0) return;
@@ -109,10 +105,7 @@ export class ExpiryModel {
       const { fromTs, how, key, toTs, ttlSeconds, value } = read;
       const seen = `${value?.slice(0, 10) ?? "nothing"} (ttl ${ttlSeconds ?? "not asked"})`;
       const known = candidates.map(textOf).join("; ");
-      throw new CheckFailed(
-        "expiry",
-        `${how} of ${key} in [${fromTs}, ${toTs}] sees ${seen} after ${known}`,
-      );
+      throw new CheckFailed("expiry", `${how} of ${key} in [${fromTs}, ${toTs}] sees ${seen} after ${known}`);
     }
     if (expired === 0) throw new CheckFailed("liveness", "no read has found a value expired");
   }
@@ -121,9 +114,7 @@ export class ExpiryModel {
   private candidates({ key, toTs, versionTs }: ModelRead): (ModelWrite | undefined)[] {
     const floor = this.newestTs(key, versionTs);
     const found = (this.writes.get(key) ?? []).filter(({ commitTs, readTs }) =>
-      commitTs === undefined
-        ? readTs >= floor && readTs < toTs
-        : commitTs >= floor && commitTs <= toTs,
+      commitTs === undefined ? readTs >= floor && readTs < toTs : commitTs >= floor && commitTs <= toTs,
     );
     return floor === 0n ? [undefined, ...found] : found;
   }

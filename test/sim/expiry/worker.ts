@@ -142,11 +142,7 @@ export class ExpiryWorker {
     const dies = prng.ratio(1, 8);
     const frailty = { kind: "dies", requests: prng.range(1, 3) } as const;
     const client = dies ? this.clientOver(frailRpc(ports.rpc, frailty, host, prng)) : this.client;
-    const [pessimistic, asyncCommit, onePc] = [
-      prng.ratio(1, 2),
-      prng.ratio(1, 2),
-      prng.ratio(1, 2),
-    ];
+    const [pessimistic, asyncCommit, onePc] = [prng.ratio(1, 2), prng.ratio(1, 2), prng.ratio(1, 2)];
     const txn = (await client.begin({ pessimistic, asyncCommit, onePc })).text;
     const sent: Sent = { readTs: txn.startTs, expiries: new Map() };
     this.sent.set(txn.startTs, sent);
@@ -229,8 +225,7 @@ export class ExpiryWorker {
     const key = this.prng.pick(KEYS);
     const snapshot = await this.client.snapshot(ts);
     const ttlSeconds = await snapshot.ttl(key).finally(() => snapshot.close());
-    const seen =
-      ttlSeconds === undefined ? { value: undefined } : { value: SOME_VALUE, ttlSeconds };
+    const seen = ttlSeconds === undefined ? { value: undefined } : { value: SOME_VALUE, ttlSeconds };
     this.shared.model.reads.push({ how: "ttl", key, ...seen, ...at(ts) });
   }
 
@@ -256,10 +251,7 @@ export class ExpiryWorker {
     const snapshot = (await this.client.snapshot(ts)).text;
     try {
       if (how === "get" || how === "batchGet") {
-        const reading =
-          how === "get"
-            ? Promise.all(KEYS.map((key) => snapshot.get(key)))
-            : snapshot.batchGet(KEYS);
+        const reading = how === "get" ? Promise.all(KEYS.map((key) => snapshot.get(key))) : snapshot.batchGet(KEYS);
         return [how, new Map((await reading).map((value, i) => [KEYS[i] as string, value]))];
       }
       const found = new Map<string, string>();

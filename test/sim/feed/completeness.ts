@@ -31,8 +31,7 @@ function checkAccepted(
     if (names.has(name)) fail(reader, `${name} was accepted twice`);
     names.add(name);
     const wrong = fields.find((field) => got[field] !== real[field]);
-    if (wrong !== undefined)
-      fail(reader, `${name} has the ${wrong} ${got[wrong]}, not ${real[wrong]}`);
+    if (wrong !== undefined) fail(reader, `${name} has the ${wrong} ${got[wrong]}, not ${real[wrong]}`);
   }
   return names;
 }
@@ -41,9 +40,7 @@ export function checkTxnReader(reader: FeedReader, log: CommitLog): void {
   const isWatch = reader.deps.dialect.method === "Watch";
   const changes = log
     .txnChanges()
-    .map((change) =>
-      change.oldValue === "" && !isWatch ? { ...change, oldValue: undefined } : change,
-    );
+    .map((change) => (change.oldValue === "" && !isWatch ? { ...change, oldValue: undefined } : change));
   const accepted = checkAccepted(reader, changes, ["startTs", "value", "oldValue"]);
   const missing = changes.find((change) => isDue(reader, change) && !accepted.has(nameOf(change)));
   if (missing !== undefined) fail(reader, `${nameOf(missing)} is missing`);

@@ -106,11 +106,7 @@ function serve<Request, Response>(
 function serveMethod(storage: Storage, method: FeedMethod, reply: Reply): FeedConnection {
   if (method === "Watch") {
     const { WatchRequest: request, WatchResponse: response } = rutilepb;
-    return serve(
-      storage,
-      { protocol: new WatchProtocol(storage.clusterId), request, response },
-      reply,
-    );
+    return serve(storage, { protocol: new WatchProtocol(storage.clusterId), request, response }, reply);
   }
   const protocol = new ChangeDataProtocol(storage.clusterId, method === "EventFeedV2");
   const { ChangeDataEvent: response, ChangeDataRequest: request } = cdcpb;
@@ -132,12 +128,7 @@ export function openFeed(
   let isClientOpen = true;
   let isStoreOpen = process?.storage !== undefined;
   let served: FeedConnection | undefined;
-  const up = new Pipe(
-    cluster.network,
-    host,
-    storeHost,
-    () => isStoreOpen && store?.process === process,
-  );
+  const up = new Pipe(cluster.network, host, storeHost, () => isStoreOpen && store?.process === process);
   const down = new Pipe(cluster.network, storeHost, host, () => isClientOpen);
 
   const reply: Reply = (messages, done) => {

@@ -32,13 +32,7 @@ export interface Dialect {
 }
 
 /** The errors after which TiCDC subscribes again. At all others its changefeed fails. */
-const RETRIED = [
-  "notLeader",
-  "regionNotFound",
-  "epochNotMatch",
-  "serverIsBusy",
-  "congested",
-] as const;
+const RETRIED = ["notLeader", "regionNotFound", "epochNotMatch", "serverIsBusy", "congested"] as const;
 const matchers = new WeakMap<EventSink, TicdcMatcher>();
 
 function readEvent({ entries, error }: cdcpb.Event, sink: EventSink): void {
@@ -76,9 +70,7 @@ export const TICDC: Dialect = {
     }
     if (resolvedTs === null) return;
     for (const regionId of resolvedTs.regions) {
-      sinkOf(toNumber(resolvedTs.requestId), toNumber(regionId)).onResolved(
-        toBigInt(resolvedTs.ts),
-      );
+      sinkOf(toNumber(resolvedTs.requestId), toNumber(regionId)).onResolved(toBigInt(resolvedTs.ts));
     }
   },
 };
@@ -96,20 +88,13 @@ function readWatchEvent(event: rutilepb.WatchEvent, sink: EventSink): void {
   if (toBigInt(event.resolvedTs) > 0n) sink.onResolved(toBigInt(event.resolvedTs));
   if (!event.end) return;
   const { reason, regionError, safePoint } = event.end;
-  const cause =
-    regionError === null ? undefined : RETRIED.find((name) => Reflect.get(regionError, name));
-  const isExpected = [Reason.UNSUBSCRIBED, Reason.CONGESTED, Reason.CHECKPOINT_TOO_OLD].some(
-    (one) => one === reason,
-  );
+  const cause = regionError === null ? undefined : RETRIED.find((name) => Reflect.get(regionError, name));
+  const isExpected = [Reason.UNSUBSCRIBED, Reason.CONGESTED, Reason.CHECKPOINT_TOO_OLD].some((one) => one === reason);
   // A PD that was rebuilt takes the stores for old ones for a while.
   const isHeldBack = regionError?.message.startsWith("raw-feed is off") === true;
-  if (cause === undefined && !isExpected && !isHeldBack)
-    throw ticdcFailure(`the end ${JSON.stringify(event.end)}`);
+  if (cause === undefined && !isExpected && !isHeldBack) throw ticdcFailure(`the end ${JSON.stringify(event.end)}`);
   const isTooOld = reason === Reason.CHECKPOINT_TOO_OLD;
-  sink.onEnd(
-    cause ?? (Reason[reason] as string).toLowerCase(),
-    isTooOld ? toBigInt(safePoint) : undefined,
-  );
+  sink.onEnd(cause ?? (Reason[reason] as string).toLowerCase(), isTooOld ? toBigInt(safePoint) : undefined);
 }
 
 export const WATCH: Dialect = {
@@ -122,10 +107,8 @@ export const WATCH: Dialect = {
         ...{ checkpointTs: fromBigInt(checkpointTs), startKey: range.start, endKey: range.end },
       },
     }).finish(),
-  unsubscribe: (watchId, regionId) =>
-    rutilepb.WatchRequest.encode({ watchId, unsubscribe: { regionId } }).finish(),
-  advance: (watchId, ts) =>
-    rutilepb.WatchRequest.encode({ watchId, advance: { ts: fromBigInt(ts) } }).finish(),
+  unsubscribe: (watchId, regionId) => rutilepb.WatchRequest.encode({ watchId, unsubscribe: { regionId } }).finish(),
+  advance: (watchId, ts) => rutilepb.WatchRequest.encode({ watchId, advance: { ts: fromBigInt(ts) } }).finish(),
   read(message, sinkOf) {
     for (const event of rutilepb.WatchResponse.decode(message).events) {
       readWatchEvent(event, sinkOf(toNumber(event.watchId), toNumber(event.regionId)));

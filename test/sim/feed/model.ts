@@ -108,8 +108,7 @@ export class CommitLog {
       const key = toHex(keyToRaw(encoded));
       const old = newest.get(key);
       newest.set(key, version);
-      const oldValue =
-        old === undefined || hasExpired(old.write, commitTs) ? undefined : this.valueOf(old);
+      const oldValue = old === undefined || hasExpired(old.write, commitTs) ? undefined : this.valueOf(old);
       const { expiresTs, startTs } = write;
       return { key, startTs, commitTs, value: this.valueOf(version), oldValue, expiresTs };
     });

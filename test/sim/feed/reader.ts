@@ -81,8 +81,7 @@ class Subscribed implements EventSink {
   }
 
   onResolved(ts: bigint): void {
-    if (!this.isInitialized)
-      throw ticdcFailure("a resolved timestamp precedes the end of the scan");
+    if (!this.isInitialized) throw ticdcFailure("a resolved timestamp precedes the end of the scan");
     if (ts < this.resolvedTs) throw ticdcFailure(`${ts} follows the resolved ${this.resolvedTs}`);
     this.resolvedTs = ts;
     if (ts <= this.span.resolvedTs) return;
@@ -200,8 +199,7 @@ export class FeedReader {
         this.links.delete(storeId);
         for (const one of [...subscribed.values()]) one.onEnd("broken");
       },
-      readUs: () =>
-        this.isErratic && prng.ratio(1, 100) ? exponential(prng, SLOW_READ_MEAN_US) : 0,
+      readUs: () => (this.isErratic && prng.ratio(1, 100) ? exponential(prng, SLOW_READ_MEAN_US) : 0),
     });
     const link = { connection, subscribed };
     this.links.set(storeId, link);

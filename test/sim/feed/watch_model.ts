@@ -27,9 +27,7 @@ const compare = <T>(a: T, b: T): number => Number(a > b) - Number(a < b);
 function historyOf(commits: readonly Change[]): Reported[] {
   const events: (Reported & { readonly isCommit: boolean; readonly startTs: bigint })[] = [];
   const nextCommitTs = new Map<string, bigint>();
-  for (const { commitTs, expiresTs = 0n, key, oldValue, startTs, value } of [
-    ...commits,
-  ].reverse()) {
+  for (const { commitTs, expiresTs = 0n, key, oldValue, startTs, value } of [...commits].reverse()) {
     const isSeen = expiresTs === 0n || expiresTs > commitTs;
     const change = { key, startTs, value: isSeen ? value : undefined, previous: oldValue };
     events.push({ ...change, timestamp: commitTs, isCommit: true });
@@ -63,17 +61,13 @@ function stateAt(history: readonly Reported[], timestamp: bigint): Reported[] {
 }
 
 function textOf(event: Reported | undefined): string {
-  return event
-    ? `${event.key}=${event.value} (was ${event.previous}) at ${event.timestamp}`
-    : "nothing";
+  return event ? `${event.key}=${event.value} (was ${event.previous}) at ${event.timestamp}` : "nothing";
 }
 
 /** Checks that a reader has got the history from its beginning on, at least up to its checkpoint. */
 export function checkReading(reading: Reading, commits: readonly Change[]): void {
   const { changes, fromTs, initial, range, watch } = reading;
-  const history = historyOf(
-    commits.filter(({ key }) => keyInRange(fromHex(key), range.start, range.end)),
-  );
+  const history = historyOf(commits.filter(({ key }) => keyInRange(fromHex(key), range.start, range.end)));
   const expected = [
     ...(initial ? stateAt(history, fromTs) : []),
     ...history.filter(({ timestamp }) => timestamp > fromTs),

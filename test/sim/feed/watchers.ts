@@ -68,10 +68,7 @@ class Watcher {
     const mode = keyModeFor(cluster.deps.options, "raw");
     const raw = { parts: { ...parts, mode }, gate: new Gate(), admit: () => {} };
     this.transactions = new Transactions(parts, options);
-    this.watches = new Watches(
-      this.transactions,
-      cluster.deps.options.watched === "raw" ? raw : undefined,
-    );
+    this.watches = new Watches(this.transactions, cluster.deps.options.watched === "raw" ? raw : undefined);
     this.sleep = (ms) => ports.time.sleep(ms, []);
   }
 

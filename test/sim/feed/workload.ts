@@ -76,10 +76,8 @@ export class FeedWorkload implements Workload {
 
   async readEverything(runUntil: RunUntil): Promise<void> {
     const { newestTs } = this.log;
-    const behind = (): FeedReader[] =>
-      this.readers.filter(({ resolvedTs }) => resolvedTs < newestTs);
-    if (await runUntil(this.cluster.deps.options.livenessMaxUs, () => behind().length === 0))
-      return;
+    const behind = (): FeedReader[] => this.readers.filter(({ resolvedTs }) => resolvedTs < newestTs);
+    if (await runUntil(this.cluster.deps.options.livenessMaxUs, () => behind().length === 0)) return;
     const shown = behind().map(({ deps, resolvedTs }) => `${deps.dialect.method} at ${resolvedTs}`);
     throw new CheckFailed("feed is live", `${shown.join(", ")}: below ${newestTs}`);
   }

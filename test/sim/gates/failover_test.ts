@@ -122,9 +122,7 @@ for (const [moment, prelude] of Object.entries(MOMENTS))
       for (const seed of seedsFrom(0, 3)) {
         const loop = new SimLoop();
         const restoreTimers = useVirtualTimers(loop);
-        const gapMs = await gapMsOf(newCluster(BigInt(seed), loop), prelude, fault).finally(
-          restoreTimers,
-        );
+        const gapMs = await gapMsOf(newCluster(BigInt(seed), loop), prelude, fault).finally(restoreTimers);
         console.log(`seed ${seed}: ${gapMs} ms`);
         assert.ok(gapMs <= GAP_MAX_MS, `${gapMs} ms`);
       }

@@ -7,16 +7,7 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  FEED_GATE,
-  type FleetLine,
-  GATE_SEEDS,
-  hashOf,
-  isFailure,
-  runInChild,
-  runRange,
-  seedShare,
-} from "./fleet.js";
+import { FEED_GATE, type FleetLine, GATE_SEEDS, hashOf, isFailure, runInChild, runRange, seedShare } from "./fleet.js";
 
 const FEED = { args: ["--feed"] } as const;
 /** It draws a small quota. */
@@ -36,15 +27,12 @@ test("readers get every change in order, however their subscriptions end", async
   for (const { args, from, to } of runs) {
     for (const line of await runRange(from, to, { args })) {
       const replay = `npm run sim -- ${args.join(" ")} --seed ${line.seed}`;
-      for (const text of isFailure(line) ? [line.failure] : line.poor)
-        problems.push(`${replay}: ${text}`);
+      for (const text of isFailure(line) ? [line.failure] : line.poor) problems.push(`${replay}: ${text}`);
       lines.push(line);
     }
   }
   assert.is(problems.join("\n"), "");
-  const missing = WANTED.filter(
-    (name) => !lines.some((line) => !isFailure(line) && line.feed?.[name]),
-  );
+  const missing = WANTED.filter((name) => !lines.some((line) => !isFailure(line) && line.feed?.[name]));
   assert.equal(missing, []);
   assert.equal((await runInChild(from, from + 1, FEED)).map(hashOf), lines.slice(0, 1).map(hashOf));
 });

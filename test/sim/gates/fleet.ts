@@ -14,9 +14,7 @@ export type FleetLine =
   | (Omit<SimReport, "seed"> & { readonly seed: string; readonly poor: readonly string[] })
   | { readonly seed: string; readonly failure: string; readonly checker: string };
 
-export function isFailure(
-  line: FleetLine,
-): line is FleetLine & { readonly failure: string; readonly checker: string } {
+export function isFailure(line: FleetLine): line is FleetLine & { readonly failure: string; readonly checker: string } {
   return "failure" in line;
 }
 
@@ -49,8 +47,7 @@ export function runInChild(
       env: { ...process.env, ...options.env },
       stdio: ["ignore", "pipe", "inherit"],
     });
-    if (options.priority !== undefined && child.pid !== undefined)
-      setPriority(child.pid, options.priority);
+    if (options.priority !== undefined && child.pid !== undefined) setPriority(child.pid, options.priority);
     const lines: FleetLine[] = [];
     createInterface({ input: child.stdout }).on("line", (line) => {
       lines.push(JSON.parse(line) as FleetLine);

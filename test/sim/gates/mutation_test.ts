@@ -12,15 +12,7 @@ import { argumentsFor, flagsFor } from "../bugs/bug.js";
 import { BUGS } from "../bugs/list.js";
 import { readFound } from "../bugs/search.js";
 import { flagsOf } from "../draw/draw.js";
-import {
-  DRAWN_GATE,
-  FEED_GATE,
-  type FleetLine,
-  GATE_SEEDS,
-  isFailure,
-  isInShard,
-  runInChild,
-} from "./fleet.js";
+import { DRAWN_GATE, FEED_GATE, type FleetLine, GATE_SEEDS, isFailure, isInShard, runInChild } from "./fleet.js";
 
 const BUGS_MIN = 12;
 const TXN_BUGS_MIN = 11;
@@ -61,9 +53,7 @@ for (const { bug, seed } of planted.filter(isInShard)) {
 function isInDrawnGate(seed: number, workload: string): boolean {
   if (workload === "feed") return FEED_GATE.from <= seed && seed < FEED_GATE.to;
   const flags = workload === "raw" ? "" : `--${workload}`;
-  return DRAWN_GATE.some(
-    ({ from, kind, to }) => from <= seed && seed < to && flagsOf(kind).join(" ") === flags,
-  );
+  return DRAWN_GATE.some(({ from, kind, to }) => from <= seed && seed < to && flagsOf(kind).join(" ") === flags);
 }
 
 const beyondGates = new Map(

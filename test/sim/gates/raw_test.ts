@@ -12,15 +12,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ON_TWINS_ENV } from "../../diff/twins/index.js";
 import { FAULT_KINDS } from "../options.js";
-import {
-  type FleetLine,
-  GATE_SEEDS,
-  hashOf,
-  isFailure,
-  runInChild,
-  runRange,
-  seedShare,
-} from "./fleet.js";
+import { type FleetLine, GATE_SEEDS, hashOf, isFailure, runInChild, runRange, seedShare } from "./fleet.js";
 
 const SEEDS = GATE_SEEDS.raw;
 const SHARDS = 2;

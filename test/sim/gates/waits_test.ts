@@ -13,10 +13,8 @@ const ARGS = { args: ["--waits"] };
 test("every wait has a cause and ends in time, and the seeds have each case", async () => {
   const cases = new Map<string, number>();
   for (const line of await runRange(0, seedShare(GATE_SEEDS.waits).to, ARGS)) {
-    if (isFailure(line))
-      throw new Error(`npm run sim -- --waits --seed ${line.seed}: ${line.failure}`);
-    for (const [name, count] of Object.entries(line.waits ?? {}))
-      cases.set(name, (cases.get(name) ?? 0) + count);
+    if (isFailure(line)) throw new Error(`npm run sim -- --waits --seed ${line.seed}: ${line.failure}`);
+    for (const [name, count] of Object.entries(line.waits ?? {})) cases.set(name, (cases.get(name) ?? 0) + count);
   }
   for (const name of ["long", "givenUp", "thirdRuns", "dead"]) assert.ok(cases.get(name), name);
 });

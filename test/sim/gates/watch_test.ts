@@ -16,14 +16,10 @@ test("watches report every change and expiry once and in order", async () => {
   const { from, to } = seedShare(GATE_SEEDS.watch);
   const lines = await runRange(from, to, { args: ["--watch"] });
   const problems = lines.flatMap((line) =>
-    (isFailure(line) ? [line.failure] : line.poor).map(
-      (text) => `npm run sim -- --watch --seed ${line.seed}: ${text}`,
-    ),
+    (isFailure(line) ? [line.failure] : line.poor).map((text) => `npm run sim -- --watch --seed ${line.seed}: ${text}`),
   );
   assert.is(problems.join("\n"), "");
-  const missing = WANTED.filter(
-    (name) => !lines.some((line) => !isFailure(line) && line.feed?.[name]),
-  );
+  const missing = WANTED.filter((name) => !lines.some((line) => !isFailure(line) && line.feed?.[name]));
   assert.equal(missing, []);
 });
 

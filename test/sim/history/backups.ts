@@ -48,8 +48,7 @@ export class Backups {
       void run.end("kill");
       this.runs.delete(process);
     }
-    for (const leader of leaders)
-      if (!this.runs.has(leader.process) && leader.group().length > 0) this.runOf(leader);
+    for (const leader of leaders) if (!this.runs.has(leader.process) && leader.group().length > 0) this.runOf(leader);
   }
 
   /** Returns the data of a new cluster. */

@@ -22,11 +22,7 @@ export const BUGS: Readonly<Record<string, () => () => void>> = {
     withArgs(([address, , inputs]) => [address, undefined, inputs]),
   ),
   "a container does not wait for the last one": headsWithout("intervalMs"),
-  "a container takes an idle store for a dead one": plant(
-    LogTarget,
-    "askFor",
-    returning(Promise.resolve()),
-  ),
+  "a container takes an idle store for a dead one": plant(LogTarget, "askFor", returning(Promise.resolve())),
   "a first run without a base blocks all later ones": headsWithout("isBeforeBase"),
   "a first host restores a second cluster": headsWithout("hasSeveralStores"),
   "the log goes on after a recovery": plant(BackupLedger, "noteRecovery", returning(undefined)),

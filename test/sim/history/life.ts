@@ -53,8 +53,7 @@ export class Life extends HostsLife {
       if (this.world.cuts.size > 0 || (await this.desk().status()) !== "Yes.") return;
       await this.world.sleep(BACKED_UP_MS);
       const [run] = this.backups.runs.values();
-      if (run !== undefined && (await this.backups.oracle.gives(run.store, run.store.now())))
-        await act();
+      if (run !== undefined && (await this.backups.oracle.gives(run.store, run.store.now()))) await act();
     };
     return {
       ...Object.fromEntries(Array.from({ length: OTHER_ACTS }, () => this.world.prng.pick(others))),
@@ -79,10 +78,7 @@ export class Life extends HostsLife {
     const { backups, world } = this;
     const { prng } = world;
     const served = (store: Store | ToolError): Store => {
-      must(
-        !(store instanceof ToolError),
-        `law 5: no container runs, and the next one fails: ${store}`,
-      );
+      must(!(store instanceof ToolError), `law 5: no container runs, and the next one fails: ${store}`);
       return store;
     };
     if (prng.ratio(1, 3)) {
@@ -127,15 +123,9 @@ export class Life extends HostsLife {
   private async spread(boxes: readonly Box[], restore: () => Promise<Store>): Promise<void> {
     const disk = this.diskOf(await restore());
     for (const [at, box] of boxes.entries()) {
-      const way =
-        at === 0 ? "first" : this.world.prng.pick(["empty", "empty", "copied", "restored"]);
+      const way = at === 0 ? "first" : this.world.prng.pick(["empty", "empty", "copied", "restored"]);
       this.count(`${way} directories`);
-      box.disk =
-        way === "empty"
-          ? new Disk()
-          : way === "restored"
-            ? this.diskOf(await restore())
-            : disk.copy();
+      box.disk = way === "empty" ? new Disk() : way === "restored" ? this.diskOf(await restore()) : disk.copy();
     }
     await this.startInAnyOrder(boxes);
     await this.world.sleep(MEETING_MS);
@@ -158,10 +148,7 @@ export class Life extends HostsLife {
     await world.sleep(MEETING_MS);
     this.write();
     const stateOf = (): string =>
-      JSON.stringify([
-        old.map(({ disk }) => disk.replica),
-        this.leaders.map((it) => [...it.writes]),
-      ]);
+      JSON.stringify([old.map(({ disk }) => disk.replica), this.leaders.map((it) => [...it.writes])]);
     const before = stateOf();
     world.boxes.push(...old);
     await this.startInAnyOrder(old);
@@ -189,10 +176,7 @@ export class Life extends HostsLife {
     this.write();
     await world.sleep(2 * BACKED_UP_MS);
     for (const { store } of backups.runs.values())
-      must(
-        await backups.oracle.gives(store, store.now()),
-        "law 1: the backup does not give the recovered cluster",
-      );
+      must(await backups.oracle.gives(store, store.now()), "law 1: the backup does not give the recovered cluster");
     this.count("lagging survivors");
   }
 }

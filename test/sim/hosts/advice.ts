@@ -38,8 +38,7 @@ export async function followAdvice(life: Life, status: string): Promise<string> 
   for (const { box, warning } of logged) {
     const minor = /install etcd 3\.(\d)/.exec(warning.text)?.[1];
     if (minor !== undefined) life.restart(Object.assign(box, { etcdMinor: Number(minor) }));
-    if (/bootstrap one on an empty directory/.test(warning.text) && !life.hasMembers)
-      life.replace(box);
+    if (/bootstrap one on an empty directory/.test(warning.text) && !life.hasMembers) life.replace(box);
     const named = /(\S+:2379) has a cluster; add that host to --join/.exec(warning.text)?.[1];
     if (named === undefined) continue;
     box.join = [...box.join, named.replace(/.*"/, "")];
@@ -49,15 +48,11 @@ export async function followAdvice(life: Life, status: string): Promise<string> 
     for (const box of stopped) revive(life, box);
     return "";
   }
-  const gone = world.boxes.find(
-    (it) => it.isGone && said.includes(`${it.address} does not answer; start it,`),
-  );
+  const gone = world.boxes.find((it) => it.isGone && said.includes(`${it.address} does not answer; start it,`));
   if (/host recover`/.test(status) && life.hasMembers) return recover(life, life.desk());
   if (gone !== undefined) life.replace(gone);
   else if (!life.hasMembers) life.startAnew();
-  const retired = [...said.matchAll(/host remove ([\w.:]+)`/g)].map(([, named = ""]) =>
-    ipOf(named),
-  );
+  const retired = [...said.matchAll(/host remove ([\w.:]+)`/g)].map(([, named = ""]) => ipOf(named));
   for (const ip of new Set(retired)) world.say(`remove ${ip}: ${await life.desk().remove(ip)}`);
   if (retired.length === 0 && /Add (a host|two hosts)/.test(status)) life.add();
   return "";

@@ -40,8 +40,7 @@ const recovering = (change: (tools: Record<string, unknown>) => object) =>
 export const BUGS: Readonly<Record<string, () => () => void>> = {
   "a recovery does not ask the lost hosts": recovering(() => ({ look: async () => undefined })),
   "a repeated recovery forgets the stores that it has buried": recovering(({ stores }) => ({
-    stores: async (areRemoved: boolean) =>
-      areRemoved ? [] : (stores as (it: boolean) => unknown)(false),
+    stores: async (areRemoved: boolean) => (areRemoved ? [] : (stores as (it: boolean) => unknown)(false)),
   })),
   "a recovery does not warn of a split": recovering(() => ({ note: () => {} })),
   "the hosts of a fork exit 0": plant(
@@ -82,11 +81,7 @@ export const BUGS: Readonly<Record<string, () => () => void>> = {
     plant(HostMachine, "endAsClone", returning(undefined)),
     plant(RosterKeeper, "twinOf", returning(undefined)),
   ),
-  "status does not try links": plant(
-    HostSurvey,
-    "links",
-    returning({ reachedIds: [], unreached: [] }),
-  ),
+  "status does not try links": plant(HostSurvey, "links", returning({ reachedIds: [], unreached: [] })),
 };
 
 /** Those that only the operator of copies.ts finds. */

@@ -103,8 +103,7 @@ export class Life extends HostsLife {
     const list = clones.map(({ address }) => address);
     // A clone that names only the first one looks like a host that has moved, until it has met the other clones.
     const isListed = prng.ratio(2, 3);
-    for (const [at, clone] of clones.entries())
-      clone.join = isListed ? list : list.slice(0, Math.min(1, at));
+    for (const [at, clone] of clones.entries()) clone.join = isListed ? list : list.slice(0, Math.min(1, at));
     world.boxes.push(...clones);
     const staging = this.startInAnyOrder(clones);
     if (!isListed) await staging;
@@ -113,13 +112,9 @@ export class Life extends HostsLife {
     await world.sleep(MEETING_MS);
     const ended = hosts.find(({ process }) => process === undefined);
     must(ended === undefined, `law 8: ${ended?.ip} gives way to clones`);
-    const isMixed = hosts.some(({ disk }) =>
-      disk.file?.roster.hosts.some(({ address }) => list.includes(address)),
-    );
+    const isMixed = hosts.some(({ disk }) => disk.file?.roster.hosts.some(({ address }) => list.includes(address)));
     must(!isMixed && this.serves(writes), "law 8: production has not gone on without the clones");
-    this.count(
-      clones.some(({ process }) => process?.leads) ? "clones that serve" : "clones that stop",
-    );
+    this.count(clones.some(({ process }) => process?.leads) ? "clones that serve" : "clones that stop");
     for (const { process } of clones) process?.kill();
     world.boxes.length -= clones.length;
   }
@@ -134,11 +129,8 @@ export class Life extends HostsLife {
       this.write();
       const generation = world.next();
       for (const it of areReported ? leader.live : []) replicaOf(it).generation = generation;
-      const isLive = (id: number): boolean =>
-        leader.live.some((it) => replicaOf(it).storeId === id);
-      leader.process.saveStores(
-        leader.stores.map((it) => (areReported && isLive(it.id) ? { ...it, generation } : it)),
-      );
+      const isLive = (id: number): boolean => leader.live.some((it) => replicaOf(it).storeId === id);
+      leader.process.saveStores(leader.stores.map((it) => (areReported && isLive(it.id) ? { ...it, generation } : it)));
       disks.push(box.disk.copy());
     }
     return disks;

@@ -17,9 +17,7 @@ export class Ctl {
   ) {}
 
   reached(address: string): HostProcess | undefined {
-    const process = this.world.links(this.ip, ipOf(address), 2379)
-      ? this.world.at(address)
-      : undefined;
+    const process = this.world.links(this.ip, ipOf(address), 2379) ? this.world.at(address) : undefined;
     return process?.front === undefined ? undefined : process;
   }
 
@@ -43,27 +41,18 @@ export class Ctl {
   remove(ip: string): Promise<string> {
     return this.printing(async () => {
       const roster = await this.askToLeave({ isCheck: true });
-      const ids = roster.flatMap((it) =>
-        ipOf(it.address) === ip && it.state !== "removed" ? [it.id] : [],
-      );
+      const ids = roster.flatMap((it) => (ipOf(it.address) === ip && it.state !== "removed" ? [it.id] : []));
       await this.askToLeave({ ids, isCheck: true });
       const leader = await this.awaitLeader();
-      const stores = leader.stores.filter(
-        (it) => ipOf(it.address) === ip && it.state !== "removed",
-      );
+      const stores = leader.stores.filter((it) => ipOf(it.address) === ip && it.state !== "removed");
       const staying = leader.group().filter(({ box }) => box.ip !== ip);
       const voters = leader.conf.voters.filter((id) => !stores.some((it) => it.id === id));
       const live = staying.filter(({ box }) => voters.includes(box.disk.replica?.storeId ?? 0));
-      if (
-        stores.length > 0 &&
-        (staying.length === 0 || (voters.length > 0 && 2 * live.length <= voters.length))
-      )
+      if (stores.length > 0 && (staying.length === 0 || (voters.length > 0 && 2 * live.length <= voters.length)))
         throw new ToolError("a Region would lose its majority");
       for (const { id } of stores) leader.setState(id, "leaving");
       await this.patiently(async () => {
-        const left = (await this.awaitLeader()).stores.filter(({ id }) =>
-          stores.some((it) => it.id === id),
-        );
+        const left = (await this.awaitLeader()).stores.filter(({ id }) => stores.some((it) => it.id === id));
         return left.every(({ state }) => state === "removed");
       });
       for (const id of ids) this.world.retiredIds.add(id);
@@ -78,9 +67,7 @@ export class Ctl {
       if (at === cutAt) throw new ToolError("interrupted");
     };
     const call = async (address: string, request: rutilepb.IRecoverHostsRequest) => {
-      const asking = this.reached(address)?.hooks.handlers.Recover?.(
-        new rutilepb.RecoverHostsRequest(request),
-      );
+      const asking = this.reached(address)?.hooks.handlers.Recover?.(new rutilepb.RecoverHostsRequest(request));
       const answer = await Promise.race([asking, this.world.sleep(30_000)]).catch((error) => {
         if (error.code !== status.UNAVAILABLE) throw error;
       });
@@ -90,10 +77,7 @@ export class Ctl {
     const tools: RecoveryTools = {
       endpoints: this.pds,
       ask: call,
-      look: (address) =>
-        call(address, { isLook: true }).then((it) =>
-          typeof it === "string" ? undefined : it.hostId,
-        ),
+      look: (address) => call(address, { isLook: true }).then((it) => (typeof it === "string" ? undefined : it.hostId)),
       stores: async (areRemoved) =>
         (await this.awaitLeader()).stores.flatMap((it) =>
           (it.state === "removed") === areRemoved ? [{ ...it, regions: 0 }] : [],
@@ -125,9 +109,7 @@ export class Ctl {
 
   private retire(ids: string[]): Promise<void> {
     return this.patiently(async () =>
-      (await this.askToLeave({ ids })).every(
-        ({ id, state }) => !ids.includes(id) || state === "removed",
-      ),
+      (await this.askToLeave({ ids })).every(({ id, state }) => !ids.includes(id) || state === "removed"),
     );
   }
 

@@ -54,9 +54,7 @@ export class Leader {
 
   get conf(): Replica["conf"] {
     const confs = this.live.map((it) => replicaOf(it).conf);
-    return (
-      confs.sort((a, b) => b.version - a.version)[0] ?? { voters: [], learners: [], version: 0 }
-    );
+    return confs.sort((a, b) => b.version - a.version)[0] ?? { voters: [], learners: [], version: 0 };
   }
 
   /** Returns the stores that a leader of the Region reaches; none without a majority. */
@@ -65,9 +63,7 @@ export class Leader {
     const votes = (it: HostProcess): boolean => conf.voters.includes(replicaOf(it).storeId);
     const groups = live
       .filter(votes)
-      .map((leader) =>
-        live.filter((it) => this.process.world.links(leader.box.ip, it.box.ip, 20160)),
-      );
+      .map((leader) => live.filter((it) => this.process.world.links(leader.box.ip, it.box.ip, 20160)));
     return groups.find((group) => 2 * group.filter(votes).length > conf.voters.length) ?? [];
   }
 
@@ -93,8 +89,7 @@ export class Leader {
   schedule(): void {
     const [group, { conf }] = [this.group(), this];
     if (group.length === 0) return;
-    const isUp = (id: number): boolean =>
-      this.stores.some((it) => it.id === id && it.state === "up");
+    const isUp = (id: number): boolean => this.stores.some((it) => it.id === id && it.state === "up");
     const near = group.map((it) => replicaOf(it).storeId).filter(isUp);
     const kept = conf.voters.filter(isUp);
     const all = [...new Set([...kept, ...near])].slice(0, 3);
@@ -112,13 +107,10 @@ export class Leader {
     const liveIds = live.map((it) => replicaOf(it).storeId);
     const alive = ids.find((id) => liveIds.includes(id));
     if (alive !== undefined) throw new ToolError(`store ${alive} is up and connected`);
-    const away = this.stores.find(
-      ({ id, state }) => state !== "removed" && !ids.includes(id) && !liveIds.includes(id),
-    );
+    const away = this.stores.find(({ id, state }) => state !== "removed" && !ids.includes(id) && !liveIds.includes(id));
     if (away !== undefined) throw new ToolError(`the store at ${away.address} is away; start it`);
     if (live.length === 0) throw new ToolError("no store is left: start a new one first");
-    const hasMajority =
-      2 * conf.voters.filter((id) => liveIds.includes(id)).length > conf.voters.length;
+    const hasMajority = 2 * conf.voters.filter((id) => liveIds.includes(id)).length > conf.voters.length;
     if (!isDryRun) {
       for (const id of ids) this.setState(id, "removed");
       between();
@@ -140,9 +132,7 @@ export class Leader {
       (it) => it.state !== "removed" && !live.some((one) => replicaOf(one).storeId === it.id),
     );
     const conf =
-      this.conf.voters.length > 0
-        ? this.conf
-        : { voters: away.map(({ id }) => id), learners: [] as number[] };
+      this.conf.voters.length > 0 ? this.conf : { voters: away.map(({ id }) => id), learners: [] as number[] };
     const group = this.group().map((it) => replicaOf(it).storeId);
     const peerOf = (id: number) => ({
       ...{ id, storeId: id, isWitness: false },
@@ -190,8 +180,7 @@ export class Leader {
     const [newest] = replicas
       .filter((it) => holds(it, it.conf))
       .sort((a, b) => b.conf.version - a.conf.version || b.writes.length - a.writes.length);
-    const writes =
-      more.length === 0 ? (newest?.writes ?? []) : [...(newest?.writes ?? []), ...more];
+    const writes = more.length === 0 ? (newest?.writes ?? []) : [...(newest?.writes ?? []), ...more];
     for (const it of replicas) Object.assign(it, { conf, writes: holds(it, conf) ? writes : [] });
   }
 }

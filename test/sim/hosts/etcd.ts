@@ -115,9 +115,7 @@ export class Etcd {
   private hasMajority(node: EtcdNode): boolean {
     const { voters } = this;
     const nodes = [...this.nodes];
-    const heard = voters.filter(({ id }) =>
-      nodes.some((it) => it.id === id && this.talk(node, it)),
-    );
+    const heard = voters.filter(({ id }) => nodes.some((it) => it.id === id && this.talk(node, it)));
     return heard.some(({ id }) => id === node.id) && 2 * heard.length > voters.length;
   }
 }
@@ -146,9 +144,7 @@ export class EtcdNode implements Member {
       return { etcd, memberId: member.id, state };
     };
     const join = (memberId = ""): Folder => {
-      const known = world.etcds.find(({ state }) =>
-        state.members.some(({ id }) => id === memberId),
-      );
+      const known = world.etcds.find(({ state }) => state.members.some(({ id }) => id === memberId));
       const none = { revision: 0, pairs: new Map(), members: [], minor: box.etcdMinor };
       return { etcd: known ?? new Etcd(world, none), memberId, state: undefined };
     };
@@ -181,10 +177,7 @@ export class EtcdNode implements Member {
       this.changeMembers((members) => {
         if (members.some((it) => it.isLearner || it.peerUrl === peerUrl)) throw refusal("exists");
         if (!members.every(({ id }) => this.etcd.talks(id))) throw refusal("unhealthy cluster");
-        return [
-          ...members,
-          { id: `${this.process.world.next()}`, name: "", peerUrl, isLearner: true },
-        ];
+        return [...members, { id: `${this.process.world.next()}`, name: "", peerUrl, isLearner: true }];
       }),
     promote: (id) =>
       this.changeMembers((members) => {
@@ -194,8 +187,7 @@ export class EtcdNode implements Member {
     remove: (id) =>
       this.changeMembers((members) => {
         const rest = this.etcd.voters.filter((it) => it.id !== id);
-        if (2 * rest.filter((it) => this.etcd.talks(it.id)).length <= rest.length)
-          throw refusal("unhealthy cluster");
+        if (2 * rest.filter((it) => this.etcd.talks(it.id)).length <= rest.length) throw refusal("unhealthy cluster");
         return members.filter((it) => it.id !== id);
       }),
     move: (id, peerUrl) =>

@@ -134,16 +134,11 @@ export class Life {
     this.forked.clear();
     for (const { agent, box } of before) {
       const isEnded = roster?.hosts.some(({ id, state }) => id === agent.id && state === "removed");
-      if (
-        isEnded &&
-        new RegExp(`^Lost: [^\n]*?${box.address}.* Surv`).test(said) &&
-        agent.report().roster.clusterId
-      )
+      if (isEnded && new RegExp(`^Lost: [^\n]*?${box.address}.* Surv`).test(said) && agent.report().roster.clusterId)
         world.fail(`law 1: the recovery has given up ${box.ip}, which answered`);
     }
     const { leader } = ctl;
-    if (/no write is lost/.test(said))
-      this.checkWrites(leader, "a recovery has said that none is lost");
+    if (/no write is lost/.test(said)) this.checkWrites(leader, "a recovery has said that none is lost");
     else this.written = [];
     if (leader !== undefined && world.cuts.size === 0 && leader.group().length === 0)
       world.fail("law 1: a recovery has said that the cluster serves again, and it takes no write");
@@ -159,9 +154,7 @@ export class Life {
   }
 
   protected get leaders(): Leader[] {
-    return this.world.running
-      .filter(({ box, leads }) => leads && !box.isStaging)
-      .map((it) => new Leader(it));
+    return this.world.running.filter(({ box, leads }) => leads && !box.isStaging).map((it) => new Leader(it));
   }
 
   protected tick(): void {
@@ -170,29 +163,20 @@ export class Life {
       etcd.step();
       const able = running.filter((it) => it.node?.etcd === etcd && it.mayLead);
       if (etcd.pd !== undefined && !able.includes(etcd.pd)) etcd.pd = undefined;
-      else
-        etcd.pd ??=
-          able.find(({ name }) => name === etcd.successor) ?? able[prng.below(able.length || 1)];
+      else etcd.pd ??= able.find(({ name }) => name === etcd.successor) ?? able[prng.below(able.length || 1)];
     }
     const { leaders } = this;
     if (time.nowMs % 2000 === 0) for (const leader of leaders) leader.schedule();
     for (const { process } of leaders) {
-      const aheadMs =
-        process.wallMs - process.hooks.clockGapMs(process.wallMs) - EPOCH_MS - time.nowMs;
+      const aheadMs = process.wallMs - process.hooks.clockGapMs(process.wallMs) - EPOCH_MS - time.nowMs;
       if ((process.node?.etcd.voters.length ?? 0) < 2) this.singleVoters.add(process.box);
       if (aheadMs > DAY_MS && !this.singleVoters.has(process.box))
         this.world.fail(`law 1: the timestamps of ${process.box.ip} follow its wrong clock`);
     }
     if (leaders.length < 2 || this.world.cuts.size > 0) this.excusedMs = time.nowMs;
     const where = (): string => leaders.map(({ process }) => process.box.ip).join(" and ");
-    if (time.nowMs - this.excusedMs > MEETING_MS)
-      this.world.fail(`law 1: ${where()} both go on serving`);
-    if (
-      leaders.length > 1 &&
-      this.isSameLine &&
-      !this.mayBeSplit &&
-      this.counts.get("refoundings") === undefined
-    )
+    if (time.nowMs - this.excusedMs > MEETING_MS) this.world.fail(`law 1: ${where()} both go on serving`);
+    if (leaders.length > 1 && this.isSameLine && !this.mayBeSplit && this.counts.get("refoundings") === undefined)
       this.world.fail(`law 1: ${where()} both serve, and nobody has accepted that`);
   }
 
@@ -208,9 +192,7 @@ export class Life {
   private judgeAdvice(box: Box, text: string): void {
     const writes = box.disk.replica?.writes ?? [];
     const hasAll = (other: Box): boolean =>
-      other !== box &&
-      other.process !== undefined &&
-      writes.every((it) => other.disk.replica?.writes.includes(it));
+      other !== box && other.process !== undefined && writes.every((it) => other.disk.replica?.writes.includes(it));
     if (writes.length > 0 && advisesDisposal(text) && !this.world.boxes.some(hasAll))
       this.world.fail(`law 7: ${box.ip} may have the last copy of a write, and is told: ${text}`);
   }
@@ -224,8 +206,7 @@ export class Life {
       if (isWritten && leaders.length === 1 && !this.mayBeSplit)
         this.written.push({ number, clusterId: leader.process.data?.clusterId ?? "" });
       const epochOf = ({ process }: Leader): number => process.agent.report().roster.epoch;
-      if (isWritten && leaders.some((other) => epochOf(other) > epochOf(leader)))
-        this.forked.add(number);
+      if (isWritten && leaders.some((other) => epochOf(other) > epochOf(leader))) this.forked.add(number);
       return isWritten;
     });
     return acknowledged.length > 0;
@@ -234,11 +215,8 @@ export class Life {
   private checkWrites(leader: Leader | undefined, claim: string): void {
     const group = leader?.group() ?? [];
     const held = leader?.writes;
-    const lost = this.written.find(
-      (it) => it.clusterId === leader?.process.data?.clusterId && !held?.has(it.number),
-    );
-    if (lost !== undefined && group.length > 0)
-      this.world.fail(`law 1: write ${lost.number} is lost, and ${claim}`);
+    const lost = this.written.find((it) => it.clusterId === leader?.process.data?.clusterId && !held?.has(it.number));
+    if (lost !== undefined && group.length > 0) this.world.fail(`law 1: write ${lost.number} is lost, and ${claim}`);
   }
 
   private async checkYes(): Promise<boolean> {
@@ -252,8 +230,7 @@ export class Life {
     world.say(`loses ${box.ip}`);
     box.process?.kill();
     await world.sleep(8000);
-    if (!this.write())
-      world.fail(`law 2: status said yes, and the loss of ${box.ip} stops the cluster`);
+    if (!this.write()) world.fail(`law 2: status said yes, and the loss of ${box.ip} stops the cluster`);
     this.start(box);
     return true;
   }
@@ -330,8 +307,7 @@ export class Life {
       if (others.every(({ disk }) => !disk.file?.roster.clusterId)) this.count("refoundings");
       this.replace(box);
     };
-    const remove = async (): Promise<void> =>
-      world.say(`remove ${box.ip}: ${await this.desk().remove(box.ip)}`);
+    const remove = async (): Promise<void> => world.say(`remove ${box.ip}: ${await this.desk().remove(box.ip)}`);
     const isWhole = async (): Promise<boolean> => (await this.desk().status()) === "Yes.";
     return {
       kill: () => {
@@ -357,13 +333,7 @@ export class Life {
       remove,
       add: () => boxes.length < 5 && this.add(new Disk(), prng.pick([4, 4, 5, 7])),
       clone: async () => {
-        if (
-          boxes.length > 4 ||
-          box.process === undefined ||
-          world.cuts.size > 0 ||
-          !(await isWhole())
-        )
-          return;
+        if (boxes.length > 4 || box.process === undefined || world.cuts.size > 0 || !(await isWhole())) return;
         if (!box.process?.storeAddress) return;
         this.add(box.disk.copy());
         const clone = boxes.at(-1) as Box;
@@ -372,19 +342,13 @@ export class Life {
         if (clone.process?.node !== undefined) world.fail("law 1: a clone votes beside its host");
         this.mend();
         await world.sleep(10_000);
-        if (clone.process !== undefined || box.process === undefined)
-          world.fail("law 1: a clone is not refused");
+        if (clone.process !== undefined || box.process === undefined) world.fail("law 1: a clone is not refused");
       },
       "cut off": cutOff,
       "cut a link": () =>
-        world.cut(
-          box.ip,
-          prng.pick(boxes.filter((it) => it !== box)).ip,
-          prng.pick(["all", "2380", "20160"]),
-        ),
+        world.cut(box.ip, prng.pick(boxes.filter((it) => it !== box)).ip, prng.pick(["all", "2380", "20160"])),
       mend: () => this.mend(),
-      "recover at a desk": () =>
-        this.recover(this.desk(), prng.pick([undefined, "buried", "retiring"] as const)),
+      "recover at a desk": () => this.recover(this.desk(), prng.pick([undefined, "buried", "retiring"] as const)),
       "recover a host that is cut off": async () => {
         cutOff();
         await world.sleep(6000);
@@ -412,9 +376,7 @@ export class Life {
         for (const it of boxes.slice(3))
           it.join = boxes.map(({ address }) => address).filter((at) => at !== it.address);
         const recoveries = this.counts.get("recoveries");
-        const wereAll = boxes
-          .slice(0, 3)
-          .every((it) => it.disk.replica && !it.lastError && !it.isGone);
+        const wereAll = boxes.slice(0, 3).every((it) => it.disk.replica && !it.lastError && !it.isGone);
         for (const it of boxes) if (!it.lastError) this.start(it);
         await world.sleep(40_000);
         if (wereAll && recoveries === this.counts.get("recoveries") && !this.write())

@@ -83,9 +83,7 @@ export class HostProcess {
 
   get leads(): boolean {
     const { front, node } = this;
-    return (
-      front === "sole" || (front === "voter" && node?.etcd.pd === this && node.etcd.serves(node))
-    );
+    return front === "sole" || (front === "voter" && node?.etcd.pd === this && node.etcd.serves(node));
   }
 
   get data(): PdData | undefined {
@@ -132,9 +130,7 @@ export class HostProcess {
     this.box.lastError = `${code}: ${errorMessage(error)}`;
     this.world.say(`  ${this.box.ip} exits: ${this.box.lastError}`);
     // Each must be safe by itself: a log may show only the message.
-    for (const text of error instanceof TikvError
-      ? [error.message, ERROR_CODES[error.code].remedy]
-      : [])
+    for (const text of error instanceof TikvError ? [error.message, ERROR_CODES[error.code].remedy] : [])
       this.world.onAdvice(this.box, text);
     this.world.onExit(this.box, code);
     this.kill();
@@ -233,9 +229,7 @@ export class HostProcess {
   private network(): HostNetwork {
     const { box, scope, world } = this;
     const reached = (address: string): HostProcess | undefined =>
-      world.links(box.ip, ipOf(address), Number(address.split(":")[1]))
-        ? world.at(address)
-        : undefined;
+      world.links(box.ip, ipOf(address), Number(address.split(":")[1])) ? world.at(address) : undefined;
     return {
       meet: (address, call, timeoutMs) =>
         new Promise((resolve) => {
@@ -244,14 +238,11 @@ export class HostProcess {
           if (box.process !== this) return;
           // A machine that is on refuses at once.
           const isOn = world.boxes.some((it) => it.address === address && !it.isGone);
-          const isRefused =
-            other?.front === undefined && isOn && world.links(box.ip, ipOf(address), 2379);
+          const isRefused = other?.front === undefined && isOn && world.links(box.ip, ipOf(address), 2379);
           if (isRefused) return fail();
           const cancel = scope.after(timeoutMs, fail);
           if (other?.front === undefined) return;
-          const receiving = Promise.resolve().then(() =>
-            other.front ? other.agent.receive(call) : never<never>(),
-          );
+          const receiving = Promise.resolve().then(() => (other.front ? other.agent.receive(call) : never<never>()));
           receiving.then((meeting) => {
             cancel();
             resolve(ok(meeting));
@@ -259,8 +250,7 @@ export class HostProcess {
         }),
       reaches: async (role, address, timeoutMs) => {
         const other = reached(address);
-        if (role === "store" ? other?.storeAddress : other?.node?.etcd.nodes.has(other.node))
-          return true;
+        if (role === "store" ? other?.storeAddress : other?.node?.etcd.nodes.has(other.node)) return true;
         await scope.sleep(timeoutMs);
         return false;
       },
@@ -271,10 +261,7 @@ export class HostProcess {
 
   private fronts(): PdFronts {
     const { box, scope, world } = this;
-    const open = <P extends Pd>(
-      kind: HostProcess["front"],
-      start: () => Promise<Partial<P>>,
-    ): Front<P> => ({
+    const open = <P extends Pd>(kind: HostProcess["front"], start: () => Promise<Partial<P>>): Front<P> => ({
       started: scope.sleep(100).then(async () => {
         this.front = kind;
         return {
@@ -305,8 +292,7 @@ export class HostProcess {
       voter: (_, name) =>
         open<ElectedPd>("voter", async () => {
           this.name = name;
-          while (this.front === "voter" && leaderAddress() === undefined)
-            await scope.sleep(POLL_MS);
+          while (this.front === "voter" && leaderAddress() === undefined) await scope.sleep(POLL_MS);
           const resign = async (successor: string): Promise<void> =>
             void (this.node && Object.assign(this.node.etcd, { pd: undefined, successor }));
           const clusterId = BigInt(this.data?.clusterId ?? 0);

@@ -28,16 +28,7 @@ import type { LockModel, Tenure } from "./model.js";
 const DRIFTS_PPM = [-40_000, 0, 40_000];
 /** PD's time leaps by more than the time of any lock, while one is held. */
 const PD_LEAP_MS = 5_000;
-const FATES = [
-  "brief",
-  "brief",
-  "brief",
-  "brief",
-  "long",
-  "paused",
-  "paused",
-  "suspended",
-] as const;
+const FATES = ["brief", "brief", "brief", "brief", "long", "paused", "paused", "suspended"] as const;
 
 export interface LockProcess {
   readonly locks: Locks;
@@ -78,10 +69,7 @@ export class LockWorker implements StepWorker {
     const mode = { ...ports.mode, arrayKeys: "found" } as const;
     this.spawn = () => {
       const { kill, presence, rpc } = mortals.spawn(withOpenFeed(ports.rpc, cluster, host));
-      const transactions = new Transactions(
-        partsOver({ ...ports, mode, rpc, time }, options),
-        options,
-      );
+      const transactions = new Transactions(partsOver({ ...ports, mode, rpc, time }, options), options);
       const end = (): void => {
         kill();
         transactions.abort(KILLED);
@@ -100,9 +88,7 @@ export class LockWorker implements StepWorker {
     const timeoutMs = prng.pick([0, prng.range(1, 100), 5_000, 20_000, 20_000]);
     if (prng.ratio(1, 8)) host.pauseAtRead(prng.below(100), ttlSeconds * 1_200_000);
     const { process } = this;
-    const cancelKill = prng.ratio(1, 6)
-      ? host.after(prng.below(1500), () => this.restart())
-      : undefined;
+    const cancelKill = prng.ratio(1, 6) ? host.after(prng.below(1500), () => this.restart()) : undefined;
     try {
       const lock = await process.locks.acquire(name, { timeoutMs, ttlSeconds });
       await this.hold(process, name, lock, ttlSeconds * 1000);
@@ -159,12 +145,7 @@ export class LockWorker implements StepWorker {
   }
 
   /** No other holder writes `key`, so only the guard can stop the commit. */
-  private async write(
-    { transactions }: LockProcess,
-    key: string,
-    lock: Lock,
-    { commits }: Tenure,
-  ): Promise<void> {
+  private async write({ transactions }: LockProcess, key: string, lock: Lock, { commits }: Tenure): Promise<void> {
     const { model, prng } = this;
     const isolation = prng.pick(["snapshot", "serializable", "readCommitted"] as const);
     const work = async (txn: Transaction<TextForm>): Promise<bigint | undefined> => {

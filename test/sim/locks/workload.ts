@@ -23,9 +23,7 @@ export class LockWorkload extends StepWorkload {
   constructor(cluster: SimCluster, hosts: readonly SimHost[], prng: Prng) {
     super(cluster, hosts, prng);
     this.mortals = new Mortals(cluster.deps.options.seed % 2n === 1n);
-    this.workers = hosts.map(
-      (host) => new LockWorker(cluster, host, prng, this.model, this.mortals),
-    );
+    this.workers = hosts.map((host) => new LockWorker(cluster, host, prng, this.model, this.mortals));
   }
 
   override async readEverything(runUntil: RunUntil): Promise<void> {
@@ -55,9 +53,7 @@ export class LockWorkload extends StepWorkload {
     const [first] = this.workers as [LockWorker];
     const prefix = ["rutile", "lock", utf8(QUEUED), "line"];
     const line = () =>
-      first.process.transactions
-        .run(TEXT, (txn) => txn.scan({ prefix }).toArray(), {})
-        .catch(() => []);
+      first.process.transactions.run(TEXT, (txn) => txn.scan({ prefix }).toArray(), {}).catch(() => []);
     const holder = first.spawn();
     const held = await holder.locks.acquire(QUEUED, LONG);
     const [turns, doomed]: [Promise<unknown>[], LockProcess[]] = [[], []];

@@ -13,14 +13,7 @@ import { assert, type KeyRange, type Prng } from "../../../src/base/index.js";
 import type { RangeCacheLimits } from "../../../src/engine/cache/limits.js";
 import type { PageSource } from "../../../src/engine/cache/loader.js";
 import { RangeCache } from "../../../src/engine/cache/range_cache.js";
-import type {
-  ArenaGet,
-  ArenaGetResult,
-  CfName,
-  Engine,
-  EngineStats,
-  Snapshot,
-} from "../../../src/engine/index.js";
+import type { ArenaGet, ArenaGetResult, CfName, Engine, EngineStats, Snapshot } from "../../../src/engine/index.js";
 import { LockKeys } from "../../../src/engine/locks/keys.js";
 import { MemoryDisk, MemoryEngine } from "../../../src/engine/memory/engine.js";
 import { MemoryTree, type TreeNode } from "../../../src/engine/memory/tree.js";

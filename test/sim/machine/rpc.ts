@@ -53,8 +53,5 @@ export function callOver<T>(network: SimNetwork, call: Call<T>): void {
       }),
     );
   };
-  network.send(
-    { from: from.name, to: to.name, kind, bytes: text, atUs: from.localUs, isReliable },
-    takeOnce,
-  );
+  network.send({ from: from.name, to: to.name, kind, bytes: text, atUs: from.localUs, isReliable }, takeOnce);
 }

@@ -24,9 +24,7 @@ export function withDisaster(options: SimOptions): SimOptions {
     faults: { ...faults, merge: seed % 2n === 0n ? 32 : 0 },
     hibernates: false,
   };
-  return seed % 3n === 2n
-    ? { ...short, disaster: "lossy" }
-    : { ...short, disaster: "lossless", replicas: 2 };
+  return seed % 3n === 2n ? { ...short, disaster: "lossy" } : { ...short, disaster: "lossless", replicas: 2 };
 }
 
 /** A machine may be lost while its store starts. Then only PD may know its id, by its address. */
@@ -46,12 +44,7 @@ export function loseStores(cluster: SimCluster, prng: Prng): LostStores {
 }
 
 /** Does what an operator does: starts the recovery, again if PD has forgotten it. */
-export async function recover(
-  cluster: SimCluster,
-  lost: LostStores,
-  prng: Prng,
-  runUntil: RunUntil,
-): Promise<void> {
+export async function recover(cluster: SimCluster, lost: LostStores, prng: Prng, runUntil: RunUntil): Promise<void> {
   let crashes = prng.below(CRASHES_MAX + 1);
   let refusal: string | undefined;
   const isDone = await runUntil(RECOVERY_MAX_US, () => {
@@ -63,9 +56,7 @@ export async function recover(
     if (recovery.journal.at(-1)?.info === "Unsafe recovery Finished") return true;
     if (!recovery.isRunning) {
       // A PD from an older copy does not know a store that joined later, and says to leave it out.
-      const failedIds = [...new Set([...lost.ids, ...pd.storeIdsAt(lost.addresses)])].filter((id) =>
-        pd.knowsStore(id),
-      );
+      const failedIds = [...new Set([...lost.ids, ...pd.storeIdsAt(lost.addresses)])].filter((id) => pd.knowsStore(id));
       refusal = recovery.start({ failedIds, isDryRun: false, timeoutMs: RECOVERY_MAX_US });
     } else if (crashes > 0 && recovery.journal.length > 1 && prng.ratio(1, 12)) {
       crashes--;
@@ -73,8 +64,6 @@ export async function recover(
     }
     return false;
   });
-  const stages = cluster.pd.recovery?.journal
-    .slice(-4)
-    .map(({ details, info }) => `${info}: ${details}`);
+  const stages = cluster.pd.recovery?.journal.slice(-4).map(({ details, info }) => `${info}: ${details}`);
   if (!isDone) throw new CheckFailed("recovery", `does not end: ${refusal ?? stages?.join("; ")}`);
 }

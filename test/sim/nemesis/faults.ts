@@ -50,8 +50,7 @@ function pickProminent(target: FaultTarget, prng: Prng): FaultStore | undefined 
 
 const crash: Fault = (target, prng) => {
   const down = target.stores.length - upStores(target).length;
-  const mayCrash =
-    down === 0 || (down * CRASHED_MAX_SHARE < target.stores.length && prng.ratio(1, 2));
+  const mayCrash = down === 0 || (down * CRASHED_MAX_SHARE < target.stores.length && prng.ratio(1, 2));
   const store = mayCrash ? pickProminent(target, prng) : undefined;
   if (store === undefined) return undefined;
   store.crash();
@@ -112,9 +111,7 @@ const partitionOneWay: Fault = (target, prng) => {
 const partitionHalf: Fault = (target, prng) => {
   const hosts = target.hosts.map((host) => host.name);
   const side = new Set(hosts.filter(() => prng.ratio(1, 2)));
-  const links = hosts.flatMap((a) =>
-    hosts.filter((b) => side.has(a) !== side.has(b)).map((b) => [a, b] as const),
-  );
+  const links = hosts.flatMap((a) => hosts.filter((b) => side.has(a) !== side.has(b)).map((b) => [a, b] as const));
   if (links.length === 0) return undefined;
   return { text: `partition ${[...side].join(" ")}`, end: cutLinks(target, links) };
 };
@@ -314,9 +311,7 @@ const moveReplica: Fault = (target, prng) => {
     return { text: `remove region ${id} from store ${from}`, end: NOTHING };
   }
   const to = prng.pick(free);
-  const problem = target.pd.operate((context) =>
-    movePeerOperator(context, region, from, to, MAKING),
-  );
+  const problem = target.pd.operate((context) => movePeerOperator(context, region, from, to, MAKING));
   if (problem !== undefined) return undefined;
   return { text: `move region ${id} from store ${from} to ${to}`, end: NOTHING };
 };
@@ -328,9 +323,7 @@ const transferLeader: Fault = (target, prng) => {
   for (let i = prng.range(1, 4); i > 0; i--) {
     const region = prng.pick(regions);
     const to = prng.pick(region.meta.peers).storeId;
-    const problem = target.pd.operate((context) =>
-      transferLeaderOperator(context, region, to, MAKING),
-    );
+    const problem = target.pd.operate((context) => transferLeaderOperator(context, region, to, MAKING));
     if (problem === undefined) moved.push(`${region.meta.id} to ${to}`);
   }
   return moved.length === 0 ? undefined : { text: `lead ${moved.join(", ")}`, end: NOTHING };

@@ -6,11 +6,7 @@ import type { RunUntil } from "../workload/workload.js";
 
 const STOPPED_US = 2_000_000;
 
-export async function loseLeader(
-  cluster: SimCluster,
-  { storeId }: PeerView,
-  runUntil: RunUntil,
-): Promise<void> {
+export async function loseLeader(cluster: SimCluster, { storeId }: PeerView, runUntil: RunUntil): Promise<void> {
   const led = allPeers(cluster.view()).filter((peer) => peer.storeId === storeId && peer.isLeader);
   cluster.byId(storeId)?.host.pause(STOPPED_US);
   let waiting = led;
@@ -37,8 +33,7 @@ export async function loseLeader(
 
 /** Whether the rest of a region still sleeps, or has no leader although it could have one. */
 function waits(old: PeerView, rest: readonly PeerView[]): boolean {
-  if (rest.some((peer) => peer.isLeader && peer.committedInTerm && peer.term > old.term))
-    return false;
+  if (rest.some((peer) => peer.isLeader && peer.committedInTerm && peer.term > old.term)) return false;
   const hasMajority = ({ region }: PeerView): boolean =>
     (region?.members.filter(({ role }) => role === "voter").length ?? 0) >= 3;
   return rest.some((peer) => peer.isHibernating) || (rest.length >= 2 && rest.every(hasMajority));

@@ -2,14 +2,7 @@
 import type { Prng } from "../../../src/base/index.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import type { SimEvent, SimLoop } from "../machine/loop.js";
-import {
-  ACTS,
-  type Act,
-  exponential,
-  type FaultKind,
-  lullUs,
-  type SimOptions,
-} from "../options.js";
+import { ACTS, type Act, exponential, type FaultKind, lullUs, type SimOptions } from "../options.js";
 import type { SimTrace } from "../trace.js";
 import { FAULTS } from "./faults.js";
 import { Operator } from "./operator.js";
@@ -108,9 +101,7 @@ export class Nemesis {
   private begin(kind: Act): boolean {
     const { prng, loop } = this;
     const lengthUs = 1 + exponential(prng, prng.pick(LENGTHS_US));
-    const begun = isFault(kind)
-      ? FAULTS[kind](this.target, prng, lengthUs)
-      : this.operator[kind](prng);
+    const begun = isFault(kind) ? FAULTS[kind](this.target, prng, lengthUs) : this.operator[kind](prng);
     if (begun === undefined) return false;
     this.counts[kind]++;
     this.onFault();

@@ -153,9 +153,7 @@ export class Operator {
     const id = drain === undefined ? 0 : cluster.idOf(drain.store);
     const scheduler = pd.coordinator.schedulers.get(EVICT) as LeaderStop | undefined;
     const evicted = [...(scheduler?.emptied ?? [])];
-    const orders = evicted
-      .filter((other) => other !== id)
-      .map((other) => schedulers.removeStore(EVICT, other));
+    const orders = evicted.filter((other) => other !== id).map((other) => schedulers.removeStore(EVICT, other));
     if (drain !== undefined) {
       const isEmpty = evicted.includes(id) && pd.basic.storeLoad(id).leaderCount === 0;
       if (!evicted.includes(id)) orders.push(schedulers.add(EVICT, { store_id: id }));

@@ -42,9 +42,7 @@ export class SimEtcd implements PdData {
 
   replace(records: PdRecords): void {
     const modRevision = ++this.revision;
-    this.entries = new Map(
-      [...records].map(([key, value]) => [PREFIX + DATA_FOLDER + key, { value, modRevision }]),
-    );
+    this.entries = new Map([...records].map(([key, value]) => [PREFIX + DATA_FOLDER + key, { value, modRevision }]));
   }
 
   txn(request: etcdserverpb.TxnRequest): etcdserverpb.ITxnResponse {
@@ -67,11 +65,7 @@ export class SimEtcd implements PdData {
     return compare.result === (order === 0 ? EQUAL : order < 0 ? LESS : GREATER);
   }
 
-  private apply({
-    requestDeleteRange,
-    requestPut,
-    requestRange,
-  }: EtcdOp): etcdserverpb.IResponseOp {
+  private apply({ requestDeleteRange, requestPut, requestRange }: EtcdOp): etcdserverpb.IResponseOp {
     if (requestPut) {
       const entry = { value: requestPut.value as Uint8Array, modRevision: this.revision };
       this.entries.set(utf8Decode(requestPut.key as Uint8Array), entry);
@@ -88,20 +82,13 @@ export class SimEtcd implements PdData {
       return { responseDeleteRange: {} };
     }
     const limit = toNumberSaturating(requestRange?.limit ?? 0) || keys.length;
-    const kvs = keys
-      .slice(0, limit)
-      .map((key): mvccpb.IKeyValue => ({ key: utf8(key), ...this.entries.get(key) }));
+    const kvs = keys.slice(0, limit).map((key): mvccpb.IKeyValue => ({ key: utf8(key), ...this.entries.get(key) }));
     return { responseRange: { kvs, more: keys.length > limit } };
   }
 }
 
 /** Returns the link of one process of PD. */
-export function simEtcdLink(
-  network: SimNetwork,
-  from: SimHost,
-  etcd: SimEtcd,
-  leaseMs: number,
-): EtcdLink {
+export function simEtcdLink(network: SimNetwork, from: SimHost, etcd: SimEtcd, leaseMs: number): EtcdLink {
   const { TxnRequest, TxnResponse } = etcdserverpb;
   const options = { endpoints: [etcd.host.name], prefix: PREFIX, leaseMs, tls: undefined };
   const send: EtcdWire["send"] = (_member, request, timeoutMs) => {
@@ -112,8 +99,7 @@ export function simEtcdLink(
         ...{ from, to: etcd.host, kind: "etcd", text: "", isReliable: true },
         timeoutUs: Math.ceil(Math.min(timeoutMs, SILENCE_MAX_MS) * 1000),
         work: (answer) => answer(TxnResponse.encode(etcd.txn(TxnRequest.decode(bytes))).finish()),
-        done: (response) =>
-          resolve(response === undefined ? SILENCE : ok(TxnResponse.decode(response))),
+        done: (response) => resolve(response === undefined ? SILENCE : ok(TxnResponse.decode(response))),
       });
     });
   };

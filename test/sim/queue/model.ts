@@ -73,10 +73,7 @@ export class QueueModel {
     this.ids.set(id, holder);
     if (holder !== task) this.seen.joined++;
     if (holder.key !== task.key || (this.endedTs.get(holder.number) ?? startTs) < startTs)
-      this.fail(
-        "only a living job has a key",
-        `job ${holder.number} has kept ${task.number} from ${task.key}`,
-      );
+      this.fail("only a living job has a key", `job ${holder.number} has kept ${task.number} from ${task.key}`);
     return holder;
   }
 
@@ -102,8 +99,7 @@ export class QueueModel {
 
   check(): void {
     if (this.problems.length > 0) throw this.problems[0];
-    const { added, cancelled, counts, effects, failed, failedTicks, replaced } = this
-      .final as Final;
+    const { added, cancelled, counts, effects, failed, failedTicks, replaced } = this.final as Final;
     if (counts.failed !== failed.size + failedTicks)
       throw new CheckFailed("jobs are counted", `${counts.failed} of ${failed.size} failed`);
     for (const { kind, number } of this.tasks) {
@@ -120,19 +116,14 @@ export class QueueModel {
         "jobs exist only if committed":
           isAdded || this.doubtful.has(number) || (runs.length === 0 && !failed.has(number)),
         "no job is lost": !isAdded || isDone || isGone || hasFailed,
-        "a job is finished once":
-          written + Number(failed.has(number)) + Number(cancelled.has(number)) <= 1,
+        "a job is finished once": written + Number(failed.has(number)) + Number(cancelled.has(number)) <= 1,
         "an attempt runs once": new Set(attempts).size === attempts.length,
         "an add gives the id of its job": id === undefined || runs.every((run) => run.id === id),
         "attempts are bounded": attempts.every((attempt) => attempt <= ATTEMPTS),
         "no job is early": runs.every(({ atMs }) => atMs >= notBeforeMs),
       };
       for (const [law, holds] of Object.entries(laws)) {
-        if (!holds)
-          throw new CheckFailed(
-            law,
-            `${kind} job ${number}: attempts [${attempts}], ${written} effects`,
-          );
+        if (!holds) throw new CheckFailed(law, `${kind} job ${number}: attempts [${attempts}], ${written} effects`);
       }
     }
   }

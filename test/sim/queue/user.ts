@@ -34,17 +34,9 @@ const DRIFT_PPM = 100_000;
 const KEYS = ["a", "b", "c"];
 const TICK: Task = { number: -1, kind: "tick" };
 
-function newProcess(
-  cluster: SimCluster,
-  host: SimHost,
-  prng: Prng,
-  mortals: Mortals,
-  timeoutMs: number,
-) {
+function newProcess(cluster: SimCluster, host: SimHost, prng: Prng, mortals: Mortals, timeoutMs: number) {
   const ports = clientPorts(cluster, host, prng, "txn");
-  const { isDead, presence, rpc, ...mortal } = mortals.spawn(
-    withOpenFeed(ports.rpc, cluster, host),
-  );
+  const { isDead, presence, rpc, ...mortal } = mortals.spawn(withOpenFeed(ports.rpc, cluster, host));
   const options = {
     ...TXN_CLIENT_DEFAULTS,
     ...clientConfig(cluster.deps.options),
@@ -90,13 +82,7 @@ export class QueueUser implements StepWorker {
   startWorker(): void {
     const { model, prng } = this;
     // A short time-out leaves many commits undetermined.
-    const process = newProcess(
-      this.cluster,
-      this.host,
-      prng,
-      this.mortals,
-      prng.pick([700, 700, 5000]),
-    );
+    const process = newProcess(this.cluster, this.host, prng, this.mortals, prng.pick([700, 700, 5000]));
     const options = {
       concurrency: prng.pick([4, 16, 80]),
       attempts: ATTEMPTS,
@@ -113,29 +99,21 @@ export class QueueUser implements StepWorker {
     if (this.working !== undefined && this.prng.ratio(1, 30)) this.disturb(this.working);
     if (this.prng.ratio(1, 12)) return this.attempt(() => this.useKey());
     if (this.prng.ratio(1, 40)) return this.attempt(() => this.look());
-    if (this.cluster.deps.options.usesLink && this.prng.ratio(1, 6))
-      return this.attempt(() => this.addAlone());
+    if (this.cluster.deps.options.usesLink && this.prng.ratio(1, 6)) return this.attempt(() => this.addAlone());
     return this.prng.ratio(1, 4) ? this.attempt(() => this.add()) : Promise.resolve(true);
   }
 
   readAll(): Promise<boolean> {
     const { queue, transactions } = this.own;
     const numbers = async (name: string): Promise<number[]> => {
-      const pairs = await transactions.run(
-        JSON_TEXT,
-        (txn) => txn.scan({ prefix: [name] }).toArray(),
-        {},
-      );
+      const pairs = await transactions.run(JSON_TEXT, (txn) => txn.scan({ prefix: [name] }).toArray(), {});
       return pairs.map(({ value }) => value as number);
     };
     return this.attempt(async () => {
       await this.sleep(1000);
       // This read comes first, since it decides the commits that are still open.
       const added = new Set(await numbers("added"));
-      const [cancelled, replaced] = [
-        new Set(await numbers("cancelled")),
-        new Set(await numbers("replaced")),
-      ];
+      const [cancelled, replaced] = [new Set(await numbers("cancelled")), new Set(await numbers("replaced"))];
       if (await queue.unschedule("tick")) return false;
       const counts = await queue.counts();
       // With a part of its keys lost, a queue need not come to rest.
@@ -143,9 +121,7 @@ export class QueueUser implements StepWorker {
       if (counts.waiting + counts.delayed + counts.active > 0) return false;
       const all = await queue.failed({ limit: Infinity });
       const listed = all.filter(({ schedule }) => schedule === undefined);
-      const failed = new Map(
-        listed.map(({ attempts, value }) => [(value as Task).number, attempts]),
-      );
+      const failed = new Map(listed.map(({ attempts, value }) => [(value as Task).number, attempts]));
       const [effects, failedTicks] = [await numbers("effect"), all.length - listed.length];
       this.model.final = { added, cancelled, replaced, counts, failed, failedTicks, effects };
       return (await numbers("added")).length === added.size;
@@ -167,9 +143,7 @@ export class QueueUser implements StepWorker {
     else if (this.hasRestarts) {
       this.model.seen.closes++;
       process.isClosing = prng.ratio(2, 3);
-      void (process.isClosing
-        ? process.queues.closeBefore(async () => process.kill())
-        : worker.close());
+      void (process.isClosing ? process.queues.closeBefore(async () => process.kill()) : worker.close());
       this.startWorker();
     }
   }
@@ -186,8 +160,7 @@ export class QueueUser implements StepWorker {
 
   private newTask(options: AddOptions): Task {
     const { model, prng } = this;
-    const rare =
-      this.hasRestarts && prng.ratio(1, 8) ? "poison" : prng.pick(["bad", "fatal"] as const);
+    const rare = this.hasRestarts && prng.ratio(1, 8) ? "poison" : prng.pick(["bad", "fatal"] as const);
     const kind = prng.ratio(1, 20) ? rare : prng.pick(["plain", "once", "flaky"] as const);
     const task: Task = {
       number: model.tasks.length,
@@ -227,12 +200,10 @@ export class QueueUser implements StepWorker {
     const work = async (txn: Transaction<JsonForm>): Promise<void> => {
       const delayMs = prng.pick([0, 0, 0, 2000]);
       const tasks: Task[] = [];
-      for (let left = prng.pick([1, 1, 1, 3]); left > 0; left--)
-        tasks.push(await this.addOne(txn, { delayMs }));
+      for (let left = prng.pick([1, 1, 1, 3]); left > 0; left--) tasks.push(await this.addOne(txn, { delayMs }));
       if (prng.ratio(1, 6)) await this.sleep(prng.below(4000));
       if (prng.ratio(1, 10)) await txn.rollback();
-      for (const { number } of tasks)
-        model.notBeforeMs.set(number, delayMs && this.nowMs + delayMs);
+      for (const { number } of tasks) model.notBeforeMs.set(number, delayMs && this.nowMs + delayMs);
     };
     await own.transactions.run(JSON_TEXT, work, this.someMode());
     model.seen.adds++;
@@ -263,11 +234,7 @@ export class QueueUser implements StepWorker {
 
   private async look(): Promise<boolean> {
     const { queue } = this.own;
-    await queue.schedule(
-      "tick",
-      { cron: this.prng.pick(["*/2 * * * * *", "*/3 * * * * *"]) },
-      TICK,
-    );
+    await queue.schedule("tick", { cron: this.prng.pick(["*/2 * * * * *", "*/3 * * * * *"]) }, TICK);
     this.model.onListed((await queue.list({ state: "delayed" })).map(({ key }) => key));
     return true;
   }
@@ -278,8 +245,7 @@ export class QueueUser implements StepWorker {
       attempt,
       value: { kind, number },
     } = job;
-    if (job.schedule !== undefined)
-      return model.onTick(job.id, job.schedule.at.getTime(), this.nowMs);
+    if (job.schedule !== undefined) return model.onTick(job.id, job.schedule.at.getTime(), this.nowMs);
     const isRecalled = (): boolean => process.isClosing && job.signal.aborted;
     model.runs.push({ id: job.id, number, attempt, atMs: this.nowMs, isRecalled });
     await this.sleep(prng.ratio(1, 20) ? 1.5 * LEASE_MS : prng.below(100));

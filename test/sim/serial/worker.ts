@@ -9,13 +9,7 @@ import type { SimCluster } from "../cluster/cluster.js";
 import type { SimHost } from "../machine/host.js";
 import { clientConfig, OneTxn } from "../txn/client.js";
 import { lateCommitRpc } from "../txn/frail.js";
-import {
-  type ListScan,
-  parseList,
-  type TxnHistory,
-  type TxnOperation,
-  type TxnOutcome,
-} from "../txn/history.js";
+import { type ListScan, parseList, type TxnHistory, type TxnOperation, type TxnOutcome } from "../txn/history.js";
 import { clientPorts } from "../txn/ports.js";
 import type { StepWorker } from "../workload/steps.js";
 import { ALL_KEYS, liveKeys } from "./keys.js";
@@ -118,11 +112,7 @@ export class SerialWorker implements StepWorker {
     return outcome === "committed";
   }
 
-  private async step(
-    run: Run,
-    keys: readonly string[],
-    step = this.prng.pick(STEPS),
-  ): Promise<void> {
+  private async step(run: Run, keys: readonly string[], step = this.prng.pick(STEPS)): Promise<void> {
     const { prng } = this;
     const [key, other] = [prng.pick(keys), prng.pick(keys)];
     if (step === "append") {
@@ -155,11 +145,7 @@ export class SerialWorker implements StepWorker {
   private async append(run: Run, key: string): Promise<void> {
     const { prng, shared } = this;
     const { operations, txn } = run;
-    const list = noteRead(
-      run,
-      key,
-      await (prng.ratio(1, 3) ? txn.getForUpdate(key) : txn.get(key)),
-    );
+    const list = noteRead(run, key, await (prng.ratio(1, 3) ? txn.getForUpdate(key) : txn.get(key)));
     const value = shared.nextValue++;
     operations.push({ kind: "append", key, value });
     const write = list.length === 0 && prng.ratio(1, 2) ? "insert" : "put";

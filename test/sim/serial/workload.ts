@@ -31,8 +31,7 @@ export class SerialWorkload extends StepWorkload {
   counts(): WorkloadCounts {
     const { committed, records } = this.shared.history;
     const writers = records.filter(
-      ({ operations, outcome }) =>
-        outcome === "committed" && operations.some(({ kind }) => kind === "append"),
+      ({ operations, outcome }) => outcome === "committed" && operations.some(({ kind }) => kind === "append"),
     );
     const open = records.filter(({ outcome }) => outcome === "unknown").length;
     return { acknowledged: committed, acknowledgedHottest: writers.length, open, staleReads: 0 };

@@ -11,8 +11,7 @@ export const BY_STORE_BUGS: readonly Bug[] = [
     edits: [
       {
         find: "addWrite(peer, ctx, command);",
-        replace:
-          "addWrite(ctx.peers.get(commands[0].header.regionId), ctx, { ...commands[0], done: command.done });",
+        replace: "addWrite(ctx.peers.get(commands[0].header.regionId), ctx, { ...commands[0], done: command.done });",
       },
     ],
     ...OVER_LINK,

@@ -115,8 +115,7 @@ async function staleRead(
 function moveLeader({ pd }: SimCluster, key: Uint8Array): void {
   const region = pd.find(key);
   if (region === undefined) return;
-  const leads = (store: number): number =>
-    pd.regions.filter(({ leader }) => leader?.storeId === store).length;
+  const leads = (store: number): number => pd.regions.filter(({ leader }) => leader?.storeId === store).length;
   const others = region.meta.peers
     .map(({ storeId }) => storeId)
     .filter((store) => store !== region.leader?.storeId)
@@ -137,12 +136,7 @@ export function clientConfig(options: SimOptions): Partial<TxnClientOptions> {
 }
 
 /** Returns the access to transactions for the clients of one machine. */
-export function newAccess(
-  cluster: SimCluster,
-  host: SimHost,
-  prng: Prng,
-  options: SimOptions,
-): TxnAccess {
+export function newAccess(cluster: SimCluster, host: SimHost, prng: Prng, options: SimOptions): TxnAccess {
   const ports = clientPorts(cluster, host, prng, "txn");
   const config = clientConfig(options);
   const own = options.commitsLate ? lateCommitRpc(ports.rpc, host, prng) : ports.rpc;

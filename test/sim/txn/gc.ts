@@ -54,13 +54,11 @@ export class OpenSnapshots {
     const { beginFrail, moveLeader, staleRead } = access;
     return {
       isUndetermined: (error) => access.isUndetermined(error),
-      begin: (choice: TxnChoice) =>
-        this.during(async () => this.reported(await access.begin(choice))),
+      begin: (choice: TxnChoice) => this.during(async () => this.reported(await access.begin(choice))),
       ...(beginFrail === undefined
         ? {}
         : {
-            beginFrail: (...how) =>
-              this.during(async () => this.reported(await beginFrail(...how))),
+            beginFrail: (...how) => this.during(async () => this.reported(await beginFrail(...how))),
           }),
       ...(moveLeader === undefined ? {} : { moveLeader }),
       // Stale reads do not hold GC back: it passes some of them, and those must be refused.
@@ -164,9 +162,7 @@ export class SimGc {
         return { gcSafePoint: valueIn(reply) ?? 0n, barriers: snapshots.all };
       },
       publish: async (target) => {
-        const reply = await line.call("publish", `${target}`, async ({ term }) =>
-          ok(await term?.gc.publish(target)),
-        );
+        const reply = await line.call("publish", `${target}`, async ({ term }) => ok(await term?.gc.publish(target)));
         return valueIn(reply) ?? err("PD does not answer");
       },
     };

@@ -157,10 +157,7 @@ const FORBIDDEN: readonly {
 ];
 
 /** Returns a forbidden cycle if there is one. */
-export function forbiddenCycle(
-  graph: DependencyGraph,
-  isolation: Isolation = "snapshot",
-): Cycle | undefined {
+export function forbiddenCycle(graph: DependencyGraph, isolation: Isolation = "snapshot"): Cycle | undefined {
   for (const { anomaly, starts, kinds } of FORBIDDEN) {
     if (anomaly === "G2" && isolation === "snapshot") continue;
     const walked = new Set(kinds);

@@ -37,8 +37,7 @@ function fail(message: string, ...records: readonly TxnRecord[]): never {
 
 function showOperation(operation: TxnOperation): string {
   if (operation.kind === "append") return `append ${operation.key} ${operation.value}`;
-  if (operation.kind === "read")
-    return `read ${operation.key} [${operation.list?.join(" ") ?? "?"}]`;
+  if (operation.kind === "read") return `read ${operation.key} [${operation.list?.join(" ") ?? "?"}]`;
   const { end, found, limit, reverse, start } = operation;
   const pairs = found.map(([key, list]) => `${key} [${list.join(" ")}]`).join(" ");
   return `${reverse ? "reverse scan" : "scan"} ${start}..${end} limit ${limit} {${pairs}}`;
@@ -138,10 +137,7 @@ function versionOrders(reads: readonly SnapshotRead[]): Map<string, SnapshotRead
   return longest;
 }
 
-function checkElements(
-  { record, key, list }: SnapshotRead,
-  appends: ReadonlyMap<number, Append> | undefined,
-): void {
+function checkElements({ record, key, list }: SnapshotRead, appends: ReadonlyMap<number, Append> | undefined): void {
   if (new Set(list).size !== list.length) fail(`${key} holds a value twice`, record);
   for (const [i, value] of list.entries()) {
     const append = appends?.get(value);
@@ -157,11 +153,7 @@ function checkElements(
 }
 
 /** Adds the ww edges that follow from the version order of one key. */
-function addVersionEdges(
-  graph: DependencyGraph,
-  order: readonly number[],
-  appends: ReadonlyMap<number, Append>,
-): void {
+function addVersionEdges(graph: DependencyGraph, order: readonly number[], appends: ReadonlyMap<number, Append>): void {
   for (let i = 0; i + 1 < order.length; i++) {
     const [older, newer] = [order[i] as number, order[i + 1] as number];
     const from = (appends.get(older) as Append).record.id;
@@ -235,19 +227,13 @@ function describe({ anomaly, edges }: Cycle, records: readonly TxnRecord[]): str
 }
 
 /** Throws CheckFailed when the isolation level cannot explain `records`; ids are their indexes. */
-export function checkListAppend(
-  records: readonly TxnRecord[],
-  isolation: Isolation = "snapshot",
-): void {
+export function checkListAppend(records: readonly TxnRecord[], isolation: Isolation = "snapshot"): void {
   const cycle = forbiddenCycle(dependencies(records), isolation);
   if (cycle !== undefined) throw new CheckFailed(NAME, describe(cycle, records));
 }
 
 /** Throws CheckFailed unless every acknowledged append is in the final lists, exactly once. */
-export function checkNothingLost(
-  records: readonly TxnRecord[],
-  finals: ReadonlyMap<string, readonly number[]>,
-): void {
+export function checkNothingLost(records: readonly TxnRecord[], finals: ReadonlyMap<string, readonly number[]>): void {
   for (const record of records) {
     for (const operation of record.operations) {
       if (operation.kind !== "append" || record.outcome !== "committed") continue;

@@ -31,8 +31,7 @@ export class Mortals {
         ...(direct && {
           direct: {
             ...direct,
-            call: (...request) =>
-              hasEnded(mark) ? new Promise(() => {}) : direct.call(...request),
+            call: (...request) => (hasEnded(mark) ? new Promise(() => {}) : direct.call(...request)),
           },
         }),
       },

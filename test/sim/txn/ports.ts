@@ -89,21 +89,14 @@ function storeRecord(id: number, gitHash: string): StoreRecord {
 }
 
 /** Returns a client's port to PD. */
-function simClientPd(
-  { host, network, pds, timestamps }: PortsDeps,
-  buildId: string,
-): ClientPd<number> {
+function simClientPd({ host, network, pds, timestamps }: PortsDeps, buildId: string): ClientPd<number> {
   const line = new PdLine(network, pds, host);
   return {
     getRegion: (key) => line.call("getRegion", toHex(key), async (pd) => ok(located(pd.find(key)))),
     getPrevRegion: (key) =>
-      line.call("getPrevRegion", toHex(key), async (pd) =>
-        ok(located(pd.running?.basic.tree.searchPrev(key))),
-      ),
-    getStore: (id) =>
-      line.call("getStore", `${id}`, async () => ok(storeRecord(Number(id), buildId))),
-    getTimestamps: (count) =>
-      timestamps.watch(() => line.call("tso", `${count}`, (pd) => pd.timestamps(count))),
+      line.call("getPrevRegion", toHex(key), async (pd) => ok(located(pd.running?.basic.tree.searchPrev(key)))),
+    getStore: (id) => line.call("getStore", `${id}`, async () => ok(storeRecord(Number(id), buildId))),
+    getTimestamps: (count) => timestamps.watch(() => line.call("tso", `${count}`, (pd) => pd.timestamps(count))),
     agreeOnCapabilities: (wanted) => agreeOver(line, wanted),
     close: () => undefined,
   };
@@ -153,12 +146,7 @@ export function keyModeFor({ drawn }: SimOptions, kind: "raw" | "txn"): KeyMode 
 }
 
 /** Returns the ports of a client that runs on a machine of the cluster. */
-export function clientPorts(
-  cluster: SimCluster,
-  host: SimHost,
-  prng: Prng,
-  kind: "raw" | "txn",
-): ClientPorts<number> {
+export function clientPorts(cluster: SimCluster, host: SimHost, prng: Prng, kind: "raw" | "txn"): ClientPorts<number> {
   const { network, pds, timestamps } = cluster;
   const { options } = cluster.deps;
   const deps = {

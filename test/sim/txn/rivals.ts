@@ -41,10 +41,7 @@ export class Rivals {
       const host = hosts[i % hosts.length] as SimHost;
       const ports = clientPorts(cluster, host, prng, "txn");
       const { direct: _, ...rpc } = ports.rpc;
-      const client = TxnClient.over(
-        role === "foreign" ? { ...ports, rpc } : ports,
-        clientConfig(cluster.deps.options),
-      );
+      const client = TxnClient.over(role === "foreign" ? { ...ports, rpc } : ports, clientConfig(cluster.deps.options));
       while (!this.isStopping) {
         await track(() => this.increment(client, host, role));
         await pause(host, exponential(prng, THINK_US[role]));
@@ -68,11 +65,9 @@ export class Rivals {
       await client.transaction(
         async ({ startTs, text }) => {
           const [a = "0", b = "0"] = await text.batchGet(KEYS);
-          if (a !== b || Number(a) < least)
-            this.problems.push(`${startTs} sees ${a} and ${b} after ${least} commits`);
+          if (a !== b || Number(a) < least) this.problems.push(`${startTs} sees ${a} and ${b} after ${least} commits`);
           if (++runs > 1 && role === "stalling") await pause(host, STALL_US);
-          if (role === "slow" || role === "stalling")
-            await pause(host, role === "slow" ? SLOW_RUN_US : THINK_US.quick);
+          if (role === "slow" || role === "stalling") await pause(host, role === "slow" ? SLOW_RUN_US : THINK_US.quick);
           for (const key of KEYS) await text.put(key, `${Number(a) + 1}`);
         },
         { retry: RUNS_MAX - 1 },

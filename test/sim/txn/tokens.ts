@@ -52,11 +52,7 @@ export class Tokens {
 
   private move(client: TxnClient): Promise<boolean> {
     const { prng } = this;
-    const [pessimistic, asyncCommit, onePc] = [
-      prng.ratio(1, 2),
-      prng.ratio(1, 2),
-      prng.ratio(1, 2),
-    ];
+    const [pessimistic, asyncCommit, onePc] = [prng.ratio(1, 2), prng.ratio(1, 2), prng.ratio(1, 2)];
     return this.attempt(async () => {
       const mustExist = this.arePlaced;
       const options = { pessimistic, asyncCommit, onePc, retry: 1 };
@@ -85,8 +81,7 @@ export class Tokens {
     await txn.insert(to, token);
     // A pessimistic transaction has moved the newest token, which its snapshot may show elsewhere.
     const isFree = slots[SLOTS.indexOf(to)] === undefined;
-    if (!txn.isPessimistic && isFree)
-      this.judge(await this.read(txn), true, `${who}, with its writes,`);
+    if (!txn.isPessimistic && isFree) this.judge(await this.read(txn), true, `${who}, with its writes,`);
   }
 
   /** Reads all slots, by one of the calls that can. */

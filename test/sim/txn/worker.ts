@@ -159,10 +159,7 @@ export class TxnWorker {
     };
   }
 
-  private async begin(
-    fixed: Partial<TxnChoice> = {},
-    frailty?: Frailty,
-  ): Promise<SimTxn | undefined> {
+  private async begin(fixed: Partial<TxnChoice> = {}, frailty?: Frailty): Promise<SimTxn | undefined> {
     const { access } = this.deps;
     const choice = { ...this.choice(), ...fixed };
     try {
@@ -339,11 +336,7 @@ export class TxnWorker {
       if (kind === "put") await txn.put(REGISTER, value);
       else {
         const seen = await txn.get(REGISTER);
-        register.complete(
-          record,
-          { seen: seen === "" ? null : seen, swapped: false },
-          host.localUs,
-        );
+        register.complete(record, { seen: seen === "" ? null : seen, swapped: false }, host.localUs);
         shared.acknowledged++;
       }
     } catch {

@@ -48,9 +48,7 @@ export class TxnWorkload implements Workload {
     this.tokens = options.drawn && new Tokens(prng, snapshots);
     this.movers = hosts
       .slice(0, options.drawn === undefined ? 0 : MOVERS)
-      .map((host) =>
-        TxnClient.over(clientPorts(cluster, host, prng, "txn"), clientConfig(options)),
-      );
+      .map((host) => TxnClient.over(clientPorts(cluster, host, prng, "txn"), clientConfig(options)));
     this.workers = hosts.map((host, number) => {
       const direct = newAccess(cluster, host, prng, options);
       const access = options.hasGc ? snapshots.of(direct) : direct;
@@ -126,11 +124,7 @@ export class TxnWorkload implements Workload {
   }
 
   /** Repeats a read until it succeeds. */
-  private async until(
-    runUntil: RunUntil,
-    what: string,
-    task: () => Promise<boolean>,
-  ): Promise<void> {
+  private async until(runUntil: RunUntil, what: string, task: () => Promise<boolean>): Promise<void> {
     const [reader] = this.workers as [TxnWorker];
     let isDone = false;
     const isRead = await runUntil(this.options.livenessMaxUs, () => {

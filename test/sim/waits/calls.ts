@@ -41,11 +41,7 @@ export class Calls {
     call: (options: Haste["options"]) => Promise<unknown>,
   ): Promise<void> {
     const { limits, options } = this.stage.haste(process);
-    const haste = options.signal
-      ? ", signal"
-      : options.timeoutMs
-        ? `, timeoutMs ${options.timeoutMs}`
-        : "";
+    const haste = options.signal ? ", signal" : options.timeoutMs ? `, timeoutMs ${options.timeoutMs}` : "";
     const wants = Array.isArray(keys) ? { write: keys.map(({ key }) => key) } : keys;
     const label = `${what} ${wants.write ?? wants.read}${haste}`;
     return this.stage.record(process, label, async (recorder) => {
@@ -60,9 +56,7 @@ export class Calls {
     const { db } = process;
     if (stage.prng.ratio(1, 6)) {
       const { keys, range } = stage.someRange();
-      return this.single(process, "scan", { read: keys }, (options) =>
-        db.scan({ ...range, ...options }).toArray(),
-      );
+      return this.single(process, "scan", { read: keys }, (options) => db.scan({ ...range, ...options }).toArray());
     }
     const read = stage.someKeys(stage.prng.pick([1, 1, 3]));
     if (stage.plan.kinds.includes("increment") && stage.prng.ratio(1, 6)) read[0] = COUNTER;
@@ -80,14 +74,10 @@ export class Calls {
 
   private batch(process: ClientProcess): Promise<void> {
     const { stage } = this;
-    const writes = stage.plan.keys
-      .filter(() => stage.prng.ratio(3, 4))
-      .map((key) => stage.newPut(key));
+    const writes = stage.plan.keys.filter(() => stage.prng.ratio(3, 4)).map((key) => stage.newPut(key));
     if (writes.length === 0) return this.put(process);
     const pairs = writes.map(({ key, value }) => ({ key, value }));
-    return this.single(process, "batchPut", writes, (options) =>
-      process.db.batchPut(pairs, options),
-    );
+    return this.single(process, "batchPut", writes, (options) => process.db.batchPut(pairs, options));
   }
 
   private increment(process: ClientProcess): Promise<void> {
@@ -142,9 +132,7 @@ export class Calls {
       for (const phase of dead) this.overcome.add(phase);
       recorder.holds = { write: [LOCK] };
       recorder.enter("function", "holds the lock");
-      await (stage.prng.ratio(1, 2)
-        ? transact(stage, process, lock)
-        : process.sleep(stage.functionMs()));
+      await (stage.prng.ratio(1, 2) ? transact(stage, process, lock) : process.sleep(stage.functionMs()));
       recorder.enter("wait", "release");
       await lock.release();
       return true;
@@ -155,9 +143,7 @@ export class Calls {
     const { limits, options } = this.stage.haste(process);
     return this.stage.record(process, "job", async (recorder) => {
       const { name } = recorder.call;
-      const begun = new Promise<void>((resolve) =>
-        this.jobs.set(name, () => process.host.afterUs(0, resolve)),
-      );
+      const begun = new Promise<void>((resolve) => this.jobs.set(name, () => process.host.afterUs(0, resolve)));
       recorder.addsJob = true;
       recorder.enter("wait", "add a job", {}, limits);
       await process.queue.add(name, options);

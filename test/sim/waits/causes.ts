@@ -49,9 +49,7 @@ function blockersOf(waiter: Party, present: readonly Party[]): Party[] {
 export function stretchesOf(waiter: Party, all: readonly Party[], fromUs: number): Stretch[] {
   const { toUs } = waiter.phase;
   const near = all.filter(({ phase }) => phase.fromUs < toUs && phase.toUs > fromUs);
-  const inside = near
-    .flatMap(({ phase }) => [phase.fromUs, phase.toUs])
-    .filter((us) => us > fromUs && us < toUs);
+  const inside = near.flatMap(({ phase }) => [phase.fromUs, phase.toUs]).filter((us) => us > fromUs && us < toUs);
   const starts = [...new Set([fromUs, ...inside])].sort((a, b) => a - b);
   return starts.map((us, i) => {
     const present = near.filter(({ phase }) => phase.fromUs <= us && us < phase.toUs);

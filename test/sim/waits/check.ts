@@ -28,15 +28,12 @@ function keysOfCall({ phases }: Call): string[] {
 /** Returns the phases of `subject`, and of the calls of its time that are connected with it by keys. */
 export function timelineOf(subject: Call, { calls }: History): string[] {
   const [fromUs, toUs] = [startUs(subject) - BEFORE_US, subject.phases.at(-1)?.toUs ?? 0];
-  const near = calls.filter(
-    (call) => startUs(call) <= toUs && (call.phases.at(-1)?.toUs ?? 0) >= fromUs,
-  );
+  const near = calls.filter((call) => startUs(call) <= toUs && (call.phases.at(-1)?.toUs ?? 0) >= fromUs);
   const involved = new Set([subject]);
   for (const call of involved) {
     const keys = keysOfCall(call);
     for (const other of near)
-      if (keys.length === 0 || keysOfCall(other).some((key) => keys.includes(key)))
-        involved.add(other);
+      if (keys.length === 0 || keysOfCall(other).some((key) => keys.includes(key))) involved.add(other);
   }
   return [...involved]
     .flatMap((call) => call.phases.map((phase, i) => ({ call, phase, isFirst: i === 0 })))

@@ -9,11 +9,7 @@ import type { SimHost } from "../machine/host.js";
 /** A store goes on with a call whose caller has left. */
 const UNHURRIED = { timeoutMs: 600_000, mostMs: 600_000, signal: undefined, hasMoved: undefined };
 
-export function directoryRpc(
-  { close, direct, send }: StoreRpc,
-  { pd }: SimCluster,
-  host: SimHost,
-): StoreRpc {
+export function directoryRpc({ close, direct, send }: StoreRpc, { pd }: SimCluster, host: SimHost): StoreRpc {
   assert(direct !== undefined, "the client has a link");
   const address = (): string => `${pd.storeIds[0]}`;
   const running = new Set<Promise<DirectReply>>();
@@ -31,9 +27,7 @@ export function directoryRpc(
         resolve(reply);
       };
       const abort = (): void => end(err({ kind: "aborted", message: "aborted", sent: true }));
-      const cancel = host.after(mostMs, () =>
-        end(err({ kind: "timeout", message: "no answer", sent: true })),
-      );
+      const cancel = host.after(mostMs, () => end(err({ kind: "timeout", message: "no answer", sent: true })));
       signal?.addEventListener("abort", abort);
       void serve(path, request).then(end);
     });

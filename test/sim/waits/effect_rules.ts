@@ -1,13 +1,5 @@
 /** The rules on what calls have written, and after how many runs: 4 to 6. */
-import {
-  type Call,
-  type History,
-  isCalm,
-  SLACK_MS,
-  type Version,
-  type Violation,
-  type Write,
-} from "./history.js";
+import { type Call, type History, isCalm, SLACK_MS, type Version, type Violation, type Write } from "./history.js";
 
 /** A run that meets no new key may be the second or the third. */
 const REPEATS_MAX = 2;
@@ -18,11 +10,7 @@ interface Authored {
 }
 
 /** Returns the writes that a version consists of. Increments of one client may share a commit. */
-function authorsOf(
-  version: Version,
-  before: Version | undefined,
-  all: readonly Authored[],
-): Authored[] {
+function authorsOf(version: Version, before: Version | undefined, all: readonly Authored[]): Authored[] {
   const own = all.filter(({ write }) => write.key === version.key);
   if (version.value !== before?.value) {
     return own.filter(({ write }) =>
@@ -34,9 +22,7 @@ function authorsOf(
   // A renewal has no value of its own. It belongs to the first call that can have made it and has not ended before.
   const renewals = own
     .filter(({ write }) => write.kind === "expire")
-    .filter(
-      ({ call }) => call.effect === "unknown" || call.endClockMs >= version.commitMs - SLACK_MS,
-    );
+    .filter(({ call }) => call.effect === "unknown" || call.endClockMs >= version.commitMs - SLACK_MS);
   const rank = ({ call }: Authored): number => ["written", "unknown", "none"].indexOf(call.effect);
   const [author] = renewals.toSorted((a, b) => rank(a) - rank(b));
   if (author === undefined) return own.filter(({ write }) => write.kind === "expire").slice(-1);
@@ -44,11 +30,7 @@ function authorsOf(
 }
 
 /** Returns what is wrong with the value that a write has taken for the present one. */
-function staleness(
-  { call, write }: Authored,
-  version: Version,
-  before: Version | undefined,
-): string | undefined {
+function staleness({ call, write }: Authored, version: Version, before: Version | undefined): string | undefined {
   if (write.kind === "put") return undefined;
   const found = { swap: write.kind === "swap" && write.expected, expire: version.value };
   const sawOld =
@@ -71,8 +53,7 @@ function checkVersion(
   history: History,
 ): Violation[] {
   const what = `${write.kind} of ${version.key}`;
-  if (call.effect === "none")
-    return [{ rule: 4, call, text: `${what} is committed, although the call has denied it` }];
+  if (call.effect === "none") return [{ rule: 4, call, text: `${what} is committed, although the call has denied it` }];
   if (!isCalm(call, history)) return [];
   const stale = staleness({ call, write }, version, before);
   if (stale !== undefined) return [{ rule: 5, call, text: `${what} ${stale}` }];
@@ -89,19 +70,12 @@ export function checkVersions(history: History): Violation[] {
   return history.versions.flatMap((version) => {
     const before = newest.get(version.key);
     newest.set(version.key, version);
-    return authorsOf(version, before, all).flatMap((author) =>
-      checkVersion(author, version, before, history),
-    );
+    return authorsOf(version, before, all).flatMap((author) => checkVersion(author, version, before, history));
   });
 }
 
 /** No lock stops an expiry, so a run in which a checked key has expired may be lost. */
-function hasExpiry(
-  { checked }: Call,
-  fromMs: number,
-  toMs: number,
-  { versions }: History,
-): boolean {
+function hasExpiry({ checked }: Call, fromMs: number, toMs: number, { versions }: History): boolean {
   return versions.some(({ expiresMs, key }, i) => {
     if (!checked.includes(key) || expiresMs < fromMs || expiresMs > toMs) return false;
     const next = versions.find((other, j) => j > i && other.key === key);

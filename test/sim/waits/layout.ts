@@ -1,9 +1,5 @@
 /** Brings a new cluster into the layout of its plan, by the orders that an operator could give. */
-import {
-  movePeerOperator,
-  splitRegionOperator,
-  transferLeaderOperator,
-} from "../../../src/pd/schedule/index.js";
+import { movePeerOperator, splitRegionOperator, transferLeaderOperator } from "../../../src/pd/schedule/index.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import type { WaitsPlan } from "./draw.js";
 

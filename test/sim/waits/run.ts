@@ -60,9 +60,7 @@ export class WaitsRun {
       pdMs: () => Number(tsPhysical(cluster.timestamps.newest)),
     });
     this.calls = new Calls(this.stage);
-    this.processes = cluster.clientHosts.map(
-      (host) => new ClientProcess(cluster, host, streams.workload, plan),
-    );
+    this.processes = cluster.clientHosts.map((host) => new ClientProcess(cluster, host, streams.workload, plan));
   }
 
   /** Rejects with SimFailure. */
@@ -78,19 +76,12 @@ export class WaitsRun {
       const history = this.history();
       const [first, ...others] = violationsOf(history);
       if (first !== undefined) {
-        story = [
-          ...timelineOf(first.call, history),
-          ...others.map((it) => `also ${describeViolation(it)}`),
-        ];
+        story = [...timelineOf(first.call, history), ...others.map((it) => `also ${describeViolation(it)}`)];
         throw new CheckFailed("waits", describeViolation(first));
       }
     } catch (error) {
       const checker = error instanceof CheckFailed ? error.checker : "";
-      throw new SimFailure(
-        this.options.seed,
-        { checker, lines: [...this.trace.lines(), ...story] },
-        error,
-      );
+      throw new SimFailure(this.options.seed, { checker, lines: [...this.trace.lines(), ...story] }, error);
     } finally {
       restoreTimers();
       removeTraps();
@@ -171,10 +162,7 @@ export class WaitsRun {
   private async calm(): Promise<void> {
     const { loop, plan, stage } = this;
     if (plan.hasDeath) this.planDeath();
-    this.startPrograms(
-      loop.nowUs + 1000 * FUNCTIONS_IN_A_ROW * Math.max(500, plan.functionMaxMs),
-      plan.thinkMeanMs,
-    );
+    this.startPrograms(loop.nowUs + 1000 * FUNCTIONS_IN_A_ROW * Math.max(500, plan.functionMaxMs), plan.thinkMeanMs);
     if (plan.sharesReads) this.changeSharedKey();
     await this.finish(CALLS_MAX_US);
     // A wait that never ends is judged by its length so far.
@@ -213,21 +201,19 @@ export class WaitsRun {
 
   private history(): History {
     const mode = keyModeFor(this.options, "txn");
-    const versions = this.log
-      .txnChanges()
-      .flatMap(({ commitTs, expiresTs, key, value }): Version[] => {
-        const name = Buffer.from(mode.fromWire(fromHex(key))).toString();
-        if (value === undefined || !/^[abc]/.test(name)) return [];
-        const expiresMs = expiresTs ? Number(tsPhysical(expiresTs)) : Infinity;
-        return [
-          {
-            key: name,
-            value: utf8Decode(fromHex(value)),
-            commitMs: Number(tsPhysical(commitTs)),
-            expiresMs,
-          },
-        ];
-      });
+    const versions = this.log.txnChanges().flatMap(({ commitTs, expiresTs, key, value }): Version[] => {
+      const name = Buffer.from(mode.fromWire(fromHex(key))).toString();
+      if (value === undefined || !/^[abc]/.test(name)) return [];
+      const expiresMs = expiresTs ? Number(tsPhysical(expiresTs)) : Infinity;
+      return [
+        {
+          key: name,
+          value: utf8Decode(fromHex(value)),
+          commitMs: Number(tsPhysical(commitTs)),
+          expiresMs,
+        },
+      ];
+    });
     return {
       calls: this.stage.calls,
       versions,
@@ -242,8 +228,7 @@ export class WaitsRun {
     const count = (effect: string): number => calls.filter((call) => call.effect === effect).length;
     const phases = calls.flatMap((call) => call.phases);
     const waits = {
-      long: phases.filter(({ fromUs, kind, toUs }) => kind === "wait" && toUs - fromUs > SLACK_US)
-        .length,
+      long: phases.filter(({ fromUs, kind, toUs }) => kind === "wait" && toUs - fromUs > SLACK_US).length,
       givenUp: phases.filter(({ error = "" }) => /Timeout|Aborted/.test(error)).length,
       thirdRuns: calls.filter(({ runs }) => runs.length > 2).length,
       dead: phases.filter(({ kind }) => kind === "dead").length,

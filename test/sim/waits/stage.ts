@@ -60,9 +60,7 @@ export class Stage {
     for (const [recorder, owner] of this.running) {
       if (owner !== process) continue;
       const isCommitting = recorder.phase?.wants.write !== undefined;
-      recorder.die(
-        Math.max(recorder.deadHoldMs ?? 0, isCommitting ? DEAD_COMMIT_MS : DEAD_HOLD_MS),
-      );
+      recorder.die(Math.max(recorder.deadHoldMs ?? 0, isCommitting ? DEAD_COMMIT_MS : DEAD_HOLD_MS));
       this.running.delete(recorder);
     }
   }
@@ -70,12 +68,7 @@ export class Stage {
   /** Returns the length of a function. Many take the longest time, or none. */
   functionMs(): number {
     const { functionMaxMs } = this.plan;
-    return this.prng.pick([
-      0,
-      functionMaxMs,
-      this.prng.below(functionMaxMs + 1),
-      this.prng.below(functionMaxMs + 1),
-    ]);
+    return this.prng.pick([0, functionMaxMs, this.prng.below(functionMaxMs + 1), this.prng.below(functionMaxMs + 1)]);
   }
 
   /** Returns a time that ends about half of the waits for a function. */
@@ -85,8 +78,7 @@ export class Stage {
 
   haste({ host }: ClientProcess, defaultMs = TXN_CLIENT_DEFAULTS.timeoutMs): Haste {
     const within = (ms: number): Limits => ({ leastMs: ms, mostMs: ms, parts: 1 });
-    if (!this.prng.ratio(this.plan.hastyPercent, 100))
-      return { options: {}, limits: within(defaultMs) };
+    if (!this.prng.ratio(this.plan.hastyPercent, 100)) return { options: {}, limits: within(defaultMs) };
     const ms = this.shortMs();
     if (this.prng.ratio(2, 3)) return { options: { timeoutMs: ms }, limits: within(ms) };
     const controller = new AbortController();
@@ -121,8 +113,6 @@ export class Stage {
 
   /** Returns undefined once the bits are used up. */
   newAdd(): (Write & { kind: "add" }) | undefined {
-    return this.bits < BITS
-      ? { kind: "add", key: COUNTER, bit: 1n << BigInt(this.bits++) }
-      : undefined;
+    return this.bits < BITS ? { kind: "add", key: COUNTER, bit: 1n << BigInt(this.bits++) } : undefined;
   }
 }

@@ -46,8 +46,7 @@ function getStep(reads: readonly string[]): Step {
 }
 
 function lockStep(locks: readonly string[]): Step {
-  const run = async (txn: Txn) =>
-    void (await Promise.all(locks.map((key) => txn.getForUpdate(key))));
+  const run = async (txn: Txn) => void (await Promise.all(locks.map((key) => txn.getForUpdate(key))));
   return { label: `getForUpdate ${locks}`, locks, isReading: true, run };
 }
 
@@ -69,9 +68,7 @@ function furtherSteps(stage: Stage, process: ClientProcess): { before: Step[]; a
   if (add !== undefined) {
     const { bit, key } = add;
     const run = (txn: Txn) => txn.increment(key, Number(bit), stage.expiryOf(key)).then(() => add);
-    prng
-      .pick([before, after])
-      .push({ label: `increment ${key}`, locks: [key], isReading: true, run });
+    prng.pick([before, after]).push({ label: `increment ${key}`, locks: [key], isReading: true, run });
   }
   if (plan.kinds.includes("job") && prng.ratio(1, 3)) {
     const run = async (txn: Txn) => void (await process.queue.add("", { txn }));
@@ -130,8 +127,7 @@ class Drawn {
     const { call } = recorder;
     const run = { clockMs: Number(tsPhysical(txn.startTs)), keys: new Set<string>() };
     const mayWrite = call.runs.length > 1 ? this.readWhenCutShort : [];
-    if (call.runs.push(run) > 1)
-      recorder.holds = { write: [...locked, ...mayWrite], share: checked };
+    if (call.runs.push(run) > 1) recorder.holds = { write: [...locked, ...mayWrite], share: checked };
     this.readWhenCutShort = [];
     call.writes = [];
     try {
@@ -171,8 +167,7 @@ class Drawn {
   /** From outside, the end of a run and the wait for the next are one wait of two operations. */
   private enterEnd(label: string): void {
     const { checked, limits, locked, mode, recorder } = this;
-    const lockWaitMs =
-      this.lockWaitMs ?? (mode.pessimistic ? TXN_CLIENT_DEFAULTS.lockWaitMs : Infinity);
+    const lockWaitMs = this.lockWaitMs ?? (mode.pessimistic ? TXN_CLIENT_DEFAULTS.lockWaitMs : Infinity);
     const both = { ...limits, leastMs: Math.min(limits.leastMs, lockWaitMs), parts: 2 };
     const text = `run ${recorder.call.runs.length}: ${label}, or wait for the next run`;
     const mayWrite = recorder.call.runs.length > 1 ? this.readWhenCutShort : [];
@@ -186,8 +181,7 @@ export function transact(stage: Stage, process: ClientProcess, lock?: Lock): Pro
   const mode = prng.pick(plan.modes);
   const steps = stepsOf(stage, process);
   const { limits, options } = stage.haste(process);
-  const lockWaitMs =
-    mode.pessimistic && prng.ratio(plan.hastyPercent, 100) ? stage.shortMs() : undefined;
+  const lockWaitMs = mode.pessimistic && prng.ratio(plan.hastyPercent, 100) ? stage.shortMs() : undefined;
   const retry = prng.ratio(1, 8) ? 0 : RETRIES;
   const given = {
     ...mode,
@@ -200,9 +194,7 @@ export function transact(stage: Stage, process: ClientProcess, lock?: Lock): Pro
     mode.pessimistic ? "pessimistic" : "optimistic",
     mode.isolation,
     ...Object.keys(given).filter((name) => ["lock", "signal"].includes(name)),
-    ...Object.entries(given).flatMap(([name, value]) =>
-      typeof value === "number" ? [`${name} ${value}`] : [],
-    ),
+    ...Object.entries(given).flatMap(([name, value]) => (typeof value === "number" ? [`${name} ${value}`] : [])),
   ].join(", ");
   const work = async (recorder: Recorder): Promise<boolean> => {
     const drawn = new Drawn(steps, mode, limits, lockWaitMs, recorder);

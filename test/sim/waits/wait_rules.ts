@@ -3,15 +3,7 @@
  * time. So at each moment of a wait, one of them is among its blockers, or a blocker has just moved on.
  */
 import { type Party, type Stretch, stretchesOf } from "./causes.js";
-import {
-  type History,
-  isCalm,
-  keysOf,
-  type Phase,
-  SLACK_US,
-  seconds,
-  type Violation,
-} from "./history.js";
+import { type History, isCalm, keysOf, type Phase, SLACK_US, seconds, type Violation } from "./history.js";
 
 type Finding = Omit<Violation, "call"> | undefined;
 
@@ -47,9 +39,7 @@ function standstill(
 }
 
 function checkCause(waiter: Party, stretches: readonly Stretch[], all: readonly Party[]): Finding {
-  const idle = standstill(stretches, SLACK_US, ({ blockers }) =>
-    blockers.some(({ phase }) => phase.kind !== "wait"),
-  );
+  const idle = standstill(stretches, SLACK_US, ({ blockers }) => blockers.some(({ phase }) => phase.kind !== "wait"));
   if (idle === undefined) return undefined;
   const { blockers, fromUs, toUs } = idle;
   const waits = `waits ${seconds(toUs - fromUs)} s from ${seconds(fromUs)} without a cause`;
@@ -57,10 +47,7 @@ function checkCause(waiter: Party, stretches: readonly Stretch[], all: readonly 
   // Only the number of the rule and the hint depend on this guess.
   const culprits = all.filter(
     ({ phase }) =>
-      phase.kind === "function" &&
-      phase.fromUs < toUs - SLACK_US &&
-      phase.toUs <= toUs &&
-      phase.toUs > toUs - SLACK_US,
+      phase.kind === "function" && phase.fromUs < toUs - SLACK_US && phase.toUs <= toUs && phase.toUs > toUs - SLACK_US,
   );
   if (culprits.length === 0) return { rule: 3, text };
   const { read = [], write = [] } = waiter.phase.wants;
@@ -109,10 +96,7 @@ function checkEnd({ call, phase }: Party, stretches: readonly Stretch[]): Findin
   const after = `after ${seconds(toUs - fromUs)} s`;
   const behind = `behind ${names(stretches.at(-1)?.blockers ?? [])}`;
   if (error !== undefined && ENDS_BY_CALLER.includes(error)) {
-    const dueUs = Math.min(
-      fromUs + 1000 * (limits?.leastMs ?? Infinity),
-      limits?.abortUs ?? Infinity,
-    );
+    const dueUs = Math.min(fromUs + 1000 * (limits?.leastMs ?? Infinity), limits?.abortUs ?? Infinity);
     if (toUs + ROUNDING_US < dueUs)
       return { rule: 3, text: `throws ${error} ${after}, before its deadline, ${behind}` };
     // A deadline may also fall into a commit that is under way.

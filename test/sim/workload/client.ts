@@ -29,8 +29,7 @@ const encoder = new TextEncoder();
 
 function holds(region: Region, key: Uint8Array): boolean {
   return (
-    compareBytes(region.startKey, key) <= 0 &&
-    (region.endKey.length === 0 || compareBytes(key, region.endKey) < 0)
+    compareBytes(region.startKey, key) <= 0 && (region.endKey.length === 0 || compareBytes(key, region.endKey) < 0)
   );
 }
 
@@ -193,9 +192,7 @@ export class Client {
     this.routes.delete(region.id);
     if (error.kind !== "epochNotMatch") return;
     for (const current of error.currentRegions) {
-      const peer = current.peers.find(
-        ({ storeId, role }) => storeId === route.storeId && role === PEER_ROLE.voter,
-      );
+      const peer = current.peers.find(({ storeId, role }) => storeId === route.storeId && role === PEER_ROLE.voter);
       if (peer === undefined) continue;
       const { id, storeId } = peer;
       this.learn({ region: current, peerId: id, storeId, isReplicaRead: false });

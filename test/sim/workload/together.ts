@@ -33,11 +33,8 @@ export class Together implements Workload {
   }
 
   counts(): WorkloadCounts {
-    const all = (name: Exclude<keyof WorkloadCounts, "feed">): number =>
-      this.sum((part) => part.counts()[name]);
-    const feed = this.parts
-      .map((part) => part.counts().feed)
-      .find((counts) => counts !== undefined);
+    const all = (name: Exclude<keyof WorkloadCounts, "feed">): number => this.sum((part) => part.counts()[name]);
+    const feed = this.parts.map((part) => part.counts().feed).find((counts) => counts !== undefined);
     return {
       ...(feed && { feed }),
       acknowledged: all("acknowledged"),

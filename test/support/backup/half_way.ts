@@ -15,11 +15,7 @@ import { type Bucket, refusal } from "./s3_bucket.js";
 /** A restore writes this file of a base after the keys. */
 export const LAST_FILE = "etcd.bin";
 
-export async function withDb<T>(
-  dir: string,
-  work: (db: Client) => Promise<T>,
-  options: OpenOptions = {},
-): Promise<T> {
+export async function withDb<T>(dir: string, work: (db: Client) => Promise<T>, options: OpenOptions = {}): Promise<T> {
   const db = await open(dir, { config: SMALL, ...options });
   return work(db).finally(() => db.close());
 }
@@ -64,12 +60,7 @@ export interface Trap {
 }
 
 /** Lets the bucket refuse or hold the requests for files with this ending, while `isArmed`. */
-export function trap(
-  bucket: Bucket,
-  how: "refuse" | "hold",
-  ending: string,
-  isArmed: () => boolean,
-): Trap {
+export function trap(bucket: Bucket, how: "refuse" | "hold", ending: string, isArmed: () => boolean): Trap {
   const held: (() => void)[] = [];
   bucket.serve = ({ apply, request, response }) => {
     if (request.url?.endsWith(ending) !== true || !isArmed()) return apply();

@@ -24,13 +24,7 @@ import { tmpDir, tmpDirInMemory } from "../tmp.js";
 import type { Entry } from "./tables.js";
 
 type Import = "import_sstpb.ImportSST";
-type Unary =
-  | "Download"
-  | "Ingest"
-  | "MultiIngest"
-  | "SetDownloadSpeedLimit"
-  | "SwitchMode"
-  | "GetMode";
+type Unary = "Download" | "Ingest" | "MultiIngest" | "SetDownloadSpeedLimit" | "SwitchMode" | "GetMode";
 type RequestOf<M extends Unary> = Parameters<MethodOf<Import, M>["request"]["encode"]>[0];
 type ResponseOf<M extends Unary> = ReturnType<MethodOf<Import, M>["response"]["decode"]>;
 
@@ -38,31 +32,20 @@ export function importCall<M extends Unary>(client: Client, method: M, request: 
   const info = methodInfo("import_sstpb.ImportSST", method) as MethodOf<Import, "GetMode">;
   const { path, requestSerialize, responseDeserialize } = methodDefinition(info);
   return new Promise<ResponseOf<M>>((resolve, reject) => {
-    client.makeUnaryRequest(
-      path,
-      requestSerialize,
-      responseDeserialize,
-      request,
-      (error, response) => (error === null ? resolve(response as ResponseOf<M>) : reject(error)),
+    client.makeUnaryRequest(path, requestSerialize, responseDeserialize, request, (error, response) =>
+      error === null ? resolve(response as ResponseOf<M>) : reject(error),
     );
   });
 }
 
 /** Begins a Write or a RawWrite. Their answers have the same fields. */
-export function loadCall(
-  client: Client,
-  method: "Write" | "RawWrite",
-  meta: import_sstpb.ISSTMeta,
-) {
+export function loadCall(client: Client, method: "Write" | "RawWrite", meta: import_sstpb.ISSTMeta) {
   const info = methodInfo("import_sstpb.ImportSST", method) as MethodOf<Import, "Write">;
   const { path, requestSerialize, responseDeserialize } = methodDefinition(info);
   let call: ClientWritableStream<import_sstpb.IWriteRequest>;
   const answer = new Promise<import_sstpb.WriteResponse>((resolve, reject) => {
-    call = client.makeClientStreamRequest(
-      path,
-      requestSerialize,
-      responseDeserialize,
-      (error, response) => (response === undefined ? reject(error) : resolve(response)),
+    call = client.makeClientStreamRequest(path, requestSerialize, responseDeserialize, (error, response) =>
+      response === undefined ? reject(error) : resolve(response),
     );
     call.write({ meta });
   });
@@ -78,9 +61,7 @@ export function loadCall(
 }
 
 export function backupCall(client: Client, request: backup.IBackupRequest) {
-  const { path, requestSerialize, responseDeserialize } = methodDefinition(
-    methodInfo("backup.Backup", "backup"),
-  );
+  const { path, requestSerialize, responseDeserialize } = methodDefinition(methodInfo("backup.Backup", "backup"));
   return client.makeServerStreamRequest(path, requestSerialize, responseDeserialize, request);
 }
 
@@ -176,8 +157,7 @@ export class BackupRig {
     const snapshot = this.store.served.fixture.engine.snapshot();
     const iter = snapshot.iterate(cf, { lower: DATA_MIN_KEY, upper: DATA_MAX_KEY });
     const entries: Entry[] = [];
-    for (iter.seekToFirst(); iter.valid; iter.next())
-      entries.push([iter.key().subarray(1), iter.value()]);
+    for (iter.seekToFirst(); iter.valid; iter.next()) entries.push([iter.key().subarray(1), iter.value()]);
     iter.close();
     snapshot.close();
     return entries;
@@ -196,10 +176,7 @@ export class BackupRig {
 }
 
 /** Runs `body` with a store on the engine of RUTILE_ENGINE that may touch temporary folders. */
-export async function withBackupRig(
-  options: BackupRigOptions,
-  body: (rig: BackupRig) => Promise<void>,
-): Promise<void> {
+export async function withBackupRig(options: BackupRigOptions, body: (rig: BackupRig) => Promise<void>): Promise<void> {
   const folder = options.folder ?? tmpDirInMemory("backup");
   const allowed = { folders: [folder, tmpdir()], endpoints: [], isOneMachine: false };
   const storage = {
@@ -207,8 +184,7 @@ export async function withBackupRig(
     ...options.storage,
   };
   const binding = bindingOfEnvironment();
-  const engine =
-    binding === "memory" ? {} : { engine: await openDiskEngine(binding, tmpDir("db")) };
+  const engine = binding === "memory" ? {} : { engine: await openDiskEngine(binding, tmpDir("db")) };
   await withRig({ ...engine, ...options, storage }, (store) => body(new BackupRig(store, folder)));
 }
 
@@ -217,7 +193,5 @@ export function withTwoStores(
   [first, second]: readonly [BackupRigOptions, BackupRigOptions],
   body: (from: BackupRig, to: BackupRig) => Promise<void>,
 ): Promise<void> {
-  return withBackupRig(first, (from) =>
-    withBackupRig({ folder: from.folder, ...second }, (to) => body(from, to)),
-  );
+  return withBackupRig(first, (from) => withBackupRig({ folder: from.folder, ...second }, (to) => body(from, to)));
 }

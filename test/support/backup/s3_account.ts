@@ -1,13 +1,6 @@
 /** A bucket that knows who signs, and a server on loopback that issues tokens as STS, containers and instances do. */
 import type { IncomingMessage } from "node:http";
-import {
-  type Exchange,
-  type Operation,
-  type Reply,
-  refusal,
-  withBucket,
-  xml,
-} from "./s3_bucket.js";
+import { type Exchange, type Operation, type Reply, refusal, withBucket, xml } from "./s3_bucket.js";
 import { withS3Mock } from "./s3_mock.js";
 
 export class Account {
@@ -72,8 +65,7 @@ export function withAccount(work: (account: Account) => Promise<void>): Promise<
         try {
           await work(account);
         } finally {
-          for (const name of Object.keys(process.env))
-            if (!(name in before)) delete process.env[name];
+          for (const name of Object.keys(process.env)) if (!(name in before)) delete process.env[name];
           Object.assign(process.env, before);
         }
       },

@@ -7,16 +7,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { MIB } from "../../../src/base/index.js";
 import { type S3Mock, withS3Mock } from "./s3_mock.js";
 
-export type Operation =
-  | "put"
-  | "begin"
-  | "part"
-  | "complete"
-  | "abort"
-  | "head"
-  | "get"
-  | "list"
-  | "delete";
+export type Operation = "put" | "begin" | "part" | "complete" | "abort" | "head" | "get" | "list" | "delete";
 
 export interface Reply {
   readonly status: number;
@@ -35,8 +26,7 @@ export interface Exchange {
 const DECLARATION = '<?xml version="1.0" encoding="UTF-8"?>\n';
 const md5 = (bytes: Buffer): Buffer => createHash("md5").update(bytes).digest();
 const byBytes = (a: string, b: string): number => Buffer.compare(Buffer.from(a), Buffer.from(b));
-const escaped = (text: string): string =>
-  text.replace(/\W/gu, (char) => `&#${char.codePointAt(0)};`);
+const escaped = (text: string): string => text.replace(/\W/gu, (char) => `&#${char.codePointAt(0)};`);
 
 export function xml(root: string, content: string, status = 200): Reply {
   return { status, body: `${DECLARATION}<${root} xmlns="urn:s3">${content}</${root}>` };
@@ -77,8 +67,7 @@ export class Bucket {
       if (query.has("uploadId")) return this.onUpload(operation, key, query, body);
       if (operation === "list") return this.page(query);
       if (operation === "get" || operation === "head") return this.read(key, request);
-      if (request.headers["if-none-match"] === "*" && this.objects.has(key))
-        return refusal(412, "PreconditionFailed");
+      if (request.headers["if-none-match"] === "*" && this.objects.has(key)) return refusal(412, "PreconditionFailed");
       return this.change(operation, key, body);
     };
     const reply = this.serve({ operation, request, response, apply });
@@ -132,8 +121,7 @@ export class Bucket {
     const etag = this.etagOf(object);
     if ((headers["if-match"] ?? etag) !== etag) return refusal(412, "PreconditionFailed");
     const [from, to] = headers.range?.match(/\d+/g)?.map(Number) ?? [];
-    if (to === undefined)
-      return { status: 200, headers: { etag, "content-length": object.length } };
+    if (to === undefined) return { status: 200, headers: { etag, "content-length": object.length } };
     if ((from ?? 0) >= object.length) return refusal(416, "InvalidRange");
     const range = `bytes ${from}-${Math.min(to, object.length - 1)}/${object.length}`;
     const body = object.subarray(from, to + 1);
@@ -153,13 +141,8 @@ export class Bucket {
     const listed = number % 2 === 0 ? [] : keys.slice(from, from + this.pageKeys);
     const contents = listed.map((key) => `<Contents><Key>${escaped(key)}</Key></Contents>`);
     const hasMore = from + listed.length < keys.length;
-    const next = hasMore
-      ? `<NextContinuationToken>+&amp;/${number + 1}/${escaped(after)}</NextContinuationToken>`
-      : "";
-    return xml(
-      "ListBucketResult",
-      `<IsTruncated>${hasMore}</IsTruncated>${next}${contents.join("")}`,
-    );
+    const next = hasMore ? `<NextContinuationToken>+&amp;/${number + 1}/${escaped(after)}</NextContinuationToken>` : "";
+    return xml("ListBucketResult", `<IsTruncated>${hasMore}</IsTruncated>${next}${contents.join("")}`);
   }
 }
 

@@ -32,10 +32,7 @@ export async function startSeaweed(): Promise<Seaweed> {
   const credentials = [{ accessKey: KEYS.accessKey, secretKey: KEYS.secretAccessKey }];
   const identity = { name: "test", credentials, actions: ["Admin", "Read", "Write", "List"] };
   writeFileSync(join(dir, "s3.json"), JSON.stringify({ identities: [identity] }));
-  const listeners = ["s3", "master", "volume", "filer"].flatMap((name) => [
-    `${name}.port`,
-    `${name}.port.grpc`,
-  ]);
+  const listeners = ["s3", "master", "volume", "filer"].flatMap((name) => [`${name}.port`, `${name}.port.grpc`]);
   const ports = await freePorts(listeners.length);
   const args = [
     ...["server", "-s3", `-dir=${dir}`, `-s3.config=${join(dir, "s3.json")}`],

@@ -34,9 +34,7 @@ export class Shop {
   }
 
   files(): string[] {
-    const names = readdirSync(this.target, { recursive: true }).map((name) =>
-      join(this.target, `${name}`),
-    );
+    const names = readdirSync(this.target, { recursive: true }).map((name) => join(this.target, `${name}`));
     return names.filter((path) => statSync(path).isFile()).sort();
   }
 

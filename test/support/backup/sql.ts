@@ -6,8 +6,7 @@ import { Tidb } from "../tidb/server.js";
 
 /** Makes a table of `2 ** doublings` rows, half of them with a long value that hardly compresses. */
 export async function fillArchive(sql: SqlClient, doublings: number): Promise<void> {
-  const text =
-    "concat(sha2(rand(), 512), if(id % 2 = 0, '', concat(sha2(rand(), 512), sha2(rand(), 512))))";
+  const text = "concat(sha2(rand(), 512), if(id % 2 = 0, '', concat(sha2(rand(), 512), sha2(rand(), 512))))";
   await sql.run(
     "create table archive (id int primary key, n int, body text, unique key (n))",
     "insert into archive values (0, 0, null)",

@@ -51,17 +51,14 @@ export async function readTable(
     ...fields,
   } as Download;
   const entries: Entry[] = [];
-  const take = (...entry: [Uint8Array, Uint8Array, unknown]) =>
-    void entries.push([entry[0], entry[1]]);
+  const take = (...entry: [Uint8Array, Uint8Array, unknown]) => void entries.push([entry[0], entry[1]]);
   const found = await readDownload(download, { storage, storeVersion, take, pace: async () => {} });
   return { entries, fetched, found };
 }
 
 /** Returns entries as one text, which compares quickly. */
 export function textOf(entries: readonly Entry[]): string {
-  return entries
-    .map(([key, value]) => `${toHex(key)}=${Buffer.from(value).toString("hex")}`)
-    .join("\n");
+  return entries.map(([key, value]) => `${toHex(key)}=${Buffer.from(value).toString("hex")}`).join("\n");
 }
 
 /** Bytes of an alphabet of random size, so that they compress well, badly or not at all. */

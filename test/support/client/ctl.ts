@@ -18,9 +18,7 @@ export async function runCtlWith(input: Uint8Array, ...args: string[]): Promise<
   const out: string[] = [];
   const error: string[] = [];
   let code = 0;
-  const program = new Command()
-    .exitOverride()
-    .configureOutput({ writeErr: (text) => error.push(text.trim()) });
+  const program = new Command().exitOverride().configureOutput({ writeErr: (text) => error.push(text.trim()) });
   registerCtl(program, {
     out: (text) => out.push(text),
     bytes: (bytes) => out.push(Buffer.from(bytes).toString("latin1")),

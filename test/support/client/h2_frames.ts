@@ -152,9 +152,7 @@ export class FrameClient {
 
   /** Frames of one type, of one stream where given. */
   of(type: number, stream?: number): Frame[] {
-    return this.frames.filter(
-      (frame) => frame.type === type && (stream === undefined || frame.stream === stream),
-    );
+    return this.frames.filter((frame) => frame.type === type && (stream === undefined || frame.stream === stream));
   }
 
   /** Error code of the first RST_STREAM of a stream; undefined = none came. */

@@ -23,11 +23,7 @@ const RAW_GET = methodInfo("tikvpb.Tikv", "RawGet");
 const RAW_PUT = methodInfo("tikvpb.Tikv", "RawPut");
 const BATCH_COMMANDS = methodInfo("tikvpb.Tikv", "BatchCommands");
 
-function unary<ReqIn, Res>(
-  client: Client,
-  info: MethodInfo<ReqIn, unknown, never, Res>,
-  request: ReqIn,
-): Promise<Res> {
+function unary<ReqIn, Res>(client: Client, info: MethodInfo<ReqIn, unknown, never, Res>, request: ReqIn): Promise<Res> {
   return new Promise((resolve, reject) => {
     client.makeUnaryRequest(
       info.path,

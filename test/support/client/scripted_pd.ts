@@ -4,13 +4,7 @@
  */
 import * as grpc from "@grpc/grpc-js";
 import { LOGICAL_BITS } from "../../../src/base/index.js";
-import {
-  fromBigInt,
-  metapb,
-  type pdpb,
-  serviceDefinition,
-  toBigInt,
-} from "../../../src/format/pb/index.js";
+import { fromBigInt, metapb, type pdpb, serviceDefinition, toBigInt } from "../../../src/format/pb/index.js";
 import { type BoundServer, serveGrpc } from "../server/grpc_server.js";
 import type { FakeCluster, FakeRegion } from "./fake_cluster.js";
 
@@ -29,8 +23,7 @@ export class ScriptedPd {
   logical = 0n;
   /** Messages on Tso streams. */
   tsoMessages = 0;
-  onTso: (stream: grpc.ServerDuplexStream<pdpb.TsoRequest, pdpb.ITsoResponse>) => boolean = () =>
-    false;
+  onTso: (stream: grpc.ServerDuplexStream<pdpb.TsoRequest, pdpb.ITsoResponse>) => boolean = () => false;
   readonly heartbeats: pdpb.RegionHeartbeatRequest[] = [];
   /** False: region heartbeats stay unread in the connection. */
   readsHeartbeats = true;
@@ -102,9 +95,7 @@ export class ScriptedPd {
 
   private region(region: FakeRegion): metapb.IRegion {
     const { confVer, version } = region;
-    const [startKey, endKey] = [region.start, region.end].map((key) =>
-      key.length === 0 ? key : this.encodeKey(key),
-    );
+    const [startKey, endKey] = [region.start, region.end].map((key) => (key.length === 0 ? key : this.encodeKey(key)));
     const peers = region.peers;
     return { id: region.id, startKey, endKey, regionEpoch: { confVer, version }, peers };
   }
@@ -129,8 +120,7 @@ export class ScriptedPd {
   }
 
   private handlers(): grpc.UntypedServiceImplementation {
-    const stores = (): metapb.IStore[] =>
-      [...this.cluster.addresses.keys()].map((id) => this.store(id));
+    const stores = (): metapb.IStore[] => [...this.cluster.addresses.keys()].map((id) => this.store(id));
     return {
       GetMembers: this.unary<pdpb.GetMembersRequest>("GetMembers", () => {
         const me = { name: "pd", memberId: 7, clientUrls: [this.leaderUrl ?? this.url] };
@@ -172,8 +162,7 @@ export class ScriptedPd {
       GetClusterConfig: this.unary<pdpb.GetClusterConfigRequest>("GetClusterConfig", () => ({
         cluster: { id: fromBigInt(this.cluster.clusterId), maxPeerCount: 3 },
       })),
-      Tso: (stream: grpc.ServerDuplexStream<pdpb.TsoRequest, pdpb.ITsoResponse>) =>
-        this.tso(stream),
+      Tso: (stream: grpc.ServerDuplexStream<pdpb.TsoRequest, pdpb.ITsoResponse>) => this.tso(stream),
       RegionHeartbeat: (
         stream: grpc.ServerDuplexStream<pdpb.RegionHeartbeatRequest, pdpb.IRegionHeartbeatResponse>,
       ) => {
@@ -207,9 +196,8 @@ export class ScriptedPd {
 
   private keyspace(): grpc.UntypedServiceImplementation {
     return {
-      LoadKeyspace: this.unary<{ header: pdpb.RequestHeader | null; name: string }>(
-        "LoadKeyspace",
-        ({ name }) => (name === "DEFAULT" ? { keyspace: { id: 0, name } } : {}),
+      LoadKeyspace: this.unary<{ header: pdpb.RequestHeader | null; name: string }>("LoadKeyspace", ({ name }) =>
+        name === "DEFAULT" ? { keyspace: { id: 0, name } } : {},
       ),
     };
   }

@@ -25,19 +25,9 @@ interface RawRequest {
 /** Returns a region error for a command, or undefined to serve it. */
 export type ErrorScript = (command: string, request: RawRequest) => errorpb.IError | undefined;
 
-type BatchStream = grpc.ServerDuplexStream<
-  tikvpb.BatchCommandsRequest,
-  tikvpb.IBatchCommandsResponse
->;
+type BatchStream = grpc.ServerDuplexStream<tikvpb.BatchCommandsRequest, tikvpb.IBatchCommandsResponse>;
 
-const UNARY = [
-  "RawGet",
-  "RawBatchGet",
-  "RawPut",
-  "RawBatchPut",
-  "RawDelete",
-  "RawBatchDelete",
-].concat([
+const UNARY = ["RawGet", "RawBatchGet", "RawPut", "RawBatchPut", "RawDelete", "RawBatchDelete"].concat([
   "RawDeleteRange",
   "RawScan",
   "RawGetKeyTTL",
@@ -62,9 +52,7 @@ export class ScriptedStore {
   /** Called with each message; returns true if it has handled the message. */
   onBatch: (stream: BatchStream, message: tikvpb.BatchCommandsRequest) => boolean = () => false;
   /** Like onBatch for unary calls: an error to answer with, after the command was executed. */
-  unaryFailure:
-    | ((command: string) => { code: grpc.status; details: string } | undefined)
-    | undefined;
+  unaryFailure: ((command: string) => { code: grpc.status; details: string } | undefined) | undefined;
   private server: BoundServer | undefined;
   private readonly streams = new Set<BatchStream>();
 
@@ -93,10 +81,7 @@ export class ScriptedStore {
       BatchCommands: (stream: BatchStream) => this.onStream(stream),
     };
     for (const command of UNARY) {
-      handlers[command] = (
-        call: grpc.ServerUnaryCall<RawRequest, object>,
-        reply: grpc.sendUnaryData<object>,
-      ) => {
+      handlers[command] = (call: grpc.ServerUnaryCall<RawRequest, object>, reply: grpc.sendUnaryData<object>) => {
         const response = this.execute(command, call.request, "*");
         const failure = this.unaryFailure?.(command);
         if (failure === undefined) reply(null, response);
@@ -139,9 +124,7 @@ export class ScriptedStore {
   private execute(command: Command, request: RawRequest, mark: string): object {
     this.log.push(mark + command);
     this.contexts.push(request.context);
-    const region = this.cluster.regions.find(
-      ({ id }) => BigInt(id) === toBigInt(request.context?.regionId ?? 0),
-    );
+    const region = this.cluster.regions.find(({ id }) => BigInt(id) === toBigInt(request.context?.regionId ?? 0));
     const regionError = this.script(command, request) ?? this.check(request, region);
     if (regionError !== undefined) return { regionError };
     const outside = keysOf(request).find((key) => !inRegion(key, region as FakeRegion));
@@ -153,10 +136,7 @@ export class ScriptedStore {
     return (run[command] as (request: RawRequest) => object)(request);
   }
 
-  private check(
-    { context }: RawRequest,
-    region: FakeRegion | undefined,
-  ): errorpb.IError | undefined {
+  private check({ context }: RawRequest, region: FakeRegion | undefined): errorpb.IError | undefined {
     const peer = region?.peers.find(({ storeId }) => storeId === this.id);
     const requestStoreId = context?.peer?.storeId ?? 0;
     if (toBigInt(requestStoreId) !== BigInt(this.id)) {
@@ -173,9 +153,7 @@ export class ScriptedStore {
       return { message: "not leader", notLeader: { regionId: region.id, leader } };
     }
     const epoch = context?.regionEpoch;
-    const same =
-      toNumber(epoch?.version ?? 0) === region.version &&
-      toNumber(epoch?.confVer ?? 0) === region.confVer;
+    const same = toNumber(epoch?.version ?? 0) === region.version && toNumber(epoch?.confVer ?? 0) === region.confVer;
     if (same) return undefined;
     const currentRegions = this.cluster.regions.map(regionMessage);
     return { message: "epoch not match", epochNotMatch: { currentRegions } };

@@ -13,14 +13,7 @@ import {
   WRITE_TYPE,
 } from "../../../src/format/codec/index.js";
 
-export const PASTS = [
-  "overwritten",
-  "deleted",
-  "expired",
-  "range deleted",
-  "rolled back",
-  "raw overwritten",
-] as const;
+export const PASTS = ["overwritten", "deleted", "expired", "range deleted", "rolled back", "raw overwritten"] as const;
 const HISTORY_BYTES_MAX = 24 * MIB;
 const ENTRIES_MAX = 20_000;
 
@@ -68,10 +61,7 @@ export class History {
     for (let round = 1; round < depth; round++) {
       for (const [i, key] of keys.entries()) {
         // A range delete leaves one long run, at either end of the rows.
-        const dead =
-          past === "range deleted"
-            ? `${this.prefix}${i % 2 ? "0" : "9"}/${i}/${round}`
-            : `${key}/${round}`;
+        const dead = past === "range deleted" ? `${this.prefix}${i % 2 ? "0" : "9"}/${i}/${round}` : `${key}/${round}`;
         if (past === "expired") this.add(dead, "put", this.now + 3n);
         else if (past === "rolled back") this.add(round % 2 ? key : dead, "rollback");
         else if (past.endsWith("overwritten")) this.add(key, "put");
@@ -93,15 +83,10 @@ export class History {
     const { batch, now: startTs } = this;
     this.now += 4n;
     const at = (ts: bigint) => dataKey(keyAppendTs(keyFromRaw(utf8(name)), ts));
-    const value =
-      type === "put" ? new Uint8Array(this.shape.valueBytes).fill(this.prng.below(256)) : undefined;
+    const value = type === "put" ? new Uint8Array(this.shape.valueBytes).fill(this.prng.below(256)) : undefined;
     if (value && this.rows.has(name)) this.rows.set(name, value[0] as number);
     if (value && this.isRaw) {
-      batch.put(
-        "default",
-        at(startTs),
-        concatBytes(value, rawValueSuffix(API_VERSION.V2, undefined, false)),
-      );
+      batch.put("default", at(startTs), concatBytes(value, rawValueSuffix(API_VERSION.V2, undefined, false)));
       return;
     }
     const isLong = value !== undefined && value.length > SHORT_VALUE_MAX_BYTES;

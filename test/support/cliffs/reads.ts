@@ -2,15 +2,7 @@
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
 import { API_VERSION, dataKey } from "../../../src/format/codec/index.js";
-import {
-  enc,
-  mustOk,
-  newDetails,
-  prewriteOf,
-  put,
-  type TxnSetup,
-  txnContext,
-} from "../txn/regions.js";
+import { enc, mustOk, newDetails, prewriteOf, put, type TxnSetup, txnContext } from "../txn/regions.js";
 import type { History } from "./history.js";
 
 export function readsOf(
@@ -41,31 +33,20 @@ export function readsOf(
   });
   if (history.isRaw) {
     const ctx = { ...regions.context(right), apiVersion: API_VERSION.V2 };
-    const scan = async (reverse: boolean) =>
-      mustOk(await storage.raw.scan(ctx, "", range(reverse, utf8)));
+    const scan = async (reverse: boolean) => mustOk(await storage.raw.scan(ctx, "", range(reverse, utf8)));
     return {
-      "raw get": async () =>
-        checked([one], [{ value: mustOk(await storage.raw.get(ctx, "", utf8(one))) }]),
-      "raw batch": async () =>
-        checked(keys, mustOk(await storage.raw.batchGet(ctx, "", keys.map(utf8)))),
+      "raw get": async () => checked([one], [{ value: mustOk(await storage.raw.get(ctx, "", utf8(one))) }]),
+      "raw batch": async () => checked(keys, mustOk(await storage.raw.batchGet(ctx, "", keys.map(utf8)))),
       "raw scan": async () => checked(keys, await scan(false)),
       "raw reverse scan": async () => checked(keys.toReversed(), await scan(true)),
     };
   }
   const [ctx, { txn }] = [txnContext(regions, right), storage];
   const scan = async (reverse: boolean, keyOnly = false) =>
-    mustOk(
-      await txn.scan(
-        ctx,
-        { ...range(reverse, enc), keyOnly, sampleStep: 0, version: history.now },
-        newDetails(),
-      ),
-    );
+    mustOk(await txn.scan(ctx, { ...range(reverse, enc), keyOnly, sampleStep: 0, version: history.now }, newDetails()));
   return {
-    get: async () =>
-      checked([one], [mustOk(await txn.get(ctx, enc(one), history.now, newDetails()))]),
-    batch: async () =>
-      checked(keys, mustOk(await txn.batchGet(ctx, keys.map(enc), history.now, newDetails()))),
+    get: async () => checked([one], [mustOk(await txn.get(ctx, enc(one), history.now, newDetails()))]),
+    batch: async () => checked(keys, mustOk(await txn.batchGet(ctx, keys.map(enc), history.now, newDetails()))),
     scan: async () => checked(keys, await scan(false)),
     "reverse scan": async () => checked(keys.toReversed(), await scan(true)),
     count: async () => counted((await scan(false, true)).length),

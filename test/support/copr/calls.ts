@@ -12,13 +12,7 @@ import { type FieldType, fieldTypeOf, kindOf, TYPE } from "../../../src/store/co
 import { decodeJson, encodeJson } from "../../../src/store/copr/json/binary.js";
 import type { JsonNode } from "../../../src/store/copr/json/node.js";
 import { jsonText, parseJson } from "../../../src/store/copr/json/text.js";
-import {
-  type Argument,
-  columnExpr,
-  constantExpr,
-  functionExpr,
-  testContext,
-} from "./expressions.js";
+import { type Argument, columnExpr, constantExpr, functionExpr, testContext } from "./expressions.js";
 
 export const TYPES = {
   int: fieldTypeOf({ tp: TYPE.longlong }),
@@ -79,20 +73,11 @@ function printed(value: Value, type: FieldType): string {
 }
 
 /** Returns the value of a call, binary text in hex, and the codes of its warnings; or its error. */
-export function answerOf(
-  name: string,
-  type: FieldType,
-  args: readonly Argument[],
-  options: CallOptions = {},
-): string {
+export function answerOf(name: string, type: FieldType, args: readonly Argument[], options: CallOptions = {}): string {
   const { isConstant = () => false, metadata, zone = "UTC" } = options;
   // As in a scan, a column does not know its charset.
-  const columns = args.map(
-    (arg) => new ValueColumn({ ...arg.type, charset: "" }, [arg.value], TimeZone.utc),
-  );
-  const children = args.map((arg, place) =>
-    isConstant(place) ? constantExpr(arg) : columnExpr(place, arg.type),
-  );
+  const columns = args.map((arg) => new ValueColumn({ ...arg.type, charset: "" }, [arg.value], TimeZone.utc));
+  const children = args.map((arg, place) => (isConstant(place) ? constantExpr(arg) : columnExpr(place, arg.type)));
   const expr = { val: metadata ?? null, ...functionExpr({ name, args, type }, children) };
   const ctx = testContext(undefined, TimeZone.named(zone));
   try {

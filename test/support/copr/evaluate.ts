@@ -10,12 +10,7 @@ import { ByteWriter } from "../../../src/store/copr/datum/writer.js";
 import { TimeZone } from "../../../src/store/copr/datum/zone.js";
 import { EvaluationError } from "../../../src/store/copr/errors.js";
 import { buildExpr } from "../../../src/store/copr/expr/build.js";
-import {
-  type FieldType,
-  fieldTypeOf,
-  isUnsigned,
-  kindOf,
-} from "../../../src/store/copr/field_type.js";
+import { type FieldType, fieldTypeOf, isUnsigned, kindOf } from "../../../src/store/copr/field_type.js";
 import { constantExpr, testContext } from "./expressions.js";
 import type { RandomPlan } from "./random_expressions.js";
 
@@ -41,12 +36,7 @@ export function answerText(value: Value, type: FieldType): string {
 }
 
 /** Evaluates some rows together; each answer has the codes of all warnings. */
-function run(
-  plan: RandomPlan,
-  expr: tipb.IExpr,
-  columns: readonly ValueColumn[],
-  rows: readonly number[],
-): string[] {
+function run(plan: RandomPlan, expr: tipb.IExpr, columns: readonly ValueColumn[], rows: readonly number[]): string[] {
   const ctx = testContext(plan.flags, TimeZone.named(plan.zone));
   try {
     const node = buildExpr(
@@ -70,21 +60,16 @@ export const evaluateRows = (plan: RandomPlan): string[] =>
   rowsOf(plan).map((row) => run(plan, plan.expr, plan.columns, [row])[0] as string);
 
 /** Evaluates all rows at once; warnings are those of the batch. */
-export const evaluateBatch = (plan: RandomPlan): string[] =>
-  run(plan, plan.expr, plan.columns, rowsOf(plan));
+export const evaluateBatch = (plan: RandomPlan): string[] => run(plan, plan.expr, plan.columns, rowsOf(plan));
 
 /** Evaluates row by row, with constants in place of columns. */
 export function evaluateConstants(plan: RandomPlan): string[] {
-  return rowsOf(plan).map(
-    (row) => run(plan, withConstants(plan.expr, plan, row), [], [row])[0] as string,
-  );
+  return rowsOf(plan).map((row) => run(plan, withConstants(plan.expr, plan, row), [], [row])[0] as string);
 }
 
 function withConstants(expr: tipb.IExpr, plan: RandomPlan, row: number): tipb.IExpr {
   if (expr.tp === tipb.ExprType.ColumnRef) {
-    const { type, values } = plan.columns[
-      Number(readIntBe(expr.val as Uint8Array, 0, true))
-    ] as ValueColumn;
+    const { type, values } = plan.columns[Number(readIntBe(expr.val as Uint8Array, 0, true))] as ValueColumn;
     return constantExpr({ type, value: values[row] as Value }, TimeZone.named(plan.zone));
   }
   return {
@@ -98,15 +83,12 @@ export function requestLine({ expr, columns, rows, flags, zone }: RandomPlan): s
   const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
   const row = (at: number): string => {
     const out = new ByteWriter();
-    for (const { type, values } of columns)
-      writeDatum(out, values[at] as Value, type, TimeZone.named(zone));
+    for (const { type, values } of columns) writeDatum(out, values[at] as Value, type, TimeZone.named(zone));
     return base64(out.finish());
   };
   return JSON.stringify({
     expr: base64(tipb.Expr.encode(expr).finish()),
-    types: columns.map(({ type }) =>
-      base64(tipb.FieldType.encode({ ...type, elems: [...type.elems] }).finish()),
-    ),
+    types: columns.map(({ type }) => base64(tipb.FieldType.encode({ ...type, elems: [...type.elems] }).finish())),
     rows: Array.from({ length: rows }, (_, at) => row(at)),
     flags,
     zone,
@@ -133,6 +115,4 @@ export function describe(expr: tipb.IExpr, plan: RandomPlan, row: number): strin
 
 /** Shows texts that were printed as bytes. */
 export const readable = (answer: string): string =>
-  answer.replace(/^string (\w*)/, (_, hex: string) =>
-    JSON.stringify(Buffer.from(hex, "hex").toString()),
-  );
+  answer.replace(/^string (\w*)/, (_, hex: string) => JSON.stringify(Buffer.from(hex, "hex").toString()));

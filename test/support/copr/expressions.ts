@@ -166,10 +166,7 @@ export function columnExpr(offset: number, type: FieldType): tipb.IExpr {
   return { tp: tipb.ExprType.ColumnRef, val, fieldType: type };
 }
 
-export function functionExpr(
-  { name, type }: Expression,
-  children: readonly tipb.IExpr[],
-): tipb.IExpr {
+export function functionExpr({ name, type }: Expression, children: readonly tipb.IExpr[]): tipb.IExpr {
   const sig = (tipb.ScalarFuncSig as unknown as Record<string, number>)[name] as number;
   return { tp: tipb.ExprType.ScalarFunc, sig, fieldType: type, children };
 }

@@ -28,16 +28,13 @@ export interface KvPair {
 export const rowKey = (handle: number, tableId = TABLE): Uint8Array => rowKeyOf(tableId, handle);
 
 /** Returns the datum of an integer, as keys have it. */
-export const intDatum = (value: number | bigint): Uint8Array =>
-  concatBytes(Uint8Array.of(3), encodeI64(BigInt(value)));
+export const intDatum = (value: number | bigint): Uint8Array => concatBytes(Uint8Array.of(3), encodeI64(BigInt(value)));
 
 /** Returns the datum of a text, as keys have it. */
-export const textDatum = (text: string): Uint8Array =>
-  concatBytes(Uint8Array.of(1), encodeBytes(utf8(text)));
+export const textDatum = (text: string): Uint8Array => concatBytes(Uint8Array.of(1), encodeBytes(utf8(text)));
 
 /** Returns the key of an entry of the index. */
-export const indexKey = (...parts: Uint8Array[]): Uint8Array =>
-  concatBytes(indexPrefix(TABLE), ...parts);
+export const indexKey = (...parts: Uint8Array[]): Uint8Array => concatBytes(indexPrefix(TABLE), ...parts);
 
 /** Returns the key of a row with a clustered primary key. */
 export const clusteredKey = (...datums: Uint8Array[]): Uint8Array =>
@@ -110,11 +107,7 @@ export function indexScan(): tipb.IExecutor {
 /** Looks up the rows of that index; its channel has `executorIdx` 2. */
 export function lookUpPlan(table = tableScan(1), more: tipb.IIndexLookUp = {}): tipb.IExecutor[] {
   const indexLookup = { indexHandleOffsets: [1], ...more };
-  return [
-    { parentIdx: 2, ...indexScan() },
-    table,
-    { tp: tipb.ExecType.TypeIndexLookUp, indexLookup },
-  ];
+  return [{ parentIdx: 2, ...indexScan() }, table, { tp: tipb.ExecType.TypeIndexLookUp, indexLookup }];
 }
 
 export interface PlanResult {
@@ -198,7 +191,5 @@ function datumText(bytes: Uint8Array, at: number): string | null {
 export function rowsOf(bytes: Uint8Array, columns: number): (string | null)[][] {
   const values: (string | null)[] = [];
   for (let at = 0; at < bytes.length; at = datumEnd(bytes, at)) values.push(datumText(bytes, at));
-  return Array.from({ length: values.length / columns }, (_, i) =>
-    values.slice(i * columns, (i + 1) * columns),
-  );
+  return Array.from({ length: values.length / columns }, (_, i) => values.slice(i * columns, (i + 1) * columns));
 }

@@ -4,18 +4,8 @@ import { tipb } from "../../../src/format/pb/tipb/index.js";
 import { ValueColumn } from "../../../src/store/copr/datum/column.js";
 import type { Value } from "../../../src/store/copr/datum/value.js";
 import { TimeZone } from "../../../src/store/copr/datum/zone.js";
-import {
-  argumentKind,
-  type Signature,
-  signatureOf,
-} from "../../../src/store/copr/expr/signature.js";
-import {
-  type EvalKind,
-  type FieldType,
-  FLAG,
-  fieldTypeOf,
-  TYPE,
-} from "../../../src/store/copr/field_type.js";
+import { argumentKind, type Signature, signatureOf } from "../../../src/store/copr/expr/signature.js";
+import { type EvalKind, type FieldType, FLAG, fieldTypeOf, TYPE } from "../../../src/store/copr/field_type.js";
 import { COLLATIONS, columnExpr, constantExpr } from "./expressions.js";
 import { randomValue, type TEXTS } from "./random_values.js";
 
@@ -61,11 +51,7 @@ const UNITS = [
 ] as const;
 
 /** Arguments that TiDB only sends as constants of a kind of their own, by signature and place. */
-const CONSTANTS: readonly (readonly [
-  name: RegExp,
-  place: number,
-  values: readonly (string | number)[],
-])[] = [
+const CONSTANTS: readonly (readonly [name: RegExp, place: number, values: readonly (string | number)[]])[] = [
   [/^(Add|Sub)Date/, 2, UNITS],
   [/^TimestampDiff/, 0, UNITS.slice(0, 9)],
   [/^LikeSig/, 2, [92, 124]],
@@ -75,19 +61,10 @@ const CONSTANTS: readonly (readonly [
   [
     /^DateFormat/,
     1,
-    [
-      "%Y-%m-%d %H:%i:%s.%f",
-      "%a %b %c %D %d %e %j %k %l %M %p %r %T",
-      "%U %u %V %v %W %w %X %x %y %%z",
-      "",
-    ],
+    ["%Y-%m-%d %H:%i:%s.%f", "%a %b %c %D %d %e %j %k %l %M %p %r %T", "%U %u %V %v %W %w %X %x %y %%z", ""],
   ],
   [/^FromUnixTime2/, 1, ["%Y-%m-%d %H:%i:%s.%f"]],
-  [
-    /^Json(Extract|Remove)/,
-    1,
-    ["$", "$.a", "$[0]", "$.b[1]", "$.*", "$[*]", "$**.a", '$."a"', "$[1][1].a"],
-  ],
+  [/^Json(Extract|Remove)/, 1, ["$", "$.a", "$[0]", "$.b[1]", "$.*", "$[*]", "$**.a", '$."a"', "$[1][1].a"]],
   [/^Json(Set|Insert|Replace|ArrayAppend)/, 1, ["$", "$.a", "$[0]", "$.b[1]", "$.c", "$[9]"]],
   [/^JsonLength/, 1, ["$", "$.a", "$.b"]],
   [/^JsonContains/, 2, ["$", "$.a", "$.b"]],
@@ -157,12 +134,10 @@ export class RandomExpressions {
       }
       let type = { ...this.typeOf(kind, ""), ...(kind === "string" && { collate }) };
       if (kind === "int") {
-        const isFlag =
-          signs !== null ? signs[place + 1] === "Unsigned" : /Unsigned$|^AbsUInt/.test(name);
+        const isFlag = signs !== null ? signs[place + 1] === "Unsigned" : /Unsigned$|^AbsUInt/.test(name);
         const isChoice = /^(If|Coalesce|CaseWhen|Ceil|Floor|Round)/.test(name);
         if (signs !== null || isFlag) type = signed(type, isFlag);
-        else if (isChoice || /^AbsInt/.test(name))
-          type = signed(type, isChoice && unsigned === true);
+        else if (isChoice || /^AbsInt/.test(name)) type = signed(type, isChoice && unsigned === true);
       }
       types.push(type);
       return this.argument(kind, type, depth, name);
@@ -170,10 +145,8 @@ export class RandomExpressions {
     const isUnsigned =
       IS_UNSIGNED.test(name) ||
       name === "AbsUInt" ||
-      (ARITHMETIC.test(name) &&
-        (name.startsWith("Mod") ? types.slice(0, 1) : types).some(isUnsignedType));
-    const isFixed =
-      ARITHMETIC.test(name) || /^(Cast|If|Coalesce|CaseWhen|Ceil|Floor|Round)/.test(name);
+      (ARITHMETIC.test(name) && (name.startsWith("Mod") ? types.slice(0, 1) : types).some(isUnsignedType));
+    const isFixed = ARITHMETIC.test(name) || /^(Cast|If|Coalesce|CaseWhen|Ceil|Floor|Round)/.test(name);
     let type =
       given.tp === TYPE.longlong && (isUnsigned || !isFixed || ARITHMETIC.test(name))
         ? signed(given, isUnsigned)
@@ -201,8 +174,7 @@ export class RandomExpressions {
     const texts = TEXT_GROUPS.find(([regexp]) => regexp.test(name))?.[1];
     const values = Array.from({ length: ROWS }, (): Value => randomValue(prng, type, texts));
     // TiDB sends no JSON constants.
-    if (kind !== "json" && prng.ratio(1, 6))
-      return constantExpr({ type, value: values[0] as Value });
+    if (kind !== "json" && prng.ratio(1, 6)) return constantExpr({ type, value: values[0] as Value });
     this.columns.push(new ValueColumn(type, values, TimeZone.utc));
     return columnExpr(this.columns.length - 1, type);
   }

@@ -5,25 +5,14 @@ import { I64_MAX, I64_MIN, intOf, U64_MAX } from "../../../src/store/copr/datum/
 import { parseTime } from "../../../src/store/copr/datum/parse_time.js";
 import type { Value } from "../../../src/store/copr/datum/value.js";
 import { TimeZone } from "../../../src/store/copr/datum/zone.js";
-import {
-  type FieldType,
-  fspOf,
-  isUnsigned,
-  kindOf,
-  TYPE,
-  timeKindOf,
-} from "../../../src/store/copr/field_type.js";
+import { type FieldType, fspOf, isUnsigned, kindOf, TYPE, timeKindOf } from "../../../src/store/copr/field_type.js";
 import { encodeJson } from "../../../src/store/copr/json/binary.js";
 import type { JsonNode } from "../../../src/store/copr/json/node.js";
 import { parseJson } from "../../../src/store/copr/json/text.js";
 
-const INTS = [
-  0, 1, 2, 3, 7, 8, 10, 12, 31, 60, 63, 64, 69, 70, 99, 100, 255, 366, 1234, 2024, 9999, 65536,
-] as const;
+const INTS = [0, 1, 2, 3, 7, 8, 10, 12, 31, 60, 63, 64, 69, 70, 99, 100, 255, 366, 1234, 2024, 9999, 65536] as const;
 const LARGE = [20240229, 240229, 20240229123456, 8385959, 2 ** 31, 2 ** 53 - 1] as const;
-const REALS = [
-  0, 0.5, 1, 1.5, 2.5, 0.1, 1.005, 1e-10, 1e15, 1e20, 1e300, 123.456, 99.995, 20240229.6,
-] as const;
+const REALS = [0, 0.5, 1, 1.5, 2.5, 0.1, 1.005, 1e-10, 1e15, 1e20, 1e300, 123.456, 99.995, 20240229.6] as const;
 const DECIMALS = [
   "0",
   "0.00",
@@ -136,8 +125,7 @@ export function randomValue(prng: Prng, type: FieldType, texts?: keyof typeof TE
   const sign = prng.ratio(1, 3) ? -1 : 1;
   switch (kindOf(type)) {
     case "int": {
-      if (isUnsigned(type))
-        return intOf(prng.pick([...INTS, ...LARGE, U64_MAX, I64_MAX + 1n].map(BigInt)));
+      if (isUnsigned(type)) return intOf(prng.pick([...INTS, ...LARGE, U64_MAX, I64_MAX + 1n].map(BigInt)));
       const size = prng.pick([...INTS, ...INTS, ...LARGE, I64_MAX, I64_MIN].map(BigInt));
       return intOf(sign < 0 && size > 0n ? -size : size);
     }
@@ -149,11 +137,7 @@ export function randomValue(prng: Prng, type: FieldType, texts?: keyof typeof TE
     }
     case "time": {
       const text = prng.ratio(1, 2)
-        ? prng.pick([
-            "2024-02-29 12:34:56.789",
-            "1970-01-02 00:00:00",
-            "1999-12-31 23:59:59.999999",
-          ])
+        ? prng.pick(["2024-02-29 12:34:56.789", "1970-01-02 00:00:00", "1999-12-31 23:59:59.999999"])
         : randomMoment(prng, type.tp === TYPE.timestamp);
       return parseTime(text, timeKindOf(type), fspOf(type), TimeZone.utc) ?? null;
     }
@@ -172,15 +156,11 @@ export function randomValue(prng: Prng, type: FieldType, texts?: keyof typeof TE
 /** Zero dates, and any day from the year 1 to 9999. */
 function randomMoment(prng: Prng, isTimestamp: boolean): string {
   if (!isTimestamp && prng.ratio(1, 8))
-    return prng.pick([
-      "0000-00-00 00:00:00",
-      "2024-00-00 00:00:00",
-      "2024-05-00 01:02:03",
-      "9999-12-31 23:59:59",
-    ]);
-  const year = String(
-    prng.pick([isTimestamp ? 1988 : prng.range(1, 9999), prng.range(1971, 2037), 2024]),
-  ).padStart(4, "0");
+    return prng.pick(["0000-00-00 00:00:00", "2024-00-00 00:00:00", "2024-05-00 01:02:03", "9999-12-31 23:59:59"]);
+  const year = String(prng.pick([isTimestamp ? 1988 : prng.range(1, 9999), prng.range(1971, 2037), 2024])).padStart(
+    4,
+    "0",
+  );
   const date = `${year}-${prng.range(1, 13)}-${prng.range(1, 29)}`;
   return `${date} ${prng.below(24)}:${prng.below(60)}:${prng.below(60)}.${prng.below(1000)}`;
 }

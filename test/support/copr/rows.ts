@@ -5,8 +5,7 @@ import { concatBytes } from "../../../src/base/index.js";
 export type RowCells = readonly (readonly [id: number, cell: Uint8Array | null])[];
 
 /** Returns the cell of an integer of 32 bits. */
-export const intCell = (value: number): Uint8Array =>
-  Uint8Array.of(value, value >> 8, value >> 16, value >> 24);
+export const intCell = (value: number): Uint8Array => Uint8Array.of(value, value >> 8, value >> 16, value >> 24);
 
 /** Returns the row. `isBig`: with wide ids and offsets, as rows of many bytes have them. */
 export function newRow(cells: RowCells, isBig = false): Uint8Array {

@@ -97,8 +97,7 @@ export function sqlValue(type: FieldType, text: string): Value {
 export function typedValue(text: string): TypedValue {
   if (text === "NULL") return { type: sqlType("int"), value: null };
   const [, name = "", rest = ""] = /^(\w+(?:\([\d,]+\))?) (.*)$/.exec(text) ?? [];
-  const [, given = "", more = ""] =
-    /^(?:value )?('.*'|.*?)((?: fsp \d| \w+_\w+| \(widened.*)?)$/.exec(rest) ?? [];
+  const [, given = "", more = ""] = /^(?:value )?('.*'|.*?)((?: fsp \d| \w+_\w+| \(widened.*)?)$/.exec(rest) ?? [];
   const type = sqlType(name + more);
   return { type, value: sqlValue(type, given) };
 }

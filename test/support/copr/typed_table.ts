@@ -10,15 +10,7 @@ import { TimeZone } from "../../../src/store/copr/datum/zone.js";
 import { type FieldType, kindOf } from "../../../src/store/copr/field_type.js";
 import { TYPES } from "./calls.js";
 import { columnExpr, functionExpr } from "./expressions.js";
-import {
-  arraySource,
-  intDatum,
-  type KvPair,
-  type PlanOptions,
-  type PlanResult,
-  rowKey,
-  runPlan,
-} from "./plans.js";
+import { arraySource, intDatum, type KvPair, type PlanOptions, type PlanResult, rowKey, runPlan } from "./plans.js";
 import { newRow } from "./rows.js";
 
 const { ExecType } = tipb;
@@ -68,20 +60,13 @@ export class TypedTable<Name extends string> {
       const value =
         row % 2 === 0
           ? newRow(fields.map(({ id, type, value }) => [id, cellOf(value, type)]))
-          : concatBytes(
-              ...fields.flatMap(({ id, type, value }) => [intDatum(id), datumOf(value, type)]),
-            );
+          : concatBytes(...fields.flatMap(({ id, type, value }) => [intDatum(id), datumOf(value, type)]));
       return { key: rowKey(row + 1), value };
     });
   }
 
   /** Runs executors over the scan, in batches of `slice` rows. The answer has their first `width` columns. */
-  run(
-    executors: readonly tipb.IExecutor[],
-    width: number,
-    options: PlanOptions = {},
-    slice = 1000,
-  ): PlanResult {
+  run(executors: readonly tipb.IExecutor[], width: number, options: PlanOptions = {}, slice = 1000): PlanResult {
     const offsets = Array.from({ length: width }, (_, offset) => offset);
     return runPlan([this.scan, ...executors], offsets, arraySource(this.pairs, slice), options);
   }

@@ -4,12 +4,7 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Prng, utf8, utf8Decode } from "../../../src/base/index.js";
-import {
-  Miss,
-  openMemoryEngine,
-  type Snapshot,
-  type WriteBatch,
-} from "../../../src/engine/index.js";
+import { Miss, openMemoryEngine, type Snapshot, type WriteBatch } from "../../../src/engine/index.js";
 import { dataKey, encodeLock, LOCK_TYPE, newLock } from "../../../src/format/codec/index.js";
 import type { BoundedSnapshot } from "../../../src/store/storage/region/kv_engine.js";
 import { CachedEngine } from "../engine/cached_engine.js";
@@ -53,8 +48,7 @@ class DeadModel {
     const prng = new Prng(BigInt(seed) * 7919n);
     this.prng = prng;
     // Some keys begin with others, and some need a second group of their encoding.
-    const name = (i: number): string =>
-      `r${10 + (i >> 2)}${["", "\0", "/long", "/longer/still"][i % 4]}`;
+    const name = (i: number): string => `r${10 + (i >> 2)}${["", "\0", "/long", "/longer/still"][i % 4]}`;
     this.keys = Array.from({ length: prng.pick([4, 12, 60]) }, (_, i) => name(i));
     const cache = { capacityBytes: prng.pick([0, 1 << 14]), pageBytes: 256, missesPerLoad: 1 };
     this.engine = new CachedEngine(
@@ -100,8 +94,7 @@ class DeadModel {
 
   /** A survey may wait for the disk between its snapshot and its finding. */
   private slowSnapshot(): Snapshot {
-    const attempt = <T>(read: () => T) =>
-      this.prng.ratio(1, 4) ? new Miss(() => this.pause()) : read();
+    const attempt = <T>(read: () => T) => (this.prng.ratio(1, 4) ? new Miss(() => this.pause()) : read());
     return Object.defineProperty(this.engine.snapshot(), "cold", { value: { attempt } });
   }
 
@@ -114,12 +107,10 @@ class DeadModel {
     const run = keys.slice(from, from + prng.pick([1, 1, 3, keys.length]));
     const choice = prng.below(12);
     this.now += 2;
-    if (choice < 8)
-      for (const key of run) this.add(batch, state, key, choice < 3 ? "put" : "delete");
+    if (choice < 8) for (const key of run) this.add(batch, state, key, choice < 3 ? "put" : "delete");
     else if (choice === 8) this.replace(batch, state, run);
     else if (choice === 9) for (const key of run) this.collect(batch, state, key);
-    else if (rig.mode === "txn")
-      this.lockOrRelease(batch, state, prng.pick([...state.locks, ...run.slice(0, 1)]));
+    else if (rig.mode === "txn") this.lockOrRelease(batch, state, prng.pick([...state.locks, ...run.slice(0, 1)]));
     batch.put("raft", STATE_KEY, utf8(String(states.push(state) - 1)));
     void this.engine.write(batch, { sync: false });
   }
@@ -174,12 +165,8 @@ class DeadModel {
   private addReader(): void {
     const { keys, prng } = this;
     const snapshot = this.engine.snapshot();
-    const state = this.states[
-      Number(utf8Decode(snapshot.get("raft", STATE_KEY) ?? utf8("0")))
-    ] as State;
-    const [from = "r", to = "s"] = prng.ratio(1, 3)
-      ? [prng.pick(keys), prng.pick(keys)].sort()
-      : [];
+    const state = this.states[Number(utf8Decode(snapshot.get("raft", STATE_KEY) ?? utf8("0")))] as State;
+    const [from = "r", to = "s"] = prng.ratio(1, 3) ? [prng.pick(keys), prng.pick(keys)].sort() : [];
     const query = {
       from,
       to,
@@ -200,9 +187,7 @@ class DeadModel {
     reader.scan.close();
     region.close();
     this.readers.delete(reader);
-    const [found, expected] = [reader.scan.rows, this.expected(reader)].map((rows) =>
-      JSON.stringify(rows),
-    );
+    const [found, expected] = [reader.scan.rows, this.expected(reader)].map((rows) => JSON.stringify(rows));
     if (found === expected) return;
     const what = `SEED=${this.seed}, ${this.rig.mode}, ${JSON.stringify(query)}`;
     throw new Error(`${what}: the scan shows ${found}, the model ${expected}`);
@@ -220,8 +205,7 @@ class DeadModel {
       if (checksTs === true && (isLocked || seen.length < all.length)) return [...rows, "conflict"];
       const newest = seen.find(({ type }) => type === "put" || type === "delete");
       if (isLocked) rows.push(`${key}=locked`);
-      else if (newest?.type === "put" && (newest.expires ?? time + 1) > time)
-        rows.push(`${key}=${newest.ts}`);
+      else if (newest?.type === "put" && (newest.expires ?? time + 1) > time) rows.push(`${key}=${newest.ts}`);
     }
     return rows;
   }

@@ -1,12 +1,5 @@
 /** Dead spans over an engine: versions in the form of each key mode, and production's scans. */
-import {
-  type Clock,
-  concatBytes,
-  EMPTY_BYTES,
-  NULL_METRICS,
-  utf8,
-  utf8Decode,
-} from "../../../src/base/index.js";
+import { type Clock, concatBytes, EMPTY_BYTES, NULL_METRICS, utf8, utf8Decode } from "../../../src/base/index.js";
 import { loadKernels } from "../../../src/base/kernel/index.js";
 import type { Snapshot, WriteBatch } from "../../../src/engine/index.js";
 import {
@@ -20,19 +13,10 @@ import {
   rawValueSuffix,
   WRITE_TYPE,
 } from "../../../src/format/codec/index.js";
-import {
-  openKernelScan,
-  openVersionScan,
-  Scanner,
-  Statistics,
-} from "../../../src/store/mvcc/index.js";
+import { openKernelScan, openVersionScan, Scanner, Statistics } from "../../../src/store/mvcc/index.js";
 import type { ReadDelegate } from "../../../src/store/raftstore/index.js";
 import { type RawFormat, RawRangesScan, rawFormat } from "../../../src/store/raw/index.js";
-import {
-  type DeadSpanDeps,
-  type DeadSpanOptions,
-  DeadSpans,
-} from "../../../src/store/storage/dead/dead_spans.js";
+import { type DeadSpanDeps, type DeadSpanOptions, DeadSpans } from "../../../src/store/storage/dead/dead_spans.js";
 import { BoundedSnapshot } from "../../../src/store/storage/region/kv_engine.js";
 import { TxnSnapshot } from "../../../src/store/storage/txn/snapshot.js";
 
@@ -98,9 +82,7 @@ export class DeadRig {
   }
 
   entryKey(key: string, ts: number): Uint8Array {
-    return dataKey(
-      this.isVersioned ? keyAppendTs(this.encoded(key), BigInt(ts)) : this.encoded(key),
-    );
+    return dataKey(this.isVersioned ? keyAppendTs(this.encoded(key), BigInt(ts)) : this.encoded(key));
   }
 
   write(batch: WriteBatch, key: string, { expires, ts, type }: Version): void {
@@ -134,8 +116,7 @@ export class DeadRig {
       rows,
       step: (entries) => {
         const isDone = scan.step(entries, 1 << 20);
-        for (const { key, value } of scan.pairs.splice(0))
-          rows.push(`${utf8Decode(key)}=${utf8Decode(value)}`);
+        for (const { key, value } of scan.pairs.splice(0)) rows.push(`${utf8Decode(key)}=${utf8Decode(value)}`);
         return isDone;
       },
       reopen: () => {
@@ -166,8 +147,7 @@ export class DeadRig {
       sampleStep: 0,
     };
     const by = query.walks === true ? openVersionScan : byKernel;
-    const open = (options = first) =>
-      new Scanner(new TxnSnapshot(region), new Statistics(), point, options, by);
+    const open = (options = first) => new Scanner(new TxnSnapshot(region), new Statistics(), point, options, by);
     let scanner = open();
     const rows: string[] = [];
     return {
@@ -176,9 +156,7 @@ export class DeadRig {
         const known = scanner.pairs.length;
         scanner.step(entries);
         for (const pair of scanner.pairs.slice(known)) {
-          rows.push(
-            `${utf8Decode(keyToRaw(pair.key))}=${"error" in pair ? "locked" : utf8Decode(pair.value)}`,
-          );
+          rows.push(`${utf8Decode(keyToRaw(pair.key))}=${"error" in pair ? "locked" : utf8Decode(pair.value)}`);
         }
         if (scanner.error !== undefined) rows.push("conflict");
         return scanner.done;

@@ -5,15 +5,7 @@
  */
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import {
-  chmodSync,
-  chownSync,
-  copyFileSync,
-  existsSync,
-  mkdirSync,
-  readFileSync,
-  writeFileSync,
-} from "node:fs";
+import { chmodSync, chownSync, copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, delimiter, join } from "node:path";
 import * as assert from "uvu/assert";
 import { textOf } from "../../tidy/sources.js";
@@ -43,9 +35,7 @@ export interface Container {
 
 /** Returns the services of a compose file by name. It reads the forms of YAML that these files have. */
 export function composeServices(file: string): Map<string, Service> {
-  const [head = "", services = ""] = textOf(`docs/deploy/${file}`).split(
-    /^(?:services|volumes):$/m,
-  );
+  const [head = "", services = ""] = textOf(`docs/deploy/${file}`).split(/^(?:services|volumes):$/m);
   const merged = (block: string): string => {
     const anchor = /<<: \*(\w+)/.exec(block)?.[1];
     const shared = head.split("\n\n").find((part) => part.includes(`&${anchor}\n`));
@@ -55,8 +45,7 @@ export function composeServices(file: string): Map<string, Service> {
     const name = /^ {2}([\w-]+):$/m.exec(own)?.[1];
     if (name === undefined) return [];
     const block = merged(own);
-    const list = (key: string): string[] =>
-      JSON.parse(new RegExp(`${key}: (.*)`).exec(block)?.[1] ?? "");
+    const list = (key: string): string[] => JSON.parse(new RegExp(`${key}: (.*)`).exec(block)?.[1] ?? "");
     const pairs = [...block.matchAll(/(RUTILE_\w+): (.*)/g)].map(([, key, value]) => [key, value]);
     const environment = Object.fromEntries(pairs);
     const volume = list("volumes")[0]?.replace(":/var/lib/rutile", "") ?? "";
@@ -142,17 +131,13 @@ export class Image {
     const volume = this.ownDirectory(`/volumes/${service?.volume ?? name}`);
     const env = { ...this.variables, ...service?.environment };
     for (const [key, value] of Object.entries(env).filter(([key]) => key.startsWith("RUTILE_"))) {
-      const local = value
-        .replace(/[\w.-]+:\d+$/, "127.0.0.1:0")
-        .replace(this.root + this.volume, volume);
+      const local = value.replace(/[\w.-]+:\d+$/, "127.0.0.1:0").replace(this.root + this.volume, volume);
       env[key] = key === "RUTILE_PD_ENDPOINTS" ? value.replace("pd:2379", pd) : local;
     }
     const readyFile = join(this.ownDirectory(`/run/${this.starts++}`), "ready.json");
     const [program = "", ...args] = [
       ...(this.lists.ENTRYPOINT ?? []),
-      ...(service?.command ?? this.lists.CMD ?? []).map((word) =>
-        word.replace(this.volume, volume),
-      ),
+      ...(service?.command ?? this.lists.CMD ?? []).map((word) => word.replace(this.volume, volume)),
       ...["--ready-file", readyFile, "--stop-with-stdin"],
     ];
     const child = spawn(program, args, {

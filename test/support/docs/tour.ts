@@ -13,9 +13,7 @@ const COMMAND = "npx rutile ";
 
 /** Does what the page says, in its order; only ports differ. */
 export async function takeTour(project: string): Promise<void> {
-  const [program = "", tested = "", served = "", encrypted = ""] = blocksOf(TOUR, "js").map(
-    ({ text }) => text,
-  );
+  const [program = "", tested = "", served = "", encrypted = ""] = blocksOf(TOUR, "js").map(({ text }) => text);
   const lines = blocksOf(TOUR, "sh").flatMap(({ text }) => text.trim().split("\n"));
   const commands = lines.filter((line) => line.startsWith(COMMAND));
   const main = join(project, "node_modules/.bin/rutile");

@@ -85,15 +85,11 @@ class ModelRun {
       for (const need of needs) {
         // As librocksdb does where many entries were deleted.
         const fails = need.skipMax > 0 && prng.ratio(1, 8);
-        this.loading.push(() =>
-          found.push(...(fails ? [new Error("incomplete")] : readNewest(inner, [need]))),
-        );
+        this.loading.push(() => found.push(...(fails ? [new Error("incomplete")] : readNewest(inner, [need]))));
       }
       this.loading.push(() => done(found));
     };
-    const others: (readonly CfName[])[] = hasVersions
-      ? [["write"], ["write"]]
-      : [["lock", "raft"], CF_NAMES];
+    const others: (readonly CfName[])[] = hasVersions ? [["write"], ["write"]] : [["lock", "raft"], CF_NAMES];
     this.cfs = prng.pick<readonly CfName[]>([["write"], ["default"], ...others]);
     this.prefix = new Uint8Array(prng.pick([0, 0, 9])).fill(0x7a);
     this.filler = new Uint8Array(prng.pick([0, 0, 6]));
@@ -136,10 +132,8 @@ class ModelRun {
     const batch = engine.newWriteBatch();
     const deletePercent = prng.pick([10, 30, 90]);
     for (let left = prng.pick([1, 1, 3, 10, 60]); left > 0; left--) {
-      if (prng.ratio(this.rangePerMille, 1000))
-        batch.deleteRange(this.cf(), this.key(), this.bound());
-      else if (this.versions)
-        this.versions[prng.ratio(deletePercent, 300) ? "delete" : "put"](batch, this.cf());
+      if (prng.ratio(this.rangePerMille, 1000)) batch.deleteRange(this.cf(), this.key(), this.bound());
+      else if (this.versions) this.versions[prng.ratio(deletePercent, 300) ? "delete" : "put"](batch, this.cf());
       else if (prng.ratio(deletePercent, 100)) batch.delete(this.cf(), this.key());
       else batch.put(this.cf(), this.key(), this.value());
     }
@@ -249,8 +243,7 @@ class ModelRun {
       itemsMax: prng.pick([1, 2, 7, 40]),
       hidesOlder: (bytes, valueAt, valueEnd) => hides(bytes.subarray(valueAt, valueEnd)),
     });
-    const word = (item: number, index: number) =>
-      view.getUint32(TABLE + 16 * item + 4 * index, true);
+    const word = (item: number, index: number) => view.getUint32(TABLE + 16 * item + 4 * index, true);
     const shown = Array.from({ length: items }, (_, item) => [
       this.bytesAt(word(item, 0) + 1, word(item, 2)),
       this.bytesAt(word(item, 2), word(item, 2) + word(item, 3)),

@@ -4,14 +4,7 @@ import { type KeyRange, Prng } from "../../../src/base/index.js";
 import type { RangeCacheLimits } from "../../../src/engine/cache/limits.js";
 import type { PageSource } from "../../../src/engine/cache/loader.js";
 import { RangeCache } from "../../../src/engine/cache/range_cache.js";
-import type {
-  ArenaGet,
-  ArenaGetResult,
-  CfName,
-  Engine,
-  EngineStats,
-  Snapshot,
-} from "../../../src/engine/index.js";
+import type { ArenaGet, ArenaGetResult, CfName, Engine, EngineStats, Snapshot } from "../../../src/engine/index.js";
 import { openMemoryEngine } from "../../../src/engine/index.js";
 import { OpenHandles } from "../../../src/engine/open_handles.js";
 import { QueuedEngine } from "../../../src/engine/queued_engine.js";
@@ -41,11 +34,7 @@ export class CachedEngine extends QueuedEngine implements Engine {
     super();
     this.disk = cold && new ColdDisk(inner, cold);
     if (cold !== undefined) this.snapshotForGets = () => this.snapshot();
-    this.cache = new RangeCache(
-      this.handles,
-      (needs, done) => this.pageSource(needs, done),
-      limits,
-    );
+    this.cache = new RangeCache(this.handles, (needs, done) => this.pageSource(needs, done), limits);
     const apply = async (representation: Uint8Array, sync: boolean): Promise<void> => {
       await this.pause();
       await inner.writeBytes(representation, { sync });

@@ -62,8 +62,7 @@ export class ColdDisk {
       multiGetArena: (request) => {
         const result = plain.multiGetArena(request);
         const rows = new DataView(request.memory.buffer, request.valueTable);
-        for (let i = 0; i < result.done; i++)
-          if (!hits()) rows.setUint32(8 * i + 4, ARENA_UNKNOWN, true);
+        for (let i = 0; i < result.done; i++) if (!hits()) rows.setUint32(8 * i + 4, ARENA_UNKNOWN, true);
         return result;
       },
     };

@@ -38,8 +38,7 @@ async function openEngine(path: string): Promise<Store> {
 }
 
 /** A store and its PD. */
-const openNode = (path: string): Promise<Store> =>
-  open(path, { config: { "engine.binding": binding } });
+const openNode = (path: string): Promise<Store> => open(path, { config: { "engine.binding": binding } });
 
 /** The sizes of the values; RocksDB hands a batch above 1 MiB to the disk in several writes. */
 const RUNS = {
@@ -93,9 +92,7 @@ for (let write = 1; ; write++) {
   const wasFull = await disk.during(write, JSON.parse(fullness) as Fullness, () =>
     (async () => work(early ?? (await run.open(path)), done))().catch(() => {}),
   );
-  await verify(path, done.steps).catch((error: unknown) =>
-    console.log(`write ${write}: ${errorMessage(error)}`),
-  );
+  await verify(path, done.steps).catch((error: unknown) => console.log(`write ${write}: ${errorMessage(error)}`));
   rmSync(path, { recursive: true });
   if (wasFull) continue;
   console.log(done.steps === run.steps.length ? `${write} runs` : "it fails on a disk with room");

@@ -55,9 +55,7 @@ export function bindingOfEnvironment(): EngineBinding {
 }
 
 /** Returns a harness over simulated disks; `wrap` may put an engine around each opened one. */
-export function memoryHarness(
-  wrap: (engine: Engine) => Engine = (engine) => engine,
-): EngineHarness {
+export function memoryHarness(wrap: (engine: Engine) => Engine = (engine) => engine): EngineHarness {
   const disks = new Map<string, MemoryDisk>();
   return {
     binding: "memory",
@@ -74,10 +72,7 @@ export function memoryHarness(
 }
 
 /** Returns a harness over directories. */
-export function diskHarness(
-  binding: "rocksdb" | "librocksdb",
-  rangeCache = rangeCacheLimits(0),
-): EngineHarness {
+export function diskHarness(binding: "rocksdb" | "librocksdb", rangeCache = rangeCacheLimits(0)): EngineHarness {
   const parent = tmpDir(`engine-${binding}`);
   let count = 0;
   return {

@@ -2,12 +2,7 @@
 import type { TikvError } from "../../../src/base/index.js";
 import { cfKey, cfOfPrefix } from "../../../src/engine/cf.js";
 import { answersOf, runJob } from "../../../src/engine/cold/job.js";
-import {
-  AnswerWriter,
-  encodeNeeds,
-  type JobAnswers,
-  type Need,
-} from "../../../src/engine/cold/need.js";
+import { AnswerWriter, encodeNeeds, type JobAnswers, type Need } from "../../../src/engine/cold/need.js";
 import type { CfName, Engine, Snapshot } from "../../../src/engine/index.js";
 
 /** Short histories make a job seek too. */
@@ -34,10 +29,7 @@ export function answerJob(
   return { bytes: frames.reduce((sum, { length }) => sum + length, 0), ...answersOf(job, frames) };
 }
 
-export function readNewest(
-  engine: Pick<Engine, "snapshot">,
-  needs: readonly Need[],
-): JobAnswers["found"] {
+export function readNewest(engine: Pick<Engine, "snapshot">, needs: readonly Need[]): JobAnswers["found"] {
   let snapshot: Snapshot;
   try {
     snapshot = engine.snapshot();
@@ -61,11 +53,7 @@ function serve(snapshot: Snapshot, need: Need, answers: AnswerWriter): void {
   const iter = snapshot.iterate(cf, { lower, upper, skipMax: need.skipMax || undefined });
   try {
     let { bytes, items } = need;
-    for (
-      reverse ? iter.seekToLast() : iter.seekToFirst();
-      iter.valid;
-      reverse ? iter.prev() : iter.next()
-    ) {
+    for (reverse ? iter.seekToLast() : iter.seekToFirst(); iter.valid; reverse ? iter.prev() : iter.next()) {
       const [key, value] = [cfKey(cf, iter.key()), iter.value()];
       answers.entry(key, value);
       bytes -= key.length + value.length;

@@ -4,13 +4,7 @@
  * WINDOW.
  */
 import { utf8, utf8Decode } from "../../../src/base/index.js";
-import {
-  CF_NAMES,
-  type CfName,
-  type Engine,
-  type Snapshot,
-  type WriteBatch,
-} from "../../../src/engine/index.js";
+import { CF_NAMES, type CfName, type Engine, type Snapshot, type WriteBatch } from "../../../src/engine/index.js";
 
 const WINDOW = 32;
 const SEQUENCE_KEY = utf8("seq");

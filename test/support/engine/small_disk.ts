@@ -32,10 +32,7 @@ export class SmallDisk {
 }
 
 /** Calls `work` with an empty disk of `bytes`; prints a SKIP line where none can be mounted. */
-export async function withSmallDisk(
-  bytes: number,
-  work: (disk: SmallDisk) => Promise<void>,
-): Promise<void> {
+export async function withSmallDisk(bytes: number, work: (disk: SmallDisk) => Promise<void>): Promise<void> {
   const dir = tmpDir("small-disk");
   const args = ["-t", "tmpfs", "-o", `size=${bytes}`, "tmpfs", dir];
   if (spawnSync("mount", args).status !== 0) {

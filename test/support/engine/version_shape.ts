@@ -48,10 +48,7 @@ export class VersionShape {
     if (!isOld && prng.ratio(1, 4)) this.now++;
     const ts = BigInt(isOld ? prng.below(this.now) : this.now);
     const isLasting = !prng.ratio(this.deadPercent, 100);
-    const type =
-      WRITE_TYPE[
-        isLasting ? "put" : prng.pick(["put", "delete", "delete", "lock", "rollback"] as const)
-      ];
+    const type = WRITE_TYPE[isLasting ? "put" : prng.pick(["put", "delete", "delete", "lock", "rollback"] as const)];
     const expiresTs = !isLasting && type === WRITE_TYPE.put ? ts + BigInt(prng.range(1, 20)) : 0n;
     const shortValue = new Uint8Array(prng.ratio(1, 60) ? 200 : 1).fill(prng.below(256));
     const key = keyAppendTs(this.userKey(), ts);
@@ -106,10 +103,7 @@ export class VisibleScan {
     this.move(Infinity);
     this.iter.close();
     const got = this.rowsOf(this.reverse ? this.seen.reverse() : this.seen);
-    ok(
-      got === this.wanted,
-      `a scan at a timestamp differs: the cache shows ${got}, the engine ${this.wanted}`,
-    );
+    ok(got === this.wanted, `a scan at a timestamp differs: the cache shows ${got}, the engine ${this.wanted}`);
   }
 
   private rowsOf(entries: readonly [Uint8Array, Uint8Array][]): string {
@@ -120,8 +114,7 @@ export class VisibleScan {
       if (keyTs(key) > ts) rows.add(`${name} has changed`);
       if (keyTs(key) > ts || decided.has(name)) continue;
       const isRaw = this.cf === "default";
-      if (isRaw || write.type === WRITE_TYPE.put || write.type === WRITE_TYPE.delete)
-        decided.add(name);
+      if (isRaw || write.type === WRITE_TYPE.put || write.type === WRITE_TYPE.delete) decided.add(name);
       if (isRaw || ts === TS_MAX || (write.type === WRITE_TYPE.put && !hasExpired(write, ts)))
         rows.add(`${toHex(key)}=${toHex(value)}`);
     }

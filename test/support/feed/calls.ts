@@ -18,9 +18,7 @@ const NO_REGION = 999_999_999;
 
 /** Returns bytes as text, and a long value as its first character and its length. */
 function shown(bytes: Uint8Array): string {
-  return bytes.length > 32
-    ? `${utf8Decode(bytes.subarray(0, 1))}*${bytes.length}`
-    : utf8Decode(bytes);
+  return bytes.length > 32 ? `${utf8Decode(bytes.subarray(0, 1))}*${bytes.length}` : utf8Decode(bytes);
 }
 
 export interface Resolved {
@@ -37,18 +35,9 @@ abstract class FeedCall<Request, Response> {
   protected lines: string[] = [];
   protected barriers = 0;
 
-  constructor(
-    client: Client,
-    info: MethodInfo<Request, unknown, never, Response>,
-    metadata: Metadata,
-  ) {
+  constructor(client: Client, info: MethodInfo<Request, unknown, never, Response>, metadata: Metadata) {
     const { path, requestSerialize, responseDeserialize } = methodDefinition(info);
-    this.stream = client.makeBidiStreamRequest(
-      path,
-      requestSerialize,
-      responseDeserialize,
-      metadata,
-    );
+    this.stream = client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, metadata);
     this.stream.on("data", (message: Response) => {
       this.messages.push(message);
       this.onMessage(message);
@@ -74,8 +63,7 @@ abstract class FeedCall<Request, Response> {
 
   /** Resolves with the first resolved timestamp that is at least `ts`. */
   reaches(ts: bigint, regionId?: number): Promise<Resolved> {
-    const fits = (one: Resolved): boolean =>
-      one.ts >= ts && (regionId ?? one.regionId) === one.regionId;
+    const fits = (one: Resolved): boolean => one.ts >= ts && (regionId ?? one.regionId) === one.regionId;
     return eventually(`resolved timestamp ${ts}`, () => this.resolved.find(fits));
   }
 
@@ -103,10 +91,7 @@ function rowLine(row: cdcpb.Event.Row): string {
 
 /** Returns the name of the one field of an error that is set. */
 function errorName(error: object): string {
-  return (
-    Object.entries(error).find(([, value]) => typeof value === "object" && value !== null)?.[0] ??
-    ""
-  );
+  return Object.entries(error).find(([, value]) => typeof value === "object" && value !== null)?.[0] ?? "";
 }
 
 /** A call of EventFeed, or of EventFeedV2 if it has features. */

@@ -3,13 +3,7 @@ import type { Client } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
 import { keyFromRaw } from "../../../src/format/codec/index.js";
-import {
-  type cdcpb,
-  fromBigInt,
-  kvrpcpb,
-  type rutilepb,
-  toBigInt,
-} from "../../../src/format/pb/index.js";
+import { type cdcpb, fromBigInt, kvrpcpb, type rutilepb, toBigInt } from "../../../src/format/pb/index.js";
 import type { Region } from "../../../src/format/region/index.js";
 import { FEED_DEFAULTS, type FeedOptions } from "../../../src/store/storage/options/feed.js";
 import { eventually } from "../eventually.js";
@@ -59,8 +53,7 @@ export class FeedRig {
 
   regionOf(key = ""): Region {
     const holds = ({ startKey, endKey }: Region): boolean =>
-      Buffer.compare(startKey, encoded(key)) <= 0 &&
-      (endKey.length === 0 || Buffer.compare(encoded(key), endKey) < 0);
+      Buffer.compare(startKey, encoded(key)) <= 0 && (endKey.length === 0 || Buffer.compare(encoded(key), endKey) < 0);
     return this.served.fixture.store.regions().find(holds) as Region;
   }
 
@@ -163,19 +156,13 @@ export class FeedRig {
     assert.is((await unary(this.client, "SplitRegion", request)).regionError, null);
     await eventually("both parts have a leader", () => {
       const { store } = this.served.fixture;
-      return (
-        Buffer.compare(this.regionOf(key).startKey, encoded(key)) === 0 &&
-        store.leaderless().length === 0
-      );
+      return Buffer.compare(this.regionOf(key).startKey, encoded(key)) === 0 && store.leaderless().length === 0;
     });
   }
 }
 
 /** Runs `body` with a store whose feeds are resolved every 10 ms, unless the options say otherwise. */
-export async function withRig(
-  options: RigOptions,
-  body: (rig: FeedRig) => Promise<void>,
-): Promise<void> {
+export async function withRig(options: RigOptions, body: (rig: FeedRig) => Promise<void>): Promise<void> {
   const values = new MetricValues();
   const served = await startServed({
     ...options,

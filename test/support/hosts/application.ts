@@ -44,10 +44,7 @@ export class Application {
   async finish(): Promise<void> {
     this.isOver = true;
     await Promise.all(this.running);
-    await eventually(
-      "the last event",
-      () => this.failures.length > 0 || this.events.length >= this.puts,
-    );
+    await eventually("the last event", () => this.failures.length > 0 || this.events.length >= this.puts);
     assert.equal(this.failures, []);
     const keys = Array.from({ length: this.puts }, (_, at) => keyAt(at));
     assert.equal(this.events, keys, "the watch");

@@ -120,8 +120,7 @@ export class RealLife {
   }
 
   private async upgradeAll(): Promise<void> {
-    for (const number of this.numbers)
-      if (this.machines.at(number).program !== undefined) await this.upgrade(number);
+    for (const number of this.numbers) if (this.machines.at(number).program !== undefined) await this.upgrade(number);
     await this.heal();
   }
 
@@ -180,8 +179,7 @@ export class RealLife {
         await sleep(8000);
       },
       add: () => this.numbers.length < 4 && this.add(),
-      "recover while all answer": async () =>
-        assert.match(await this.recover([number]), "nothing to recover"),
+      "recover while all answer": async () => assert.match(await this.recover([number]), "nothing to recover"),
       "recover beside one that stands still": async () => {
         // The last step may have added it, and nobody misses a host that has not joined yet.
         await eventually("it has joined", async () =>
@@ -197,9 +195,7 @@ export class RealLife {
         this.thaw();
         // Nothing tells a side that still serves from the other, until they have met.
         if (this.written.length === 0)
-          await eventually("law 1: the others stop", () =>
-            others.every((other) => !machines.at(other).isRunning),
-          );
+          await eventually("law 1: the others stop", () => others.every((other) => !machines.at(other).isRunning));
       },
       "lose all others, and recover twice": async () => {
         await Promise.all(others.map((other) => machines.at(other).kill()));

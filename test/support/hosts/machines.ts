@@ -190,9 +190,7 @@ export class Machines {
   /** Waits until these hosts, and no others that run, have a vote. */
   async voters(...numbers: number[]): Promise<void> {
     const voting = (): number[] =>
-      [...this.all].flatMap(([number, it]) =>
-        it.isRunning && it.file?.seat?.isVoter ? [number] : [],
-      );
+      [...this.all].flatMap(([number, it]) => (it.isRunning && it.file?.seat?.isVoter ? [number] : []));
     await eventually(`voters ${numbers}`, () => `${voting().sort()}` === `${numbers}`);
   }
 

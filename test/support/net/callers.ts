@@ -31,9 +31,7 @@ async function readCallers(pids: readonly number[]): Promise<Callers> {
 }
 
 /** Returns a function that says which of `pids` has made a connection, or undefined if none has. */
-export function callersAmong(
-  pids: readonly number[],
-): (connection: Connection) => Promise<number | undefined> {
+export function callersAmong(pids: readonly number[]): (connection: Connection) => Promise<number | undefined> {
   let reading: Promise<Callers> | undefined;
   return async ({ callerPort, port }) => {
     const ports = `${callerPort} ${port}`;

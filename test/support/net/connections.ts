@@ -3,8 +3,7 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 
 const ESTABLISHED = "01";
 
-const hex = (number: string, digits: number): string =>
-  Number(number).toString(16).toUpperCase().padStart(digits, "0");
+const hex = (number: string, digits: number): string => Number(number).toString(16).toUpperCase().padStart(digits, "0");
 
 /** Returns how many connections a process has to an IPv4 address with a port. */
 export function connectionsOf(pid: number, address: string): number {
@@ -17,6 +16,5 @@ export function connectionsOf(pid: number, address: string): number {
   return readFileSync(`/proc/${pid}/net/tcp`, "utf8")
     .split("\n")
     .map((line) => line.trim().split(/\s+/))
-    .filter((row) => row[2] === remote && row[3] === ESTABLISHED && inodes.includes(Number(row[9])))
-    .length;
+    .filter((row) => row[2] === remote && row[3] === ESTABLISHED && inodes.includes(Number(row[9]))).length;
 }

@@ -25,8 +25,7 @@ export function singleCalls(db: Client["text"]): (readonly [number, () => Promis
     () => db.compareAndDelete("n", "1"),
     async () => assert.equal(await Promise.all(keys.map((key) => db.get(key))), keys),
     async () => assert.is((await db.scan({ prefix: "k" }).toArray()).length, keys.length),
-    async () =>
-      assert.is((await db.reverseScan({ prefix: "k", limit: 1 }).toArray())[0]?.key, "k9"),
+    async () => assert.is((await db.reverseScan({ prefix: "k", limit: 1 }).toArray())[0]?.key, "k9"),
     () => queue.add("job"),
     () => queue.add("job", { delayMs: 1000 }),
   ];
@@ -71,14 +70,7 @@ export async function historyOf(db: Client["text"], seed: bigint, steps = 200): 
     await txn.rollback();
     const keys = [key(), key(), key()];
     const ttl = db.ttl(key()).then((left) => left && Math.ceil(left / 1e6));
-    seen.push(
-      await Promise.all([
-        ttl,
-        before.batchGet(keys),
-        db.batchGet(keys),
-        ...keys.map((it) => db.get(it)),
-      ]),
-    );
+    seen.push(await Promise.all([ttl, before.batchGet(keys), db.batchGet(keys), ...keys.map((it) => db.get(it))]));
   }
   return seen;
 }

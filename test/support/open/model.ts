@@ -33,8 +33,7 @@ function isIn(key: Key, range: Range): boolean {
     return compareKeys(range.start, key) <= 0 && compareKeys(key, range.end) < 0;
   }
   const { prefix } = range;
-  if (typeof prefix === "string")
-    return prefix === "" || (typeof key === "string" && key.startsWith(prefix));
+  if (typeof prefix === "string") return prefix === "" || (typeof key === "string" && key.startsWith(prefix));
   return typeof key !== "string" && compareArrays(key.slice(0, prefix.length), prefix) === 0;
 }
 
@@ -219,9 +218,7 @@ export class OpenModel {
   }
 
   private pairs(range: Range): { key: Key; value: string }[] {
-    return this.entries
-      .filter(({ key }) => isIn(key, range))
-      .map(({ key, value }) => ({ key, value }));
+    return this.entries.filter(({ key }) => isIn(key, range)).map(({ key, value }) => ({ key, value }));
   }
 
   private below(bound: number): number {
@@ -261,11 +258,6 @@ export class OpenModel {
 
   private range(): Range {
     const [start, end] = [this.key(), this.key()].sort(compareKeys) as [Key, Key];
-    return this.pick([
-      { prefix: "" },
-      { prefix: start },
-      { prefix: [this.pick(HEADS)] },
-      { start, end },
-    ]);
+    return this.pick([{ prefix: "" }, { prefix: start }, { prefix: [this.pick(HEADS)] }, { start, end }]);
   }
 }

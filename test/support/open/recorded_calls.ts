@@ -31,8 +31,7 @@ export class RecordedCalls {
   private values = 0;
 
   async start(pdEndpoints: readonly string[], seed: number): Promise<void> {
-    for (let i = 0; i < PROGRAMS; i++)
-      this.clients.push(await open(`rutile://${pdEndpoints}`, PATIENT));
+    for (let i = 0; i < PROGRAMS; i++) this.clients.push(await open(`rutile://${pdEndpoints}`, PATIENT));
     this.loops = this.clients.map(({ text }, i) => this.loop(text, new Prng(BigInt(seed + i))));
   }
 
@@ -93,8 +92,7 @@ export class RecordedCalls {
       get,
       async () => {
         seen.reads = valuesOf(RECORDED_KEYS, []);
-        for await (const pair of db.scan({ prefix: "k", ...BRIEF }))
-          seen.reads[pair.key] = pair.value;
+        for await (const pair of db.scan({ prefix: "k", ...BRIEF })) seen.reads[pair.key] = pair.value;
       },
       () => {
         seen.writes = { [key]: value };
@@ -102,12 +100,7 @@ export class RecordedCalls {
       },
       async () => {
         [seen.reads, seen.writes] = [valuesOf([key], [last[key]]), { [key]: value }];
-        const { previous, swapped } = await db.compareAndSwap(
-          key,
-          last[key] || undefined,
-          value,
-          BRIEF,
-        );
+        const { previous, swapped } = await db.compareAndSwap(key, last[key] || undefined, value, BRIEF);
         if (!swapped) [seen.reads, seen.writes] = [valuesOf([key], [previous]), {}];
       },
       () =>

@@ -2,16 +2,7 @@
  * What docs/guide/transactions.md promises for the calls of one transaction on one key, while another commits
  * to that key. It knows values, and nothing of timestamps, requests or read sets.
  */
-export const BASIC_CALLS = [
-  "get",
-  "scan",
-  "getForUpdate",
-  "lock",
-  "put",
-  "delete",
-  "insert",
-  "expire",
-] as const;
+export const BASIC_CALLS = ["get", "scan", "getForUpdate", "lock", "put", "delete", "insert", "expire"] as const;
 export const CALLS = [...BASIC_CALLS, "increment", "count", "deleteRange"] as const;
 export type CallName = (typeof CALLS)[number];
 export type Value = string | undefined;
@@ -98,8 +89,7 @@ export class SequenceModel {
   /** Returns the ways in which the commit may end. `writesElsewhere`: it has another key too. */
   endings(writesElsewhere: boolean): string[] {
     const { isolation, pessimistic } = this.mode;
-    const exists =
-      this.mustBeAbsent && (this.newest ?? this.snapshot) !== undefined ? [EXISTS] : [];
+    const exists = this.mustBeAbsent && (this.newest ?? this.snapshot) !== undefined ? [EXISTS] : [];
     if (!this.hasChanged) return exists.length > 0 ? exists : [DONE];
     if (!pessimistic && this.isClaimed) return [CONFLICT, ...exists];
     if (isolation !== "serializable" || !(this.isClaimed || writesElsewhere)) return [DONE];

@@ -47,10 +47,7 @@ const WAYS: Readonly<Record<CallName, readonly Call[]>> = {
     (txn, key, value) => txn.put(key, value).then(done),
     (txn, key, value) => txn.batchPut([{ key, value }]).then(done),
   ],
-  delete: [
-    (txn, key) => txn.delete(key).then(done),
-    (txn, key) => txn.batchDelete([key]).then(done),
-  ],
+  delete: [(txn, key) => txn.delete(key).then(done), (txn, key) => txn.batchDelete([key]).then(done)],
   insert: [(txn, key, value) => txn.insert(key, value).then(done)],
   expire: [(txn, key) => txn.expire(key, 100_000)],
   increment: [(txn, key) => txn.increment(key).then(String)],
@@ -137,33 +134,21 @@ async function writeNewest(db: Db, trials: readonly Trial[]): Promise<void> {
   await batch.write();
 }
 
-async function runInStep(
-  db: Db,
-  mode: Mode,
-  cases: readonly Case[],
-  length: number,
-): Promise<void> {
+async function runInStep(db: Db, mode: Mode, cases: readonly Case[], length: number): Promise<void> {
   const trials = cases.map((given) => new Trial(given, mode));
   await writeNewest(
     db,
     trials.filter(({ given }) => given.initial !== undefined),
   );
-  const running = await Promise.all(
-    trials.map(async (trial) => ({ trial, txn: await db.begin(mode) })),
-  );
+  const running = await Promise.all(trials.map(async (trial) => ({ trial, txn: await db.begin(mode) })));
   for (let gap = 0; gap <= length; gap++) {
     const disturbed = trials.filter(({ given }) => given.rival?.gap === gap);
     for (const { given, model } of disturbed) model.newest = given.rival?.value;
     await writeNewest(db, disturbed);
-    await Promise.all(
-      running.map(({ trial, txn }) =>
-        gap < length ? trial.call(txn, gap) : trial.commit(txn, db),
-      ),
-    );
+    await Promise.all(running.map(({ trial, txn }) => (gap < length ? trial.call(txn, gap) : trial.commit(txn, db))));
   }
   const values = await db.batchGet(trials.map(({ key }) => key));
-  for (const [i, { model, title }] of trials.entries())
-    assert.is(values[i], model.newest, `the value after ${title}`);
+  for (const [i, { model, title }] of trials.entries()) assert.is(values[i], model.newest, `the value after ${title}`);
 }
 
 /** Checks all sequences of `length` calls, on a key that has a value and on one that has none. */

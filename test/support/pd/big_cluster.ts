@@ -138,9 +138,7 @@ export class BigCluster {
 
   /** How many replicas, or leaders, each living store has. */
   counts(as: "peer" | "leader"): Counts {
-    const counts = new Map(
-      [...this.zones.keys()].filter((id) => !this.dead.has(id)).map((id) => [id, 0]),
-    );
+    const counts = new Map([...this.zones.keys()].filter((id) => !this.dead.has(id)).map((id) => [id, 0]));
     for (const { leader, meta } of this.regions.values()) {
       const ids = as === "peer" ? meta.peers.map(({ storeId }) => storeId) : [leader as number];
       for (const id of ids) if (counts.has(id)) counts.set(id, (counts.get(id) as number) + 1);
@@ -184,11 +182,7 @@ export class BigCluster {
     this.fixture.basic.putStore(scheduleStore(id, { zone: `z${zone}`, host: `h${id}` }, seenMs));
   }
 
-  private addRegion(
-    at: number,
-    count: number,
-    stores: readonly (readonly [number, number])[],
-  ): void {
+  private addRegion(at: number, count: number, stores: readonly (readonly [number, number])[]): void {
     const id = this.fixture.allocId() as number;
     const key = (n: number): Uint8Array =>
       n === 0 || n === count ? new Uint8Array(0) : Uint8Array.of(n >> 16, n >> 8, n);
@@ -201,11 +195,7 @@ export class BigCluster {
       peers.push({ id: this.fixture.allocId() as number, storeId, role: 0 });
     }
     const meta = { id, startKey: key(at), endKey: key(at + 1), confVer: 1, version: 1, peers };
-    const region = new FakeRegion(
-      meta,
-      peers[0]?.storeId as number,
-      BigInt(50 + this.prng.below(50)),
-    );
+    const region = new FakeRegion(meta, peers[0]?.storeId as number, BigInt(50 + this.prng.below(50)));
     this.regions.set(id, region);
     this.report(region);
   }

@@ -27,9 +27,7 @@ export class Consent {
   constructor(pd: FakePd) {
     const port: Pick<SchedulePort, "agreeOnCapabilities"> = {
       agreeOnCapabilities: async (wanted, rawLossTs) =>
-        this.failure === undefined
-          ? ok(await this.capabilities.agree(wanted, rawLossTs))
-          : err(this.failure),
+        this.failure === undefined ? ok(await this.capabilities.agree(wanted, rawLossTs)) : err(this.failure),
     };
     Object.assign(pd, port);
   }

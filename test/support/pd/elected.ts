@@ -39,14 +39,7 @@ export class ElectedPd {
 
   async start(): Promise<void> {
     const etcd = this.relays.map((relay) => `127.0.0.1:${(relay.address() as AddressInfo).port}`);
-    const own = [
-      "--name",
-      this.name,
-      "--client-urls",
-      "127.0.0.1:0",
-      "--etcd-endpoints",
-      etcd.join(),
-    ];
+    const own = ["--name", this.name, "--client-urls", "127.0.0.1:0", "--etcd-endpoints", etcd.join()];
     this.process = new Rutile(["pd", ...own, ...this.flags]);
     this.address = (await this.process.ready()).pd as string;
   }
@@ -67,11 +60,7 @@ export class ElectedPd {
 export class ElectedPds {
   private constructor(readonly members: readonly ElectedPd[]) {}
 
-  static async start(
-    etcd: readonly string[],
-    count = 3,
-    flags: readonly string[] = [],
-  ): Promise<ElectedPds> {
+  static async start(etcd: readonly string[], count = 3, flags: readonly string[] = []): Promise<ElectedPds> {
     const members = Array.from({ length: count }, (_, i) => new ElectedPd(`pd-${i + 1}`, flags));
     await Promise.all(
       members.map(async (member) => {

@@ -82,9 +82,7 @@ export async function startTestPd(given: TestPdOptions = {}): Promise<TestPd> {
 }
 
 /** Runs `run` with a bootstrapped PD in a new directory; `again` restarts it there. */
-export async function withPdOnDisk(
-  run: (pd: TestPd, again: () => Promise<TestPd>) => Promise<void>,
-): Promise<void> {
+export async function withPdOnDisk(run: (pd: TestPd, again: () => Promise<TestPd>) => Promise<void>): Promise<void> {
   const dataDir = tmpDir("pd");
   let pd = await startBootstrapped(dataDir);
   const again = async (): Promise<TestPd> => {
@@ -239,11 +237,7 @@ export function tsOf(response: pdpb.TsoResponse | pdpb.GetMinTSResponse): bigint
 }
 
 /** A store for requests, at `address`. */
-export function testStore(
-  id: number,
-  address: string,
-  more: Partial<pdpb.IPutStoreRequest["store"]> = {},
-) {
+export function testStore(id: number, address: string, more: Partial<pdpb.IPutStoreRequest["store"]> = {}) {
   return { id, address, version: "8.5.0", ...more };
 }
 

@@ -68,23 +68,13 @@ export async function spawnEtcdOnHosts(hosts: readonly string[]): Promise<EtcdPr
   );
 }
 
-function spawnMembers(
-  hosts: readonly string[],
-  flags: readonly string[][],
-): Promise<EtcdProcess[]> {
+function spawnMembers(hosts: readonly string[], flags: readonly string[][]): Promise<EtcdProcess[]> {
   const folder = tmpDirInMemory("etcd");
   const urls = hosts.map((host, i) => `unix://${host}:${i + 1}`);
   const cluster = ["--initial-cluster", urls.map((url, i) => `m${i}=${url}`).join()];
   return Promise.all(
     urls.map((url, i) => {
-      const own = [
-        "--name",
-        `m${i}`,
-        "--listen-peer-urls",
-        url,
-        "--initial-advertise-peer-urls",
-        url,
-      ];
+      const own = ["--name", `m${i}`, "--listen-peer-urls", url, "--initial-advertise-peer-urls", url];
       return spawnEtcd(`${folder}/m${i}`, [...own, ...cluster, ...(flags[i] ?? [])]);
     }),
   );

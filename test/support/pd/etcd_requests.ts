@@ -134,8 +134,7 @@ export class EtcdRequests {
   }
 
   private txn(revision: number, depth: number): etcdserverpb.ITxnRequest {
-    const some = <T>(max: number, make: () => T): T[] =>
-      Array.from({ length: this.prng.below(max + 1) }, make);
+    const some = <T>(max: number, make: () => T): T[] => Array.from({ length: this.prng.below(max + 1) }, make);
     const op = (): etcdserverpb.IRequestOp => this.op(revision, depth);
     return {
       compare: some(2, () => this.compare(revision)),

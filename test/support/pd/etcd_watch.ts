@@ -18,10 +18,7 @@ export function eventText({ kv, prevKv, type }: mvccpb.Event): string {
 }
 
 export class EtcdWatch {
-  private readonly stream: ClientDuplexStream<
-    etcdserverpb.IWatchRequest,
-    etcdserverpb.WatchResponse
-  >;
+  private readonly stream: ClientDuplexStream<etcdserverpb.IWatchRequest, etcdserverpb.WatchResponse>;
   /** What each watch got and `take` has not returned. */
   private readonly lines = new Map<number, string[]>();
   /** Responses that were one part of several. */

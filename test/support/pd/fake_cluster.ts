@@ -5,11 +5,7 @@
  */
 import { compareBytes, Prng } from "../../../src/base/index.js";
 import type { PeerInfo, Region } from "../../../src/format/region/index.js";
-import {
-  type RegionInfo,
-  regionFromMeta,
-  type StoreDescriptor,
-} from "../../../src/pd/core/index.js";
+import { type RegionInfo, regionFromMeta, type StoreDescriptor } from "../../../src/pd/core/index.js";
 import type { AddressedOrder, ScheduleConfig } from "../../../src/pd/schedule/index.js";
 import { SCHEDULE_DEFAULTS } from "../../../src/pd/schedule/index.js";
 import { RaftCluster } from "../../../src/pd/server/cluster.js";
@@ -227,8 +223,7 @@ export class PdFakeCluster {
   isReplicated(count: number): boolean {
     return [...this.regions.values()].every(
       ({ meta }) =>
-        meta.peers.length === count &&
-        meta.peers.every(({ role, storeId }) => role === 0 && this.isAlive(storeId)),
+        meta.peers.length === count && meta.peers.every(({ role, storeId }) => role === 0 && this.isAlive(storeId)),
     );
   }
 
@@ -286,9 +281,7 @@ export class PdFakeCluster {
     if (this.nowMs - deadMs < ELECTION_MS || !region.hasQuorum((id) => this.isAlive(id))) return;
     const electable = region.meta.peers.filter(
       (peer) =>
-        (peer.role === 0 || peer.role === 2) &&
-        this.isAlive(peer.storeId) &&
-        !region.isPending(peer, this.nowMs),
+        (peer.role === 0 || peer.role === 2) && this.isAlive(peer.storeId) && !region.isPending(peer, this.nowMs),
     );
     if (electable.length === 0) return;
     this.elect(region, this.prng.pick(electable).storeId);
@@ -303,8 +296,7 @@ export class PdFakeCluster {
     const leader = region.meta.peers.find(({ storeId }) => storeId === region.leader);
     if (leader === undefined) return;
     const known = regionFromMeta(region.meta);
-    const silentMs = (storeId: number): number =>
-      this.nowMs - (this.stores.get(storeId)?.deadSinceMs ?? this.nowMs);
+    const silentMs = (storeId: number): number => this.nowMs - (this.stores.get(storeId)?.deadSinceMs ?? this.nowMs);
     const info: RegionInfo = {
       ...known,
       leader,

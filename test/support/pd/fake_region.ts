@@ -39,9 +39,7 @@ export class FakeRegion {
 
   /** Returns whether a majority of each configuration that counts lives. */
   hasQuorum(isAlive: (storeId: number) => boolean): boolean {
-    const old = this.meta.peers.filter(
-      ({ role }) => role === PEER_ROLE.voter || role === PEER_ROLE.demotingVoter,
-    );
+    const old = this.meta.peers.filter(({ role }) => role === PEER_ROLE.voter || role === PEER_ROLE.demotingVoter);
     const next = this.meta.peers.filter(isVoterOrIncoming);
     const isMajority = (peers: readonly PeerInfo[]): boolean =>
       peers.filter(({ storeId }) => isAlive(storeId)).length * 2 > peers.length;
@@ -129,11 +127,7 @@ export class FakeRegion {
   }
 }
 
-function roleAfter(
-  type: 0 | 2,
-  known: PeerInfo | undefined,
-  isJoint: boolean,
-): PeerRole | undefined {
+function roleAfter(type: 0 | 2, known: PeerInfo | undefined, isJoint: boolean): PeerRole | undefined {
   if (type === 0) {
     if (known !== undefined && !isLearner(known)) return undefined;
     return isJoint ? PEER_ROLE.incomingVoter : PEER_ROLE.voter;

@@ -1,17 +1,6 @@
 /** A server that only answers PD's probe, with the identity of a store. */
-import {
-  Server,
-  ServerCredentials,
-  type ServerUnaryCall,
-  type sendUnaryData,
-  status,
-} from "@grpc/grpc-js";
-import {
-  type kvrpcpb,
-  serviceDefinition,
-  toBigInt,
-  toNumber,
-} from "../../../src/format/pb/index.js";
+import { Server, ServerCredentials, type ServerUnaryCall, type sendUnaryData, status } from "@grpc/grpc-js";
+import { type kvrpcpb, serviceDefinition, toBigInt, toNumber } from "../../../src/format/pb/index.js";
 
 export interface FakeTikv {
   readonly address: string;

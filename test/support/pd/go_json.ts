@@ -52,8 +52,7 @@ export class GoJsonCheck {
   readonly unknown = new Set<string>();
 
   check(value: unknown, type: string, where: string): void {
-    if (!this.fits(value, type, where))
-      this.wrong.add(`${where}: ${JSON.stringify(value)} is no ${type}`);
+    if (!this.fits(value, type, where)) this.wrong.add(`${where}: ${JSON.stringify(value)} is no ${type}`);
   }
 
   /** Judges the outermost level, and checks what lies in it. */

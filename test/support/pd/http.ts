@@ -14,12 +14,7 @@ export interface HttpReply {
 }
 
 /** Sends a request below /pd/api/; `body` becomes JSON. As Go's client does, a GET may have one. */
-export async function ask(
-  pd: TestPd,
-  method: string,
-  path: string,
-  body?: unknown,
-): Promise<HttpReply> {
+export async function ask(pd: TestPd, method: string, path: string, body?: unknown): Promise<HttpReply> {
   const text = body === undefined ? "" : JSON.stringify(body);
   return new Promise((resolve, reject) => {
     const options = { method, headers: { "content-length": Buffer.byteLength(text) } };
@@ -38,12 +33,7 @@ export async function ask(
 }
 
 /** As `ask`; throws unless the answer is 200, and returns its JSON. */
-export async function mustAsk(
-  pd: TestPd,
-  method: string,
-  path: string,
-  body?: unknown,
-): Promise<AnyJson> {
+export async function mustAsk(pd: TestPd, method: string, path: string, body?: unknown): Promise<AnyJson> {
   const { json, status } = await ask(pd, method, path, body);
   if (status !== 200) throw new Error(`${method} ${path}: ${status} ${JSON.stringify(json)}`);
   return json;

@@ -32,10 +32,7 @@ export async function spawnGcLeader(
   return { ...started, next };
 }
 
-async function start(
-  file: string,
-  args: readonly string[],
-): Promise<[PdProcess, AsyncIterator<string>]> {
+async function start(file: string, args: readonly string[]): Promise<[PdProcess, AsyncIterator<string>]> {
   const child = spawn(process.execPath, [file, ...args], { stdio: ["pipe", "pipe", "inherit"] });
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   for (;;) {

@@ -1,12 +1,7 @@
 /** A cluster for unit tests of scheduling: stores and regions set by hand, time set by hand. */
 import { Prng } from "../../../src/base/index.js";
 import type { PeerInfo, PeerRole, RegionOrder } from "../../../src/format/region/index.js";
-import {
-  BasicCluster,
-  type RegionInfo,
-  regionFromMeta,
-  type StoreInfo,
-} from "../../../src/pd/core/index.js";
+import { BasicCluster, type RegionInfo, regionFromMeta, type StoreInfo } from "../../../src/pd/core/index.js";
 import {
   type Built,
   Coordinator,
@@ -81,10 +76,7 @@ export class ScheduleFixture implements ScheduleCluster {
   }
 
   /** Adds stores 1 to `count`, or those given with labels. */
-  stores(
-    count: number,
-    labels: (id: number) => Readonly<Record<string, string>> = () => ({}),
-  ): this {
+  stores(count: number, labels: (id: number) => Readonly<Record<string, string>> = () => ({})): this {
     for (let id = 1; id <= count; id++) {
       this.basic.putStore(scheduleStore(id, labels(id), this.now));
     }
@@ -98,8 +90,7 @@ export class ScheduleFixture implements ScheduleCluster {
   /** Puts region `id`, which covers the keys [id, id + 1). */
   region(id: number, spec: RegionSpec): RegionInfo {
     const peers = peersOf(spec.peers);
-    const on = (ids: readonly number[] = []): PeerInfo[] =>
-      peers.filter(({ storeId }) => ids.includes(storeId));
+    const on = (ids: readonly number[] = []): PeerInfo[] => peers.filter(({ storeId }) => ids.includes(storeId));
     const leaderStore = spec.leader ?? peers[0]?.storeId;
     const known = regionFromMeta({
       id,

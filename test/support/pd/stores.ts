@@ -1,11 +1,6 @@
 /** Stores as PD's scheduling sees them, for unit tests and the fake cluster. */
 import { BUILD_ID } from "../../../src/base/index.js";
-import {
-  NODE_STATE,
-  STORE_STATE,
-  type StoreInfo,
-  type StoreStatus,
-} from "../../../src/pd/core/index.js";
+import { NODE_STATE, STORE_STATE, type StoreInfo, type StoreStatus } from "../../../src/pd/core/index.js";
 
 const GIB = 1n << 30n;
 
@@ -27,11 +22,7 @@ export function scheduleStats(capacityGiB: number, availableGiB: number): StoreS
 }
 
 /** A store that is up and was heard of at `seenMs` of the monotonic clock. */
-export function scheduleStore(
-  id: number,
-  labels: Readonly<Record<string, string>> = {},
-  seenMs = 0,
-): StoreInfo {
+export function scheduleStore(id: number, labels: Readonly<Record<string, string>> = {}, seenMs = 0): StoreInfo {
   return {
     meta: {
       id,

@@ -68,8 +68,7 @@ export class Host {
     this.mayEnd = true;
     void process.exited.then(({ code }) => {
       this.isRunning_ = false;
-      if (!this.mayEnd)
-        this.deaths.push(`${this.name} ended with ${code}: ${this.log.slice(-2000)}`);
+      if (!this.mayEnd) this.deaths.push(`${this.name} ended with ${code}: ${this.log.slice(-2000)}`);
     });
     return process;
   }

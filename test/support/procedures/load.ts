@@ -161,9 +161,7 @@ export class Load {
   /** Waits until every writer has made `steps` more steps. */
   async goesOn(steps = 3): Promise<void> {
     const before = this.writers.map(({ done }) => done);
-    await eventually("writes go on", () =>
-      this.writers.every(({ done }, at) => done > (before[at] as number) + steps),
-    );
+    await eventually("writes go on", () => this.writers.every(({ done }, at) => done > (before[at] as number) + steps));
   }
 
   /** Asserts that every acknowledged write is there, and that nothing was read wrong so far. */

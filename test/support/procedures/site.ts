@@ -43,10 +43,7 @@ function installed(file: string): Settings {
 }
 
 /** Waits until `condition` holds. While it throws, as when PD has no leader, it does not hold. */
-export async function until<T>(
-  what: string,
-  condition: () => T | Promise<T>,
-): Promise<NonNullable<Exclude<T, false>>> {
+export async function until<T>(what: string, condition: () => T | Promise<T>): Promise<NonNullable<Exclude<T, false>>> {
   let last: unknown = "";
   const attempt = async (): Promise<T | undefined> => {
     try {
@@ -119,9 +116,7 @@ export class Site {
   async addStore(store = this.newStore()): Promise<Host> {
     await (store.isRunning ? store.ready() : store.start());
     const isOwn = ({ address }: Row): boolean => address === store.address;
-    const row = await until("PD knows the store", async () =>
-      (await this.ctl("stores")).find(isOwn),
-    );
+    const row = await until("PD knows the store", async () => (await this.ctl("stores")).find(isOwn));
     store.id = Number(row.id);
     return store;
   }
@@ -175,8 +170,7 @@ export class Site {
       const all = reply.value;
       for (const { id } of all) this.regionIds.add(id);
       const isWhole = all.every(
-        ({ leader, startKey }, at) =>
-          leader !== undefined && equalBytes(startKey, all[at - 1]?.endKey ?? EMPTY_BYTES),
+        ({ leader, startKey }, at) => leader !== undefined && equalBytes(startKey, all[at - 1]?.endKey ?? EMPTY_BYTES),
       );
       return isWhole && all.at(-1)?.endKey.length === 0 && all;
     });

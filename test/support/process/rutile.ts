@@ -132,12 +132,7 @@ process.on("exit", () => {
 });
 
 /** Flags that let any number of `rutile store`, and of `rutile start`, run beside each other. */
-export const ANY_STORE_PORTS: readonly string[] = [
-  "--addr",
-  "127.0.0.1:0",
-  "--status-addr",
-  "127.0.0.1:0",
-];
+export const ANY_STORE_PORTS: readonly string[] = ["--addr", "127.0.0.1:0", "--status-addr", "127.0.0.1:0"];
 export const ANY_PORTS: readonly string[] = ["--pd-addr", "127.0.0.1:0", ...ANY_STORE_PORTS];
 
 /** Runs a command that ends by itself. */

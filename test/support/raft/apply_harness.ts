@@ -6,11 +6,7 @@
 import { NULL_METRICS } from "../../../src/base/index.js";
 import { type Engine, openMemoryEngine, WriteBatchBuilder } from "../../../src/engine/index.js";
 import type { PeerInfo, Region } from "../../../src/format/region/index.js";
-import {
-  BATCH_CONFIG_DEFAULT,
-  type BatchConfig,
-  BatchMetrics,
-} from "../../../src/store/batch/index.js";
+import { BATCH_CONFIG_DEFAULT, type BatchConfig, BatchMetrics } from "../../../src/store/batch/index.js";
 import { type Entry, EntryType, encodeConfChange } from "../../../src/store/raft/index.js";
 import { ApplySystem } from "../../../src/store/raftstore/apply/fsm.js";
 import { ApplyMetrics } from "../../../src/store/raftstore/apply/metrics.js";
@@ -26,10 +22,7 @@ import { RoundBatch } from "../../../src/store/raftstore/log/round_batch.js";
 import { PendingCreates } from "../../../src/store/raftstore/shared/pending_create.js";
 import { WriteMemory } from "../../../src/store/raftstore/shared/write_memory.js";
 import type { CommandHeader } from "../../../src/store/raftstore/types/commands.js";
-import {
-  initialApplyState,
-  type RaftApplyState,
-} from "../../../src/store/raftstore/types/local_state.js";
+import { initialApplyState, type RaftApplyState } from "../../../src/store/raftstore/types/local_state.js";
 import type {
   ApplyRegistration,
   ApplyRes,
@@ -59,8 +52,7 @@ export function testRegion(change: Partial<Region> = {}): Region {
 /** A write batch representation of puts into CF default, keys with the data prefix added. */
 export function putBatch(...pairs: readonly (readonly [string, string])[]): Uint8Array {
   const batch = new WriteBatchBuilder();
-  for (const [key, value] of pairs)
-    batch.put("default", Buffer.from(`z${key}`), Buffer.from(value));
+  for (const [key, value] of pairs) batch.put("default", Buffer.from(`z${key}`), Buffer.from(value));
   return batch.bytes().slice();
 }
 
@@ -71,9 +63,7 @@ export function writeEntry(
   data: Uint8Array,
 ): Entry {
   const term = at.term ?? 6;
-  const bytes = new ProposedWrites(encodeHeader(commandHeader(region, SELF, term)), [
-    data,
-  ]).encoded();
+  const bytes = new ProposedWrites(encodeHeader(commandHeader(region, SELF, term)), [data]).encoded();
   return normalEntry(at.index, bytes, term);
 }
 
@@ -111,9 +101,7 @@ export class ApplyHarness {
   readonly writes: { readonly bytes: Uint8Array; readonly onDone: () => void }[] = [];
   readonly submitted: Uint8Array[] = [];
 
-  constructor(
-    options: { engine?: Engine; batch?: Partial<BatchConfig>; yieldBytes?: number } = {},
-  ) {
+  constructor(options: { engine?: Engine; batch?: Partial<BatchConfig>; yieldBytes?: number } = {}) {
     const { engine = memoryEngine(), batch, yieldBytes = 32 * 1024 } = options;
     this.engine = engine;
     const config = { ...BATCH_CONFIG_DEFAULT, ...batch };
@@ -207,9 +195,7 @@ export class ApplyHarness {
 
   /** The results that went to peers, in order. */
   results(): ApplyRes[] {
-    return this.messages.flatMap(({ message }) =>
-      message.kind === "applyRes" ? [message.result] : [],
-    );
+    return this.messages.flatMap(({ message }) => (message.kind === "applyRes" ? [message.result] : []));
   }
 
   get(key: string): string | undefined {
@@ -233,9 +219,7 @@ export function proposal(index: number, term = 6): TestProposal {
 
 /** The answers in short: "ok", or the kind of the error. */
 export function kinds(proposals: readonly TestProposal[]): string[] {
-  return proposals.map(({ answers }) =>
-    answers.map((answer) => (answer.ok ? "ok" : answer.error.kind)).join("+"),
-  );
+  return proposals.map(({ answers }) => answers.map((answer) => (answer.ok ? "ok" : answer.error.kind)).join("+"));
 }
 
 /** An apply state in short. */

@@ -115,12 +115,7 @@ export class ApplyModel {
     region.moments.set(region.index, { region: region.show(), data: this.dump(region) });
   }
 
-  private append(
-    region: ModelRegion,
-    data: Uint8Array,
-    answer: string,
-    type: EntryType = EntryType.Normal,
-  ): void {
+  private append(region: ModelRegion, data: Uint8Array, answer: string, type: EntryType = EntryType.Normal): void {
     const index = region.index + 1;
     region.log.push({ type, term: region.term, index, data, context: new Uint8Array(0) });
     region.answers.set(index, answer);
@@ -164,8 +159,7 @@ export class ApplyModel {
         const to = this.keyIn(region) as string;
         batch.deleteRange("default", utf8(`z${key}`), utf8(`z${to}`));
         if (!applies) continue;
-        for (const stored of [...this.data.keys()])
-          if (stored >= key && stored < to) this.data.delete(stored);
+        for (const stored of [...this.data.keys()]) if (stored >= key && stored < to) this.data.delete(stored);
       } else if (dice < 3) {
         batch.delete("default", utf8(`z${key}`));
         if (applies) this.data.delete(key);
@@ -241,13 +235,7 @@ export class ApplyModel {
       const from = rightDerive ? (keys[i - 1] ?? start) : key;
       const to = rightDerive ? key : (keys[i + 1] ?? end);
       const part = parts[i] as SplitPart;
-      const created = new ModelRegion(
-        Number(part.newRegionId),
-        from,
-        to,
-        region.confVer,
-        region.version,
-      );
+      const created = new ModelRegion(Number(part.newRegionId), from, to, region.confVer, region.version);
       [...region.peers].forEach(([store, { role }], at) => {
         created.peers.set(store, { id: Number(part.newPeerIds[at]), role });
       });
@@ -318,9 +306,7 @@ function changed(
 /** A real region as the model shows one. */
 export function showRegion(region: Region, removed: boolean): string {
   const text = (key: Uint8Array): string => Buffer.from(key).toString();
-  const peers = region.peers
-    .map(({ id, storeId, role }) => `${id}@${storeId}${ROLES[role]}`)
-    .join(" ");
+  const peers = region.peers.map(({ id, storeId, role }) => `${id}@${storeId}${ROLES[role]}`).join(" ");
   const range = `${region.id}[${text(region.startKey)},${text(region.endKey)})`;
   return `${removed ? "removed " : ""}${range} ${region.confVer}/${region.version} ${peers}`;
 }

@@ -16,18 +16,8 @@ import {
   utf8Decode,
 } from "../../../src/base/index.js";
 import { type Kernels, loadKernels } from "../../../src/base/kernel/index.js";
-import {
-  type Engine,
-  MemoryDisk,
-  openMemoryEngine,
-  WriteBatchBuilder,
-} from "../../../src/engine/index.js";
-import {
-  applyStateKey,
-  dataKey,
-  raftStateKey,
-  regionStateKey,
-} from "../../../src/format/codec/index.js";
+import { type Engine, MemoryDisk, openMemoryEngine, WriteBatchBuilder } from "../../../src/engine/index.js";
+import { applyStateKey, dataKey, raftStateKey, regionStateKey } from "../../../src/format/codec/index.js";
 import type { Region } from "../../../src/format/region/index.js";
 import {
   type AdminCommand,
@@ -367,8 +357,7 @@ export class RaftCluster {
       if (leader === undefined || leader.id === to) return leader?.id === to;
       const peer = leader.peer(regionId) as Peer;
       const target = peer.region.peers.find(({ storeId }) => storeId === to);
-      if (target !== undefined)
-        this.admin(leader, regionId, { kind: "transferLeader", peer: target });
+      if (target !== undefined) this.admin(leader, regionId, { kind: "transferLeader", peer: target });
       return false;
     });
   }
@@ -454,10 +443,7 @@ export class RaftCluster {
   }
 
   /** Sends an admin command to the leader until it succeeds; returns its regions. */
-  async mustAdmin(
-    regionId: number,
-    command: (peer: Peer) => AdminCommand,
-  ): Promise<readonly Region[]> {
+  async mustAdmin(regionId: number, command: (peer: Peer) => AdminCommand): Promise<readonly Region[]> {
     let answers: CommandResult<AdminResult>[] = [];
     const refusals: string[] = [];
     try {
@@ -568,9 +554,7 @@ export class RaftCluster {
 }
 
 function contains({ startKey, endKey }: Region, key: Uint8Array): boolean {
-  return (
-    Buffer.compare(startKey, key) <= 0 && (endKey.length === 0 || Buffer.compare(key, endKey) < 0)
-  );
+  return Buffer.compare(startKey, key) <= 0 && (endKey.length === 0 || Buffer.compare(key, endKey) < 0);
 }
 
 /** The answers in short: "ok", or the kind of the error. */

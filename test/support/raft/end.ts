@@ -53,11 +53,7 @@ export interface EndOptions {
 }
 
 /** Starts store `storeId` and enters its address into `pd`. */
-export async function startRaftEnd(
-  storeId: number,
-  pd: FakeDirectory,
-  options: EndOptions = {},
-): Promise<RaftEnd> {
+export async function startRaftEnd(storeId: number, pd: FakeDirectory, options: EndOptions = {}): Promise<RaftEnd> {
   const events = new RecordedEvents();
   const timeouts = new FakeTimers();
   const snapshots = new FakeSnapshots();
@@ -70,8 +66,7 @@ export async function startRaftEnd(
       pd,
       kernels: loadKernels({ poison: true, memoryBytes: 32 << 20 }),
       timers: {
-        after: (delayMs, callback) =>
-          (delayMs > PAUSE_MAX_MS ? timeouts : realTimers).after(delayMs, callback),
+        after: (delayMs, callback) => (delayMs > PAUSE_MAX_MS ? timeouts : realTimers).after(delayMs, callback),
       },
       logger: QUIET_LOGGER,
       metrics: NULL_METRICS,

@@ -36,9 +36,7 @@ export class ManualTimers implements Timers {
   advance(ms: number): void {
     const end = this.nowMs + ms;
     for (;;) {
-      const due = [...this.waiting]
-        .filter(({ atMs }) => atMs <= end)
-        .sort((a, b) => a.atMs - b.atMs)[0];
+      const due = [...this.waiting].filter(({ atMs }) => atMs <= end).sort((a, b) => a.atMs - b.atMs)[0];
       if (due === undefined) break;
       this.waiting.delete(due);
       this.nowMs = due.atMs;

@@ -1,11 +1,6 @@
 /** Snapshots as lists of chunks: what the transport sends and receives in tests. */
 import { EMPTY_CONF_STATE } from "../../../src/store/raft/index.js";
-import type {
-  RaftMessage,
-  SnapKey,
-  SnapshotSink,
-  SnapshotSource,
-} from "../../../src/store/raftstore/index.js";
+import type { RaftMessage, SnapKey, SnapshotSink, SnapshotSource } from "../../../src/store/raftstore/index.js";
 import { appendTo } from "./messages.js";
 
 /** Returns the MsgSnapshot of region `regionId` at `index`, for a store. */

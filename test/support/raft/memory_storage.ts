@@ -3,12 +3,7 @@
  * synchronous; a driver that wants to show asynchronous persistence delays the calls.
  */
 import { assert } from "../../../src/base/index.js";
-import type {
-  EntriesResult,
-  FetchContext,
-  InitialState,
-  Storage,
-} from "../../../src/store/raft/storage.js";
+import type { EntriesResult, FetchContext, InitialState, Storage } from "../../../src/store/raft/storage.js";
 import {
   type ConfState,
   EMPTY_CONF_STATE,

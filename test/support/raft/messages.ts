@@ -75,9 +75,7 @@ export const raftMessageArbitrary: fc.Arbitrary<RaftMessage> = fc
     toPeer: peer,
     epoch,
     message,
-    kind: fc.constantFrom(
-      ...["raft", "raft", "raft", "tombstone", "merged", ...Object.keys(EXTRAS)],
-    ),
+    kind: fc.constantFrom(...["raft", "raft", "raft", "tombstone", "merged", ...Object.keys(EXTRAS)]),
     startKey: bytes,
     endKey: bytes,
     peers: fc.array(peer, { minLength: 1, maxLength: 4 }),
@@ -117,13 +115,7 @@ export function showMessage(value: unknown): string {
 }
 
 /** Returns an append of `count` entries of `bytes` bytes, for region `regionId` on store 2. */
-export function appendTo(
-  regionId: number,
-  index: number,
-  count: number,
-  size: number,
-  storeId = 2,
-): RaftMessage {
+export function appendTo(regionId: number, index: number, count: number, size: number, storeId = 2): RaftMessage {
   const entries = Array.from({ length: count }, (_, i) => ({
     type: 0 as const,
     term: 6,

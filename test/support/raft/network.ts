@@ -102,8 +102,7 @@ export class RaftNetwork {
     const storage = new FreshStorage(members, start, start);
     const events = {
       sent: (message: Message) => this.onSent(message),
-      applied: (peer: TestPeer, index: number, digest: number) =>
-        this.onApplied(peer, index, digest),
+      applied: (peer: TestPeer, index: number, digest: number) => this.onApplied(peer, index, digest),
       read: (peer: TestPeer, state: ReadState) => this.onRead(peer, state),
       trace: (peer: TestPeer, event: TraceEvent) => this.onTrace(peer, event),
     };
@@ -239,11 +238,9 @@ export class RaftNetwork {
   }
 
   private onSent(message: Message): void {
-    if (this.options.hash)
-      this.hash.update(eraftpb.Message.encode(messageToWire(message)).finish());
+    if (this.options.hash) this.hash.update(eraftpb.Message.encode(messageToWire(message)).finish());
     if (message.type === MessageType.Snapshot) this.counts.snapshots++;
-    const lost =
-      this.cut.has(`${message.from}>${message.to}`) || this.prng.ratio(this.lossPercent, 100);
+    const lost = this.cut.has(`${message.from}>${message.to}`) || this.prng.ratio(this.lossPercent, 100);
     if (lost) {
       // The sender of a snapshot learns that it failed; of others nothing.
       if (message.type === MessageType.Snapshot)

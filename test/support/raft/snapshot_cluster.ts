@@ -262,10 +262,7 @@ export class SnapshotCluster {
     }
   }
 
-  private async write(
-    entries: Readonly<Record<string, string>>,
-    regionId: number,
-  ): Promise<RegionError | undefined> {
+  private async write(entries: Readonly<Record<string, string>>, regionId: number): Promise<RegionError | undefined> {
     let answer: { readonly ok: boolean; readonly error?: RegionError } | undefined;
     await this.until("a leader to write to", () => this.leader(regionId) !== undefined);
     const leader = this.leader(regionId) as SnapshotNode;
@@ -377,8 +374,7 @@ export class SnapshotCluster {
         }
         this.loop.after(LINK_MS * 1000, () => {
           if (!isSnapshot) this.node(message.toPeer.storeId).store?.router.onRaftMessage(message);
-          else if (node.incarnation === incarnation && node.store !== undefined)
-            this.stream(node, message);
+          else if (node.incarnation === incarnation && node.store !== undefined) this.stream(node, message);
         });
         return "queued";
       },
@@ -456,8 +452,7 @@ class Stream {
     if (this.isOver) return;
     const [fromIncarnation, toIncarnation] = this.incarnations;
     const isUp = from.store !== undefined && to.store !== undefined;
-    if (!isUp || from.incarnation !== fromIncarnation || to.incarnation !== toIncarnation)
-      this.cut();
+    if (!isUp || from.incarnation !== fromIncarnation || to.incarnation !== toIncarnation) this.cut();
     else loop.after(50_000, () => this.watch());
   }
 

@@ -166,12 +166,7 @@ export function dataOf(engine: Engine, region?: Region): string[] {
 }
 
 /** Returns the message that announces a snapshot. */
-export function snapshotMessage(
-  key: SnapKey,
-  data: Uint8Array,
-  region: Region,
-  toPeerId = 2,
-): RaftMessage {
+export function snapshotMessage(key: SnapKey, data: Uint8Array, region: Region, toPeerId = 2): RaftMessage {
   const metadata = {
     confState: {
       voters: [1, 2, 3],
@@ -292,8 +287,7 @@ export async function fillRandom(
       const key = `${prefix}${String(prng.below(1_000_000)).padStart(7, "0")}`;
       entries[key] = "v".repeat(prng.below(200));
     }
-    if (longBytes > 0 && cf === "default")
-      entries[`${prefix}long`] = new Uint8Array(longBytes).fill(7);
+    if (longBytes > 0 && cf === "default") entries[`${prefix}long`] = new Uint8Array(longBytes).fill(7);
     await store.put(cf, entries);
   }
 }

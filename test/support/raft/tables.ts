@@ -126,10 +126,7 @@ export interface PlainReady {
 }
 
 /** Places Readies and their entries; returns both tables. */
-export function placeReadies(
-  arena: Arena,
-  readies: readonly PlainReady[],
-): { rows: number; entries: number } {
+export function placeReadies(arena: Arena, readies: readonly PlainReady[]): { rows: number; entries: number } {
   const entries = placeEntries(
     arena,
     readies.flatMap((ready) => ready.entries),

@@ -85,15 +85,10 @@ export function messageFromWire(message: eraftpb.Message): Message | undefined {
     commit: num(message.commit),
     rejectHint: num(message.rejectHint),
   };
-  const entries = message.entries.flatMap(
-    (entry) => entryFromWire(eraftpb.Entry.create(entry)) ?? [],
-  );
-  const snapshot = message.snapshot
-    ? snapshotFromWire(eraftpb.Snapshot.create(message.snapshot))
-    : null;
+  const entries = message.entries.flatMap((entry) => entryFromWire(eraftpb.Entry.create(entry)) ?? []);
+  const snapshot = message.snapshot ? snapshotFromWire(eraftpb.Snapshot.create(message.snapshot)) : null;
   if (type === undefined || snapshot === undefined) return undefined;
-  if (entries.length < message.entries.length || Object.values(numbers).includes(-1))
-    return undefined;
+  if (entries.length < message.entries.length || Object.values(numbers).includes(-1)) return undefined;
   return { type, ...numbers, entries, snapshot, reject: message.reject, context: message.context };
 }
 
@@ -101,11 +96,7 @@ function peerToWire(peer: PeerInfo): metapb.IPeer {
   return { id: wire(peer.id), storeId: wire(peer.storeId), role: peer.role };
 }
 
-function extraToWire({
-  checkRegion,
-  extra,
-  extraIndex,
-}: RaftMessage): raft_serverpb.IExtraMessage | undefined {
+function extraToWire({ checkRegion, extra, extraIndex }: RaftMessage): raft_serverpb.IExtraMessage | undefined {
   if (extra === "none") return undefined;
   const checkPeers = checkRegion?.peers.map(({ id, storeId, role }) => ({ id, storeId, role }));
   return {
@@ -149,10 +140,7 @@ function checkPeersOf({ checkPeers }: raft_serverpb.IExtraMessage): PeerInfo[] |
   return peers.length === 0 || peers.length < (checkPeers ?? []).length ? undefined : peers;
 }
 
-function regionFromWire(
-  { regionId, epoch, startKey, endKey }: RaftMessage,
-  peers: readonly PeerInfo[],
-): Region {
+function regionFromWire({ regionId, epoch, startKey, endKey }: RaftMessage, peers: readonly PeerInfo[]): Region {
   return {
     id: regionId,
     startKey,
@@ -175,9 +163,7 @@ function raftMessageFromWire(message: raft_serverpb.IRaftMessage): RaftMessage |
   const epoch = { confVer: num(regionEpoch?.confVer), version: num(regionEpoch?.version) };
   if (fromPeer === undefined || toPeer === undefined || regionId <= 0) return undefined;
   if (!regionEpoch || epoch.confVer < 0 || epoch.version < 0) return undefined;
-  const inner = message.message
-    ? messageFromWire(eraftpb.Message.create(message.message))
-    : undefined;
+  const inner = message.message ? messageFromWire(eraftpb.Message.create(message.message)) : undefined;
   if (message.message && inner === undefined) return undefined;
   const plain: RaftMessage = {
     regionId,
@@ -198,8 +184,7 @@ function raftMessageFromWire(message: raft_serverpb.IRaftMessage): RaftMessage |
     const isEmpty = inner === undefined && !isTombstone && mergeTarget === undefined;
     return isEmpty ? undefined : { ...plain, ...target };
   }
-  if (extraMsg.type === EXTRA_TYPES.beat)
-    return { ...plain, extra: "beat", extraCtx: message.extraCtx ?? EMPTY_BYTES };
+  if (extraMsg.type === EXTRA_TYPES.beat) return { ...plain, extra: "beat", extraCtx: message.extraCtx ?? EMPTY_BYTES };
   for (const extra of ["wantRollbackMerge", "hibernateRequest", "hibernateResponse"] as const) {
     if (extraMsg.type !== EXTRA_TYPES[extra]) continue;
     const extraIndex = num(extraMsg.index);

@@ -56,32 +56,25 @@ export function frameShaper(prng: Prng): (frame: Uint8Array) => Uint8Array {
     const parts = places.flatMap((tag) => {
       const at = all.findIndex((field) => field.tag === tag);
       const [{ content }] = all.splice(at, 1) as [Field];
-      return (tag & 7) === 2
-        ? [varint(tag), varint(content.length), content]
-        : [varint(tag), content];
+      return (tag & 7) === 2 ? [varint(tag), varint(content.length), content] : [varint(tag), content];
     });
     return concatBytes(...parts);
   };
   const commandFields = (cmdTag: number, field: Field): Field[] => {
     const { tag, content } = field;
     // The last value of a number counts.
-    if ((tag & 7) === 0)
-      return prng.ratio(1, 15) ? [{ tag, content: Uint8Array.of(1) }, field] : [field];
+    if ((tag & 7) === 0) return prng.ratio(1, 15) ? [{ tag, content: Uint8Array.of(1) }, field] : [field];
     const isContext = tag === TAG_FIRST && cmdTag !== TAG_EMPTY;
     const isMutation = tag === TAG_MUTATION && cmdTag === TAG_PREWRITE;
     if (!isContext && !isMutation) return [field];
     const shaped = { tag, content: join(fieldsOf(content)) };
-    return isContext && prng.ratio(1, 15)
-      ? [{ tag, content: new Uint8Array(0) }, shaped]
-      : [shaped];
+    return isContext && prng.ratio(1, 15) ? [{ tag, content: new Uint8Array(0) }, shaped] : [shaped];
   };
   const command = ({ tag, content }: Field): Field => ({
     tag,
     content: join(fieldsOf(content).flatMap((field) => commandFields(tag, field))),
   });
   const request = (field: Field): Field =>
-    field.tag === TAG_FIRST
-      ? { tag: TAG_FIRST, content: join(fieldsOf(field.content).map(command)) }
-      : field;
+    field.tag === TAG_FIRST ? { tag: TAG_FIRST, content: join(fieldsOf(field.content).map(command)) } : field;
   return (frame) => join(fieldsOf(frame).map(request));
 }

@@ -15,8 +15,7 @@ export async function serveGrpc(
   interceptors: grpc.ServerInterceptor[] = [],
 ): Promise<BoundServer> {
   const server = new grpc.Server({ "grpc.max_receive_message_length": -1, interceptors });
-  for (const [definition, implementation] of services)
-    server.addService(definition, implementation);
+  for (const [definition, implementation] of services) server.addService(definition, implementation);
   const bound = await new Promise<number>((resolve, reject) => {
     server.bindAsync(`127.0.0.1:${port}`, grpc.ServerCredentials.createInsecure(), (error, got) =>
       error === null ? resolve(got) : reject(error),

@@ -40,8 +40,7 @@ export function requestOf(
         needSum: false,
         reverse: false,
       }),
-    write: () =>
-      link.packWrite(startTs, { prewrite, hasExpiries: true, isBlind: true, mustNotWait: false }),
+    write: () => link.packWrite(startTs, { prewrite, hasExpiries: true, isBlind: true, mustNotWait: false }),
     update: () =>
       link.packUpdate(startTs, {
         context,
@@ -132,13 +131,9 @@ export class LinkCalls {
       label,
       body,
     }));
-    const answers = frames.map(
-      ({ id }) => new Promise<link.LinkFrame>((resolve) => this.waiting.set(id, resolve)),
-    );
+    const answers = frames.map(({ id }) => new Promise<link.LinkFrame>((resolve) => this.waiting.set(id, resolve)));
     this.stream.write(link.batchOf(frames));
-    const end = this.ended.then(({ code, details }) =>
-      Promise.reject(new Error(`${code} ${details}`)),
-    );
+    const end = this.ended.then(({ code, details }) => Promise.reject(new Error(`${code} ${details}`)));
     return Promise.race([Promise.all(answers), end]);
   }
 }

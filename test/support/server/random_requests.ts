@@ -401,9 +401,7 @@ const KEYS: Readonly<Record<Kind, readonly string[]>> = {
 };
 
 function keysBelow(prefixes: readonly string[]): string[] {
-  return prefixes.flatMap((prefix) =>
-    Array.from({ length: KEYS_A_SIDE }, (_, i) => `${prefix}${i}`),
-  );
+  return prefixes.flatMap((prefix) => Array.from({ length: KEYS_A_SIDE }, (_, i) => `${prefix}${i}`));
 }
 
 function bytes(key: string): Uint8Array {

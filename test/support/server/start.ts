@@ -7,10 +7,7 @@ import {
 } from "../../../src/store/server/index.js";
 
 /** Binds the port and serves at once. Rejects as `listenTikvServer` does. */
-export async function startTikvServer(
-  options: ServerOptions,
-  deps: ServerDeps,
-): Promise<TikvServer> {
+export async function startTikvServer(options: ServerOptions, deps: ServerDeps): Promise<TikvServer> {
   const listener = await listenTikvServer(options, deps);
   return listener.serve(deps.storage, deps.raft, deps.recallMarks, deps.disk, deps.timestamps);
 }

@@ -3,12 +3,7 @@ import { join } from "node:path";
 import { loadProgramKeys } from "../../../src/base/config/index.js";
 import type { Logger } from "../../../src/base/index.js";
 import { type kvrpcpb, toBigInt } from "../../../src/format/pb/index.js";
-import {
-  memberEnvironment,
-  type RootLogger,
-  startPdNode,
-  startTikvNode,
-} from "../../../src/node/index.js";
+import { memberEnvironment, type RootLogger, startPdNode, startTikvNode } from "../../../src/node/index.js";
 import { eventually } from "../eventually.js";
 import { LogLines } from "../log_lines.js";
 import { PdTestClient } from "../pd/embedded.js";
@@ -43,11 +38,7 @@ function rootOver(logs: Logger): RootLogger {
 }
 
 /** Runs `use` with a node that has `keys` in its configuration, and its data in `dir` or in memory. */
-export async function withLiveNode(
-  keys: Keys,
-  use: (node: LiveNode) => Promise<void>,
-  dir = "",
-): Promise<void> {
+export async function withLiveNode(keys: Keys, use: (node: LiveNode) => Promise<void>, dir = ""): Promise<void> {
   const loaded = loadProgramKeys({ ...PORTS, ...keys });
   if (!loaded.ok) throw new Error(loaded.error);
   const { given, values } = loaded.value;
@@ -84,10 +75,7 @@ export async function withLiveNode(
       context: () =>
         eventually("a leader", async () => {
           const { leader, region } = await pd.call("GetRegion", { regionKey: new Uint8Array(0) });
-          return (
-            leader &&
-            region && { regionId: region.id, regionEpoch: region.regionEpoch, peer: leader }
-          );
+          return leader && region && { regionId: region.id, regionEpoch: region.regionEpoch, peer: leader };
         }),
       get: async <T>(path: string) => (await (await fetch(`http://${status}${path}`)).json()) as T,
       set: async (changes) => {

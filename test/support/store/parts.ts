@@ -1,11 +1,7 @@
 /** The dependencies of a single store, beside its engine, its clock and PD. */
 import { Prng } from "../../../src/base/index.js";
 import { realTimers } from "../../../src/base/timers/index.js";
-import {
-  MemorySnapDisk,
-  MemorySnapFiles,
-  type StoreDeps,
-} from "../../../src/store/raftstore/index.js";
+import { MemorySnapDisk, MemorySnapFiles, type StoreDeps } from "../../../src/store/raftstore/index.js";
 
 export type LoneParts = Pick<StoreDeps, "timers" | "prng" | "snapFiles" | "transport">;
 

@@ -92,9 +92,7 @@ class Model {
 
   get(key: number): Entry | undefined {
     const entry = this.entries.get(key);
-    return entry !== undefined && entry.expires !== 0 && entry.expires <= this.now()
-      ? undefined
-      : entry;
+    return entry !== undefined && entry.expires !== 0 && entry.expires <= this.now() ? undefined : entry;
   }
 
   put(key: number, value: string, seconds: number): void {
@@ -183,9 +181,7 @@ export class ModelRun {
         this.clock.advance(command.seconds * 1000);
         return;
       case "ttlPass":
-        await (
-          store.storage as unknown as { ttlChecker: { runOnce(): Promise<void> } }
-        ).ttlChecker.runOnce();
+        await (store.storage as unknown as { ttlChecker: { runOnce(): Promise<void> } }).ttlChecker.runOnce();
     }
   }
 
@@ -259,11 +255,7 @@ export class ModelRun {
     const { ctx, store } = this.fixture;
     const before = this.model.get(command.key);
     const expected =
-      command.expect === "right"
-        ? before?.value
-        : command.expect === "wrong"
-          ? `not ${before?.value}`
-          : undefined;
+      command.expect === "right" ? before?.value : command.expect === "wrong" ? `not ${before?.value}` : undefined;
     const value = `c${this.counter++}`;
     const got = must(
       await store.storage.raw.compareAndSwap(

@@ -1,12 +1,6 @@
 /** A store behind its gRPC server on loopback, with grpc-js clients; for integration tests. */
 
-import {
-  Client,
-  type ClientDuplexStream,
-  credentials,
-  Metadata,
-  type ServiceError,
-} from "@grpc/grpc-js";
+import { Client, type ClientDuplexStream, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { NULL_METRICS } from "../../../src/base/index.js";
 import { type KernelOptions, type Kernels, loadKernels } from "../../../src/base/kernel/index.js";
 import {
@@ -185,9 +179,7 @@ export class BatchClient {
   /** Sends one message with `requests`; resolves with their answers in the same order. */
   call(...requests: BatchRequest[]): Promise<BatchResponse[]> {
     const ids = requests.map(() => this.nextId++);
-    const answers = ids.map(
-      (id) => new Promise<BatchResponse>((resolve) => this.waiting.set(id, resolve)),
-    );
+    const answers = ids.map((id) => new Promise<BatchResponse>((resolve) => this.waiting.set(id, resolve)));
     const requestIds = ids.map(fromBigInt);
     this.sendBytes(tikvpb.BatchCommandsRequest.encode({ requests, requestIds }).finish());
     return Promise.all(answers);

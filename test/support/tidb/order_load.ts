@@ -100,10 +100,7 @@ export class OrderLoad {
     const lost = this.paid.filter((id) => !found.has(id));
     assert.equal(lost, [], "payments that were acknowledged");
     const isExplained = this.hungUp <= this.tidb.hangUpsAtCommit();
-    assert.ok(
-      isExplained,
-      `TiDB hangs up only on commits that it cannot finish: ${this.tidb.log()}`,
-    );
+    assert.ok(isExplained, `TiDB hangs up only on commits that it cannot finish: ${this.tidb.log()}`);
   }
 
   private async work(number: number): Promise<void> {
@@ -131,9 +128,7 @@ export class OrderLoad {
 
   private async order(client: SqlClient, prng: Prng): Promise<void> {
     const place = `w = ${prng.range(1, WAREHOUSES + 1)} and d = ${prng.range(1, DISTRICTS + 1)}`;
-    const [row] = await client.rows(
-      `select w, d, next_order from district where ${place} for update`,
-    );
+    const [row] = await client.rows(`select w, d, next_order from district where ${place} for update`);
     const [w, d, order] = row as SqlRow;
     const lines = prng.range(1, LINES_MAX + 1);
     await client.run(

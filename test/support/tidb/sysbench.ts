@@ -66,10 +66,7 @@ const ranges: Transaction = (id) => [
   `select distinct c ${between(id)} order by c`,
 ];
 
-const reads: Transaction = (id) => [
-  ...Array.from({ length: 10 }, () => pointSelect(id)).flat(),
-  ...ranges(id),
-];
+const reads: Transaction = (id) => [...Array.from({ length: 10 }, () => pointSelect(id)).flat(), ...ranges(id)];
 
 const updateIndex: Transaction = (id) => [`update sbtest set k = k + 1 where id = ${id()}`];
 

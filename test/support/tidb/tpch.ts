@@ -94,16 +94,7 @@ export function tpchStatements(seed: number): string[] {
   const customers = numbered(CUSTOMERS, (key) => {
     const home = nation();
     const segment = prng.pick(SEGMENTS);
-    return [
-      key,
-      `Customer#${key}`,
-      `lane ${key}`,
-      home,
-      phone(home),
-      money(9000),
-      segment,
-      remark(),
-    ];
+    return [key, `Customer#${key}`, `lane ${key}`, home, phone(home), money(9000), segment, remark()];
   });
   const lines: Cell[][] = [];
   const orders = numbered(ORDERS, (key) => {

@@ -12,17 +12,11 @@ export async function passSeconds(
   // PD's timestamps may be ahead of its clock.
   const wantedMs = tsPhysical(await client.timestamp()) + BigInt(seconds * 1000);
   clock.advance(Number(wantedMs) - clock.nowMs());
-  await eventually(
-    "PD follows the clock",
-    async () => tsPhysical(await client.timestamp()) >= wantedMs,
-  );
+  await eventually("PD follows the clock", async () => tsPhysical(await client.timestamp()) >= wantedMs);
 }
 
 /** Lets the time of the PD at this address leap an hour ahead of the clock. */
-export async function passHour(
-  pd: string,
-  client: { timestamp(): Promise<bigint> },
-): Promise<void> {
+export async function passHour(pd: string, client: { timestamp(): Promise<bigint> }): Promise<void> {
   const body = JSON.stringify({ tso: `${(await client.timestamp()) + (3_600_000n << 18n)}` });
   const answer = await fetch(`http://${pd}/pd/api/v1/admin/reset-ts`, { method: "POST", body });
   if (!answer.ok) throw new Error(await answer.text());

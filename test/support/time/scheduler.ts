@@ -5,14 +5,7 @@ import { JobScheduler } from "../../../src/store/jobs/index.js";
 import { FakeClock } from "./fake_clock.js";
 
 /** Its turns are those of `timers`; without them, those of the event loop. */
-export function testScheduler(
-  timers?: Timers,
-  clock: Clock = new FakeClock(),
-  itemsMax?: number,
-): JobScheduler {
+export function testScheduler(timers?: Timers, clock: Clock = new FakeClock(), itemsMax?: number): JobScheduler {
   const turns = timers === undefined ? { timers: realTimers, nextTurn: setImmediate } : { timers };
-  return new JobScheduler(
-    { clock, logger: NULL_LOGGER, metrics: NULL_METRICS, ...turns },
-    itemsMax,
-  );
+  return new JobScheduler({ clock, logger: NULL_LOGGER, metrics: NULL_METRICS, ...turns }, itemsMax);
 }

@@ -57,12 +57,7 @@ export class Bank {
   /**
    * Moves money `times` times, between accounts that `pick` chooses (a number below its argument).
    */
-  async work(
-    client: TxnClient,
-    times: number,
-    mode: BeginOptions,
-    pick: (below: number) => number,
-  ): Promise<void> {
+  async work(client: TxnClient, times: number, mode: BeginOptions, pick: (below: number) => number): Promise<void> {
     const { accounts } = this.options;
     for (let i = 0; i < times; i++) {
       const from = pick(accounts);
@@ -112,12 +107,7 @@ export class Bank {
     return this.changes.map((change) => this.options.balance + change);
   }
 
-  private async transfer(
-    txn: Transaction,
-    from: number,
-    to: number,
-    amount: number,
-  ): Promise<void> {
+  private async transfer(txn: Transaction, from: number, to: number, amount: number): Promise<void> {
     // In the order of the names, or pessimistic transfers would end in deadlocks too often.
     const [first, second] = from < to ? [from, to] : [to, from];
     const read = async (index: number): Promise<number> => {

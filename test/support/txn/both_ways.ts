@@ -35,11 +35,7 @@ export interface LeaderState {
 export function contextOn(snapshot: Snapshot, state: LeaderState = {}): ProcessContext {
   const peer = { region: { startKey: EMPTY_BYTES, endKey: EMPTY_BYTES } } as never;
   return {
-    snapshot: new TxnSnapshot(
-      new BoundedSnapshot(peer, snapshot, state.gcSafePoint ?? 0n),
-      true,
-      state.memoryLocks,
-    ),
+    snapshot: new TxnSnapshot(new BoundedSnapshot(peer, snapshot, state.gcSafePoint ?? 0n), true, state.memoryLocks),
     concurrencyManager: new ConcurrencyManager(state.maxTs ?? 0n),
     statistics: new Statistics(),
     maxTsSynced: state.maxTsSynced ?? true,

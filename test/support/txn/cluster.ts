@@ -42,9 +42,7 @@ export class Wire {
 
   /** Returns the requests of a command. */
   of<C extends CommandName>(command: C): RequestOf<C>[] {
-    return this.requests
-      .filter((request) => request.command === command)
-      .map(({ request }) => request as RequestOf<C>);
+    return this.requests.filter((request) => request.command === command).map(({ request }) => request as RequestOf<C>);
   }
 
   /** Changes answers to a command. */
@@ -92,10 +90,7 @@ export async function wiredClient(
     return getTimestamps(count);
   };
   const time = clock?.clientTime ?? parts.time;
-  return TxnClient.over(
-    { ...parts, time, pd: publishedPd(pd), rpc: wire.over(parts.rpc) },
-    options,
-  );
+  return TxnClient.over({ ...parts, time, pd: publishedPd(pd), rpc: wire.over(parts.rpc) }, options);
 }
 
 /** Runs `body` with the single calls of open(), over the ports that `change` replaces. */

@@ -122,7 +122,6 @@ export class FakeTxnStorage implements TxnStorage {
 
   private later(method: string) {
     const read = this.read(method);
-    return async (context: TxnContext, ...given: unknown[]): Promise<never> =>
-      read(context, ...given);
+    return async (context: TxnContext, ...given: unknown[]): Promise<never> => read(context, ...given);
   }
 }

@@ -196,9 +196,7 @@ export class TxnFaults {
   async merge(): Promise<void> {
     const { cluster, keys, prng } = this.deps;
     const regions = await cluster.regions();
-    const source = prng.pick(
-      regions.filter(({ startKey }) => keys.some((key) => Buffer.compare(key, startKey) === 0)),
-    );
+    const source = prng.pick(regions.filter(({ startKey }) => keys.some((key) => Buffer.compare(key, startKey) === 0)));
     const body = JSON.stringify({
       name: "merge-region",
       source_region_id: Number(source.id),
@@ -227,8 +225,7 @@ export class TxnFaults {
   private async split(): Promise<void> {
     const { cluster, prng } = this.deps;
     const starts = (await cluster.regions()).map(({ startKey }) => startKey);
-    const isNew = (key: Uint8Array): boolean =>
-      starts.every((start) => Buffer.compare(start, key) !== 0);
+    const isNew = (key: Uint8Array): boolean => starts.every((start) => Buffer.compare(start, key) !== 0);
     const keys = this.deps.keys.filter(isNew);
     if (keys.length === 0) return;
     await cluster.splitAt(prng.pick(keys));

@@ -166,12 +166,7 @@ export class CommandSource {
     };
   }
 
-  private mutation(
-    { startTs }: Txn,
-    key: string,
-    pessimistic: boolean,
-    simple: boolean,
-  ): ModelMutation {
+  private mutation({ startTs }: Txn, key: string, pessimistic: boolean, simple: boolean): ModelMutation {
     const { prng, model } = this;
     const ops = simple
       ? (["put", "put", "delete", "lock", "lock"] as const)
@@ -255,9 +250,7 @@ export class CommandSource {
     const { prng } = this;
     const isLite = prng.ratio(1, 2);
     const some = Array.from({ length: isLite ? 1 : prng.range(1, 4) }, () => this.holder());
-    const fates = some.map(
-      (txn) => [txn.startTs, prng.ratio(1, 3) ? 0 : this.commitTs(txn)] as const,
-    );
+    const fates = some.map((txn) => [txn.startTs, prng.ratio(1, 3) ? 0 : this.commitTs(txn)] as const);
     const keys = isLite ? this.lockedOr(some[0] as Txn) : [];
     return { kind: "resolveLock", txns: new Map(fates), keys };
   }

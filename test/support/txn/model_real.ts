@@ -120,9 +120,7 @@ export class RealPercolator {
     const point = pointOf(ts, from);
     this.concurrencyManager.updateMaxTs(point.ts);
     const encoded = encode(key);
-    const checked = this.concurrencyManager.readKeyCheck(encoded, (lock) =>
-      lockConflict(encoded, lock, point),
-    );
+    const checked = this.concurrencyManager.readKeyCheck(encoded, (lock) => lockConflict(encoded, lock, point));
     return checked.ok ? this.read(key, ts, from) : errorOf(checked.error);
   }
 
@@ -135,11 +133,7 @@ export class RealPercolator {
   }
 
   /** All keys that a snapshot read sees, and the locks that it meets, in the order of the scan. */
-  scanAt(
-    ts: number,
-    from: ReadFrom,
-    reverse: boolean,
-  ): { readonly key: string; readonly read: string | ModelError }[] {
+  scanAt(ts: number, from: ReadFrom, reverse: boolean): { readonly key: string; readonly read: string | ModelError }[] {
     const empty = new Uint8Array(0);
     const range = { lower: empty, upper: empty, reverse };
     const options = { ...range, limit: 1000, keyOnly: false, sampleStep: 0 };
@@ -194,10 +188,7 @@ export class RealPercolator {
       memoryLocks: {
         get: (key) => memory.find((held) => compareBytes(held.key, key) === 0)?.lock,
         range: (start, end) =>
-          memory.filter(
-            ({ key }) =>
-              compareBytes(key, start) >= 0 && (end.length === 0 || compareBytes(key, end) < 0),
-          ),
+          memory.filter(({ key }) => compareBytes(key, start) >= 0 && (end.length === 0 || compareBytes(key, end) < 0)),
       },
     };
   }

@@ -51,22 +51,13 @@ import {
   type WaitOutcome,
 } from "../../../src/store/txn/index.js";
 import { MvccEngine } from "./mvcc_engine.js";
-import {
-  acquireRequest,
-  checkTxnStatusRequest,
-  encode,
-  prewriteRequest,
-  type Ts,
-  ts,
-} from "./requests.js";
+import { acquireRequest, checkTxnStatusRequest, encode, prewriteRequest, type Ts, ts } from "./requests.js";
 
 export type WriteName = keyof typeof WRITE_TYPE;
 type Failure = TxnError["kind"];
 
 /** The answer of a command: its result, or the lock for which it would wait. */
-export type Answer<K extends TxnCommandKind> =
-  | { readonly type: "done"; readonly result: ResultOf<K> }
-  | WaitOutcome;
+export type Answer<K extends TxnCommandKind> = { readonly type: "done"; readonly result: ResultOf<K> } | WaitOutcome;
 
 /** What a read has met. */
 export type Read =
@@ -212,11 +203,7 @@ export class TxnMust {
     });
   }
 
-  mustRollbackErr<F extends Failure>(
-    kind: F,
-    keys: string | readonly string[],
-    startTs: Ts,
-  ): TxnErrorOf<F> {
+  mustRollbackErr<F extends Failure>(kind: F, keys: string | readonly string[], startTs: Ts): TxnErrorOf<F> {
     return this.mustErr(kind, {
       kind: "batchRollback",
       keys: encodeAll(keys),
@@ -228,12 +215,7 @@ export class TxnMust {
     this.must<"cleanup">(cleanupRequest(key, startTs, currentTs));
   }
 
-  mustCleanupErr<F extends Failure>(
-    kind: F,
-    key: string,
-    startTs: Ts,
-    currentTs: Ts,
-  ): TxnErrorOf<F> {
+  mustCleanupErr<F extends Failure>(kind: F, key: string, startTs: Ts, currentTs: Ts): TxnErrorOf<F> {
     return this.mustErr(kind, cleanupRequest(key, startTs, currentTs));
   }
 
@@ -428,11 +410,7 @@ export class TxnMust {
   }
 
   /** Writes a record by hand. */
-  putWrite(
-    key: string,
-    commitTs: Ts,
-    write: Pick<Write, "type" | "startTs"> & Partial<Write>,
-  ): void {
+  putWrite(key: string, commitTs: Ts, write: Pick<Write, "type" | "startTs"> & Partial<Write>): void {
     const at = keyAppendTs(encode(key), ts(commitTs));
     this.engine.apply([{ cf: "write", key: at, value: encodeWrite(newWrite(write)) }]);
   }
@@ -460,9 +438,7 @@ export class TxnMust {
     const encoded = encode(key);
     const full: ReadPoint = { ...SNAPSHOT_READ, ...point, ts: ts(at) };
     this.concurrencyManager.updateMaxTs(full.ts);
-    const memory = this.concurrencyManager.readKeyCheck(encoded, (lock) =>
-      lockConflict(encoded, lock, full),
-    );
+    const memory = this.concurrencyManager.readKeyCheck(encoded, (lock) => lockConflict(encoded, lock, full));
     if (!memory.ok) return { type: "failed", error: memory.error };
     const getter = new PointGetter(this.engine.snapshot(), this.statistics, full);
     const pair = getter.get(encoded);
@@ -480,10 +456,7 @@ export class TxnMust {
   }
 
   /** A command writes keys that it holds the latches of. */
-  private checkKeys<K extends TxnCommandKind>(
-    state: CommandState<K>,
-    modifies: readonly Modify[],
-  ): void {
+  private checkKeys<K extends TxnCommandKind>(state: CommandState<K>, modifies: readonly Modify[]): void {
     const { kind } = state.request;
     const latched = commandOf(kind as K).latchKeys(state);
     for (const { cf, key } of modifies) {
@@ -506,11 +479,7 @@ function encodeAll(keys: string | readonly string[]): Uint8Array[] {
   return list(keys).map((key) => keyFromRaw(utf8(key)));
 }
 
-function commitRequest(
-  keys: string | readonly string[],
-  startTs: Ts,
-  commitTs: Ts,
-): RequestOf<"commit"> {
+function commitRequest(keys: string | readonly string[], startTs: Ts, commitTs: Ts): RequestOf<"commit"> {
   return { kind: "commit", keys: encodeAll(keys), startTs: ts(startTs), commitTs: ts(commitTs) };
 }
 

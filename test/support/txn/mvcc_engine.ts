@@ -4,13 +4,7 @@
  */
 import { assert, compareBytes, EMPTY_BYTES, keyInRange } from "../../../src/base/index.js";
 import { MemoryDisk, openMemoryEngine, type Snapshot } from "../../../src/engine/index.js";
-import type {
-  CursorRange,
-  Modify,
-  MvccCf,
-  MvccCursor,
-  MvccSnapshot,
-} from "../../../src/store/mvcc/index.js";
+import type { CursorRange, Modify, MvccCf, MvccCursor, MvccSnapshot } from "../../../src/store/mvcc/index.js";
 
 export interface RegionRange {
   readonly start: Uint8Array;
@@ -79,8 +73,7 @@ class EngineMvccSnapshot implements MvccSnapshot {
   cursor(cf: MvccCf, range: CursorRange): MvccCursor {
     const { start, end } = this.region;
     const lower = compareBytes(range.lower, start) < 0 ? start : range.lower;
-    const inner =
-      range.upper.length > 0 && (end.length === 0 || compareBytes(range.upper, end) < 0);
+    const inner = range.upper.length > 0 && (end.length === 0 || compareBytes(range.upper, end) < 0);
     const iter = this.snapshot.iterate(cf, {
       lower,
       upper: inner ? range.upper : end,

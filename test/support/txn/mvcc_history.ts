@@ -135,17 +135,13 @@ function lastChangeOf(versions: readonly RawVersion[], index: number): LastChang
 function versionsOf(raw: readonly RawVersion[], isQuiet: boolean): Version[] {
   const sorted = raw
     .toSorted((a, b) => (a.commitTs > b.commitTs ? -1 : 1))
-    .map((version, i) =>
-      isQuiet && i < raw.length - 1 ? { ...version, type: WRITE_TYPE.lock } : version,
-    );
+    .map((version, i) => (isQuiet && i < raw.length - 1 ? { ...version, type: WRITE_TYPE.lock } : version));
   return sorted.map((version, i) => {
     const data = isData(version.type);
     const write = newWrite({
       type: version.type,
       startTs: version.startTs,
-      ...(version.type === WRITE_TYPE.put
-        ? { shortValue: version.shortValue, expiresTs: version.expiresTs }
-        : {}),
+      ...(version.type === WRITE_TYPE.put ? { shortValue: version.shortValue, expiresTs: version.expiresTs } : {}),
       hasOverlappedRollback: version.overlapped,
       gcFence: data ? version.fence : undefined,
       txnSource: version.txnSource,
@@ -210,10 +206,7 @@ export function historyArbitrary(versionsMax: number, isQuiet = false): fc.Arbit
 }
 
 export const readerArbitrary: fc.Arbitrary<PlainReader> = fc.record({
-  readTs: fc.oneof(
-    { weight: 4, arbitrary: tsArbitrary },
-    { weight: 1, arbitrary: fc.constant(TS_MAX) },
-  ),
+  readTs: fc.oneof({ weight: 4, arbitrary: tsArbitrary }, { weight: 1, arbitrary: fc.constant(TS_MAX) }),
   isolation: fc.constantFrom("si", "si", "si", "rc", "rcCheckTs"),
   keyOnly: fc.boolean(),
   replicaRead: fc.boolean(),
@@ -230,9 +223,7 @@ export function writeBlock(history: readonly KeyHistory[]): BlockEntry[] {
 
 /** The lock block of some keys, in key order. */
 export function lockBlock(history: readonly KeyHistory[]): BlockEntry[] {
-  return history.flatMap(({ key, lock }) =>
-    lock === undefined ? [] : [lockEntry(key, encodeLock(lock))],
-  );
+  return history.flatMap(({ key, lock }) => (lock === undefined ? [] : [lockEntry(key, encodeLock(lock))]));
 }
 
 function defaultKey(key: Uint8Array, startTs: bigint): string {
@@ -255,8 +246,7 @@ function valueRow(
 }
 
 /** Whether a value that expires is gone. The largest timestamp does not tell. */
-const isGone = ({ readTs }: PlainReader, expiresTs: bigint): boolean =>
-  readTs >= expiresTs && readTs !== TS_MAX;
+const isGone = ({ readTs }: PlainReader, expiresTs: bigint): boolean => readTs >= expiresTs && readTs !== TS_MAX;
 
 /** What a lock does to a reader: a row, nothing visible ("none"), or "pass". */
 function seenLock(reader: PlainReader, { key, userKey, lock }: KeyHistory): Seen | "none" | "pass" {
@@ -274,8 +264,7 @@ function seenLock(reader: PlainReader, { key, userKey, lock }: KeyHistory): Seen
   }
   const outcome = isolation === "si" ? MVCC_LOCKED : MVCC_CONFLICT_LOCK;
   if (!access.includes(startTs)) return { ...row, outcome };
-  if (lock.expiresTs !== 0n)
-    return isGone(reader, lock.expiresTs) ? "none" : { ...row, outcome: MVCC_EXPIRING };
+  if (lock.expiresTs !== 0n) return isGone(reader, lock.expiresTs) ? "none" : { ...row, outcome: MVCC_EXPIRING };
   return type === LOCK_TYPE.put ? valueRow(reader, key, lock.shortValue, startTs, 0n) : "none";
 }
 

@@ -34,10 +34,7 @@ export interface KeyHistory {
 }
 
 /** What a reader is to find: a value, an error's kind, or undefined for nothing. */
-export type Expected =
-  | { readonly value: string; readonly commitTs: bigint }
-  | { readonly error: string }
-  | undefined;
+export type Expected = { readonly value: string; readonly commitTs: bigint } | { readonly error: string } | undefined;
 
 /**
  * "any": records that each parse, in any combination. "possible": such as commands leave them,
@@ -71,9 +68,7 @@ function randomKey(prng: Prng, userKey: Uint8Array, kind: HistoryKind): KeyHisto
       shortValue: type === WRITE_TYPE.put && !isLong ? value : undefined,
       hasOverlappedRollback: !isRollback && prng.ratio(1, 8),
       gcFence:
-        (isData || kind === "any") && prng.ratio(1, 10)
-          ? prng.pick([0n, commitTs + 2n, commitTs + 9n])
-          : undefined,
+        (isData || kind === "any") && prng.ratio(1, 10) ? prng.pick([0n, commitTs + 2n, commitTs + 9n]) : undefined,
       lastChange: isData ? LAST_CHANGE_UNKNOWN : randomLastChange(prng, kind, lastData),
       expiresTs: type === WRITE_TYPE.put ? randomExpiry(prng, commitTs) : 0n,
     });
@@ -108,12 +103,7 @@ function randomLastChange(
   return { ts: isGone ? 1n : lastData.ts, versions };
 }
 
-function randomLock(
-  prng: Prng,
-  userKey: Uint8Array,
-  newest: bigint,
-  values: Map<bigint, Uint8Array>,
-): Lock {
+function randomLock(prng: Prng, userKey: Uint8Array, newest: bigint, values: Map<bigint, Uint8Array>): Lock {
   const startTs = newest + BigInt(prng.range(-6, 3));
   const type = prng.pick(Object.values(LOCK_TYPE));
   const value = utf8(`lock${startTs}`);

@@ -260,11 +260,7 @@ function decided(
   return { type: "committed", commitTs: fate.commitTs, action: "noAction" };
 }
 
-function checkTxnStatus(
-  model: PercolatorModel,
-  changes: Changes,
-  command: ModelCheckTxnStatus,
-): Status {
+function checkTxnStatus(model: PercolatorModel, changes: Changes, command: ModelCheckTxnStatus): Status {
   const { key, startTs, callerStartTs, currentTs, resolvingPessimistic } = command;
   for (const ts of [startTs, callerStartTs, currentTs]) model.raise(ts);
   const lock = model.lockOf(key);
@@ -308,12 +304,7 @@ function checkTxnStatus(
   return uncommitted(now, isPushed || callerStartTs === MAX);
 }
 
-function checkSecondaries(
-  model: PercolatorModel,
-  changes: Changes,
-  keys: readonly string[],
-  startTs: number,
-): unknown {
+function checkSecondaries(model: PercolatorModel, changes: Changes, keys: readonly string[], startTs: number): unknown {
   const locks: unknown[] = [];
   for (const key of keys) {
     const lock = model.lockOf(key);

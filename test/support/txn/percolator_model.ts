@@ -222,9 +222,7 @@ export class PercolatorModel {
 
   /** Whether a key from `first` to `last` has a record. */
   hasEntriesBetween(first: string, last: string): boolean {
-    return [...this.keys.keys()].some(
-      (key) => key >= first && key <= last && this.entries(key).length > 0,
-    );
+    return [...this.keys.keys()].some((key) => key >= first && key <= last && this.entries(key).length > 0);
   }
 
   isRolledBackAt(key: string, startTs: number): boolean {

@@ -93,9 +93,7 @@ class Prewrite {
     this.isRetry = request.isRetry || (this.pessimistic && model.known.has(request.startTs));
     let skips = request.skipConstraintCheck;
     if (!this.pessimistic && this.mutations.length > 12) {
-      this.mutations = [...this.mutations].sort((a, b) =>
-        a.key < b.key ? -1 : a.key > b.key ? 1 : 0,
-      );
+      this.mutations = [...this.mutations].sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0));
       const [first, last] = [this.mutations[0]?.key ?? "", this.mutations.at(-1)?.key ?? ""];
       skips ||= !model.hasEntriesBetween(first, last);
     }
@@ -186,10 +184,7 @@ class Prewrite {
       return this.onePc || !lock.async ? 0 : lock.minCommitTs;
     } else if (!pessimistic) {
       fail({ kind: "lockTypeNotMatch", startTs, key, pessimistic: true });
-    } else if (
-      mutation.expectedForUpdateTs !== 0 &&
-      mutation.expectedForUpdateTs !== lock.forUpdateTs
-    ) {
+    } else if (mutation.expectedForUpdateTs !== 0 && mutation.expectedForUpdateTs !== lock.forUpdateTs) {
       this.lockNotFound(key, "lockForUpdateTsMismatch");
     }
     const checks = this.mustCheck(mutation);
@@ -346,10 +341,7 @@ export interface ModelCommit {
 }
 
 /** Runs a commit. Throws ModelFailure. */
-export function commit(
-  model: PercolatorModel,
-  request: ModelCommit,
-): Outcome<{ commitTs: number }> {
+export function commit(model: PercolatorModel, request: ModelCommit): Outcome<{ commitTs: number }> {
   const { keys, startTs, commitTs } = request;
   if (commitTs <= startTs) fail({ kind: "invalidTxnTso", startTs, commitTs });
   const changes = new Changes(model);

@@ -3,14 +3,7 @@
  * makes one thing odd, so that most cases lie on the edge between the common and the unusual.
  */
 import { compareBytes, type Prng, toHex } from "../../../src/base/index.js";
-import {
-  keyFromRaw,
-  LOCK_TYPE,
-  type Lock,
-  newLock,
-  newWrite,
-  WRITE_TYPE,
-} from "../../../src/format/codec/index.js";
+import { keyFromRaw, LOCK_TYPE, type Lock, newLock, newWrite, WRITE_TYPE } from "../../../src/format/codec/index.js";
 import { fromBigInt, kvrpcpb } from "../../../src/format/pb/index.js";
 import { MvccTxn } from "../../../src/store/mvcc/index.js";
 import type { LeaderState, Message } from "./both_ways.js";
@@ -31,9 +24,7 @@ export class RandomWrite {
     this.startTs = prng.pick([126n, 1n << 32n, 450_000_000_000_000_000n, 1n << 63n]);
     const prefix = [...this.bytes(prng.pick([0, 0, 7, 8, 20, 120]))];
     const count = prng.ratio(1, 5) ? prng.pick([12, 13, 16, 60]) : prng.range(1, 4);
-    const drawn = Array.from({ length: count }, () =>
-      Uint8Array.from([...prefix, ...this.bytes(prng.below(11))]),
-    );
+    const drawn = Array.from({ length: count }, () => Uint8Array.from([...prefix, ...this.bytes(prng.below(11))]));
     this.keys = [...new Map(drawn.map((key) => [toHex(key), key])).values()].sort(compareBytes);
     if (prng.ratio(1, 40)) this.keys.push(prng.pick(this.keys));
     const kind = prng.pick(["commit", "optimistic", "optimistic", "pessimistic"]);
@@ -102,8 +93,7 @@ export class RandomWrite {
       isLockedWithConflict: prng.ratio(1, 8),
       expiresTs: isPut && prng.ratio(1, 4) ? this.near() : 0n,
     });
-    if (type === LOCK_TYPE.pessimistic && prng.ratio(1, 2))
-      this.inMemory.set(toHex(keyFromRaw(key)), lock);
+    if (type === LOCK_TYPE.pessimistic && prng.ratio(1, 2)) this.inMemory.set(toHex(keyFromRaw(key)), lock);
     else this.stored.putLock(keyFromRaw(key), lock);
   }
 
@@ -133,16 +123,12 @@ export class RandomWrite {
 
   private commit(): Uint8Array {
     const { keys, prng, startTs } = this;
-    for (const key of keys)
-      if (!this.isOdd()) this.lock(key, prng.pick(PREWRITTEN), prng.pick([0n, startTs]));
+    for (const key of keys) if (!this.isOdd()) this.lock(key, prng.pick(PREWRITTEN), prng.pick([0n, startTs]));
     const times = {
       startVersion: fromBigInt(startTs),
       commitVersion: fromBigInt(this.usually(startTs + 2n)),
     };
-    const hints = prng.pick([
-      {},
-      { commitRole: 2, primaryKey: this.bytes(9), useAsyncCommit: true },
-    ]);
+    const hints = prng.pick([{}, { commitRole: 2, primaryKey: this.bytes(9), useAsyncCommit: true }]);
     return kvrpcpb.CommitRequest.encode({
       context: { regionId: 2 },
       keys,
@@ -162,9 +148,7 @@ export class RandomWrite {
       );
     const exists = this.isOdd() ? prng.ratio(1, 2) : found;
     const inserts = exists === false ? [Op.Insert, Op.InsertExpiring] : [];
-    const op = this.isOdd()
-      ? prng.below(10)
-      : prng.pick([Op.Put, Op.PutExpiring, Op.Del, Op.Lock, ...inserts]);
+    const op = this.isOdd() ? prng.below(10) : prng.pick([Op.Put, Op.PutExpiring, Op.Del, Op.Lock, ...inserts]);
     return {
       op,
       key,

@@ -130,11 +130,7 @@ export function prewriteOf(
   return prewriteRequest(mutations, "k", startTs, { lockTtlMs: 3000n, txnSize: 1n, ...fields });
 }
 
-export function commitOf(
-  keys: readonly string[],
-  startTs: bigint,
-  commitTs: bigint,
-): CommitRequest {
+export function commitOf(keys: readonly string[], startTs: bigint, commitTs: bigint): CommitRequest {
   return { kind: "commit", keys: keys.map(enc), startTs, commitTs };
 }
 
@@ -148,10 +144,7 @@ export function lockOf(
 }
 
 export function mustOk<T>(reply: Result<T, unknown>): T {
-  assert.ok(
-    reply.ok,
-    `an answer was expected: ${reply.ok ? "" : JSON.stringify(reply.error, big)}`,
-  );
+  assert.ok(reply.ok, `an answer was expected: ${reply.ok ? "" : JSON.stringify(reply.error, big)}`);
   return (reply as { value: T }).value;
 }
 
@@ -165,5 +158,4 @@ export function mustRefuse(reply: TxnReply<unknown>): RegionError {
   return (reply as { error: { error: RegionError } }).error.error;
 }
 
-const big = (_key: string, value: unknown): unknown =>
-  typeof value === "bigint" ? `${value}` : value;
+const big = (_key: string, value: unknown): unknown => (typeof value === "bigint" ? `${value}` : value);

@@ -22,16 +22,9 @@ export function encode(key: string): Uint8Array {
   return keyFromRaw(utf8(key));
 }
 
-type MutationFields = Partial<
-  Pick<Mutation, "assertion" | "pessimisticAction" | "expectedForUpdateTs" | "expiresTs">
->;
+type MutationFields = Partial<Pick<Mutation, "assertion" | "pessimisticAction" | "expectedForUpdateTs" | "expiresTs">>;
 
-function mutation(
-  op: MutationOp,
-  key: string,
-  value: Uint8Array,
-  fields: MutationFields,
-): Mutation {
+function mutation(op: MutationOp, key: string, value: Uint8Array, fields: MutationFields): Mutation {
   return {
     op,
     key: encode(key),

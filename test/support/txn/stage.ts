@@ -31,12 +31,7 @@ export class TxnStage {
       regionEpoch: { confVer, version },
       peer: { id: leader.id, storeId: leader.storeId },
     };
-    return new TxnStage(
-      node,
-      pd,
-      new Client(node.ready.store, credentials.createInsecure()),
-      context,
-    );
+    return new TxnStage(node, pd, new Client(node.ready.store, credentials.createInsecure()), context);
   }
 
   async stop(): Promise<void> {
@@ -70,11 +65,7 @@ export class TxnStage {
     return answer;
   }
 
-  async commit(
-    startTs: bigint,
-    commitTs: bigint,
-    keys: readonly string[],
-  ): Promise<kvrpcpb.CommitResponse> {
+  async commit(startTs: bigint, commitTs: bigint, keys: readonly string[]): Promise<kvrpcpb.CommitResponse> {
     const answer = await unary(this.rpc, "KvCommit", {
       context: this.context,
       startVersion: fromBigInt(startTs),
@@ -94,11 +85,7 @@ export class TxnStage {
     return commitTs;
   }
 
-  lock(
-    startTs: bigint,
-    key: string,
-    waitTimeout: number,
-  ): Promise<kvrpcpb.PessimisticLockResponse> {
+  lock(startTs: bigint, key: string, waitTimeout: number): Promise<kvrpcpb.PessimisticLockResponse> {
     return unary(this.rpc, "KvPessimisticLock", {
       context: this.context,
       mutations: [{ op: kvrpcpb.Op.PessimisticLock, key: utf8(key) }],

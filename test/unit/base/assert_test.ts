@@ -33,8 +33,7 @@ import { type RpcContext, rpc } from "../../../src/store/server/rpc.js";
 const BUG = new AssertionError("planted");
 const FAULT = new Error("the network is down");
 
-const outcomeOf = (promise: Promise<unknown>): Promise<unknown> =>
-  promise.catch((error: unknown) => error);
+const outcomeOf = (promise: Promise<unknown>): Promise<unknown> => promise.catch((error: unknown) => error);
 const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 function errorLog(): { log: Logger; errors: unknown[] } {
@@ -122,11 +121,7 @@ test("a lock whose renewal fails an assertion is lost at once, with that cause",
     ttlSeconds: 60,
     renew: () => Promise.reject(failures.shift()),
   } as unknown as LockClaim;
-  const { signal } = new Holder(
-    claim,
-    { kind: "taken", sentMs: 0, token: 1n },
-    keyModeOf("V1", "txn", 0),
-  );
+  const { signal } = new Holder(claim, { kind: "taken", sentMs: 0, token: 1n }, keyModeOf("V1", "txn", 0));
   while (failures.length > 0) {
     assert.not.ok(signal.aborted);
     const [callback, delayMs] = [...timers].reduce((a, b) => (b[1] < a[1] ? b : a));
@@ -149,8 +144,7 @@ test("no damaged record trips an assertion in the code that tells records from r
   ] as const) {
     assert.ok(txnRecordOf(cf, at, record));
     for (let place = 0; place < record.length; place++)
-      for (let byte = 0; byte < 256; byte++)
-        assert.not.throws(() => txnRecordOf(cf, at, record.with(place, byte)));
+      for (let byte = 0; byte < 256; byte++) assert.not.throws(() => txnRecordOf(cf, at, record.with(place, byte)));
   }
 });
 

@@ -19,10 +19,7 @@ test("the first wrong field is noted, and reads as empty", () => {
 
 test("what is no object is wrong at once", () => {
   for (const given of [null, [], "x", undefined])
-    assert.match(
-      new JsonFields(given, "rule").wrong ?? "",
-      /^rule: given .*expected a JSON object/,
-    );
+    assert.match(new JsonFields(given, "rule").wrong ?? "", /^rule: given .*expected a JSON object/);
 });
 
 test.run();

@@ -13,10 +13,7 @@ test("fields become labels in snake case, keys of maps stay, and what is zero or
   const byName = new Map([["Odd/name", { notLeader: 2, other: 0, unknown: undefined }]]);
   meters.counts("a_total{name,kind}", "A.", byName);
   meters.scrape(() => 0).gauge("b{type}", "B.", (it) => ({ inUse: it, unknown: undefined }));
-  assert.equal(await rowsOf(registry), [
-    'a_total{name="Odd/name",kind="not_leader"} 2',
-    'b{type="in_use"} 0',
-  ]);
+  assert.equal(await rowsOf(registry), ['a_total{name="Odd/name",kind="not_leader"} 2', 'b{type="in_use"} 0']);
 });
 
 test("a counter goes on over scrapes and over two owners, and a level falls", async () => {

@@ -32,18 +32,7 @@ for (const [text, ms] of DURATIONS) {
   });
 }
 
-const BAD_DURATIONS = [
-  "",
-  "1",
-  "s",
-  "1x",
-  "-1s",
-  "1s1h",
-  "1s 2",
-  "1ss",
-  "1e3s",
-  "99999999999999999d",
-];
+const BAD_DURATIONS = ["", "1", "s", "1x", "-1s", "1s1h", "1s 2", "1ss", "1e3s", "99999999999999999d"];
 
 for (const text of BAD_DURATIONS) {
   test(`"${text}" is no duration`, () => {

@@ -8,11 +8,7 @@ import { ROOT } from "../../support/interop.js";
 import { filesBelow } from "../../tidy/sources.js";
 
 test("each phrase is still one of the client", () => {
-  const paths = [
-    "src/base/error_codes.ts",
-    "src/rpc/tls/explain.ts",
-    ...filesBelow("src/client", ".ts"),
-  ];
+  const paths = ["src/base/error_codes.ts", "src/rpc/tls/explain.ts", ...filesBelow("src/client", ".ts")];
   const source = paths.map((path) => readFileSync(join(ROOT, path), "utf8")).join("");
   assert.equal(
     ADVICE.filter(([phrase]) => !source.includes(phrase)),

@@ -21,10 +21,7 @@ test("--pd adds the port where it is missing", () => {
 });
 
 test("a target of open() does so too", () => {
-  assert.equal(parseTarget("rutile://10.0.0.1,10.0.0.2").pdEndpoints, [
-    "10.0.0.1:2379",
-    "10.0.0.2:2379",
-  ]);
+  assert.equal(parseTarget("rutile://10.0.0.1,10.0.0.2").pdEndpoints, ["10.0.0.1:2379", "10.0.0.2:2379"]);
 });
 
 test("a second --pd adds to the first, and neither to the default", () => {
@@ -35,12 +32,7 @@ test("a second --pd adds to the first, and neither to the default", () => {
   assert.equal(ctl.opts().pdEndpoints, ["a:2379", "b:2379"]);
 });
 
-function configured(
-  role: "pd" | "start" | "store",
-  flag: string,
-  key: string,
-  texts: readonly string[],
-): unknown {
+function configured(role: "pd" | "start" | "store", flag: string, key: string, texts: readonly string[]): unknown {
   const command = new Command().exitOverride().configureOutput({ writeErr: () => {} });
   addFlags(command, role);
   command.parseOptions(texts.flatMap((text) => [flag, text]));
@@ -49,8 +41,7 @@ function configured(
 }
 
 test("a second --etcd-endpoints adds to the first, and an empty one names no etcd", () => {
-  const read = (...texts: string[]) =>
-    configured("pd", "--etcd-endpoints", "etcd.endpoints", texts);
+  const read = (...texts: string[]) => configured("pd", "--etcd-endpoints", "etcd.endpoints", texts);
   assert.equal(read("a:1", "b:1,c:1"), ["a:1", "b:1", "c:1"]);
   assert.equal(read(""), []);
 });

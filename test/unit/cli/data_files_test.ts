@@ -45,13 +45,7 @@ const READ: readonly (readonly [string, Content, string, (readonly RegExp[])?, C
   ["-", Buffer.concat([gzipSync("key,value\na,1\n"), gzipSync("b,2\n")]), "a=1 b=2"],
   ["-", "", ""],
   ["a.csv", "a;1\nb;2\n", "a=1 b=2", [], { columns: ["key", "value"] }],
-  [
-    "a.csv",
-    SHOP,
-    "007=Tea+60",
-    [/header is in line 3/],
-    { keyColumn: "art", valueColumn: "Name", ttlColumn: "Keep" },
-  ],
+  ["a.csv", SHOP, "007=Tea+60", [/header is in line 3/], { keyColumn: "art", valueColumn: "Name", ttlColumn: "Keep" }],
   [
     "a.csv",
     SHOP,

@@ -96,8 +96,7 @@ for (const name of FORMAT_NAMES) {
       pair(Uint8Array.of(0xff), Uint8Array.of(0xf8, 0, 0)),
     ];
     const bytes = await write(name, pairs);
-    for (const size of [1 << 20, 7, 1])
-      assert.equal(shown(await read(name, bytes, size)), shown(pairs));
+    for (const size of [1 << 20, 7, 1]) assert.equal(shown(await read(name, bytes, size)), shown(pairs));
   });
 }
 
@@ -123,10 +122,7 @@ test("text formats say what they are", async () => {
     (await write("jsonl", pairs)).toString(),
     '{"key":"a","value":"1"}\n{"key64":"/w==","value":"x","expires":7}\n',
   );
-  assert.is(
-    (await write("csv", pairs)).toString(),
-    "key,value,key64,value64,expires\na,1,,,\n,x,/w==,,7\n",
-  );
+  assert.is((await write("csv", pairs)).toString(), "key,value,key64,value64,expires\na,1,,,\n,x,/w==,,7\n");
 });
 
 /** A file as it should be, and ways in which people save it. */
@@ -161,8 +157,7 @@ for (const [how, bytes] of Object.entries(SAVED)) {
 }
 
 test("JSON Lines with a mark, in UTF-16, with CRLF and empty lines", async () => {
-  const text =
-    '\ufeff{"key":"a","value":"ü"}\r\n\r\n{"value64":"AA==","key":"b","ttl":5,"value":null}';
+  const text = '\ufeff{"key":"a","value":"ü"}\r\n\r\n{"value64":"AA==","key":"b","ttl":5,"value":null}';
   const pairs = shown([pair("a", "ü"), pair("b", "\0", NOW + 5)]);
   assert.equal(shown(await read("jsonl", utf8(text))), pairs);
   assert.equal(shown(await read("jsonl", Buffer.from(text, "utf16le"))), pairs);
@@ -212,11 +207,7 @@ test("binary: every damaged byte and every cut is noticed", async () => {
 
 test("binary: a pair above 126 MiB comes back, but a small block cannot claim so much", async () => {
   const value = Buffer.alloc(129 << 20, "large");
-  const [small, large] = await read(
-    "binary",
-    await write("binary", [pair("a", "1"), pair("b", value)]),
-    1 << 24,
-  );
+  const [small, large] = await read("binary", await write("binary", [pair("a", "1"), pair("b", value)]), 1 << 24);
   assert.ok(small?.value.length === 1 && value.equals(large?.value ?? Buffer.of()));
   const bytes = await write("binary", [pair("a", "1")]);
   const block = bytes.subarray(8, 24 + bytes.readUInt32LE(8));

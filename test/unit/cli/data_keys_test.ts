@@ -10,9 +10,7 @@ import { ROOT } from "../../support/interop.js";
 
 async function keysIn(format: "jsonl" | "csv", text: string, array = false): Promise<string[]> {
   const keys: string[] = [];
-  for await (const pairs of FORMATS[format].decoder(0, { array })(
-    Readable.from([Buffer.from(text)]),
-  ))
+  for await (const pairs of FORMATS[format].decoder(0, { array })(Readable.from([Buffer.from(text)])))
     keys.push(...pairs.map(({ key }) => toHex(key)));
   return keys;
 }
@@ -52,11 +50,7 @@ test("what names no single key is refused with its line", async () => {
   const arrays = ["[]", "[null]", "[[1]]", "[9007199254740993]", `["${"a".repeat(2 << 20)}"]`];
   const objects = ["{}", '{"a":"b"}', '{"$oid":1}', '{"$oid":""}', '{"$oid":"a","b":1}'];
   for (const json of [...arrays, ...objects, '"[2]","key64":"AmEA"', '"a","key64":"YQ=="'])
-    assert.match(
-      await withKey(json).then(() => "read", String),
-      /^DataError: line 1: /,
-      json.slice(0, 40),
-    );
+    assert.match(await withKey(json).then(() => "read", String), /^DataError: line 1: /, json.slice(0, 40));
 });
 
 test.run();

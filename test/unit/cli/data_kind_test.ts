@@ -3,11 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { escapeControls, utf8 } from "../../../src/base/index.js";
 import { ImportSide } from "../../../src/cli/data/import_side.js";
-import {
-  type DataPair,
-  FORMAT_NAMES,
-  FORMATS,
-} from "../../../src/tools/import_export/format/index.js";
+import { type DataPair, FORMAT_NAMES, FORMATS } from "../../../src/tools/import_export/format/index.js";
 
 const RAW: DataPair = { key: utf8("a"), value: Uint8Array.of(1), expires: 0 };
 const TXN: DataPair = { isTxn: true, ...RAW };

@@ -40,10 +40,7 @@ const ENDLESS: readonly (readonly [string, readonly string[], RegExp, number])[]
 for (const [what, file, expected, readMibMax] of ENDLESS) {
   test(`${what} is refused within ${RESIDENT_MIB_MAX} MiB of memory`, async () => {
     const flags = [`--max-old-space-size=${HEAP_MIB}`, "--input-type=module", "-e", PROGRAM];
-    const { stdout } = await promisify(execFile)(process.execPath, [
-      ...flags,
-      JSON.stringify(file),
-    ]);
+    const { stdout } = await promisify(execFile)(process.execPath, [...flags, JSON.stringify(file)]);
     const [refusal, readMib, residentMib] = JSON.parse(stdout) as [string, number, number];
     assert.match(refusal, expected);
     assert.ok(readMib <= readMibMax && residentMib <= RESIDENT_MIB_MAX, stdout);

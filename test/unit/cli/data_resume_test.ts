@@ -1,12 +1,5 @@
 /** Exports and imports that stop midway go on there, and a file under its name is complete. */
-import fs, {
-  existsSync,
-  fstatSync,
-  readdirSync,
-  readFileSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import fs, { existsSync, fstatSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { mock } from "node:test";
@@ -107,9 +100,7 @@ test("an export leaves out the pair with the empty key, and says so", async () =
   };
   let notes = 0;
   const onEmptyKey = (): void => void notes++;
-  const { totals } = await exportPairs(
-    planOf(path, { timestamp: undefined, read }, { onEmptyKey }),
-  );
+  const { totals } = await exportPairs(planOf(path, { timestamp: undefined, read }, { onEmptyKey }));
   assert.equal([totals.pairs, notes], [1, 1]);
   assert.is(readFileSync(path, "utf8"), '{"key":"k0001","value":"value 1"}\n');
 });
@@ -154,8 +145,7 @@ test("an import that was killed goes on, and prints what the export printed", as
     saveMs: 0,
     note,
   } as const;
-  const run = () =>
-    importPairs({ ...shared, identity: "same", writer, progress: new ProgressLine() });
+  const run = () => importPairs({ ...shared, identity: "same", writer, progress: new ProgressLine() });
   assert.is(await failure(run()), "killed");
   writeFileSync(`${path}.import.json`, JSON.stringify({ ...savedBeside(path), written: 90 }));
   most = COUNT * 2;
@@ -249,8 +239,7 @@ test("bytes are synced before progress counts them, and before the file gets its
   const syncs: unknown[] = [];
   const sync = mock.method(fs, "fdatasync", (fd: number, done: () => void) => {
     const file = fstatSync(fd);
-    if (file.ino === ino)
-      syncs.push([file.size, existsSync(`${path}.part.json`), existsSync(path)]);
+    if (file.ino === ino) syncs.push([file.size, existsSync(`${path}.part.json`), existsSync(path)]);
     done();
   });
   syncBuiltinESMExports();

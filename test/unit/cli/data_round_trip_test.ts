@@ -28,8 +28,7 @@ function pick<T>(prng: Prng, list: readonly T[]): T {
 }
 
 function randomBytes(prng: Prng, least: number): Buffer {
-  const piece = (): Buffer =>
-    prng.below(20) > 0 ? pick(prng, PIECES) : Buffer.of(prng.below(256));
+  const piece = (): Buffer => (prng.below(20) > 0 ? pick(prng, PIECES) : Buffer.of(prng.below(256)));
   return Buffer.concat(Array.from({ length: least + prng.below(4) }, piece));
 }
 
@@ -42,8 +41,7 @@ interface Way {
 async function assertComesBack(format: FormatName, pairs: readonly DataPair[], way: Way = {}) {
   const encoder = FORMATS[format][way.isTxn === true ? "txnEncoder" : "encoder"];
   const parts = [encoder.head];
-  for (let at = 0; at < pairs.length; at += 7)
-    parts.push(await encoder.encode(pairs.slice(at, at + 7)));
+  for (let at = 0; at < pairs.length; at += 7) parts.push(await encoder.encode(pairs.slice(at, at + 7)));
   parts.push(await encoder.end({ pairs: pairs.length, bytes: 0, checksum: 0n }));
   const file = way.isPacked === true ? gzipSync(Buffer.concat(parts)) : Buffer.concat(parts);
   const found = await readFileAs("-", chunksOf(file, way.chunkBytes ?? 1 << 18));

@@ -6,8 +6,7 @@ import { parsePointInTime, timestampAt } from "../../../src/cli/ctl/arguments.js
 import { formatTime } from "../../../src/node/log/format.js";
 
 const AT_MS = Date.UTC(2026, 2, 1, 14, 5);
-const momentOf = (text: string): bigint =>
-  timestampAt(parsePointInTime(text), BigInt(Date.now()) << 18n);
+const momentOf = (text: string): bigint => timestampAt(parsePointInTime(text), BigInt(Date.now()) << 18n);
 const msOf = (text: string): number => Number(momentOf(text) >> 18n);
 
 test("timestamps stay as they are", () => {
@@ -28,8 +27,7 @@ test("Unix time, dates and ages name the same moment", () => {
     `[${formatTime(AT_MS)}]`,
   ];
   try {
-    for (const text of [`${AT_MS}`, `${AT_MS / 1000}`, ...dates, "90s", "1m30s"])
-      assert.is(msOf(text), AT_MS, text);
+    for (const text of [`${AT_MS}`, `${AT_MS / 1000}`, ...dates, "90s", "1m30s"]) assert.is(msOf(text), AT_MS, text);
   } finally {
     mock.restoreAll();
   }

@@ -22,8 +22,7 @@ function loadedWith(entry: string): string[] {
 test("help, version and configuration checks load no server and no client", () => {
   const loaded = loadedWith("cli/program.js");
   assert.ok(loaded.includes("base/config/validate.js"), "imports are followed");
-  const heavy =
-    /^(node|store|client|pd|pd_client|engine(?!\/external)|format\/pb|cli\/ctl|cli\/data|@grpc)\//;
+  const heavy = /^(node|store|client|pd|pd_client|engine(?!\/external)|format\/pb|cli\/ctl|cli\/data|@grpc)\//;
   assert.equal(
     loaded.filter((name) => heavy.test(name)),
     [],

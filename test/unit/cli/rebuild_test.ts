@@ -11,9 +11,7 @@ import { memoryKv } from "../../support/pd/fake_cluster.js";
 test("a rebuilt PD knows the latest loss of raw history that any store has on its disk", async () => {
   const kv = memoryKv();
   const stores = [20n, 30n, 0n].map((rawLostTs, i) => {
-    const record = rutilepb.StoreMemory.encode(
-      storeMemoryToPb({ ...NO_MEMORY, rawLostTs }),
-    ).finish();
+    const record = rutilepb.StoreMemory.encode(storeMemoryToPb({ ...NO_MEMORY, rawLostTs })).finish();
     const memory = storeMemoryFromPb(rutilepb.StoreMemory.decode(record));
     return { clusterId: 7n, storeId: i + 1, regions: [], memory, properties: {} };
   });

@@ -3,12 +3,7 @@ import fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { BackoffDeps } from "../../../src/client/ports.js";
-import {
-  BACKOFFS,
-  Backoffer,
-  type BackoffName,
-  backoffMs,
-} from "../../../src/client/region/backoff.js";
+import { BACKOFFS, Backoffer, type BackoffName, backoffMs } from "../../../src/client/region/backoff.js";
 import { cutChunks } from "../../../src/client/region/chunks.js";
 import { onRegionError, regionErrorText } from "../../../src/client/region/error.js";
 import { ReplicaSelector } from "../../../src/client/region/replica_selector.js";
@@ -78,13 +73,7 @@ test("waits double up to the cap; equal jitter stays in the upper half", () => {
 });
 
 test("waits for a leader are short while an election lasts, and few in a long outage", async () => {
-  for (const name of [
-    "tikvRpc",
-    "pdRpc",
-    "regionMiss",
-    "regionScheduling",
-    "maxTsNotSynced",
-  ] as const) {
+  for (const name of ["tikvRpc", "pdRpc", "regionMiss", "regionScheduling", "maxTsNotSynced"] as const) {
     const time = fakeTime(0.999);
     const op = new Backoffer({ budgetMs: Infinity, timeoutMs: Infinity }, time);
     while (time.now < 3000) await op.wait(name, "no leader");
@@ -156,15 +145,9 @@ test("a wait that reaches the deadline ends the operation, though its timer fire
 });
 
 test("signals end an operation before it waits", async () => {
-  const aborted = new Backoffer(
-    { budgetMs: 1, timeoutMs: 1, signal: AbortSignal.abort() },
-    fakeTime(),
-  );
+  const aborted = new Backoffer({ budgetMs: 1, timeoutMs: 1, signal: AbortSignal.abort() }, fakeTime());
   assert.is(await codeOf(aborted.wait("regionMiss", "x")), "RUTILE:Client:Aborted");
-  const closed = new Backoffer(
-    { budgetMs: 1, timeoutMs: 1, closing: AbortSignal.abort() },
-    fakeTime(),
-  );
+  const closed = new Backoffer({ budgetMs: 1, timeoutMs: 1, closing: AbortSignal.abort() }, fakeTime());
   assert.is(await codeOf(closed.wait("regionMiss", "x")), "RUTILE:Client:Closed");
 });
 
@@ -177,11 +160,7 @@ test("the list of attempts stays short", async () => {
   assert.is(attempts.at(-1), "staleCommand: no 99");
   const same = new Backoffer({ budgetMs: 1e9, timeoutMs: 1e9 }, fakeTime());
   for (const why of ["a", "a", "a", "b", "a"]) await same.wait("pdRpc", why);
-  assert.equal(same.error("RUTILE:Client:Refused", "x").attempts, [
-    "pdRpc: a (3 times)",
-    "pdRpc: b",
-    "pdRpc: a",
-  ]);
+  assert.equal(same.error("RUTILE:Client:Refused", "x").attempts, ["pdRpc: a (3 times)", "pdRpc: b", "pdRpc: a"]);
 });
 
 test("every region error has an action", () => {

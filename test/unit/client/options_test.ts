@@ -6,11 +6,7 @@ import * as assert from "uvu/assert";
 import { MIB } from "../../../src/base/index.js";
 import { CONNECT_TIMEOUT_MS } from "../../../src/client/options/connect.js";
 import { RETRIES_DEFAULT, TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
-import {
-  CLIENT_DEFAULTS,
-  RAW_CLIENT_DEFAULTS,
-  SCAN_PAGE_DEFAULT,
-} from "../../../src/client/options.js";
+import { CLIENT_DEFAULTS, RAW_CLIENT_DEFAULTS, SCAN_PAGE_DEFAULT } from "../../../src/client/options.js";
 import { sectionOf } from "../../support/docs/pages.js";
 import { ROOT } from "../../tidy/sources.js";
 
@@ -77,11 +73,7 @@ for (const [file, defaults] of [
   test(`the editor shows the defaults of ${file}`, () => {
     const hints = hinted(file);
     for (const [name, value] of Object.entries(defaults)) {
-      assert.is(
-        hints.get(name),
-        shown(name, value) === "none" ? "none" : inCode(name, value),
-        name,
-      );
+      assert.is(hints.get(name), shown(name, value) === "none" ? "none" : inCode(name, value), name);
     }
   });
 }

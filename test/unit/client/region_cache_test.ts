@@ -41,12 +41,7 @@ test("a gap answers nothing", () => {
 });
 
 test("a newer region pushes all older ones out that it overlaps", () => {
-  const cache = cacheOf(
-    region(1, "", "b"),
-    region(2, "b", "d"),
-    region(3, "d", "f"),
-    region(4, "f", ""),
-  );
+  const cache = cacheOf(region(1, "", "b"), region(2, "b", "d"), region(3, "d", "f"), region(4, "f", ""));
   cache.insert(region(5, "a", "e", 2));
   assert.equal(ids(cache), [5, 4]);
   cache.insert(region(6, "", "", 3));
@@ -90,9 +85,7 @@ const arbitrary = fc
   );
 
 function overlap(a: CachedRegion, b: CachedRegion): boolean {
-  return (
-    keyInRange(a.startKey, b.startKey, b.endKey) || keyInRange(b.startKey, a.startKey, a.endKey)
-  );
+  return keyInRange(a.startKey, b.startKey, b.endKey) || keyInRange(b.startKey, a.startKey, a.endKey);
 }
 
 test("after any insertions: sorted, no overlap, nothing older over newer, find agrees with a scan", () => {

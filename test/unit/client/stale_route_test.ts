@@ -22,8 +22,7 @@ function setUp(storeIds: number[], kind: "unreachable" | "timeout") {
     random: () => 0.5,
     sleep: () => new Promise<void>((resolve) => setImmediate(resolve)),
   } as unknown as ClientTime;
-  const answer = <T>(value: T) =>
-    world.hasPd ? ok(value) : err({ kind: "unavailable", message: "down" });
+  const answer = <T>(value: T) => (world.hasPd ? ok(value) : err({ kind: "unavailable", message: "down" }));
   const pd = {
     async getRegion() {
       world.questions++;
@@ -37,8 +36,7 @@ function setUp(storeIds: number[], kind: "unreachable" | "timeout") {
     // As in production; with one peer there is no search.
     noticesSilence: storeIds.length === 1,
     async send(address, _command, _request, timeoutMs) {
-      if (world.storeIds.some((id) => address === `${world.host}:${id}`))
-        return ok(new kvrpcpb.RawGetResponse());
+      if (world.storeIds.some((id) => address === `${world.host}:${id}`)) return ok(new kvrpcpb.RawGetResponse());
       if (kind === "timeout") nowMs += timeoutMs;
       return err({ kind, message: kind, sent: false });
     },

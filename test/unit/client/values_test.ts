@@ -54,9 +54,7 @@ test("the choices of other encoders are read", () => {
 });
 
 test("values of another realm are kept, and no bytes are shared", () => {
-  const made = runInNewContext(
-    "({ a: [new Date(1), new Map([[1, new Set([Uint8Array.of(1)])]])] })",
-  );
+  const made = runInNewContext("({ a: [new Date(1), new Map([[1, new Set([Uint8Array.of(1)])]])] })");
   deepEqual(readValue(write(made)), structuredClone(made));
   const given = Buffer.alloc(100_000, 1);
   const stored = write(given);

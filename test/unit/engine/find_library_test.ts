@@ -30,9 +30,7 @@ if (process.platform === "linux") {
       join(chosen, "librocksdb.so.11"),
       "librocksdb.so.7.8",
       "librocksdb.so.23",
-      ...["7", "7.7", "9.7", "9.10", "12.3"].map((version) =>
-        join(system, `librocksdb.so.${version}`),
-      ),
+      ...["7", "7.7", "9.7", "9.10", "12.3"].map((version) => join(system, `librocksdb.so.${version}`)),
       "librocksdb.so",
     ]);
   });

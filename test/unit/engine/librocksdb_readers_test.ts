@@ -6,8 +6,7 @@ import { watchWaits } from "../../../src/engine/librocksdb/waits.js";
 import { librocksdbLoads } from "../../support/engine/librocksdb.js";
 import { requires } from "../../support/requires.js";
 
-const check =
-  process.platform === "linux" && requires("librocksdb", librocksdbLoads) ? test : test.skip;
+const check = process.platform === "linux" && requires("librocksdb", librocksdbLoads) ? test : test.skip;
 
 check("time counts as the disk's only if the thread has slept", () => {
   const calls = { api: loadLibrocksdb(), block: allocateFixed(1024) };

@@ -23,8 +23,7 @@ class Fixture {
 
   constructor(bytesMax: number, delay?: () => Promise<unknown>) {
     const { engine } = this;
-    this.disk =
-      delay && new ColdDisk(engine, { prng: testPrng(1), hitPercent: 0, cutsShort: false, delay });
+    this.disk = delay && new ColdDisk(engine, { prng: testPrng(1), hitPercent: 0, cutsShort: false, delay });
     this.locks = new LockKeys(new OpenHandles(), () => (this.disk ?? engine).snapshot(), bytesMax);
     const port = this.locks.watch({
       apply: (representation, sync) => engine.writeBytes(representation, { sync }),

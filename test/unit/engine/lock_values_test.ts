@@ -74,12 +74,7 @@ test("snapshots from before, during and after a write keep showing what the engi
       const key = prng.pick(KEYS);
       if (prng.ratio(1, 10)) batch.deleteRange("lock", key, prng.pick(KEYS));
       else if (prng.ratio(1, 3)) batch.delete("lock", key);
-      else
-        batch.put(
-          prng.pick(["lock", "lock", "write"]),
-          key,
-          utf8(prng.pick(["", `ü${round}.${left}`])),
-        );
+      else batch.put(prng.pick(["lock", "lock", "write"]), key, utf8(prng.pick(["", `ü${round}.${left}`])));
     }
     await write(batch);
     compare();

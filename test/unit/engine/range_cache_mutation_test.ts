@@ -24,48 +24,18 @@ function bug(what: string, file: string, find: string, replace: string): Bug {
 }
 
 const BUGS: readonly Bug[] = [
-  bug(
-    "a write counts as ended at its start",
-    "update",
-    "length, this.stamp)",
-    "length, this.stamp - 1)",
-  ),
-  bug(
-    "a load ignores later writes",
-    "range_cache",
-    "this.update(write, state + 1 + i, page)",
-    "{}",
-  ),
+  bug("a write counts as ended at its start", "update", "length, this.stamp)", "length, this.stamp - 1)"),
+  bug("a load ignores later writes", "range_cache", "this.update(write, state + 1 + i, page)", "{}"),
   bug("a thin page serves older timestamps", "walk", "visibleAt >= horizon", "true"),
   bug("a thin page says that a key is new", "page", "!this.lacksKeys &&", ""),
   bug("a deletion goes without its older versions", "thin", "dropsDead && isWhole", "dropsDead"),
   bug("a late commit is lost", "thin", 'isHidden ? "ignore" : "drop"', '"ignore"'),
   bug("a delete uncovers no version", "thin", "goesOnHiding ||", "true ||"),
   bug("a page serves snapshots before it", "reader", "page.since > this.state", "false"),
-  bug(
-    "a copy forgets when keys were deleted",
-    "page",
-    "Math.max(since, this.stamp(slot))",
-    "since",
-  ),
-  bug(
-    "a range delete shows early",
-    "update",
-    "(start, end, stamp, 0, 0)",
-    "(start, end, stamp - 1, 0, 0)",
-  ),
-  bug(
-    "an iterator keeps its slot across a write",
-    "iter",
-    "this.started === this.reader.host.started",
-    "true",
-  ),
-  bug(
-    "a scan passes over the next key",
-    "../versions",
-    "let i = length - 1;",
-    "let i = length - 2;",
-  ),
+  bug("a copy forgets when keys were deleted", "page", "Math.max(since, this.stamp(slot))", "since"),
+  bug("a range delete shows early", "update", "(start, end, stamp, 0, 0)", "(start, end, stamp - 1, 0, 0)"),
+  bug("an iterator keeps its slot across a write", "iter", "this.started === this.reader.host.started", "true"),
+  bug("a scan passes over the next key", "../versions", "let i = length - 1;", "let i = length - 2;"),
   bug(
     "a scan ignores every key that is being written",
     "walk",

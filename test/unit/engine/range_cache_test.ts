@@ -142,12 +142,7 @@ test("a scan of locks does not step over the deleted ones in pages", async () =>
   const keys = new MemoryTree();
   keys.set(cfKey("lock", utf8("x")), EMPTY_BYTES);
   const { cache, inner } = engine;
-  const locks = new LockSnapshot(
-    inner.snapshot(),
-    keys.freeze(),
-    new LockValues(),
-    new OpenHandles(),
-  );
+  const locks = new LockSnapshot(inner.snapshot(), keys.freeze(), new LockValues(), new OpenHandles());
   const snapshot = cache.snapshot(locks);
   const { hits } = cache;
   assert.is(scanText(snapshot, "lock", bounds("", "x")).length, 0);
@@ -260,8 +255,7 @@ for (const [what, isOlder] of [
       return engine.write(batch, { sync: false });
     };
     const options = { ...NO_BOUNDS, visibleAt: 30n };
-    const open = () =>
-      new VisibleScan([engine.snapshot(), engine.inner.snapshot()], "write", options, true);
+    const open = () => new VisibleScan([engine.snapshot(), engine.inner.snapshot()], "write", options, true);
     await writeAll("put", 10n);
     scan(engine);
     const older = isOlder ? open() : undefined;

@@ -56,11 +56,7 @@ test("random writes and reads", async () => {
     const [overlay, before] = [new OverlayEngine(base, fatal), observe(base, seed)];
     for (let round = 0n; round < 5n; round++) {
       await change(prng, 5, [overlay, model]);
-      assert.equal(
-        observe(overlay, seed * 8n + round),
-        observe(model, seed * 8n + round),
-        `seed ${seed}`,
-      );
+      assert.equal(observe(overlay, seed * 8n + round), observe(model, seed * 8n + round), `seed ${seed}`);
     }
     assert.equal(observe(base, seed), before);
     await overlay.close();

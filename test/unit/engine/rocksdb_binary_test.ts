@@ -6,12 +6,7 @@ import { dirname, join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { TikvError } from "../../../src/base/index.js";
-import {
-  bindingFile,
-  bindingWarning,
-  isCorrected,
-  loadBinding,
-} from "../../../src/engine/rocksdb/binary.js";
+import { bindingFile, bindingWarning, isCorrected, loadBinding } from "../../../src/engine/rocksdb/binary.js";
 import { correctIterators } from "../../../src/engine/rocksdb/edits.js";
 import { hideSymbols, renameImport } from "../../../src/engine/rocksdb/elf.js";
 import { hasCrcInstruction, useCrcInstruction } from "../../../src/engine/rocksdb/fast_crc.js";
@@ -85,10 +80,7 @@ test("both processors of macOS get the binding's own library, with its signature
 });
 
 test("macOS is warned of the flush and of checksums, and a corrected library of nothing", () => {
-  assert.match(
-    bindingWarning("rocksdb.node", "darwin") ?? "",
-    /power cut.*checksums.*brew install/,
-  );
+  assert.match(bindingWarning("rocksdb.node", "darwin") ?? "", /power cut.*checksums.*brew install/);
   if (process.platform !== "darwin") assert.is(bindingWarning(bindingFile()), undefined);
 });
 

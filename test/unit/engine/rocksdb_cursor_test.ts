@@ -60,11 +60,7 @@ test("the end after an entry is the end", async () => {
 });
 
 test("after an error the iterator is not moved on, but sought anew", async () => {
-  const { cursor, calls } = cursorOver(
-    chunk(false, "k"),
-    new Error("block"),
-    chunk(true, "k", "l"),
-  );
+  const { cursor, calls } = cursorOver(chunk(false, "k"), new Error("block"), chunk(true, "k", "l"));
   await cursor.seek(utf8("k"), true);
   await cursor.peek();
   cursor.take();
@@ -82,12 +78,10 @@ function pinWith(newestMarker: string, changed = /./) {
   const newest = new Map([[utf8Decode(MARKER_KEY), newestMarker]]).set("b", "newest");
   const pins = new Pins(
     {
-      getMany: async (keys) =>
-        keys.map((key) => newest.get(utf8Decode(key))).map((it) => (it ? utf8(it) : undefined)),
+      getMany: async (keys) => keys.map((key) => newest.get(utf8Decode(key))).map((it) => (it ? utf8(it) : undefined)),
       iterator: () => ({
         seek: (target) => void seeks.push(utf8Decode(target)),
-        next: async () =>
-          chunk(false, ["b", "y", "~"].find((key) => key >= `${seeks.at(-1)}`) ?? ""),
+        next: async () => chunk(false, ["b", "y", "~"].find((key) => key >= `${seeks.at(-1)}`) ?? ""),
         end: async () => {},
       }),
     },

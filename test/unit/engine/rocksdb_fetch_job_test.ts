@@ -3,13 +3,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Prng, utf8, utf8Decode } from "../../../src/base/index.js";
-import {
-  decodeAnswers,
-  encodeNeeds,
-  type Found,
-  type Need,
-  pointNeed,
-} from "../../../src/engine/cold/need.js";
+import { decodeAnswers, encodeNeeds, type Found, type Need, pointNeed } from "../../../src/engine/cold/need.js";
 import { FetchJobs } from "../../../src/engine/rocksdb/fetch_job.js";
 import type { NativeDb, OnChunk } from "../../../src/engine/rocksdb/native.js";
 import { Pins } from "../../../src/engine/rocksdb/pins.js";
@@ -65,9 +59,7 @@ function jobsOver(...states: [number[], number[]]) {
   const read = async (job: { need: Need; pin: number }[]) => {
     const { found } = decodeAnswers(await jobs.answer(encodeNeeds(job, ({ pin }) => pin)));
     return (found as Found[]).map(({ bytes, isWhole, places }) =>
-      places.length === 0 && isWhole
-        ? undefined
-        : Number(utf8Decode(bytes.subarray(places[2], places[3]))),
+      places.length === 0 && isWhole ? undefined : Number(utf8Decode(bytes.subarray(places[2], places[3]))),
     );
   };
   return { read, work };
@@ -122,8 +114,7 @@ test("the gets of one job use all reading threads, and those of many leave one f
   const { read, work } = jobsOver([], []);
   for (const length of [1, 5, 1]) {
     work.mostGets = 0;
-    for (const values of await Promise.all(Array.from({ length }, () => read(job))))
-      assert.equal(values, numbers);
+    for (const values of await Promise.all(Array.from({ length }, () => read(job)))) assert.equal(values, numbers);
     assert.is(work.mostGets, READ_THREADS);
   }
 });

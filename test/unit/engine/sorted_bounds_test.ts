@@ -13,10 +13,7 @@ test("keys that differ before, at and after the end of their heads", () => {
       const tail = Uint8Array.from({ length: prng.below(6) }, () => prng.pick([0, 7, 255]));
       const key = concatBytes(new Uint8Array(prng.pick([0, 28, 30, 50])).fill(7), tail);
       const index = model.filter((it) => compareBytes(it, key) <= 0).length;
-      assert.is(
-        list.firstAfter(concatBytes(tail, key, tail), tail.length, tail.length + key.length),
-        index,
-      );
+      assert.is(list.firstAfter(concatBytes(tail, key, tail), tail.length, tail.length + key.length), index);
       const added = model.some((it) => compareBytes(it, key) === 0) ? [] : [key];
       const removed = model.splice(index, prng.pick([0, 0, 0, 0, 0, 1, 2]), ...added);
       list.splice(index, removed.length, added);

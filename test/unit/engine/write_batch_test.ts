@@ -3,17 +3,8 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { fromHex, TikvError, toHex, utf8 } from "../../../src/base/index.js";
-import {
-  BatchIndex,
-  mergeRepresentations,
-  representationCount,
-  WriteBatchBuilder,
-} from "../../../src/engine/index.js";
-import {
-  checkRepresentation,
-  type WriteRecord,
-  writeRecords,
-} from "../../support/engine/records.js";
+import { BatchIndex, mergeRepresentations, representationCount, WriteBatchBuilder } from "../../../src/engine/index.js";
+import { checkRepresentation, type WriteRecord, writeRecords } from "../../support/engine/records.js";
 
 function sample(): WriteBatchBuilder {
   const batch = new WriteBatchBuilder();
@@ -68,12 +59,7 @@ test("addAll appends the records of other batches, whatever their number", () =>
 
 test("writeRecords yields what was put in", () => {
   const records = [...writeRecords(sample().bytes())].map(show);
-  assert.equal(records, [
-    "put 646b 7676",
-    "delete 6c6c",
-    "deleteRange 7761 7762",
-    "deleteRange 72 73",
-  ]);
+  assert.equal(records, ["put 646b 7676", "delete 6c6c", "deleteRange 7761 7762", "deleteRange 72 73"]);
 });
 
 test("a joined index finds what a walk of the whole batch finds, also in another thread", () => {

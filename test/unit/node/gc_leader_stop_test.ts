@@ -22,12 +22,7 @@ test("a stop ends a round that cannot reach PD at its own address", async () => 
   };
   // The grace is shorter than the client's attempts.
   const env = memberEnvironment({ ...NULL_LOGGER, setLevel() {}, reopen() {} }, 10_000, () => {});
-  startGcLeader(
-    { ...defaultsOf(PD_FIELDS), "gc.run-interval": 1 },
-    { address, gc },
-    undefined,
-    env,
-  );
+  startGcLeader({ ...defaultsOf(PD_FIELDS), "gc.run-interval": 1 }, { address, gc }, undefined, env);
   await once(server, "connection");
   assert.ok(await env.shutdown.run().finally(() => server.close()));
 });

@@ -155,10 +155,7 @@ test("a round is due an interval after the bootstrap or the last round, whicheve
   };
   assert.equal([await kindAt(649_000, 0n), await kindAt(650_000, 0n)], ["nothing", "published"]);
   const last = ms(650_000 - LIFE_MS);
-  assert.equal(
-    [await kindAt(1_249_500, last), await kindAt(1_250_000, last)],
-    ["nothing", "published"],
-  );
+  assert.equal([await kindAt(1_249_500, last), await kindAt(1_250_000, last)], ["nothing", "published"]);
 });
 
 test.run();

@@ -40,11 +40,7 @@ test("what is not given comes from the directory; what contradicts it is refused
   ] as [string, string, ...string[]][]) {
     for (const own of ["V1", "V1TTL", "V2"] as const) {
       const expected = accepted.includes(own) ? `^${own}$` : "^the data directory is in key mode";
-      assert.match(
-        await start(own, version, ttl),
-        new RegExp(expected),
-        `${own} ${version} ${ttl}`,
-      );
+      assert.match(await start(own, version, ttl), new RegExp(expected), `${own} ${version} ${ttl}`);
     }
   }
 });

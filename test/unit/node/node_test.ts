@@ -20,9 +20,7 @@ const test = suite("node");
 function listen(port: number): Promise<Server> {
   const server = createServer();
   return new Promise((resolve, reject) => {
-    server.once("error", (cause) =>
-      reject(new TikvError("RUTILE:Net:AddressInUse", "in use", { cause })),
-    );
+    server.once("error", (cause) => reject(new TikvError("RUTILE:Net:AddressInUse", "in use", { cause })));
     server.listen(port, "127.0.0.1", () => resolve(server));
   });
 }
@@ -45,10 +43,7 @@ test("a taken port is an error with flag, address and pid", async () => {
   taken.close();
   const place = `cannot listen on 127.0.0.1:${address.port}`;
   const owner = existsSync("/proc/net/tcp") ? ` by pid ${process.pid} \\([^)]+\\)` : ".*";
-  assert.match(
-    message,
-    new RegExp(`^${place}: in use${owner}; choose another --addr, or pass --port-retry$`),
-  );
+  assert.match(message, new RegExp(`^${place}: in use${owner}; choose another --addr, or pass --port-retry$`));
 });
 
 test("port retry takes the next free port", async () => {
@@ -190,8 +185,7 @@ test("a data directory that cannot be written is one clear error", () => {
   const dir = tmpDir("data");
   checkDataDir(join(dir, "made", "deep"));
   writeFileSync(join(dir, "file"), "");
-  const expected =
-    /^cannot use the data directory .*file: .*; make it writable, or choose another --data-dir$/;
+  const expected = /^cannot use the data directory .*file: .*; make it writable, or choose another --data-dir$/;
   assert.throws(
     () => checkDataDir(join(dir, "file")),
     (error: Error) => expected.test(error.message),

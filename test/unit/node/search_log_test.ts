@@ -37,8 +37,7 @@ function fixture(format: "text" | "json", maxSizeBytes = 1 << 30) {
     onlySlow: false,
   } as const;
   const batches = (search: Partial<LogSearch> = {}) => searchLog({ ...all, ...search });
-  const messages = (search: Partial<LogSearch> = {}) =>
-    [...batches(search)].flat().map(({ message }) => message);
+  const messages = (search: Partial<LogSearch> = {}) => [...batches(search)].flat().map(({ message }) => message);
   return { dir, log, clock, logger: createLogger(options, clock), batches, messages };
 }
 
@@ -62,10 +61,7 @@ for (const format of ["text", "json"] as const) {
       '[pd] [four] [error="slow command"]',
     ];
     const levels = [LogLevel.Debug, LogLevel.Info, LogLevel.Warn, LogLevel.Error];
-    assert.equal(
-      [...batches()],
-      [lines.map((message, at) => ({ time: START_MS + at, level: levels[at], message }))],
-    );
+    assert.equal([...batches()], [lines.map((message, at) => ({ time: START_MS + at, level: levels[at], message }))]);
     const cases: [Partial<LogSearch>, number[]][] = [
       [{ startMs: START_MS + 1, endMs: START_MS + 2 }, [1, 2]],
       [{ levels: [LogLevel.Error, LogLevel.Debug] }, [0, 3]],
@@ -92,10 +88,7 @@ for (const format of ["text", "json"] as const) {
     };
     for (let n = 0; n < 600; n++) write(n);
     assert.ok(readdirSync(dir).length > 3);
-    writeFileSync(
-      join(dir, "rutile.store-1.log"),
-      "[2026/01/01 00:00:00.000 +00:00] [INFO] of another\n",
-    );
+    writeFileSync(join(dir, "rutile.store-1.log"), "[2026/01/01 00:00:00.000 +00:00] [INFO] of another\n");
     const search = batches();
     const first = search.next().value;
     assert.is(first.length, 256);
@@ -113,10 +106,7 @@ test("foreign, cut and endless lines get the time of the line before, and a boun
   const { batches, log, logger } = fixture("text");
   appendFileSync(log.filename, "before any time\n");
   logger.warn("first");
-  appendFileSync(
-    log.filename,
-    Buffer.concat([Buffer.from("  at stack "), Buffer.of(0xff, 10, 10)]),
-  );
+  appendFileSync(log.filename, Buffer.concat([Buffer.from("  at stack "), Buffer.of(0xff, 10, 10)]));
   appendFileSync(log.filename, `${"x".repeat(1 << 20)}\n`.repeat(10));
   appendFileSync(
     log.filename,
@@ -163,13 +153,7 @@ test("patterns that would fill the heap are refused, however they write their re
   ]) {
     assert.throws(() => messages({ patterns }), /repeats written out/, patterns[0]);
   }
-  const fitting = [
-    `${long}b{1000}|id`,
-    "\\d{4}-\\d{2}",
-    "a\\{1000}",
-    `(${long})\\x{1000}|i`,
-    "d 2+",
-  ];
+  const fitting = [`${long}b{1000}|id`, "\\d{4}-\\d{2}", "a\\{1000}", `(${long})\\x{1000}|i`, "d 2+"];
   assert.is(messages({ patterns: fitting }).length, 1);
   assert.is(messages({ patterns: [...fitting, "d 3+"] }).length, 0);
 });

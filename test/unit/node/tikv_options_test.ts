@@ -1,18 +1,9 @@
 /** A store's options: the configuration's defaults are those of each folder, and every key is used. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  defaultsOf,
-  loadConfig,
-  TIKV_FIELDS,
-  type TikvConfig,
-} from "../../../src/base/config/index.js";
+import { defaultsOf, loadConfig, TIKV_FIELDS, type TikvConfig } from "../../../src/base/config/index.js";
 import { replicationOptions } from "../../../src/node/replication_options.js";
-import {
-  raftTransportOptions,
-  serverOptions,
-  storageOptions,
-} from "../../../src/node/tikv_options.js";
+import { raftTransportOptions, serverOptions, storageOptions } from "../../../src/node/tikv_options.js";
 import { REPLICATION_DEFAULTS } from "../../../src/store/raftstore/index.js";
 import { RAFT_TRANSPORT_DEFAULTS, SERVER_DEFAULTS } from "../../../src/store/server/index.js";
 import { STORAGE_DEFAULTS } from "../../../src/store/storage/index.js";

@@ -7,17 +7,11 @@ import { COLUMN_MS, FlowHistory, RANGES_MAX, type RegionInfo } from "../../../sr
 import { regionOf, regionsOf, startOf } from "../../support/page/regions.js";
 
 const SECONDS = 60;
-const sum = (values: readonly number[]): number =>
-  values.reduce((total, value) => total + value, 0);
+const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 const isNear = (a: number, b: number): boolean => Math.abs(a - b) <= 1e-6 * Math.max(1, a, b);
 
 /** Lets regions report once a column, for so many columns. */
-function run(
-  history: FlowHistory,
-  regions: readonly RegionInfo[],
-  fromMs: number,
-  columns: number,
-) {
+function run(history: FlowHistory, regions: readonly RegionInfo[], fromMs: number, columns: number) {
   for (let i = 0; i < columns; i++) {
     const nowMs = fromMs + i * COLUMN_MS;
     for (const region of regions) history.observe(region, SECONDS, nowMs);
@@ -104,10 +98,7 @@ test("after a merge the older columns are added up, and what is gone no longer c
   const whole = regionOf(3, EMPTY_BYTES, EMPTY_BYTES, { written: 1800 });
   const endMs = run(history, [whole], nowMs, 2);
   const { columns } = history.heatMap("writtenBytes", endMs, [whole]);
-  assert.equal(
-    new Set(columns.map(({ values }) => values.map(Math.round).join())),
-    new Set(["30"]),
-  );
+  assert.equal(new Set(columns.map(({ values }) => values.map(Math.round).join())), new Set(["30"]));
 });
 
 test("a region that no longer reports counts as quiet; a clock that goes back is no harm", () => {
@@ -118,8 +109,7 @@ test("a region that no longer reports counts as quiet; a clock that goes back is
   assert.equal(quiet.columns.at(-1)?.values, [0]);
   history.tick(5, () => regions);
   history.tick(5 + COLUMN_MS, () => regions);
-  for (const { endMs, startMs } of history.heatMap("readBytes", 5, regions).columns)
-    assert.ok(endMs >= startMs);
+  for (const { endMs, startMs } of history.heatMap("readBytes", 5, regions).columns) assert.ok(endMs >= startMs);
 });
 
 test.run();

@@ -31,8 +31,7 @@ function errorOf(result: { ok: boolean; error?: string }): string {
 
 function withBarriers(state: GcState, list: readonly (readonly [string, bigint, bigint])[]) {
   return list.reduce(
-    (before, [id, ts, ttl]) =>
-      mustOf(setBarrier(before, { kind: "barriers", id, ts, ttl }, NOW)).next,
+    (before, [id, ts, ttl]) => mustOf(setBarrier(before, { kind: "barriers", id, ts, ttl }, NOW)).next,
     state,
   );
 }
@@ -50,10 +49,7 @@ test("the txn safe point goes to the target, or to the least barrier, and names 
   );
   const blocked = mustOf(advanceTxnSafePoint(held, 90n, undefined, NOW));
   assert.is(blocked.next.txnSafePoint, 60n);
-  assert.is(
-    blocked.blocker?.text,
-    "GCBarrier { BarrierID: a, BarrierTS: 60, ExpirationTime: <nil> }",
-  );
+  assert.is(blocked.blocker?.text, "GCBarrier { BarrierID: a, BarrierTS: 60, ExpirationTime: <nil> }");
   const upTo = mustOf(advanceTxnSafePoint(held, 60n, undefined, NOW));
   assert.equal([upTo.next.txnSafePoint, upTo.blocker], [60n, undefined]);
 });
@@ -142,10 +138,7 @@ test("the older call takes the txn safe point along, as far as barriers let it",
 test("50000 random calls: the invariants hold, and what is saved is what there is", async () => {
   const prng = testPrng(11);
   const kv = engineKv(
-    openMemoryEngine(
-      (error) => assert.unreachable(error.message),
-      new MemoryDisk({ journal: false }),
-    ),
+    openMemoryEngine((error) => assert.unreachable(error.message), new MemoryDisk({ journal: false })),
   );
   let state = NO_GC_STATE;
   let now = NOW;
@@ -162,13 +155,8 @@ test("50000 random calls: the invariants hold, and what is saved is what there i
       case 0: {
         const moved = advanceTxnSafePoint(before, target, minStart, now);
         if (moved.ok) state = moved.value.next;
-        const alive = [...before.barriers, ...before.globalBarriers].filter(
-          (barrier) => !isExpired(barrier, now),
-        );
-        held = alive.reduce<bigint>(
-          (min, barrier) => (barrier.ts < min ? barrier.ts : min),
-          target,
-        );
+        const alive = [...before.barriers, ...before.globalBarriers].filter((barrier) => !isExpired(barrier, now));
+        held = alive.reduce<bigint>((min, barrier) => (barrier.ts < min ? barrier.ts : min), target);
         break;
       }
       case 1: {

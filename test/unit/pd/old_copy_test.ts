@@ -92,8 +92,7 @@ class World {
   async report(storeId: number, address = scheduleStore(storeId, {}).meta.address) {
     const memory = this.stores.get(storeId) ?? NO_MEMORY;
     const answer = (await this.pd.exchangeMarks({ storeId, address, memory })) as MarksAnswer;
-    if ("marks" in answer)
-      this.stores.set(storeId, { ...memory, marks: mergeMarks(memory.marks, answer.marks) });
+    if ("marks" in answer) this.stores.set(storeId, { ...memory, marks: mergeMarks(memory.marks, answer.marks) });
     return answer;
   }
 
@@ -316,10 +315,7 @@ test("a copy from before the first store does not let a new store found the clus
   await world.start(memoryKv());
   await world.reportAll();
   const id = await world.id();
-  const outcome = await world.pd.bootstrap(
-    scheduleStore(id, {}).meta,
-    regionOf(id + 1, id + 2, id),
-  );
+  const outcome = await world.pd.bootstrap(scheduleStore(id, {}).meta, regionOf(id + 1, id + 2, id));
   assert.match(outcome.kind === "invalid" ? outcome.message : "", "pd recover");
 });
 
@@ -407,12 +403,8 @@ test("a loss of raw history counts until the first feed, and an old copy learns 
   const [first, second] = [...world.stores.keys()] as [number, number];
   await world.start();
   const lostAfter = async (lossTs: bigint) =>
-    (await world.pd.capabilities.agree([], lossTs)).find(({ name }) => name === "raw-feed")
-      ?.rawLostTs;
-  assert.equal(
-    [await lostAfter(0n), await lostAfter(20n), await lostAfter(10n)],
-    [undefined, 20n, 20n],
-  );
+    (await world.pd.capabilities.agree([], lossTs)).find(({ name }) => name === "raw-feed")?.rawLostTs;
+  assert.equal([await lostAfter(0n), await lostAfter(20n), await lostAfter(10n)], [undefined, 20n, 20n]);
   await world.start();
   world.pd.marks.hear(first, { ...NO_MEMORY, marks: { ...NO_MEMORY.marks, idEnd: 1e6 } });
   assert.is(await lostAfter(50n), 20n, "an uncertain PD lets nothing be removed");

@@ -54,9 +54,7 @@ test("a change that leaves keys without a voter, or with two leaders, is refused
   const base = setOf(rule("all"));
   const late = ruleSet(new Map([["late", rule("late", { start_key: "62" })]]), []);
   assert.match(late.ok ? "" : late.error, /no rule for range {, 62}/);
-  const leaders = new RulePatch()
-    .setRule(rule("x", { role: "leader" }))
-    .setRule(rule("y", { role: "leader" }));
+  const leaders = new RulePatch().setRule(rule("x", { role: "leader" })).setRule(rule("y", { role: "leader" }));
   const wrong = patched(base, leaders, 0);
   assert.match(wrong.ok ? "" : wrong.error, /multiple leader replicas for range {, }/);
 });
@@ -70,13 +68,7 @@ test("segments: what covers a key, and where that changes inside of a range", ()
     segmentAt(segments, utf8(key))
       ?.items.map(({ id }) => id)
       .join();
-  assert.equal(["a", "b", "c", "d", "z"].map(at), [
-    "all",
-    "all,b-d",
-    "all,b-d,c",
-    "all,c",
-    "all,c",
-  ]);
+  assert.equal(["a", "b", "c", "d", "z"].map(at), ["all", "all,b-d", "all,b-d,c", "all,c", "all,c"]);
   const inside = (from: string, to: string, max = 9) =>
     bordersWithin(segments, range("", from, to), max).map((key) => utf8Decode(key));
   assert.equal(inside("", ""), ["b", "c", "d"]);

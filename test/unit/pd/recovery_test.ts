@@ -95,8 +95,7 @@ test("a replica is destroyed only when its keys are served", () => {
 test("a region with a majority gets time, and more while it moves", () => {
   const surveyor = new Surveyor();
   const undecided = (appliedIndex: number, nowMs: number) =>
-    surveyOf([on(1, region(2, "-", [1, 2, 9]), { isFrozen: false, appliedIndex })], surveyor, nowMs)
-      .undecided;
+    surveyOf([on(1, region(2, "-", [1, 2, 9]), { isFrozen: false, appliedIndex })], surveyor, nowMs).undecided;
   assert.equal(undecided(10, 0), [2]);
   assert.equal(undecided(11, PATIENCE_MS), [2]);
   assert.equal(undecided(11, 2 * PATIENCE_MS), []);

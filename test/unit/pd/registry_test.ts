@@ -1,14 +1,7 @@
 /** Stores that take each other's addresses, with a probe that says who runs where. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  BUILD_ID,
-  buildIdIn,
-  keyModeIn,
-  NULL_LOGGER,
-  Prng,
-  understands,
-} from "../../../src/base/index.js";
+import { BUILD_ID, buildIdIn, keyModeIn, NULL_LOGGER, Prng, understands } from "../../../src/base/index.js";
 import { API_VERSION } from "../../../src/format/codec/index.js";
 import type { ProbeAnswer } from "../../../src/pd/core/index.js";
 import { SCHEDULE_DEFAULTS } from "../../../src/pd/schedule/index.js";

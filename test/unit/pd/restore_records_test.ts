@@ -12,12 +12,7 @@ import {
   NO_RESTORE,
 } from "../../../src/format/region/index.js";
 import { rosterFromPb } from "../../../src/pd/membership/wire.js";
-import {
-  lineageChange,
-  loadLineage,
-  loadRestoreTimes,
-  restoreTimesChanges,
-} from "../../../src/pd/storage/index.js";
+import { lineageChange, loadLineage, loadRestoreTimes, restoreTimesChanges } from "../../../src/pd/storage/index.js";
 import { memoryKv } from "../../support/pd/fake_cluster.js";
 
 const bytes = (hex: string): Uint8Array => new Uint8Array(Buffer.from(hex, "hex"));

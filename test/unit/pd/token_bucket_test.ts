@@ -29,8 +29,7 @@ test("a client that wants less than its share gets it at once", () => {
   const bucket = new TokenBucket();
   const limit = { fillRate: 1000, burstLimit: 2000 };
   const expected = { tokens: 500, trickleMs: 0, burstLimit: 2000 };
-  for (let i = 0; i < 20; i++)
-    assert.equal(bucket.request(1n, 500, PERIOD_MS, limit, i * 1000), expected);
+  for (let i = 0; i < 20; i++) assert.equal(bucket.request(1n, 500, PERIOD_MS, limit, i * 1000), expected);
 });
 
 test.run();

@@ -27,11 +27,7 @@ function carried(order: AddressedOrder): RegionOrder | undefined {
 }
 
 const CASES: readonly [string, Partial<AddressedOrder>, Partial<RegionOrder>][] = [
-  [
-    "simple change",
-    { changePeers: [{ type: 2, peer: PEER }] },
-    { changePeers: [{ type: 2, peer: PEER }] },
-  ],
+  ["simple change", { changePeers: [{ type: 2, peer: PEER }] }, { changePeers: [{ type: 2, peer: PEER }] }],
   [
     "joint change",
     {

@@ -16,15 +16,7 @@ import { Timestamps } from "../../sim/checkers/timestamps.js";
 import { UniqueIds } from "../../sim/checkers/unique_ids.js";
 import { ZombiePeer } from "../../sim/checkers/zombie_peer.js";
 import type { Checker, ClusterView } from "../../sim/cluster/view.js";
-import {
-  cluster,
-  FIRST_INDEX,
-  type PeerChange,
-  peer,
-  region,
-  show,
-  store,
-} from "../../support/sim_views.js";
+import { cluster, FIRST_INDEX, type PeerChange, peer, region, show, store } from "../../support/sim_views.js";
 
 /** Three stores with a peer each; `changes` by store. */
 function three(...changes: readonly PeerChange[]): ClusterView {
@@ -53,11 +45,7 @@ test("one leader a term", () => {
 });
 
 test("one leader a term, though they never led at the same time", () => {
-  fires(
-    new OneLeader(),
-    [three(), three({ isLeader: false }, { isLeader: true })],
-    /peers 11 and 12/,
-  );
+  fires(new OneLeader(), [three(), three({ isLeader: false }, { isLeader: true })], /peers 11 and 12/);
 });
 
 test("log matching: an entry before an equal one differs", () => {
@@ -177,8 +165,7 @@ test("epochs: a PD that has loaded its data anew may know less", () => {
 });
 
 test("unique ids: a peer's id is given to a region, or to a peer of another region", () => {
-  const again = (regionId: number): ClusterView =>
-    three({ regionId, region: region({ regionId }) });
+  const again = (regionId: number): ClusterView => three({ regionId, region: region({ regionId }) });
   fires(new UniqueIds(), [three(), again(12)], /12 is a peer of region 2 on store 2, and a region/);
   fires(new UniqueIds(), [three(), again(7)], /11 is a peer of region 2 .* and a peer of region 7/);
 });

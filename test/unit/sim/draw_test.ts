@@ -1,14 +1,7 @@
 /** The seeds of the simulator draw every mode, and every configuration key that changes a data path. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  checkPd,
-  checkTikv,
-  defaultsOf,
-  type Fields,
-  PD_FIELDS,
-  TIKV_FIELDS,
-} from "../../../src/base/config/index.js";
+import { checkPd, checkTikv, defaultsOf, type Fields, PD_FIELDS, TIKV_FIELDS } from "../../../src/base/config/index.js";
 import { CHOICES, type Settings } from "../../sim/draw/choices.js";
 import { type Drawn, type RunKind, runOptions } from "../../sim/draw/draw.js";
 import { NOT_DRAWN } from "../../sim/draw/fixed.js";
@@ -72,8 +65,7 @@ test("stores and PD would accept each drawn configuration", () => {
     for (const [key, value] of Object.entries(settings)) {
       const field = FIELDS[key];
       const text = field?.format(value) ?? "";
-      const toml =
-        typeof value === "boolean" ? value : /^\d+$/.test(text) ? BigInt(text) : JSON.parse(text);
+      const toml = typeof value === "boolean" ? value : /^\d+$/.test(text) ? BigInt(text) : JSON.parse(text);
       assert.equal(field?.parse(toml), { ok: true, value }, key);
     }
     const checked = { given: new Set(Object.keys(settings)), where: () => `seed ${run.seed}` };
@@ -101,10 +93,7 @@ function modesOf(run: SimOptions): string[] {
 
 test("the gate has every mode, and so has any hundred of seeds", () => {
   const wanted = [
-    ...["V1", "V1TTL", "V2"].flatMap((mode) => [
-      `${mode}, fast paths on`,
-      `${mode}, fast paths off`,
-    ]),
+    ...["V1", "V1TTL", "V2"].flatMap((mode) => [`${mode}, fast paths on`, `${mode}, fast paths off`]),
     ...[1, 3, 5].map((replicas) => `${replicas} replicas`),
     ...["one PDs", "several PDs"],
     ...["hibernation", "merges", "disaster"].flatMap((what) => [`${what} true`, `${what} false`]),

@@ -41,11 +41,7 @@ async function sentBy(frailty: Frailty, commands: readonly CommandName[]): Promi
 
 test("a client that dies sends nothing after its last step, no rollback either", async () => {
   const commands = ["Prewrite", "Get", "Commit", "Prewrite", "BatchRollback"] as const;
-  assert.equal(await sentBy({ kind: "dies", requests: 2 }, commands), [
-    "Prewrite 0",
-    "Get 0",
-    "Commit 0",
-  ]);
+  assert.equal(await sentBy({ kind: "dies", requests: 2 }, commands), ["Prewrite 0", "Get 0", "Commit 0"]);
 });
 
 test("a client that falters sends some steps late, all else at once, no heartbeats", async () => {

@@ -4,14 +4,7 @@ import * as assert from "uvu/assert";
 import type { Prng } from "../../../src/base/index.js";
 import { checkLinearizability, isLinearizable } from "../../sim/checkers/index.js";
 import { step } from "../../sim/checkers/linearizability.js";
-import {
-  DONE,
-  History,
-  type Operation,
-  type Outcome,
-  type Record,
-  type Value,
-} from "../../sim/history.js";
+import { DONE, History, type Operation, type Outcome, type Record, type Value } from "../../sim/history.js";
 import { testPrng } from "../../support/seeds.js";
 
 const HISTORIES = 20_000;
@@ -85,15 +78,10 @@ test("the search agrees with brute force on random histories", () => {
     counts[expected ? "legal" : "illegal"]++;
     if (records.some((record) => record.outcome === undefined)) counts.open++;
   }
-  assert.ok(
-    counts.legal > 2000 && counts.illegal > 2000 && counts.open > 5000,
-    JSON.stringify(counts),
-  );
+  assert.ok(counts.legal > 2000 && counts.illegal > 2000 && counts.open > 5000, JSON.stringify(counts));
 });
 
-function historyOf(
-  rows: readonly (readonly [number, number, Operation, Outcome | undefined])[],
-): Record[] {
+function historyOf(rows: readonly (readonly [number, number, Operation, Outcome | undefined])[]): Record[] {
   const history = new History();
   for (const [calledUs, returnedUs, operation, outcome] of rows) {
     const record = history.call(1, "k", operation, calledUs);

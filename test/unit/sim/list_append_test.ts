@@ -6,21 +6,14 @@ import { Prng } from "../../../src/base/index.js";
 import { DependencyGraph, type Edge, type EdgeKind, forbiddenCycle } from "../../sim/txn/graph.js";
 import type { ListScan, TxnOperation, TxnOutcome, TxnRecord } from "../../sim/txn/history.js";
 import { checkListAppend, checkNothingLost } from "../../sim/txn/list_append.js";
-import {
-  checkBank,
-  checkLongFork,
-  checkMonotonic,
-  type SnapshotRow,
-} from "../../sim/txn/snapshots.js";
+import { checkBank, checkLongFork, checkMonotonic, type SnapshotRow } from "../../sim/txn/snapshots.js";
 import { IS_REPLAY, seedOf, seedsFrom } from "../../support/seeds.js";
 
 const append = (key: string, value: number): TxnOperation => ({ kind: "append", key, value });
 const read = (key: string, ...list: number[]): TxnOperation => ({ kind: "read", key, list });
 
 /** Transactions that all overlap in time, unless told otherwise. */
-function history(
-  ...rows: readonly (readonly [TxnOutcome, readonly TxnOperation[], number?, number?])[]
-): TxnRecord[] {
+function history(...rows: readonly (readonly [TxnOutcome, readonly TxnOperation[], number?, number?])[]): TxnRecord[] {
   return rows.map(([outcome, operations, calledUs = 0, returnedUs = 1000], id) => ({
     id,
     client: id,
@@ -38,27 +31,14 @@ test("each anomaly is named", () => {
     ["garbage", /nobody appended/, history([ok, [read("x", 1)]])],
     ["twice in a list", /twice/, history([ok, [append("x", 1)]], [ok, [read("x", 1, 1)]])],
     ["aborted read", /G1a/, history(["aborted", [append("x", 1)]], [ok, [read("x", 1)]])],
-    [
-      "intermediate read",
-      /G1b/,
-      history([ok, [append("x", 1), append("x", 2)]], [ok, [read("x", 1)]]),
-    ],
+    ["intermediate read", /G1b/, history([ok, [append("x", 1), append("x", 2)]], [ok, [read("x", 1)]])],
     [
       "orders that contradict",
       /contradict/,
-      history(
-        [ok, [append("x", 1)]],
-        [ok, [append("x", 2)]],
-        [ok, [read("x", 1, 2)]],
-        [ok, [read("x", 2)]],
-      ),
+      history([ok, [append("x", 1)]], [ok, [append("x", 2)]], [ok, [read("x", 1, 2)]], [ok, [read("x", 2)]]),
     ],
     ["own write not seen", /own appends/, history([ok, [append("x", 1), read("x")]])],
-    [
-      "unrepeatable read",
-      /differ/,
-      history([ok, [append("x", 1)]], [ok, [read("x"), read("x", 1)]]),
-    ],
+    ["unrepeatable read", /differ/, history([ok, [append("x", 1)]], [ok, [read("x"), read("x", 1)]])],
     [
       "dirty write",
       /G0/,
@@ -76,20 +56,12 @@ test("each anomaly is named", () => {
     [
       "read skew",
       /G-single/,
-      history(
-        [ok, [append("x", 1), append("y", 1)]],
-        [ok, [read("x", 1), read("y")]],
-        [ok, [read("y", 1)]],
-      ),
+      history([ok, [append("x", 1), append("y", 1)]], [ok, [read("x", 1), read("y")]], [ok, [read("y", 1)]]),
     ],
     [
       "lost update",
       /G-single/,
-      history(
-        [ok, [read("x"), append("x", 1)]],
-        [ok, [read("x"), append("x", 2)]],
-        [ok, [read("x", 1, 2)]],
-      ),
+      history([ok, [read("x"), append("x", 1)]], [ok, [read("x"), append("x", 2)]], [ok, [read("x", 1, 2)]]),
     ],
     [
       "stale snapshot",
@@ -162,11 +134,7 @@ test("write skew is G2 exactly if a read has covered the other's key, present or
 test("a transaction of unknown outcome closes a cycle only if its write is seen", () => {
   const check = (last: string) =>
     checkListAppend(
-      history(
-        [ok, [scan(""), append("c", 1)]],
-        ["unknown", [scan(""), append("d", 1)]],
-        [ok, [scan(last)]],
-      ),
+      history([ok, [scan(""), append("c", 1)]], ["unknown", [scan(""), append("d", 1)]], [ok, [scan(last)]]),
       "serializable",
     );
   check("c");
@@ -175,16 +143,9 @@ test("a transaction of unknown outcome closes a cycle only if its write is seen"
 
 test("a scan keeps its order, range and limit, and omits no key", () => {
   const writes = [..."acd"].map((key) => append(key, 1));
-  const check = (it: ListScan) =>
-    checkListAppend(history([ok, writes], [ok, [it]], [ok, [scan("cd")]]));
+  const check = (it: ListScan) => checkListAppend(history([ok, writes], [ok, [it]], [ok, [scan("cd")]]));
   check(scan("dc", { reverse: true }));
-  for (const wrong of [
-    scan("dc"),
-    scan("ccd"),
-    scan("acd"),
-    scan("cde"),
-    scan("cd", { limit: 1 }),
-  ]) {
+  for (const wrong of [scan("dc"), scan("ccd"), scan("acd"), scan("cde"), scan("cd", { limit: 1 })]) {
     assert.throws(() => check(wrong), /out of place/);
   }
   assert.throws(() => check(scan("d")), /G-single/);
@@ -299,9 +260,7 @@ function cyclesByForce(edges: readonly Edge[]): Edge[][] {
 }
 
 function isForbidden(cycle: readonly Edge[]): boolean {
-  return !cycle.some(
-    ({ kind }, i) => kind === "rw" && cycle[(i + 1) % cycle.length]?.kind === "rw",
-  );
+  return !cycle.some(({ kind }, i) => kind === "rw" && cycle[(i + 1) % cycle.length]?.kind === "rw");
 }
 
 test("forbidden cycles are found exactly where trying all cycles finds one", () => {

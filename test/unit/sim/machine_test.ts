@@ -164,11 +164,7 @@ test("loss and duplication happen at their rates", async () => {
 
 const text = (value: string): Uint8Array => new TextEncoder().encode(value);
 
-function engineOn(
-  disk: SimDisk,
-  host: SimHost,
-  onFatal: (error: Error) => void = NOTHING,
-): SimEngine {
+function engineOn(disk: SimDisk, host: SimHost, onFatal: (error: Error) => void = NOTHING): SimEngine {
   return new SimEngine(disk, { host, prng: new Prng(5n), weights: WEIGHTS, onFatal });
 }
 

@@ -19,12 +19,7 @@ import { SimLoop } from "../../sim/machine/loop.js";
 import { SimNetwork } from "../../sim/machine/network.js";
 import { optionsOf } from "../../sim/options.js";
 import { SimTrace } from "../../sim/trace.js";
-import {
-  generate,
-  regionOf,
-  SNAPSHOT_OPTIONS,
-  snapshotMessage,
-} from "../../support/raft/snapshot_store.js";
+import { generate, regionOf, SNAPSHOT_OPTIONS, snapshotMessage } from "../../support/raft/snapshot_store.js";
 import { testScheduler } from "../../support/time/scheduler.js";
 
 const REGION = regionOf(7, "b", "m");

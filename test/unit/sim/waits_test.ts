@@ -58,19 +58,13 @@ test("1: a read may wait for commits, but for no function, not even through a co
 test("2: a write may wait for holders of its keys, and for what those wait for", () => {
   assert.equal(broken([holder(5000, A), waiter(5010, A)]), []);
   assert.equal(broken([holder(5000, B), waiter(5010, A)]), ["waiter 2"]);
-  assert.equal(
-    broken([holder(5000, B), call("between", [wait(5, 5008, BOTH)]), waiter(5010, A)]),
-    [],
-  );
+  assert.equal(broken([holder(5000, B), call("between", [wait(5, 5008, BOTH)]), waiter(5010, A)]), []);
 });
 
 test("2: readers wait for each other only behind a writer", () => {
   const shared = { share: ["a"] };
   assert.equal(broken([holder(400, shared), waiter(410, shared)]), ["waiter 2"]);
-  assert.equal(
-    broken([holder(400, shared), call("put", [wait(5, 408, A)]), waiter(410, shared)]),
-    [],
-  );
+  assert.equal(broken([holder(400, shared), call("put", [wait(5, 408, A)]), waiter(410, shared)]), []);
 });
 
 test("3: a wait ends soon after its cause, and not before", () => {
@@ -100,12 +94,9 @@ test("3: a dead client is a cause for its time, for a reader only if it was comm
 });
 
 test("4: a deadline and a signal end the wait, with a clear answer", () => {
-  const behind = (to: number, more: Partial<Phase>) =>
-    broken([holder(5000, A), waiter(to, A, more)]);
+  const behind = (to: number, more: Partial<Phase>) => broken([holder(5000, A), waiter(to, A, more)]);
   assert.equal(behind(5010, { limits: within(2000) }), ["waiter 4"]);
-  assert.equal(behind(1010, { error: "LockTimeout", limits: { ...within(500), parts: 2 } }), [
-    "waiter 4",
-  ]);
+  assert.equal(behind(1010, { error: "LockTimeout", limits: { ...within(500), parts: 2 } }), ["waiter 4"]);
   assert.equal(behind(510, { error: "CommitUndetermined", limits: within(500) }), ["waiter 4"]);
   const limits = { ...within(60_000), abortUs: 300_000 };
   assert.equal(behind(301, { error: "Aborted", limits }), []);
@@ -131,10 +122,7 @@ function over(
     { key: "a", value: "1", commitMs: 0, expiresMs: TTL_MS },
     { key: "a", value, commitMs, expiresMs },
   ];
-  return broken(
-    [call("writer", [wait(0, 1, A)], { writes: [write], endClockMs: commitMs, ...more })],
-    { versions },
-  );
+  return broken([call("writer", [wait(0, 1, A)], { writes: [write], endClockMs: commitMs, ...more })], { versions });
 }
 
 const PUT = { kind: "put", key: "a", value: "new" } as const;
@@ -199,10 +187,7 @@ test("a failure says who has waited how long for whom, and shows only the calls 
   const calls = [holder(1000, A), waiter(3005, A), call("stranger", [wait(0, 5, B)])];
   const [violation] = violationsOf(history(calls));
   assert.ok(violation);
-  assert.match(
-    describeViolation(violation),
-    /^rule 3: waiter .* for \[a\] waits 2\.000 s from 1\.005/,
-  );
+  assert.match(describeViolation(violation), /^rule 3: waiter .* for \[a\] waits 2\.000 s from 1\.005/);
   assert.equal(timelineOf(violation.call, history(calls)), [
     "  0.000..1.000 holder function of holder",
     "> 0.010..3.005 waiter wait of waiter",

@@ -50,8 +50,7 @@ const LACKS: readonly Lack[] = [
     members: ["pd", "store"],
     isAboutFiles: true,
     text:
-      "Rutile writes its files in plain text; " +
-      "put the directory on an encrypted volume, and remove the setting",
+      "Rutile writes its files in plain text; " + "put the directory on an encrypted volume, and remove the setting",
   },
   {
     keys: { "security.cert-allowed-san": isSet },
@@ -129,11 +128,7 @@ function plainText(value: TomlValue): string {
 }
 
 /** Returns what `unused` asks of `members` in vain. Of two values for a key, the later one counts. */
-export function unmetDemands(
-  unused: readonly UnusedKey[],
-  members: readonly Member[],
-  values: OwnWays,
-): UnmetDemand[] {
+export function unmetDemands(unused: readonly UnusedKey[], members: readonly Member[], values: OwnWays): UnmetDemand[] {
   const given = new Map(unused.map((entry) => [entry.key, entry]));
   return LACKS.flatMap(({ isMetBy, keys, ...lack }) => {
     const isMet = isMetBy?.some((key) => (values[key]?.length ?? 0) > 0) === true;

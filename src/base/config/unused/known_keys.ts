@@ -3,13 +3,7 @@
  * accepted with a warning, so that an existing file starts. Data; a section per line group.
  */
 
-const CF_SECTIONS = [
-  "rocksdb.defaultcf",
-  "rocksdb.writecf",
-  "rocksdb.lockcf",
-  "rocksdb.raftcf",
-  "raftdb.defaultcf",
-];
+const CF_SECTIONS = ["rocksdb.defaultcf", "rocksdb.writecf", "rocksdb.lockcf", "rocksdb.raftcf", "raftdb.defaultcf"];
 const TITAN_SECTIONS = CF_SECTIONS.map((section) => `${section}.titan`);
 
 const CF_KEYS = `

@@ -50,8 +50,7 @@ function checkKeysOfPd(changes: Pairs): void {
   const isOfStores = ([key]: Pairs[number]): boolean =>
     Object.hasOwn(TIKV_FIELDS, key) && !Object.hasOwn(PD_FIELDS, key);
   const [key] = changes.find(isOfStores) ?? [];
-  if (key !== undefined)
-    throw new InvalidArgumentError(`${key} is a store setting: add --store all, or --store ID`);
+  if (key !== undefined) throw new InvalidArgumentError(`${key} is a store setting: add --store all, or --store ID`);
 }
 
 interface SetOptions {
@@ -60,11 +59,7 @@ interface SetOptions {
   readonly persist: boolean;
 }
 
-function set(
-  context: CtlContext,
-  changes: Pairs,
-  { persist, store, ttl }: SetOptions,
-): Promise<void> {
+function set(context: CtlContext, changes: Pairs, { persist, store, ttl }: SetOptions): Promise<void> {
   const body = Object.fromEntries(changes);
   if (store !== undefined) return changeStores(context, store, body, persist);
   return sendToPd(context, "POST", async () => {
@@ -76,9 +71,7 @@ function set(
 
 /** Adds `config` to `ctl`. */
 export function addConfigCommands(ctl: Command, context: CtlContext): void {
-  const config = ctl
-    .command("config")
-    .description("the configuration of PD, and of running stores");
+  const config = ctl.command("config").description("the configuration of PD, and of running stores");
   const storeOption = (what: string): Option =>
     new Option("--store <id>", `${what}: an id, or "all"`).argParser(storeChoiceOf);
   config
@@ -94,11 +87,7 @@ export function addConfigCommands(ctl: Command, context: CtlContext): void {
     .argument("<changes...>", "key=value, such as replication.max-replicas=5", pairsOf)
     .addOption(storeOption("change these stores and not PD").conflicts("ttl"))
     .option("--no-persist", "with --store: only until the store restarts")
-    .option(
-      "--ttl <seconds>",
-      "only for this long; then PD's permanent values return",
-      countFrom(1),
-    )
+    .option("--ttl <seconds>", "only for this long; then PD's permanent values return", countFrom(1))
     .action((changes: Pairs, options: SetOptions) => set(context, changes, options));
   config
     .command("reset")

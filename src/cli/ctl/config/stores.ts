@@ -1,12 +1,5 @@
 /** `rutile ctl config --store`: asks and changes running stores on their status ports. */
-import {
-  err,
-  errorMessage,
-  ok,
-  type Result,
-  rethrowAssertion,
-  ToolError,
-} from "../../../base/index.js";
+import { err, errorMessage, ok, type Result, rethrowAssertion, ToolError } from "../../../base/index.js";
 import { startTimer } from "../../../base/timers/index.js";
 import type { PdClient } from "../../../pd_client/index.js";
 import type { HttpRequest } from "../../../rpc/tls/index.js";
@@ -37,8 +30,7 @@ async function ask(
   const timer = startTimer(() => late.abort(), timeout * 1000);
   try {
     const answer = await askHttp(address, path, { ...request, signal: late.signal }, pd.tls);
-    if (answer.status === 404)
-      return err("its version cannot change settings at runtime; upgrade it");
+    if (answer.status === 404) return err("its version cannot change settings at runtime; upgrade it");
     return answer.ok ? ok(answer.text) : err(answer.text.trim());
   } catch (error) {
     rethrowAssertion(error);
@@ -58,11 +50,8 @@ function askStores(
 ): Promise<void> {
   const work = async (pd: PdClient): Promise<void> => {
     const all = mustPd(await pd.getAllStores(false));
-    const stores = all
-      .filter(({ id }) => choice === "all" || id === choice)
-      .sort((a, b) => a.id - b.id);
-    if (stores.length === 0)
-      throw new ToolError("PD knows no such store; `rutile ctl stores` lists them");
+    const stores = all.filter(({ id }) => choice === "all" || id === choice).sort((a, b) => a.id - b.id);
+    if (stores.length === 0) throw new ToolError("PD knows no such store; `rutile ctl stores` lists them");
     const answers = await Promise.all(
       stores.map(async ({ id, statusAddress }) => {
         return { store: id, answer: await ask(context, pd, statusAddress, path, request) };
@@ -72,9 +61,7 @@ function askStores(
       answer.ok ? rowsOf(answer.value).map((row) => ({ store, ...row })) : [],
     );
     if (rows.length > 0) context.print(rows);
-    const failures = answers.flatMap(({ answer, store }) =>
-      answer.ok ? [] : [`store ${store}: ${answer.error}`],
-    );
+    const failures = answers.flatMap(({ answer, store }) => (answer.ok ? [] : [`store ${store}: ${answer.error}`]));
     if (failures.length > 0) throw new ToolError(failures.join("; "));
   };
   return context.guard(() => context.usePd(work));
@@ -89,12 +76,7 @@ export function showStores(context: CtlContext, choice: StoreChoice): Promise<vo
 }
 
 /** Each store takes all of `body` or nothing; null gives a key its configured value back. */
-export function changeStores(
-  context: CtlContext,
-  choice: StoreChoice,
-  body: object,
-  persist: boolean,
-): Promise<void> {
+export function changeStores(context: CtlContext, choice: StoreChoice, body: object, persist: boolean): Promise<void> {
   const request = [`/config?persist=${persist}`, { method: "POST", body }] as const;
   return askStores(context, choice, request, () => [{ ok: true }]);
 }

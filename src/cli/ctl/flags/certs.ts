@@ -33,8 +33,7 @@ function pairIn(dir: string): CertificatePaths {
       return cert !== ca && existsSync(cert);
     });
   const [name, other] = names.includes(SERVER_NAME) ? [SERVER_NAME] : names;
-  if (name === undefined)
-    fail(dir, "it has neither server.pem with server-key.pem, nor NAME.pem with NAME-key.pem");
+  if (name === undefined) fail(dir, "it has neither server.pem with server-key.pem, nor NAME.pem with NAME-key.pem");
   const paths = pathsIn(dir, name);
   if (other === undefined) return paths;
   const fix = `choose one, such as --cert ${paths.cert} --key ${paths.key}`;

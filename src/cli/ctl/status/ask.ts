@@ -9,8 +9,7 @@ import type { CtlContext } from "../context.js";
 const RETRY_MS = 200;
 /** What a PD answers while it knows no leader. */
 const NO_LEADER = 503;
-const RECOVER =
-  "If most hosts are permanently lost, run `rutile ctl host recover` on one that is left.";
+const RECOVER = "If most hosts are permanently lost, run `rutile ctl host recover` on one that is left.";
 
 export const NO_LEADER_ADVICE =
   "Start the hosts that are down, and those of etcd. If they run, name them all in `--pd`, and fix the " +
@@ -18,14 +17,12 @@ export const NO_LEADER_ADVICE =
 
 function withoutLeader(misses: ReadonlyMap<string, HttpFailure>): Verdict {
   const all = [...misses.values()];
-  const [at = "", refusal] =
-    [...misses].find(([, { status }]) => status !== undefined && status !== NO_LEADER) ?? [];
+  const [at = "", refusal] = [...misses].find(([, { status }]) => status !== undefined && status !== NO_LEADER) ?? [];
   if (refusal?.status === 404) {
     const text = `what answers at ${at} is not a PD, or one that cannot tell; check the address, or upgrade it`;
     throw new ToolError(withPortHint(at, text));
   }
-  if (refusal?.reason.includes("expects TLS"))
-    throw new ToolError("PD expects TLS: give --certs DIR");
+  if (refusal?.reason.includes("expects TLS")) throw new ToolError("PD expects TLS: give --certs DIR");
   if (refusal !== undefined) throw new ToolError(`PD: ${refusal.reason}`);
   const reasons = [...misses]
     .map(([address, { reason, status }]) => {
@@ -50,9 +47,7 @@ function withoutLeader(misses: ReadonlyMap<string, HttpFailure>): Verdict {
 export async function askVerdict(context: CtlContext): Promise<Verdict> {
   const addresses = (await context.endpoints()).map((each) => each.replace(/^https:\/\//, ""));
   const tls = await context.tls();
-  const misses = new Map<string, HttpFailure>(
-    addresses.map((at) => [at, { reason: "no answer in time" }]),
-  );
+  const misses = new Map<string, HttpFailure>(addresses.map((at) => [at, { reason: "no answer in time" }]));
   const askOne = async (address: string, signal: AbortSignal): Promise<Verdict> => {
     const answer = await poll(
       { pauseMs: RETRY_MS },

@@ -25,8 +25,7 @@ function chainOf(thrown: unknown): unknown[] {
     if (!isError(link)) continue;
     const { cause, errors } = link as Partial<AggregateError>;
     const joined = Array.isArray(errors) ? errors.slice(0, ERRORS_MAX) : [];
-    for (const next of [cause, ...joined])
-      if (next != null && chain.size < ERRORS_MAX) chain.add(next);
+    for (const next of [cause, ...joined]) if (next != null && chain.size < ERRORS_MAX) chain.add(next);
   }
   return [...chain];
 }

@@ -124,12 +124,7 @@ export class JobSelector {
   }
 
   /** Chooses keys. Returns when to look again if this round takes all of them. */
-  async look(
-    txn: Transaction,
-    nowMs: number,
-    share: Promise<Share>,
-    room: number,
-  ): Promise<number> {
+  async look(txn: Transaction, nowMs: number, share: Promise<Share>, room: number): Promise<number> {
     const each = this.#busy === 1 ? LOOK_KEYS : Math.min(LOOK_KEYS, this.#lookKeys * room);
     const limit = Math.min(each * this.#busy, LOOK_KEYS_MAX);
     this.#lookKeys = Math.min(2 * this.#lookKeys, LOOK_KEYS);
@@ -144,8 +139,7 @@ export class JobSelector {
     const future = this.#layout.key("waiting", nowMs + 1);
     const due = keys.filter((key) => compareBytes(key, future) < 0);
     const own = due.filter((key) => shareOf(key, busy) === (rank + this.#shift) % busy);
-    if (own.length === 0 && due.length === limit && each < LOOK_KEYS)
-      return this.look(txn, nowMs, share, room);
+    if (own.length === 0 && due.length === limit && each < LOOK_KEYS) return this.look(txn, nowMs, share, room);
     if (isAtHead) this.#floor = lower(future, first);
     // A worker whose share is empty helps the others.
     this.#chosen = isAtHead && own.length === 0 ? due : own;

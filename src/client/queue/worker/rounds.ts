@@ -34,10 +34,7 @@ import { JobSelector } from "./job_selector.js";
 export type WorkPlan = Defined<Omit<WorkOptions, "signal">>;
 
 /** A job is handed back if it was interrupted, rather than failed. */
-export type Outcome =
-  | "done"
-  | "handedBack"
-  | { readonly failure: Failure; readonly isFinal: boolean };
+export type Outcome = "done" | "handedBack" | { readonly failure: Failure; readonly isFinal: boolean };
 
 /** A job that this worker has taken. Its key is never used again. */
 export interface Claim {
@@ -97,8 +94,7 @@ export class Rounds {
     const { kind } = this.#state;
     if (kind === "settling" || held.some(({ outcome }) => outcome !== undefined)) return 0;
     if (kind === "leased" && held.length === 0) return 0;
-    const renewAtMs =
-      kind === "leased" ? this.renewedAtMs + this.#plan.leaseMs / RENEWALS_PER_LEASE : Infinity;
+    const renewAtMs = kind === "leased" ? this.renewedAtMs + this.#plan.leaseMs / RENEWALS_PER_LEASE : Infinity;
     if (this.#roomBeside(held) === 0) return renewAtMs;
     return this.selector.isNotified ? 0 : Math.min(renewAtMs, this.#lookAtMs);
   }
@@ -147,8 +143,7 @@ export class Rounds {
       this.#state = { kind: held.length > 0 || state.kind === "settling" ? "leased" : "idle" };
       return taken;
     } catch (error) {
-      if (this.#nowMs() - beganMs > timeoutMs / 2)
-        this.#timeoutMs = Math.min(4 * timeoutMs, CLIENT_DEFAULTS.timeoutMs);
+      if (this.#nowMs() - beganMs > timeoutMs / 2) this.#timeoutMs = Math.min(4 * timeoutMs, CLIENT_DEFAULTS.timeoutMs);
       const doubtful = error instanceof CommitUndeterminedError ? taken : [];
       const isAtStake = this.held.length + doubtful.length + this.selector.chosen.length > 0;
       if (state.kind !== "settling" && isAtStake) this.#state = { kind: "settling", doubtful };
@@ -187,11 +182,7 @@ export class Rounds {
   }
 
   /** Returns the claims that remain. */
-  async #storeOutcomes(
-    txn: Transaction,
-    writes: RoundWrites,
-    ended: readonly Claim[],
-  ): Promise<Claim[]> {
+  async #storeOutcomes(txn: Transaction, writes: RoundWrites, ended: readonly Claim[]): Promise<Claim[]> {
     // A handler may end after it has finished its job, or lost it. That matters unless only its claim is deleted.
     const open = ended.filter(({ job, outcome }) => outcome !== "done" || job.key !== undefined);
     const unfinished = await this.#stillHeld(txn, open);
@@ -216,12 +207,9 @@ export class Rounds {
     const job = typeof outcome === "object" ? { ...ran, ...outcome.failure } : ran;
     if (!writes.admits(job)) return false;
     const waitMs = Math.min(backoffMs * 2 ** Math.min(job.attempts - 1, 64), backoffMaxMs);
-    if (typeof outcome === "object" && (outcome.isFinal || job.attempts >= attempts))
-      this.#jobs.fail(writes, job);
-    else if (outcome === "done" || isReplaced(claim.job, job))
-      await this.#jobs.freeKey(writes, job);
-    else if (outcome === "handedBack")
-      await this.#jobs.putBack(writes, { ...job, attempts: job.attempts - 1 });
+    if (typeof outcome === "object" && (outcome.isFinal || job.attempts >= attempts)) this.#jobs.fail(writes, job);
+    else if (outcome === "done" || isReplaced(claim.job, job)) await this.#jobs.freeKey(writes, job);
+    else if (outcome === "handedBack") await this.#jobs.putBack(writes, { ...job, attempts: job.attempts - 1 });
     else await this.#jobs.enqueue(writes, job, this.#jobs.dueAfter(writes, waitMs));
     return true;
   }

@@ -27,8 +27,7 @@ const RESOURCE_TYPE = "RutileJob";
 const LEAD_MAX_MS = 5000;
 
 export function originOf({ key, schedule, scheduledMs }: StoredJob): JobOrigin {
-  const at =
-    schedule === undefined ? undefined : { name: schedule, at: new Date(scheduledMs ?? 0) };
+  const at = schedule === undefined ? undefined : { name: schedule, at: new Date(scheduledMs ?? 0) };
   return { ...(key !== undefined && { key }), ...(at && { schedule: at }) };
 }
 
@@ -62,9 +61,7 @@ export class Runs {
     this.#open.set(claim, { controller, cancelLimit });
     // enterWith() changes the resource in which it is called, so each run needs its own.
     this.#origin.runInAsyncScope(() =>
-      new AsyncResource(RESOURCE_TYPE).runInAsyncScope(
-        () => void this.#run(claim, controller, earlyMs),
-      ),
+      new AsyncResource(RESOURCE_TYPE).runInAsyncScope(() => void this.#run(claim, controller, earlyMs)),
     );
   }
 

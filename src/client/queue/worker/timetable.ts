@@ -96,8 +96,7 @@ export class Timetable {
       .transact((txn) => new Schedules(jobs, txn).fire(name), { signal: this.#signal })
       .catch((error: unknown) => {
         // This process may lack the time zone, or have lower limits. The other schedules must go on.
-        const isLasting =
-          error instanceof ClientError && /:(InvalidArgument|TxnTooLarge)$/.test(error.code);
+        const isLasting = error instanceof ClientError && /:(InvalidArgument|TxnTooLarge)$/.test(error.code);
         if (!isLasting) throw error;
         this.#warn(error, name);
         return undefined;

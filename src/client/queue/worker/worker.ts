@@ -43,9 +43,7 @@ export class OpenWorker {
     this.#alarm = new Alarm(setup.jobs.context.parts.time);
     const working = Promise.race([this.#listen(watches), this.#work()]);
     const timetable = new Timetable(setup.jobs, this.#closing.signal).run(watches);
-    this.closed = Promise.race([working, timetable.then(() => working)]).finally(() =>
-      this.#stop(),
-    );
+    this.closed = Promise.race([working, timetable.then(() => working)]).finally(() => this.#stop());
   }
 
   /** Lets the jobs that run end, and then gives the store closeTimeoutMs to take their outcomes. */
@@ -75,10 +73,7 @@ export class OpenWorker {
     this.#cancelStop = parts.time.after(ms, () => {
       const jobs = this.#rounds.held.length;
       if (jobs > 0)
-        options.log.warn(
-          "a worker left unfinished jobs; they are requeued when its lease expires",
-          { jobs },
-        );
+        options.log.warn("a worker left unfinished jobs; they are requeued when its lease expires", { jobs });
       this.#stop();
     });
   }

@@ -8,13 +8,7 @@ import { kvrpcpb } from "../../../format/pb/index.js";
 import { DIRECT, packPrewritePart, writeAnswerOf } from "../../../rpc/link/index.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
-import {
-  afterEarlierReads,
-  directBytesMax,
-  directWrite,
-  sendWrite,
-  writeDirect,
-} from "../direct/calls.js";
+import { afterEarlierReads, directBytesMax, directWrite, sendWrite, writeDirect } from "../direct/calls.js";
 import { prewriteBytes, withContext } from "../direct/prewrite_bytes.js";
 import { type StorePart, shareOf, storeParts } from "../direct/routes.js";
 import { type CommitMutation, fitsAsyncCommit } from "./plan.js";
@@ -28,19 +22,14 @@ export function prewriteByStore(
 ): Promise<DirectPrewrite[]> | undefined {
   const { expectedLocks, isSingleCall, modes, mutations, serialCheck, startTs } = input;
   // The calls carry neither the for_update_ts that each lock must have, nor a bound for commit_ts.
-  if (
-    expectedLocks !== undefined ||
-    (serialCheck !== undefined && serialCheck.cap(TS_MAX) !== TS_MAX)
-  )
+  if (expectedLocks !== undefined || (serialCheck !== undefined && serialCheck.cap(TS_MAX) !== TS_MAX))
     return undefined;
   // A single call has tried one phase already, and has its timestamp.
   const write = modes.onePc ? directWrite(context, mutations, input) : undefined;
   if (write !== undefined && isSingleCall && write.regions === undefined) return undefined;
   if (write === undefined) return modes.async ? prewriteAsync(input, context, op) : undefined;
   context.gcHold.check(startTs);
-  return writeDirect(context, startTs, write, op).then((outcome) => [
-    { mutations, isOnePc: true, outcome },
-  ]);
+  return writeDirect(context, startTs, write, op).then((outcome) => [{ mutations, isOnePc: true, outcome }]);
 }
 
 function prewriteAsync(
@@ -50,8 +39,7 @@ function prewriteAsync(
 ): Promise<DirectPrewrite[]> | undefined {
   const { forUpdateTs, mutations: all, nowTs, primary, sizeBytes, startTs } = input;
   // Lifetimes must count from one timestamp on all stores.
-  if (sizeBytes > directBytesMax(context) || all.some(({ expiry }) => expiry !== undefined))
-    return undefined;
+  if (sizeBytes > directBytesMax(context) || all.some(({ expiry }) => expiry !== undefined)) return undefined;
   const keys = all.map(({ key }) => key);
   const parts = storeParts(context, keys);
   if (parts === undefined) return undefined;
@@ -72,8 +60,7 @@ function prewriteAsync(
       isWhole: parts.length === 1,
     };
     const { key } = mutations[0] as CommitMutation;
-    const pack = (_: unknown, mustNotWait: boolean) =>
-      packPrewritePart({ ...request, mustNotWait });
+    const pack = (_: unknown, mustNotWait: boolean) => packPrewritePart({ ...request, mustNotWait });
     const write = { route, path: DIRECT.prewrite, key, pack };
     return { mutations, isOnePc: false, outcome: await sendWrite(context, startTs, write, op) };
   };
@@ -105,13 +92,7 @@ export async function commitByStore(
     const share = shareOf(part, mutations);
     const keys = share.map(({ key }) => key);
     const request = withContext(part.route, kvrpcpb.CommitRequest.encode(bodyOf(keys)).finish());
-    const reply = await context.parts.sender.sendDirect(
-      part.route,
-      DIRECT.commit,
-      request,
-      keys[0] as Uint8Array,
-      op,
-    );
+    const reply = await context.parts.sender.sendDirect(part.route, DIRECT.commit, request, keys[0] as Uint8Array, op);
     return reply.ok && writeAnswerOf(reply.value).outcome.kind === "written" ? [] : share;
   };
   return parts === undefined ? mutations : (await Promise.all(parts.map(send))).flat();

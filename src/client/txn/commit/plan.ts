@@ -7,12 +7,7 @@ import { assert, EMPTY_BYTES, MIB } from "../../../base/index.js";
 import { composeTs, tsPhysical } from "../../../format/codec/index.js";
 import { kvrpcpb } from "../../../format/pb/index.js";
 import { mapKey } from "../../arguments.js";
-import {
-  ASYNC_COMMIT_KEY_BYTES_MAX,
-  ASYNC_COMMIT_KEYS_MAX,
-  LOCK_TTL_MS,
-  SAFE_WINDOW_MS,
-} from "../../options/txn.js";
+import { ASYNC_COMMIT_KEY_BYTES_MAX, ASYNC_COMMIT_KEYS_MAX, LOCK_TTL_MS, SAFE_WINDOW_MS } from "../../options/txn.js";
 import type { Expiry } from "../expiry.js";
 import type { OwnWrite } from "../union_store.js";
 
@@ -54,10 +49,7 @@ function toMutation(write: OwnWrite, isLocked: boolean): CommitMutation | undefi
  * Returns a commit's mutations in key order; keys that were locked but not written stay locked
  * until the commit. `locked` holds map keys.
  */
-export function toMutations(
-  writes: readonly OwnWrite[],
-  locked: ReadonlySet<string>,
-): CommitMutation[] {
+export function toMutations(writes: readonly OwnWrite[], locked: ReadonlySet<string>): CommitMutation[] {
   return writes
     .map((write) => toMutation(write, locked.size > 0 && locked.has(mapKey(write.key))))
     .filter((mutation) => mutation !== undefined);
@@ -67,11 +59,7 @@ export function toMutations(
  * Returns how a transaction with pessimistic locks has a key checked. One that it has not locked may have newer
  * versions, as in an optimistic transaction.
  */
-export function actionOf({
-  isLocked,
-}: {
-  readonly isLocked?: boolean;
-}): kvrpcpb.PrewriteRequest.PessimisticAction {
+export function actionOf({ isLocked }: { readonly isLocked?: boolean }): kvrpcpb.PrewriteRequest.PessimisticAction {
   const { DO_CONSTRAINT_CHECK, DO_PESSIMISTIC_CHECK } = kvrpcpb.PrewriteRequest.PessimisticAction;
   return isLocked ? DO_PESSIMISTIC_CHECK : DO_CONSTRAINT_CHECK;
 }
@@ -119,8 +107,7 @@ export function fitsOneEntry(mutations: readonly CommitMutation[]): boolean {
   if (mutations.length > ONE_PC_KEYS_MAX) return false;
   let bytes = 0;
   // An encoded key is an eighth longer, and a long value or a lock repeats it.
-  for (const { key, value } of mutations)
-    bytes += 2.25 * key.length + value.length + RECORD_OVERHEAD_BYTES;
+  for (const { key, value } of mutations) bytes += 2.25 * key.length + value.length + RECORD_OVERHEAD_BYTES;
   return bytes <= ENTRY_BYTES_MAX;
 }
 
@@ -241,8 +228,6 @@ export class PrewriteProgress {
 
   /** Whether the transaction may be committed although some prewrites got no answer. */
   get mayBeCommitted(): boolean {
-    return (
-      this.#isRisky && this.#open.size > 0 && this.#done.size + this.#open.size === this.#keysCount
-    );
+    return this.#isRisky && this.#open.size > 0 && this.#done.size + this.#open.size === this.#keysCount;
   }
 }

@@ -120,8 +120,7 @@ export class PrewritePhase {
     if (this.progress.mode !== "twoPhase" || expiring !== undefined) {
       const { nowTs } = this.#input;
       if (nowTs !== undefined) this.#origin.set(nowTs, 0);
-      if (nowTs === undefined || this.#origin.isStale)
-        this.#origin.set(await this.#context.timestamp(op));
+      if (nowTs === undefined || this.#origin.isStale) this.#origin.set(await this.#context.timestamp(op));
       this.#boundCommitTs();
     }
     if (this.#outgrowsChunk()) {
@@ -129,8 +128,7 @@ export class PrewritePhase {
         return await this.#sendAll(this.#input.mutations, ONE_REQUEST, op);
       } catch (error) {
         // The store has a smaller limit than the default. It has written nothing of that request.
-        if (!(error instanceof TikvError && error.code === "KV:Raftstore:EntryTooLarge"))
-          throw error;
+        if (!(error instanceof TikvError && error.code === "KV:Raftstore:EntryTooLarge")) throw error;
         this.#isRetry = true;
       }
     }
@@ -191,11 +189,7 @@ export class PrewritePhase {
     }
   }
 
-  #sendAll(
-    mutations: readonly CommitMutation[],
-    limit: ChunkLimit<CommitMutation>,
-    op: Backoffer,
-  ): Promise<void> {
+  #sendAll(mutations: readonly CommitMutation[], limit: ChunkLimit<CommitMutation>, op: Backoffer): Promise<void> {
     const { locator } = this.#context.parts;
     const { concurrencyMax } = this.#context.options;
     const deps = { locator, op, concurrencyMax, settle: true };
@@ -228,9 +222,7 @@ export class PrewritePhase {
   /** Returns whether one phase is possible only by a request that is larger than the usual ones. */
   #outgrowsChunk(): boolean {
     const { mutations, sizeBytes } = this.#input;
-    return (
-      this.progress.mode === "onePc" && sizeBytes > TXN_BATCH_BYTES_MAX && fitsOneEntry(mutations)
-    );
+    return this.progress.mode === "onePc" && sizeBytes > TXN_BATCH_BYTES_MAX && fitsOneEntry(mutations);
   }
 
   /** Returns whether all keys are in the region of the primary, as the cache knows it. */
@@ -251,11 +243,7 @@ export class PrewritePhase {
   }
 
   /** Repeats a Prewrite until it meets no locks; throws conflicts and other key errors. */
-  async #send(
-    region: CachedRegion,
-    part: readonly CommitMutation[],
-    op: Backoffer,
-  ): Promise<object | typeof RELOAD> {
+  async #send(region: CachedRegion, part: readonly CommitMutation[], op: Backoffer): Promise<object | typeof RELOAD> {
     const keys = part.map(({ key }) => key);
     if (part.length < this.#input.mutations.length) {
       this.#isWhole = false;
@@ -286,14 +274,9 @@ export class PrewritePhase {
   }
 
   /** Returns the body of a request; one for each attempt if it could commit values that expire. */
-  #bodies(
-    part: readonly CommitMutation[],
-    op: Backoffer,
-  ): kvrpcpb.IPrewriteRequest | MakeBody<"Prewrite"> {
-    if (this.#origin.mutations.length === 0 || this.progress.mode === "twoPhase")
-      return this.#body(part);
-    return () =>
-      this.#origin.isStale ? this.#catchUp(op).then(() => this.#body(part)) : this.#body(part);
+  #bodies(part: readonly CommitMutation[], op: Backoffer): kvrpcpb.IPrewriteRequest | MakeBody<"Prewrite"> {
+    if (this.#origin.mutations.length === 0 || this.progress.mode === "twoPhase") return this.#body(part);
+    return () => (this.#origin.isStale ? this.#catchUp(op).then(() => this.#body(part)) : this.#body(part));
   }
 
   #body(part: readonly CommitMutation[]): kvrpcpb.IPrewriteRequest {
@@ -371,13 +354,8 @@ export class PrewritePhase {
   }
 }
 
-export function prewriteTtlMs(
-  { elapsedMs, isPessimistic, sizeBytes }: CommitInput,
-  managedTtlMs: number,
-): number {
-  return isPessimistic
-    ? fromMs(elapsedMs() + managedTtlMs)
-    : lockTtlMs(sizeBytes, elapsedMs(), managedTtlMs);
+export function prewriteTtlMs({ elapsedMs, isPessimistic, sizeBytes }: CommitInput, managedTtlMs: number): number {
+  return isPessimistic ? fromMs(elapsedMs() + managedTtlMs) : lockTtlMs(sizeBytes, elapsedMs(), managedTtlMs);
 }
 
 function constraintsOf(
@@ -394,10 +372,7 @@ function isWritten({ outcome }: DirectPrewrite): boolean {
   return outcome.kind === "written";
 }
 
-function toProto(
-  { assertion, expiry, key, op, value }: CommitMutation,
-  nowTs: bigint,
-): kvrpcpb.IMutation {
+function toProto({ assertion, expiry, key, op, value }: CommitMutation, nowTs: bigint): kvrpcpb.IMutation {
   if (expiry === undefined) return { op, key, value, assertion };
   const { Insert, InsertExpiring, PutExpiring } = kvrpcpb.Op;
   const expiresTs = fromBigInt(expiresTsOf(expiry, nowTs));

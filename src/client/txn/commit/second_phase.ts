@@ -116,9 +116,7 @@ export class Committer {
     const { mutations, primary } = this.#input;
     const others = mutations.filter(
       (mutation) =>
-        mutation.key !== primary &&
-        leavesLock(mutation) &&
-        keyInRange(mutation.key, region.startKey, region.endKey),
+        mutation.key !== primary && leavesLock(mutation) && keyInRange(mutation.key, region.startKey, region.endKey),
     );
     const first = mutations.filter(({ key }) => key === primary);
     const [batch = []] = cutChunks([...first, ...others], COMMIT_LIMIT);
@@ -141,11 +139,7 @@ export class Committer {
     });
   }
 
-  #body(
-    keys: Uint8Array[],
-    commitTs: bigint,
-    commitRole: kvrpcpb.CommitRole,
-  ): kvrpcpb.ICommitRequest {
+  #body(keys: Uint8Array[], commitTs: bigint, commitRole: kvrpcpb.CommitRole): kvrpcpb.ICommitRequest {
     return {
       startVersion: fromBigInt(this.#input.startTs),
       keys,

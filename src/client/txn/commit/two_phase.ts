@@ -16,12 +16,7 @@ import { fenceOwn } from "../lock/fence.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { prewriteByStore } from "./by_store.js";
 import { type CommitMutation, leavesLock } from "./plan.js";
-import {
-  type CommitInput,
-  type DirectPrewrite,
-  MUTATION_LIMIT,
-  PrewritePhase,
-} from "./prewrite.js";
+import { type CommitInput, type DirectPrewrite, MUTATION_LIMIT, PrewritePhase } from "./prewrite.js";
 import { Committer } from "./second_phase.js";
 
 /**
@@ -36,8 +31,7 @@ export async function commitTwoPhase(
   op: Backoffer,
 ): Promise<bigint | undefined> {
   // An earlier blind write of this client may still be on its way. It would pass over this commit, and undo it.
-  if (!context.undetermined.isEmpty)
-    await context.undetermined.fence(lockedKeysOf(input), "blind", op);
+  if (!context.undetermined.isEmpty) await context.undetermined.fence(lockedKeysOf(input), "blind", op);
   const sending = prewriteByStore(input, context, op);
   const sent = sending === undefined ? [] : await sending;
   const [first] = sent;
@@ -79,8 +73,7 @@ async function commitByRegion(
     }
     // Whoever meets one of our locks asks at the primary, and waits for as long as that has neither a lock nor a
     // record. So the primary is rolled back even if it was never locked.
-    const isDue = ({ key }: CommitMutation): boolean =>
-      key === input.primary || progress.mayBeLocked(key);
+    const isDue = ({ key }: CommitMutation): boolean => key === input.primary || progress.mayBeLocked(key);
     if (progress.mayHaveLocks) await undo(input, input.mutations.filter(isDue), context);
     throw error;
   }
@@ -112,11 +105,7 @@ function lockedKeysOf({ mutations }: CommitInput): Uint8Array[] {
  * Returns commit_ts if prewrites without an answer have committed the transaction. Otherwise it makes sure
  * that they never will. Throws CommitUndetermined.
  */
-async function settle(
-  input: CommitInput,
-  context: TxnClientContext,
-  op: Backoffer,
-): Promise<bigint | undefined> {
+async function settle(input: CommitInput, context: TxnClientContext, op: Backoffer): Promise<bigint | undefined> {
   const keys = lockedKeysOf(input);
   let commitTs: bigint | undefined;
   try {
@@ -154,9 +143,7 @@ async function undo(
   const locks = mutations.filter(leavesLock);
   if (locks.length === 0) return;
   input.onUndo?.();
-  await context.background.runAwhile("roll back", UNDO_WAIT_MS, () =>
-    rollBack(input, locks, context),
-  );
+  await context.background.runAwhile("roll back", UNDO_WAIT_MS, () => rollBack(input, locks, context));
 }
 
 async function rollBack(

@@ -52,15 +52,10 @@ export interface DirectWrite {
 export type SettledOutcome = KnownOutcome & { readonly lostTs?: bigint };
 
 /** Returns what a read of `keys` has found; undefined if it was declined. */
-function valuesIn(
-  { parts }: TxnClientContext,
-  keys: readonly Uint8Array[],
-  read: Uint8Array,
-): ReadAnswer | undefined {
+function valuesIn({ parts }: TxnClientContext, keys: readonly Uint8Array[], read: Uint8Array): ReadAnswer | undefined {
   const answer = readAnswerOf(read, keys.length);
   if (answer && keys.length > 1) parts.sizes.note(keys.length, read.length);
-  else if (!answer && equalBytes(read, TOO_LARGE))
-    parts.sizes.note(keys.length, 2 * READ_BYTES_MAX);
+  else if (!answer && equalBytes(read, TOO_LARGE)) parts.sizes.note(keys.length, 2 * READ_BYTES_MAX);
   return answer;
 }
 
@@ -78,18 +73,14 @@ export function readDirect(
   const route = directRoute(context, keys);
   if (route !== undefined) return readFrom(context, route, keys, op, ts);
   const parts = storeParts(context, keys);
-  if (parts?.[0] !== undefined && parts.length === 1)
-    return readFrom(context, parts[0].route, keys, op, ts);
+  if (parts?.[0] !== undefined && parts.length === 1) return readFrom(context, parts[0].route, keys, op, ts);
   // Several stores must read at one timestamp.
   if (parts === undefined || ts === undefined) return undefined;
   const reads = parts.map((part) => readFrom(context, part.route, shareOf(part, keys), op, ts));
   return Promise.all(reads).then((answers) => joined(parts, answers));
 }
 
-function joined(
-  parts: readonly StorePart[],
-  answers: readonly (ReadAnswer | undefined)[],
-): ReadAnswer | undefined {
+function joined(parts: readonly StorePart[], answers: readonly (ReadAnswer | undefined)[]): ReadAnswer | undefined {
   const [values, expiries]: [Part[], bigint[]] = [[], []];
   for (const [at, { items }] of parts.entries()) {
     const answer = answers[at];
@@ -112,9 +103,7 @@ function readFrom(
   const request = packRead({ context: route.context, ts, keys });
   return context.parts.sender
     .sendDirect(route, DIRECT.read, request, keys[0] as Uint8Array, op)
-    .then((reply) =>
-      reply.ok ? valuesIn(context, keys, reply.value) : noteFailure(op, route, reply.error),
-    );
+    .then((reply) => (reply.ok ? valuesIn(context, keys, reply.value) : noteFailure(op, route, reply.error)));
 }
 
 /** Lets an error of the complete path tell of the direct call too. */
@@ -132,10 +121,7 @@ export function directBytesMax({ options }: TxnClientContext): number {
 }
 
 /** Returns the store's part if it has all keys, in Regions that have one replica: they share one atomic write there. */
-function solePart(
-  context: TxnClientContext,
-  mutations: readonly DirectMutation[],
-): StorePart | undefined {
+function solePart(context: TxnClientContext, mutations: readonly DirectMutation[]): StorePart | undefined {
   const [part, other] =
     storeParts(
       context,
@@ -221,12 +207,10 @@ export async function sendWrite(
   }
   const { outcome, spareTs } = writeAnswerOf(reply.value);
   if (spareTs !== undefined) prefetched.add(spareTs, leaseTimeOf(parts.time));
-  if (outcome.kind === "written")
-    assert(outcome.commitTs > (startTs ?? 0n), "a write commits above its start_ts");
+  if (outcome.kind === "written") assert(outcome.commitTs > (startTs ?? 0n), "a write commits above its start_ts");
   // They may have got further replicas, of which no error of the complete path would tell.
   if (outcome.kind === "declined")
-    for (const region of regions ?? [])
-      parts.locator.renew(region, region.startKey).catch(rethrowAssertion);
+    for (const region of regions ?? []) parts.locator.renew(region, region.startKey).catch(rethrowAssertion);
   return outcome;
 }
 
@@ -234,11 +218,7 @@ export async function sendWrite(
  * Sends a write that is a transaction of its own, and returns an outcome that is known. A client that can outlive its
  * store names the write by a start_ts, for which it can ask the next leader. Throws CommitUndetermined.
  */
-export async function writeOnce(
-  context: TxnClientContext,
-  write: DirectWrite,
-  op: Backoffer,
-): Promise<SettledOutcome> {
+export async function writeOnce(context: TxnClientContext, write: DirectWrite, op: Backoffer): Promise<SettledOutcome> {
   const { rpc, time } = context.parts;
   const startTs = rpc.direct?.stampsWrites
     ? undefined

@@ -9,14 +9,7 @@ import { assert } from "../../../base/index.js";
 import { kvrpcpb } from "../../../format/pb/index.js";
 import { DIRECT, firstAnswerOf, packPage } from "../../../rpc/link/index.js";
 import type { Backoffer } from "../../region/backoff.js";
-import {
-  lastOfFull,
-  type Page,
-  type ReadPage,
-  type ScanDeps,
-  scanBounds,
-  summedPage,
-} from "../../region/scan.js";
+import { lastOfFull, type Page, type ReadPage, type ScanDeps, scanBounds, summedPage } from "../../region/scan.js";
 import type { TxnClientContext } from "../context.js";
 import type { ScanNeeds, SnapshotReader } from "../snapshot_reader.js";
 import { noteFailure } from "./calls.js";
@@ -65,9 +58,7 @@ export class FirstPage {
           bytesMax,
         });
         const reply = await sender.sendDirect(route, DIRECT.scan, request, range.start, op);
-        const page = reply.ok
-          ? this.#onAnswer(reply.value, limit)
-          : noteFailure(op, route, reply.error);
+        const page = reply.ok ? this.#onAnswer(reply.value, limit) : noteFailure(op, route, reply.error);
         if (page !== undefined) return page;
       }
       const reader = await this.ready(op);

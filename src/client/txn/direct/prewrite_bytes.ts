@@ -56,9 +56,7 @@ export function mutationsOf(
   for (const key of deletes) all.push({ op: Op.Del, key, value: EMPTY_BYTES, expiry: undefined });
   if (all.length > 1) all.sort(byKey);
   if (deletes.length < 2) return all;
-  return all.filter(
-    (mutation, i) => i === 0 || byKey(all[i - 1] as DirectMutation, mutation) !== 0,
-  );
+  return all.filter((mutation, i) => i === 0 || byKey(all[i - 1] as DirectMutation, mutation) !== 0);
 }
 
 function byKey(a: DirectMutation, b: DirectMutation): number {
@@ -73,9 +71,7 @@ export function prewriteBytes(
 ): Uint8Array {
   const { secondaries = [], ttlMs = LOCK_TTL_MS, txnSize = mutations.length } = locks ?? {};
   const actions = forUpdateTs === 0n ? undefined : Uint8Array.from(mutations, actionOf);
-  const level = mutations.some(({ assertion }) => assertion)
-    ? AssertionLevel.Strict
-    : AssertionLevel.Off;
+  const level = mutations.some(({ assertion }) => assertion) ? AssertionLevel.Strict : AssertionLevel.Off;
   let size =
     fieldSize(level) +
     bytesSize(context.length) +
@@ -109,9 +105,7 @@ export function prewriteBytes(
 }
 
 function plainSize({ assertion, key, op, value }: DirectMutation): number {
-  return (
-    fieldSize(op) + bytesSize(key.length) + bytesSize(value.length) + fieldSize(assertion ?? 0)
-  );
+  return fieldSize(op) + bytesSize(key.length) + bytesSize(value.length) + fieldSize(assertion ?? 0);
 }
 
 function writePlain(writer: WireWriter, mutation: DirectMutation): void {
@@ -134,10 +128,7 @@ function expiringBytes({ expiry, key, op: plain, value }: DirectMutation): Uint8
 }
 
 /** Adds the context of a route to an encoded request of any of TiKV's methods. */
-export function withContext(
-  { context }: { readonly context: Uint8Array },
-  body: Uint8Array,
-): Uint8Array {
+export function withContext({ context }: { readonly context: Uint8Array }, body: Uint8Array): Uint8Array {
   const writer = new WireWriter(Buffer.allocUnsafe(bytesSize(context.length) + body.length));
   writer.bytesField(REQUEST_TAG.context, context);
   writer.append(body);

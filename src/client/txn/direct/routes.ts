@@ -14,10 +14,7 @@ export function mayCallDirect(context: TxnClientContext): boolean {
 }
 
 /** Returns the route to the cached region that has all `keys`; undefined if no direct call can be made. */
-export function directRoute(
-  context: TxnClientContext,
-  keys: readonly Uint8Array[],
-): DirectRoute | undefined {
+export function directRoute(context: TxnClientContext, keys: readonly Uint8Array[]): DirectRoute | undefined {
   const first = keys[0];
   if (first === undefined || !mayCallDirect(context)) return undefined;
   const { locator, sender, time } = context.parts;
@@ -39,10 +36,7 @@ export interface StorePart {
 }
 
 /** Divides keys among stores. Returns undefined unless all Regions are cached, and all stores have "link-txn". */
-export function storeParts(
-  context: TxnClientContext,
-  keys: readonly Uint8Array[],
-): StorePart[] | undefined {
+export function storeParts(context: TxnClientContext, keys: readonly Uint8Array[]): StorePart[] | undefined {
   if (keys.length === 0 || !mayCallDirect(context)) return undefined;
   const { locator, sender, time } = context.parts;
   const nowMs = time.nowMs();
@@ -50,11 +44,7 @@ export function storeParts(
   let region: CachedRegion | undefined;
   let part: StorePart | undefined;
   for (const [item, key] of keys.entries()) {
-    if (
-      part === undefined ||
-      region === undefined ||
-      !keyInRange(key, region.startKey, region.endKey)
-    ) {
+    if (part === undefined || region === undefined || !keyInRange(key, region.startKey, region.endKey)) {
       region = locator.cache.find(key, nowMs);
       if (region === undefined) return undefined;
       const storeId = region.leader?.storeId;

@@ -33,11 +33,7 @@ function isSame(a: Version | undefined, b: Version | undefined): boolean {
 }
 
 /** Throws WriteConflict if a key was written, was deleted or has expired. */
-export async function checkKeys(
-  keys: readonly Uint8Array[],
-  times: TwoTimes,
-  op: Backoffer,
-): Promise<void> {
+export async function checkKeys(keys: readonly Uint8Array[], times: TwoTimes, op: Backoffer): Promise<void> {
   for (let at = 0; at < keys.length; at += KEYS_AT_ONCE) {
     const part = keys.slice(at, at + KEYS_AT_ONCE);
     const [before, after] = await Promise.all([
@@ -71,11 +67,7 @@ export async function checkRange(range: WireRange, times: TwoTimes, op: Backoffe
 }
 
 /** Returns the conflict over a key; `now`: its version, if that is known. */
-export function changed(
-  key: Uint8Array,
-  now: Version | undefined,
-  mode: KeyMode,
-): WriteConflictError {
+export function changed(key: Uint8Array, now: Version | undefined, mode: KeyMode): WriteConflictError {
   const reason = "changed since this transaction read it";
   return new WriteConflictError(mode.fromWire(key), 0n, toBigInt(now?.commitTs ?? 0), reason);
 }

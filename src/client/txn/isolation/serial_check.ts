@@ -28,13 +28,7 @@ export class SerialCheck {
   readonly #resolver: LockResolver;
   readonly #guard: Guard | undefined;
 
-  constructor(
-    reads: OpenReads,
-    times: ReadTimes,
-    context: TxnClientContext,
-    resolver: LockResolver,
-    guard?: Guard,
-  ) {
+  constructor(reads: OpenReads, times: ReadTimes, context: TxnClientContext, resolver: LockResolver, guard?: Guard) {
     this.#reads = reads;
     this.#times = times;
     this.#context = context;
@@ -49,9 +43,7 @@ export class SerialCheck {
 
   /** Whether stores must be asked, so that no prewrite may commit by itself. */
   get needsTwoPhases(): boolean {
-    return (
-      this.#reads.keys.length > 0 || this.#reads.ranges.length > 0 || this.#guard !== undefined
-    );
+    return this.#reads.keys.length > 0 || this.#reads.ranges.length > 0 || this.#guard !== undefined;
   }
 
   /** Returns `ts`, or the last timestamp before a value expires that was read, if that is earlier. */
@@ -72,14 +64,9 @@ export class SerialCheck {
     const times = { earlier: readerAt(this.#times.startTs), later: readerAt(commitTs), mode };
     this.#guard?.check();
     this.#guard?.confirm(await times.later.get(this.#guard.key, op));
-    const checks = [
-      () => checkKeys(keys, times, op),
-      ...ranges.map((range) => () => checkRange(range, times, op)),
-    ];
+    const checks = [() => checkKeys(keys, times, op), ...ranges.map((range) => () => checkRange(range, times, op))];
     while (checks.length > 0) {
-      await Promise.all(
-        checks.splice(-this.#context.options.concurrencyMax).map((check) => check()),
-      );
+      await Promise.all(checks.splice(-this.#context.options.concurrencyMax).map((check) => check()));
     }
   }
 }

@@ -54,8 +54,7 @@ export class GcLocks {
     for await (const { endsRegion, locks } of pages) {
       for (const startTs of new Set(locks.map((lock) => lock.startTs))) {
         const group = locks.filter((lock) => lock.startTs === startTs);
-        if (await this.#settle(isDead(startTs) ? group.map(expired) : group))
-          resolvedLocks += group.length;
+        if (await this.#settle(isDead(startTs) ? group.map(expired) : group)) resolvedLocks += group.length;
         else if (oldestAlive === undefined || startTs < oldestAlive) oldestAlive = startTs;
       }
       if (endsRegion) regions++;

@@ -100,12 +100,7 @@ export class LockResolver {
   }
 
   /** Asks the primary until the status is known or the lock has expired. */
-  async #ask(
-    lock: LockView,
-    callerTs: bigint,
-    forceSyncCommit: boolean,
-    op: Backoffer,
-  ): Promise<TxnStatus> {
+  async #ask(lock: LockView, callerTs: bigint, forceSyncCommit: boolean, op: Backoffer): Promise<TxnStatus> {
     let rollbackIfNotExist = false;
     for (;;) {
       const nowTs = lock.ttlMs === 0n ? TS_MAX : await this.#context.timestamp(op);
@@ -136,27 +131,13 @@ export class LockResolver {
    * Ends an async commit whose primary has expired. It is committed if and only if all secondaries
    * are locked; CheckSecondaryLocks prevents the missing ones from being locked later.
    */
-  async #endAsync(
-    lock: LockView,
-    primary: LockView,
-    callerTs: bigint,
-    op: Backoffer,
-  ): Promise<TxnStatus> {
+  async #endAsync(lock: LockView, primary: LockView, callerTs: bigint, op: Backoffer): Promise<TxnStatus> {
     const { minCommitTs, secondaries: keys } = primary;
-    const { commitTs: ts } = await fence(
-      { startTs: lock.startTs, keys, minCommitTs },
-      this.#context,
-      op,
-    );
+    const { commitTs: ts } = await fence({ startTs: lock.startTs, keys, minCommitTs }, this.#context, op);
     if (ts === undefined) return this.#ask(lock, callerTs, true, op);
     const status: TxnStatus = ts === 0n ? ROLLED_BACK : { kind: "committed", commitTs: ts };
     await this.#context.background.run("finish an async commit", () =>
-      this.#resolve(
-        [primary.key, ...primary.secondaries],
-        lock.startTs,
-        status,
-        this.#context.backgroundOp(),
-      ),
+      this.#resolve([primary.key, ...primary.secondaries], lock.startTs, status, this.#context.backgroundOp()),
     );
     return status;
   }

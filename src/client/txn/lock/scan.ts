@@ -23,11 +23,7 @@ export interface LockPage {
  * Yields the locks of transactions that began at or before `maxTs`. Each page shows the state at
  * the time of its request. Throws ClientError.
  */
-export async function* lockPages(
-  context: TxnClientContext,
-  range: WireRange,
-  maxTs: bigint,
-): AsyncGenerator<LockPage> {
+export async function* lockPages(context: TxnClientContext, range: WireRange, maxTs: bigint): AsyncGenerator<LockPage> {
   let { start } = range;
   let op = context.newOp();
   for (;;) {

@@ -18,11 +18,7 @@ export type TxnStatus =
 const { Action } = kvrpcpb;
 
 /** Returns the status of the transaction `startTs` at `nowTs`, from a store's answer. */
-export function statusOf(
-  response: kvrpcpb.CheckTxnStatusResponse,
-  startTs: bigint,
-  nowTs: bigint,
-): TxnStatus {
+export function statusOf(response: kvrpcpb.CheckTxnStatusResponse, startTs: bigint, nowTs: bigint): TxnStatus {
   const { action, lockInfo } = response;
   const ttlMs = toBigInt(response.lockTtl);
   if (ttlMs > 0n || lockInfo !== null) {
@@ -35,8 +31,7 @@ export function statusOf(
   }
   const commitTs = toBigInt(response.commitVersion);
   if (commitTs > 0n) return { kind: "committed", commitTs };
-  const isFinal =
-    action !== Action.TTLExpirePessimisticRollback && action !== Action.LockNotExistDoNothing;
+  const isFinal = action !== Action.TTLExpirePessimisticRollback && action !== Action.LockNotExistDoNothing;
   return { kind: "rolledBack", isFinal };
 }
 

@@ -64,9 +64,7 @@ export class KeyLatches {
     };
     this.#nameSingle?.();
     this.#nameSingle = this.isIdle ? take : undefined;
-    const earlier = this.isIdle
-      ? []
-      : take().filter((other) => other !== undefined && this.#calls.has(other));
+    const earlier = this.isIdle ? [] : take().filter((other) => other !== undefined && this.#calls.has(other));
     const ready = earlier.length === 0 ? undefined : Promise.all(new Set(earlier));
     this.#calls.add(call);
     const end = (): void => {

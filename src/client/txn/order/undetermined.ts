@@ -58,15 +58,13 @@ export class UndeterminedWrites {
   }
 
   #within(span: KeySpan): WrittenKey[] {
-    if ("start" in span)
-      return [...this.#all].filter(({ key }) => keyInRange(key, span.start, span.end));
+    if ("start" in span) return [...this.#all].filter(({ key }) => keyInRange(key, span.start, span.end));
     return span.flatMap((key) => [...(this.#byKey.get(mapKey(key)) ?? [])]);
   }
 
   async #fenceAll(due: Iterable<WrittenKey>, op: Backoffer): Promise<void> {
     const writes = new Map<bigint, Set<WrittenKey>>();
-    for (const each of due)
-      writes.set(each.startTs, (writes.get(each.startTs) ?? new Set()).add(each));
+    for (const each of due) writes.set(each.startTs, (writes.get(each.startTs) ?? new Set()).add(each));
     for (const [startTs, written] of writes) {
       const keys = Array.from(written, ({ key }) => key);
       await this.#fence(startTs, keys, op.fork());

@@ -10,11 +10,7 @@ import type { UnionStore } from "../union_store.js";
  * Makes the locks of an optimistic retry fit the writes that it has made. Returns the keys that the caller must find
  * absent in its snapshot.
  */
-export async function joinLocks(
-  locks: PessimisticLocks,
-  own: UnionStore,
-  op: Backoffer,
-): Promise<Uint8Array[]> {
+export async function joinLocks(locks: PessimisticLocks, own: UnionStore, op: Backoffer): Promise<Uint8Array[]> {
   const writes = own.writes();
   await locks.unshare(
     writes.map(({ key }) => key),
@@ -32,10 +28,7 @@ export async function joinLocks(
  * Throws WriteConflict if retries of this client hold one of the keys or wait for it. A commit would only lose to
  * their turn.
  */
-export function checkNoQueue(
-  keys: readonly Uint8Array[],
-  { parts, retrying }: TxnClientContext,
-): void {
+export function checkNoQueue(keys: readonly Uint8Array[], { parts, retrying }: TxnClientContext): void {
   const key = keys.find((it) => retrying.has(it));
   if (key !== undefined)
     throw new WriteConflictError(parts.mode.fromWire(key), 0n, 0n, "locked by another transaction");

@@ -70,12 +70,7 @@ export async function lockThenBegin(
 }
 
 /** The general remedy of these two codes leaves open whether something was written. */
-function explained(
-  error: ClientError,
-  first: Uint8Array,
-  count: number,
-  { parts }: TxnClientContext,
-): ClientError {
+function explained(error: ClientError, first: Uint8Array, count: number, { parts }: TxnClientContext): ClientError {
   const isTimeout = error.code === "RUTILE:Client:Timeout";
   if (!isTimeout && error.code !== "RUTILE:Client:Aborted") return error;
   const keys = `${quoteKey(parts.mode.fromWire(first))}${count > 1 ? ` and ${count - 1} more` : ""}`;
@@ -117,11 +112,7 @@ async function attempt(
 }
 
 /** Returns those of `reads` that the store of `key` leads. */
-function readsBeside(
-  key: Uint8Array,
-  reads: readonly Uint8Array[],
-  context: TxnClientContext,
-): readonly Uint8Array[] {
+function readsBeside(key: Uint8Array, reads: readonly Uint8Array[], context: TxnClientContext): readonly Uint8Array[] {
   const keys = [key, ...reads];
   const part = storeParts(context, keys)?.[0];
   return part === undefined ? [] : shareOf(part, keys).slice(1);
@@ -131,11 +122,6 @@ function knownValues(keys: readonly Uint8Array[], read: Uint8Array): KnownValues
   const answer = readAnswerOf(read, keys.length);
   return (
     answer &&
-    new Map(
-      keys.map((key, i) => [
-        mapKey(key),
-        { value: answer.values[i], expiresTs: answer.expiries[i] ?? 0n },
-      ]),
-    )
+    new Map(keys.map((key, i) => [mapKey(key), { value: answer.values[i], expiresTs: answer.expiries[i] ?? 0n }]))
   );
 }

@@ -92,9 +92,7 @@ export class Retries {
       return run.giveWay(key);
     };
     try {
-      const result = await (keys && this.#isTraced
-        ? traced({ lockTs: run.lockTs, keys, giveWay }, work)
-        : work());
+      const result = await (keys && this.#isTraced ? traced({ lockTs: run.lockTs, keys, giveWay }, work) : work());
       this.#isComplete = true;
       return result;
     } finally {
@@ -175,14 +173,12 @@ export class Retries {
       "exclusive",
     );
     const isSecond = this.#lost.length === 1;
-    if (!isSecond || last.isPessimistic || !this.#checksAboveSnapshot(latest))
-      choice.add(written, "exclusive");
+    if (!isSecond || last.isPessimistic || !this.#checksAboveSnapshot(latest)) choice.add(written, "exclusive");
     if (reads === undefined || !(isCutShort || last.isSerializable)) return choice;
     if (isSecond) {
       const starving = this.#starving(reads.keys);
       // A shared lock needs a primary.
-      if (starving.length > 0 && choice.exclusive.length === 0)
-        choice.add(written.slice(0, 1), "exclusive");
+      if (starving.length > 0 && choice.exclusive.length === 0) choice.add(written.slice(0, 1), "exclusive");
       choice.add(starving, "shared");
       return choice;
     }
@@ -210,11 +206,7 @@ export class Retries {
   async #keysIn(range: WireRange, limit: number, op: Backoffer): Promise<Uint8Array[]> {
     const keys: Uint8Array[] = [];
     if (limit === 0) return keys;
-    const reader = new SnapshotReader(
-      await this.#context.timestamp(op),
-      this.#context,
-      this.#resolver,
-    );
+    const reader = new SnapshotReader(await this.#context.timestamp(op), this.#context, this.#resolver);
     const plan = { range, limit, pageSize: SCAN_PAGE_DEFAULT, keyOnly: true };
     for await (const { key } of scanForward(
       plan,

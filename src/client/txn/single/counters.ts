@@ -44,9 +44,7 @@ export class TxnCounters {
     return new Promise((resolve, reject) => {
       const op = this.#context.newOp(options);
       // In a shared round, an increment that has timed out or was aborted could still be committed.
-      const isAlone = Object.keys(options).some(
-        (name) => name !== "ttlSeconds" && name !== "initialTtlSeconds",
-      );
+      const isAlone = Object.keys(options).some((name) => name !== "ttlSeconds" && name !== "initialTtlSeconds");
       if (isAlone) this.endRound(key);
       void onOwnWrite([key]);
       const name = mapKey(key);

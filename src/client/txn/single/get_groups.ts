@@ -38,9 +38,7 @@ export class GetGroups {
     const route = directRoute(this.#context, [key]);
     if (route === undefined || this.#gets >= WINDOW_CALLS) return undefined;
     const op = this.#context.newOp();
-    const target = this.#context.parts.sender.understands(route, "link-txn")
-      ? route.storeId
-      : route;
+    const target = this.#context.parts.sender.understands(route, "link-txn") ? route.storeId : route;
     let group = this.#groups.get(target);
     if (group === undefined || group.keys.length >= this.#context.parts.sizes.fit(GROUP_MAX)) {
       group = { keys: [], ops: [], answers: [] };
@@ -55,11 +53,7 @@ export class GetGroups {
   }
 
   /** `op` is that of the first get, which ends first. The others then go on alone. */
-  async #serve(
-    target: DirectRoute | number,
-    { answers, keys, ops }: GetGroup,
-    op: Backoffer,
-  ): Promise<void> {
+  async #serve(target: DirectRoute | number, { answers, keys, ops }: GetGroup, op: Backoffer): Promise<void> {
     await undefined;
     this.#groups.delete(target);
     let values: readonly Value[] | undefined;

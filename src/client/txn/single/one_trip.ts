@@ -5,14 +5,7 @@
 
 import { rethrowAssertion } from "../../../base/index.js";
 import { COUNTER_BYTES_MAX, encodeCounter } from "../../../format/codec/index.js";
-import {
-  ADDEND_LIMIT,
-  DIRECT,
-  type Part,
-  packUpdate,
-  UPDATE,
-  WRITE_DECLINED,
-} from "../../../rpc/link/index.js";
+import { ADDEND_LIMIT, DIRECT, type Part, packUpdate, UPDATE, WRITE_DECLINED } from "../../../rpc/link/index.js";
 import type { Swap } from "../../pairs/access.js";
 import { type Addend, addUp, sumOf } from "../../pairs/sums.js";
 import type { CasResult } from "../../pairs/types.js";
@@ -63,11 +56,7 @@ export class OneTrip {
   async swap({ expected, key, matches, value }: Swap, ttl: number, op: Backoffer): Done<CasResult> {
     let previous = expected;
     for (let trips = 0; trips < 2; trips++) {
-      const outcome = await this.#update(
-        key,
-        { kind: UPDATE.swap, operand: previous, value, ttl },
-        op,
-      );
+      const outcome = await this.#update(key, { kind: UPDATE.swap, operand: previous, value, ttl }, op);
       if (outcome.kind === "written") return { result: { swapped: true, previous } };
       if (outcome.kind !== "unchanged") return undefined;
       previous = outcome.seen.value;
@@ -82,11 +71,7 @@ export class OneTrip {
     // The store cannot let an expiry depend on whether the key is new.
     if (round[0]?.initialTtl !== undefined) return undefined;
     const { total, ttl } = addUp(undefined, round);
-    const outcome = await this.#update(
-      key,
-      { kind: UPDATE.add, operand: encodeCounter(total), ttl },
-      op,
-    );
+    const outcome = await this.#update(key, { kind: UPDATE.add, operand: encodeCounter(total), ttl }, op);
     if (outcome.kind !== "written") return undefined;
     if (outcome.seen) return { result: addUp(outcome.seen.value, round).answer };
     // The answer is lost, but the commit shows what it has added to.
@@ -113,8 +98,7 @@ export class OneTrip {
   }
 
   #updateRequest(key: Uint8Array, { kind, operand, ttl, value }: Update): DirectWrite | undefined {
-    if (key.length + (value?.length ?? COUNTER_BYTES_MAX) > directBytesMax(this.#context))
-      return undefined;
+    if (key.length + (value?.length ?? COUNTER_BYTES_MAX) > directBytesMax(this.#context)) return undefined;
     const route = directRoute(this.#context, [key]);
     if (route === undefined) return undefined;
     const life = ttl === undefined ? undefined : expiresTsOf({ afterSeconds: ttl }, 0n);

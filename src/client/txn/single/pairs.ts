@@ -72,16 +72,11 @@ export class TxnPairs implements PairAccess {
     const isPlain = !options.signal && options.timeoutMs === undefined;
     return this.#traced(
       "Get",
-      () =>
-        (isPlain && gets.get(key)) ||
-        this.#getAll([key], options).then((found) => found.get(mapKey(key))),
+      () => (isPlain && gets.get(key)) || this.#getAll([key], options).then((found) => found.get(mapKey(key))),
     );
   }
 
-  batchGet(
-    keys: readonly Uint8Array[],
-    options: OperationOptions,
-  ): Promise<ReadonlyMap<string, Uint8Array>> {
+  batchGet(keys: readonly Uint8Array[], options: OperationOptions): Promise<ReadonlyMap<string, Uint8Array>> {
     return this.#traced("BatchGet", () => this.#getAll(keys, options));
   }
 
@@ -111,9 +106,7 @@ export class TxnPairs implements PairAccess {
       if (swapped) await (value ? txn.put(key, value, {}, expiry) : txn.delete(key, {}));
       return { result: { swapped, previous }, isChanged: swapped };
     };
-    return this.#write("CompareAndSwap", [key], options, work, (op) =>
-      this.#oneTrip?.swap(swap, ttl, op),
-    );
+    return this.#write("CompareAndSwap", [key], options, work, (op) => this.#oneTrip?.swap(swap, ttl, op));
   }
 
   ttl(key: Uint8Array, options: OperationOptions): Promise<number | undefined> {
@@ -129,9 +122,7 @@ export class TxnPairs implements PairAccess {
       const exists = await txn.expire(key, expiryAfter(seconds), {});
       return { result: exists, isChanged: exists };
     };
-    return this.#write("Expire", [key], options, work, (op) =>
-      this.#oneTrip?.expire(key, seconds, op),
-    );
+    return this.#write("Expire", [key], options, work, (op) => this.#oneTrip?.expire(key, seconds, op));
   }
 
   scan(plan: ScanPlan, options: OperationOptions, reverse: boolean): ScanPages {
@@ -168,9 +159,7 @@ export class TxnPairs implements PairAccess {
   }
 
   async count(range: WireRange, limit: number, options: OperationOptions): Promise<number> {
-    return Number(
-      (await this.#traced("Count", () => this.#sum("count", range, limit, options))).totalKvs,
-    );
+    return Number((await this.#traced("Count", () => this.#sum("count", range, limit, options))).totalKvs);
   }
 
   async checksum(range: WireRange, limit: number, options: OperationOptions): Promise<RawChecksum> {
@@ -216,18 +205,14 @@ export class TxnPairs implements PairAccess {
     return read(reader).finally(release);
   }
 
-  async #getAll(
-    keys: readonly Uint8Array[],
-    options: OperationOptions,
-  ): Promise<ReadonlyMap<string, Uint8Array>> {
+  async #getAll(keys: readonly Uint8Array[], options: OperationOptions): Promise<ReadonlyMap<string, Uint8Array>> {
     const op = this.#context.newOp(options);
     const complete = () => this.#atSnapshot(op, (reader) => reader.batchGet(keys, op));
     return this.#context.window.run(
       op,
       () =>
-        readDirect(this.#context, keys, op)?.then((answer) =>
-          answer ? byMapKey(keys, answer.values) : complete(),
-        ) ?? complete(),
+        readDirect(this.#context, keys, op)?.then((answer) => (answer ? byMapKey(keys, answer.values) : complete())) ??
+        complete(),
     );
   }
 
@@ -261,9 +246,7 @@ export class TxnPairs implements PairAccess {
   ): Promise<RawChecksum> {
     const op = this.#context.newOp(options);
     const { release, snapshot } = this.#pagedSnapshot();
-    return this.#context.window.run(op, () =>
-      sumRange(snapshot, kind, range, limit, op).finally(release),
-    );
+    return this.#context.window.run(op, () => sumRange(snapshot, kind, range, limit, op).finally(release));
   }
 
   /** Yields the first `limit` pairs of a range. All its pages share the time of `op`. */
@@ -293,13 +276,7 @@ export class TxnPairs implements PairAccess {
     if (keys.length === 0) return this.#context.newOp(options).check();
     const deleted = keys.slice(puts.length);
     const work = writing(puts, deleted, options.ttlSeconds);
-    return this.#write(
-      operation,
-      keys,
-      options,
-      work,
-      this.#writingDirect(puts, deleted, options.ttlSeconds),
-    );
+    return this.#write(operation, keys, options, work, this.#writingDirect(puts, deleted, options.ttlSeconds));
   }
 
   #writingDirect(...writes: Parameters<typeof writing>): Shortcut<void> {
@@ -308,11 +285,7 @@ export class TxnPairs implements PairAccess {
 }
 
 /** `ttlSeconds` is for the pairs that have none of their own. */
-function writing(
-  puts: readonly WirePair[],
-  deletes: readonly Uint8Array[],
-  ttlSeconds?: number,
-): WriteWork<void> {
+function writing(puts: readonly WirePair[], deletes: readonly Uint8Array[], ttlSeconds?: number): WriteWork<void> {
   return async (txn) => {
     for (const { key, ttl, value } of puts) {
       await txn.put(key, value, {}, expiryAfter(ttl ?? ttlSeconds));

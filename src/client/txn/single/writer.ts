@@ -39,9 +39,7 @@ export type Commit = <T>(
 ) => Promise<T>;
 
 /** Has the effect of a work and its commit, without a transaction in the client. */
-export type Shortcut<T> = (
-  op: Backoffer,
-) => Promise<Pick<Worked<T>, "result"> | undefined> | undefined;
+export type Shortcut<T> = (op: Backoffer) => Promise<Pick<Worked<T>, "result"> | undefined> | undefined;
 
 export class SingleWriter {
   readonly #context: TxnClientContext;
@@ -56,12 +54,7 @@ export class SingleWriter {
   }
 
   /** Runs a write of one commit. `shortcut` is tried first, and returns undefined if it has written nothing. */
-  run<T>(
-    keys: readonly Uint8Array[],
-    options: BeginOptions,
-    work: WriteWork<T>,
-    shortcut?: Shortcut<T>,
-  ): Promise<T> {
+  run<T>(keys: readonly Uint8Array[], options: BeginOptions, work: WriteWork<T>, shortcut?: Shortcut<T>): Promise<T> {
     return this.latched(keys, options, (commit) => commit(keys, work, shortcut));
   }
 
@@ -80,14 +73,12 @@ export class SingleWriter {
     const commit: Commit = (keys, work, shortcut, op = callOp) =>
       this.#context.window.run(op, () => {
         const complete = () => this.#commit(keys, options, work, op.fork());
-        if (options.pessimistic || !(options.onePc ?? this.#context.options.onePc))
-          return complete();
+        if (options.pessimistic || !(options.onePc ?? this.#context.options.onePc)) return complete();
         return (
           shortcut?.(op)?.then(
             (done) => (done ? done.result : complete()),
             (error: unknown) => {
-              if (error instanceof CommitUndeterminedError)
-                undetermined.add(error.startTs, keys, true);
+              if (error instanceof CommitUndeterminedError) undetermined.add(error.startTs, keys, true);
               throw error;
             },
           ) ?? complete()
@@ -118,19 +109,11 @@ export class SingleWriter {
     if (this.#latches.isIdle) return;
     const { options, parts } = this.#context;
     const over = new AbortController();
-    await Promise.race([
-      this.#latches.idle(),
-      parts.time.sleep(options.closeTimeoutMs, [over.signal]),
-    ]);
+    await Promise.race([this.#latches.idle(), parts.time.sleep(options.closeTimeoutMs, [over.signal])]);
     over.abort();
   }
 
-  async #commit<T>(
-    keys: readonly Uint8Array[],
-    options: BeginOptions,
-    work: WriteWork<T>,
-    op: Backoffer,
-  ): Promise<T> {
+  async #commit<T>(keys: readonly Uint8Array[], options: BeginOptions, work: WriteWork<T>, op: Backoffer): Promise<T> {
     const context = this.#context;
     let lost: OpenTransaction | undefined;
     for (let locksFirst = options.pessimistic ?? false; ; locksFirst = true) {
@@ -167,11 +150,7 @@ export class SingleWriter {
     return lockThenBegin(wanted, this.#context, this.#resolver, op);
   }
 
-  async #begin(
-    options: BeginOptions,
-    start: LockedStart | undefined,
-    op: Backoffer,
-  ): Promise<OpenTransaction> {
+  async #begin(options: BeginOptions, start: LockedStart | undefined, op: Backoffer): Promise<OpenTransaction> {
     const startTs = start?.locks.forUpdateTs ?? (await this.#context.timestamp(op));
     // The write reads only keys that it writes, so serializable adds one thing: it does not commit after a value that
     // it has read has expired. Otherwise it could bring back a key that a get has already found gone.

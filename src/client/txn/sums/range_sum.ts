@@ -30,12 +30,7 @@ export async function sumRange(
   const total = { checksum: 0n, totalKvs: 0n, totalBytes: 0n, isEstimate: false };
   let sampleKeys = FIRST_PAGE_KEYS;
   const readPage: ReadPage = async (region, part, most, pageOp) => {
-    const page = await deps.readPage(
-      region,
-      part,
-      needs.needEstimate ? Math.min(most, sampleKeys) : most,
-      pageOp,
-    );
+    const page = await deps.readPage(region, part, needs.needEstimate ? Math.min(most, sampleKeys) : most, pageOp);
     if (page === RELOAD) return page;
     // A sample grows only while it is too small for its Region.
     sampleKeys = page.lastKey === undefined ? FIRST_PAGE_KEYS : 2 * sampleKeys;

@@ -1,12 +1,6 @@
 /** Keys and bytes by prefix, one level at a time, as `du` shows a directory. */
 
-import {
-  compareBytes,
-  EMPTY_BYTES,
-  type KeyRange,
-  nextKey,
-  prefixNext,
-} from "../../../base/index.js";
+import { compareBytes, EMPTY_BYTES, type KeyRange, nextKey, prefixNext } from "../../../base/index.js";
 import { arrayPrefixRange, decodeArrayKey, encodeArrayKey } from "../../../format/codec/index.js";
 import { earlierEnd } from "../../region/locator.js";
 import { isEmptyRange, scanForward } from "../../region/scan.js";
@@ -77,11 +71,7 @@ export function txnUsageSource(context: TxnClientContext, reader: SnapshotReader
 }
 
 /** Returns the first `limit` groups below a prefix or an encoded array, and the rest; the largest first. */
-export async function usageBelow(
-  source: UsageSource,
-  prefix: Uint8Array,
-  limit: number,
-): Promise<Usage[]> {
+export async function usageBelow(source: UsageSource, prefix: Uint8Array, limit: number): Promise<Usage[]> {
   const found: Usage[] = [];
   for (let left = rangeBelow(prefix); found.length <= limit && !isEmptyRange(left); ) {
     const key = await source.firstKey(left);

@@ -31,12 +31,9 @@ async function findPoint(): Promise<RestorePoint | undefined> {
   const key = keyFile === undefined ? undefined : readBackupKey(keyFile, "backup.key-path");
   const place = backupPlace(from, { key });
   if (!(await place.exists()))
-    throw new ToolError(
-      `${place.pathOf()} is missing; mount it, or make the folder for a new backup`,
-    );
+    throw new ToolError(`${place.pathOf()} is missing; mount it, or make the folder for a new backup`);
   const point = await newestPoint(place, { note, sleep });
-  if (point === undefined && hasMark(dirs.base))
-    throw new ToolError(`${place.pathOf()} holds no backup any more`);
+  if (point === undefined && hasMark(dirs.base)) throw new ToolError(`${place.pathOf()} holds no backup any more`);
   const mode = point?.manifest.mode;
   const wrong = mode && contradictedModeKey(mode, values, given);
   if (wrong === undefined) return point;
@@ -82,8 +79,7 @@ async function restoreIfThereIsBackup(): Promise<void> {
 
 function failureOf(error: unknown): string {
   const why = withoutSecrets(errorMessage(error));
-  if (hasMark(dirs.base))
-    return `the restore of ${dirs.base} has not finished: ${why}; the next start resumes it`;
+  if (hasMark(dirs.base)) return `the restore of ${dirs.base} has not finished: ${why}; the next start resumes it`;
   const onPurpose = `to begin empty on purpose, start once without ${RESTORE_IF_EMPTY}`;
   return `${dirs.base} is empty, and its backup cannot be restored: ${why}; ${onPurpose}`;
 }

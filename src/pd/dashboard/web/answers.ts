@@ -65,8 +65,7 @@ export function keyspaceView<T extends { readonly hasKeyspaces: boolean }>(
     },
     draw(page) {
       const answer = answerTo(queryOf(page), found);
-      if (answer === undefined)
-        return withheld(page, things) ?? h("p", { class: "empty" }, "Asking the stores …");
+      if (answer === undefined) return withheld(page, things) ?? h("p", { class: "empty" }, "Asking the stores …");
       return [keyspaceChoice(page, name, keyspaces), ...drawAnswer(answer, page)];
     },
   };

@@ -47,18 +47,14 @@ async function ask<T>(name: string, query: Query, signal: AbortSignal): Promise<
 function stateOf({ regions, stores }: OverviewJson): Child {
   const present = stores.filter(({ state }) => state !== "Tombstone");
   const silent = present.filter(({ health, isLost }) => health === "silent" || isLost);
-  const who =
-    silent.length > 1 ? `${silent.length} stores do` : `${storeName(silent[0]?.id ?? 0)} does`;
+  const who = silent.length > 1 ? `${silent.length} stores do` : `${storeName(silent[0]?.id ?? 0)} does`;
   const wrong = [
     regions.unavailable !== undefined && badge("bad", outageTitle(regions.unavailable)),
     silent.length > 0 && badge("bad", `${who} not answer`),
   ];
   if (wrong.some((each) => each !== false)) return wrong;
   if (present.length === 0) return badge("warn", "No store yet");
-  return badge(
-    "good",
-    present.length === 1 ? "The store answers" : `All ${present.length} stores answer`,
-  );
+  return badge("good", present.length === 1 ? "The store answers" : `All ${present.length} stores answer`);
 }
 
 export class App implements Page {
@@ -148,11 +144,7 @@ export class App implements Page {
   private problem(): Child {
     const failure = this.tasks.find((each) => each.failure !== undefined)?.failure;
     if (failure === undefined) return undefined;
-    return h(
-      "p",
-      { class: "notice bad", role: "alert" },
-      withAddresses(`${failure}. The dashboard keeps trying.`),
-    );
+    return h("p", { class: "notice bad", role: "alert" }, withAddresses(`${failure}. The dashboard keeps trying.`));
   }
 
   /** Shows what the address names. */
@@ -193,8 +185,7 @@ export class App implements Page {
       this.reloadMs = Number.POSITIVE_INFINITY;
       this.viewTask.dueMs = 0;
     }
-    for (const each of this.tasks)
-      if (!each.isRunning && each.dueMs <= nowMs) void this.run(each, this.leaving.signal);
+    for (const each of this.tasks) if (!each.isRunning && each.dueMs <= nowMs) void this.run(each, this.leaving.signal);
   }
 
   private async run(each: Task, signal: AbortSignal): Promise<void> {

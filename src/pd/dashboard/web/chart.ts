@@ -47,11 +47,7 @@ function legend({ format, series }: ChartOptions, shown: number): Child {
     return h(
       "li",
       { "data-key": name },
-      s(
-        "svg",
-        { class: `dot c${at}`, viewBox: "0 0 8 8", "aria-hidden": "true" },
-        s("circle", { cx: 4, cy: 4, r: 4 }),
-      ),
+      s("svg", { class: `dot c${at}`, viewBox: "0 0 8 8", "aria-hidden": "true" }, s("circle", { cx: 4, cy: 4, r: 4 })),
       h("span", {}, name),
       h("strong", {}, Number.isNaN(value) ? "–" : format(value)),
     );
@@ -81,9 +77,7 @@ export function lineChart(options: ChartOptions): Child {
   const plot = s(
     "svg",
     { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none", "aria-hidden": "true" },
-    [0, 0.5, 1].map((share) =>
-      s("line", { class: "grid", x1: 0, x2: WIDTH, y1: share * HEIGHT, y2: share * HEIGHT }),
-    ),
+    [0, 0.5, 1].map((share) => s("line", { class: "grid", x1: 0, x2: WIDTH, y1: share * HEIGHT, y2: share * HEIGHT })),
     series.map(({ values }, index) => s("path", { class: `c${index}`, d: pathOf(values, top) })),
     at !== undefined && s("line", { class: "cursor", x1: cursorX, x2: cursorX, y1: 0, y2: HEIGHT }),
   );
@@ -101,11 +95,7 @@ export function lineChart(options: ChartOptions): Child {
         { class: "scale" },
         [1, 0.5, 0].map((share) => h("span", {}, format(top * share))),
       ),
-      h(
-        "div",
-        { class: "lines", tabindex: 0, role: "group", "aria-label": label, ...handlers },
-        plot,
-      ),
+      h("div", { class: "lines", tabindex: 0, role: "group", "aria-label": label, ...handlers }, plot),
       h(
         "div",
         { class: "times" },

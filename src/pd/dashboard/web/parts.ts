@@ -14,9 +14,7 @@ export function badge(tone: Tone, text: string): Child {
 }
 
 function marked(hex: string): Child {
-  return pieces(hex).map(({ isEscape, text }) =>
-    isEscape ? h("span", { class: "escape" }, text) : text,
-  );
+  return pieces(hex).map(({ isEscape, text }) => (isEscape ? h("span", { class: "escape" }, text) : text));
 }
 
 /**
@@ -90,11 +88,7 @@ export function table<T>(
       "tr",
       { role: "row", "data-key": keyOf(row) },
       columns.map(({ cell, isNumber, title }) =>
-        h(
-          "td",
-          { role: "cell", class: of(isNumber), "data-label": title },
-          h("div", {}, cell(row)),
-        ),
+        h("td", { role: "cell", class: of(isNumber), "data-label": title }, h("div", {}, cell(row))),
       ),
     ),
   );
@@ -147,19 +141,13 @@ export function choice(
   return h(
     "nav",
     { class: "choice", "aria-label": name },
-    options.map(({ href, isChosen, text }) =>
-      h("a", { href, "aria-current": isChosen ? "true" : undefined }, text),
-    ),
+    options.map(({ href, isChosen, text }) => h("a", { href, "aria-current": isChosen ? "true" : undefined }, text)),
   );
 }
 
 /** Returns what stores could not say, one line each. */
-export function storeProblems(
-  stores: readonly { readonly id: number; readonly problem?: string }[],
-): Child {
+export function storeProblems(stores: readonly { readonly id: number; readonly problem?: string }[]): Child {
   return stores
     .filter(({ problem }) => problem !== undefined)
-    .map(({ id, problem }) =>
-      h("p", { class: "notice warn" }, withAddresses(`${storeName(id)}: ${problem}`)),
-    );
+    .map(({ id, problem }) => h("p", { class: "notice warn" }, withAddresses(`${storeName(id)}: ${problem}`)));
 }

@@ -40,9 +40,7 @@ function quantile(buckets: ReadonlyMap<number, number>, share: number): number {
   for (const [upper, count] of sorted) {
     if (count > 0 && seen + count >= wanted) {
       // Nothing is known of what is longer than the last bound.
-      return upper === Number.MAX_VALUE
-        ? lower
-        : lower + ((upper - lower) * (wanted - seen)) / count;
+      return upper === Number.MAX_VALUE ? lower : lower + ((upper - lower) * (wanted - seen)) / count;
     }
     seen += count;
     lower = upper;

@@ -116,9 +116,7 @@ function escapeOf(char: string): string {
 function charsOf(bytes: Uint8Array): Piece[] {
   try {
     return Array.from(UTF8.decode(bytes), (char) =>
-      HIDDEN.test(char)
-        ? { text: escapeOf(char), isEscape: true }
-        : { text: char, isEscape: false },
+      HIDDEN.test(char) ? { text: escapeOf(char), isEscape: true } : { text: char, isEscape: false },
     );
   } catch {
     return Array.from(bytes, (byte) =>

@@ -9,10 +9,7 @@ export function isTroubled({ findings }: ToleranceJson): boolean {
 }
 
 /** A program's directory cannot have further hosts, so of its verdict only troubles are told. */
-export function verdictFor(
-  { pd }: OverviewJson,
-  verdict: ToleranceJson,
-): ToleranceJson | undefined {
+export function verdictFor({ pd }: OverviewJson, verdict: ToleranceJson): ToleranceJson | undefined {
   if (!pd.urls.some((url) => PORTLESS.test(url))) return verdict;
   const findings = verdict.findings.filter(({ kind }) => kind !== "layout");
   return findings.length === 0 ? undefined : { ...verdict, findings };
@@ -34,9 +31,7 @@ function withCommands(advice: string): Child {
 
 export function toleranceNotice(verdict: ToleranceJson): Child {
   if (verdict.findings.length === 0) return undefined;
-  const items = verdict.findings.map(({ advice, text }) =>
-    h("li", {}, withAddresses(text), " ", withCommands(advice)),
-  );
+  const items = verdict.findings.map(({ advice, text }) => h("li", {}, withAddresses(text), " ", withCommands(advice)));
   return h(
     "section",
     { id: "tolerance", class: isTroubled(verdict) ? "notice" : "notice calm" },

@@ -114,11 +114,7 @@ export class EtcdApi {
 
   /** Rewrites this member's file without its free pages. It answers nothing meanwhile. */
   async defragment(): Promise<void> {
-    await this.call(
-      methodInfo("etcdserverpb.Maintenance", "Defragment"),
-      {},
-      DEFRAGMENT_TIMEOUT_MS,
-    );
+    await this.call(methodInfo("etcdserverpb.Maintenance", "Defragment"), {}, DEFRAGMENT_TIMEOUT_MS);
   }
 
   /** Lets etcd write again. A member that is still full raises its alarm anew. */

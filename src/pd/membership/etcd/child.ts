@@ -2,13 +2,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
-import {
-  type Clock,
-  errorMessage,
-  isJsonObject,
-  type Logger,
-  rethrowAssertion,
-} from "../../../base/index.js";
+import { type Clock, errorMessage, isJsonObject, type Logger, rethrowAssertion } from "../../../base/index.js";
 import { startTimer, type Timer } from "../../../base/timers/index.js";
 import { etcdVariables } from "./program.js";
 
@@ -120,8 +114,7 @@ export class EtcdChild {
     const startMs = clock.monotonicMs();
     const tie = child.stdio?.[3] as Writable | undefined;
     tie?.on("error", () => {});
-    if (child.stderr)
-      createInterface({ input: child.stderr as Readable }).on("line", (line) => this.pass(line));
+    if (child.stderr) createInterface({ input: child.stderr as Readable }).on("line", (line) => this.pass(line));
     child.on("error", (error) => {
       this.lastError = errorMessage(error);
     });

@@ -33,9 +33,7 @@ export function readDatabase(path: string): Map<string, Uint8Array> {
 export function readMembers(path: string): StoredMembers | undefined {
   try {
     const file = readFileSync(path);
-    const version = boltEntries(file, "cluster").find(
-      ({ key }) => utf8Decode(key) === "clusterVersion",
-    );
+    const version = boltEntries(file, "cluster").find(({ key }) => utf8Decode(key) === "clusterVersion");
     const members = boltEntries(file, "members").map(({ key, value }) => {
       const { isLearner, peerURLs } = JSON.parse(utf8Decode(value));
       return { id: utf8Decode(key), peerUrl: String(peerURLs[0]), isLearner: isLearner === true };

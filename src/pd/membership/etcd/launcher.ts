@@ -39,8 +39,7 @@ export class EtcdLauncher implements HostEtcd {
       entry.startsWith(`${OWN_MEMBER}=`) ? name + entry.slice(OWN_MEMBER.length) : entry;
     const authority = tls && {
       text: () => tls.client.certificates.current().texts.ca,
-      delayMs: () =>
-        RENEWAL_MS * votersOf(order.file().roster).findIndex(({ id }) => id === file.id),
+      delayMs: () => RENEWAL_MS * votersOf(order.file().roster).findIndex(({ id }) => id === file.id),
     };
     return OwnMember.start(
       {
@@ -72,9 +71,7 @@ export class EtcdLauncher implements HostEtcd {
   /** Hosts of older versions do not say which etcd they have, but their members do. */
   private async askClusterMinor({ id, roster, token }: HostFile): Promise<number | undefined> {
     const voters = token === undefined ? votersOf(roster).filter((it) => it.id !== id) : [];
-    const answers = await Promise.all(
-      voters.map((it) => askPeer(it.peerAddress, this.settings.tls?.client)),
-    );
+    const answers = await Promise.all(voters.map((it) => askPeer(it.peerAddress, this.settings.tls?.client)));
     return answers.find((answer) => answer?.clusterMinor !== undefined)?.clusterMinor;
   }
 }

@@ -32,8 +32,7 @@ const DEFRAGMENT_MIN_BYTES = 64 * MIB;
 const POLL_MS = 50;
 const AUTHORITY_POLL_MS = 1000;
 
-export interface MemberSettings
-  extends Pick<MemberPlan, "initialCluster" | "name" | "peerTls" | "peerUrl" | "token"> {
+export interface MemberSettings extends Pick<MemberPlan, "initialCluster" | "name" | "peerTls" | "peerUrl" | "token"> {
   readonly program: EtcdProgram;
   /** Has etcd's data and certificates, and nothing else. */
   readonly dir: string;

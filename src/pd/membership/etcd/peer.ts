@@ -18,8 +18,7 @@ export function askPeer(
   timeoutMs = PROBE_TIMEOUT_MS,
 ): Promise<PeerAnswer | undefined> {
   // Without certificates each member signs its own, and none is checked.
-  const identity =
-    tls === undefined ? { rejectUnauthorized: false } : identityOptions(address, tls);
+  const identity = tls === undefined ? { rejectUnauthorized: false } : identityOptions(address, tls);
   const read = (signal: AbortSignal): Promise<string> =>
     new Promise((resolve, reject) => {
       request(`https://${address}/version`, { ...identity, agent: false, signal }, (response) => {

@@ -1,13 +1,6 @@
 /** Decides whether the leader admits a host to the roster. Pure. */
 import { err, ok, type Result } from "../../../base/index.js";
-import {
-  type HostFacts,
-  type Obstacle,
-  present,
-  type Roster,
-  removeCommand,
-  withHost,
-} from "./roster.js";
+import { type HostFacts, type Obstacle, present, type Roster, removeCommand, withHost } from "./roster.js";
 import { whyNotBeside } from "./versions.js";
 
 /** Bounds the roster, which is one value in etcd and part of every Meet call. */

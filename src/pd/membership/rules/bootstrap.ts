@@ -22,8 +22,7 @@ export function whyNotBootstrapping(
     const report = answerAt(address);
     if (report === undefined)
       return `${address} does not answer; start it, or fix the network: a new cluster needs all hosts of --join`;
-    if (report.roster.clusterId !== "" || report.soleList !== undefined)
-      return `${address} has a cluster already`;
+    if (report.roster.clusterId !== "" || report.soleList !== undefined) return `${address} has a cluster already`;
     if (report.foundingList?.join() !== list.join())
       return `${address} has another --join, --host or version; give all hosts --join ${list.join()}`;
   }

@@ -10,15 +10,11 @@ import { hostOf } from "../../../base/index.js";
 import { type HostReport, isBanned, type Roster, recordOf, votersOf } from "./roster.js";
 
 /** Returns whether `roster` has the host with this id at another address. */
-export function hasMoved(
-  { address, id }: { address: string; id: string },
-  roster: Roster,
-): boolean {
+export function hasMoved({ address, id }: { address: string; id: string }, roster: Roster): boolean {
   return (recordOf(roster, id)?.address ?? address) !== address;
 }
 
-const isRecorded = (address: string, { hosts }: Roster): boolean =>
-  hosts.some((it) => it.address === address);
+const isRecorded = (address: string, { hosts }: Roster): boolean => hosts.some((it) => it.address === address);
 
 /** Returns whether `home` is at its recorded address, while the side of `other` has all its voters at new ones. */
 export function isElsewhere(other: HostReport, home: HostReport): boolean {
@@ -26,26 +22,17 @@ export function isElsewhere(other: HostReport, home: HostReport): boolean {
     if (isBanned(other.roster, id)) return [];
     return id === other.host.id ? other.host : (recordOf(other.roster, id) ?? []);
   });
-  return (
-    !hasMoved(home.host, home.roster) &&
-    theirs.length > 0 &&
-    theirs.every((host) => hasMoved(host, home.roster))
-  );
+  return !hasMoved(home.host, home.roster) && theirs.length > 0 && theirs.every((host) => hasMoved(host, home.roster));
 }
 
 /** Returns whether `join` has an address of the side of `other` that `own` does not know as its own side's. */
 export function namesSide(join: readonly string[], other: HostReport, own: Roster): boolean {
-  const isTheirs = (address: string): boolean =>
-    address === other.host.address || isRecorded(address, other.roster);
+  const isTheirs = (address: string): boolean => address === other.host.address || isRecorded(address, other.roster);
   return join.some((address) => isTheirs(address) && !isRecorded(address, own));
 }
 
 /** Returns whether a host has a new address, and a --join with several addresses that are all new too. */
-export function listsOthers(
-  join: readonly string[],
-  host: { address: string; id: string },
-  roster: Roster,
-): boolean {
+export function listsOthers(join: readonly string[], host: { address: string; id: string }, roster: Roster): boolean {
   return join.length > 1 && hasMoved(host, roster) && !join.some((it) => isRecorded(it, roster));
 }
 
@@ -55,9 +42,7 @@ export function isOnMovedHost(storeAddress: string, before: Roster, now: Roster)
     const address = recordOf(now, old.id)?.address ?? old.address;
     if (address === old.address || old.state === "removed") return false;
     const hasLeft = hostOf(address) !== hostOf(old.address);
-    return (
-      storeAddress === old.storeAddress || (hasLeft && hostOf(storeAddress) === hostOf(old.address))
-    );
+    return storeAddress === old.storeAddress || (hasLeft && hostOf(storeAddress) === hostOf(old.address));
   });
 }
 

@@ -30,10 +30,8 @@ export class Contacts {
 
   /** Keeps the last report of the hosts `keptIds`, however old, to estimate their clocks. */
   forgetOld(nowMs: number, keptIds: readonly string[]): void {
-    for (const [id, { atMs }] of this.heard)
-      if (nowMs - atMs > KEPT_MS && !keptIds.includes(id)) this.heard.delete(id);
-    for (const [address, { atMs }] of this.tried)
-      if (nowMs - atMs > KEPT_MS) this.tried.delete(address);
+    for (const [id, { atMs }] of this.heard) if (nowMs - atMs > KEPT_MS && !keptIds.includes(id)) this.heard.delete(id);
+    for (const [address, { atMs }] of this.tried) if (nowMs - atMs > KEPT_MS) this.tried.delete(address);
   }
 
   knows(id: string): boolean {
@@ -57,9 +55,7 @@ export class Contacts {
 
   /** Returns the last report of each host that is not silent. */
   reports(nowMs: number): HostReport[] {
-    return [...this.heard.values()].flatMap(({ atMs, report }) =>
-      nowMs - atMs < SILENT_MS ? [report] : [],
-    );
+    return [...this.heard.values()].flatMap(({ atMs, report }) => (nowMs - atMs < SILENT_MS ? [report] : []));
   }
 
   /** Estimates the current wall clock of a host. */

@@ -6,14 +6,7 @@
  */
 import { isRestoredAfter } from "../../../format/region/index.js";
 import { isElsewhere, namesSide } from "./clones.js";
-import {
-  type HostReport,
-  isBanned,
-  present,
-  type Roster,
-  recordOf,
-  removeCommand,
-} from "./roster.js";
+import { type HostReport, isBanned, present, type Roster, recordOf, removeCommand } from "./roster.js";
 
 export type Relation =
   /** `stranger`: of another cluster. `behind`: it is ignored. `ahead`: this host follows it into a new etcd. */
@@ -26,8 +19,7 @@ export type Relation =
 /** A host cannot know whether another has all writes of its directory, so it never advises deleting that. */
 export const SET_ASIDE = "move this directory aside and keep it";
 
-const idsOf = ({ clusterId, lineage = [] }: Roster): bigint[] =>
-  [clusterId, ...lineage].map(BigInt);
+const idsOf = ({ clusterId, lineage = [] }: Roster): bigint[] => [clusterId, ...lineage].map(BigInt);
 
 const bansOriginOf = (roster: Roster, { origin }: Roster): boolean =>
   origin !== undefined && isBanned(roster, origin.founderId);
@@ -70,8 +62,7 @@ function forkText(own: HostReport, { host, roster }: HostReport): string {
 /** Returns advice on how a host whose directory does not belong to the caller's cluster can join it. */
 export function rejoinAdvice({ host }: HostReport, caller: HostReport): string {
   const former = present(caller.roster).find(({ address }) => address === host.address);
-  const retire =
-    former === undefined ? "" : `run \`${removeCommand(former, caller.roster)}\` there, and `;
+  const retire = former === undefined ? "" : `run \`${removeCommand(former, caller.roster)}\` there, and `;
   return `${SET_ASIDE}, ${retire || "and "}start with --join ${caller.host.address}`;
 }
 
@@ -91,8 +82,7 @@ export function isReplacement(later: HostReport, earlier: HostReport, isNamed = 
   const { host, roster } = earlier;
   const hosts = isNamed || later.soleList?.includes(host.address) ? roster.hosts : present(roster);
   return (
-    isRestoredAfter(idsOf(later.roster), idsOf(roster)) &&
-    hosts.some(({ address }) => address === later.host.address)
+    isRestoredAfter(idsOf(later.roster), idsOf(roster)) && hosts.some(({ address }) => address === later.host.address)
   );
 }
 
@@ -108,13 +98,8 @@ export function replacedText(own: HostReport, other: HostReport): string {
  * Returns whether the cluster of `own` was bootstrapped in the place of a host of the caller's, and has grown. A caller
  * without a leader may be running on a stale disk, and never stops another host. An id begins with its bootstrap time.
  */
-export function isSecondCluster(
-  own: HostReport,
-  caller: HostReport,
-  join: readonly string[],
-): boolean {
-  const isTheirs = (address: string): boolean =>
-    caller.roster.hosts.some((it) => it.address === address);
+export function isSecondCluster(own: HostReport, caller: HostReport, join: readonly string[]): boolean {
+  const isTheirs = (address: string): boolean => caller.roster.hosts.some((it) => it.address === address);
   return (
     caller.leader !== "" &&
     !isReplacement(own, caller, join.includes(caller.host.address)) &&
@@ -125,25 +110,18 @@ export function isSecondCluster(
 }
 
 /** `other` has a cluster. `join` is that of `own`. */
-export function relationOf(
-  own: HostReport,
-  other: HostReport,
-  join: readonly string[] = [],
-): Relation {
+export function relationOf(own: HostReport, other: HostReport, join: readonly string[] = []): Relation {
   const { id } = own.host;
   const { roster } = other;
   const isNew = own.roster.clusterId === "";
-  if (isNew ? roster.epoch < own.roster.epoch : roster.clusterId !== own.roster.clusterId)
-    return { kind: "stranger" };
+  if (isNew ? roster.epoch < own.roster.epoch : roster.clusterId !== own.roster.clusterId) return { kind: "stranger" };
   // Clones must not admit an original in the place of its copy, even if they ignore its roster.
-  if (!isNew && supersedes(own, other))
-    return { kind: isElsewhere(own, other) ? "elsewhere" : "behind" };
+  if (!isNew && supersedes(own, other)) return { kind: isElsewhere(own, other) ? "elsewhere" : "behind" };
   if (isElsewhere(other, own) && !namesSide(join, other, own.roster)) return { kind: "elsewhere" };
   if (isNew || !supersedes(other, own)) return { kind: isBanned(roster, id) ? "removed" : "same" };
   // A PD that was rebuilt from the stores knows no hosts, and has no origin.
   const isUnknown = recordOf(roster, id) === undefined && roster.origin !== undefined;
-  if (!isUnknown && !isBanned(roster, id) && roster.epoch >= own.roster.epoch)
-    return { kind: "ahead" };
+  if (!isUnknown && !isBanned(roster, id) && roster.epoch >= own.roster.epoch) return { kind: "ahead" };
   return isUnknown || hasServedApart(own, other)
     ? { kind: "conflict", text: forkText(own, other) }
     : { kind: "removed" };

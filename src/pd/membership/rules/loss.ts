@@ -34,15 +34,11 @@ export function assessLoss(
   const voters = answering.filter(({ host }) => host.seat === "voter");
   const allVoters = hosts.filter(({ seat }) => seat === "voter");
   // Members that have all got new addresses cannot reach each other.
-  const areLinked =
-    allVoters.length === 1 || voters.some(({ isMisplaced }) => isMisplaced !== true);
+  const areLinked = allVoters.length === 1 || voters.some(({ isMisplaced }) => isMisplaced !== true);
   const votes = ({ id }: HostRecord): boolean => voters.some(({ host }) => host.id === id);
   // etcd may have removed the member of a host that leaves, with no leader left to report it.
   const staying = allVoters.filter(({ state }) => state !== "leaving");
-  const canElect =
-    areLinked &&
-    isMajority(allVoters, votes) &&
-    (staying.length === 0 || isMajority(staying, votes));
+  const canElect = areLinked && isMajority(allVoters, votes) && (staying.length === 0 || isMajority(staying, votes));
   const isForced = !canElect && answering.every(({ leader }) => leader === "");
   // A learner's copy may lag, or not have arrived.
   const withRole = (kind: EtcdRole): HostRecord | undefined =>

@@ -8,26 +8,12 @@
  *   a start with a file of a cluster: asking ─ all were asked ────────┘
  *   a start with own data and --join: checking ─ no other host has data ─► sole
  */
-import {
-  assert,
-  clockGapText,
-  err,
-  ok,
-  type Result,
-  SNAPSHOTS_ADVICE,
-} from "../../../base/index.js";
+import { assert, clockGapText, err, ok, type Result, SNAPSHOTS_ADVICE } from "../../../base/index.js";
 import { bootstrapListOf, whyNotBootstrapping } from "./bootstrap.js";
 import { clockGapMs } from "./clocks.js";
 import { elsewhereText, hasMoved, listsOthers, unlistedText } from "./clones.js";
 import { Contacts } from "./contacts.js";
-import {
-  isReplacement,
-  isSecondCluster,
-  relationOf,
-  replacedText,
-  SET_ASIDE,
-  secondClusterText,
-} from "./lineage.js";
+import { isReplacement, isSecondCluster, relationOf, replacedText, SET_ASIDE, secondClusterText } from "./lineage.js";
 import {
   asInitialMember,
   bootstrapping,
@@ -88,9 +74,7 @@ export class HostMachine {
   /** The time of the first tick, since which its port is open. */
   private openMs: number | undefined;
   /** The last answer of a leader. */
-  private leader:
-    | { readonly address: string; readonly heardMs: number; readonly stretchedMs: number }
-    | undefined;
+  private leader: { readonly address: string; readonly heardMs: number; readonly stretchedMs: number } | undefined;
   /** The last host that knew the cluster. */
   private seedPeer: HostReport | undefined;
   /** The last host of another cluster that it has met. */
@@ -108,8 +92,7 @@ export class HostMachine {
     this.file = file;
     const isAlone = join.length === 0 && initialMembers.size === 0;
     if (file === undefined && hasOwnCluster && join.length > 0) this.phase = { kind: "checking" };
-    else if (file === undefined && (hasOwnCluster || (isAlone && !mayBeKnown)))
-      this.phase = { kind: "sole" };
+    else if (file === undefined && (hasOwnCluster || (isAlone && !mayBeKnown))) this.phase = { kind: "sole" };
     else if (file === undefined && join.length === 0) this.phase = { kind: "listening" };
     else if (this.roster.clusterId !== "") this.phase = { kind: "asking" };
     else if (file?.seat !== undefined) this.phase = { kind: "running" };
@@ -147,8 +130,7 @@ export class HostMachine {
   asksAdmissionAt(target: string, address: string): boolean {
     const { roster, setup } = this;
     const isUnlisted =
-      listsOthers(setup.join, { address, id: setup.id }, roster) &&
-      roster.hosts.some((it) => it.address === target);
+      listsOthers(setup.join, { address, id: setup.id }, roster) && roster.hosts.some((it) => it.address === target);
     return this.isJoining && !isUnlisted;
   }
 
@@ -160,8 +142,7 @@ export class HostMachine {
   /** A voter knows it from etcd, and others from its last answer. Empty if it knows none. */
   leaderAddress({ monotonicMs, votersLeader }: Inputs): string {
     const { leader } = this;
-    const isFresh =
-      leader !== undefined && monotonicMs - leader.heardMs < SILENT_MS + leader.stretchedMs;
+    const isFresh = leader !== undefined && monotonicMs - leader.heardMs < SILENT_MS + leader.stretchedMs;
     return votersLeader ?? (isFresh ? leader.address : "");
   }
 
@@ -283,8 +264,7 @@ export class HostMachine {
       "this host waits for its cluster": waits ? this.obstacle : undefined,
       "a host of another cluster has a known address":
         kind === "joining" ? undefined : this.strangerAt(inputs.monotonicMs),
-      "this host gets no member of etcd":
-        host.seat === "none" ? whyNotBeside(host, roster) : undefined,
+      "this host gets no member of etcd": host.seat === "none" ? whyNotBeside(host, roster) : undefined,
       "the clock of this host is wrong, so its PD does not lead":
         gapMs === 0 ? undefined : `it is ${clockGapText(gapMs)}; set it, as NTP does`,
     };
@@ -332,8 +312,7 @@ export class HostMachine {
         kind: "running",
         strandedMs: isChosen ? (phase.strandedMs ?? nowMs) : undefined,
       };
-      if (this.leader !== undefined && this.leaderAddress(inputs) !== "")
-        this.obstacle = "its leader does not answer";
+      if (this.leader !== undefined && this.leaderAddress(inputs) !== "") this.obstacle = "its leader does not answer";
       const hearsLeader = this.leaderAddress({ ...inputs, votersLeader: undefined }) !== "";
       const isUnfollowed = hearsLeader && this.file?.seat?.isVoter && !inputs.votersLeader;
       this.unfollowedMs = isUnfollowed ? (this.unfollowedMs ?? nowMs) : undefined;
@@ -343,8 +322,7 @@ export class HostMachine {
   /** Handles a call from another host. Returns the answer, or undefined if that is up to the leader's keeper. */
   onCall(caller: HostReport, isJoining: boolean, inputs: Inputs): Admission | undefined {
     const { kind } = this.phase;
-    if (caller.host.id === this.setup.id || kind === "ended" || kind === "checking")
-      return NOT_ADMITTED;
+    if (caller.host.id === this.setup.id || kind === "ended" || kind === "checking") return NOT_ADMITTED;
     if (kind === "sole" || kind === "moving") return this.answerAlone(caller, isJoining, inputs);
     const hasCluster = caller.roster.clusterId !== "";
     if (kind === "listening" && hasCluster && isJoining) {
@@ -357,9 +335,7 @@ export class HostMachine {
     const isOurs = hasCluster && this.learn(caller, inputs, isJoining);
     const isWelcome = isJoining && (isOurs || !hasCluster);
     const kept = inputs.keptRoster;
-    return isWelcome && kept !== undefined && !isBanned(kept, caller.host.id)
-      ? undefined
-      : NOT_ADMITTED;
+    return isWelcome && kept !== undefined && !isBanned(kept, caller.host.id) ? undefined : NOT_ADMITTED;
   }
 
   /** Handles the result of a call to `address`. */
@@ -370,8 +346,7 @@ export class HostMachine {
     this.contacts.noteCall(address, met.ok ? met.value.report : undefined, inputs.monotonicMs);
     if (met.ok && met.value.report.host.id === this.setup.id) {
       const other = met.value.report.host.address;
-      if (other !== inputs.address && this.isRecordedAt(other))
-        this.endAsClone(`the host that runs at ${other}`);
+      if (other !== inputs.address && this.isRecordedAt(other)) this.endAsClone(`the host that runs at ${other}`);
       return;
     }
     const isOurs = met.ok && this.hear(met.value, inputs);
@@ -386,8 +361,7 @@ export class HostMachine {
       this.endAsClone(`the host that runs at ${recorded}`);
     // A leader's answer, or its absence, takes precedence over timeouts of other hosts.
     else if (met.ok || kind !== "joining" || this.isLastResort(address, inputs))
-      this.obstacle =
-        met.ok || obstacle.isFinal ? obstacle.text : `${obstacle.text}; ${SILENCE_ADVICE}`;
+      this.obstacle = met.ok || obstacle.isFinal ? obstacle.text : `${obstacle.text}; ${SILENCE_ADVICE}`;
   }
 
   /** Handles the result of a call that did not request admission. */
@@ -401,8 +375,7 @@ export class HostMachine {
 
   /** Handles the answer of its own keeper. */
   onOwnAdmission(admission: Admission, inputs: Inputs): void {
-    if (this.phase.kind === "running")
-      this.hear({ admission, report: this.report(inputs) }, inputs);
+    if (this.phase.kind === "running") this.hear({ admission, report: this.report(inputs) }, inputs);
   }
 
   /** Returns the file with which the sole PD's data moves into etcd, or why it cannot. */
@@ -505,11 +478,7 @@ export class HostMachine {
   private isAmongClones(own: HostReport, { host }: HostReport): boolean {
     const { roster } = own;
     const before = this.contacts.addressOf(host.id) ?? host.address;
-    return (
-      hasMoved(own.host, roster) &&
-      before !== host.address &&
-      recordOf(roster, host.id)?.address === host.address
-    );
+    return hasMoved(own.host, roster) && before !== host.address && recordOf(roster, host.id)?.address === host.address;
   }
 
   /**
@@ -520,16 +489,13 @@ export class HostMachine {
     const { seedPeer } = this;
     const recorded = recordOf(seedPeer?.roster ?? NO_ROSTER, this.setup.id)?.address;
     const isDoubtful = recorded !== undefined && recorded !== inputs.address;
-    if (isDoubtful && this.contacts.reports(inputs.monotonicMs).some(({ leader }) => leader !== ""))
-      return false;
+    if (isDoubtful && this.contacts.reports(inputs.monotonicMs).some(({ leader }) => leader !== "")) return false;
     // Such a host may turn out to be the restore that replaces this cluster.
     const answers = present(this.roster).flatMap(
       ({ address }) => this.contacts.answerAt(address, inputs.monotonicMs) ?? [],
     );
     if (answers.some(isChecking)) return false;
-    return [...this.targets(inputs, () => true)].every((address) =>
-      this.contacts.wasTried(address),
-    );
+    return [...this.targets(inputs, () => true)].every((address) => this.contacts.wasTried(address));
   }
 
   private foundIfAllAreEmpty(hasListened: boolean, inputs: Inputs): void {
@@ -556,11 +522,8 @@ export class HostMachine {
     const own = this.report(inputs);
     const obstacles = [...this.targets(inputs, () => true)].map((address) => {
       const other = this.contacts.answerAt(address, inputs.monotonicMs);
-      if (other !== undefined)
-        return other.host.id === own.host.id ? undefined : whyUndecided(own, other);
-      return hasListened && this.contacts.wasTried(address)
-        ? undefined
-        : `${address} has not answered yet`;
+      if (other !== undefined) return other.host.id === own.host.id ? undefined : whyUndecided(own, other);
+      return hasListened && this.contacts.wasTried(address) ? undefined : `${address} has not answered yet`;
     });
     const obstacle = obstacles.find(Boolean);
     if (obstacle === undefined) this.phase = { kind: "sole" };
@@ -585,15 +548,13 @@ export class HostMachine {
       isAdmitted: false,
       obstacle: { text: `${inputs.address}${text}`, isFinal },
     });
-    if (this.setup.isInMemory)
-      return answer(": its data is in memory; start it without --memory", true);
+    if (this.setup.isInMemory) return answer(": its data is in memory; start it without --memory", true);
     if (phase.kind === "sole" && phase.failure !== undefined) {
       this.phase = { kind: "sole" };
       return answer(`: ${phase.failure}`, true);
     }
     const roster = { ...own.roster, epoch: caller.roster.epoch + 1 };
-    if (phase.kind === "sole")
-      this.phase = { kind: "moving", roster, callerMinor: caller.host.etcdMinor };
+    if (phase.kind === "sole") this.phase = { kind: "moving", roster, callerMinor: caller.host.etcdMinor };
     return answer(" starts its etcd", false);
   }
 
@@ -632,11 +593,7 @@ export class HostMachine {
     switch (relation.kind) {
       case "stranger":
         this.stranger = { report, atMs: inputs.monotonicMs };
-        if (
-          isCaller &&
-          own.roster.clusterId !== "" &&
-          isSecondCluster(own, report, this.setup.join)
-        )
+        if (isCaller && own.roster.clusterId !== "" && isSecondCluster(own, report, this.setup.join))
           this.end({ kind: "conflict", text: secondClusterText(own, report) });
         else if (this.isReplacedBy(own, report, isCaller))
           this.end({ kind: "conflict", text: replacedText(own, report) });
@@ -671,10 +628,7 @@ export class HostMachine {
 
   /** A running cluster yields only to a restore that other hosts have joined: a single host may be a mistake. */
   private isReplacedBy(own: HostReport, other: HostReport, isCaller: boolean): boolean {
-    return (
-      isReplacement(other, own, isCaller) &&
-      (this.phase.kind === "asking" || other.roster.epoch > 0)
-    );
+    return isReplacement(other, own, isCaller) && (this.phase.kind === "asking" || other.roster.epoch > 0);
   }
 
   /** A store must know the key mode before it starts, or the first one to start would choose it. */

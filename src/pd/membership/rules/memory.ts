@@ -24,32 +24,20 @@ export function memberKey({ roster, seat, token }: HostFile): string | undefined
 }
 
 /** Returns the file of a host of `roster` that has no member. */
-export function withoutAssignment(
-  { id, peerPort }: Pick<HostFile, "id" | "peerPort">,
-  roster: Roster,
-): HostFile {
+export function withoutAssignment({ id, peerPort }: Pick<HostFile, "id" | "peerPort">, roster: Roster): HostFile {
   return { id, peerPort, roster, droppedMemberId: "" };
 }
 
 /** Returns `file` for the only member of a new etcd, which begins with `task`. */
-export function bootstrapping(
-  file: HostFile,
-  peerAddress: string,
-  task: HostFile["task"],
-): HostFile {
+export function bootstrapping(file: HostFile, peerAddress: string, task: HostFile["task"]): HostFile {
   const initialCluster = `${OWN_MEMBER}=${peerUrlOf(peerAddress)}`;
   const seat = { memberId: "", initialCluster, isVoter: true };
   return { ...file, seat, token: `${file.id}-${file.roster.epoch}`, droppedMemberId: "", task };
 }
 
 /** Returns `file` for one of the PDs of `initial-cluster`, which has their peer addresses by name. */
-export function asInitialMember(
-  file: HostFile,
-  initialMembers: ReadonlyMap<string, string>,
-): HostFile {
-  const initialCluster = [...initialMembers]
-    .map(([name, peer]) => `${name}=${peerUrlOf(peer)}`)
-    .join();
+export function asInitialMember(file: HostFile, initialMembers: ReadonlyMap<string, string>): HostFile {
+  const initialCluster = [...initialMembers].map(([name, peer]) => `${name}=${peerUrlOf(peer)}`).join();
   const seat = { memberId: "", initialCluster, isVoter: true };
   return { ...file, roster: { ...file.roster, epoch: 1 }, seat, token: "initialMembers" };
 }
@@ -59,18 +47,13 @@ export function withMemberDropped(file: HostFile): HostFile {
 }
 
 /** Adopts the member that the leader assigns, or drops its own. A new one waits until the old has stopped. */
-export function withAssignment(
-  file: HostFile,
-  given: MemberAssignment | undefined,
-  hasMember: boolean,
-): HostFile {
+export function withAssignment(file: HostFile, given: MemberAssignment | undefined, hasMember: boolean): HostFile {
   const own = file.seat;
   if (own === undefined) {
     const isFree = given !== undefined && given.memberId !== file.droppedMemberId && !hasMember;
     return isFree ? { ...file, seat: given, token: undefined } : file;
   }
   // An initial member learns the id of its member from the leader.
-  if (given === undefined || !["", given.memberId].includes(own.memberId))
-    return withMemberDropped(file);
+  if (given === undefined || !["", given.memberId].includes(own.memberId)) return withMemberDropped(file);
   return { ...file, seat: { ...given, initialCluster: own.initialCluster } };
 }

@@ -22,8 +22,6 @@ export function relocatorOf(roster: Roster, reports: readonly HostReport[]): str
       !it.leadsEtcd,
   );
   if (voters.length < 2 || stranded.length < voters.length) return undefined;
-  const [furthest] = stranded.sort(
-    (a, b) => (b.revision ?? 0) - (a.revision ?? 0) || (a.host.id < b.host.id ? -1 : 1),
-  );
+  const [furthest] = stranded.sort((a, b) => (b.revision ?? 0) - (a.revision ?? 0) || (a.host.id < b.host.id ? -1 : 1));
   return furthest?.host.id;
 }

@@ -153,8 +153,7 @@ export function recordOf({ hosts }: Roster, id: string): HostRecord | undefined 
 /** Returns whether two plain values are equal, whatever the order of their keys. Undefined is as absent. */
 export function isSame(one: unknown, other: unknown): boolean {
   if (one === other) return true;
-  if (typeof one !== "object" || typeof other !== "object" || one === null || other === null)
-    return false;
+  if (typeof one !== "object" || typeof other !== "object" || one === null || other === null) return false;
   const [left, right] = [one as Record<string, unknown>, other as Record<string, unknown>];
   for (const key in left) if (!isSame(left[key], right[key])) return false;
   for (const key in right) if (!(key in left) && right[key] !== undefined) return false;
@@ -190,18 +189,12 @@ export function withState(roster: Roster, ids: readonly string[], state: HostSta
 
 /** Returns `roster` with the hosts that have joined or were removed according to `stored`, of the same etcd. */
 export function withNewsOf(roster: Roster, stored: Roster): Roster {
-  const isNews = ({ id, state }: HostRecord): boolean =>
-    (recordOf(roster, id) === undefined) !== (state === "removed");
+  const isNews = ({ id, state }: HostRecord): boolean => (recordOf(roster, id) === undefined) !== (state === "removed");
   return stored.hosts.filter(isNews).reduce(withHost, roster);
 }
 
 /** Returns the roster of a new etcd whose only member is on the host `id`. */
-export function rebootstrapped(
-  roster: Roster,
-  id: string,
-  lost: readonly HostRecord[],
-  atMs = 0,
-): Roster {
+export function rebootstrapped(roster: Roster, id: string, lost: readonly HostRecord[], atMs = 0): Roster {
   const idsOf = (hasStore: boolean): string[] =>
     lost.filter((host) => host.hasStore === hasStore).map((host) => host.id);
   const marked = withState(withState(roster, idsOf(true), "lost"), idsOf(false), "removed");
@@ -225,8 +218,6 @@ export function peerUrlOf(peerAddress: string): string {
 /** Returns the command that retires `host`. */
 export function removeCommand(host: HostRecord, roster: Roster): string {
   const hostPart = ({ address }: HostRecord): string => address.replace(/:\d+$/, "");
-  const isShared = present(roster).some(
-    (it) => it.id !== host.id && hostPart(it) === hostPart(host),
-  );
+  const isShared = present(roster).some((it) => it.id !== host.id && hostPart(it) === hostPart(host));
   return `rutile ctl host remove ${isShared ? host.address : hostPart(host)}`;
 }

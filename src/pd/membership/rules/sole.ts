@@ -36,8 +36,7 @@ export function isChecking({ roster, soleList }: HostReport): boolean {
 export function whyGivingWay(own: HostReport, other: HostReport): string | undefined {
   const isSole = other.roster.clusterId !== "" && other.roster.epoch === 0;
   // A host whose --join lacks this one would never yield.
-  const isFirst =
-    other.host.address < own.host.address || !other.soleList?.includes(own.host.address);
+  const isFirst = other.host.address < own.host.address || !other.soleList?.includes(own.host.address);
   const winsAlone = isChecking(own) ? isSole || (isChecking(other) && isFirst) : isSole && isFirst;
   if (other.leader === "" && !winsAlone) return undefined;
   return (
@@ -50,8 +49,7 @@ export function whyGivingWay(own: HostReport, other: HostReport): string | undef
 /** Returns why a host that checks cannot decide yet. */
 export function whyUndecided(own: HostReport, other: HostReport): string | undefined {
   const { address, seat } = other.host;
-  if (isChecking(other))
-    return `${address} has data too, and has not yielded; fix the network from it to this host`;
+  if (isChecking(other)) return `${address} has data too, and has not yielded; fix the network from it to this host`;
   // A cluster that has this address calls it, and judgeCaller() decides.
   const isKnown = present(other.roster).some((it) => it.address === own.host.address);
   if (seat !== "voter" || isKnown) return undefined;

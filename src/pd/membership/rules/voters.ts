@@ -57,10 +57,8 @@ function memberOf(host: HostRecord, { heard, members, roster }: Topology): EtcdM
   if (host.state === "removed") return undefined;
   if (host.memberId !== "") return members.find(({ id }) => id === host.memberId);
   const isClaimed = (id: string): boolean => present(roster).some((it) => it.memberId === id);
-  const isDroppedBy = (by: HostRecord, id: string): boolean =>
-    heard.get(by.id)?.droppedMemberId === id;
-  const isFree = (id: string): boolean =>
-    !isClaimed(id) && !present(roster).some((it) => isDroppedBy(it, id));
+  const isDroppedBy = (by: HostRecord, id: string): boolean => heard.get(by.id)?.droppedMemberId === id;
+  const isFree = (id: string): boolean => !isClaimed(id) && !present(roster).some((it) => isDroppedBy(it, id));
   return (
     members.find(({ id }) => isDroppedBy(host, id) && !isClaimed(id)) ??
     members.find(({ id, peerUrl }) => peerUrl === peerUrlOf(host.peerAddress) && isFree(id))
@@ -157,14 +155,9 @@ function repair(places: readonly Place[]): MembershipStep | undefined {
 }
 
 /** Removes the voter of a running host. It transfers its leaderships first, to avoid an election. */
-function removeVoter(
-  place: Place,
-  voters: readonly Place[],
-  leaderId: string,
-): MembershipStep | undefined {
+function removeVoter(place: Place, voters: readonly Place[], leaderId: string): MembershipStep | undefined {
   const successor = voters.find(isWell)?.host;
-  if (successor === undefined || place.member === undefined || !isMajority(voters, isWell))
-    return undefined;
+  if (successor === undefined || place.member === undefined || !isMajority(voters, isWell)) return undefined;
   if (place.host.id === leaderId) return { kind: "resign", host: successor };
   return place.presence?.leadsEtcd === true ? undefined : { kind: "remove", member: place.member };
 }
@@ -182,8 +175,7 @@ export function nextStep(topology: Topology): MembershipStep | undefined {
   const votersWanted = Math.max(VOTERS, staying.filter(({ host }) => !host.hasStore).length);
   const hasRoom = voters.length < votersWanted;
   const isReplaced = learner?.presence === undefined && spares.length > 0;
-  if (learner?.member !== undefined && (!hasRoom || isReplaced))
-    return { kind: "remove", member: learner.member };
+  if (learner?.member !== undefined && (!hasRoom || isReplaced)) return { kind: "remove", member: learner.member };
 
   const able = voters.length + spares.length + (learner !== undefined && isWell(learner) ? 1 : 0);
   const most = Math.min(votersWanted, able);

@@ -79,10 +79,7 @@ export class CheckerController {
     if (region.leader === undefined || this.operators.get(region.meta.id) !== undefined) return;
     this.repairs.forget(region.meta.id);
     this.merges.forget(region.meta.id);
-    const operator =
-      checkJointState(this.context, region) ??
-      checkBorders(this.context, region) ??
-      this.repair(region);
+    const operator = checkJointState(this.context, region) ?? checkBorders(this.context, region) ?? this.repair(region);
     if (operator === undefined) this.merge(region);
     else this.start(this.context, region, operator);
   }

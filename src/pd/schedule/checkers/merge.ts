@@ -79,9 +79,7 @@ function unfit(context: MergeContext, region: RegionInfo): Obstacle | undefined 
   if (hot.isHot(id, degree, nowMs)) {
     return { event: "hot-region", reason: "is a read or write hotspot" };
   }
-  const label = [MERGE_LABEL, "schedule"].find(
-    (key) => cluster.placement.label(region.meta, key) === "deny",
-  );
+  const label = [MERGE_LABEL, "schedule"].find((key) => cluster.placement.label(region.meta, key) === "deny");
   if (label !== undefined) {
     return { event: "disallow-merge", reason: `has the label ${label}=deny` };
   }
@@ -99,8 +97,7 @@ function storeProblem(context: MergeContext, source: RegionInfo, target: RegionI
   for (const { storeId } of target.meta.peers) {
     if (storePeer(source.meta, storeId) !== undefined) continue;
     const store = context.cluster.basic.getStore(storeId);
-    const why =
-      store === undefined || isRemoving(store.meta) ? "offline" : regionTarget(context, store);
+    const why = store === undefined || isRemoving(store.meta) ? "offline" : regionTarget(context, store);
     if (why !== undefined) return `is on store ${storeId}, which takes no region: ${why}`;
   }
   return undefined;
@@ -119,18 +116,13 @@ function splitsAgain(source: RegionInfo, target: RegionInfo, most: Size): boolea
   });
 }
 
-function unfitTarget(
-  context: MergeContext,
-  source: RegionInfo,
-  target: RegionInfo,
-): Obstacle | undefined {
+function unfitTarget(context: MergeContext, source: RegionInfo, target: RegionInfo): Obstacle | undefined {
   const { cluster } = context;
   const general = unfit(context, target);
   if (general !== undefined) return { ...general, event: `adj-${general.event}` };
   const apart =
     keptApart(cluster, source.meta, target.meta) ??
-    (!cluster.config.enableCrossTableMerge &&
-    tableOf(source.meta.startKey) !== tableOf(target.meta.startKey)
+    (!cluster.config.enableCrossTableMerge && tableOf(source.meta.startKey) !== tableOf(target.meta.startKey)
       ? "belongs to another table, and enable-cross-table-merge is off"
       : undefined);
   if (apart !== undefined) return { event: "adj-disallow-merge", reason: apart };

@@ -19,11 +19,7 @@ export interface Need {
 }
 
 /** Returns what `peers`, all or some of the region's, supply. Needs of voters come first. */
-export function needsOf(
-  context: FilterContext,
-  region: RegionInfo,
-  peers: readonly PeerInfo[],
-): Need[] {
+export function needsOf(context: FilterContext, region: RegionInfo, peers: readonly PeerInfo[]): Need[] {
   const given = rulesFor(context.cluster, region.meta);
   const rules = given.toSorted((a, b) => +(a.role === "learner") - +(b.role === "learner"));
   // A fit prefers replicas that have their role already; here only their places may count.
@@ -56,8 +52,7 @@ export function storeForNeeds(
   needs: readonly Need[],
   isAlive = (id: Id): boolean => checkHeard(context.cluster, id) === undefined,
 ): Choice | undefined {
-  const storesOf = ({ peers }: Need) =>
-    peers.flatMap(({ storeId }) => context.cluster.basic.getStore(storeId) ?? []);
+  const storesOf = ({ peers }: Need) => peers.flatMap(({ storeId }) => context.cluster.basic.getStore(storeId) ?? []);
   const unmet = needs.filter(({ count, peers }) => peers.length < count);
   const inTheWay = needs.filter(
     (need) =>

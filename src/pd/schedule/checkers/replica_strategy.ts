@@ -108,9 +108,7 @@ function storeToRemove(
 /** Returns whether all stores differ in the broadest label, or else in their hosts: no place is better. */
 function allApart(stores: readonly StoreInfo[], labels: readonly string[]): boolean {
   const broadest = labels.slice(0, 1);
-  return stores.every((store, at) =>
-    stores.slice(at + 1).every((other) => differsAt(store, other, broadest) === 0),
-  );
+  return stores.every((store, at) => stores.slice(at + 1).every((other) => differsAt(store, other, broadest) === 0));
 }
 
 /**

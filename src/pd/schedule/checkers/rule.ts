@@ -58,10 +58,8 @@ const BY_REPLICATION: typeof BY_RULES = {
   add: "make-up-replica",
   promote: "promote-learner",
   replace: (loss) => `replace-${loss}-replica`,
-  remove: (isLearner, loss) =>
-    isLearner ? "remove-orphan-learner" : `remove-extra-${loss ? `${loss}-` : ""}replica`,
-  noStore: (_, loss) =>
-    loss === undefined ? ["no-target-store", "make-up"] : [`no-store-${loss}`, `replace-${loss}`],
+  remove: (isLearner, loss) => (isLearner ? "remove-orphan-learner" : `remove-extra-${loss ? `${loss}-` : ""}replica`),
+  noStore: (_, loss) => (loss === undefined ? ["no-target-store", "make-up"] : [`no-store-${loss}`, `replace-${loss}`]),
 };
 
 /** One region under check. */
@@ -123,8 +121,7 @@ function lossOf({ context: { cluster }, region }: Check, peer: PeerInfo): Loss |
   const { basic, config } = cluster;
   const store = basic.getStore(peer.storeId);
   if (store === undefined) return undefined;
-  const isDead =
-    isDown(region, peer.id) && silenceMs(store, cluster.nowMs()) > config.maxStoreDownTimeMs;
+  const isDead = isDown(region, peer.id) && silenceMs(store, cluster.nowMs()) > config.maxStoreDownTimeMs;
   if (isDead && config.enableRemoveDownReplica) return "down";
   return isLeaving(store.meta) && config.enableReplaceOfflineReplica ? "offline" : undefined;
 }
@@ -147,9 +144,7 @@ function fixOrphans(check: Check): Operator | undefined {
   const isComplete = fits.every(isSatisfied);
   const isSafe = isComplete && fits.every(({ peers }) => peers.every((it) => isWell(check, it)));
   const { enableRemoveExtraReplica } = check.context.cluster.config;
-  const free = orphans.filter(
-    (it) => enableRemoveExtraReplica || isLearner(it) || lossOf(check, it) !== undefined,
-  );
+  const free = orphans.filter((it) => enableRemoveExtraReplica || isLearner(it) || lossOf(check, it) !== undefined);
   const ill = free.find((peer) => !isWell(check, peer));
   const useless = free.find((it) => isComplete && (isLearner(it) || lossOf(check, it) === "down"));
   const old = useless ?? (isSafe ? (ill ?? free.at(-1)) : orphans.length > 1 ? ill : undefined);
@@ -161,8 +156,7 @@ function addMissing(check: Check, ruleFit: RuleFit): Operator | undefined {
   const { peers, rule } = ruleFit;
   if (peers.length >= rule.count || !context.cluster.config.enableMakeUpReplica) return undefined;
   const choice = storeToAdd(context, region, storesOf(check, ruleFit), placeOfRule(rule));
-  if (choice.storeId === undefined)
-    return freeStore(check, ruleFit) ?? lacksStore(check, rule, choice.reason);
+  if (choice.storeId === undefined) return freeStore(check, ruleFit) ?? lacksStore(check, rule, choice.reason);
   // A replica that no rule wants makes room at once: it would be removed next.
   const orphan = fit.orphans.find((peer) => !isWell(check, peer)) ?? fit.orphans[0];
   const to = { storeId: choice.storeId, role: roleOf(rule) } as const;
@@ -187,10 +181,7 @@ function freeStore(check: Check, lacking: RuleFit): Operator | undefined {
       const { storeId } = storeToAdd(context, region, beside, placeOfRule(other.rule));
       if (storeId === undefined) continue;
       const info = { desc: names.add, kind: "replica", isUrgent: true } as const;
-      return done(
-        check,
-        addPeerOperator(context, region, { storeId, role: roleOf(other.rule) }, info),
-      );
+      return done(check, addPeerOperator(context, region, { storeId, role: roleOf(other.rule) }, info));
     }
   }
   return undefined;
@@ -230,28 +221,21 @@ function fixRoles(check: Check, { misplaced, rule }: RuleFit): Operator | undefi
     const isLeader = region.leader?.id === peer.id;
     if (isLearner(peer) && rule.role !== "learner") {
       if (isWell(check, peer))
-        return done(
-          check,
-          changeRoleOperator(context, region, peer.storeId, "voter", info(names.promote)),
-        );
+        return done(check, changeRoleOperator(context, region, peer.storeId, "voter", info(names.promote)));
       // A learner on a silent store only keeps another store from getting the replica.
       if (checkHeard(context.cluster, peer.storeId) !== undefined) {
         const removal = info("remove-orphan-learner");
         return done(check, removePeerOperator(context, region, peer.storeId, removal));
       }
     } else if (rule.role === "learner") {
-      return done(
-        check,
-        changeRoleOperator(context, region, peer.storeId, "learner", info("fix-demote-voter")),
-      );
+      return done(check, changeRoleOperator(context, region, peer.storeId, "learner", info("fix-demote-voter")));
     } else if (rule.role === "leader" && !isLeader) {
       if (!mayLead(check, peer)) continue;
       const desc = info("fix-leader-role");
       return done(check, transferLeaderOperator(context, region, peer.storeId, desc));
     } else if (rule.role === "follower" && isLeader) {
       const to = region.meta.peers.find((other) => other !== peer && mayLead(check, other));
-      if (to === undefined)
-        return stuck(context, region, names.checker, "no-new-leader", "no other store may lead");
+      if (to === undefined) return stuck(context, region, names.checker, "no-new-leader", "no other store may lead");
       const desc = info("fix-follower-role");
       return done(check, transferLeaderOperator(context, region, to.storeId, desc));
     }

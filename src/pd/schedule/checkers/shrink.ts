@@ -59,12 +59,7 @@ function outage(context: FilterContext, region: RegionInfo, isAlive: IsAlive): s
   return `${what} the dead ${dead}: start the dead stores. ${RECOVER}`;
 }
 
-function fateOf(
-  context: FilterContext,
-  region: RegionInfo,
-  peer: PeerInfo,
-  isAlive: IsAlive,
-): Fate {
+function fateOf(context: FilterContext, region: RegionInfo, peer: PeerInfo, isAlive: IsAlive): Fate {
   const lost = outage(context, region, isAlive);
   if (lost !== undefined) return { kind: "refuse", reason: lost };
   const stays = ({ storeId }: PeerInfo): boolean => {
@@ -87,16 +82,10 @@ function fateOf(
     "would lose its only up-to-date copy, because no other store can take it: start or add a " +
     "store that has room and that the placement rules allow";
   // Even a learner that a rule wants as such is better than none.
-  return (
-    heirAmong(context, region, learners(region.meta).filter(stays)) ?? { kind: "refuse", reason }
-  );
+  return heirAmong(context, region, learners(region.meta).filter(stays)) ?? { kind: "refuse", reason };
 }
 
-function heirAmong(
-  context: FilterContext,
-  region: RegionInfo,
-  candidates: readonly PeerInfo[],
-): Fate | undefined {
+function heirAmong(context: FilterContext, region: RegionInfo, candidates: readonly PeerInfo[]): Fate | undefined {
   if (candidates.length === 0) return undefined;
   const heir = candidates.find(({ id }) => isCaughtUp(region, id));
   return heir === undefined
@@ -104,12 +93,7 @@ function heirAmong(
     : { kind: "drop", heirs: [heir.storeId] };
 }
 
-function dropBeside(
-  context: FilterContext,
-  region: RegionInfo,
-  rest: readonly PeerInfo[],
-  isAlive: IsAlive,
-): Fate {
+function dropBeside(context: FilterContext, region: RegionInfo, rest: readonly PeerInfo[], isAlive: IsAlive): Fate {
   if (isMajority(rest, ({ id, storeId }) => isAlive(storeId) && isCaughtUp(region, id)))
     return { kind: "drop", heirs: [] };
   if (isMajority(rest, ({ storeId }) => isAlive(storeId)))
@@ -123,11 +107,7 @@ function dropBeside(
 }
 
 /** Returns why a store cannot leave without a replacement, and what to do; undefined if it can. */
-export function shrinkProblem(
-  context: FilterContext,
-  storeId: Id,
-  isAlive: IsAlive,
-): string | undefined {
+export function shrinkProblem(context: FilterContext, storeId: Id, isAlive: IsAlive): string | undefined {
   let problem: string | undefined;
   context.cluster.basic.tree.scan(EMPTY_BYTES, EMPTY_BYTES, (region) => {
     const peer = storePeer(region.meta, storeId);
@@ -158,12 +138,7 @@ export function checkShrink(
   return undefined;
 }
 
-function carryOut(
-  context: CheckContext,
-  region: RegionInfo,
-  peer: PeerInfo,
-  fate: Fate,
-): Operator | undefined {
+function carryOut(context: CheckContext, region: RegionInfo, peer: PeerInfo, fate: Fate): Operator | undefined {
   const info = { kind: "replica", isUrgent: true } as const;
   if (fate.kind === "move") {
     const named = { desc: "replace-offline-replica", ...info };
@@ -191,8 +166,6 @@ function isSureWithout(
   heirs: readonly Id[],
 ): boolean {
   const sinceMs = cluster.basic.shrinking.get(peer.storeId) as number;
-  const next = meta.peers.filter(
-    (other) => other !== peer && (!isLearner(other) || heirs.includes(other.storeId)),
-  );
+  const next = meta.peers.filter((other) => other !== peer && (!isLearner(other) || heirs.includes(other.storeId)));
   return isMajority(next, ({ storeId }) => isHeardAfter(cluster, storeId, sinceMs));
 }

@@ -33,8 +33,7 @@ export class SingleVoterChecker {
     context.metrics.checker(NAME, "check");
     const needs = needsOf(context, region, region.meta.peers);
     const ready = standbys(needs).filter(
-      ({ id, storeId }) =>
-        isCaughtUp(region, id) && checkStore(context.cluster, storeId) === undefined,
+      ({ id, storeId }) => isCaughtUp(region, id) && checkStore(context.cluster, storeId) === undefined,
     );
     if (ready.length >= 2) return this.promote(region, ready);
     this.forget(region.meta.id);
@@ -78,18 +77,13 @@ export class SingleVoterChecker {
  * Removes a learner that nothing wants, or whose store leaves. One on a silent store may be the only
  * other copy, and its host may just be restarting: it goes only to make room for a store that can take it.
  */
-function removeUseless(
-  context: CheckContext,
-  region: RegionInfo,
-  needs: readonly Need[],
-): Operator | undefined {
+function removeUseless(context: CheckContext, region: RegionInfo, needs: readonly Need[]): Operator | undefined {
   const { cluster } = context;
   const isUseless = (peer: PeerInfo): boolean => {
     const store = cluster.basic.getStore(peer.storeId);
     const need = needs.find(({ peers }) => peers.includes(peer));
     if (store === undefined || need === undefined || isLeaving(store.meta)) return true;
-    if (need.peers.length < need.count || checkHeard(cluster, peer.storeId) === undefined)
-      return false;
+    if (need.peers.length < need.count || checkHeard(cluster, peer.storeId) === undefined) return false;
     const peers = need.peers.filter((other) => other !== peer);
     const without = { ...need, count: need.peers.length, peers };
     return storeForNeeds(context, region, [without])?.storeId !== undefined;
@@ -100,14 +94,8 @@ function removeUseless(
   return reported(context, region, NAME, removePeerOperator(context, region, old.storeId, info));
 }
 
-function addLearner(
-  context: CheckContext,
-  region: RegionInfo,
-  needs: readonly Need[],
-): Operator | undefined {
-  const choice = context.cluster.config.enableMakeUpReplica
-    ? storeForNeeds(context, region, needs)
-    : undefined;
+function addLearner(context: CheckContext, region: RegionInfo, needs: readonly Need[]): Operator | undefined {
+  const choice = context.cluster.config.enableMakeUpReplica ? storeForNeeds(context, region, needs) : undefined;
   if (choice?.storeId === undefined) {
     const why = choice?.reason ?? "a learner lags behind, or its store is silent";
     const reason = `one voter until two learners have caught up (avoid-two-voters): ${why}`;

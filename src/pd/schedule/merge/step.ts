@@ -21,10 +21,7 @@ export function mergeFinished({ isPassive, source }: MergeStep, { meta }: Region
 }
 
 /** Returns why the step must not go on with the region as it is, or undefined. */
-export function mergeProblem(
-  { isPassive, source, target }: MergeStep,
-  { meta }: RegionInfo,
-): string | undefined {
+export function mergeProblem({ isPassive, source, target }: MergeStep, { meta }: RegionInfo): string | undefined {
   if (equalRange(meta, isPassive ? target : source)) return undefined;
   return `region ${meta.id} has another range than when the merge began`;
 }

@@ -140,8 +140,7 @@ export class BalanceLeader implements Scheduler {
   }
 
   configure(given: JsonObject): string | undefined {
-    const wrong =
-      unknownSetting(given, ["batch", "ranges"]) ?? wrongNumber(given, "batch", BATCH_BOUNDS);
+    const wrong = unknownSetting(given, ["batch", "ranges"]) ?? wrongNumber(given, "batch", BATCH_BOUNDS);
     if (wrong === undefined && given.batch !== undefined) this.batch = Number(given.batch);
     return wrong;
   }

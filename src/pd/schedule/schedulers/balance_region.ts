@@ -7,13 +7,7 @@
  * by what they hold. Free space is measured at different moments; on nearly full disks, and with
  * several stores on one disk, that noise alone would move regions back and forth.
  */
-import {
-  type RegionInfo,
-  type RegionRole,
-  regionScore,
-  type StoreInfo,
-  type StoreStatus,
-} from "../../core/index.js";
+import { type RegionInfo, type RegionRole, regionScore, type StoreInfo, type StoreStatus } from "../../core/index.js";
 import { movePeerOperator } from "../create_operator.js";
 import { regionSource, regionTarget } from "../filters.js";
 import type { Influence } from "../influence.js";
@@ -127,12 +121,8 @@ export const BALANCE_REGION: Scheduler = {
     const scores = new Map(stores.map((store) => [store.meta.id, score(store)]));
     const byScore = (a: StoreInfo, b: StoreInfo): number =>
       (scores.get(a.meta.id) as number) - (scores.get(b.meta.id) as number);
-    const targets = stores
-      .filter((store) => regionTarget(context, store) === undefined)
-      .sort(byScore);
-    const sources = stores
-      .filter((store) => regionSource(context, store) === undefined)
-      .sort((a, b) => byScore(b, a));
+    const targets = stores.filter((store) => regionTarget(context, store) === undefined).sort(byScore);
+    const sources = stores.filter((store) => regionSource(context, store) === undefined).sort((a, b) => byScore(b, a));
     for (const source of sources) {
       const lighter = targets.filter((target) => shouldMove(round, source, target));
       if (lighter.length === 0) continue;

@@ -4,25 +4,12 @@
  * Source: pd schedulers/evict_slow_store.go, without its network scores.
  */
 import type { JsonObject } from "../../../base/index.js";
-import {
-  type Id,
-  isDisconnected,
-  isRemoved,
-  isRemoving,
-  type StoreInfo,
-} from "../../core/index.js";
+import { type Id, isDisconnected, isRemoved, isRemoving, type StoreInfo } from "../../core/index.js";
 import type { LeaderStop } from "../leader_stops.js";
 import type { Operator } from "../operator.js";
 import { leadersOff } from "./leaders_off.js";
 import type { ScheduleContext, Scheduler } from "./scheduler.js";
-import {
-  BATCH_BOUNDS,
-  EVICT_BATCH,
-  idsOf,
-  unknownSetting,
-  wrongNumber,
-  wrongSetting,
-} from "./settings.js";
+import { BATCH_BOUNDS, EVICT_BATCH, idsOf, unknownSetting, wrongNumber, wrongSetting } from "./settings.js";
 
 /** Slow scores go from 1, well, to 100. Source: pd slowStoreEvictThreshold, slowStoreRecoverThreshold. */
 const SLOW = 100;
@@ -85,8 +72,7 @@ export class EvictSlowStore implements Scheduler, LeaderStop {
     const { cluster, metrics } = context;
     const nowMs = cluster.nowMs();
     metrics.scheduler(this.name, "schedule");
-    for (const id of this.emptied)
-      if (!this.staysSlow(cluster.basic.getStore(id), nowMs)) this.emptied.clear();
+    for (const id of this.emptied) if (!this.staysSlow(cluster.basic.getStore(id), nowMs)) this.emptied.clear();
     if (this.emptied.size === 0) {
       const only = onlySlow(cluster.basic.getStores(), nowMs);
       if (only === undefined) return [];

@@ -103,8 +103,7 @@ export class BalanceHotRegion implements Scheduler {
     if (wrong !== undefined) return wrong;
     const { "forbid-rw-type": forbidden = this.forbidden } = given;
     const known = ([...FLOWS, "none"] as const).find((flow) => flow === forbidden);
-    if (known === undefined)
-      return wrongSetting("forbid-rw-type", forbidden, "read, write or none");
+    if (known === undefined) return wrongSetting("forbid-rw-type", forbidden, "read, write or none");
     this.forbidden = known;
     this.decrease = Number(given["great-dec-ratio"] ?? this.decrease);
     this.tolerance = Number(given["src-tolerance-ratio"] ?? this.tolerance);
@@ -117,8 +116,7 @@ export class BalanceHotRegion implements Scheduler {
     if (flow === this.forbidden) return [];
     const round = startRound(context, flow);
     const operator =
-      this.moveLeader(round) ??
-      (flow === "read" ? this.movePeer(round, "leader") : this.movePeer(round, "peer"));
+      this.moveLeader(round) ?? (flow === "read" ? this.movePeer(round, "leader") : this.movePeer(round, "peer"));
     context.metrics.scheduler(NAME, operator === undefined ? "skip" : "new-operator");
     return operator === undefined ? [] : [operator];
   }
@@ -147,8 +145,7 @@ export class BalanceHotRegion implements Scheduler {
     const targets = basic.getStores().filter((store) => regionTarget(context, store) === undefined);
     return this.firstMove(round, loads, as, ({ region }, from, share) => {
       const source = basic.getStore(from) as StoreInfo;
-      if (regionSource(context, source) !== undefined || !isReplicated(context, region))
-        return undefined;
+      if (regionSource(context, source) !== undefined || !isReplicated(context, region)) return undefined;
       const leads = region.leader?.storeId === from;
       const fit = targets
         .filter(({ meta }) => !leads || !context.probation.has(meta.id))
@@ -175,12 +172,9 @@ export class BalanceHotRegion implements Scheduler {
   ): Operator | undefined {
     const [busiest] = [...byStore].sort(([, a], [, b]) => b - a);
     const total = [...byStore.values()].reduce((sum, load) => sum + load, 0);
-    if (busiest === undefined || busiest[1] <= (total / byStore.size) * this.tolerance)
-      return undefined;
+    if (busiest === undefined || busiest[1] <= (total / byStore.size) * this.tolerance) return undefined;
     const [from] = busiest;
-    const held = loads.filter(({ holders, leader }) =>
-      as === "leader" ? leader === from : holders.includes(from),
-    );
+    const held = loads.filter(({ holders, leader }) => (as === "leader" ? leader === from : holders.includes(from)));
     for (const { hot, share } of held.sort((a, b) => b.share - a.share).slice(0, TRIED)) {
       if (!isReady(context, hot)) continue;
       const built = make(hot, from, share);
@@ -192,9 +186,7 @@ export class BalanceHotRegion implements Scheduler {
   /** Returns the stores that would have clearly less to do than `from` has now, the idlest first. */
   private better(loads: Loads, from: Id, stores: readonly Id[], share: number): Id[] {
     const load = (id: Id): number => loads.get(id) ?? 0;
-    return stores
-      .filter((id) => load(id) + share <= load(from) * this.decrease)
-      .sort((a, b) => load(a) - load(b));
+    return stores.filter((id) => load(id) + share <= load(from) * this.decrease).sort((a, b) => load(a) - load(b));
   }
 }
 

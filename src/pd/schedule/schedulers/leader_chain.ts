@@ -24,8 +24,7 @@ export function leaderChain(round: LeaderRound, storeId: number): ChainLink | un
   for (let to = queue.shift(); to !== undefined && seen.size <= STORES_MAX; to = queue.shift()) {
     for (const region of idleRegions(round, to, "follower", REGIONS_MAX)) {
       const from = region.leader?.storeId;
-      if (from === undefined || seen.has(from) || !followersOf(round, region).includes(to))
-        continue;
+      if (from === undefined || seen.has(from) || !followersOf(round, region).includes(to)) continue;
       if (round.score(from) >= 2) return { region, to };
       seen.add(from);
       queue.push(from);

@@ -18,10 +18,7 @@ function ableFollowers(context: ScheduleContext, region: RegionInfo): Id[] {
   return region.meta.peers
     .filter(
       ({ id, role }) =>
-        role === PEER_ROLE.voter &&
-        id !== region.leader?.id &&
-        !isPending(region, id) &&
-        !isDown(region, id),
+        role === PEER_ROLE.voter && id !== region.leader?.id && !isPending(region, id) && !isDown(region, id),
     )
     .flatMap(({ storeId }) => basic.getStore(storeId) ?? [])
     .filter((store) => leaderTarget(context, store) === undefined)
@@ -54,12 +51,7 @@ function missedTarget({ operators }: ScheduleContext, region: RegionInfo): Id | 
 }
 
 /** Returns up to `batch` operators that take leaders off a store. */
-export function leadersOff(
-  context: ScheduleContext,
-  storeId: Id,
-  name: string,
-  batch: number,
-): Operator[] {
+export function leadersOff(context: ScheduleContext, storeId: Id, name: string, batch: number): Operator[] {
   const { cluster, metrics } = context;
   const made: Operator[] = [];
   const count = Math.max(SAMPLE_REGIONS, batch);

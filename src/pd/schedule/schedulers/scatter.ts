@@ -4,13 +4,7 @@
  * Source: pd pkg/schedule/scatter/region_scatterer.go.
  */
 import type { PeerInfo } from "../../../format/region/index.js";
-import {
-  distinctScore,
-  isHealthy,
-  learners,
-  type RegionInfo,
-  type StoreInfo,
-} from "../../core/index.js";
+import { distinctScore, isHealthy, learners, type RegionInfo, type StoreInfo } from "../../core/index.js";
 import type { Built } from "../builder.js";
 import { moveRegionOperator } from "../create_operator.js";
 import { breaksIsolation, type FilterContext, leaderTarget, scatterTarget } from "../filters.js";
@@ -101,13 +95,9 @@ function choosePeers(context: FilterContext, region: RegionInfo, group: Group): 
   for (const peer of region.meta.peers) {
     const found = placeBeside(context, region, peer.storeId);
     if (found === undefined) continue;
-    const others = found.others.flatMap(
-      ({ id }) => basic.getStore(holders.get(id) as number) ?? [],
-    );
+    const others = found.others.flatMap(({ id }) => basic.getStore(holders.get(id) as number) ?? []);
     const taken = [...holders.values()];
-    const free = usable.filter(
-      (store) => !taken.includes(store.meta.id) && found.place.allows(store),
-    );
+    const free = usable.filter((store) => !taken.includes(store.meta.id) && found.place.allows(store));
     holders.set(peer.id, chooseStore(context, peer, { place: found.place, others, free }, group));
   }
   return [...holders.values()];
@@ -155,7 +145,5 @@ function chooseLeader(
     return leaderRank(context, region, store) === 0;
   });
   const steady = fit.filter((storeId) => !context.probation.has(storeId));
-  return (steady.length > 0 ? steady : fit).sort(
-    (a, b) => led(a) - led(b) || (a === now ? -1 : b === now ? 1 : 0),
-  )[0];
+  return (steady.length > 0 ? steady : fit).sort((a, b) => led(a) - led(b) || (a === now ? -1 : b === now ? 1 : 0))[0];
 }

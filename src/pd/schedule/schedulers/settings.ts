@@ -31,12 +31,7 @@ export function unknownSetting(given: JsonObject, known: readonly string[]): str
 }
 
 /** Returns why a number is none within its bounds; undefined if it is one, or not given. */
-export function wrongNumber(
-  given: JsonObject,
-  name: string,
-  bounds: Bounds,
-  isWhole = true,
-): string | undefined {
+export function wrongNumber(given: JsonObject, name: string, bounds: Bounds, isWhole = true): string | undefined {
   const value = given[name];
   const { least, most } = bounds;
   if (value === undefined) return undefined;

@@ -23,12 +23,7 @@ export class ShuffleLeader implements Scheduler {
     const stores = cluster.basic.getStores();
     if (stores.length === 0) return [];
     const to = cluster.prng.pick(stores).meta.id;
-    for (const region of cluster.basic.sampleRegions(
-      to,
-      "follower",
-      cluster.prng,
-      SAMPLE_REGIONS,
-    )) {
+    for (const region of cluster.basic.sampleRegions(to, "follower", cluster.prng, SAMPLE_REGIONS)) {
       if (!isIdle(context, region) || !healthyFollowers(context, region).includes(to)) continue;
       const info = { desc: "shuffle-leader", kind: "leader" } as const;
       const built = transferLeaderOperator(context, region, to, info);
@@ -66,12 +61,7 @@ export class ShuffleRegion implements Scheduler {
     if (sources.length === 0 || targets.length === 0) return [];
     const from = prng.pick(sources);
     const to = prng.pick(targets);
-    for (const region of basic.sampleRegions(
-      from.meta.id,
-      prng.pick(this.roles),
-      prng,
-      SAMPLE_REGIONS,
-    )) {
+    for (const region of basic.sampleRegions(from.meta.id, prng.pick(this.roles), prng, SAMPLE_REGIONS)) {
       if (!isIdle(context, region) || !isReplicated(context, region)) continue;
       if (!fitsPlace(context, region, from, to)) continue;
       const info = { desc: "shuffle-region", kind: "region" } as const;

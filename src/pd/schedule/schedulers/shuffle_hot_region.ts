@@ -22,8 +22,7 @@ export class ShuffleHotRegion implements Scheduler {
   }
 
   configure(given: JsonObject): string | undefined {
-    const wrong =
-      unknownSetting(given, ["limit"]) ?? wrongNumber(given, "limit", { least: 0, most: 1e6 });
+    const wrong = unknownSetting(given, ["limit"]) ?? wrongNumber(given, "limit", { least: 0, most: 1e6 });
     if (wrong === undefined) this.limit = Number(given.limit ?? this.limit);
     return wrong;
   }

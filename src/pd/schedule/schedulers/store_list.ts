@@ -10,15 +10,7 @@ import type { LeaderStop } from "../leader_stops.js";
 import type { Operator } from "../operator.js";
 import { healthyFollowers, isFree, leadersOff } from "./leaders_off.js";
 import { SAMPLE_REGIONS, type ScheduleContext, type Scheduler } from "./scheduler.js";
-import {
-  ALL_KEYS,
-  BATCH_BOUNDS,
-  EVICT_BATCH,
-  idsOf,
-  unknownSetting,
-  wrongNumber,
-  wrongSetting,
-} from "./settings.js";
+import { ALL_KEYS, BATCH_BOUNDS, EVICT_BATCH, idsOf, unknownSetting, wrongNumber, wrongSetting } from "./settings.js";
 
 /** Stores of one list; more are refused. */
 const STORES_MAX = 1000;
@@ -48,8 +40,7 @@ export class StoreListScheduler implements Scheduler, LeaderStop {
   /** `store_id` adds one store, `store-id-ranges` sets them all. */
   configure(given: JsonObject): string | undefined {
     const wrong =
-      unknownSetting(given, ["store_id", "store-id-ranges", "batch"]) ??
-      wrongNumber(given, "batch", BATCH_BOUNDS);
+      unknownSetting(given, ["store_id", "store-id-ranges", "batch"]) ?? wrongNumber(given, "batch", BATCH_BOUNDS);
     if (wrong !== undefined) return wrong;
     const { batch, store_id: one, "store-id-ranges": all } = given;
     const ids = idsOf(isJsonObject(all) ? Object.keys(all) : []);
@@ -77,9 +68,7 @@ export class StoreListScheduler implements Scheduler, LeaderStop {
   schedule(context: ScheduleContext): Operator[] {
     context.metrics.scheduler(this.name, "schedule");
     return [...this.stores].flatMap((id) =>
-      this.emptied === undefined
-        ? this.leadersOnto(context, id)
-        : leadersOff(context, id, this.name, this.batch),
+      this.emptied === undefined ? this.leadersOnto(context, id) : leadersOff(context, id, this.name, this.batch),
     );
   }
 

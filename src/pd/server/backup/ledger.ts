@@ -73,10 +73,7 @@ export interface BackupRunner {
 }
 
 /** The JSON of GET /pd/api/v1/backup/ledger. */
-export type LedgerView = Pick<
-  Saved,
-  "claims" | "recoveryId" | "target" | "windows" | keyof WriterMemory
-> & {
+export type LedgerView = Pick<Saved, "claims" | "recoveryId" | "target" | "windows" | keyof WriterMemory> & {
   /** From which continuous backup the cluster was restored. */
   readonly origin?: string | undefined;
   /** The stores whose version gives no notices. */
@@ -107,11 +104,7 @@ const NEWS_MS = 25_000;
 const tsOfMs = (ms: number): bigint => BigInt(Math.floor(ms)) << LOGICAL_BITS;
 
 /** Adds the newest window. Beyond their limit, the two oldest become one. */
-function withWindow(
-  windows: readonly UnloggedWindow[],
-  fromTs: bigint,
-  untilTs: bigint,
-): readonly UnloggedWindow[] {
+function withWindow(windows: readonly UnloggedWindow[], fromTs: bigint, untilTs: bigint): readonly UnloggedWindow[] {
   const last = windows.at(-1);
   if (last !== undefined && BigInt(last.untilTs) >= untilTs) return windows;
   if (last !== undefined && BigInt(last.untilTs) >= fromTs)
@@ -169,9 +162,7 @@ export class BackupLedger {
   setOrigin(text: string): Promise<void> {
     const { cluster, kvWriter } = this.deps;
     this.origin = text;
-    return kvWriter.save([
-      recordChange(keyPath.backupOriginPrefix(cluster.id), ORIGIN_NAME, { text }),
-    ]);
+    return kvWriter.save([recordChange(keyPath.backupOriginPrefix(cluster.id), ORIGIN_NAME, { text })]);
   }
 
   /** Resolves when that is on disk. */
@@ -195,16 +186,10 @@ export class BackupLedger {
   }
 
   /** Notes a segment that ends at `toTs`. The first one begins a new log. Resolves when that is on disk. */
-  claim(
-    claim: SegmentClaim,
-    toTs: bigint,
-    target: string,
-    restorableTs: string | undefined,
-  ): Promise<void> {
+  claim(claim: SegmentClaim, toTs: bigint, target: string, restorableTs: string | undefined): Promise<void> {
     const { number } = claim;
     return this.change((saved) => {
-      const isKept = (it: SegmentClaim): boolean =>
-        number === 1 ? it.number === 1 : it.number >= number - 1;
+      const isKept = (it: SegmentClaim): boolean => (number === 1 ? it.number === 1 : it.number >= number - 1);
       const claims = [...saved.claims.filter(isKept), claim];
       // However often the next segment is tried, the claim of the one before it must stay.
       if (claims.length > CLAIMS_MAX)

@@ -12,13 +12,7 @@ import {
   OWN_CALLER,
   type RestoreTimes,
 } from "../../../format/region/index.js";
-import {
-  type Kv,
-  lineageChange,
-  loadLineage,
-  loadRestoreTimes,
-  restoreTimesChanges,
-} from "../../storage/index.js";
+import { type Kv, lineageChange, loadLineage, loadRestoreTimes, restoreTimesChanges } from "../../storage/index.js";
 import { errorHeader } from "../grpc/header.js";
 import type { KvWriter } from "../kv_writer.js";
 

@@ -7,18 +7,14 @@ const TEXT_LENGTH_MAX = 64;
 const RECORD_LENGTH_MAX = 4096;
 const NO_BACKUP = "no continuous backup runs; set backup.continuous on every PD";
 
-const isShortText = (given: unknown): given is string =>
-  typeof given === "string" && given.length <= TEXT_LENGTH_MAX;
+const isShortText = (given: unknown): given is string => typeof given === "string" && given.length <= TEXT_LENGTH_MAX;
 
-const isTs = (given: unknown): given is string =>
-  typeof given === "string" && /^\d{1,20}$/.test(given);
+const isTs = (given: unknown): given is string => typeof given === "string" && /^\d{1,20}$/.test(given);
 
-const isTsOrNone = (given: unknown): given is string | undefined =>
-  given === undefined || isTs(given);
+const isTsOrNone = (given: unknown): given is string | undefined => given === undefined || isTs(given);
 
 /** A text of the writer's, which PD only keeps. */
-const isRecord = (given: unknown): given is string =>
-  typeof given === "string" && given.length <= RECORD_LENGTH_MAX;
+const isRecord = (given: unknown): given is string => typeof given === "string" && given.length <= RECORD_LENGTH_MAX;
 
 export const BACKUP_ROUTES: Routes = {
   "GET backup/ledger": async ({ backupLedger }) => {
@@ -28,13 +24,7 @@ export const BACKUP_ROUTES: Routes = {
   "POST backup/claim": async ({ backupLedger }, { body }) => {
     const { id, number, restorableTs, target, toTs } = body;
     const isNumber = typeof number === "number" && Number.isSafeInteger(number) && number > 0;
-    if (
-      !isNumber ||
-      !isTs(toTs) ||
-      !isTsOrNone(restorableTs) ||
-      !isShortText(id) ||
-      !isShortText(target)
-    )
+    if (!isNumber || !isTs(toTs) || !isTsOrNone(restorableTs) || !isShortText(id) || !isShortText(target))
       return fail(400, "expected the number and id of a segment, its toTs, and its target");
     if (!backupLedger.demandsNotices) return fail(404, NO_BACKUP);
     await backupLedger.claim({ id, number }, BigInt(toTs), target, restorableTs);
@@ -49,10 +39,7 @@ export const BACKUP_ROUTES: Routes = {
     await backupLedger.remember({ base, generation, restorableTs }, target, isNew === true);
     return ok("It is kept.");
   },
-  "POST backup/restoring": async (
-    { messenger, monotonicMs, restoring, tso },
-    { body: { isRestoring } },
-  ) => {
+  "POST backup/restoring": async ({ messenger, monotonicMs, restoring, tso }, { body: { isRestoring } }) => {
     if (typeof isRestoring !== "boolean") return fail(400, "isRestoring: expected true or false");
     const ts = await tso.next();
     if (ts === undefined) return fail(503, "PD has no timestamp now; try again");

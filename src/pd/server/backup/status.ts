@@ -5,10 +5,7 @@ import { okHeader } from "../grpc/header.js";
 import type { Handlers } from "../grpc/unary.js";
 import type { BackupLedger } from "./ledger.js";
 
-export function backupHandlers(
-  cluster: RaftCluster,
-  ledger: BackupLedger,
-): Handlers<"rutilepb.Backups"> {
+export function backupHandlers(cluster: RaftCluster, ledger: BackupLedger): Handlers<"rutilepb.Backups"> {
   return {
     Status: async () => {
       const { fault = "", lagMs, restorableTs = 0n } = ledger.health();

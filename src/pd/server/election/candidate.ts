@@ -47,9 +47,7 @@ export class Candidate implements Membership, MemberCondition {
   ) {
     this.election = new ElectionState(link, deps.clock);
     this.known = new KnownCluster(options.dataDir, link.options.prefix, deps.logger);
-    this.forwarder = new Forwarder(deps.tls?.client, () =>
-      this.election.stretched(link.options.leaseMs),
-    );
+    this.forwarder = new Forwarder(deps.tls?.client, () => this.election.stretched(link.options.leaseMs));
     const role = deps.metrics.gauge({
       name: "service_member_role",
       help: "1 while this PD leads, else 0.",
@@ -101,9 +99,7 @@ export class Candidate implements Membership, MemberCondition {
     if (this.obstacle !== undefined) return this.obstacle;
     const isListed = this.all().some(({ name }) => name === this.options.name);
     if (!isListed) return "this PD has not joined the others in etcd yet";
-    return this.leadership === undefined
-      ? undefined
-      : "this PD loads its data, or has lost its lease";
+    return this.leadership === undefined ? undefined : "this PD loads its data, or has lost its lease";
   }
 
   async isBootstrapped(): Promise<boolean> {
@@ -173,8 +169,7 @@ export class Candidate implements Membership, MemberCondition {
     const { name } = this.options;
     await this.refresh();
     const known = this.all().find((member) => member.name === name);
-    const isElsewhere =
-      known !== undefined && addressOfMember(known) !== addressOfMember(this.self());
+    const isElsewhere = known !== undefined && addressOfMember(known) !== addressOfMember(this.self());
     // Hosts with their own etcd have unique names already, and another may have taken the old address.
     if (isElsewhere && this.link.options.isOwn !== true && (await this.isHealthy(known))) {
       const text = `a PD named "${name}" runs at ${addressOfMember(known)}; give this one another --name`;
@@ -208,13 +203,11 @@ export class Candidate implements Membership, MemberCondition {
       this.leadership?.lease.lose("its clock is not known to agree with the other hosts");
       return;
     }
-    if (this.isStopped || this.leadership !== undefined || !election.isFreeFor(options.name))
-      return;
+    if (this.isStopped || this.leadership !== undefined || !election.isFreeFor(options.name)) return;
     const { extraMs, untilMs } = this.patience;
     if (!election.hasHolderHadTime(this.deps.clock.monotonicMs() < untilMs ? extraMs : 0)) return;
     const lease = new LeaderLease(link, options.name, this.deps.clock);
-    if (await lease.take(election.leaseKey))
-      this.leading = this.lead(lease).catch(this.deps.onFatal);
+    if (await lease.take(election.leaseKey)) this.leading = this.lead(lease).catch(this.deps.onFatal);
   }
 
   private async lead(lease: LeaderLease): Promise<void> {

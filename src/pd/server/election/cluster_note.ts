@@ -19,8 +19,7 @@ export interface ClusterNote {
 export function readClusterNote(dataDir: string): ClusterNote | undefined {
   if (dataDir === "") return undefined;
   try {
-    const [, id, prefix = ""] =
-      /^(\d+) (.*)\n$/s.exec(readFileSync(join(dataDir, NOTE_FILE), "utf8")) ?? [];
+    const [, id, prefix = ""] = /^(\d+) (.*)\n$/s.exec(readFileSync(join(dataDir, NOTE_FILE), "utf8")) ?? [];
     return id === undefined ? undefined : { clusterId: BigInt(id), prefix };
   } catch {
     return undefined;

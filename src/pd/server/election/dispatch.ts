@@ -41,9 +41,7 @@ const PASSED_ON: readonly ServiceName[] = [
 const NOT_LEADER = { code: status.UNAVAILABLE, details: "not leader" };
 
 /** What a member must know to answer, refuse or pass on. */
-export type Dispatcher = Discovery &
-  MemberCondition &
-  Pick<Candidate, "forwarder" | "leadership" | "term">;
+export type Dispatcher = Discovery & MemberCondition & Pick<Candidate, "forwarder" | "leadership" | "term">;
 
 type Handle = (call: AnyCall, reply: Reply) => void;
 
@@ -54,11 +52,7 @@ type Handle = (call: AnyCall, reply: Reply) => void;
 function leaseGuard(candidate: Dispatcher): ServerInterceptor {
   return ({ path }, call) => {
     const { leadership } = candidate;
-    if (
-      /^\/(grpc\.health\.|diagnosticspb\.|rutilepb\.Hosts\/)|\/(GetMembers|GetClusterInfo)$/.test(
-        path,
-      )
-    )
+    if (/^\/(grpc\.health\.|diagnosticspb\.|rutilepb\.Hosts\/)|\/(GetMembers|GetClusterInfo)$/.test(path))
       return call as never;
     const end = (): void => call.sendStatus(NOT_LEADER);
     const guarded = listedCall(call, leadership?.calls, end);
@@ -112,20 +106,11 @@ function httpListener(candidate: Dispatcher, { metricsText }: PdDeps): RequestLi
   };
 }
 
-export function electedServices(
-  candidate: Dispatcher,
-  health: PdHealth,
-  deps: PdDeps,
-): ClientPortServices {
+export function electedServices(candidate: Dispatcher, health: PdHealth, deps: PdDeps): ClientPortServices {
   const unaryDeps = { ...deps, metrics: pdMetrics(deps.metrics) };
-  const discovery = unaryService(
-    "pdpb.PD",
-    discoveryHandlers(candidate, deps.hosts?.timeline),
-    unaryDeps,
-  );
+  const discovery = unaryService("pdpb.PD", discoveryHandlers(candidate, deps.hosts?.timeline), unaryDeps);
   const grpc = [...REFUSED, ...PASSED_ON].map(
-    (name) =>
-      [name, { ...dispatched(name, candidate), ...(name === "pdpb.PD" && discovery) }] as const,
+    (name) => [name, { ...dispatched(name, candidate), ...(name === "pdpb.PD" && discovery) }] as const,
   );
   return {
     grpc: [...grpc, health.service(unaryDeps)],

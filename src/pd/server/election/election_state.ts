@@ -90,9 +90,7 @@ export class ElectionState {
     const single = [LEASE_PATH, idPath, AWAITED_PATH].map((path) => link.get(path));
     const success = [...single, link.list(MEMBER_FOLDER)];
     const { responses } = await link.txn({ success });
-    const [leaseKeys, ids, awaited, members = []] = responses.map(
-      ({ responseRange }) => responseRange?.kvs,
-    );
+    const [leaseKeys, ids, awaited, members = []] = responses.map(({ responseRange }) => responseRange?.kvs);
     this.seeLease(leaseKeys?.[0]);
     this.clusterId = idIn(idPath, ids?.[0]);
     this.awaitedId = idIn(AWAITED_PATH, awaited?.[0]);
@@ -137,9 +135,7 @@ export class ElectionState {
    */
   private seeLease(key: mvccpb.KeyValue | undefined): void {
     const nowMs = this.clock.monotonicMs();
-    const record =
-      key &&
-      decodeValue<LeaseRecord>(LEASE_PATH, key.value, (bytes) => JSON.parse(utf8Decode(bytes)));
+    const record = key && decodeValue<LeaseRecord>(LEASE_PATH, key.value, (bytes) => JSON.parse(utf8Decode(bytes)));
     if (toBigInt(key?.modRevision ?? 0) !== toBigInt(this.leaseKey?.modRevision ?? 0)) {
       this.changedMs = Math.min(nowMs, this.seenMs + sentApartMs(this.record, record));
       this.seenMs = nowMs;

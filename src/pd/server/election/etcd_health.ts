@@ -66,20 +66,13 @@ export class EtcdHealth {
     const { endpoints, isOwn = false } = this.link.options;
     const { isNearQuota } = this.space;
     const lists = endpoints.map((address) => this.list(address, limitMs));
-    const visiting = isOwn
-      ? []
-      : endpoints.map((address, at) => this.visit(address, limitMs, lists[at]));
+    const visiting = isOwn ? [] : endpoints.map((address, at) => this.visit(address, limitMs, lists[at]));
     // The first list is enough to go on, so that a frozen member is waited for only once.
     const named = lists.map(async (list) => (await list)?.members ?? Promise.reject());
     this.members = (await firstFulfilled(named).catch(rethrowAssertion)) ?? this.members;
     const listed = this.members;
-    const further = isOwn
-      ? []
-      : listed.flatMap(clientAddresses).filter((address) => !endpoints.includes(address));
-    const visits = await Promise.all([
-      ...visiting,
-      ...further.map((each) => this.visit(each, limitMs)),
-    ]);
+    const further = isOwn ? [] : listed.flatMap(clientAddresses).filter((address) => !endpoints.includes(address));
+    const visits = await Promise.all([...visiting, ...further.map((each) => this.visit(each, limitMs))]);
     const members = listed.map((member) => this.memberFacts(member, visits));
     return { isOwn, members, endpoints: visits.slice(0, visiting.length), isNearQuota };
   }
@@ -101,19 +94,12 @@ export class EtcdHealth {
     };
   }
 
-  private async list(
-    address: string,
-    limitMs: number,
-  ): Promise<etcdserverpb.MemberListResponse | undefined> {
+  private async list(address: string, limitMs: number): Promise<etcdserverpb.MemberListResponse | undefined> {
     const reply = await this.link.callAt(address, MEMBER_LIST, {}, limitMs);
     return reply.ok ? reply.value : undefined;
   }
 
-  private async visit(
-    address: string,
-    limitMs: number,
-    listing = this.list(address, limitMs),
-  ): Promise<Visit> {
+  private async visit(address: string, limitMs: number, listing = this.list(address, limitMs)): Promise<Visit> {
     const { tls } = this.link.options;
     const [list, status, shown] = await Promise.all([
       listing,

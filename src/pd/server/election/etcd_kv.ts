@@ -4,14 +4,7 @@
  * large save goes to a journal first, from which the next leader can finish it.
  */
 import { createHash } from "node:crypto";
-import {
-  EMPTY_BYTES,
-  errorMessage,
-  rethrowAssertion,
-  TikvError,
-  utf8,
-  utf8Decode,
-} from "../../../base/index.js";
+import { EMPTY_BYTES, errorMessage, rethrowAssertion, TikvError, utf8, utf8Decode } from "../../../base/index.js";
 import { etcdserverpb, mvccpb } from "../../../format/pb/index.js";
 import { decodeValue, type Kv, type KvChange } from "../../storage/index.js";
 import type { EtcdOp } from "./etcd_link.js";
@@ -91,8 +84,7 @@ export class EtcdKv implements Kv {
     const group = this.groupWithRoom();
     group.saveCount++;
     for (const { key, value } of changes) {
-      for (const [path] of entriesOf(key, this.records.get(key)))
-        group.entries.set(path, undefined);
+      for (const [path] of entriesOf(key, this.records.get(key))) group.entries.set(path, undefined);
       // A copy, because a view would keep its whole buffer alive.
       if (value === undefined) this.records.delete(key);
       else this.records.set(key, new Uint8Array(value));
@@ -179,9 +171,7 @@ export class EtcdKv implements Kv {
     const pieces = await link.readFolder(JOURNAL_FOLDER);
     if (pieces.size === 0) return;
     const journal = pieces.has(JOURNAL_END) ? Buffer.concat([...pieces.values()]) : EMPTY_BYTES;
-    const { success } = decodeValue(JOURNAL_FOLDER, journal, (bytes) =>
-      etcdserverpb.TxnRequest.decode(bytes),
-    );
+    const { success } = decodeValue(JOURNAL_FOLDER, journal, (bytes) => etcdserverpb.TxnRequest.decode(bytes));
     await this.applyJournal(success);
   }
 
@@ -196,9 +186,7 @@ export class EtcdKv implements Kv {
       large.set(folder, [...(large.get(folder) ?? []), piece]);
     }
     for (const [folder, pieces] of large) {
-      const { key, value } = decodeValue(folder, Buffer.concat(pieces), (bytes) =>
-        mvccpb.KeyValue.decode(bytes),
-      );
+      const { key, value } = decodeValue(folder, Buffer.concat(pieces), (bytes) => mvccpb.KeyValue.decode(bytes));
       this.records.set(utf8Decode(key), value);
     }
   }

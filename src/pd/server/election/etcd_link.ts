@@ -1,20 +1,8 @@
 /** Transactions on the etcd that several PDs share, below the prefix of their cluster. */
 import type { Client } from "@grpc/grpc-js";
-import {
-  EMPTY_BYTES,
-  nextKey,
-  type Result,
-  TikvError,
-  utf8,
-  utf8Decode,
-} from "../../../base/index.js";
+import { EMPTY_BYTES, nextKey, type Result, TikvError, utf8, utf8Decode } from "../../../base/index.js";
 import { monotonicMs, startDeadline } from "../../../base/timers/index.js";
-import {
-  etcdserverpb,
-  type MethodInfo,
-  methodInfo,
-  type mvccpb,
-} from "../../../format/pb/index.js";
+import { etcdserverpb, type MethodInfo, methodInfo, type mvccpb } from "../../../format/pb/index.js";
 import { type CallFailure, callUnary, openChannel } from "../../../pd_client/index.js";
 import type { ClientTls } from "../../../rpc/tls/index.js";
 import { EtcdLogin, type EtcdUser } from "./etcd_login.js";
@@ -112,11 +100,7 @@ export class EtcdLink {
     // The first read that meets a silence fails in time, so that this PD can say what it waits for.
     const mayBeSlow = (): boolean =>
       request.compare !== undefined || this.wasLate || this.slowness.neededMs(beganMs) > 0;
-    const { member, reply } = await this.members.ask(
-      request,
-      timeoutMs,
-      () => this.isPatient && mayBeSlow(),
-    );
+    const { member, reply } = await this.members.ask(request, timeoutMs, () => this.isPatient && mayBeSlow());
     const endMs = this.monotonicMs();
     this.wasLate = !reply.ok || endMs - beganMs > timeoutMs;
     if (reply.ok) {
@@ -135,10 +119,7 @@ export class EtcdLink {
   }
 
   /** Asks the member with this index in `endpoints`. */
-  status(
-    member: number,
-    timeoutMs: number,
-  ): Promise<Result<etcdserverpb.StatusResponse, CallFailure>> {
+  status(member: number, timeoutMs: number): Promise<Result<etcdserverpb.StatusResponse, CallFailure>> {
     return this.call(this.channels[member] as Client, STATUS, {}, timeoutMs);
   }
 
@@ -200,10 +181,7 @@ export class EtcdLink {
   }
 
   /** Whether a key is as it was read; `seen` is undefined if it was absent. */
-  isUnchanged(
-    path: string,
-    seen: Pick<mvccpb.IKeyValue, "modRevision"> | undefined,
-  ): etcdserverpb.ICompare {
+  isUnchanged(path: string, seen: Pick<mvccpb.IKeyValue, "modRevision"> | undefined): etcdserverpb.ICompare {
     const modRevision = seen?.modRevision ?? 0;
     return {
       key: this.key(path),

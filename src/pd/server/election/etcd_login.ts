@@ -36,8 +36,7 @@ export class EtcdLogin {
       const pass = this.pass === undefined ? await this.sharedLogin(channel) : ok(this.pass);
       const reply = pass.ok ? await call(pass.value) : pass;
       if (reply.ok) return reply;
-      const isOutdated =
-        reply.error.status === status.UNAUTHENTICATED || OUTDATED.test(reply.error.message);
+      const isOutdated = reply.error.status === status.UNAUTHENTICATED || OUTDATED.test(reply.error.message);
       if (isOutdated && pass.ok && this.pass === pass.value) this.pass = undefined;
       if (!isOutdated || isRepeated) return reply;
     }

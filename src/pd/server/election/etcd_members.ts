@@ -14,12 +14,7 @@ type TxnReply = Result<etcdserverpb.TxnResponse, CallFailure>;
 
 /** The way to the members, and the time that passes on it. */
 export interface EtcdWire {
-  send(
-    member: number,
-    request: etcdserverpb.ITxnRequest,
-    timeoutMs: number,
-    signal: AbortSignal,
-  ): Promise<TxnReply>;
+  send(member: number, request: etcdserverpb.ITxnRequest, timeoutMs: number, signal: AbortSignal): Promise<TxnReply>;
   monotonicMs(): number;
   startDeadline(callback: () => void, delayMs: number): Timer;
 }
@@ -30,11 +25,7 @@ const RETRY_MS = 20;
 /** A patient transaction waits for so many time-outs. */
 const PATIENT_TIMEOUTS = 4;
 const ELECTS = /leader changed|no leader/;
-const SILENCES: readonly status[] = [
-  status.UNAVAILABLE,
-  status.DEADLINE_EXCEEDED,
-  status.CANCELLED,
-];
+const SILENCES: readonly status[] = [status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.CANCELLED];
 
 /** Whether a failure says that a member is away, not that it refuses. */
 export function isSilence(failure: CallFailure): boolean {
@@ -78,11 +69,7 @@ export class EtcdMembers {
    * Returns the first answer. etcd may get `request` several times, also after that answer. `isPatient` says at
    * each time-out whether to wait for another.
    */
-  ask(
-    request: etcdserverpb.ITxnRequest,
-    timeoutMs: number,
-    isPatient?: () => boolean,
-  ): Promise<Outcome> {
+  ask(request: etcdserverpb.ITxnRequest, timeoutMs: number, isPatient?: () => boolean): Promise<Outcome> {
     return new Promise((resolve, reject) => {
       const over = new AbortController();
       const { signal } = over;

@@ -35,10 +35,7 @@ const CHECK_MS = 500;
 /** A leader that resigns waits for its successor's health, and then for etcd. */
 const RESIGN_MS = 5000;
 
-export function askHealth(
-  channel: Client,
-  timeoutMs: number,
-): Promise<Result<unknown, CallFailure>> {
+export function askHealth(channel: Client, timeoutMs: number): Promise<Result<unknown, CallFailure>> {
   return callUnary(channel, HEALTH, { service: "pdpb.PD" }, timeoutMs);
 }
 
@@ -69,8 +66,7 @@ export class Forwarder {
     if (address === this.leader?.address) return;
     for (const end of this.running) end();
     this.leader?.channel.close();
-    this.leader =
-      address === undefined ? undefined : { address, channel: openChannel(address, this.tls) };
+    this.leader = address === undefined ? undefined : { address, channel: openChannel(address, this.tls) };
   }
 
   /** On the wire, every kind of call is a stream both ways. */
@@ -95,10 +91,8 @@ export class Forwarder {
     onward.on("error", () => {});
     onward.on("status", ({ code, details }: StatusObject) => {
       this.running.delete(cancel);
-      if (code !== status.OK)
-        refuse(call, reply, code === status.CANCELLED ? NO_LEADER : { code, details });
-      else if (call instanceof Writable)
-        finished(onward as Readable, { writable: false }, () => call.end());
+      if (code !== status.OK) refuse(call, reply, code === status.CANCELLED ? NO_LEADER : { code, details });
+      else if (call instanceof Writable) finished(onward as Readable, { writable: false }, () => call.end());
     });
     if (call instanceof Readable) call.pipe(onward as Writable);
     else onward.end(call.request);
@@ -107,11 +101,7 @@ export class Forwarder {
   }
 
   /** Passes on the dashboard too, because a browser may not be able to reach the leader's address. */
-  http(
-    request: IncomingMessage,
-    response: ServerResponse,
-    obstacle = "try again in a few seconds",
-  ): void {
+  http(request: IncomingMessage, response: ServerResponse, obstacle = "try again in a few seconds"): void {
     const { leader, tls } = this;
     const { method = "GET", url = "/" } = request;
     const fail = (): void => {

@@ -190,9 +190,7 @@ export class LeaderLease {
    */
   private promise(): { readonly sentMs: number; readonly leaseMs: number } {
     const sentMs = Math.max(Math.floor(leaseTimeMs(this.clock)), this.sentMs + 1);
-    const leaseMs = Math.ceil(
-      Math.max(this.wantedMs, (this.promisedUntilMs - sentMs) / (1 - DRIFT)),
-    );
+    const leaseMs = Math.ceil(Math.max(this.wantedMs, (this.promisedUntilMs - sentMs) / (1 - DRIFT)));
     this.sentMs = sentMs;
     this.promisedUntilMs = sentMs + leaseMs * (1 - DRIFT);
     return { sentMs, leaseMs };

@@ -31,8 +31,7 @@ export class Leadership {
       const kv = await EtcdKv.open(lease);
       // etcd may have changed since the election's state was read.
       const [expected, found] = [membership.clusterId, loadClusterId(kv) ?? 0n];
-      if (expected !== 0n && found !== expected)
-        throw clusterLost(lease.link.options, expected, found);
+      if (expected !== 0n && found !== expected) throw clusterLost(lease.link.options, expected, found);
       const metrics = this.ownMetrics(deps.metrics);
       const own = { ...deps, metrics, onFatal: (error: Error) => lease.lose(errorMessage(error)) };
       const clusterId = await ownClusterId(kv, deps);

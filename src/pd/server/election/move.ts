@@ -1,12 +1,5 @@
 /** Moves the data of a PD from its directory into etcd. */
-import {
-  type Clock,
-  EMPTY_BYTES,
-  rethrowAssertion,
-  TikvError,
-  utf8,
-  utf8Decode,
-} from "../../../base/index.js";
+import { type Clock, EMPTY_BYTES, rethrowAssertion, TikvError, utf8, utf8Decode } from "../../../base/index.js";
 import { sleep } from "../../../base/timers/index.js";
 import { type Kv, type KvChange, loadClusterId, MOVED_PATH } from "../../storage/index.js";
 import { ElectionState } from "./election_state.js";
@@ -24,12 +17,7 @@ function refusal(text: string): TikvError {
   return new TikvError("RUTILE:Pd:Move", text);
 }
 
-async function takeLease(
-  link: EtcdLink,
-  election: ElectionState,
-  clock: Clock,
-  place: string,
-): Promise<LeaderLease> {
+async function takeLease(link: EtcdLink, election: ElectionState, clock: Clock, place: string): Promise<LeaderLease> {
   // A move that was cut off still holds the lease.
   while (!election.isFreeFor(MOVER)) await sleep(link.options.leaseMs / 10);
   const lease = new LeaderLease(link, MOVER, clock);
@@ -44,8 +32,7 @@ async function takeLease(
 export async function moveToEtcd(source: Kv, etcd: EtcdOptions, clock: Clock): Promise<number> {
   const place = placeOf(etcd);
   const clusterId = loadClusterId(source);
-  if (clusterId === undefined)
-    throw refusal("the directory holds no data of a PD: check --data-dir");
+  if (clusterId === undefined) throw refusal("the directory holds no data of a PD: check --data-dir");
   const mark = source.load(MOVED_PATH);
   if (mark !== undefined && utf8Decode(mark) !== place) {
     throw refusal(`the directory is outdated: its data has moved to etcd at ${utf8Decode(mark)}`);
@@ -60,8 +47,7 @@ export async function moveToEtcd(source: Kv, etcd: EtcdOptions, clock: Clock): P
     await link.txn({}, CONNECT_TIMEOUT_MS).catch(rethrowAssertion);
     const election = new ElectionState(link, clock);
     await election.refresh();
-    if (election.clusterId !== 0n && election.clusterId !== clusterId)
-      throw taken(election.clusterId);
+    if (election.clusterId !== 0n && election.clusterId !== clusterId) throw taken(election.clusterId);
     lease = await takeLease(link, election, clock, place);
     const target = await EtcdKv.open(lease);
     const known = loadClusterId(target);

@@ -55,9 +55,7 @@ class Standby implements Dispatcher {
     this.clusterId = clusterId;
     this.obstacle = obstacle;
     this.stretchedMs = stretchedMs;
-    this.members = voters.map((it) =>
-      memberOf(clusterId, it.name, [`${this.scheme}://${it.address}`]),
-    );
+    this.members = voters.map((it) => memberOf(clusterId, it.name, [`${this.scheme}://${it.address}`]));
     this.leading = this.members.find((member) => addressOfMember(member) === leaderAddress);
     this.forwarder.follow(this.leading);
   }
@@ -84,11 +82,7 @@ class Standby implements Dispatcher {
 }
 
 /** `silenceMs` is how long a request waits for a silent leader of a quick cluster. Rejects with RUTILE:Net:*. */
-export async function startStandbyPd(
-  options: PdOptions,
-  silenceMs: number,
-  deps: PdDeps,
-): Promise<StandbyPd> {
+export async function startStandbyPd(options: PdOptions, silenceMs: number, deps: PdDeps): Promise<StandbyPd> {
   const urls = new OwnUrls(options, deps.tls !== undefined);
   const standby: Standby = new Standby(
     new Forwarder(deps.tls?.client, () => Math.max(silenceMs, standby.stretchedMs)),

@@ -149,8 +149,7 @@ export function boltEntries(file: Buffer, name: string): BoltEntry[] {
   const pageBytes = file.readUInt32LE(HEADER_BYTES + 8);
   const entriesIn = (page: Buffer, depth: number): BoltEntry[] => {
     const kind = page.readUInt16LE(8);
-    if (depth > DEPTH_MAX || (kind !== BRANCH && kind !== LEAF))
-      throw new Error("a page is damaged");
+    if (depth > DEPTH_MAX || (kind !== BRANCH && kind !== LEAF)) throw new Error("a page is damaged");
     return Array.from({ length: page.readUInt16LE(10) }, (_, index) => {
       const element = page.subarray(HEADER_BYTES + index * ELEMENT_BYTES);
       if (kind === BRANCH) return entriesIn(pageAt(element.readBigUInt64LE(8)), depth + 1);
@@ -168,9 +167,7 @@ export function boltEntries(file: Buffer, name: string): BoltEntry[] {
   };
   const [meta] = [pageAt(0n), pageAt(1n)]
     .map((page) => page.subarray(HEADER_BYTES, HEADER_BYTES + META_BYTES))
-    .filter(
-      (it) => it.length === META_BYTES && it.readBigUInt64LE(56) === fnv1a(it.subarray(0, 56)),
-    )
+    .filter((it) => it.length === META_BYTES && it.readBigUInt64LE(56) === fnv1a(it.subarray(0, 56)))
     .sort((a, b) => Number(b.readBigUInt64LE(48) - a.readBigUInt64LE(48)));
   if (meta === undefined) throw new Error("it is not an etcd database");
   const bucket = entriesOf(meta.subarray(16)).find(({ key }) => utf8Decode(key) === name);

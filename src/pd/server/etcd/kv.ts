@@ -126,8 +126,7 @@ export class EtcdKvServer {
     for (const step of steps) {
       if (step.kind !== "range") continue;
       // Here, unlike in a request of its own, a negative revision is one of the past.
-      if (!isZero(step.request.revision))
-        checkRevision(this.store, toBigInt(step.request.revision));
+      if (!isZero(step.request.revision)) checkRevision(this.store, toBigInt(step.request.revision));
     }
     return { response: this.run(chosen), puts };
   }
@@ -194,10 +193,7 @@ export class EtcdKvServer {
     return ignoreValue || ignoreLease ? this.store.range(key, ONE_KEY)[0] : undefined;
   }
 
-  private applyPut(
-    request: etcdserverpb.PutRequest,
-    kept: EtcdEntry | undefined,
-  ): etcdserverpb.IPutResponse {
+  private applyPut(request: etcdserverpb.PutRequest, kept: EtcdEntry | undefined): etcdserverpb.IPutResponse {
     const { ignoreLease, ignoreValue } = request;
     const value = new Uint8Array(ignoreValue && kept !== undefined ? kept.value : request.value);
     const lease = ignoreLease && kept !== undefined ? kept.lease : toBigInt(request.lease);
@@ -235,10 +231,7 @@ function checkSize(bytes: number): void {
   if (bytes + ENVELOPE_BYTES > REQUEST_MAX_BYTES) throw REFUSAL.tooLarge();
 }
 
-function rangeAnswer(
-  request: etcdserverpb.RangeRequest,
-  found: readonly EtcdEntry[],
-): etcdserverpb.IRangeResponse {
+function rangeAnswer(request: etcdserverpb.RangeRequest, found: readonly EtcdEntry[]): etcdserverpb.IRangeResponse {
   const count = found.length;
   if (request.countOnly) return { count };
   const limit = toNumberSaturating(request.limit);
@@ -254,9 +247,7 @@ function rangeAnswer(
 }
 
 /** Returns the filter for the request's revision bounds; undefined without bounds. */
-function revisionBounds(
-  request: etcdserverpb.RangeRequest,
-): ((entry: EtcdEntry) => boolean) | undefined {
+function revisionBounds(request: etcdserverpb.RangeRequest): ((entry: EtcdEntry) => boolean) | undefined {
   const minMod = toBigInt(request.minModRevision);
   const maxMod = toBigInt(request.maxModRevision);
   const minCreate = toBigInt(request.minCreateRevision);

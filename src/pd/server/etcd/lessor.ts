@@ -5,13 +5,7 @@
  * Source: etcd server/lease/lessor.go.
  */
 import { assert, type Clock, EMPTY_BYTES, MinHeap } from "../../../base/index.js";
-import {
-  type EtcdLease,
-  type EtcdStore,
-  type Kv,
-  leaseChange,
-  loadLeases,
-} from "../../storage/index.js";
+import { type EtcdLease, type EtcdStore, type Kv, leaseChange, loadLeases } from "../../storage/index.js";
 import type { KvWriter } from "../kv_writer.js";
 import { REFUSAL } from "./refusals.js";
 
@@ -48,9 +42,7 @@ export class Lessor {
    * When leases end. The entry of a renewed lease is corrected when it is reached; that of a revoked
    * one is dropped then, or earlier if there are many.
    */
-  private readonly ends = new MinHeap<{ readonly lease: Lease; readonly endMs: number }>(
-    (a, b) => a.endMs - b.endMs,
-  );
+  private readonly ends = new MinHeap<{ readonly lease: Lease; readonly endMs: number }>((a, b) => a.endMs - b.endMs);
 
   constructor(private readonly deps: LessorDeps) {
     for (const lease of loadLeases(deps.kv)) this.begin(lease);

@@ -4,14 +4,7 @@
  * Clients that use etcd's library make the same keys themselves, and share the queue.
  * Source: etcd client/v3/concurrency/mutex.go, election.go.
  */
-import {
-  compareBytes,
-  concatBytes,
-  EMPTY_BYTES,
-  prefixNext,
-  toHex,
-  utf8,
-} from "../../../base/index.js";
+import { compareBytes, concatBytes, EMPTY_BYTES, prefixNext, toHex, utf8 } from "../../../base/index.js";
 import type { EtcdEntry, EtcdStore } from "../../storage/index.js";
 import type { KvWriter } from "../kv_writer.js";
 import type { EtcdChanges } from "./changes.js";
@@ -49,12 +42,7 @@ export class LockQueue {
    * Waits until `lease` holds the name; resolves with its key when that is on disk. Rejects when the
    * lease ends; when `signal` aborts, the place is given up. `value` undefined: any will do.
    */
-  async take(
-    name: Uint8Array,
-    lease: bigint,
-    value: Uint8Array | undefined,
-    signal: AbortSignal,
-  ): Promise<EtcdEntry> {
+  async take(name: Uint8Array, lease: bigint, value: Uint8Array | undefined, signal: AbortSignal): Promise<EtcdEntry> {
     const { lessor, store } = this.deps;
     const id = lease === 0n ? lessor.grant(0n, LEASE_SECONDS).id : lease;
     if (!lessor.has(id)) throw REFUSAL.leaseNotFound();
@@ -103,11 +91,7 @@ export class LockQueue {
    * Calls `send` with each holder of a name and each value that it sets, one after the other, until
    * `signal` aborts. If what happened meanwhile is compacted, it goes on with the present.
    */
-  async observe(
-    name: Uint8Array,
-    send: (entry: EtcdEntry) => Promise<void>,
-    signal: AbortSignal,
-  ): Promise<void> {
+  async observe(name: Uint8Array, send: (entry: EtcdEntry) => Promise<void>, signal: AbortSignal): Promise<void> {
     const { changes, kvWriter, store } = this.deps;
     let lastSent: EtcdEntry | undefined;
     while (!signal.aborted) {
@@ -138,11 +122,7 @@ export class LockQueue {
   }
 
   /** Waits until a key is the oldest of its name. */
-  private async untilOldest(
-    name: Uint8Array,
-    key: Uint8Array,
-    signal: AbortSignal,
-  ): Promise<EtcdEntry> {
+  private async untilOldest(name: Uint8Array, key: Uint8Array, signal: AbortSignal): Promise<EtcdEntry> {
     const { kvWriter, store } = this.deps;
     const created = store.range(key, EMPTY_BYTES)[0]?.createRevision;
     for (;;) {

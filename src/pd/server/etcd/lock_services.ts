@@ -63,13 +63,10 @@ function refusalOf(error: unknown): ServiceError {
 
 export function lockService({ header, kvWriter, lockQueue }: LockServiceDeps) {
   return {
-    Lock: waiting<v3lockpb.LockRequest, v3lockpb.ILockResponse>(
-      kvWriter,
-      async ({ lease, name }, signal) => {
-        const { key } = await lockQueue.take(name, toBigInt(lease), undefined, signal);
-        return { header: header(), key };
-      },
-    ),
+    Lock: waiting<v3lockpb.LockRequest, v3lockpb.ILockResponse>(kvWriter, async ({ lease, name }, signal) => {
+      const { key } = await lockQueue.take(name, toBigInt(lease), undefined, signal);
+      return { header: header(), key };
+    }),
     Unlock: waiting<v3lockpb.UnlockRequest, v3lockpb.IUnlockResponse>(kvWriter, ({ key }) => {
       checkKey({ key });
       lockQueue.remove(key);
@@ -103,34 +100,23 @@ export function electionService({ header, kvWriter, lockQueue }: LockServiceDeps
         return { header: asked, leader };
       },
     ),
-    Proclaim: waiting<v3electionpb.ProclaimRequest, v3electionpb.IProclaimResponse>(
-      kvWriter,
-      ({ leader, value }) => {
-        const { key, rev } = leaderOf(leader);
-        if (!lockQueue.change(key, toBigInt(rev), value)) throw REFUSAL.notLeader();
-        return { header: header() };
-      },
-    ),
-    Leader: waiting<v3electionpb.LeaderRequest, v3electionpb.ILeaderResponse>(
-      kvWriter,
-      ({ name }) => {
-        const holder = lockQueue.holder(name);
-        if (holder === undefined) throw REFUSAL.noLeader();
-        return answerOf(holder);
-      },
-    ),
-    Resign: waiting<v3electionpb.ResignRequest, v3electionpb.IResignResponse>(
-      kvWriter,
-      ({ leader }) => {
-        const { key, rev } = leaderOf(leader);
-        lockQueue.remove(key, toBigInt(rev));
-        return { header: header() };
-      },
-    ),
+    Proclaim: waiting<v3electionpb.ProclaimRequest, v3electionpb.IProclaimResponse>(kvWriter, ({ leader, value }) => {
+      const { key, rev } = leaderOf(leader);
+      if (!lockQueue.change(key, toBigInt(rev), value)) throw REFUSAL.notLeader();
+      return { header: header() };
+    }),
+    Leader: waiting<v3electionpb.LeaderRequest, v3electionpb.ILeaderResponse>(kvWriter, ({ name }) => {
+      const holder = lockQueue.holder(name);
+      if (holder === undefined) throw REFUSAL.noLeader();
+      return answerOf(holder);
+    }),
+    Resign: waiting<v3electionpb.ResignRequest, v3electionpb.IResignResponse>(kvWriter, ({ leader }) => {
+      const { key, rev } = leaderOf(leader);
+      lockQueue.remove(key, toBigInt(rev));
+      return { header: header() };
+    }),
     /** Sends each leader, and each value that it proclaims. */
-    Observe: (
-      call: ServerWritableStream<v3electionpb.LeaderRequest, v3electionpb.ILeaderResponse>,
-    ): void => {
+    Observe: (call: ServerWritableStream<v3electionpb.LeaderRequest, v3electionpb.ILeaderResponse>): void => {
       const aborter = new AbortController();
       const { signal } = aborter;
       call.on("cancelled", () => aborter.abort());

@@ -39,11 +39,7 @@ function hashOf(store: EtcdStore, revision: bigint): number {
 }
 
 /** Returns the unary methods of etcdserverpb.Maintenance. */
-export function etcdMaintenance({
-  header,
-  membership,
-  store,
-}: EtcdDeps): Handlers<"etcdserverpb.Maintenance"> {
+export function etcdMaintenance({ header, membership, store }: EtcdDeps): Handlers<"etcdserverpb.Maintenance"> {
   return {
     Status: () => {
       const { revision, size } = store;

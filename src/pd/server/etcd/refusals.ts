@@ -2,10 +2,8 @@
 import { type ServiceError, status } from "@grpc/grpc-js";
 import { statusError } from "../grpc/header.js";
 
-const invalid = (text: string) => (): ServiceError =>
-  statusError(status.INVALID_ARGUMENT, `etcdserver: ${text}`);
-const outOfRange = (text: string) => (): ServiceError =>
-  statusError(status.OUT_OF_RANGE, `etcdserver: mvcc: ${text}`);
+const invalid = (text: string) => (): ServiceError => statusError(status.INVALID_ARGUMENT, `etcdserver: ${text}`);
+const outOfRange = (text: string) => (): ServiceError => statusError(status.OUT_OF_RANGE, `etcdserver: mvcc: ${text}`);
 /** etcd's locks and elections are clients of etcd: their errors have no status of their own. */
 const unknown = (text: string) => (): ServiceError => statusError(status.UNKNOWN, text);
 
@@ -29,6 +27,5 @@ export const REFUSAL = {
   leaseTooLong: () => statusError(status.OUT_OF_RANGE, "etcdserver: too large lease TTL"),
   noAlarms: () => statusError(status.UNIMPLEMENTED, "alarms cannot be raised here"),
   tooManyRequests: () => statusError(status.RESOURCE_EXHAUSTED, "etcdserver: too many requests"),
-  noSpace: () =>
-    statusError(status.RESOURCE_EXHAUSTED, "etcdserver: mvcc: database space exceeded"),
+  noSpace: () => statusError(status.RESOURCE_EXHAUSTED, "etcdserver: mvcc: database space exceeded"),
 } as const;

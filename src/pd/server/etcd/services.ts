@@ -31,10 +31,7 @@ export type NamedService = readonly [ServiceName, UntypedServiceImplementation];
 /** Returns the services of etcd and MetaStorage; `unary` serves the unary methods of one. */
 export function etcdServices(
   { clusterId, gc, lessor, membership, kvWriter, store }: EtcdServicesDeps,
-  unary: <S extends ServiceName>(
-    name: S,
-    handlers: Handlers<S>,
-  ) => readonly [S, UntypedServiceImplementation],
+  unary: <S extends ServiceName>(name: S, handlers: Handlers<S>) => readonly [S, UntypedServiceImplementation],
 ): readonly NamedService[] {
   const changes = new EtcdChanges(store, kvWriter);
   const headerAt = (revision: bigint) => ({

@@ -65,10 +65,7 @@ export function snapshotOf(store: EtcdStore, leases: readonly EtcdLease[]): Buff
   ]);
 }
 
-type SnapshotCall = ServerWritableStream<
-  etcdserverpb.SnapshotRequest,
-  etcdserverpb.ISnapshotResponse
->;
+type SnapshotCall = ServerWritableStream<etcdserverpb.SnapshotRequest, etcdserverpb.ISnapshotResponse>;
 
 /** Returns Maintenance/Snapshot: the parts of the file, then its SHA-256. */
 export function etcdSnapshot({ header, lessor, kvWriter, store }: SnapshotDeps) {

@@ -24,10 +24,7 @@ const NOTIFY_MS = 10 * 60 * 1000;
 const RENEWALS_WAITING_MAX = 1024;
 
 type WatchCall = ServerDuplexStream<etcdserverpb.WatchRequest, etcdserverpb.IWatchResponse>;
-type KeepAliveCall = ServerDuplexStream<
-  etcdserverpb.LeaseKeepAliveRequest,
-  etcdserverpb.ILeaseKeepAliveResponse
->;
+type KeepAliveCall = ServerDuplexStream<etcdserverpb.LeaseKeepAliveRequest, etcdserverpb.ILeaseKeepAliveResponse>;
 
 function watch(call: WatchCall, { changes, header, store }: EtcdStreamDeps): void {
   const stream = new PacedStream<etcdserverpb.IWatchResponse>(call, () => {

@@ -5,13 +5,7 @@
  */
 import { compareBytes, MIB } from "../../../base/index.js";
 import { etcdserverpb, fromSignedBigInt, type mvccpb, toBigInt } from "../../../format/pb/index.js";
-import {
-  type EtcdEvent,
-  type EtcdRevision,
-  type EtcdStore,
-  eventToPb,
-  insideSpan,
-} from "../../storage/index.js";
+import { type EtcdEvent, type EtcdRevision, type EtcdStore, eventToPb, insideSpan } from "../../storage/index.js";
 import type { EtcdChanges } from "./changes.js";
 
 const { FilterType } = etcdserverpb.WatchCreateRequest;
@@ -193,10 +187,7 @@ const pairSize = (pair: mvccpb.IKeyValue | null | undefined): number =>
   (pair?.key?.length ?? 0) + (pair?.value?.length ?? 0);
 
 function sizeOf(events: readonly mvccpb.IEvent[]): number {
-  return events.reduce(
-    (sum, { kv, prevKv }) => sum + FRAME_BYTES + pairSize(kv) + pairSize(prevKv),
-    0,
-  );
+  return events.reduce((sum, { kv, prevKv }) => sum + FRAME_BYTES + pairSize(kv) + pairSize(prevKv), 0);
 }
 
 /** Cuts events into parts that stay below the size of a message. */

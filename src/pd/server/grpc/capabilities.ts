@@ -7,25 +7,19 @@ import { bootstrapped } from "./guards.js";
 import { okHeader } from "./header.js";
 import type { Handlers } from "./unary.js";
 
-export function capabilityHandlers(
-  cluster: RaftCluster,
-  ledger: BackupLedger,
-): Handlers<"rutilepb.Capabilities"> {
+export function capabilityHandlers(cluster: RaftCluster, ledger: BackupLedger): Handlers<"rutilepb.Capabilities"> {
   return {
-    Agree: bootstrapped(
-      cluster,
-      async ({ rawLossTs, unloggedMs, wanted }: rutilepb.AgreeRequest) => {
-        if (unloggedMs > 0) await ledger.notice(unloggedMs);
-        const states = await cluster.capabilities.agree(wanted, toBigInt(rawLossTs));
-        return {
-          header: okHeader(cluster.id),
-          capabilities: states.map(({ rawLostTs = 0n, ...state }) => ({
-            rawLostTs: fromBigInt(rawLostTs),
-            isDemanded: state.name === "backup-notices" && ledger.demandsNotices,
-            ...state,
-          })),
-        };
-      },
-    ),
+    Agree: bootstrapped(cluster, async ({ rawLossTs, unloggedMs, wanted }: rutilepb.AgreeRequest) => {
+      if (unloggedMs > 0) await ledger.notice(unloggedMs);
+      const states = await cluster.capabilities.agree(wanted, toBigInt(rawLossTs));
+      return {
+        header: okHeader(cluster.id),
+        capabilities: states.map(({ rawLostTs = 0n, ...state }) => ({
+          rawLostTs: fromBigInt(rawLostTs),
+          isDemanded: state.name === "backup-notices" && ledger.demandsNotices,
+          ...state,
+        })),
+      };
+    }),
   };
 }

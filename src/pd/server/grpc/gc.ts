@@ -5,13 +5,7 @@
 import { status } from "@grpc/grpc-js";
 import type { Result } from "../../../base/index.js";
 import { LOGICAL_BITS, utf8, utf8Decode } from "../../../base/index.js";
-import {
-  fromBigInt,
-  fromSignedBigInt,
-  pdpb,
-  toBigInt,
-  type Wire64,
-} from "../../../format/pb/index.js";
+import { fromBigInt, fromSignedBigInt, pdpb, toBigInt, type Wire64 } from "../../../format/pb/index.js";
 import {
   type BarrierKind,
   type GcBarrier,
@@ -54,17 +48,12 @@ function unmanagedKeyspace({ gc, keyspaces }: GcDeps, scope: Scope | null): stri
   if (gc.scopeOf(id) === id) return undefined;
   return (
     unknownKeyspace(keyspaces, scope) ??
-    `[PD:gc:ErrGCOnInvalidKeyspace]trying to manage GC on keyspace ${id}, where keyspace-level ` +
-      "GC is not enabled"
+    `[PD:gc:ErrGCOnInvalidKeyspace]trying to manage GC on keyspace ${id}, where keyspace-level ` + "GC is not enabled"
   );
 }
 
 /** Returns the methods. */
-export function gcHandlers(
-  cluster: RaftCluster,
-  gc: GcManager,
-  keyspaces: KeyspaceManager,
-): Handlers<"pdpb.PD"> {
+export function gcHandlers(cluster: RaftCluster, gc: GcManager, keyspaces: KeyspaceManager): Handlers<"pdpb.PD"> {
   const deps = { cluster, gc, keyspaces };
   return {
     ...stateHandlers(deps),
@@ -96,11 +85,7 @@ function aliveToPb(barriers: readonly GcBarrier[], gc: GcManager): pdpb.IGCBarri
 }
 
 /** `keyspaceId` is a keyspace with safe points of its own, or the null keyspace. */
-async function stateToPb(
-  { cluster, gc }: GcDeps,
-  keyspaceId: number,
-  withBarriers: boolean,
-): Promise<pdpb.IGCState> {
+async function stateToPb({ cluster, gc }: GcDeps, keyspaceId: number, withBarriers: boolean): Promise<pdpb.IGCState> {
   const state = await gc.state(keyspaceId);
   return {
     keyspaceScope: { keyspaceId },
@@ -117,23 +102,18 @@ function stateHandlers(deps: GcDeps): Handlers<"pdpb.PD"> {
   const { cluster, gc, keyspaces } = deps;
   const header = okHeader(cluster.id);
   return {
-    GetGCState: bootstrapped(
-      cluster,
-      async (request: pdpb.GetGCStateRequest): Promise<pdpb.IGetGCStateResponse> => {
-        const wrong = unknownKeyspace(keyspaces, request.keyspaceScope);
-        if (wrong !== undefined) return refusal(cluster, wrong);
-        const scope = gc.scopeOf(idOf(request.keyspaceScope));
-        const gcState = await stateToPb(deps, scope, !request.excludeGcBarriers);
-        if (!request.includeGlobalGcBarriers) return { header, gcState };
-        const barriers = aliveToPb((await gc.state()).globalBarriers, gc);
-        return { header, gcState, globalGcBarriers: { barriers } };
-      },
-    ),
+    GetGCState: bootstrapped(cluster, async (request: pdpb.GetGCStateRequest): Promise<pdpb.IGetGCStateResponse> => {
+      const wrong = unknownKeyspace(keyspaces, request.keyspaceScope);
+      if (wrong !== undefined) return refusal(cluster, wrong);
+      const scope = gc.scopeOf(idOf(request.keyspaceScope));
+      const gcState = await stateToPb(deps, scope, !request.excludeGcBarriers);
+      if (!request.includeGlobalGcBarriers) return { header, gcState };
+      const barriers = aliveToPb((await gc.state()).globalBarriers, gc);
+      return { header, gcState, globalGcBarriers: { barriers } };
+    }),
     GetAllKeyspacesGCStates: bootstrapped(
       cluster,
-      async (
-        request: pdpb.GetAllKeyspacesGCStatesRequest,
-      ): Promise<pdpb.IGetAllKeyspacesGCStatesResponse> => {
+      async (request: pdpb.GetAllKeyspacesGCStatesRequest): Promise<pdpb.IGetAllKeyspacesGCStatesResponse> => {
         const enabled = (await keyspaces.list()).filter(({ state }) => state === "ENABLED");
         const gcStates = await Promise.all(
           [NULL_KEYSPACE_ID, ...enabled.map(({ id }) => id)].map((id) =>
@@ -157,9 +137,7 @@ function advanceHandlers(deps: GcDeps): Handlers<"pdpb.PD"> {
   return {
     AdvanceTxnSafePoint: bootstrapped(
       cluster,
-      async (
-        request: pdpb.AdvanceTxnSafePointRequest,
-      ): Promise<pdpb.IAdvanceTxnSafePointResponse> => {
+      async (request: pdpb.AdvanceTxnSafePointRequest): Promise<pdpb.IAdvanceTxnSafePointResponse> => {
         const wrong = unmanagedKeyspace(deps, request.keyspaceScope);
         if (wrong !== undefined) return refusal(cluster, wrong);
         const target = toBigInt(request.target);
@@ -176,9 +154,7 @@ function advanceHandlers(deps: GcDeps): Handlers<"pdpb.PD"> {
     ),
     AdvanceGCSafePoint: bootstrapped(
       cluster,
-      async (
-        request: pdpb.AdvanceGCSafePointRequest,
-      ): Promise<pdpb.IAdvanceGCSafePointResponse> => {
+      async (request: pdpb.AdvanceGCSafePointRequest): Promise<pdpb.IAdvanceGCSafePointResponse> => {
         const wrong = unmanagedKeyspace(deps, request.keyspaceScope);
         if (wrong !== undefined) return refusal(cluster, wrong);
         const target = toBigInt(request.target);
@@ -269,13 +245,10 @@ function olderHandlers(deps: GcDeps): Handlers<"pdpb.PD"> {
     GetGCSafePoint: bootstrapped(cluster, async () => {
       return { header, safePoint: fromBigInt(await gc.collectable()) };
     }),
-    UpdateGCSafePoint: bootstrapped(
-      cluster,
-      async ({ safePoint }: pdpb.UpdateGCSafePointRequest) => {
-        const reached = await gc.updateGcSafePoint(toBigInt(safePoint));
-        return { header, newSafePoint: fromBigInt(reached) };
-      },
-    ),
+    UpdateGCSafePoint: bootstrapped(cluster, async ({ safePoint }: pdpb.UpdateGCSafePointRequest) => {
+      const reached = await gc.updateGcSafePoint(toBigInt(safePoint));
+      return { header, newSafePoint: fromBigInt(reached) };
+    }),
     UpdateServiceGCSafePoint: bootstrapped(
       cluster,
       async ({ serviceId, TTL, safePoint }: pdpb.UpdateServiceGCSafePointRequest) => {
@@ -293,14 +266,11 @@ function olderHandlers(deps: GcDeps): Handlers<"pdpb.PD"> {
       const reached = await gc.updateGcSafePoint(toBigInt(request.safePoint), idOf(request));
       return { header, newSafePoint: fromBigInt(reached) };
     }),
-    UpdateServiceSafePointV2: bootstrapped(
-      cluster,
-      async (request: pdpb.UpdateServiceSafePointV2Request) => {
-        refuseKeyspace(unknownKeyspace(keyspaces, request));
-        const { safePoint, serviceId, ttl } = request;
-        return { header, ...(await service(serviceId, safePoint, ttl, request)) };
-      },
-    ),
+    UpdateServiceSafePointV2: bootstrapped(cluster, async (request: pdpb.UpdateServiceSafePointV2Request) => {
+      refuseKeyspace(unknownKeyspace(keyspaces, request));
+      const { safePoint, serviceId, ttl } = request;
+      return { header, ...(await service(serviceId, safePoint, ttl, request)) };
+    }),
     GetAllGCSafePointV2: bootstrapped(cluster, async () => {
       const points = keyspaces.withOwnGc().map(async ({ id }) => {
         const { gcSafePoint } = await gc.state(id);

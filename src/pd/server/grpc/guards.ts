@@ -10,10 +10,7 @@ interface WithHeader {
 }
 
 /** Returns `handler` with a check of the cluster id before it. */
-export function checked<Q extends WithHeader, R>(
-  cluster: RaftCluster,
-  handler: (request: Q) => R,
-): (request: Q) => R {
+export function checked<Q extends WithHeader, R>(cluster: RaftCluster, handler: (request: Q) => R): (request: Q) => R {
   return (request) => {
     const wrong = mismatch(cluster.id, request.header);
     if (wrong !== undefined) throw wrong;

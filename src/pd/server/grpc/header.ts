@@ -9,11 +9,7 @@ export function okHeader(clusterId: bigint): pdpb.IResponseHeader {
 }
 
 /** Returns the header of a refusal that is an answer, not a failed call. */
-export function errorHeader(
-  clusterId: bigint,
-  type: number,
-  message: string,
-): pdpb.IResponseHeader {
+export function errorHeader(clusterId: bigint, type: number, message: string): pdpb.IResponseHeader {
   return { clusterId: fromBigInt(clusterId), error: { type, message } };
 }
 
@@ -34,10 +30,7 @@ export function statusError(code: status, details: string): ServiceError {
 }
 
 /** Returns the error of a request for another cluster, or undefined. A missing header is id 0. */
-export function mismatch(
-  clusterId: bigint,
-  header: { readonly clusterId: Wire64 } | null,
-): ServiceError | undefined {
+export function mismatch(clusterId: bigint, header: { readonly clusterId: Wire64 } | null): ServiceError | undefined {
   return otherCluster(clusterId, header === null ? 0n : toBigInt(header.clusterId));
 }
 

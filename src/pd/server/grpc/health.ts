@@ -1,9 +1,5 @@
 /** grpc.health.v1.Health: PD serves as long as it answers. */
-import {
-  type ServerWritableStream,
-  status,
-  type UntypedServiceImplementation,
-} from "@grpc/grpc-js";
+import { type ServerWritableStream, status, type UntypedServiceImplementation } from "@grpc/grpc-js";
 import { grpc, type ServiceName } from "../../../format/pb/index.js";
 import { statusError } from "./header.js";
 import { type Handlers, type UnaryDeps, unaryService } from "./unary.js";
@@ -11,10 +7,7 @@ import { type Handlers, type UnaryDeps, unaryService } from "./unary.js";
 const SERVICES = new Set(["", "pdpb.PD", "keyspacepb.Keyspace", "etcdserverpb.Cluster"]);
 const { NOT_SERVING, SERVICE_UNKNOWN, SERVING } = grpc.health.v1.HealthCheckResponse.ServingStatus;
 
-type WatchCall = ServerWritableStream<
-  grpc.health.v1.HealthCheckRequest,
-  grpc.health.v1.IHealthCheckResponse
->;
+type WatchCall = ServerWritableStream<grpc.health.v1.HealthCheckRequest, grpc.health.v1.IHealthCheckResponse>;
 
 export class PdHealth {
   private readonly watchers = new Set<WatchCall>();

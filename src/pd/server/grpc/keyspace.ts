@@ -2,12 +2,7 @@
 import { type ServerWritableStream, status } from "@grpc/grpc-js";
 import type { Result } from "../../../base/index.js";
 import { type keyspacepb, pdpb } from "../../../format/pb/index.js";
-import {
-  KEYSPACE_EXISTS,
-  KEYSPACE_NOT_FOUND,
-  KEYSPACE_STATES,
-  type Keyspace,
-} from "../../keyspace/index.js";
+import { KEYSPACE_EXISTS, KEYSPACE_NOT_FOUND, KEYSPACE_STATES, type Keyspace } from "../../keyspace/index.js";
 import { keyspaceToPb } from "../../storage/index.js";
 import type { RaftCluster } from "../cluster.js";
 import type { KeyspaceManager } from "../keyspace_manager.js";
@@ -18,10 +13,7 @@ import type { Handlers } from "./unary.js";
 const WAITING_MAX = 1024;
 
 /** Throws for another cluster; returns the header of an answer before bootstrap. */
-function refused(
-  cluster: RaftCluster,
-  given: pdpb.RequestHeader | null,
-): pdpb.IResponseHeader | undefined {
+function refused(cluster: RaftCluster, given: pdpb.RequestHeader | null): pdpb.IResponseHeader | undefined {
   const wrong = mismatch(cluster.id, given);
   if (wrong !== undefined) throw wrong;
   return cluster.bootstrapped ? undefined : notBootstrapped(cluster.id);
@@ -34,10 +26,7 @@ function errorType(message: string): number {
 }
 
 /** Returns the unary methods of keyspacepb.Keyspace. */
-export function keyspaceHandlers(
-  cluster: RaftCluster,
-  keyspaces: KeyspaceManager,
-): Handlers<"keyspacepb.Keyspace"> {
+export function keyspaceHandlers(cluster: RaftCluster, keyspaces: KeyspaceManager): Handlers<"keyspacepb.Keyspace"> {
   const header = okHeader(cluster.id);
   const answer = (result: Result<Keyspace, string>) =>
     result.ok
@@ -53,16 +42,13 @@ export function keyspaceHandlers(
     };
   };
   return {
-    LoadKeyspace: guarded(async ({ name }: keyspacepb.LoadKeyspaceRequest) =>
-      answer(await keyspaces.find(name)),
-    ),
+    LoadKeyspace: guarded(async ({ name }: keyspacepb.LoadKeyspaceRequest) => answer(await keyspaces.find(name))),
     LoadKeyspaceByID: guarded(async ({ id }: keyspacepb.LoadKeyspaceByIDRequest) =>
       answer(await keyspaces.find(id ?? 0)),
     ),
     UpdateKeyspaceState: guarded(async (request: keyspacepb.UpdateKeyspaceStateRequest) => {
       const state = KEYSPACE_STATES[request.state];
-      if (state === undefined)
-        throw statusError(status.INVALID_ARGUMENT, `unknown target state: ${request.state}`);
+      if (state === undefined) throw statusError(status.INVALID_ARGUMENT, `unknown target state: ${request.state}`);
       return answer(await keyspaces.setState(request.id ?? 0, state));
     }),
     GetAllKeyspaces: guarded(async ({ limit, startId }: keyspacepb.GetAllKeyspacesRequest) => {
@@ -72,10 +58,7 @@ export function keyspaceHandlers(
   };
 }
 
-type WatchCall = ServerWritableStream<
-  keyspacepb.WatchKeyspacesRequest,
-  keyspacepb.IWatchKeyspacesResponse
->;
+type WatchCall = ServerWritableStream<keyspacepb.WatchKeyspacesRequest, keyspacepb.IWatchKeyspacesResponse>;
 
 /** Returns the stream of keyspacepb.Keyspace: all keyspaces first, then each that changes. */
 export function keyspaceStreams(cluster: RaftCluster, keyspaces: KeyspaceManager) {

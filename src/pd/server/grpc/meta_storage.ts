@@ -37,10 +37,7 @@ const pairOf = ({ key, value }: mvccpb.IKeyValue): meta_storagepb.IKeyValue => (
 const { ErrorType } = meta_storagepb;
 
 /** Returns the unary methods of meta_storagepb.MetaStorage, which call those of etcd's KV service. */
-export function metaStorageHandlers(
-  clusterId: bigint,
-  kv: EtcdKvHandlers,
-): Handlers<"meta_storagepb.MetaStorage"> {
+export function metaStorageHandlers(clusterId: bigint, kv: EtcdKvHandlers): Handlers<"meta_storagepb.MetaStorage"> {
   const id = fromBigInt(clusterId);
   /** Runs a request of etcd's KV service and translates its answer. */
   const answer = async <T extends { header?: etcdserverpb.IResponseHeader | null | undefined }, R>(

@@ -43,9 +43,7 @@ export function resourceGroupHandlers(groups: ResourceManager): Handlers<typeof 
 export function resourceGroupStreams(groups: ResourceManager, deps: StreamMetrics) {
   const name = { service: SERVICE, method: "AcquireTokenBuckets" };
   return {
-    AcquireTokenBuckets: (
-      call: ServerDuplexStream<rm.TokenBucketsRequest, rm.ITokenBucketsResponse>,
-    ): void => {
+    AcquireTokenBuckets: (call: ServerDuplexStream<rm.TokenBucketsRequest, rm.ITokenBucketsResponse>): void => {
       serveStream(call, name, deps, (request, out) => out.send(groups.acquire(request)));
     },
   };

@@ -30,19 +30,15 @@ export function scheduleHandlers(cluster: RaftCluster): Handlers<"pdpb.PD"> {
 
 function splitHandlers(cluster: RaftCluster): Handlers<"pdpb.PD"> {
   const header = okHeader(cluster.id);
-  const refused = (message: string): pdpb.IResponseHeader =>
-    errorHeader(cluster.id, pdpb.ErrorType.UNKNOWN, message);
+  const refused = (message: string): pdpb.IResponseHeader => errorHeader(cluster.id, pdpb.ErrorType.UNKNOWN, message);
   return {
-    AskSplit: bootstrapped(
-      cluster,
-      async ({ region }: pdpb.AskSplitRequest): Promise<pdpb.IAskSplitResponse> => {
-        if (region === null) return { header: refused("missing region for split") };
-        const ids = await cluster.askSplit(regionFromPb(region), 1);
-        const split = ids.ok ? ids.value[0] : undefined;
-        if (split === undefined) return { header: refused(ids.ok ? "no ids" : ids.error) };
-        return { header, ...split };
-      },
-    ),
+    AskSplit: bootstrapped(cluster, async ({ region }: pdpb.AskSplitRequest): Promise<pdpb.IAskSplitResponse> => {
+      if (region === null) return { header: refused("missing region for split") };
+      const ids = await cluster.askSplit(regionFromPb(region), 1);
+      const split = ids.ok ? ids.value[0] : undefined;
+      if (split === undefined) return { header: refused(ids.ok ? "no ids" : ids.error) };
+      return { header, ...split };
+    }),
     AskBatchSplit: bootstrapped(
       cluster,
       async (request: pdpb.AskBatchSplitRequest): Promise<pdpb.IAskBatchSplitResponse> => {
@@ -54,9 +50,7 @@ function splitHandlers(cluster: RaftCluster): Handlers<"pdpb.PD"> {
       },
     ),
     ReportSplit: bootstrapped(cluster, ({ left, right }: pdpb.ReportSplitRequest) => {
-      const wrong = cluster.reportSplit(
-        [left, right].flatMap((region) => (region ? [region] : [])).map(regionFromPb),
-      );
+      const wrong = cluster.reportSplit([left, right].flatMap((region) => (region ? [region] : [])).map(regionFromPb));
       return { header: wrong === undefined ? header : refused(wrong) };
     }),
     ReportBatchSplit: bootstrapped(cluster, ({ regions }: pdpb.ReportBatchSplitRequest) => {
@@ -88,43 +82,29 @@ function requestHandlers(cluster: RaftCluster): Handlers<"pdpb.PD"> {
       },
     ),
     SplitRegions: bootstrapped(cluster, async (request: pdpb.SplitRegionsRequest) => {
-      const done = await splitRegions(
-        cluster,
-        request.splitKeys,
-        Number(toBigInt(request.retryLimit)),
-      );
+      const done = await splitRegions(cluster, request.splitKeys, Number(toBigInt(request.retryLimit)));
       return { header, finishedPercentage: done.percentage, regionsId: done.regionIds };
     }),
-    SplitAndScatterRegions: bootstrapped(
-      cluster,
-      async (request: pdpb.SplitAndScatterRegionsRequest) => {
-        const split = await splitRegions(
-          cluster,
-          request.splitKeys,
-          Number(toBigInt(request.retryLimit)),
-        );
-        const scattered = scatterRegions(cluster, split.regionIds, request.group);
-        return {
-          header,
-          splitFinishedPercentage: split.percentage,
-          scatterFinishedPercentage: scattered.percentage,
-          regionsId: split.regionIds,
-        };
-      },
-    ),
-    GetOperator: bootstrapped(
-      cluster,
-      ({ regionId }: pdpb.GetOperatorRequest): pdpb.IGetOperatorResponse => {
-        const operator = operatorOf(cluster, idFromPb(regionId));
-        if (operator === undefined) {
-          const text = "Not Found";
-          return { header: errorHeader(cluster.id, pdpb.ErrorType.REGION_NOT_FOUND, text) };
-        }
-        const { desc, kinds, status } = operator;
-        const kind = utf8(kinds.join(","));
-        return { header, regionId, desc: utf8(desc), kind, status: OPERATOR_STATUS[status] };
-      },
-    ),
+    SplitAndScatterRegions: bootstrapped(cluster, async (request: pdpb.SplitAndScatterRegionsRequest) => {
+      const split = await splitRegions(cluster, request.splitKeys, Number(toBigInt(request.retryLimit)));
+      const scattered = scatterRegions(cluster, split.regionIds, request.group);
+      return {
+        header,
+        splitFinishedPercentage: split.percentage,
+        scatterFinishedPercentage: scattered.percentage,
+        regionsId: split.regionIds,
+      };
+    }),
+    GetOperator: bootstrapped(cluster, ({ regionId }: pdpb.GetOperatorRequest): pdpb.IGetOperatorResponse => {
+      const operator = operatorOf(cluster, idFromPb(regionId));
+      if (operator === undefined) {
+        const text = "Not Found";
+        return { header: errorHeader(cluster.id, pdpb.ErrorType.REGION_NOT_FOUND, text) };
+      }
+      const { desc, kinds, status } = operator;
+      const kind = utf8(kinds.join(","));
+      return { header, regionId, desc: utf8(desc), kind, status: OPERATOR_STATUS[status] };
+    }),
   };
 }
 

@@ -35,11 +35,7 @@ interface StreamName {
 }
 
 /** Counts the end of a stream. */
-export function countHandled(
-  metrics: PdMetrics,
-  { method, service }: StreamName,
-  code: status,
-): void {
+export function countHandled(metrics: PdMetrics, { method, service }: StreamName, code: status): void {
   metrics.grpcHandled.inc(1, {
     grpc_service: service,
     grpc_method: method,

@@ -7,14 +7,7 @@
 
 import { status } from "@grpc/grpc-js";
 import { compareBytes } from "../../../base/index.js";
-import {
-  fromBigInt,
-  fromSignedBigInt,
-  metapb,
-  pdpb,
-  toBigInt,
-  toSafeNumber,
-} from "../../../format/pb/index.js";
+import { fromBigInt, fromSignedBigInt, metapb, pdpb, toBigInt, toSafeNumber } from "../../../format/pb/index.js";
 import { type HostsTimeline, idFromPb, regionFromPb } from "../../../format/region/index.js";
 import { isRemoved, statsFromPb, statsToPb, storeFromPb, storeToPb } from "../../core/index.js";
 import type { EtcdStore } from "../../storage/index.js";
@@ -66,10 +59,7 @@ function timestampToPb(timestamp: Timestamp): pdpb.ITimestamp {
 }
 
 /** Returns the unary methods of pdpb.PD. */
-export function pdHandlers(
-  deps: PdServiceDeps,
-  timeline?: () => HostsTimeline,
-): Handlers<"pdpb.PD"> {
+export function pdHandlers(deps: PdServiceDeps, timeline?: () => HostsTimeline): Handlers<"pdpb.PD"> {
   return {
     ...discoveryHandlers(deps.membership, timeline),
     ...allocHandlers(deps),
@@ -86,10 +76,7 @@ export function pdHandlers(
 export type Discovery = Pick<Membership, "all" | "clusterId" | "leader" | "obstacle">;
 
 /** Returns the methods by which clients find the leader; every member answers them. */
-export function discoveryHandlers(
-  membership: Discovery,
-  timeline?: () => HostsTimeline,
-): Handlers<"pdpb.PD"> {
+export function discoveryHandlers(membership: Discovery, timeline?: () => HostsTimeline): Handlers<"pdpb.PD"> {
   const header = (): pdpb.IResponseHeader => {
     if (membership.clusterId === 0n) throw statusError(status.UNAVAILABLE, "server not started");
     return okHeader(membership.clusterId);
@@ -218,8 +205,7 @@ function regionHandlers({ cluster, restoring }: PdServiceDeps): Handlers<"pdpb.P
     region === undefined ? { header } : { header, ...regionAnswer(region, needBuckets) };
   const byKey = <Q extends Pick<pdpb.GetRegionRequest, "header">, R extends { header?: unknown }>(
     handler: (request: Q) => R,
-  ) =>
-    bootstrapped(cluster, (request: Q) => restoring.refusalOf(request.header) ?? handler(request));
+  ) => bootstrapped(cluster, (request: Q) => restoring.refusalOf(request.header) ?? handler(request));
   return {
     GetRegion: byKey(({ regionKey, needBuckets }: pdpb.GetRegionRequest) =>
       answer(basic.tree.search(regionKey), needBuckets),

@@ -32,11 +32,7 @@ function outcomeOf(grpcStatus: number, body: Buffer): StoreCallOutcome {
   return grpcStatus !== status.OK || message === undefined ? "other" : message;
 }
 
-function ask(
-  session: ClientHttp2Session,
-  path: string,
-  request: Uint8Array,
-): Promise<StoreCallOutcome> {
+function ask(session: ClientHttp2Session, path: string, request: Uint8Array): Promise<StoreCallOutcome> {
   return new Promise((resolve) => {
     const stream = session.request({
       [constants.HTTP2_HEADER_METHOD]: "POST",

@@ -26,9 +26,7 @@ export function pdStreams(deps: StreamDeps) {
   const { cluster } = deps;
   const header = okHeader(cluster.id);
   return {
-    QueryRegion: (
-      call: ServerDuplexStream<pdpb.QueryRegionRequest, pdpb.IQueryRegionResponse>,
-    ): void => {
+    QueryRegion: (call: ServerDuplexStream<pdpb.QueryRegionRequest, pdpb.IQueryRegionResponse>): void => {
       serveStream(call, { service: SERVICE, method: "QueryRegion" }, deps, (request, out) => {
         const wrong = mismatch(cluster.id, request.header);
         if (wrong !== undefined) out.fail(wrong);
@@ -42,9 +40,7 @@ export function pdStreams(deps: StreamDeps) {
           );
       });
     },
-    RegionHeartbeat: (
-      call: ServerDuplexStream<pdpb.RegionHeartbeatRequest, pdpb.IRegionHeartbeatResponse>,
-    ): void => {
+    RegionHeartbeat: (call: ServerDuplexStream<pdpb.RegionHeartbeatRequest, pdpb.IRegionHeartbeatResponse>): void => {
       const onEnd = (out: OrderStream): void => deps.heartbeats.unbind(out);
       const onRequest = (request: pdpb.RegionHeartbeatRequest, out: HeartbeatOut): void =>
         onRegionHeartbeat(deps, request, out);
@@ -59,11 +55,7 @@ type HeartbeatOut = Out<pdpb.IRegionHeartbeatResponse>;
  * Handles one heartbeat. An accepted one gets no answer: the stream carries orders, at any time. A
  * refusal is sent on the stream, which stays open.
  */
-function onRegionHeartbeat(
-  deps: StreamDeps,
-  request: pdpb.RegionHeartbeatRequest,
-  out: HeartbeatOut,
-): void {
+function onRegionHeartbeat(deps: StreamDeps, request: pdpb.RegionHeartbeatRequest, out: HeartbeatOut): void {
   const { cluster, metrics } = deps;
   const wrong = mismatch(cluster.id, request.header);
   if (wrong !== undefined) {

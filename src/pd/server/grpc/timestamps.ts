@@ -25,23 +25,17 @@ export function timestampHandlers(deps: TimestampDeps): Handlers<"pdpb.PD"> {
     GetExternalTimestamp: bootstrapped(cluster, async () => {
       return { header, timestamp: fromBigInt(await externalTs.get()) };
     }),
-    SetExternalTimestamp: bootstrapped(
-      cluster,
-      async ({ timestamp }: pdpb.SetExternalTimestampRequest) => {
-        const now = await new Promise<TsoAnswer>((resolve) => tso.request(1, resolve));
-        if (now.kind !== "ok") throw statusError(status.UNKNOWN, now.message);
-        const set = await externalTs.set(toBigInt(timestamp), timestampToU64(now.timestamp));
-        if (set.ok) return { header };
-        return { header: errorHeader(cluster.id, pdpb.ErrorType.INVALID_VALUE, set.error) };
-      },
-    ),
-    ReportMinResolvedTS: bootstrapped(
-      cluster,
-      ({ minResolvedTs, storeId }: pdpb.ReportMinResolvedTsRequest) => {
-        const wrong = resolvedTs.report(idFromPb(storeId), toBigInt(minResolvedTs));
-        if (wrong !== undefined) throw statusError(status.UNKNOWN, wrong);
-        return { header };
-      },
-    ),
+    SetExternalTimestamp: bootstrapped(cluster, async ({ timestamp }: pdpb.SetExternalTimestampRequest) => {
+      const now = await new Promise<TsoAnswer>((resolve) => tso.request(1, resolve));
+      if (now.kind !== "ok") throw statusError(status.UNKNOWN, now.message);
+      const set = await externalTs.set(toBigInt(timestamp), timestampToU64(now.timestamp));
+      if (set.ok) return { header };
+      return { header: errorHeader(cluster.id, pdpb.ErrorType.INVALID_VALUE, set.error) };
+    }),
+    ReportMinResolvedTS: bootstrapped(cluster, ({ minResolvedTs, storeId }: pdpb.ReportMinResolvedTsRequest) => {
+      const wrong = resolvedTs.report(idFromPb(storeId), toBigInt(minResolvedTs));
+      if (wrong !== undefined) throw statusError(status.UNKNOWN, wrong);
+      return { header };
+    }),
   };
 }

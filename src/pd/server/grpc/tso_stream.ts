@@ -5,11 +5,7 @@
  * The stream behaves like those of serve_stream.ts: answers keep their order, a half-close ends it with
  * OK once all are sent (client-java calls it so), and PD stops reading from a client that does not read.
  */
-import {
-  type ServerInterceptingCallInterface,
-  type ServerInterceptor,
-  status,
-} from "@grpc/grpc-js";
+import { type ServerInterceptingCallInterface, type ServerInterceptor, status } from "@grpc/grpc-js";
 import type { pdpb } from "../../../format/pb/index.js";
 import { forwardCall, RequestReader } from "../../../rpc/grpc/index.js";
 import type { TsoService } from "../tso.js";

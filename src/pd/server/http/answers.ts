@@ -65,9 +65,7 @@ export function regionJson({ meta, leader, stats, ...region }: RegionInfo): Json
     epoch: { conf_ver: omitEmpty(meta.confVer), version: omitEmpty(meta.version) },
     peers: omitEmpty(meta.peers.map(peerJson)),
     leader: leader === undefined ? { role_name: "" } : peerJson(leader),
-    down_peers: omitEmpty(
-      region.downPeers.map((down) => ({ down_seconds: down.seconds, peer: peerJson(down.peer) })),
-    ),
+    down_peers: omitEmpty(region.downPeers.map((down) => ({ down_seconds: down.seconds, peer: peerJson(down.peer) }))),
     pending_peers: omitEmpty(region.pendingPeers.map(peerJson)),
     cpu_usage: 0,
     written_bytes: stats.bytesWritten,
@@ -94,8 +92,7 @@ export function storeJson(
   const { meta, stats } = store;
   const heartbeatMs = Number(meta.lastHeartbeat / 1_000_000n);
   const startMs = Number(meta.startTimestamp) * 1000;
-  const time = (ms: number): string | undefined =>
-    Math.abs(ms) <= 8.64e15 ? new Date(ms).toISOString() : undefined;
+  const time = (ms: number): string | undefined => (Math.abs(ms) <= 8.64e15 ? new Date(ms).toISOString() : undefined);
   return {
     store: {
       id: omitEmpty(meta.id),
@@ -135,10 +132,7 @@ export function storeJson(
       is_busy: omitEmpty(stats?.isBusy ?? false),
       start_ts: stats === undefined ? undefined : time(startMs),
       last_heartbeat_ts: heartbeatMs === 0 ? undefined : time(heartbeatMs),
-      uptime:
-        heartbeatMs > startMs
-          ? durationText(Math.floor((heartbeatMs - startMs) / 1000) * 1000)
-          : undefined,
+      uptime: heartbeatMs > startMs ? durationText(Math.floor((heartbeatMs - startMs) / 1000) * 1000) : undefined,
     },
   };
 }

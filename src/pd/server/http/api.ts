@@ -143,10 +143,7 @@ export function sendJson(response: ServerResponse, status: number, body: Json): 
   send(response, status, "application/json; charset=UTF-8", `${jsonText(body)}\n`);
 }
 
-export async function sendMetrics(
-  response: ServerResponse,
-  text: () => Promise<string>,
-): Promise<void> {
+export async function sendMetrics(response: ServerResponse, text: () => Promise<string>): Promise<void> {
   send(response, 200, "text/plain; version=0.0.4; charset=utf-8", await text());
 }
 

@@ -2,22 +2,9 @@
 
 import { type LogLevel, PD_FIELDS } from "../../../base/config/index.js";
 import { err, type Result } from "../../../base/index.js";
-import {
-  type ConfigChanges,
-  type ConfigSection,
-  configSection,
-  quotedSection,
-} from "../scheduling/config.js";
+import { type ConfigChanges, type ConfigSection, configSection, quotedSection } from "../scheduling/config.js";
 import { timeText } from "./answers.js";
-import {
-  type Answer,
-  fail,
-  type Handle,
-  type HttpDeps,
-  ok,
-  type RouteRequest,
-  type Routes,
-} from "./route.js";
+import { type Answer, fail, type Handle, type HttpDeps, ok, type RouteRequest, type Routes } from "./route.js";
 
 /** Returns the level that a request names, or what is wrong with it. */
 export function logLevelOf(given: unknown): Result<LogLevel, string> {
@@ -40,17 +27,10 @@ async function change({ cluster, setLogLevel }: HttpDeps, { body }: RouteRequest
 const TTL_SECONDS_MAX = 10 * 365 * 24 * 3600;
 
 /** Sets values for `ttl` seconds, as the query has them; 0 ends the temporary values of these keys. */
-export async function changeFor(
-  { cluster }: HttpDeps,
-  body: ConfigChanges,
-  ttl: string,
-): Promise<Answer> {
+export async function changeFor({ cluster }: HttpDeps, body: ConfigChanges, ttl: string): Promise<Answer> {
   const seconds = /^\d{1,10}$/.test(ttl) ? Number(ttl) : Number.NaN;
   if (!(seconds <= TTL_SECONDS_MAX)) {
-    return fail(
-      400,
-      `ttlSecond: ${JSON.stringify(ttl)} is not a number of seconds from 0 to ten years`,
-    );
+    return fail(400, `ttlSecond: ${JSON.stringify(ttl)} is not a number of seconds from 0 to ten years`);
   }
   if (Object.keys(body).length === 0) return fail(400, "no config item is given");
   const wrong = await cluster.changeConfigFor(body, seconds * 1000);

@@ -29,15 +29,8 @@ function statistic(
 
 /** Returns what a store reads or writes per second in all. */
 function rates(store: StoreInfo | undefined, flow: Flow): { bytes: number; keys: number } {
-  const {
-    bytesRead = 0,
-    bytesWritten = 0,
-    keysRead = 0,
-    keysWritten = 0,
-  } = store?.stats?.flow ?? {};
-  return flow === "read"
-    ? { bytes: bytesRead, keys: keysRead }
-    : { bytes: bytesWritten, keys: keysWritten };
+  const { bytesRead = 0, bytesWritten = 0, keysRead = 0, keysWritten = 0 } = store?.stats?.flow ?? {};
+  return flow === "read" ? { bytes: bytesRead, keys: keysRead } : { bytes: bytesWritten, keys: keysWritten };
 }
 
 /** Returns one rate of all stores that report it. */
@@ -58,8 +51,7 @@ function byStore(
 ): Json {
   const shown = storeIds.map((storeId) => {
     const here = hot.filter((region) => storesOf(region).includes(storeId));
-    const sum = (of: (region: HotRegion) => number): number =>
-      here.reduce((total, region) => total + of(region), 0);
+    const sum = (of: (region: HotRegion) => number): number => here.reduce((total, region) => total + of(region), 0);
     const store = rates(deps.cluster.basic.getStore(storeId), flow);
     const totals = {
       store_bytes: store.bytes,
@@ -87,10 +79,8 @@ function show(deps: HttpDeps, flow: Flow, query: URLSearchParams): Answer {
   const hot = cluster.coordinator.hot
     .list(flow, monotonicMs())
     .filter(({ region }) => cluster.basic.getRegion(region.meta.id) !== undefined);
-  const leaders = ({ region }: HotRegion): number[] =>
-    region.leader === undefined ? [] : [region.leader.storeId];
-  const peers = ({ region }: HotRegion): number[] =>
-    region.meta.peers.map(({ storeId }) => storeId);
+  const leaders = ({ region }: HotRegion): number[] => (region.leader === undefined ? [] : [region.leader.storeId]);
+  const peers = ({ region }: HotRegion): number[] => region.meta.peers.map(({ storeId }) => storeId);
   return ok({
     as_peer: byStore(deps, flow, hot, ids, peers),
     as_leader: byStore(deps, flow, hot, ids, leaders),

@@ -24,10 +24,6 @@ export function jsonText(value: Json): string {
 /** Returns `value`, or undefined for what Go's `omitempty` leaves out. */
 export function omitEmpty<T extends Json>(value: T): T | undefined {
   const empty =
-    value === 0 ||
-    value === 0n ||
-    value === "" ||
-    value === false ||
-    (Array.isArray(value) && value.length === 0);
+    value === 0 || value === 0n || value === "" || value === false || (Array.isArray(value) && value.length === 0);
   return empty ? undefined : value;
 }

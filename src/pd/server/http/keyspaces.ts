@@ -59,9 +59,7 @@ export const KEYSPACE_ROUTES: Routes = bootstrapped({
     return answer(await keyspaces.create(request));
   },
   "GET keyspaces/id/{}": async ({ keyspaces }, { args: [text = ""] }) =>
-    /^\d{1,9}$/.test(text)
-      ? answer(await keyspaces.find(Number(text)))
-      : fail(500, "invalid keyspace id"),
+    /^\d{1,9}$/.test(text) ? answer(await keyspaces.find(Number(text))) : fail(500, "invalid keyspace id"),
   "GET keyspaces/{}": async ({ keyspaces }, { args: [text = ""] }) =>
     answer(await keyspaces.find(parseName(text) ?? "")),
   "PATCH keyspaces/{}/config": async ({ keyspaces }, { args: [text = ""], body }) => {

@@ -1,15 +1,7 @@
 /** PD's HTTP API: labels of regions, by key range. Source: pd server/api/region_label.go. */
 import { isJsonObject, JsonFields } from "../../../base/index.js";
 import { type LabelRule, labelRuleJson } from "../../placement/index.js";
-import {
-  type Answer,
-  bootstrapped,
-  fail,
-  type HttpDeps,
-  ok,
-  parseName,
-  type Routes,
-} from "./route.js";
+import { type Answer, bootstrapped, fail, type HttpDeps, ok, parseName, type Routes } from "./route.js";
 
 async function change(
   { labels }: HttpDeps,

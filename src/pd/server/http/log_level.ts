@@ -12,10 +12,7 @@ import { logLevelOf } from "./config.js";
 const BODY_MAX_BYTES = 1024;
 
 /** Returns a listener that answers `POST admin/log` and leaves all other requests to `rest`. */
-export function withLogLevel(
-  { setLogLevel }: Pick<PdDeps, "setLogLevel">,
-  rest: RequestListener,
-): RequestListener {
+export function withLogLevel({ setLogLevel }: Pick<PdDeps, "setLogLevel">, rest: RequestListener): RequestListener {
   return (request, response) => {
     const [path] = (request.url ?? "").split("?", 1);
     if (path !== "/pd/api/v1/admin/log" || request.method !== "POST" || setLogLevel === undefined) {

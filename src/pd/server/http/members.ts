@@ -15,11 +15,7 @@ async function withMember(
 }
 
 /** Hands over to one of `wanted` that answers: without one, the cluster would stand still for nothing. */
-async function handOver(
-  membership: Membership,
-  wanted: readonly Member[],
-  done: string,
-): Promise<Answer> {
+async function handOver(membership: Membership, wanted: readonly Member[], done: string): Promise<Answer> {
   const isHealthy = await Promise.all(wanted.map((member) => membership.isHealthy(member)));
   const next = wanted[isHealthy.indexOf(true)];
   if (next === undefined) return fail(500, "no valid pd to transfer the leader to: none answers");
@@ -55,9 +51,7 @@ export const MEMBER_ROUTES: Routes = {
     return handOver(membership, others, "The resign command is submitted.");
   },
   "POST leader/transfer/{}": ({ membership }, { args: [name] }) =>
-    withMember(membership, "name", name, (next) =>
-      handOver(membership, [next], "The transfer command is submitted."),
-    ),
+    withMember(membership, "name", name, (next) => handOver(membership, [next], "The transfer command is submitted.")),
   "DELETE members/name/{}": ({ membership }, { args: [name] }) =>
     withMember(membership, "name", name, (member) => remove(membership, member)),
   "DELETE members/id/{}": ({ membership }, { args: [id] }) =>

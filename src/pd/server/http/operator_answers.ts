@@ -1,11 +1,6 @@
 /** Operators as the HTTP API and the dashboard show them. Source: pd pkg/schedule/operator. */
 import { pdpb } from "../../../format/pb/index.js";
-import {
-  type Operator,
-  type OperatorKind,
-  type OperatorStatus,
-  stepText,
-} from "../../schedule/index.js";
+import { type Operator, type OperatorKind, type OperatorStatus, stepText } from "../../schedule/index.js";
 import { OPERATOR_STATUS } from "../grpc/schedule.js";
 import { durationText } from "./answers.js";
 import type { Json } from "./json.js";
@@ -40,10 +35,7 @@ function timeText({ monotonicMs, nowMs }: OperatorClock, atMs: number): string {
 export type OperatorClock = Pick<HttpDeps, "monotonicMs" | "nowMs">;
 
 /** Returns an operator with its state and steps. */
-export function operatorJson(
-  deps: OperatorClock,
-  operator: Operator,
-): { readonly [key: string]: Json | undefined } {
+export function operatorJson(deps: OperatorClock, operator: Operator): { readonly [key: string]: Json | undefined } {
   const { finishedMs } = operator;
   return {
     region_id: operator.regionId,

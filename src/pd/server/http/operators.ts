@@ -107,9 +107,7 @@ const MAKERS: Readonly<Record<string, Maker>> = {
     if (id === undefined) return wrong("missing or invalid target_region_id");
     const target = context.cluster.basic.getRegion(id);
     if (target === undefined) return wrong(`region ${id} not found`);
-    const ill = [region, target].find(
-      (candidate) => !isHealthy(candidate) || !isReplicated(context, candidate),
-    );
+    const ill = [region, target].find((candidate) => !isHealthy(candidate) || !isReplicated(context, candidate));
     if (ill !== undefined) return wrong(`region ${ill.meta.id} has abnormal peer`);
     return mergeRegionsOperator(context, region, target, adminInfo("merge-region"));
   },
@@ -119,14 +117,10 @@ const MAKERS: Readonly<Record<string, Maker>> = {
     if (body.policy === "usekey" && keys.length === 0) return wrong("no keys are given");
     // The store would refuse such a key, and the operator would block the region until its time is up.
     const { endKey, id, startKey } = region.meta;
-    const outside = keys.find(
-      (key) => equalBytes(key, startKey) || !keyInRange(key, startKey, endKey),
-    );
+    const outside = keys.find((key) => equalBytes(key, startKey) || !keyInRange(key, startKey, endKey));
     if (outside !== undefined) {
       const range = `["${toHex(startKey)}", "${toHex(endKey)}")`;
-      return wrong(
-        `key "${toHex(outside)}" is not strictly inside region ${id}, which is ${range}`,
-      );
+      return wrong(`key "${toHex(outside)}" is not strictly inside region ${id}, which is ${range}`);
     }
     return splitRegionOperator(context, region, keys, {
       desc: "admin-split-region",
@@ -171,9 +165,7 @@ export const OPERATOR_ROUTES: Routes = bootstrapped({
   "GET operators": (deps, request) => {
     const kinds = request.query.getAll("kind");
     const all = deps.cluster.coordinator.operators.all();
-    const wanted = all.filter(
-      (operator) => kinds.length === 0 || operator.kinds.some((kind) => kinds.includes(kind)),
-    );
+    const wanted = all.filter((operator) => kinds.length === 0 || operator.kinds.some((kind) => kinds.includes(kind)));
     return shown(deps, request, wanted, opObjectJson);
   },
   "POST operators": add,

@@ -142,9 +142,7 @@ const RULES: Routes = {
   "POST config/rules": {
     json: (deps, _request, body) => {
       const patch = patchOf(body, addRule);
-      return patch.ok
-        ? change(deps, patch.value, "Update rules successfully.")
-        : refused(patch.error);
+      return patch.ok ? change(deps, patch.value, "Update rules successfully.") : refused(patch.error);
     },
   },
   "POST config/rules/batch": {
@@ -156,9 +154,7 @@ const RULES: Routes = {
   },
   "GET config/rules/group/{}": ({ placement }, { args }) => {
     const [group] = namesOf(args) ?? [];
-    return group === undefined
-      ? fail(400, "invalid group")
-      : shown(rulesInOrder(placement.rules, group));
+    return group === undefined ? fail(400, "invalid group") : shown(rulesInOrder(placement.rules, group));
   },
   "GET config/rules/region/{}": ({ cluster, placement }, { args: [text = ""] }) => {
     const id = parseId(text);
@@ -210,8 +206,7 @@ const GROUPS: Routes = {
 };
 
 const BUNDLES: Routes = {
-  "GET config/placement-rule": ({ placement }) =>
-    ok(bundlesInOrder(placement.rules).map(bundleJson)),
+  "GET config/placement-rule": ({ placement }) => ok(bundlesInOrder(placement.rules).map(bundleJson)),
   "POST config/placement-rule": {
     json: (deps, { query }, body) => {
       const { rules } = deps.placement;
@@ -243,8 +238,7 @@ const BUNDLES: Routes = {
   "DELETE config/placement-rule/{}": (deps, { args, query }) => {
     const [id = ""] = namesOf(args) ?? [];
     const matches = query.has("regexp") ? matcherOf(id) : (group: string) => group === id;
-    if (matches === undefined)
-      return fail(400, `${id} is not a regular expression, or too complex`);
+    if (matches === undefined) return fail(400, `${id} is not a regular expression, or too complex`);
     const patch = new RulePatch().deleteGroups(deps.placement.rules, matches);
     return change(deps, patch, "Delete group and rules successfully.");
   },

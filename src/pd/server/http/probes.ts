@@ -21,11 +21,7 @@ type Probe = (member: MemberCondition, isVerbose: boolean) => Reply | Promise<Re
 
 const text = (status: number, body: string): Reply => [status, "text/plain; charset=utf-8", body];
 /** Without spaces, as etcd writes it: scripts compare the text. */
-const json = (status: number, value: object): Reply => [
-  status,
-  "application/json",
-  JSON.stringify(value),
-];
+const json = (status: number, value: object): Reply => [status, "application/json", JSON.stringify(value)];
 
 const PROBES: Readonly<Record<string, Probe>> = {
   "/live": () => text(200, ""),
@@ -37,8 +33,7 @@ const PROBES: Readonly<Record<string, Probe>> = {
     const reason = member.whyUnready();
     return json(reason === undefined ? 200 : 503, { health: `${reason === undefined}`, reason });
   },
-  "/version": () =>
-    json(200, { etcdserver: ETCD_VERSION, etcdcluster: ETCD_VERSION.replace(/\d+$/, "0") }),
+  "/version": () => json(200, { etcdserver: ETCD_VERSION, etcdcluster: ETCD_VERSION.replace(/\d+$/, "0") }),
   "/pd/api/v2/ready": async (member, isVerbose) => {
     const reason = member.whyUnfitToLead();
     const status = reason === undefined ? 200 : 500;

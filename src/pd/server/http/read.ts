@@ -1,28 +1,11 @@
 /** PD's HTTP API: cluster, stores and regions as they are. */
 import type { PeerInfo } from "../../../format/region/index.js";
-import {
-  isRemoved,
-  learners,
-  parseId,
-  type RegionInfo,
-  STORE_STATE,
-  type StoreInfo,
-} from "../../core/index.js";
+import { isRemoved, learners, parseId, type RegionInfo, STORE_STATE, type StoreInfo } from "../../core/index.js";
 import { PD_VERSION } from "../options.js";
 import { regionJson, storeJson } from "./answers.js";
 import type { Json } from "./json.js";
 import { allRegions } from "./regions.js";
-import {
-  badId,
-  bootstrapped,
-  fail,
-  type HttpDeps,
-  noRegion,
-  noStore,
-  ok,
-  parseKey,
-  type Routes,
-} from "./route.js";
+import { badId, bootstrapped, fail, type HttpDeps, noRegion, noStore, ok, parseKey, type Routes } from "./route.js";
 
 export function showStore({ cluster, monotonicMs }: HttpDeps, store: StoreInfo): Json {
   const { id } = store.meta;
@@ -46,8 +29,7 @@ const CLUSTER: Routes = {
       start_timestamp: startedSeconds,
       kernel_type: "Classic",
     }),
-  "GET cluster": ({ cluster }) =>
-    ok({ id: cluster.id, max_peer_count: cluster.clusterMeta.maxPeerCount }),
+  "GET cluster": ({ cluster }) => ok({ id: cluster.id, max_peer_count: cluster.clusterMeta.maxPeerCount }),
   "GET cluster/status": ({ cluster }) => {
     const bootstrapMs = cluster.raftBootstrapTimeMs;
     return ok({
@@ -75,8 +57,7 @@ const RESOLVED_TS: Routes = bootstrapped({
       is_real_time: isReported || undefined,
       min_resolved_ts: least,
       persist_interval: isReported ? RESOLVED_INTERVAL : "0s",
-      stores_min_resolved_ts:
-        scope === "" ? null : Object.fromEntries(ids.map((id) => [`${id}`, resolvedTs.of(id)])),
+      stores_min_resolved_ts: scope === "" ? null : Object.fromEntries(ids.map((id) => [`${id}`, resolvedTs.of(id)])),
     });
   },
   "GET min-resolved-ts/{}": ({ resolvedTs }, { args: [text = ""] }) => {
@@ -139,8 +120,7 @@ const REGIONS: Routes = bootstrapped({
     const type = query.get("type") || "all";
     const peersOf = Object.hasOwn(PEERS_OF, type) ? PEERS_OF[type] : undefined;
     if (peersOf === undefined) return fail(400, `unknown type ${type}`);
-    const isThere = (region: RegionInfo): boolean =>
-      peersOf(region).some(({ storeId }) => storeId === id);
+    const isThere = (region: RegionInfo): boolean => peersOf(region).some(({ storeId }) => storeId === id);
     return ok(showRegions(allRegions(cluster).filter(isThere)));
   },
 });

@@ -90,12 +90,8 @@ export const REGION_LIST_ROUTES: Routes = bootstrapped({
   "GET regions/writequery": NO_QUERIES,
   "GET regions/readquery": NO_QUERIES,
   "GET regions/cpu": NO_QUERIES,
-  "GET regions/check/hist-size": histogram(SIZE_BOUND, ({ stats }) =>
-    Number(stats.approximateSizeMiB),
-  ),
-  "GET regions/check/hist-keys": histogram(KEYS_BOUND, ({ stats }) =>
-    Number(stats.approximateKeys),
-  ),
+  "GET regions/check/hist-size": histogram(SIZE_BOUND, ({ stats }) => Number(stats.approximateSizeMiB)),
+  "GET regions/check/hist-keys": histogram(KEYS_BOUND, ({ stats }) => Number(stats.approximateKeys)),
   "GET regions/range-holes": ({ cluster }) => ok(holes(allRegions(cluster))),
   "GET region/id/{}/label/{}": ({ cluster, labels }, { args: [text = "", key = ""] }) => {
     const id = parseId(text);

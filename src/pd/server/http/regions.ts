@@ -1,29 +1,12 @@
 /** PD's HTTP API: regions by key range, those that need attention, and statistics. */
 import { EMPTY_BYTES, isJsonObject } from "../../../base/index.js";
-import {
-  inJointState,
-  isLearner,
-  isRemoving,
-  parseId,
-  type RegionInfo,
-  voters,
-} from "../../core/index.js";
+import { inJointState, isLearner, isRemoving, parseId, type RegionInfo, voters } from "../../core/index.js";
 import { keyOfHex, rangeOf } from "../../placement/index.js";
 import { fitRegion, isPlaced } from "../../schedule/index.js";
 import type { RaftCluster } from "../cluster.js";
 import { regionJson } from "./answers.js";
 import type { Json } from "./json.js";
-import {
-  type Answer,
-  badId,
-  bootstrapped,
-  fail,
-  type HttpDeps,
-  noRegion,
-  ok,
-  queryKey,
-  type Routes,
-} from "./route.js";
+import { type Answer, badId, bootstrapped, fail, type HttpDeps, noRegion, ok, queryKey, type Routes } from "./route.js";
 
 /** Regions in an answer, unless the request says how many. Source: pd. */
 const REGIONS_DEFAULT = 16;
@@ -73,15 +56,13 @@ function figures(
   regions: readonly RegionInfo[],
   engine: string,
 ): Readonly<Record<string, Json>> {
-  const sum = (of: (region: RegionInfo) => bigint): bigint =>
-    regions.reduce((total, region) => total + of(region), 0n);
+  const sum = (of: (region: RegionInfo) => bigint): bigint => regions.reduce((total, region) => total + of(region), 0n);
   const engineOf = (id: number): string =>
     basic.getStore(id)?.meta.labels.find(({ key }) => key === "engine")?.value ?? "tikv";
   const isWanted = (id: number): boolean => engine === "" || engineOf(id) === engine;
   const leader = ({ leader }: RegionInfo): readonly number[] =>
     leader === undefined || !isWanted(leader.storeId) ? [] : [leader.storeId];
-  const peers = ({ meta }: RegionInfo): readonly number[] =>
-    meta.peers.map(({ storeId }) => storeId).filter(isWanted);
+  const peers = ({ meta }: RegionInfo): readonly number[] => meta.peers.map(({ storeId }) => storeId).filter(isWanted);
   const size = ({ stats }: RegionInfo): bigint => stats.approximateSizeMiB;
   const keys = ({ stats }: RegionInfo): bigint => stats.approximateKeys;
   const ids = new Set(regions.flatMap(peers));
@@ -112,11 +93,7 @@ function isFit({ cluster, placement }: HttpDeps, region: RegionInfo): boolean {
 }
 
 /** Has the checkers look at the first regions of each range at once, as after a new rule. */
-function accelerate(
-  { cluster }: HttpDeps,
-  query: URLSearchParams,
-  ranges: readonly unknown[],
-): Answer {
+function accelerate({ cluster }: HttpDeps, query: URLSearchParams, ranges: readonly unknown[]): Answer {
   const text = query.get("limit") || `${ACCELERATED_DEFAULT}`;
   if (!/^\d{1,9}$/.test(text)) return fail(400, `invalid limit ${JSON.stringify(text)}`);
   const limit = Math.min(Number(text) || REGIONS_MAX, REGIONS_MAX);
@@ -130,8 +107,7 @@ function accelerate(
       return fail(400, "each range needs start_key and end_key, as text in hex");
     // The patrol finds the regions beyond the bound in its next round.
     if (ids.length >= REGIONS_MAX) continue;
-    for (const { meta } of cluster.basic.scanRegions(start, end, limit) as RegionInfo[])
-      ids.push(meta.id);
+    for (const { meta } of cluster.basic.scanRegions(start, end, limit) as RegionInfo[]) ids.push(meta.id);
   }
   for (const id of ids) cluster.coordinator.accelerate(id);
   return ok(`Accelerate regions scheduling: ${ids.length} regions are checked now.`);
@@ -141,9 +117,7 @@ export const REGION_ROUTES: Routes = bootstrapped({
   "POST regions/accelerate-schedule": (deps, { body, query }) => accelerate(deps, query, [body]),
   "POST regions/accelerate-schedule/batch": {
     json: (deps, { query }, ranges) =>
-      Array.isArray(ranges)
-        ? accelerate(deps, query, ranges)
-        : fail(400, "the body must be a JSON list of ranges"),
+      Array.isArray(ranges) ? accelerate(deps, query, ranges) : fail(400, "the body must be a JSON list of ranges"),
   },
   "GET regions/check/{}": ({ cluster }, { args: [name = ""] }) => {
     const check = Object.hasOwn(REGION_CHECKS, name) ? REGION_CHECKS[name] : undefined;
@@ -178,8 +152,7 @@ export const REGION_ROUTES: Routes = bootstrapped({
       const text = query.get(name);
       return text === null ? undefined : keyOfHex(text);
     });
-    if (start === undefined || end === undefined)
-      return fail(400, "startKey and endKey must be hex");
+    if (start === undefined || end === undefined) return fail(400, "startKey and endKey must be hex");
     const regions = deps.cluster.basic.scanRegions(start, end, 0) as RegionInfo[];
     return ok(regions.every((region) => isFit(deps, region)) ? "REPLICATED" : "INPROGRESS");
   },
@@ -187,8 +160,7 @@ export const REGION_ROUTES: Routes = bootstrapped({
     const [start, end] = [queryKey(request, "start_key"), queryKey(request, "end_key")];
     if (start === undefined || end === undefined) return fail(400, "invalid key");
     const regions = cluster.basic.scanRegions(start, end, 0) as RegionInfo[];
-    if (request.query.has("count"))
-      return ok({ ...figures(cluster, [], ""), count: regions.length });
+    if (request.query.has("count")) return ok({ ...figures(cluster, [], ""), count: regions.length });
     return ok(figures(cluster, regions, request.query.get("engine") ?? ""));
   },
 });

@@ -5,13 +5,7 @@
 
 import type { RequestListener } from "node:http";
 import type { LogLevel } from "../../../base/config/index.js";
-import {
-  fromHex,
-  type JsonObject,
-  type Logger,
-  rethrowAssertion,
-  utf8,
-} from "../../../base/index.js";
+import { fromHex, type JsonObject, type Logger, rethrowAssertion, utf8 } from "../../../base/index.js";
 import { parseId, type Refusal, type StoreInfo } from "../../core/index.js";
 import type { Verdict } from "../../tolerance/index.js";
 import type { BackupLedger } from "../backup/ledger.js";
@@ -88,8 +82,7 @@ export type Route = Handle | JsonRoute;
 /** Handlers by method and path, such as "GET store/{}". */
 export type Routes = Readonly<Record<string, Route>>;
 
-const NOT_BOOTSTRAPPED =
-  "[PD:cluster:ErrNotBootstrapped]TiKV cluster not bootstrapped, please start TiKV first";
+const NOT_BOOTSTRAPPED = "[PD:cluster:ErrNotBootstrapped]TiKV cluster not bootstrapped, please start TiKV first";
 
 export function ok(body: Json): Answer {
   return { status: 200, body };
@@ -109,9 +102,7 @@ export function refused({ kind, message }: Refusal, text: string): Answer {
 /** Returns `routes` with a check before them that the cluster is bootstrapped. */
 export function bootstrapped(routes: Routes): Routes {
   const guard =
-    <Rest extends readonly unknown[]>(
-      run: (deps: HttpDeps, ...rest: Rest) => Answer | Promise<Answer>,
-    ) =>
+    <Rest extends readonly unknown[]>(run: (deps: HttpDeps, ...rest: Rest) => Answer | Promise<Answer>) =>
     (deps: HttpDeps, ...rest: Rest) =>
       deps.cluster.bootstrapped ? run(deps, ...rest) : fail(500, NOT_BOOTSTRAPPED);
   const guarded: Record<string, Route> = {};

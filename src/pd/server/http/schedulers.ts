@@ -7,16 +7,7 @@ import { parseId } from "../../core/index.js";
 import { namedStore, type SchedulerRefusal } from "../../schedule/index.js";
 import { timeText } from "./answers.js";
 import type { Json } from "./json.js";
-import {
-  type Answer,
-  badId,
-  bootstrapped,
-  fail,
-  type HttpDeps,
-  ok,
-  type Routes,
-  storeOf,
-} from "./route.js";
+import { type Answer, badId, bootstrapped, fail, type HttpDeps, ok, type Routes, storeOf } from "./route.js";
 
 const STATUS = { unknown: 400, missing: 404, exists: 400, invalid: 400 } as const;
 
@@ -49,9 +40,7 @@ function list({ cluster, monotonicMs, nowMs }: HttpDeps, query: URLSearchParams)
 async function remove({ schedulers }: HttpDeps, name: string): Promise<Answer> {
   const store = namedStore(name);
   const refused =
-    store === undefined
-      ? await schedulers.remove(name)
-      : await schedulers.removeStore(store.name, store.storeId);
+    store === undefined ? await schedulers.remove(name) : await schedulers.removeStore(store.name, store.storeId);
   return answer(refused, "The scheduler is removed.");
 }
 
@@ -75,9 +64,7 @@ export const SCHEDULER_ROUTES: Routes = bootstrapped({
   "POST schedulers/{}": ({ cluster }, { args: [name = ""], body }) => {
     const { delay } = body;
     if (typeof delay !== "number" || !(delay >= 0)) return fail(400, "invalid delay, seconds");
-    if (
-      cluster.coordinator.schedulers.pause(name, Math.min(delay * 1000, Number.MAX_SAFE_INTEGER))
-    ) {
+    if (cluster.coordinator.schedulers.pause(name, Math.min(delay * 1000, Number.MAX_SAFE_INTEGER))) {
       return ok(delay > 0 ? "Pause scheduler successfully." : "Resume scheduler successfully.");
     }
     return fail(404, `[PD:scheduler:ErrSchedulerNotFound]scheduler not found: ${name}`);

@@ -42,9 +42,6 @@ export const STORE_LIST_ROUTES: Routes = bootstrapped({
     const stateOf = (store: StoreInfo): string =>
       storeStateName(store, monotonicMs(), cluster.config.maxStoreDownTimeMs).toLowerCase();
     const stores = cluster.basic.getStores();
-    return shown(
-      deps,
-      wanted.length === 0 ? stores : stores.filter((store) => wanted.includes(stateOf(store))),
-    );
+    return shown(deps, wanted.length === 0 ? stores : stores.filter((store) => wanted.includes(stateOf(store))));
   },
 });

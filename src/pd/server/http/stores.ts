@@ -4,17 +4,7 @@ import { type Id, labelValue, parseId, type StoreLabel } from "../../core/index.
 import type { LimitKind } from "../../schedule/index.js";
 import { LABEL } from "../scheduling/config.js";
 import { changeFor } from "./config.js";
-import {
-  type Answer,
-  badId,
-  bootstrapped,
-  fail,
-  type HttpDeps,
-  ok,
-  type Routes,
-  refused,
-  storeOf,
-} from "./route.js";
+import { type Answer, badId, bootstrapped, fail, type HttpDeps, ok, type Routes, refused, storeOf } from "./route.js";
 
 const ONLY_DEFAULT_LIMITS_END =
   "the limits of single stores cannot be temporary: leave out ttlSecond, or POST stores/limit without labels";
@@ -69,8 +59,7 @@ async function setLimits(
   if (typeof rate !== "number" || !(rate > 0)) return fail(400, "invalid rate");
   const kinds = LIMIT_KINDS.filter((kind) => type === undefined || type === kind);
   if (kinds.length === 0) return fail(400, `unknown limit type ${String(type)}`);
-  if (ttl !== "")
-    return changeFor(deps, Object.fromEntries(kinds.map((kind) => [`default-${kind}`, rate])), ttl);
+  if (ttl !== "") return changeFor(deps, Object.fromEntries(kinds.map((kind) => [`default-${kind}`, rate])), ttl);
   await deps.storeSettings.setLimits(ids, kinds, rate);
   return ok("Set store limit successfully.");
 }
@@ -124,9 +113,7 @@ export const STORE_ROUTES: Routes = bootstrapped({
     const ttl = query.get("ttlSecond") ?? "";
     if (ttl !== "" && wanted.length > 0) return fail(400, ONLY_DEFAULT_LIMITS_END);
     const stores = deps.cluster.basic.getStores();
-    const chosen = stores.filter((store) =>
-      wanted.every(([key, value]) => labelValue(store, key) === value),
-    );
+    const chosen = stores.filter((store) => wanted.every(([key, value]) => labelValue(store, key) === value));
     const ids = chosen.map(({ meta }) => meta.id);
     return setLimits(deps, ids, body, ttl);
   },

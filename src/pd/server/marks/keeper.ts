@@ -95,10 +95,7 @@ export class MarkKeeper {
   }
 
   /** Takes what a store remembers, and moves PD's numbers beyond it. A removed store has no say. */
-  hear(
-    storeId: number,
-    { highestId, marks, usedCapabilities = [], rawLostTs = 0n }: StoreMemory,
-  ): void {
+  hear(storeId: number, { highestId, marks, usedCapabilities = [], rawLostTs = 0n }: StoreMemory): void {
     const { basic, ids, logger } = this.deps;
     const { rollCall } = this;
     const store = basic.getStore(storeId);
@@ -109,8 +106,7 @@ export class MarkKeeper {
       ids.skipPast(counters.idEnd);
       this.state?.leap(counters);
       const fields = { store_id: storeId, ids_from: ids.lastGiven + 1 };
-      if (!wasKnown)
-        logger.warn("pd runs on an old copy of its data; its counters skip ahead", fields);
+      if (!wasKnown) logger.warn("pd runs on an old copy of its data; its counters skip ahead", fields);
     }
     if (!rollCall.hasHeard(storeId)) {
       this.state?.adopt(marks);
@@ -130,8 +126,7 @@ export class MarkKeeper {
     const known = this.generations.get(storeId);
     const generation = Math.max(known ?? 0, reported);
     this.generations.set(storeId, generation);
-    if (generation !== known)
-      await this.deps.save([generationChange(this.clusterId, storeId, generation)]);
+    if (generation !== known) await this.deps.save([generationChange(this.clusterId, storeId, generation)]);
     return { marks: await this.marks(), generation };
   }
 

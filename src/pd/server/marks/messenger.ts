@@ -7,19 +7,9 @@ import { setMaxListeners } from "node:events";
 import { rethrowAssertion } from "../../../base/index.js";
 import { startTimer, type Timer } from "../../../base/timers/index.js";
 import { fromBigInt, methodInfo, rutilepb } from "../../../format/pb/index.js";
-import {
-  type Marks,
-  marksToPb,
-  type StoreMemory,
-  storeMemoryFromPb,
-} from "../../../format/region/index.js";
+import { type Marks, marksToPb, type StoreMemory, storeMemoryFromPb } from "../../../format/region/index.js";
 import type { ClientTls } from "../../../rpc/tls/index.js";
-import {
-  type BasicCluster,
-  isDisconnected,
-  isRemoved,
-  type StoreDescriptor,
-} from "../../core/index.js";
+import { type BasicCluster, isDisconnected, isRemoved, type StoreDescriptor } from "../../core/index.js";
 import { callStore } from "../grpc/store_call.js";
 import type { MarkKeeper } from "./keeper.js";
 
@@ -80,8 +70,7 @@ export class MarkMessenger {
     const { marks: keeper } = this.cluster;
     const send = (marks: Marks): void => {
       for (const store of this.reporters()) {
-        if (!keeper.rollCall.hasHeard(store.id) || !isOutdated(this.told.get(store.id), marks))
-          continue;
+        if (!keeper.rollCall.hasHeard(store.id) || !isOutdated(this.told.get(store.id), marks)) continue;
         this.noteTold(store.id, marks);
         void this.call(store, marks);
       }
@@ -102,8 +91,7 @@ export class MarkMessenger {
         const memory = await this.call(store, undefined);
         if (memory !== undefined) keeper.hear(store.id, memory);
       }
-      const isTold =
-        keeper.rollCall.hasHeard(store.id) && (await this.call(store, marks)) !== undefined;
+      const isTold = keeper.rollCall.hasHeard(store.id) && (await this.call(store, marks)) !== undefined;
       const known = basic.getStore(store.id);
       return isTold || known === undefined || isDisconnected(known, nowMs) ? [] : [store.address];
     };
@@ -122,15 +110,10 @@ export class MarkMessenger {
   private reporters(): readonly StoreDescriptor[] {
     const { basic, marks } = this.cluster;
     const all = basic.getStores().map(({ meta }) => meta);
-    return all.filter(
-      (meta) => !isRemoved(meta) && meta.address !== "" && marks.isReporter(meta.id),
-    );
+    return all.filter((meta) => !isRemoved(meta) && meta.address !== "" && marks.isReporter(meta.id));
   }
 
-  private async call(
-    store: StoreDescriptor,
-    marks: Marks | undefined,
-  ): Promise<StoreMemory | undefined> {
+  private async call(store: StoreDescriptor, marks: Marks | undefined): Promise<StoreMemory | undefined> {
     const { signal } = this.stopping;
     const request = rutilepb.RecallRequest.encode({
       clusterId: fromBigInt(this.cluster.id),

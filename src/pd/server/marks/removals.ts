@@ -86,9 +86,9 @@ export class RememberedRemovals {
   private warnOnce(storeIds: readonly number[], hosts: readonly SilentHost[]): void {
     if (this.hasWarned) return;
     this.hasWarned = true;
-    this.deps.logger.warn(
-      "a store remembers stores as removed; they stay until these hosts answer",
-      { store_ids: storeIds.join(","), hosts: hosts.map(({ address }) => address).join(",") },
-    );
+    this.deps.logger.warn("a store remembers stores as removed; they stay until these hosts answer", {
+      store_ids: storeIds.join(","),
+      hosts: hosts.map(({ address }) => address).join(","),
+    });
   }
 }

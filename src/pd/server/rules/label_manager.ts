@@ -79,10 +79,7 @@ export class LabelManager {
   }
 
   /** Deletes, then sets rules; all or none. Resolves when they are on disk. */
-  async change(
-    sets: readonly LabelRule[],
-    deletes: readonly string[],
-  ): Promise<Result<undefined, string>> {
+  async change(sets: readonly LabelRule[], deletes: readonly string[]): Promise<Result<undefined, string>> {
     const nowMs = this.deps.clock.nowMs();
     const ended = [...this.rules.values()].filter((rule) => aliveRule(rule, nowMs) === undefined);
     const next = new Map<string, LabelRule | undefined>();

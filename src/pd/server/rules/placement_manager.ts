@@ -112,8 +112,7 @@ export class PlacementManager {
     const stores = this.cluster.basic.getStores();
     if (stores.length === 0) return undefined;
     for (const rule of patch.rules.values()) {
-      if (rule === undefined || stores.some(({ meta }) => matchesStore(rule, meta.labels)))
-        continue;
+      if (rule === undefined || stores.some(({ meta }) => matchesStore(rule, meta.labels))) continue;
       const what = `rule '${rule.id}' from rule group '${rule.groupId}' can not match any store`;
       return invalidRuleText(what);
     }

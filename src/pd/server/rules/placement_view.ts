@@ -1,14 +1,7 @@
 /** Placement rules and region labels as scheduling sees them. */
 import type { Clock } from "../../../base/index.js";
 import type { Region } from "../../../format/region/index.js";
-import {
-  bordersWithin,
-  DEFAULT_RULE,
-  labelValueIn,
-  type Rule,
-  rangeOf,
-  segmentAt,
-} from "../../placement/index.js";
+import { bordersWithin, DEFAULT_RULE, labelValueIn, type Rule, rangeOf, segmentAt } from "../../placement/index.js";
 import type { Placement } from "../../schedule/index.js";
 import type { RaftCluster } from "../cluster.js";
 import type { KeyspaceManager } from "../keyspace_manager.js";

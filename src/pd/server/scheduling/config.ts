@@ -24,13 +24,7 @@ interface Key {
 
 const show = (value: unknown): Json => value as Json;
 
-function number(
-  section: ConfigSection,
-  field: keyof ScheduleConfig,
-  min: number,
-  max: number,
-  isWhole = true,
-): Key {
+function number(section: ConfigSection, field: keyof ScheduleConfig, min: number, max: number, isWhole = true): Key {
   const parse = (value: unknown): number | undefined => {
     const given = typeof value === "string" && value !== "" ? Number(value) : value;
     if (typeof given !== "number" || !(given >= min && given <= max)) return undefined;
@@ -70,8 +64,7 @@ const KEYS: Readonly<Record<string, Key>> = {
     section: "replication",
     field: "locationLabels",
     parse: (value) => {
-      const list =
-        typeof value === "string" ? value.split(",").filter((label) => label !== "") : value;
+      const list = typeof value === "string" ? value.split(",").filter((label) => label !== "") : value;
       const isList = Array.isArray(list) && list.every((label) => LABEL.test(String(label)));
       return isList ? list.map(String) : undefined;
     },
@@ -143,10 +136,7 @@ function fixedProblem(given: string, { value, why }: Fixed, wanted: unknown): st
 }
 
 /** Returns a configuration with `changes` applied, or what is wrong with one of them. */
-export function changedConfig(
-  config: ScheduleConfig,
-  changes: ConfigChanges,
-): Result<ScheduleConfig, string> {
+export function changedConfig(config: ScheduleConfig, changes: ConfigChanges): Result<ScheduleConfig, string> {
   const next: Record<string, unknown> = { ...config };
   for (const [given, value] of Object.entries(changes)) {
     const name = given.replace(/^(schedule|replication)\./, "");
@@ -171,10 +161,7 @@ export function changedConfig(
 }
 
 /** Returns the keys of a section, with switches as booleans: so backups store them. */
-export function configSection(
-  config: ScheduleConfig,
-  section: ConfigSection,
-): { readonly [key: string]: Json } {
+export function configSection(config: ScheduleConfig, section: ConfigSection): { readonly [key: string]: Json } {
   const shown: Record<string, Json> = {};
   for (const [name, key] of Object.entries(KEYS)) {
     const value = key.show(config[key.field]);
@@ -187,12 +174,7 @@ export function configSection(
 }
 
 /** Returns a section as PD's routes show it. Its switches are tagged `,string`, so Go reads no booleans. */
-export function quotedSection(
-  config: ScheduleConfig,
-  section: ConfigSection,
-): { readonly [key: string]: Json } {
+export function quotedSection(config: ScheduleConfig, section: ConfigSection): { readonly [key: string]: Json } {
   const items = Object.entries(configSection(config, section));
-  return Object.fromEntries(
-    items.map(([name, value]) => [name, typeof value === "boolean" ? `${value}` : value]),
-  );
+  return Object.fromEntries(items.map(([name, value]) => [name, typeof value === "boolean" ? `${value}` : value]));
 }

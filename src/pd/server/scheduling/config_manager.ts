@@ -13,12 +13,7 @@ import {
   temporaryConfigChange,
 } from "../../storage/index.js";
 import { type ConfigChanges, changedConfig } from "./config.js";
-import {
-  type ClockReading,
-  TemporaryConfig,
-  type TemporaryItem,
-  type TemporaryValue,
-} from "./temporary_config.js";
+import { type ClockReading, TemporaryConfig, type TemporaryItem, type TemporaryValue } from "./temporary_config.js";
 
 export class ConfigManager {
   private permanent: ScheduleConfig;

@@ -34,10 +34,7 @@ function storeStatus({ basic, config }: RaftCluster, { meta, stats }: StoreInfo,
   set("leader_score", leaderScore(load.leaderCount, 0, weight.leader));
   set("region_count", load.regionCount);
   set("region_size", load.regionSizeMiB);
-  set(
-    "region_score",
-    regionScore(stats, load.balanceSizeMiB, 0, config.lowSpaceRatio, weight.region),
-  );
+  set("region_score", regionScore(stats, load.balanceSizeMiB, 0, config.lowSpaceRatio, weight.region));
   set("learner_count", load.learnerCount);
   set("store_capacity", Number(stats?.capacity ?? 0n));
   set("store_available", Number(stats?.available ?? 0n));
@@ -69,10 +66,7 @@ export function bindScheduleMetrics(
   setCluster: SetStatus,
 ): void {
   const meters = new Meters(registry);
-  const stores = meters.gauge(
-    "pd_scheduler_store_status{address,store,type}",
-    "What stores hold, and their scores.",
-  );
+  const stores = meters.gauge("pd_scheduler_store_status{address,store,type}", "What stores hold, and their scores.");
   const regions = meters.gauge("pd_regions_status{type}", "Regions that lack something.");
   const durations = meters.histogram(
     "pd_schedule_finish_operators_duration_seconds{type}",
@@ -80,20 +74,12 @@ export function bindScheduleMetrics(
   );
   meters
     .scrape(() => cluster.coordinator.metrics)
-    .gauge(
-      "pd_checker_patrol_regions_time",
-      "Seconds of the last round.",
-      (it) => it.patrolMs / 1000,
-    )
+    .gauge("pd_checker_patrol_regions_time", "Seconds of the last round.", (it) => it.patrolMs / 1000)
     .total("pd_schedule_operators_count{type,event}", "Operators, by what became of them.", (it) =>
       byTwoLabels(it.operators, it.finishedOperators),
     )
-    .total("pd_checker_event_count{type,name}", "Events of checkers.", (it) =>
-      byTwoLabels(it.checkers),
-    )
-    .total("pd_scheduler_event_count{type,name}", "Events of schedulers.", (it) =>
-      byTwoLabels(it.schedulers),
-    );
+    .total("pd_checker_event_count{type,name}", "Events of checkers.", (it) => byTwoLabels(it.checkers))
+    .total("pd_scheduler_event_count{type,name}", "Events of schedulers.", (it) => byTwoLabels(it.schedulers));
   registry.onCollect(() => {
     for (const { desc, ms } of cluster.coordinator.metrics.takeDurations()) {
       durations.observe(ms / 1000, { type: desc });

@@ -52,11 +52,7 @@ export interface ScatterResult {
 }
 
 /** Scatters regions of one group. */
-export function scatterRegions(
-  cluster: RaftCluster,
-  ids: readonly number[],
-  group: string,
-): ScatterResult {
+export function scatterRegions(cluster: RaftCluster, ids: readonly number[], group: string): ScatterResult {
   const failedIds: number[] = [];
   const failures: string[] = [];
   for (const id of ids) {

@@ -4,11 +4,7 @@
  */
 import { isJsonObject, type JsonObject } from "../../../base/index.js";
 import type { Id } from "../../core/index.js";
-import {
-  DEFAULT_SCHEDULERS,
-  type SchedulerController,
-  type SchedulerRefusal,
-} from "../../schedule/index.js";
+import { DEFAULT_SCHEDULERS, type SchedulerController, type SchedulerRefusal } from "../../schedule/index.js";
 import { keyPath, loadRecords, recordChange } from "../../storage/index.js";
 import type { RaftCluster } from "../cluster.js";
 import type { RuleDeps } from "../rules/placement_manager.js";

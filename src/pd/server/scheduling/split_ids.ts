@@ -25,11 +25,7 @@ export interface SplitIds {
 const SPLIT_COUNT_MAX = 1024;
 
 /** Returns why `region` gets no ids, or undefined. */
-export function checkAskSplit(
-  basic: BasicCluster,
-  region: Region,
-  count: number,
-): string | undefined {
+export function checkAskSplit(basic: BasicCluster, region: Region, count: number): string | undefined {
   if (count < 1 || count > SPLIT_COUNT_MAX) return `split count ${count} is not 1 to 1024`;
   if (region.peers.length === 0) return "missing region for split";
   const current = basic.tree.search(region.startKey);
@@ -66,8 +62,7 @@ export function regionsAfterSplit(basic: BasicCluster, regions: readonly Region[
   for (const meta of regions) {
     const known = basic.getRegion(meta.id);
     const leader = storeVoter(meta, leaderStore);
-    if (leader === undefined || (known !== undefined && known.meta.version >= meta.version))
-      continue;
+    if (leader === undefined || (known !== undefined && known.meta.version >= meta.version)) continue;
     const beside = ({ storeId }: PeerInfo): PeerInfo[] => {
       const peer = storePeer(meta, storeId);
       return peer === undefined ? [] : [peer];
@@ -78,9 +73,7 @@ export function regionsAfterSplit(basic: BasicCluster, regions: readonly Region[
       ...base,
       leader,
       pendingPeers: old.pendingPeers.flatMap(beside),
-      downPeers: old.downPeers.flatMap((down) =>
-        beside(down.peer).map((peer) => ({ ...down, peer })),
-      ),
+      downPeers: old.downPeers.flatMap((down) => beside(down.peer).map((peer) => ({ ...down, peer }))),
       stats: { ...base.stats, term, approximateSizeMiB },
     };
     if (known === undefined) infos.push(info);
@@ -94,8 +87,7 @@ export function checkReportSplit(regions: readonly Region[]): string | undefined
   if (regions.length < 2) return "invalid split region: fewer than two";
   for (const [at, region] of regions.entries()) {
     const before = regions[at - 1];
-    const meets =
-      before?.endKey.length !== 0 && equalBytes(before?.endKey ?? EMPTY_BYTES, region.startKey);
+    const meets = before?.endKey.length !== 0 && equalBytes(before?.endKey ?? EMPTY_BYTES, region.startKey);
     if (before !== undefined && !meets) {
       return "invalid split region: the ranges do not meet";
     }

@@ -53,9 +53,7 @@ export class StoreSettings {
   private change(ids: readonly Id[], change: Settings): Promise<void> {
     const prefix = keyPath.storeSettingsPrefix(this.cluster.id);
     for (const id of ids) this.apply(id, change);
-    return this.deps.kvWriter.save(
-      ids.map((id) => recordChange(prefix, `${id}`, this.settings.get(id))),
-    );
+    return this.deps.kvWriter.save(ids.map((id) => recordChange(prefix, `${id}`, this.settings.get(id))));
   }
 
   private apply(id: Id, change: Settings): void {

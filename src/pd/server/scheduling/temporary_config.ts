@@ -59,11 +59,7 @@ export interface ClockReading {
 }
 
 /** Returns `config` with one temporary value applied, or why it cannot be. */
-function withValue(
-  config: ScheduleConfig,
-  key: string,
-  value: unknown,
-): Result<ScheduleConfig, string> {
+function withValue(config: ScheduleConfig, key: string, value: unknown): Result<ScheduleConfig, string> {
   if (WITHOUT_EFFECT.has(key)) return ok(config);
   if (SETTINGS.has(key)) return changedConfig(config, { [key]: value });
   const wrong = err(`${key}: ${JSON.stringify(value)} is not a valid value`);
@@ -102,12 +98,7 @@ export class TemporaryConfig {
   }
 
   /** Sets all of `changes` for `ttlMs` (0 ends them), or none and returns what is wrong. */
-  set(
-    config: ScheduleConfig,
-    changes: ConfigChanges,
-    ttlMs: number,
-    now: ClockReading,
-  ): string | undefined {
+  set(config: ScheduleConfig, changes: ConfigChanges, ttlMs: number, now: ClockReading): string | undefined {
     for (const [key, value] of Object.entries(changes)) {
       const checked = withValue(config, key, value);
       if (!checked.ok) return checked.error;

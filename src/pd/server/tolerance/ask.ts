@@ -19,12 +19,7 @@ export interface Heard {
 }
 
 /** Asks once. The reason for a silence does not matter, unless it is a certificate that has ended. */
-export async function ask(
-  address: string,
-  path: string,
-  tls: ClientTls | undefined,
-  limitMs: number,
-): Promise<Heard> {
+export async function ask(address: string, path: string, tls: ClientTls | undefined, limitMs: number): Promise<Heard> {
   let certificateEndMs: number | undefined;
   const request = {
     bytesMax: ANSWER_BYTES_MAX,
@@ -33,9 +28,9 @@ export async function ask(
     },
   };
 
-  const answer = await withDeadline(limitMs, (signal) =>
-    askHttp(address, path, { ...request, signal }, tls),
-  ).catch(rethrowAssertion);
+  const answer = await withDeadline(limitMs, (signal) => askHttp(address, path, { ...request, signal }, tls)).catch(
+    rethrowAssertion,
+  );
   return { answer, certificateEndMs };
 }
 

@@ -36,10 +36,7 @@ function withHealthOf(pds: readonly PdFacts[], etcd: EtcdFacts): EtcdFacts {
   return { ...etcd, members };
 }
 
-function obstacleOf(
-  { health, obstacle, store }: Surveyed<StoreRecord>,
-  isUnheard: boolean,
-): string | undefined {
+function obstacleOf({ health, obstacle, store }: Surveyed<StoreRecord>, isUnheard: boolean): string | undefined {
   if (health === "silent") return `PD gets no answer at its status address ${store.statusAddress}`;
   return obstacle ?? (isUnheard ? "it sends no heartbeats" : undefined);
 }
@@ -107,9 +104,7 @@ export class Inspector {
     const patience = deps.patience?.() ?? 1;
     const [surveyed, pds, etcd, hosts = []] = await Promise.all([
       this.survey(),
-      Promise.all(
-        this.parts.membership.all().map((member) => this.pdFacts(member, questionMs(patience))),
-      ),
+      Promise.all(this.parts.membership.all().map((member) => this.pdFacts(member, questionMs(patience)))),
       deps.etcdFacts?.(patience),
       deps.hosts?.facts(patience),
     ]);

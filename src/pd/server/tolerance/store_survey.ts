@@ -82,9 +82,7 @@ export class StoreSurvey {
   /** Asks all stores at once, so frozen ones cost the time of one question together. */
   async run<Store extends StoreRecord>(all: readonly Store[]): Promise<Surveyed<Store>[]> {
     const askedMs = this.monotonicMs();
-    const probed = await Promise.all(
-      all.map(async (store) => ({ store, ...(await this.probe(store)) })),
-    );
+    const probed = await Promise.all(all.map(async (store) => ({ store, ...(await this.probe(store)) })));
     const silent = probed.filter(({ health }) => health === "silent");
     this.silences = new Map(silent.map(({ store }) => [store.id, this.silenceOf(store)]));
     return probed.map((each) => {
@@ -107,8 +105,7 @@ export class StoreSurvey {
       return { health: "unknown", leaderless: new Set() };
     }
     const nowMs = this.monotonicMs();
-    for (const [address, { untilMs }] of this.known)
-      if (untilMs <= nowMs) this.known.delete(address);
+    for (const [address, { untilMs }] of this.known) if (untilMs <= nowMs) this.known.delete(address);
     const known = this.known.get(statusAddress);
     if (known !== undefined) return known.probe;
     const probe = this.probeAt(statusAddress);

@@ -53,11 +53,7 @@ export function storeRemoval(clusterId: bigint, id: number): KvChange {
   return { key: keyPath.store(clusterId, id), value: undefined };
 }
 
-export function loadStores(
-  kv: Kv,
-  clusterId: bigint,
-  visit: (store: StoreDescriptor) => void,
-): void {
+export function loadStores(kv: Kv, clusterId: bigint, visit: (store: StoreDescriptor) => void): void {
   kv.loadPrefix(keyPath.storePrefix(clusterId), (key, bytes) => {
     visit(decodeValue(key, bytes, (value) => storeFromPb(metapb.Store.decode(value))));
   });

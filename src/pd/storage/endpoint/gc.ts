@@ -50,18 +50,8 @@ function loadBarriers(kv: Kv, prefix: string): GcBarrier[] {
 
 /** Returns what the directory holds. Err KV:Engine:Codec thrown for damaged records. */
 export function loadGcState(kv: Kv, clusterId: bigint, keyspaceId = NULL_KEYSPACE_ID): GcState {
-  const gcSafePoint = loadNumber(
-    kv,
-    keyPath.gcSafePoint(clusterId, keyspaceId),
-    "the GC safe point",
-    true,
-  );
-  const txn = loadNumber(
-    kv,
-    keyPath.gcTxnSafePoint(clusterId, keyspaceId),
-    "the txn safe point",
-    false,
-  );
+  const gcSafePoint = loadNumber(kv, keyPath.gcSafePoint(clusterId, keyspaceId), "the GC safe point", true);
+  const txn = loadNumber(kv, keyPath.gcTxnSafePoint(clusterId, keyspaceId), "the txn safe point", false);
   return {
     gcSafePoint,
     // Directories of older versions do not have it.
@@ -94,11 +84,7 @@ export function gcStateChanges(
   return changes;
 }
 
-function barrierChanges(
-  prefix: string,
-  from: readonly GcBarrier[],
-  to: readonly GcBarrier[],
-): KvChange[] {
+function barrierChanges(prefix: string, from: readonly GcBarrier[], to: readonly GcBarrier[]): KvChange[] {
   const kept = new Set(to.map(({ id }) => id));
   const known = new Set(from);
   const gone = from.filter(({ id }) => !kept.has(id));
@@ -122,9 +108,7 @@ export function restoredTsChange(clusterId: bigint, ts: bigint): KvChange {
 }
 
 export function loadGcLifeTime(kv: Kv, clusterId: bigint): number | undefined {
-  return (
-    Number(loadNumber(kv, keyPath.gcLifeTime(clusterId), "the GC life time", false)) || undefined
-  );
+  return Number(loadNumber(kv, keyPath.gcLifeTime(clusterId), "the GC life time", false)) || undefined;
 }
 
 export function gcLifeTimeChange(clusterId: bigint, ms: number | undefined): KvChange {

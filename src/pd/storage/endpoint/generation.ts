@@ -14,11 +14,7 @@ export function loadGenerations(kv: Kv, clusterId: bigint): Map<number, number> 
 }
 
 /** Returns the change that writes a store's generation, or removes it. */
-export function generationChange(
-  clusterId: bigint,
-  storeId: number,
-  generation: number | undefined,
-): KvChange {
+export function generationChange(clusterId: bigint, storeId: number, generation: number | undefined): KvChange {
   const value = generation === undefined ? undefined : u64Bytes(BigInt(generation));
   return { key: `${keyPath.generationPrefix(clusterId)}${storeId}`, value };
 }

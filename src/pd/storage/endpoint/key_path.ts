@@ -27,10 +27,8 @@ export const keyPath = {
   timestampUsedOf: (cluster: bigint) => `/pd/${cluster}/timestamp_used_of`,
   allocId: (cluster: bigint) => `/pd/${cluster}/alloc_id`,
   gcSafePoint: (cluster: bigint, keyspace: number) => `${gcRoot(cluster, keyspace)}/safe_point`,
-  gcBarrierPrefix: (cluster: bigint, keyspace: number) =>
-    `${gcRoot(cluster, keyspace)}/safe_point/service/`,
-  gcTxnSafePoint: (cluster: bigint, keyspace: number) =>
-    `${gcRoot(cluster, keyspace)}/txn_safe_point`,
+  gcBarrierPrefix: (cluster: bigint, keyspace: number) => `${gcRoot(cluster, keyspace)}/safe_point/service/`,
+  gcTxnSafePoint: (cluster: bigint, keyspace: number) => `${gcRoot(cluster, keyspace)}/txn_safe_point`,
   gcGlobalBarrierPrefix: (cluster: bigint) => `/pd/${cluster}/gc/global_gc_barrier/`,
   gcExternalLeader: (cluster: bigint) => `/pd/${cluster}/gc/external_leader`,
   restoreBeganTs: (cluster: bigint) => `/pd/${cluster}/restore/began_ts`,

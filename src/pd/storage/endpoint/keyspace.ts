@@ -39,8 +39,7 @@ export function keyspaceChange(clusterId: bigint, keyspace: Keyspace): KvChange 
 export function loadKeyspaces(kv: Kv, clusterId: bigint): readonly Keyspace[] {
   const found: Keyspace[] = [];
   kv.loadPrefix(keyPath.keyspacePrefix(clusterId), (key, bytes) => {
-    const read = (value: Uint8Array): Keyspace =>
-      keyspaceFromPb(keyspacepb.KeyspaceMeta.decode(value));
+    const read = (value: Uint8Array): Keyspace => keyspaceFromPb(keyspacepb.KeyspaceMeta.decode(value));
     found.push(decodeValue(key, bytes, read));
   });
   return found;

@@ -4,15 +4,10 @@ import type { Kv, KvChange } from "../kv.js";
 import { decodeValue } from "./value.js";
 
 /** Calls `visit` with each record's name and content. Err KV:Engine:Codec thrown for damaged ones. */
-export function loadRecords<T>(
-  kv: Kv,
-  prefix: string,
-  visit: (name: string, record: unknown) => T,
-): readonly T[] {
+export function loadRecords<T>(kv: Kv, prefix: string, visit: (name: string, record: unknown) => T): readonly T[] {
   const found: T[] = [];
   kv.loadPrefix(prefix, (key, bytes) => {
-    const read = (value: Uint8Array): T =>
-      visit(key.slice(prefix.length), JSON.parse(utf8Decode(value)));
+    const read = (value: Uint8Array): T => visit(key.slice(prefix.length), JSON.parse(utf8Decode(value)));
     found.push(decodeValue(key, bytes, read));
   });
   return found;

@@ -31,12 +31,7 @@ export function loadTimestampUsed(kv: Kv, clusterId: bigint): number {
  * remember it, and would take a lower one for an old copy. Every version saves a later end before it
  * gives a timestamp, and so voids the note.
  */
-export function saveTimestampUsed(
-  kv: Kv,
-  clusterId: bigint,
-  usedMs: number,
-  endMs: number,
-): Promise<void> {
+export function saveTimestampUsed(kv: Kv, clusterId: bigint, usedMs: number, endMs: number): Promise<void> {
   return kv.save([
     { key: keyPath.timestampUsed(clusterId), value: u64Bytes(BigInt(usedMs)) },
     { key: keyPath.timestampUsedOf(clusterId), value: u64Bytes(BigInt(endMs)) },

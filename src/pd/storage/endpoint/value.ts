@@ -3,11 +3,7 @@ import { errorMessage, getU64Be, putU64Be, TikvError, U64_BYTES } from "../../..
 import type { Kv } from "../kv.js";
 
 /** Returns what `decode` makes of the value at `key`. Err KV:Engine:Codec thrown when it throws. */
-export function decodeValue<T>(
-  key: string,
-  bytes: Uint8Array,
-  decode: (bytes: Uint8Array) => T,
-): T {
+export function decodeValue<T>(key: string, bytes: Uint8Array, decode: (bytes: Uint8Array) => T): T {
   try {
     return decode(bytes);
   } catch (cause) {

@@ -10,8 +10,7 @@ const GB18030_CASELESS =
   "\ua660\ua661\ua698-\ua69b\ua78d\ua790-\ua7ca\ua7f5\ua7f6\uab53\uab70-\uabbf" +
   "\u{104b0}-\u{104fb}\u{10c80}-\u{10cf2}\u{118a0}-\u{118df}\u{16e40}-\u{16e7f}\u{1e900}-\u{1e943}";
 /** Second forms of small letters, such as the final sigma: in GB18030 their lower case is the first. */
-const GB18030_VARIANTS =
-  "\u00b5\u01c5\u01c8\u01cb\u01f2\u03c2\u03d0\u03d1\u03d5\u03d6\u03f0\u03f1\u03f5\u1e9b\u1fbe";
+const GB18030_VARIANTS = "\u00b5\u01c5\u01c8\u01cb\u01f2\u03c2\u03d0\u03d1\u03d5\u03d6\u03f0\u03f1\u03f5\u1e9b\u1fbe";
 
 /** Characters that stay as they are, by charset: it lacks their other case. */
 const NO_UPPER: Readonly<Record<string, RegExp>> = {

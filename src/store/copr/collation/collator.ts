@@ -141,10 +141,7 @@ export function charsetCollator(charset: Charset): Collator {
 const LOWEST = [0, 0, 0x80, 0x800, 0x1_0000] as const;
 
 /** Reads a character of UTF-8; size 0 = the bytes are none. */
-export function decodeAt(
-  text: Uint8Array,
-  at: number,
-): { readonly point: number; readonly size: number } {
+export function decodeAt(text: Uint8Array, at: number): { readonly point: number; readonly size: number } {
   const invalid = { point: 0, size: 0 };
   const first = text[at] ?? 0;
   if (first < 0x80) return { point: first, size: 1 };
@@ -156,7 +153,6 @@ export function decodeAt(
     if ((next & 0xc0) !== 0x80) return invalid;
     point = point * 64 + (next & 0x3f);
   }
-  const isValid =
-    point >= (LOWEST[size] as number) && point <= 0x10_ffff && !(point >= 0xd800 && point < 0xe000);
+  const isValid = point >= (LOWEST[size] as number) && point <= 0x10_ffff && !(point >= 0xd800 && point < 0xe000);
   return isValid ? { point, size } : invalid;
 }

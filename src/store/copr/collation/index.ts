@@ -4,13 +4,7 @@
  * Source: tikv tidb_query_datatype/src/codec/collation, tidb pkg/util/collate.
  */
 import { PlanError } from "../errors.js";
-import {
-  BINARY,
-  type Collator,
-  charsetCollator,
-  PADDED_BINARY,
-  weightCollator,
-} from "./collator.js";
+import { BINARY, type Collator, charsetCollator, PADDED_BINARY, weightCollator } from "./collator.js";
 
 /** Above the basic plane all characters are one. */
 const replacement = (): readonly number[] => [0xff, 0xfd];

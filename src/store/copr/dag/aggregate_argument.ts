@@ -30,11 +30,7 @@ function operandOf({ fieldType, tp }: tipb.IExpr): keyof typeof CAST_TYPES | und
 }
 
 /** Builds the argument, with a cast if it needs one. Integers and enums are numbers already. */
-export function argumentOf(
-  aggregate: tipb.IExpr,
-  build: (expr: tipb.IExpr) => ExprNode,
-  ctx: EvalContext,
-): ExprNode {
+export function argumentOf(aggregate: tipb.IExpr, build: (expr: tipb.IExpr) => ExprNode, ctx: EvalContext): ExprNode {
   const children = aggregate.children ?? [];
   if (children.length !== 1) throw new PlanError(`Expect 1 parameter, but got ${children.length}`);
   const node = build(children[0] as tipb.IExpr);

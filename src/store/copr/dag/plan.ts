@@ -65,9 +65,7 @@ export function buildPlan(executors: readonly tipb.IExecutor[], options: PlanOpt
   const [first, ...rest] = executors;
   if (first === undefined) throw new PlanError("the request has no executors");
   if (executors.length > EXECUTORS_MAX) {
-    throw new PlanError(
-      `the request has ${executors.length} executors, more than ${EXECUTORS_MAX}`,
-    );
+    throw new PlanError(`the request has ${executors.length} executors, more than ${EXECUTORS_MAX}`);
   }
   const { measured, outputOffsets, page } = options;
   let last = measured(buildScan(first, options, wantedColumns(rest, outputOffsets)));
@@ -79,8 +77,7 @@ export function buildPlan(executors: readonly tipb.IExecutor[], options: PlanOpt
     if (executor.tp === ExecType.TypeIndexLookUp) {
       const wanted = wantedColumns(executors.slice(place + 1), outputOffsets);
       last = measured(buildLookUp(last, { executor, place, skipped, wanted }, options));
-    } else if (skipped.length === 0)
-      last = measured(buildNext(last, executor, options, child === 0));
+    } else if (skipped.length === 0) last = measured(buildNext(last, executor, options, child === 0));
     else throw new PlanError(`Children not handled for executor ${nameOf(executor.tp ?? 0)}`);
     child = place;
   }
@@ -147,8 +144,7 @@ function buildScan(
   { ctx, open }: PlanOptions,
   wanted: ReadonlySet<number> | undefined,
 ): Executor {
-  if (tp === ExecType.TypeIndexScan && idxScan != null)
-    return new IndexScan(idxScan, ctx.zone, open, wanted);
+  if (tp === ExecType.TypeIndexScan && idxScan != null) return new IndexScan(idxScan, ctx.zone, open, wanted);
   // Type 0 is not sent: it is the default.
   if ((tp ?? 0) === ExecType.TypeTableScan && tblScan != null) {
     return new TableScan(tblScan, ctx.zone, open, wanted);
@@ -156,12 +152,7 @@ function buildScan(
   throw new PlanError(`Unexpected first executor ${nameOf(tp ?? 0)}`);
 }
 
-function buildNext(
-  child: Executor,
-  executor: tipb.IExecutor,
-  options: PlanOptions,
-  isOverScan: boolean,
-): Executor {
+function buildNext(child: Executor, executor: tipb.IExecutor, options: PlanOptions, isOverScan: boolean): Executor {
   const { ctx } = options;
   const { zone } = ctx;
   const expr = (each: tipb.IExpr): ExprNode => buildExpr(each, child.types, ctx);
@@ -171,9 +162,7 @@ function buildNext(
     // A text is true as the number that it begins with; what follows that number is reported.
     const conditions = (selection.conditions ?? [])
       .map(expr)
-      .map((node) =>
-        node.kind === "string" ? castNode(node, "Real", { tp: TYPE.double }, ctx) : node,
-      );
+      .map((node) => (node.kind === "string" ? castNode(node, "Real", { tp: TYPE.double }, ctx) : node));
     return new Selection(child, conditions);
   }
   if (tp === ExecType.TypeProjection && projection != null) {
@@ -186,15 +175,11 @@ function buildNext(
     const isSorted = tp === ExecType.TypeStreamAgg;
     return buildAggregation(child, { aggregation, isSorted }, expr, options);
   }
-  if (FOREIGN.has(tp))
-    throw new PlanError(`${nameOf(tp).replace("Type", "")} executor not implemented`);
+  if (FOREIGN.has(tp)) throw new PlanError(`${nameOf(tp).replace("Type", "")} executor not implemented`);
   throw new PlanError(`Unexpected non-first executor ${nameOf(tp)}`);
 }
 
-function itemsOf(
-  items: readonly tipb.IByItem[] | null | undefined,
-  expr: (each: tipb.IExpr) => ExprNode,
-): OrderItem[] {
+function itemsOf(items: readonly tipb.IByItem[] | null | undefined, expr: (each: tipb.IExpr) => ExprNode): OrderItem[] {
   return (items ?? []).map((item) => {
     return { expr: expr(item.expr ?? {}), desc: item.desc === true };
   });
@@ -213,9 +198,7 @@ function buildLimit(
   const partitions = itemsOf(limit.partitionBy, expr);
   if (partitions.length > 0) return new KeyLimit(child, count, partitions, true);
   const keys = (limit.truncateKeyExpr ?? []).map((each) => ({ expr: expr(each), desc: false }));
-  return keys.length > 0
-    ? new KeyLimit(child, count, keys, false)
-    : new Limit(child, count, isOverScan);
+  return keys.length > 0 ? new KeyLimit(child, count, keys, false) : new Limit(child, count, isOverScan);
 }
 
 function buildTopN(
@@ -249,18 +232,12 @@ class Passing implements Executor {
 
 function buildAggregation(
   child: Executor,
-  {
-    aggregation,
-    isSorted,
-  }: { readonly aggregation: tipb.IAggregation; readonly isSorted: boolean },
+  { aggregation, isSorted }: { readonly aggregation: tipb.IAggregation; readonly isSorted: boolean },
   expr: (each: tipb.IExpr) => ExprNode,
   { ctx, page }: PlanOptions,
 ): Executor {
-  const aggregates = (aggregation.aggFunc ?? []).map((each) =>
-    aggregateOf(each, argumentOf(each, expr, ctx)),
-  );
+  const aggregates = (aggregation.aggFunc ?? []).map((each) => aggregateOf(each, argumentOf(each, expr, ctx)));
   const groupBy = (aggregation.groupBy ?? []).map(expr);
-  if (aggregates.length + groupBy.length === 0)
-    throw new PlanError("Aggregation expression is empty");
+  if (aggregates.length + groupBy.length === 0) throw new PlanError("Aggregation expression is empty");
   return new Aggregation(child, { aggregates, groupBy, isSorted, page }, ctx.zone);
 }

@@ -60,8 +60,7 @@ function contextOf(request: tipb.DAGRequest, options: RunOptions): EvalContext {
   const { timeZoneName, timeZoneOffset, flags, maxWarningCount, divPrecisionIncrement } = request;
   return new EvalContext({
     flags: toNumber(flags),
-    zone:
-      timeZoneName === "" ? TimeZone.fixed(toNumber(timeZoneOffset)) : TimeZone.named(timeZoneName),
+    zone: timeZoneName === "" ? TimeZone.fixed(toNumber(timeZoneOffset)) : TimeZone.named(timeZoneName),
     warningsMax: toNumber(maxWarningCount) || WARNINGS_DEFAULT,
     // 0 is a setting, too, and only a field that was sent is one.
     divPrecisionIncrement: Object.hasOwn(request, "divPrecisionIncrement")
@@ -75,9 +74,7 @@ function contextOf(request: tipb.DAGRequest, options: RunOptions): EvalContext {
 /** As in TiKV, bytes count only in plans that pass rows on one by one: others answer little anyway. */
 function budgetOf({ executors }: tipb.DAGRequest, { budget = {} }: RunOptions): ScanBudget {
   const { TypeProjection, TypeSelection } = tipb.ExecType;
-  const passesRows = executors
-    .slice(1)
-    .every(({ tp }) => tp === TypeSelection || tp === TypeProjection);
+  const passesRows = executors.slice(1).every(({ tp }) => tp === TypeSelection || tp === TypeProjection);
   return passesRows ? budget : { ...budget, bytes: 0 };
 }
 

@@ -142,10 +142,7 @@ export class StoredColumn implements Column {
     const source = this.sources[row] as Uint8Array;
     const start = this.starts[row] as number;
     const end = this.ends[row] as number;
-    const value =
-      start === DATUM
-        ? readDatum(source, end, this.type, this.zone)
-        : this.decode(source, start, end);
+    const value = start === DATUM ? readDatum(source, end, this.type, this.zone) : this.decode(source, start, end);
     this.values[row] = value;
     return value;
   }
@@ -174,10 +171,7 @@ export class StoredColumn implements Column {
 }
 
 /** Returns the decoder of the values of a type in rows of the new format. */
-export function cellDecoder(
-  type: FieldType,
-  zone: TimeZone,
-): (bytes: Uint8Array, start: number, end: number) => Value {
+export function cellDecoder(type: FieldType, zone: TimeZone): (bytes: Uint8Array, start: number, end: number) => Value {
   const unsigned = isStoredUnsigned(type);
   switch (kindOf(type)) {
     case "int":
@@ -190,8 +184,7 @@ export function cellDecoder(
     case "decimal":
       return (bytes, start) => readDecimal(bytes, start).value;
     case "time":
-      return (bytes, start, end) =>
-        storedTime(readIntLe(bytes, start, end - start, true), type, zone);
+      return (bytes, start, end) => storedTime(readIntLe(bytes, start, end - start, true), type, zone);
     case "duration":
       return (bytes, start, end) => Number(readIntLe(bytes, start, end - start, false));
     case "string":
@@ -205,13 +198,7 @@ export function cellDecoder(
  * Appends a cell as a datum without making its value, where that would cost much or lose something: a
  * timestamp of the hour that clocks repeat has no way back from local time. Returns whether it did.
  */
-export function writeCell(
-  out: ByteWriter,
-  type: FieldType,
-  bytes: Uint8Array,
-  start: number,
-  end: number,
-): boolean {
+export function writeCell(out: ByteWriter, type: FieldType, bytes: Uint8Array, start: number, end: number): boolean {
   const kind = kindOf(type);
   if (kind === "time") {
     out.u8(DATUM_FLAG.uint);

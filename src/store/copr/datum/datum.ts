@@ -6,14 +6,7 @@
 import { EXACT_VARINT_BYTES, varintEnd, varintNumber, varintU64 } from "../../../base/index.js";
 import { decodeBytesAt, encodeBytes } from "../../../format/codec/index.js";
 import { corrupted } from "../errors.js";
-import {
-  type FieldType,
-  fspOf,
-  isStoredUnsigned,
-  kindOf,
-  TYPE,
-  timeKindOf,
-} from "../field_type.js";
+import { type FieldType, fspOf, isStoredUnsigned, kindOf, TYPE, timeKindOf } from "../field_type.js";
 import { type Decimal, decimalBytes, encodeDecimal, readDecimal } from "./decimal.js";
 import { asBits, type Int, intOf, multiply, readIntBe, subtract } from "./integer.js";
 import { encodeReal, readReal } from "./real.js";
@@ -202,13 +195,7 @@ export function declaredTime(time: Time, type: FieldType): Time {
 }
 
 /** Writes a value of `type` as a datum. `comparable`: the form of keys, where bytes sort. */
-export function writeDatum(
-  out: ByteWriter,
-  value: Value,
-  type: FieldType,
-  zone: TimeZone,
-  comparable = false,
-): void {
+export function writeDatum(out: ByteWriter, value: Value, type: FieldType, zone: TimeZone, comparable = false): void {
   if (value === null) {
     out.u8(DATUM.null);
     return;

@@ -57,9 +57,7 @@ export class Decimal {
 
   /** Returns the decimal with the shortest text of a number. The number is finite. */
   static ofNumber(value: number): Decimal {
-    return Number.isSafeInteger(value)
-      ? new Decimal(value + 0, 0)
-      : parseDecimal(String(value)).value;
+    return Number.isSafeInteger(value) ? new Decimal(value + 0, 0) : parseDecimal(String(value)).value;
   }
 
   get isZero(): boolean {
@@ -81,8 +79,7 @@ export class Decimal {
 
   /** Returns the value with `frac` digits after the point; a negative `frac` clears digits before it. */
   round(frac: number, mode: "half" | "cut" = "half"): Decimal {
-    if (frac === this.frac)
-      return frac === this.shownFrac ? this : new Decimal(this.unscaled, frac);
+    if (frac === this.frac) return frac === this.shownFrac ? this : new Decimal(this.unscaled, frac);
     if (frac > this.frac) {
       return new Decimal(multiply(this.unscaled, powerOfTen(frac - this.frac)), frac);
     }
@@ -117,12 +114,7 @@ export class Decimal {
 }
 
 /** Cuts a result to nine words. Throws when its integer part alone does not fit. */
-export function fitted(
-  unscaled: Int,
-  frac: number,
-  shownFrac: number,
-  operation: () => string,
-): Decimal {
+export function fitted(unscaled: Int, frac: number, shownFrac: number, operation: () => string): Decimal {
   // Two words of integer and four of fraction.
   if (typeof unscaled === "number" && frac <= FRACTION_MAX) {
     return new Decimal(unscaled, frac, shownFrac);
@@ -171,8 +163,7 @@ const heldDigits = (value: Decimal, needed = neededIntDigits(value)): number =>
   Math.min(value.intDigitsMax, wordsOf(needed) * DIGITS_PER_WORD);
 
 /** Whether a value has two words at most on either side of its point. */
-const isShort = ({ frac, unscaled }: Decimal): boolean =>
-  typeof unscaled === "number" && frac <= 2 * DIGITS_PER_WORD;
+const isShort = ({ frac, unscaled }: Decimal): boolean => typeof unscaled === "number" && frac <= 2 * DIGITS_PER_WORD;
 
 /**
  * Returns the factors that TiDB multiplies. If their product could need more than nine words, each
@@ -190,13 +181,9 @@ function shortenedFactors(a: Decimal, b: Decimal): readonly [Int, Int] {
 }
 
 export function multiplyDecimals(a: Decimal, b: Decimal): Decimal {
-  const digits =
-    isShort(a) && isShort(b)
-      ? multiply(a.unscaled, b.unscaled)
-      : multiply(...shortenedFactors(a, b));
+  const digits = isShort(a) && isShort(b) ? multiply(a.unscaled, b.unscaled) : multiply(...shortenedFactors(a, b));
   const product = new Decimal(digits, a.frac + b.frac);
-  const { unscaled, frac } =
-    product.frac > PRODUCT_FRACTION_MAX ? product.round(PRODUCT_FRACTION_MAX, "cut") : product;
+  const { unscaled, frac } = product.frac > PRODUCT_FRACTION_MAX ? product.round(PRODUCT_FRACTION_MAX, "cut") : product;
   const shown = Math.min(a.shownFrac + b.shownFrac, FRACTION_MAX);
   return fitted(unscaled, frac, shown, () => `(${a} * ${b})`);
 }
@@ -207,10 +194,7 @@ export function multiplyDecimals(a: Decimal, b: Decimal): Decimal {
  */
 export function divideDecimals(a: Decimal, b: Decimal, increment: number): Decimal | undefined {
   if (b.isZero) return undefined;
-  const [fullA, fullB] = [a, b].map(({ frac }) => wordsOf(frac) * DIGITS_PER_WORD) as [
-    number,
-    number,
-  ];
+  const [fullA, fullB] = [a, b].map(({ frac }) => wordsOf(frac) * DIGITS_PER_WORD) as [number, number];
   const missing = Math.max(0, increment - (fullA - a.frac) - (fullB - b.frac));
   const frac = wordsOf(fullA + fullB + missing) * DIGITS_PER_WORD;
   const scaled = intOf(BigInt(a.unscaled) * 10n ** BigInt(frac + b.frac));
@@ -287,10 +271,7 @@ export function decimalBytes(precision: number, frac: number): number {
  * Reads a stored decimal: a byte for the precision, one for the fraction, groups of up to nine digits.
  * Returns its end, too.
  */
-export function readDecimal(
-  bytes: Uint8Array,
-  at: number,
-): { readonly value: Decimal; readonly end: number } {
+export function readDecimal(bytes: Uint8Array, at: number): { readonly value: Decimal; readonly end: number } {
   const precision = bytes[at] ?? 0;
   const frac = bytes[at + 1] ?? 0;
   const from = at + 2;
@@ -308,8 +289,7 @@ export function readDecimal(
       group = group * 256 + byte;
       next++;
     }
-    const shifted =
-      precision <= SAFE_DIGITS ? (unscaled as number) * 10 ** digits + group : undefined;
+    const shifted = precision <= SAFE_DIGITS ? (unscaled as number) * 10 ** digits + group : undefined;
     unscaled = shifted ?? add(multiply(unscaled, powerOfTen(digits)), group);
   };
   take(int % DIGITS_PER_WORD);

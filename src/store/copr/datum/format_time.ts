@@ -17,15 +17,7 @@ export const MONTHS = [
   "November",
   "December",
 ] as const;
-export const WEEKDAYS = [
-  "Sunday",
-  "Monday",
-  "Tuesday",
-  "Wednesday",
-  "Thursday",
-  "Friday",
-  "Saturday",
-] as const;
+export const WEEKDAYS = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"] as const;
 
 /** Returns 0 for Sunday to 6. */
 export function weekdayOf({ year, month, day }: Time): number {
@@ -72,8 +64,7 @@ export function weekOf(time: Time, givenMode: number): Week {
   const days = isShort ? day - (firstDay + 7 - first) : day - (firstDay - first);
   if (weekYear && days >= 52 * 7) {
     const next = (first + (isLeapYear(year) ? 366 : 365)) % 7;
-    if ((!firstWeekday && next < 4) || (firstWeekday && next === 0))
-      return { year: year + 1, week: 1 };
+    if ((!firstWeekday && next < 4) || (firstWeekday && next === 0)) return { year: year + 1, week: 1 };
   }
   return { year, week: Math.floor(days / 7) + 1 };
 }

@@ -54,8 +54,7 @@ export function isUnit(unit: string): boolean {
 /** Reads an amount such as "1:30" for HOUR_MINUTE. The unit exists. */
 export function parseInterval(text: string, unit: string): ParsedInterval {
   const parts = partsOfUnit(unit);
-  const { interval, isCut } =
-    parts === undefined ? parseSingle(text, unit) : parseCompound(text, parts);
+  const { interval, isCut } = parts === undefined ? parseSingle(text, unit) : parseCompound(text, parts);
   const { months, seconds, micros } = interval;
   const isTooLarge = [months, seconds, micros * 1000].some((size) => Math.abs(size) >= AMOUNT_END);
   return { interval: isTooLarge ? undefined : interval, isCut };
@@ -77,10 +76,7 @@ function parseSingle(text: string, unit: string): { interval: Interval; isCut: b
   return { interval: singleInterval(unit, rounded) as Interval, isCut: !isReadable || hasFraction };
 }
 
-function parseCompound(
-  text: string,
-  parts: readonly string[],
-): { interval: Interval; isCut: boolean } {
+function parseCompound(text: string, parts: readonly string[]): { interval: Interval; isCut: boolean } {
   const groups = text.match(/\d+/g) ?? [];
   const sum = { months: 0, seconds: 0, micros: 0 };
   if (groups.length > parts.length) return { interval: sum, isCut: true };
@@ -91,10 +87,7 @@ function parseCompound(
     const group = groups[i] as string;
     const amount = Number(part === "MICROSECOND" ? group.padEnd(6, "0") : group);
     isCut ||= amount >= AMOUNT_END;
-    const { months, seconds, micros } = singleInterval(
-      part,
-      amount >= AMOUNT_END ? 0 : amount,
-    ) as Interval;
+    const { months, seconds, micros } = singleInterval(part, amount >= AMOUNT_END ? 0 : amount) as Interval;
     sum.months += sign * months;
     sum.seconds += sign * seconds;
     sum.micros += sign * micros;

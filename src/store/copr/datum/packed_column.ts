@@ -13,10 +13,7 @@ import type { ByteWriter } from "./writer.js";
 import type { TimeZone } from "./zone.js";
 
 /** What a column holds: doubles, 64 bits in two halves, or cells. */
-export type Packed =
-  | { readonly doubles: Float64Array }
-  | { readonly halves: Uint32Array }
-  | { readonly cells: Cells };
+export type Packed = { readonly doubles: Float64Array } | { readonly halves: Uint32Array } | { readonly cells: Cells };
 
 export class PackedColumn implements Column {
   private readonly read: (row: number) => Value;
@@ -63,13 +60,7 @@ export class PackedColumn implements Column {
     const { packed, type } = this;
     if ("cells" in packed) {
       const { bytes, ends } = packed.cells;
-      return writeCell(
-        out,
-        type,
-        bytes,
-        row === 0 ? 0 : (ends[2 * row - 2] as number),
-        ends[2 * row] as number,
-      );
+      return writeCell(out, type, bytes, row === 0 ? 0 : (ends[2 * row - 2] as number), ends[2 * row] as number);
     }
     if (!("halves" in packed) || kindOf(type) !== "time") return false;
     out.u8(DATUM.uint);
@@ -85,8 +76,7 @@ function readerOf(packed: Packed, type: FieldType, zone: TimeZone): (row: number
   if ("cells" in packed) {
     const { bytes, ends } = packed.cells;
     const decode = cellDecoder(type, zone);
-    return (row) =>
-      decode(bytes, row === 0 ? 0 : (ends[2 * row - 2] as number), ends[2 * row] as number);
+    return (row) => decode(bytes, row === 0 ? 0 : (ends[2 * row - 2] as number), ends[2 * row] as number);
   }
   const { halves } = packed;
   const low = (row: number): number => halves[2 * row] as number;

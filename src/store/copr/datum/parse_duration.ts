@@ -47,11 +47,9 @@ type Clock = Omit<Parameters<typeof durationOf>[0], "isNegative">;
 /** Returns the clock of a match; undefined: a number in it is absurd. */
 function clockOf(match: RegExpExecArray): Clock | undefined {
   const [, days, first = "", minutes, seconds, fraction = ""] = match;
-  if ([days, first, minutes, seconds].some((part) => Number(part ?? 0) >= 2 ** 32))
-    return undefined;
+  if ([days, first, minutes, seconds].some((part) => Number(part ?? 0) >= 2 ** 32)) return undefined;
   const micro = Number(fraction.slice(0, 7).padEnd(7, "0")) / 10;
-  if (days === undefined && minutes === undefined)
-    return { ...partsOfNumber(Number(first)), micro };
+  if (days === undefined && minutes === undefined) return { ...partsOfNumber(Number(first)), micro };
   return {
     hours: Number(first) + 24 * Number(days ?? 0),
     minutes: Number(minutes ?? 0),

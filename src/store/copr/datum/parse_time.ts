@@ -102,12 +102,7 @@ function fieldsOf(numbers: readonly number[]): TimeFields {
 }
 
 /** Returns valid fields with a fraction, rounded to `fsp` digits by the one after them. */
-function withFraction(
-  fields: TimeFields,
-  fraction: string,
-  kind: TimeKind,
-  fsp: number,
-): Time | undefined {
+function withFraction(fields: TimeFields, fraction: string, kind: TimeKind, fsp: number): Time | undefined {
   if (!isValidTime(fields)) return undefined;
   const micro = Number(fraction.slice(0, 7).padEnd(7, "0")) / 10;
   return roundTime(new Time(Time.of(fields, kind, 6).core, micro, kind, 6), fsp);
@@ -174,12 +169,7 @@ export function timeOfNumber(
 }
 
 /** As `timeOfNumber`, for the text of a number with a fraction, which belongs to the seconds. */
-export function timeOfDecimal(
-  text: string,
-  kind: TimeKind,
-  fsp: number,
-  zone: TimeZone,
-): Time | undefined {
+export function timeOfDecimal(text: string, kind: TimeKind, fsp: number, zone: TimeZone): Time | undefined {
   const match = /^(\d+)(?:\.(\d+))?$/.exec(text);
   if (match === null) return undefined;
   const [, whole = "", fraction = ""] = match;

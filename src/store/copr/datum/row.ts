@@ -96,14 +96,7 @@ function offsetAt(bytes: Uint8Array, offsetsAt: number, place: number, isBig: bo
 }
 
 /** Finds a column among those with a value, then among the NULLs; both lists ascend. */
-function find(
-  bytes: Uint8Array,
-  idsAt: number,
-  id: number,
-  isBig: boolean,
-  valued: number,
-  all: number,
-): number {
+function find(bytes: Uint8Array, idsAt: number, id: number, isBig: boolean, valued: number, all: number): number {
   const among = (from: number, to: number): number => {
     let [low, high] = [from, to];
     while (low < high) {

@@ -188,8 +188,7 @@ export function daysInMonth(year: number, month: number): number {
 /** Whether the fields are a datetime that MySQL stores; missing months and days are allowed. */
 export function isValidTime(fields: TimeFields): boolean {
   const { year, month, day, hour, minute, second, micro } = fields;
-  if (year < 0 || year > YEAR_MAX || month > 12 || hour > 23 || minute > 59 || second > 59)
-    return false;
+  if (year < 0 || year > YEAR_MAX || month > 12 || hour > 23 || minute > 59 || second > 59) return false;
   return micro < MICROS && day <= (month === 0 ? 31 : daysInMonth(year, month));
 }
 

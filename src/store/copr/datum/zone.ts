@@ -88,11 +88,7 @@ export class TimeZone {
   fromUtc(time: Time): Time {
     if (this === TimeZone.utc || time.isIncomplete) return time;
     const seconds = wallSeconds(time);
-    return Time.of(
-      fieldsOfSeconds(seconds + this.offsetAt(seconds), time.micro),
-      time.kind,
-      time.fsp,
-    );
+    return Time.of(fieldsOfSeconds(seconds + this.offsetAt(seconds), time.micro), time.kind, time.fsp);
   }
 
   /** Returns the moment of a local time in UTC; undefined: clocks skipped it, or it is out of range. */
@@ -144,9 +140,7 @@ export class TimeZone {
 
   private ask(utcSeconds: number): number {
     const parts = new Map<string, string>();
-    for (const { type, value } of (this.format as Intl.DateTimeFormat).formatToParts(
-      utcSeconds * 1000,
-    )) {
+    for (const { type, value } of (this.format as Intl.DateTimeFormat).formatToParts(utcSeconds * 1000)) {
       parts.set(type, value);
     }
     const part = (type: string): number => Number(parts.get(type));

@@ -8,31 +8,13 @@ import { toNumber } from "../../../format/pb/index.js";
 import { tipb } from "../../../format/pb/tipb/index.js";
 import { enumName } from "../datum/chunk.js";
 import { Decimal, fitted } from "../datum/decimal.js";
-import {
-  add,
-  asU64,
-  type Int,
-  intOf,
-  isI64,
-  isU64,
-  multiply,
-  powerOfTen,
-  U64_MAX,
-} from "../datum/integer.js";
+import { add, asU64, type Int, intOf, isI64, isU64, multiply, powerOfTen, U64_MAX } from "../datum/integer.js";
 import type { Numbers } from "../datum/numbers.js";
 import type { Value } from "../datum/value.js";
 import { outOfRange, PlanError } from "../errors.js";
 import { comparisonOf } from "../expr/functions/kinds.js";
 import { type ExprNode, resultTypeOf } from "../expr/node.js";
-import {
-  defaultFieldType,
-  type FieldType,
-  FLAG,
-  fieldTypeOf,
-  isUnsigned,
-  kindOf,
-  TYPE,
-} from "../field_type.js";
+import { defaultFieldType, type FieldType, FLAG, fieldTypeOf, isUnsigned, kindOf, TYPE } from "../field_type.js";
 
 /** What an aggregate knows of one group. */
 export interface Accumulator {
@@ -123,10 +105,7 @@ class DecimalSum implements Accumulator {
       this.frac = frac;
     }
     if (shownFrac > this.shownFrac) this.shownFrac = shownFrac;
-    this.sum = add(
-      this.sum,
-      frac === this.frac ? unscaled : multiply(unscaled, powerOfTen(this.frac - frac)),
-    );
+    this.sum = add(this.sum, frac === this.frac ? unscaled : multiply(unscaled, powerOfTen(this.frac - frac)));
   }
 
   addNumbers(numbers: Numbers): void {
@@ -335,15 +314,10 @@ function sumOf(argument: ExprNode, type: FieldType): () => Accumulator {
 }
 
 /** Returns the order of MAX and MIN. An enum counts by its name here, not by its number as in ORDER BY. */
-function extremeOrderOf(
-  { kind, type }: ExprNode,
-  result: FieldType,
-): (a: Value, b: Value) => number {
+function extremeOrderOf({ kind, type }: ExprNode, result: FieldType): (a: Value, b: Value) => number {
   if (kind !== "enum") return comparisonOf(kind, result) as (a: Value, b: Value) => number;
   const compare = comparisonOf("string", result);
-  const names = Array.from({ length: type.elems.length + 1 }, (_, number) =>
-    enumName(number, type),
-  );
+  const names = Array.from({ length: type.elems.length + 1 }, (_, number) => enumName(number, type));
   const nameOf = (value: Value): Uint8Array => names[Number(value)] ?? EMPTY_BYTES;
   return (a, b) => compare(nameOf(a), nameOf(b));
 }

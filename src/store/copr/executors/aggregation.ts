@@ -58,11 +58,7 @@ function inputOf({ argument, takesIntegers }: Aggregate, batch: Batch): Aggregat
 const GATHER_ROWS_MIN = 8;
 
 /** Adds some rows of a batch. */
-function addRows(
-  accumulator: Accumulator,
-  { numbers, values }: AggregateInput,
-  rows: readonly number[],
-): void {
+function addRows(accumulator: Accumulator, { numbers, values }: AggregateInput, rows: readonly number[]): void {
   if (numbers === undefined) {
     for (const row of rows) accumulator.add(values[row] as Value);
   } else if (accumulator.addNumbers !== undefined && rows.length >= GATHER_ROWS_MIN) {
@@ -119,9 +115,7 @@ export class Aggregation implements Executor {
       }
       for (const value of values) results[place++]?.push(value);
     }
-    const columns = this.types.map(
-      (type, place) => new ValueColumn(type, results[place] as Value[], this.zone),
-    );
+    const columns = this.types.map((type, place) => new ValueColumn(type, results[place] as Value[], this.zone));
     const state = this.end !== undefined && this.ready.length === 0 ? this.end : "more";
     return { columns, rows: allRows(groups.length), state };
   }

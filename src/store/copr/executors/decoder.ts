@@ -110,9 +110,7 @@ export class ColumnDecoder implements RowDecoder {
     if (columns === undefined) return false;
     let next = 0;
     const all = this.places.map((place, i) =>
-      place === undefined
-        ? new UnreadColumn(this.types[i] as FieldType)
-        : (columns[next++] as Column),
+      place === undefined ? new UnreadColumn(this.types[i] as FieldType) : (columns[next++] as Column),
     );
     this.decoded = { columns: all, count };
     return true;

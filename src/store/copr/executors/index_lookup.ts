@@ -50,8 +50,7 @@ export class IndexLookUp implements Executor {
 
   next(count: number): Batch {
     const { handBack, place } = this.options;
-    const entries =
-      this.waiting ?? this.index.next(place === undefined ? count : Math.min(count, ENTRIES_MAX));
+    const entries = this.waiting ?? this.index.next(place === undefined ? count : Math.min(count, ENTRIES_MAX));
     this.found = new PairBlock();
     const isAsked = place !== undefined && entries.rows.length > 0;
     const rows = isAsked ? this.lookUp(entries, place) : entries.rows;
@@ -62,10 +61,7 @@ export class IndexLookUp implements Executor {
   }
 
   /** Reads rows into `found`, and returns the entries that got none. */
-  private lookUp(
-    { columns, rows }: Batch,
-    { handleOffset, read, tableId }: RowPlace,
-  ): number[] | "later" {
+  private lookUp({ columns, rows }: Batch, { handleOffset, read, tableId }: RowPlace): number[] | "later" {
     const handles = columns[handleOffset] as Column;
     const wanted = rows.map((row) => {
       const handle = handles.at(row) as Int | null;

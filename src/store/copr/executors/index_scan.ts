@@ -4,11 +4,7 @@
  * Source: tikv tidb_query_executors/src/index_scan_executor.rs.
  */
 import { concatBytes } from "../../../base/index.js";
-import {
-  COLUMN_FROM_INDEX_HANDLE,
-  COLUMN_FROM_INDEX_KEY,
-  COLUMN_IS_BYTES,
-} from "../../../base/kernel/index.js";
+import { COLUMN_FROM_INDEX_HANDLE, COLUMN_FROM_INDEX_KEY, COLUMN_IS_BYTES } from "../../../base/kernel/index.js";
 import { toNumber } from "../../../format/pb/index.js";
 import type { tipb } from "../../../format/pb/tipb/index.js";
 import type { PairBlock } from "../../mvcc/index.js";
@@ -242,7 +238,6 @@ function spacesOf(cell: Uint8Array): Uint8Array {
 
 /** Returns the handle after the columns of an index key. */
 function handleInKey(key: Uint8Array, at: number): Int {
-  if (key[at] !== DATUM.int && key[at] !== DATUM.uint)
-    throw corrupted("an index entry has no handle");
+  if (key[at] !== DATUM.int && key[at] !== DATUM.uint) throw corrupted("an index entry has no handle");
   return asI64(readInt(key, at));
 }

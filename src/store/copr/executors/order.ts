@@ -29,9 +29,7 @@ export function keyComparison(items: readonly OrderItem[]): (a: OrderKey, b: Ord
       const [left, right] = [a[i] as Value, b[i] as Value];
       const { compare, sign } = orders[i] as (typeof orders)[number];
       const order =
-        left === null || right === null
-          ? Number(left !== null) - Number(right !== null)
-          : compare(left, right);
+        left === null || right === null ? Number(left !== null) - Number(right !== null) : compare(left, right);
       if (order !== 0) return sign * order;
     }
     return 0;
@@ -42,14 +40,9 @@ export function keyComparison(items: readonly OrderItem[]): (a: OrderKey, b: Ord
 export type GroupKey = string | number | bigint | null;
 
 /** Returns the key of each row's group. One integer or text is its own key; others become text. */
-export function groupKeys(
-  exprs: readonly ExprNode[],
-  values: readonly (readonly Value[])[],
-): GroupKey[] {
+export function groupKeys(exprs: readonly ExprNode[], values: readonly (readonly Value[])[]): GroupKey[] {
   const identities = exprs.map(({ kind, type }) => {
-    const identity = identityOf(kind, type) as
-      | ((value: Value) => string | number | bigint)
-      | undefined;
+    const identity = identityOf(kind, type) as ((value: Value) => string | number | bigint) | undefined;
     return identity ?? ((value: Value) => Buffer.from(value as Uint8Array).toString("latin1"));
   });
   const [first] = identities;

@@ -25,9 +25,7 @@ export class Projection implements Executor {
     if (this.offsets !== undefined) {
       return { columns: this.offsets.map((offset) => columns[offset] as Column), rows, state };
     }
-    const computed = this.exprs.map(
-      (expr) => new ValueColumn(expr.type, expr.evaluate({ columns, rows }), this.zone),
-    );
+    const computed = this.exprs.map((expr) => new ValueColumn(expr.type, expr.evaluate({ columns, rows }), this.zone));
     return { columns: computed, rows: allRows(rows.length), state };
   }
 }

@@ -52,9 +52,7 @@ export class TableScan implements Executor {
     const primary = (scan.primaryColumnIds ?? []).map(toNumber);
     const prefixes = (scan.primaryPrefixColumnIds ?? []).map(toNumber);
     this.types = columns.map(columnTypeOf);
-    this.ids = columns.map((info) =>
-      info.pkHandle ? COLUMN.handle : toNumber(info.columnId ?? 0),
-    );
+    this.ids = columns.map((info) => (info.pkHandle ? COLUMN.handle : toNumber(info.columnId ?? 0)));
     this.hasClusteredKey = primary.length > 0;
     columns.forEach((info, place) => {
       const id = this.ids[place] as number;
@@ -114,12 +112,7 @@ export class TableScan implements Executor {
       rowColumns.map(({ id }) => id),
       targets,
       (column) => {
-        this.pushMissing(
-          targets[column] as StoredColumn,
-          rowColumns[column] as RowColumn,
-          pairs,
-          row,
-        );
+        this.pushMissing(targets[column] as StoredColumn, rowColumns[column] as RowColumn, pairs, row);
       },
     );
     const { bytes, starts, ends } = pairs;
@@ -127,12 +120,7 @@ export class TableScan implements Executor {
   }
 
   /** Appends a column that the row does not have: from the clustered key, or its default. */
-  private pushMissing(
-    column: StoredColumn,
-    { inHandle, info, place }: RowColumn,
-    pairs: PairBlock,
-    row: number,
-  ): void {
+  private pushMissing(column: StoredColumn, { inHandle, info, place }: RowColumn, pairs: PairBlock, row: number): void {
     if (this.hasClusteredKey && inHandle >= 0) {
       const key = tableKeyAt(pairs, row);
       checkRowKey(key);
@@ -144,11 +132,7 @@ export class TableScan implements Executor {
 }
 
 /** Returns the value of a column in rows that do not have it; undefined: such rows are damaged. */
-function defaultOf(
-  { defaultVal, flag }: tipb.IColumnInfo,
-  type: FieldType,
-  zone: TimeZone,
-): Value | undefined {
+function defaultOf({ defaultVal, flag }: tipb.IColumnInfo, type: FieldType, zone: TimeZone): Value | undefined {
   if (defaultVal != null && defaultVal.length > 0) return readDatum(defaultVal, 0, type, zone);
   return ((flag ?? 0) & FLAG.notNull) === 0 ? null : undefined;
 }

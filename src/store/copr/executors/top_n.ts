@@ -156,8 +156,7 @@ export class TopN implements Executor {
 
   /** A new partition makes the rows of the last one ready. */
   private enter(partition: OrderKey): void {
-    const isSame =
-      this.partition !== undefined && this.comparePartitions(partition, this.partition) === 0;
+    const isSame = this.partition !== undefined && this.comparePartitions(partition, this.partition) === 0;
     if (!isSame) this.close();
     this.partition = partition;
   }

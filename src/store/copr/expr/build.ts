@@ -11,14 +11,7 @@ import { asBits, type Int, readIntBe } from "../datum/integer.js";
 import { readReal } from "../datum/real.js";
 import type { Value } from "../datum/value.js";
 import { PlanError } from "../errors.js";
-import {
-  type EvalKind,
-  type FieldType,
-  fieldTypeOf,
-  isUnsigned,
-  kindOf,
-  TYPE,
-} from "../field_type.js";
+import { type EvalKind, type FieldType, fieldTypeOf, isUnsigned, kindOf, TYPE } from "../field_type.js";
 import type { EvalContext } from "./context.js";
 import "./functions/index.js";
 import { kindNameOf } from "./functions/kinds.js";
@@ -39,12 +32,7 @@ import { vectorOf } from "./vectors.js";
 const DEPTH_MAX = 1000;
 
 /** Returns the node of an expression over columns of `schema`. */
-export function buildExpr(
-  expr: tipb.IExpr,
-  schema: readonly FieldType[],
-  ctx: EvalContext,
-  depth = 0,
-): ExprNode {
+export function buildExpr(expr: tipb.IExpr, schema: readonly FieldType[], ctx: EvalContext, depth = 0): ExprNode {
   if (depth > DEPTH_MAX) throw new PlanError("the expression is nested too deeply");
   const tp = expr.tp ?? 0;
   if (tp === tipb.ExprType.ColumnRef) return columnNode(expr, schema, kindNeeded);
@@ -54,11 +42,7 @@ export function buildExpr(
 }
 
 /** As `buildExpr`, but it also passes on a column that no function can read: a SET, as its number. */
-export function buildProjected(
-  expr: tipb.IExpr,
-  schema: readonly FieldType[],
-  ctx: EvalContext,
-): ExprNode {
+export function buildProjected(expr: tipb.IExpr, schema: readonly FieldType[], ctx: EvalContext): ExprNode {
   if (expr.tp !== tipb.ExprType.ColumnRef) return buildExpr(expr, schema, ctx);
   return columnNode(expr, schema, (type) => kindOf(type) ?? "int");
 }
@@ -69,17 +53,11 @@ function kindNeeded(type: FieldType): EvalKind {
   return kind;
 }
 
-function columnNode(
-  expr: tipb.IExpr,
-  schema: readonly FieldType[],
-  kindFor: (type: FieldType) => EvalKind,
-): ExprNode {
+function columnNode(expr: tipb.IExpr, schema: readonly FieldType[], kindFor: (type: FieldType) => EvalKind): ExprNode {
   const offset = Number(expr.val?.length === 8 ? readIntBe(expr.val, 0, true) : -1);
   const type = schema[offset];
   if (type === undefined) {
-    throw new PlanError(
-      `Invalid column offset (schema has ${schema.length} columns, access index ${offset})`,
-    );
+    throw new PlanError(`Invalid column offset (schema has ${schema.length} columns, access index ${offset})`);
   }
   // The columns of a scan do not name their charset; the reference does.
   const charset = expr.fieldType?.charset || type.charset;
@@ -143,24 +121,14 @@ function bitsOf(bytes: Uint8Array): Int {
   return readIntBe(padded, 0, false);
 }
 
-function functionNode(
-  expr: tipb.IExpr,
-  schema: readonly FieldType[],
-  ctx: EvalContext,
-  depth: number,
-): ExprNode {
+function functionNode(expr: tipb.IExpr, schema: readonly FieldType[], ctx: EvalContext, depth: number): ExprNode {
   const nodes: ExprNode[] = [];
   for (const child of expr.children ?? []) nodes.push(buildExpr(child, schema, ctx, depth + 1));
   return callNode(expr, nodes, ctx);
 }
 
 /** Returns the cast of a node to a kind, by its name in signatures. */
-export function castNode(
-  node: ExprNode,
-  to: "Int" | "Real",
-  fieldType: tipb.IFieldType,
-  ctx: EvalContext,
-): ExprNode {
+export function castNode(node: ExprNode, to: "Int" | "Real", fieldType: tipb.IFieldType, ctx: EvalContext): ExprNode {
   const sig = castOf(node, to);
   if (sig === undefined) throw new PlanError(`Unsupported cast from ${node.kind} to ${to}`);
   return callNode({ sig, fieldType }, [node], ctx);
@@ -211,9 +179,7 @@ function argumentsOf(signature: Signature, nodes: readonly ExprNode[]): ExprNode
     const wanted = argumentKind(signature, place, nodes.length);
     const fitting = wanted === undefined ? undefined : fitted(node, wanted);
     if (fitting !== undefined) return fitting;
-    throw new PlanError(
-      `Unexpected argument ${place + 1} of ${name}: ${node.kind}, not ${wanted ?? "any"}`,
-    );
+    throw new PlanError(`Unexpected argument ${place + 1} of ${name}: ${node.kind}, not ${wanted ?? "any"}`);
   });
 }
 

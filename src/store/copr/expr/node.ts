@@ -204,12 +204,7 @@ function mapOne(scalar: Scalar, values: readonly Value[], takesNull: boolean): V
   return result;
 }
 
-function mapWith(
-  scalar: Scalar,
-  values: readonly Value[],
-  constant: Value,
-  takesNull: boolean,
-): Value[] {
+function mapWith(scalar: Scalar, values: readonly Value[], constant: Value, takesNull: boolean): Value[] {
   const result: Value[] = [];
   for (const value of values) {
     const isNull = !takesNull && (value === null || constant === null);
@@ -218,12 +213,7 @@ function mapWith(
   return result;
 }
 
-function mapTwo(
-  scalar: Scalar,
-  left: readonly Value[],
-  right: readonly Value[],
-  takesNull: boolean,
-): Value[] {
+function mapTwo(scalar: Scalar, left: readonly Value[], right: readonly Value[], takesNull: boolean): Value[] {
   const result: Value[] = [];
   for (let i = 0; i < left.length; i++) {
     const [a, b] = [left[i] as Value, right[i] as Value];
@@ -232,12 +222,7 @@ function mapTwo(
   return result;
 }
 
-function mapAll(
-  scalar: Scalar,
-  columns: readonly (readonly Value[])[],
-  count: number,
-  takesNull: boolean,
-): Value[] {
+function mapAll(scalar: Scalar, columns: readonly (readonly Value[])[], count: number, takesNull: boolean): Value[] {
   const result: Value[] = [];
   for (let i = 0; i < count; i++) {
     const values = columns.map((column) => column[i] as Value);
@@ -247,11 +232,7 @@ function mapAll(
 }
 
 /** Returns a node that converts the values of another; its constants are converted once. */
-export function converted(
-  node: ExprNode,
-  kind: EvalKind,
-  convert: (value: Exclude<Value, null>) => Value,
-): ExprNode {
+export function converted(node: ExprNode, kind: EvalKind, convert: (value: Exclude<Value, null>) => Value): ExprNode {
   const { type, constant } = node;
   if (constant !== undefined) {
     return new ConstantNode(type, kind, constant === null ? null : convert(constant));

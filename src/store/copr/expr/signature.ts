@@ -45,9 +45,7 @@ type Arguments<A extends readonly EvalKind[]> = {
 type Nullable<A extends readonly EvalKind[]> = {
   -readonly [K in keyof A]: Values[A[K]] | null;
 };
-type Make<In extends readonly unknown[], R extends EvalKind> = (
-  call: Call,
-) => (...values: In) => Values[R] | null;
+type Make<In extends readonly unknown[], R extends EvalKind> = (call: Call) => (...values: In) => Values[R] | null;
 
 const SIGNATURES = new Map<number, Signature>();
 

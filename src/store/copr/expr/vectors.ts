@@ -81,9 +81,7 @@ function realArithmetic(name: string, compute: (a: number, b: number) => number)
 
 const signs = (name: string): string[] => [
   name,
-  ...["UnsignedUnsigned", "UnsignedSigned", "SignedUnsigned", "SignedSigned"].map(
-    (sign) => `${name}${sign}`,
-  ),
+  ...["UnsignedUnsigned", "UnsignedSigned", "SignedUnsigned", "SignedSigned"].map((sign) => `${name}${sign}`),
 ];
 
 arithmetic(signs("PlusInt"), (a, b) => a + b);
@@ -101,8 +99,7 @@ define(["CastIntAsDecimal"], ({ type }) => {
   if (!isPlain && decimal !== 0) return undefined;
   const most = isPlain ? Number.MAX_SAFE_INTEGER : 10 ** flen - 1;
   const least = isUnsigned(type) ? 0 : -most;
-  return (numbers) =>
-    numbers.values.every((value) => value >= least && value <= most) ? numbers : undefined;
+  return (numbers) => (numbers.values.every((value) => value >= least && value <= most) ? numbers : undefined);
 });
 
 /** A divisor of 0 makes the result NULL. */
@@ -148,7 +145,6 @@ define(["UnaryNotInt", "UnaryNotReal"], () =>
 define(["IntIsNull", "RealIsNull", "DurationIsNull"], () =>
   ({ values, nulls }) => {
     const areNull = new Float64Array(values.length);
-    if (nulls !== undefined)
-      for (let i = 0; i < nulls.length; i++) areNull[i] = nulls[i] === 0 ? 0 : 1;
+    if (nulls !== undefined) for (let i = 0; i < nulls.length; i++) areNull[i] = nulls[i] === 0 ? 0 : 1;
     return { values: areNull, nulls: undefined };
   });

@@ -3,13 +3,7 @@
  * endian. Containers begin with tables of offsets, counted from the start of their value.
  * Source: tidb pkg/types/json_binary.go.
  */
-import {
-  utf8,
-  utf8Decode,
-  VARINT32_BYTES_MAX,
-  varintEnd,
-  varintNumber,
-} from "../../../base/index.js";
+import { utf8, utf8Decode, VARINT32_BYTES_MAX, varintEnd, varintNumber } from "../../../base/index.js";
 import { readIntLe } from "../datum/integer.js";
 import { timeBits, timeOfBits } from "../datum/time.js";
 import { ByteWriter } from "../datum/writer.js";
@@ -134,19 +128,14 @@ export function decodeJson(bytes: Uint8Array): JsonNode {
   const reading = { bytes, view, entriesLeft: bytes.length / VALUE_ENTRY_BYTES };
   const type = bytes[0] ?? 0;
   try {
-    return isContainerType(type)
-      ? descend(readContainer(reading, type, 1))
-      : readScalar(reading, type, 1);
+    return isContainerType(type) ? descend(readContainer(reading, type, 1)) : readScalar(reading, type, 1);
   } catch (error) {
     if (error instanceof RangeError) throw corrupted("a JSON document is cut");
     throw error;
   }
 }
 
-function lengthAt(
-  bytes: Uint8Array,
-  at: number,
-): { readonly length: number; readonly from: number } {
+function lengthAt(bytes: Uint8Array, at: number): { readonly length: number; readonly from: number } {
   const from = varintEnd(bytes, at, VARINT32_BYTES_MAX);
   if (from === 0) throw corrupted("a length in a JSON document is cut or too large");
   return { length: varintNumber(bytes, at, from), from };

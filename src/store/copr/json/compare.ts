@@ -50,8 +50,7 @@ export function compareJson(a: JsonNode, b: JsonNode): number {
   const [left, right] = [typeNameOf(a), typeNameOf(b)];
   const order = (PRECEDENCE[left] as number) - (PRECEDENCE[right] as number);
   if (order !== 0) return order;
-  if (typeof a === "number" || a instanceof JsonInt)
-    return compareNumbers(a, b as number | JsonInt);
+  if (typeof a === "number" || a instanceof JsonInt) return compareNumbers(a, b as number | JsonInt);
   if (typeof a === "string") return compareBytes(utf8(a), utf8(b as string));
   if (typeof a === "boolean") return Number(a) - Number(b);
   if (a === null) return 0;

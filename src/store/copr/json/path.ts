@@ -66,10 +66,7 @@ export function parsePath(text: string): JsonPath {
   const legs: Leg[] = [];
   const start = /^\s*\$/.exec(text)?.[0].length;
   const fail = (at: number): EvaluationError =>
-    new EvaluationError(
-      INVALID_PATH,
-      `Invalid JSON path expression. The error is around character position ${at}.`,
-    );
+    new EvaluationError(INVALID_PATH, `Invalid JSON path expression. The error is around character position ${at}.`);
   if (start === undefined) throw fail(0);
   const end = text.trimEnd().length;
   for (let at = start; at < end; at = LEG.lastIndex) {
@@ -102,8 +99,7 @@ export function parseExactPath(text: string): JsonPath {
   );
 }
 
-const indexOf = ({ fromEnd, offset }: Place, length: number): number =>
-  fromEnd ? length - 1 - offset : offset;
+const indexOf = ({ fromEnd, offset }: Place, length: number): number => (fromEnd ? length - 1 - offset : offset);
 
 type Range = Extract<Leg, { type: "range" }>;
 

@@ -29,10 +29,7 @@ const WORDS: readonly (readonly [string, JsonNode])[] = [
 ];
 
 /** Reads the string in quotes that begins at `at`; undefined: there is none. */
-export function quotedAt(
-  text: string,
-  at: number,
-): { readonly value: string; readonly end: number } | undefined {
+export function quotedAt(text: string, at: number): { readonly value: string; readonly end: number } | undefined {
   if (text[at] !== '"') return undefined;
   // A regular expression would need a place on its stack for each character.
   let last = at + 1;

@@ -87,20 +87,14 @@ class ColumnsRun implements AnalyzeRun {
   private readonly scan: TableScan;
   private readonly statistics: RowSampling | ColumnStatistics;
 
-  constructor(
-    request: tipb.AnalyzeColumnsReq,
-    { open, seed }: AnalyzeOptions,
-    samplesRows: boolean,
-  ) {
+  constructor(request: tipb.AnalyzeColumnsReq, { open, seed }: AnalyzeOptions, samplesRows: boolean) {
     if (request.columnsInfo.length === 0) throw new PlanError("empty columns_info");
     const { columnsInfo: columns, primaryColumnIds, primaryPrefixColumnIds } = request;
     const plan = { columns, primaryColumnIds, primaryPrefixColumnIds };
     this.scan = new TableScan(plan, TimeZone.utc, open);
     const { types } = this.scan;
     const prng = new Prng(seed);
-    this.statistics = samplesRows
-      ? new RowSampling(request, types, prng)
-      : new ColumnStatistics(request, types, prng);
+    this.statistics = samplesRows ? new RowSampling(request, types, prng) : new ColumnStatistics(request, types, prng);
   }
 
   get bytes(): number {
@@ -115,9 +109,7 @@ class ColumnsRun implements AnalyzeRun {
 
   toPb(): tipb.IAnalyzeColumnsResp {
     const { statistics } = this;
-    return statistics instanceof RowSampling
-      ? { rowCollector: statistics.toPb() }
-      : statistics.toPb();
+    return statistics instanceof RowSampling ? { rowCollector: statistics.toPb() } : statistics.toPb();
   }
 
   response(): Uint8Array {
@@ -130,19 +122,13 @@ class MixedRun implements AnalyzeRun {
   private readonly columns: ColumnsRun;
   private readonly index: IndexStatistics;
 
-  constructor(
-    request: tipb.AnalyzeColumnsReq,
-    index: tipb.AnalyzeIndexReq,
-    options: AnalyzeOptions,
-  ) {
+  constructor(request: tipb.AnalyzeColumnsReq, index: tipb.AnalyzeIndexReq, options: AnalyzeOptions) {
     this.index = new IndexStatistics(index);
     const seeing = (pairs: PairBlock): void => {
-      for (let row = 0; row < pairs.length; row++)
-        this.index.add(tableKeyAt(pairs, row), HANDLE_AT);
+      for (let row = 0; row < pairs.length; row++) this.index.add(tableKeyAt(pairs, row), HANDLE_AT);
     };
     // Rows that a decoder takes never become pairs, so the index would miss their keys.
-    const open: OpenPairs = (wanted) =>
-      new SeenPairs(options.open({ ...wanted, decoder: undefined }), seeing);
+    const open: OpenPairs = (wanted) => new SeenPairs(options.open({ ...wanted, decoder: undefined }), seeing);
     this.columns = new ColumnsRun(request, { ...options, open }, false);
   }
 

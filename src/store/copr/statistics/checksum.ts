@@ -20,8 +20,7 @@ export class ChecksumRun {
 
   /** Throws PlanError for a request that cannot run. */
   constructor({ algorithm, rule }: tipb.ChecksumRequest, open: OpenPairs) {
-    if (algorithm !== tipb.ChecksumAlgorithm.Crc64_Xor)
-      throw new PlanError("unknown checksum algorithm");
+    if (algorithm !== tipb.ChecksumAlgorithm.Crc64_Xor) throw new PlanError("unknown checksum algorithm");
     this.rule = rule;
     this.source = open({ desc: false, keyOnly: false });
   }

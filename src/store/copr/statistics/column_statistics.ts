@@ -36,11 +36,7 @@ export class ColumnStatistics {
     const hasKey = request.columnsInfo[0]?.pkHandle === true;
     this.keys = hasKey ? new ColumnHistogram(toNumber(request.bucketSize), false) : undefined;
     this.collectors = types.slice(hasKey ? 1 : 0).map(() => ({
-      samples: new WeightedSample(
-        toNumber(request.sampleSize),
-        prng,
-        ({ length }: Uint8Array) => length,
-      ),
+      samples: new WeightedSample(toNumber(request.sampleSize), prng, ({ length }: Uint8Array) => length),
       fmSketch: new FmSketch(toNumber(request.sketchSize)),
       cmSketch: CmSketch.of(request.cmsketchDepth, request.cmsketchWidth),
       count: 0,
@@ -59,10 +55,7 @@ export class ColumnStatistics {
     columns.forEach((column, place) => {
       const datums = datumsOf(column, rows);
       if (place >= first) {
-        collect(
-          this.collectors[place - first] as Collector,
-          askedForms(datums, this.types[place] as FieldType),
-        );
+        collect(this.collectors[place - first] as Collector, askedForms(datums, this.types[place] as FieldType));
       } else for (let row = 0; row < rows.length; row++) this.keys?.append(datums.at(row).slice());
     });
   }

@@ -45,8 +45,7 @@ export function datumsOf(column: Column, rows: readonly number[]): Strings {
   return new Strings(rows.length, (out, i) => column.writeDatum(out, rows[i] as number));
 }
 
-export const isNullAt = (datums: Strings, i: number): boolean =>
-  datums.bytes[datums.start(i)] === DATUM.null;
+export const isNullAt = (datums: Strings, i: number): boolean => datums.bytes[datums.start(i)] === DATUM.null;
 
 /** Text counts by its sort key, so that equal texts are one value; NULL and other values by their datum. */
 export function hashedForms(datums: Strings, type: FieldType): Strings {

@@ -46,14 +46,10 @@ export class RowSampling {
       bytes: 0,
     });
     this.columns = types.map(newCollector);
-    this.groups = request.columnGroups.map(({ columnOffsets }) =>
-      (columnOffsets ?? []).map(toNumber),
-    );
+    this.groups = request.columnGroups.map(({ columnOffsets }) => (columnOffsets ?? []).map(toNumber));
     const outside = this.groups.flat().find((offset) => types[offset] === undefined);
     if (outside !== undefined)
-      throw new PlanError(
-        `a group of columns has the offset ${outside}, but there are ${types.length} columns`,
-      );
+      throw new PlanError(`a group of columns has the offset ${outside}, but there are ${types.length} columns`);
     this.grouped = this.groups.map(newCollector);
     const size = toNumber(request.sampleSize);
     this.weighted = size > 0 ? new WeightedSample(size, prng, sizeOf) : undefined;

@@ -7,8 +7,7 @@ import { fromBigInt } from "../../../format/pb/index.js";
 import type { tipb } from "../../../format/pb/tipb/index.js";
 import { add as addHalves, h1, h2, murmur3, type U64Halves } from "./murmur3.js";
 
-const toU64 = ({ low, high }: Readonly<U64Halves>): bigint =>
-  (BigInt(high >>> 0) << 32n) | BigInt(low >>> 0);
+const toU64 = ({ low, high }: Readonly<U64Halves>): bigint => (BigInt(high >>> 0) << 32n) | BigInt(low >>> 0);
 
 export class FmSketch {
   /** The lower halves of the hashes, by their upper ones: no value costs a bigint. */
@@ -42,9 +41,7 @@ export class FmSketch {
   }
 
   toPb(): tipb.IFMSketch {
-    const hashset = [...this.hashes].flatMap(([high, lows]) =>
-      lows.map((low) => fromBigInt(toU64({ low, high }))),
-    );
+    const hashset = [...this.hashes].flatMap(([high, lows]) => lows.map((low) => fromBigInt(toU64({ low, high }))));
     return { mask: this.mask >>> 0, hashset };
   }
 }

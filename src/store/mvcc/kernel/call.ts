@@ -322,8 +322,7 @@ export class KernelCall {
     if (outcome === MVCC_VALUE || outcome === MVCC_DEFAULT) {
       const commitTs = view.getBigUint64(at + MVCC_ROW_COMMIT_TS, true);
       if (commitTs === 0n) this.source.statistics.lock.processedKeys++;
-      const value =
-        outcome === MVCC_DEFAULT ? this.longValue(valueAt) : this.bytesAt(valueAt, length);
+      const value = outcome === MVCC_DEFAULT ? this.longValue(valueAt) : this.bytesAt(valueAt, length);
       if (value !== undefined) return { type: "value", key, commitTs, value };
       const startTs = view.getBigUint64(at + MVCC_ROW_START_TS, true);
       return { type: "long", key, commitTs, startTs };

@@ -3,12 +3,7 @@
  * one scope of the arena. Row layout: assembly/store/mvcc_abi.ts. Hot path.
  */
 
-import {
-  type Arena,
-  type ArenaSegment,
-  ENTRY_ROW_BYTES,
-  MVCC_PREFIX_BYTES,
-} from "../../../base/kernel/index.js";
+import { type Arena, type ArenaSegment, ENTRY_ROW_BYTES, MVCC_PREFIX_BYTES } from "../../../base/kernel/index.js";
 import type { HidesOlder } from "../../../engine/index.js";
 import type { MvccCursor } from "../snapshot.js";
 import { KeptEntries } from "./kept_entries.js";

@@ -31,11 +31,7 @@ export interface Placed {
 }
 
 /** Places the seek keys and the lock keys of as many items as fit; undefined: not even one fits. */
-export function placeKeys(
-  arena: Arena,
-  items: readonly PointItem[],
-  from: number,
-): Placed | undefined {
+export function placeKeys(arena: Arena, items: readonly PointItem[], from: number): Placed | undefined {
   const most = Math.min(SCOPE_ITEMS_MAX, items.length - from);
   const seekKeys = arena.scratch.reserve(most * SLICE_BYTES);
   const lockKeys = arena.scratch.reserve(most * SLICE_BYTES);

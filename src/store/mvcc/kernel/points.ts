@@ -27,23 +27,11 @@ import { TS_MAX } from "../../../format/codec/index.js";
 import type { ReadPoint } from "../lock_check.js";
 import { LockProbe } from "../lock_probe.js";
 import { PointGetter } from "../point_getter.js";
-import {
-  pairsOf,
-  type ReadPair,
-  type ReadSource,
-  type VersionRow,
-} from "../scanner/version_scan.js";
+import { pairsOf, type ReadPair, type ReadSource, type VersionRow } from "../scanner/version_scan.js";
 import type { MvccCursor } from "../snapshot.js";
 import { KernelCall, type PointSink } from "./call.js";
 import { KeptEntries } from "./kept_entries.js";
-import {
-  GET_SCRATCH_BYTES,
-  LOCK_CF,
-  type PointItem,
-  SCOPE_ITEMS_MAX,
-  TS_BYTES,
-  WRITE_CF,
-} from "./point_keys.js";
+import { GET_SCRATCH_BYTES, LOCK_CF, type PointItem, SCOPE_ITEMS_MAX, TS_BYTES, WRITE_CF } from "./point_keys.js";
 import { PointList } from "./point_list.js";
 
 /** How all items are read; isolation rcCheckTs is for single reads. */
@@ -167,8 +155,7 @@ export class KernelPoints {
     const out = arena.input.next;
     let outEnd = 0;
     this.source.statistics.write.seek += done;
-    if (kept === undefined)
-      ({ items: done, outUsedEnd: outEnd } = this.seek(placed.seekKeys, done, rowTable, list));
+    if (kept === undefined) ({ items: done, outUsedEnd: outEnd } = this.seek(placed.seekKeys, done, rowTable, list));
     else {
       kept.restore(arena, rowTable, out);
       done = Math.min(done, kept.count);
@@ -229,12 +216,7 @@ export class KernelPoints {
   }
 
   /** Seeks `count` keys, as far as their entries fit. */
-  private seek(
-    seekKeys: number,
-    count: number,
-    rowTable: number,
-    list: PointList,
-  ): ArenaTakeResult {
+  private seek(seekKeys: number, count: number, rowTable: number, list: PointList): ArenaTakeResult {
     const { arena } = this.kernels;
     const { snapshot } = this.source;
     // A read at the largest timestamp must meet the values that have expired for the others.
@@ -263,9 +245,7 @@ export class KernelPoints {
   private refuse(call: KernelCall, rowTable: number, locks: number): never {
     const { u8, u32, errItem } = this.kernels.arena;
     const isLock = call.get(MVCC_ERR_CF) === 1;
-    const slice = isLock
-      ? locks + errItem * SLICE_BYTES
-      : rowTable + errItem * ENTRY_ROW_BYTES + ENTRY_ROW_VALUE_PTR;
+    const slice = isLock ? locks + errItem * SLICE_BYTES : rowTable + errItem * ENTRY_ROW_BYTES + ENTRY_ROW_VALUE_PTR;
     const at = u32[slice >>> 2] as number;
     return call.refuse(u8.slice(at, at + (u32[(slice >>> 2) + 1] as number)), isLock);
   }

@@ -260,8 +260,7 @@ class KernelVersionScan implements VersionScan {
     const count = call.get(MVCC_ROWS_DONE);
     // Each row was decided by its first entry, and there were no others.
     if (call.get(MVCC_LOOKED_AT) !== count || locks.length > 0) this.sawOthers = true;
-    const isDense =
-      count >= DENSE_ROWS_MIN && call.get(MVCC_LOOKED_AT) <= DENSE_VERSIONS_MAX * count;
+    const isDense = count >= DENSE_ROWS_MIN && call.get(MVCC_LOOKED_AT) <= DENSE_VERSIONS_MAX * count;
     // The long values of versions that the cursor has left out still lie between those of the rows.
     const mayBeSpan = !this.range.reverse && this.writes.hasPassedVersions !== true;
     const hasValues = call.loadLong(mayBeSpan && (this.sawNewest || isDense));
@@ -286,8 +285,7 @@ class KernelVersionScan implements VersionScan {
     scope.wantsWrites = stop === MVCC_STOP_WRITES;
     if (writesDone + locksDone > 0) scope.progressed = true;
     if (stop === MVCC_STOP_END) this.ended = true;
-    else if (scope.wantsWrites && (count === 0 || this.seeksPastKeys))
-      this.skipEntries(scope, writesDone, rows);
+    else if (scope.wantsWrites && (count === 0 || this.seeksPastKeys)) this.skipEntries(scope, writesDone, rows);
     else writes.consume(writesDone);
     if (!this.seeksPastKeys && count > 0) {
       this.entriesPerRow = Math.min(writesDone / count, 2 * SEEK_ENTRIES_PER_ROW);
@@ -370,8 +368,7 @@ class KernelVersionScan implements VersionScan {
     const key = length === 0 ? EMPTY_BYTES : writes.userKeyOf(length - 1);
     const { seeksPastKeys } = this;
     const long = seeksPastKeys ? 1 : LONG_KEY_ENTRIES;
-    const isLong =
-      length >= long && (seeksPastKeys || compareBytes(key, writes.userKeyOf(0)) === 0);
+    const isLong = length >= long && (seeksPastKeys || compareBytes(key, writes.userKeyOf(0)) === 0);
     const isStuck = reverse && length - writesDone >= long;
     writes.consume(isStuck ? length : writesDone);
     if (isStuck) {
@@ -426,9 +423,7 @@ class KernelVersionScan implements VersionScan {
     heads.sort((a, b) => (range.reverse ? compareBytes(b, a) : compareBytes(a, b)));
     const [first] = heads;
     if (first === undefined || compareBytes(first, skip) !== 0) return rangeFrom(range, first);
-    return range.reverse
-      ? { ...range, upper: skip }
-      : { ...range, lower: versioned(skip, AFTER_VERSIONS) };
+    return range.reverse ? { ...range, upper: skip } : { ...range, lower: versioned(skip, AFTER_VERSIONS) };
   }
 
   private forwards(): EntryCursor {

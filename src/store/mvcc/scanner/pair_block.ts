@@ -49,9 +49,7 @@ export class PairBlock {
 
   /** Returns the key as clients know it. */
   key(row: number): Uint8Array {
-    return keyToRaw(
-      (this.keys[row] as Uint8Array).subarray(this.keyStarts[row], this.keyEnds[row]),
-    );
+    return keyToRaw((this.keys[row] as Uint8Array).subarray(this.keyStarts[row], this.keyEnds[row]));
   }
 
   value(row: number): Uint8Array {

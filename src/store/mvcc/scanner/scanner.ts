@@ -46,9 +46,7 @@ const STEP_ROWS_MAX = 1024;
 
 /** Opens the walk of this folder that fits the direction. */
 export const openVersionScan: OpenVersionScan = (source, range, point) =>
-  range.reverse
-    ? new BackwardVersionScan(source, range, point)
-    : new ForwardVersionScan(source, range, point);
+  range.reverse ? new BackwardVersionScan(source, range, point) : new ForwardVersionScan(source, range, point);
 
 /** Call `step` until `done`, then take `pairs` or `error`. Close it before its snapshot. */
 export class Scanner {

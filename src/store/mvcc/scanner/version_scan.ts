@@ -131,11 +131,7 @@ export interface VersionScan {
 }
 
 /** Opens a scan of a range. */
-export type OpenVersionScan = (
-  source: ReadSource,
-  range: ScanRange,
-  point: ReadPoint,
-) => VersionScan;
+export type OpenVersionScan = (source: ReadSource, range: ScanRange, point: ReadPoint) => VersionScan;
 
 /**
  * Returns what a read at `ts` sees of a Put; undefined: it has expired, and so hides the older
@@ -143,10 +139,7 @@ export type OpenVersionScan = (
  */
 export function rowOfVersion(
   key: Uint8Array,
-  {
-    commitTs,
-    write,
-  }: { commitTs: bigint; write: Pick<Write, "shortValue" | "startTs" | "expiresTs"> },
+  { commitTs, write }: { commitTs: bigint; write: Pick<Write, "shortValue" | "startTs" | "expiresTs"> },
   ts: bigint,
 ): VersionRow | undefined {
   const { expiresTs, shortValue: value, startTs } = write;
@@ -166,11 +159,7 @@ export function rowOfLock(key: Uint8Array, lock: Lock, ts: bigint): VersionRow |
 }
 
 /** Turns rows into pairs: loads the long values in one batch, or none with `keyOnly`. */
-export function pairsOf(
-  source: ReadSource,
-  rows: readonly VersionRow[],
-  keyOnly: boolean,
-): ReadPair[] {
+export function pairsOf(source: ReadSource, rows: readonly VersionRow[], keyOnly: boolean): ReadPair[] {
   const values = keyOnly ? [] : longValues(source, rows);
   const statistics = source.statistics;
   let next = 0;
@@ -190,10 +179,7 @@ export function pairsOf(
   });
 }
 
-function longValues(
-  { snapshot, statistics }: ReadSource,
-  rows: readonly VersionRow[],
-): (Uint8Array | undefined)[] {
+function longValues({ snapshot, statistics }: ReadSource, rows: readonly VersionRow[]): (Uint8Array | undefined)[] {
   const keys: Uint8Array[] = [];
   for (const row of rows) if (row.type === "long") keys.push(keyAppendTs(row.key, row.startTs));
   if (keys.length === 0) return [];

@@ -7,13 +7,7 @@ import { keyTruncateTs } from "../../../format/codec/index.js";
 import { EntryCursor } from "../entry_cursor.js";
 import type { ReadPoint } from "../lock_check.js";
 import { rowOfLockRecord } from "../point_getter.js";
-import {
-  type ReadSource,
-  rangeFrom,
-  type ScanRange,
-  type VersionRow,
-  type VersionScan,
-} from "./version_scan.js";
+import { type ReadSource, rangeFrom, type ScanRange, type VersionRow, type VersionScan } from "./version_scan.js";
 
 /** Entries of the first block after a seek: most seeks of a scan are followed by further reads. */
 const FIRST_BLOCK = 16;

@@ -70,10 +70,7 @@ export class ApplyContext {
     const completion = this.completion;
     this.completion = newCompletion();
     if (this.touched.size === 0) {
-      assert(
-        this.sizeBytes === WRITE_BATCH_HEADER,
-        "an entry's changes are written with its applied index",
-      );
+      assert(this.sizeBytes === WRITE_BATCH_HEADER, "an entry's changes are written with its applied index");
       this.writer.follow(completion);
       return;
     }

@@ -6,12 +6,7 @@
  * Source: tikv raftstore/store/fsm/apply.rs ApplyDelegate.
  */
 import { assert, err, ok } from "../../../base/index.js";
-import {
-  addDataChanges,
-  BatchRecords,
-  noDataChanges,
-  type WriteBatch,
-} from "../../../engine/index.js";
+import { addDataChanges, BatchRecords, noDataChanges, type WriteBatch } from "../../../engine/index.js";
 import { applyStateKey } from "../../../format/codec/index.js";
 import {
   epochNotMatch,
@@ -21,20 +16,10 @@ import {
   STALE,
 } from "../../../format/region/index.js";
 import { confChangeOfEntry, dataBytes, type Entry, EntryType } from "../../raft/index.js";
-import {
-  type Command,
-  decodeCommand,
-  hasContext,
-  type LoggedAdmin,
-  PROPOSAL_CONTEXT,
-} from "../log/cmd_codec.js";
+import { type Command, decodeCommand, hasContext, type LoggedAdmin, PROPOSAL_CONTEXT } from "../log/cmd_codec.js";
 import { checkFlashback } from "../region/request_check.js";
 import type { CommandHeader } from "../types/commands.js";
-import {
-  encodeRaftApplyState,
-  type MergeState,
-  type RaftApplyState,
-} from "../types/local_state.js";
+import { encodeRaftApplyState, type MergeState, type RaftApplyState } from "../types/local_state.js";
 import type {
   ApplyRegistration,
   ApplyRes,
@@ -106,10 +91,7 @@ export class ApplyDelegate {
   constructor(registration: ApplyRegistration, deps: DelegateDeps) {
     const { region, applyState } = registration;
     assert(registration.regionId === region.id, "a delegate applies its own region");
-    assert(
-      applyState.truncatedIndex <= applyState.appliedIndex,
-      "only applied entries are compacted",
-    );
+    assert(applyState.truncatedIndex <= applyState.appliedIndex, "only applied entries are compacted");
     this.regionId = registration.regionId;
     this.peerId = registration.peerId;
     this.deps = deps;
@@ -206,10 +188,7 @@ export class ApplyDelegate {
    * the merge nobody would apply them.
    */
   private mustWait(entry: Entry): boolean {
-    const { command, header, kind } = this.decode(entry.data) as Extract<
-      Command,
-      { readonly kind: "admin" }
-    >;
+    const { command, header, kind } = this.decode(entry.data) as Extract<Command, { readonly kind: "admin" }>;
     assert(kind === "admin" && command.kind === "commitMerge", "the context names the command");
     const { merge, _region: region, siblings } = this;
     const isRefused = checkAdmin({ command, header, merge, region, siblings }) !== undefined;
@@ -282,8 +261,7 @@ export class ApplyDelegate {
       return NOTHING_CHANGED;
     }
     // A feed keeps the records, so it gets those of the entry: a request's may hold far more memory.
-    const command =
-      (this.tap === undefined ? proposal?.write : undefined) ?? this.decode(entry.data);
+    const command = (this.tap === undefined ? proposal?.write : undefined) ?? this.decode(entry.data);
     if (command.kind === "admin") {
       assert(command.command.kind !== "changePeer", "a change of peers is a membership entry");
       return this.execAdmin(entry, command, ctx);

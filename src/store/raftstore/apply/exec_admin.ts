@@ -5,11 +5,7 @@
  */
 import { assert, err, ok } from "../../../base/index.js";
 import { regionStateKey } from "../../../format/codec/index.js";
-import {
-  proposalInMergingMode,
-  type Region,
-  type RegionError,
-} from "../../../format/region/index.js";
+import { proposalInMergingMode, type Region, type RegionError } from "../../../format/region/index.js";
 import type { LoggedAdmin } from "../log/cmd_codec.js";
 import { checkEpoch, EPOCH_RULES } from "../region/epoch.js";
 import { checkFlashback } from "../region/request_check.js";
@@ -46,9 +42,7 @@ export function checkAdmin({
   merge,
   region,
   siblings,
-}: Pick<ExecInput, "command" | "header" | "merge" | "region" | "siblings">):
-  | RegionError
-  | undefined {
+}: Pick<ExecInput, "command" | "header" | "merge" | "region" | "siblings">): RegionError | undefined {
   const newer = header.version < region.version ? siblings : [];
   const stale = checkEpoch(command.kind, header, region, newer);
   if (stale !== undefined) return stale;
@@ -105,10 +99,7 @@ function execCompactLog(input: ExecInput<CompactLog>): ExecOutcome {
   });
 }
 
-type Flashback = Extract<
-  LoggedAdmin,
-  { readonly kind: "prepareFlashback" } | { readonly kind: "finishFlashback" }
->;
+type Flashback = Extract<LoggedAdmin, { readonly kind: "prepareFlashback" } | { readonly kind: "finishFlashback" }>;
 
 /**
  * Applies the begin or the end of a flashback. They change the region's state and not its epoch, and
@@ -117,9 +108,7 @@ type Flashback = Extract<
 function execFlashback({ command, region, states }: ExecInput<Flashback>): ExecOutcome {
   const { flashbackStartTs: _ts, isInFlashback: _is, ...open } = region;
   const after: Region =
-    command.kind === "finishFlashback"
-      ? open
-      : { ...open, isInFlashback: true, flashbackStartTs: command.startTs };
+    command.kind === "finishFlashback" ? open : { ...open, isInFlashback: true, flashbackStartTs: command.startTs };
   const state = { state: PEER_STATE.Normal, region: after };
   states.put("raft", regionStateKey(region.id), encodeRegionLocalState(state));
   return ok({ regions: [after], region: after, result: { kind: "flashback", region: after } });

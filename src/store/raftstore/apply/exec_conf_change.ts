@@ -8,12 +8,7 @@
  */
 import { assert, err, ok, type Result } from "../../../base/index.js";
 import { regionStateKey } from "../../../format/codec/index.js";
-import {
-  PEER_ROLE,
-  type PeerChange,
-  type PeerInfo,
-  type Region,
-} from "../../../format/region/index.js";
+import { PEER_ROLE, type PeerChange, type PeerInfo, type Region } from "../../../format/region/index.js";
 import { ConfChangeType } from "../../raft/index.js";
 import type { LoggedAdmin } from "../log/cmd_codec.js";
 import { isJoint } from "../region/conf_state.js";
@@ -42,10 +37,7 @@ export function execConfChange(input: ExecInput<ChangePeer>): ExecOutcome {
 }
 
 /** Returns the region after the changes, or why they do not fit it. Pure. */
-export function changePeers(
-  region: Region,
-  changes: readonly PeerChange[],
-): Result<Region, string> {
+export function changePeers(region: Region, changes: readonly PeerChange[]): Result<Region, string> {
   const joint = region.peers.some(isJoint);
   if (changes.length === 0) return joint ? ok(leaveJoint(region)) : err(NOT_JOINT);
   if (joint) return err(STILL_JOINT);
@@ -80,8 +72,7 @@ function changePeer(
   if (type === ConfChangeType.RemoveNode) return removePeer(peers, found, peer, enterJoint);
   const voter = type === ConfChangeType.AddNode;
   if (found === undefined) {
-    if (peers.some((member) => member.id === peer.id))
-      return err(`peer ${peer.id} is on another store`);
+    if (peers.some((member) => member.id === peer.id)) return err(`peer ${peer.id} is on another store`);
     const role = voter && enterJoint ? PEER_ROLE.incomingVoter : roleOf(voter);
     return ok([...peers, { ...peer, role }]);
   }

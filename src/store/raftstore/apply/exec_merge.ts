@@ -7,12 +7,7 @@ import { assert, ok } from "../../../base/index.js";
 import { regionStateKey } from "../../../format/codec/index.js";
 import { areSiblings, isNextRange, type Region } from "../../../format/region/index.js";
 import type { LoggedAdmin } from "../log/cmd_codec.js";
-import {
-  encodeRegionLocalState,
-  PEER_STATE,
-  type RegionLocalState,
-  takenOverBy,
-} from "../types/local_state.js";
+import { encodeRegionLocalState, PEER_STATE, type RegionLocalState, takenOverBy } from "../types/local_state.js";
 import { type ExecInput, type ExecOutcome, refused } from "./exec.js";
 
 type Prepare = Extract<LoggedAdmin, { readonly kind: "prepareMerge" }>;

@@ -6,12 +6,7 @@
  */
 import { assert, compareBytes, err, keyInRange, ok, type Result } from "../../../base/index.js";
 import { regionStateKey } from "../../../format/codec/index.js";
-import {
-  keyNotInRegion,
-  type PeerInfo,
-  type Region,
-  type RegionError,
-} from "../../../format/region/index.js";
+import { keyNotInRegion, type PeerInfo, type Region, type RegionError } from "../../../format/region/index.js";
 import type { LoggedAdmin } from "../log/cmd_codec.js";
 import type { SplitPart } from "../types/commands.js";
 import { encodeRegionLocalState, PEER_STATE, putInitialStates } from "../types/local_state.js";
@@ -117,8 +112,7 @@ function checkParts(region: Region, parts: readonly SplitPart[]): RegionError | 
       return refused(`invalid new peer id count, need ${need} but got ${got}`).error;
     }
     const inside =
-      keyInRange(splitKey, region.startKey, region.endKey) &&
-      compareBytes(splitKey, region.startKey) !== 0;
+      keyInRange(splitKey, region.startKey, region.endKey) && compareBytes(splitKey, region.startKey) !== 0;
     if (!inside) return keyNotInRegion(splitKey, region);
     last = splitKey;
   }

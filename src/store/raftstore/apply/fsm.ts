@@ -200,10 +200,7 @@ class ApplyPoller implements PollHandler<ApplyFsm, ApplyMsg, Fsm, never> {
     this.ctx.afterWritten(() => {
       fsm.waiting = false;
       const { regionId, region, applyState, appliedTerm } = delegate;
-      assert(
-        applyState.appliedIndex === appliedIndex,
-        "a delegate rests until its snapshot is taken",
-      );
+      assert(applyState.appliedIndex === appliedIndex, "a delegate rests until its snapshot is taken");
       const done = (result: GeneratedSnapshot): void => {
         notify(regionId, { kind: "snapshotGenerated", result });
       };

@@ -18,9 +18,10 @@ export type AdminKind = keyof typeof ADMIN_LABELS;
 const ADMIN_KINDS = Object.keys(ADMIN_LABELS) as AdminKind[];
 
 export class ApplyMetrics extends Meters {
-  readonly admin = Object.fromEntries(
-    ADMIN_KINDS.map((kind) => [kind, zeros("all", "success")]),
-  ) as Record<AdminKind, Record<"all" | "success", number>>;
+  readonly admin = Object.fromEntries(ADMIN_KINDS.map((kind) => [kind, zeros("all", "success")])) as Record<
+    AdminKind,
+    Record<"all" | "success", number>
+  >;
   readonly entries = this.count("tikv_raftstore_apply_entries_total", "Log entries applied.");
   readonly epochNotMatch = this.count(
     "tikv_raftstore_apply_epoch_not_match_total",
@@ -30,18 +31,9 @@ export class ApplyMetrics extends Meters {
     "tikv_raftstore_apply_stale_command_total",
     "Proposals whose place in the log went to another entry.",
   );
-  readonly writes = this.count(
-    "tikv_raftstore_apply_write_total",
-    "Engine writes of apply rounds.",
-  );
-  readonly writtenBytes = this.count(
-    "tikv_raftstore_apply_write_bytes_total",
-    "Bytes of these writes.",
-  );
-  readonly regions = this.count(
-    "tikv_raftstore_apply_write_regions_total",
-    "Regions in these writes.",
-  );
+  readonly writes = this.count("tikv_raftstore_apply_write_total", "Engine writes of apply rounds.");
+  readonly writtenBytes = this.count("tikv_raftstore_apply_write_bytes_total", "Bytes of these writes.");
+  readonly regions = this.count("tikv_raftstore_apply_write_regions_total", "Regions in these writes.");
   readonly yields = this.count(
     "tikv_raftstore_apply_yield_total",
     "Runs of a delegate that were cut short by their write size.",
@@ -59,10 +51,6 @@ export class ApplyMetrics extends Meters {
   constructor(registry?: MetricsRegistry) {
     super(registry);
     const byLabel = new Map(ADMIN_KINDS.map((kind) => [ADMIN_LABELS[kind], this.admin[kind]]));
-    this.counts(
-      "tikv_raftstore_admin_cmd_total{type,status}",
-      "Admin commands applied, by kind and outcome.",
-      byLabel,
-    );
+    this.counts("tikv_raftstore_admin_cmd_total{type,status}", "Admin commands applied, by kind and outcome.", byLabel);
   }
 }

@@ -160,11 +160,7 @@ function notifyRemoved(peer: Peer, ctx: PeerContext, before: readonly PeerInfo[]
   }
 }
 
-function onSplit(
-  peer: Peer,
-  ctx: PeerContext,
-  exec: Extract<ExecResult, { readonly kind: "split" }>,
-): void {
+function onSplit(peer: Peer, ctx: PeerContext, exec: Extract<ExecResult, { readonly kind: "split" }>): void {
   const { derived, regions, notCreated } = exec;
   assert(derived.id === peer.regionId, "one part of a split keeps the region's id");
   assert(derived.version > peer.region.version, "a split raises the version");
@@ -184,12 +180,7 @@ function onSplit(
   for (const { id } of regions) ctx.heartbeats.regionChanged(id);
 }
 
-function compactLog(
-  { regionId, storage }: Peer,
-  ctx: PeerContext,
-  index: number,
-  term: number,
-): void {
+function compactLog({ regionId, storage }: Peer, ctx: PeerContext, index: number, term: number): void {
   const { firstIndex, storedTo } = storage.log;
   if (index < firstIndex) return;
   storage.log.compact(index, term);

@@ -10,12 +10,7 @@ import type { DropReason } from "../peer/metrics.js";
 import { mayCreatePeer } from "../peer/send.js";
 import { isEpochStale } from "../region/epoch.js";
 import type { StoreMeta } from "../shared/meta.js";
-import {
-  PEER_STATE,
-  RAFT_INIT_LOG_INDEX,
-  RAFT_INIT_LOG_TERM,
-  type RegionLocalState,
-} from "../types/local_state.js";
+import { PEER_STATE, RAFT_INIT_LOG_INDEX, RAFT_INIT_LOG_TERM, type RegionLocalState } from "../types/local_state.js";
 import { EXTRA_MESSAGE, type RaftMessage } from "../wire/message.js";
 import { asksVote } from "./message.js";
 
@@ -73,9 +68,7 @@ export function judgeUnknown(
     if (message.extra === EXTRA_MESSAGE.CheckStalePeer || (isMember && asksVote(message.message))) {
       if (isMember) return { kind: "sendRegion", region };
     }
-    return isMember
-      ? { kind: "drop", reason: "region_tombstone_peer" }
-      : { kind: "tombstone", region };
+    return isMember ? { kind: "drop", reason: "region_tombstone_peer" } : { kind: "tombstone", region };
   }
   const own = region.peers.find(({ storeId }) => storeId === ownStoreId);
   if (own !== undefined && toPeer.id <= own.id) {

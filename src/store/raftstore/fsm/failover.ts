@@ -17,10 +17,7 @@ export function onNeighbourChanged(peer: Peer, ctx: PeerContext, storeId: number
     if (isGone) onFollowerGone(peer, ctx, storeId);
   } else if (peer.leaseTerms.hasLapsed) leaveLeader(peer);
   // The store may have been the candidate that this peer waits for, or bring the vote that it lacks.
-  else if (
-    rawNode.role === Role.PreCandidate ||
-    (isGone && rawNode.leader === 0 && !rawNode.isElecting)
-  )
+  else if (rawNode.role === Role.PreCandidate || (isGone && rawNode.leader === 0 && !rawNode.isElecting))
     rawNode.hurry();
 }
 
@@ -30,12 +27,7 @@ export function leaveLapsedLeader(peer: Peer, ctx: PeerContext): void {
 }
 
 /** Called before Raft gets a request for a pre-vote. Returns whether it should get it. */
-export function admitsPreVote(
-  peer: Peer,
-  ctx: PeerContext,
-  request: Message,
-  storeId: number,
-): boolean {
+export function admitsPreVote(peer: Peer, ctx: PeerContext, request: Message, storeId: number): boolean {
   // With a context it is a question (missed_commit.ts), and no campaign.
   if (request.context.length > 0) return true;
   if (peer.leaseTerms.hasLapsed || peer.leaseTerms.isResignation(request)) leaveLeader(peer);

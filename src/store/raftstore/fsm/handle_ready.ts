@@ -117,10 +117,7 @@ function applyAhead(peer: Peer, ctx: PeerContext): void {
 /** Returns the task that applies the next entries, with the proposals whose outcome they decide. */
 function taskOf(peer: Peer, entries: readonly Entry[], compacts: boolean): ApplyTask {
   const { index, term } = entries[entries.length - 1] as Entry;
-  assert(
-    peer.snapshot.incoming === undefined,
-    "no entry is applied while a snapshot replaces the data",
-  );
+  assert(peer.snapshot.incoming === undefined, "no entry is applied while a snapshot replaces the data");
   for (const entry of entries) {
     peer.ready.onHandedOut(entry);
     if (hasContext(entry, PROPOSAL_CONTEXT.PrepareMerge)) peer.merge.preparedIndex = entry.index;
@@ -169,12 +166,7 @@ function renewLease(peer: Peer, ctx: PeerContext): void {
  * Continues when the writes of the Readies up to `written` are durable: sends the messages that
  * waited for them and notifies Raft.
  */
-export function onPersisted(
-  peer: Peer,
-  ctx: PeerContext,
-  written: number,
-  omittedTo: number,
-): void {
+export function onPersisted(peer: Peer, ctx: PeerContext, written: number, omittedTo: number): void {
   const durable = takePersisted(peer.ready.unpersisted, written);
   const last = durable[durable.length - 1];
   if (last === undefined) return;

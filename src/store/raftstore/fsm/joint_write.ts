@@ -7,12 +7,7 @@
  */
 
 import { assert, err } from "../../../base/index.js";
-import {
-  type RegionError,
-  regionNotFound,
-  STALE,
-  serverIsBusy,
-} from "../../../format/region/index.js";
+import { type RegionError, regionNotFound, STALE, serverIsBusy } from "../../../format/region/index.js";
 import { wakeFor } from "../hibernate/agree.js";
 import type { PeerContext } from "../peer/context.js";
 import type { Peer } from "../peer/peer.js";
@@ -22,10 +17,7 @@ import { beginPoll, endPoll } from "./peer.js";
 import { addWrite, checkWrite, proposeWrites } from "./propose.js";
 
 /** Proposes each list of writes as a whole, or refuses all its parts. Lists share the entries of their Regions. */
-export function proposeJointly(
-  lists: readonly (readonly WriteCommand[])[],
-  ctx: PeerContext,
-): void {
+export function proposeJointly(lists: readonly (readonly WriteCommand[])[], ctx: PeerContext): void {
   const peers = new Set<Peer>();
   const bytes = lists.flat().reduce((sum, { data }) => sum + data.length, 0);
   for (const commands of lists) {
@@ -50,11 +42,7 @@ export function proposeJointly(
 }
 
 /** `bytes` is the most that this round adds to a log. */
-function firstProblem(
-  commands: readonly WriteCommand[],
-  bytes: number,
-  ctx: PeerContext,
-): RegionError | undefined {
+function firstProblem(commands: readonly WriteCommand[], bytes: number, ctx: PeerContext): RegionError | undefined {
   if (ctx.writer.isFull) return serverIsBusy("too many writes of logs are under way");
   for (const command of commands) {
     const { regionId } = command.header;

@@ -188,8 +188,7 @@ function onExtra(peer: Peer, ctx: PeerContext, message: RaftMessage): void {
       peer.merge.addRollbackVote(message.fromPeer.id, message.extraIndex ?? 0);
       return;
     case EXTRA_MESSAGE.CheckStalePeerResponse:
-      if (message.checkRegion !== undefined)
-        peer.stale.onResponse(peer.region, message.checkRegion);
+      if (message.checkRegion !== undefined) peer.stale.onResponse(peer.region, message.checkRegion);
       return;
     default:
       onCheckStalePeer(peer, ctx, message);
@@ -268,8 +267,7 @@ function releaseOlder(ctx: PeerContext, { message, regionId }: RaftMessage, newe
   const metadata = message?.snapshot?.metadata;
   if (metadata === undefined) return;
   const { index, term } = metadata;
-  if (index !== newer.index || term !== newer.term)
-    ctx.snapshots.release({ regionId, index, term });
+  if (index !== newer.index || term !== newer.term) ctx.snapshots.release({ regionId, index, term });
 }
 
 /** Handles a held snapshot message once the delegate has caught up. */

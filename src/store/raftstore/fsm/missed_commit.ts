@@ -4,14 +4,7 @@
  */
 
 import { PEER_ROLE } from "../../../format/region/index.js";
-import {
-  type Entry,
-  EntryType,
-  type Message,
-  MessageType,
-  newMessage,
-  Role,
-} from "../../raft/index.js";
+import { type Entry, EntryType, type Message, MessageType, newMessage, Role } from "../../raft/index.js";
 import { hasContext, PROPOSAL_CONTEXT } from "../log/cmd_codec.js";
 import type { PeerContext } from "../peer/context.js";
 import type { Peer } from "../peer/peer.js";

@@ -43,8 +43,7 @@ function commandOf(
   }
   const candidates = order.transferLeader ?? [];
   const known = (peer: PeerInfo): boolean =>
-    peer.id !== self.id &&
-    region.peers.some((member) => member.id === peer.id && member.role !== 1);
+    peer.id !== self.id && region.peers.some((member) => member.id === peer.id && member.role !== 1);
   const peer = candidates.find(known) ?? candidates[0];
   return peer === undefined ? undefined : { kind: "transferLeader", peer };
 }

@@ -38,13 +38,7 @@ import type { Peer } from "../peer/peer.js";
 import { WritePace } from "../peer/write_pace.js";
 import { type EpochCommand, isEpochStale } from "../region/epoch.js";
 import { checkFlashback, type RequestHeader } from "../region/request_check.js";
-import type {
-  AdminCommand,
-  AdminRequest,
-  AdminResult,
-  Done,
-  WriteCommand,
-} from "../types/commands.js";
+import type { AdminCommand, AdminRequest, AdminResult, Done, WriteCommand } from "../types/commands.js";
 import type { Proposal, ProposalDone } from "../types/messages.js";
 import { checkAppliedTerm, checkConfChange, checkSplit, type LeaderView } from "./propose_admin.js";
 
@@ -94,12 +88,7 @@ function headerOf({ rawNode, region, self, writes }: Peer, inFlashback: boolean)
 }
 
 /** Proposes writes as one entry. */
-function proposeEntry(
-  peer: Peer,
-  ctx: PeerContext,
-  accepted: readonly WriteCommand[],
-  inFlashback = false,
-): void {
+function proposeEntry(peer: Peer, ctx: PeerContext, accepted: readonly WriteCommand[], inFlashback = false): void {
   if (accepted.length === 0) return;
   const parts = accepted.map(({ data }) => data);
   const writeIds: Uint8Array[] = [];
@@ -119,15 +108,10 @@ function proposeEntry(
   const ids = writeIds.length === 0 ? EMPTY_BYTES : concatBytes(...writeIds);
   const write = new ProposedWrites(headerOf(peer, inFlashback), parts, ids);
   const proposed = peer.rawNode.propose(write, closingContext(closedIds));
-  const batchIndex = BatchIndex.join(
-    accepted.map(({ batchIndex, data }) => batchIndex ?? BatchIndex.of(data)),
-  );
+  const batchIndex = BatchIndex.join(accepted.map(({ batchIndex, data }) => batchIndex ?? BatchIndex.of(data)));
   const onCommitted = committedHook(peer, accepted);
   const index = onProposed(peer, proposed, done, { write, batchIndex, onCommitted });
-  assert(
-    index !== undefined || !accepted.some(({ isJoint }) => isJoint),
-    "Raft takes all parts of a joint write",
-  );
+  assert(index !== undefined || !accepted.some(({ isJoint }) => isJoint), "Raft takes all parts of a joint write");
   if (index === undefined) return;
   peer.pace ??= new WritePace();
   peer.pace.onProposed(index, peer.time.pollMs);
@@ -139,10 +123,7 @@ function proposeEntry(
  * might still be refused. A leader that has applied an entry of its term knows every earlier change
  * of epoch, so its entries will not be refused.
  */
-function committedHook(
-  { rawNode, storage }: Peer,
-  accepted: readonly WriteCommand[],
-): (() => void) | undefined {
+function committedHook({ rawNode, storage }: Peer, accepted: readonly WriteCommand[]): (() => void) | undefined {
   if (storage.appliedTerm !== rawNode.term) return undefined;
   if (!accepted.some((command) => command.onCommitted !== undefined)) return undefined;
   return () => {
@@ -150,14 +131,9 @@ function committedHook(
   };
 }
 
-export function checkWrite(
-  peer: Peer,
-  ctx: PeerContext,
-  command: WriteCommand,
-): RegionError | undefined {
+export function checkWrite(peer: Peer, ctx: PeerContext, command: WriteCommand): RegionError | undefined {
   const { header, data, frees } = command;
-  const problem =
-    checkCommand(peer, ctx, header, "normal", "leader") ?? checkFlashback(header, peer.region);
+  const problem = checkCommand(peer, ctx, header, "normal", "leader") ?? checkFlashback(header, peer.region);
   if (problem !== undefined) return problem;
   if (peer.merge.prepared !== undefined) return proposalInMergingMode(peer.regionId);
   // The clients of other writes in the same command send them again.
@@ -237,8 +213,7 @@ export function proposeAdmin(peer: Peer, ctx: PeerContext, request: AdminRequest
     if (last !== undefined) addWrite(peer, ctx, last);
     proposeWrites(peer, ctx);
   }
-  const problem =
-    checkCommand(peer, ctx, header, kind, "leader") ?? checkAdminTiming(peer, ctx, command);
+  const problem = checkCommand(peer, ctx, header, kind, "leader") ?? checkAdminTiming(peer, ctx, command);
   if (problem !== undefined) {
     done(err(problem));
     return;
@@ -258,20 +233,13 @@ export function proposeAdmin(peer: Peer, ctx: PeerContext, request: AdminRequest
   const proposed =
     command.kind === "changePeer"
       ? peer.rawNode.proposeConfChange(confChange(logged, command.changes))
-      : peer.rawNode.propose(
-          encodeAdmin(logged, withMinIndex(peer, ctx, command)),
-          contextOf(command),
-        );
+      : peer.rawNode.propose(encodeAdmin(logged, withMinIndex(peer, ctx, command)), contextOf(command));
   const index = onProposed(peer, proposed, done);
   if (index !== undefined) peer.barrier.onProposed(kind, term, index);
 }
 
 /** Checks an admin command against the current state of this leader. */
-function checkAdminTiming(
-  peer: Peer,
-  ctx: PeerContext,
-  command: AdminCommand,
-): RegionError | undefined {
+function checkAdminTiming(peer: Peer, ctx: PeerContext, command: AdminCommand): RegionError | undefined {
   // What a flashback needs of the region must not change before it is finished.
   if (command.kind !== "compactLog" && !isFlashbackCommand(command)) {
     const refused = checkFlashback({}, peer.region);
@@ -331,12 +299,7 @@ function leaderView(peer: Peer, { options }: PeerContext): LeaderView {
 }
 
 /** Starts a leader transfer if the target can take over soon. */
-function transferLeader(
-  peer: Peer,
-  ctx: PeerContext,
-  target: PeerInfo,
-  done: Done<AdminResult>,
-): void {
+function transferLeader(peer: Peer, ctx: PeerContext, target: PeerInfo, done: Done<AdminResult>): void {
   const problem = checkTransfer(peer, ctx, target.id);
   if (problem !== undefined) {
     done(err(refusal(problem)));
@@ -362,13 +325,10 @@ function checkTransfer(peer: Peer, ctx: PeerContext, to: number): string | undef
   if (peer.silentMs(to) > raftElectionTimeoutTicks * raftBaseTickIntervalMs) {
     return `peer ${to} has been silent for an election time-out`;
   }
-  if (ctx.liveness.isGone(peer.addressOf(to)?.storeId ?? 0))
-    return `the store of peer ${to} is gone`;
+  if (ctx.liveness.isGone(peer.addressOf(to)?.storeId ?? 0)) return `the store of peer ${to} is gone`;
   if (pendingConfIndex > target.match && to !== peer.peerId) {
     return `peer ${to} has not got the last conf change`;
   }
   const lag = lastIndex - target.match;
-  return lag > ctx.options.leaderTransferMaxLogLag
-    ? `peer ${to} is ${lag} entries behind`
-    : undefined;
+  return lag > ctx.options.leaderTransferMaxLogLag ? `peer ${to} is ${lag} entries behind` : undefined;
 }

@@ -41,10 +41,7 @@ export interface LeaderView {
 }
 
 /** Returns why the changes are not proposed, or undefined. */
-export function checkConfChange(
-  view: LeaderView,
-  changes: readonly PeerChange[],
-): RegionError | undefined {
+export function checkConfChange(view: LeaderView, changes: readonly PeerChange[]): RegionError | undefined {
   if (view.pendingConfIndex > view.appliedIndex) {
     return refusal("there is a pending conf change, try later");
   }
@@ -67,9 +64,7 @@ export function checkConfChange(
  */
 export function checkAppliedTerm({ appliedTerm, term }: LeaderView): RegionError | undefined {
   if (appliedTerm === term) return undefined;
-  return refusal(
-    `peer hasn't applied to current term, applied_term ${appliedTerm}, current term ${term}`,
-  );
+  return refusal(`peer hasn't applied to current term, applied_term ${appliedTerm}, current term ${term}`);
 }
 
 function roleOf({ region, self }: LeaderView): number | undefined {
@@ -94,9 +89,7 @@ function checkChanges(view: LeaderView, changes: readonly PeerChange[]): RegionE
       return refusal(`invalid conf change request, can not remove voter ${peer.id} directly`);
     }
     if (seen.has(peer.id)) {
-      return refusal(
-        `invalid conf change request, have multiple commands for the same peer ${peer.id}`,
-      );
+      return refusal(`invalid conf change request, have multiple commands for the same peer ${peer.id}`);
     }
     seen.add(peer.id);
     const leaves = type === ConfChangeType.RemoveNode;
@@ -129,8 +122,7 @@ function checkSafety(view: LeaderView, after: Region): RegionError | undefined {
   const promoted = committedBy(confStateOf(after), view);
   if (promoted >= view.truncatedIndex) return undefined;
   return refusal(
-    `unsafe to perform conf change, truncated index ${view.truncatedIndex}, ` +
-      `promoted commit index ${promoted}`,
+    `unsafe to perform conf change, truncated index ${view.truncatedIndex}, ` + `promoted commit index ${promoted}`,
   );
 }
 
@@ -150,8 +142,7 @@ function checkAvailability(view: LeaderView, after: Region): RegionError | undef
   const { live, slow } = countVoters(view, after);
   if (live > slow) return undefined;
   return refusal(
-    `ignore conf change command on healthy region, which would leave ${live} live and ` +
-      `${slow} slow voters`,
+    `ignore conf change command on healthy region, which would leave ${live} live and ` + `${slow} slow voters`,
   );
 }
 
@@ -164,8 +155,7 @@ function countVoters(
 ): { readonly live: number; readonly slow: number } {
   const { incomingVoter, voter } = PEER_ROLE;
   const voters = peers.filter(({ role }) => role === voter || role === incomingVoter);
-  const isLive = ({ id }: PeerInfo): boolean =>
-    id === self.id || (silentMs(id) ?? 0) <= slowAfterMs;
+  const isLive = ({ id }: PeerInfo): boolean => id === self.id || (silentMs(id) ?? 0) <= slowAfterMs;
   const live = voters.filter(isLive).length;
   return { live, slow: voters.length - live };
 }
@@ -194,9 +184,7 @@ export function checkSplitKeys(
   if (from.version !== region.version) return epochNotMatch(from, region);
   for (const key of keys) {
     const inside =
-      key.length > 0 &&
-      keyInRange(key, region.startKey, region.endKey) &&
-      !equalBytes(key, region.startKey);
+      key.length > 0 && keyInRange(key, region.startKey, region.endKey) && !equalBytes(key, region.startKey);
     if (!inside) return keyNotInRegion(key, region);
   }
   return undefined;

@@ -72,9 +72,7 @@ function fetchRecords(fsm: StoreFsm, message: RaftMessage, ctx: PeerContext): vo
   fsm.held.set(regionId, held);
   const found = ctx.diskReads.run({
     read: (snapshot) =>
-      [regionStateKey, raftStateKey, applyStateKey].map((keyOf) =>
-        snapshot.get("raft", keyOf(regionId)),
-      ),
+      [regionStateKey, raftStateKey, applyStateKey].map((keyOf) => snapshot.get("raft", keyOf(regionId))),
     later: () => ctx.router.notifyStore({ kind: "recordsFetched", regionId }),
   });
   if (found !== LATER) onRecordsFetched(fsm, regionId, ctx);

@@ -57,9 +57,7 @@ function compactLog(peer: Peer, ctx: PeerContext): void {
   // The target of a merge needs the log.
   if (!leads(peer) || peer.isMerging) return;
   const { progress, firstIndex, lastIndex, persisted } = peer.rawNode.status();
-  ctx.metrics.logLag.observe(
-    lastIndex - Math.min(lastIndex, ...progress.map(({ match }) => match)),
-  );
+  ctx.metrics.logLag.observe(lastIndex - Math.min(lastIndex, ...progress.map(({ match }) => match)));
   const index = compactIndexOf(
     {
       firstIndex,

@@ -66,8 +66,7 @@ function isAtRest(peer: Peer, { liveness }: PeerContext): boolean {
 function leadsAtRest(peer: Peer, ctx: PeerContext): boolean {
   const { options } = ctx;
   if (peer.rawNode.role !== Role.Leader || !isAtRest(peer, ctx)) return false;
-  const { config, firstIndex, lastIndex, leadTransferee, progress, readsWaiting } =
-    peer.rawNode.status();
+  const { config, firstIndex, lastIndex, leadTransferee, progress, readsWaiting } = peer.rawNode.status();
   const silenceMs = silenceTicks(options) * options.raftBaseTickIntervalMs;
   return (
     config.votersOutgoing.length === 0 &&
@@ -79,12 +78,7 @@ function leadsAtRest(peer: Peer, ctx: PeerContext): boolean {
   );
 }
 
-function sendToPartners(
-  peer: Peer,
-  ctx: PeerContext,
-  extra: ExtraMessageKind,
-  index: number,
-): void {
+function sendToPartners(peer: Peer, ctx: PeerContext, extra: ExtraMessageKind, index: number): void {
   for (const partner of partnersOf(peer)) {
     ctx.transport.send({ ...messageBase(peer, partner), extra, extraIndex: index });
   }
@@ -138,8 +132,7 @@ export function wakeFor(peer: Peer, ctx: PeerContext, message: PeerMsg): void {
   if (message.kind === "tick" || message.kind === "unreachable") return;
   // Only a leader checks the size of its region.
   if ((message.kind === "deleted" || message.kind === "splitLimits") && !peer.isLeader) return;
-  if (message.kind === "neighbour" && !peer.isLeader && message.storeId !== peer.leader?.storeId)
-    return;
+  if (message.kind === "neighbour" && !peer.isLeader && message.storeId !== peer.leader?.storeId) return;
   ctx.hibernated.remove(peer);
   ctx.peers.onAwake(peer);
   if (peer.isLeader) {

@@ -19,14 +19,7 @@ export interface Beat {
 }
 
 /** PERSISTED: other stores read these as big-endian doubles, then a byte for `isStalled`, and ignore what follows. */
-const NUMBERS = [
-  "processId",
-  "stamp",
-  "timeoutMs",
-  "heardProcess",
-  "heardStamp",
-  "supportedStamp",
-] as const;
+const NUMBERS = ["processId", "stamp", "timeoutMs", "heardProcess", "heardStamp", "supportedStamp"] as const;
 const STALLED_AT = 8 * NUMBERS.length;
 
 /** A message between stores needs the ids of a region and of two peers. PD never hands this one out. */
@@ -55,7 +48,5 @@ export function beatOf({ extraCtx }: RaftMessage): Beat | undefined {
     if (!Number.isFinite(value) || value < 0) return undefined;
     numbers[name] = value;
   }
-  return numbers.processId === 0
-    ? undefined
-    : { ...numbers, isStalled: extraCtx[STALLED_AT] === 1 };
+  return numbers.processId === 0 ? undefined : { ...numbers, isStalled: extraCtx[STALLED_AT] === 1 };
 }

@@ -126,8 +126,7 @@ export class Neighbour {
   tick(): boolean {
     this.unheardTicks++;
     this.silentTicks++;
-    if (this.counted === undefined || !this.outlastsTimeout(this.silentTicks, this.counted))
-      return false;
+    if (this.counted === undefined || !this.outlastsTimeout(this.silentTicks, this.counted)) return false;
     assert(this.silentTicks > BEATS_PER_TIMEOUT, "support lasts for a whole timeout of silence");
     this._lapses++;
     if (this._state !== "alive") return false;

@@ -2,13 +2,7 @@
  * The neighbours of this store, which are the stores that share a region with it, and the beats that it
  * exchanges with them. Not here: what a beat proves (neighbour.ts), what peers make of it (fsm/failover.ts).
  */
-import {
-  assert,
-  type Clock,
-  type Logger,
-  leaseTimeMs,
-  type MetricsRegistry,
-} from "../../../base/index.js";
+import { assert, type Clock, type Logger, leaseTimeMs, type MetricsRegistry } from "../../../base/index.js";
 import type { Region } from "../../../format/region/index.js";
 import type { RaftMessage } from "../wire/message.js";
 import type { Transport } from "../wire/transport.js";
@@ -137,8 +131,7 @@ export class StoreLiveness {
     const silent = new Set<number>();
     for (const { isHeard, storeId } of this.neighbours.values()) if (!isHeard) silent.add(storeId);
     if (silent.size === 0) return;
-    for (const { peers } of this.deps.regions())
-      for (const { storeId } of peers) silent.delete(storeId);
+    for (const { peers } of this.deps.regions()) for (const { storeId } of peers) silent.delete(storeId);
     for (const storeId of silent) this.neighbours.delete(storeId);
   }
 }

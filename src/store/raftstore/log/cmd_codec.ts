@@ -186,9 +186,7 @@ export class ProposedWrites implements LoggedWrite, LazyData {
     out.open(TAG_CUSTOM, this.customBytes);
     out.open(TAG_DATA, batchBytes);
     // The entry may stay in the cache for long, and must not keep the memory of its requests.
-    this.parts = [
-      mergeRepresentations(this.parts, out.bytes.subarray(out.at, out.at + batchBytes)),
-    ];
+    this.parts = [mergeRepresentations(this.parts, out.bytes.subarray(out.at, out.at + batchBytes))];
     out.bytes[out.at] = KEEPS_IDS;
     out.at += batchBytes;
     if (writeIds.length > 0) {
@@ -400,9 +398,7 @@ function adminFromPb(request: raft_cmdpb.IAdminRequest): LoggedAdmin {
     default: {
       const merge = mergeFromPb(request);
       if (merge !== undefined) return merge;
-      throw new AssertionError(
-        `admin command ${request.cmdType} in the log is not of this version`,
-      );
+      throw new AssertionError(`admin command ${request.cmdType} in the log is not of this version`);
     }
   }
 }

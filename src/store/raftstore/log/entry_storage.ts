@@ -178,17 +178,12 @@ export class EntryStorage {
     const { firstIndex: first, lastIndex } = this;
     if (first > lastIndex) return;
     const { term } = this.readOne(first);
-    this.runs = [{ first, term }].concat(
-      search(first, term, lastIndex, this.readOne(lastIndex).term),
-    );
+    this.runs = [{ first, term }].concat(search(first, term, lastIndex, this.readOne(lastIndex).term));
   }
 
   /** Removes the applied entries up to `index` from the log; their records are deleted later. */
   compact(index: number, term: number): void {
-    assert(
-      index >= this.truncatedIndex && index <= this._lastIndex,
-      "compaction stays inside the log",
-    );
+    assert(index >= this.truncatedIndex && index <= this._lastIndex, "compaction stays inside the log");
     this.trimCache(index);
     const count = this._lastIndex - this.truncatedIndex;
     if (count > 0) this.bytes = Math.round((this.bytes * (this._lastIndex - index)) / count);
@@ -310,9 +305,6 @@ export class EntryStorage {
   }
 
   private missing(index: number): never {
-    throw new TikvError(
-      "KV:Engine:Codec",
-      `entry ${index} of region ${this.regionId} is missing or damaged`,
-    );
+    throw new TikvError("KV:Engine:Codec", `entry ${index} of region ${this.regionId} is missing or damaged`);
   }
 }

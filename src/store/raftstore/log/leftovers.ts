@@ -8,11 +8,7 @@ import type { Engine } from "../../../engine/index.js";
 import { beforeSnapshotKey, dataRange } from "../../../format/codec/index.js";
 import { type KeySpan, type Region, spansWithin } from "../../../format/region/index.js";
 import type { EnginePort } from "../types/engine_port.js";
-import {
-  decodeRegionLocalState,
-  encodeRegionLocalState,
-  PEER_STATE,
-} from "../types/local_state.js";
+import { decodeRegionLocalState, encodeRegionLocalState, PEER_STATE } from "../types/local_state.js";
 import { DATA_CFS } from "../types/snapshot.js";
 
 /** Call it before the states of the snapshot are submitted; their sync makes the note durable too. */
@@ -24,11 +20,7 @@ export function noteBeforeSnapshot(port: EnginePort, region: Region): void {
 }
 
 /** Returns the parts of `gaps` that the regions owned before the snapshots that they are applying. */
-export function leftoverSpans(
-  engine: Engine,
-  applying: readonly Region[],
-  gaps: readonly KeySpan[],
-): KeySpan[] {
+export function leftoverSpans(engine: Engine, applying: readonly Region[], gaps: readonly KeySpan[]): KeySpan[] {
   return applying.flatMap(({ id }) => {
     const record = engine.get("raft", beforeSnapshotKey(id));
     return record === undefined ? [] : spansWithin(gaps, decodeRegionLocalState(record).region);

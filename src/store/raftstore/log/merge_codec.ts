@@ -5,10 +5,7 @@ import { regionFromPb, regionToPb } from "../../../format/region/index.js";
 import { type Entry, entryFromWire, entryToWire } from "../../raft/index.js";
 import type { AdminCommand } from "../types/commands.js";
 
-export type MergeCommand = Extract<
-  AdminCommand,
-  { readonly kind: "prepareMerge" | "commitMerge" | "rollbackMerge" }
->;
+export type MergeCommand = Extract<AdminCommand, { readonly kind: "prepareMerge" | "commitMerge" | "rollbackMerge" }>;
 
 export function mergeToPb(command: MergeCommand): raft_cmdpb.IAdminRequest {
   const { AdminCmdType } = raft_cmdpb;

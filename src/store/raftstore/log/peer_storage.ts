@@ -166,8 +166,7 @@ export class PeerStorage implements Storage {
   entries(start: number, end: number, bytesMax: number, context: FetchContext): EntriesResult {
     const { cacheFirst, firstIndex } = this.log;
     const canWait = context.kind === "append" || context.kind === "committed";
-    if (start >= cacheFirst || start < firstIndex || !canWait)
-      return this.log.entries(start, end, bytesMax);
+    if (start >= cacheFirst || start < firstIndex || !canWait) return this.log.entries(start, end, bytesMax);
     this.fetches ??= new EntryFetches(this.log, this.fetchDeps);
     return this.fetches.entries(start, Math.min(end, cacheFirst), bytesMax, context);
   }
@@ -270,11 +269,7 @@ function applyStateOf({ metadata: { index, term } }: Snapshot): RaftApplyState {
   };
 }
 
-function snapshotStates(
-  snapshot: Snapshot,
-  region: Region,
-  raftState: RaftLocalState,
-): SnapshotStates {
+function snapshotStates(snapshot: Snapshot, region: Region, raftState: RaftLocalState): SnapshotStates {
   return {
     regionState: encodeRegionLocalState({ state: PEER_STATE.Applying, region }),
     applyState: encodeRaftApplyState(applyStateOf(snapshot)),

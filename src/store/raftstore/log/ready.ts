@@ -7,14 +7,7 @@
  *   apply `committed`                       at once: durable here by an earlier Ready
  */
 import { assert } from "../../../base/index.js";
-import {
-  type Entry,
-  EntryType,
-  type HardState,
-  type Message,
-  type Ready,
-  type Snapshot,
-} from "../../raft/index.js";
+import { type Entry, EntryType, type HardState, type Message, type Ready, type Snapshot } from "../../raft/index.js";
 import { hasContext, PROPOSAL_CONTEXT } from "./cmd_codec.js";
 
 /** The part of a Ready that must be written. */

@@ -18,11 +18,7 @@ import { decodeCommand } from "../log/cmd_codec.js";
 import { isJoint } from "../region/conf_state.js";
 
 /** Returns why a region cannot be merged into `target`; `local` is the target on this store. */
-export function checkTarget(
-  region: Region,
-  target: Region,
-  local: Region | undefined,
-): RegionError | undefined {
+export function checkTarget(region: Region, target: Region, local: Region | undefined): RegionError | undefined {
   if (local === undefined) return refusal(`target region ${target.id} doesn't exist`);
   if (!equalRegions(local, target)) {
     return refusal(`target region ${target.id} not matched, skip proposing`);
@@ -37,9 +33,7 @@ export function checkTarget(
 /** Returns why two regions cannot be merged: they do not touch, or are on different stores. */
 export function checkNeighbours(a: Region, b: Region): RegionError | undefined {
   if (!areSiblings(a, b)) return refusal(`regions ${a.id} and ${b.id} are not sibling`);
-  return onSameStores(a, b)
-    ? undefined
-    : refusal(`peers of regions ${a.id} and ${b.id} don't match, reject merge`);
+  return onSameStores(a, b) ? undefined : refusal(`peers of regions ${a.id} and ${b.id} don't match, reject merge`);
 }
 
 /** A leader's log and what its followers have of it. */

@@ -13,11 +13,7 @@ type MergeStep = Extract<AdminCommand, { readonly kind: "prepareMerge" | "commit
 const GAP_SHARE = 0.9;
 
 /** Returns why a step of a merge is not proposed now, or undefined. */
-export function checkMergeCommand(
-  peer: Peer,
-  ctx: PeerContext,
-  command: MergeStep,
-): RegionError | undefined {
+export function checkMergeCommand(peer: Peer, ctx: PeerContext, command: MergeStep): RegionError | undefined {
   if (command.kind === "commitMerge") return checkNeighbours(peer.region, command.source);
   const local = ctx.peers.get(command.target.id);
   const problem = checkTarget(peer.region, command.target, local?.region);
@@ -34,10 +30,7 @@ export function withMinIndex(peer: Peer, ctx: PeerContext, command: LoggedAdmin)
   return { ...command, minIndex: minIndex.value };
 }
 
-function logGapOf(
-  { rawNode, snapshotIndex }: Peer,
-  { options }: PeerContext,
-): Result<number, RegionError> {
+function logGapOf({ rawNode, snapshotIndex }: Peer, { options }: PeerContext): Result<number, RegionError> {
   const { lastIndex, progress } = rawNode.status();
   return minIndexOf({
     lastIndex,

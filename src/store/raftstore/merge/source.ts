@@ -50,8 +50,7 @@ function targetHere(ctx: PeerContext, target: Region): TargetHere {
   // A split that this store has not applied yet may still create it.
   const state = readRegionLocalState(ctx.port.engine, target.id);
   if (state?.state !== PEER_STATE.Tombstone) return "behind";
-  const idOf = ({ peers }: Region): number =>
-    peers.find(({ storeId }) => storeId === ctx.storeId)?.id ?? 0;
+  const idOf = ({ peers }: Region): number => peers.find(({ storeId }) => storeId === ctx.storeId)?.id ?? 0;
   return idOf(state.region) >= idOf(target) ? "passed" : "behind";
 }
 

@@ -34,8 +34,7 @@ export function isReplaceable(
   mergesMax = MERGES_MAX,
 ): boolean {
   const source = peers.get(sourceId);
-  if (source?.isActive !== true || source.snapshot.incoming !== undefined || mergesMax === 0)
-    return false;
+  if (source?.isActive !== true || source.snapshot.incoming !== undefined || mergesMax === 0) return false;
   if (region.version <= source.region.version) return false;
   const { prepared, takenBy } = source.merge;
   const target = takenBy ?? prepared?.target;

@@ -15,12 +15,7 @@ import {
 } from "../../../format/codec/index.js";
 import type { KeySpan } from "../../../format/region/index.js";
 import { type Region, regionNotFound } from "../../../format/region/index.js";
-import {
-  encodeRegionLocalState,
-  PEER_STATE,
-  putInitialStates,
-  takenOverBy,
-} from "../types/local_state.js";
+import { encodeRegionLocalState, PEER_STATE, putInitialStates, takenOverBy } from "../types/local_state.js";
 import type { RaftMessage } from "../wire/message.js";
 import { answerAll } from "./answer.js";
 import type { PeerContext } from "./context.js";
@@ -44,11 +39,7 @@ export function startDestroy(peer: Peer, ctx: PeerContext): void {
  * Destroys the peer once its delegate has applied everything handed to it: clients may wait for those
  * entries, and another region's peer for a merge among them. `redeliver` is delivered afterwards.
  */
-export function destroyWhenApplied(
-  peer: Peer,
-  ctx: PeerContext,
-  redeliver: RaftMessage | undefined,
-): void {
+export function destroyWhenApplied(peer: Peer, ctx: PeerContext, redeliver: RaftMessage | undefined): void {
   peer.lifecycle.markForRemoval(redeliver);
   if (peer.isCaughtUp) startDestroy(peer, ctx);
 }
@@ -56,10 +47,7 @@ export function destroyWhenApplied(
 /** Answers what waits and stops the delegate; `onApplyDestroyed` follows. */
 export function stopServing(peer: Peer, ctx: PeerContext): void {
   assert(peer.isActive, "a peer stops serving once");
-  assert(
-    peer.snapshot.incoming === undefined,
-    "a peer is not destroyed while it applies a snapshot",
-  );
+  assert(peer.snapshot.incoming === undefined, "a peer is not destroyed while it applies a snapshot");
   peer.lifecycle.stop();
   peer.publish();
   answerAll(peer, regionNotFound(peer.regionId));
@@ -155,12 +143,7 @@ function deleteLog(batch: WriteBatch, regionId: number): void {
 type DataContext = Pick<PeerContext, "port" | "snapshots">;
 
 /** Deletes the data of a destroyed region, then its apply state, which marks that data is left. */
-function deleteData(
-  ctx: DataContext,
-  regionId: number,
-  spans: readonly KeySpan[],
-  done: () => void,
-): void {
+function deleteData(ctx: DataContext, regionId: number, spans: readonly KeySpan[], done: () => void): void {
   let left = spans.length + 1;
   const onDeleted = (): void => {
     if (--left > 0) return;
@@ -177,12 +160,7 @@ function deleteData(
  * Finishes the destruction of a peer whose tombstone is on disk, after a crash: deletes log and
  * states, then the data in `spans`, which no other region may own.
  */
-export function finishDestroy(
-  ctx: DataContext,
-  regionId: number,
-  spans: readonly KeySpan[],
-  done: () => void,
-): void {
+export function finishDestroy(ctx: DataContext, regionId: number, spans: readonly KeySpan[], done: () => void): void {
   const batch = ctx.port.engine.newWriteBatch();
   deleteLog(batch, regionId);
   ctx.port.write(batch.bytes(), false, () => deleteData(ctx, regionId, spans, done));

@@ -94,8 +94,7 @@ export class PeerLease {
 
   get untilMs(): number {
     let untilMs = this.untilMs_;
-    for (const backer of this.backers)
-      untilMs = Math.min(untilMs, backer.backsUntilMs(this.startMs));
+    for (const backer of this.backers) untilMs = Math.min(untilMs, backer.backsUntilMs(this.startMs));
     return untilMs;
   }
 

@@ -70,19 +70,10 @@ export class RaftMetrics extends Meters {
       "Time of a round's raft log write, until it is durable.",
       WRITE_SECONDS,
     );
-    const sent = () =>
-      new Map(Object.entries(SENT_LABELS).map(([type, label]) => [label, this.sent[Number(type)]]));
+    const sent = () => new Map(Object.entries(SENT_LABELS).map(([type, label]) => [label, this.sent[Number(type)]]));
     this.scrape(() => writes)
       .total("tikv_raftstore_raft_sent_message_total{type}", "Raft messages sent.", sent)
-      .total(
-        "tikv_raftstore_store_write_bytes_total",
-        "Bytes of raft log writes.",
-        (it) => it.bytes,
-      )
-      .total(
-        "tikv_raftstore_store_write_total",
-        "Synced raft log writes, one a round.",
-        (it) => it.writes,
-      );
+      .total("tikv_raftstore_store_write_bytes_total", "Bytes of raft log writes.", (it) => it.bytes)
+      .total("tikv_raftstore_store_write_total", "Synced raft log writes, one a round.", (it) => it.writes);
   }
 }

@@ -117,10 +117,7 @@ export class Peer implements ReadDelegate {
     this.split = new SplitController(options);
     this.merge = new MergeProgress(storage.region);
     this.stale = new StalePeerCheck(options);
-    this.ready = new ReadyProgress(
-      storage.initialState().hardState,
-      storage.applyState.appliedIndex,
-    );
+    this.ready = new ReadyProgress(storage.initialState().hardState, storage.applyState.appliedIndex);
     this.rawNode = new RawNode(
       {
         id: this.peerId,
@@ -283,8 +280,7 @@ export class Peer implements ReadDelegate {
   pendingPeers(): readonly PeerInfo[] {
     const match = new Map(this.rawNode.status().progress.map(({ id, match }) => [id, match]));
     const { truncatedIndex } = this.storage.applyState;
-    const usable = (id: number): number =>
-      this.followers.isApplying(id) ? 0 : (match.get(id) ?? 0);
+    const usable = (id: number): number => (this.followers.isApplying(id) ? 0 : (match.get(id) ?? 0));
     return pendingPeers(this.region, this._self, usable, truncatedIndex);
   }
 
@@ -300,10 +296,7 @@ export class Peer implements ReadDelegate {
 
   /** Whether no leader was heard for longer than elections take. */
   isLeaderless({ raftElectionTimeoutTicks }: ReplicationOptions): boolean {
-    return (
-      !this._isLeader &&
-      this.time.ticks - this.leaderContact.lastTick > 3 * raftElectionTimeoutTicks
-    );
+    return !this._isLeader && this.time.ticks - this.leaderContact.lastTick > 3 * raftElectionTimeoutTicks;
   }
 
   /** Remembers the address of a sender, and when it was heard. */

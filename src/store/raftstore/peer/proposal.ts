@@ -23,10 +23,7 @@ export class ProposalQueue {
 
   push(proposal: Proposal): void {
     const last = this.queue.at(-1);
-    assert(
-      last === undefined || isAfter(proposal, last.term, last.index),
-      "proposals come in the order of the log",
-    );
+    assert(last === undefined || isAfter(proposal, last.term, last.index), "proposals come in the order of the log");
     this.queue.push(proposal);
   }
 

@@ -14,10 +14,7 @@ const CONTEXT_BYTES = 16;
  * Returns the context of the reply: the leader's verdict replaces the check. A context without a
  * check is returned unchanged.
  */
-export function judgedContext(
-  context: Uint8Array,
-  judge: (check: Uint8Array) => Uint8Array,
-): Uint8Array {
+export function judgedContext(context: Uint8Array, judge: (check: Uint8Array) => Uint8Array): Uint8Array {
   if (context.length <= CONTEXT_BYTES) return context;
   const verdict = judge(context.subarray(CONTEXT_BYTES));
   return concatBytes(context.subarray(0, CONTEXT_BYTES), verdict);

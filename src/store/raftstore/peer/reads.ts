@@ -3,13 +3,7 @@
  * them once it is applied. Not here: the queue of waiting reads (read_queue.ts).
  */
 import { EMPTY_BYTES, err, ok } from "../../../base/index.js";
-import {
-  notLeader,
-  type RegionError,
-  readIndexNotReady,
-  STALE,
-  serverIsBusy,
-} from "../../../format/region/index.js";
+import { notLeader, type RegionError, readIndexNotReady, STALE, serverIsBusy } from "../../../format/region/index.js";
 import { Role } from "../../raft/index.js";
 import { checkEpoch } from "../region/epoch.js";
 import type { ReadCommand } from "../types/commands.js";
@@ -53,12 +47,7 @@ function checkOf(peer: Peer, ctx: PeerContext, { check = EMPTY_BYTES }: ReadComm
   return leads && check.length > 0 ? ctx.storage.judgeRead(check) : check;
 }
 
-function askIndex(
-  peer: Peer,
-  ctx: PeerContext,
-  asked: readonly ReadCommand[],
-  check?: Uint8Array,
-): void {
+function askIndex(peer: Peer, ctx: PeerContext, asked: readonly ReadCommand[], check?: Uint8Array): void {
   ctx.metrics.proposals.read_index += asked.length;
   const group = peer.reads.add(asked, peer.time.ticks, check);
   const problem = peer.rawNode.readIndex(group.context);
@@ -82,9 +71,7 @@ function checkRead(
   }
   if (peer.isMerging) return readIndexNotReady(peer.region.id, "can not read index due to merge");
   if (!peer.isLeader && peer.leader === undefined) return notLeader(peer);
-  return peer.reads.length + before >= READS_WAITING_MAX
-    ? serverIsBusy("too many reads")
-    : undefined;
+  return peer.reads.length + before >= READS_WAITING_MAX ? serverIsBusy("too many reads") : undefined;
 }
 
 /**

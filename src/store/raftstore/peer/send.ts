@@ -54,9 +54,7 @@ function sendOne(peer: Peer, ctx: PeerContext, toPeer: PeerInfo, message: Messag
   const { region } = peer;
   if (peer.snapshot.incoming !== undefined || ctx.peers.isLeaving) markApplying(message);
   peer.leaseTerms.onSend(message, toPeer.storeId, ctx);
-  const range = mayCreatePeer(message)
-    ? { startKey: region.startKey, endKey: region.endKey }
-    : undefined;
+  const range = mayCreatePeer(message) ? { startKey: region.startKey, endKey: region.endKey } : undefined;
   const raftMessage = { ...messageBase(peer, toPeer), message, ...range };
   if (ctx.transport.send(raftMessage) === "full") return false;
   ctx.metrics.sent[message.type] = (ctx.metrics.sent[message.type] ?? 0) + 1;

@@ -23,10 +23,7 @@ export interface StaleView {
   readonly isLearner: boolean;
 }
 
-export type StaleOptions = Pick<
-  ReplicationOptions,
-  "abnormalLeaderMissingDurationMs" | "maxLeaderMissingDurationMs"
->;
+export type StaleOptions = Pick<ReplicationOptions, "abnormalLeaderMissingDurationMs" | "maxLeaderMissingDurationMs">;
 
 /** What one peer remembers between its ticks. */
 export class StalePeerCheck {
@@ -53,9 +50,7 @@ export class StalePeerCheck {
     }
     // Peers without data and learners may have to wait long for a leader, which is normal.
     const naive = !view.isInitialized || view.isLearner;
-    return !naive && missingMs >= this.options.abnormalLeaderMissingDurationMs
-      ? "leaderMissing"
-      : "valid";
+    return !naive && missingMs >= this.options.abnormalLeaderMissingDurationMs ? "leaderMissing" : "valid";
   }
 
   /** Returns the peers to ask: the other members, and those named in a response. */

@@ -19,21 +19,15 @@ type CommitMerge = Extract<LoggedAdmin, { readonly kind: "commitMerge" }>;
 function adminOf(entry: Entry, { region }: Peer): LoggedAdmin | undefined {
   const isMerge = hasContext(entry, PROPOSAL_CONTEXT.CommitMerge);
   if (entry.type === EntryType.Normal && !isMerge) return undefined;
-  const logged = decodeCommand(
-    isMerge ? entry.data : (confChangeOfEntry(entry)?.context as Uint8Array),
-  );
+  const logged = decodeCommand(isMerge ? entry.data : (confChangeOfEntry(entry)?.context as Uint8Array));
   assert(logged.kind === "admin", "type or context name an admin command");
   const { confVer, version } = logged.header;
-  return confVer < region.confVer || (isMerge && version < region.version)
-    ? undefined
-    : logged.command;
+  return confVer < region.confVer || (isMerge && version < region.version) ? undefined : logged.command;
 }
 
 function removes(command: LoggedAdmin | undefined, { peerId }: Peer): boolean {
   if (command?.kind !== "changePeer") return false;
-  return command.changes.some(
-    ({ peer, type }) => type === ConfChangeType.RemoveNode && peer.id === peerId,
-  );
+  return command.changes.some(({ peer, type }) => type === ConfChangeType.RemoveNode && peer.id === peerId);
 }
 
 /** Whether the source here has prepared this merge, or the entries in the command lead it there. */

@@ -18,12 +18,8 @@ export interface RecoveryWorkerDeps {
 
 /** Whether a report shows what the peer will stay: it is not between two states. */
 function isSettled(peer: Peer): boolean {
-  if (!peer.isActive || peer.snapshot.incoming !== undefined || peer.recovery.hasOrders)
-    return false;
-  return (
-    !peer.recovery.isFrozen ||
-    (peer.applied === peer.rawNode.committed && peer.ready.unpersisted.length === 0)
-  );
+  if (!peer.isActive || peer.snapshot.incoming !== undefined || peer.recovery.hasOrders) return false;
+  return !peer.recovery.isFrozen || (peer.applied === peer.rawNode.committed && peer.ready.unpersisted.length === 0);
 }
 
 function reportOf(peer: Peer, peers: PeerTable): ReplicaReport {
@@ -73,8 +69,7 @@ export class RecoveryWorker {
     const { meta, peers, storeId } = this.deps.ctx;
     const all = [...peers.all()];
     // A region has its keys before it has a peer: PD must not consider them lost.
-    const isWhole =
-      all.every(isSettled) && meta.owners().every((id) => peers.get(id) !== undefined);
+    const isWhole = all.every(isSettled) && meta.owners().every((id) => peers.get(id) !== undefined);
     if (!isWhole || this.step === 0) return { storeId, step: 0, replicas: [] };
     return { storeId, step: this.step, replicas: all.map((peer) => reportOf(peer, peers)) };
   }

@@ -3,12 +3,7 @@
  * effect: all peers must decide alike about a log entry, so a rule must never be changed.
  * Source: tikv raftstore/store/util.rs admin_cmd_epoch_lookup, compare_region_epoch.
  */
-import {
-  epochNotMatch,
-  type Region,
-  type RegionEpoch,
-  type RegionError,
-} from "../../../format/region/index.js";
+import { epochNotMatch, type Region, type RegionEpoch, type RegionError } from "../../../format/region/index.js";
 
 /** Kinds of commands that the rules distinguish; "normal" reads and writes data. */
 export type EpochCommand =
@@ -67,8 +62,7 @@ export function checkEpoch(
 ): RegionError | undefined {
   const { checksVersion, checksConfVer } = EPOCH_RULES[command];
   const differs =
-    (checksConfVer && from.confVer !== region.confVer) ||
-    (checksVersion && from.version !== region.version);
+    (checksConfVer && from.confVer !== region.confVer) || (checksVersion && from.version !== region.version);
   return differs ? epochNotMatch(from, region, siblings) : undefined;
 }
 
@@ -97,8 +91,5 @@ export function mayFollow(command: EpochCommand, pending: EpochCommand): boolean
   const own = EPOCH_RULES[command];
   const before = EPOCH_RULES[pending];
   if (pending === "prepareFlashback") return !own.checksVersion && !own.checksConfVer;
-  return !(
-    (own.checksVersion && before.changesVersion) ||
-    (own.checksConfVer && before.changesConfVer)
-  );
+  return !((own.checksVersion && before.changesVersion) || (own.checksConfVer && before.changesConfVer));
 }

@@ -106,10 +106,7 @@ export function checkFlashback(
 }
 
 /** Checks that each key lies in `[start, end)` of the region. */
-export function checkKeysInRegion(
-  keys: readonly Uint8Array[],
-  region: Region,
-): RegionError | undefined {
+export function checkKeysInRegion(keys: readonly Uint8Array[], region: Region): RegionError | undefined {
   for (const key of keys) {
     if (!keyInRange(key, region.startKey, region.endKey)) return keyNotInRegion(key, region);
   }

@@ -5,13 +5,7 @@
  * raftstore/store/fsm/store.rs StoreMeta.
  */
 import type { Region } from "../../../format/region/index.js";
-import {
-  coversRange,
-  gapsBetween,
-  type KeySpan,
-  spansOverlap,
-  spansWithin,
-} from "../../../format/region/index.js";
+import { coversRange, gapsBetween, type KeySpan, spansOverlap, spansWithin } from "../../../format/region/index.js";
 import type { CatchUp } from "../types/messages.js";
 import type { RaftMessage } from "../wire/message.js";
 import { PendingCreates } from "./pending_create.js";
@@ -69,9 +63,7 @@ export class StoreMeta {
   overlapping(span: KeySpan, exceptRegionId: number | undefined): readonly number[] {
     const isKnown = this.lastHit !== undefined && coversRange(this.lastHit.span, span);
     const found = this.ownersOf(span, isKnown ? this.lastHit?.owners : undefined);
-    const hit = found
-      .flatMap((id) => this.spans.get(id) ?? [])
-      .find((own) => coversRange(own, span));
+    const hit = found.flatMap((id) => this.spans.get(id) ?? []).find((own) => coversRange(own, span));
     if (!isKnown && hit !== undefined) this.lastHit = { span: hit, owners: this.ownersOf(hit) };
     return found.filter((regionId) => regionId !== exceptRegionId);
   }

@@ -26,11 +26,12 @@ export interface RaftstoreGauges {
 }
 
 export class RaftstoreMetrics extends Meters {
-  readonly heartbeats = this.counts(
-    "tikv_pd_heartbeat_message_total{type}",
-    "Heartbeats sent to PD, by outcome.",
-    { store: 0, storeError: 0, region: 0, regionError: 0 },
-  );
+  readonly heartbeats = this.counts("tikv_pd_heartbeat_message_total{type}", "Heartbeats sent to PD, by outcome.", {
+    store: 0,
+    storeError: 0,
+    region: 0,
+    regionError: 0,
+  });
   private readonly invalidProposals = this.tally(
     "tikv_raftstore_raft_invalid_proposal_total{type}",
     "Requests refused by the checks of their context.",
@@ -44,20 +45,19 @@ export class RaftstoreMetrics extends Meters {
 
   bind(gauges: () => RaftstoreGauges): void {
     this.scrape(gauges)
-      .gauge(
-        "tikv_raftstore_region_count{type}",
-        "Number of regions and of leaders on this store.",
-        (it) => ({ region: it.regionCount, leader: it.leaderCount }),
-      )
+      .gauge("tikv_raftstore_region_count{type}", "Number of regions and of leaders on this store.", (it) => ({
+        region: it.regionCount,
+        leader: it.leaderCount,
+      }))
       .gauge(
         "tikv_raftstore_hibernated_peer_state{state}",
         "Number of peers on this store that hibernate, and that are awake.",
         (it) => ({ hibernated: it.hibernatedCount, awaken: it.regionCount - it.hibernatedCount }),
       )
-      .gauge(
-        "tikv_store_size_bytes{type}",
-        "Size of the store's disk, bytes.",
-        ({ available, capacity, used }) => ({ capacity, available, used }),
-      );
+      .gauge("tikv_store_size_bytes{type}", "Size of the store's disk, bytes.", ({ available, capacity, used }) => ({
+        capacity,
+        available,
+        used,
+      }));
   }
 }

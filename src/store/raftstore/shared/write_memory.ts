@@ -34,12 +34,7 @@ function wordAt(ids: Uint8Array, at: number): number {
 }
 
 function seriesAt(ids: Uint8Array, at: number): string {
-  return String.fromCharCode(
-    wordAt(ids, at),
-    wordAt(ids, at + 2),
-    wordAt(ids, at + 4),
-    wordAt(ids, at + 6),
-  );
+  return String.fromCharCode(wordAt(ids, at), wordAt(ids, at + 2), wordAt(ids, at + 4), wordAt(ids, at + 6));
 }
 
 function isSameSeries(ids: Uint8Array, a: number, b: number): boolean {
@@ -54,8 +49,7 @@ export class WriteMemory {
   private youngSinceMs: number;
   /** Every id that was applied after this time is remembered, unless it came in a snapshot. */
   private completeSinceMs: number;
-  private readonly snapshots: { readonly span: KeySpan & RegionEpoch; readonly atMs: number }[] =
-    [];
+  private readonly snapshots: { readonly span: KeySpan & RegionEpoch; readonly atMs: number }[] = [];
   /** When each closed attempt is forgotten, the earliest first. */
   private readonly closed = new Map<string, number>();
 
@@ -95,15 +89,12 @@ export class WriteMemory {
     const number = id[WRITE_SERIES_BYTES] as number;
     const has = (generation: Generation): boolean =>
       ((generation.get(series)?.[number >>> 3] ?? 0) & (1 << (number & 7))) !== 0;
-    const snapshotsMs = this.snapshots
-      .filter((snapshot) => spansOverlap(snapshot.span, span))
-      .map(({ atMs }) => atMs);
+    const snapshotsMs = this.snapshots.filter((snapshot) => spansOverlap(snapshot.span, span)).map(({ atMs }) => atMs);
     const sinceMs = Math.max(this.completeSinceMs, ...snapshotsMs);
     const knownMs = Math.floor(this.clock.monotonicMs() - sinceMs);
     // An attempt whose sender knew a later epoch stands behind this snapshot in the log, however soon it was sent.
     const last = this.snapshots.findLast(({ span }) => keyInRange(key, span.startKey, span.endKey));
-    const knownAfter =
-      last !== undefined && last.atMs > this.completeSinceMs ? last.span : undefined;
+    const knownAfter = last !== undefined && last.atMs > this.completeSinceMs ? last.span : undefined;
     return { isApplied: has(this.young) || has(this.old), knownMs, knownAfter };
   }
 

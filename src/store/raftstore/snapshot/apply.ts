@@ -1,10 +1,5 @@
 import type { WriteBatch } from "../../../engine/index.js";
-import {
-  beforeSnapshotKey,
-  dataKey,
-  regionStateKey,
-  snapshotRaftStateKey,
-} from "../../../format/codec/index.js";
+import { beforeSnapshotKey, dataKey, regionStateKey, snapshotRaftStateKey } from "../../../format/codec/index.js";
 import { type KeySpan, mergeSpans } from "../../../format/region/index.js";
 import { encodeRegionLocalState, PEER_STATE } from "../types/local_state.js";
 import type { ApplySnapshotTask } from "../types/snapshot.js";
@@ -36,12 +31,7 @@ export function applySnapshot(deps: ApplyDeps, task: ApplySnapshotTask, done: ()
   });
 }
 
-function deleteSpans(
-  deps: ApplyDeps,
-  spans: readonly KeySpan[],
-  at: number,
-  done: () => void,
-): void {
+function deleteSpans(deps: ApplyDeps, spans: readonly KeySpan[], at: number, done: () => void): void {
   const span = spans[at];
   if (span === undefined) done();
   else deleteSpan(deps, span, () => deleteSpans(deps, spans, at + 1, done));
@@ -78,9 +68,7 @@ class Ingestion {
 
   private schedule(bytes: Uint8Array, at: number): void {
     const { scheduler, signal } = this.deps;
-    scheduler.schedule("snapshot_apply", () =>
-      signal.aborted ? this.file.close() : this.ingest(bytes, at),
-    );
+    scheduler.schedule("snapshot_apply", () => (signal.aborted ? this.file.close() : this.ingest(bytes, at)));
   }
 
   /**

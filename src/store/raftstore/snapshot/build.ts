@@ -69,8 +69,7 @@ export class RegionReader {
 
   /** Returns further entries, if the next chunk needs them. It changes nothing. */
   read({ bytes, items }: Portion): CfPage | undefined {
-    if (this.state !== "data" || this.writer.insideLong || this.at < this.entries.keys.length)
-      return undefined;
+    if (this.state !== "data" || this.writer.insideLong || this.at < this.entries.keys.length) return undefined;
     const { endKey, startKey } = this.head.region;
     const portion = { items, bytes: Math.min(bytes, CHUNK_TARGET_BYTES) };
     for (const [cf, name] of DATA_CFS.entries()) {

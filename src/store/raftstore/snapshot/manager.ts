@@ -33,10 +33,7 @@ import { decodeSnapshotData } from "./snapshot_data.js";
 
 export type SnapshotOptions = Pick<
   ReplicationOptions,
-  | "concurrentSendSnapLimit"
-  | "concurrentRecvSnapLimit"
-  | "snapIoMaxBytesPerSec"
-  | "snapMaxTotalSizeBytes"
+  "concurrentSendSnapLimit" | "concurrentRecvSnapLimit" | "snapIoMaxBytesPerSec" | "snapMaxTotalSizeBytes"
 >;
 
 export interface SnapshotDeps {
@@ -74,10 +71,7 @@ export class RegionSnapshots implements SnapshotManager {
   /** The files being received, by name. */
   private readonly receiving = new Map<string, SnapshotReceiver>();
   /** Complete files, by name. */
-  private readonly received = new Map<
-    string,
-    { readonly sizeBytes: number; atMs: number; appliedBytes?: number }
-  >();
+  private readonly received = new Map<string, { readonly sizeBytes: number; atMs: number; appliedBytes?: number }>();
   private readonly applying = new Map<number, string>();
   private readonly jobs = new RangeJobs(RANGE_JOBS_MAX);
   private readonly receiveLimit: RateLimiter;
@@ -195,10 +189,7 @@ export class RegionSnapshots implements SnapshotManager {
   }
 
   incomingBytes(): number {
-    return [...this.receiving.values()].reduce(
-      (sum, { sizeBytes }) => sum + sizeBytes,
-      this.receivedBytes(),
-    );
+    return [...this.receiving.values()].reduce((sum, { sizeBytes }) => sum + sizeBytes, this.receivedBytes());
   }
 
   appliedBytes(): number {

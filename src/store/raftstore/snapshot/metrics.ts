@@ -33,11 +33,10 @@ export function bindSnapshotMetrics(
       receive,
       send,
     }))
-    .total(
-      "tikv_snapshot_limit_transport_bytes{type}",
-      "Bytes of snapshots sent and received.",
-      () => ({ send: counters.sentBytes, recv: counters.receivedBytes }),
-    )
+    .total("tikv_snapshot_limit_transport_bytes{type}", "Bytes of snapshots sent and received.", () => ({
+      send: counters.sentBytes,
+      recv: counters.receivedBytes,
+    }))
     .gauge(
       "tikv_raftstore_snapshot_traffic_total{type}",
       "Snapshots that are sent, received or applied now.",

@@ -200,12 +200,7 @@ class NodeSnapFileReader implements SnapFileReader {
     if (!this.busy) close(this.fd, ignore);
   }
 
-  private fill(
-    offset: number,
-    length: number,
-    filled: number,
-    done: (result: Uint8Array | string) => void,
-  ): void {
+  private fill(offset: number, length: number, filled: number, done: (result: Uint8Array | string) => void): void {
     read(this.fd, this.buffer, filled, length - filled, offset + filled, (error, count) => {
       if (error !== null) done(errorMessage(error));
       else if (count === 0 || filled + count === length) {

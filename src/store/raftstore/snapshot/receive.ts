@@ -61,9 +61,7 @@ export class SnapshotReceiver implements SnapshotSink {
     if (this.state !== "open") return this.problem ?? "the snapshot was given up";
     const problem =
       this.reader.push(chunk) ??
-      (this.queuedBytes + chunk.length > QUEUED_MAX_BYTES
-        ? "the disk does not keep up"
-        : undefined);
+      (this.queuedBytes + chunk.length > QUEUED_MAX_BYTES ? "the disk does not keep up" : undefined);
     if (problem !== undefined) {
       this.fail(problem);
       return problem;

@@ -3,13 +3,7 @@
  * number of engine snapshots, so an outgoing one is closed when its stream ends or is aborted, and
  * when nobody reads it for a while.
  */
-import {
-  type Clock,
-  errorMessage,
-  type Logger,
-  rethrowAssertion,
-  type Timers,
-} from "../../../base/index.js";
+import { type Clock, errorMessage, type Logger, rethrowAssertion, type Timers } from "../../../base/index.js";
 import { dataRange } from "../../../format/codec/index.js";
 import type { Region } from "../../../format/region/index.js";
 import { type JobScheduler, RateLimiter } from "../../jobs/index.js";
@@ -17,12 +11,7 @@ import type { GcSafePoint } from "../shared/gc_safe_point.js";
 import type { WriteMemory } from "../shared/write_memory.js";
 import type { EnginePort } from "../types/engine_port.js";
 import type { ReplicationOptions } from "../types/options.js";
-import type {
-  GeneratedSnapshot,
-  GenerateRequest,
-  SnapKey,
-  SnapshotSource,
-} from "../types/snapshot.js";
+import type { GeneratedSnapshot, GenerateRequest, SnapKey, SnapshotSource } from "../types/snapshot.js";
 import { DATA_CFS } from "../types/snapshot.js";
 import { RegionReader } from "./build.js";
 import type { SnapshotMetrics } from "./metrics.js";
@@ -51,10 +40,7 @@ export interface SendDeps {
   readonly writeMemory: Pick<WriteMemory, "closedIds">;
 }
 
-export type SendOptions = Pick<
-  ReplicationOptions,
-  "concurrentSendSnapLimit" | "snapIoMaxBytesPerSec"
->;
+export type SendOptions = Pick<ReplicationOptions, "concurrentSendSnapLimit" | "snapIoMaxBytesPerSec">;
 
 /** Returns whether two keys name the same snapshot. */
 function sameKey(a: SnapKey, b: SnapKey): boolean {
@@ -91,9 +77,7 @@ export class OutgoingSnapshots {
   generate(request: GenerateRequest): GeneratedSnapshot {
     const { key, toPeerId, region, confState, engineSnapshot } = request;
     this.deps.metrics.generate.start++;
-    this.closeUnopened(
-      (outgoing) => outgoing.key.regionId === key.regionId && outgoing.toPeerId === toPeerId,
-    );
+    this.closeUnopened((outgoing) => outgoing.key.regionId === key.regionId && outgoing.toPeerId === toPeerId);
     if (this.all.size >= this.options.concurrentSendSnapLimit) {
       this.deps.metrics.generate.fail++;
       engineSnapshot.close();
@@ -194,8 +178,7 @@ export class OutgoingSnapshots {
   }
 
   private closeUnopened(which: (outgoing: Outgoing) => boolean): void {
-    for (const outgoing of [...this.all])
-      if (!outgoing.opened && which(outgoing)) this.end(outgoing, false);
+    for (const outgoing of [...this.all]) if (!outgoing.opened && which(outgoing)) this.end(outgoing, false);
   }
 
   /** Idempotent. */

@@ -13,13 +13,7 @@ import {
   utf8Decode,
 } from "../../../base/index.js";
 import { decodeU64, encodeU64 } from "../../../format/codec/index.js";
-import {
-  fromBigInt,
-  type metapb,
-  raft_serverpb,
-  toBigInt,
-  toNumberSaturating,
-} from "../../../format/pb/index.js";
+import { fromBigInt, type metapb, raft_serverpb, toBigInt, toNumberSaturating } from "../../../format/pb/index.js";
 import { type Region, regionFromPb, regionToPb } from "../../../format/region/index.js";
 
 /**

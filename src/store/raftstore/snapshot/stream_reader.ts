@@ -62,9 +62,7 @@ export class StreamReader {
   private dataBytes = 0;
   private ended = false;
   private problem: string | undefined;
-  private long:
-    | { readonly key: Uint8Array; rest: number; readonly parts: Uint8Array[] }
-    | undefined;
+  private long: { readonly key: Uint8Array; rest: number; readonly parts: Uint8Array[] } | undefined;
   private readonly expectedHead: Uint8Array;
 
   /** Without `visit` the stream is only checked, and no value is kept. */

@@ -81,9 +81,7 @@ export class FileSplit {
   /** Returns the stored keys at the cuts, as ScanResult.splitKeys. Each part has data. */
   splitKeys(snapshot: Snapshot): Uint8Array[] {
     const keys = [this.range.start, ...this.cuts].flatMap((start) =>
-      SIZE_CFS.flatMap(
-        (cf) => readPage(snapshot, cf, { ...this.range, start }, { items: 1, bytes: 1 }, true).keys,
-      )
+      SIZE_CFS.flatMap((cf) => readPage(snapshot, cf, { ...this.range, start }, { items: 1, bytes: 1 }, true).keys)
         .sort(compareBytes)
         .slice(0, 1)
         .map((key) => withoutTimestamp(originKey(key))),

@@ -66,8 +66,7 @@ export class SplitController {
 
   get basis(): SizeBasis {
     const isOutdated =
-      this.deletedKeys > this.keys * OUTDATED_SHARE ||
-      this.deletedBytes > this.sizeBytes * OUTDATED_SHARE;
+      this.deletedKeys > this.keys * OUTDATED_SHARE || this.deletedBytes > this.sizeBytes * OUTDATED_SHARE;
     if (isOutdated) return "outdated";
     return this.isCounted ? "counted" : "estimated";
   }
@@ -115,8 +114,7 @@ export class SplitController {
       const { keys, sizeBytes } = this.checking.put;
       this.checking.put = { sizeBytes: sizeBytes + putBytes, keys: keys + putKeys };
     }
-    if (deletedKeys + deletedRanges > 0)
-      this.onDeleted({ keys: deletedKeys, ranges: deletedRanges });
+    if (deletedKeys + deletedRanges > 0) this.onDeleted({ keys: deletedKeys, ranges: deletedRanges });
   }
 
   /** Adds deleted data. Bytes alone make a check due only once the sizes are outdated. */

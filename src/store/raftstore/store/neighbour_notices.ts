@@ -21,9 +21,7 @@ export class NeighbourNotices {
 
   /** Plans a notice for each of the peers that has a member on the store. */
   add(storeId: number, peers: Iterable<Peer>): void {
-    const concerned = [...peers].filter(({ region }) =>
-      region.peers.some((member) => member.storeId === storeId),
-    );
+    const concerned = [...peers].filter(({ region }) => region.peers.some((member) => member.storeId === storeId));
     const idleness = (peer: Peer): number =>
       peer.isHibernating ? Number.MAX_SAFE_INTEGER : peer.hibernation.idleTicks;
     concerned.sort((a, b) => idleness(a) - idleness(b));

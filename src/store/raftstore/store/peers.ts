@@ -18,12 +18,7 @@ import { PeerStorage } from "../log/peer_storage.js";
 import type { PeerContext, PeerTable, StorageHooks } from "../peer/context.js";
 import { finishDestroy } from "../peer/destroy.js";
 import { Peer } from "../peer/peer.js";
-import {
-  encodeRegionLocalState,
-  PEER_STATE,
-  readTogether,
-  type StateReader,
-} from "../types/local_state.js";
+import { encodeRegionLocalState, PEER_STATE, readTogether, type StateReader } from "../types/local_state.js";
 import type { SnapshotTask } from "../types/snapshot.js";
 import type { RaftMessage } from "../wire/message.js";
 import type { RaftRouter } from "./router.js";
@@ -100,12 +95,7 @@ export class StorePeers implements PeerTable {
     }
     for (const region of normal) {
       const storage = this.newStorage(ctx, region, false);
-      const peer = this.register(
-        ctx,
-        storage,
-        region,
-        !isOnlyVoter(storage, ownPeer(ctx, region).id),
-      );
+      const peer = this.register(ctx, storage, region, !isOnlyVoter(storage, ownPeer(ctx, region).id));
       peer.merge.prepared = merges.get(region.id);
       if (peer.rawNode.isSingleVoter && !peer.isMerging) this.awaited.add(peer.regionId);
       this.router.notify(peer.regionId, { kind: "start", campaign: false });
@@ -165,12 +155,7 @@ export class StorePeers implements PeerTable {
     return regions.map((region) => this.createSplitPeer(ctx, region, campaign, states));
   }
 
-  private createSplitPeer(
-    ctx: PeerContext,
-    region: Region,
-    campaign: boolean,
-    states: StateReader,
-  ): Peer {
+  private createSplitPeer(ctx: PeerContext, region: Region, campaign: boolean, states: StateReader): Peer {
     const regionId = region.id;
     const before = this.fsms.get(regionId)?.peer;
     assert(before?.storage.isInitialized !== true, "a split creates regions that are new here");
@@ -242,12 +227,7 @@ export class StorePeers implements PeerTable {
     }
   }
 
-  private newStorage(
-    ctx: PeerContext,
-    region: Region,
-    applying: boolean,
-    states?: StateReader,
-  ): PeerStorage {
+  private newStorage(ctx: PeerContext, region: Region, applying: boolean, states?: StateReader): PeerStorage {
     const request = (task: SnapshotTask): void => {
       ctx.apply.send(task.regionId, { kind: "snapshot", task });
     };
@@ -255,16 +235,7 @@ export class StorePeers implements PeerTable {
       reads: ctx.diskReads,
       onFetched: (context) => this.router.notify(region.id, { kind: "entriesFetched", context }),
     };
-    return new PeerStorage(
-      region,
-      ctx.port.engine,
-      ctx.kernels,
-      this.reserve,
-      request,
-      fetch,
-      applying,
-      states,
-    );
+    return new PeerStorage(region, ctx.port.engine, ctx.kernels, this.reserve, request, fetch, applying, states);
   }
 
   private checkServing(): void {

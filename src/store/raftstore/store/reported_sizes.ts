@@ -73,10 +73,7 @@ export class ReportedSizes {
       };
       const { engine } = this.deps;
       if (samples !== undefined) estimateBy(engine, samples, take);
-      else
-        sizeInFiles(engine, dataRange(region.startKey, region.endKey), (sizeBytes) =>
-          take({ sizeBytes, keys: 0 }),
-        );
+      else sizeInFiles(engine, dataRange(region.startKey, region.endKey), (sizeBytes) => take({ sizeBytes, keys: 0 }));
     };
     const found = this.deps.diskReads.run({
       read: (snapshot) => readableSamples(snapshot, region),

@@ -4,12 +4,7 @@
  */
 
 import type { Engine } from "../../../engine/index.js";
-import type {
-  RegionReport,
-  StoreInfo,
-  StoreStats,
-  TimeInterval,
-} from "../../../format/region/index.js";
+import type { RegionReport, StoreInfo, StoreStats, TimeInterval } from "../../../format/region/index.js";
 import { downPeers } from "../peer/health.js";
 import type { Peer } from "../peer/peer.js";
 import type { RaftstoreGauges } from "../shared/metrics.js";
@@ -108,11 +103,7 @@ export class StoreReports implements HeartbeatReports {
 
   isUnchanged(regionId: number): boolean {
     const peer = this.sources.peers.get(regionId);
-    return (
-      peer?.isHibernating === true &&
-      peer.regionFlow.isEmpty &&
-      peer.hibernation.reportedIndex === peer.applied
-    );
+    return peer?.isHibernating === true && peer.regionFlow.isEmpty && peer.hibernation.reportedIndex === peer.applied;
   }
 
   prepare(regionId: number, done: () => void): void {
@@ -128,8 +119,7 @@ export class StoreReports implements HeartbeatReports {
     if (peer === undefined || !isLed(peer)) return undefined;
     const { region, self } = peer;
     const { sizeBytes, keys } = peer.split.counted;
-    peer.hibernation.reportedIndex =
-      peer.isHibernating && peer.regionFlow.isEmpty ? peer.applied : 0;
+    peer.hibernation.reportedIndex = peer.isHibernating && peer.regionFlow.isEmpty ? peer.applied : 0;
     const pending = peer.pendingPeers();
     peer.followers.onReported(pending);
     const { maxPeerDownDurationMs } = this.options;

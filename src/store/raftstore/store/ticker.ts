@@ -12,11 +12,7 @@ export class Ticker {
   private lastMs = 0;
   private longestMs = 0;
 
-  constructor(
-    intervalMs: number,
-    deps: { readonly clock: Clock; readonly timers: Timers },
-    onTick: () => void,
-  ) {
+  constructor(intervalMs: number, deps: { readonly clock: Clock; readonly timers: Timers }, onTick: () => void) {
     this.intervalMs = intervalMs;
     this.deps = deps;
     this.onTick = onTick;

@@ -206,10 +206,7 @@ export function decodeRaftLocalState(bytes: Uint8Array): RaftLocalState {
 }
 
 /** Returns the raft state of a region, or undefined when it was never written. */
-export function readRaftLocalState(
-  reader: StateReader,
-  regionId: number,
-): RaftLocalState | undefined {
+export function readRaftLocalState(reader: StateReader, regionId: number): RaftLocalState | undefined {
   const bytes = reader.get("raft", raftStateKey(regionId));
   return bytes === undefined ? undefined : decodeRaftLocalState(bytes);
 }
@@ -232,8 +229,7 @@ export function initialApplyState(): RaftApplyState {
 export function encodeRaftApplyState(state: RaftApplyState): Uint8Array {
   const { appliedIndex, commitIndex, commitTerm, truncatedIndex, truncatedTerm } = state;
   const truncated = fieldSize(truncatedIndex) + fieldSize(truncatedTerm);
-  const size =
-    fieldSize(appliedIndex) + 2 + truncated + fieldSize(commitIndex) + fieldSize(commitTerm);
+  const size = fieldSize(appliedIndex) + 2 + truncated + fieldSize(commitIndex) + fieldSize(commitTerm);
   const out = new WireWriter(new Uint8Array(size));
   out.field(0x08, appliedIndex);
   out.open(0x12, truncated);
@@ -253,10 +249,7 @@ export function appliedIndexOf(reader: StateReader, regionId: number): number | 
 }
 
 /** Returns the apply state of a region, or undefined when it was never written. */
-export function readRaftApplyState(
-  reader: StateReader,
-  regionId: number,
-): RaftApplyState | undefined {
+export function readRaftApplyState(reader: StateReader, regionId: number): RaftApplyState | undefined {
   const bytes = reader.get("raft", applyStateKey(regionId));
   if (bytes === undefined) return undefined;
   return decoded("apply state", () => {
@@ -272,10 +265,7 @@ export function readRaftApplyState(
 }
 
 /** Returns the state of a region, or undefined when this store has no replica of it. */
-export function readRegionLocalState(
-  reader: StateReader,
-  regionId: number,
-): RegionLocalState | undefined {
+export function readRegionLocalState(reader: StateReader, regionId: number): RegionLocalState | undefined {
   const bytes = reader.get("raft", regionStateKey(regionId));
   return bytes === undefined ? undefined : decodeRegionLocalState(bytes);
 }
@@ -288,10 +278,7 @@ export function putInitialStates(batch: Pick<WriteBatch, "put">, region: Region)
 }
 
 /** Returns a reader of these records. With the npm binding, each single read would wait for its worker. */
-export function readTogether(
-  engine: Pick<Engine, "multiGet">,
-  keys: readonly Uint8Array[],
-): StateReader {
+export function readTogether(engine: Pick<Engine, "multiGet">, keys: readonly Uint8Array[]): StateReader {
   const values = engine.multiGet("raft", keys);
   const byKey = new Map(keys.map((key, i) => [toHex(key), values[i]]));
   return {

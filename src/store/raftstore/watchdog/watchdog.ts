@@ -100,8 +100,7 @@ export class DiskWatchdog implements DiskHealth {
     const { port } = deps;
     this.port = {
       engine: port.engine,
-      write: (bytes, sync, onDone, index) =>
-        port.write(bytes, sync, sync ? this.follow(onDone) : onDone, index),
+      write: (bytes, sync, onDone, index) => port.write(bytes, sync, sync ? this.follow(onDone) : onDone, index),
     };
   }
 
@@ -188,8 +187,7 @@ export class DiskWatchdog implements DiskHealth {
     const { clock, timers } = this.deps;
     const { diskStallTimeoutMs } = this.options;
     this.stop();
-    if (this.forWrite.ms < this.restMs || this.isEngineBusy())
-      this.forDisk.restart(clock.monotonicMs());
+    if (this.forWrite.ms < this.restMs || this.isEngineBusy()) this.forDisk.restart(clock.monotonicMs());
     if (isInTime) this.record(false);
     // The probe that has hung proves nothing, or a disk that needs long for each sync would come and go.
     this.look(this.forProbe.ms < diskStallTimeoutMs);

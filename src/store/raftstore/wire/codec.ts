@@ -168,9 +168,7 @@ export class MessageCodec {
   /** Encodes one frame, whose size is `bytes`. */
   private frameOf(target: number, messages: readonly SizedMessage[], bytes: number): Frame {
     const isShort = bytes < RECYCLED_MIN_BYTES;
-    const out = new WireWriter(
-      isShort ? new Uint8Array(bytes) : this.spares.take(bytes).subarray(0, bytes),
-    );
+    const out = new WireWriter(isShort ? new Uint8Array(bytes) : this.spares.take(bytes).subarray(0, bytes));
     for (const message of messages) {
       out.open(MSGS, message.whole);
       writeMessage(out, message);

@@ -22,13 +22,7 @@ import {
   type RegionEpoch,
   regionFromPb,
 } from "../../../format/region/index.js";
-import {
-  type Entry,
-  type Message,
-  MessageType,
-  type Snapshot,
-  snapshotFromWire,
-} from "../../raft/index.js";
+import { type Entry, type Message, MessageType, type Snapshot, snapshotFromWire } from "../../raft/index.js";
 import type { EncodedEntry } from "./entries.js";
 import { EXTRA_MESSAGE, EXTRA_WIRE, type ExtraMessageKind, type RaftMessage } from "./message.js";
 
@@ -329,9 +323,7 @@ export class MessageReader {
       const end = Math.max(this.end, Math.min(frame.length, start + SHARED_COPY_BYTES));
       const length = end - start;
       const staysInFrame =
-        this.ownsFrame &&
-        length > SHARED_COPY_BYTES &&
-        length * FRAME_SHARES_MAX >= frame.buffer.byteLength;
+        this.ownsFrame && length > SHARED_COPY_BYTES && length * FRAME_SHARES_MAX >= frame.buffer.byteLength;
       this.copy = staysInFrame
         ? new Uint8Array(frame.buffer, frame.byteOffset + start, length)
         : this.slabs.copy(frame, start, end);

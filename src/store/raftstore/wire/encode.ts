@@ -133,11 +133,7 @@ function writeEntries(out: WireWriter, entries: readonly Entry[]): void {
   }
 }
 
-function writeInner(
-  out: WireWriter,
-  message: Message,
-  encodedEntries: Uint8Array | undefined,
-): void {
+function writeInner(out: WireWriter, message: Message, encodedEntries: Uint8Array | undefined): void {
   const { entries, snapshot } = message;
   out.field(0x08, message.type);
   out.field(0x10, message.to);
@@ -162,10 +158,7 @@ function writeInner(
 }
 
 /** Writes a message; it takes `whole` bytes. */
-export function writeMessage(
-  out: WireWriter,
-  { message, encodedEntries, inner }: SizedMessage,
-): void {
+export function writeMessage(out: WireWriter, { message, encodedEntries, inner }: SizedMessage): void {
   out.field(0x08, message.regionId);
   writePeer(out, 0x12, message.fromPeer);
   writePeer(out, 0x1a, message.toPeer);

@@ -23,13 +23,7 @@ import {
   raftEntryEncode,
   SLICE_BYTES,
 } from "../../../base/kernel/index.js";
-import {
-  bytesSize,
-  fieldSize,
-  MalformedWire,
-  WireReader,
-  type WireWriter,
-} from "../../../format/pb/index.js";
+import { bytesSize, fieldSize, MalformedWire, WireReader, type WireWriter } from "../../../format/pb/index.js";
 import { type Entry, EntryType } from "../../raft/index.js";
 
 /** Longest entry that is copied to a kernel; bench/raft/message_codec.ts measures both sides of it. */
@@ -63,13 +57,7 @@ export interface BadEntry {
 
 /** Returns the size of an encoded entry. */
 export function entrySize({ type, term, index, data, context }: Entry): number {
-  return (
-    fieldSize(type) +
-    fieldSize(term) +
-    fieldSize(index) +
-    bytesSize(data.length) +
-    bytesSize(context.length)
-  );
+  return fieldSize(type) + fieldSize(term) + fieldSize(index) + bytesSize(data.length) + bytesSize(context.length);
 }
 
 /** Encodes one entry in JavaScript; it takes `entrySize` bytes. */
@@ -126,10 +114,7 @@ function isSameList(a: readonly Entry[], b: readonly Entry[]): boolean {
  * The caller has entered the arena, and the results are views that are valid until it leaves. A list
  * that is empty, has a long entry or does not fit gets undefined; the caller encodes it in JavaScript.
  */
-export function encodeEntryLists(
-  kernels: Kernels,
-  lists: readonly (readonly Entry[])[],
-): (Uint8Array | undefined)[] {
+export function encodeEntryLists(kernels: Kernels, lists: readonly (readonly Entry[])[]): (Uint8Array | undefined)[] {
   const { arena } = kernels;
   const { input, output, scratch, u8, u32 } = arena;
   const rowsMax = Math.floor(scratch.free / TABLE_BYTES) - 1;
@@ -148,9 +133,7 @@ export function encodeEntryLists(
     const countAfter = count + entries.length;
     const bytesAfter = bytesAt - input.next + payloadOf(entries);
     const fits =
-      countAfter <= rowsMax &&
-      bytesAfter <= input.free &&
-      bytesAfter + countAfter * ENTRY_FIELDS_BYTES <= output.free;
+      countAfter <= rowsMax && bytesAfter <= input.free && bytesAfter + countAfter * ENTRY_FIELDS_BYTES <= output.free;
     firstRows.push(fits && entries.length > 0 ? count : -1);
     for (let k = 0; fits && k < entries.length; k++) {
       bytesAt = placeEntry(arena, rows + count++ * ENTRY_BYTES, entries[k] as Entry, bytesAt);
@@ -177,10 +160,7 @@ export function encodeEntryLists(
  * sources. The input is untrusted: returns the entries that could not be decoded. Entries of one
  * source must ascend. Without `kernels`, JavaScript decodes all.
  */
-export function decodeEntries(
-  kernels: Kernels | undefined,
-  encoded: readonly EncodedEntry[],
-): BadEntry[] {
+export function decodeEntries(kernels: Kernels | undefined, encoded: readonly EncodedEntry[]): BadEntry[] {
   const bad: BadEntry[] = [];
   const hasArena = kernels !== undefined && !kernels.arena.isBusy;
   for (let next = 0; next < encoded.length; ) {
@@ -205,12 +185,7 @@ function deliver({ list }: EncodedEntry, entry: Entry | DecodeProblem, bad: BadE
  * Decodes entries from `first` on with one call of the kernel, and returns how many. It stops before
  * an entry that is long, does not fit or is malformed.
  */
-function decodeByKernel(
-  kernels: Kernels,
-  encoded: readonly EncodedEntry[],
-  first: number,
-  bad: BadEntry[],
-): number {
+function decodeByKernel(kernels: Kernels, encoded: readonly EncodedEntry[], first: number, bad: BadEntry[]): number {
   const { arena } = kernels;
   const { scratch, u32 } = arena;
   arena.enter();
@@ -270,12 +245,7 @@ function placeEncoded(
 }
 
 /** Returns the entry of a decoded row. `shift` turns its addresses into positions in `source`. */
-function entryOfRow(
-  u32: Uint32Array,
-  row: number,
-  source: Uint8Array,
-  shift: number,
-): Entry | "refused" {
+function entryOfRow(u32: Uint32Array, row: number, source: Uint8Array, shift: number): Entry | "refused" {
   return checked(
     u32[(row + ENTRY_TYPE) >>> 2] as number,
     numberAt(u32, row + ENTRY_TERM),
@@ -298,13 +268,7 @@ function viewAt(u32: Uint32Array, at: number, source: Uint8Array, shift: number)
   return source.subarray(from, from + length);
 }
 
-function checked(
-  type: number,
-  term: number,
-  index: number,
-  data: Uint8Array,
-  context: Uint8Array,
-): Entry | "refused" {
+function checked(type: number, term: number, index: number, data: Uint8Array, context: Uint8Array): Entry | "refused" {
   if (type > EntryType.ConfChangeV2 || term < 0 || index < 0) return "refused";
   return { type: type as EntryType, term, index, data, context };
 }

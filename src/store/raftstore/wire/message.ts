@@ -62,9 +62,7 @@ export interface RaftMessage {
 }
 
 /** Returns a message without content; the caller adds that. `epoch` may be the region itself. */
-export function emptyMessage(
-  route: Pick<RaftMessage, "regionId" | "fromPeer" | "toPeer" | "epoch">,
-): RaftMessage {
+export function emptyMessage(route: Pick<RaftMessage, "regionId" | "fromPeer" | "toPeer" | "epoch">): RaftMessage {
   return {
     regionId: route.regionId,
     fromPeer: route.fromPeer,

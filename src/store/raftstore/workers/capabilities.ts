@@ -104,9 +104,7 @@ export class StoreCapabilities {
   /** Asks PD to take a lasting capability into use. Returns why it may still not be used, or undefined. */
   async acquire(capability: Capability): Promise<HeldBack | undefined> {
     if (this.allows(capability)) return undefined;
-    const asked =
-      this.asking.get(capability) ??
-      this.ask([capability]).finally(() => this.asking.delete(capability));
+    const asked = this.asking.get(capability) ?? this.ask([capability]).finally(() => this.asking.delete(capability));
     this.asking.set(capability, asked);
     await asked;
     return this.heldBack(capability);
@@ -177,11 +175,7 @@ export class StoreCapabilities {
     // A PD that was rebuilt, or put back from a copy, learns again what the cluster has used.
     const used = OWN_CAPABILITIES.filter((name) => this.deps.marks.hasUsed(name));
     this.hasUnnoticed = false;
-    const reply = await this.deps.pd.agreeOnCapabilities?.(
-      [...used, ...wanted],
-      rawLossTs,
-      unloggedMs,
-    );
+    const reply = await this.deps.pd.agreeOnCapabilities?.([...used, ...wanted], rawLossTs, unloggedMs);
     if (reply === undefined || this.isStopped) return undefined;
     this.failure = reply.ok ? undefined : reply.error;
     this.hasAnswer ||= this.failure?.kind !== "unavailable";

@@ -12,11 +12,7 @@ const MEASURED_BYTES_MIN = 12 * 1024;
 export type FileSizes = Pick<Engine, "approximateSize" | "approximateSizeLater">;
 
 /** Calls back with the estimated size of the samples' region, inside this call or later. */
-export function estimateBy(
-  files: FileSizes,
-  samples: readonly Sample[],
-  done: (estimate: Estimate) => void,
-): void {
+export function estimateBy(files: FileSizes, samples: readonly Sample[], done: (estimate: Estimate) => void): void {
   estimateCf(files, samples[0] as Sample, (values) =>
     estimateCf(files, samples[1] as Sample, (versions) =>
       done({
@@ -29,11 +25,7 @@ export function estimateBy(
 }
 
 /** Calls back with the engine's estimate of the bytes in a range, inside this call or later. */
-export function sizeInFiles(
-  files: FileSizes,
-  range: KeyRange,
-  done: (bytes: number) => void,
-): void {
+export function sizeInFiles(files: FileSizes, range: KeyRange, done: (bytes: number) => void): void {
   const ranges = SIZE_CFS.map((cf) => ({ cf, range }));
   measure(files, ranges, ([values = 0, versions = 0]) => done(values + versions));
 }
@@ -56,16 +48,9 @@ function estimateCf(files: FileSizes, sample: Sample, done: (estimate: Estimate)
   });
 }
 
-function measure(
-  files: FileSizes,
-  ranges: readonly CfRange[],
-  done: (sizes: number[]) => void,
-): void {
+function measure(files: FileSizes, ranges: readonly CfRange[], done: (sizes: number[]) => void): void {
   const later = files.approximateSizeLater?.bind(files);
   if (later === undefined) done(ranges.map(({ cf, range }) => files.approximateSize(cf, range)));
   // Only an engine that has closed or failed refuses, and it reports its failure itself.
-  else
-    void Promise.all(ranges.map(({ cf, range }) => later(cf, range).catch(fallbackTo(0)))).then(
-      done,
-    );
+  else void Promise.all(ranges.map(({ cf, range }) => later(cf, range).catch(fallbackTo(0)))).then(done);
 }

@@ -12,19 +12,8 @@
  * one slice and for what the connection holds, never for all regions.
  */
 
-import {
-  type Clock,
-  ERROR_CODES,
-  type Logger,
-  type TikvError,
-  type Timers,
-} from "../../../base/index.js";
-import type {
-  PdFailure,
-  RegionReport,
-  StoreStats,
-  TimeInterval,
-} from "../../../format/region/index.js";
+import { type Clock, ERROR_CODES, type Logger, type TikvError, type Timers } from "../../../base/index.js";
+import type { PdFailure, RegionReport, StoreStats, TimeInterval } from "../../../format/region/index.js";
 import type { RaftstoreMetrics } from "../shared/metrics.js";
 import type { PdPort, SchedulePort } from "../types/pd_port.js";
 import { pdError } from "./retry.js";
@@ -271,8 +260,7 @@ export class Heartbeats {
   /** Reports one region; returns false if PD did not get the report. */
   private async regionHeartbeat(regionId: number): Promise<boolean> {
     const { metrics, pd, reports } = this.deps;
-    if (reports.prepare !== undefined)
-      await new Promise<void>((done) => reports.prepare?.(regionId, done));
+    if (reports.prepare !== undefined) await new Promise<void>((done) => reports.prepare?.(regionId, done));
     if (this.isStopped) return true;
     const end = this.nowSeconds();
     const start = this.lastRegionSeconds.get(regionId) ?? this.startSeconds;

@@ -24,10 +24,7 @@ import type { StoreCapabilities } from "./capabilities.js";
 import type { MarkReports } from "./marks.js";
 
 export interface PdTaskDeps {
-  readonly pd: Pick<
-    SchedulePort,
-    "askBatchSplit" | "reportBatchSplit" | "getRegionById" | "onOrder"
-  >;
+  readonly pd: Pick<SchedulePort, "askBatchSplit" | "reportBatchSplit" | "getRegionById" | "onOrder">;
   readonly logger: Logger;
   readonly notify: Notify;
   /** Refuses ids that PD hands out twice. Absent: all count as new. */
@@ -105,12 +102,7 @@ export class PdTasks {
     });
   }
 
-  private propose(
-    region: Region,
-    self: PeerInfo,
-    request: SplitRequest,
-    ids: readonly SplitIds[],
-  ): void {
+  private propose(region: Region, self: PeerInfo, request: SplitRequest, ids: readonly SplitIds[]): void {
     const reused = this.deps.newIds?.checkSplit(region.id, ids);
     if (reused !== undefined) {
       request.done(failed(refusal(reused)));
@@ -132,8 +124,7 @@ export class PdTasks {
   /** Reports the regions of a split to PD, in key order. A lost report is not repeated. */
   reportSplit(regions: readonly Region[]): void {
     this.deps.pd.reportBatchSplit(regions).then((reply) => {
-      if (!reply.ok)
-        this.log("pd did not accept the report of a split", regions[0]?.id, reply.error);
+      if (!reply.ok) this.log("pd did not accept the report of a split", regions[0]?.id, reply.error);
     });
   }
 
@@ -181,19 +172,14 @@ function failed(error: RegionError): { readonly ok: false; readonly error: Regio
 /** Registers the metrics. */
 export function bindPdTaskMetrics(registry: MetricsRegistry, tasks: PdTasks): void {
   new Scrape(registry, () => tasks.counts)
-    .total(
-      "tikv_pd_validate_peer_total{type}",
-      "Peers that PD was asked about, by its answer.",
-      (it) => ({
-        peerStale: it.stalePeer,
-        peerValid: it.validPeer,
-        regionEpochError: it.epochUnknown,
-      }),
-    )
-    .total(
-      "tikv_pd_ask_batch_split_total{type}",
-      "Splits for which PD was asked for ids, by outcome.",
-      (it) => ({ all: it.asked, error: it.askFailed }),
-    )
+    .total("tikv_pd_validate_peer_total{type}", "Peers that PD was asked about, by its answer.", (it) => ({
+      peerStale: it.stalePeer,
+      peerValid: it.validPeer,
+      regionEpochError: it.epochUnknown,
+    }))
+    .total("tikv_pd_ask_batch_split_total{type}", "Splits for which PD was asked for ids, by outcome.", (it) => ({
+      all: it.asked,
+      error: it.askFailed,
+    }))
     .total("tikv_pd_region_order_total", "Orders from PD to regions.", (it) => it.orders);
 }

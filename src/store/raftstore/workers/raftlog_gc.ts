@@ -17,10 +17,7 @@ import type { ReplicationOptions } from "../types/options.js";
 
 export type RaftLogGcOptions = Pick<
   ReplicationOptions,
-  | "raftLogGcThreshold"
-  | "raftLogGcCountLimit"
-  | "raftLogGcSizeLimitBytes"
-  | "raftLogReserveMaxTicks"
+  "raftLogGcThreshold" | "raftLogGcCountLimit" | "raftLogGcSizeLimitBytes" | "raftLogReserveMaxTicks"
 >;
 
 /** A compaction is an entry itself, so it gains nothing in a shorter log. */
@@ -51,8 +48,7 @@ export function compactIndexOf(view: RaftLogView, options: RaftLogGcOptions): nu
   const { firstIndex, lastIndex, appliedIndex, persistedIndex } = view;
   const replicated = Math.min(lastIndex, ...view.matched);
   const tooLong =
-    appliedIndex - firstIndex >= options.raftLogGcCountLimit ||
-    view.sizeBytes >= options.raftLogGcSizeLimitBytes;
+    appliedIndex - firstIndex >= options.raftLogGcCountLimit || view.sizeBytes >= options.raftLogGcSizeLimitBytes;
   let index: number;
   if (appliedIndex > firstIndex && tooLong) {
     index = Math.max(firstIndex + Math.floor((lastIndex - firstIndex) / 2), replicated);
@@ -129,11 +125,7 @@ export class RaftLogGc {
    * After `close`: adds to `batch` the deletion of a whole log, and of the entries before it that were still to
    * be deleted.
    */
-  deleteLog(
-    batch: WriteBatch,
-    regionId: number,
-    log: Pick<RaftLogView, "firstIndex" | "lastIndex">,
-  ): void {
+  deleteLog(batch: WriteBatch, regionId: number, log: Pick<RaftLogView, "firstIndex" | "lastIndex">): void {
     const { firstIndex, lastIndex } = log;
     const left = this.tasks.has(regionId) ? this.firstToDelete(regionId, firstIndex) : undefined;
     this.deleteEntries(batch, regionId, left ?? firstIndex, lastIndex + 1);
@@ -160,11 +152,7 @@ export class RaftLogGc {
   private schedule(delayMs = 0): void {
     if (this.isClosed || this.running || this.tasks.size === 0) return;
     this.running = true;
-    this.cancelStep = this.scheduler.schedule(
-      "raft_log_gc",
-      (portion) => this.slice(portion),
-      delayMs,
-    );
+    this.cancelStep = this.scheduler.schedule("raft_log_gc", (portion) => this.slice(portion), delayMs);
   }
 
   private slice({ items }: Portion): void {

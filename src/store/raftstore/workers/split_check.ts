@@ -14,13 +14,7 @@ import type { Engine } from "../../../engine/index.js";
 import { dataRange } from "../../../format/codec/index.js";
 import { CLOSING, type Region, refusal, serverIsBusy } from "../../../format/region/index.js";
 import type { JobScheduler } from "../../jobs/index.js";
-import {
-  type Approximate,
-  type Estimate,
-  SAMPLE,
-  type Sample,
-  samplesOf,
-} from "../split/approximate.js";
+import { type Approximate, type Estimate, SAMPLE, type Sample, samplesOf } from "../split/approximate.js";
 import { FileSplit } from "../split/by_files.js";
 import { type ScanResult, type SplitOptions, SplitScan } from "../split/check.js";
 import type { SizeBasis } from "../split/controller.js";
@@ -96,12 +90,7 @@ export class SplitCheckWorker {
   }
 
   /** Checks whether the region should be split; answers with "splitCheckDone". */
-  check(
-    region: Region,
-    counted: Approximate,
-    basis: SizeBasis = "estimated",
-    isMostlyDead = false,
-  ): void {
+  check(region: Region, counted: Approximate, basis: SizeBasis = "estimated", isMostlyDead = false): void {
     const options = isMostlyDead ? forMostlyDead(this.options) : this.options;
     this.enqueue({ region, counted, basis, options, request: undefined });
   }
@@ -162,20 +151,11 @@ export class SplitCheckWorker {
     const { engine, scheduler } = this.deps;
     const { region, request } = task;
     const snapshot = engine.snapshotForSamples?.() ?? engine.snapshot();
-    const scan = new SplitScan(
-      snapshot,
-      region,
-      request === undefined ? "size" : "half",
-      task.options,
-    );
-    const read = (): Sample[] | undefined =>
-      request === undefined ? samplesOf(snapshot, region) : undefined;
+    const scan = new SplitScan(snapshot, region, request === undefined ? "size" : "half", task.options);
+    const read = (): Sample[] | undefined => (request === undefined ? samplesOf(snapshot, region) : undefined);
     const use = (samples: Sample[] | undefined): void => {
       if (samples === undefined) this.onGuessed(running, undefined);
-      else
-        estimateBy(engine, samples, (estimate) =>
-          this.onGuessed(running, bestGuess(task, estimate)),
-        );
+      else estimateBy(engine, samples, (estimate) => this.onGuessed(running, bestGuess(task, estimate)));
     };
     const step = { snapshot, read, use, ahead: () => SAMPLE.items };
     const running = { task, scan, cancel: scheduler.scheduleRead("split_check", step) };
@@ -185,8 +165,7 @@ export class SplitCheckWorker {
   private onGuessed(running: Running, known: Estimate | undefined): void {
     if (this.isStopped) return;
     const { regionMaxSizeBytes, regionMaxKeys } = running.task.options;
-    const isSmall =
-      known !== undefined && known.sizeBytes < regionMaxSizeBytes && known.keys < regionMaxKeys;
+    const isSmall = known !== undefined && known.sizeBytes < regionMaxSizeBytes && known.keys < regionMaxKeys;
     this.counts[isSmall ? "ignored" : "all"]++;
     if (isSmall) this.finish(running, { ...known, splitKeys: [] });
     else if (known === undefined) this.scanOn(running);
@@ -224,9 +203,7 @@ export class SplitCheckWorker {
       read: () => search.splitKeys(snapshot),
       ahead: () => 1,
       use: (splitKeys) =>
-        splitKeys.length === 0
-          ? this.scanOn(running)
-          : this.onScanned(running, { ...known, splitKeys }),
+        splitKeys.length === 0 ? this.scanOn(running) : this.onScanned(running, { ...known, splitKeys }),
     });
   }
 

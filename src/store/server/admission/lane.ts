@@ -178,13 +178,9 @@ export class ReadLane {
   private runGroup(regroup: Regroup): number {
     const { owner, running, waiting } = this;
     const { freeBytes } = owner;
-    const room = Math.min(
-      GROUP_MAX,
-      Math.max(1, freeBytes / this.expectedBytes - running + this.stalled),
-    );
+    const room = Math.min(GROUP_MAX, Math.max(1, freeBytes / this.expectedBytes - running + this.stalled));
     const gets: WaitingGet[] = [];
-    while (gets.length < room && waiting[0]?.get !== undefined)
-      gets.push(this.takeOldest().get as WaitingGet);
+    while (gets.length < room && waiting[0]?.get !== undefined) gets.push(this.takeOldest().get as WaitingGet);
     const returned: Read[] = [];
     this.returned = returned;
     regroup(gets);

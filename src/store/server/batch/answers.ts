@@ -122,22 +122,14 @@ function addCompletion(
   return true;
 }
 
-function send(
-  { counters }: TurnDeps,
-  stream: BatchStream,
-  message: Buffer,
-  responses: number,
-): void {
+function send({ counters }: TurnDeps, stream: BatchStream, message: Buffer, responses: number): void {
   counters.inflight -= responses;
   counters.responses += responses;
   counters.messages++;
   stream.send(message, responses);
 }
 
-export function requestIdOf({
-  idHigh,
-  idLow,
-}: Pick<Origin, "idHigh" | "idLow">): ReturnType<typeof fromBigInt> {
+export function requestIdOf({ idHigh, idLow }: Pick<Origin, "idHigh" | "idLow">): ReturnType<typeof fromBigInt> {
   return fromBigInt((BigInt(idHigh) << 32n) | BigInt(idLow));
 }
 

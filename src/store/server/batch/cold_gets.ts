@@ -36,15 +36,9 @@ export class ColdGets {
    * Takes a command, whose engine key is the slice at `keySlice`. Returns false if it must go on alone:
    * it is a batch get, or its client has no room for another answer.
    */
-  take(
-    tables: TurnTables,
-    command: number,
-    keySlice: number,
-    peer: ReadDelegate | undefined,
-  ): boolean {
+  take(tables: TurnTables, command: number, keySlice: number, peer: ReadDelegate | undefined): boolean {
     const origin = tables.originOf(command);
-    if (origin.cmd !== CMD_RAW_GET || !origin.stream.account.lane(origin.cmd).tryBegin())
-      return false;
+    if (origin.cmd !== CMD_RAW_GET || !origin.stream.account.lane(origin.cmd).tryBegin()) return false;
     this.gets.push({ origin, body: tables.copyOf(command + BATCH_COMMAND_BODY_PTR), peer });
     this.keys.push(tables.copyOf(keySlice));
     return true;

@@ -110,11 +110,7 @@ export class BatchCommands implements StreamEvents {
     const regroup = this.options.enableRequestBatch
       ? (requests: readonly WaitingGet[]) => this.regroup(stream, requests)
       : undefined;
-    const stream: BatchStream = new BatchStream(
-      call,
-      this,
-      this.deps.budget.account("ordered", regroup),
-    );
+    const stream: BatchStream = new BatchStream(call, this, this.deps.budget.account("ordered", regroup));
     this.streams.add(stream);
     this.deps.counters.streams = this.streams.size;
     stream.open();
@@ -138,8 +134,7 @@ export class BatchCommands implements StreamEvents {
   wake(stream: BatchStream): void {
     // New answers do not wait for the check phase, where the next round of Raft would run first.
     // Clients then prepare their next requests during that round.
-    if (this.enlist(stream))
-      (stream.completions.length > 0 ? nextTick : this.deps.defer)(this.turn);
+    if (this.enlist(stream)) (stream.completions.length > 0 ? nextTick : this.deps.defer)(this.turn);
   }
 
   /** Adds a stream to the next turn. Returns whether the caller must schedule that turn. */

@@ -3,13 +3,7 @@
  * tables, so the results of a list are valid until the next one begins. Hot path.
  */
 import { assert } from "../../../base/index.js";
-import {
-  type Kernels,
-  type KeyPrefix,
-  keyAppendTs,
-  SLICE_BYTES,
-  TS_BYTES,
-} from "../../../base/kernel/index.js";
+import { type Kernels, type KeyPrefix, keyAppendTs, SLICE_BYTES, TS_BYTES } from "../../../base/kernel/index.js";
 import type { TurnTables } from "./tables.js";
 
 export class TurnKeys {
@@ -38,17 +32,7 @@ export class TurnKeys {
   versioned(prefix: KeyPrefix): number {
     const { kernels, count } = this;
     const { userKeys, timestamps, encodedKeys, encoded, encodedEnd } = this.tables.layout;
-    const done = keyAppendTs(
-      kernels,
-      userKeys,
-      timestamps,
-      count,
-      prefix,
-      encodedKeys,
-      encoded,
-      encodedEnd,
-      true,
-    );
+    const done = keyAppendTs(kernels, userKeys, timestamps, count, prefix, encodedKeys, encoded, encodedEnd, true);
     assert(done === count, "there is room for all keys of a turn");
     return encodedKeys;
   }

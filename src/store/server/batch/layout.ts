@@ -111,17 +111,10 @@ export interface TurnLayout {
 export function turnSizes(arena: Arena): TurnSizes {
   const { input, scratch, output } = arena;
   const scratchBytes = scratch.end - scratch.start;
-  const frameBytes = Math.min(
-    TURN_BYTES_MAX,
-    (input.end - input.start) >> 1,
-    (scratchBytes >> 2) - BOUNDS_BYTES,
-  );
+  const frameBytes = Math.min(TURN_BYTES_MAX, (input.end - input.start) >> 1, (scratchBytes >> 2) - BOUNDS_BYTES);
   const encodedFrameBytes = frameBytes + (frameBytes >> 3);
   const fixedBytes = frameBytes + encodedFrameBytes + BOUNDS_BYTES + SCRATCH_FIXED_BYTES;
-  const commands = Math.min(
-    COMMANDS_MAX,
-    Math.floor((scratchBytes - fixedBytes) / SCRATCH_PER_COMMAND),
-  );
+  const commands = Math.min(COMMANDS_MAX, Math.floor((scratchBytes - fixedBytes) / SCRATCH_PER_COMMAND));
   assert(commands >= 64, "the arena has room for a turn");
   const subs = commands * 2;
   return {
@@ -253,10 +246,7 @@ export class TurnPlan {
     const { arena, layout } = this;
     const params = arena.scratch.reserve(this.scratchBytes);
     const values = arena.output.reserve(this.sizes.valueBytes);
-    assert(
-      params === layout.params && values === layout.values,
-      "a turn begins with an empty arena",
-    );
+    assert(params === layout.params && values === layout.values, "a turn begins with an empty arena");
     arena.u8.set(this.params, params);
   }
 }

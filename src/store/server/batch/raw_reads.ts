@@ -81,8 +81,7 @@ export class GroupedRawReads {
       sendResponses(this.deps, tables);
     }
     const damaged = tables.get(BATCH_PARAM_REST_COUNT);
-    for (let i = 0; i < damaged; i++)
-      alone.push(tables.requestOf(tables.commandIn(restCommands, i)));
+    for (let i = 0; i < damaged; i++) alone.push(tables.requestOf(tables.commandIn(restCommands, i)));
   }
 
   /** Turns the values of the gets `[from, end)` into responses, as many as fit. Returns the first get left. */
@@ -107,9 +106,7 @@ export class GroupedRawReads {
       if (next > end) break;
       if (haveBytes(tables, get, next)) {
         if (this.collect(tables, get, next) < next) break;
-      } else if (
-        !cold.take(tables, command, keyTable + get * SLICE_BYTES, this.peerOf(tables, get))
-      ) {
+      } else if (!cold.take(tables, command, keyTable + get * SLICE_BYTES, this.peerOf(tables, get))) {
         leaveAlone(tables, get, alone);
       }
       get = next;
@@ -120,9 +117,7 @@ export class GroupedRawReads {
 
   private peerOf(tables: TurnTables, get: number): ReadDelegate | undefined {
     const { regions, slots } = this.checker;
-    const context = tables.word(
-      tables.commandIn(tables.layout.getCommands, get) + BATCH_COMMAND_CONTEXT,
-    );
+    const context = tables.word(tables.commandIn(tables.layout.getCommands, get) + BATCH_COMMAND_CONTEXT);
     return regions[slots[context] as number]?.peer;
   }
 
@@ -137,12 +132,7 @@ export class GroupedRawReads {
   }
 
   /** Reads `count` keys from get `from` on, or as many as fit. */
-  private read(
-    tables: TurnTables,
-    keyTable: number,
-    from: number,
-    count: number,
-  ): GroupedGetsResult {
+  private read(tables: TurnTables, keyTable: number, from: number, count: number): GroupedGetsResult {
     const { arena, layout } = tables;
     const rows = this.deps.storage.batch.multiGetArena({
       memory: arena.u8,

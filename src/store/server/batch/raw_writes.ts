@@ -66,9 +66,7 @@ export class GroupedRawWrites {
       if (batch.apiVersion !== API_VERSION.V2) {
         written = batch.writeBytes(region, this.build(tables, prefix, writes, undefined));
       } else if (!mustWait) {
-        written = batch.writeVersions(region, writes.length, (firstTs) =>
-          this.build(tables, prefix, writes, firstTs),
-        );
+        written = batch.writeVersions(region, writes.length, (firstTs) => this.build(tables, prefix, writes, firstTs));
       }
       if (written === undefined) {
         // Later groups wait too, so that they overtake none of these writes.
@@ -170,9 +168,7 @@ export class GroupedRawWrites {
       return err({ type: "key", message: "the storage engine failed" });
     });
     // The responses of all raw writes have the same fields: region_error is 1, error is 2.
-    const body = reply.ok
-      ? EMPTY_BYTES
-      : kvrpcpb.RawPutResponse.encode(failureToProto(reply.error)).finish();
+    const body = reply.ok ? EMPTY_BYTES : kvrpcpb.RawPutResponse.encode(failureToProto(reply.error)).finish();
     for (const origin of origins) origin.stream.complete({ origin, body });
   }
 }

@@ -69,9 +69,7 @@ interface TxnGroups {
 
 function hasRawCommands(tables: TurnTables): boolean {
   for (let i = tables.get(BATCH_PARAM_COMMAND_COUNT) - 1; i >= 0; i--) {
-    const group = tables.word(
-      tables.layout.commands + i * BATCH_COMMAND_BYTES + BATCH_COMMAND_GROUP,
-    );
+    const group = tables.word(tables.layout.commands + i * BATCH_COMMAND_BYTES + BATCH_COMMAND_GROUP);
     if (group === BATCH_GROUP_RAW_READS || group === BATCH_GROUP_RAW_WRITES) return true;
   }
   return false;
@@ -108,8 +106,7 @@ export class TurnRunner {
     try {
       const tables = new TurnTables(this.plan, streams);
       let prefix: KeyPrefix | undefined;
-      if (!deps.enableRequestBatch || deps.health.isLeftOut)
-        serveFrames(deps, this.plan.sizes, streams);
+      if (!deps.enableRequestBatch || deps.health.isLeftOut) serveFrames(deps, this.plan.sizes, streams);
       else if (this.decode(tables)) {
         if (hasRawCommands(tables)) prefix = this.prepareRaw(tables);
         batchCommandsPlan(deps.kernels, tables.layout.params);

@@ -4,11 +4,7 @@
  * TiDB names the statement in each context, so their bytes differ. Commands form a group if their
  * contexts mean the same to storage, and such contexts share one `TxnContext`.
  */
-import {
-  BATCH_COMMAND_CONTEXT,
-  BATCH_CONTEXT_BYTES,
-  BATCH_CONTEXT_PTR,
-} from "../../../base/kernel/index.js";
+import { BATCH_COMMAND_CONTEXT, BATCH_CONTEXT_BYTES, BATCH_CONTEXT_PTR } from "../../../base/kernel/index.js";
 import { raiseAssertion } from "../../../base/timers/index.js";
 import type { TxnContext } from "../../storage/index.js";
 import type { ContextDecoder, DecodedContext } from "../txn/context.js";
@@ -38,9 +34,7 @@ export class TxnContexts {
     const row = tables.layout.contexts + index * BATCH_CONTEXT_BYTES;
     const at = tables.word(row + BATCH_CONTEXT_PTR);
     try {
-      const decoded = this.decoder.decode(
-        tables.arena.u8.subarray(at, at + tables.word(row + BATCH_CONTEXT_PTR + 4)),
-      );
+      const decoded = this.decoder.decode(tables.arena.u8.subarray(at, at + tables.word(row + BATCH_CONTEXT_PTR + 4)));
       return decoded && { message: decoded.message, ctx: this.shared(decoded.ctx) };
     } catch (error) {
       raiseAssertion(error);

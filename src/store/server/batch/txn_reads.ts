@@ -135,10 +135,7 @@ class GetGroup implements GroupSink {
       counters.cold++;
       const [key, version] = [keyToRaw(list.key(item)), fromBigInt(list.ts(item))];
       const needExpiry = this.needExpiry[item] === true;
-      slowPath.resume(
-        origin,
-        new kvrpcpb.GetRequest({ context: this.context.message, key, version, needExpiry }),
-      );
+      slowPath.resume(origin, new kvrpcpb.GetRequest({ context: this.context.message, key, version, needExpiry }));
     }
     if (answered > 0) slowPath.observe(CMD_KV_GET, this.totalMs, answered);
   }
@@ -168,13 +165,7 @@ class GetGroup implements GroupSink {
     this.respond(item, value, 0, value.length, isAsked ? expiryFields(expiresTs) : NEVER_EXPIRES);
   }
 
-  private respond(
-    item: number,
-    u8: Uint8Array,
-    at: number,
-    length: number,
-    expiry: Uint8Array,
-  ): void {
+  private respond(item: number, u8: Uint8Array, at: number, length: number, expiry: Uint8Array): void {
     const expiryBytes = this.needExpiry[item] === true ? expiry.length : 0;
     const details = this.detailsOf(length === ABSENT ? ABSENT : this.list.keyLength(item) + length);
     const size = (length === ABSENT ? 2 : bytesSize(length)) + details.length + expiryBytes;

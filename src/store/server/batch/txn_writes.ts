@@ -3,11 +3,7 @@
  * Those of one kind and context run as a group (storage/txn/scheduler.ts), and each is answered when
  * its write is applied. Hot path.
  */
-import {
-  BATCH_COMMAND_BODY_LENGTH,
-  BATCH_COMMAND_BODY_PTR,
-  CMD_KV_COMMIT,
-} from "../../../base/kernel/index.js";
+import { BATCH_COMMAND_BODY_LENGTH, BATCH_COMMAND_BODY_PTR, CMD_KV_COMMIT } from "../../../base/kernel/index.js";
 import { raiseAssertion } from "../../../base/timers/index.js";
 import { kvrpcpb, StrictReader } from "../../../format/pb/index.js";
 import type { GroupedCommand, GroupedKind, TxnContext, TxnReply } from "../../storage/index.js";
@@ -51,18 +47,12 @@ export class GroupedTxnWrites {
       const origin = tables.originOf(command);
       const isCommit = origin.cmd === CMD_KV_COMMIT;
       const at = tables.word(command + BATCH_COMMAND_BODY_PTR);
-      const message = kernels.arena.u8.subarray(
-        at,
-        at + tables.word(command + BATCH_COMMAND_BODY_LENGTH),
-      );
+      const message = kernels.arena.u8.subarray(at, at + tables.word(command + BATCH_COMMAND_BODY_LENGTH));
       const block = TxnBlock.pack(kernels, message, isCommit);
-      const packed =
-        block && (isCommit ? packedCommit(block) : new PackedPrewrite(block, context.message));
+      const packed = block && (isCommit ? packedCommit(block) : new PackedPrewrite(block, context.message));
       const request = packed ?? decode(message, isCommit);
-      if (request === undefined || storage.txn.awaitsCapability(request))
-        alone.push(tables.requestOf(command));
-      else if (request.kind === "commit")
-        this.add(this.commits, context, origin, request, encodeCommit);
+      if (request === undefined || storage.txn.awaitsCapability(request)) alone.push(tables.requestOf(command));
+      else if (request.kind === "commit") this.add(this.commits, context, origin, request, encodeCommit);
       else this.add(this.prewrites, context, origin, request, encodePrewrite);
     }
   }
@@ -101,10 +91,7 @@ export class GroupedTxnWrites {
 }
 
 /** Returns the command of a message that the kernel has declined; undefined if it is long or invalid. */
-function decode(
-  message: Uint8Array,
-  isCommit: boolean,
-): CommitRequest | PrewriteRequest | undefined {
+function decode(message: Uint8Array, isCommit: boolean): CommitRequest | PrewriteRequest | undefined {
   if (message.length >= WHOLE_BYTES) return undefined;
   const reader = new StrictReader(message.slice());
   try {

@@ -2,11 +2,7 @@
  * backup.Backup: one request, and a response for each range that this store has backed up or could not.
  * The methods for backups by disk snapshots are UNIMPLEMENTED. Source: tikv components/backup/src/service.rs.
  */
-import {
-  type ServerWritableStream,
-  status,
-  type UntypedServiceImplementation,
-} from "@grpc/grpc-js";
+import { type ServerWritableStream, status, type UntypedServiceImplementation } from "@grpc/grpc-js";
 import { errorMessage, type Logger, logAssertion } from "../../../base/index.js";
 import { API_VERSION } from "../../../format/codec/index.js";
 import { type backup, fromBigInt } from "../../../format/pb/index.js";
@@ -39,8 +35,7 @@ function errorOf({ error }: BackupFailure): backup.IError {
   if (error.type === "region") {
     const { kind, message } = error.error;
     // A leader that has lost its quorum says so in a way that BR does not know.
-    const regionError =
-      kind === "undetermined" ? { message, staleCommand: {} } : regionErrorToProto(error.error);
+    const regionError = kind === "undetermined" ? { message, staleCommand: {} } : regionErrorToProto(error.error);
     return { msg: message, regionError };
   }
   const reason = error.error;
@@ -62,9 +57,7 @@ async function serve(storage: Storage, stream: BackupStream): Promise<GrpcStatus
   const apiVersion = request.selection.kind === "raw" ? request.selection.fileVersion : own;
   const isFinished = await storage.backup.run(request, stream, (report) => {
     const { end: endKey, start: startKey } = report.ok ? report.value : report.error;
-    const outcome = report.ok
-      ? { files: filesOf(report.value, request) }
-      : { error: errorOf(report.error) };
+    const outcome = report.ok ? { files: filesOf(report.value, request) } : { error: errorOf(report.error) };
     return pacedWrite(stream, { startKey, endKey, apiVersion, ...outcome });
   });
   return isFinished ? undefined : SERVER_DRAINING;

@@ -13,13 +13,7 @@ import type {
 } from "@grpc/grpc-js";
 import { errorMessage, type Logger, logAssertion } from "../../../base/index.js";
 import { keyFromRaw, keyToRaw } from "../../../format/codec/index.js";
-import {
-  fromBigInt,
-  import_sstpb,
-  type kvrpcpb,
-  toBigInt,
-  toNumberSaturating,
-} from "../../../format/pb/index.js";
+import { fromBigInt, import_sstpb, type kvrpcpb, toBigInt, toNumberSaturating } from "../../../format/pb/index.js";
 import { pacedWrite } from "../../../rpc/net/index.js";
 import type { Caller, Importer, Load, Reply, StorageError } from "../../storage/index.js";
 import type { ImportedPair } from "../../txn/index.js";
@@ -41,10 +35,7 @@ interface LoadKind<B> {
 }
 
 type LoadStream<B> = ServerReadableStream<LoadRequest<B>, import_sstpb.IWriteResponse>;
-type DuplicateStream = ServerWritableStream<
-  import_sstpb.DuplicateDetectRequest,
-  import_sstpb.IDuplicateDetectResponse
->;
+type DuplicateStream = ServerWritableStream<import_sstpb.DuplicateDetectRequest, import_sstpb.IDuplicateDetectResponse>;
 
 function pairOf(key: Uint8Array, { op, value }: import_sstpb.Pair): ImportedPair {
   return { key, value: op === import_sstpb.Pair.OP.Delete ? undefined : value };
@@ -71,11 +62,7 @@ const RAW_LOAD: LoadKind<import_sstpb.RawWriteBatch> = {
 
 const NO_META = `the first message needs a meta with a uuid of ${UUID_BYTES} bytes`;
 
-function begin(
-  importer: Importer,
-  { context, meta }: LoadRequest<unknown>,
-  caller: Caller,
-): Reply<Load> {
+function begin(importer: Importer, { context, meta }: LoadRequest<unknown>, caller: Caller): Reply<Load> {
   if (meta?.uuid.length !== UUID_BYTES) {
     return { ok: false, error: { type: "key", message: NO_META } };
   }
@@ -156,11 +143,7 @@ async function ingest(
   if (metas.some(({ uuid }) => uuid.length !== UUID_BYTES)) {
     return { error: { message: `an sst needs a uuid of ${UUID_BYTES} bytes` } };
   }
-  const reply = await importer.ingest(
-    requestContext(call.request.context),
-    metas.map(sstMetaOf),
-    call,
-  );
+  const reply = await importer.ingest(requestContext(call.request.context), metas.map(sstMetaOf), call);
   return reply.ok ? {} : { error: asRegionError(reply.error) };
 }
 
@@ -210,29 +193,20 @@ export function importHandlers(importer: Importer, logger: Logger): UntypedServi
   const nothingToDo = answering(logger, (_call: unknown) => ({}));
   let mode: number = import_sstpb.SwitchMode.Normal;
   return {
-    Write: answering(logger, (stream: LoadStream<import_sstpb.WriteBatch>) =>
-      write(importer, stream, TXN_LOAD),
-    ),
-    RawWrite: answering(logger, (stream: LoadStream<import_sstpb.RawWriteBatch>) =>
-      write(importer, stream, RAW_LOAD),
-    ),
-    Download: answering(logger, (call: Call<import_sstpb.DownloadRequest>) =>
-      download(importer, call),
-    ),
+    Write: answering(logger, (stream: LoadStream<import_sstpb.WriteBatch>) => write(importer, stream, TXN_LOAD)),
+    RawWrite: answering(logger, (stream: LoadStream<import_sstpb.RawWriteBatch>) => write(importer, stream, RAW_LOAD)),
+    Download: answering(logger, (call: Call<import_sstpb.DownloadRequest>) => download(importer, call)),
     Ingest: answering(logger, (call: Call<import_sstpb.IngestRequest>) =>
       ingest(importer, call, call.request.sst === null ? [] : [call.request.sst]),
     ),
     MultiIngest: answering(logger, (call: Call<import_sstpb.MultiIngestRequest>) =>
       ingest(importer, call, call.request.ssts),
     ),
-    SetDownloadSpeedLimit: answering(
-      logger,
-      ({ request }: Call<import_sstpb.SetDownloadSpeedLimitRequest>) => {
-        const ttlMs = 1000 * toNumberSaturating(request.ttlSeconds);
-        importer.downloads.setSpeedLimit(toNumberSaturating(request.speedLimit), ttlMs);
-        return {};
-      },
-    ),
+    SetDownloadSpeedLimit: answering(logger, ({ request }: Call<import_sstpb.SetDownloadSpeedLimitRequest>) => {
+      const ttlMs = 1000 * toNumberSaturating(request.ttlSeconds);
+      importer.downloads.setSpeedLimit(toNumberSaturating(request.speedLimit), ttlMs);
+      return {};
+    }),
     DuplicateDetect: (stream: DuplicateStream): void => {
       duplicateDetect(importer, stream).then(
         () => stream.end(),

@@ -54,10 +54,7 @@ function locationOf(backend: backup.StorageBackend | null): Result<StorageLocati
   });
 }
 
-function cipherOf(
-  info: backup.CipherInfo | null,
-  iv?: Uint8Array,
-): Result<Cipher | undefined, string> {
+function cipherOf(info: backup.CipherInfo | null, iv?: Uint8Array): Result<Cipher | undefined, string> {
   const method = info?.cipherType ?? EncryptionMethod.UNKNOWN;
   const isPlain = method === EncryptionMethod.UNKNOWN || method === EncryptionMethod.PLAINTEXT;
   if (info === null || isPlain) return ok(undefined);
@@ -85,9 +82,7 @@ function selectionOf(
   if (!request.isRawKv) {
     const [startTs, endTs] = [toBigInt(request.startVersion), toBigInt(request.endVersion)];
     if (endTs === 0n || endTs === TS_MAX || startTs > endTs) {
-      return err(
-        `a backup from version ${startTs} to ${endTs} makes no sense; take its end from PD`,
-      );
+      return err(`a backup from version ${startTs} to ${endTs} makes no sense; take its end from PD`);
     }
     const { committedLocks, resolvedLocks } = txnContext(request.context);
     return ok({
@@ -107,8 +102,7 @@ function selectionOf(
   if (isV2 && ranges.some(({ end, start }) => rangeModeOf(storeVersion, start, end) !== "raw")) {
     return err('in API V2, both ends of a raw backup must lie among the keys that begin with "r"');
   }
-  if (asked === API_VERSION.V2 && cf !== "default")
-    return err(`API V2 has no raw pairs in cf ${cf}`);
+  if (asked === API_VERSION.V2 && cf !== "default") return err(`API V2 has no raw pairs in cf ${cf}`);
   return ok({ kind: "raw", cf, storeVersion, fileVersion: asked as ApiVersion });
 }
 
@@ -149,9 +143,7 @@ export function sstMetaOf(meta: import_sstpb.SSTMeta): SstMeta {
 }
 
 /** The result owns its bytes: those of the request are views into a whole message. */
-export function downloadOf(
-  request: import_sstpb.DownloadRequest,
-): Result<readonly [SstMeta, Download], string> {
+export function downloadOf(request: import_sstpb.DownloadRequest): Result<readonly [SstMeta, Download], string> {
   const { name, rewriteRule: rule, sst } = request;
   if (sst?.uuid.length !== UUID_BYTES) return err(`a download needs a uuid of ${UUID_BYTES} bytes`);
   if (import_sstpb.DownloadRequest.encode(request).finish().length > DOWNLOAD_REQUEST_BYTES_MAX) {

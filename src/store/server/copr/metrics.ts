@@ -1,10 +1,5 @@
 /** Metrics of the coprocessor, with TiKV's names: its dashboards show them. */
-import {
-  COMMAND_SECONDS,
-  exponentialBuckets,
-  Meters,
-  type MetricsRegistry,
-} from "../../../base/index.js";
+import { COMMAND_SECONDS, exponentialBuckets, Meters, type MetricsRegistry } from "../../../base/index.js";
 import type { Statistics } from "../../mvcc/index.js";
 import { addScanned, type ExecDetails, scanDetailsBy } from "../../storage/index.js";
 
@@ -38,19 +33,11 @@ export function coprMetrics(registry: MetricsRegistry): ObserveCopr {
   const wait = seconds("wait_seconds{req,type}", "From arrival to the snapshot.");
   const handle = seconds("handle_seconds{req}", "Time inside the handler.");
   const build = seconds("handler_build_seconds{req}", "Time to decode a request.");
-  const queries = meters.counts(
-    "tikv_coprocessor_dag_request_count{vec_type}",
-    "Requests with a plan of executors.",
-    { batch: 0 },
-  );
-  const executors = meters.tally(
-    "tikv_coprocessor_executor_count{type}",
-    "Executors in those plans.",
-  );
-  const errors = meters.tally(
-    "tikv_coprocessor_request_error{reason}",
-    "Requests without data, by reason.",
-  );
+  const queries = meters.counts("tikv_coprocessor_dag_request_count{vec_type}", "Requests with a plan of executors.", {
+    batch: 0,
+  });
+  const executors = meters.tally("tikv_coprocessor_executor_count{type}", "Executors in those plans.");
+  const errors = meters.tally("tikv_coprocessor_request_error{reason}", "Requests without data, by reason.");
   const bytes = meters.count("tikv_coprocessor_response_bytes", "Bytes of all responses.");
   const scanned = meters.histogram(
     "tikv_coprocessor_scan_keys{req,kind}",
@@ -60,11 +47,7 @@ export function coprMetrics(registry: MetricsRegistry): ObserveCopr {
   const operations = new Map<string, Statistics>();
   meters
     .scrape(() => operations)
-    .total(
-      "tikv_coprocessor_scan_details{req,cf,tag}",
-      "Operations of scans on each column family.",
-      scanDetailsBy,
-    );
+    .total("tikv_coprocessor_scan_details{req,cf,tag}", "Operations of scans on each column family.", scanDetailsBy);
   return ({ req, totalMs, details, built, responseBytes, error }) => {
     const { statistics } = details;
     duration.observe(totalMs / 1000, { req });

@@ -31,8 +31,7 @@ function failed(error: TxnStorageError): Pick<Answer, "regionError" | "locked" |
   const { error: reason } = error;
   if (reason.kind === "keyIsLocked") return { locked: lockInfoToProto(reason.lock) };
   // TiDB looks for these words, and begins the statement anew.
-  if (reason.kind === "writeConflict")
-    return { otherError: `write conflict: ${txnErrorText(reason)}` };
+  if (reason.kind === "writeConflict") return { otherError: `write conflict: ${txnErrorText(reason)}` };
   return { otherError: txnErrorText(reason) };
 }
 
@@ -59,11 +58,7 @@ function reasonOf({ locked, otherError, regionError }: Answer): string | undefin
 }
 
 /** Answers the request for one Region. */
-async function coprocess(
-  deps: CoprDeps,
-  request: coprocessor.Request,
-  caller: Caller | undefined,
-): Promise<Answer> {
+async function coprocess(deps: CoprDeps, request: coprocessor.Request, caller: Caller | undefined): Promise<Answer> {
   const { clock, observe, storage } = deps;
   const startMs = clock.monotonicMs();
   const call = new TxnCall(storage.txn, clock, caller);
@@ -153,11 +148,7 @@ function coprocessBatch(
         maxKeysRead: 0,
         isCacheEnabled: false,
       });
-      const { data, execDetailsV2, locked, otherError, regionError } = await coprocess(
-        deps,
-        task,
-        caller,
-      );
+      const { data, execDetailsV2, locked, otherError, regionError } = await coprocess(deps, task, caller);
       return { taskId, data, execDetailsV2, locked, otherError, regionError };
     }),
   );
@@ -165,16 +156,11 @@ function coprocessBatch(
 
 /** Returns the entry of the coprocessor in the table of methods. */
 export function coprRpcs(deps: CoprDeps): readonly Rpc[] {
-  const serve = rpc(
-    "Coprocessor",
-    22,
-    "coprocessor",
-    async (_storage, request, _context, caller) => {
-      const answer = await coprocess(deps, request, caller);
-      if (request.tasks.length === 0) return answer;
-      return { ...answer, batchResponses: await coprocessBatch(deps, request, caller) };
-    },
-  );
+  const serve = rpc("Coprocessor", 22, "coprocessor", async (_storage, request, _context, caller) => {
+    const answer = await coprocess(deps, request, caller);
+    if (request.tasks.length === 0) return answer;
+    return { ...answer, batchResponses: await coprocessBatch(deps, request, caller) };
+  });
   return [serve];
 }
 

@@ -6,13 +6,7 @@
 
 import { unreachable } from "../../../base/index.js";
 import { tsPhysical } from "../../../format/codec/index.js";
-import {
-  cdcpb,
-  fromBigInt,
-  omitZero,
-  toBigInt,
-  toNearestNumber,
-} from "../../../format/pb/index.js";
+import { cdcpb, fromBigInt, omitZero, toBigInt, toNearestNumber } from "../../../format/pb/index.js";
 import { observedRange } from "../../../rpc/access/index.js";
 import type { FeedEnd, FeedEvent, FeedRow } from "../../cdc/index.js";
 import type { FeedStream } from "../../storage/index.js";
@@ -127,9 +121,7 @@ function eventToProto(event: FeedEvent): cdcpb.IEvent {
   }
 }
 
-export class ChangeDataProtocol
-  implements FeedProtocol<cdcpb.ChangeDataRequest, cdcpb.IChangeDataEvent>
-{
+export class ChangeDataProtocol implements FeedProtocol<cdcpb.ChangeDataRequest, cdcpb.IChangeDataEvent> {
   /** The version in the first request. */
   private version: string | undefined;
 

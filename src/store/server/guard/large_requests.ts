@@ -5,11 +5,7 @@
  */
 import type { ServerInterceptingCallInterface, ServerInterceptor } from "@grpc/grpc-js";
 import { MIB } from "../../../base/index.js";
-import {
-  BATCH_STATUS_MALFORMED,
-  BATCH_STATUS_MISMATCH,
-  BATCH_STATUS_TOO_MANY,
-} from "../../../base/kernel/index.js";
+import { BATCH_STATUS_MALFORMED, BATCH_STATUS_MISMATCH, BATCH_STATUS_TOO_MANY } from "../../../base/kernel/index.js";
 import { fromBigInt, kvrpcpb, type MethodName, tikvpb } from "../../../format/pb/index.js";
 import { divertChunks, http2Stream, lowerMessageLimit } from "../../../rpc/grpc/index.js";
 import { LINK_MESSAGE, LINK_PATH } from "../../../rpc/link/index.js";
@@ -79,10 +75,7 @@ function guardUnary(call: ServerInterceptingCallInterface, entryBytesMax: number
     const bytes = first.readUInt32BE(1);
     take = bytes > bytesMax ? discard : pass;
     if (bytes > bytesMax) {
-      call.sendMessage(
-        kvrpcpb.RawPutResponse.encode(refusalOf(bytes, entryBytesMax)).finish(),
-        ignore,
-      );
+      call.sendMessage(kvrpcpb.RawPutResponse.encode(refusalOf(bytes, entryBytesMax)).finish(), ignore);
       call.sendStatus(OK);
     } else pass(first);
   };

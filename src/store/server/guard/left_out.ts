@@ -12,14 +12,10 @@ import type { DiskHealth } from "../../raftstore/index.js";
 import { DISK_STALLED, type GrpcStatus } from "../grpc_status.js";
 
 /** Calls that may wait for the disk, and are not served by rpc.ts. */
-const REFUSED =
-  /^\/(cdcpb\.|import_sstpb\.|rutilepb\.ChangeFeed\/|tikvpb\.Tikv\/CoprocessorStream)/;
+const REFUSED = /^\/(cdcpb\.|import_sstpb\.|rutilepb\.ChangeFeed\/|tikvpb\.Tikv\/CoprocessorStream)/;
 
 /** Returns the interceptor that follows all calls but those of BatchCommands and the link, which `failStreams` ends. */
-export function leftOutGuard(
-  disk: DiskHealth,
-  failStreams: (status: GrpcStatus) => void,
-): ServerInterceptor {
+export function leftOutGuard(disk: DiskHealth, failStreams: (status: GrpcStatus) => void): ServerInterceptor {
   const open = new Set<ServerInterceptingCallInterface>();
   let isLeftOut = false;
   disk.watch(() => {
@@ -32,8 +28,7 @@ export function leftOutGuard(
   return ({ path, requestStream, responseStream }, call) => {
     const isRpc = !requestStream && !responseStream && path.startsWith("/tikvpb.Tikv/");
     if (!isRpc && !REFUSED.test(path)) return call as never;
-    if (!isRpc && disk.isLeftOut)
-      return forwardCall(call, () => call.sendStatus(DISK_STALLED)) as never;
+    if (!isRpc && disk.isLeftOut) return forwardCall(call, () => call.sendStatus(DISK_STALLED)) as never;
     const stream = http2Stream(call);
     if (stream?.destroyed === false) {
       open.add(call);

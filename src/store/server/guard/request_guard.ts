@@ -4,12 +4,7 @@
  * One timer for all waiting requests. Not here: bounds of batch streams (server/batch/commands.ts).
  */
 import type { Socket } from "node:net";
-import {
-  type Metadata,
-  type ServerInterceptingCallInterface,
-  type ServerInterceptor,
-  status,
-} from "@grpc/grpc-js";
+import { type Metadata, type ServerInterceptingCallInterface, type ServerInterceptor, status } from "@grpc/grpc-js";
 import type { Logger } from "../../../base/index.js";
 import { AwakeTimeouts, startDeadline, type Timer } from "../../../base/timers/index.js";
 import { type CallListener, forwardCall } from "../../../rpc/grpc/index.js";

@@ -20,10 +20,7 @@ export interface Unread {
   bytes: number;
 }
 
-type Options = Pick<
-  ServerOptions,
-  "streamBufferedMaxBytes" | "connectionBufferedMaxBytes" | "slowReaderTimeoutMs"
->;
+type Options = Pick<ServerOptions, "streamBufferedMaxBytes" | "connectionBufferedMaxBytes" | "slowReaderTimeoutMs">;
 
 export class SlowReaders {
   /** Watches the connections above `streamBufferedMaxBytes`. */

@@ -15,13 +15,7 @@ import {
   type TxnContext,
   type TxnReply,
 } from "../../storage/index.js";
-import {
-  type LockInfo,
-  type PrewriteRequest,
-  type PrewriteResult,
-  TxnBlock,
-  type TxnError,
-} from "../../txn/index.js";
+import { type LockInfo, type PrewriteRequest, type PrewriteResult, TxnBlock, type TxnError } from "../../txn/index.js";
 import { isOtherCluster } from "../context.js";
 import { answered } from "../rpc.js";
 import { ContextDecoder, type DecodedContext, txnContext } from "../txn/context.js";
@@ -78,13 +72,11 @@ export class DirectCommits {
     const { request } = parsed;
     const { startTs } = request;
     const keys = request.block?.keys ?? request.mutations.map(({ key }) => key);
-    const attempt = () =>
-      answered(txn.across(parsed.ctx, keys), (ctx) => this.prewrite(ctx, request));
+    const attempt = () => answered(txn.across(parsed.ctx, keys), (ctx) => this.prewrite(ctx, request));
     // Other parts of this transaction may hold prewritten locks meanwhile, for which the owner of `met` may wait in
     // turn. Only the younger of two prewrites waits, so they never wait for each other. A blind write holds no lock,
     // and is as young as its arrival.
-    const isAhead = (met: LockInfo): boolean =>
-      isFinishing(met) && met.lock.startTs < (readTs ?? startTs);
+    const isAhead = (met: LockInfo): boolean => isFinishing(met) && met.lock.startTs < (readTs ?? startTs);
     const reply = await (mayWait
       ? txn.commitWaits.around(attempt, (it) => (it.ok ? it.value.locks.find(isAhead) : undefined))
       : attempt());
@@ -136,15 +128,12 @@ export class DirectCommits {
     }
     const message = decoded(() => kvrpcpb.PrewriteRequest.decode(new StrictReader(bytes)));
     const request = prewriteRequest(message);
-    return request.ok
-      ? { ctx: this.ctxOf(message.context), request: { readTs, ...request.value } }
-      : undefined;
+    return request.ok ? { ctx: this.ctxOf(message.context), request: { readTs, ...request.value } } : undefined;
   }
 }
 
 function outcomeOf(reply: TxnReply<PrewriteResult>): WriteOutcome {
-  const encoded = (error: TxnError): Uint8Array =>
-    kvrpcpb.KeyError.encode(keyErrorToProto(error)).finish();
+  const encoded = (error: TxnError): Uint8Array => kvrpcpb.KeyError.encode(keyErrorToProto(error)).finish();
   if (reply.ok) {
     const { locks, minCommitTs, onePcCommitTs } = reply.value;
     // The client gives way to a pessimistic lock, whatever else is in its way.

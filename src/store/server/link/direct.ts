@@ -12,13 +12,7 @@ import {
   keyFromRaw,
   tsPhysical,
 } from "../../../format/codec/index.js";
-import {
-  fromBigInt,
-  kvrpcpb,
-  StrictReader,
-  toBigInt,
-  WireWriter,
-} from "../../../format/pb/index.js";
+import { fromBigInt, kvrpcpb, StrictReader, toBigInt, WireWriter } from "../../../format/pb/index.js";
 import {
   ADDEND_LIMIT,
   DECLINED,
@@ -84,23 +78,12 @@ export class DirectCalls {
   begin(bytes: Uint8Array, admit: Admit): Answer<LinkAnswer> {
     const request = readOf(bytes);
     return this.atPresent(1, (ts) =>
-      admit(BATCH_GET, () =>
-        answered(this.readAt(request, ts), (read) => packFirstAnswer({ ts, read })),
-      ),
+      admit(BATCH_GET, () => answered(this.readAt(request, ts), (read) => packFirstAnswer({ ts, read }))),
     );
   }
 
   scan(bytes: Uint8Array, admit: Admit, caller: LinkCaller): Answer<LinkAnswer> {
-    const {
-      bytesMax = 0,
-      context: encoded,
-      endKey,
-      keyOnly,
-      limit,
-      needSum,
-      reverse,
-      startKey,
-    } = pageRequestOf(bytes);
+    const { bytesMax = 0, context: encoded, endKey, keyOnly, limit, needSum, reverse, startKey } = pageRequestOf(bytes);
     const { message: context } = this.commits.contextOf(encoded);
     return this.atPresent(1, (ts) => {
       const version = fromBigInt(ts);
@@ -151,9 +134,7 @@ export class DirectCalls {
         if (next === false) return answerOf({ kind: "unchanged", seen }, spareTs);
         const expiresTs = life === undefined ? keptTs : expiryOf(life, nowTs);
         const op = expiresTs === 0n ? Op.Put : Op.PutExpiring;
-        const mutation = next
-          ? { op, key, value: next, expiresTs: fromBigInt(expiresTs) }
-          : { op: Op.Del, key };
+        const mutation = next ? { op, key, value: next, expiresTs: fromBigInt(expiresTs) } : { op: Op.Del, key };
         // The update takes effect at commit_ts, so the read must still hold there. A write in between is a conflict.
         // An expiry is no write: without the bound, a get at a timestamp between the two could find the key gone, and
         // the commit would bring it back. Such a get raises max_ts beyond the bound, and the prewrite is refused.
@@ -234,12 +215,8 @@ export class DirectCalls {
   }
 
   /** The spare is the least that commit_ts can be. So a client seldom meets its own last write above its start_ts. */
-  private writing(
-    startTs: bigint | undefined,
-    write: (times: WriteTimes) => Answer<LinkAnswer>,
-  ): Answer<LinkAnswer> {
-    if (startTs === undefined)
-      return this.atPresent(1, (nowTs) => write({ nowTs, startTs, spareTs: undefined }));
+  private writing(startTs: bigint | undefined, write: (times: WriteTimes) => Answer<LinkAnswer>): Answer<LinkAnswer> {
+    if (startTs === undefined) return this.atPresent(1, (nowTs) => write({ nowTs, startTs, spareTs: undefined }));
     return this.atPresent(2, (spareTs) => write({ nowTs: spareTs - 1n, startTs, spareTs }));
   }
 
@@ -254,9 +231,7 @@ export class DirectCalls {
         return packReadAnswer({ values: [value], expiries: expiresTs ? [expiresTs] : [] });
       });
     }
-    return answered(readPairs(txn, ctx, keys, ts, READ_BYTES_MAX), (pairs) =>
-      valuesOf(keys, pairs, READ_BYTES_MAX),
-    );
+    return answered(readPairs(txn, ctx, keys, ts, READ_BYTES_MAX), (pairs) => valuesOf(keys, pairs, READ_BYTES_MAX));
   }
 
   private async commitAtOnce(
@@ -275,17 +250,11 @@ export class DirectCalls {
 
 /** An unknown outcome must not look like an answer, so it ends the call as a lost connection would. */
 function answerOf(outcome: WriteOutcome, spareTs?: bigint): LinkAnswer {
-  return outcome.kind === "unknown"
-    ? unavailable(outcome.why)
-    : packWriteAnswer({ outcome, spareTs });
+  return outcome.kind === "unknown" ? unavailable(outcome.why) : packWriteAnswer({ outcome, spareTs });
 }
 
 /** A `maxCommitTs` of 0n is no bound. */
-function prewriteOf(
-  context: kvrpcpb.Context,
-  mutations: kvrpcpb.IMutation[],
-  maxCommitTs = 0n,
-): Uint8Array {
+function prewriteOf(context: kvrpcpb.Context, mutations: kvrpcpb.IMutation[], maxCommitTs = 0n): Uint8Array {
   return kvrpcpb.PrewriteRequest.encode({
     context,
     mutations,
@@ -328,15 +297,9 @@ function expiringFrom(body: Uint8Array, nowTs: bigint): Uint8Array {
 }
 
 /** Returns the new value of a key; undefined deletes it, and false leaves it alone. */
-function updated(
-  kind: number | undefined,
-  present: Part,
-  operand: Part,
-  value: Part,
-): Part | false {
+function updated(kind: number | undefined, present: Part, operand: Part, value: Part): Part | false {
   if (kind === UPDATE.renew) return present ?? false;
-  if (kind === UPDATE.swap)
-    return (present && operand ? equalBytes(present, operand) : present === operand) && value;
+  if (kind === UPDATE.swap) return (present && operand ? equalBytes(present, operand) : present === operand) && value;
   if (kind !== UPDATE.add) return false;
   const sum = smallNumber(present) + smallNumber(operand);
   return !Number.isNaN(sum) && encodeCounter(sum);

@@ -59,8 +59,7 @@ export async function lockInOrder(
 ): Promise<LinkAnswer> {
   const { admit, caller, ctx, timestamps, txn } = call;
   const parsed = pessimisticLockRequest(message);
-  const isTooLarge =
-    message.mutations.length > LOCKED_KEYS_MAX || (reads?.length ?? 0) > PREFETCHED_KEYS_MAX;
+  const isTooLarge = message.mutations.length > LOCKED_KEYS_MAX || (reads?.length ?? 0) > PREFETCHED_KEYS_MAX;
   if (!parsed.ok || isTooLarge) return DECLINED;
   const request = parsed.value;
   const taken = await take(call, request);
@@ -77,8 +76,7 @@ export async function lockInOrder(
     ...legacyFields(results),
   }).finish();
   const isReading = reads !== undefined && results.length === request.keys.length;
-  if (!isReading && forUpdateTs === request.forUpdateTs)
-    return packLockAnswer({ response, forUpdateTs: undefined });
+  if (!isReading && forUpdateTs === request.forUpdateTs) return packLockAnswer({ response, forUpdateTs: undefined });
   // The client will read at this timestamp, so it must come from PD: a commit_ts may be one that PD has not reached.
   // It is taken while the locks are held. Every commit of these keys so far lies at or below it, and none can follow.
   const nowTs = await timestamps(1);
@@ -114,10 +112,7 @@ export async function take(call: LockCall, request: AcquirePessimisticLockReques
     const leftMs = Math.ceil(endMs - clock.monotonicMs());
     if (leftMs <= 0 && results.length > 0) break;
     const most = isAlone ? 1 : COMMAND_KEYS_MAX;
-    const { ctx, keys } = await inOneRegion(
-      call,
-      request.keys.slice(results.length, results.length + most),
-    );
+    const { ctx, keys } = await inOneRegion(call, request.keys.slice(results.length, results.length + most));
     const waitMs = Math.min(request.waitTimeoutMs, Math.max(1, leftMs));
     const command: AcquirePessimisticLockRequest = {
       ...request,
@@ -149,10 +144,7 @@ export async function take(call: LockCall, request: AcquirePessimisticLockReques
     }
     if (place.keys.length > 0) taken.places.push(place);
     const isComplete = place.keys.length === keys.length;
-    assert(
-      !isComplete || failure === undefined,
-      "a command that has locked its keys has not failed",
-    );
+    assert(!isComplete || failure === undefined, "a command that has locked its keys has not failed");
     if (!isComplete && keys.length === 1) {
       // A request by Region reports an invalid one, as that for a shared lock while some store knows none.
       const isReported = failure !== undefined && failure.kind !== "invalidRequest";
@@ -163,17 +155,9 @@ export async function take(call: LockCall, request: AcquirePessimisticLockReques
   return taken;
 }
 
-export async function giveBack(
-  txn: TxnStorage,
-  startTs: bigint,
-  { forUpdateTs, places }: Taken,
-): Promise<void> {
+export async function giveBack(txn: TxnStorage, startTs: bigint, { forUpdateTs, places }: Taken): Promise<void> {
   for (const { ctx, keys } of places)
-    await txn.run(
-      ctx,
-      { kind: "pessimisticRollback", startTs, forUpdateTs, keys },
-      newExecDetails(),
-    );
+    await txn.run(ctx, { kind: "pessimisticRollback", startTs, forUpdateTs, keys }, newExecDetails());
 }
 
 /** Returns the first of `wanted`, as far as they lie in one Region, and the context of that. */

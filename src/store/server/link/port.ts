@@ -1,11 +1,6 @@
 /** The link on the store's port: the direct calls, within the bounds of BatchCommands. */
 import { http2Stream } from "../../../rpc/grpc/index.js";
-import {
-  type CallRoute,
-  type LinkAnswer,
-  LinkStreams,
-  type PortStream,
-} from "../../../rpc/link/index.js";
+import { type CallRoute, type LinkAnswer, LinkStreams, type PortStream } from "../../../rpc/link/index.js";
 import { takenBytes } from "../../../rpc/net/index.js";
 import { resourceExhausted } from "../grpc_status.js";
 import { ReaderWatchdog } from "../guard/reader_watchdog.js";
@@ -13,11 +8,7 @@ import type { ServerMetrics } from "../metrics.js";
 import type { ServerOptions } from "../options.js";
 import { type DirectRouteDeps, directRoutes } from "./routes.js";
 
-export function portLinks(
-  options: ServerOptions,
-  deps: DirectRouteDeps,
-  metrics: ServerMetrics,
-): LinkStreams {
+export function portLinks(options: ServerOptions, deps: DirectRouteDeps, metrics: ServerMetrics): LinkStreams {
   const { clock, logger } = deps;
   const watchdog = new ReaderWatchdog<PortStream>({
     timeoutMs: options.slowReaderTimeoutMs,
@@ -36,9 +27,7 @@ export function portLinks(
     return (request, caller) => {
       const beganMs = clock.monotonicMs();
       const answer = route(request, caller);
-      return answer instanceof Promise
-        ? answer.then((it) => end(beganMs, it))
-        : end(beganMs, answer);
+      return answer instanceof Promise ? answer.then((it) => end(beganMs, it)) : end(beganMs, answer);
     };
   };
   // "/link/Read" counts as link_read.

@@ -3,23 +3,15 @@
 import { assert, equalBytes, KIB } from "../../../base/index.js";
 import type { Part } from "../../../rpc/link/index.js";
 import { DECLINED, type LinkAnswer, packReadAnswer, TOO_LARGE } from "../../../rpc/link/index.js";
-import {
-  newExecDetails,
-  type TxnContext,
-  type TxnPair,
-  type TxnStorage,
-} from "../../storage/index.js";
+import { newExecDetails, type TxnContext, type TxnPair, type TxnStorage } from "../../storage/index.js";
 import type { Answer, Rpc } from "../rpc.js";
 import { answered } from "../rpc.js";
 import { TXN_RPCS } from "../txn/service.js";
 
 /** A direct call waits for the read budget as one of these methods does. */
-export const [GET, BATCH_GET, SCAN, LOCK] = [
-  "KvGet",
-  "KvBatchGet",
-  "KvScan",
-  "KvPessimisticLock",
-].map((name) => TXN_RPCS.find(({ method }) => method === name)) as [Rpc, Rpc, Rpc, Rpc];
+export const [GET, BATCH_GET, SCAN, LOCK] = ["KvGet", "KvBatchGet", "KvScan", "KvPessimisticLock"].map((name) =>
+  TXN_RPCS.find(({ method }) => method === name),
+) as [Rpc, Rpc, Rpc, Rpc];
 
 /** Values of more bytes are not read ahead for a transaction, which may not need them. */
 export const PREFETCHED_BYTES_MAX = 64 * KIB;
@@ -39,9 +31,7 @@ export function readPairs(
   bytesMax: number,
 ): Answer<readonly TxnPair[] | undefined> {
   return answered(txn.across(given, keys), (ctx) =>
-    answered(txn.batchGet(ctx, keys, ts, newExecDetails(), bytesMax), (reply) =>
-      reply.ok ? reply.value : undefined,
-    ),
+    answered(txn.batchGet(ctx, keys, ts, newExecDetails(), bytesMax), (reply) => (reply.ok ? reply.value : undefined)),
   );
 }
 

@@ -5,13 +5,7 @@
  * without them, so they may be lost at any time.
  */
 
-import {
-  assert,
-  compareBytes,
-  EMPTY_BYTES,
-  equalBytes,
-  rethrowAssertion,
-} from "../../../base/index.js";
+import { assert, compareBytes, EMPTY_BYTES, equalBytes, rethrowAssertion } from "../../../base/index.js";
 import { keyFromRaw } from "../../../format/codec/index.js";
 import {
   DECLINED,
@@ -67,8 +61,7 @@ export class Reservations {
     const { id, keys } = request;
     const [key] = keys;
     const lockTs = this.all.get(id)?.lockTs ?? (await call.timestamps(1));
-    if (key === undefined || keys.length > LOCKED_KEYS_MAX || typeof lockTs !== "bigint")
-      return DECLINED;
+    if (key === undefined || keys.length > LOCKED_KEYS_MAX || typeof lockTs !== "bigint") return DECLINED;
     const beganMs = this.all.get(id)?.beganMs ?? this.clock.monotonicMs();
     await this.end(id);
     const own: Reservation = {
@@ -110,10 +103,7 @@ export class Reservations {
     if (this.all.size > 0) void this.end(this.ids.get(startTs) ?? startTs).catch(rethrowAssertion);
   }
 
-  private lockRequest(
-    own: Reservation,
-    keys: readonly Uint8Array[],
-  ): AcquirePessimisticLockRequest {
+  private lockRequest(own: Reservation, keys: readonly Uint8Array[]): AcquirePessimisticLockRequest {
     const sorted = keys
       .toSorted(compareBytes)
       .filter((key, i, all) => i === 0 || !equalBytes(key, all[i - 1] as Uint8Array));

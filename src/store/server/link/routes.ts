@@ -37,12 +37,7 @@ export interface StoreRouteDeps extends DirectRouteDeps {
 const HELD_BYTES_MIN = 16 * KIB;
 
 /** Runs `serve`, which must not fail, when a call of `rpc` would run. */
-type Admitting = (
-  rpc: Rpc,
-  request: Uint8Array,
-  caller: LinkCaller,
-  serve: () => Answer<Served>,
-) => Answer<Served>;
+type Admitting = (rpc: Rpc, request: Uint8Array, caller: LinkCaller, serve: () => Answer<Served>) => Answer<Served>;
 
 /** Each client's reads have an account in `budget`. */
 function admitting(budget: ReadBudget): Admitting {

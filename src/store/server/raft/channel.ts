@@ -114,11 +114,7 @@ export interface RaftSource {
 type Keepalive = Pick<RaftTransportOptions, "keepaliveTimeMs" | "keepaliveTimeoutMs">;
 
 /** Returns a function that opens channels over grpc-js. Channels do not share connections. */
-export function grpcChannels(
-  source: RaftSource,
-  options: Keepalive,
-  tls: ClientTls | undefined,
-): OpenRaftChannel {
+export function grpcChannels(source: RaftSource, options: Keepalive, tls: ClientTls | undefined): OpenRaftChannel {
   const channelOptions = {
     "grpc.max_receive_message_length": -1,
     "grpc.max_send_message_length": -1,
@@ -140,8 +136,7 @@ export function grpcChannels(
         metadata.set(SOURCE_CLUSTER_ID, String(source.clusterId));
         return new GrpcStream(client, `/tikvpb.Tikv/${method}`, metadata, listener);
       },
-      isConnected: () =>
-        client.getChannel().getConnectivityState(false) === connectivityState.READY,
+      isConnected: () => client.getChannel().getConnectivityState(false) === connectivityState.READY,
       close: () => client.close(),
     };
   };

@@ -59,11 +59,7 @@ const NOTICE_WAIT_MS = 3;
 
 /** Whether a message only says that all entries before it are committed. */
 function isCommitNotice({ message }: RaftMessage): boolean {
-  return (
-    message?.type === MessageType.Append &&
-    message.entries.length === 0 &&
-    message.commit === message.index
-  );
+  return message?.type === MessageType.Append && message.entries.length === 0 && message.commit === message.index;
 }
 
 export class RaftClient implements RaftClientHandle {
@@ -162,12 +158,7 @@ export class RaftClient implements RaftClientHandle {
       const sent = messages[i] as RaftMessage;
       const next = nextTo.get(sent.toPeer.id);
       nextTo.set(sent.toPeer.id, sent.message);
-      if (
-        next?.type !== MessageType.Append ||
-        next.index !== sent.message?.index ||
-        !isCommitNotice(sent)
-      )
-        continue;
+      if (next?.type !== MessageType.Append || next.index !== sent.message?.index || !isCommitNotice(sent)) continue;
       dropped.add(i);
       conns[targets[i] as number]?.withdraw(sent);
     }

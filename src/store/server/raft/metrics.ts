@@ -25,28 +25,13 @@ export interface RaftObserver {
 }
 
 /** Registers all metrics. Returns the observer for events that are not only counted. */
-export function registerRaftMetrics(
-  registry: MetricsRegistry,
-  counters: RaftCounters,
-): RaftObserver {
+export function registerRaftMetrics(registry: MetricsRegistry, counters: RaftCounters): RaftObserver {
   const meters = new Meters(registry);
   meters
     .scrape(() => counters)
-    .total(
-      "tikv_server_raft_message_recv_total",
-      "Raft messages that came from other stores.",
-      (it) => it.received,
-    )
-    .total(
-      "rutile_raft_message_sent_total",
-      "Raft messages that were handed to a connection.",
-      (it) => it.sent,
-    )
-    .total(
-      "tikv_server_raft_message_flush_total",
-      "Rounds whose Raft messages were sent at once.",
-      (it) => it.flushes,
-    )
+    .total("tikv_server_raft_message_recv_total", "Raft messages that came from other stores.", (it) => it.received)
+    .total("rutile_raft_message_sent_total", "Raft messages that were handed to a connection.", (it) => it.sent)
+    .total("tikv_server_raft_message_flush_total", "Rounds whose Raft messages were sent at once.", (it) => it.flushes)
     .total(
       "tikv_server_raft_message_delay_flush_total",
       "Rounds whose Raft messages were delayed to send more at once.",
@@ -57,16 +42,8 @@ export function registerRaftMetrics(
       "Connections to stores that were opened again.",
       (it) => it.reconnects,
     )
-    .total(
-      "tikv_server_report_failure_msg_total{type}",
-      "Raft messages that were lost.",
-      (it) => it.lost,
-    )
-    .total(
-      "tikv_server_resolve_store_total{type}",
-      "Requests to PD for addresses of stores.",
-      (it) => it.resolved,
-    )
+    .total("tikv_server_report_failure_msg_total{type}", "Raft messages that were lost.", (it) => it.lost)
+    .total("tikv_server_resolve_store_total{type}", "Requests to PD for addresses of stores.", (it) => it.resolved)
     .total(
       "tikv_snapshot_task_total{type}",
       "Snapshots sent and received.",
@@ -82,10 +59,6 @@ export function registerRaftMetrics(
       "Raft messages and frames that were refused.",
       (it) => it.dropped,
     );
-  const sizes = meters.histogram(
-    "tikv_server_raft_message_batch_size",
-    "Raft messages in one frame.",
-    BATCH_BUCKETS,
-  );
+  const sizes = meters.histogram("tikv_server_raft_message_batch_size", "Raft messages in one frame.", BATCH_BUCKETS);
   return { onFrame: (messages) => sizes.observe(messages) };
 }

@@ -15,12 +15,7 @@ import {
   type SnapshotManager,
   type SnapshotSink,
 } from "../../raftstore/index.js";
-import {
-  type GrpcStatus,
-  invalidArgument,
-  resourceExhausted,
-  SERVER_DRAINING,
-} from "../grpc_status.js";
+import { type GrpcStatus, invalidArgument, resourceExhausted, SERVER_DRAINING } from "../grpc_status.js";
 import type { RaftSource } from "./channel.js";
 import type { RaftCounters } from "./metrics.js";
 import type { RaftTransportOptions } from "./options.js";

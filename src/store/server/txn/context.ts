@@ -4,13 +4,7 @@
  */
 
 import { equalBytes, hashBytes, RecentMap } from "../../../base/index.js";
-import {
-  CLIENT_SOURCE,
-  kvrpcpb,
-  StrictReader,
-  toBigInt,
-  toNumberSaturating,
-} from "../../../format/pb/index.js";
+import { CLIENT_SOURCE, kvrpcpb, StrictReader, toBigInt, toNumberSaturating } from "../../../format/pb/index.js";
 import type { Caller, IsolationLevel, TxnContext } from "../../storage/index.js";
 import { isOtherCluster, requestContext } from "../context.js";
 
@@ -56,9 +50,7 @@ export interface DecodedContext {
 export class ContextDecoder {
   private bytes: Uint8Array | undefined;
   private last: DecodedContext | undefined;
-  private readonly recent = new RecentMap<number, { bytes: Uint8Array; decoded: DecodedContext }>(
-    CONTEXTS_MAX,
-  );
+  private readonly recent = new RecentMap<number, { bytes: Uint8Array; decoded: DecodedContext }>(CONTEXTS_MAX);
 
   constructor(private readonly store: { readonly clusterId: bigint }) {}
 
@@ -70,9 +62,7 @@ export class ContextDecoder {
     if (known !== undefined && equalBytes(known.bytes, encoded)) return known.decoded;
     const bytes = Buffer.from(encoded);
     const message = kvrpcpb.Context.decode(new StrictReader(bytes));
-    this.last = isOtherCluster(message, this.store.clusterId)
-      ? undefined
-      : { message, ctx: txnContext(message) };
+    this.last = isOtherCluster(message, this.store.clusterId) ? undefined : { message, ctx: txnContext(message) };
     this.bytes = bytes;
     // TiDB's contexts differ from statement to statement.
     if (this.last?.ctx.isOwnClient && bytes.length <= CONTEXT_BYTES_MAX)

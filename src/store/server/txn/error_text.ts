@@ -7,10 +7,7 @@ import { snakeCase } from "../../../base/index.js";
 import type { TxnError, TxnErrorOf } from "../../txn/index.js";
 
 /** Errors of the transaction layer itself; all others come from mvcc. */
-const TXN_LEVEL: ReadonlySet<TxnError["kind"]> = new Set([
-  "invalidTxnTso",
-  "maxTimestampNotSynced",
-]);
+const TXN_LEVEL: ReadonlySet<TxnError["kind"]> = new Set(["invalidTxnTso", "maxTimestampNotSynced"]);
 
 const capitalised = (name: string): string => name.charAt(0).toUpperCase() + name.slice(1);
 
@@ -44,7 +41,5 @@ export function txnErrorText(error: TxnError): string {
   if (error.kind === "gcTooEarly") return gcTooEarlyText(error);
   const { kind, ...fields } = error;
   const text = `${capitalised(kind)} { ${fieldsText(fields)} }`;
-  return TXN_LEVEL.has(kind)
-    ? `Error(Txn(Error(${text})))`
-    : `Error(Txn(Error(Mvcc(Error(${text})))))`;
+  return TXN_LEVEL.has(kind) ? `Error(Txn(Error(${text})))` : `Error(Txn(Error(Mvcc(Error(${text})))))`;
 }

@@ -6,10 +6,7 @@ import { txnContext } from "./context.js";
 import { encodedBound } from "./requests.js";
 import { failedText, type TxnCall } from "./rpc.js";
 
-type Fields = Pick<
-  kvrpcpb.FlashbackToVersionRequest,
-  "startKey" | "endKey" | "version" | "startTs"
->;
+type Fields = Pick<kvrpcpb.FlashbackToVersionRequest, "startKey" | "endKey" | "version" | "startTs">;
 
 function rangeOf({ startKey, endKey, version, startTs }: Fields): Omit<FlashbackRange, "commitTs"> {
   return {

@@ -49,13 +49,10 @@ export function lockTypeToProto(type: LockType): number {
 export function lockInfoToProto(info: LockInfo): kvrpcpb.ILockInfo {
   const { key, lock, ttlOverride, sinceUpdateMs } = info;
   if (lock.type === LOCK_TYPE.shared) {
-    const sharedLockInfos = (lock.sharedBy ?? []).map((holder) =>
-      lockInfoToProto({ key, lock: holder }),
-    );
+    const sharedLockInfos = (lock.sharedBy ?? []).map((holder) => lockInfoToProto({ key, lock: holder }));
     // Any client may meet the shared lock of a retry, and most know no such locks. They take it for the pessimistic
     // lock of its first holder, which they can wait for and resolve.
-    if (lock.sharedBy?.[0]?.txnSource === RETRY_SOURCE)
-      return { ...sharedLockInfos[0], sharedLockInfos };
+    if (lock.sharedBy?.[0]?.txnSource === RETRY_SOURCE) return { ...sharedLockInfos[0], sharedLockInfos };
     // As in TiKV, a shared lock reports only the locks that it consists of.
     return { key, lockType: Op.SharedLock, sharedLockInfos };
   }

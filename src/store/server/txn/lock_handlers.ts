@@ -8,8 +8,7 @@ import { keyErrorToProto } from "./key_error.js";
 import { encodedKeys, pessimisticLockRequest } from "./requests.js";
 import { failedKeys, type TxnCall } from "./rpc.js";
 
-const { LockResultNormal, LockResultLockedWithConflict, LockResultFailed } =
-  kvrpcpb.PessimisticLockKeyResultType;
+const { LockResultNormal, LockResultLockedWithConflict, LockResultFailed } = kvrpcpb.PessimisticLockKeyResultType;
 
 type Results = readonly PessimisticLockKeyResult[];
 
@@ -30,8 +29,7 @@ export function legacyFields(results: Results): kvrpcpb.IPessimisticLockResponse
   for (const result of results) {
     if (result.type === "value") {
       const { expiresTs } = result;
-      if (expiresTs !== undefined && (firstTs === undefined || expiresTs < firstTs))
-        firstTs = expiresTs;
+      if (expiresTs !== undefined && (firstTs === undefined || expiresTs < firstTs)) firstTs = expiresTs;
       values.push(result.value ?? EMPTY_BYTES);
       notFounds.push(result.value === undefined);
     } else if (result.type === "existence") notFounds.push(!result.exists);
@@ -78,9 +76,7 @@ export async function kvPessimisticLock(
   const errors = error === undefined ? [] : [keyErrorToProto(error)];
   const execDetailsV2 = call.writeDetails();
   if (isForced) return { errors, execDetailsV2, results: results.map(resultToProto) };
-  return error === undefined
-    ? { execDetailsV2, ...legacyFields(results) }
-    : { errors, execDetailsV2 };
+  return error === undefined ? { execDetailsV2, ...legacyFields(results) } : { errors, execDetailsV2 };
 }
 
 /** Without keys, rolls back every pessimistic lock of the transaction in the region. */

@@ -20,8 +20,7 @@ export function lockedKeys(storage: Storage): StoreFacts["lockedKeys"] {
       const page = await storage.txn.scanLock(routing, range, newExecDetails());
       if (!page.ok) break;
       for (const { key, lock } of page.value) {
-        if (holdersOf(lock).some((holder) => holder.startTs === startTs) && wanted(key))
-          keys.push(key);
+        if (holdersOf(lock).some((holder) => holder.startTs === startTs) && wanted(key)) keys.push(key);
       }
       const last = page.value[PAGE_LOCKS - 1];
       if (last === undefined) break;

@@ -41,22 +41,16 @@ export class PackedMessage {
 /** Returns the entry of KvPrewrite or KvCommit, whose handler then gets a PackedMessage in the common case. */
 export function packing(rpc: Rpc): Rpc {
   const serve: Rpc["serve"] = (context, bytes, caller) => {
-    const block =
-      context.kernels && TxnBlock.pack(context.kernels, bytes, rpc.method === "KvCommit");
+    const block = context.kernels && TxnBlock.pack(context.kernels, bytes, rpc.method === "KvCommit");
     const message = block && withContext(block);
-    return message === undefined
-      ? rpc.serve(context, bytes, caller)
-      : rpc.run(context, message, caller);
+    return message === undefined ? rpc.serve(context, bytes, caller) : rpc.run(context, message, caller);
   };
   return { ...rpc, serve };
 }
 
 function withContext(block: TxnBlock): PackedMessage | undefined {
   try {
-    return new PackedMessage(
-      kvrpcpb.Context.decode(new StrictReader(block.bytesOf(TXN_CONTEXT))),
-      block,
-    );
+    return new PackedMessage(kvrpcpb.Context.decode(new StrictReader(block.bytesOf(TXN_CONTEXT))), block);
   } catch (error) {
     rethrowAssertion(error);
     // Decoding the whole message meets the damage again and reports it.

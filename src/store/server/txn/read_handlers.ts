@@ -6,14 +6,7 @@
 import { scanPageBytes } from "../../../base/config/index.js";
 import { keyFromRaw, keyToRaw } from "../../../format/codec/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../format/pb/index.js";
-import {
-  EncodedRows,
-  type GetResult,
-  inSlices,
-  SummedRows,
-  type TxnPair,
-  type TxnReply,
-} from "../../storage/index.js";
+import { EncodedRows, type GetResult, inSlices, SummedRows, type TxnPair, type TxnReply } from "../../storage/index.js";
 import type { MvccInfo } from "../../txn/index.js";
 import { encodePairs } from "../pairs_wire.js";
 import { type Answer, answered, EncodedResponse } from "../rpc.js";
@@ -46,9 +39,7 @@ export function kvGet(call: TxnCall, request: kvrpcpb.GetRequest): Answer<kvrpcp
 /**
  * Returns the fields of a failure for responses with pairs: old clients expect it in a pair, too.
  */
-function failedPairs(
-  error: Parameters<typeof failed>[0],
-): kvrpcpb.IBatchGetResponse & kvrpcpb.IScanResponse {
+function failedPairs(error: Parameters<typeof failed>[0]): kvrpcpb.IBatchGetResponse & kvrpcpb.IScanResponse {
   const fields = failed(error);
   return "error" in fields ? { ...fields, pairs: [{ error: fields.error }] } : fields;
 }
@@ -83,9 +74,7 @@ export async function kvBufferBatchGet(
   const reply = await storage.bufferBatchGet(txnContext(context), encoded, startTs, details);
   if (!reply.ok) return failed(reply.error);
   const pairs = reply.value.map((pair) =>
-    "error" in pair
-      ? { error: keyErrorToProto(pair.error) }
-      : { key: keyToRaw(pair.key), value: pair.value },
+    "error" in pair ? { error: keyErrorToProto(pair.error) } : { key: keyToRaw(pair.key), value: pair.value },
   );
   return { pairs, execDetailsV2: call.readDetails() };
 }
@@ -99,9 +88,7 @@ function encodedPairs(
 ): Answer<EncodedResponse> {
   const [only] = encoded;
   if (pairs.length === 0 && encoded.length === 1) return new EncodedResponse(only as Uint8Array);
-  const parts = inSlices(call.storage.jobs, pairs, (part) =>
-    encodePairs(part, needCommitTs, needExpiry),
-  );
+  const parts = inSlices(call.storage.jobs, pairs, (part) => encodePairs(part, needCommitTs, needExpiry));
   const join = (fields: readonly Uint8Array[]): EncodedResponse =>
     new EncodedResponse(Buffer.concat([...encoded, ...fields]));
   return parts instanceof Promise ? parts.then(join) : join(parts);
@@ -116,8 +103,7 @@ export async function kvScan(
 ): Promise<kvrpcpb.IScanResponse | EncodedResponse> {
   const { context, keyOnly, needEstimate, needExpiry, needSum, reverse, sampleStep } = request;
   const isChecksum = needSum && !keyOnly && !needEstimate;
-  const bytesMax =
-    reverse || (needSum && !isChecksum) ? undefined : scanPageBytes(request.bytesMax);
+  const bytesMax = reverse || (needSum && !isChecksum) ? undefined : scanPageBytes(request.bytesMax);
   const limit = Math.max(request.limit, bytesMax === undefined ? 0 : request.boundedLimit);
   const range = {
     startKey: encodedBound(request.startKey),
@@ -139,8 +125,7 @@ export async function kvScan(
   const reply = await storage.scan(ctx, range, details, encoder);
   if (!reply.ok) return failedPairs(reply.error);
   if (needSum) {
-    const scanKeys = (most: number) =>
-      storage.scan(ctx, { ...range, limit: most, keyOnly: true }, details);
+    const scanKeys = (most: number) => storage.scan(ctx, { ...range, limit: most, keyOnly: true }, details);
     const sum = await (summed === undefined
       ? sumOf(storage, reply.value, { start: range.startKey, end: range.endKey }, request, scanKeys)
       : checksumOf(storage, summed, reply.value, limit));
@@ -150,21 +135,14 @@ export async function kvScan(
   return encodedPairs(call, reply.value, { needCommitTs: false, needExpiry }, first.parts);
 }
 
-export async function kvScanLock(
-  call: TxnCall,
-  request: kvrpcpb.ScanLockRequest,
-): Promise<kvrpcpb.IScanLockResponse> {
+export async function kvScanLock(call: TxnCall, request: kvrpcpb.ScanLockRequest): Promise<kvrpcpb.IScanLockResponse> {
   const range = {
     startKey: encodedBound(request.startKey),
     endKey: encodedBound(request.endKey),
     maxVersion: toBigInt(request.maxVersion),
     limit: request.limit,
   };
-  const reply = await call.storage.scanLock(
-    txnContext(request.context, call.caller),
-    range,
-    call.details,
-  );
+  const reply = await call.storage.scanLock(txnContext(request.context, call.caller), range, call.details);
   return reply.ok ? { locks: reply.value.map(lockInfoToProto) } : failed(reply.error);
 }
 
@@ -183,10 +161,7 @@ export async function mvccGetByStartTs(
   call: TxnCall,
   { context, startTs }: kvrpcpb.MvccGetByStartTsRequest,
 ): Promise<kvrpcpb.IMvccGetByStartTsResponse> {
-  const reply = await call.storage.mvccByStartTs(
-    txnContext(context, call.caller),
-    toBigInt(startTs),
-  );
+  const reply = await call.storage.mvccByStartTs(txnContext(context, call.caller), toBigInt(startTs));
   if (!reply.ok) return failedText(reply.error);
   if (reply.value === undefined) return { info: mvccInfoToProto(NOTHING) };
   return { key: keyToRaw(reply.value.key), info: mvccInfoToProto(reply.value.info) };

@@ -41,11 +41,7 @@ const EXPIRING_OPS: ReadonlyMap<number, MutationOp> = new Map([
 /** By number of kvrpcpb.Assertion, kvrpcpb.AssertionLevel, PrewriteRequest.PessimisticAction. */
 const ASSERTIONS: readonly AssertionKind[] = ["none", "exist", "notExist"];
 export const ASSERTION_LEVELS: readonly AssertionLevel[] = ["off", "fast", "strict"];
-const ACTIONS: readonly PessimisticAction[] = [
-  "skipPessimisticCheck",
-  "doPessimisticCheck",
-  "doConstraintCheck",
-];
+const ACTIONS: readonly PessimisticAction[] = ["skipPessimisticCheck", "doPessimisticCheck", "doConstraintCheck"];
 
 function invalid(message: string): { readonly ok: false; readonly error: Invalid } {
   return err({ kind: "invalidRequest", message });
@@ -195,19 +191,12 @@ export function prewriteRequest(request: kvrpcpb.PrewriteRequest): Decoded<Prewr
 }
 
 /** Returns the `readTs` of a prewrite. Our client has read the keys that it has not locked at for_update_ts. */
-export function snapshotOfRetry(
-  context: kvrpcpb.IContext | null,
-  forUpdateTs: bigint,
-): bigint | undefined {
+export function snapshotOfRetry(context: kvrpcpb.IContext | null, forUpdateTs: bigint): bigint | undefined {
   return forUpdateTs !== 0n && context?.requestSource === CLIENT_SOURCE ? forUpdateTs : undefined;
 }
 
 /** Returns the command of a KvCommit. */
-export function commitRequest({
-  commitVersion,
-  keys,
-  startVersion,
-}: kvrpcpb.CommitRequest): CommitRequest {
+export function commitRequest({ commitVersion, keys, startVersion }: kvrpcpb.CommitRequest): CommitRequest {
   return {
     kind: "commit",
     keys: encodedKeys(keys),
@@ -220,9 +209,7 @@ export function commitRequest({
 export function pessimisticLockRequest(
   request: kvrpcpb.PessimisticLockRequest,
 ): Decoded<AcquirePessimisticLockRequest> {
-  const wrong = request.mutations.find(
-    ({ op }) => op !== Op.PessimisticLock && op !== Op.SharedPessimisticLock,
-  );
+  const wrong = request.mutations.find(({ op }) => op !== Op.PessimisticLock && op !== Op.SharedPessimisticLock);
   if (wrong !== undefined) {
     return invalid(`mismatch Op in pessimistic lock mutations: ${wrong.op}`);
   }
@@ -245,16 +232,13 @@ export function pessimisticLockRequest(
     checkExistence: request.checkExistence,
     minCommitTs: toBigInt(request.minCommitTs),
     lockOnlyIfExists: request.lockOnlyIfExists,
-    allowLockWithConflict:
-      request.wakeUpMode === kvrpcpb.PessimisticLockWakeUpMode.WakeUpModeForceLock,
+    allowLockWithConflict: request.wakeUpMode === kvrpcpb.PessimisticLockWakeUpMode.WakeUpModeForceLock,
     resourceGroupTag: kept(request.context?.resourceGroupTag ?? EMPTY_BYTES),
   });
 }
 
 /** Returns the command of a KvResolveLock. Err: keys without start_version. */
-export function resolveLockRequest(
-  request: kvrpcpb.ResolveLockRequest,
-): Decoded<ResolveLockRequest> {
+export function resolveLockRequest(request: kvrpcpb.ResolveLockRequest): Decoded<ResolveLockRequest> {
   const startTs = toBigInt(request.startVersion);
   if (startTs === 0n && request.keys.length > 0) {
     return invalid("resolve lock request invalid: keys are given without start_version");

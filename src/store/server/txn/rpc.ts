@@ -67,9 +67,7 @@ function routing(error: TxnStorageError): RegionFailure | undefined {
   if (error.type === "region") return { regionError: regionErrorToProto(error.error) };
   // TiKV sends no message with it.
   const { kind } = error.error;
-  return kind === "maxTimestampNotSynced"
-    ? { regionError: { maxTimestampNotSynced: {} } }
-    : undefined;
+  return kind === "maxTimestampNotSynced" ? { regionError: { maxTimestampNotSynced: {} } } : undefined;
 }
 
 /** Returns the transactional error of a failure that is no region error. */

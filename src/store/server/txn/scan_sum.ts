@@ -3,13 +3,7 @@
 import { type KeyRange, KIB, prefixNext } from "../../../base/index.js";
 import { keyToRaw, SHORT_VALUE_MAX_BYTES } from "../../../format/codec/index.js";
 import { fromBigInt, type kvrpcpb } from "../../../format/pb/index.js";
-import {
-  inSlices,
-  type RowsSum,
-  type SummedRows,
-  type TxnPair,
-  type TxnStorage,
-} from "../../storage/index.js";
+import { inSlices, type RowsSum, type SummedRows, type TxnPair, type TxnStorage } from "../../storage/index.js";
 
 type FoundPair = Extract<TxnPair, { value: unknown }>;
 
@@ -37,8 +31,7 @@ export async function checksumOf(
     const raw = part.map(({ key, value }) => ({ key: keyToRaw(key), value }));
     const bytes = raw.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
     const lastKey = raw.at(-1)?.key;
-    if (lastKey)
-      parts.push({ count: raw.length, bytes, checksum: storage.crc64Pairs(raw), lastKey });
+    if (lastKey) parts.push({ count: raw.length, bytes, checksum: storage.crc64Pairs(raw), lastKey });
   });
   let [totalKvs, totalBytes, checksum] = [0, 0, 0n];
   for (const part of parts) {
@@ -50,9 +43,7 @@ export async function checksumOf(
   const last = !hasAll || rows.isCut || totalKvs >= limit ? parts.at(-1) : undefined;
   if (last === undefined) return sum;
   // The empty key would mean the end of the range. It is not among the rows, so the pairs are the whole page.
-  return last.lastKey.length === 0 && rows.length === 0
-    ? undefined
-    : { lastKey: last.lastKey, ...sum };
+  return last.lastKey.length === 0 && rows.length === 0 ? undefined : { lastKey: last.lastKey, ...sum };
 }
 
 /**
@@ -82,10 +73,7 @@ export async function sumOf(
 
   const measure = async (cf: "write" | "default", { key } = last) => {
     const sampled = { start: range.start, end: prefixNext(key) };
-    const [part, whole] = await Promise.all([
-      storage.fileBytes(cf, sampled),
-      storage.fileBytes(cf, range),
-    ]);
+    const [part, whole] = await Promise.all([storage.fileBytes(cf, sampled), storage.fileBytes(cf, range)]);
     return { whole, scale: part < SAMPLE_BYTES_MIN ? undefined : Math.max(1, whole / part) };
   };
   const [versions, values] = await Promise.all([measure("write"), measure("default")]);
@@ -101,10 +89,7 @@ export async function sumOf(
   const scale = versions.scale ?? (values.scale && (await scaleByKeys()));
   if (scale === undefined) return partial;
   // Long values may begin only after the sample.
-  const allLong =
-    values.scale === undefined
-      ? Math.max(values.whole, longBytes * scale)
-      : longBytes * values.scale;
+  const allLong = values.scale === undefined ? Math.max(values.whole, longBytes * scale) : longBytes * values.scale;
   return {
     totalKvs: Math.round(pairs.length * scale),
     totalBytes: Math.round((bytes - longBytes) * scale + allLong),

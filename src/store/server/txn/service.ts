@@ -36,10 +36,7 @@ import {
  * The bounds are region keys, which are already encoded. Without a range, all regions of the store
  * count.
  */
-function getStoreSafeTs(
-  call: TxnCall,
-  { keyRange }: kvrpcpb.StoreSafeTSRequest,
-): kvrpcpb.IStoreSafeTSResponse {
+function getStoreSafeTs(call: TxnCall, { keyRange }: kvrpcpb.StoreSafeTSRequest): kvrpcpb.IStoreSafeTSResponse {
   const { startKey = EMPTY_BYTES, endKey = EMPTY_BYTES } = keyRange ?? {};
   const safeTs = call.storage.safeTs(startKey, endKey);
   return { safeTs: fromBigInt(safeTs) };

@@ -20,13 +20,7 @@ import { NoResponse, type RpcAnswer } from "../rpc.js";
 import { txnContext } from "./context.js";
 import { keyErrorToProto, lockInfoToProto } from "./key_error.js";
 import { PackedMessage, PackedPrewrite, packedCommit } from "./packed.js";
-import {
-  commitRequest,
-  encodedKeys,
-  flushRequest,
-  prewriteRequest,
-  resolveLockRequest,
-} from "./requests.js";
+import { commitRequest, encodedKeys, flushRequest, prewriteRequest, resolveLockRequest } from "./requests.js";
 import { failed, failedKeys, type RegionFailure, type TxnCall, type WriteCosts } from "./rpc.js";
 
 const { Action } = kvrpcpb;
@@ -48,11 +42,7 @@ type Outcome<R> =
  * Returns the fields of a response with `error: KeyError` and details. A region error is sent
  * without details.
  */
-function outcome<T, R extends object>(
-  call: WriteCosts,
-  reply: TxnReply<T>,
-  fields: (value: T) => R,
-): Outcome<R> {
+function outcome<T, R extends object>(call: WriteCosts, reply: TxnReply<T>, fields: (value: T) => R): Outcome<R> {
   if (reply.ok) return { execDetailsV2: call.writeDetails(), ...fields(reply.value) };
   const failure = failed(reply.error);
   return "error" in failure ? { ...failure, execDetailsV2: call.writeDetails() } : failure;
@@ -86,10 +76,7 @@ export function brokenOff(reply: TxnReply<unknown>): NoResponse | undefined {
 }
 
 /** Keys that other transactions have locked are listed in `errors`; the others were written. */
-export async function kvFlush(
-  call: TxnCall,
-  request: kvrpcpb.FlushRequest,
-): Promise<kvrpcpb.IFlushResponse> {
+export async function kvFlush(call: TxnCall, request: kvrpcpb.FlushRequest): Promise<kvrpcpb.IFlushResponse> {
   const decoded = flushRequest(request);
   if (!decoded.ok) return { errors: [keyErrorToProto(decoded.error)] };
   const reply = await call.run<"flush">(request.context, decoded.value);
@@ -99,10 +86,7 @@ export async function kvFlush(
 }
 
 /** Returns the response for a reply of storage. */
-export function prewriteResponse(
-  call: WriteCosts,
-  reply: TxnReply<PrewriteResult>,
-): kvrpcpb.IPrewriteResponse {
+export function prewriteResponse(call: WriteCosts, reply: TxnReply<PrewriteResult>): kvrpcpb.IPrewriteResponse {
   if (!reply.ok) return failedKeys(reply.error, call);
   const { locks, minCommitTs, onePcCommitTs } = reply.value;
   return {
@@ -117,17 +101,13 @@ export async function kvCommit(
   call: TxnCall,
   request: kvrpcpb.CommitRequest | PackedMessage,
 ): Promise<RpcAnswer<"KvCommit">> {
-  const command =
-    request instanceof PackedMessage ? packedCommit(request.block) : commitRequest(request);
+  const command = request instanceof PackedMessage ? packedCommit(request.block) : commitRequest(request);
   const reply = await call.run<"commit">(request.context, command);
   return brokenOff(reply) ?? commitResponse(call, reply);
 }
 
 /** As `prewriteResponse`. */
-export function commitResponse(
-  call: WriteCosts,
-  reply: TxnReply<CommitResult>,
-): kvrpcpb.ICommitResponse {
+export function commitResponse(call: WriteCosts, reply: TxnReply<CommitResult>): kvrpcpb.ICommitResponse {
   return outcome(call, reply, ({ commitTs }) => ({ commitVersion: fromBigInt(commitTs) }));
 }
 

@@ -72,11 +72,7 @@ export interface BackupDeps {
   readonly threads: ThreadPool;
   readonly readers: Readers;
   /** Takes the snapshot for a transactional read of encoded keys. */
-  readonly snapshotAt: (
-    ctx: TxnContext,
-    ts: bigint,
-    range: KeyRange,
-  ) => Promise<TxnReply<RegionSnapshot>>;
+  readonly snapshotAt: (ctx: TxnContext, ts: bigint, range: KeyRange) => Promise<TxnReply<RegionSnapshot>>;
 }
 
 /** One request while it runs. */
@@ -92,9 +88,7 @@ interface Call {
 
 export class BackupEndpoint {
   private readonly threads: FileThreads;
-  private sorted:
-    | { readonly of: readonly ReadDelegate[]; readonly peers: ReadDelegate[] }
-    | undefined;
+  private sorted: { readonly of: readonly ReadDelegate[]; readonly peers: ReadDelegate[] } | undefined;
 
   constructor(
     private readonly options: BackupOptions,
@@ -104,11 +98,7 @@ export class BackupEndpoint {
   }
 
   /** Resolves with false if the store has stopped before it was finished. */
-  async run(
-    { ranges, ...request }: BackupRequest,
-    caller: Caller,
-    report: BackupReport,
-  ): Promise<boolean> {
+  async run({ ranges, ...request }: BackupRequest, caller: Caller, report: BackupReport): Promise<boolean> {
     const { selection } = request;
     const isEncoded = selection.kind === "txn" || selection.storeVersion === API_VERSION.V2;
     const tasks = ranges.flatMap((range) => this.plan(range, isEncoded)).reverse();
@@ -256,10 +246,7 @@ export class BackupEndpoint {
 }
 
 /** Below the safe point, GC may have removed values, and the deletions that an incremental backup needs. */
-function tooOld(
-  snapshot: TxnSnapshot,
-  selection: TxnSelection | RawSelection,
-): TxnReply<void> | undefined {
+function tooOld(snapshot: TxnSnapshot, selection: TxnSelection | RawSelection): TxnReply<void> | undefined {
   if (selection.kind === "raw") return undefined;
   const { endTs, startTs } = selection;
   const refused = belowSafePoint(snapshot, startTs) ?? belowSafePoint(snapshot, endTs);

@@ -14,8 +14,7 @@ export interface BackupTask {
 
 /** Returns a range of user keys as regions store it. Only the raw keys of API V1 are not encoded. */
 export function storedRangeOf({ end, start }: KeyRange, isEncoded: boolean): KeyRange {
-  const stored = (key: Uint8Array): Uint8Array =>
-    isEncoded && key.length > 0 ? keyFromRaw(key) : key;
+  const stored = (key: Uint8Array): Uint8Array => (isEncoded && key.length > 0 ? keyFromRaw(key) : key);
   return { start: stored(start), end: stored(end) };
 }
 
@@ -32,11 +31,7 @@ export function partIn(region: Region, range: KeyRange, isEncoded: boolean): Key
 }
 
 /** Returns the tasks for a range, in the order of their keys. `peers` are in that order too. */
-export function tasksOf(
-  peers: readonly ReadDelegate[],
-  range: KeyRange,
-  isEncoded: boolean,
-): BackupTask[] {
+export function tasksOf(peers: readonly ReadDelegate[], range: KeyRange, isEncoded: boolean): BackupTask[] {
   const { end, start } = storedRangeOf(range, isEncoded);
   const after = lowerBound(peers, ({ region }) => compareBytes(region.startKey, start) <= 0);
   const tasks: BackupTask[] = [];

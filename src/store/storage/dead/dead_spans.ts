@@ -85,8 +85,7 @@ export class DeadSpans {
   ): { readonly iter: Iter; readonly onClose: () => void } {
     const list = cf === "write" ? this.table.txn : this.table.raw;
     // A raw scan of API V2 wants the newest version of each key.
-    const options =
-      cf === "default" && list.rules.isVersioned ? { ...asked, visibleAt: TS_MAX } : asked;
+    const options = cf === "default" && list.rules.isVersioned ? { ...asked, visibleAt: TS_MAX } : asked;
     const range = { start: options.lower, end: options.upper };
     view.countedMs ??= this.deps.clock.monotonicMs();
     const iter =
@@ -122,8 +121,7 @@ export class DeadSpans {
     const liveKeys = this.surveys++ % DEEP_EVERY === 0 ? DEEP_KEYS : HEAD_KEYS;
     const survey = new GapSurvey({ clock, engine, table: this.table, weightMin }, course, liveKeys);
     try {
-      while (!survey.isDone && !this.isStopped)
-        await scheduler.step("dead_spans", () => survey.step());
+      while (!survey.isDone && !this.isStopped) await scheduler.step("dead_spans", () => survey.step());
     } catch (error) {
       // No snapshot is free, or data is damaged. Scans that meet the same report it.
       if (!(error instanceof TikvError)) throw error;

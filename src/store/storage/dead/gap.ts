@@ -52,8 +52,7 @@ class GapReader {
     // The first key is judged alone. A live one needs no step into the next gap, and a long one fills no block.
     const first = entriesOf(this.rules, iter.key());
     if (reverse && this.rules.isVersioned) iter.seek(first.start);
-    const isWhole =
-      compareBytes(range.start, first.start) <= 0 && compareBytes(first.end, range.end) <= 0;
+    const isWhole = compareBytes(range.start, first.start) <= 0 && compareBytes(first.end, range.end) <= 0;
     if (!isWhole || !this.isDeadHere(first)) return this.upTo(first, 0, first);
     if (!this.rules.isVersioned) iter.take(1, 1, reverse);
     else if (reverse) iter.seekForPrev(first.start);

@@ -48,14 +48,8 @@ export function beyond(range: KeyRange, place: KeyRange, reverse: boolean): KeyR
 }
 
 /** Returns the first part of a span, within `range`, that a reader may pass over. */
-export function partFor(
-  span: DeadSpan,
-  reader: ReadPoint,
-  range: KeyRange,
-  reverse: boolean,
-): KeyRange | undefined {
-  const holds = (claim: Claim): boolean =>
-    claim.findings <= reader.findings && claim.time <= reader.time;
+export function partFor(span: DeadSpan, reader: ReadPoint, range: KeyRange, reverse: boolean): KeyRange | undefined {
+  const holds = (claim: Claim): boolean => claim.findings <= reader.findings && claim.time <= reader.time;
   const within = overlap(span, range);
   if (holds(span)) return within;
   return span.earlier
@@ -71,9 +65,7 @@ export function partFor(
  */
 export function cut(span: DeadSpan, hole: KeyRange, weightMin: number): DeadSpan[] {
   const sides = [before(span, hole, false), beyond(span, hole, false)];
-  const shared = sides.map((side) =>
-    isEmpty(side) ? Number.POSITIVE_INFINITY : sharedBytes(side),
-  );
+  const shared = sides.map((side) => (isEmpty(side) ? Number.POSITIVE_INFINITY : sharedBytes(side)));
   const isFree = span.cuts < FREE_CUTS;
   const sliverFrom = isFree ? Number.POSITIVE_INFINITY : Math.min(...shared) + SLIVER_BYTES;
   const kept = sides.filter((_, i) => (shared[i] as number) < sliverFrom);
@@ -124,11 +116,7 @@ export function join(found: Claim, neighbours: readonly DeadSpan[]): DeadSpan {
   };
 }
 
-function claimOn(
-  { start, end }: KeyRange,
-  { findings, time, weight }: Claim,
-  joins: number,
-): Claim {
+function claimOn({ start, end }: KeyRange, { findings, time, weight }: Claim, joins: number): Claim {
   return { start, end, findings, time, weight, joins };
 }
 

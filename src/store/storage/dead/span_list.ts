@@ -1,12 +1,5 @@
 /** The dead spans of one column family, in key order. Invariant: they neither overlap nor are empty. Hot path. */
-import {
-  assert,
-  compareBytes,
-  compareParts,
-  equalBytes,
-  type KeyRange,
-  lowerBound,
-} from "../../../base/index.js";
+import { assert, compareBytes, compareParts, equalBytes, type KeyRange, lowerBound } from "../../../base/index.js";
 import { entriesOf, type KeyRules } from "./rules.js";
 import { type Claim, cut, type DeadSpan, isEmpty, join } from "./span.js";
 
@@ -45,9 +38,7 @@ export class SpanList {
       : this.firstEndingAfter(start, 0, start.length);
     const span = spans[index];
     if (span === undefined) return undefined;
-    return compareBytes(span.start, end) < 0 && compareBytes(start, span.end) < 0
-      ? span
-      : undefined;
+    return compareBytes(span.start, end) < 0 && compareBytes(start, span.end) < 0 ? span : undefined;
   }
 
   /** Returns the spans that end where `range` starts, or start where it ends. It overlaps none. */
@@ -88,9 +79,6 @@ export class SpanList {
   }
 
   private firstEndingAfter(bytes: Uint8Array, at: number, end: number): number {
-    return lowerBound(
-      this.spans,
-      (span) => compareParts(span.end, 0, span.end.length, bytes, at, end, 0) <= 0,
-    );
+    return lowerBound(this.spans, (span) => compareParts(span.end, 0, span.end.length, bytes, at, end, 0) <= 0);
   }
 }

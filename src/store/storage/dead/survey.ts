@@ -88,16 +88,11 @@ export class GapSurvey {
     // Keys that are not of their column family's form can leave a survey where it was.
     if (isAtLiveKey || isEmpty(passed)) this.liveKeysLeft--;
     this.course = { ...this.course, range: beyond(range, isAtLiveKey ? next : passed, reverse) };
-    this.blockEntries =
-      next === "unread" ? Math.min(4 * this.blockEntries, BLOCK_ENTRIES_MAX) : this.deps.weightMin;
+    this.blockEntries = next === "unread" ? Math.min(4 * this.blockEntries, BLOCK_ENTRIES_MAX) : this.deps.weightMin;
   }
 
   private isWorthSpan({ entries, next, range }: Gap): boolean {
-    return (
-      entries >= this.deps.weightMin ||
-      next === "unread" ||
-      this.course.list.touching(range).length > 0
-    );
+    return entries >= this.deps.weightMin || next === "unread" || this.course.list.touching(range).length > 0;
   }
 
   /**
@@ -105,10 +100,7 @@ export class GapSurvey {
    * worth a span. Only time tells of them. A slow disk or a pause does not slow every read down, and a busy
    * store also slows down a read without the gap.
    */
-  private async hiddenWeight(
-    stretch: Course,
-    { gap, hasWaited, tookUs }: TimedGap,
-  ): Promise<number> {
+  private async hiddenWeight(stretch: Course, { gap, hasWaited, tookUs }: TimedGap): Promise<number> {
     if (isEmpty(gap.range)) return 0;
     const without = { ...stretch, range: beyond(stretch.range, gap.range, stretch.reverse) };
     let [withUs, withoutUs] = [tookUs, hasWaited ? WAIT_US : 0];

@@ -90,10 +90,7 @@ export class ConsistencyCheck {
 
   private mark(regionId: number, note: Uint8Array): boolean {
     const { router } = this.deps;
-    return (
-      router.delegate(regionId)?.isLeader === true &&
-      router.send(regionId, { kind: "mark", note }) === "sent"
-    );
+    return router.delegate(regionId)?.isLeader === true && router.send(regionId, { kind: "mark", note }) === "sent";
   }
 
   private keep(regionId: number, sum: Promise<ReplicaSum | undefined>): void {
@@ -116,8 +113,7 @@ export class ConsistencyCheck {
       return { index, safePoint, checksum };
     } catch (error) {
       rethrowAssertion(error);
-      if (!this.isStopped)
-        logger.error("cannot compute the checksum of a region", { region_id: regionId }, error);
+      if (!this.isStopped) logger.error("cannot compute the checksum of a region", { region_id: regionId }, error);
       return undefined;
     }
   }

@@ -1,14 +1,7 @@
 /** Everything that a store holds of transactional keys, whichever regions they are in. */
 import { compareBytes, type KeyRange, MIB } from "../../../base/index.js";
 import type { Iter, Snapshot } from "../../../engine/index.js";
-import {
-  isVersionOf,
-  keyAppendTs,
-  keyTruncateTs,
-  keyTs,
-  parseLock,
-  parseWrite,
-} from "../../../format/codec/index.js";
+import { isVersionOf, keyAppendTs, keyTruncateTs, keyTs, parseLock, parseWrite } from "../../../format/codec/index.js";
 import type { Version } from "../../mvcc/index.js";
 import type { MvccInfo } from "../../txn/index.js";
 
@@ -52,8 +45,7 @@ export function mvccPage(snapshot: Snapshot, { start: lower, end: upper }: KeyRa
       const heads = locks.valid ? [locks.key()] : [];
       if (versions.valid) heads.push(keyTruncateTs(versions.key()));
       const [key] = heads.sort(compareBytes);
-      if (key === undefined || records >= PAGE_RECORDS || bytes >= PAGE_BYTES)
-        return { rows, next: key };
+      if (key === undefined || records >= PAGE_RECORDS || bytes >= PAGE_BYTES) return { rows, next: key };
       const info = takeInfo(snapshot, key, locks, versions);
       rows.push({ key, info });
       records += 1 + info.writes.length;

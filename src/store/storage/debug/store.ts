@@ -4,12 +4,7 @@
  */
 import { type KeyRange, toHex } from "../../../base/index.js";
 import type { CfName, Engine, Snapshot } from "../../../engine/index.js";
-import {
-  applyStateKey,
-  dataRange,
-  raftStateKey,
-  regionStateKey,
-} from "../../../format/codec/index.js";
+import { applyStateKey, dataRange, raftStateKey, regionStateKey } from "../../../format/codec/index.js";
 import type { JobScheduler } from "../../jobs/index.js";
 import { appliedIndexOf, type RegionRouter, readRegionLocalState } from "../../raftstore/index.js";
 import { type MvccPage, mvccPage } from "./mvcc_scan.js";
@@ -51,9 +46,7 @@ export class StoreDebug {
   /** undefined when this store has nothing of the region, not even a tombstone. */
   regionRecords(id: number): RegionRecords | undefined {
     const keys = [raftStateKey(id), applyStateKey(id), regionStateKey(id)];
-    const [raftState, applyState, regionState] = this.read((snapshot) =>
-      snapshot.multiGet("raft", keys),
-    );
+    const [raftState, applyState, regionState] = this.read((snapshot) => snapshot.multiGet("raft", keys));
     return (raftState ?? applyState ?? regionState) && { raftState, applyState, regionState };
   }
 
@@ -66,9 +59,7 @@ export class StoreDebug {
   }
 
   rangeProperties(range: KeyRange, abort: AbortController): Promise<Properties> {
-    return this.walk(abort, (snapshot) =>
-      propertiesOf(snapshot, range, abort.signal, this.scheduler),
-    );
+    return this.walk(abort, (snapshot) => propertiesOf(snapshot, range, abort.signal, this.scheduler));
   }
 
   /** Returns the properties at one applied index; undefined if the region's data is not whole here. */
@@ -82,12 +73,7 @@ export class StoreDebug {
         "region.start_key": toHex(region.startKey),
         "region.end_key": toHex(region.endKey),
         "region.applied_index": applied,
-        ...(await propertiesOf(
-          snapshot,
-          dataRange(region.startKey, region.endKey),
-          abort.signal,
-          this.scheduler,
-        )),
+        ...(await propertiesOf(snapshot, dataRange(region.startKey, region.endKey), abort.signal, this.scheduler)),
       };
     });
   }

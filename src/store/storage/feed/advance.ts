@@ -151,10 +151,7 @@ export class FeedAdvance {
     for (const [{ kinds, wantedTs }, isPeriodic] of due) {
       for (const kind of kinds) needs[kind] ||= isPeriodic || wantedTs > known[kind];
     }
-    const renewed = await Promise.all([
-      !needs.txn || resolver.renew(),
-      !needs.raw || causalTs.refresh(),
-    ]);
+    const renewed = await Promise.all([!needs.txn || resolver.renew(), !needs.raw || causalTs.refresh()]);
     if (!renewed.includes(false)) return;
     metrics.advanceFailures.tso++;
     this.retryMs = Math.min(this.retryMs, PD_RETRY_MS);
@@ -167,18 +164,13 @@ export class FeedAdvance {
   private *resolveGroups(due: Due<FeedGroup>, limits: Limits): Generator<void> {
     for (const [group, isPeriodic] of due) {
       if (this.resolveJointly(group, isPeriodic, limits)) yield;
-      else
-        for (const feed of group.feeds.values()) yield this.resolveFeed(feed, isPeriodic, limits);
+      else for (const feed of group.feeds.values()) yield this.resolveFeed(feed, isPeriodic, limits);
     }
   }
 
   private resolveFeed(feed: Feed, isPeriodic: boolean, limits: Limits): void {
     const { group, region, subscription } = feed;
-    if (
-      subscription.state !== "live" ||
-      !(isPeriodic || subscription.resolution.lags(group.wantedTs))
-    )
-      return;
+    if (subscription.state !== "live" || !(isPeriodic || subscription.resolution.lags(group.wantedTs))) return;
     if (region.peer.canReadLocally()) {
       this.resolve(group, subscription, isPeriodic, limits);
       return;
@@ -196,12 +188,10 @@ export class FeedAdvance {
     group.joint ??= jointOf(group, this.deps.resolver);
     const { joint } = group;
     if (joint === undefined) return false;
-    if (joint.question !== undefined || !(isPeriodic || joint.resolution.lags(group.wantedTs)))
-      return true;
+    if (joint.question !== undefined || !(isPeriodic || joint.resolution.lags(group.wantedTs))) return true;
     const allLead = joint.leaders.allLead();
     if (allLead === true) this.resolve(group, joint, isPeriodic, limits);
-    else if (allLead !== false)
-      this.awaitLeaders(group, joint, allLead, { isPeriodic, limits }).catch(this.report);
+    else if (allLead !== false) this.awaitLeaders(group, joint, allLead, { isPeriodic, limits }).catch(this.report);
     return allLead !== false;
   }
 
@@ -226,12 +216,7 @@ export class FeedAdvance {
   }
 
   /** The caller has made sure, after it read `limits`, that this store leads the regions. */
-  private resolve(
-    group: FeedGroup,
-    { keys, request, resolution }: Target,
-    isPeriodic: boolean,
-    limits: Limits,
-  ): void {
+  private resolve(group: FeedGroup, { keys, request, resolution }: Target, isPeriodic: boolean, limits: Limits): void {
     const ts = request.isRaw ? limits.raw : this.deps.resolver.belowMemoryLocks(keys, limits.txn);
     // A client that does not read gets one at a time, so that they do not pile up.
     const isWanted = resolution.lags(group.wantedTs) || (isPeriodic && !resolution.isQueued);

@@ -24,14 +24,7 @@ import {
   restoreUnfinished,
   serverIsBusy,
 } from "../../../format/region/index.js";
-import {
-  type FeedEnd,
-  FeedQuota,
-  type FeedRequest,
-  Resolution,
-  Subscription,
-  textSpanOf,
-} from "../../cdc/index.js";
+import { type FeedEnd, FeedQuota, type FeedRequest, Resolution, Subscription, textSpanOf } from "../../cdc/index.js";
 import type { JobScheduler } from "../../jobs/index.js";
 import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
 import type { FeedOptions } from "../options/feed.js";
@@ -154,8 +147,7 @@ export class ChangeFeed {
       quota,
       summaryQuota: this.summaryQuota,
       tap: (region, done) => {
-        const tap = (index: number, batch: BatchRecords): void =>
-          this.onWrite(region, index, batch);
+        const tap = (index: number, batch: BatchRecords): void => this.onWrite(region, index, batch);
         deps.router.tapWrites?.(region.peer.regionId, tap, done);
       },
       gcSafePoint: deps.router.gcSafePoint,
@@ -302,10 +294,7 @@ export class ChangeFeed {
     if (this.summaryQuota.isExceeded) this.clearLargestSummary();
     while (this.quota.isExceeded) {
       const stream = largest(this.streams, ({ channel }) => channel.queuedBytes);
-      const region = largest(
-        this.regions.values(),
-        ({ delegate }) => delegate?.locks.sizeBytes ?? 0,
-      );
+      const region = largest(this.regions.values(), ({ delegate }) => delegate?.locks.sizeBytes ?? 0);
       if (region !== undefined && region.bytes > (stream?.bytes ?? 0)) {
         this.endRegion(region.item, CONGESTED);
       } else if (stream !== undefined && (stream.item.isSending || stream.item.channel.isHeld))

@@ -14,15 +14,11 @@ function hullOf(a: KeyRange, b: KeyRange): KeyRange {
 }
 
 /** Returns undefined unless there are several, all are live and of one kind, and their client understands it. */
-export function jointOf(
-  { feeds, kinds, resolution }: FeedGroup,
-  resolver: TsResolver,
-): Joint | undefined {
+export function jointOf({ feeds, kinds, resolution }: FeedGroup, resolver: TsResolver): Joint | undefined {
   if (feeds.size < 2 || kinds.size > 1) return undefined;
   const all = [...feeds.values()];
   const subscriptions = all.map(({ subscription }) => subscription);
-  if (!subscriptions.every(({ request, state }) => state === "live" && request.resolvesJointly))
-    return undefined;
+  if (!subscriptions.every(({ request, state }) => state === "live" && request.resolvesJointly)) return undefined;
   return {
     resolution,
     request: { isRaw: kinds.has("raw") },

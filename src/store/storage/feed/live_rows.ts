@@ -45,9 +45,7 @@ export class LiveRows {
     const snapshot = kv.snapshot(peer);
     // Without room, a read that misses fails at once.
     const deadlineMs =
-      this.waitingBytes < this.deps.waitingMaxBytes
-        ? Number.POSITIVE_INFINITY
-        : Number.NEGATIVE_INFINITY;
+      this.waitingBytes < this.deps.waitingMaxBytes ? Number.POSITIVE_INFINITY : Number.NEGATIVE_INFINITY;
     return kv.waits.read(snapshot, deadlineMs, () => entry.read(new TxnSnapshot(snapshot)));
   }
 

@@ -1,11 +1,5 @@
 /** Metrics of the change feed, under TiKV's names where it has them. Source: cdc/src/metrics.rs. */
-import {
-  type Clock,
-  exponentialBuckets,
-  Meters,
-  type MetricsRegistry,
-  snakeCase,
-} from "../../../base/index.js";
+import { type Clock, exponentialBuckets, Meters, type MetricsRegistry, snakeCase } from "../../../base/index.js";
 import { tsPhysical } from "../../../format/codec/index.js";
 import type { FeedEnd, FeedQuota } from "../../cdc/index.js";
 import { type Least, lagMsOf, leastOf } from "../resolved_ts/metrics.js";
@@ -79,49 +73,27 @@ export class FeedMetrics extends Meters {
     };
     this.scrape(state)
       .gauge("tikv_cdc_grpc_connection_count", "Open streams of change feeds.", (it) => it.streams)
-      .gauge(
-        "tikv_cdc_captured_region_total",
-        "Regions with a subscription.",
-        (it) => it.regions.length,
-      )
-      .gauge(
-        "tikv_cdc_sink_memory_bytes",
-        "Bytes of queued events and tracked locks.",
-        (it) => it.quota.usedBytes,
-      )
-      .gauge(
-        "tikv_cdc_sink_memory_capacity",
-        "The value of cdc.sink-memory-quota.",
-        (it) => it.quota.capacityBytes,
-      )
+      .gauge("tikv_cdc_captured_region_total", "Regions with a subscription.", (it) => it.regions.length)
+      .gauge("tikv_cdc_sink_memory_bytes", "Bytes of queued events and tracked locks.", (it) => it.quota.usedBytes)
+      .gauge("tikv_cdc_sink_memory_capacity", "The value of cdc.sink-memory-quota.", (it) => it.quota.capacityBytes)
       .gauge("tikv_cdc_pending_bytes", "Bytes of the tracked locks of watched regions.", (it) =>
         it.regions.reduce((sum, { delegate }) => sum + (delegate?.locks.sizeBytes ?? 0), 0),
       )
-      .gauge(
-        "tikv_cdc_scan_tasks{type}",
-        "Incremental scans by their state.",
-        ({ scans: { running, waiting } }) => {
-          const { aborted, finished } = this.scans;
-          return {
-            ongoing: running,
-            finish: finished,
-            abort: aborted,
-            total: waiting + running + finished + aborted,
-          };
-        },
-      )
+      .gauge("tikv_cdc_scan_tasks{type}", "Incremental scans by their state.", ({ scans: { running, waiting } }) => {
+        const { aborted, finished } = this.scans;
+        return {
+          ongoing: running,
+          finish: finished,
+          abort: aborted,
+          total: waiting + running + finished + aborted,
+        };
+      })
       .gauge("tikv_cdc_min_resolved_ts", "The least resolved timestamp, in ms since 1970.", (it) =>
         Number(tsPhysical(it.least?.ts ?? 0n)),
       )
-      .gauge(
-        "tikv_cdc_min_resolved_ts_region",
-        "The region that has it.",
-        (it) => it.least?.regionId ?? 0,
-      )
-      .gauge(
-        "tikv_cdc_min_resolved_ts_lag",
-        "How far it is behind this machine's clock, ms.",
-        (it) => lagMsOf(it.least, clock),
+      .gauge("tikv_cdc_min_resolved_ts_region", "The region that has it.", (it) => it.least?.regionId ?? 0)
+      .gauge("tikv_cdc_min_resolved_ts_lag", "How far it is behind this machine's clock, ms.", (it) =>
+        lagMsOf(it.least, clock),
       )
       .gauge(
         "tikv_cdc_region_resolve_status{status}",

@@ -13,12 +13,7 @@
  * Source: tikv components/cdc/src/initializer.rs.
  */
 import { type Clock, MIB, type Timers } from "../../../base/index.js";
-import {
-  NO_TIMESTAMP,
-  type RegionError,
-  refusal,
-  serverIsBusy,
-} from "../../../format/region/index.js";
+import { NO_TIMESTAMP, type RegionError, refusal, serverIsBusy } from "../../../format/region/index.js";
 import {
   BLOCK_KEYS_MAX,
   FeedDelegate,
@@ -111,8 +106,7 @@ export class FeedScans {
     this.readLimit = new RateLimiter(options.scanBytesPerSecond, deps);
     this.sendLimit = new RateLimiter(options.fetchBytesPerSecond, deps);
     this.surveys = new Surveys(options.scanConcurrency, {
-      open: (region, scanOf) =>
-        this.open(region, (snapshot) => scanOf(new TxnSnapshot(snapshot, false))),
+      open: (region, scanOf) => this.open(region, (snapshot) => scanOf(new TxnSnapshot(snapshot, false))),
       step: (region, reading, onComplete) => this.step(region, reading, onComplete),
       fail: deps.fail,
       onSurveyed: (feed) => {
@@ -157,22 +151,15 @@ export class FeedScans {
       this.isScheduled = false;
       this.pump();
     };
-    this.deps.scheduler.schedule(
-      "feed_scan",
-      run,
-      Math.max(this.readLimit.waitMs, this.sendLimit.waitMs),
-    );
+    this.deps.scheduler.schedule("feed_scan", run, Math.max(this.readLimit.waitMs, this.sendLimit.waitMs));
   }
 
   /** Ends the scans whose clients do not read, if others need their places. */
   evictBlocked(): void {
     const nowMs = this.deps.clock.monotonicMs();
-    const blocked = [...this.running].filter(
-      ([, { blockedMs = nowMs }]) => nowMs - blockedMs >= BLOCKED_MAX_MS,
-    );
+    const blocked = [...this.running].filter(([, { blockedMs = nowMs }]) => nowMs - blockedMs >= BLOCKED_MAX_MS);
     for (const [feed, { lane }] of blocked) {
-      if ([...lane.waiting].some((other) => !this.isBlocked(other)))
-        this.deps.finish(feed, { type: "congested" });
+      if ([...lane.waiting].some((other) => !this.isBlocked(other))) this.deps.finish(feed, { type: "congested" });
     }
   }
 
@@ -284,10 +271,7 @@ export class FeedScans {
    * Has the history of raw keys kept; a watch cannot do without. Also, a raw write takes its timestamp
    * from a batch that may be older than the checkpoint, and would be left out. So the store takes a new one.
    */
-  private async prepareRaw({
-    checkpointTs,
-    isWatch,
-  }: FeedRequest): Promise<RegionError | undefined> {
+  private async prepareRaw({ checkpointTs, isWatch }: FeedRequest): Promise<RegionError | undefined> {
     const { causalTs, kv } = this.deps;
     const heldBack = await kv.rawHistory.keep();
     if (heldBack?.isPassing === true) return serverIsBusy(heldBack.message);
@@ -314,8 +298,7 @@ export class FeedScans {
     const summary = summaries?.[request.isRaw ? "raw" : "txn"];
     const planner = summary?.planner(span, request.checkpointTs);
     const plan = planner?.();
-    if (summary && plan && job.lane === this.short && this.divert(feed, summary, plan.keysCount))
-      return undefined;
+    if (summary && plan && job.lane === this.short && this.divert(feed, summary, plan.keysCount)) return undefined;
     return this.open(region, (snapshot) => {
       const index = snapshot.appliedIndex();
       region.delegate?.attach(subscription, index);

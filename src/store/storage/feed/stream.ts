@@ -4,13 +4,7 @@
  * Source: tikv components/cdc/src/service.rs Conn, channel.rs Drain.
  */
 import { type Clock, KIB, type Timers } from "../../../base/index.js";
-import {
-  FeedChannel,
-  type FeedEnd,
-  type FeedEvent,
-  type FeedQuota,
-  type FeedRequest,
-} from "../../cdc/index.js";
+import { FeedChannel, type FeedEnd, type FeedEvent, type FeedQuota, type FeedRequest } from "../../cdc/index.js";
 import type { Feed, FeedGroup } from "./state.js";
 
 /** The events of one batch take at most so many bytes, unless a single one is larger. */

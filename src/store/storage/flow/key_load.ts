@@ -5,13 +5,7 @@
  * Bounded: each minute keeps fewer than SAMPLES_MAX samples of reads and as many of writes. When they are
  * full, every second one goes, and keys are drawn half as often for the rest of the minute.
  */
-import {
-  type Clock,
-  type Prng,
-  rethrowAssertion,
-  type Timers,
-  toHex,
-} from "../../../base/index.js";
+import { type Clock, type Prng, rethrowAssertion, type Timers, toHex } from "../../../base/index.js";
 import { type BatchIndex, CF_PREFIX } from "../../../engine/index.js";
 import { decodeBytesAt } from "../../../format/codec/index.js";
 
@@ -128,10 +122,7 @@ export class KeyLoad {
   report(direction: LoadDirection): KeyLoadReport {
     const nowMs = this.deps.clock.monotonicMs();
     const samples = this.windows[direction].flatMap(({ samples: drawn, weight }) =>
-      drawn.map(
-        ({ atMs, bytes, key }) =>
-          [Math.round(nowMs - atMs), key, weight, Math.round(bytes * weight)] as const,
-      ),
+      drawn.map(({ atMs, bytes, key }) => [Math.round(nowMs - atMs), key, weight, Math.round(bytes * weight)] as const),
     );
     return { uptime_ms: Math.round(nowMs - this.startedMs), samples };
   }
@@ -154,10 +145,7 @@ export class KeyLoad {
   private thin(window: Window): void {
     const { samples } = window;
     const { prng } = this.deps;
-    window.samples = Array.from(
-      { length: SAMPLES_MAX / 2 },
-      (_, pair) => samples[2 * pair + prng.below(2)] as Sample,
-    );
+    window.samples = Array.from({ length: SAMPLES_MAX / 2 }, (_, pair) => samples[2 * pair + prng.below(2)] as Sample);
     window.weight *= 2;
   }
 

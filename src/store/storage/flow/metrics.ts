@@ -18,10 +18,8 @@ export class FlowMetrics extends Meters {
   bind(state: () => FlowState): void {
     this.scrape(state)
       .gauge("tikv_scheduler_write_flow", "Bytes written a second.", (it) => Math.round(it.flow))
-      .gauge(
-        "tikv_scheduler_throttle_flow",
-        "Limit of the bytes written a second; 0 = none.",
-        (it) => Math.round(it.rateLimit ?? 0),
+      .gauge("tikv_scheduler_throttle_flow", "Limit of the bytes written a second; 0 = none.", (it) =>
+        Math.round(it.rateLimit ?? 0),
       )
       .gauge("tikv_scheduler_discard_ratio", "Share of writes refused, in ten-millionths.", (it) =>
         Math.round(it.refusedShare * RATIO_PRECISION),
@@ -39,15 +37,11 @@ export class FlowMetrics extends Meters {
         "tikv_scheduler_pending_compaction_bytes{type}",
         "Logarithm to the base 2 of the bytes that wait for compaction, in ten-millionths.",
         ({ pressure }) => ({
-          default: Math.round(
-            Math.log2(Math.max(1, pressure.pendingCompactionBytes)) * RATIO_PRECISION,
-          ),
+          default: Math.round(Math.log2(Math.max(1, pressure.pendingCompactionBytes)) * RATIO_PRECISION),
         }),
       )
-      .total(
-        "tikv_scheduler_throttle_action_total{cf,type}",
-        "What flow control did at its ticks.",
-        (it) => ({ default: it.actions }),
-      );
+      .total("tikv_scheduler_throttle_action_total{cf,type}", "What flow control did at its ticks.", (it) => ({
+        default: it.actions,
+      }));
   }
 }

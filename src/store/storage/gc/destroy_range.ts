@@ -30,15 +30,12 @@ export async function destroyRange(
     const write = (bytes: Uint8Array, sync: boolean, done: () => void): void => {
       engine.writeBytes(bytes, { sync }).then(done, reject);
     };
-    deleteSpan({ port: { engine, write }, scheduler, signal, onUnreadable: reject }, span, () =>
-      resolve(true),
-    );
+    deleteSpan({ port: { engine, write }, scheduler, signal, onUnreadable: reject }, span, () => resolve(true));
   }).finally(() => signal.removeEventListener("abort", giveUp));
   if (!isWhole) return closingFailure();
   await engine.sync();
   for (const { region, regionId } of router.delegates()) {
-    if (spansOverlap(region, span))
-      router.send(regionId, { kind: "deleted", deleted: { ranges: 1 } });
+    if (spansOverlap(region, span)) router.send(regionId, { kind: "deleted", deleted: { ranges: 1 } });
   }
   return ok(undefined);
 }

@@ -1,10 +1,5 @@
 /** Metrics of GC on a store, under TiKV's names; the slice's duration is ours. */
-import {
-  COMMAND_SECONDS,
-  exponentialBuckets,
-  Meters,
-  type MetricsRegistry,
-} from "../../../base/index.js";
+import { COMMAND_SECONDS, exponentialBuckets, Meters, type MetricsRegistry } from "../../../base/index.js";
 import { type GcSlice, Statistics } from "../../mvcc/index.js";
 import { scanDetails } from "../scan_details.js";
 

@@ -33,24 +33,10 @@ import {
   type Timers,
 } from "../../../base/index.js";
 import type { Engine, MayBeCold } from "../../../engine/index.js";
-import {
-  dataKey,
-  decodeU64,
-  encodeU64,
-  GC_DONE_KEY,
-  GC_DUTY_KEY,
-  TS_MAX,
-} from "../../../format/codec/index.js";
+import { dataKey, decodeU64, encodeU64, GC_DONE_KEY, GC_DUTY_KEY, TS_MAX } from "../../../format/codec/index.js";
 import type { PdReply } from "../../../format/region/index.js";
 import type { JobScheduler, Portion } from "../../jobs/index.js";
-import {
-  type GcSkim,
-  GcSkimmer,
-  type GcSlice,
-  gcSlice,
-  type MvccSnapshot,
-  Statistics,
-} from "../../mvcc/index.js";
+import { type GcSkim, GcSkimmer, type GcSlice, gcSlice, type MvccSnapshot, Statistics } from "../../mvcc/index.js";
 import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
 import { DutyRecord, peersFrom, positionIn } from "../duty_record.js";
 import { RoundInterval } from "../interval.js";
@@ -223,9 +209,7 @@ export class GcWorker {
     };
     // A split during the pass creates a new region: repeat until there is none.
     for (;;) {
-      const fresh = peersFrom(router.delegates(), pass.start).filter(
-        ({ regionId }) => !seen.has(regionId),
-      );
+      const fresh = peersFrom(router.delegates(), pass.start).filter(({ regionId }) => !seen.has(regionId));
       if (fresh.length === 0) break;
       for (const { region, regionId } of fresh) {
         if (this.stopped) return;
@@ -297,8 +281,7 @@ export class GcWorker {
     const view = this.deps.view(peer);
     const use = async ({ skim, slice, startedMs, statistics }: Found): Promise<boolean> => {
       metrics.scanned.add(statistics);
-      if (router.delegate(regionId) !== peer || !peer.dataReady || peer.region !== region)
-        return false;
+      if (router.delegate(regionId) !== peer || !peer.dataReady || peer.region !== region) return false;
       // What a slice leaves is not known, so the next pass looks again.
       if (slice !== undefined) sweep.dueTs = 0n;
       else if (skim.dueTs < sweep.dueTs) sweep.dueTs = skim.dueTs;
@@ -338,8 +321,7 @@ export class GcWorker {
         ? at.skimmer.skim(source, at, items * SKIMMED_PER_KEY)
         : { nextKey: at.from, isDue: true, dueTs: TS_MAX };
     const from = skim.isDue ? skim.nextKey : undefined;
-    const slice =
-      from && gcSlice(source, { ...at, from, maxKeys: items, maxBytes: items * BYTES_PER_KEY });
+    const slice = from && gcSlice(source, { ...at, from, maxKeys: items, maxBytes: items * BYTES_PER_KEY });
     return { skim, slice, statistics, startedMs };
   }
 

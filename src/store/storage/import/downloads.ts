@@ -8,23 +8,10 @@
  * which writes the same records again. Source: tikv src/import/{sst_service,ingest}.rs.
  */
 
-import {
-  type Clock,
-  compareBytes,
-  equalBytes,
-  type KeyRange,
-  type Logger,
-  ok,
-  toHex,
-} from "../../../base/index.js";
+import { type Clock, compareBytes, equalBytes, type KeyRange, type Logger, ok, toHex } from "../../../base/index.js";
 import type { ThreadPool } from "../../../engine/index.js";
 import { API_VERSION } from "../../../format/codec/index.js";
-import {
-  epochNotMatch,
-  type RegionEpoch,
-  regionNotFound,
-  STALE,
-} from "../../../format/region/index.js";
+import { epochNotMatch, type RegionEpoch, regionNotFound, STALE } from "../../../format/region/index.js";
 import type { Download, Downloaded } from "../../br/index.js";
 import { RateLimiter } from "../../jobs/index.js";
 import type { ReadDelegate, RegionRouter, RequestHeader } from "../../raftstore/index.js";
@@ -95,19 +82,14 @@ export class Downloads {
     private readonly options: StorageOptions,
     private readonly deps: DownloadsDeps,
   ) {
-    this.threads = new FileThreads(
-      deps.threads,
-      () => options.backup.importThreads,
-      options.backup.allowed,
-    );
+    this.threads = new FileThreads(deps.threads, () => options.backup.importThreads, options.backup.allowed);
     this.limit = new RateLimiter(0, deps);
   }
 
   /** Limits the bytes that this store reads from backups in a second. In both arguments, 0 is no limit. */
   setSpeedLimit(bytesPerSecond: number, ttlMs: number): void {
     this.limit = new RateLimiter(bytesPerSecond, this.deps);
-    this.limitEndsMs =
-      ttlMs === 0 ? Number.POSITIVE_INFINITY : this.deps.clock.monotonicMs() + ttlMs;
+    this.limitEndsMs = ttlMs === 0 ? Number.POSITIVE_INFINITY : this.deps.clock.monotonicMs() + ttlMs;
   }
 
   /** Checks the part of a file that belongs into a region, and remembers it unless it is empty. */
@@ -122,11 +104,7 @@ export class Downloads {
   }
 
   /** Writes downloads, after all of them have passed their checks. */
-  async ingest(
-    header: RequestHeader,
-    metas: readonly SstMeta[],
-    caller: Caller,
-  ): Promise<Reply<void>> {
+  async ingest(header: RequestHeader, metas: readonly SstMeta[], caller: Caller): Promise<Reply<void>> {
     const peer = this.deps.kv.check(header);
     if (!peer.ok) return peer;
     const files: Kept[] = [];
@@ -195,11 +173,7 @@ export class Downloads {
     );
   }
 
-  private async write(
-    header: RequestHeader,
-    file: Kept,
-    caller: Caller,
-  ): Promise<Reply<Downloaded>> {
+  private async write(header: RequestHeader, file: Kept, caller: Caller): Promise<Reply<Downloaded>> {
     const { download, found: checked } = file;
     const prepared = await this.prepare(checked);
     if (!prepared.ok) return prepared;
@@ -227,16 +201,11 @@ export class Downloads {
   }
 
   /** Reads a download in a thread; with `write`, it passes the entries on in batches. */
-  private async read(
-    download: Download,
-    caller: Caller,
-    write?: JobHost["write"],
-  ): Promise<Reply<Downloaded>> {
+  private async read(download: Download, caller: Caller, write?: JobHost["write"]): Promise<Reply<Downloaded>> {
     const { threads } = this;
     const pace = async (bytes: number): Promise<void> => {
       const { limit } = this;
-      const isLifted = (): boolean =>
-        limit !== this.limit || this.deps.clock.monotonicMs() >= this.limitEndsMs;
+      const isLifted = (): boolean => limit !== this.limit || this.deps.clock.monotonicMs() >= this.limitEndsMs;
       await limit.take(bytes, () => isLifted() || caller.cancelled || threads.isClosed);
     };
     const job = { kind: "download", download, storeVersion: this.options.apiVersion } as const;
@@ -247,9 +216,7 @@ export class Downloads {
     );
     if (outcome?.ok === true) return outcome;
     if (threads.isClosed) return busyFailure("the store is stopping");
-    return outcome === undefined
-      ? busyFailure("too many downloads wait")
-      : keyFailure(outcome.error);
+    return outcome === undefined ? busyFailure("too many downloads wait") : keyFailure(outcome.error);
   }
 
   private counted(type: "download" | "ingest", reply: Reply<Downloaded>): Reply<Downloaded> {

@@ -13,13 +13,7 @@ import { API_VERSION, encodeRawKey } from "../../../format/codec/index.js";
 import { regionNotFound, STALE } from "../../../format/region/index.js";
 import { type Modify, MvccTxn } from "../../mvcc/index.js";
 import type { RequestHeader } from "../../raftstore/index.js";
-import {
-  checkApiVersion,
-  checkKeySize,
-  rawFormat,
-  TTL_NOT_ENABLED,
-  V2_TOMBSTONE,
-} from "../../raw/index.js";
+import { checkApiVersion, checkKeySize, rawFormat, TTL_NOT_ENABLED, V2_TOMBSTONE } from "../../raw/index.js";
 import {
   type DuplicatesPage,
   type DuplicatesRequest,
@@ -38,8 +32,7 @@ import { Downloads, type DownloadsDeps, type SstMeta } from "./downloads.js";
 import { loadBatchBytes, passRawTs, writeLoad } from "./load_writer.js";
 
 /** The region that a load is for, and who loads. */
-export interface LoadTarget
-  extends Pick<RequestContext, "regionId" | "confVer" | "version" | "apiVersion"> {
+export interface LoadTarget extends Pick<RequestContext, "regionId" | "confVer" | "version" | "apiVersion"> {
   readonly txnSource: bigint;
   readonly caller: Caller;
 }
@@ -131,10 +124,7 @@ export class Load {
   }
 
   /** A follower says that it is one, whatever else is wrong: only the leader judges a load. */
-  private refusal(
-    keys: readonly Uint8Array[],
-    problem: string | undefined,
-  ): Reply<void> | undefined {
+  private refusal(keys: readonly Uint8Array[], problem: string | undefined): Reply<void> | undefined {
     const peer = this.deps.kv.check(this.header);
     if (!peer.ok) return peer;
     return problem === undefined ? keysFailure(keys, peer.value) : keyFailure(problem);
@@ -194,11 +184,7 @@ export class Importer {
   }
 
   /** Writes downloads. The pairs of a whole load are in the log already, whatever has become of the region since. */
-  async ingest(
-    header: RequestHeader,
-    metas: readonly SstMeta[],
-    caller: Caller,
-  ): Promise<Reply<void>> {
+  async ingest(header: RequestHeader, metas: readonly SstMeta[], caller: Caller): Promise<Reply<void>> {
     const left: SstMeta[] = [];
     for (const meta of metas) {
       const outcome = this.ended.get(idOf(meta));
@@ -219,10 +205,7 @@ export class Importer {
   }
 
   /** Returns a page of duplicates, from a snapshot of its own. */
-  async duplicates(
-    ctx: RequestContext,
-    request: DuplicatesRequest,
-  ): Promise<Reply<DuplicatesPage>> {
+  async duplicates(ctx: RequestContext, request: DuplicatesRequest): Promise<Reply<DuplicatesPage>> {
     const { kv } = this.deps;
     return kv.read(ctx, (peer) => {
       const outside = scanStartFailure(request.startKey, peer);

@@ -59,8 +59,7 @@ export async function writeLoad(
       const peer = kv.check(header);
       return peer.ok ? kv.write(peer.value, header, changes, { frees: false }) : peer;
     });
-    const isBusy =
-      !reply.ok && reply.error.type === "region" && reply.error.error.kind === "serverIsBusy";
+    const isBusy = !reply.ok && reply.error.type === "region" && reply.error.error.kind === "serverIsBusy";
     if (!isBusy || tries === BUSY_TRIES || caller.cancelled) return reply;
     await new Promise<void>((resolve) => void timers.after(BUSY_WAIT_MS, resolve));
   }

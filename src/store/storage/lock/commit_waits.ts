@@ -2,14 +2,7 @@
  * Lets a request that has met the lock of a finishing commit wait for the end of that lock. Its client would sleep for
  * longer than the commit takes, and ask for a status that nobody needs.
  */
-import {
-  type Clock,
-  COMMIT_WAIT_MS,
-  equalBytes,
-  latin1,
-  type Result,
-  type Timers,
-} from "../../../base/index.js";
+import { type Clock, COMMIT_WAIT_MS, equalBytes, latin1, type Result, type Timers } from "../../../base/index.js";
 import { keyFromRaw, LOCK_TYPE } from "../../../format/codec/index.js";
 import type { LockInfo, TxnError } from "../../txn/index.js";
 import type { TxnStorageError } from "../request.js";
@@ -30,8 +23,7 @@ export function finishingIn(
   const lockOf = (error: TxnError): LockInfo | undefined =>
     error.kind === "keyIsLocked" && isFinishing(error.lock) ? error.lock : undefined;
   if (!reply.ok) return reply.error.type === "txn" ? lockOf(reply.error.error) : undefined;
-  if ("length" in reply.value)
-    for (const pair of reply.value) if ("error" in pair) return lockOf(pair.error);
+  if ("length" in reply.value) for (const pair of reply.value) if ("error" in pair) return lockOf(pair.error);
   return undefined;
 }
 
@@ -56,11 +48,7 @@ export class CommitWaits {
     for (const key of keys) for (const wake of this.waiters.get(latin1(key)) ?? []) wake();
   }
 
-  private async repeat<R>(
-    run: () => R | Promise<R>,
-    lockIn: (reply: R) => LockInfo | undefined,
-    first: R,
-  ): Promise<R> {
+  private async repeat<R>(run: () => R | Promise<R>, lockIn: (reply: R) => LockInfo | undefined, first: R): Promise<R> {
     const { clock } = this.deps;
     const deadlineMs = clock.monotonicMs() + COMMIT_WAIT_MS;
     let reply = first;

@@ -25,8 +25,7 @@ export class ContendedKeys {
     const [name, nowMs] = [latin1(key), this.clock.turnMs()];
     let counts = this.keys.get(name);
     if (counts === undefined || nowMs - counts.lastMs > QUIET_MS) {
-      if (this.keys.size >= KEYS_MAX)
-        this.keys = new Map(this.top(KEYS_MAX / 2).map((it) => [latin1(it.key), it]));
+      if (this.keys.size >= KEYS_MAX) this.keys = new Map(this.top(KEYS_MAX / 2).map((it) => [latin1(it.key), it]));
       counts = { key: new Uint8Array(key), conflicts: 0, waits: 0, lastMs: nowMs };
       this.keys.set(name, counts);
     }

@@ -114,9 +114,7 @@ export class DeadlockDriver implements DeadlockDetector {
     const regions = this.deps.router.delegates();
     if (regions === this.seen) return;
     this.seen = regions;
-    const first = regions.find(
-      ({ region }) => region.peers.length > 0 && region.startKey.length === 0,
-    );
+    const first = regions.find(({ region }) => region.peers.length > 0 && region.startKey.length === 0);
     const leads = first?.isLeader === true;
     const before = this.leaderStoreId;
     this.leaderStoreId = first?.leader?.storeId ?? before;

@@ -213,16 +213,12 @@ export class PessimisticLockTables {
   private tableOf({ peer, term }: LeaderView): Table | undefined {
     const table = this.tables.get(peer.regionId);
     if (table === undefined) return undefined;
-    const isOf =
-      table.peer === peer && table.term === term && table.version === peer.region.version;
+    const isOf = table.peer === peer && table.term === term && table.version === peer.region.version;
     return isOf && peer.isLeader && peer.term === term ? table : undefined;
   }
 
   private open({ peer, term }: LeaderView): Table {
-    assert(
-      peer.isLeader && peer.term === term,
-      "only the leader of the term keeps locks in memory",
-    );
+    assert(peer.isLeader && peer.term === term, "only the leader of the term keeps locks in memory");
     const old = this.tables.get(peer.regionId);
     if (old !== undefined) this.drop(peer.regionId, old);
     const { version } = peer.region;
@@ -281,10 +277,7 @@ function mayStayInMemory(lock: Lock): boolean {
 }
 
 function sizeOf(key: Uint8Array, lock: Lock): number {
-  return holdersOf(lock).reduce(
-    (sum, { primary }) => sum + primary.length + ENTRY_OVERHEAD_BYTES,
-    key.length,
-  );
+  return holdersOf(lock).reduce((sum, { primary }) => sum + primary.length + ENTRY_OVERHEAD_BYTES, key.length);
 }
 
 function locksBetween(

@@ -60,11 +60,7 @@ function executorName({ aggregation, tp }: tipb.IExecutor): string {
 }
 
 /** Returns how to begin a request, and names its executors in `built`. Throws RefusedRequest. */
-export function jobOf(
-  query: Query,
-  clock: Clock,
-  built?: { executors: readonly string[] },
-): OpenJob {
+export function jobOf(query: Query, clock: Clock, built?: { executors: readonly string[] }): OpenJob {
   const { cachedVersion, data, tp } = query;
   switch (tp) {
     case REQUEST.dag: {

@@ -80,9 +80,7 @@ export class RawBatchGetRead implements SlicedRead<Reply<KvPair[]>> {
       this.failure = regionFailure(outside);
       return true;
     }
-    const stored = attempt(this.snapshot, () =>
-      storedOn(this.format, this.snapshot, this.cf, encoded),
-    );
+    const stored = attempt(this.snapshot, () => storedOn(this.format, this.snapshot, this.cf, encoded));
     if (stored instanceof Miss) return this.wait(stored);
     this.next += keys.length;
     this.found.add(keys, stored);

@@ -133,11 +133,7 @@ export class CausalTs {
    * As `with`, for `count` timestamps in a row, of which `write` gets the first. Returns undefined, and
    * does not call `write`, if that would have to wait for PD.
    */
-  tryWith(
-    leader: ReadDelegate,
-    count: number,
-    write: StampedWrite,
-  ): Promise<Reply<void>> | undefined {
+  tryWith(leader: ReadDelegate, count: number, write: StampedWrite): Promise<Reply<void>> | undefined {
     if (this.batchRequest < this.leadershipOf(leader).firstRequest) return undefined;
     if (this.batchRequest < this.timelyRequest()) return undefined;
     // While a batch is on its way, writes may wait for it, and none may overtake them.
@@ -146,11 +142,7 @@ export class CausalTs {
   }
 
   /** The first timestamp stands for all of them while the write is under way. */
-  private async take(
-    leader: ReadDelegate,
-    count: number,
-    write: StampedWrite,
-  ): Promise<Reply<void>> {
+  private async take(leader: ReadDelegate, count: number, write: StampedWrite): Promise<Reply<void>> {
     const ts = this.next;
     this.next += BigInt(count);
     assert(!this.pending.has(ts), "a timestamp is used once");

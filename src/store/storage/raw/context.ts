@@ -3,12 +3,7 @@
 import { type Clock, redact } from "../../../base/index.js";
 import type { KeySpan } from "../../../format/region/index.js";
 import type { JobScheduler } from "../../jobs/index.js";
-import {
-  checkApiVersion,
-  checkApiVersionRanges,
-  type RawCommand,
-  type RawFormat,
-} from "../../raw/index.js";
+import { checkApiVersion, checkApiVersionRanges, type RawCommand, type RawFormat } from "../../raw/index.js";
 import { type Failure, keyFailure } from "../errors.js";
 import type { OnCommand, StorageMetrics } from "../metrics.js";
 import type { StorageOptions } from "../options.js";

@@ -24,9 +24,7 @@ export async function writeRangeDelete(
   for (let from = start; ; ) {
     const peer = kv.check(header);
     if (!peer.ok) return peer;
-    const reading = kv.isRangeDeleteCheap
-      ? ok(undefined)
-      : nextSlice(kv, peer.value, cf, from, end);
+    const reading = kv.isRangeDeleteCheap ? ok(undefined) : nextSlice(kv, peer.value, cf, from, end);
     const slice = reading instanceof Promise ? await reading : reading;
     if (!slice.ok) return slice;
     const next = slice.value;

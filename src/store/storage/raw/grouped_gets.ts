@@ -31,8 +31,7 @@ export class GroupedGets {
   /** See BatchPath.multiGetArena. */
   read(request: ArenaGet): GroupedGetsResult {
     const { versioned } = this.deps.format;
-    if (!versioned && this.engine.snapshotForGets === undefined)
-      return this.engine.multiGetArena(request);
+    if (!versioned && this.engine.snapshotForGets === undefined) return this.engine.multiGetArena(request);
     const snapshot = this.snapshot();
     let rows: ArenaGetResult = { done: 0, outUsedEnd: request.out };
     let outcome: unknown;
@@ -67,15 +66,12 @@ export class GroupedGets {
     const { clock, format, kv } = this.deps;
     const now = nowSeconds(clock);
     const keys = engineKeys.map((key) => key.subarray(1));
-    const read = () =>
-      format.versioned ? newestValues(snapshot, keys) : snapshot.multiGet("default", keys);
+    const read = () => (format.versioned ? newestValues(snapshot, keys) : snapshot.multiGet("default", keys));
     let runs = 0;
     const run = () => (runs++ === 0 && known !== undefined ? known : attempt(snapshot, read, 1));
     try {
       const stored = await kv.waits.repeat(snapshot, kv.waits.deadlineOf(GROUP_WAIT), run);
-      return Array.isArray(stored)
-        ? stored.map((value) => value && format.liveValue(value, now))
-        : undefined;
+      return Array.isArray(stored) ? stored.map((value) => value && format.liveValue(value, now)) : undefined;
     } catch (error) {
       raiseAssertion(error);
       // Damaged data: the get that met it meets it again alone, and reports it to client and log.

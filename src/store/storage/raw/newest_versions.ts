@@ -27,8 +27,7 @@ export function newestVersions(snapshot: Snapshot, request: ArenaGet): ArenaGetR
     const value = (valueTable + i * SLICE_BYTES) >>> 2;
     const length = u32[key + 1] as number;
     const isVersion =
-      u32[entry + 1] === length &&
-      isSame(memory, u32[key] as number, u32[entry] as number, length - TS_SUFFIX_BYTES);
+      u32[entry + 1] === length && isSame(memory, u32[key] as number, u32[entry] as number, length - TS_SUFFIX_BYTES);
     u32[value] = u32[entry + 2] as number;
     u32[value + 1] = isVersion ? (u32[entry + 3] as number) : SLICE_ABSENT;
   }
@@ -36,16 +35,11 @@ export function newestVersions(snapshot: Snapshot, request: ArenaGet): ArenaGetR
 }
 
 /** Like `newestVersions`, for keys outside linear memory and without their CF prefix byte. */
-export function newestValues(
-  snapshot: Snapshot,
-  keys: readonly Uint8Array[],
-): (Uint8Array | undefined)[] {
+export function newestValues(snapshot: Snapshot, keys: readonly Uint8Array[]): (Uint8Array | undefined)[] {
   const iter = snapshot.iterate("default", RAW_KEYS);
   try {
     return keys.map((key) =>
-      iter.seek(key) && isVersionOf(iter.key(), key.subarray(0, -TS_SUFFIX_BYTES))
-        ? iter.value()
-        : undefined,
+      iter.seek(key) && isVersionOf(iter.key(), key.subarray(0, -TS_SUFFIX_BYTES)) ? iter.value() : undefined,
     );
   } finally {
     iter.close();

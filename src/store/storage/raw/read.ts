@@ -34,13 +34,7 @@ import { keysFailure, scanStartFailure } from "../region/key_check.js";
 import { EMPTY_RANGE, type LentRegion, type RegionSnapshot } from "../region/kv_engine.js";
 import type { ReadReply, Reply, RequestContext } from "../request.js";
 import { FoundPairs, RawBatchGetRead } from "./batch_get.js";
-import {
-  nowSeconds,
-  observeCommand,
-  type RawDeps,
-  rangeVersionFailure,
-  versionFailure,
-} from "./context.js";
+import { nowSeconds, observeCommand, type RawDeps, rangeVersionFailure, versionFailure } from "./context.js";
 import { SkippingRead } from "./skipping_read.js";
 import { type PointRead, withStored } from "./stored.js";
 import type { ChecksumResult, KvPair, RawScanOptions } from "./types.js";
@@ -93,8 +87,7 @@ export class RawReads {
     const reply = await this.pool.run<Reply<KvPair[]>>(
       () =>
         this.open(ctx, cfText, [], ({ snapshot, cf, wait }) => {
-          const onRead = (bytes: number) =>
-            this.count(command, snapshot.peer, keys.length, bytes, keys);
+          const onRead = (bytes: number) => this.count(command, snapshot.peer, keys.length, bytes, keys);
           return ok(new RawBatchGetRead(deps.format, snapshot, cf, keys, now, onRead, wait));
         }),
       ctx.caller,
@@ -123,11 +116,7 @@ export class RawReads {
   }
 
   /** As `scan`; in API V1, a forward scan with values leaves out what transactions have stored. */
-  async scanPastTxnData(
-    ctx: RequestContext,
-    cf: string,
-    options: RawScanOptions,
-  ): Promise<Reply<SkippedPage>> {
+  async scanPastTxnData(ctx: RequestContext, cf: string, options: RawScanOptions): Promise<Reply<SkippedPage>> {
     const command = "raw_scan";
     const { deps } = this;
     if (deps.format.ttlEnabled || options.reverse || options.keyOnly) {
@@ -139,21 +128,13 @@ export class RawReads {
     deps.onCommand(command);
     const refused = rangeVersionFailure(deps, ctx, command, [options]);
     if (refused !== undefined) return refused;
-    const [started, starts, range] = [
-      deps.clock.monotonicMs(),
-      [options.startKey],
-      this.forward(options),
-    ];
+    const [started, starts, range] = [deps.clock.monotonicMs(), [options.startKey], this.forward(options)];
     const start = ({ cf, snapshot, wait }: OpenScan): Reply<SkippingRead> => {
       const scan = new SkippingScan(cf, range, options.limit, options.bytesMax);
-      const onRead = (keys: number, bytes: number) =>
-        this.count(command, snapshot.peer, keys, bytes, starts);
+      const onRead = (keys: number, bytes: number) => this.count(command, snapshot.peer, keys, bytes, starts);
       return ok(new SkippingRead(scan, snapshot, onRead, wait));
     };
-    const reply = await this.pool.run<SkippedPage>(
-      () => this.open(ctx, cf, [range], start),
-      ctx.caller,
-    );
+    const reply = await this.pool.run<SkippedPage>(() => this.open(ctx, cf, [range], start), ctx.caller);
     return this.timed(command, starts, started, reply);
   }
 
@@ -192,11 +173,7 @@ export class RawReads {
     return this.timed(command, starts, started, reply);
   }
 
-  private checksumRead(
-    command: RawCommand,
-    open: OpenScan,
-    starts: readonly Uint8Array[],
-  ): SlicedRead<ChecksumResult> {
+  private checksumRead(command: RawCommand, open: OpenScan, starts: readonly Uint8Array[]): SlicedRead<ChecksumResult> {
     const { format, clock } = this.deps;
     const { apiVersion } = this.deps.options;
     const { snapshot, cf, ranges } = open;
@@ -280,8 +257,7 @@ export class RawReads {
             reverse,
             nowSeconds: nowSeconds(this.deps.clock),
           };
-          const onRead = (keys: number, bytes: number) =>
-            this.count(command, open.snapshot.peer, keys, bytes, starts);
+          const onRead = (keys: number, bytes: number) => this.count(command, open.snapshot.peer, keys, bytes, starts);
           return ok(new RawScanRead(this.deps, open, limits, onRead));
         }
         open.snapshot.close();
@@ -304,9 +280,7 @@ export class RawReads {
     const seek = format.encodeKey(startKey);
     const start = endKey.length === 0 ? endKey : format.encodeKey(endKey);
     // An empty upper bound would mean +inf to the cursor.
-    return startKey.length === 0
-      ? { start: EMPTY_RANGE, end: EMPTY_RANGE, seek }
-      : { start, end: seek, seek };
+    return startKey.length === 0 ? { start: EMPTY_RANGE, end: EMPTY_RANGE, seek } : { start, end: seek, seek };
   }
 
   /** Checks a sliced read, and opens it on a snapshot when it may read. */
@@ -345,12 +319,7 @@ export class RawReads {
     this.deps.metrics.onKeysRead(command, keys);
   }
 
-  private timed<T>(
-    command: RawCommand,
-    keys: readonly Uint8Array[],
-    started: number,
-    reply: Reply<T>,
-  ): Reply<T> {
+  private timed<T>(command: RawCommand, keys: readonly Uint8Array[], started: number, reply: Reply<T>): Reply<T> {
     const { metrics, clock } = this.deps;
     observeCommand(this.deps, command, keys, clock.monotonicMs() - started);
     if (!reply.ok) metrics.onRefused(command, reply.error);
@@ -388,11 +357,7 @@ class RawScanRead implements SlicedRead<KvPair[]> {
     const { likely, open, scan } = this;
     const { bytes, position } = scan;
     const items = this.isCold ? Math.min(maxItems, likely) : maxItems;
-    const finished = attempt(
-      open.snapshot,
-      () => scan.step(items, maxBytes),
-      Math.min(4 * maxItems, likely) + 1,
-    );
+    const finished = attempt(open.snapshot, () => scan.step(items, maxBytes), Math.min(4 * maxItems, likely) + 1);
     if (finished instanceof Miss) {
       scan.close();
       this.scan = this.scanFrom(position);

@@ -17,9 +17,7 @@ export function feedSkipping(scan: SkippingScan, snapshot: RegionSnapshot): bool
   if (wanted === undefined) return true;
   const take = (): Entries => {
     const { cf, end, start } = wanted;
-    const cursor = new RegionCursor(
-      snapshot.iterate(cf, start, end, { fillCache: false, ahead: AHEAD }),
-    );
+    const cursor = new RegionCursor(snapshot.iterate(cf, start, end, { fillCache: false, ahead: AHEAD }));
     try {
       cursor.seekToFirst();
       return cursor.take(BLOCK.items, BLOCK.bytes);

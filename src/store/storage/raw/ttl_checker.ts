@@ -191,11 +191,7 @@ export class TtlChecker {
    * Stops at the end of the region, or when its epoch or leader has changed; the next round does
    * the rest.
    */
-  private async checkRegion(
-    regionId: number,
-    header: RequestHeader,
-    part?: RoundPart,
-  ): Promise<void> {
+  private async checkRegion(regionId: number, header: RequestHeader, part?: RoundPart): Promise<void> {
     let from = part?.from;
     let before: Uint8Array | undefined;
     let lossTs: bigint | undefined;
@@ -207,8 +203,7 @@ export class TtlChecker {
       );
       if (!opened.ok) return;
       const { snapshot, start } = opened.value;
-      const read = (portion: Portion): Slice =>
-        this.readSlice(snapshot, { from: start, before, upToTs }, portion);
+      const read = (portion: Portion): Slice => this.readSlice(snapshot, { from: start, before, upToTs }, portion);
       const { dead, last, ended } = await scheduler
         .read("ttl_check", { snapshot, read, ahead: ({ items }) => items, use: (slice) => slice })
         .finally(() => snapshot.close());
@@ -235,11 +230,7 @@ export class TtlChecker {
     }
   }
 
-  private readSlice(
-    snapshot: RegionSnapshot,
-    { before, from, upToTs }: SlicePlan,
-    { bytes, items }: Portion,
-  ): Slice {
+  private readSlice(snapshot: RegionSnapshot, { before, from, upToTs }: SlicePlan, { bytes, items }: Portion): Slice {
     const { clock, format } = this.deps;
     const lower = format.versioned && compareBytes(from, V2_RAW_START) < 0 ? V2_RAW_START : from;
     const upper = format.versioned ? V2_RAW_END : EMPTY_BYTES;
@@ -272,19 +263,14 @@ export class TtlChecker {
     }
   }
 
-  private removeIfUnchanged(
-    regionId: number,
-    header: RequestHeader,
-    found: readonly Found[],
-  ): Promise<Reply<void>> {
+  private removeIfUnchanged(regionId: number, header: RequestHeader, found: readonly Found[]): Promise<Reply<void>> {
     const { latches, kv, metrics } = this.deps;
     const keys = found.map(({ key }) => key);
     const deletesOf = (current: readonly (Uint8Array | undefined)[]): WriteBatch | undefined => {
       const batch = kv.newBatch();
       current.forEach((value, i) => {
         const { key, value: expected } = found[i] as Found;
-        if (value !== undefined && equalBytes(value, expected))
-          batch.delete("default", dataKey(key));
+        if (value !== undefined && equalBytes(value, expected)) batch.delete("default", dataKey(key));
       });
       metrics.ttlActions.add("changed", found.length - batch.count);
       if (batch.count === 0) return undefined;
@@ -292,22 +278,16 @@ export class TtlChecker {
       return batch;
     };
     const section = (peer: ReadDelegate) => {
-      const read = withStored(
-        this.deps,
-        { ctx: SECTION_WAIT, peer, cf: "default", keys },
-        (current) => ok(deletesOf(current)),
+      const read = withStored(this.deps, { ctx: SECTION_WAIT, peer, cf: "default", keys }, (current) =>
+        ok(deletesOf(current)),
       );
-      const batchOf = (reply: Reply<WriteBatch | undefined>) =>
-        reply.ok ? reply.value : undefined;
+      const batchOf = (reply: Reply<WriteBatch | undefined>) => (reply.ok ? reply.value : undefined);
       return read instanceof Promise ? read.then(batchOf) : batchOf(read);
     };
     return latches.with(keys, () => kv.exclusive(header, regionId, section));
   }
 
-  private async removeVersions(
-    header: RequestHeader,
-    found: readonly Found[],
-  ): Promise<Reply<void>> {
+  private async removeVersions(header: RequestHeader, found: readonly Found[]): Promise<Reply<void>> {
     const { format, kv } = this.deps;
     assert(header.term > 0n, "versions are removed in the term in which they were found");
     const isRaw = ({ key }: Found): boolean => keyModeOf(format.version, key) === "raw";

@@ -25,13 +25,7 @@ import type { ReadReply, Reply, RequestContext } from "../request.js";
 import { nextSlice, SLICE_ITEMS } from "../slices.js";
 import type { LatchQueue } from "../txn/latches.js";
 import type { CausalTs, Stamp } from "./causal_ts.js";
-import {
-  nowSeconds,
-  observeCommand,
-  type RawDeps,
-  rangeVersionFailure,
-  versionFailure,
-} from "./context.js";
+import { nowSeconds, observeCommand, type RawDeps, rangeVersionFailure, versionFailure } from "./context.js";
 import { writeRangeDelete } from "./delete_range.js";
 import { withStored } from "./stored.js";
 import type { RawPair } from "./types.js";
@@ -126,17 +120,10 @@ export class RawWrites {
     }
     const outside = rangeFailure(start, end, peer.value.region);
     if (outside !== undefined) return outside;
-    return this.timed(command, [start], () =>
-      writeRangeDelete(deps.kv, ctx, cf.cf, { start, end }),
-    );
+    return this.timed(command, [start], () => writeRangeDelete(deps.kv, ctx, cf.cf, { start, end }));
   }
 
-  compareAndSwap(
-    ctx: RequestContext,
-    cf: string,
-    key: Uint8Array,
-    request: CasRequest,
-  ): Promise<Reply<CasResult>> {
+  compareAndSwap(ctx: RequestContext, cf: string, key: Uint8Array, request: CasRequest): Promise<Reply<CasResult>> {
     const command = "raw_compare_and_swap";
     const checked = this.checkForm(command, ctx, cf, [key]);
     if (!checked.ok) return Promise.resolve(checked);
@@ -188,8 +175,7 @@ export class RawWrites {
     const { stored, term } = read.value;
     const { swapped, previous, write } = decideCas(format, stored, request, now);
     if (write === "none") return ok({ swapped, previous });
-    const expiry =
-      format.versioned && stored ? decodeRawValue(format.version, stored).expireTs : undefined;
+    const expiry = format.versioned && stored ? decodeRawValue(format.version, stored).expireTs : undefined;
     if (expiry !== undefined && previous === undefined) {
       const reached = await this.causalTs.reach(Number(expiry) * 1000);
       if (!reached.ok) return reached;
@@ -249,9 +235,7 @@ export class RawWrites {
   ): Promise<Reply<void>> {
     const write = (): Promise<Reply<void>> =>
       this.stamped(ctx, (header, stamp) => this.submit(header, checked, changes, stamp));
-    return forCas
-      ? this.latched(command, checked.keys, write)
-      : this.timed(command, checked.keys, write);
+    return forCas ? this.latched(command, checked.keys, write) : this.timed(command, checked.keys, write);
   }
 
   private latched<T>(

@@ -18,11 +18,7 @@ const READ_BYTES_MAX = MIB;
 const PREFIX_BYTES = 2;
 
 /** Returns the view for a KvScan. Only a forward scan may have `bytesMax`. */
-export function scanView(
-  region: RegionSnapshot,
-  fillCache: boolean,
-  bytesMax: number | undefined,
-): TxnSnapshot {
+export function scanView(region: RegionSnapshot, fillCache: boolean, bytesMax: number | undefined): TxnSnapshot {
   if (bytesMax === undefined) return new TxnSnapshot(region, fillCache);
   // A step reads twice: a block, and then what that has left.
   return new BoundedValues(region, fillCache, Math.min(READ_BYTES_MAX, Math.ceil(bytesMax / 2)));
@@ -41,13 +37,10 @@ class BoundedValues extends TxnSnapshot {
   /** The keys ascend. The first is read whatever its size, so each page makes progress. */
   override multiGet(cf: MvccCf, keys: readonly Uint8Array[]): (Uint8Array | undefined)[] {
     const [first, last] = [keys[0], keys.at(-1)];
-    if (cf !== "default" || first === undefined || last === undefined)
-      return super.multiGet(cf, keys);
+    if (cf !== "default" || first === undefined || last === undefined) return super.multiGet(cf, keys);
     // The block has missed, and a second fetch of the same values would be wasted.
     if (this.cold?.isInVain === true) return keys.map(() => undefined);
-    const taken = this.between(first, last, (cursor) =>
-      cursor.take(entriesIn(this.readBytes), this.readBytes),
-    );
+    const taken = this.between(first, last, (cursor) => cursor.take(entriesIn(this.readBytes), this.readBytes));
     const found = new Map(taken.keys.map((key, i) => [latin1(key), taken.values[i]]));
     return keys.map((key) => found.get(latin1(key)));
   }
@@ -75,18 +68,7 @@ class BoundedValues extends TxnSnapshot {
       const entryAt = u32(entry);
       const keyAt = u32(keyTable + done * SLICE_BYTES);
       const keyEnd = keyAt + u32(keyTable + done * SLICE_BYTES + 4);
-      if (
-        compareParts(
-          memory,
-          entryAt,
-          entryAt + u32(entry + 4),
-          memory,
-          keyAt,
-          keyEnd,
-          PREFIX_BYTES,
-        ) !== 0
-      )
-        continue;
+      if (compareParts(memory, entryAt, entryAt + u32(entry + 4), memory, keyAt, keyEnd, PREFIX_BYTES) !== 0) continue;
       const value = valueTable + done++ * SLICE_BYTES;
       view.setUint32(value, u32(entry + 8), true);
       view.setUint32(value + 4, u32(entry + 12), true);

@@ -88,12 +88,7 @@ export class LocalRows {
     return parts;
   }
 
-  private readRegion(
-    run: ReadRun,
-    point: ReadPoint,
-    peer: ReadDelegate,
-    keys: readonly Uint8Array[],
-  ): RegionRows {
+  private readRegion(run: ReadRun, point: ReadPoint, peer: ReadDelegate, keys: readonly Uint8Array[]): RegionRows {
     const { ctx, details } = run;
     const blocked = memoryConflict(this.deps, point, { keys });
     if (blocked !== undefined) throw new RangeReadError(blocked);

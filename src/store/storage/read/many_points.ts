@@ -39,12 +39,7 @@ export class TxnPoints {
   ) {}
 
   /** See TxnStorage.getMany. */
-  getMany(
-    ctx: TxnContext,
-    list: PointList,
-    details: ExecDetails,
-    sink: GroupSink,
-  ): boolean | Promise<boolean> {
+  getMany(ctx: TxnContext, list: PointList, details: ExecDetails, sink: GroupSink): boolean | Promise<boolean> {
     const { kv } = this.deps;
     const { isolation } = ctx;
     if (ctx.staleRead || ctx.replicaRead || isolation === "rcCheckTs") return false;
@@ -78,9 +73,7 @@ export class TxnPoints {
 
   private end(run: ReadRun, list: PointList): boolean {
     this.deps.onCommand(TAG, list.length - 1);
-    run.end(ok(undefined), { length: list.length, 0: list.key(0) }, (index) =>
-      keyToRaw(list.key(index % list.length)),
-    );
+    run.end(ok(undefined), { length: list.length, 0: list.key(0) }, (index) => keyToRaw(list.key(index % list.length)));
     return true;
   }
 
@@ -124,11 +117,7 @@ export class TxnPoints {
     return blocked;
   }
 
-  private pointsOf(
-    ctx: TxnContext,
-    { statistics }: ExecDetails,
-    snapshot: RegionSnapshot,
-  ): KernelPoints {
+  private pointsOf(ctx: TxnContext, { statistics }: ExecDetails, snapshot: RegionSnapshot): KernelPoints {
     const view = new TxnSnapshot(snapshot, ctx.fillCache);
     const reader = {
       isolation: ctx.isolation === "rc" ? "rc" : "si",

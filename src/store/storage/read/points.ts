@@ -5,13 +5,7 @@
  */
 
 import { ok } from "../../../base/index.js";
-import {
-  MvccReader,
-  PointGetter,
-  type ReadPair,
-  type ReadPoint,
-  Statistics,
-} from "../../mvcc/index.js";
+import { MvccReader, PointGetter, type ReadPair, type ReadPoint, Statistics } from "../../mvcc/index.js";
 import type { MvccInfo } from "../../txn/index.js";
 import { TURN_KEYS_MAX } from "../read_pool.js";
 import { keysFailure, placeFailure } from "../region/key_check.js";
@@ -19,14 +13,7 @@ import { failed } from "../txn/errors.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
 import type { ExecDetails, GetResult, TxnContext, TxnPair, TxnReply } from "../txn/types.js";
 import type { TxnPoints } from "./many_points.js";
-import {
-  answered,
-  type ReadPreparer,
-  type ReadPreparerDeps,
-  readPointOf,
-  refuseRead,
-  unwrap,
-} from "./prepare.js";
+import { answered, type ReadPreparer, type ReadPreparerDeps, readPointOf, refuseRead, unwrap } from "./prepare.js";
 import { atPresentIfNeeded, batchReply } from "./present.js";
 import { ReadRun } from "./run.js";
 import type { TxnScans } from "./scan.js";
@@ -41,11 +28,7 @@ const NOT_FOUND: TxnReply<GetResult> = ok({ value: undefined, commitTs: 0n });
 /** Keys whose values, which may be large, are read together under a bound. */
 const BOUNDED_KEYS = 8;
 
-function getUpTo(
-  getter: PointGetter,
-  keys: readonly Uint8Array[],
-  bytesMax: number,
-): (ReadPair | undefined)[] {
+function getUpTo(getter: PointGetter, keys: readonly Uint8Array[], bytesMax: number): (ReadPair | undefined)[] {
   if (bytesMax === Number.POSITIVE_INFINITY) return getter.getMany(keys);
   const pairs: (ReadPair | undefined)[] = [];
   for (let bytes = 0; pairs.length < keys.length && bytes <= bytesMax; ) {
@@ -66,12 +49,7 @@ export class TxnReads {
     private readonly points: TxnPoints | undefined,
   ) {}
 
-  get(
-    ctx: TxnContext,
-    key: Uint8Array,
-    version: bigint,
-    details: ExecDetails,
-  ): MaybePromise<TxnReply<GetResult>> {
+  get(ctx: TxnContext, key: Uint8Array, version: bigint, details: ExecDetails): MaybePromise<TxnReply<GetResult>> {
     const run = new ReadRun(this.deps, "get", ctx, [key], details);
     return this.point(run, version, (getter) => () => {
       const pair = getter.get(key);

@@ -93,11 +93,7 @@ export class ReadPreparer {
    * Returns the failure if a memory lock of the place blocks the read. max_ts must have been
    * raised.
    */
-  blocked(
-    { ctx, tag }: Pick<ReadRun, "ctx" | "tag">,
-    point: ReadPoint,
-    place: ReadPlace,
-  ): TxnFailure | undefined {
+  blocked({ ctx, tag }: Pick<ReadRun, "ctx" | "tag">, point: ReadPoint, place: ReadPlace): TxnFailure | undefined {
     if (ctx.staleRead || point.isolation === "rc") return undefined;
     const { clock, txnMetrics } = this.deps;
     const startedMs = clock.turnMs();
@@ -107,12 +103,7 @@ export class ReadPreparer {
   }
 
   /** Calls `reader.use` with a snapshot, when the read may take it. */
-  open<T>(
-    ctx: TxnContext,
-    ts: bigint,
-    place: ReadPlace,
-    reader: SnapshotCallbacks<T>,
-  ): ReadReply<T> {
+  open<T>(ctx: TxnContext, ts: bigint, place: ReadPlace, reader: SnapshotCallbacks<T>): ReadReply<T> {
     const { kv, router } = this.deps;
     const halfRestored = halfRestoredError(router, ctx, ts);
     if (halfRestored !== undefined) return regionFailure(halfRestored);
@@ -126,15 +117,11 @@ export class ReadPreparer {
       return late;
     };
     const isUnchecked = !ctx.replicaRead || ctx.staleRead || ctx.isolation === "rc";
-    const check = isUnchecked
-      ? undefined
-      : { asked: { ts, ranges: rangesOf(place) }, onBlocked: reader.onBlocked };
+    const check = isUnchecked ? undefined : { asked: { ts, ranges: rangesOf(place) }, onBlocked: reader.onBlocked };
     const reply = kv.read(ctx, read, check);
     // A flashback changes nothing below its start_ts; only then the region looks at the timestamp.
     const isStopped = !(reply instanceof Promise) && isInFlashback(reply);
-    return isStopped && ctx.readTs === undefined
-      ? kv.read({ ...ctx, readTs: ts }, read, check)
-      : reply;
+    return isStopped && ctx.readTs === undefined ? kv.read({ ...ctx, readTs: ts }, read, check) : reply;
   }
 
   private notSafe({ staleRead }: TxnContext, ts: bigint, peer: ReadDelegate): Failure | undefined {
@@ -162,17 +149,13 @@ export function memoryConflict(
   if (concurrencyManager.size === 0) return undefined;
   if ("keys" in place) {
     for (const key of place.keys) {
-      const checked = concurrencyManager.readKeyCheck(key, (lock) =>
-        lockConflict(key, lock, point),
-      );
+      const checked = concurrencyManager.readKeyCheck(key, (lock) => lockConflict(key, lock, point));
       if (!checked.ok) return checked.error;
     }
     return undefined;
   }
   for (const { start, end } of "ranges" in place ? place.ranges : [place]) {
-    const checked = concurrencyManager.readRangeCheck(start, end, (key, lock) =>
-      lockConflict(key, lock, point),
-    );
+    const checked = concurrencyManager.readRangeCheck(start, end, (key, lock) => lockConflict(key, lock, point));
     if (!checked.ok) return checked.error;
   }
   return undefined;

@@ -23,14 +23,11 @@ export function atPresentIfNeeded<T>(
   const again = async (): Promise<TxnReply<T>> => {
     const nowTs = await maxTs.timestamp();
     if (nowTs !== undefined) return read(nowTs);
-    const text =
-      "a read at the largest timestamp has met a value that expires, and PD does not tell the time";
+    const text = "a read at the largest timestamp has met a value that expires, and PD does not tell the time";
     return txnRegionFailure(serverIsBusy(text));
   };
   const settle = (reply: TxnReply<T>): MaybePromise<TxnReply<T>> =>
-    !reply.ok && reply.error.type === "txn" && reply.error.error.kind === "needsTimestamp"
-      ? again()
-      : reply;
+    !reply.ok && reply.error.type === "txn" && reply.error.error.kind === "needsTimestamp" ? again() : reply;
   return first instanceof Promise ? first.then(settle) : settle(first);
 }
 

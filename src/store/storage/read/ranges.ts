@@ -4,12 +4,7 @@
  */
 
 import { assert, type KeyRange, nextKey, startsWith } from "../../../base/index.js";
-import {
-  type Kernels,
-  MVCC_ROW_BYTES,
-  MVCC_ROW_KEY_LENGTH,
-  MVCC_ROW_KEY_PTR,
-} from "../../../base/kernel/index.js";
+import { type Kernels, MVCC_ROW_BYTES, MVCC_ROW_KEY_LENGTH, MVCC_ROW_KEY_PTR } from "../../../base/kernel/index.js";
 import { Miss } from "../../../engine/index.js";
 import { keyFromRaw, keyspaceBytesOf, keyToRaw } from "../../../format/codec/index.js";
 import type { PairSource, PairSourceOptions } from "../../copr/index.js";
@@ -124,9 +119,7 @@ export class RangePairs implements PairSource, RangesRead {
   get scanned(): KeyRange | undefined {
     const { firstKey, lastKey } = this;
     if (firstKey === undefined || lastKey === undefined) return undefined;
-    return this.options.desc
-      ? { start: lastKey, end: firstKey }
-      : { start: firstKey, end: nextKey(lastKey) };
+    return this.options.desc ? { start: lastKey, end: firstKey } : { start: firstKey, end: nextKey(lastKey) };
   }
 
   next(count: number): PairBlock {
@@ -196,11 +189,7 @@ export class RangePairs implements PairSource, RangesRead {
   private readPoints(pairs: PairBlock, count: number): void {
     const from = this.place;
     const keys: Uint8Array[] = [];
-    while (
-      keys.length < count &&
-      !this.isDrained &&
-      isPoint(this.rangeAt(this.place), this.options)
-    ) {
+    while (keys.length < count && !this.isDrained && isPoint(this.rangeAt(this.place), this.options)) {
       keys.push(keyFromRaw(this.rangeAt(this.place).start));
       this.place++;
     }

@@ -96,9 +96,7 @@ export class ReadRun {
   private countFlow(keys: number, bytes: number): void {
     const { span } = this.ctx;
     if (span === undefined) this.peer?.onRead(keys, bytes);
-    else
-      for (const { peer } of span)
-        peer.onRead(Math.round(keys / span.length), Math.round(bytes / span.length));
+    else for (const { peer } of span) peer.onRead(Math.round(keys / span.length), Math.round(bytes / span.length));
   }
 
   /** Tells the heat map where `count` keys were read. */

@@ -23,12 +23,7 @@ import type { LockInfo, MvccInfo } from "../../txn/index.js";
 import type { Failure } from "../errors.js";
 import { LONG_PASS_BYTES, type ReadPool, type SlicedRead, type ThreadRead } from "../read_pool.js";
 import type { DiskWait } from "../region/disk_waits.js";
-import {
-  placeFailure,
-  rangesFailure,
-  scanStartFailure,
-  txnScanStartFailure,
-} from "../region/key_check.js";
+import { placeFailure, rangesFailure, scanStartFailure, txnScanStartFailure } from "../region/key_check.js";
 import { EMPTY_RANGE, type LentRegion, type RegionSnapshot } from "../region/kv_engine.js";
 import type { ReadReply, Reply } from "../request.js";
 import type { ScanRows } from "../scan_rows.js";
@@ -74,9 +69,7 @@ interface RegionPlace {
 }
 
 /** Returns the answer of a read that needs no data, or the function that opens it on a snapshot. */
-type BeginRead<T> = (
-  point: ReadPoint,
-) => TxnReply<T> | ((snapshot: RegionSnapshot) => SlicedRead<TxnReply<T>>);
+type BeginRead<T> = (point: ReadPoint) => TxnReply<T> | ((snapshot: RegionSnapshot) => SlicedRead<TxnReply<T>>);
 
 /** An opened read; if it needs no data, one whose answer is `settled`. */
 type Opened<T> = Reply<SlicedRead<TxnReply<T>>>;
@@ -108,10 +101,7 @@ export class TxnScans {
     const run = new ReadRun(this.deps, "scan", ctx, [startKey], details);
     const [lower, upper] = reverse ? [endKey, startKey] : [startKey, endKey];
     // For a backward scan an empty start is below all keys, as in TiKV.
-    const range =
-      reverse && startKey.length === 0
-        ? { lower: EMPTY_RANGE, upper: EMPTY_RANGE }
-        : { lower, upper };
+    const range = reverse && startKey.length === 0 ? { lower: EMPTY_RANGE, upper: EMPTY_RANGE } : { lower, upper };
     const place = { start: range.lower, end: range.upper };
     const outside = (peer: ReadDelegate) => txnScanStartFailure(startKey, reverse, peer);
     const refused = refuseRange(this.deps, run.tag, ctx, lower, upper);
@@ -121,8 +111,7 @@ export class TxnScans {
       // A scan that begins again at the present time may have encoded rows already.
       encoder?.clear();
       const options = { lower: range.lower, upper: range.upper, ...request };
-      return (snapshot) =>
-        new ScanRead(this.deps, run, snapshot, point, options, encoder, request.bytesMax);
+      return (snapshot) => new ScanRead(this.deps, run, snapshot, point, options, encoder, request.bytesMax);
     });
   }
 
@@ -156,11 +145,7 @@ export class TxnScans {
   }
 
   /** Reads many keys, in slices. */
-  batchGet(
-    run: ReadRun,
-    keys: readonly Uint8Array[],
-    version: bigint,
-  ): Promise<TxnReply<readonly TxnPair[]>> {
+  batchGet(run: ReadRun, keys: readonly Uint8Array[], version: bigint): Promise<TxnReply<readonly TxnPair[]>> {
     const place = { keys };
     const outside = (peer: ReadDelegate) => placeFailure(this.deps.kv, keys, peer, run.ctx.span);
     const refused = refuseRead(this.deps, run.tag, run.ctx, keys);
@@ -181,13 +166,7 @@ export class TxnScans {
     startTs: bigint,
     details: ExecDetails,
   ): Promise<TxnReply<readonly TxnPair[]>> {
-    const run = new ReadRun(
-      this.deps,
-      "buffer_batch_get",
-      { ...ctx, staleRead: false },
-      keys,
-      details,
-    );
+    const run = new ReadRun(this.deps, "buffer_batch_get", { ...ctx, staleRead: false }, keys, details);
     const outside = (peer: ReadDelegate) => placeFailure(this.deps.kv, keys, peer, run.ctx.span);
     const refused = refuseRead(this.deps, run.tag, ctx, keys);
     const unlocked = { place: { keys: [] }, outside, refused };
@@ -201,11 +180,7 @@ export class TxnScans {
    * answer. The API version is not checked: garbage collection scans region by region, and the
    * bounds of a region may be keys of other modes.
    */
-  scanLock(
-    ctx: TxnContext,
-    request: ScanLockRequest,
-    details: ExecDetails,
-  ): Promise<TxnReply<readonly LockInfo[]>> {
+  scanLock(ctx: TxnContext, request: ScanLockRequest, details: ExecDetails): Promise<TxnReply<readonly LockInfo[]>> {
     const { startKey, endKey, maxVersion } = request;
     const leader = { ...ctx, replicaRead: false, staleRead: false };
     const run = new ReadRun(this.deps, "scan_lock", leader, [startKey], details);
@@ -242,12 +217,7 @@ export class TxnScans {
   }
 
   /** Runs a read in the pool; `begin` is called when it leaves the queue. */
-  private async pooled<T>(
-    run: ReadRun,
-    ts: bigint,
-    place: RegionPlace,
-    begin: BeginRead<T>,
-  ): Promise<TxnReply<T>> {
+  private async pooled<T>(run: ReadRun, ts: bigint, place: RegionPlace, begin: BeginRead<T>): Promise<TxnReply<T>> {
     if (place.refused !== undefined) return place.refused;
     const read = (at: bigint): Promise<TxnReply<T>> => this.pooledAt(run, at, place, begin);
     const reading = Promise.resolve(atPresentIfNeeded(this.deps.maxTs, ts, read));
@@ -413,14 +383,7 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
       const view = scanView(this.snapshot, ctx.fillCache, this.bytesMax);
       // Encoded rows come before all pairs in the response.
       const encoder = this.found.length === 0 ? this.encoder : undefined;
-      this.scanner = new Scanner(
-        view,
-        details.statistics,
-        this.point,
-        this.options,
-        this.deps.openScan,
-        encoder,
-      );
+      this.scanner = new Scanner(view, details.statistics, this.point, this.options, this.deps.openScan, encoder);
     }
     this.scanner.step(maxItems);
     return this.scanner.done;
@@ -534,8 +497,7 @@ class RangesReading<T> implements SlicedRead<TxnReply<T>> {
   step(): boolean | DiskWait {
     this.isLate = this.run.isLate;
     if (this.isLate) return true;
-    if (this.opened instanceof Miss)
-      this.opened = this.run.attempt(this.snapshot, () => this.open());
+    if (this.opened instanceof Miss) this.opened = this.run.attempt(this.snapshot, () => this.open());
     if (this.opened instanceof Miss) return this.run.wait(this.opened);
     try {
       if (this.opened.step()) return true;
@@ -653,9 +615,7 @@ function upTo(lock: Lock, maxVersion: bigint): Lock {
 }
 
 /** MvccGetByStartTs. */
-class StartTsRead
-  implements SlicedRead<TxnReply<{ readonly key: Uint8Array; readonly info: MvccInfo } | undefined>>
-{
+class StartTsRead implements SlicedRead<TxnReply<{ readonly key: Uint8Array; readonly info: MvccInfo } | undefined>> {
   readonly bytes = 0;
   private readonly reader: MvccReader;
   private from: Uint8Array = EMPTY_BYTES;

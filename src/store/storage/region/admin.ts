@@ -22,10 +22,7 @@ import type { ReadCheck } from "./read_check.js";
 import { decodeVerdict, encodeChecks } from "./read_check.js";
 
 /** Returns region keys, ascending, each once. */
-function regionKeys(
-  userKeys: readonly Uint8Array[],
-  encode: (key: Uint8Array) => Uint8Array,
-): Uint8Array[] {
+function regionKeys(userKeys: readonly Uint8Array[], encode: (key: Uint8Array) => Uint8Array): Uint8Array[] {
   const keys = userKeys.map(encode).sort(compareBytes);
   return keys.filter((key, i) => i === 0 || !equalBytes(key, keys[i - 1] as Uint8Array));
 }
@@ -38,9 +35,7 @@ export function ask<T, R>(
   select: (value: T) => R,
 ): Promise<Reply<R>> {
   return new Promise((resolve) => {
-    const message = messageOf((result) =>
-      resolve(result.ok ? ok(select(result.value)) : regionFailure(result.error)),
-    );
+    const message = messageOf((result) => resolve(result.ok ? ok(select(result.value)) : regionFailure(result.error)));
     const sent = router.send(regionId, message);
     if (sent !== "sent") resolve(regionFailure(undelivered(sent, regionId)));
   });
@@ -50,11 +45,7 @@ export function ask<T, R>(
 export type RaiseMaxTs = (ts: bigint) => Promise<Failure | undefined>;
 
 /** Returns the commands over `router`; raw split keys are encoded as `format` encodes keys. */
-export function regionAdmin(
-  router: RegionRouter,
-  format: RawFormat,
-  raise: RaiseMaxTs,
-): RegionAdmin {
+export function regionAdmin(router: RegionRouter, format: RawFormat, raise: RaiseMaxTs): RegionAdmin {
   return {
     split: (ctx, userKeys, isRaw) =>
       ask(
@@ -114,11 +105,7 @@ export interface RegionAdmin {
    * regions in key order. Err as the peer answers: not the leader, epoch does not match, keys
    * outside the region.
    */
-  split(
-    ctx: RequestContext,
-    userKeys: readonly Uint8Array[],
-    isRaw: boolean,
-  ): Promise<Reply<readonly Region[]>>;
+  split(ctx: RequestContext, userKeys: readonly Uint8Array[], isRaw: boolean): Promise<Reply<readonly Region[]>>;
   /**
    * Resolves with a log index that covers every acknowledged write; any replica may be asked. With
    * a check, the leader raises max_ts to its `ts`; if a memory lock of the leader blocks such a

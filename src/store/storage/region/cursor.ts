@@ -1,13 +1,6 @@
 /** Entries of a region without the data prefix, for raw commands and for MVCC. */
 
-import type {
-  ArenaSeek,
-  ArenaTake,
-  ArenaTakeResult,
-  ColdReads,
-  Entries,
-  Iter,
-} from "../../../engine/index.js";
+import type { ArenaSeek, ArenaTake, ArenaTakeResult, ColdReads, Entries, Iter } from "../../../engine/index.js";
 import { dataKey } from "../../../format/codec/index.js";
 import type { MvccCursor } from "../../mvcc/index.js";
 import type { RawCursor } from "../../raw/index.js";

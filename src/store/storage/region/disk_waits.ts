@@ -36,9 +36,7 @@ export const GROUP_WAIT = { maxExecutionMs: 250 };
 
 const failure = (error: RegionError): DiskFailure => err({ type: "region", error });
 const TOO_MANY = failure(serverIsBusy("too many reads wait for the disk", "scheduler is busy"));
-const TOO_SLOW = failure(
-  serverIsBusy("the disk has not answered a read by its deadline", DEADLINE_EXCEEDED),
-);
+const TOO_SLOW = failure(serverIsBusy("the disk has not answered a read by its deadline", DEADLINE_EXCEEDED));
 
 export class DiskWaits {
   /** Whether the last wait was long. */
@@ -61,9 +59,7 @@ export class DiskWaits {
 
   /** Returns the deadline of a request that begins now, by the monotonic clock. */
   deadlineOf({ maxExecutionMs = 0 }: Pick<RequestContext, "maxExecutionMs">): number {
-    return maxExecutionMs > 0
-      ? this.deps.clock.monotonicMs() + maxExecutionMs
-      : Number.POSITIVE_INFINITY;
+    return maxExecutionMs > 0 ? this.deps.clock.monotonicMs() + maxExecutionMs : Number.POSITIVE_INFINITY;
   }
 
   /** Fetches what was missed. The snapshot must stay open until the wait has ended. */
@@ -82,9 +78,7 @@ export class DiskWaits {
         metrics.observeDiskWait(waitedMs);
         resolve(failure);
       };
-      const cancel = timers.after(Math.ceil(Math.min(deadlineMs - startedMs, WAIT_MAX_MS)), () =>
-        end(TOO_SLOW),
-      );
+      const cancel = timers.after(Math.ceil(Math.min(deadlineMs - startedMs, WAIT_MAX_MS)), () => end(TOO_SLOW));
       this.waits.add(end);
       miss.fetch().then(
         () => end(),
@@ -97,21 +91,12 @@ export class DiskWaits {
   }
 
   /** Attempts `read` until it misses nothing, then closes the snapshot. A promise only if it has to wait. */
-  read<T>(
-    snapshot: Closable,
-    deadlineMs: number,
-    read: () => T,
-    ahead?: number,
-  ): T | Promise<T | DiskFailure> {
+  read<T>(snapshot: Closable, deadlineMs: number, read: () => T, ahead?: number): T | Promise<T | DiskFailure> {
     return this.repeat(snapshot, deadlineMs, () => attempt(snapshot, read, ahead));
   }
 
   /** Like `read`, for a caller that makes the attempts itself. */
-  repeat<T>(
-    snapshot: Closable,
-    deadlineMs: number,
-    run: () => T | Miss,
-  ): T | Promise<T | DiskFailure> {
+  repeat<T>(snapshot: Closable, deadlineMs: number, run: () => T | Miss): T | Promise<T | DiskFailure> {
     return repeatAndClose(snapshot, run, (miss) => this.wait(miss, deadlineMs));
   }
 

@@ -91,8 +91,7 @@ export class Handover {
 
   /** Whether the other stores that count have a majority of the region without this one. */
   private areMajority({ region, self }: Peer, counts: (other: Successor) => boolean): boolean {
-    const has = (storeId: number): boolean =>
-      storeId !== self.storeId && counts(this.successorAt({ storeId }));
+    const has = (storeId: number): boolean => storeId !== self.storeId && counts(this.successorAt({ storeId }));
     return hasMajority(region, { has });
   }
 

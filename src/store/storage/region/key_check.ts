@@ -33,14 +33,9 @@ export function scanStartFailure(start: Uint8Array, { region }: ReadDelegate): F
 }
 
 /** The same for a transactional scan. One that goes back from a raw boundary starts at its encoding. */
-export function txnScanStartFailure(
-  start: Uint8Array,
-  reverse: boolean,
-  peer: ReadDelegate,
-): Failure | undefined {
+export function txnScanStartFailure(start: Uint8Array, reverse: boolean, peer: ReadDelegate): Failure | undefined {
   const { endKey } = peer.region;
-  const isRawEnd =
-    reverse && endKey.length > 0 && suitsBothKinds(endKey) && equalBytes(start, keyFromRaw(endKey));
+  const isRawEnd = reverse && endKey.length > 0 && suitsBothKinds(endKey) && equalBytes(start, keyFromRaw(endKey));
   return isRawEnd ? undefined : scanStartFailure(start, peer);
 }
 
@@ -62,14 +57,8 @@ export function rangesFailure(
 }
 
 /** Checks that `[start, end)` lies in a region; an empty end is the end of all keys. */
-export function rangeFailure(
-  start: Uint8Array,
-  end: Uint8Array,
-  region: Region,
-): Failure | undefined {
-  const beyond =
-    region.endKey.length > 0 && (end.length === 0 || Buffer.compare(end, region.endKey) > 0);
-  const outside =
-    checkKeysInRegion([start], region) ?? (beyond ? keyNotInRegion(end, region) : undefined);
+export function rangeFailure(start: Uint8Array, end: Uint8Array, region: Region): Failure | undefined {
+  const beyond = region.endKey.length > 0 && (end.length === 0 || Buffer.compare(end, region.endKey) > 0);
+  const outside = checkKeysInRegion([start], region) ?? (beyond ? keyNotInRegion(end, region) : undefined);
   return outside === undefined ? undefined : regionFailure(outside);
 }

@@ -50,13 +50,7 @@ export interface RegionSnapshot extends RawReader, MayBeCold {
   /** An engine cursor over `[lower, upper)` within the region; its keys carry the data prefix. */
   iterate(cf: CfName, lower: Uint8Array, upper: Uint8Array, options: CursorOptions): Iter;
   /** As `iterate`, for a scan that may pass over dead keys (storage/dead). */
-  scan(
-    cf: CfName,
-    lower: Uint8Array,
-    upper: Uint8Array,
-    options: CursorOptions,
-    live: LiveScan,
-  ): RegionCursor;
+  scan(cf: CfName, lower: Uint8Array, upper: Uint8Array, options: CursorOptions, live: LiveScan): RegionCursor;
   /** As Engine.multiGetArena; the caller has checked the keys, which are the engine's. */
   multiGetArena(request: ArenaGet): ArenaGetResult;
   /** As engine Snapshot.provenEmpty, within the region. */
@@ -142,10 +136,7 @@ export interface KvEngine {
    * As `write`, for all Regions or none. Refused unless each has one replica. `kindOf` gives the options of a part,
    * whose bytes the write quota must hold already.
    */
-  writeJointly(
-    parts: readonly PartChanges[],
-    kindOf: (part: SpanPart) => WriteKind,
-  ): Promise<Reply<void>>[];
+  writeJointly(parts: readonly PartChanges[], kindOf: (part: SpanPart) => WriteKind): Promise<Reply<void>>[];
   /** As Engine.snapshotForGets; undefined: `latest` never waits for a disk. */
   snapshotForGets(peer: ReadDelegate): RegionSnapshot | undefined;
   readonly waits: DiskWaits;
@@ -158,12 +149,7 @@ export interface KvEngine {
    * calls. With a term in the header, the batch is refused if another peer has led the region
    * since.
    */
-  write(
-    peer: ReadDelegate,
-    header: RequestHeader,
-    batch: Changes,
-    kind: WriteKind,
-  ): Promise<Reply<void>>;
+  write(peer: ReadDelegate, header: RequestHeader, batch: Changes, kind: WriteKind): Promise<Reply<void>>;
 }
 
 /** An engine snapshot, limited to one region with the bounds that it has now. */
@@ -203,21 +189,14 @@ export class BoundedSnapshot implements RegionSnapshot {
     live?: Pick<RawScanLimits, "nowSeconds" | "reverse">,
   ): RawCursor {
     const options = { keysOnly, fillCache };
-    if (live === undefined || cf !== "default")
-      return new RegionCursor(this.iterate(cf, lower, upper, options));
+    if (live === undefined || cf !== "default") return new RegionCursor(this.iterate(cf, lower, upper, options));
     return this.scan(cf, lower, upper, options, {
       time: BigInt(live.nowSeconds),
       reverse: live.reverse,
     });
   }
 
-  scan(
-    cf: CfName,
-    lower: Uint8Array,
-    upper: Uint8Array,
-    options: CursorOptions,
-    live: LiveScan,
-  ): RegionCursor {
+  scan(cf: CfName, lower: Uint8Array, upper: Uint8Array, options: CursorOptions, live: LiveScan): RegionCursor {
     const { dead, inner } = this;
     const bounded = this.iterOptions(lower, upper, options);
     if (dead === undefined) return new RegionCursor(inner.iterate(cf, bounded));
@@ -266,12 +245,7 @@ export class BoundedSnapshot implements RegionSnapshot {
 }
 
 /** Returns the snapshot that another thread lends. It has no peer. */
-export function openLentRegion({
-  endKey,
-  engine,
-  gcSafePoint,
-  startKey,
-}: LentRegion): RegionSnapshot {
+export function openLentRegion({ endKey, engine, gcSafePoint, startKey }: LentRegion): RegionSnapshot {
   const peer = { region: { startKey, endKey } } as ReadDelegate;
   return new BoundedSnapshot(peer, openLentSnapshot(engine), gcSafePoint);
 }

@@ -11,10 +11,7 @@ export function ownHeader({ region, self }: ReadDelegate): RequestHeader {
 }
 
 /** Resolves with whether a peer may serve reads as the leader, in its present term and epoch. */
-export async function isStillLeader(
-  kv: Pick<KvEngine, "readAsLeader">,
-  peer: ReadDelegate,
-): Promise<boolean> {
+export async function isStillLeader(kv: Pick<KvEngine, "readAsLeader">, peer: ReadDelegate): Promise<boolean> {
   return (await kv.readAsLeader(ownHeader(peer), () => ok(undefined))).ok;
 }
 

@@ -10,12 +10,7 @@
  */
 
 import { assert, type Clock, err, ok, type Timers } from "../../../base/index.js";
-import {
-  type BatchIndex,
-  ENGINE_SUPPORTS,
-  type Engine,
-  type WriteBatch,
-} from "../../../engine/index.js";
+import { type BatchIndex, ENGINE_SUPPORTS, type Engine, type WriteBatch } from "../../../engine/index.js";
 import { dataKey } from "../../../format/codec/index.js";
 import {
   dataIsNotReady,
@@ -36,13 +31,7 @@ import {
 } from "../../raftstore/index.js";
 import type { RawPointReader } from "../../raw/index.js";
 import type { DeadSpans } from "../dead/dead_spans.js";
-import {
-  busyFailure,
-  closingFailure,
-  type Failure,
-  regionFailure,
-  undelivered,
-} from "../errors.js";
+import { busyFailure, closingFailure, type Failure, regionFailure, undelivered } from "../errors.js";
 import type { FlowLimiter } from "../flow/limiter.js";
 import type { WriteQuota } from "../flow/write_quota.js";
 import type { StorageMetrics } from "../metrics.js";
@@ -61,13 +50,7 @@ import { RawHistory } from "./raw_history.js";
 import { type Confirmed, ReadConfirms } from "./read_confirms.js";
 import { isRestoring } from "./restore_fence.js";
 import { SiblingRegions } from "./siblings.js";
-import {
-  type Changes,
-  type PartChanges,
-  type RegionSpan,
-  SpanFinder,
-  type SpanPart,
-} from "./span.js";
+import { type Changes, type PartChanges, type RegionSpan, SpanFinder, type SpanPart } from "./span.js";
 import { WriteBarriers } from "./write_barriers.js";
 import { WrittenVersions } from "./written_versions.js";
 
@@ -143,8 +126,7 @@ export class RaftKv implements KvEngine {
   ): Reply<T> | Promise<Reply<T>> {
     const { staleRead } = header;
     const by = header.replicaRead || staleRead ? "replica" : "leader";
-    const waits =
-      by === "leader" && this.deps.router.delegate(header.regionId)?.isAboutToLead === true;
+    const waits = by === "leader" && this.deps.router.delegate(header.regionId)?.isAboutToLead === true;
     const found = this.find(header, waits ? "replica" : by);
     if (!found.ok) return found;
     const peer = found.value;
@@ -225,9 +207,7 @@ export class RaftKv implements KvEngine {
     if (isRestoring(this.deps.router)) return undefined;
     const span = this.spans.spanOf(keys);
     if (span === undefined || span.every(({ peer }) => peer.canReadLocally())) return span;
-    return Promise.all(span.map(({ header }) => this.readAsLeader(header, () => DONE))).then(
-      () => span,
-    );
+    return Promise.all(span.map(({ header }) => this.readAsLeader(header, () => DONE))).then(() => span);
   }
 
   spanFailure(span: RegionSpan): Failure | undefined {
@@ -240,13 +220,7 @@ export class RaftKv implements KvEngine {
 
   snapshot(peer: ReadDelegate, span?: RegionSpan): RegionSnapshot {
     const { deadSpans, engine, router } = this.deps;
-    return new BoundedSnapshot(
-      peer,
-      engine.snapshot(),
-      router.gcSafePoint.value,
-      deadSpans?.view(),
-      span,
-    );
+    return new BoundedSnapshot(peer, engine.snapshot(), router.gcSafePoint.value, deadSpans?.view(), span);
   }
 
   snapshotForGets(peer: ReadDelegate): RegionSnapshot | undefined {
@@ -263,12 +237,7 @@ export class RaftKv implements KvEngine {
     return this.deps.engine.newWriteBatch();
   }
 
-  write(
-    peer: ReadDelegate,
-    header: RequestHeader,
-    batch: Changes,
-    kind: WriteKind,
-  ): Promise<Reply<void>> {
+  write(peer: ReadDelegate, header: RequestHeader, batch: Changes, kind: WriteKind): Promise<Reply<void>> {
     const refused = this.admit(peer, batch, kind);
     if (refused !== undefined) return Promise.resolve(refused);
     const { flow, quota } = this.deps;
@@ -288,10 +257,7 @@ export class RaftKv implements KvEngine {
     });
   }
 
-  writeJointly(
-    parts: readonly PartChanges[],
-    kindOf: (part: SpanPart) => WriteKind,
-  ): Promise<Reply<void>>[] {
+  writeJointly(parts: readonly PartChanges[], kindOf: (part: SpanPart) => WriteKind): Promise<Reply<void>>[] {
     const writes: Admitted[] = [];
     const replies = parts.map(
       ({ changes, part }) =>
@@ -309,10 +275,8 @@ export class RaftKv implements KvEngine {
         }),
     );
     const go = (refusal?: Failure): void => {
-      const isBarred =
-        this.closed || writes.some(({ peer }) => this.barriers.isClosed(peer.regionId));
-      if (refusal === undefined && !isBarred)
-        this.joint.add(writes.map((it) => this.begin(it, true)));
+      const isBarred = this.closed || writes.some(({ peer }) => this.barriers.isClosed(peer.regionId));
+      if (refusal === undefined && !isBarred) this.joint.add(writes.map((it) => this.begin(it, true)));
       else for (const { resolve } of writes) resolve(refusal ?? regionFailure(STALE));
     };
     if (
@@ -342,10 +306,7 @@ export class RaftKv implements KvEngine {
     try {
       const reply = await this.readAsLeader(header, (peer): ReadReply<void> => {
         assert(this.barriers.isDrained(regionId), "no write is under way in an exclusive section");
-        assert(
-          peer.isLeader,
-          "an exclusive section writes in the term in which its store led and read",
-        );
+        assert(peer.isLeader, "an exclusive section writes in the term in which its store led and read");
         const ofTerm = { ...header, term: peer.term };
         const write = (batch: ExclusiveChanges): Reply<void> => {
           if (batch !== undefined) written = this.writeExclusive(peer, ofTerm, batch);
@@ -375,8 +336,7 @@ export class RaftKv implements KvEngine {
   private find(header: RequestHeader, by: ServedBy): Reply<ReadDelegate> {
     if (this.closed) return closingFailure();
     const { router } = this.deps;
-    if (header.isOfClient === true && isRestoring(router))
-      return regionFailure(restoreUnfinished(header.regionId));
+    if (header.isOfClient === true && isRestoring(router)) return regionFailure(restoreUnfinished(header.regionId));
     const found = checkRequest(header, router.storeId, (id) => router.delegate(id), by);
     if (found.ok) return found;
     router.onRefused(found.error);
@@ -387,26 +347,16 @@ export class RaftKv implements KvEngine {
     return regionFailure(this.siblings.addTo(error, version));
   }
 
-  private writeExclusive(
-    peer: ReadDelegate,
-    header: RequestHeader,
-    batch: WriteBatch,
-  ): Promise<Reply<void>> {
+  private writeExclusive(peer: ReadDelegate, header: RequestHeader, batch: WriteBatch): Promise<Reply<void>> {
     const kind = { frees: true };
     const refused = this.admit(peer, batch, kind);
     if (refused !== undefined) return Promise.resolve(refused);
     const batchIndex = batch.index();
     const [data, isExclusive] = [batch.bytes(), true];
-    return new Promise((resolve) =>
-      this.propose({ peer, kind, header, data, batchIndex, isExclusive, resolve }),
-    );
+    return new Promise((resolve) => this.propose({ peer, kind, header, data, batchIndex, isExclusive, resolve }));
   }
 
-  private admit(
-    { region }: ReadDelegate,
-    { sizeBytes }: Changes,
-    { frees, admitted }: WriteKind,
-  ): Failure | undefined {
+  private admit({ region }: ReadDelegate, { sizeBytes }: Changes, { frees, admitted }: WriteKind): Failure | undefined {
     if (sizeBytes > this.options.raftEntryMaxSizeBytes) {
       return regionFailure(raftEntryTooLarge(region.id, sizeBytes));
     }
@@ -414,9 +364,7 @@ export class RaftKv implements KvEngine {
     const { disk, quota, router } = this.deps;
     if (disk.refuses(frees)) return regionFailure(diskFull(router.storeId, disk.reason?.()));
     if (admitted === true) return undefined;
-    return quota.tryAcquire(sizeBytes)
-      ? undefined
-      : busyFailure("too many bytes of writes are under way");
+    return quota.tryAcquire(sizeBytes) ? undefined : busyFailure("too many bytes of writes are under way");
   }
 
   private proposeInOrder(write: Admitted): void {

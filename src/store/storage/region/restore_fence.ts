@@ -14,7 +14,6 @@ export function halfRestoredError(
   { isOfClient, regionId }: RequestHeader,
   ts: bigint,
 ): RegionError | undefined {
-  if (restore === undefined || ts >= restore.endedTs || ts < restore.beganTs || !isOfClient)
-    return undefined;
+  if (restore === undefined || ts >= restore.endedTs || ts < restore.beganTs || !isOfClient) return undefined;
   return halfRestored(regionId, ts, restore.beganTs);
 }

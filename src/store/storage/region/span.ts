@@ -68,12 +68,7 @@ export function headerInTerm({ region, self, term }: ReadDelegate): RequestHeade
 
 /** Returns the index of the last part that starts at or before the key `bytes[at, end)`; -1 if there is none. */
 export function partOf(span: RegionSpan, bytes: Uint8Array, at: number, end: number): number {
-  return (
-    lowerBound(
-      span,
-      ({ startKey }) => compareParts(startKey, 0, startKey.length, bytes, at, end, 0) <= 0,
-    ) - 1
-  );
+  return lowerBound(span, ({ startKey }) => compareParts(startKey, 0, startKey.length, bytes, at, end, 0) <= 0) - 1;
 }
 
 /** The changes that a write makes. */
@@ -93,10 +88,7 @@ export function splitChanges(span: RegionSpan, changes: Changes): PartChanges[] 
   let recordAt = WRITE_BATCH_HEADER;
   const add = (keyAt: number, keyEnd: number, _valueAt?: number, recordEnd = keyEnd): void => {
     const end = bytes[keyAt] === CF_PREFIX.lock ? keyEnd : keyEnd - TS_BYTES;
-    (places[partOf(span, bytes, keyAt + MVCC_PREFIX_BYTES, end)] as number[]).push(
-      recordAt,
-      recordEnd,
-    );
+    (places[partOf(span, bytes, keyAt + MVCC_PREFIX_BYTES, end)] as number[]).push(recordAt, recordEnd);
     recordAt = recordEnd;
   };
   changes.index().visit({

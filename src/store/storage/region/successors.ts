@@ -10,10 +10,7 @@ import { type LeaderInfo, leaderInfoOf } from "../resolved_ts/leaders.js";
 export type SuccessorAnswer = readonly number[] | "away" | "silent";
 
 /** Each question names the term and the applied index that the replica there should have reached. */
-export type AskSuccessor = (
-  storeId: number,
-  regions: readonly LeaderInfo[],
-) => Promise<SuccessorAnswer>;
+export type AskSuccessor = (storeId: number, regions: readonly LeaderInfo[]) => Promise<SuccessorAnswer>;
 
 /** Entries that a replica may have left to apply and count as caught up: under load it always has some. */
 export const APPLY_LAG_MAX = 128;

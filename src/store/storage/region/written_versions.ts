@@ -39,9 +39,7 @@ export class WrittenVersions {
     const [{ newest }, bound] = [this, Number(ts)];
     return (key) => {
       const hash = hashBytes(key);
-      return (
-        (newest[firstSlot(hash)] as number) < bound || (newest[secondSlot(hash)] as number) < bound
-      );
+      return (newest[firstSlot(hash)] as number) < bound || (newest[secondSlot(hash)] as number) < bound;
     };
   }
 

@@ -73,12 +73,10 @@ export class LeaderSet {
   allLead(): boolean | Promise<boolean> {
     const { clock, viewStamp } = this.resolver.deps;
     const { proof } = this;
-    if (proof?.ownStamp !== viewStamp() || leaseTimeMs(clock) >= proof.leasedUntilMs)
-      return this.prove();
+    if (proof?.ownStamp !== viewStamp() || leaseTimeMs(clock) >= proof.leasedUntilMs) return this.prove();
     if (proof.followerStores.length === 0) return true;
     // Leases save the round trip.
-    if (proof.sleepers.every(({ peer }) => !peer.isHibernating && peer.canReadLocally()))
-      return this.prove();
+    if (proof.sleepers.every(({ peer }) => !peer.isHibernating && peer.canReadLocally())) return this.prove();
     return this.confirm(proof);
   }
 
@@ -97,9 +95,7 @@ export class LeaderSet {
       } else if (peer.canReadLocally()) leasedUntilMs = Math.min(leasedUntilMs, peer.leaseUntilMs);
       else return false;
     }
-    const followerStores = [...questions.byStore].map(
-      ([id, leaders]) => new FollowerStore(id, leaders, port),
-    );
+    const followerStores = [...questions.byStore].map(([id, leaders]) => new FollowerStore(id, leaders, port));
     const ownStamp = viewStamp();
     this.proof = {
       ownStamp,
@@ -113,16 +109,14 @@ export class LeaderSet {
 
   private async confirm({ ownStamp, quorums, sleepers, followerStores }: Proof): Promise<boolean> {
     const following = new Set<number>();
-    const isEnough = (): boolean =>
-      quorums.every((leader) => isBacked(leader, (id) => following.has(id)));
+    const isEnough = (): boolean => quorums.every((leader) => isBacked(leader, (id) => following.has(id)));
     const questions = followerStores.map(async (followerStore) => {
       if (await followerStore.follows()) following.add(followerStore.storeId);
     });
     await untilEnough(questions, isEnough);
     // The majorities must be those of the members that the regions had while they slept.
     const isSame =
-      ownStamp === this.resolver.deps.viewStamp() ||
-      sleepers.every(({ peer, region }) => peer.region === region);
+      ownStamp === this.resolver.deps.viewStamp() || sleepers.every(({ peer, region }) => peer.region === region);
     if (isSame && isEnough()) return true;
     this.proof = undefined;
     return false;

@@ -36,11 +36,7 @@ export const NO_STORES: CheckLeaderPort = {
 export const NO_PROMISE: ReadState = { appliedIndex: 0, safeTs: 0n };
 
 /** Returns the term and epoch of a replica here, with `peerId` as the leader. */
-export function leaderInfoOf(
-  { region, term }: ReadDelegate,
-  peerId: number,
-  readState: ReadState,
-): LeaderInfo {
+export function leaderInfoOf({ region, term }: ReadDelegate, peerId: number, readState: ReadState): LeaderInfo {
   const { id: regionId, confVer, version } = region;
   return { regionId, peerId, term, confVer, version, readState };
 }
@@ -96,10 +92,7 @@ export function safeTsOfRange(
   let least: bigint | undefined;
   for (const peer of router.delegates()) {
     const { region } = peer;
-    const before =
-      startKey.length > 0 &&
-      region.endKey.length > 0 &&
-      Buffer.compare(region.endKey, startKey) <= 0;
+    const before = startKey.length > 0 && region.endKey.length > 0 && Buffer.compare(region.endKey, startKey) <= 0;
     const after = endKey.length > 0 && Buffer.compare(endKey, region.startKey) <= 0;
     if (before || after) continue;
     const safeTs = peer.dataReady ? progress.safeTs(peer) : 0n;

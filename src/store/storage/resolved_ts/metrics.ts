@@ -3,12 +3,7 @@
  * answer lag behind the clock, and why rounds failed.
  * Source: tikv components/resolved_ts/src/metrics.rs, endpoint.rs collect_stats.
  */
-import {
-  type Clock,
-  exponentialBuckets,
-  Meters,
-  type MetricsRegistry,
-} from "../../../base/index.js";
+import { type Clock, exponentialBuckets, Meters, type MetricsRegistry } from "../../../base/index.js";
 import { tsPhysical } from "../../../format/codec/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
 import type { ReadProgress } from "./progress.js";
@@ -42,10 +37,7 @@ export interface ResolvedTsView {
 }
 
 /** Returns the view of all replicas on this store. */
-export function resolvedTsView({
-  peers,
-  progress,
-}: Pick<ResolvedTsDeps, "peers" | "progress">): ResolvedTsView {
+export function resolvedTsView({ peers, progress }: Pick<ResolvedTsDeps, "peers" | "progress">): ResolvedTsView {
   let leaders: Least | undefined;
   let followers: Least | undefined;
   let [resolved, unresolved] = [0, 0];
@@ -102,11 +94,7 @@ export class ResolvedTsMetrics extends Meters {
         "Replicas here that answer stale reads up to some timestamp, and the others.",
         ({ resolved, unresolved }) => ({ resolved, unresolved }),
       )
-      .gauge(
-        "tikv_resolved_ts_zero_resolved_ts",
-        "Replicas here without a timestamp yet.",
-        (it) => it.unresolved,
-      );
+      .gauge("tikv_resolved_ts_zero_resolved_ts", "Replicas here without a timestamp yet.", (it) => it.unresolved);
     for (const [scope, stem, whose] of SCOPES) {
       const name = `tikv_resolved_ts_${stem}`;
       scrape
@@ -118,10 +106,8 @@ export class ResolvedTsMetrics extends Meters {
           `Region with the smallest such timestamp of ${whose}.`,
           (it) => it[scope]?.regionId ?? 0,
         )
-        .gauge(
-          `${name}_gap_millis`,
-          `How far that timestamp is behind this machine's clock of ${whose}.`,
-          (it) => lagMsOf(it[scope], deps.clock),
+        .gauge(`${name}_gap_millis`, `How far that timestamp is behind this machine's clock of ${whose}.`, (it) =>
+          lagMsOf(it[scope], deps.clock),
         );
     }
   }

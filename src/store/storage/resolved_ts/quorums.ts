@@ -18,10 +18,7 @@ export function isBacked(
 }
 
 /** Resolves when all questions have ended, or as soon as their answers are enough. */
-export function untilEnough(
-  questions: readonly Promise<void>[],
-  isEnough: () => boolean,
-): Promise<void> {
+export function untilEnough(questions: readonly Promise<void>[], isEnough: () => boolean): Promise<void> {
   return new Promise((resolve, reject) => {
     const check = (): void => {
       if (isEnough()) resolve();

@@ -41,24 +41,15 @@ export class SleeperList {
   }
 
   /** Returns undefined unless all of the leaders are known to have no lock. */
-  static of(
-    peers: readonly ReadDelegate[],
-    isUnlocked: (peer: ReadDelegate) => boolean,
-  ): SleeperList | undefined {
-    return peers.length <= SLEEPERS_MAX && peers.every(isUnlocked)
-      ? new SleeperList(peers)
-      : undefined;
+  static of(peers: readonly ReadDelegate[], isUnlocked: (peer: ReadDelegate) => boolean): SleeperList | undefined {
+    return peers.length <= SLEEPERS_MAX && peers.every(isUnlocked) ? new SleeperList(peers) : undefined;
   }
 
   /** Whether all still sleep as they did. Such a leader has applied its whole log. */
   get isUnchanged(): boolean {
     return this.sleepers.every(
       ({ applied, peer, region, term }) =>
-        peer.isLeader &&
-        peer.isHibernating &&
-        peer.applied === applied &&
-        peer.term === term &&
-        peer.region === region,
+        peer.isLeader && peer.isHibernating && peer.applied === applied && peer.term === term && peer.region === region,
     );
   }
 
@@ -87,7 +78,6 @@ export function takeSleepers(
   for (let at = 0; at + ROW_BYTES <= list.length; at += ROW_BYTES) {
     const peer = router.delegate(view.getFloat64(at, true));
     const appliedIndex = view.getFloat64(at + ROW_BYTES / 2, true);
-    if (peer !== undefined && Number.isSafeInteger(appliedIndex))
-      progress.raise(peer, appliedIndex, safeTs);
+    if (peer !== undefined && Number.isSafeInteger(appliedIndex)) progress.raise(peer, appliedIndex, safeTs);
   }
 }

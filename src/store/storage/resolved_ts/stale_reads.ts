@@ -151,10 +151,7 @@ export class AdvanceTsWorker {
   private async promiseJointly(sleepers: Sleepers, ts: bigint): Promise<boolean> {
     const { port, progress, resolver } = this.deps;
     if (sleepers.list?.isUnchanged !== true)
-      sleepers.list = SleeperList.of(
-        sleepers.peers,
-        (peer) => this.unlockedAt.get(peer) === peer.applied,
-      );
+      sleepers.list = SleeperList.of(sleepers.peers, (peer) => this.unlockedAt.get(peer) === peer.applied);
     const { list, set } = sleepers;
     if (list === undefined || !(await set.allLead()) || !list.isUnchanged) return false;
     if (![...list.byStore.keys()].every((storeId) => port.takesSleepers?.(storeId))) return false;
@@ -162,8 +159,7 @@ export class AdvanceTsWorker {
     const isFree = (start: Uint8Array, end: Uint8Array): boolean =>
       resolver.belowMemoryLocks({ start, end }, ts) === ts;
     const areFree =
-      isFree(EMPTY_BYTES, EMPTY_BYTES) ||
-      sleepers.peers.every(({ region }) => isFree(region.startKey, region.endKey));
+      isFree(EMPTY_BYTES, EMPTY_BYTES) || sleepers.peers.every(({ region }) => isFree(region.startKey, region.endKey));
     if (!areFree) return false;
     list.promise(ts, progress);
     for (const [storeId, bytes] of list.byStore) port.sendSleepers?.(storeId, bytes, ts);
@@ -173,9 +169,7 @@ export class AdvanceTsWorker {
   private async advance(left: ReadDelegate[], round: Round): Promise<void> {
     const { clock, metrics, scheduler } = this.deps;
     while (left.length > 0 && !this.isStopped) {
-      const taken = await scheduler.step("resolved_ts", ({ items }) =>
-        this.claim(left.splice(0, items), round),
-      );
+      const taken = await scheduler.step("resolved_ts", ({ items }) => this.claim(left.splice(0, items), round));
       if (taken === undefined) continue;
       const startedMs = clock.monotonicMs();
       try {
@@ -210,11 +204,7 @@ export class AdvanceTsWorker {
     return claims.length === 0 ? undefined : { claims, snapshot: engine.snapshot() };
   }
 
-  private async scan(
-    snapshot: Snapshot,
-    { limit, peer, range }: Claim,
-    round: Round,
-  ): Promise<void> {
+  private async scan(snapshot: Snapshot, { limit, peer, range }: Claim, round: Round): Promise<void> {
     const { scheduler } = this.deps;
     const appliedIndex = await scheduler.read("resolved_ts", {
       snapshot,

@@ -3,13 +3,7 @@
 import type { KeyRange, Result } from "../../../base/index.js";
 import type { AllowedStorage } from "../../../engine/external_storage/index.js";
 import type { ApiVersion } from "../../../format/codec/index.js";
-import type {
-  BackupPiece,
-  Download,
-  Downloaded,
-  RangeBackup,
-  StoredBlock,
-} from "../../br/index.js";
+import type { BackupPiece, Download, Downloaded, RangeBackup, StoredBlock } from "../../br/index.js";
 import type { MvccCf, ReadError } from "../../mvcc/index.js";
 import type { LentRegion } from "../region/kv_engine.js";
 

@@ -7,13 +7,7 @@ import { assert, err, errorMessage, ok } from "../../../base/index.js";
 import { checksumWith, type Kernels } from "../../../base/kernel/index.js";
 import { type ExternalStorage, openStorage } from "../../../engine/external_storage/index.js";
 import { WriteBatchBuilder } from "../../../engine/index.js";
-import {
-  backUpRange,
-  type Downloaded,
-  type ReadEntries,
-  readDownload,
-  readEntries,
-} from "../../br/index.js";
+import { backUpRange, type Downloaded, type ReadEntries, readDownload, readEntries } from "../../br/index.js";
 import { lowerOwnPriority } from "../../jobs/index.js";
 import type { ReadError } from "../../mvcc/index.js";
 import { openLentRegion } from "../region/kv_engine.js";
@@ -44,11 +38,7 @@ async function ask<M extends keyof JobHost>(
 
 const pace = (bytes: number): Promise<void> => ask("pace", bytes);
 
-async function backUp(
-  job: BackupJob,
-  storage: ExternalStorage,
-  kernels: Kernels,
-): Promise<ReadError | undefined> {
+async function backUp(job: BackupJob, storage: ExternalStorage, kernels: Kernels): Promise<ReadError | undefined> {
   const region = job.region && openLentRegion(job.region);
   const read: ReadEntries = async (cf, range) => {
     if (region === undefined) return ask("readEntries", cf, range);
@@ -75,11 +65,7 @@ async function download(job: DownloadJob, storage: ExternalStorage): Promise<Dow
     batch.clear();
     return ask("write", records, found);
   };
-  const take = (
-    key: Uint8Array,
-    value: Uint8Array,
-    found: Downloaded,
-  ): Promise<void> | undefined => {
+  const take = (key: Uint8Array, value: Uint8Array, found: Downloaded): Promise<void> | undefined => {
     // A large pair goes by itself, so that every pair that fits into a log entry can be restored.
     const isFull = batch.count > 0 && batch.sizeBytes + key.length + value.length > batchBytes;
     const written = isFull ? write(found) : undefined;
@@ -91,10 +77,7 @@ async function download(job: DownloadJob, storage: ExternalStorage): Promise<Dow
   return found;
 }
 
-async function run(
-  { allowed, job }: Extract<ToThread, { kind: "run" }>,
-  kernels: Kernels,
-): Promise<unknown> {
+async function run({ allowed, job }: Extract<ToThread, { kind: "run" }>, kernels: Kernels): Promise<unknown> {
   lowerOwnPriority();
   aborter = new AbortController();
   const { location } = job.kind === "backup" ? job.backup : job.download;

@@ -15,10 +15,7 @@ const WATCH_MS = 50;
 const WAITING_MAX = 4096;
 
 /** Runs a job. The error is a message for the caller. */
-export type RunJob = <J extends Job>(
-  job: J,
-  host: Partial<JobHost>,
-) => Promise<Result<JobResult<J>, string>>;
+export type RunJob = <J extends Job>(job: J, host: Partial<JobHost>) => Promise<Result<JobResult<J>, string>>;
 
 type Method = (...args: readonly unknown[]) => Promise<unknown>;
 

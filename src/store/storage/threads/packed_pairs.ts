@@ -25,10 +25,7 @@ export interface PackedPairs {
 }
 
 export function packPairs(pairs: readonly ScannedPair[]): PackedPairs {
-  const size = pairs.reduce(
-    (sum, pair) => sum + pair.key.length + ("value" in pair ? pair.value.length : 0),
-    0,
-  );
+  const size = pairs.reduce((sum, pair) => sum + pair.key.length + ("value" in pair ? pair.value.length : 0), 0);
   const bytes = new Uint8Array(size);
   const starts = new Uint32Array(2 * pairs.length + 1);
   const commitTs = new BigUint64Array(pairs.length);

@@ -47,11 +47,7 @@ function openRawScan(read: ReadOf<"rawScan">, region: RegionSnapshot): Reading {
   };
 }
 
-function openRawChecksum(
-  read: ReadOf<"rawChecksum">,
-  region: RegionSnapshot,
-  kernels: Kernels,
-): Reading {
+function openRawChecksum(read: ReadOf<"rawChecksum">, region: RegionSnapshot, kernels: Kernels): Reading {
   const { apiVersion, cf, from, nowSeconds, ranges } = read;
   const source = [rawFormat(apiVersion), region, cf, ranges] as const;
   const sum = new RawChecksumScan(...source, nowSeconds, checksumWith(kernels), from);
@@ -80,14 +76,7 @@ function openTxnScan(read: ReadOf<"scan">, region: RegionSnapshot, kernels: Kern
   const { bytesMax, fillCache, form } = read;
   const view = scanView(region, fillCache, bytesMax);
   const rows = form && newScanRows(form);
-  const scanner = new Scanner(
-    view,
-    costs,
-    read.point,
-    read.options,
-    openKernelScan(kernels, openVersionScan),
-    rows,
-  );
+  const scanner = new Scanner(view, costs, read.point, read.options, openKernelScan(kernels, openVersionScan), rows);
   return {
     pairs: scanner.pairs,
     step: () => {
@@ -108,14 +97,7 @@ function openQuery(read: ReadOf<"query">, region: RegionSnapshot, kernels: Kerne
   let failure: Findings | undefined;
   const job = jobOf(saved.query, clock)(
     (options) => {
-      pairs = new RangePairs(
-        source,
-        point,
-        ranges,
-        options,
-        openKernelScan(kernels, openVersionScan),
-        from,
-      );
+      pairs = new RangePairs(source, point, ranges, options, openKernelScan(kernels, openVersionScan), from);
       return pairs;
     },
     () => saved.dataVersion ?? 0,

@@ -3,20 +3,8 @@
 import type { KeyRange } from "../../../base/index.js";
 import type { CfName } from "../../../engine/index.js";
 import type { ApiVersion } from "../../../format/codec/index.js";
-import type {
-  ReadError,
-  ReadPoint,
-  ScannerOptions,
-  ScanRange,
-  Statistics,
-} from "../../mvcc/index.js";
-import type {
-  RawChecksumPosition,
-  RawRangesPosition,
-  RawScanLimits,
-  RawSums,
-  SkippingScan,
-} from "../../raw/index.js";
+import type { ReadError, ReadPoint, ScannerOptions, ScanRange, Statistics } from "../../mvcc/index.js";
+import type { RawChecksumPosition, RawRangesPosition, RawScanLimits, RawSums, SkippingScan } from "../../raw/index.js";
 import type { LentRegion } from "../region/kv_engine.js";
 import type { RowsForm } from "../scan_rows.js";
 import type { SavedJob } from "../txn/types.js";

@@ -3,22 +3,10 @@
  * commands under way. Not here: running them (scheduler.ts).
  */
 import { assert } from "../../../base/index.js";
-import {
-  raisedMaxTs,
-  type TxnBlock,
-  type TxnCommand,
-  type TxnCommandKind,
-  type TxnRequest,
-} from "../../txn/index.js";
+import { raisedMaxTs, type TxnBlock, type TxnCommand, type TxnCommandKind, type TxnRequest } from "../../txn/index.js";
 import { busyFailure } from "../errors.js";
 import { WriteQuota } from "../flow/write_quota.js";
-import {
-  beginsTxn,
-  checkPrimarySize,
-  checkTxnKeySize,
-  checkTxnVersion,
-  requestBytes,
-} from "./check.js";
+import { beginsTxn, checkPrimarySize, checkTxnKeySize, checkTxnVersion, requestBytes } from "./check.js";
 import { deadlineOf } from "./deps.js";
 import { fromFailure, type TxnFailure } from "./errors.js";
 import { logIfSlow } from "./slow_log.js";
@@ -67,10 +55,7 @@ export class TxnAdmission {
    * Admits a command. Returns undefined, after answering it, if the request is invalid or the store
    * is too busy.
    */
-  admit<K extends TxnCommandKind>(
-    ctx: TxnContext,
-    command: GroupedCommand<K>,
-  ): Task<K> | undefined {
+  admit<K extends TxnCommandKind>(ctx: TxnContext, command: GroupedCommand<K>): Task<K> | undefined {
     const { request } = command;
     const { commandOf, options } = this.deps;
     const rules = commandOf(request.kind as K);
@@ -88,10 +73,7 @@ export class TxnAdmission {
   }
 
   /** As `admit`, for a lock request that was admitted before, has waited and was woken. */
-  readmit(
-    blocked: BlockedRequest,
-    lockDeadlineMs: number,
-  ): Task<"acquirePessimisticLock"> | undefined {
+  readmit(blocked: BlockedRequest, lockDeadlineMs: number): Task<"acquirePessimisticLock"> | undefined {
     const { ctx, request } = blocked;
     const rules = this.deps.commandOf(request.kind);
     return this.open(ctx, blocked, rules, rules.latchKeys({ request }), lockDeadlineMs);

@@ -2,12 +2,7 @@
 
 import type { Kernels } from "../../../base/kernel/index.js";
 import { Miss } from "../../../engine/index.js";
-import {
-  KernelWriter,
-  type ProcessContext,
-  type RequestOf,
-  type TxnCommandKind,
-} from "../../txn/index.js";
+import { KernelWriter, type ProcessContext, type RequestOf, type TxnCommandKind } from "../../txn/index.js";
 import type { Decided, Member } from "./task.js";
 
 /** The members of a group, sorted by what has become of them. */
@@ -35,10 +30,7 @@ export function attemptKernels<K extends TxnCommandKind>(
         const request = task.request as RequestOf<"prewrite" | "commit">;
         const outcome =
           task.block &&
-          (writer.run(request, task.block, contextOf(member)) as
-            | Decided<K>["outcome"]
-            | Miss
-            | undefined);
+          (writer.run(request, task.block, contextOf(member)) as Decided<K>["outcome"] | Miss | undefined);
         if (outcome === undefined) task.block = undefined;
         else if (outcome instanceof Miss) {
           round.miss = outcome;

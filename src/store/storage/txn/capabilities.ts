@@ -13,8 +13,7 @@ import { invalidRequest, type TxnFailure, txnRegionFailure } from "./errors.js";
 export function capabilityFor(request: TxnRequest): Capability | undefined {
   if (request.kind === "prewrite" || request.kind === "flush") {
     const block = request.kind === "prewrite" ? request.block : undefined;
-    const expires =
-      block?.hasExpiries ?? request.mutations.some(({ expiresTs }) => expiresTs !== undefined);
+    const expires = block?.hasExpiries ?? request.mutations.some(({ expiresTs }) => expiresTs !== undefined);
     return expires ? "txn-expiry" : undefined;
   }
   if (request.kind !== "acquirePessimisticLock") return undefined;
@@ -22,10 +21,7 @@ export function capabilityFor(request: TxnRequest): Capability | undefined {
 }
 
 /** Returns the failure of a request whose capability may not be used, or undefined if it may. */
-export async function acquireCapability(
-  router: RegionRouter,
-  capability: Capability,
-): Promise<TxnFailure | undefined> {
+export async function acquireCapability(router: RegionRouter, capability: Capability): Promise<TxnFailure | undefined> {
   const heldBack = await router.capabilities?.acquire(capability);
   if (heldBack === undefined) return undefined;
   const { isPassing, message } = heldBack;

@@ -45,19 +45,14 @@ const upperHex = (key: Uint8Array): string => toHex(key).toUpperCase();
  * Checks the API version, and in V2 that each key belongs to transactions: to a keyspace ("x"), or
  * for a client of V1 to TiDB ("m", "t"). Keys are encoded; their first byte is the user key's.
  */
-export function checkTxnVersion(
-  check: TxnCheck,
-  keys: Iterable<Uint8Array>,
-): TxnFailure | undefined {
+export function checkTxnVersion(check: TxnCheck, keys: Iterable<Uint8Array>): TxnFailure | undefined {
   const wanted = wantedMode(check);
   if (!wanted.ok) return wanted.error;
   if (wanted.value === "any") return undefined;
   const { command, storage } = check;
   for (const key of keys) {
     if (keyModeOf(storage, key) === wanted.value) continue;
-    return invalidRequest(
-      `${MISMATCHED}, cmd: ${command}, storage: ${apiVersionName(storage)}, key: ${upperHex(key)}`,
-    );
+    return invalidRequest(`${MISMATCHED}, cmd: ${command}, storage: ${apiVersionName(storage)}, key: ${upperHex(key)}`);
   }
   return undefined;
 }
@@ -66,11 +61,7 @@ export function checkTxnVersion(
  * As `checkTxnVersion`, for a command on `[start, end)` in encoded keys: in V2 neither end is open, and
  * both belong to the same mode, so that no range reaches into data of another kind.
  */
-export function checkTxnRange(
-  check: TxnCheck,
-  start: Uint8Array,
-  end: Uint8Array,
-): TxnFailure | undefined {
+export function checkTxnRange(check: TxnCheck, start: Uint8Array, end: Uint8Array): TxnFailure | undefined {
   const wanted = wantedMode(check);
   if (!wanted.ok) return wanted.error;
   if (wanted.value === "any" || rangeModeOfTxn(start, end) === wanted.value) return undefined;

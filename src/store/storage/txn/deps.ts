@@ -47,9 +47,7 @@ export function openOnLeader(kv: KvEngine, ctx: TxnContext): ReadReply<LeaderSna
   const { span } = ctx;
   return kv.readAsLeader<LeaderSnapshot>(
     ctx,
-    (peer) =>
-      (span && kv.spanFailure(span)) ??
-      ok({ peer, term: peer.term, span, snapshot: kv.snapshot(peer, span) }),
+    (peer) => (span && kv.spanFailure(span)) ?? ok({ peer, term: peer.term, span, snapshot: kv.snapshot(peer, span) }),
   );
 }
 

@@ -1,11 +1,6 @@
 /** Failures of transactional requests, made of region errors and of the errors of commands. */
 
-import {
-  maxTimestampNotSynced,
-  type RegionError,
-  refusal,
-  serverIsBusy,
-} from "../../../format/region/index.js";
+import { maxTimestampNotSynced, type RegionError, refusal, serverIsBusy } from "../../../format/region/index.js";
 import type { TxnError } from "../../txn/index.js";
 import type { Failure } from "../errors.js";
 import { DEADLINE_EXCEEDED } from "../errors.js";

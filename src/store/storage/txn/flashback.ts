@@ -75,11 +75,7 @@ export class Flashbacks {
   ): Promise<Done> {
     const own: TxnContext = { ...ctx, inFlashback: true };
     for (const step of steps) {
-      const reply = await this.run<"flashback">(
-        own,
-        { kind: "flashback", step, ...range },
-        details,
-      );
+      const reply = await this.run<"flashback">(own, { kind: "flashback", step, ...range }, details);
       if (!reply.ok) return reply;
       if (reply.value === "notPrepared") {
         return txnRegionFailure(flashbackNotPrepared(ctx.regionId));

@@ -8,11 +8,7 @@ import { encodeLock } from "../../../format/codec/index.js";
 import type { MemoryLocks, Modify } from "../../mvcc/index.js";
 import type { ReadDelegate, RegionRouter, WriteCommand } from "../../raftstore/index.js";
 import type { TxnCommandKind } from "../../txn/index.js";
-import {
-  type LeaderView,
-  PessimisticLockTables,
-  type ReplacedLocks,
-} from "../lock/memory_locks.js";
+import { type LeaderView, PessimisticLockTables, type ReplacedLocks } from "../lock/memory_locks.js";
 import type { TxnOptions } from "../options/txn.js";
 import type { KvEngine } from "../region/kv_engine.js";
 import { addModifies } from "../region/modifies.js";

@@ -148,10 +148,7 @@ export class MaxTs {
   }
 
   private ask(leadership: Leadership): void {
-    assert(
-      !leadership.asked && !leadership.synced,
-      "a leadership waits for one timestamp at a time",
-    );
+    assert(!leadership.asked && !leadership.synced, "a leadership waits for one timestamp at a time");
     leadership.asked = true;
     this.waiting.push(leadership);
     if (!this.isAsking) void this.askAll();
@@ -200,8 +197,7 @@ export class MaxTs {
     const askedMs = clock.monotonicMs();
     const reply = await pd.getTimestamps(1);
     if (!reply.ok) {
-      if (this.failures++ === 0)
-        logger.warn("max_ts cannot be refreshed", { err: reply.error.message });
+      if (this.failures++ === 0) logger.warn("max_ts cannot be refreshed", { err: reply.error.message });
       return undefined;
     }
     this.failures = 0;

@@ -101,11 +101,7 @@ export class TxnMetrics extends Meters {
       .total("tikv_scheduler_kv_scan_details{req,cf,tag}", "Entries that commands scanned.", () =>
         scanDetailsBy(this.scanned),
       )
-      .gauge(
-        "tikv_scheduler_contex_total",
-        "Commands that run, or wait for latches.",
-        (it) => it.runningCommands,
-      )
+      .gauge("tikv_scheduler_contex_total", "Commands that run, or wait for latches.", (it) => it.runningCommands)
       .gauge(
         "tikv_scheduler_running_commands",
         "The same; here every admitted command runs as soon as it has its latches.",
@@ -130,11 +126,7 @@ export class TxnMetrics extends Meters {
         "Smallest start_ts of the memory locks; 0 = there is none.",
         (it) => Number(it.memoryLocks.minTs ?? 0n),
       )
-      .gauge(
-        "rutile_memory_locks",
-        "Keys that prewrites hold in memory.",
-        (it) => it.memoryLocks.count,
-      )
+      .gauge("rutile_memory_locks", "Keys that prewrites hold in memory.", (it) => it.memoryLocks.count)
       .gauge(
         "tikv_pessimistic_lock_memory_size",
         "Bytes of the pessimistic locks in memory.",
@@ -173,12 +165,7 @@ export class TxnMetrics extends Meters {
   }
 
   /** A snapshot was taken or refused, a write was applied or not. */
-  onEngine(
-    type: EngineRequest,
-    ms: number,
-    reply: Reply<unknown> | TxnReply<unknown>,
-    count = 1,
-  ): void {
+  onEngine(type: EngineRequest, ms: number, reply: Reply<unknown> | TxnReply<unknown>, count = 1): void {
     const ends = this.engineEnds[type];
     ends.all += count;
     if (reply.ok) {
@@ -219,8 +206,7 @@ function conflictOf(tag: string, error: TxnError): Conflict | undefined {
   }
   if (error.kind === "txnLockNotFound") return "commit_lock_not_found";
   if (error.kind === "committed") return "rollback_committed";
-  const isAmendFailed =
-    error.kind === "pessimisticLockNotFound" && error.reason === "lockMissingAmendFail";
+  const isAmendFailed = error.kind === "pessimisticLockNotFound" && error.reason === "lockMissingAmendFail";
   return isAmendFailed ? "pipelined_acquire_pessimistic_lock_amend_fail" : undefined;
 }
 

@@ -21,10 +21,7 @@ export class Prefetch {
   constructor(private readonly kernels: Kernels) {}
 
   /** Gives the snapshot the records that its members will read first, and a way to ask for more. Or misses. */
-  read<K extends TxnCommandKind>(
-    snapshot: TxnSnapshot,
-    members: readonly Member<K>[],
-  ): Miss | undefined {
+  read<K extends TxnCommandKind>(snapshot: TxnSnapshot, members: readonly Member<K>[]): Miss | undefined {
     const sought: Uint8Array[] = [];
     const locked: Uint8Array[] = [];
     for (const { task } of members) {
@@ -34,10 +31,7 @@ export class Prefetch {
     if (sought.length === 0 && locked.length < LOCKS_MIN) return undefined;
     let found: (PrefetchedKeys | undefined)[] | Miss = [];
     try {
-      found = attempt(snapshot, () => [
-        this.readKeys(snapshot, sought, true),
-        this.readKeys(snapshot, locked, false),
-      ]);
+      found = attempt(snapshot, () => [this.readKeys(snapshot, sought, true), this.readKeys(snapshot, locked, false)]);
     } catch (error) {
       // Outside of the attempt, which discards what its made-up answers have caused.
       raiseAssertion(error);

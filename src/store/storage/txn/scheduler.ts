@@ -59,13 +59,7 @@ import {
   type SchedulerDeps,
   type Task,
 } from "./task.js";
-import type {
-  ExecDetails,
-  GroupedCommand,
-  TxnContext,
-  TxnReply,
-  TxnStatusReport,
-} from "./types.js";
+import type { ExecDetails, GroupedCommand, TxnContext, TxnReply, TxnStatusReport } from "./types.js";
 import { changesOf, type WriteData, writeAcross, writeKindOf, writesOf } from "./write_data.js";
 
 /** Commands that share a snapshot; further commands form the next group. */
@@ -103,10 +97,7 @@ export class TxnScheduler {
    * Runs commands that arrived together, each as `run` would. Those that need not wait form a
    * group; each of the others continues by itself.
    */
-  runGroup<K extends TxnCommandKind>(
-    ctx: TxnContext,
-    commands: readonly GroupedCommand<K>[],
-  ): void {
+  runGroup<K extends TxnCommandKind>(ctx: TxnContext, commands: readonly GroupedCommand<K>[]): void {
     const { maxTs, metrics } = this.deps;
     const latched: Member<K>[] = [];
     for (const command of commands) {
@@ -182,9 +173,7 @@ export class TxnScheduler {
   private takeSnapshot<K extends TxnCommandKind>(group: readonly Member<K>[]): void {
     const { clock, kv, txnMetrics } = this.deps;
     const askedMs = clock.turnMs();
-    const asking = this.refuseSome(group, ({ deadlineMs }) =>
-      askedMs < deadlineMs ? undefined : deadlineFailure(),
-    );
+    const asking = this.refuseSome(group, ({ deadlineMs }) => (askedMs < deadlineMs ? undefined : deadlineFailure()));
     const [first] = asking;
     if (first === undefined) return;
     txnMetrics.onStage(tagOf(asking), "snapshot", asking.length);
@@ -220,10 +209,7 @@ export class TxnScheduler {
     this.runRules(opened.value, members);
   }
 
-  private runRules<K extends TxnCommandKind>(
-    leader: LeaderSnapshot,
-    members: readonly Member<K>[],
-  ): void {
+  private runRules<K extends TxnCommandKind>(leader: LeaderSnapshot, members: readonly Member<K>[]): void {
     const { committedTs } = this;
     const { concurrencyManager, hasWaitingWriter, kernels, kv, maxTs, reservedAs } = this.deps;
     const ends: (() => void)[] = [];
@@ -321,9 +307,7 @@ export class TxnScheduler {
     const waitedMs = clock.monotonicMs() - askedMs;
     const members = this.refuseSome(asking, ({ details, keys }) => {
       details.waitMs += waitedMs;
-      const refused = opened.ok
-        ? placeFailure(this.deps.kv, keys, opened.value.peer, opened.value.span)
-        : opened;
+      const refused = opened.ok ? placeFailure(this.deps.kv, keys, opened.value.peer, opened.value.span) : opened;
       if (refused === undefined) return undefined;
       txnMetrics.onEngine("snapshot", waitedMs, refused);
       txnMetrics.onStage(tag, "snapshot_err");
@@ -355,8 +339,7 @@ export class TxnScheduler {
       this.fail(member, error);
       return;
     }
-    if (found instanceof Miss)
-      this.setAside(leader, [member], found, () => this.scan(leader, member));
+    if (found instanceof Miss) this.setAside(leader, [member], found, () => this.scan(leader, member));
     else if (found?.ok === false) this.end(task, txnFailure(found.error, task.ctx.regionId));
     else if (found?.value !== undefined) this.takeLatches(task, found.value);
     else this.end(task, ok(undefined as ResultOf<K>));
@@ -440,8 +423,7 @@ export class TxnScheduler {
       for (const locks of replaced) locks.onDone(written.ok);
       for (const member of members) {
         member.task.details.writeMs += tookMs;
-        if (written.ok)
-          txnMetrics.onWritten(tag, member.outcome.records?.count ?? member.modifies.length);
+        if (written.ok) txnMetrics.onWritten(tag, member.outcome.records?.count ?? member.modifies.length);
         this.conclude(member, written);
       }
     };
@@ -456,10 +438,7 @@ export class TxnScheduler {
       return;
     }
     const { regionId, confVer, version, peerId, storeId, inFlashback } = first.task.ctx;
-    assert(
-      leader.term > 0n && leader.peer.regionId === regionId,
-      "a write has the term of its region",
-    );
+    assert(leader.term > 0n && leader.peer.regionId === regionId, "a write has the term of its region");
     // With the term, the write is refused once another peer has led since the snapshot.
     const plain = { regionId, confVer, version, peerId, storeId, term: leader.term };
     const header = inFlashback === undefined ? plain : { ...plain, inFlashback };
@@ -530,10 +509,7 @@ export class TxnScheduler {
   }
 
   /** Fails a command after a bug or damaged data, and releases its latches. */
-  private fail<K extends TxnCommandKind>(
-    { release, task }: Pick<Member<K>, "release" | "task">,
-    error: unknown,
-  ): void {
+  private fail<K extends TxnCommandKind>({ release, task }: Pick<Member<K>, "release" | "task">, error: unknown): void {
     this.admission.finish(task);
     failOnce(task, error);
     release();
@@ -582,10 +558,7 @@ export class TxnScheduler {
 }
 
 /** Whether a command concerns a whole region, and must find its next keys before it can latch them. */
-function mustScan<K extends TxnCommandKind>(
-  { command, keys }: Task<K>,
-  { scannedKeys }: CommandState<K>,
-): boolean {
+function mustScan<K extends TxnCommandKind>({ command, keys }: Task<K>, { scannedKeys }: CommandState<K>): boolean {
   return scannedKeys === undefined && keys.length === 0 && command.scan !== undefined;
 }
 

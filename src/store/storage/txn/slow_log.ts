@@ -42,10 +42,7 @@ export function logIfSlow(
     default_scan: scanOf(statistics, "default"),
   };
   const isShown = first !== undefined && fields.first_key !== "?";
-  logger.warn(
-    "slow command",
-    isShown ? { ...fields, first_key: keyText(wireKeyOf(first), command.tag) } : fields,
-  );
+  logger.warn("slow command", isShown ? { ...fields, first_key: keyText(wireKeyOf(first), command.tag) } : fields);
   slow.add(fields);
 }
 

@@ -57,8 +57,7 @@ export class TxnSnapshot implements MvccSnapshot {
     const { lower, upper, keysOnly = false, ignores, isForGets, live, visibleAt } = range;
     const options = { keysOnly, fillCache: this.fillCache, ignores, isForGets, visibleAt };
     // A read at the largest timestamp must meet the values that expire, to ask for the present time.
-    if (live !== undefined && live.time !== TS_MAX)
-      return this.inner.scan(cf, lower, upper, options, live);
+    if (live !== undefined && live.time !== TS_MAX) return this.inner.scan(cf, lower, upper, options, live);
     return new RegionCursor(this.inner.iterate(cf, lower, upper, options), undefined, this.cold);
   }
 }

@@ -89,10 +89,7 @@ export interface Decided<K extends TxnCommandKind> extends Member<K> {
 }
 
 /** Answers a command, unless it was answered before the outcome of its write was known. */
-export function answerOnce<K extends TxnCommandKind>(
-  task: Task<K>,
-  reply: TxnReply<ResultOf<K>>,
-): void {
+export function answerOnce<K extends TxnCommandKind>(task: Task<K>, reply: TxnReply<ResultOf<K>>): void {
   if (task.isAnswered) return;
   task.isAnswered = true;
   task.answer(reply);

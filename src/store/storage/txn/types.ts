@@ -156,11 +156,7 @@ export interface RangeJob<T> {
  * what data that is: it grows with every change of the Region, for ever. `readLocal` is absent
  * where other Regions cannot be read.
  */
-export type OpenRangeJob<T> = (
-  open: OpenPairs,
-  dataVersion: () => number,
-  readLocal?: ReadLocalRows,
-) => RangeJob<T>;
+export type OpenRangeJob<T> = (open: OpenPairs, dataVersion: () => number, readLocal?: ReadLocalRows) => RangeJob<T>;
 
 /**
  * The status of a large transaction that its client sends to all stores; commitTs 0n = not known.
@@ -209,12 +205,7 @@ export interface TxnStorage {
    * `sink` gets the results, `details` the sum of their costs. False: they cannot. Then ignore what
    * `sink` got, and call `get` for each. Enters the arena.
    */
-  getMany(
-    ctx: TxnContext,
-    list: PointList,
-    details: ExecDetails,
-    sink: GroupSink,
-  ): boolean | Promise<boolean>;
+  getMany(ctx: TxnContext, list: PointList, details: ExecDetails, sink: GroupSink): boolean | Promise<boolean>;
   /** Missing keys are left out, as in TiKV; a pair may hold the error of its key. */
   batchGet(
     ctx: TxnContext,
@@ -252,11 +243,7 @@ export interface TxnStorage {
     open: OpenRangeJob<T>,
   ): Promise<TxnReply<T>>;
   /** Locks in memory and stored with startTs <= maxVersion, in key order. */
-  scanLock(
-    ctx: TxnContext,
-    request: ScanLockRequest,
-    details: ExecDetails,
-  ): Promise<TxnReply<readonly LockInfo[]>>;
+  scanLock(ctx: TxnContext, request: ScanLockRequest, details: ExecDetails): Promise<TxnReply<readonly LockInfo[]>>;
   /** Runs a command under its latches. */
   run<K extends TxnCommandKind>(
     ctx: TxnContext,
@@ -280,17 +267,9 @@ export interface TxnStorage {
    * Makes the region refuse everything but the flashback of the range, and ends all transactions in
    * it.
    */
-  prepareFlashback(
-    ctx: TxnContext,
-    range: FlashbackRange,
-    details: ExecDetails,
-  ): Promise<TxnReply<undefined>>;
+  prepareFlashback(ctx: TxnContext, range: FlashbackRange, details: ExecDetails): Promise<TxnReply<undefined>>;
   /** Brings back what the range held at its version, after `prepareFlashback`. */
-  flashback(
-    ctx: TxnContext,
-    range: FlashbackRange,
-    details: ExecDetails,
-  ): Promise<TxnReply<undefined>>;
+  flashback(ctx: TxnContext, range: FlashbackRange, details: ExecDetails): Promise<TxnReply<undefined>>;
   /** Remembers those of the transactions that are committed. */
   noteTxnStatus(news: readonly TxnStatusReport[]): void;
   mvccByKey(ctx: TxnContext, key: Uint8Array): Promise<TxnReply<MvccInfo>>;
@@ -303,12 +282,7 @@ export interface TxnStorage {
    * Deletes all versions in `[startKey, endKey)`, neither end open; `notifyOnly` replicates an empty
    * command.
    */
-  deleteRange(
-    ctx: TxnContext,
-    startKey: Uint8Array,
-    endKey: Uint8Array,
-    notifyOnly: boolean,
-  ): Promise<Reply<void>>;
+  deleteRange(ctx: TxnContext, startKey: Uint8Array, endKey: Uint8Array, notifyOnly: boolean): Promise<Reply<void>>;
   /** Timestamp up to which the replicas of `[startKey, endKey)` here answer stale reads. */
   safeTs(startKey: Uint8Array, endKey: Uint8Array): bigint;
   /** Returns the lock waits on this store, for diagnosis. */

@@ -62,13 +62,8 @@ export function writesOf<K extends TxnCommandKind>(
   return writes;
 }
 
-function lockKeysOf<K extends TxnCommandKind>({
-  modifies,
-  outcome,
-}: Decided<K>): readonly Uint8Array[] {
-  return (
-    outcome.records?.replaced ?? modifies.filter(({ cf }) => cf === "lock").map(({ key }) => key)
-  );
+function lockKeysOf<K extends TxnCommandKind>({ modifies, outcome }: Decided<K>): readonly Uint8Array[] {
+  return outcome.records?.replaced ?? modifies.filter(({ cf }) => cf === "lock").map(({ key }) => key);
 }
 
 /**
@@ -99,16 +94,14 @@ export async function writeAcross<K extends TxnCommandKind>(
   for (const [i, reply] of replies.entries()) replaced[i]?.onDone(reply.ok);
   const isRefused = (reply: Reply<void>): boolean =>
     !reply.ok && (reply.error.type !== "region" || reply.error.error.kind !== "undetermined");
-  if (replies.every((reply) => reply.ok) || replies.every(isRefused))
-    return replies[0] as Reply<void>;
+  if (replies.every((reply) => reply.ok) || replies.every(isRefused)) return replies[0] as Reply<void>;
   return regionFailure(undetermined("not all Regions have confirmed the write"));
 }
 
 /** Returns the batch of a write. A kernel has built that of a single command already. */
 export function changesOf<K extends TxnCommandKind>({ bytes, members }: WriteData<K>): Changes {
   const only = members.length === 1 ? members[0]?.outcome.records : undefined;
-  if (only !== undefined)
-    return { sizeBytes: bytes, bytes: () => only.batch, index: () => only.batchIndex };
+  if (only !== undefined) return { sizeBytes: bytes, bytes: () => only.batch, index: () => only.batchIndex };
   const batch = new WriteBatchBuilder(bytes);
   for (const {
     modifies,
@@ -129,8 +122,7 @@ export function writeKindOf<K extends TxnCommandKind>(
   { frees, replaced, members }: WriteData<K>,
 ): WriteKind {
   const answersProposed = pipelined && members.some((member) => hasPolicy(member, "onProposed"));
-  const answersCommitted =
-    asyncApplyPrewrite && members.some((member) => hasPolicy(member, "onCommitted"));
+  const answersCommitted = asyncApplyPrewrite && members.some((member) => hasPolicy(member, "onCommitted"));
   const kind: { -readonly [F in keyof WriteKind]: WriteKind[F] } = { frees, admitted: true };
   if (answersProposed || replaced.length > 0) {
     kind.onProposed = () => {
@@ -142,17 +134,11 @@ export function writeKindOf<K extends TxnCommandKind>(
   return kind;
 }
 
-function hasPolicy<K extends TxnCommandKind>(
-  { outcome }: Decided<K>,
-  policy: ResponsePolicy,
-): boolean {
+function hasPolicy<K extends TxnCommandKind>({ outcome }: Decided<K>, policy: ResponsePolicy): boolean {
   return outcome.type === "write" && outcome.policy === policy;
 }
 
-function answerEarly<K extends TxnCommandKind>(
-  members: readonly Decided<K>[],
-  policy: ResponsePolicy,
-): void {
+function answerEarly<K extends TxnCommandKind>(members: readonly Decided<K>[], policy: ResponsePolicy): void {
   for (const { outcome, task } of members) {
     if (outcome.type === "write" && outcome.policy === policy) {
       answerOnce(task, ok(outcome.response));

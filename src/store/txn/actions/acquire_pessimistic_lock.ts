@@ -15,20 +15,9 @@ import {
   TS_MAX,
   WRITE_TYPE,
 } from "../../../format/codec/index.js";
-import {
-  holderOf,
-  isFenceValid,
-  type MvccReader,
-  type MvccTxn,
-  putHolder,
-  type Version,
-} from "../../mvcc/index.js";
+import { holderOf, isFenceValid, type MvccReader, type MvccTxn, putHolder, type Version } from "../../mvcc/index.js";
 import type { TxnError } from "../errors.js";
-import {
-  type AcquirePessimisticLockRequest,
-  type PessimisticLockKeyResult,
-  RETRY_SOURCE,
-} from "../requests.js";
+import { type AcquirePessimisticLockRequest, type PessimisticLockKeyResult, RETRY_SOURCE } from "../requests.js";
 import { alreadyExist, checkDataConstraint } from "./constraint.js";
 import { LAST_CHANGE_NONE, nextLastChange } from "./last_change.js";
 
@@ -59,8 +48,7 @@ export function acquirePessimisticLock(
   const { key } = locked;
   const { startTs } = request;
   const found = reader.loadLock(key);
-  const isReserved =
-    found?.type === LOCK_TYPE.pessimistic && found.startTs === reservedAs && !locked.isShared;
+  const isReserved = found?.type === LOCK_TYPE.pessimistic && found.startTs === reservedAs && !locked.isShared;
   const lock = isReserved ? undefined : found;
   const isOpen = locked.isShared === true && isJoinable(lock, startTs);
   if (lock !== undefined && !isOpen) {
@@ -93,8 +81,7 @@ export function acquirePessimisticLock(
   if (locked.shouldNotExist) {
     const checked = checkDataConstraint(reader, key, newest, startTs, forUpdateTs);
     // The client decided by an older version: it must read again.
-    if (!checked.ok)
-      return conflict === undefined ? checked : conflictError(request, key, conflict);
+    if (!checked.ok) return conflict === undefined ? checked : conflictError(request, key, conflict);
   }
   const lastChange = nextLastChange(reader, key, newest, startTs);
   const value = readNewest(reader, request, key, newest, forUpdateTs);
@@ -164,36 +151,20 @@ function putLock(
   lock: Lock,
 ): void {
   if (isShared !== true) txn.putLock(key, lock);
-  else
-    putHolder(
-      txn,
-      key,
-      reader.loadLock(key),
-      isInOrder ? { ...lock, txnSource: RETRY_SOURCE } : lock,
-    );
+  else putHolder(txn, key, reader.loadLock(key), isInOrder ? { ...lock, txnSource: RETRY_SOURCE } : lock);
 }
 
 /**
  * Whether the transaction was rolled back on this key. Its record is at start_ts; the newest record
  * may be above, as other transactions commit while it waits.
  */
-function isRolledBack(
-  reader: MvccReader,
-  key: Uint8Array,
-  newest: Version,
-  startTs: bigint,
-): boolean {
+function isRolledBack(reader: MvccReader, key: Uint8Array, newest: Version, startTs: bigint): boolean {
   const found = newest.commitTs > startTs ? reader.seekWrite(key, startTs) : newest;
   if (found?.commitTs !== startTs) return false;
   return found.write.type === WRITE_TYPE.rollback || found.write.hasOverlappedRollback;
 }
 
-function valueOfPut(
-  reader: MvccReader,
-  key: Uint8Array,
-  put: Version["write"],
-  needsBytes: boolean,
-): Value {
+function valueOfPut(reader: MvccReader, key: Uint8Array, put: Version["write"], needsBytes: boolean): Value {
   return { bytes: needsBytes ? reader.loadData(key, put) : EMPTY_BYTES, expiresTs: put.expiresTs };
 }
 

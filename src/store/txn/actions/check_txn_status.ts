@@ -5,12 +5,7 @@
  */
 import { equalBytes, err, ok, type Result } from "../../../base/index.js";
 import { keyToRaw, LOCK_TYPE, type Lock, TS_MAX } from "../../../format/codec/index.js";
-import {
-  type MvccReader,
-  type MvccTxn,
-  type ReleasedLock,
-  rollbackLock,
-} from "../../mvcc/index.js";
+import { type MvccReader, type MvccTxn, type ReleasedLock, rollbackLock } from "../../mvcc/index.js";
 import type { TxnError } from "../errors.js";
 import type { CheckTxnStatusRequest, TxnStatus } from "../requests.js";
 import { isExpired } from "./cleanup.js";

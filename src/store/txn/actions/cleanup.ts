@@ -4,13 +4,7 @@
  */
 import { err, ok, type Result } from "../../../base/index.js";
 import { keyToRaw, type Lock, tsPhysical } from "../../../format/codec/index.js";
-import {
-  holderOf,
-  type MvccReader,
-  type MvccTxn,
-  type ReleasedLock,
-  rollbackLock,
-} from "../../mvcc/index.js";
+import { holderOf, type MvccReader, type MvccTxn, type ReleasedLock, rollbackLock } from "../../mvcc/index.js";
 import type { TxnError } from "../errors.js";
 import { checkMissingLock } from "./missing_lock.js";
 

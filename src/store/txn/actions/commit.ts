@@ -4,13 +4,7 @@
  */
 import { err, ok, type Result } from "../../../base/index.js";
 import { keyToRaw, LOCK_TYPE, newWrite } from "../../../format/codec/index.js";
-import {
-  holderOf,
-  type MvccReader,
-  type MvccTxn,
-  type ReleasedLock,
-  releaseKey,
-} from "../../mvcc/index.js";
+import { holderOf, type MvccReader, type MvccTxn, type ReleasedLock, releaseKey } from "../../mvcc/index.js";
 import type { TxnError } from "../errors.js";
 import { committedTsOf } from "./committed_record.js";
 import { writeTypeOf } from "./prewrite_txn.js";

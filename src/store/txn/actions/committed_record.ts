@@ -8,11 +8,7 @@ import type { MvccReader } from "../../mvcc/index.js";
 import type { TxnError } from "../errors.js";
 
 /** Returns the commit_ts of the transaction on an encoded key; undefined: not committed. */
-export function committedTsOf(
-  reader: MvccReader,
-  key: Uint8Array,
-  startTs: bigint,
-): bigint | undefined {
+export function committedTsOf(reader: MvccReader, key: Uint8Array, startTs: bigint): bigint | undefined {
   const record = reader.getTxnCommitRecord(key, startTs);
   const committed = record.type === "singleRecord" && record.write.type !== WRITE_TYPE.rollback;
   return committed ? record.commitTs : undefined;

@@ -4,23 +4,11 @@
  * src/storage/txn/actions/{prewrite,check_data_constraint}.rs.
  */
 import { err, ok, type Result } from "../../../base/index.js";
-import {
-  hasExpired,
-  keyToRaw,
-  TS_MAX,
-  WRITE_TYPE,
-  type Write,
-} from "../../../format/codec/index.js";
+import { hasExpired, keyToRaw, TS_MAX, WRITE_TYPE, type Write } from "../../../format/codec/index.js";
 import { isFenceValid, type MvccReader, type Version } from "../../mvcc/index.js";
 import type { TxnError, WriteConflictReason } from "../errors.js";
 import { LAST_CHANGE_NONE, nextLastChange } from "./last_change.js";
-import {
-  isPessimistic,
-  lastReadTs,
-  lockNotFound,
-  type PrewriteKey,
-  shouldNotExist,
-} from "./prewrite_state.js";
+import { isPessimistic, lastReadTs, lockNotFound, type PrewriteKey, shouldNotExist } from "./prewrite_state.js";
 
 /** Whether step B may be skipped for this key. */
 export function skipsConstraintCheck({ props, mutation }: PrewriteKey): boolean {
@@ -40,10 +28,7 @@ export function skipsConstraintCheck({ props, mutation }: PrewriteKey): boolean 
  * Returns the newest record that counts, or the error that forbids the prewrite. Sets the last
  * change.
  */
-export function checkNewerVersion(
-  reader: MvccReader,
-  key: PrewriteKey,
-): Result<Version | undefined, TxnError> {
+export function checkNewerVersion(reader: MvccReader, key: PrewriteKey): Result<Version | undefined, TxnError> {
   const { mutation, props } = key;
   let newest = true;
   for (let seekTs = TS_MAX; ; ) {
@@ -72,21 +57,13 @@ export function checkNewerVersion(
       continue;
     }
     if (!shouldNotExist(mutation)) return ok(found);
-    const constraint = checkDataConstraint(
-      reader,
-      mutation.key,
-      found,
-      props.startTs,
-      lastReadTs(props),
-    );
+    const constraint = checkDataConstraint(reader, mutation.key, found, props.startTs, lastReadTs(props));
     return constraint.ok ? ok(found) : constraint;
   }
 }
 
 function isRollbackOf(startTs: bigint, { commitTs, write }: Version): boolean {
-  return (
-    commitTs === startTs && (write.type === WRITE_TYPE.rollback || write.hasOverlappedRollback)
-  );
+  return commitTs === startTs && (write.type === WRITE_TYPE.rollback || write.hasOverlappedRollback);
 }
 
 /** Returns why a newer version is a conflict; undefined: for_update_ts decides. */

@@ -29,10 +29,7 @@ export type LockStatus =
  * Checks the lock on the key; raises TTL and timestamps of `key` to those of the transaction's own
  * pessimistic lock.
  */
-export function checkExistingLock(
-  reader: MvccReader,
-  key: PrewriteKey,
-): Result<LockStatus, TxnError> {
+export function checkExistingLock(reader: MvccReader, key: PrewriteKey): Result<LockStatus, TxnError> {
   const { mutation, props } = key;
   const lock = reader.loadLock(mutation.key);
   const mustHold = isPessimistic(props) && mutation.pessimisticAction === "doPessimisticCheck";
@@ -72,10 +69,7 @@ function checkShared(key: PrewriteKey, lock: Lock | undefined): Result<LockStatu
   return status.ok ? ok({ type: "pessimistic", shared: lock }) : status;
 }
 
-function keyIsLocked(
-  { mutation, props }: PrewriteKey,
-  lock: Lock,
-): { readonly ok: false; readonly error: TxnError } {
+function keyIsLocked({ mutation, props }: PrewriteKey, lock: Lock): { readonly ok: false; readonly error: TxnError } {
   const info: LockInfo = { key: keyToRaw(mutation.key), lock };
   // Rows were locked before, so this is an index key: its lock must be resolved at once.
   const shown = isPessimistic(props) ? { ...info, ttlOverride: 0n } : info;

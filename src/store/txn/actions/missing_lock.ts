@@ -25,11 +25,7 @@ export type DeterminedStatus =
   | { readonly type: "undecided"; readonly overlappedWrite: OverlappedWrite | undefined };
 
 /** Reads what became of the transaction `startTs` on a key; writes nothing. */
-export function determinedStatus(
-  reader: MvccReader,
-  key: Uint8Array,
-  startTs: bigint,
-): DeterminedStatus {
+export function determinedStatus(reader: MvccReader, key: Uint8Array, startTs: bigint): DeterminedStatus {
   const record = reader.getTxnCommitRecord(key, startTs);
   switch (record.type) {
     case "singleRecord":
@@ -43,9 +39,7 @@ export function determinedStatus(
 }
 
 /** Returns a decided status in the form of CheckTxnStatus. */
-export function txnStatusOf(
-  status: Exclude<DeterminedStatus, { readonly type: "undecided" }>,
-): TxnStatus {
+export function txnStatusOf(status: Exclude<DeterminedStatus, { readonly type: "undecided" }>): TxnStatus {
   if (status.type === "rolledBack") return { type: "rolledBack", action: "noAction" };
   return { type: "committed", commitTs: status.commitTs, action: "noAction" };
 }

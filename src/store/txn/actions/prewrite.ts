@@ -66,16 +66,11 @@ export function prewriteKey(
  * an earlier request that arrives late changes nothing.
  */
 function renewExpiry(txn: PrewriteTxn, { expiresTs = 0n, key }: Mutation, lock: Lock): void {
-  if (lock.expiresTs !== 0n && expiresTs > lock.expiresTs)
-    txn.mvcc.putLock(key, { ...lock, expiresTs });
+  if (lock.expiresTs !== 0n && expiresTs > lock.expiresTs) txn.mvcc.putLock(key, { ...lock, expiresTs });
 }
 
 /** Steps B and C. */
-function checkVersions(
-  reader: MvccReader,
-  key: PrewriteKey,
-  status: LockStatus,
-): Result<void, TxnError> {
+function checkVersions(reader: MvccReader, key: PrewriteKey, status: LockStatus): Result<void, TxnError> {
   // The lock has kept other transactions away since the first flush checked the key, and the client
   // asserts what was there before that.
   if (status.type === "flushed") return ok(undefined);
@@ -114,9 +109,7 @@ function writeLock(
   }
   const useOnePc = props.commitKind === "onePc";
   const kind = { useOnePc, useAsyncCommit: secondaries !== undefined, secondaries };
-  const held = txn.holdInMemory(mutation.key, key.minCommitTs, props, (minCommitTs) =>
-    lockOf(key, minCommitTs, kind),
-  );
+  const held = txn.holdInMemory(mutation.key, key.minCommitTs, props, (minCommitTs) => lockOf(key, minCommitTs, kind));
   if (!held.ok) {
     txn.mvcc.putLock(mutation.key, lockOf(key, key.minCommitTs, TWO_PHASES));
     return held;

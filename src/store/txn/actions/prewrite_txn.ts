@@ -3,13 +3,7 @@
  * Those become write records at the end, or plain locks after a fall-back.
  */
 import { assert, err, ok, type Result, U64_MAX } from "../../../base/index.js";
-import {
-  LOCK_TYPE,
-  type Lock,
-  newWrite,
-  WRITE_TYPE,
-  type WriteType,
-} from "../../../format/codec/index.js";
+import { LOCK_TYPE, type Lock, newWrite, WRITE_TYPE, type WriteType } from "../../../format/codec/index.js";
 import { MvccTxn, type ReleasedLock } from "../../mvcc/index.js";
 import type { ConcurrencyManager, LockGuard } from "../concurrency_manager.js";
 import type { TxnError } from "../errors.js";
@@ -40,11 +34,7 @@ export function writeTypeOf(lock: Lock): WriteType {
 export function minCommitTsAbove(
   maxTs: bigint,
   least: bigint,
-  {
-    startTs,
-    forUpdateTs,
-    maxCommitTs,
-  }: Pick<PrewriteProps, "startTs" | "forUpdateTs" | "maxCommitTs">,
+  { startTs, forUpdateTs, maxCommitTs }: Pick<PrewriteProps, "startTs" | "forUpdateTs" | "maxCommitTs">,
 ): Result<bigint, TxnError> {
   let above = maxTs > startTs ? maxTs : startTs;
   if (forUpdateTs > above) above = forUpdateTs;

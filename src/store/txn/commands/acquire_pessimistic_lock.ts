@@ -12,8 +12,7 @@ import type { AcquirePessimisticLockRequest, PessimisticLockKeyResult } from "..
 import { written } from "./outcome.js";
 import { withReader } from "./with_reader.js";
 
-const MULTIPLE_KEYS =
-  "multiple keys in a single request with allowed_lock_with_conflict set is not allowed";
+const MULTIPLE_KEYS = "multiple keys in a single request with allowed_lock_with_conflict set is not allowed";
 
 const SHARED_BY_FORCE = "a shared lock cannot be taken over a conflict";
 

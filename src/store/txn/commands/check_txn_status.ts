@@ -36,11 +36,7 @@ export const checkTxnStatusCommand: TxnCommand<"checkTxnStatus"> = {
   },
 };
 
-function check(
-  txn: MvccTxn,
-  reader: MvccReader,
-  request: CheckTxnStatusRequest,
-): Result<CheckedTxn, TxnError> {
+function check(txn: MvccTxn, reader: MvccReader, request: CheckTxnStatusRequest): Result<CheckedTxn, TxnError> {
   const { primaryKey: key, rollbackIfNotExist, resolvingPessimisticLock } = request;
   const lock = reader.loadLock(key);
   // A key that others share may well have been the primary of this transaction, which has ended there since.

@@ -15,14 +15,7 @@ import {
   WRITE_TYPE,
   type Write,
 } from "../../../format/codec/index.js";
-import {
-  holdersOf,
-  type Modify,
-  type MvccReader,
-  MvccTxn,
-  type ReleasedLock,
-  rollbackLock,
-} from "../../mvcc/index.js";
+import { holdersOf, type Modify, type MvccReader, MvccTxn, type ReleasedLock, rollbackLock } from "../../mvcc/index.js";
 import { writeTypeOf } from "../actions/prewrite_txn.js";
 import type { CommandState, ProcessOutcome, TxnCommand } from "../command.js";
 import type { TxnError } from "../errors.js";
@@ -148,10 +141,7 @@ class Flashback {
     const expiresTs = old?.expiresTs ?? 0n;
     const shortValue = this.copied(txn, key, old);
     const type = old === undefined ? LOCK_TYPE.delete : LOCK_TYPE.put;
-    txn.putLock(
-      key,
-      newLock({ type, primary: keyToRaw(key), startTs, ttl: 0n, shortValue, expiresTs }),
-    );
+    txn.putLock(key, newLock({ type, primary: keyToRaw(key), startTs, ttl: 0n, shortValue, expiresTs }));
     this.take(txn);
   }
 
@@ -187,11 +177,7 @@ class Flashback {
     const { commitTs, startTs } = this.state.request;
     const txn = new MvccTxn(startTs);
     const { expiresTs, shortValue } = lock;
-    txn.putWrite(
-      key,
-      commitTs,
-      newWrite({ type: writeTypeOf(lock), startTs, shortValue, expiresTs }),
-    );
+    txn.putWrite(key, commitTs, newWrite({ type: writeTypeOf(lock), startTs, shortValue, expiresTs }));
     this.released.push(txn.unlockKey(key, false, commitTs));
     this.take(txn);
     return true;

@@ -57,10 +57,7 @@ function flush(
   return assertionFailed === undefined ? outcome(txn, locks) : err(assertionFailed);
 }
 
-function outcome(
-  txn: PrewriteTxn,
-  locks: readonly LockInfo[],
-): Result<WriteOutcome<FlushResult>, TxnError> {
+function outcome(txn: PrewriteTxn, locks: readonly LockInfo[]): Result<WriteOutcome<FlushResult>, TxnError> {
   return ok({ ...written(txn.mvcc, { locks }).value, frees: false });
 }
 

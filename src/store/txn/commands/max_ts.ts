@@ -10,9 +10,7 @@ import type { TxnRequest } from "../requests.js";
 export function raisedMaxTs(request: TxnRequest): bigint {
   switch (request.kind) {
     case "prewrite":
-      return (request.block?.hasInserts ?? request.mutations.some(shouldNotExist))
-        ? request.startTs
-        : 0n;
+      return (request.block?.hasInserts ?? request.mutations.some(shouldNotExist)) ? request.startTs : 0n;
     case "flush":
       return request.mutations.some(shouldNotExist) ? request.startTs : 0n;
     case "acquirePessimisticLock": {
@@ -22,10 +20,7 @@ export function raisedMaxTs(request: TxnRequest): bigint {
     }
     case "checkTxnStatus": {
       const { callerStartTs, currentTs, lockTs } = request;
-      return [callerStartTs, currentTs].reduce(
-        (most, ts) => (ts !== TS_MAX && ts > most ? ts : most),
-        lockTs,
-      );
+      return [callerStartTs, currentTs].reduce((most, ts) => (ts !== TS_MAX && ts > most ? ts : most), lockTs);
     }
     case "checkSecondaryLocks":
     case "cleanup":

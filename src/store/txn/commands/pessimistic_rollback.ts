@@ -51,7 +51,6 @@ function isReleased(lock: Lock, { startTs, forUpdateTs }: PessimisticRollbackReq
 /** Whether retries share the key and do not admit the transaction. TiDB's shared locks stay closed, as in TiKV. */
 function isClosedTo(lock: Lock, startTs: bigint): boolean {
   return (
-    lock.isShrinkOnly === true &&
-    holdersOf(lock).every((it) => it.txnSource === RETRY_SOURCE && it.startTs !== startTs)
+    lock.isShrinkOnly === true && holdersOf(lock).every((it) => it.txnSource === RETRY_SOURCE && it.startTs !== startTs)
   );
 }

@@ -3,15 +3,7 @@
  * two, the whole of an async commit, or a commit in one phase.
  * Source: tikv src/storage/txn/commands/prewrite.rs.
  */
-import {
-  assert,
-  compareBytes,
-  equalBytes,
-  err,
-  nextKey,
-  ok,
-  type Result,
-} from "../../../base/index.js";
+import { assert, compareBytes, equalBytes, err, nextKey, ok, type Result } from "../../../base/index.js";
 import { keyAppendTs, keyFromRaw, TS_MAX } from "../../../format/codec/index.js";
 import type { CursorRange, MvccReader, MvccSnapshot } from "../../mvcc/index.js";
 import { committedBefore } from "../actions/committed_record.js";
@@ -33,9 +25,7 @@ export const prewriteCommand: TxnCommand<"prewrite"> = {
   latchKeys: ({ request }) => request.block?.keys ?? request.mutations.map(({ key }) => key),
   // In a pessimistic transaction, each key decides by itself whether its newest record is read.
   seeksNewest: (request) =>
-    !isPessimistic(request) &&
-    !request.skipConstraintCheck &&
-    request.mutations.length < RANGE_CHECK_MUTATIONS_MIN,
+    !isPessimistic(request) && !request.skipConstraintCheck && request.mutations.length < RANGE_CHECK_MUTATIONS_MIN,
   processWrite({ request }, context) {
     const invalid = invalidity(request);
     if (invalid !== undefined) return err({ kind: "invalidRequest", message: invalid });
@@ -218,10 +208,7 @@ class Prewriter {
     return this.outcome(response, released);
   }
 
-  private outcome(
-    response: PrewriteResult,
-    released: Effects["released"] = [],
-  ): WriteOutcome<PrewriteResult> {
+  private outcome(response: PrewriteResult, released: Effects["released"] = []): WriteOutcome<PrewriteResult> {
     const { guards, mvcc } = this.txn;
     return prewriteOutcome(
       this.props.startTs,

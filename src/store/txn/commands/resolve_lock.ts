@@ -6,13 +6,7 @@
  */
 import { ok, type Result } from "../../../base/index.js";
 import type { Lock } from "../../../format/codec/index.js";
-import {
-  holdersOf,
-  type Modify,
-  type MvccReader,
-  MvccTxn,
-  type ReleasedLock,
-} from "../../mvcc/index.js";
+import { holdersOf, type Modify, type MvccReader, MvccTxn, type ReleasedLock } from "../../mvcc/index.js";
 import type { CommandState, ProcessOutcome, TxnCommand, WriteOutcome } from "../command.js";
 import type { TxnError } from "../errors.js";
 import type { ResolveLockRequest } from "../requests.js";

@@ -24,13 +24,7 @@ export function scanLockedKeys<K extends TxnCommandKind>(
 ): Result<CommandState<K> | undefined, TxnError> {
   return withReader(context, (reader) => {
     const start = resumeKey ?? EMPTY_BYTES;
-    const found = reader.scanLocks(
-      start,
-      EMPTY_BYTES,
-      (_, lock) => filter(lock),
-      LOCK_BATCH_SIZE,
-      LOCK_SCAN_MAX,
-    );
+    const found = reader.scanLocks(start, EMPTY_BYTES, (_, lock) => filter(lock), LOCK_BATCH_SIZE, LOCK_SCAN_MAX);
     const scannedKeys = found.locks.map(({ key }) => key);
     if (found.hasRemaining) return ok({ request, scannedKeys, resumeKey: found.nextKey });
     return ok(scannedKeys.length > 0 ? { request, scannedKeys } : undefined);

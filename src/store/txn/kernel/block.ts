@@ -67,10 +67,7 @@ export class TxnBlock {
     const { outEnd } = arena;
     const keys = block + (arena.u32[(block + TXN_KEYS) >>> 2] as number);
     const done = memcomparableEncode(kernels, userKeys, count, encodedKeys, keys, outEnd, false);
-    assert(
-      done === count && arena.outEnd === outEnd,
-      "the encoded keys fill their place in the block",
-    );
+    assert(done === count && arena.outEnd === outEnd, "the encoded keys fill their place in the block");
     return new TxnBlock(shortLivedCopy(arena.u8.subarray(block, outEnd)));
   }
 
@@ -88,9 +85,7 @@ export class TxnBlock {
 
   get onlyDeletes(): boolean {
     const rows = this.u32(TXN_ROWS);
-    return this.keys.every(
-      (_, i) => this.u32(rows + i * TXN_ROW_BYTES + TXN_ROW_TYPE) === WRITE_TYPE.delete,
-    );
+    return this.keys.every((_, i) => this.u32(rows + i * TXN_ROW_BYTES + TXN_ROW_TYPE) === WRITE_TYPE.delete);
   }
 
   /** The bytes of the encoded keys. */
@@ -116,8 +111,7 @@ export class TxnBlock {
   get constrained(): number[] {
     const actions = this.bytesOf(TXN_ACTIONS);
     const found: number[] = [];
-    for (let i = 0; i < this.keys.length; i++)
-      if (actions[i] === DO_CONSTRAINT_CHECK) found.push(i);
+    for (let i = 0; i < this.keys.length; i++) if (actions[i] === DO_CONSTRAINT_CHECK) found.push(i);
     return found;
   }
 

@@ -136,12 +136,7 @@ export class BlockReader {
   }
 
   /** Fills the rows of `found` from number `from` on: those of `items` by seeks, and the others with no entry. */
-  private seekEach(
-    seeker: () => MvccCursor,
-    items: readonly number[],
-    found: number,
-    from: number,
-  ): boolean {
+  private seekEach(seeker: () => MvccCursor, items: readonly number[], found: number, from: number): boolean {
     const { keyTable } = this;
     const { input, u8: memory } = this.kernels.arena;
     const rowOf = (item: number): number => found + item * ENTRY_ROW_BYTES;

@@ -1,10 +1,6 @@
 /** What a kernel has written for one command. Objects for single keys are made only on request. */
 
-import {
-  MVCC_PREFIX_BYTES,
-  TXN_NOTE_BYTES,
-  TXN_NOTE_WAS_PESSIMISTIC,
-} from "../../../base/kernel/index.js";
+import { MVCC_PREFIX_BYTES, TXN_NOTE_BYTES, TXN_NOTE_WAS_PESSIMISTIC } from "../../../base/kernel/index.js";
 import { BatchIndex } from "../../../engine/index.js";
 import { parseLock } from "../../../format/codec/index.js";
 import type { KeyedLock, ReleasedLock } from "../../mvcc/index.js";
@@ -37,10 +33,7 @@ export class KernelRecords {
 
   /** Returns the TTL of the lock that a prewrite has given to key number `index`. */
   ttlOf(index: number): bigint {
-    return new DataView(this.output.buffer, this.output.byteOffset).getBigUint64(
-      index * TXN_NOTE_BYTES,
-      true,
-    );
+    return new DataView(this.output.buffer, this.output.byteOffset).getBigUint64(index * TXN_NOTE_BYTES, true);
   }
 
   released(): ReleasedLock[] {

@@ -4,13 +4,7 @@
  */
 import { EMPTY_BYTES, equalBytes, TikvError } from "../../../base/index.js";
 import type { Kernels } from "../../../base/kernel/index.js";
-import {
-  TXN_DECLINED,
-  TXN_MIN_COMMIT_TS,
-  TXN_SOURCE,
-  txnCommit,
-  txnPrewrite,
-} from "../../../base/kernel/index.js";
+import { TXN_DECLINED, TXN_MIN_COMMIT_TS, TXN_SOURCE, txnCommit, txnPrewrite } from "../../../base/kernel/index.js";
 import { attempt, Miss } from "../../../engine/index.js";
 import { keyFromRaw, type Lock } from "../../../format/codec/index.js";
 import { belowSafePoint, type MvccCursor } from "../../mvcc/index.js";
@@ -20,13 +14,7 @@ import { minCommitTsAbove } from "../actions/prewrite_txn.js";
 import type { ProcessContext, WriteOutcome } from "../command.js";
 import { committed } from "../commands/commit.js";
 import { prewriteOutcome, propsOf } from "../commands/prewrite.js";
-import type {
-  CommitRequest,
-  CommitResult,
-  Mutation,
-  PrewriteRequest,
-  PrewriteResult,
-} from "../requests.js";
+import type { CommitRequest, CommitResult, Mutation, PrewriteRequest, PrewriteResult } from "../requests.js";
 import type { TxnBlock } from "./block.js";
 import { BlockReader, NO_TABLE } from "./reader.js";
 import { KernelRecords, type Release } from "./records.js";
@@ -120,12 +108,8 @@ export class KernelWriter {
     if (newest !== NO_TABLE) context.statistics.write.seek += block.keys.length;
     if (block.hasInserts) concurrencyManager.updateMaxTs(startTs);
     // No reader has run since max_ts was read, so each has raised it or will find these locks.
-    const lockAt = (index: number): Lock =>
-      memoryLock(request, index, records.ttlOf(index), minCommitTs);
-    const guards =
-      tryOnePc || useAsyncCommit
-        ? [concurrencyManager.lockKeys(block.keys, startTs, lockAt)]
-        : NOTHING;
+    const lockAt = (index: number): Lock => memoryLock(request, index, records.ttlOf(index), minCommitTs);
+    const guards = tryOnePc || useAsyncCommit ? [concurrencyManager.lockKeys(block.keys, startTs, lockAt)] : NOTHING;
     const response = {
       locks: NOTHING,
       minCommitTs: useAsyncCommit ? minCommitTs : 0n,
@@ -156,11 +140,7 @@ export class KernelWriter {
   }
 }
 
-function tryRead<T>(
-  { snapshot }: ProcessContext,
-  { keys }: TxnBlock,
-  read: () => T,
-): T | Miss | undefined {
+function tryRead<T>({ snapshot }: ProcessContext, { keys }: TxnBlock, read: () => T): T | Miss | undefined {
   try {
     return attempt(snapshot, read, ENTRIES_PER_KEY * keys.length);
   } catch (error) {
@@ -180,10 +160,7 @@ function minCommitTsOf(request: PrewriteRequest, context: ProcessContext): bigin
 
 /** A pessimistic prewrite that is repeated must check the versions of the keys that it has not locked. */
 function isFirstAttempt(request: PrewriteRequest, context: ProcessContext): boolean {
-  return (
-    !isPessimistic(request) ||
-    (!request.isRetryRequest && context.committedTs(request.startTs) === undefined)
-  );
+  return !isPessimistic(request) || (!request.isRetryRequest && context.committedTs(request.startTs) === undefined);
 }
 
 /**
@@ -202,25 +179,15 @@ function hasNoNewerVersions(
   // pessimistic lock on its primary is gone too. The kernel declines the request then, and until then it commits all
   // keys at once, which the rollback will find at the primary.
   const isOld = writtenBelow?.(tryOnePc && block.holdsLocks ? (readTs ?? startTs) : startTs);
-  return (
-    isOld !== undefined &&
-    constrained.every((i) => block.overwrites(i) && isOld(block.keys[i] as Uint8Array))
-  );
+  return isOld !== undefined && constrained.every((i) => block.overwrites(i) && isOld(block.keys[i] as Uint8Array));
 }
 
 /** Returns the lock that a reader meets. It lacks the last change, which readers do not look at. */
-function memoryLock(
-  request: PrewriteRequest,
-  index: number,
-  ttl: bigint,
-  minCommitTs: bigint,
-): Lock {
+function memoryLock(request: PrewriteRequest, index: number, ttl: bigint, minCommitTs: bigint): Lock {
   const { mutations, primary, tryOnePc: useOnePc, useAsyncCommit } = request;
   const mutation = mutations[index] as Mutation;
   const key = newPrewriteKey(propsOf(request), mutation);
   key.lockTtlMs = ttl;
-  const secondaries = equalBytes(mutation.key, keyFromRaw(primary))
-    ? request.secondaries
-    : undefined;
+  const secondaries = equalBytes(mutation.key, keyFromRaw(primary)) ? request.secondaries : undefined;
   return lockOf(key, minCommitTs, { useOnePc, useAsyncCommit, secondaries });
 }

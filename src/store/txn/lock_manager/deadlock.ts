@@ -110,10 +110,7 @@ export class DetectTable {
    * Searches, depth first, for a path from the transaction that is waited for to the one that
    * waits.
    */
-  private search(
-    nowMs: number,
-    { txn, waitForTxn, ...last }: WaitForEntry,
-  ): DeadlockFound | undefined {
+  private search(nowMs: number, { txn, waitForTxn, ...last }: WaitForEntry): DeadlockFound | undefined {
     /** Transaction → the transaction from which the search reached it. */
     const cameFrom = new Map<bigint, bigint | undefined>([[waitForTxn, undefined]]);
     const stack = [waitForTxn];

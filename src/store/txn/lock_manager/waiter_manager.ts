@@ -13,13 +13,7 @@ import { keyToRaw, LOCK_TYPE, type Lock, tsPhysical } from "../../../format/code
 import { holderOf, holdersOf, type ReleasedLock } from "../../mvcc/index.js";
 import type { LockInfo, TxnError, WaitForEntry } from "../errors.js";
 import type { PessimisticRollbackRequest } from "../requests.js";
-import type {
-  DeadlockDetector,
-  DeadlockFound,
-  LockWait,
-  LockWaitEffect,
-  LockWaitToken,
-} from "./lock_wait.js";
+import type { DeadlockDetector, DeadlockFound, LockWait, LockWaitEffect, LockWaitToken } from "./lock_wait.js";
 import { LockWaitQueues, type QueueEntry, type Woken } from "./wait_queue.js";
 
 export interface LockManagerOptions {
@@ -51,9 +45,7 @@ interface Waiter extends QueueEntry {
 }
 
 /** An event with a time: the deadline of a waiter, or a delayed wake-up of a queue. */
-type Due =
-  | { readonly atMs: number; readonly waiter: Waiter }
-  | { readonly atMs: number; readonly queueId: string };
+type Due = { readonly atMs: number; readonly waiter: Waiter } | { readonly atMs: number; readonly queueId: string };
 
 /** A wake-up comes before a deadline at the same time, so that the waiter is woken. */
 function compareDue(a: Due, b: Due): number {
@@ -101,9 +93,7 @@ export class LockManager {
 
   /** Whether a request waits for an exclusive lock on an encoded key. */
   hasWaitingWriter(key: Uint8Array): boolean {
-    return this.queues
-      .entriesOf(key)
-      .some(({ wait }) => wait.request.keys.some((it) => !it.isShared));
+    return this.queues.entriesOf(key).some(({ wait }) => wait.request.keys.some((it) => !it.isShared));
   }
 
   /** When to call `tick` next; undefined = not before the next wait. May be too early. */
@@ -121,10 +111,7 @@ export class LockManager {
    * `effects` may already end this wait: after a deadlock, with too many waits, or a deadline that
    * has passed.
    */
-  wait(
-    nowMs: number,
-    wait: LockWait,
-  ): { readonly token: LockWaitToken; readonly effects: readonly LockWaitEffect[] } {
+  wait(nowMs: number, wait: LockWait): { readonly token: LockWaitToken; readonly effects: readonly LockWaitEffect[] } {
     const token = this.nextToken++;
     const askedMs = wait.deadlineMs ?? nowMs + this.timeoutMs(wait.request.waitTimeoutMs);
     const deadlineMs = Math.min(askedMs, nowMs + untilExpiryMs(wait));
@@ -170,10 +157,7 @@ export class LockManager {
   }
 
   /** Answers the wait that closed a cycle; none if it is over, or now waits for another lock. */
-  onDeadlock(
-    nowMs: number,
-    { edge, deadlockKeyHash, waitChain }: DeadlockFound,
-  ): readonly LockWaitEffect[] {
+  onDeadlock(nowMs: number, { edge, deadlockKeyHash, waitChain }: DeadlockFound): readonly LockWaitEffect[] {
     const waiter = this.digests.get(digest(edge.keyHash, edge.txn));
     if (waiter === undefined || !holderOf(waiter.lock.lock, edge.waitForTxn)) return [];
     waiter.edges.delete(edge.waitForTxn);
@@ -190,16 +174,12 @@ export class LockManager {
   }
 
   /** Ends the direct calls that wait for the locks which their transaction gives up. */
-  withdraw(
-    nowMs: number,
-    { forUpdateTs, keys, startTs }: PessimisticRollbackRequest,
-  ): readonly LockWaitEffect[] {
+  withdraw(nowMs: number, { forUpdateTs, keys, startTs }: PessimisticRollbackRequest): readonly LockWaitEffect[] {
     const effects: LockWaitEffect[] = [];
     for (const key of keys) {
       if (this.queues.lengthOf(key) === 0) continue;
       const waiter = this.digests.get(digest(fingerprint64(keyToRaw(key)), startTs));
-      if (!waiter?.wait.request.isInOrder || waiter.wait.request.forUpdateTs > forUpdateTs)
-        continue;
+      if (!waiter?.wait.request.isInOrder || waiter.wait.request.forUpdateTs > forUpdateTs) continue;
       this.end(nowMs, waiter);
       effects.push(answer(waiter.token, lockedError(waiter.lock)));
     }
@@ -363,8 +343,7 @@ function untilExpiryMs({ lock, request: { currentMs, liveTxns } }: LockWait): nu
   if (currentMs === undefined) return leftMs;
   const live = new Set(liveTxns);
   for (const { startTs, ttl } of holdersOf(lock.lock))
-    if (!live.has(startTs))
-      leftMs = Math.min(leftMs, Number(tsPhysical(startTs) + ttl) - currentMs);
+    if (!live.has(startTs)) leftMs = Math.min(leftMs, Number(tsPhysical(startTs) + ttl) - currentMs);
   return leftMs;
 }
 

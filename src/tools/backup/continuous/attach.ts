@@ -63,10 +63,7 @@ export async function newestAfter(
 }
 
 /** A log that an older version has begun is generation 1, with the id of its cluster. */
-async function ownGeneration(
-  { source }: WriterDeps,
-  ledger: LedgerView,
-): Promise<Generation | undefined> {
+async function ownGeneration({ source }: WriterDeps, ledger: LedgerView): Promise<Generation | undefined> {
   const remembered = recordOf<Generation>(ledger.generation);
   if (remembered !== undefined || ledger.claims.length === 0) return remembered;
   const id = await source.clusterId();
@@ -106,13 +103,11 @@ export async function attach(deps: WriterDeps): Promise<Attachment> {
     newestTs: await newestAfter(generations, own),
     isSameTarget: ledger.target === plan.targetId,
     origin: recordOf<Origin>(ledger.origin),
-    end:
-      own === undefined ? { number: 0, head: undefined } : await files.end(newestClaim(claims) - 1),
+    end: own === undefined ? { number: 0, head: undefined } : await files.end(newestClaim(claims) - 1),
   });
   if (position.kind === "refuse") {
     const isNew = plan.takesUnused === true && claims.length === 0 && generations.length > 0;
-    if (isNew && (await wasNeverRestorable(generations)))
-      return begin(deps, ledger, generations, undefined);
+    if (isNew && (await wasNeverRestorable(generations))) return begin(deps, ledger, generations, undefined);
     throw new ToolError(position.reason);
   }
   if (position.kind === "gone") throw targetGone(place);
@@ -159,9 +154,7 @@ async function keepWayBack(
 async function endsOf(generations: readonly FoundGeneration[]): Promise<LogEnd[]> {
   const newest = generations.findLast(({ isBranch }) => !isBranch);
   if (newest === undefined) return [];
-  const earlier = newest.follows.filter((end) =>
-    generations.some((it) => it.number === end.generation),
-  );
+  const earlier = newest.follows.filter((end) => generations.some((it) => it.number === end.generation));
   const end = { generation: newest.number, segment: (await newest.files.end()).number };
   return [end, ...earlier].slice(0, FOLLOWS_MAX);
 }

@@ -41,11 +41,7 @@ async function checkedGenerations(
 }
 
 /** Returns what the log lacks between a base and `head`. It reads the first segment, and one that varies. */
-async function lackOfLog(
-  files: LogTarget,
-  mark: BaseMark,
-  head: SegmentHead,
-): Promise<string | undefined> {
+async function lackOfLog(files: LogTarget, mark: BaseMark, head: SegmentHead): Promise<string | undefined> {
   const listed = (await files.numbers(mark.number - 1)).filter((number) => number < head.number);
   const [missing] = (await missingSegments(files, [mark], [...listed, head.number])).values();
   if (missing !== undefined) return missing;
@@ -56,8 +52,7 @@ async function lackOfLog(
   );
   const [first] = heads;
   const damage = heads.find((found) => found instanceof ToolError);
-  if (damage !== undefined || first === undefined || first instanceof ToolError)
-    return damage?.message;
+  if (damage !== undefined || first === undefined || first instanceof ToolError) return damage?.message;
   return notFollowing(files, first, mark.previousId)?.message;
 }
 
@@ -73,9 +68,7 @@ export async function audit(
   // After a loss of the log, a copy of the directory may have continued with other segment numbers.
   if ((await files.numberAfter(head.number)) !== undefined) throw new Outdated();
   const passedOver = whyPassedOver(generations, generation, head.number);
-  const { marks, problems } = await files.listBases(
-    typeof known === "object" ? known.name : undefined,
-  );
+  const { marks, problems } = await files.listBases(typeof known === "object" ? known.name : undefined);
   const newest = marks.at(-1);
   let loss: string | undefined;
   if (newest === undefined) {

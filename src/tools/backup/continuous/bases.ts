@@ -132,8 +132,7 @@ export class BaseKeeper {
     this.dueMs.prune = monotonicMs() + PRUNE_INTERVALS * plan.intervalMs;
     try {
       await pruneOwn(files, head, this.state.begun, plan);
-      if (this.state.reaches(head))
-        await pruneOthers(this.last?.generations ?? [], generation.number, head.toTs, plan);
+      if (this.state.reaches(head)) await pruneOthers(this.last?.generations ?? [], generation.number, head.toTs, plan);
     } catch (error) {
       rethrowAssertion(error);
       const text = "the continuous backup cannot remove old files, so its target keeps growing";

@@ -65,8 +65,7 @@ export class ClusterSource implements Source {
     const { config, pd } = this.session;
     const access = await ofPd(accessTo(pd, config));
     // Stores keep the history of raw keys only from then on.
-    if (access.mode === "V2")
-      await ofPd(patiently(() => pd.agreeOnCapabilities(["raw-feed" satisfies Capability])));
+    if (access.mode === "V2") await ofPd(patiently(() => pd.agreeOnCapabilities(["raw-feed" satisfies Capability])));
     const parts = loggedParts(access, await ofPd(keyspacesOf(pd)));
     this.followed = { access, layout: JSON.stringify(parts) };
     return FeedTail.open(access, parts, since).catch((error: unknown) =>

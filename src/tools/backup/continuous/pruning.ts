@@ -15,10 +15,8 @@ export async function pruneOwn(
 ): Promise<void> {
   const { marks, unfinished } = await files.listBases();
   // A base that begins during the listing has a later name than this segment's end.
-  const isLeftOver = (name: string): boolean =>
-    name !== begun?.name && tsOfBaseName(name) < head.toTs;
-  for (const name of unfinished.filter(isLeftOver))
-    if (!(await files.hasMark(name))) await files.removeBase(name);
+  const isLeftOver = (name: string): boolean => name !== begun?.name && tsOfBaseName(name) < head.toTs;
+  for (const name of unfinished.filter(isLeftOver)) if (!(await files.hasMark(name))) await files.removeBase(name);
   const needed = oldestNeeded(marks, head.toTs, timing);
   if (needed === undefined || (await files.lackOf(needed)) !== undefined) return;
   const at = marks.indexOf(needed);

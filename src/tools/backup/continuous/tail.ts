@@ -29,16 +29,12 @@ export class FeedTail {
   /** Resolves when the stores have sent what has changed after `since`. Throws WatchTooOldError. */
   static async open(access: Access, parts: readonly Part[], since: bigint): Promise<FeedTail> {
     // The watches share this memory. What does not fit is read again from the stores.
-    const watchBytes = Math.max(
-      WATCH_BYTES_MIN,
-      bufferBytes("backupChanges") / Math.max(2, parts.length),
-    );
+    const watchBytes = Math.max(WATCH_BYTES_MIN, bufferBytes("backupChanges") / Math.max(2, parts.length));
     const followed: Followed[] = [];
     for (const part of parts) {
       const feed = await connectLogFeed(configOf(access, part), part.kind === "raw", packChanges);
       const ranges = part.kind === "tidb" ? TIDB_PREFIXES.map((prefix) => ({ prefix })) : [{}];
-      for (const range of ranges)
-        followed.push({ part, feed, watch: feed.watch(range, since, watchBytes) });
+      for (const range of ranges) followed.push({ part, feed, watch: feed.watch(range, since, watchBytes) });
     }
     const tail = new FeedTail(followed);
     try {
@@ -74,8 +70,6 @@ export class FeedTail {
   }
 
   async close(): Promise<void> {
-    await Promise.all(
-      [...new Set(this.followed.map(({ feed }) => feed))].map((feed) => feed.close()),
-    );
+    await Promise.all([...new Set(this.followed.map(({ feed }) => feed))].map((feed) => feed.close()));
   }
 }

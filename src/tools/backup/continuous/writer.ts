@@ -80,8 +80,7 @@ export class LogWriter {
     const { source, tell } = deps;
     const attachment = await waits.persistently(() => attach(deps));
     const { generation, head } = attachment;
-    if (head.number === 0)
-      await waits.sleep(await waits.persistently(() => askPredecessor(deps, generation)));
+    if (head.number === 0) await waits.sleep(await waits.persistently(() => askPredecessor(deps, generation)));
     const bases = new BaseKeeper(deps, waits, attachment);
     this.bases = bases;
     await waits.persistently(async () => {
@@ -90,15 +89,12 @@ export class LogWriter {
     });
     const { restorableTs } = bases.state;
     const found = bases.obstacle(head);
-    const obstacle = found?.isFault
-      ? found
-      : { reason: "it is reading what has changed", isFault: false };
+    const obstacle = found?.isFault ? found : { reason: "it is reading what has changed", isFault: false };
     tell({ kind: "progress", restorableTs, currentTs: restorableTs, obstacle });
     for (let fromTs = head.id === "" ? await this.now() : head.toTs; ; fromTs = await this.now()) {
       await this.holdGc(bases, fromTs);
       const tail = await waits.persistently(() => source.follow(fromTs));
-      if (tail !== undefined)
-        return { attachment, bases, tail, log: new LogState(head, fromTs, deps.plan.intervalMs) };
+      if (tail !== undefined) return { attachment, bases, tail, log: new LogState(head, fromTs, deps.plan.intervalMs) };
       const detail = "GC has passed the end of its log";
       tell({ kind: "note", text: "the continuous backup needs a new base", detail });
     }
@@ -120,12 +116,9 @@ export class LogWriter {
       await this.waits.nap(Math.min(isHurried ? HURRIED_MS : COLLECT_MS, plan.intervalMs));
       await this.waits.unpaused();
       const isTime = log.isStepDue(monotonicMs());
-      const toTs =
-        tail.collect(this.builder) ?? (isTime || isHurried ? await this.now() : log.fromTs);
+      const toTs = tail.collect(this.builder) ?? (isTime || isHurried ? await this.now() : log.fromTs);
       const isForced =
-        (isAwaited && toTs >= wantedTs) ||
-        log.becomesWhole(toTs) ||
-        this.builder.bytes >= bufferBytes("backupSegment");
+        (isAwaited && toTs >= wantedTs) || log.becomesWhole(toTs) || this.builder.bytes >= bufferBytes("backupSegment");
       if (isTime || isForced) await this.step(following, toTs, isForced);
       if (catchUp !== undefined) await this.advance(following, catchUp);
     }
@@ -137,17 +130,13 @@ export class LogWriter {
     const { builder, deps, waits } = this;
     const { monotonicMs, source, tell } = deps;
     if (!log.beginStep(monotonicMs(), toTs)) {
-      const reason =
-        "the change feed is stalled, for example by a long transaction or a Region without a leader";
+      const reason = "the change feed is stalled, for example by a long transaction or a Region without a leader";
       return tell({ kind: "waits", reason, isFault: false });
     }
     const runBefore = tail.liveRun;
-    const [ledger, pd] = await waits.persistently(() =>
-      Promise.all([source.ledger(), source.state()]),
-    );
+    const [ledger, pd] = await waits.persistently(() => Promise.all([source.ledger(), source.state()]));
     // Another member has led meanwhile, or the keyspaces have changed.
-    const isKnown = ({ id }: { id: string }): boolean =>
-      attachment.claims.some((it) => it.id === id);
+    const isKnown = ({ id }: { id: string }): boolean => attachment.claims.some((it) => it.id === id);
     const isOvertaken = ledger.claims.some((it) => it.number > log.head.number && !isKnown(it));
     // The ledger is read after the changes, and knows of a recovery before a recovered range has any.
     const isRecovered = ledger.recoveryId !== attachment.generation.recoveryId;
@@ -183,8 +172,7 @@ export class LogWriter {
     const { bases, log, attachment } = following;
     const { monotonicMs, newId, plan, source } = this.deps;
     const intervalMs = this.catchUp === undefined ? plan.intervalMs : undefined;
-    const hadNoBase =
-      log.head.number === 0 ? attachment.generation.originTs === undefined : log.head.isBeforeBase;
+    const hadNoBase = log.head.number === 0 ? attachment.generation.originTs === undefined : log.head.isBeforeBase;
     const isBeforeBase = (hadNoBase && bases.state.restorableTs === undefined) || undefined;
     const head: SegmentHead = { id: newId(), intervalMs, ...next, isBeforeBase };
     const bytes = await this.builder.finish(head);
@@ -211,9 +199,7 @@ export class LogWriter {
     const found =
       this.headBytes > READ_BACK_BYTES
         ? await files.has(head.number)
-        : await orDamage(files.head(head.number)).then(
-            (it) => !(it instanceof ToolError) && it.id === head.id,
-          );
+        : await orDamage(files.head(head.number)).then((it) => !(it instanceof ToolError) && it.id === head.id);
     if (!found) throw (await place.exists()) ? new Outdated() : targetGone(place);
   }
 
@@ -221,12 +207,9 @@ export class LogWriter {
   private async advance(following: Following, catchUp: CatchUp): Promise<void> {
     const { bases, log } = following;
     const { tell } = this.deps;
-    const isSafe = (): boolean =>
-      log.head.toTs >= (catchUp.endTs ?? 0n) && bases.state.reaches(log.head);
+    const isSafe = (): boolean => log.head.toTs >= (catchUp.endTs ?? 0n) && bases.state.reaches(log.head);
     if (catchUp.phase === "log" && isSafe()) {
-      await this.waits.persistently(() =>
-        this.checkHead(following).then(() => bases.audit(log.head)),
-      );
+      await this.waits.persistently(() => this.checkHead(following).then(() => bases.audit(log.head)));
       await bases.onHead(log.head);
       const { restorableTs } = bases.state;
       const obstacle = bases.obstacle(log.head);

@@ -37,10 +37,7 @@ export async function* fetchedAhead<Item, T>(
 }
 
 /** Returns `fetch` of each item, with a bounded number under way. */
-export async function fetchAll<Item, T>(
-  items: Iterable<Item>,
-  fetch: (item: Item) => Promise<T>,
-): Promise<T[]> {
+export async function fetchAll<Item, T>(items: Iterable<Item>, fetch: (item: Item) => Promise<T>): Promise<T[]> {
   const all: T[] = [];
   for await (const each of fetchedAhead(items, fetch)) all.push(each);
   return all;

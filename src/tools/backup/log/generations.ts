@@ -83,10 +83,7 @@ async function laterNumbers(place: BackupPlace): Promise<number[]> {
 }
 
 /** Returns undefined if the generation has no file. */
-async function described(
-  files: LogTarget,
-  number: number,
-): Promise<Omit<FoundGeneration, "isBranch"> | undefined> {
+async function described(files: LogTarget, number: number): Promise<Omit<FoundGeneration, "isBranch"> | undefined> {
   const text = await orDamage(textIn(files.place, NAME));
   const own = text instanceof ToolError ? undefined : recordOf<Generation>(text);
   if (own !== undefined) return { ...own, number, files, isDescribed: true };
@@ -140,24 +137,20 @@ export async function describe(files: LogTarget, generation: Generation): Promis
   await files.place.make();
   if (await files.place.createNew(NAME, bytes)) return;
   const text = await orDamage(textIn(files.place, NAME));
-  if (text instanceof ToolError || recordOf(text) === undefined)
-    await files.place.replace(NAME, bytes);
+  if (text instanceof ToolError || recordOf(text) === undefined) await files.place.replace(NAME, bytes);
 }
 
 /** Removes the files of a generation, and no others. One that is half removed is still found. */
 export async function removeGeneration({ files, number }: FoundGeneration): Promise<void> {
   const { marks, unfinished } = await files.listBases();
-  for (const name of [...marks.map((mark) => mark.name), ...unfinished])
-    await files.removeBase(name);
+  for (const name of [...marks.map((mark) => mark.name), ...unfinished]) await files.removeBase(name);
   await files.removeSegmentsBelow(Number.POSITIVE_INFINITY);
   await files.place.remove(NAME);
   if (number > 1) await files.place.removeAll();
 }
 
 /** Returns whether all writers of a target have ended before their first base, so that it was never restorable. */
-export async function wasNeverRestorable(
-  generations: readonly FoundGeneration[],
-): Promise<boolean> {
+export async function wasNeverRestorable(generations: readonly FoundGeneration[]): Promise<boolean> {
   for (const { files, isDescribed, originTs } of generations) {
     const { marks, problems } = await files.listBases();
     if (!isDescribed || originTs !== undefined || marks.length + problems.length > 0) return false;

@@ -9,9 +9,7 @@ export function jsonWithTimestamps(value: object): Uint8Array {
 
 export function parseWithTimestamps(text: string): object {
   const entries = Object.entries(JSON.parse(text) as Record<string, unknown>);
-  return Object.fromEntries(
-    entries.map(([name, it]) => [name, name.endsWith("Ts") ? BigInt(it as string) : it]),
-  );
+  return Object.fromEntries(entries.map(([name, it]) => [name, name.endsWith("Ts") ? BigInt(it as string) : it]));
 }
 
 /** Returns a record as JSON with its CRC-32. */

@@ -3,14 +3,7 @@
  * an older program would misread needs a new number.
  */
 import { promisify } from "node:util";
-import {
-  crc32,
-  deflateRaw,
-  deflateRawSync,
-  inflateRaw,
-  inflateRawSync,
-  type ZlibOptions,
-} from "node:zlib";
+import { crc32, deflateRaw, deflateRawSync, inflateRaw, inflateRawSync, type ZlibOptions } from "node:zlib";
 import { assert, KIB, MIB, rethrowAssertion, ToolError, utf8 } from "../../../base/index.js";
 import type { LoggedChange } from "../../../client/internal.js";
 import { ExactReader } from "../../../engine/external_storage/index.js";
@@ -84,8 +77,7 @@ async function frameOf(content: Uint8Array): Promise<Buffer> {
 /** Returns changes as a block holds them. Hot path. */
 export function packChanges(changes: readonly LoggedChange[]): Uint8Array {
   let size = 0;
-  for (const { key, value } of changes)
-    size += CHANGE_HEAD_BYTES + key.length + (value?.length ?? 0);
+  for (const { key, value } of changes) size += CHANGE_HEAD_BYTES + key.length + (value?.length ?? 0);
   const bytes = Buffer.allocUnsafe(size);
   const view = new DataView(bytes.buffer, bytes.byteOffset, size);
   let at = 0;
@@ -125,8 +117,7 @@ export class SegmentBuilder {
     const { bytes } = block;
     bytes.set(packed, block.length);
     for (const end = block.length + packed.length; block.length < end; ) {
-      const size =
-        bytes.readUInt32LE(block.length) + Math.max(0, bytes.readInt32LE(block.length + 4));
+      const size = bytes.readUInt32LE(block.length) + Math.max(0, bytes.readInt32LE(block.length + 4));
       block.length += CHANGE_HEAD_BYTES + size;
       this.bytes += size;
     }
@@ -137,11 +128,7 @@ export class SegmentBuilder {
     assert(head.fromTs <= head.toTs, "a segment ends after it begins");
     for (const block of this.open.values()) this.close(block);
     const first = frameOf(jsonWithTimestamps({ ...head, blocks: this.frames.length }));
-    return Buffer.concat([
-      MAGIC,
-      Uint8Array.of(FORMAT_NUMBER),
-      ...(await Promise.all([first, ...this.frames])),
-    ]);
+    return Buffer.concat([MAGIC, Uint8Array.of(FORMAT_NUMBER), ...(await Promise.all([first, ...this.frames]))]);
   }
 
   private blockFor(part: Part, size: number): OpenBlock {
@@ -207,8 +194,7 @@ export class SegmentReader {
     if (format !== FORMAT_NUMBER) {
       throw new ToolError(`${this.path} has format ${format}; use the Rutile that wrote it`);
     }
-    const read = (content: Buffer) =>
-      parseWithTimestamps(content.toString()) as SegmentHead & { blocks: number };
+    const read = (content: Buffer) => parseWithTimestamps(content.toString()) as SegmentHead & { blocks: number };
     const head = await this.parsed(read);
     this.blocksLeft = head.blocks;
     return head;

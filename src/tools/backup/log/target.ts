@@ -9,11 +9,7 @@
  * Invariant: no file is ever replaced by another one under the same name.
  */
 import { EMPTY_BYTES, ToolError, utf8 } from "../../../base/index.js";
-import {
-  BackupKeyError,
-  type BackupPlace,
-  textIn,
-} from "../../../engine/external_storage/index.js";
+import { BackupKeyError, type BackupPlace, textIn } from "../../../engine/external_storage/index.js";
 import { lostFiles, readManifest } from "../snapshot/manifest.js";
 import { fetchAll } from "./ahead.js";
 import { recordOf, recordText } from "./record.js";
@@ -117,9 +113,7 @@ export class LogTarget {
 
   /** Returns the number of the last segment, and its head unless that is damaged. */
   async end(near?: number): Promise<{ number: number; head: SegmentHead | undefined }> {
-    const number = await this.lastNumber(
-      near ?? (await this.listBases()).marks.at(-1)?.number ?? 0,
-    );
+    const number = await this.lastNumber(near ?? (await this.listBases()).marks.at(-1)?.number ?? 0);
     const head = number === 0 ? undefined : await orDamage(this.head(number));
     return { number, head: head instanceof ToolError ? undefined : head };
   }
@@ -161,9 +155,7 @@ export class LogTarget {
 
   /** Returns whether the segment with that number is this one. Another writer may have come first. */
   async append({ id, number }: SegmentHead, bytes: Uint8Array): Promise<boolean> {
-    return (
-      (await this.log.createNew(segmentName(number), bytes)) || (await this.head(number)).id === id
-    );
+    return (await this.log.createNew(segmentName(number), bytes)) || (await this.head(number)).id === id;
   }
 
   /** A liveness probe: asks the writer to append the segment `number`. */
@@ -205,8 +197,7 @@ export class LogTarget {
   async lackOf({ name }: BaseMark): Promise<string | undefined> {
     const place = this.bases.below(name);
     const manifest = await orDamage(readManifest(place));
-    if (manifest instanceof ToolError)
-      return manifest.message.replace(/(: this is no|; take) .*/, "");
+    if (manifest instanceof ToolError) return manifest.message.replace(/(: this is no|; take) .*/, "");
     const listed = new Set(manifest.files.length > SIZES_MAX ? await place.list() : []);
     const asked = manifest.files.filter((file, at) => at < SIZES_MAX || !listed.has(file.name));
     const [lost] = await lostFiles(place, asked);

@@ -21,10 +21,7 @@ export interface Waiting {
 }
 
 /** Returns the generations of a target once nobody writes the newest. Throws ToolError. */
-async function onceAbandoned(
-  place: BackupPlace,
-  { note, sleep }: Waiting,
-): Promise<readonly FoundGeneration[]> {
+async function onceAbandoned(place: BackupPlace, { note, sleep }: Waiting): Promise<readonly FoundGeneration[]> {
   const busy = `another store still writes to ${place.pathOf()}`;
   let lastEnd: string | undefined;
   for (let [round, waitedMs] = [0, 0]; ; round++) {
@@ -41,8 +38,7 @@ async function onceAbandoned(
     const intervalMs = number === 0 ? Infinity : head?.intervalMs;
     const end = `${newest.number}/${number}`;
     if (end === lastEnd || (round === 0 && intervalMs === undefined)) return generations;
-    if (waitedMs >= OTHER_WRITER_WAIT_MS)
-      throw new ToolError(`${busy}; stop it before this one starts`);
+    if (waitedMs >= OTHER_WRITER_WAIT_MS) throw new ToolError(`${busy}; stop it before this one starts`);
     if (round === 1) note(`${busy}, so the start waits until that has stopped`);
     // Read-only credentials cannot write a probe, and their store begins no generation either.
     if (intervalMs !== undefined) await newest.files.askFor(number + 1).catch(rethrowAssertion);
@@ -53,17 +49,12 @@ async function onceAbandoned(
 }
 
 /** Only an operator can choose between two diverged histories. Throws ToolError. */
-async function refuseNewerBranch(
-  generations: readonly FoundGeneration[],
-  { manifest }: RestorePoint,
-): Promise<void> {
+async function refuseNewerBranch(generations: readonly FoundGeneration[], { manifest }: RestorePoint): Promise<void> {
   for (const { files, number } of generations.filter(({ isBranch }) => isBranch)) {
     const endTs = (await files.end()).head?.toTs ?? 0n;
     if (endTs <= BigInt(manifest.timestamp)) continue;
     const what = `generation ${number} is a branch that continued until ${pointInTimeText(endTs)}, beyond all others`;
-    throw new ToolError(
-      `${what}; choose one by the --generation of rutile ctl restore, and start that directory`,
-    );
+    throw new ToolError(`${what}; choose one by the --generation of rutile ctl restore, and start that directory`);
   }
 }
 
@@ -71,17 +62,12 @@ async function refuseNewerBranch(
  * Returns undefined only if the target was never restorable. Throws if it no longer is, or if a store would lose
  * writes.
  */
-export async function newestPoint(
-  place: BackupPlace,
-  waiting: Waiting,
-): Promise<RestorePoint | undefined> {
+export async function newestPoint(place: BackupPlace, waiting: Waiting): Promise<RestorePoint | undefined> {
   if ((await place.input(MANIFEST_NAME)) !== undefined) return restorePoint(place, undefined);
   const generations = await onceAbandoned(place, waiting);
   if (await wasNeverRestorable(generations)) {
     if (generations.length > 0)
-      waiting.note(
-        `the store that began ${place.pathOf()} ended before its first base, so its writes are lost`,
-      );
+      waiting.note(`the store that began ${place.pathOf()} ended before its first base, so its writes are lost`);
     return undefined;
   }
   const point = await restorePoint(place, undefined);
@@ -90,11 +76,7 @@ export async function newestPoint(
 }
 
 /** Writes all of `point` into the empty store whose PD is at `address`. */
-export async function restoreAt(
-  address: string,
-  point: RestorePoint,
-  note: (text: string) => void,
-): Promise<void> {
+export async function restoreAt(address: string, point: RestorePoint, note: (text: string) => void): Promise<void> {
   const patience = { timeoutMs: PATIENCE_MS, retryBudgetMs: PATIENCE_MS };
   const config = { pdEndpoints: [address], apiVersion: "auto", cf: "", ...patience } as const;
   const pd = new PdClient({ endpoints: [address] });

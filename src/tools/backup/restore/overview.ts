@@ -29,10 +29,7 @@ function forkText({ isBranch, number, originGeneration, originTs }: FoundGenerat
 }
 
 /** Without `readsAll`, it goes by the names of the files and by a few heads. */
-export async function overviewOf(
-  generations: readonly FoundGeneration[],
-  readsAll: boolean,
-): Promise<Overview> {
+export async function overviewOf(generations: readonly FoundGeneration[], readsAll: boolean): Promise<Overview> {
   const [spans, problems]: [GenerationSpan[], string[]] = [[], []];
   for (const { damage, files, isBranch, number } of generations) {
     if (damage !== undefined) problems.push(damage);

@@ -23,8 +23,7 @@ export async function* joined(
   second: AsyncIterable<NamedChange>,
 ): AsyncGenerator<readonly [NamedChange | undefined, NamedChange | undefined]> {
   const sources = [first[Symbol.asyncIterator](), second[Symbol.asyncIterator]()] as const;
-  const next = async (side: 0 | 1): Promise<NamedChange | undefined> =>
-    (await sources[side].next()).value ?? undefined;
+  const next = async (side: 0 | 1): Promise<NamedChange | undefined> => (await sources[side].next()).value ?? undefined;
   try {
     for (let [a, b] = [await next(0), await next(1)]; a !== undefined || b !== undefined; ) {
       const takesA = a !== undefined && (b === undefined || a.name <= b.name);
@@ -52,8 +51,7 @@ async function* basePairs(
   }
 }
 
-const bytesOf = ({ key, value }: KeyChange): number =>
-  CHANGE_OVERHEAD_BYTES + 2 * key.length + (value?.length ?? 0);
+const bytesOf = ({ key, value }: KeyChange): number => CHANGE_OVERHEAD_BYTES + 2 * key.length + (value?.length ?? 0);
 
 const byName = (held: ReadonlyMap<string, NamedChange>): NamedChange[] =>
   [...held.values()].sort((a, b) => (a.name < b.name ? -1 : 1));

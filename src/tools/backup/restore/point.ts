@@ -47,12 +47,9 @@ export async function restorePoint(
   if (generations.length > 0) return pointAmong(place, generations, at, generation);
   const manifest = await verifiedBackup(place);
   const own = BigInt(manifest.timestamp);
-  if (generation !== undefined)
-    throw new ToolError(`${place.pathOf()} is an ordinary backup; leave --generation out`);
+  if (generation !== undefined) throw new ToolError(`${place.pathOf()} is an ordinary backup; leave --generation out`);
   if (at === undefined || at === own) return { manifest, base: place, notes: [] };
-  throw new ToolError(
-    `${place.pathOf()} holds only the state at ${pointInTimeText(own)}; leave --at out`,
-  );
+  throw new ToolError(`${place.pathOf()} holds only the state at ${pointInTimeText(own)}; leave --at out`);
 }
 
 const givesUpTo =
@@ -67,15 +64,10 @@ async function pointAmong(
   at: bigint | undefined,
   wanted: number | undefined,
 ): Promise<RestorePoint> {
-  const line = generations.filter((it) =>
-    wanted === undefined ? !it.isBranch : it.number === wanted,
-  );
+  const line = generations.filter((it) => (wanted === undefined ? !it.isBranch : it.number === wanted));
   const notes = generations
     .filter(({ isBranch }) => isBranch && wanted === undefined)
-    .map(
-      ({ number }) =>
-        `generation ${number} is a branch, which only --generation ${number} restores`,
-    );
+    .map(({ number }) => `generation ${number} is a branch, which only --generation ${number} restores`);
   let chosen: { readonly generation: FoundGeneration; readonly bases: BaseList } | undefined;
   for (const generation of line.toReversed()) {
     const bases = await generation.files.listBases();
@@ -108,16 +100,14 @@ async function pointInLog(
       passed.push(error.message.replace(/; take another copy.*/, ""));
     });
     if (manifest === undefined) continue;
-    const point =
-      at === mark.snapshotTs ? baseAlone(manifest, base) : await walk(target, mark, manifest, at);
+    const point = at === mark.snapshotTs ? baseAlone(manifest, base) : await walk(target, mark, manifest, at);
     return {
       ...point,
       notes: [...passed.map((text) => `${text}, so an older base is used`), ...point.notes],
     };
   }
   const [oldest] = marks;
-  if (passed.length > 0)
-    throw new ToolError(`${passed.join("; ")}; no other base covers that point in time`);
+  if (passed.length > 0) throw new ToolError(`${passed.join("; ")}; no other base covers that point in time`);
   if (oldest === undefined || at === undefined)
     throw new ToolError(
       `${target.place.pathOf()} has no complete base yet, or has lost its bases, so nothing can be restored`,
@@ -128,24 +118,19 @@ async function pointInLog(
 }
 
 function baseAlone(manifest: Manifest, base: BackupPlace): RestorePoint {
-  const note =
-    "this is a base without its log: raw keys, range deletes and bulk loads are as it found them";
+  const note = "this is a base without its log: raw keys, range deletes and bulk loads are as it found them";
   return { manifest, base, notes: [note] };
 }
 
 /** Yields the head of each segment from `first` to the end of the log, or what is wrong with it. */
-async function* checkedHeads(
-  target: LogTarget,
-  first: number,
-): AsyncGenerator<SegmentHead | ToolError> {
+async function* checkedHeads(target: LogTarget, first: number): AsyncGenerator<SegmentHead | ToolError> {
   const check = async (number: number) => {
     const segment = await target.fetch(number);
     return segment && orDamage(segment((head, reader) => reader.checkRest().then(() => head)));
   };
   let number = first;
   for await (const head of fetchedAhead(numbersFrom(first), check)) {
-    const isEnd =
-      head === undefined && number > first && (await target.numberAfter(number - 1)) === undefined;
+    const isEnd = head === undefined && number > first && (await target.numberAfter(number - 1)) === undefined;
     if (isEnd) return;
     // The writer may have appended it since it was fetched.
     yield head ?? (await check(number)) ?? target.missing(number);
@@ -167,9 +152,7 @@ async function walk(
   let [reachedTs, pd, isBroken] = [mark.fromTs, manifest.pd, false];
   const goodTs = (): bigint => (reachedTs < mark.firstTs ? mark.snapshotTs : reachedTs);
   const failure = ({ message }: ToolError): ToolError =>
-    new ToolError(
-      `${message}. The last good point in time is ${pointInTimeText(goodTs())}; give it as --at`,
-    );
+    new ToolError(`${message}. The last good point in time is ${pointInTimeText(goodTs())}; give it as --at`);
   for await (const head of checkedHeads(target, mark.number)) {
     if (head instanceof ToolError) throw failure(head);
     const stray = notFollowing(target, head, last.id);
@@ -182,18 +165,14 @@ async function walk(
     if (isBroken || (at !== undefined && reachedTs >= at)) break;
   }
   if (at !== undefined && reachedTs < at) {
-    const why = isBroken
-      ? `${GAP_TEXT}. rutile ctl backup status shows what can be restored`
-      : "the backup ends there";
+    const why = isBroken ? `${GAP_TEXT}. rutile ctl backup status shows what can be restored` : "the backup ends there";
     throw new ToolError(
       `${pointInTimeText(at)} cannot be restored. ` +
         `The last point in time before it is ${pointInTimeText(goodTs())}: ${why}`,
     );
   }
   const notes =
-    at === undefined && isBroken
-      ? [`this is the newest point in time, although the cluster went on: ${GAP_TEXT}`]
-      : [];
+    at === undefined && isBroken ? [`this is the newest point in time, although the cluster went on: ${GAP_TEXT}`] : [];
   if (reachedTs < mark.firstTs) {
     const alone = baseAlone(manifest, base);
     return { ...alone, notes: [...alone.notes, ...notes] };
@@ -221,11 +200,9 @@ export async function eachLogged(
   if (log === undefined) return;
   const at = BigInt(manifest.timestamp);
   const { first, last, target } = log;
-  const fetch = async (number: number) =>
-    (await target.fetch(number)) ?? Promise.reject(target.missing(number));
+  const fetch = async (number: number) => (await target.fetch(number)) ?? Promise.reject(target.missing(number));
   let segmentBytes = 0;
-  const limit = (): number =>
-    Math.max(1, Math.min(aheadMax(), bufferBytes("replayAhead") / segmentBytes));
+  const limit = (): number => Math.max(1, Math.min(aheadMax(), bufferBytes("replayAhead") / segmentBytes));
   for await (const segment of fetchedAhead(numbersFrom(first, last), fetch, limit)) {
     segmentBytes = 0;
     await segment(async (_head, reader) => {

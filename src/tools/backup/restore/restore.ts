@@ -29,10 +29,8 @@ import { isSelected, type KeySelection, selectsPart } from "./selection.js";
 const IDS_AT_ONCE = 1_000_000;
 const NO_HISTORY =
   "this PD cannot record the restore, so earlier points in time seem to have no keys; undo to them only with --from";
-const KEPT_OUT =
-  "clients may be kept out until you repeat the command, or run `rutile ctl restore-abandon`";
-const NO_LINEAGE =
-  "this PD cannot record which cluster it replaces, so keep the hosts of the old cluster down";
+const KEPT_OUT = "clients may be kept out until you repeat the command, or run `rutile ctl restore-abandon`";
+const NO_LINEAGE = "this PD cannot record which cluster it replaces, so keep the hosts of the old cluster down";
 
 export interface RestoreOptions {
   /** Whether the cluster, or the selected range, may hold keys already. */
@@ -61,11 +59,7 @@ export function checkMode({ mode }: Access, manifest: Manifest): void {
 }
 
 /** Nothing is written before all checks have passed. */
-export async function restore(
-  point: RestorePoint,
-  session: Session,
-  options: RestoreOptions,
-): Promise<Restored> {
+export async function restore(point: RestorePoint, session: Session, options: RestoreOptions): Promise<Restored> {
   const { manifest } = point;
   const { force, note, selection } = options;
   const { config, pd, progress } = session;
@@ -77,8 +71,7 @@ export async function restore(
     throw new ToolError(`PD's timestamps are behind those of the backup; ${fix}`);
   }
   if (!force) await checkEmpty(access, point, selection);
-  if (selection === undefined && options.hasClients === true)
-    await keepClientsOut(access, point, force);
+  if (selection === undefined && options.hasClients === true) await keepClientsOut(access, point, force);
   const beginsHistory = selection === undefined || (await isFirstContent(access, point));
   await options.beforeWrite?.();
   // Also before the first write, so that it holds for a restore that does not end.
@@ -91,8 +84,7 @@ export async function restore(
   }
   const files: BackupFile[] = [];
   for (const file of manifest.files) {
-    if (selectsPart(point, selection, file))
-      files.push(await restoreFile(access, point, file, session, options));
+    if (selectsPart(point, selection, file)) files.push(await restoreFile(access, point, file, session, options));
   }
   const changes = await replay(access, point, selection, progress);
   if (beginsHistory) await noteRestore(pd);
@@ -176,17 +168,12 @@ async function isFirstContent(access: Access, point: RestorePoint): Promise<bool
   const { pd } = access;
   const { clusterId, timestamp } = point.manifest;
   const isOwnMoment =
-    clusterId === `${await patiently(() => pd.clusterId())}` &&
-    BigInt(timestamp) >= (await historyOf(pd)).createdTs;
+    clusterId === `${await patiently(() => pd.clusterId())}` && BigInt(timestamp) >= (await historyOf(pd)).createdTs;
   return !isOwnMoment && (await anyKey(access, point, undefined)) === undefined;
 }
 
 /** Throws ToolError if the cluster, or the selected range, has a key. */
-async function checkEmpty(
-  access: Access,
-  point: RestorePoint,
-  selection: KeySelection | undefined,
-): Promise<void> {
+async function checkEmpty(access: Access, point: RestorePoint, selection: KeySelection | undefined): Promise<void> {
   const what = await anyKey(access, point, selection);
   if (what === undefined) return;
   if (selection !== undefined) {
@@ -206,9 +193,7 @@ async function anyKey(
   const keyspaces = access.mode === "V2" ? await keyspacesOf(access.pd) : [];
   const parts = partsOf(access, keyspaces);
   // Raw reads of API V1 find transactional keys too, but in a stored form that nobody would recognize.
-  for (const part of parts.toSorted(
-    (a, b) => Number(a.kind === "raw") - Number(b.kind === "raw"),
-  )) {
+  for (const part of parts.toSorted((a, b) => Number(a.kind === "raw") - Number(b.kind === "raw"))) {
     if (part.kind === "etcd" || (selection && !selectsPart(point, selection, part))) continue;
     // A range whose keys were deleted is empty, although transactions have left their records there.
     const present = selection && { at: undefined, leaveOut: (): void => {} };

@@ -18,14 +18,9 @@ export function isSelected(selection: KeySelection | undefined, key: Uint8Array)
 }
 
 /** A keyspace that was archived at the restore point takes no keys. */
-export function selectsPart(
-  { manifest }: RestorePoint,
-  selection: KeySelection | undefined,
-  part: Part,
-): boolean {
+export function selectsPart({ manifest }: RestorePoint, selection: KeySelection | undefined, part: Part): boolean {
   const { keyspace, kind } = part;
-  const takesKeys =
-    keyspace === "" || manifest.pd.keyspaces.some((it) => it.name === keyspace && keepsKeys(it));
+  const takesKeys = keyspace === "" || manifest.pd.keyspaces.some((it) => it.name === keyspace && keepsKeys(it));
   if (selection === undefined || !takesKeys) return takesKeys;
   return (kind === "raw" || kind === "txn") && (keyspace === "" || keyspace === selection.keyspace);
 }

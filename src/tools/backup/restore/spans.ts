@@ -34,11 +34,7 @@ export function reachOf(mark: BaseMark, head: SegmentHead): bigint | undefined {
 }
 
 /** Returns the error of a segment that is not the successor of `previousId`. */
-export function notFollowing(
-  target: LogTarget,
-  head: SegmentHead,
-  previousId: string,
-): ToolError | undefined {
+export function notFollowing(target: LogTarget, head: SegmentHead, previousId: string): ToolError | undefined {
   if (head.previousId === previousId) return undefined;
   return new ToolError(`${target.pathOf(head.number)} does not follow the segment before it`);
 }
@@ -88,12 +84,7 @@ export async function missingSegments(
 }
 
 /** Returns the span of one base, by a search among the heads of the segments from its first on. */
-async function spanOf(
-  target: LogTarget,
-  mark: BaseMark,
-  lastNumber: number,
-  faults: Faults,
-): Promise<RestorableSpan> {
+async function spanOf(target: LogTarget, mark: BaseMark, lastNumber: number, faults: Faults): Promise<RestorableSpan> {
   const fault = [...faults.keys()].reduce(
     (least, number) => (number >= mark.number ? Math.min(least, number) : least),
     Number.POSITIVE_INFINITY,
@@ -110,8 +101,7 @@ async function spanOf(
   }
   lastTs = breakTs ?? lastTs;
   const { firstTs, snapshotTs } = mark;
-  const times =
-    lastTs < firstTs ? { firstTs: snapshotTs, lastTs: snapshotTs } : { firstTs, lastTs };
+  const times = lastTs < firstTs ? { firstTs: snapshotTs, lastTs: snapshotTs } : { firstTs, lastTs };
   return { ...times, bases: 1, end };
 }
 
@@ -146,10 +136,7 @@ export async function survey(target: LogTarget, readsAll: boolean): Promise<Surv
 }
 
 /** Returns the end of the last span of `survey`, and looks only at the files that it needs. */
-export async function newestRestorable(
-  target: LogTarget,
-  marks: readonly BaseMark[],
-): Promise<bigint | undefined> {
+export async function newestRestorable(target: LogTarget, marks: readonly BaseMark[]): Promise<bigint | undefined> {
   for (const mark of marks.toReversed()) {
     if ((await target.lackOf(mark)) !== undefined) continue;
     const numbers = await numbersFor(target, [mark]);

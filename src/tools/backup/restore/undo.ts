@@ -5,14 +5,7 @@
  */
 
 import { createHash } from "node:crypto";
-import {
-  equalBytes,
-  type KeyRange,
-  latin1,
-  rethrowAssertion,
-  ToolError,
-  toHex,
-} from "../../../base/index.js";
+import { equalBytes, type KeyRange, latin1, rethrowAssertion, ToolError, toHex } from "../../../base/index.js";
 import { retry } from "../../../base/timers/index.js";
 import { GcTooEarlyError } from "../../../client/index.js";
 import { connectLikeRaw, scanWithExpiry } from "../../../client/internal.js";
@@ -37,14 +30,7 @@ import { joined, namedPair, pastPairs } from "./past.js";
 import type { RestorePoint } from "./point.js";
 import { checkMode } from "./restore.js";
 import type { KeySelection } from "./selection.js";
-import {
-  deletionOf,
-  JobTally,
-  type PairSource,
-  putJobsBack,
-  roleOf,
-  takeJobsAway,
-} from "./undo_jobs.js";
+import { deletionOf, JobTally, type PairSource, putJobsBack, roleOf, takeJobsAway } from "./undo_jobs.js";
 
 const PAGE = 1024;
 const EXAMPLES_MAX = 10;
@@ -116,8 +102,7 @@ function reading<T>(
     work(async (at) => {
       const snapshot = await snapshotAt(client, at);
       return async function* (range) {
-        for await (const pair of scanWithExpiry(snapshot, range, PAGE))
-          yield { name: latin1(pair.key), ...pair };
+        for await (const pair of scanWithExpiry(snapshot, range, PAGE)) yield { name: latin1(pair.key), ...pair };
       };
     }),
   );
@@ -126,9 +111,7 @@ function reading<T>(
 /** A base keeps expiries in whole seconds. */
 function isSame(a: KeyChange, b: KeyChange): boolean {
   const haveSameEnd = secondsOfTs(a.expiresTs) === secondsOfTs(b.expiresTs);
-  return (
-    haveSameEnd && a.value !== undefined && b.value !== undefined && equalBytes(a.value, b.value)
-  );
+  return haveSameEnd && a.value !== undefined && b.value !== undefined && equalBytes(a.value, b.value);
 }
 
 /** Jobs are not compared, but only tallied. `onChange` gets each difference, and the deletion of each present job. */
@@ -150,8 +133,7 @@ async function compare(
       await onChange(deletionOf(now.key));
     }
     if ((was ?? is) !== undefined) continue;
-    const wanted =
-      then !== undefined && (then.expiresTs === 0n || then.expiresTs > nowTs) ? then : undefined;
+    const wanted = then !== undefined && (then.expiresTs === 0n || then.expiresTs > nowTs) ? then : undefined;
     const key = (wanted ?? now)?.key;
     if (key === undefined || (wanted && now && isSame(wanted, now))) continue;
     let action: UndoAction = now === undefined ? "restore" : "change";
@@ -174,8 +156,7 @@ async function writeDifferences(
   const { count, isQuiet, present } = order.isTxn
     ? await takeJobsAway(order.range, nowTs, sides.present, sides.readAnew, writer)
     : { count: 0, isQuiet: true, present: sides.present };
-  if (!isQuiet)
-    order.note("new jobs keep arriving, and the undo may overwrite what they write meanwhile");
+  if (!isQuiet) order.note("new jobs keep arriving, and the undo may overwrite what they write meanwhile");
   const queue = new ImportQueue(writer);
   const written = { pairs: 0, bytes: 0, checksum: 0n };
   const { jobSpan, ...found } = await compare(order, { ...sides, present }, nowTs, (change) => {
@@ -208,8 +189,7 @@ async function courseOf(order: UndoOrder, barriers: readonly GcBarrier[]): Promi
   const prefix = barrierPrefix(order);
   const begun = barriers.find(({ id }) => id.startsWith(prefix));
   const [begunAt, before] = begun?.id.slice(prefix.length).split("-").map(BigInt) ?? [];
-  if (begunAt !== undefined)
-    order.note(`resumes the undo to ${pointInTimeText(begunAt)}, which was interrupted`);
+  if (begunAt !== undefined) order.note(`resumes the undo to ${pointInTimeText(begunAt)}, which was interrupted`);
   const at = begunAt ?? order.at;
   // The point in time before an undo is one of this cluster, which the backup may never get.
   const undoesUndo = barriers.some(({ id }) => id.startsWith(BARRIERS) && id.endsWith(`-${at}`));
@@ -273,9 +253,7 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
       return { at, before, counts, examples, jobs, isReversible: isTxn || isLogged };
     }
     const barrier = `${barrierPrefix(order)}${at}-${before}`;
-    await patiently(() =>
-      pd.setGcBarrier(barrier, point === undefined ? at : before, RESUME_SECONDS),
-    );
+    await patiently(() => pd.setGcBarrier(barrier, point === undefined ? at : before, RESUME_SECONDS));
     if (!isTxn && isLogged) await renewStamps(access, part, order.range);
     order.onBegin(at, isTxn || isLogged ? before : undefined);
     const found = await changingPart(access, part, (writer) => {
@@ -297,8 +275,6 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
   } catch (error) {
     if (!(error instanceof GcTooEarlyError) || point !== undefined) throw error;
     const oldest = `the oldest point in time in the cluster is ${pointInTimeText(error.gcSafePoint)}`;
-    throw new ToolError(
-      `GC has passed ${pointInTimeText(at)}, and ${oldest}; name a continuous backup by --from`,
-    );
+    throw new ToolError(`GC has passed ${pointInTimeText(at)}, and ${oldest}; name a continuous backup by --from`);
   }
 }

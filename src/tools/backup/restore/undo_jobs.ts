@@ -79,22 +79,14 @@ export async function takeJobsAway(
     if (!isLeft) return { count: first.count, present: source, isQuiet };
     source = await readAnew();
   }
-  throw new ToolError(
-    "workers keep moving the jobs in the range; stop them, and run the same command again",
-  );
+  throw new ToolError("workers keep moving the jobs in the range; stop them, and run the same command again");
 }
 
 /** Requeues the jobs among `pairs`, and notifies workers of each in the transaction that puts it. */
-export async function putJobsBack(
-  pairs: AsyncIterable<NamedChange>,
-  writer: Writer<KeyChange>,
-): Promise<void> {
+export async function putJobsBack(pairs: AsyncIterable<NamedChange>, writer: Writer<KeyChange>): Promise<void> {
   const write = (jobs: readonly CarriedJob[]): Promise<void> =>
     writer.write(
-      jobs.flatMap(({ notification, key, value }) => [
-        { key, value, expiresTs: 0n },
-        deletionOf(notification),
-      ]),
+      jobs.flatMap(({ notification, key, value }) => [{ key, value, expiresTs: 0n }, deletionOf(notification)]),
     );
   const queue = new ImportQueue<CarriedJob>({ ...writer, write });
   for await (const pair of pairs) {

@@ -1,20 +1,9 @@
 /** `rutile ctl backup`: all that a cluster holds, into a directory. */
 import { EMPTY_BYTES, MIB, ToolError } from "../../../base/index.js";
 import { GcTooEarlyError } from "../../../client/index.js";
-import {
-  type BackupPlace,
-  backupPlace,
-  parseLocation,
-  SAVE_MS,
-} from "../../../engine/external_storage/index.js";
+import { type BackupPlace, backupPlace, parseLocation, SAVE_MS } from "../../../engine/external_storage/index.js";
 import type { ProgressLine } from "../../import_export/index.js";
-import {
-  patiently,
-  RegionShare,
-  snapshotAt,
-  timeOf,
-  withTxnClient,
-} from "../../import_export/index.js";
+import { patiently, RegionShare, snapshotAt, timeOf, withTxnClient } from "../../import_export/index.js";
 import { type Copying, copyPart, notBegun } from "./copy.js";
 import { BackupJournal, type PartProgress, removeLeftovers } from "./journal.js";
 import {
@@ -98,10 +87,7 @@ export async function backUp(
  * Older versions read only a backup whose parts are one file each, so an ordinary backup is cut late or never. A base
  * is cut early also in a plain folder: a file that has resumed is read back at its end, which may outlast each run.
  */
-function savingOf(
-  where: string,
-  { folders = [], key, saveMs }: BackupOptions,
-): Pick<Copying, "pieceMs" | "saveMs"> {
+function savingOf(where: string, { folders = [], key, saveMs }: BackupOptions): Pick<Copying, "pieceMs" | "saveMs"> {
   const isBase = folders.length > 0;
   const isOneFile = !isBase && key === undefined && parseLocation(where).kind !== "s3";
   const [beganMs, leastMs] = [performance.now(), PIECE_MS_MIN[isBase ? "base" : "ordinary"]];
@@ -136,14 +122,10 @@ async function resumeOrBegin(run: Run, began: bigint): Promise<Manifest> {
       return await copyAt(run, resumesAt);
     } catch (error) {
       if (!(error instanceof GcTooEarlyError)) throw error;
-      note(
-        "starts over: GC has passed the timestamp of the unfinished backup, or a restore lies after it",
-      );
+      note("starts over: GC has passed the timestamp of the unfinished backup, or a restore lies after it");
     }
   } else if (journal.isBegun) {
-    note(
-      "starts over: the cluster has other keyspaces or kinds of keys than the unfinished backup",
-    );
+    note("starts over: the cluster has other keyspaces or kinds of keys than the unfinished backup");
   }
   const ts = access.hasTransactions ? await patiently(() => access.pd.getTimestamps(1)) : began;
   await journal.begin(ts);
@@ -164,8 +146,7 @@ async function copyAt(run: Run, timestamp: bigint): Promise<Manifest> {
   });
 }
 
-const filesOf = (parts: readonly PartProgress[]): readonly BackupFile[] =>
-  parts.flatMap(({ files }) => files);
+const filesOf = (parts: readonly PartProgress[]): readonly BackupFile[] => parts.flatMap(({ files }) => files);
 
 async function contentAt(run: Run, timestamp: bigint): Promise<ManifestContent> {
   const { access, head, journal, place } = run;
@@ -173,8 +154,7 @@ async function contentAt(run: Run, timestamp: bigint): Promise<ManifestContent> 
   // Only here, and only by size: each short run would spend its time on the files of the earlier ones.
   const lost = new Set(await lostFiles(place, filesOf(parts)));
   if (lost.size > 0) {
-    for (const { files, name } of parts)
-      if (files.some((file) => lost.has(file))) await journal.record(notBegun(name));
+    for (const { files, name } of parts) if (files.some((file) => lost.has(file))) await journal.record(notBegun(name));
     parts = await copyParts(run, timestamp);
     await checkPresent(place, filesOf(parts));
   }

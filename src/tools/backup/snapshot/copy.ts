@@ -41,29 +41,24 @@ export async function copyPart(run: Copying, part: NamedPart, at: bigint): Promi
     done = { name: part.name, files, next: next && toHex(next), leftOut: [...leftOut] };
     return journal.record(done);
   };
-  await readingPart(
-    access,
-    part,
-    { at, leaveOut: (what) => void leftOut.add(what) },
-    async (all) => {
-      const write = (reader: Reader, manner: Manner): Promise<BackupFile> =>
-        writeFile(run, part, done.files, { open: async () => reader, ...manner });
-      // No file that has saved its own progress has this identity.
-      const atOnce = { identity: "", saveMs: Infinity };
-      // The keys of etcd are read at one revision, which another run may not find: it reads all again.
-      if (part.kind === "etcd") return record(await write(all, { signal, ...atOnce }), undefined);
-      if (saveMs !== undefined && start.length === 0)
-        return record(await write(all, { identity: `${at}`, saveMs, signal }), undefined);
-      for (const pieces = new PartCutter(all, start, signal); pieces.next !== undefined; ) {
-        signal?.throwIfAborted();
-        const found = await pieces.take(run.pieceMs());
-        const isEmptyPart = pieces.next === undefined && done.files.length === 0;
-        const piece = found ?? (isEmptyPart ? NO_PAIRS : undefined);
-        const file = piece && (await write(piece, atOnce));
-        await record(file, pieces.next);
-      }
-    },
-  );
+  await readingPart(access, part, { at, leaveOut: (what) => void leftOut.add(what) }, async (all) => {
+    const write = (reader: Reader, manner: Manner): Promise<BackupFile> =>
+      writeFile(run, part, done.files, { open: async () => reader, ...manner });
+    // No file that has saved its own progress has this identity.
+    const atOnce = { identity: "", saveMs: Infinity };
+    // The keys of etcd are read at one revision, which another run may not find: it reads all again.
+    if (part.kind === "etcd") return record(await write(all, { signal, ...atOnce }), undefined);
+    if (saveMs !== undefined && start.length === 0)
+      return record(await write(all, { identity: `${at}`, saveMs, signal }), undefined);
+    for (const pieces = new PartCutter(all, start, signal); pieces.next !== undefined; ) {
+      signal?.throwIfAborted();
+      const found = await pieces.take(run.pieceMs());
+      const isEmptyPart = pieces.next === undefined && done.files.length === 0;
+      const piece = found ?? (isEmptyPart ? NO_PAIRS : undefined);
+      const file = piece && (await write(piece, atOnce));
+      await record(file, pieces.next);
+    }
+  });
   return done;
 }
 
@@ -82,8 +77,7 @@ async function writeFile(
 ): Promise<BackupFile> {
   const name = before.length === 0 ? first : first.replace(/bin$/, `${before.length + 1}.bin`);
   const isTxn = part.kind === "txn" || part.kind === "tidb";
-  const sumOf = (field: "bytes" | "pairs"): number =>
-    before.reduce((sum, it) => sum + it[field], 0);
+  const sumOf = (field: "bytes" | "pairs"): number => before.reduce((sum, it) => sum + it[field], 0);
   const [pairs, bytes] = [sumOf("pairs"), sumOf("bytes")];
   const show: ProgressLine["show"] = (own, share) =>
     progress.show({ ...own, pairs: pairs + own.pairs, bytes: bytes + own.bytes }, share);

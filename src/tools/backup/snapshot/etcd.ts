@@ -39,10 +39,7 @@ export async function openEtcd(pd: PdClient, leaveOut: LeaveOut = () => {}): Pro
   const address = leader?.clientUrls.map(addressOf).find((url) => url !== undefined);
   if (address === undefined) throw new ToolError("PD reports no client URL");
   const channel = openChannel(address, pd.tls);
-  const mustCall = async <Q, A>(
-    info: Parameters<typeof callUnary<Q, A>>[1],
-    request: Q,
-  ): Promise<A> => {
+  const mustCall = async <Q, A>(info: Parameters<typeof callUnary<Q, A>>[1], request: Q): Promise<A> => {
     const reply = await callUnary(channel, info, request, TIMEOUT_MS);
     if (reply.ok) return reply.value;
     throw new ToolError(`PD's etcd API: ${reply.error.message}`);

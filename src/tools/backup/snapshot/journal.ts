@@ -7,12 +7,7 @@
 
 import { assert, errorMessage, rethrowAssertion, ToolError, utf8 } from "../../../base/index.js";
 import { isClutter, NEW_SUFFIX } from "../../../base/os/index.js";
-import {
-  BackupKeyError,
-  type BackupPlace,
-  jsonObjectOf,
-  textIn,
-} from "../../../engine/external_storage/index.js";
+import { BackupKeyError, type BackupPlace, jsonObjectOf, textIn } from "../../../engine/external_storage/index.js";
 import { type BackupFile, MANIFEST_NAME, type Manifest } from "./manifest.js";
 
 const STEM = "backup";
@@ -131,8 +126,7 @@ export async function removeLeftovers(
 ): Promise<void> {
   const needed = new Set(files.map(({ name }) => name));
   try {
-    for (const name of await place.list())
-      if (OF_A_PART.test(name) && !needed.has(name)) await place.remove(name);
+    for (const name of await place.list()) if (OF_A_PART.test(name) && !needed.has(name)) await place.remove(name);
     await place.remove(NAME);
   } catch (error) {
     rethrowAssertion(error);
@@ -146,23 +140,15 @@ async function lookInto(
   isBase: boolean,
 ): Promise<{ readonly names: readonly string[]; readonly saved: Saved | undefined }> {
   // In some services, a listing lags behind the objects.
-  const [names, manifest, saved] = await Promise.all([
-    place.list(),
-    place.input(MANIFEST_NAME),
-    savedIn(place),
-  ]);
+  const [names, manifest, saved] = await Promise.all([place.list(), place.input(MANIFEST_NAME), savedIn(place)]);
   const folder = place.pathOf();
   const fix = "name a new directory for each backup";
   const isContent = (name: string): boolean =>
-    !NO_CONTENT.has(name) &&
-    !isClutter(name) &&
-    !(isBase && (name === NAME || OF_A_PART.test(name)));
+    !NO_CONTENT.has(name) && !isClutter(name) && !(isBase && (name === NAME || OF_A_PART.test(name)));
   if (manifest !== undefined || (saved === undefined && names.some(isContent)))
     throw new ToolError(`${folder} is not empty; ${fix}`);
   if (saved === undefined || saved.clusterId === clusterId) return { names, saved };
-  throw new ToolError(
-    `${folder} has an unfinished backup of the cluster ${saved.clusterId}; ${fix}`,
-  );
+  throw new ToolError(`${folder} has an unfinished backup of the cluster ${saved.clusterId}; ${fix}`);
 }
 
 /** Returns undefined if the journal is missing or damaged. */

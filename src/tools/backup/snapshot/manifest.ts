@@ -69,10 +69,7 @@ export async function sha256Of(file: InputFile): Promise<string> {
 }
 
 /** Returns the files that are missing or have another size. It reads none. */
-export async function lostFiles(
-  place: BackupPlace,
-  files: readonly BackupFile[],
-): Promise<readonly BackupFile[]> {
+export async function lostFiles(place: BackupPlace, files: readonly BackupFile[]): Promise<readonly BackupFile[]> {
   const lost: BackupFile[] = [];
   for (let from = 0; from < files.length; from += FILES_ASKED_MAX) {
     const some = files.slice(from, from + FILES_ASKED_MAX);
@@ -82,8 +79,7 @@ export async function lostFiles(
   return lost;
 }
 
-const checksumOf = (manifest: object): string =>
-  createHash("sha256").update(JSON.stringify(manifest)).digest("hex");
+const checksumOf = (manifest: object): string => createHash("sha256").update(JSON.stringify(manifest)).digest("hex");
 
 /** Returns the files of each part. */
 export function filesByPart(files: readonly BackupFile[]): readonly (readonly BackupFile[])[] {
@@ -103,10 +99,7 @@ function formatOf({ files, pd }: ManifestContent): number {
   return files.some(({ kind }) => kind === "tidb") ? 2 : 1;
 }
 
-export async function writeManifest(
-  place: BackupPlace,
-  content: ManifestContent,
-): Promise<Manifest> {
+export async function writeManifest(place: BackupPlace, content: ManifestContent): Promise<Manifest> {
   const manifest = { format: formatOf(content), ...content };
   const whole = { ...manifest, sha256: checksumOf(manifest) };
   await place.replace(MANIFEST_NAME, utf8(`${JSON.stringify(whole, null, 2)}\n`));
@@ -114,10 +107,7 @@ export async function writeManifest(
 }
 
 /** Returns what is wrong with a file; undefined if it is as it was written. */
-async function problemWith(
-  place: BackupPlace,
-  { name, sha256, size }: BackupFile,
-): Promise<string | undefined> {
+async function problemWith(place: BackupPlace, { name, sha256, size }: BackupFile): Promise<string | undefined> {
   const path = place.pathOf(name);
   const found = await place.input(name);
   if (found === undefined) return `${path} is missing`;
@@ -140,9 +130,7 @@ export async function readManifest(place: BackupPlace): Promise<Manifest> {
   const path = place.pathOf(MANIFEST_NAME);
   const text = await textIn(place, MANIFEST_NAME);
   if (text === undefined && (await place.input(BR_META_NAME)) !== undefined) {
-    throw new ToolError(
-      `${place.pathOf()} is a backup of BR; restore it with br, or with RESTORE in TiDB`,
-    );
+    throw new ToolError(`${place.pathOf()} is a backup of BR; restore it with br, or with RESTORE in TiDB`);
   }
   if (text === undefined) {
     throw new ToolError(`${path} is missing: this is no backup, or one that did not finish`);

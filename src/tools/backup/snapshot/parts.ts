@@ -1,12 +1,7 @@
 /** The parts of a cluster that a backup keeps in files of their own, and how each is read and written. */
 
 import { EMPTY_BYTES, nextKey, ToolError, utf8 } from "../../../base/index.js";
-import type {
-  ApiVersionName,
-  KeyRange,
-  RawClient,
-  RawClientConfig,
-} from "../../../client/index.js";
+import type { ApiVersionName, KeyRange, RawClient, RawClientConfig } from "../../../client/index.js";
 import { FOR_BACKUPS } from "../../../client/internal.js";
 import type { PdClient } from "../../../pd_client/index.js";
 import {
@@ -60,22 +55,16 @@ export async function accessTo(pd: PdClient, given: RawClientConfig): Promise<Ac
 }
 
 /** Returns the parts of a cluster. They stay the same when a keyspace is disabled or enabled. */
-export function partsOf(
-  { hasTransactions, mode }: Access,
-  keyspaces: readonly Keyspace[],
-): readonly NamedPart[] {
+export function partsOf({ hasTransactions, mode }: Access, keyspaces: readonly Keyspace[]): readonly NamedPart[] {
   const etcd: NamedPart = { name: "etcd.bin", kind: "etcd", cf: "", keyspace: "" };
   if (mode !== "V2") {
-    const raw = CFS.map(
-      (cf): NamedPart => ({ name: `raw-${cf || "default"}.bin`, kind: "raw", cf, keyspace: "" }),
-    );
+    const raw = CFS.map((cf): NamedPart => ({ name: `raw-${cf || "default"}.bin`, kind: "raw", cf, keyspace: "" }));
     const txn: NamedPart = { name: "txn.bin", kind: "txn", cf: "", keyspace: "" };
     return hasTransactions ? [...raw, txn, etcd] : [...raw, etcd];
   }
   const parts: NamedPart[] = [];
   for (const { id, name } of keyspaces.filter(keepsKeys)) {
-    for (const kind of ["raw", "txn"] as const)
-      parts.push({ name: `${kind}-${id}.bin`, kind, cf: "", keyspace: name });
+    for (const kind of ["raw", "txn"] as const) parts.push({ name: `${kind}-${id}.bin`, kind, cf: "", keyspace: name });
   }
   return [...parts, { name: "tidb.bin", kind: "tidb", cf: "", keyspace: "" }, etcd];
 }
@@ -89,9 +78,7 @@ async function configForWrites(access: Access, part: Part): Promise<RawClientCon
   const keyspaces = part.keyspace === "" ? [] : await keyspacesOf(access.pd);
   const own = keyspaces.find(({ name }) => name === part.keyspace);
   if (own === undefined || keepsKeys(own)) return configOf(access, part);
-  throw new ToolError(
-    `the keyspace ${own.name} is archived and takes no keys; restore into a new cluster`,
-  );
+  throw new ToolError(`the keyspace ${own.name} is archived and takes no keys; restore into a new cluster`);
 }
 
 /** What a backup reads of a part. */
@@ -142,8 +129,7 @@ async function leaveOutEmptyKey(client: RawClient, part: Part, leaveOut: LeaveOu
 function afterEmptyKey(reader: Reader): Reader {
   return {
     ...reader,
-    read: (range) =>
-      reader.read({ ...range, start: range.start?.length ? range.start : FIRST_KEY }),
+    read: (range) => reader.read({ ...range, start: range.start?.length ? range.start : FIRST_KEY }),
   };
 }
 
@@ -155,11 +141,7 @@ function tidbReader(reader: Reader): Reader {
 }
 
 /** Runs `work` with a writer of a part. */
-export async function writingPart<T>(
-  access: Access,
-  part: Part,
-  work: (writer: Writer) => Promise<T>,
-): Promise<T> {
+export async function writingPart<T>(access: Access, part: Part, work: (writer: Writer) => Promise<T>): Promise<T> {
   const config = await configForWrites(access, part);
   if (part.kind === "raw") return withRawClient(config, (client) => work(rawWriter(client)));
   if (part.kind !== "etcd") return withTxnClient(config, (client) => work(txnWriter(client)));

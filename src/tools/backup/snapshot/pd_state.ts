@@ -70,13 +70,9 @@ interface ConfigLayers {
 
 /** Returns the permanent configuration. */
 async function configOf(pd: PdClient, leaveOut: LeaveOut): Promise<Record<string, unknown>> {
-  const layers = (await unlessMissing(askPd(pd, "GET", "config/layers"))) as
-    | ConfigLayers
-    | undefined;
+  const layers = (await unlessMissing(askPd(pd, "GET", "config/layers"))) as ConfigLayers | undefined;
   if (layers === undefined) {
-    leaveOut(
-      "which settings are temporary (ttlSecond), since this PD does not say: all count as permanent",
-    );
+    leaveOut("which settings are temporary (ttlSecond), since this PD does not say: all count as permanent");
   }
   for (const key of layers?.temporary ?? []) leaveOut(`the temporary value (ttlSecond) of ${key}`);
   for (const id of layers?.stores ?? []) leaveOut(`the weights and limits of store ${id}`);
@@ -99,11 +95,7 @@ interface GcOverview {
 }
 
 /** Names the parts of keyspaces and of GC that a backup does not hold. */
-async function noteOthers(
-  pd: PdClient,
-  keyspaces: readonly Keyspace[],
-  leaveOut: LeaveOut,
-): Promise<void> {
+async function noteOthers(pd: PdClient, keyspaces: readonly Keyspace[], leaveOut: LeaveOut): Promise<void> {
   for (const { config, name, state } of keyspaces) {
     if (state === "ARCHIVED") leaveOut(`the keys of the archived keyspace ${name}`);
     if (keepsKeys({ state }) && config?.gc_management_type === "keyspace_level") {
@@ -111,8 +103,7 @@ async function noteOthers(
     }
   }
   const gc = (await unlessMissing(askPd(pd, "GET", "gc/state"))) as GcOverview | undefined;
-  for (const { service_id: id } of gc?.global_gc_barriers ?? [])
-    leaveOut(`the global GC barrier ${id}`);
+  for (const { service_id: id } of gc?.global_gc_barriers ?? []) leaveOut(`the global GC barrier ${id}`);
   if (gc?.leader === "external") {
     leaveOut("that a client leads GC; after a restore PD leads it until a client takes over");
   }
@@ -181,9 +172,7 @@ export async function restorePdState(pd: PdClient, state: PdState): Promise<read
     await attempt(`config ${key}`, () => askPd(pd, "POST", "config", { [key]: value }));
   }
   if (state.schedulers !== undefined) await restoreSchedulers(pd, state.schedulers, attempt);
-  await attempt("placement rules", () =>
-    askPd(pd, "POST", "config/placement-rule", state.placementRules),
-  );
+  await attempt("placement rules", () => askPd(pd, "POST", "config/placement-rule", state.placementRules));
   if (state.regionLabels.length > 0) {
     const patch = { sets: state.regionLabels, deletes: [] };
     await attempt("region labels", () => askPd(pd, "PATCH", "config/region-label/rules", patch));

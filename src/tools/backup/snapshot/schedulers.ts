@@ -35,11 +35,7 @@ export async function readSchedulers(pd: PdClient, leaveOut: LeaveOut): Promise<
 }
 
 /** Removes, adds and configures schedulers until they are as `saved`. */
-export async function restoreSchedulers(
-  pd: PdClient,
-  saved: Schedulers,
-  attempt: Attempt,
-): Promise<void> {
+export async function restoreSchedulers(pd: PdClient, saved: Schedulers, attempt: Attempt): Promise<void> {
   const running = await namesOf(pd);
   for (const name of running) {
     if (Object.hasOwn(saved, name) || OF_STORES.includes(name)) continue;

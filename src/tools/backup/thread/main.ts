@@ -8,12 +8,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { errorMessage, TikvError, ToolError, withoutSecrets } from "../../../base/index.js";
 import { poll, startTimer } from "../../../base/timers/index.js";
 import type { BackupResult } from "../../../client/index.js";
-import {
-  type BackupOutcome,
-  type BackupSource,
-  type BackupTask,
-  openTls,
-} from "../../../client/internal.js";
+import { type BackupOutcome, type BackupSource, type BackupTask, openTls } from "../../../client/internal.js";
 import { backupPlace, readBackupKey } from "../../../engine/external_storage/index.js";
 import { PdClient } from "../../../pd_client/index.js";
 import { IpcClient, OwnerRoutes, type Way } from "../../../rpc/ipc/index.js";
@@ -80,8 +75,7 @@ async function backUpOnce({ keyFile, source, target }: BackupTask): Promise<Back
 }
 
 function failureOf(error: unknown): BackupOutcome {
-  const other =
-    error instanceof ToolError ? "RUTILE:Client:Refused" : "RUTILE:ExternalStorage:Failed";
+  const other = error instanceof ToolError ? "RUTILE:Client:Refused" : "RUTILE:ExternalStorage:Failed";
   const code = error instanceof TikvError ? error.code : other;
   return { code, message: withoutSecrets(errorMessage(error)) };
 }
@@ -112,9 +106,7 @@ async function keepLog(from: BackupSource, plan: ContinuousPlan): Promise<void> 
   }
 }
 
-const task = workerData as
-  | BackupTask
-  | { readonly source: BackupSource; readonly plan: ContinuousPlan };
+const task = workerData as BackupTask | { readonly source: BackupSource; readonly plan: ContinuousPlan };
 if ("plan" in task) void keepLog(task.source, task.plan);
 else {
   void backUpOnce(task)

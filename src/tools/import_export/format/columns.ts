@@ -113,13 +113,9 @@ export function noteUnread(
 ): void {
   if (choice.rowAsJson === true) return;
   const read = new Set(layout.values());
-  const isWaived = (name: string): boolean =>
-    choice.ttl === false && ["ttl", "expires"].includes(plainName(name));
-  const unread = names.filter(
-    (name, i) => !read.has(i) && !isWaived(name) && notes.isNew(`unread ${quoted(name)}`),
-  );
+  const isWaived = (name: string): boolean => choice.ttl === false && ["ttl", "expires"].includes(plainName(name));
+  const unread = names.filter((name, i) => !read.has(i) && !isWaived(name) && notes.isNew(`unread ${quoted(name)}`));
   if (unread.length === 0) return;
-  const subject =
-    unread.length === 1 ? `${part} ${listed(unread)} is` : `${part}s ${listed(unread)} are`;
+  const subject = unread.length === 1 ? `${part} ${listed(unread)} is` : `${part}s ${listed(unread)} are`;
   notes.say(`the ${subject} not read; see --ttl-column, --value-column and --row-as-json`);
 }

@@ -5,26 +5,9 @@
  */
 import { EMPTY_BYTES, utf8 } from "../../../base/index.js";
 import { CellReader } from "./cells.js";
-import {
-  type Layout,
-  layoutOf,
-  missingIn,
-  missingText,
-  noteUnread,
-  plainName,
-  type ReadOptions,
-} from "./columns.js";
+import { type Layout, layoutOf, missingIn, missingText, noteUnread, plainName, type ReadOptions } from "./columns.js";
 import { findTable } from "./csv_header.js";
-import {
-  checkFitsText,
-  FIELDS,
-  type Field,
-  type Fields,
-  keyFields,
-  pairOf,
-  TXN_KIND,
-  textOrBase64,
-} from "./fields.js";
+import { checkFitsText, FIELDS, type Field, type Fields, keyFields, pairOf, TXN_KIND, textOrBase64 } from "./fields.js";
 import { Notes } from "./notes.js";
 import { atPlace, DataError, type DataPair, type Decoder, type Encoder, quoted } from "./pair.js";
 import { openText } from "./text.js";

@@ -40,11 +40,7 @@ function* textLines({ head, lineEnd }: TextFile): Generator<Omit<TableStart, "di
   }
 }
 
-function candidateAt(
-  { head, lineEnd }: TextFile,
-  start: Omit<TableStart, "dialect">,
-  separator: string,
-): Candidate {
+function candidateAt({ head, lineEnd }: TextFile, start: Omit<TableStart, "dialect">, separator: string): Candidate {
   const reader = new CellReader({ separator, lineEnd, hasBlanks: false }, start.line);
   atPlace(reader, () => {
     if (reader.read(head, start.offset) >= 0) return;
@@ -79,8 +75,7 @@ export function findTable(file: TextFile, choice: ColumnChoice): TableStart {
         continue;
       }
       const [lacks, cells] = rankOf(candidate, choice);
-      const isBetter =
-        best === undefined || lacks < best.lacks || (lacks === best.lacks && cells > best.cells);
+      const isBetter = best === undefined || lacks < best.lacks || (lacks === best.lacks && cells > best.cells);
       if (isBetter) best = { candidate, lacks, cells };
     }
     if (best?.lacks === 0) return best.candidate;

@@ -3,15 +3,7 @@ import { isUtf8 } from "node:buffer";
 import { equalBytes, MIB } from "../../../base/index.js";
 import { arrayKeyText, encodeArrayKey, parseArrayKey } from "../../../format/codec/index.js";
 import type { Notes } from "./notes.js";
-import {
-  DataError,
-  type DataPair,
-  EXPIRES_MAX,
-  type Place,
-  placeText,
-  quoted,
-  RECORD_BYTES_MAX,
-} from "./pair.js";
+import { DataError, type DataPair, EXPIRES_MAX, type Place, placeText, quoted, RECORD_BYTES_MAX } from "./pair.js";
 
 /**
  * Columns of CSV and members of JSON Lines. `ttl` is only read: seconds from now on. `key_kind` is
@@ -56,10 +48,7 @@ export function textOrBase64(
  * As textOrBase64, for a key. PERSISTED: an array has both fields. Its text is for the reader, and its
  * base64 tells it from a text key of that spelling.
  */
-export function keyFields(
-  key: Uint8Array,
-  isPlain: (text: string) => boolean,
-): ReturnType<typeof textOrBase64> {
+export function keyFields(key: Uint8Array, isPlain: (text: string) => boolean): ReturnType<typeof textOrBase64> {
   const array = arrayKeyText(key);
   if (array === undefined) return textOrBase64(key, isPlain);
   return [isPlain(array) ? array : undefined, Buffer.from(key).toString("base64")];
@@ -96,9 +85,7 @@ function keyOf(fields: Fields): Uint8Array | undefined {
   }
   const key = encodeArrayKey(parts);
   if (equalBytes(key, bytesOf({ key64 }, "key") ?? key)) return key;
-  throw new DataError(
-    "key and key64 name different keys; keep key64, or keep key and give --array",
-  );
+  throw new DataError("key and key64 name different keys; keep key64, or keep key and give --array");
 }
 
 /** A whole number, also as spreadsheets and pandas write it: 3600.0 or 3600,00. */
@@ -138,11 +125,7 @@ export function pairOf(fields: Fields, place: Place, nowSeconds: number, notes: 
   const ttl = secondsOf(fields.ttl, "ttl");
   const time = secondsOf(fields.expires, "expires");
   if (ttl > 0 && time > 0) throw new DataError("both expires and ttl are given; keep one");
-  if (
-    time >= LIKE_MILLISECONDS.from &&
-    time < LIKE_MILLISECONDS.to &&
-    notes.isNew("milliseconds")
-  ) {
+  if (time >= LIKE_MILLISECONDS.from && time < LIKE_MILLISECONDS.to && notes.isNew("milliseconds")) {
     notes.say(`${placeText(place)}: expires counts seconds, so ${time} is after the year 30000`);
   }
   const expires = Math.min(ttl > 0 ? nowSeconds + ttl : time, EXPIRES_MAX);

@@ -75,10 +75,7 @@ const SHOWN_BYTES = 512;
 
 /** Throws DataError if the start of a file shows a well-known kind that is not read. */
 export function checkNotForeign(head: Buffer, path: string): void {
-  const [hex, text] = [
-    head.toString("hex", 0, SHOWN_BYTES),
-    head.toString("latin1", 0, SHOWN_BYTES),
-  ];
+  const [hex, text] = [head.toString("hex", 0, SHOWN_BYTES), head.toString("latin1", 0, SHOWN_BYTES)];
   const matches = ({ start }: Foreign): boolean =>
     typeof start === "string" ? new RegExp(`^${start}`).test(hex) : start.test(text);
   const found = FOREIGN.find(matches) ?? (/\.sst$/i.test(path) ? SST : undefined);

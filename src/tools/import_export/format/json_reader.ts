@@ -77,9 +77,7 @@ export class JsonReader {
   text(member: number): string {
     const start = this.valueStarts[member] as number;
     const end = (this.nameStarts[member + 1] ?? this.record.length) - 1;
-    return this.record.at(start) === QUOTE
-      ? this.unquoted(start, end)
-      : this.record.text(start, end);
+    return this.record.at(start) === QUOTE ? this.unquoted(start, end) : this.record.text(start, end);
   }
 
   whole(): string {
@@ -114,8 +112,7 @@ export class JsonReader {
 
   /** Throws DataError if the file has ended within an object or an array. */
   end(): void {
-    if (this.open.length > 0)
-      throw this.noJson("the file ends before all brackets are closed", false);
+    if (this.open.length > 0) throw this.noJson("the file ends before all brackets are closed", false);
   }
 
   private unquoted(start: number, end: number): string {
@@ -159,8 +156,7 @@ export class JsonReader {
     // A text of millions of numbers is mostly one of single digits.
     if (record.length === wordStart + 1 && first >= code("0") && first <= code("9")) return;
     const word = record.text(wordStart, record.length);
-    if (!WORD.test(word))
-      throw this.noJson(`${quoted(word)} is not a number, and text needs quotes`);
+    if (!WORD.test(word)) throw this.noJson(`${quoted(word)} is not a number, and text needs quotes`);
   }
 
   /** Returns whether the byte completes an object. */
@@ -175,8 +171,7 @@ export class JsonReader {
       if (this.open.length === 0 && MARK.includes(byte)) return false;
     }
     const { expected } = this;
-    const mayClose =
-      expected === "comma" || expected === "first name" || expected === "first value";
+    const mayClose = expected === "comma" || expected === "first name" || expected === "first value";
     if (mayClose && byte === (this.open.at(-1) as number) + TO_CLOSE) return this.close(byte);
     if (expected === "value" || expected === "first value") this.beginValue(byte);
     else if (expected === "comma") this.takeComma(byte);
@@ -268,8 +263,7 @@ export class JsonReader {
   }
 
   private noJson(problem: string, namesLine = true): DataError {
-    const where =
-      namesLine && this.presentLine !== this.line ? `in line ${this.presentLine}, ` : "";
+    const where = namesLine && this.presentLine !== this.line ? `in line ${this.presentLine}, ` : "";
     return new DataError(`no JSON: ${where}${problem}`);
   }
 }

@@ -64,8 +64,7 @@ class Objects {
     const { reader } = this;
     const names = reader.names();
     if (reader.isEtcdRest()) {
-      if (names.includes("more"))
-        this.notes.say("etcd has more keys than it printed: --limit cut them");
+      if (names.includes("more")) this.notes.say("etcd has more keys than it printed: --limit cut them");
       return undefined;
     }
     const fields = reader.isEtcdPair ? this.etcdFields(names) : this.fields(names);
@@ -102,8 +101,7 @@ class Objects {
       if (kind === "null") continue;
       if (kind === "plain" || field === "value") fields[field] = reader.text(index);
       else if (field === "key") Object.assign(fields, nestedKeyFields(reader.text(index)));
-      else
-        throw new DataError(`${field} is an object or an array; only a key or a value may be one`);
+      else throw new DataError(`${field} is an object or an array; only a key or a value may be one`);
     }
     if (options.rowAsJson === true) fields.value = reader.whole();
     // null beside value64 is a member that is not used; alone it is a value like any other.

@@ -33,9 +33,7 @@ export class RecordBuffer {
   /** Throws DataError if the record is too long; `cause` is added to the message. */
   checkLength(cause = ""): void {
     if (this.length <= RECORD_BYTES_MAX) return;
-    throw new DataError(
-      `the record is longer than the limit of ${RECORD_BYTES_MAX / MIB} MiB${cause}`,
-    );
+    throw new DataError(`the record is longer than the limit of ${RECORD_BYTES_MAX / MIB} MiB${cause}`);
   }
 
   checkUtf8(): void {

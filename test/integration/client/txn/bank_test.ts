@@ -11,13 +11,7 @@ import type { BeginOptions, TxnClient } from "../../../../src/client/index.js";
 import type { Cluster } from "../../../../src/testing/index.js";
 import { testPrng } from "../../../support/seeds.js";
 import { Bank } from "../../../support/txn/bank.js";
-import {
-  splitAt,
-  startTxnCluster,
-  type TxnCluster,
-  Wire,
-  withClients,
-} from "../../../support/txn/cluster.js";
+import { splitAt, startTxnCluster, type TxnCluster, Wire, withClients } from "../../../support/txn/cluster.js";
 
 const test = suite("txn bank");
 
@@ -46,9 +40,7 @@ async function load({ bank, connect, disturb, times }: Load): Promise<void> {
     const auditor = await connect();
     while (!isOver) await bank.audit(auditor);
   })();
-  const works = MODES.map((mode, i) =>
-    bank.work(clients[i] as TxnClient, times, mode, (below) => prng.below(below)),
-  );
+  const works = MODES.map((mode, i) => bank.work(clients[i] as TxnClient, times, mode, (below) => prng.below(below)));
   const disturbing = disturb();
   await Promise.all(works).finally(() => {
     isOver = true;

@@ -21,11 +21,7 @@ const run = onTxnCluster(test, {
 });
 
 /** Overwrites a key, and waits until GC has removed its earlier versions. */
-async function collect(
-  key: string,
-  client: TxnClient,
-  { sender, time }: ClientParts,
-): Promise<void> {
+async function collect(key: string, client: TxnClient, { sender, time }: ClientParts): Promise<void> {
   for (const value of ["1", "2"]) await client.transaction((txn) => txn.put(key, value));
   const body = { key: utf8(key) };
   await eventually("one version", async () => {

@@ -88,11 +88,7 @@ test("what fits into one entry commits in one phase, and what does not in two", 
     assert.is(wire.sent("Commit"), 0);
     await commitMany(client, "entries", 300, 30_000);
     await commitMany(client, "keys", 8193, 1);
-    assert.is(
-      new Set(wire.of("Commit").map(({ startVersion }) => String(toBigInt(startVersion ?? 0))))
-        .size,
-      2,
-    );
+    assert.is(new Set(wire.of("Commit").map(({ startVersion }) => String(toBigInt(startVersion ?? 0)))).size, 2);
   }));
 
 test("a store with smaller entries gets the transaction in parts", () =>
@@ -150,18 +146,14 @@ test("a commit whose answer is cut off on the way is undetermined, and there", (
     const txn = await client.begin(TWO_PHASE);
     await txn.put("cut", "1");
     wire.before = (command) => {
-      if (command === "Commit" && txn.state === "committing")
-        cluster.cut({ from: 0, to: "clients", oneWay: true });
+      if (command === "Commit" && txn.state === "committing") cluster.cut({ from: 0, to: "clients", oneWay: true });
     };
     try {
       assert.instance(await failure(txn.commit()), CommitUndeterminedError);
     } finally {
       cluster.heal();
     }
-    await eventually(
-      "the commit arrives",
-      async () => (await read(await connect(), "cut")).length > 0,
-    );
+    await eventually("the commit arrives", async () => (await read(await connect(), "cut")).length > 0);
     assert.equal(await read(await connect(), "cut"), ["cut=1"]);
   }));
 
@@ -237,9 +229,7 @@ test("keys of two regions are no 1PC from the beginning, and cost no timestamp f
       await txn.put("two/a", "1");
       await txn.put(key, "1");
       await txn.commit();
-      return wire
-        .of("Prewrite")
-        .flatMap(({ tryOnePc }, i) => (i < sent ? [] : [tryOnePc ?? false]));
+      return wire.of("Prewrite").flatMap(({ tryOnePc }, i) => (i < sent ? [] : [tryOnePc ?? false]));
     };
     assert.ok((await triedWith("two/aa")).every((isOnePc) => isOnePc));
     const before = wire.timestamps;
@@ -254,9 +244,7 @@ test("a commit of which the store does not know the end is repeated", () =>
     const client = await connect({}, wire);
     wire.answer("Commit", (response) => {
       if (wire.sent("Commit") > 1) return;
-      response.regionError = errorpb.Error.decode(
-        errorpb.Error.encode({ undeterminedResult: {} }).finish(),
-      );
+      response.regionError = errorpb.Error.decode(errorpb.Error.encode({ undeterminedResult: {} }).finish());
     });
     const txn = await client.begin(TWO_PHASE);
     await txn.put("unknown", "1");
@@ -311,10 +299,7 @@ test("close() waits for the second half of commits, but not for ever", () =>
         if (command !== "Commit" || wire.sent("Commit") < 2) return;
         await new Promise<void>((resolve) => held.push(resolve));
       };
-      const client = await connect(
-        { closeTimeoutMs: isSlow ? 300 : Number.POSITIVE_INFINITY },
-        wire,
-      );
+      const client = await connect({ closeTimeoutMs: isSlow ? 300 : Number.POSITIVE_INFINITY }, wire);
       const txn = await client.begin(TWO_PHASE);
       await txn.put("close/a", `${isSlow}`);
       await txn.put("close/b", `${isSlow}`);

@@ -5,11 +5,7 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  KeyExistsError,
-  type TxnClient,
-  WriteConflictError,
-} from "../../../../src/client/index.js";
+import { KeyExistsError, type TxnClient, WriteConflictError } from "../../../../src/client/index.js";
 import { TS_MAX } from "../../../../src/format/codec/index.js";
 import { kvrpcpb, toBigInt } from "../../../../src/format/pb/index.js";
 import { boundaryAt, KEY_MODES } from "../../../support/key_modes.js";
@@ -26,16 +22,10 @@ const WAYS = {
 };
 
 /** Returns a TTL in thousands of seconds. */
-const about = (seconds: number | undefined): number | undefined =>
-  seconds && Math.ceil(seconds / 1000);
+const about = (seconds: number | undefined): number | undefined => seconds && Math.ceil(seconds / 1000);
 
 /** Returns the pairs with a prefix, after checking that all ways to read agree. */
-async function seen(
-  client: TxnClient,
-  prefix: string,
-  names: string,
-  ts?: bigint,
-): Promise<string[]> {
+async function seen(client: TxnClient, prefix: string, names: string, ts?: bigint): Promise<string[]> {
   const snapshot = await client.snapshot(ts);
   const keys = [...names].map((name) => prefix + name);
   const shown = (values: readonly (Uint8Array | undefined)[]): string[] =>
@@ -114,11 +104,7 @@ function suiteOf(mode: "V1" | "V2") {
         await client.transaction(
           async (txn) => {
             assert.equal(
-              [
-                await txn.expire(`${p}a`, 1000),
-                await txn.expire(`${p}b`, null),
-                await txn.expire(`${p}g`, 5),
-              ],
+              [await txn.expire(`${p}a`, 1000), await txn.expire(`${p}b`, null), await txn.expire(`${p}g`, 5)],
               [true, true, false],
             );
             await txn.put(`${p}c`, "2");
@@ -205,8 +191,7 @@ function suiteOf(mode: "V1" | "V2") {
       assert.is(wire.sent("Prewrite"), 0);
       // During an upgrade, a new store answers the question and an old one gets the prewrite.
       wire.before = (command, request) => {
-        if (command === "Prewrite")
-          Object.assign(request, { mutations: [{ op: 99, key: "aw==" }] });
+        if (command === "Prewrite") Object.assign(request, { mutations: [{ op: 99, key: "aw==" }] });
       };
       wire.answer("Prewrite", ({ errors: [error] }) => {
         if (error) error.abort = error.abort.replace("99", `${kvrpcpb.Op.PutExpiring}`);

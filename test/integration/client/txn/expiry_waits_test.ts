@@ -58,11 +58,7 @@ function check(way: keyof typeof WAYS, regions: number, fault: Fault, origin = "
         for (const deliver of wire.late) await deliver();
         assert.is(await originOf(other, `${prefix}/a`), origin);
         const ends = [];
-        for await (const pair of scanWithExpiry(
-          await other.snapshot(),
-          { prefix: utf8(prefix) },
-          8,
-        ))
+        for await (const pair of scanWithExpiry(await other.snapshot(), { prefix: utf8(prefix) }, 8))
           ends.push(pair.expiresTs);
         assert.equal(ends, [ends[0], ends[0]], "both pairs end together");
       }));

@@ -51,10 +51,7 @@ const FAST: ClientTime = {
 async function connect(cluster: Cluster): Promise<TxnClient> {
   const options = { ...TXN_CLIENT_DEFAULTS, pdEndpoints: cluster.pdEndpoints };
   const parts = await connectParts(options, "txn");
-  return TxnClient.over(
-    { ...parts, pd: publishedPd(parts.pd), time: FAST },
-    { ...options, ...NO_DEADLINES },
-  );
+  return TxnClient.over({ ...parts, pd: publishedPd(parts.pd), time: FAST }, { ...options, ...NO_DEADLINES });
 }
 
 function mustOk<T>(reply: PdReply<T>): T {
@@ -79,19 +76,13 @@ test("a living transaction and a snapshot keep what they see; GC follows when th
   for (let i = 0; i < 3; i++) await put(other, "k", `new${i}`);
   await other.close();
   const later = await now();
-  await eventually(
-    "the client sets its barrier",
-    async () => (await stateOf()).barriers.length > 0,
-  );
+  await eventually("the client sets its barrier", async () => (await stateOf()).barriers.length > 0);
   clock.advance(2 * LIFE_TIME_MS);
   const isHeld = async (): Promise<boolean> => (await stateOf()).gcSafePoint === txn.startTs;
   await eventually("GC comes as far as the transaction", isHeld);
   const { barriers } = await stateOf();
   assert.is(barriers.length, 1, "one barrier for the client");
-  assert.ok(
-    (await now()) > later + (BigInt(LIFE_TIME_MS) << LOGICAL_BITS),
-    "the life time has passed",
-  );
+  assert.ok((await now()) > later + (BigInt(LIFE_TIME_MS) << LOGICAL_BITS), "the life time has passed");
   assert.is((await stateOf()).gcSafePoint, txn.startTs);
   assert.is(text(await txn.get("k")), "old");
   assert.equal(await pairs(snapshot.scan()), ["k=old"]);
@@ -117,9 +108,7 @@ test("what GC has passed is an error, from PD at once, from the store without PD
   await txn.put("gone", "mine");
   const locking = await deaf.begin({ pessimistic: true });
   await put(client, "gone", "theirs");
-  await clock.runUntil(
-    eventually("GC passes", async () => (await stateOf()).gcSafePoint > locking.startTs),
-  );
+  await clock.runUntil(eventually("GC passes", async () => (await stateOf()).gcSafePoint > locking.startTs));
   const snapshot = await deaf.snapshot(old);
   await eventually("the store hears of it", async () => {
     const outcome = await snapshot.get("gone").then(text, (error: Error) => error);

@@ -111,8 +111,7 @@ async function lockForTidb(cluster: Cluster, key: string, startTs: bigint): Prom
   const wire = keyFromRaw(utf8(key));
   const region = (await cluster.regions()).find(
     ({ startKey, endKey }) =>
-      Buffer.compare(wire, startKey) >= 0 &&
-      (endKey.length === 0 || Buffer.compare(wire, endKey) < 0),
+      Buffer.compare(wire, startKey) >= 0 && (endKey.length === 0 || Buffer.compare(wire, endKey) < 0),
   );
   assert.ok(region?.leader);
   const { confVer, id, leader, version } = region as ClusterRegion;
@@ -138,8 +137,7 @@ test("GC ends the locks of all keyspaces, and those of TiDB beside them", () =>
     const txn = await dying.begin({ onePc: false, asyncCommit: false });
     await txn.put("gc/a", "1");
     await txn.put("gc/c", "1");
-    for (const command of ["Commit", "BatchRollback", "TxnHeartBeat"] as const)
-      wire.lost.add(command);
+    for (const command of ["Commit", "BatchRollback", "TxnHeartBeat"] as const) wire.lost.add(command);
     await failure(txn.commit());
     await lockForTidb(cluster, "t1", txn.startTs);
     await lockForTidb(cluster, "m1", txn.startTs);

@@ -18,8 +18,7 @@ const TWO_PHASE = { onePc: false, asyncCommit: false } as const;
 const ASYNC = { onePc: false, asyncCommit: true } as const;
 const ONE_PC = { onePc: true, asyncCommit: false } as const;
 
-const read = async (client: TxnClient, key: string, ts?: bigint) =>
-  (await client.snapshot(ts)).text.get(key);
+const read = async (client: TxnClient, key: string, ts?: bigint) => (await client.snapshot(ts)).text.get(key);
 
 /** Holds the first request of a command back, and answers the second with an error in place of the store. */
 function refusingRepeat(command: "Prewrite" | "Commit", meanwhile?: CommandName): Wire {
@@ -35,8 +34,7 @@ function refusingRepeat(command: "Prewrite" | "Commit", meanwhile?: CommandName)
     const value = { regionError: null, error: refusal, errors: [refusal] } as never;
     return {
       close,
-      send: async (...given) =>
-        given[1] === command && wire.late.length > 0 ? { ok: true, value } : send(...given),
+      send: async (...given) => (given[1] === command && wire.late.length > 0 ? { ok: true, value } : send(...given)),
     };
   };
   return wire;

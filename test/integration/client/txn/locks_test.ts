@@ -292,10 +292,7 @@ test("calls of one transaction lock one after the other", () =>
 test("a deadlock ends one of the two, with the chain", () =>
   withLongWaits(async ({ connect }) => {
     const client = await connect();
-    const [first, second] = [
-      await client.begin({ pessimistic: true }),
-      await client.begin({ pessimistic: true }),
-    ];
+    const [first, second] = [await client.begin({ pessimistic: true }), await client.begin({ pessimistic: true })];
     await first.put("circle/a", "1");
     await second.put("circle/b", "2");
     const waiting = first.put("circle/b", "1");
@@ -304,9 +301,7 @@ test("a deadlock ends one of the two, with the chain", () =>
     assert.is(text(error.key), "circle/a");
     assert.is(error.heldBy, first.startTs);
     const edges = error.chain.map(({ txn, waitForTxn }) => [txn, waitForTxn]);
-    assert.ok(
-      edges.some(([txn, waitForTxn]) => txn === first.startTs && waitForTxn === second.startTs),
-    );
+    assert.ok(edges.some(([txn, waitForTxn]) => txn === first.startTs && waitForTxn === second.startTs));
     await second.rollback();
     await waiting;
     await first.commit();

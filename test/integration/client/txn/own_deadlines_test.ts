@@ -10,13 +10,7 @@ import { RawRequests } from "../../../../src/client/raw/requests.js";
 import type { TxnPairs } from "../../../../src/client/txn/single/pairs.js";
 import { NO_DEADLINES } from "../../../support/client/cluster.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
-import {
-  failure,
-  onTxnCluster,
-  text,
-  Wire,
-  withSingleCalls,
-} from "../../../support/txn/cluster.js";
+import { failure, onTxnCluster, text, Wire, withSingleCalls } from "../../../support/txn/cluster.js";
 
 const timeoutMs = 1_000_000;
 const TIMEOUT = "RUTILE:Client:Timeout";
@@ -91,8 +85,7 @@ for (const [command, outcomes] of [
 test("a raw increment has its own time, and adds nothing once it has given up", () =>
   withRig(async ({ parts, pass, wire }) => {
     const options = { ...RAW_CLIENT_DEFAULTS, ...NO_DEADLINES, pdEndpoints: [], timeoutMs };
-    const newCounters = () =>
-      new Counters(new RawRequests(parts, options, new AbortController().signal));
+    const newCounters = () => new Counters(new RawRequests(parts, options, new AbortController().signal));
     const [counters, key, abort] = [newCounters(), utf8("raw"), new AbortController()];
     await newCounters().add(key, 1, {});
     const sums = [

@@ -32,9 +32,7 @@ let cases = 0;
 
 async function filled(client: TxnClient, ttlSeconds = 0): Promise<string> {
   const p = `read/${cases++}/`;
-  await client.transaction((txn) =>
-    Promise.all([..."bdf"].map((it) => txn.put(p + it, "1", { ttlSeconds }))),
-  );
+  await client.transaction((txn) => Promise.all([..."bdf"].map((it) => txn.put(p + it, "1", { ttlSeconds }))));
   return p;
 }
 
@@ -47,9 +45,7 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
     config: { ...KEY_MODES[mode], "gc.life-time": "100h" },
   });
   const config = { apiVersion: mode, isolation: "serializable" } as const;
-  test.before(() =>
-    run(async ({ cluster }) => void (await cluster.splitAt(boundaryAt(mode, "txn", "seat")))),
-  );
+  test.before(() => run(async ({ cluster }) => void (await cluster.splitAt(boundaryAt(mode, "txn", "seat")))));
 
   for (const pessimistic of [false, true]) {
     test(`pessimistic ${pessimistic}: exactly the changes of what was read are conflicts`, () =>
@@ -59,19 +55,10 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
           const p = await filled(client);
           const txn = await client.begin({ pessimistic });
           await read(txn, p);
-          await client.transaction((it) =>
-            name === "d" ? it.delete(p + name) : it.put(p + name, "2"),
-          );
+          await client.transaction((it) => (name === "d" ? it.delete(p + name) : it.put(p + name, "2")));
           await txn.put(`write/${p}`, "1");
-          assert.match(
-            await rejection(txn.commit()),
-            isRead ? CONFLICT : /^resolved/,
-            `${read}: ${name}`,
-          );
-          assert.is(
-            await (await client.snapshot()).text.get(`write/${p}`),
-            isRead ? undefined : "1",
-          );
+          assert.match(await rejection(txn.commit()), isRead ? CONFLICT : /^resolved/, `${read}: ${name}`);
+          assert.is(await (await client.snapshot()).text.get(`write/${p}`), isRead ? undefined : "1");
         };
         for (const [read, names] of READS) {
           await Promise.all([..."abcdefg"].map((name) => check(read, name, names.includes(name))));
@@ -100,8 +87,7 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
           }
         }
         await passSeconds(clock, client, 1001);
-        for (const { call, end, txn } of begun)
-          assert.match(await rejection(txn.commit()), end, `${call}`);
+        for (const { call, end, txn } of begun) assert.match(await rejection(txn.commit()), end, `${call}`);
       }));
 
     test(`pessimistic ${pessimistic}: ten that book a seat if fewer than three are taken book three`, () =>
@@ -114,9 +100,7 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
           return isFree;
         };
         const booked = await Promise.all(
-          Array.from({ length: 10 }, (_, i) =>
-            clients[i % 2]?.transaction((txn) => book(txn, i), { pessimistic }),
-          ),
+          Array.from({ length: 10 }, (_, i) => clients[i % 2]?.transaction((txn) => book(txn, i), { pessimistic })),
         );
         assert.is(booked.filter(Boolean).length, 3);
       }));

@@ -50,11 +50,7 @@ for (const [mode, options] of MODES) {
         const isAsync = wire.of("Prewrite").some((request) => request.useAsyncCommit === true);
         assert.not(isAsync, "the locks of an async commit would stand without the check");
         const after = await client.snapshot();
-        assert.equal((await after.batchGet([key, "a/put", "z/put"])).map(text), [
-          "theirs",
-          undefined,
-          undefined,
-        ]);
+        assert.equal((await after.batchGet([key, "a/put", "z/put"])).map(text), ["theirs", undefined, undefined]);
       }
     }));
 

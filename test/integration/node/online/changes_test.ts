@@ -9,11 +9,7 @@ import { openTls } from "../../../../src/node/tls.js";
 import { httpNeed, needOf } from "../../../../src/rpc/access/needs.js";
 import { onEverything } from "../../../../src/rpc/access/rules.js";
 import { askHttp, type TlsFiles } from "../../../../src/rpc/tls/index.js";
-import {
-  listenStatus,
-  type OnlineKey,
-  type StatusSources,
-} from "../../../../src/store/status/index.js";
+import { listenStatus, type OnlineKey, type StatusSources } from "../../../../src/store/status/index.js";
 import { clientTls, TestAuthority } from "../../../support/certificates.js";
 import { runCtl } from "../../../support/client/ctl.js";
 import { type LiveNode, withLiveNode } from "../../../support/store/live_node.js";
@@ -30,23 +26,15 @@ async function shown(node: LiveNode, key: string): Promise<string> {
   return `${found?.value} ${found?.source}`;
 }
 
-const slowMs = async (node: LiveNode) =>
-  (await node.get<{ threshold_ms: number }>("/slow")).threshold_ms;
+const slowMs = async (node: LiveNode) => (await node.get<{ threshold_ms: number }>("/slow")).threshold_ms;
 const warnings = (node: LiveNode): string =>
-  JSON.stringify(
-    node.logs.lines.filter(
-      ({ fields, level }) => level === "warn" && fields.component === "config",
-    ),
-  );
+  JSON.stringify(node.logs.lines.filter(({ fields, level }) => level === "warn" && fields.component === "config"));
 
 test("a refusal names each wrong key and what to do, and nothing changes", () =>
   withLiveNode({}, async (node) => {
     const before = await node.get("/config");
     for (const [wrong, expected] of [
-      [
-        { "server.addr": "127.0.0.1:1" },
-        /server.addr cannot change while the store runs; set it in the conf/,
-      ],
+      [{ "server.addr": "127.0.0.1:1" }, /server.addr cannot change while the store runs; set it in the conf/],
       [{ "raftstore.prevote": true }, /raftstore.prevote is a setting of TiKV or PD that/],
       [{ "log.levle": "info" }, /unknown key "log.levle"; did you mean log.level/],
       [{ constructor: 1, log: { level: "info" } }, /unknown key "constructor".*unknown key "log"/],
@@ -55,21 +43,14 @@ test("a refusal names each wrong key and what to do, and nothing changes", () =>
       [{ "gc.poll-interval": 5 }, /gc.poll-interval: given 5, expected a duration/],
       [{ "coprocessor.batch-split-limit": 1.5 }, /expected a whole number from 1 to 1000/],
       [{ "coprocessor.batch-split-limit": 1e300 }, /expected a whole number from 1 to 1000/],
-      [
-        { [MAX]: "1MiB" },
-        /region-split-size: given 256MiB, expected at most coprocessor.region-max-size/,
-      ],
-      [
-        { "storage.flow-control.hard-pending-compaction-bytes-limit": "1GiB" },
-        /must not be greater/,
-      ],
+      [{ [MAX]: "1MiB" }, /region-split-size: given 256MiB, expected at most coprocessor.region-max-size/],
+      [{ "storage.flow-control.hard-pending-compaction-bytes-limit": "1GiB" }, /must not be greater/],
     ] as const) {
       const answer = await node.post({ [SLOW]: "5s", ...wrong });
       assert.match(answer, /^500 nothing is changed: /);
       assert.match(answer, expected);
     }
-    for (const body of ["", "{", "[]", "null"])
-      assert.match(await node.post(body), /^500 failed to decode/);
+    for (const body of ["", "{", "[]", "null"]) assert.match(await node.post(body), /^500 failed to decode/);
     assert.match(await node.post(" ".repeat(70_000)), /^413/);
     assert.match(await node.post({ [SLOW]: "5s" }, "?persist=no"), /^400 persist/);
     const headers = { origin: "http://other.localhost" };
@@ -101,22 +82,14 @@ test("values may be text, keys may have underscores, and defaults follow a chang
 
 test("a change outlasts restarts, unless it is not to persist or the key is configured anew", async () => {
   const dir = tmpDir("online");
-  const run = (keys: Record<string, string>, use: (node: LiveNode) => Promise<void>) =>
-    withLiveNode(keys, use, dir);
+  const run = (keys: Record<string, string>, use: (node: LiveNode) => Promise<void>) => withLiveNode(keys, use, dir);
   await run({ [SLOW]: "2s" }, async (node) => {
-    await Promise.all([
-      node.set({ [SLOW]: "3s" }),
-      node.set({ [SPLIT]: "300MiB" }),
-      node.set({ "log.level": "warn" }),
-    ]);
+    await Promise.all([node.set({ [SLOW]: "3s" }), node.set({ [SPLIT]: "300MiB" }), node.set({ "log.level": "warn" })]);
     assert.is(await node.post({ [SLOW]: "4s", [MAX]: "1GiB" }, "?persist=false"), "200");
     assert.is(await shown(node, SLOW), "4s until restart");
     const blocked = join(dir, "store", "online-config.json.new");
     mkdirSync(blocked);
-    assert.match(
-      await node.post({ [SLOW]: "5s" }),
-      /^500 nothing is changed: it cannot be saved .*persist=false/,
-    );
+    assert.match(await node.post({ [SLOW]: "5s" }), /^500 nothing is changed: it cannot be saved .*persist=false/);
     assert.is(await slowMs(node), 4000);
     rmdirSync(blocked);
     await node.set({ "log.level": null });
@@ -132,9 +105,7 @@ test("a change outlasts restarts, unless it is not to persist or the key is conf
     assert.equal([await slowMs(node), await shown(node, SPLIT)], [7000, "256MiB configured"]);
     assert.match(warnings(node), /edited since.*expected at most coprocessor.region-max-size/);
   });
-  await run({ [SLOW]: "2s" }, async (node) =>
-    assert.is(await slowMs(node), 2000, "what was dropped stays so"),
-  );
+  await run({ [SLOW]: "2s" }, async (node) => assert.is(await slowMs(node), 2000, "what was dropped stays so"));
 });
 
 test("the stored form is read, and a damaged file keeps no store from starting", async () => {
@@ -157,23 +128,15 @@ test("the stored form is read, and a damaged file keeps no store from starting",
 
 test("ctl config with --store: set, show, reset, and their mistakes", () =>
   withLiveNode({}, async (node) => {
-    const ctl = (...args: string[]) =>
-      runCtl("--pd", node.pdAddress, "--timeout", "600", "config", ...args);
+    const ctl = (...args: string[]) => runCtl("--pd", node.pdAddress, "--timeout", "600", "config", ...args);
     const id = `${(await node.context()).peer?.storeId}`;
-    assert.match(
-      (await ctl("set", "--store", "all", "--no-persist", `${SLOW}=9s`)).out,
-      /^\d+ +true$/m,
-    );
+    assert.match((await ctl("set", "--store", "all", "--no-persist", `${SLOW}=9s`)).out, /^\d+ +true$/m);
     assert.is(await slowMs(node), 9000);
     assert.match((await ctl("show", "--store", id)).out, /slow-log-threshold +9s +until restart$/m);
     assert.is((await ctl("reset", "--store", id, SLOW)).code, 0);
     assert.is(await slowMs(node), 1000);
     for (const [args, code, error] of [
-      [
-        ["--store", id, "server.addr=x:1"],
-        1,
-        /store \d+: nothing is changed: server.addr cannot change/,
-      ],
+      [["--store", id, "server.addr=x:1"], 1, /store \d+: nothing is changed: server.addr cannot change/],
       [["--store", "999", `${SLOW}=1s`], 1, /no such store/],
       [[`${SLOW}=1s`], 2, /is a store setting: add --store all/],
       [["--no-persist", "log.level=info"], 2, /needs --store/],
@@ -203,19 +166,14 @@ test("with TLS, a change needs a certificate although pages do not, and under ru
     const tls = openTls(loaded.value.values, NULL_LOGGER);
     const sources = { online: { change: async () => undefined } } as unknown as StatusSources;
     const deps = { sources, logger: NULL_LOGGER, clock: REAL_CLOCK, metrics: NULL_METRICS };
-    const port = await listenStatus(
-      { host: "127.0.0.1", port: 0 },
-      { ...deps, tls: tls?.status, access: tls?.access },
-    );
+    const port = await listenStatus({ host: "127.0.0.1", port: 0 }, { ...deps, tls: tls?.status, access: tls?.access });
     const ask = async (files: TlsFiles, method: string, path: string): Promise<number> => {
       const request = { method, ...(method === "POST" && { body: {} }) };
       return (await askHttp(`127.0.0.1:${port.port}`, path, request, clientTls(files))).status;
     };
     try {
       assert.is(await ask({ ca: server.ca }, "GET", "/live"), 200);
-      const posts = [{ ca: server.ca }, foreign, app, server].map((files) =>
-        ask(files, "POST", "/config"),
-      );
+      const posts = [{ ca: server.ca }, foreign, app, server].map((files) => ask(files, "POST", "/config"));
       assert.equal(await Promise.all(posts), [403, 403, ofApp, 200]);
     } finally {
       await port.close();
@@ -225,8 +183,7 @@ test("with TLS, a change needs a certificate although pages do not, and under ru
 
 test("under access rules, changes and diagnostics are for admins", () => {
   const admin = onEverything("admin");
-  for (const path of ["/config?persist=false", "/pd/api/v1/admin/log"])
-    assert.equal(httpNeed("POST", path), admin);
+  for (const path of ["/config?persist=false", "/pd/api/v1/admin/log"]) assert.equal(httpNeed("POST", path), admin);
   for (const method of ["search_log", "server_info"])
     assert.equal(needOf("diagnosticspb.Diagnostics", method, {}), admin);
 });

@@ -46,8 +46,7 @@ async function lock(node: LiveNode, name: string) {
     const answer = await node.store.callRaw(TIKV, "KvPessimisticLock", request);
     return answer.regionError === null && answer;
   });
-  const release = () =>
-    node.store.callRaw(TIKV, "KVPessimisticRollback", { ...ofTxn, keys: [key] });
+  const release = () => node.store.callRaw(TIKV, "KVPessimisticRollback", { ...ofTxn, keys: [key] });
   return { isTaken: errors.length === 0, release };
 }
 
@@ -66,48 +65,37 @@ for (const [what, limits] of [
   ["keys", { "coprocessor.region-split-keys": 128 }],
 ] as const) {
   test(`a lower split ${what} splits a Region that nobody writes any more, one part at a time`, () =>
-    withLiveNode(
-      { ...SHORT_TICK, "raftstore.split-region-check-tick-interval": "1d" },
-      async (node) => {
-        const client = await RawClient.connect({ pdEndpoints: [node.pdAddress], ...NO_DEADLINES });
-        const value = new Uint8Array(KIB);
-        const fill = (prefix: string) =>
-          client.batchPut(Array.from({ length: 512 }, (_, i) => ({ key: `${prefix}${i}`, value })));
-        const regions = async () => (await node.get<number[]>("/region")).length;
-        const splits = () =>
-          node.logs.lines.filter(
-            ({ fields, message }) => message === "region split" && fields.region_ids,
-          );
-        try {
-          await fill("a");
-          await node.set({ "raftstore.split-region-check-tick-interval": "20ms" });
-          await eventually("the first check", async () => {
-            const page = await scrape(node.status);
-            return ["all", "ignored"].some(
-              (type) => page.get(`tikv_raftstore_check_split_total{type="${type}"}`) > 0,
-            );
-          });
-          assert.is(await regions(), 1);
-          await node.set({ ...limits, "coprocessor.batch-split-limit": 1 });
-          await eventually("three splits", () => splits().length >= 3);
-          for (const { fields } of splits()) assert.match(`${fields.region_ids}`, /^\d+,\d+$/);
-          await node.set({ "raftstore.region-split-check-diff": "1KiB" });
-          await fill("b");
-          await eventually("what grows is split too", async () => (await regions()) >= 7);
-        } finally {
-          client.close();
-        }
-      },
-    ));
+    withLiveNode({ ...SHORT_TICK, "raftstore.split-region-check-tick-interval": "1d" }, async (node) => {
+      const client = await RawClient.connect({ pdEndpoints: [node.pdAddress], ...NO_DEADLINES });
+      const value = new Uint8Array(KIB);
+      const fill = (prefix: string) =>
+        client.batchPut(Array.from({ length: 512 }, (_, i) => ({ key: `${prefix}${i}`, value })));
+      const regions = async () => (await node.get<number[]>("/region")).length;
+      const splits = () =>
+        node.logs.lines.filter(({ fields, message }) => message === "region split" && fields.region_ids);
+      try {
+        await fill("a");
+        await node.set({ "raftstore.split-region-check-tick-interval": "20ms" });
+        await eventually("the first check", async () => {
+          const page = await scrape(node.status);
+          return ["all", "ignored"].some((type) => page.get(`tikv_raftstore_check_split_total{type="${type}"}`) > 0);
+        });
+        assert.is(await regions(), 1);
+        await node.set({ ...limits, "coprocessor.batch-split-limit": 1 });
+        await eventually("three splits", () => splits().length >= 3);
+        for (const { fields } of splits()) assert.match(`${fields.region_ids}`, /^\d+,\d+$/);
+        await node.set({ "raftstore.region-split-check-diff": "1KiB" });
+        await fill("b");
+        await eventually("what grows is split too", async () => (await regions()) >= 7);
+      } finally {
+        client.close();
+      }
+    }));
 }
 
 test("region-max-size and region-max-keys", async () => {
   for (const [split, max, low] of [
-    [
-      { "coprocessor.region-split-size": "16KiB" },
-      { "coprocessor.region-max-size": "1GiB" },
-      "24KiB",
-    ],
+    [{ "coprocessor.region-split-size": "16KiB" }, { "coprocessor.region-max-size": "1GiB" }, "24KiB"],
     [{ "coprocessor.region-split-keys": 16 }, { "coprocessor.region-max-keys": 1_000_000 }, 24],
   ] as const) {
     const keys = {
@@ -156,29 +144,20 @@ test("the truncation of Raft logs: its interval and each of its limits", () => {
 });
 
 test("gc.poll-interval and resolved-ts.advance-ts-interval do not wait out the old interval", () =>
-  withLiveNode(
-    { "gc.poll-interval": "365d", "resolved-ts.advance-ts-interval": "1d" },
-    async (node) => {
-      await node.context();
-      const safePoint = await node.pd.timestamp();
-      await node.pd.call("UpdateGCSafePoint", { safePoint: fromBigInt(safePoint) });
-      assert.is((await txnPage(node)).resolved_ts.min, null);
-      await node.set({ "gc.poll-interval": "10ms", "resolved-ts.advance-ts-interval": "10ms" });
-      await eventually(
-        "a pass of GC",
-        async () => (await metric(node, "tikv_gcworker_autogc_safe_point")) > 0,
-      );
-      await eventually("a resolved timestamp", async () => (await txnPage(node)).resolved_ts.min);
-    },
-  ));
+  withLiveNode({ "gc.poll-interval": "365d", "resolved-ts.advance-ts-interval": "1d" }, async (node) => {
+    await node.context();
+    const safePoint = await node.pd.timestamp();
+    await node.pd.call("UpdateGCSafePoint", { safePoint: fromBigInt(safePoint) });
+    assert.is((await txnPage(node)).resolved_ts.min, null);
+    await node.set({ "gc.poll-interval": "10ms", "resolved-ts.advance-ts-interval": "10ms" });
+    await eventually("a pass of GC", async () => (await metric(node, "tikv_gcworker_autogc_safe_point")) > 0);
+    await eventually("a resolved timestamp", async () => (await txnPage(node)).resolved_ts.min);
+  }));
 
 test("storage.ttl-check-poll-interval", () =>
   withLiveNode({ "storage.enable-ttl": true }, async (node) => {
     await node.set({ "storage.ttl-check-poll-interval": "1s" });
-    await eventually(
-      "a pass",
-      async () => (await metric(node, "tikv_ttl_checker_processed_regions")) > 0,
-    );
+    await eventually("a pass", async () => (await metric(node, "tikv_ttl_checker_processed_regions")) > 0);
   }));
 
 test("the waits for pessimistic locks", () => {
@@ -219,33 +198,30 @@ test("locks in memory: the switch and both limits; those that are there still co
   }));
 
 test("pessimistic-txn.pipelined answers a lock before the engine has it", () =>
-  withLiveNode(
-    { "pessimistic-txn.pipelined": false, "pessimistic-txn.in-memory": false },
-    async (node) => {
-      await lock(node, "a");
-      await node.set({ "pessimistic-txn.pipelined": true });
-      const { write, writeBytes } = MemoryEngine.prototype;
-      const held: (() => void)[] = [];
-      let stalled: MemoryEngine | undefined;
-      MemoryEngine.prototype.write = function (batch, options) {
-        return this.writeBytes(batch.bytes(), options);
-      };
-      MemoryEngine.prototype.writeBytes = async function (view, options) {
-        const bytes = Buffer.from(view);
-        // PD has an engine of the same kind, and must go on giving timestamps.
-        if (bytes.includes("stalls")) stalled = this;
-        if (this === stalled) await new Promise<void>((resolve) => held.push(resolve));
-        return writeBytes.call(this, bytes, options);
-      };
-      try {
-        assert.ok((await lock(node, "stalls")).isTaken);
-        await eventually("its write is held", () => held.length > 0);
-      } finally {
-        Object.assign(MemoryEngine.prototype, { write, writeBytes });
-        for (const go of held) go();
-      }
-    },
-  ));
+  withLiveNode({ "pessimistic-txn.pipelined": false, "pessimistic-txn.in-memory": false }, async (node) => {
+    await lock(node, "a");
+    await node.set({ "pessimistic-txn.pipelined": true });
+    const { write, writeBytes } = MemoryEngine.prototype;
+    const held: (() => void)[] = [];
+    let stalled: MemoryEngine | undefined;
+    MemoryEngine.prototype.write = function (batch, options) {
+      return this.writeBytes(batch.bytes(), options);
+    };
+    MemoryEngine.prototype.writeBytes = async function (view, options) {
+      const bytes = Buffer.from(view);
+      // PD has an engine of the same kind, and must go on giving timestamps.
+      if (bytes.includes("stalls")) stalled = this;
+      if (this === stalled) await new Promise<void>((resolve) => held.push(resolve));
+      return writeBytes.call(this, bytes, options);
+    };
+    try {
+      assert.ok((await lock(node, "stalls")).isTaken);
+      await eventually("its write is held", () => held.length > 0);
+    } finally {
+      Object.assign(MemoryEngine.prototype, { write, writeBytes });
+      for (const go of held) go();
+    }
+  }));
 
 test("storage.max-ts.max-drift", () =>
   withLiveNode({}, async (node) => {
@@ -275,10 +251,7 @@ test("storage.scheduler-pending-write-threshold", () =>
   }));
 
 /** Runs `use` while engines in memory report `pressure`. */
-async function underPressure(
-  pressure: Partial<EnginePressure>,
-  use: () => Promise<void>,
-): Promise<void> {
+async function underPressure(pressure: Partial<EnginePressure>, use: () => Promise<void>): Promise<void> {
   const { stats } = MemoryEngine.prototype;
   MemoryEngine.prototype.stats = function () {
     return { ...stats.call(this), pressure: { ...NO_PRESSURE, ...pressure } };
@@ -301,10 +274,7 @@ test("flow control: the switch, and the limits of pending compactions", () =>
       assert.ok(await isRefused());
       await node.set({ [`${FLOW}enable`]: false });
       assert.not.ok(await isRefused());
-      await eventually(
-        "the metric ends too",
-        async () => (await metric(node, "tikv_scheduler_discard_ratio")) === 0,
-      );
+      await eventually("the metric ends too", async () => (await metric(node, "tikv_scheduler_discard_ratio")) === 0);
     }),
   ));
 
@@ -336,9 +306,7 @@ for (const key of ["backup.num-threads", "import.num-threads"]) {
               : responsesOf(backupCall(client, { storageBackend: { s3 }, isRawKv: true }));
           await node.set({ [key]: 2 });
           void Promise.allSettled([begin(), begin()]);
-          await eventually("two threads", () => requests.length === 2).finally(() =>
-            client.close(),
-          );
+          await eventually("two threads", () => requests.length === 2).finally(() => client.close());
         }),
     ),
   );

@@ -17,32 +17,21 @@ import { startRutile } from "../../../support/process/rutile_process.js";
 import { tmpDir } from "../../../support/tmp.js";
 
 const newPath = (): string => join(tmpDir("backup"), "new");
-const restore = (dir: string, backup: string) =>
-  runCtl("--data-dir", dir, "--timeout", "60", "restore", backup);
+const restore = (dir: string, backup: string) => runCtl("--data-dir", dir, "--timeout", "60", "restore", backup);
 
 /** Backs `db` up while it is written, closes it, and compares the restored directory with its snapshot. */
-async function assertRoundTrip(
-  db: Client,
-  meanwhile = async (_backup: string) => {},
-): Promise<void> {
+async function assertRoundTrip(db: Client, meanwhile = async (_backup: string) => {}): Promise<void> {
   const [backup, dir] = [newPath(), newPath()];
-  await db.batchPut(
-    Array.from({ length: 200 }, (_, i) => ({ key: `k${i}`, value: "v".repeat(9 * i) })),
-  );
+  await db.batchPut(Array.from({ length: 200 }, (_, i) => ({ key: `k${i}`, value: "v".repeat(9 * i) })));
   await db.put("expires", "later", { ttlSeconds: 100_000 });
   let isOver = false;
   const writing = async (): Promise<void> => {
-    for (let i = 0; !isOver; i++)
-      await db.json.batchPut(["a", "z"].map((key) => ({ key, value: i })));
+    for (let i = 0; !isOver; i++) await db.json.batchPut(["a", "z"].map((key) => ({ key, value: i })));
   };
   const running = db.text.backup(pathToFileURL(backup)).finally(() => {
     isOver = true;
   });
-  const [{ leftOut, pairs, timestamp }] = await Promise.all([
-    running,
-    writing(),
-    meanwhile(backup),
-  ]);
+  const [{ leftOut, pairs, timestamp }] = await Promise.all([running, writing(), meanwhile(backup)]);
   const expected = await (await db.text.snapshot(timestamp)).scan().toArray();
   await db.close();
   assert.equal([pairs, leftOut], [expected.length, []]);
@@ -63,8 +52,7 @@ test.after(killOwners);
 
 test("of a directory", async () => assertRoundTrip(await open(newPath(), { config: SMALL })));
 
-test("of a store in memory, in API V2", async () =>
-  assertRoundTrip(await open(":memory:", { apiVersion: "V2" })));
+test("of a store in memory, in API V2", async () => assertRoundTrip(await open(":memory:", { apiVersion: "V2" })));
 
 test("of a guest, whose owner is killed meanwhile", async () => {
   const dir = newPath();
@@ -80,10 +68,7 @@ test("of a cluster", async () => {
   try {
     await assertRoundTrip(await open(ready.pd, PATIENT));
     const raw = await connect(ready.pd, PATIENT);
-    assert.match(
-      await rejection(raw.backup(newPath()).finally(() => raw.close())),
-      /InvalidArgument: .*open\(\)/,
-    );
+    assert.match(await rejection(raw.backup(newPath()).finally(() => raw.close())), /InvalidArgument: .*open\(\)/);
   } finally {
     await stop();
   }
@@ -125,21 +110,11 @@ test("pairs that needed raised limits are restored, also over a directory that e
   await db.batchPut(pairs);
   await db.backup(backup).finally(() => db.close());
   for (const force of [[], ["--force"]]) {
-    const { code, error } = await runCtl(
-      "--data-dir",
-      dir,
-      "--timeout",
-      "60",
-      "restore",
-      backup,
-      ...force,
-    );
+    const { code, error } = await runCtl("--data-dir", dir, "--timeout", "60", "restore", backup, ...force);
     assert.is(code, 0, error);
   }
   const restored = await open(dir, options);
-  const found = await restored.text
-    .batchGet(pairs.map(({ key }) => key))
-    .finally(() => restored.close());
+  const found = await restored.text.batchGet(pairs.map(({ key }) => key)).finally(() => restored.close());
   assert.ok(found.every((value, at) => value === pairs[at]?.value));
 });
 

@@ -72,10 +72,7 @@ test("a watch makes way for each program that comes, and misses nothing", async 
   try {
     await eventually("the watch", () => watch.stderr.includes("watching"));
     for (const shared of [false, true]) {
-      await eventually(
-        "ctl as the reader",
-        () => otherHolder(join(dir, "store", "db")) === watch.child.pid,
-      );
+      await eventually("ctl as the reader", () => otherHolder(join(dir, "store", "db")) === watch.child.pid);
       const db = await open(dir, { shared, ...PATIENT });
       assert.is(readOwnerFile(dir)?.pid, `${process.pid}`);
       await db.increment("n").finally(() => db.close());
@@ -108,15 +105,8 @@ test("the page is served at the printed address alone, with a program and after 
     assert.match(await text(""), "<html");
     assert.match(await text("api/keys"), toHex(utf8("hello")));
     const { hostname, pathname, port } = new URL(url);
-    for (const path of [
-      "/",
-      "/dashboard/api/keys",
-      `/${"0".repeat(32)}/`,
-      `${pathname}../pd/api/v1/stores`,
-    ]) {
-      const status = new Promise((done) =>
-        get({ hostname, port, path }, (it) => done(it.resume().statusCode)),
-      );
+    for (const path of ["/", "/dashboard/api/keys", `/${"0".repeat(32)}/`, `${pathname}../pd/api/v1/stores`]) {
+      const status = new Promise((done) => get({ hostname, port, path }, (it) => done(it.resume().statusCode)));
       assert.is(await status, 404, path);
     }
     await db.close();
@@ -132,15 +122,9 @@ test("the directory of a server leads ctl to its port, and open() names its URL"
   const server = new Rutile(["start", ...ANY_PORTS, "--data-dir", dir]);
   try {
     const { pd } = await server.ready();
-    assert.equal(
-      [await ctl("get", "hello"), await ctl("page")],
-      ["world", `http://${pd}/dashboard/`],
-    );
+    assert.equal([await ctl("get", "hello"), await ctl("page")], ["world", `http://${pd}/dashboard/`]);
     for (const shared of [false, true]) {
-      assert.match(
-        await rejection(open(dir, { shared })),
-        new RegExp(`Locked: .*open "rutile://${pd}"`),
-      );
+      assert.match(await rejection(open(dir, { shared })), new RegExp(`Locked: .*open "rutile://${pd}"`));
     }
   } finally {
     await server.kill();

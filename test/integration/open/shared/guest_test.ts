@@ -4,15 +4,7 @@
  * @full
  */
 import { execFileSync } from "node:child_process";
-import {
-  existsSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-} from "node:fs";
+import { existsSync, readdirSync, readFileSync, readlinkSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "uvu";
@@ -62,10 +54,7 @@ test("guests come by any name of a long path, and through the adapters", async (
   assert.match(refusal, "{ shared: true }");
   symlinkSync(dir, join(base, "link"));
   const db = await share(join(base, "link"));
-  const [level, keyv] = [
-    new RutileLevel(dir, { shared: true }),
-    new KeyvRutile(dir, { shared: true }),
-  ];
+  const [level, keyv] = [new RutileLevel(dir, { shared: true }), new KeyvRutile(dir, { shared: true })];
   await Promise.all([level.put("l", "1"), keyv.set("k", "2")]);
   await Promise.all([level.close(), keyv.disconnect()]);
   assert.equal(
@@ -100,8 +89,7 @@ for (const how of ["closes", "is killed"]) {
     if (how === "closes") owner.child.stdin?.end();
     else owner.child.kill("SIGKILL");
     let count = 1;
-    while (readOwnerFile(dir)?.pid !== `${process.pid}`)
-      assert.is(await db.increment("n"), ++count);
+    while (readOwnerFile(dir)?.pid !== `${process.pid}`) assert.is(await db.increment("n"), ++count);
     assert.is(await other.increment("n"), ++count);
     await txn.commit();
     assert.equal([await snapshot.get("n"), await other.text.get("begun")], [1, "before"]);

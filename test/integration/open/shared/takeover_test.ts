@@ -26,8 +26,7 @@ test("the guest of a directory that was refilled, even with its own copy, says s
   try {
     // All in one turn, so the guest learns of the death only after the refill.
     owner.child.kill("SIGKILL");
-    for (const name of readdirSync(dir))
-      rmSync(join(dir, name), { recursive: true, maxRetries: 9 });
+    for (const name of readdirSync(dir)) rmSync(join(dir, name), { recursive: true, maxRetries: 9 });
     cpSync(copy, dir, { recursive: true });
     await owner.ended;
     assert.match(await rejection(guest.get("hello")), /^RUTILE:Engine:Io: .*replaced/);

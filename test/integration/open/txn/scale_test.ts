@@ -19,8 +19,7 @@ import { boundaryAt, KEY_MODES } from "../../../support/key_modes.js";
 import { tmpDir } from "../../../support/tmp.js";
 import { startTxnCluster } from "../../../support/txn/cluster.js";
 
-const times = <T>(length: number, make: (i: number) => T): T[] =>
-  Array.from({ length }, (_, i) => make(i));
+const times = <T>(length: number, make: (i: number) => T): T[] => Array.from({ length }, (_, i) => make(i));
 const pairsOf = (keys: readonly string[], value: string) => keys.map((key) => ({ key, value }));
 
 function suiteOf(mode: "V1" | "V2", stores: number) {
@@ -46,11 +45,7 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
       warn: (...line: unknown[]) => warnings.push(JSON.stringify(line)),
     };
     clients = await Promise.all(
-      times(
-        4,
-        async () =>
-          (await open(`rutile://${cluster.pdEndpoints}`, { ...PATIENT, log: logger })).text,
-      ),
+      times(4, async () => (await open(`rutile://${cluster.pdEndpoints}`, { ...PATIENT, log: logger })).text),
     );
     db = clients[0] as Client["text"];
   });
@@ -63,17 +58,12 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
     await eventually("all leaders are known", async () => {
       for (const { id } of await cluster.regions()) await cluster.transferLeader(id, 0);
       spy.mock.resetCalls();
-      await db.transaction(async (txn) =>
-        txn.batchPut(pairsOf(keys, `${(await txn.batchGet(keys)).length}`)),
-      );
-      const paths = spy.mock.calls
-        .map((it) => it.arguments[1])
-        .filter((path) => path !== DIRECT.commit);
+      await db.transaction(async (txn) => txn.batchPut(pairsOf(keys, `${(await txn.batchGet(keys)).length}`)));
+      const paths = spy.mock.calls.map((it) => it.arguments[1]).filter((path) => path !== DIRECT.commit);
       return paths.join() === [DIRECT.read, stores === 1 ? DIRECT.write : DIRECT.prewrite].join();
     });
     assert.equal(await clients[1]?.batchGet(keys), ["3", "3", "3"]);
-    for (const [i, { id }] of (await cluster.regions()).entries())
-      await cluster.transferLeader(id, i % stores);
+    for (const [i, { id }] of (await cluster.regions()).entries()) await cluster.transferLeader(id, i % stores);
   });
 
   for (const options of [{}, { pessimistic: true }, { isolation: "serializable" }] as const) {
@@ -142,10 +132,7 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
     const pairs = times(5000, (i) => ({ key: `s/${i}`, value: "v".repeat(1 + (i % 400)) }));
     await db.batchPut(pairs);
     const prefix = mode === "V2" ? "x\0\0\0" : "";
-    const checksum = pairs.reduce(
-      (sum, it) => sum ^ crc64(Buffer.from(prefix + it.key + it.value)),
-      0n,
-    );
+    const checksum = pairs.reduce((sum, it) => sum ^ crc64(Buffer.from(prefix + it.key + it.value)), 0n);
     const locker = await db.begin({ pessimistic: true });
     await locker.put("s/3", "never");
     await eventually("no pair crosses the wire", async () => {
@@ -160,9 +147,7 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
         assert.is(await txn.count({ prefix: "s/", limit }), Math.min(limit, 4999));
       await txn.rollback();
       spy.mock.restore();
-      return (
-        spy.mock.callCount() > 0 && spy.mock.calls.every(({ result }) => result?.pairs.length === 0)
-      );
+      return spy.mock.callCount() > 0 && spy.mock.calls.every(({ result }) => result?.pairs.length === 0);
     });
     await locker.rollback();
   });
@@ -185,14 +170,8 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
     ])
       await db.put(key, "v");
     const usage = async (...args: string[]) =>
-      JSON.parse(await ctl("--json", "usage", ...args)).map((row: object) =>
-        Object.values(row).join(" "),
-      );
-    assert.equal(await usage("u/"), [
-      "u/a/ prefix 2 22 false",
-      "u/b: prefix 1 10 false",
-      "u/c key 1 8 false",
-    ]);
+      JSON.parse(await ctl("--json", "usage", ...args)).map((row: object) => Object.values(row).join(" "));
+    assert.equal(await usage("u/"), ["u/a/ prefix 2 22 false", "u/b: prefix 1 10 false", "u/c key 1 8 false"]);
     assert.equal((await usage("u/", "--limit", "1"))[1], "u/b:1 rest 2 18 false");
     assert.equal(await usage('["u"]'), ['["u",1] prefix 2 32 false', '["u",2] key 1 13 false']);
     assert.equal(await usage("none"), []);

@@ -132,51 +132,45 @@ each("a renewal that has waited does not bring an expired key back", async () =>
   }
 });
 
-each(
-  "a commit of begin() that meets a lock is a conflict, and leaves none of its own",
-  async () => {
-    const holder = await holderOf("stock");
-    const txn = await db.begin();
-    await txn.batchPut([
-      { key: "alice", value: 1 },
-      { key: "stock", value: 1 },
-    ]);
-    assert.is((await failure(txn.commit())).code, "KV:Storage:WriteConflict");
-    await db.put("alice", 2, { lockWaitMs: 0, ttlSeconds: 0 } as object);
-    holder.next();
-    await holder.result;
-  },
-);
+each("a commit of begin() that meets a lock is a conflict, and leaves none of its own", async () => {
+  const holder = await holderOf("stock");
+  const txn = await db.begin();
+  await txn.batchPut([
+    { key: "alice", value: 1 },
+    { key: "stock", value: 1 },
+  ]);
+  assert.is((await failure(txn.commit())).code, "KV:Storage:WriteConflict");
+  await db.put("alice", 2, { lockWaitMs: 0, ttlSeconds: 0 } as object);
+  holder.next();
+  await holder.result;
+});
 
-each(
-  "a retry reads at its startTs, and a key that it has not locked conflicts only above that",
-  async () => {
-    const holder = await holderOf("hot");
-    const [seen, count] = [[] as unknown[], lockCalls()];
-    const waiter = stepped(async (txn) => {
-      seen.push(await txn.get("other"));
-      const snapshot = await db.snapshot(txn.startTs);
-      assert.is(await snapshot.get("other").finally(() => snapshot.close()), seen.at(-1));
-      await txn.batchPut([
-        { key: "hot", value: 1 },
-        { key: "other", value: `${seen.at(-1)}+` },
-      ]);
-    });
-    await waiter.reaches(1);
-    waiter.next();
-    await eventually("it waits", () => count() > 0);
-    await db.put("other", "during the wait");
-    holder.next();
-    await waiter.reaches(2);
-    await db.put("other", "during the run");
-    waiter.next();
-    await waiter.reaches(3);
-    waiter.next();
-    await Promise.all([holder.result, waiter.result]);
-    assert.equal(seen, [undefined, "during the wait", "during the run"]);
-    assert.is(await db.get("other"), "during the run+");
-  },
-);
+each("a retry reads at its startTs, and a key that it has not locked conflicts only above that", async () => {
+  const holder = await holderOf("hot");
+  const [seen, count] = [[] as unknown[], lockCalls()];
+  const waiter = stepped(async (txn) => {
+    seen.push(await txn.get("other"));
+    const snapshot = await db.snapshot(txn.startTs);
+    assert.is(await snapshot.get("other").finally(() => snapshot.close()), seen.at(-1));
+    await txn.batchPut([
+      { key: "hot", value: 1 },
+      { key: "other", value: `${seen.at(-1)}+` },
+    ]);
+  });
+  await waiter.reaches(1);
+  waiter.next();
+  await eventually("it waits", () => count() > 0);
+  await db.put("other", "during the wait");
+  holder.next();
+  await waiter.reaches(2);
+  await db.put("other", "during the run");
+  waiter.next();
+  await waiter.reaches(3);
+  waiter.next();
+  await Promise.all([holder.result, waiter.result]);
+  assert.equal(seen, [undefined, "during the wait", "during the run"]);
+  assert.is(await db.get("other"), "during the run+");
+});
 
 each("a write during the wait for one key is no conflict on another", async () => {
   const holder = await holderOf("hot");

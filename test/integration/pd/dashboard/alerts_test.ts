@@ -37,9 +37,7 @@ test("each rule names a metric that exists, and kinds that it has", async () => 
 });
 
 test("the rule for overload holds for a loop that is saturated with short turns, and not for an idle one", async () => {
-  const rule = /RutileStoreOverloaded\n.*?(nodejs_\w+).* > ([\d.]+)/.exec(
-    readFileSync(FILE, "utf8"),
-  );
+  const rule = /RutileStoreOverloaded\n.*?(nodejs_\w+).* > ([\d.]+)/.exec(readFileSync(FILE, "utf8"));
   const [, name = "", threshold] = rule ?? [];
   const metrics = new PromMetrics();
   metrics.addProcessMetrics();

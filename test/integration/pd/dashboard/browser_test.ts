@@ -13,13 +13,7 @@ import { EMPTY_BYTES, toHex, utf8 } from "../../../../src/base/index.js";
 import { connect, RawClient } from "../../../../src/client/index.js";
 import { encodeArrayKey, keyFromRaw } from "../../../../src/format/codec/index.js";
 import { eventually } from "../../../support/eventually.js";
-import {
-  browserPresent,
-  launchBrowser,
-  newPage,
-  PHONE,
-  shows,
-} from "../../../support/page/browser.js";
+import { browserPresent, launchBrowser, newPage, PHONE, shows } from "../../../support/page/browser.js";
 import { regionOf, regionsOf } from "../../../support/page/regions.js";
 import { viewOf, withPage } from "../../../support/page/served.js";
 import { ANY_PORTS, Rutile } from "../../../support/process/rutile.js";
@@ -71,15 +65,7 @@ async function start(context: Context): Promise<void> {
   // PD says Up for 20 s after a heartbeat; the default interval would use up half of that.
   const config = join(tmpDir("page"), "store.toml");
   writeFileSync(config, 'raftstore.pd-store-heartbeat-tick-interval = "1s"\n');
-  const store = new Rutile([
-    "store",
-    "--memory",
-    "--config",
-    config,
-    "--pd-endpoints",
-    address,
-    ...ports,
-  ]);
+  const store = new Rutile(["store", "--memory", "--config", config, "--pd-endpoints", address, ...ports]);
   Object.assign(context, { pd, store, address, problems: [] });
   const browser = await launching;
   Object.assign(context, { browser, page: await newPage(browser, context.problems) });
@@ -175,11 +161,7 @@ test("the keyboard is enough", async (context) => {
   for (let i = 0; i < 3; i++) await page.keyboard.press("Tab");
   await page.keyboard.press("Enter");
   await shows(page, "Point at the map");
-  assert.is(
-    await page.evaluate("document.activeElement.id"),
-    "content",
-    "the reader hears the view",
-  );
+  assert.is(await page.evaluate("document.activeElement.id"), "content", "the reader hears the view");
   await page.locator("#heat").focus();
   await page.keyboard.press("ArrowDown");
   await page.locator("#cell", { hasText: `from ${HOSTILE[0][1]} to the last key` }).waitFor();
@@ -298,10 +280,7 @@ test("pauses and temporary settings show with the commands that end them", async
   const page = await open(context, "overview");
   await shows(page, "balance-leader-scheduler is paused for more than a year");
   await shows(page, "rutile ctl scheduler resume balance-leader-scheduler");
-  await shows(
-    page,
-    "schedule.max-merge-region-size = 0. To end that now: rutile ctl config end-temporary",
-  );
+  await shows(page, "schedule.max-merge-region-size = 0. To end that now: rutile ctl config end-temporary");
 });
 
 test("10,000 regions are pages of 50", (context) =>

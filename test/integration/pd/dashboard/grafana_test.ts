@@ -43,18 +43,14 @@ function fits({ labels }: Sample, matchers: string): boolean {
 
 /** Returns what a query asks for and does not get. */
 function problemsOf(expr: string, metrics: string, samples: readonly Sample[]): string[] {
-  const groups = [...expr.matchAll(/by \(([^)]*)\)/g)].flatMap(
-    ([, names]) => names?.split(", ") ?? [],
-  );
-  return [...expr.replace(/by \([^)]*\)/g, "").matchAll(METRIC)].flatMap(
-    ([text, name = "", matchers = ""]) => {
-      if (RARE.has(name)) return metrics.includes(`# TYPE ${name} `) ? [] : [`${name}: unknown`];
-      const found = samples.filter((sample) => sample.name === name && fits(sample, matchers));
-      if (found.length === 0) return [`${text}: no samples`];
-      const missing = groups.filter((group) => !found.some(({ labels }) => group in labels));
-      return missing.map((group) => `${text}: no label ${group}`);
-    },
-  );
+  const groups = [...expr.matchAll(/by \(([^)]*)\)/g)].flatMap(([, names]) => names?.split(", ") ?? []);
+  return [...expr.replace(/by \([^)]*\)/g, "").matchAll(METRIC)].flatMap(([text, name = "", matchers = ""]) => {
+    if (RARE.has(name)) return metrics.includes(`# TYPE ${name} `) ? [] : [`${name}: unknown`];
+    const found = samples.filter((sample) => sample.name === name && fits(sample, matchers));
+    if (found.length === 0) return [`${text}: no samples`];
+    const missing = groups.filter((group) => !found.some(({ labels }) => group in labels));
+    return missing.map((group) => `${text}: no label ${group}`);
+  });
 }
 
 test("every query of the dashboard finds its metrics", async () => {

@@ -83,10 +83,7 @@ test("keys are listed by keyspace, prefix and content, with their expiry", async
   assert.equal([keysOf(carts), carts.hasKeyspaces], [["cart/1", "cart/2"], true]);
   const [first = 0, second] = carts.pairs.map(({ ttlSeconds }) => ttlSeconds);
   assert.ok(first > 3000 && first <= 3600 && second === 0);
-  assert.equal(keysOf(await api(`keys?keyspace=shop&contains=${hex("pple")}`)), [
-    "cart/1",
-    "dish/1",
-  ]);
+  assert.equal(keysOf(await api(`keys?keyspace=shop&contains=${hex("pple")}`)), ["cart/1", "dish/1"]);
   const later = `keys?keyspace=shop&prefix=${hex("cart/")}&start=${hex("cart/2")}`;
   assert.equal(keysOf(await api(later)), ["cart/2"]);
   assert.equal(keysOf(await api(`keys?keyspace=shop&prefix=61&start=62`)), []);
@@ -127,15 +124,7 @@ test("without a majority, the page and ctl say which keys cannot be read", async
   const { regions } = await api<RegionsJson>("regions?problem=no-majority");
   assert.is(regions.length, count);
   assert.not.ok(regions.some(({ peers }) => peers.some(({ isLeader }) => isLeader)));
-  const { stderr, stdout } = await runRutile([
-    "ctl",
-    "--pd",
-    pd,
-    "--timeout",
-    "60",
-    "--json",
-    "regions",
-  ]);
+  const { stderr, stdout } = await runRutile(["ctl", "--pd", pd, "--timeout", "60", "--json", "regions"]);
   assert.match(stderr, "keys cannot be read or written from the first key to the last key");
   assert.not.match(stdout, /"leader_store": ?\d/);
 });

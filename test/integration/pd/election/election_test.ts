@@ -73,27 +73,17 @@ test("a follower names the leader, refuses its work, and passes on etcd's API", 
   assert.match((await watch.take(0, 2)).join(), /put a=v/);
   watch.close();
   assert.match(String(await put(client, "a", 99).catch(String)), /NOT_FOUND.*lease not found/);
-  const snapshot = await collect(
-    client.answers("etcdserverpb.Maintenance", "Snapshot", {}) as never,
-  );
+  const snapshot = await collect(client.answers("etcdserverpb.Maintenance", "Snapshot", {}) as never);
   assert.ok(snapshot.error === undefined && snapshot.messages.length > 0);
 });
 
 test("a follower passes on HTTP and the page, and shows its own metrics", async () => {
   const [, follower] = await roles();
-  const ask = (path: string, init?: RequestInit) =>
-    fetch(`http://${follower.address}${path}`, init);
+  const ask = (path: string, init?: RequestInit) => fetch(`http://${follower.address}${path}`, init);
   const change = { method: "POST", body: '{"leader-schedule-limit": 7}' };
   assert.is((await ask("/pd/api/v1/config", change)).status, 200);
-  assert.match(
-    await (await ask("/pd/api/v1/config/schedule")).text(),
-    /"leader-schedule-limit": ?7/,
-  );
-  assert.is(
-    (await ask("/pd/api/v1/config", { ...change, headers: { origin: "http://other.test" } }))
-      .status,
-    403,
-  );
+  assert.match(await (await ask("/pd/api/v1/config/schedule")).text(), /"leader-schedule-limit": ?7/);
+  assert.is((await ask("/pd/api/v1/config", { ...change, headers: { origin: "http://other.test" } })).status, 403);
   const page = await ask("/");
   assert.is(page.url, `http://${follower.address}/dashboard/`);
   assert.match(await page.text(), "<title>Rutile</title>");
@@ -124,22 +114,12 @@ test("ctl changes the leader: its streams end, and keys, leases and timestamps g
   assert.equal(keys.map(utf8Decode), ["kept"]);
   assert.is((await ctl("member", "leader", "resign")).code, 0);
   assert.is.not(await pds.leader(), follower);
-  assert.match(
-    (await ctl("member", "leader", "transfer", "nobody")).stderr,
-    "not found, pd: nobody",
-  );
+  assert.match((await ctl("member", "leader", "transfer", "nobody")).stderr, "not found, pd: nobody");
 });
 
 test("a name is one member's; a leader that stops hands over, and can be forgotten", async () => {
   const [leader] = await roles();
-  const twin = await runRutile([
-    "pd",
-    "--name",
-    leader.name,
-    ...ANY_PORT,
-    ...ETCD,
-    ...configWith("/three"),
-  ]);
+  const twin = await runRutile(["pd", "--name", leader.name, ...ANY_PORT, ...ETCD, ...configWith("/three")]);
   assert.match(twin.stderr, "give this one another --name");
   assert.match((await ctl("member", "delete", leader.name)).stderr, "stop it first");
   assert.is((await leader.process.stop()).code, 0);
@@ -153,16 +133,12 @@ test("a name is one member's; a leader that stops hands over, and can be forgott
   );
   assert.match((await ctl("member", "leader", "transfer", leader.name)).stderr, "none answers");
   assert.is((await ctl("member", "delete", leader.name)).code, 0);
-  await eventually(
-    "a shorter list",
-    async () => !(await ctl("members")).stdout.includes(leader.name),
-  );
+  await eventually("a shorter list", async () => !(await ctl("members")).stdout.includes(leader.name));
 });
 
 test("the data of a PD moves into etcd, and its directory serves no more", async () => {
   const own = ["pd", ...ANY_PORT, "--data-dir", join(tmpDir("move"), "pd")];
-  const move = (prefix: string) =>
-    runRutile([...own, ...ETCD, ...configWith(prefix), "--move-to-etcd"]);
+  const move = (prefix: string) => runRutile([...own, ...ETCD, ...configWith(prefix), "--move-to-etcd"]);
   const stateOf = async (pd: Rutile) => {
     const client = await clientOf((await pd.ready()).pd as string);
     const { header, id } = await client.call("AllocID", {});
@@ -196,28 +172,13 @@ test("without etcd a PD says that it waits, and stops when it is told to", async
     .listen(0, "127.0.0.1")
     .unref();
   await once(deaf, "listening");
-  const pd = new Rutile([
-    "pd",
-    ...ANY_PORT,
-    "--etcd-endpoints",
-    `127.0.0.1:${(deaf.address() as AddressInfo).port}`,
-  ]);
+  const pd = new Rutile(["pd", ...ANY_PORT, "--etcd-endpoints", `127.0.0.1:${(deaf.address() as AddressInfo).port}`]);
   await eventually("its log line", () => pd.stderr.includes("pd waits for etcd"));
   assert.is((await pd.stop()).code, 0);
 });
 
 test("up --pds 3 --tls outlives its first PD", async () => {
-  const up = new Rutile([
-    "up",
-    "--pds",
-    "3",
-    "--stores",
-    "1",
-    "--tls",
-    "--memory",
-    "--base-port",
-    "0",
-  ]);
+  const up = new Rutile(["up", "--pds", "3", "--stores", "1", "--tls", "--memory", "--base-port", "0"]);
   try {
     const { pds: all, tls } = (await up.ready()) as Required<Ready> & {
       pds: { pid: number; pd: string }[];
@@ -234,9 +195,7 @@ test("up --pds 3 --tls outlives its first PD", async () => {
       tls.key,
     ];
     const succeeds = (...args: string[]) =>
-      eventually(args.join(" "), () =>
-        runRutile([...flags, ...args]).then((done) => done.code === 0 && done),
-      );
+      eventually(args.join(" "), () => runRutile([...flags, ...args]).then((done) => done.code === 0 && done));
     await succeeds("put", "--txn", "k", "kept");
     process.kill(all[0]?.pid as number, "SIGKILL");
     assert.match((await succeeds("get", "--txn", "k")).stdout, "kept");

@@ -46,8 +46,7 @@ function startPd(endpoint: string, config = ""): Rutile {
   return pd;
 }
 
-const logs = (pd: Rutile, line: RegExp) =>
-  eventually(`${line} in the log`, () => line.test(pd.stderr));
+const logs = (pd: Rutile, line: RegExp) => eventually(`${line} in the log`, () => line.test(pd.stderr));
 
 const etcdctl = ({ address }: EtcdProcess, line: string) =>
   promisify(execFile)("etcdctl", [
@@ -77,8 +76,7 @@ test.after.each(async () => {
 test("PD logs in, also when users come later or its token ends, and names a wrong password", async () => {
   if (!hasEtcd) return;
   const etcd = await startEtcd(["--bcrypt-cost", "4"]);
-  const as = (password: string) =>
-    `etcd.username = "pd"\netcd.password-path = "${fileWith(`${password}\n`)}"\n`;
+  const as = (password: string) => `etcd.username = "pd"\netcd.password-path = "${fileWith(`${password}\n`)}"\n`;
   const pd = startPd(etcd.address, as("secret"));
   await saves(pd);
   for (const line of [

@@ -27,8 +27,7 @@ function start(...args: string[]): Rutile {
   return member;
 }
 
-const logs = (member: Rutile, line: RegExp) =>
-  eventually(`${line} in the log`, () => line.test(member.stderr));
+const logs = (member: Rutile, line: RegExp) => eventually(`${line} in the log`, () => line.test(member.stderr));
 
 function startStore(dir: string, pd: string): Rutile {
   const config = join(dir, "store.toml");
@@ -46,19 +45,11 @@ async function withClient<T>(
 }
 
 const write = (pd: string) => withClient(pd, (client) => client.put("k", "kept"));
-const read = (pd: string) =>
-  withClient(pd, async (client) => Buffer.from((await client.get("k")) ?? []).toString());
+const read = (pd: string) => withClient(pd, async (client) => Buffer.from((await client.get("k")) ?? []).toString());
 
 async function recover(dataDir: string, store: Rutile): Promise<void> {
   const address = (await store.ready()).store as string;
-  const { code, stderr } = await runRutile([
-    "ctl",
-    "pd",
-    "recover",
-    "--data-dir",
-    dataDir,
-    address,
-  ]);
+  const { code, stderr } = await runRutile(["ctl", "pd", "recover", "--data-dir", dataDir, address]);
   assert.is(code, 0, stderr);
 }
 
@@ -87,11 +78,7 @@ test("no PD founds a cluster in an emptied etcd, and pd recover brings the old o
   first.child.kill("SIGSTOP");
   await etcd.stop();
   const samePort = ["--listen-client-urls", `http://${etcd.address}`];
-  const empty = await spawnEtcd(undefined, [
-    "--listen-peer-urls",
-    "http://127.0.0.1:0",
-    ...samePort,
-  ]);
+  const empty = await spawnEtcd(undefined, ["--listen-peer-urls", "http://127.0.0.1:0", ...samePort]);
   running.push(empty);
   // One PD knows the cluster from its directory, one from that PD's word in etcd, one from memory.
   const restarted = startPd("pd-2", ...noted);
@@ -121,9 +108,7 @@ test("no PD founds a cluster in an emptied etcd, and pd recover brings the old o
     ),
   );
   assert.is(store.child.exitCode, null);
-  const founders = [first, second, restarted, stranger].flatMap(
-    ({ stderr }) => stderr.match(/init cluster id/g) ?? [],
-  );
+  const founders = [first, second, restarted, stranger].flatMap(({ stderr }) => stderr.match(/init cluster id/g) ?? []);
   assert.is(founders.length, 1);
 
   await first.stop();
@@ -133,13 +118,7 @@ test("no PD founds a cluster in an emptied etcd, and pd recover brings the old o
 
 test("a store outlasts a PD of another cluster, and a damaged PD advises pd recover", async () => {
   const dir = tmpDir("lost");
-  const pdIn = (name: string, at: string) => [
-    "pd",
-    "--client-urls",
-    at,
-    "--data-dir",
-    join(dir, name),
-  ];
+  const pdIn = (name: string, at: string) => ["pd", "--client-urls", at, "--data-dir", join(dir, name)];
   const first = start(...pdIn("old", "127.0.0.1:0"));
   const pd = (await first.ready()).pd as string;
   const store = startStore(dir, pd);
@@ -165,8 +144,7 @@ test("a store outlasts a PD of another cluster, and a damaged PD advises pd reco
 });
 
 test("no remedy tells to remove or to empty a directory", () => {
-  const destroys =
-    /\b(remove|delete|wipe|erase|clear) (it|the|this|its)\b|(?<!another, )\bempty\b|\brm\b/i;
+  const destroys = /\b(remove|delete|wipe|erase|clear) (it|the|this|its)\b|(?<!another, )\bempty\b|\brm\b/i;
   const harmful = Object.entries(ERROR_CODES).filter(([, { remedy }]) => destroys.test(remedy));
   assert.equal(harmful, []);
 });

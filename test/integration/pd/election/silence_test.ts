@@ -61,9 +61,7 @@ test("a login at a frozen member does not hold up calls to another", async () =>
     Authenticate: (_call: unknown, reply: sendUnaryData<object>) => reply(null, { token: "t" }),
   });
   const port = await new Promise<number>((resolve) =>
-    server.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (_, bound) =>
-      resolve(bound),
-    ),
+    server.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (_, bound) => resolve(bound)),
   );
   const channels = [FROZEN, `127.0.0.1:${port}`].map((address) => openChannel(address));
   const login = new EtcdLogin({ name: "pd", password: "secret" });

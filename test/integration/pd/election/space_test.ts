@@ -15,8 +15,7 @@ async function warnings(metrics: string, message: RegExp) {
   const etcd = await startTestPd({ deps: { metricsText: async () => metrics } });
   const endpoints = [etcd.pd.address];
   const link = new EtcdLink({ endpoints, prefix: "/", leaseMs: 3000, tls: undefined });
-  link.status = async () =>
-    err({ status: status.PERMISSION_DENIED, message: "etcdserver: permission denied" });
+  link.status = async () => err({ status: status.PERMISSION_DENIED, message: "etcdserver: permission denied" });
   const logger = new LogLines();
   const space = new EtcdSpace(link, { clock: new FakeClock(), logger, metrics: NULL_METRICS });
   const found = () => logger.lines.filter((line) => message.test(line.message));

@@ -37,9 +37,7 @@ async function seize(prefix: string, address = etcd.pd.address) {
 
 function contentOf(kv: EtcdKv): string[] {
   const lines: string[] = [];
-  kv.loadPrefix("/", (key, value) =>
-    lines.push(`${key.slice(0, 8)} ${key.length} ${value.length} ${value.at(-1)}`),
-  );
+  kv.loadPrefix("/", (key, value) => lines.push(`${key.slice(0, 8)} ${key.length} ${value.length} ${value.at(-1)}`));
   return lines;
 }
 
@@ -58,8 +56,7 @@ async function seizeNarrow(prefix: string) {
   return seize(prefix, narrow.address);
 }
 
-const records = (count: number, bytes = 1) =>
-  Array.from({ length: count }, (_, i) => record(`/n/${i}`, i, bytes));
+const records = (count: number, bytes = 1) => Array.from({ length: count }, (_, i) => record(`/n/${i}`, i, bytes));
 
 /** Returns how many records the next leader finds if the leader dies after 0, 1, 2 … writes. */
 async function countsAfterDeaths(changes: readonly KvChange[], take: typeof seizeNarrow) {
@@ -90,17 +87,9 @@ test.after(async () => {
 
 test("records of any size and number come back, and leave nothing when they go", async () => {
   const { kv, link } = await seize("/sizes");
-  const large = [
-    record("/big", 1, 3 * MIB),
-    record(`/${"k".repeat(2 * MIB)}`, 2),
-    record("/empty", 0, 0),
-  ];
+  const large = [record("/big", 1, 3 * MIB), record(`/${"k".repeat(2 * MIB)}`, 2), record("/empty", 0, 0)];
   const many = Array.from({ length: 2500 }, (_, i) => record(`/n/${i}`, i));
-  await Promise.all([
-    kv.save(large),
-    ...many.map((change) => kv.save([change])),
-    kv.save([record("/big", 3, MIB)]),
-  ]);
+  await Promise.all([kv.save(large), ...many.map((change) => kv.save([change])), kv.save([record("/big", 3, MIB)])]);
   const next = await seize("/sizes");
   assert.is(contentOf(next.kv).length, 2503);
   assert.equal(contentOf(next.kv), contentOf(kv));

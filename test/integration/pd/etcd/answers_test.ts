@@ -10,13 +10,7 @@ import { MIB, Prng, utf8 } from "../../../../src/base/index.js";
 import { etcdserverpb } from "../../../../src/format/pb/index.js";
 import { type PdTestClient, startTestPd } from "../../../support/pd/embedded.js";
 import { type EtcdProcess, spawnEtcd } from "../../../support/pd/etcd_process.js";
-import {
-  type EtcdRequest,
-  EtcdRequests,
-  etcdAnswer,
-  lineOf,
-  revisionOf,
-} from "../../../support/pd/etcd_requests.js";
+import { type EtcdRequest, EtcdRequests, etcdAnswer, lineOf, revisionOf } from "../../../support/pd/etcd_requests.js";
 import { hasProgram, requires } from "../../../support/requires.js";
 import { seedOf } from "../../../support/seeds.js";
 
@@ -44,8 +38,7 @@ const range = (key: string, end = "", more: etcdserverpb.IRangeRequest = {}): Et
   method: "Range",
   request: { ...span(key, end), ...more },
 });
-const many = (count: number, make: (at: number) => Op): Op[] =>
-  Array.from({ length: count }, (_, at) => make(at));
+const many = (count: number, make: (at: number) => Op): Op[] => Array.from({ length: count }, (_, at) => make(at));
 
 const DUPLICATE = "INVALID_ARGUMENT etcdserver: duplicate key given in txn request";
 const NO_KEY = "INVALID_ARGUMENT etcdserver: key is not provided";
@@ -72,49 +65,29 @@ const CASES: readonly (readonly [string, EtcdRequest, string | RegExp])[] = [
   ["a put in two nested ones", txn(nested([put("x")]), nested([], [put("x")])), DUPLICATE],
   ["a nested put, deleted outside", txn(nested([put("x")]), del("x")), DUPLICATE],
   ["a put, deleted in a nested one", txn(put("x"), nested([], [del("x")])), DUPLICATE],
-  [
-    "in the branch not taken",
-    { method: "Txn", request: { failure: [put("x"), put("x")] } },
-    DUPLICATE,
-  ],
+  ["in the branch not taken", { method: "Txn", request: { failure: [put("x"), put("x")] } }, DUPLICATE],
   ["two deletes of a key", txn(del("x"), del("x")), /"succeeded":true/],
   ["no operation", txn({}), NOT_FOUND],
   ["a put without a key", txn(put("")), NO_KEY],
   ["a nested read without a key", txn(nested([], [get("")])), NO_KEY],
   ["a comparison without a key", when({ target: VERSION }), NO_KEY],
   ["129 operations", txn(...many(129, (at) => put(`x${at}`))), TOO_MANY],
-  [
-    "nested ones count",
-    txn(...many(100, () => get("x")), nested(many(29, () => get("x")))),
-    TOO_MANY,
-  ],
-  [
-    "100 and 28",
-    txn(...many(99, () => get("x")), nested(many(28, () => get("x")))),
-    /"succeeded":true/,
-  ],
+  ["nested ones count", txn(...many(100, () => get("x")), nested(many(29, () => get("x")))), TOO_MANY],
+  ["100 and 28", txn(...many(99, () => get("x")), nested(many(28, () => get("x")))), /"succeeded":true/],
   ["a revision to come", range("a", "", { revision: 5 }), FUTURE],
   ["a revision to come in a transaction", txn(get("a", 99999)), FUTURE],
   ["a revision that is gone", range("a", "", { revision: 3 }), COMPACTED],
   ["and in a transaction", txn(get("a", 3)), COMPACTED],
   ["a revision below zero is the newest", range("a", "", { revision: -1 }), /"modRevision":2/],
   ["but not in a transaction", txn(get("a", -1)), COMPACTED],
-  [
-    "the branch not taken reads nothing",
-    { method: "Txn", request: { failure: [get("a", 99)] } },
-    /"succeeded":true/,
-  ],
+  ["the branch not taken reads nothing", { method: "Txn", request: { failure: [get("a", 99)] } }, /"succeeded":true/],
   ["a lease", { method: "Put", request: { key: utf8("a"), lease: 7 } }, NO_LEASE],
   [
     "a lease and no key to keep the value of",
     { method: "Put", request: { key: utf8("x"), ignoreValue: true, lease: 7 } },
     NO_LEASE,
   ],
-  [
-    "the same in a transaction",
-    txn({ requestPut: { key: utf8("x"), ignoreValue: true, lease: 7 } }),
-    NOT_FOUND,
-  ],
+  ["the same in a transaction", txn({ requestPut: { key: utf8("x"), ignoreValue: true, lease: 7 } }), NOT_FOUND],
   [
     "ignore_value with a value",
     txn({ requestPut: { key: utf8("a"), value: utf8("1"), ignoreValue: true } }),
@@ -125,21 +98,13 @@ const CASES: readonly (readonly [string, EtcdRequest, string | RegExp])[] = [
     txn({ requestPut: { key: utf8("a"), lease: 7, ignoreLease: true } }),
     "INVALID_ARGUMENT etcdserver: lease is provided",
   ],
-  [
-    "ignore_lease without a key",
-    { method: "Put", request: { key: utf8("x"), ignoreLease: true } },
-    NOT_FOUND,
-  ],
+  ["ignore_lease without a key", { method: "Put", request: { key: utf8("x"), ignoreLease: true } }, NOT_FOUND],
   [
     "a version over an empty range is 0",
     when({ ...span("x", "z"), target: VERSION, result: EQUAL, version: 0 }),
     /"succeeded":true/,
   ],
-  [
-    "and not above 0",
-    when({ ...span("x", "z"), target: VERSION, result: GREATER, version: 0 }),
-    /^(?!.*succeeded)/,
-  ],
+  ["and not above 0", when({ ...span("x", "z"), target: VERSION, result: GREATER, version: 0 }), /^(?!.*succeeded)/],
   [
     "no value equals that of an empty range",
     when({ ...span("x", "z"), target: VALUE, result: EQUAL, value: utf8("") }),
@@ -165,11 +130,7 @@ const CASES: readonly (readonly [string, EtcdRequest, string | RegExp])[] = [
     when({ key: utf8("a"), target: VERSION, result: GREATER, lease: 9 }),
     /"succeeded":true/,
   ],
-  [
-    "no lease is 0",
-    when({ key: utf8("a"), target: LEASE, result: EQUAL, lease: 0 }),
-    /"succeeded":true/,
-  ],
+  ["no lease is 0", when({ key: utf8("a"), target: LEASE, result: EQUAL, lease: 0 }), /"succeeded":true/],
   ["a limit below zero is none", range("a", "z", { limit: -1 }), /"count":3/],
   [
     "the last by value",
@@ -208,9 +169,7 @@ const ETCD_ANSWERS = "bb29a487d9a8aacd";
 const LEASE_ID = 77;
 
 /** Runs with a fresh PD and, where it is installed, a fresh etcd. */
-async function withServers(
-  run: (pd: PdTestClient, etcd: EtcdProcess | undefined) => Promise<void>,
-): Promise<void> {
+async function withServers(run: (pd: PdTestClient, etcd: EtcdProcess | undefined) => Promise<void>): Promise<void> {
   const pd = await startTestPd();
   const etcd = HAS_ETCD ? await spawnEtcd() : undefined;
   try {
@@ -267,11 +226,7 @@ test(`${REQUESTS} random requests of seed ${SEED} are answered as by etcd`, () =
       hash.update(`${answer}\n`);
       if (etcd !== undefined) {
         const text = lineOf(asked);
-        assert.is(
-          answer,
-          await etcdAnswer(etcd.client, asked),
-          `SEED=${SEED}, request ${at}: ${text}`,
-        );
+        assert.is(answer, await etcdAnswer(etcd.client, asked), `SEED=${SEED}, request ${at}: ${text}`);
       }
       revision = revisionOf(answer) ?? revision;
     }

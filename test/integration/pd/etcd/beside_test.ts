@@ -7,11 +7,7 @@ import { type ServiceError, status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8, utf8Decode } from "../../../../src/base/index.js";
-import {
-  etcdserverpb,
-  type MethodName,
-  type ServiceName,
-} from "../../../../src/format/pb/index.js";
+import { etcdserverpb, type MethodName, type ServiceName } from "../../../../src/format/pb/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { type PdTestClient, startTestPd } from "../../../support/pd/embedded.js";
 import { spawnEtcd } from "../../../support/pd/etcd_process.js";
@@ -98,11 +94,7 @@ const HAS_ETCD = requires("etcd", () => hasProgram("etcd"));
 test("watches", async () => {
   const lines = await play(async (server) => {
     const watch = new EtcdWatch(server.client);
-    const create = async (
-      id: number,
-      key: string,
-      more?: etcdserverpb.IWatchCreateRequest,
-    ): Promise<void> => {
+    const create = async (id: number, key: string, more?: etcdserverpb.IWatchCreateRequest): Promise<void> => {
       watch.create(key, more);
       await server.watched(watch, id, 1);
     };

@@ -2,12 +2,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8, utf8Decode } from "../../../../src/base/index.js";
 import { etcdserverpb, type mvccpb, toBigInt } from "../../../../src/format/pb/index.js";
-import {
-  type PdTestClient,
-  startTestPd,
-  statusOf,
-  type TestPd,
-} from "../../../support/pd/embedded.js";
+import { type PdTestClient, startTestPd, statusOf, type TestPd } from "../../../support/pd/embedded.js";
 import { PATIENT_ETCDCTL } from "../../../support/pd/patient.js";
 import { spawnPd } from "../../../support/pd/process.js";
 import { runAsync } from "../../../support/process/run_async.js";
@@ -31,12 +26,7 @@ function put(client: PdTestClient, key: string, value: string) {
   return client.callRaw(KV, "Put", { key: utf8(key), value: utf8(value) });
 }
 
-async function range(
-  client: PdTestClient,
-  key: string,
-  end = "",
-  more: Partial<etcdserverpb.IRangeRequest> = {},
-) {
+async function range(client: PdTestClient, key: string, end = "", more: Partial<etcdserverpb.IRangeRequest> = {}) {
   return client.callRaw(KV, "Range", { key: utf8(key), rangeEnd: utf8(end), ...more });
 }
 
@@ -102,14 +92,8 @@ test("refusals have etcd's statuses and texts", () =>
     const cases: [() => Promise<unknown>, string][] = [
       [() => range(client, ""), "INVALID_ARGUMENT etcdserver: key is not provided"],
       [() => put(client, "", "v"), "INVALID_ARGUMENT etcdserver: key is not provided"],
-      [
-        () => client.callRaw(KV, "DeleteRange", {}),
-        "INVALID_ARGUMENT etcdserver: key is not provided",
-      ],
-      [
-        () => put(client, "big", "x".repeat(1.5 * MIB)),
-        "INVALID_ARGUMENT etcdserver: request is too large",
-      ],
+      [() => client.callRaw(KV, "DeleteRange", {}), "INVALID_ARGUMENT etcdserver: key is not provided"],
+      [() => put(client, "big", "x".repeat(1.5 * MIB)), "INVALID_ARGUMENT etcdserver: request is too large"],
       [
         () => client.callRaw(KV, "Put", { key: utf8("k"), lease: 5 }),
         "NOT_FOUND etcdserver: requested lease not found",

@@ -73,8 +73,7 @@ test("after kill -9 a watch goes on from its revision: nothing is lost, nothing 
   watch.close();
   child.client.close();
   assert.equal(faults, []);
-  const valueAt = (revision: bigint): string | undefined =>
-    /^put k=(\S+)/.exec(lines[Number(revision) - 1] ?? "")?.[1];
+  const valueAt = (revision: bigint): string | undefined => /^put k=(\S+)/.exec(lines[Number(revision) - 1] ?? "")?.[1];
   assert.ok(acknowledged.size >= 120 && seen.size > 0, `${acknowledged.size} ${seen.size}`);
   for (const map of [acknowledged, seen]) {
     for (const [revision, value] of map) assert.is(valueAt(revision), value, `${revision}`);
@@ -168,8 +167,7 @@ test("a lease does not age while a new PD waits for its stores", async () => {
     const stoppedMs = clock.monotonicMs();
     pd = await start(2000);
     assert.is(clock.monotonicMs() - stoppedMs, 2000);
-    const left = async () =>
-      Number((await pd.client.callRaw(LEASE, "LeaseTimeToLive", { ID: 7 })).TTL);
+    const left = async () => Number((await pd.client.callRaw(LEASE, "LeaseTimeToLive", { ID: 7 })).TTL);
     assert.is(await left(), 2);
     clock.advance(2000);
     await eventually("the end of the lease", async () => (await left()) === -1);

@@ -34,10 +34,7 @@ class HalfClosed<Req, Res> {
 
   /** Waits for so many answers, or for the end. */
   async after(count = Number.POSITIVE_INFINITY): Promise<string> {
-    await eventually(
-      "answers or an end",
-      () => this.answers.length >= count || this.state !== "open",
-    );
+    await eventually("answers or an end", () => this.answers.length >= count || this.state !== "open");
     return this.state;
   }
 }
@@ -116,9 +113,7 @@ test("through a follower of PD", async () => {
       client.callRaw(KV, "Range", { key }).catch(() => undefined),
     );
     const url = `http://${leader.address}/pd/api/v1/leader/resign`;
-    await check(client, () =>
-      eventually("a resignation", async () => (await fetch(url, { method: "POST" })).ok),
-    );
+    await check(client, () => eventually("a resignation", async () => (await fetch(url, { method: "POST" })).ok));
   } finally {
     client.close();
     await pds.stop();

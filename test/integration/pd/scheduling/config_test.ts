@@ -21,8 +21,7 @@ async function schedule(pd: TestPd): Promise<Readonly<Record<string, unknown>>> 
   return ((await answer.json()) as { schedule: Record<string, unknown> }).schedule;
 }
 
-const snapshots = async (pd: TestPd): Promise<unknown> =>
-  (await schedule(pd))["max-snapshot-count"];
+const snapshots = async (pd: TestPd): Promise<unknown> => (await schedule(pd))["max-snapshot-count"];
 
 const UPDATED = "200 The config is updated.";
 const KEY = "schedule.max-snapshot-count";
@@ -72,10 +71,7 @@ test("which items may be temporary is PD's list; what is no good changes nothing
     };
     assert.is(await post(pd, restore, "?ttlSecond=300"), UPDATED);
     const shown = await schedule(pd);
-    assert.equal(
-      [shown["leader-schedule-limit"], shown["enable-location-replacement"]],
-      [40, "false"],
-    );
+    assert.equal([shown["leader-schedule-limit"], shown["enable-location-replacement"]], [40, "false"]);
     const cases: [object, string, RegExp][] = [
       [{ [KEY]: 1, "replication.max-replicas": 5 }, "60", /^400 unsupported ttl config repl/],
       [{ "max-snapshot-count": 1 }, "60", /^400 unsupported ttl config max-snapshot-count$/],

@@ -110,8 +110,7 @@ test("groups and batches, as TiDB sends them for TiFlash replicas", () =>
     const del = { group_id: "tiflash", id: "table-", action: "del", delete_by_id_prefix: true };
     await mustAsk(pd, "POST", "v1/config/rules/batch", [del]);
     assert.equal(await mustAsk(pd, "GET", "v1/config/rules/group/tiflash"), []);
-    const path = (pattern: string) =>
-      `v1/config/placement-rule/${encodeURIComponent(pattern)}?regexp`;
+    const path = (pattern: string) => `v1/config/placement-rule/${encodeURIComponent(pattern)}?regexp`;
     assert.is((await ask(pd, "DELETE", path("(t+)+x"))).status, 400, "it might never end");
     await mustAsk(pd, "DELETE", path("^TiDB_DDL_.*"));
     const groups = (await mustAsk(pd, "GET", "v1/config/rule_groups")) as unknown as AnyJson[];
@@ -143,10 +142,7 @@ test("region labels: set, patched, read by id, ended by time, kept over a restar
       found.map(({ id }) => id),
       ["b", "c", table.id],
     );
-    assert.match(
-      String(found[1]?.labels?.[0]?.start_at),
-      /^\w{3} \w{3} [ \d]\d [\d:]{8} UTC \d{4}$/,
-    );
+    assert.match(String(found[1]?.labels?.[0]?.start_at), /^\w{3} \w{3} [ \d]\d [\d:]{8} UTC \d{4}$/);
     assert.equal(await mustAsk(pd, "GET", `${rules}/ids`, [table.id, "none"]), [table]);
     const path = `v1/config/region-label/rule/${encodeURIComponent(table.id)}`;
     assert.equal(await mustAsk(pd, "GET", path), table);

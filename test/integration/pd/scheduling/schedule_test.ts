@@ -65,10 +65,7 @@ test("a region grows: learner, caught up, voter; each order comes without being 
       leader: 1,
     };
     await leader.report(region);
-    const added = await leader.order(
-      "a learner",
-      ({ changePeers }) => changePeers?.[0]?.type === 2,
-    );
+    const added = await leader.order("a learner", ({ changePeers }) => changePeers?.[0]?.type === 2);
     const peer = added.changePeers?.[0]?.peer;
     assert.is(peer?.storeId, 2);
     assert.is(peer?.role, 1);
@@ -103,19 +100,13 @@ test("a joint change over the wire: enter, leave, remove the learner", () =>
     const again = await http(pd, "POST", "operators", request);
     assert.is(again.status, 500);
     assert.match(String(again.json), /has an operator: admin-transfer-peer/);
-    const added = await leader.order(
-      "a learner",
-      ({ changePeers }) => changePeers?.[0]?.type === 2,
-    );
+    const added = await leader.order("a learner", ({ changePeers }) => changePeers?.[0]?.type === 2);
     const id = Number(added.changePeers?.[0]?.peer.id);
     const peer4 = { id, storeId: 4, role: 1 };
     const peers = voting([1, 2, 3]).peers;
     const [peer1, peer2, peer3] = peers as [LedPeer, LedPeer, LedPeer];
     await leader.report(voting([], { leader: 1, confVer: 6, peers: [...peers, peer4] }));
-    const moved = await leader.order(
-      "the leader moves",
-      (order) => order.transferLeader !== undefined,
-    );
+    const moved = await leader.order("the leader moves", (order) => order.transferLeader !== undefined);
     const to = Number(moved.transferLeader?.[0]?.storeId);
     assert.ok(to === 2 || to === 3, "to one that votes before and after");
     await leader.report(voting([], { leader: to, confVer: 6, peers: [...peers, peer4] }));
@@ -134,9 +125,7 @@ test("a joint change over the wire: enter, leave, remove the learner", () =>
     await leader.report(voting([], { leader: to, confVer: 10, peers: left }));
     const removed = await leader.order("remove", ({ changePeers }) => changePeers?.[0]?.type === 1);
     assert.is(removed.changePeers?.[0]?.peer.storeId, 1);
-    await leader.report(
-      voting([], { leader: to, confVer: 11, peers: [peer2, peer3, { ...peer4, role: 0 }] }),
-    );
+    await leader.report(voting([], { leader: to, confVer: 11, peers: [peer2, peer3, { ...peer4, role: 0 }] }));
     const shown = await http(pd, "GET", "operators/2?object");
     assert.is(shown.at("status"), "success");
     assert.is(shown.at("steps", "length"), 5);
@@ -154,10 +143,7 @@ test("an operator ends when the region changed by more than its steps", () =>
     });
     assert.match(reason, /conf_ver moved by 2, the steps explain 0/);
     const text = (await http(pd, "GET", "operators/records")).at(0);
-    assert.match(
-      String(text),
-      /admin-remove-peer \{rm peer: store \[3\]\}.* cancelled at .*: stale/,
-    );
+    assert.match(String(text), /admin-remove-peer \{rm peer: store \[3\]\}.* cancelled at .*: stale/);
   }));
 
 test("operators on request: what is wrong with them; cancelling", () =>
@@ -182,10 +168,7 @@ test("operators on request: what is wrong with them; cancelling", () =>
     assert.match(await post(atItsStart), /^500 .*not strictly inside region/);
     assert.is((await http(pd, "DELETE", "operators/2")).status, 404);
     assert.match(await post({ ...to, to_store_id: "2" }), /^200 /);
-    const order = await leader.order(
-      "transfer",
-      ({ transferLeader }) => transferLeader !== undefined,
-    );
+    const order = await leader.order("transfer", ({ transferLeader }) => transferLeader !== undefined);
     assert.equal(
       order.transferLeader?.map(({ storeId }) => storeId),
       [2],
@@ -207,9 +190,7 @@ test("ids for splits: a group for each region, none for an older epoch", () =>
       peers: voting([1, 2, 3]).peers,
     };
     const batch = await pd.client.call("AskBatchSplit", { region, splitCount: 3 });
-    const ids = batch.ids
-      .flatMap((split) => [split.newRegionId, ...split.newPeerIds])
-      .map(toBigInt);
+    const ids = batch.ids.flatMap((split) => [split.newRegionId, ...split.newPeerIds]).map(toBigInt);
     assert.is(ids.length, 12);
     assert.is(new Set(ids).size, 12, "all different");
     const single = await pd.client.call("AskSplit", { region });
@@ -217,10 +198,7 @@ test("ids for splits: a group for each region, none for an older epoch", () =>
     assert.is(single.newPeerIds.length, 3);
     const old = { ...region, regionEpoch: { confVer: 5, version: 3 } };
     const refused = await pd.client.call("AskBatchSplit", { region: old, splitCount: 1 });
-    assert.match(
-      refused.header?.error?.message ?? "",
-      /^invalid region epoch, request: .*current: /,
-    );
+    assert.match(refused.header?.error?.message ?? "", /^invalid region epoch, request: .*current: /);
     const none = await pd.client.call("AskBatchSplit", { region, splitCount: 0 });
     assert.match(none.header?.error?.message ?? "", /split count 0/);
     await http(pd, "POST", "config", { "halt-scheduling": true });
@@ -354,10 +332,7 @@ test("labels, limits, schedulers, config: changed, shown, refused when they make
     const unlabel = async (store: number, key: unknown): Promise<number> =>
       (await http(pd, "DELETE", `store/${store}/label`, key as object)).status;
     assert.equal([await unlabel(1, "rack"), await unlabel(1, "rack")], [200, 500]);
-    assert.equal(
-      [await unlabel(1, "a b"), await unlabel(1, {}), await unlabel(99, "host")],
-      [400, 400, 404],
-    );
+    assert.equal([await unlabel(1, "a b"), await unlabel(1, {}), await unlabel(99, "host")], [400, 400, 404]);
     assert.equal((await http(pd, "GET", "store/1")).at("store", "labels"), labels);
     assert.is((await http(pd, "POST", "store/2/limit", { rate: 7, type: "add-peer" })).status, 200);
     const limits = (await http(pd, "GET", "stores/limit")).at("2");
@@ -465,10 +440,7 @@ test("regions that lack something, and why nothing is done about it", () =>
     });
     assert.is(why.at(0, "checker"), "replica_checker");
     assert.match(String(why.at(0, "reason")), /^make-up: no other store/);
-    const stats = (await http(pd, "GET", "stats/region")).json as unknown as Record<
-      string,
-      unknown
-    >;
+    const stats = (await http(pd, "GET", "stats/region")).json as unknown as Record<string, unknown>;
     assert.is(stats.count, 1);
     assert.equal(stats.store_leader_count, { [String(first?.storeId)]: 1 });
     assert.equal(stats.store_peer_count, { "1": 1, "2": 1 });

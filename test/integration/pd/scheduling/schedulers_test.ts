@@ -18,8 +18,7 @@ async function withPd(dataDir: string, body: (pd: TestPd) => Promise<void>): Pro
   }
 }
 
-const names = (pd: TestPd, query = ""): Promise<AnyJson> =>
-  mustAsk(pd, "GET", `v1/schedulers${query}`);
+const names = (pd: TestPd, query = ""): Promise<AnyJson> => mustAsk(pd, "GET", `v1/schedulers${query}`);
 
 test("add, show, config, remove; what was set is there after a restart", async () => {
   const dataDir = tmpDirInMemory("pd");

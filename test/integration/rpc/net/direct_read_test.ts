@@ -85,12 +85,7 @@ test("so do several in one chunk, up to one that is cut", async () => {
 
 test("joined, compressed and whole messages keep their order", async () => {
   const zipped = frameOf(gzipSync("d")).fill(1, 0, 1);
-  const { seen } = await exchange([
-    frame("a"),
-    Buffer.concat([frame("b"), frame("c")]),
-    zipped,
-    frame("e"),
-  ]);
+  const { seen } = await exchange([frame("a"), Buffer.concat([frame("b"), frame("c")]), zipped, frame("e")]);
   assert.is(seen.join(""), "abcde");
 });
 

@@ -43,9 +43,7 @@ async function startFront(
     },
     { ...HTTP1_DEFAULTS, headersTimeoutMs },
   );
-  const handlers: FrontHandlers = withHttp
-    ? { h2: grpc.inject, http1: http.inject }
-    : { h2: grpc.inject };
+  const handlers: FrontHandlers = withHttp ? { h2: grpc.inject, http1: http.inject } : { h2: grpc.inject };
   const front = await listenFront(
     { host: "127.0.0.1", port: 0, connectionsMax: 100, sniffTimeoutMs: SNIFF_MS, ...options },
     handlers,
@@ -63,17 +61,11 @@ async function startFront(
 function echo(port: number, text: string): Promise<string> {
   const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure());
   return new Promise((resolve, reject) => {
-    client.makeUnaryRequest(
-      ECHO.echo.path,
-      bytesIdentity,
-      bytesIdentity,
-      Buffer.from(text),
-      (error, value) => {
-        client.close();
-        if (error !== null) reject(error);
-        else resolve(value?.toString() ?? "");
-      },
-    );
+    client.makeUnaryRequest(ECHO.echo.path, bytesIdentity, bytesIdentity, Buffer.from(text), (error, value) => {
+      client.close();
+      if (error !== null) reject(error);
+      else resolve(value?.toString() ?? "");
+    });
   });
 }
 
@@ -90,10 +82,7 @@ function httpGet(port: number, path: string): Promise<string> {
 }
 
 /** Opens a socket, sends `chunks` one by one, and resolves when the other side closes. */
-function raw(
-  port: number,
-  chunks: readonly Uint8Array[],
-): { socket: Socket; closed: Promise<string> } {
+function raw(port: number, chunks: readonly Uint8Array[]): { socket: Socket; closed: Promise<string> } {
   const socket = connect({ host: "127.0.0.1", port, noDelay: true });
   const closed = new Promise<string>((resolve) => {
     let got = "";
@@ -200,18 +189,14 @@ test("connections above the cap are closed; a place becomes free again", async (
 
 test("HTTP headers that do not arrive are cut off (408)", async () => {
   const { front, stop } = await startFront({}, true, 200);
-  const answer = await raw(front.port, [Buffer.from("GET / HTTP/1.1\r\nHost: x\r\nX-Slow:")])
-    .closed;
+  const answer = await raw(front.port, [Buffer.from("GET / HTTP/1.1\r\nHost: x\r\nX-Slow:")]).closed;
   assert.match(answer, /^HTTP\/1\.1 408/);
   await stop();
 });
 
 test("bad HTTP/1.1 gets 400, too large headers 431", async () => {
   const { front, stop } = await startFront();
-  assert.match(
-    await raw(front.port, [Buffer.from("GET / HTP/9\r\n\r\n")]).closed,
-    /^HTTP\/1\.1 400/,
-  );
+  assert.match(await raw(front.port, [Buffer.from("GET / HTP/9\r\n\r\n")]).closed, /^HTTP\/1\.1 400/);
   const large = `GET / HTTP/1.1\r\nHost: x\r\nX-Large: ${"x".repeat(20_000)}\r\n\r\n`;
   assert.match(await raw(front.port, [Buffer.from(large)]).closed, /^HTTP\/1\.1 431/);
   await stop();
@@ -274,16 +259,10 @@ test("stop ends idle gRPC sessions and leaves no connection", async () => {
   await stop();
   assert.is(front.connections(), 0);
   await new Promise<void>((resolve) => {
-    client.makeUnaryRequest(
-      ECHO.echo.path,
-      bytesIdentity,
-      bytesIdentity,
-      Buffer.alloc(0),
-      (error) => {
-        assert.is(error?.code, status.UNAVAILABLE);
-        resolve();
-      },
-    );
+    client.makeUnaryRequest(ECHO.echo.path, bytesIdentity, bytesIdentity, Buffer.alloc(0), (error) => {
+      assert.is(error?.code, status.UNAVAILABLE);
+      resolve();
+    });
   });
   client.close();
 });

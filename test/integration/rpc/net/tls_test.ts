@@ -16,12 +16,7 @@ import {
   listenFront,
   type ServerTls,
 } from "../../../../src/rpc/net/index.js";
-import {
-  Certificates,
-  type ClientTls,
-  channelCredentials,
-  type TlsFiles,
-} from "../../../../src/rpc/tls/index.js";
+import { Certificates, type ClientTls, channelCredentials, type TlsFiles } from "../../../../src/rpc/tls/index.js";
 import { clientTls, TestAuthority } from "../../../support/certificates.js";
 import { eventually } from "../../../support/eventually.js";
 import { LogLines } from "../../../support/log_lines.js";
@@ -80,16 +75,10 @@ function echo(address: string, tls: ClientTls | undefined, text: string): Promis
     "grpc.use_local_subchannel_pool": 1,
   });
   return new Promise((resolve) => {
-    client.makeUnaryRequest(
-      ECHO.echo.path,
-      bytesIdentity,
-      bytesIdentity,
-      Buffer.from(text),
-      (error, value) => {
-        client.close();
-        resolve(error === null ? (value?.toString() ?? "") : error.details);
-      },
-    );
+    client.makeUnaryRequest(ECHO.echo.path, bytesIdentity, bytesIdentity, Buffer.from(text), (error, value) => {
+      client.close();
+      resolve(error === null ? (value?.toString() ?? "") : error.details);
+    });
   });
 }
 
@@ -131,11 +120,7 @@ test("each refused client gets a reason, and so does the log", async () => {
   const { ca } = authority.issue("unused");
   const expired = authority.issue("expired", { from: -10, until: -1 });
   const cases: readonly (readonly [TlsFiles, RegExp, string])[] = [
-    [
-      { ca },
-      /may not accept this client's certificate|wants a client certificate/,
-      "the client has no certificate",
-    ],
+    [{ ca }, /may not accept this client's certificate|wants a client certificate/, "the client has no certificate"],
     [
       { ...other.issue("stranger"), ca },
       /may not accept this client's cert/,
@@ -160,10 +145,7 @@ test("a client says what is wrong with the server", async () => {
     await echo(good.address, clientTls(untrusted), ""),
     /signed by an authority that is not in the given CA file/,
   );
-  assert.match(
-    await echo(good.address, clientTls(clientFiles, "tikv-9"), ""),
-    /is for other names:.*tikv-9/,
-  );
+  assert.match(await echo(good.address, clientTls(clientFiles, "tikv-9"), ""), /is for other names:.*tikv-9/);
   assert.match(await echo(good.address, undefined, ""), /it may expect TLS on this port/);
   assert.is(await echo(good.address, clientTls(clientFiles, "localhost"), "named"), "named");
   await good.stop();
@@ -171,10 +153,7 @@ test("a client says what is wrong with the server", async () => {
   assert.match(await echo(old.address, clientTls(clientFiles), ""), /has expired; renew it there/);
   await old.stop();
   const plain = await startFront(null);
-  assert.match(
-    await echo(plain.address, clientTls(clientFiles), ""),
-    /may not use TLS on this port/,
-  );
+  assert.match(await echo(plain.address, clientTls(clientFiles), ""), /may not use TLS on this port/);
   await plain.stop();
 });
 
@@ -233,10 +212,7 @@ test("changed files are used by new connections; broken ones are not", async () 
     logs.lines.map(({ level, message }) => [level, message]),
     [["error", "changed certificates are not used; the old ones stay"]],
   );
-  assert.match(
-    String(reasons(logs)[0]),
-    /^security\.cert-path: .*server\.pem: expected a certificate/,
-  );
+  assert.match(String(reasons(logs)[0]), /^security\.cert-path: .*server\.pem: expected a certificate/);
   dir.issue("server", { hosts: ["tikv-2"] });
   assert.match(await echo(address, before, ""), /is for other names/);
   assert.is(await echo(address, clientTls(dir.issue("client"), "tikv-2"), "4"), "4");
@@ -248,10 +224,7 @@ test("only clients with an allowed name are served, also when a session is resum
   assert.is(await echo(address, clientTls(clientFiles), "named"), "named");
   const other = clientTls(authority.issue("other"));
   assert.match(await echo(address, other, ""), /may not accept this client's certificate/);
-  assert.match(
-    String(reasons(logs)[0]),
-    /^the client's certificate is named "other", which is not/,
-  );
+  assert.match(String(reasons(logs)[0]), /^the client's certificate is named "other", which is not/);
   const { ca, cert, key } = new Certificates(clientFiles, NAMES).current().texts;
   let session: Buffer | undefined;
   for (const isReused of [false, true]) {

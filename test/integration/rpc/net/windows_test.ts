@@ -69,10 +69,7 @@ async function sendAsStore(address: string, method: RaftMethod, bytes: number, t
 }
 
 function assertWithin(what: string, value: number, least: number, most: number): void {
-  assert.ok(
-    value >= least && value <= most,
-    `${what}: ${value} is not within ${least} and ${most}`,
-  );
+  assert.ok(value >= least && value <= most, `${what}: ${value} is not within ${least} and ${most}`);
 }
 
 type Transfer = typeof feed;
@@ -138,10 +135,7 @@ test("of the clients with a large window, only those of Node keep a small one fo
 });
 
 function sessionTo(address: string, initialWindowSize = HTTP2_WINDOW_BYTES): ClientHttp2Session {
-  const session = connect(`http://${address}`, { settings: { initialWindowSize } }).on(
-    "error",
-    () => {},
-  );
+  const session = connect(`http://${address}`, { settings: { initialWindowSize } }).on("error", () => {});
   cleanUps.push(() => session.destroy());
   return session;
 }

@@ -60,20 +60,12 @@ const keyOf = (expiresTs: bigint): Uint8Array => utf8(`t${expiresTs}`);
 function recordOf(cf: "lock" | "write", expiresTs: bigint): [Uint8Array, Uint8Array] {
   const [primary, fields] = [keyOf(expiresTs), { startTs: 1n, shortValue: value, expiresTs }];
   return cf === "lock"
-    ? [
-        encodeBytes(primary),
-        encodeLock(newLock({ type: LOCK_TYPE.put, primary, ttl: 1n, ...fields })),
-      ]
-    : [
-        keyAppendTs(encodeBytes(primary), 2n),
-        encodeWrite(newWrite({ type: WRITE_TYPE.put, ...fields })),
-      ];
+    ? [encodeBytes(primary), encodeLock(newLock({ type: LOCK_TYPE.put, primary, ttl: 1n, ...fields }))]
+    : [keyAppendTs(encodeBytes(primary), 2n), encodeWrite(newWrite({ type: WRITE_TYPE.put, ...fields }))];
 }
 
 /** `call` returns whether it has succeeded. */
-function byCall(
-  call: (store: Client, context: kvrpcpb.IContext, expiresTs: bigint) => Promise<boolean>,
-): Way {
+function byCall(call: (store: Client, context: kvrpcpb.IContext, expiresTs: bigint) => Promise<boolean>): Way {
   return async (cluster, expiresTs) => {
     const store = new Client(cluster.stores[0]?.address ?? "", credentials.createInsecure());
     await eventually("a region takes the call", async () => {
@@ -89,10 +81,7 @@ function byCall(
 
 const byMutation = (method: "KvPrewrite" | "KvFlush"): Way =>
   byCall(async (store, context, expiresTs) => {
-    const [key, op] = [
-      keyOf(expiresTs),
-      expiresTs === 0n ? kvrpcpb.Op.Put : kvrpcpb.Op.PutExpiring,
-    ];
+    const [key, op] = [keyOf(expiresTs), expiresTs === 0n ? kvrpcpb.Op.Put : kvrpcpb.Op.PutExpiring];
     const request = { context, mutations: [{ op, key, value, expiresTs: fromBigInt(expiresTs) }] };
     const { errors, regionError } = await (method === "KvPrewrite"
       ? unary(store, method, { primaryLock: key, startVersion: 1, ...request })

@@ -10,12 +10,7 @@ import { status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ok, toHex, utf8, utf8Decode } from "../../../../src/base/index.js";
-import {
-  type backup,
-  fromBigInt,
-  type import_sstpb,
-  toNumber,
-} from "../../../../src/format/pb/index.js";
+import { type backup, fromBigInt, type import_sstpb, toNumber } from "../../../../src/format/pb/index.js";
 import {
   type BackupRig,
   filesOf,
@@ -36,8 +31,7 @@ import { tmpDirInMemory } from "../../../support/tmp.js";
 const check = bindingPresent(bindingOfEnvironment()) ? test : test.skip;
 
 const clockOf = (rig: BackupRig) => rig.store.served.fixture.clock as FakeClock;
-const snapshotsOf = (rig: BackupRig): number =>
-  rig.store.served.fixture.engine.stats().snapshotsOpen;
+const snapshotsOf = (rig: BackupRig): number => rig.store.served.fixture.engine.stats().snapshotsOpen;
 const filesIn = ({ folder }: BackupRig): string[] =>
   readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((name) => name.includes("."));
 
@@ -62,14 +56,8 @@ check("a backup that makes no sense gets a message, and writes nothing", () =>
       [{ storageBackend: null }, /without storage/],
       [{ storageBackend: { gcs: {} } }, /does not serve gcs/],
       [{ storageBackend: { local: { path: tmpDirInMemory("other") } } }, /backup\.allowed-folders/],
-      [
-        { storageBackend: { s3: { bucket: "b", endpoint: "http://127.0.0.1:1" } } },
-        /backup\.allowed-endpoints/,
-      ],
-      [
-        { storageBackend: { s3: { bucket: "b", endpoint: "http://127.0.0.1:1", roleArn: "r" } } },
-        /no roles/,
-      ],
+      [{ storageBackend: { s3: { bucket: "b", endpoint: "http://127.0.0.1:1" } } }, /backup\.allowed-endpoints/],
+      [{ storageBackend: { s3: { bucket: "b", endpoint: "http://127.0.0.1:1", roleArn: "r" } } }, /no roles/],
       [{ cipherInfo: { cipherType: 2, cipherKey: utf8("short") } }, /key of 16 bytes, not 5/],
       [{ cipherInfo: { cipherType: 5 } }, /method 5 is not supported/],
       [{ endVersion: 0 }, /from version 0 to 0/],
@@ -189,10 +177,7 @@ check("a file that is missing, cut or damaged is refused by name at its download
     assert.match(await refusal({ name: "../other.sst" }), /no name of a file/);
     assert.match(await refusal({ name: "x".repeat(70_000) }), /more than 65536 bytes/);
     writeFileSync(path, whole.subarray(0, -9));
-    assert.match(
-      await refusal(),
-      `${path}: it has ${whole.length - 9} bytes instead of ${whole.length}`,
-    );
+    assert.match(await refusal(), `${path}: it has ${whole.length - 9} bytes instead of ${whole.length}`);
     assert.match(await refusal({ sst: { length: 0 } }), new RegExp(`${path} at .*cut off`));
     writeFileSync(path, Buffer.from(whole).fill(0x55, 3, 4));
     assert.match(await refusal(), `${path} at offset 0: a block checksum does not match`);
@@ -210,9 +195,7 @@ check("a download answers its first and last key, and an ingest checks what TiKV
       [answer.range?.start, answer.range?.end].map((key) => toHex(key ?? utf8(""))),
       from.stored("write").map(([key]) => toHex(key)),
     );
-    assert.ok(
-      (await to.download(file, { sst: { range: { start: encoded("r") } } })).answer.isEmpty,
-    );
+    assert.ok((await to.download(file, { sst: { range: { start: encoded("r") } } })).answer.isEmpty);
     const { confVer, version } = to.store.regionOf();
     const newerPeers = { ...sst, regionEpoch: { version, confVer: confVer + 1 } };
     assert.ok((await to.ingest([newerPeers]))?.epochNotMatch);
@@ -229,35 +212,24 @@ check("a download answers its first and last key, and an ingest checks what TiKV
   }),
 );
 
-check(
-  "a raw key that is the end of a region goes to the next one, though BR's range includes it",
-  () =>
-    withBackupRig({}, async (rig) => {
-      const request = { context: rig.store.contextOf(), splitKeys: [utf8("m")], isRawKv: true };
-      await unary(rig.store.client, "SplitRegion", request);
-      await eventually(
-        "two leaders",
-        () => rig.store.served.fixture.store.leaderless().length === 0,
-      );
-      writeFileSync(
-        join(rig.folder, "f"),
-        await tableOf(["a", "m"].map((key) => [utf8(key), utf8("1")])),
-      );
-      await rig.restore([{ name: "f" }], { sst: { range: { end: utf8("m") } } });
-      assert.equal(
-        rig.stored("default").map(([key]) => utf8Decode(key)),
-        ["a"],
-      );
-    }),
+check("a raw key that is the end of a region goes to the next one, though BR's range includes it", () =>
+  withBackupRig({}, async (rig) => {
+    const request = { context: rig.store.contextOf(), splitKeys: [utf8("m")], isRawKv: true };
+    await unary(rig.store.client, "SplitRegion", request);
+    await eventually("two leaders", () => rig.store.served.fixture.store.leaderless().length === 0);
+    writeFileSync(join(rig.folder, "f"), await tableOf(["a", "m"].map((key) => [utf8(key), utf8("1")])));
+    await rig.restore([{ name: "f" }], { sst: { range: { end: utf8("m") } } });
+    assert.equal(
+      rig.stored("default").map(([key]) => utf8Decode(key)),
+      ["a"],
+    );
+  }),
 );
 
 check("a file that is replaced between its download and its ingest writes nothing unchecked", () =>
   withBackupRig({}, async (rig) => {
     const save = async (keys: string[]) =>
-      writeFileSync(
-        join(rig.folder, "f"),
-        await tableOf(keys.map((key) => [utf8(key), utf8("1")])),
-      );
+      writeFileSync(join(rig.folder, "f"), await tableOf(keys.map((key) => [utf8(key), utf8("1")])));
     await save(["a", "b"]);
     const { sst } = await rig.download({ name: "f" });
     await save(["a", "z"]);
@@ -266,31 +238,29 @@ check("a file that is replaced between its download and its ingest writes nothin
   }),
 );
 
-check(
-  "an ingest that a split breaks off is repeated and ends right, without rows in the change feed",
-  () =>
-    withTwoStores([{}, {}], async (from, to) => {
-      await fill(from, 4000);
-      const files = filesOf(await from.backUp());
-      const downloads = await Promise.all(files.toReversed().map((file) => to.download(file)));
-      await importCall(to.store.client, "SetDownloadSpeedLimit", { speedLimit: 25_000_000 });
-      const broken = to.ingest(downloads.map(({ sst }) => sst));
-      await eventually("the first values", () => to.stored("default").length > 0);
-      await to.store.split("x");
-      await importCall(to.store.client, "SetDownloadSpeedLimit", { speedLimit: 0 });
-      assert.ok((await broken)?.epochNotMatch);
-      assert.equal(to.stored("write"), [], "no record is there before its value");
-      // The feed begins below the restored versions, so only their marks keep them out of it.
-      const feed = await to.store.liveFeed({ checkpointTs: 1 });
-      await to.restore(files);
-      await to.store.put({ written: "1" });
-      assert.equal(
-        (await feed.take()).map((line) => /(\w+)=/.exec(line)?.[1]),
-        ["written"],
-      );
-      const restored = await to.scan(from.store.ts() + 10_000n);
-      assert.ok(restored.join() === [...(await from.scan()), "written=1"].join());
-    }),
+check("an ingest that a split breaks off is repeated and ends right, without rows in the change feed", () =>
+  withTwoStores([{}, {}], async (from, to) => {
+    await fill(from, 4000);
+    const files = filesOf(await from.backUp());
+    const downloads = await Promise.all(files.toReversed().map((file) => to.download(file)));
+    await importCall(to.store.client, "SetDownloadSpeedLimit", { speedLimit: 25_000_000 });
+    const broken = to.ingest(downloads.map(({ sst }) => sst));
+    await eventually("the first values", () => to.stored("default").length > 0);
+    await to.store.split("x");
+    await importCall(to.store.client, "SetDownloadSpeedLimit", { speedLimit: 0 });
+    assert.ok((await broken)?.epochNotMatch);
+    assert.equal(to.stored("write"), [], "no record is there before its value");
+    // The feed begins below the restored versions, so only their marks keep them out of it.
+    const feed = await to.store.liveFeed({ checkpointTs: 1 });
+    await to.restore(files);
+    await to.store.put({ written: "1" });
+    assert.equal(
+      (await feed.take()).map((line) => /(\w+)=/.exec(line)?.[1]),
+      ["written"],
+    );
+    const restored = await to.scan(from.store.ts() + 10_000n);
+    assert.ok(restored.join() === [...(await from.scan()), "written=1"].join());
+  }),
 );
 
 check("the mode that BR switches to is reported back", () =>

@@ -15,12 +15,7 @@ import type { Cluster, ClusterRegion } from "../../../../src/testing/index.js";
 import { importCall, loadCall } from "../../../support/backup/rig.js";
 import { NO_DEADLINES } from "../../../support/client/cluster.js";
 import { eventually } from "../../../support/eventually.js";
-import {
-  boundaryAt,
-  KEY_MODE_NAMES,
-  KEY_MODES,
-  type KeyModeName,
-} from "../../../support/key_modes.js";
+import { boundaryAt, KEY_MODE_NAMES, KEY_MODES, type KeyModeName } from "../../../support/key_modes.js";
 import { startTxnCluster, Wire, wiredClient } from "../../../support/txn/cluster.js";
 
 type Kind = "raw" | "txn";
@@ -38,9 +33,7 @@ class Loader {
     private readonly mode: KeyModeName,
     private readonly kind: Kind,
   ) {
-    this.clients = cluster.stores.map(
-      ({ address }) => new Client(address, credentials.createInsecure()),
-    );
+    this.clients = cluster.stores.map(({ address }) => new Client(address, credentials.createInsecure()));
   }
 
   /** Finds the region, and makes store 0 its leader. */
@@ -58,9 +51,7 @@ class Loader {
   async write(name: string, meanwhile?: () => Promise<void>): Promise<import_sstpb.SSTMeta[]> {
     const { kind, mode } = this;
     const meta = { uuid: randomBytes(16), apiVersion: API_VERSION[mode], ...this.target() };
-    const calls = this.clients.map((client) =>
-      loadCall(client, kind === "raw" ? "RawWrite" : "Write", meta),
-    );
+    const calls = this.clients.map((client) => loadCall(client, kind === "raw" ? "RawWrite" : "Write", meta));
     const keyOf = (text: string) => keyToRaw(boundaryAt(mode, kind, text));
     const pairs = [
       { key: keyOf(name), value: VALUE },
@@ -75,9 +66,7 @@ class Loader {
 
   /** Returns the error, or null. */
   async ingest(store: number, ssts: import_sstpb.SSTMeta[]) {
-    const found = this.region.peers.find(
-      ({ storeId }) => storeId === this.cluster.stores[store]?.id,
-    );
+    const found = this.region.peers.find(({ storeId }) => storeId === this.cluster.stores[store]?.id);
     assert.ok(found);
     const peer = { id: fromBigInt(found.id), storeId: fromBigInt(found.storeId) };
     const request = { context: { peer, ...this.target() }, ssts };

@@ -8,19 +8,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../../src/base/index.js";
 import { API_VERSION, type ApiVersion } from "../../../../src/format/codec/index.js";
-import {
-  type backup,
-  fromBigInt,
-  import_sstpb,
-  toBigInt,
-} from "../../../../src/format/pb/index.js";
-import {
-  type BackupRig,
-  filesOf,
-  loadCall,
-  withBackupRig,
-  withTwoStores,
-} from "../../../support/backup/rig.js";
+import { type backup, fromBigInt, import_sstpb, toBigInt } from "../../../../src/format/pb/index.js";
+import { type BackupRig, filesOf, loadCall, withBackupRig, withTwoStores } from "../../../support/backup/rig.js";
 import { bindingOfEnvironment, bindingPresent } from "../../../support/engine/harness.js";
 import { unary } from "../../../support/store/tikv_server.js";
 import type { FakeClock } from "../../../support/time/fake_clock.js";
@@ -68,9 +57,7 @@ class Raw {
       limit: 999,
       ...this.range,
     });
-    return kvs.map(
-      ({ key, value }) => `${utf8Decode(key.subarray(this.key("").length))}=${utf8Decode(value)}`,
-    );
+    return kvs.map(({ key, value }) => `${utf8Decode(key.subarray(this.key("").length))}=${utf8Decode(value)}`);
   }
 
   async sums(): Promise<bigint[]> {
@@ -116,54 +103,43 @@ for (const [from, to] of [
   ["V1", "V2"],
   ["V1TTL", "V2"],
 ] as const) {
-  check(
-    `${from} into ${to}: the pairs that are alive, with their expiry and RawChecksum's sums`,
-    () =>
-      withTwoStores([inMode(API_VERSION[from]), inMode(API_VERSION[to])], async (first, second) => {
-        const [source, target] = [new Raw(first), new Raw(second)];
-        first.store.served.fixture.pd.nextTs += 5000n;
-        for (const [key, value] of [
-          ["a", "old"],
-          ["a", "1"],
-          ["empty", ""],
-          ["gone", "1"],
-          ["gone", null],
-        ] as const) {
-          await source.put(key, value);
-        }
-        if (from !== "V1") {
-          await source.put("expired", "1", 5);
-          await source.put("expires", "1", 50);
-          source.advance(10);
-        }
-        const responses = await source.backUp({ dstApiVersion: target.mode });
-        const [file] = filesOf(responses) as [backup.File];
-        assert.equal(
-          responses.map(({ apiVersion, startKey }) => [apiVersion, utf8Decode(startKey)]),
-          [[target.mode, utf8Decode(source.key(""))]],
-        );
-        assert.equal(
-          [file.startKey, file.endKey].map(utf8Decode),
-          Object.values(target.range).map(utf8Decode),
-        );
-        assert.match(
-          file.name,
-          from === "V2" ? /_[0-9a-f]{64}_\d+_default.sst$/ : /^\d+\/\d+_\d+_default.sst$/,
-        );
-        // It takes a batch of timestamps, which the restored versions are ahead of.
-        await target.put("a", null);
-        await second.replaceData([]);
-        second.store.served.fixture.pd.nextTs += 10_000n;
-        await second.restore([file], { isRawKv: true });
-        assert.equal(await target.pairs(), await source.pairs());
-        assert.equal(
-          [file.crc64xor, file.totalKvs, file.totalBytes].map(toBigInt),
-          await target.sums(),
-        );
-        target.advance(50);
-        await target.put("a", "after the restore");
-        assert.equal(await target.pairs(), ["a=after the restore", "empty="]);
-      }),
+  check(`${from} into ${to}: the pairs that are alive, with their expiry and RawChecksum's sums`, () =>
+    withTwoStores([inMode(API_VERSION[from]), inMode(API_VERSION[to])], async (first, second) => {
+      const [source, target] = [new Raw(first), new Raw(second)];
+      first.store.served.fixture.pd.nextTs += 5000n;
+      for (const [key, value] of [
+        ["a", "old"],
+        ["a", "1"],
+        ["empty", ""],
+        ["gone", "1"],
+        ["gone", null],
+      ] as const) {
+        await source.put(key, value);
+      }
+      if (from !== "V1") {
+        await source.put("expired", "1", 5);
+        await source.put("expires", "1", 50);
+        source.advance(10);
+      }
+      const responses = await source.backUp({ dstApiVersion: target.mode });
+      const [file] = filesOf(responses) as [backup.File];
+      assert.equal(
+        responses.map(({ apiVersion, startKey }) => [apiVersion, utf8Decode(startKey)]),
+        [[target.mode, utf8Decode(source.key(""))]],
+      );
+      assert.equal([file.startKey, file.endKey].map(utf8Decode), Object.values(target.range).map(utf8Decode));
+      assert.match(file.name, from === "V2" ? /_[0-9a-f]{64}_\d+_default.sst$/ : /^\d+\/\d+_\d+_default.sst$/);
+      // It takes a batch of timestamps, which the restored versions are ahead of.
+      await target.put("a", null);
+      await second.replaceData([]);
+      second.store.served.fixture.pd.nextTs += 10_000n;
+      await second.restore([file], { isRawKv: true });
+      assert.equal(await target.pairs(), await source.pairs());
+      assert.equal([file.crc64xor, file.totalKvs, file.totalBytes].map(toBigInt), await target.sums());
+      target.advance(50);
+      await target.put("a", "after the restore");
+      assert.equal(await target.pairs(), ["a=after the restore", "empty="]);
+    }),
   );
 }
 
@@ -176,10 +152,7 @@ check("a backup for another key mode is refused, and so is its restore into one"
     const [file] = filesOf(await source.backUp()) as [backup.File];
     for (const apiVersion of [V1TTL, V2]) {
       const { sst } = await second.download(file, { sst: { apiVersion } });
-      assert.match(
-        (await second.ingest([sst]))?.message ?? "",
-        /_default.sst is of API version .*this store has V1/,
-      );
+      assert.match((await second.ingest([sst]))?.message ?? "", /_default.sst is of API version .*this store has V1/);
     }
     assert.equal(second.stored("default"), []);
   }),
@@ -206,10 +179,7 @@ for (const mode of ["V1", "V1TTL", "V2"] as const) {
       assert.is(await raw.load({ a: "1", b: "2", gone: null }), undefined);
       await raw.put("b", "later");
       const withTtl = await raw.load({ c: "3" }, { ttl: 5 });
-      assert.is(
-        withTtl,
-        mode === "V1" ? "ttl is not enabled, but get put request with ttl" : undefined,
-      );
+      assert.is(withTtl, mode === "V1" ? "ttl is not enabled, but get put request with ttl" : undefined);
       assert.equal(await raw.pairs(), ["a=1", "b=later", ...(mode === "V1" ? [] : ["c=3"])]);
       raw.advance(5);
       assert.equal(await raw.pairs(), ["a=1", "b=later"]);

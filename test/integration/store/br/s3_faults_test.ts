@@ -9,13 +9,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { RawClient } from "../../../../src/client/index.js";
 import { filesOf, withBackupRig } from "../../../support/backup/rig.js";
-import {
-  type Bucket,
-  type Operation,
-  refusal,
-  withBucket,
-  xml,
-} from "../../../support/backup/s3_bucket.js";
+import { type Bucket, type Operation, refusal, withBucket, xml } from "../../../support/backup/s3_bucket.js";
 import { NO_DEADLINES } from "../../../support/client/cluster.js";
 import { runCtl } from "../../../support/client/ctl.js";
 import { eventually } from "../../../support/eventually.js";
@@ -43,8 +37,7 @@ test("a store aborts the upload of a cancelled backup, and stores the next one",
   withBucket((bucket, { location: s3 }) => {
     const allowed = { folders: [], endpoints: [s3.endpoint], isOneMachine: false };
     return withBackupRig({ backup: { allowed } }, async (rig) => {
-      for (let i = 0; i < 6; i++)
-        await rig.store.put({ [i]: randomBytes(2_000_000).toString("base64") });
+      for (let i = 0; i < 6; i++) await rig.store.put({ [i]: randomBytes(2_000_000).toString("base64") });
       const held = heldPart(bucket);
       const call = rig.call({ storageBackend: { s3 } }).on("error", () => {});
       await held;

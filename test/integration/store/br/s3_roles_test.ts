@@ -29,12 +29,7 @@ function packageWithoutPeer(): string {
 }
 
 /** Returns what a program prints that has `db`, a store in memory with one pair. */
-async function printedBy(
-  root: string,
-  entry: string,
-  config: object,
-  code: string,
-): Promise<string> {
+async function printedBy(root: string, entry: string, config: object, code: string): Promise<string> {
   const program = `import(${JSON.stringify(join(root, entry))}).then(async (module) => {
     const db = await (module.default ?? module).open(":memory:", { config: ${JSON.stringify(config)} });
     await db.put("k", "v");

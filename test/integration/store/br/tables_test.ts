@@ -12,14 +12,7 @@ import { Prng, toHex, utf8 } from "../../../../src/base/index.js";
 import { API_VERSION, dataKey } from "../../../../src/format/codec/index.js";
 import { toBigInt } from "../../../../src/format/pb/index.js";
 import { filesOf, withBackupRig } from "../../../support/backup/rig.js";
-import {
-  COMPRESSIONS,
-  type Entry,
-  randomEntries,
-  readTable,
-  tableOf,
-  textOf,
-} from "../../../support/backup/tables.js";
+import { COMPRESSIONS, type Entry, randomEntries, readTable, tableOf, textOf } from "../../../support/backup/tables.js";
 import { hasProgram, requires } from "../../../support/requires.js";
 import { seedsFrom } from "../../../support/seeds.js";
 import { unary } from "../../../support/store/tikv_server.js";
@@ -29,8 +22,7 @@ import { tmpDir } from "../../../support/tmp.js";
 const hasTools = requires("sst_dump and ldb", () => hasProgram("sst_dump") && hasProgram("ldb"));
 const withTools = hasTools ? test : test.skip;
 const VECTORS = process.env.RUTILE_TIKV_BACKUPS;
-if (VECTORS === undefined)
-  console.log("SKIP needs RUTILE_TIKV_BACKUPS, a folder of TiKV's backups");
+if (VECTORS === undefined) console.log("SKIP needs RUTILE_TIKV_BACKUPS, a folder of TiKV's backups");
 const withVectors = VECTORS === undefined ? test.skip : test;
 
 function tool(program: string, args: readonly string[], input = ""): string {
@@ -88,42 +80,32 @@ withTools("the files of a store's backup are RocksDB's, with TiKV's properties",
       const path = join(rig.folder, file.name);
       const entries = rig.stored(file.cf as "default" | "write");
       const shown = tool("sst_dump", [`--file=${path}`, "--show_properties", "--command=none"]);
-      const u64 = (value: bigint | number): string =>
-        value.toString(16).toUpperCase().padStart(16, "0");
+      const u64 = (value: bigint | number): string => value.toString(16).toUpperCase().padStart(16, "0");
       const bytes = entries.reduce((sum, [key, value]) => sum + 1 + key.length + value.length, 0);
       const lastKey = toHex(dataKey((entries.at(-1) as Entry)[0])).toUpperCase();
-      assert.match(
-        shown,
-        new RegExp(`tikv.range_index: 0x\\w+${lastKey}${u64(bytes)}${u64(entries.length)}\\n`),
-      );
+      assert.match(shown, new RegExp(`tikv.range_index: 0x\\w+${lastKey}${u64(bytes)}${u64(entries.length)}\\n`));
       if (file.cf === "write") assert.match(shown, `tikv.max_ts: 0x${u64(commitTs)}`);
       checkWithRocksDb(path, entries);
     }
   }),
 );
 
-withTools(
-  "the tables that RocksDB writes are read: version 5, XXH3, each compression",
-  async () => {
-    for (const seed of seedsFrom(1, 8)) {
-      const entries = randomEntries(new Prng(BigInt(seed))).filter(([, value]) => value.length > 0);
-      if (entries.length === 0) continue;
-      const folder = tmpDir("ldb");
-      const path = join(folder, "theirs.sst");
-      const compression = `--compression_type=${["no", ...COMPRESSIONS][seed % 4]}`;
-      const args = [`--db=${join(folder, "db")}`, "--create_if_missing", "--hex", compression];
-      tool("ldb", [...args, "write_extern_sst", path], linesOf(entries, "==>"));
-      const file = readFileSync(path);
-      assert.ok(textOf((await readTable(file)).entries) === textOf(entries), compression);
-      const half = entries.slice(entries.length >> 1);
-      const range = { start: (half[0] as Entry)[0], end: utf8("") };
-      assert.ok(
-        textOf((await readTable(file, { range })).entries) === textOf(half),
-        "from the middle on",
-      );
-    }
-  },
-);
+withTools("the tables that RocksDB writes are read: version 5, XXH3, each compression", async () => {
+  for (const seed of seedsFrom(1, 8)) {
+    const entries = randomEntries(new Prng(BigInt(seed))).filter(([, value]) => value.length > 0);
+    if (entries.length === 0) continue;
+    const folder = tmpDir("ldb");
+    const path = join(folder, "theirs.sst");
+    const compression = `--compression_type=${["no", ...COMPRESSIONS][seed % 4]}`;
+    const args = [`--db=${join(folder, "db")}`, "--create_if_missing", "--hex", compression];
+    tool("ldb", [...args, "write_extern_sst", path], linesOf(entries, "==>"));
+    const file = readFileSync(path);
+    assert.ok(textOf((await readTable(file)).entries) === textOf(entries), compression);
+    const half = entries.slice(entries.length >> 1);
+    const range = { start: (half[0] as Entry)[0], end: utf8("") };
+    assert.ok(textOf((await readTable(file, { range })).entries) === textOf(half), "from the middle on");
+  }
+});
 
 for (const [name, apiVersion] of [
   ["sst", API_VERSION.V1],

@@ -35,10 +35,7 @@ test("--config-check refuses the targets and keys that a start refuses", async (
     }
   }
   const both = await run("gs://bucket", join(dir, "missing"), "pd", "--config-check");
-  assert.match(
-    both.stderr,
-    /^rutile: backup.continuous: gs:.*\nrutile: backup.key-path: cannot read/,
-  );
+  assert.match(both.stderr, /^rutile: backup.continuous: gs:.*\nrutile: backup.key-path: cannot read/);
   writeFileSync(key, "ab".repeat(32));
   assert.is((await run(join(dir, "new"), key, "start", "--config-check")).code, 0);
   assert.equal(readdirSync(dir).sort(), ["key", "rutile.toml"]);

@@ -20,18 +20,14 @@ const storageBackend = { local: { path: tmpDir("backup") } };
 const LONG = "L".repeat(300);
 let skippedMs = 0;
 
-async function withStores<T>(
-  work: (cluster: Cluster, stores: Client[], dataDir: string) => Promise<T>,
-) {
+async function withStores<T>(work: (cluster: Cluster, stores: Client[], dataDir: string) => Promise<T>) {
   const dataDir = tmpDir("cluster");
   const cluster = new Cluster({ mode: "inProcess", dataDir, nowMs: () => Date.now() + skippedMs });
   const stores: Client[] = [];
   try {
     await cluster.start();
     await cluster.ready();
-    stores.push(
-      ...cluster.stores.map(({ address }) => new Client(address, credentials.createInsecure())),
-    );
+    stores.push(...cluster.stores.map(({ address }) => new Client(address, credentials.createInsecure())));
     return await work(cluster, stores, dataDir);
   } finally {
     for (const store of stores) store.close();
@@ -52,11 +48,7 @@ function backUp(): Promise<backup.File[]> {
       return fromBigInt(txn.startTs);
     });
     const ask = (fields: backup.IBackupRequest) =>
-      Promise.all(
-        stores.map((store) =>
-          responsesOf(backupCall(store, { storageBackend, endVersion, ...fields })),
-        ),
-      );
+      Promise.all(stores.map((store) => responsesOf(backupCall(store, { storageBackend, endVersion, ...fields }))));
     const hashes = (files: backup.File[]): string =>
       files.map(({ sha256 }) => Buffer.from(sha256).toString("hex")).join();
     const ofLeader = await eventually("only the leader answers", async () => {
@@ -87,11 +79,7 @@ test("a new leader ingests what it has downloaded as a follower, and restored va
     }));
     for (const store of stores) {
       for (const [i, { name }] of files.entries()) {
-        assert.is(
-          (await importCall(store, "Download", { storageBackend, name, sst: ssts[i] ?? null }))
-            .error,
-          null,
-        );
+        assert.is((await importCall(store, "Download", { storageBackend, name, sst: ssts[i] ?? null })).error, null);
       }
     }
     const ingestAt = async (index: number) => {
@@ -111,18 +99,12 @@ test("a new leader ingests what it has downloaded as a follower, and restored va
     await cluster.kill(next);
     const client = await cluster.client(NO_DEADLINES);
     const read = async (): Promise<(string | undefined)[]> => {
-      const values = await client.transaction((txn) =>
-        Promise.all(["lasts", "expires"].map((key) => txn.get(key))),
-      );
+      const values = await client.transaction((txn) => Promise.all(["lasts", "expires"].map((key) => txn.get(key))));
       return values.map((value) => value && utf8Decode(value));
     };
     assert.equal(await read(), [LONG, "1"]);
     const format = readFileSync(join(dataDir, `store-${next + 1}`, "db/RUTILE_FORMAT"), "utf8");
-    assert.match(
-      format,
-      /^rutile-engine-format 2\n/,
-      "older versions must not open this directory",
-    );
+    assert.match(format, /^rutile-engine-format 2\n/, "older versions must not open this directory");
     skippedMs = 200_000_000;
     await eventually("the value expires", async () => (await read())[1] === undefined);
   });

@@ -9,26 +9,9 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Prng, toHex, utf8, utf8Decode } from "../../../../src/base/index.js";
 import { crc64 } from "../../../../src/base/kernel/index.js";
-import {
-  API_VERSION,
-  LOCK_TYPE,
-  newLock,
-  newWrite,
-  WRITE_TYPE,
-} from "../../../../src/format/codec/index.js";
-import {
-  type backup,
-  fromBigInt,
-  import_sstpb,
-  toBigInt,
-  toNumber,
-} from "../../../../src/format/pb/index.js";
-import {
-  type BackupRig,
-  filesOf,
-  withBackupRig,
-  withTwoStores,
-} from "../../../support/backup/rig.js";
+import { API_VERSION, LOCK_TYPE, newLock, newWrite, WRITE_TYPE } from "../../../../src/format/codec/index.js";
+import { type backup, fromBigInt, import_sstpb, toBigInt, toNumber } from "../../../../src/format/pb/index.js";
+import { type BackupRig, filesOf, withBackupRig, withTwoStores } from "../../../support/backup/rig.js";
 import { readTable, textOf } from "../../../support/backup/tables.js";
 import { bindingOfEnvironment, bindingPresent } from "../../../support/engine/harness.js";
 import { encoded } from "../../../support/feed/rig.js";
@@ -74,10 +57,7 @@ check("files have TiKV's names, sums and hashes, and hold the visible records un
     const hash = createHash("sha256").update("a").digest("hex");
     for (const file of files) {
       const bytes = from.bytesOf(file);
-      assert.match(
-        file.name,
-        new RegExp(`^${peers[0]?.storeId}/${id}_${version}_${hash}_\\d{13}_${file.cf}.sst$`),
-      );
+      assert.match(file.name, new RegExp(`^${peers[0]?.storeId}/${id}_${version}_${hash}_\\d{13}_${file.cf}.sst$`));
       assert.is(toHex(file.sha256), createHash("sha256").update(bytes).digest("hex"));
       assert.equal([toNumber(file.size), utf8Decode(file.endKey)], [bytes.length, "x"]);
       assert.is(toBigInt(file.endVersion), toBigInt(endVersion));
@@ -88,42 +68,34 @@ check("files have TiKV's names, sums and hashes, and hold the visible records un
     );
     await to.restore(files);
     assert.equal([to.stored("default"), to.stored("write")].map(textOf), wanted);
-    assert.is(
-      from.store.metric("tikv_backup_range_size_bytes write"),
-      toNumber(files[1]?.size ?? 0),
-    );
+    assert.is(from.store.metric("tikv_backup_range_size_bytes write"), toNumber(files[1]?.size ?? 0));
   }),
 );
 
-check(
-  "every range gets an answer, cut to request and region, whatever the bounds of regions are",
-  () =>
-    withBackupRig({}, async (rig) => {
-      await rig.store.put({ b: "1", q: "2" });
-      for (const key of ["f", "m"]) await rig.store.split(key);
-      assert.equal(rangesOf(await rig.backUp()), ["..f write", "f..m", "m.. write"]);
-      const cut = await rig.backUp({ startKey: utf8("c"), endKey: utf8("r") });
-      assert.equal(rangesOf(cut), ["c..f", "f..m", "m..r write"]);
-      const subRanges = ["ac", "gh", "lz"].map((both) => ({
-        startKey: utf8(both[0] as string),
-        endKey: utf8(both[1] as string),
-      }));
-      const parts = await rig.backUp({ startKey: utf8("y"), subRanges });
-      assert.equal(rangesOf(parts), ["a..c write", "g..h", "l..m", "m..z write"]);
-      const request = { context: rig.store.contextOf("q"), splitKeys: [utf8("p")], isRawKv: true };
-      assert.is((await unary(rig.store.client, "SplitRegion", request)).regionError, null);
-      const afterRawSplit = await rig.backUp({ startKey: utf8("p") });
-      assert.equal(rangesOf(afterRawSplit), ["p.. write"]);
-    }),
+check("every range gets an answer, cut to request and region, whatever the bounds of regions are", () =>
+  withBackupRig({}, async (rig) => {
+    await rig.store.put({ b: "1", q: "2" });
+    for (const key of ["f", "m"]) await rig.store.split(key);
+    assert.equal(rangesOf(await rig.backUp()), ["..f write", "f..m", "m.. write"]);
+    const cut = await rig.backUp({ startKey: utf8("c"), endKey: utf8("r") });
+    assert.equal(rangesOf(cut), ["c..f", "f..m", "m..r write"]);
+    const subRanges = ["ac", "gh", "lz"].map((both) => ({
+      startKey: utf8(both[0] as string),
+      endKey: utf8(both[1] as string),
+    }));
+    const parts = await rig.backUp({ startKey: utf8("y"), subRanges });
+    assert.equal(rangesOf(parts), ["a..c write", "g..h", "l..m", "m..z write"]);
+    const request = { context: rig.store.contextOf("q"), splitKeys: [utf8("p")], isRawKv: true };
+    assert.is((await unary(rig.store.client, "SplitRegion", request)).regionError, null);
+    const afterRawSplit = await rig.backUp({ startKey: utf8("p") });
+    assert.equal(rangesOf(afterRawSplit), ["p.. write"]);
+  }),
 );
 
 check("a large range becomes pieces without a gap, and values of any size come back", () =>
   withTwoStores([{ backup: { sstMaxSizeBytes: 700_000 } }, {}], async (from, to) => {
     const sizeOf = (i: number): number => (i === 1500 ? 3_000_000 : i % 3 === 0 ? 900 : i % 200);
-    const pairs = Array.from(
-      { length: 3000 },
-      (_, i) => [`k${1000 + i}`, `${i}`.padEnd(sizeOf(i), "x")] as const,
-    );
+    const pairs = Array.from({ length: 3000 }, (_, i) => [`k${1000 + i}`, `${i}`.padEnd(sizeOf(i), "x")] as const);
     // More versions of one key than a block of entries has.
     const versions = Array.from({ length: 1500 }, (_, i) => ({
       commitTs: BigInt(1 + i),
@@ -146,9 +118,7 @@ check("a large range becomes pieces without a gap, and values of any size come b
     for (const compressionType of [1, 2, 3]) {
       const responses = await from.backUp({ compressionType });
       assert.ok(responses.length >= 2, "there are several pieces");
-      const bounds = responses
-        .flatMap(({ endKey, startKey }) => [startKey, endKey])
-        .map(utf8Decode);
+      const bounds = responses.flatMap(({ endKey, startKey }) => [startKey, endKey]).map(utf8Decode);
       assert.equal(
         bounds.filter((_, i) => i % 2 === 0),
         ["", ...bounds.filter((_, i) => i % 2 === 1)].slice(0, -1),
@@ -175,23 +145,21 @@ check("a lock in the way fails its region only, and leaves no file", () =>
   }),
 );
 
-check(
-  "a backup raises max_ts and sees locks in memory, so that no async commit slips below it",
-  () =>
-    withBackupRig({}, async (rig) => {
-      const startVersion = fromBigInt(rig.store.ts());
-      await rig.store.put({ warm: "1" });
-      const endTs = rig.store.ts() + 100n;
-      await rig.backUp({ endVersion: fromBigInt(endTs) });
-      const { commitTs } = await rig.store.put({ a: "1" }, { startVersion });
-      assert.ok(commitTs > endTs);
-      const lock = newLock({ type: LOCK_TYPE.put, primary: utf8("b"), startTs: 1n, ttl: 1n });
-      const guard = concurrencyManagerOf(rig.store.served).lockKey(encoded("b"));
-      guard.publish(lock);
-      const [blocked] = await rig.backUp();
-      guard.release();
-      assert.is(utf8Decode(blocked?.error?.kvError?.locked?.key ?? utf8("")), "b");
-    }),
+check("a backup raises max_ts and sees locks in memory, so that no async commit slips below it", () =>
+  withBackupRig({}, async (rig) => {
+    const startVersion = fromBigInt(rig.store.ts());
+    await rig.store.put({ warm: "1" });
+    const endTs = rig.store.ts() + 100n;
+    await rig.backUp({ endVersion: fromBigInt(endTs) });
+    const { commitTs } = await rig.store.put({ a: "1" }, { startVersion });
+    assert.ok(commitTs > endTs);
+    const lock = newLock({ type: LOCK_TYPE.put, primary: utf8("b"), startTs: 1n, ttl: 1n });
+    const guard = concurrencyManagerOf(rig.store.served).lockKey(encoded("b"));
+    guard.publish(lock);
+    const [blocked] = await rig.backUp();
+    guard.release();
+    assert.is(utf8Decode(blocked?.error?.kvError?.locked?.key ?? utf8("")), "b");
+  }),
 );
 
 check("encrypted files are AES-CTR of a plain file, each with its own IV", () =>
@@ -212,14 +180,8 @@ check("encrypted files are AES-CTR of a plain file, each with its own IV", () =>
       for (const file of files) {
         const stored = from.bytesOf(file);
         assert.is(toHex(file.sha256), createHash("sha256").update(stored).digest("hex"));
-        const plain = createDecipheriv(
-          `aes-${bits}-ctr`,
-          cipherInfo.cipherKey,
-          file.cipherIv,
-        ).update(stored);
-        assert.ok(
-          textOf((await readTable(plain)).entries) === textOf(from.stored(file.cf as "write")),
-        );
+        const plain = createDecipheriv(`aes-${bits}-ctr`, cipherInfo.cipherKey, file.cipherIv).update(stored);
+        assert.ok(textOf((await readTable(plain)).entries) === textOf(from.stored(file.cf as "write")));
         ivs.add(toHex(file.cipherIv));
       }
       await to.replaceData([]);
@@ -260,38 +222,25 @@ check("API V2: a keyspace is restored as another, and of a backup of V1 only TiD
 );
 
 /** Returns what the naive reader finds, or the kinds of errors that it meets. */
-function expectedOf(
-  history: ReturnType<typeof randomHistory>,
-  point: Parameters<typeof naiveRead>[1],
-) {
+function expectedOf(history: ReturnType<typeof randomHistory>, point: Parameters<typeof naiveRead>[1]) {
   const reads = history.map((key) => ({
     key: utf8Decode(key.userKey),
     read: naiveRead(key, point),
   }));
   return {
-    errors: reads.flatMap(({ read }) =>
-      read !== undefined && "error" in read ? [read.error] : [],
-    ),
-    pairs: reads.flatMap(({ key, read }) =>
-      read !== undefined && "value" in read ? [`${key}=${read.value}`] : [],
-    ),
+    errors: reads.flatMap(({ read }) => (read !== undefined && "error" in read ? [read.error] : [])),
+    pairs: reads.flatMap(({ key, read }) => (read !== undefined && "value" in read ? [`${key}=${read.value}`] : [])),
   };
 }
 
-async function checkHistory(
-  from: BackupRig,
-  to: BackupRig,
-  prng: Prng,
-  seen: Set<string>,
-): Promise<void> {
+async function checkHistory(from: BackupRig, to: BackupRig, prng: Prng, seen: Set<string>): Promise<void> {
   const history = randomHistory(prng, "possible");
   await from.replaceData(modifiesOf(history));
   await to.replaceData([]);
   const starts = history.flatMap(({ lock }) => (lock === undefined ? [] : [lock.startTs]));
   let startTs = 0n;
   for (let endTs = BigInt(prng.range(10, 30)), round = 0; round < 3; round++) {
-    const [bypassLocks, accessLocks] =
-      round < 2 ? [starts, []] : [[], starts.filter(() => prng.ratio(2, 3))];
+    const [bypassLocks, accessLocks] = round < 2 ? [starts, []] : [[], starts.filter(() => prng.ratio(2, 3))];
     const point = {
       ts: endTs,
       isolation: "si",
@@ -327,31 +276,26 @@ async function checkHistory(
     if (!isWhole) await to.replaceData([]);
     await to.restore(filesOf(isWhole ? increment : full));
     assert.equal(await to.scan(endTs), pairs);
-    seen.add(
-      `${isWhole ? "incremental" : "full"}${accessLocks.length > 0 ? " through locks" : ""}`,
-    );
+    seen.add(`${isWhole ? "incremental" : "full"}${accessLocks.length > 0 ? " through locks" : ""}`);
     startTs = endTs;
     endTs += BigInt(prng.range(1, 12));
   }
 }
 
-check(
-  "a full backup and its increments restore to what a naive reader sees in random histories",
-  () =>
-    withTwoStores([{}, {}], async (from, to) => {
-      const seen = new Set<string>();
-      for (const seed of seedsFrom(1, 60))
-        await checkHistory(from, to, new Prng(BigInt(seed)), seen);
-      const kinds = [
-        "defaultNotFound",
-        "full",
-        "full through locks",
-        "incremental",
-        "incremental through locks",
-        "keyIsLocked",
-      ];
-      if (!IS_REPLAY) assert.equal([...seen].sort(), kinds);
-    }),
+check("a full backup and its increments restore to what a naive reader sees in random histories", () =>
+  withTwoStores([{}, {}], async (from, to) => {
+    const seen = new Set<string>();
+    for (const seed of seedsFrom(1, 60)) await checkHistory(from, to, new Prng(BigInt(seed)), seen);
+    const kinds = [
+      "defaultNotFound",
+      "full",
+      "full through locks",
+      "incremental",
+      "incremental through locks",
+      "keyIsLocked",
+    ];
+    if (!IS_REPLAY) assert.equal([...seen].sort(), kinds);
+  }),
 );
 
 test.run();

@@ -102,11 +102,7 @@ class Store {
   }
 }
 
-function storeTest(
-  title: string,
-  storage: Partial<StorageOptions>,
-  work: (store: Store) => Promise<void>,
-): void {
+function storeTest(title: string, storage: Partial<StorageOptions>, work: (store: Store) => Promise<void>): void {
   if (!present) return;
   test(`${binding}: ${title}`, async () => {
     const store = new Store(storage);

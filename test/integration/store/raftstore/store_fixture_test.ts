@@ -13,11 +13,7 @@ import { initialRegion, type StoreInfo } from "../../../../src/format/region/ind
 import { FakePd } from "../../../support/pd/fake_pd.js";
 import { requires } from "../../../support/requires.js";
 import { dumpEngine, startFixture } from "../../../support/store/fixture.js";
-import {
-  FIXTURE_CLUSTER,
-  FIXTURE_DATA,
-  fixtureEngine,
-} from "../../../support/store/make_fixture.js";
+import { FIXTURE_CLUSTER, FIXTURE_DATA, fixtureEngine } from "../../../support/store/make_fixture.js";
 import { tmpDir } from "../../../support/tmp.js";
 
 const FIXTURE = fileURLToPath(new URL("../../../../../../test/fixtures/store", import.meta.url));

@@ -29,8 +29,7 @@ const bytesOf = (pairs: readonly KvPair[]): number =>
   pairs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
 const checksumOf = (pairs: readonly KvPair[]): bigint =>
   pairs.reduce((sum, { key, value }) => sum ^ crc64(key, value), 0n);
-const digestOf = (pairs: readonly KvPair[]): string =>
-  `${checksumOf(pairs)} ${pairs.map(({ key }) => toHex(key))}`;
+const digestOf = (pairs: readonly KvPair[]): string => `${checksumOf(pairs)} ${pairs.map(({ key }) => toHex(key))}`;
 
 const PAGE_BYTES = 256 * KIB;
 const LARGE = pairsOf("c", 100, 30_000);
@@ -70,10 +69,8 @@ async function startFilled(engine: Engine) {
   return {
     served,
     lock,
-    scan: (request: kvrpcpb.IScanRequest) =>
-      unary(client, "KvScan", { context, version: 9, ...BOUNDED, ...request }),
-    rawScan: (request: kvrpcpb.IRawScanRequest) =>
-      unary(client, "RawScan", { context, ...BOUNDED, ...request }),
+    scan: (request: kvrpcpb.IScanRequest) => unary(client, "KvScan", { context, version: 9, ...BOUNDED, ...request }),
+    rawScan: (request: kvrpcpb.IRawScanRequest) => unary(client, "RawScan", { context, ...BOUNDED, ...request }),
     rawPut: (pairs: KvPair[]) => unary(client, "RawBatchPut", { context, pairs }),
     rawDelete: (key: Uint8Array) => unary(client, "RawDelete", { context, key }),
     inThread: () => metrics.byName.get("rutile_long_reads_total finished_in_thread") ?? 0,
@@ -88,9 +85,7 @@ async function withFilled(engine: Engine, use: (store: Filled) => Promise<void>)
 }
 
 /** Reads page after page; `read` returns the last key of each but the last. */
-async function paged(
-  read: (startKey: Uint8Array) => Promise<Uint8Array | undefined>,
-): Promise<void> {
+async function paged(read: (startKey: Uint8Array) => Promise<Uint8Array | undefined>): Promise<void> {
   for (let last = await read(EMPTY_BYTES); last?.length; ) last = await read(nextKey(last));
 }
 
@@ -170,21 +165,17 @@ test("a lost value is an error, a sum stops before a lock, and no page ends at t
   });
 });
 
-const hasThreads =
-  bindingPresent("librocksdb") && requires("a second core", () => spareThreads() > 0);
+const hasThreads = bindingPresent("librocksdb") && requires("a second core", () => spareThreads() > 0);
 
 (hasThreads ? test : test.skip)("a thread finishes the pages of a pass", async () => {
-  await withFilled(
-    await openDiskEngine("librocksdb", join(tmpDir("pages"), "db")),
-    async (store) => {
-      await eventually("a thread is ready", () => store.scan({}).then(() => store.inThread() > 0));
-      for (const check of [checkPairs, checkSum, checkRawOnly]) {
-        const before = store.inThread();
-        await check(store);
-        assert.ok(store.inThread() > before, check.name);
-      }
-    },
-  );
+  await withFilled(await openDiskEngine("librocksdb", join(tmpDir("pages"), "db")), async (store) => {
+    await eventually("a thread is ready", () => store.scan({}).then(() => store.inThread() > 0));
+    for (const check of [checkPairs, checkSum, checkRawOnly]) {
+      const before = store.inThread();
+      await check(store);
+      assert.ok(store.inThread() > before, check.name);
+    }
+  });
 });
 
 test("the client goes on after a page that the store has cut", async () => {

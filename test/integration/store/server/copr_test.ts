@@ -8,22 +8,9 @@ import { mock } from "node:test";
 import { Metadata } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  concatBytes,
-  EMPTY_BYTES,
-  fromHex,
-  nextKey,
-  prefixNext,
-  toHex,
-} from "../../../../src/base/index.js";
+import { concatBytes, EMPTY_BYTES, fromHex, nextKey, prefixNext, toHex } from "../../../../src/base/index.js";
 import { crc64 } from "../../../../src/base/kernel/index.js";
-import {
-  API_VERSION,
-  keyFromRaw,
-  keyspacePrefix,
-  LOCK_TYPE,
-  newLock,
-} from "../../../../src/format/codec/index.js";
+import { API_VERSION, keyFromRaw, keyspacePrefix, LOCK_TYPE, newLock } from "../../../../src/format/codec/index.js";
 import { coprocessor, fromBigInt, kvrpcpb, toBigInt } from "../../../../src/format/pb/index.js";
 import { tipb } from "../../../../src/format/pb/tipb/index.js";
 import { PromMetrics } from "../../../../src/node/metrics/registry.js";
@@ -46,12 +33,7 @@ import { coldEngine } from "../../../support/engine/cached_engine.js";
 import { bindingPresent, openDiskEngine } from "../../../support/engine/harness.js";
 import { eventually } from "../../../support/eventually.js";
 import { LogLines } from "../../../support/log_lines.js";
-import {
-  concurrencyManagerOf,
-  type Served,
-  startServed,
-  unary,
-} from "../../../support/store/tikv_server.js";
+import { concurrencyManagerOf, type Served, startServed, unary } from "../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../support/time/clocks.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
 import { TickingClock } from "../../../support/time/ticking_clock.js";
@@ -67,12 +49,7 @@ function write(served: Served, startTs: bigint, rows: readonly (readonly [number
 }
 
 /** Locks the pairs, and returns what commits them. */
-async function writePairs(
-  served: Served,
-  startTs: bigint,
-  pairs: readonly KvPair[],
-  context = served.context,
-) {
+async function writePairs(served: Served, startTs: bigint, pairs: readonly KvPair[], context = served.context) {
   const client = served.connect();
   const keys = pairs.map(({ key }) => key);
   const mutations = pairs.map((pair) => ({ op: kvrpcpb.Op.Put, ...pair }));
@@ -113,8 +90,7 @@ function handlesOfRows(rowsData: Uint8Array): number[] {
 
 const hex = (key: Uint8Array | null | undefined): string => toHex(key ?? EMPTY_BYTES);
 
-const numbers = (from: number, to: number): number[] =>
-  Array.from({ length: to - from }, (_, i) => from + i);
+const numbers = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, i) => from + i);
 
 test("pages go on where the last one ended, forwards and backwards", async () => {
   const served = await startServed();
@@ -265,13 +241,7 @@ test("ranges of one key are points; missing ones are left out", async () => {
     ])
   )();
   const int = (handle: number) => ({ start: rowKey(handle), end: rowKey(handle + 1) });
-  const ranges = [
-    int(1),
-    { start: rowKey(2), end: nextKey(rowKey(2)) },
-    int(7),
-    int(255),
-    int(256),
-  ];
+  const ranges = [int(1), { start: rowKey(2), end: nextKey(rowKey(2)) }, int(7), int(255), int(256)];
   const answer = await ask(served, { ranges });
   assert.equal(handlesOf(answer), [1, 2, 255, 256]);
   const counts = tipb.SelectResponse.decode(answer.data).outputCounts.map(Number);
@@ -281,8 +251,7 @@ test("ranges of one key are points; missing ones are left out", async () => {
 
 test("the first column of a clustered key is no point, though it is as long as a handle", async () => {
   const served = await startServed();
-  const decimal = (value: number): Uint8Array =>
-    concatBytes(fromHex("060a0080000000"), Uint8Array.of(value));
+  const decimal = (value: number): Uint8Array => concatBytes(fromHex("060a0080000000"), Uint8Array.of(value));
   const pairs = [4, 5, 5, 5, 6].map((a, b) => {
     return { key: clusteredKey(decimal(a), intDatum(b)), value: intRow([]) };
   });
@@ -320,16 +289,10 @@ test("each error has its place: locks, routing, ranges, plans, values", async ()
   assert.match((await ask(served, { tp: 101 })).otherError, /unsupported tp 101/);
   assert.match((await ask(served, { data: Uint8Array.of(255) })).otherError, /cannot be decoded/);
   const unknown = dag([{ tp: tipb.ExecType.TypeSort }]);
-  assert.match(
-    (await ask(served, { data: unknown })).otherError,
-    /Unexpected first executor TypeSort/,
-  );
+  assert.match((await ask(served, { data: unknown })).otherError, /Unexpected first executor TypeSort/);
   const missing = tableScan(1, { columns: [{ columnId: 9, tp: 8, flag: 1 }] });
   const { data } = await ask(served, { data: dag([missing], [0]) });
-  assert.match(
-    tipb.SelectResponse.decode(data).error?.msg ?? "",
-    /missing data for NOT NULL column/,
-  );
+  assert.match(tipb.SelectResponse.decode(data).error?.msg ?? "", /missing data for NOT NULL column/);
   await served.stop();
 });
 
@@ -420,9 +383,7 @@ test("a fault of the program is an error that TiDB shows, and a line of the log"
   assert.is(answer.otherError, "internal error in the coprocessor, see the log of the store");
   const errors = logger.lines.filter(({ level }) => level === "error");
   const fields = { req: "select", region_id: served.context.regionId, start_ts: "1000" };
-  assert.equal(errors, [
-    { level: "error", message: "a request of the coprocessor failed", fields },
-  ]);
+  assert.equal(errors, [{ level: "error", message: "a request of the coprocessor failed", fields }]);
   assert.is((await ask(served)).otherError, "");
   await served.stop();
 });
@@ -474,19 +435,14 @@ test("a lookup reads the rows of Regions that are led here, and leaves the other
   const [index, low, high] = regions.map(({ id, peers, regionEpoch }) => {
     return { regionId: id, regionEpoch, peer: peers?.[0] } as kvrpcpb.IContext;
   }) as [kvrpcpb.IContext, kvrpcpb.IContext, kvrpcpb.IContext];
-  const lookUp = (more: coprocessor.IRequest = {}) =>
-    ask(served, { ...lookUpRequest(), context: index, ...more });
+  const lookUp = (more: coprocessor.IRequest = {}) => ask(served, { ...lookUpRequest(), context: index, ...more });
   /** A read renews the lease of its Region. */
   const touch = (context: kvrpcpb.IContext, key: Uint8Array) =>
     eventually("a leader", async () => {
       const { regionError } = await unary(served.connect(), "KvGet", { context, key, version: 1 });
       return regionError === null;
     });
-  await Promise.all([
-    touch(index, WHOLE_INDEX.start),
-    touch(low, rowKey(1)),
-    touch(high, rowKey(301)),
-  ]);
+  await Promise.all([touch(index, WHOLE_INDEX.start), touch(low, rowKey(1)), touch(high, rowKey(301))]);
 
   const whole = await lookUp({ isCacheEnabled: true });
   assert.equal(lookedUp(whole), [values, [777]]);
@@ -510,12 +466,7 @@ test("a lookup reads the rows of Regions that are led here, and leaves the other
   }
   assert.ok((await lookUp({ pagingSize: 100 })).range, "entries fill a page");
 
-  const commit = await writePairs(
-    served,
-    2000n,
-    [{ key: rowKey(600), value: intRow([9999]) }],
-    high,
-  );
+  const commit = await writePairs(served, 2000n, [{ key: rowKey(600), value: intRow([9999]) }], high);
   assert.equal(lookedUp(await lookUp())[0], values, "a later lock does not block");
   assert.is(hex((await lookUp({ startTs: 3000 })).locked?.key), hex(rowKey(600)));
   const passing = { startTs: 3000, context: { ...index, resolvedLocks: [2000] } };
@@ -586,9 +537,7 @@ test("under access rules a lookup reads no rows: the rules see only the ranges",
   const prefix = WHOLE_INDEX.start.subarray(0, -1);
   const access = new AccessRules([{ name: "", tokenHash, prefix, allow: "read" }], []);
   const served = await startServed();
-  await (
-    await writePairs(served, 10n, [indexEntry(5, 1), { key: rowKey(1), value: intRow([5]) }])
-  )();
+  await (await writePairs(served, 10n, [indexEntry(5, 1), { key: rowKey(1), value: intRow([5]) }]))();
   assert.equal(lookedUp(await ask(served, lookUpRequest())), [[5], []]);
   const guarded = await startServed({
     serverDeps: { access, storage: served.fixture.store.storage },
@@ -596,10 +545,7 @@ test("under access rules a lookup reads no rows: the rules see only the ranges",
   const metadata = new Metadata();
   metadata.set("authorization", "Bearer secret");
   const request = { context: served.context, ...lookUpRequest() };
-  assert.equal(lookedUp(await unary(guarded.connect(), "Coprocessor", request, metadata)), [
-    [],
-    [1],
-  ]);
+  assert.equal(lookedUp(await unary(guarded.connect(), "Coprocessor", request, metadata)), [[], [1]]);
   await guarded.stop();
   await served.stop();
 });
@@ -665,11 +611,7 @@ test("tasks for other Regions of the store come with the answer", async () => {
   assert.ok(second?.regionError !== null);
   // A lock or a wrong range stops its own task only, even if that is the first.
   await write(served, 20n, [[1, 5]]);
-  const tasks = [
-    task,
-    { ...task, ranges: [ALL] },
-    { ...task, ranges: [{ ...range, end: range.start }] },
-  ];
+  const tasks = [task, { ...task, ranges: [ALL] }, { ...task, ranges: [{ ...range, end: range.start }] }];
   const { batchResponses, locked } = await ask(served, { tasks });
   assert.is(toBigInt(locked?.lockVersion ?? 0), 20n);
   assert.equal(handlesOf(batchResponses[0] as never), [2]);
@@ -740,8 +682,7 @@ test("a long request in a keyspace runs in a thread, and reads the keys of that 
   const storage = { apiVersion: API_VERSION.V2, readThreadAfterMs: 0 };
   const served = await startServed({ engine, storage, clock: REAL_CLOCK });
   const context = { ...served.context, apiVersion: kvrpcpb.APIVersion.V2 };
-  const keyIn = (id: number, key: Uint8Array): Uint8Array =>
-    concatBytes(keyspacePrefix("txn", id), key);
+  const keyIn = (id: number, key: Uint8Array): Uint8Array => concatBytes(keyspacePrefix("txn", id), key);
   const rowsOf = (id: number, handles: readonly number[]): KvPair[] =>
     handles.map((i) => ({ key: keyIn(id, rowKey(i)), value: intRow([id]) }));
   const handles = numbers(1, 6001);
@@ -766,9 +707,7 @@ test("a long request in a keyspace runs in a thread, and reads the keys of that 
   const page = await askAll({ pagingSize: 4500 });
   const last = keyIn(7, rowKey(handlesOf(page).length));
   assert.is(hex(page.range?.end), hex(nextKey(last)));
-  const sum = tipb.ChecksumResponse.decode(
-    (await askAll({ tp: CHECKSUM, data: EMPTY_BYTES })).data,
-  );
+  const sum = tipb.ChecksumResponse.decode((await askAll({ tp: CHECKSUM, data: EMPTY_BYTES })).data);
   const expected = rowsOf(7, handles).reduce((all, { key, value }) => all ^ crc64(key, value), 0n);
   assert.is(toBigInt(sum.checksum), expected);
   await writePairs(served, 50_000n, rowsOf(7, [6000]), context);

@@ -26,8 +26,7 @@ function ask(served: Served, method: Method, request: object): Promise<Fields> {
         requestSerialize,
         responseDeserialize,
         request as never,
-        (error: Error | null, answer?: unknown) =>
-          error === null ? resolve(answer as Fields) : reject(error),
+        (error: Error | null, answer?: unknown) => (error === null ? resolve(answer as Fields) : reject(error)),
       );
   });
 }

@@ -18,23 +18,12 @@ import { ReadThreads } from "../../../../src/store/storage/threads/reads.js";
 import { TYPES } from "../../../support/copr/calls.js";
 import { columnExpr } from "../../../support/copr/expressions.js";
 import { intRow, rowKey, tableScan } from "../../../support/copr/plans.js";
-import {
-  aggregate,
-  descending,
-  grouped,
-  limitBy,
-  topBy,
-} from "../../../support/copr/typed_table.js";
+import { aggregate, descending, grouped, limitBy, topBy } from "../../../support/copr/typed_table.js";
 import { bindingPresent, openDiskEngine } from "../../../support/engine/harness.js";
 import { eventually } from "../../../support/eventually.js";
 import { MetricValues } from "../../../support/metrics/values.js";
 import { requires } from "../../../support/requires.js";
-import {
-  BatchClient,
-  type Served,
-  startServed,
-  unary,
-} from "../../../support/store/tikv_server.js";
+import { BatchClient, type Served, startServed, unary } from "../../../support/store/tikv_server.js";
 import { TICK_MS, TickingClock } from "../../../support/time/ticking_clock.js";
 import { tmpDir } from "../../../support/tmp.js";
 
@@ -43,8 +32,7 @@ const AFTER_A_SLICE = { readThreadAfterMs: TICK_MS };
 const NEVER = { readThreadAfterMs: Number.POSITIVE_INFINITY };
 const binding = process.env.RUTILE_ENGINE === "rocksdb" ? "rocksdb" : "librocksdb";
 const lends = binding === "librocksdb";
-const onEither =
-  bindingPresent(binding) && requires("a second core", () => spareThreads() > 0) ? test : test.skip;
+const onEither = bindingPresent(binding) && requires("a second core", () => spareThreads() > 0) ? test : test.skip;
 /** What a thread does; only for a binding that has threads. */
 const threaded = lends ? onEither : () => {};
 
@@ -141,9 +129,7 @@ async function withTasks<T>(work: () => Promise<T>) {
 
 /** Leaves out times and the moves of cursors, which depend on the slices. */
 const textOf = (answers: unknown): string =>
-  JSON.stringify(answers, (key, value) =>
-    key === "execDetailsV2" ? value?.scanDetailV2?.processedVersions : value,
-  );
+  JSON.stringify(answers, (key, value) => (key === "execDetailsV2" ? value?.scanDetailV2?.processedVersions : value));
 
 let answersOnLoop: ReturnType<typeof askBoth> | undefined;
 
@@ -165,9 +151,7 @@ onEither("scans that move give the answers of those that stay", async () => {
     const { answers, reads, result } = await withTasks(() => readAll(served));
     assert.ok(textOf(result) === textOf(inline));
     assert.is(events("finished_in_thread"), lends ? inline.length : 0);
-    const totals = inline.map(
-      (it) => ("kvs" in it ? it.kvs : "pairs" in it ? it.pairs : []).length,
-    );
+    const totals = inline.map((it) => ("kvs" in it ? it.kvs : "pairs" in it ? it.pairs : []).length);
     reads.forEach((read, i) => {
       if (read.kind === "rawChecksum") {
         assert.ok(read.from.sums.totalKvs > 0);
@@ -176,10 +160,7 @@ onEither("scans that move give the answers of those that stay", async () => {
       const { pairs, parts = [] } = answers[i]?.found ?? {};
       const encoded = kvrpcpb.ScanResponse.decode(Buffer.concat(parts as Uint8Array[]));
       const found = encoded.pairs.length + (pairs?.commitTs.length ?? 0);
-      assert.ok(
-        found > 0 && found < (totals[i] as number),
-        `the thread reads the rest of scan ${i}`,
-      );
+      assert.ok(found > 0 && found < (totals[i] as number), `the thread reads the rest of scan ${i}`);
     });
   });
 });
@@ -201,22 +182,18 @@ onEither("so do raw scans over the versions of API V2, in both directions", asyn
     }
     return prefix;
   };
-  await withStore(
-    { apiVersion: API_VERSION.V2, ...AFTER_A_SLICE },
-    fill,
-    async (served, events) => {
-      const [client, context] = [served.connect(), contextOf(served)];
-      const want = Array.from({ length: 500 }, (_, i) => `${toHex(keyOf(i))} 63`);
-      const scan = async (range: kvrpcpb.IRawScanRequest) =>
-        (await unary(client, "RawScan", { context, limit: 400, ...range })).kvs.map(
-          ({ key, value }) => `${toHex(key as Uint8Array)} ${toHex(value as Uint8Array)}`,
-        );
-      assert.equal(await scan({ startKey, endKey }), want.slice(0, 400));
-      const backwards = await scan({ startKey: endKey, endKey: startKey, reverse: true });
-      assert.equal(backwards, want.toReversed().slice(0, 400));
-      assert.is(events("finished_in_thread"), lends ? 2 : 0);
-    },
-  );
+  await withStore({ apiVersion: API_VERSION.V2, ...AFTER_A_SLICE }, fill, async (served, events) => {
+    const [client, context] = [served.connect(), contextOf(served)];
+    const want = Array.from({ length: 500 }, (_, i) => `${toHex(keyOf(i))} 63`);
+    const scan = async (range: kvrpcpb.IRawScanRequest) =>
+      (await unary(client, "RawScan", { context, limit: 400, ...range })).kvs.map(
+        ({ key, value }) => `${toHex(key as Uint8Array)} ${toHex(value as Uint8Array)}`,
+      );
+    assert.equal(await scan({ startKey, endKey }), want.slice(0, 400));
+    const backwards = await scan({ startKey: endKey, endKey: startKey, reverse: true });
+    assert.equal(backwards, want.toReversed().slice(0, 400));
+    assert.is(events("finished_in_thread"), lends ? 2 : 0);
+  });
 });
 
 const [GROUP, NUMBER] = [columnExpr(0, TYPES.int), columnExpr(1, TYPES.int)];
@@ -268,10 +245,7 @@ onEither("queries that move give the answers of those that stay, from as many ro
       const before = read.kind === "query" ? read.from.counts.reduce((a, b) => a + b) : 0;
       const inThread = answers[i]?.found?.costs?.write.processedKeys ?? 0;
       assert.is(before > 0, QUERIES[i]?.tp === REQUEST.dag, "only a checksum begins in the thread");
-      assert.is(
-        before + inThread,
-        Number(inline[i]?.execDetailsV2?.scanDetailV2?.processedVersions),
-      );
+      assert.is(before + inThread, Number(inline[i]?.execDetailsV2?.scanDetailV2?.processedVersions));
     });
   });
 });
@@ -317,10 +291,7 @@ for (const [where, options] of Object.entries({
         () => {},
       );
       const holds = (count: number) =>
-        eventually(
-          `${count} snapshots`,
-          () => served.fixture.engine.stats().snapshotsOpen === count,
-        );
+        eventually(`${count} snapshots`, () => served.fixture.engine.stats().snapshotsOpen === count);
       const runs = async (nth: number) => {
         await holds(1);
         if (options !== NEVER) await eventually("the read moves", () => events("moved") === nth);

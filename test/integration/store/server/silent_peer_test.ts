@@ -24,9 +24,7 @@ test("when a link freezes, a question and the stop of the server both end", asyn
   const resolver = { resolve: async () => ({ address }), forget: () => {} };
   const client = new CheckLeaderClient({ resolver, logger: NULL_LOGGER });
   try {
-    await eventually("the store stays", async () =>
-      Array.isArray(await client.askSuccessor(1, [])),
-    );
+    await eventually("the store stays", async () => Array.isArray(await client.askSuccessor(1, [])));
     for (const socket of sockets) socket.unpipe();
     const [answer] = await Promise.all([client.askSuccessor(1, []), served.server.stop(HOUR_MS)]);
     assert.is(answer, "silent");
@@ -49,10 +47,7 @@ test("an answer with an impossible id confirms the other regions, and throws not
   const leaders = [{ regionId: 2, peerId: 3, term: 6n, confVer: 1, version: 1, readState }];
   try {
     for (const ask of ["ask", "askSuccessor"] as const)
-      await eventually(
-        `an answer to ${ask}`,
-        async () => String(await client[ask](1, leaders)) === "2",
-      );
+      await eventually(`an answer to ${ask}`, async () => String(await client[ask](1, leaders)) === "2");
   } finally {
     client.close();
     await served.stop();

@@ -5,22 +5,11 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
-import {
-  type errorpb,
-  fromBigInt,
-  type kvrpcpb,
-  type metapb,
-  toBigInt,
-} from "../../../../src/format/pb/index.js";
+import { type errorpb, fromBigInt, type kvrpcpb, type metapb, toBigInt } from "../../../../src/format/pb/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { FakePd } from "../../../support/pd/fake_pd.js";
 import { memoryEngine } from "../../../support/store/fixture.js";
-import {
-  BatchClient,
-  type Served,
-  startServed,
-  unary,
-} from "../../../support/store/tikv_server.js";
+import { BatchClient, type Served, startServed, unary } from "../../../support/store/tikv_server.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
 
 const CLOCK_STEP_MS = 60_000;
@@ -50,9 +39,7 @@ const idsOf = (regions: readonly metapb.IRegion[] | null | undefined): bigint[] 
 async function served(batch: BatchClient, ...requests: Parameters<BatchClient["call"]>) {
   let answers = await batch.call(...requests);
   const refused = (): (errorpb.IError | null | undefined)[] =>
-    answers
-      .map((answer) => (answer.RawPut ?? answer.RawGet)?.regionError)
-      .filter((error) => error != null);
+    answers.map((answer) => (answer.RawPut ?? answer.RawGet)?.regionError).filter((error) => error != null);
   await eventually("no command is refused", async () => {
     if (refused().length > 0) answers = await batch.call(...requests);
     return refused().length === 0;
@@ -84,11 +71,7 @@ test("SplitRegion: the parts serve, an old context learns them, PD is told", asy
   assert.is(toBigInt(regions[2]?.id as never), toBigInt(context.regionId as never), "right derive");
   const bounds = regions.map(({ startKey, endKey }) => `${utf8Text(startKey)}-${utf8Text(endKey)}`);
   assert.equal(bounds, ["-k", "k-x", "x-"]);
-  const [left, middle, right] = regions.map(contextOf) as [
-    kvrpcpb.IContext,
-    kvrpcpb.IContext,
-    kvrpcpb.IContext,
-  ];
+  const [left, middle, right] = regions.map(contextOf) as [kvrpcpb.IContext, kvrpcpb.IContext, kvrpcpb.IContext];
   const answers = await served(
     batch,
     get(left, "a"),
@@ -118,8 +101,7 @@ test("SplitRegion: the parts serve, an old context learns them, PD is told", asy
   await fixture.stop();
 });
 
-const utf8Text = (bytes: Uint8Array | null | undefined): string =>
-  Buffer.from(bytes ?? []).toString();
+const utf8Text = (bytes: Uint8Array | null | undefined): string => Buffer.from(bytes ?? []).toString();
 
 test("SplitRegion refuses keys outside, an old epoch and no keys", async () => {
   const fixture = await startServed();

@@ -10,12 +10,7 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
 import type { Engine } from "../../../../src/engine/index.js";
 import { memoryEngine } from "../../../support/store/fixture.js";
-import {
-  BatchClient,
-  type Served,
-  startServed,
-  unary,
-} from "../../../support/store/tikv_server.js";
+import { BatchClient, type Served, startServed, unary } from "../../../support/store/tikv_server.js";
 
 const key = utf8("the key that gets stuck");
 const value = utf8("v");

@@ -79,8 +79,7 @@ async function inKilledRuns(where: string, options: BackupOptions = {}): Promise
   return manifest;
 }
 
-const namesOf = ({ files }: Manifest): string[] =>
-  files.filter(({ kind }) => kind === "txn").map(({ name }) => name);
+const namesOf = ({ files }: Manifest): string[] => files.filter(({ kind }) => kind === "txn").map(({ name }) => name);
 
 function urlOf({ location }: S3Mock, prefix: string): string {
   return `s3://bucket/${prefix}?endpoint=${location.endpoint}&access-key=ACCESS&secret-access-key=SECRET`;
@@ -102,13 +101,8 @@ test("in a folder, killed runs add up to the totals of one file, and an undo rea
   const base = join(where, "base");
   assert.not(readdirSync(base).some((name) => name.includes(".part")));
   writeFileSync(join(whole, ".DS_Store"), "");
-  const totals = /^txn\.bin +- +(16 +\d+ +\w{16})/m.exec(
-    await done("--pd", endpoint, "backup", whole),
-  );
-  assert.match(
-    await assertRestores(base),
-    new RegExp(`^txn\\.bin and 3 more +- +${totals?.[1]}`, "m"),
-  );
+  const totals = /^txn\.bin +- +(16 +\d+ +\w{16})/m.exec(await done("--pd", endpoint, "backup", whole));
+  assert.match(await assertRestores(base), new RegExp(`^txn\\.bin and 3 more +- +${totals?.[1]}`, "m"));
   await db.delete("k25");
   await done("--pd", endpoint, "undo", "--from", base, "--prefix", "k", "--yes");
   assert.is((await db.scan({ keyOnly: true }).toArray()).length, PAIRS.length);
@@ -118,8 +112,7 @@ test("in S3 and with a key that may not delete, no piece is read or written twic
   withBucket(async (bucket, mock) => {
     bucket.pageKeys = 100;
     bucket.objects.set("shop/base/", Buffer.of());
-    bucket.serve = ({ apply, operation }) =>
-      operation === "delete" ? refusal(403, "AccessDenied") : apply();
+    bucket.serve = ({ apply, operation }) => (operation === "delete" ? refusal(403, "AccessDenied") : apply());
     const notes: string[] = [];
     const options = { key: KEY, note: (text: string) => void notes.push(text) };
     const manifest = await inKilledRuns(urlOf(mock, "shop"), options);
@@ -151,8 +144,7 @@ test("the search for raw pairs among the values of transactions goes on too", as
   const where = tmpDir("bases");
   const journal = join(where, "base", "backup.part.json");
   const positions = new Set<string>();
-  const rawNext = (): string | undefined =>
-    JSON.parse(readFileSync(journal, "utf8")).parts?.[0].next;
+  const rawNext = (): string | undefined => JSON.parse(readFileSync(journal, "utf8")).parts?.[0].next;
   // It is aborted as soon as the journal has a new position.
   const signal = Object.defineProperty(new AbortController().signal, "throwIfAborted", {
     value: () => {
@@ -164,18 +156,13 @@ test("the search for raw pairs among the values of transactions goes on too", as
   });
   while ((await failureOf(run(where, { signal }))) === "ended");
   // The store passes over the values in pages of 2 MiB, which is two batches.
-  assert.ok(
-    positions.size >= PIECES.length / 2,
-    `one position for each page, not ${positions.size}`,
-  );
+  assert.ok(positions.size >= PIECES.length / 2, `one position for each page, not ${positions.size}`);
   assert.is((await run(where, {})).files.filter(({ kind }) => kind === "raw").length, 3);
 });
 
 test("neither a lost piece, a lost journal nor a forgotten lock stops a base", async () => {
   const where = tmpDir("bases");
-  const [journal, lock] = ["json", "lock"].map((end) =>
-    join(where, "base", `backup.part.${end}`),
-  ) as [string, string];
+  const [journal, lock] = ["json", "lock"].map((end) => join(where, "base", `backup.part.${end}`)) as [string, string];
   await killed(where);
   writeFileSync(journal, "damaged");
   await killed(where);
@@ -183,8 +170,7 @@ test("neither a lost piece, a lost journal nor a forgotten lock stops a base", a
   await killed(where);
   rmSync(join(where, "base", "txn.bin"));
   // The parent stands for a process that has got the id of the last writer.
-  for (const path of [lock, join(where, "base", "txn.3.bin.part.lock")])
-    writeFileSync(path, `${process.ppid}`);
+  for (const path of [lock, join(where, "base", "txn.3.bin.part.lock")]) writeFileSync(path, `${process.ppid}`);
   const savedAgo = (ms: number): void => {
     const saved = JSON.parse(readFileSync(journal, "utf8"));
     writeFileSync(journal, JSON.stringify({ ...saved, savedMs: Date.now() - ms }));

@@ -28,9 +28,7 @@ for (const [mode, reach, binding] of [
 ] as const) {
   test(`${mode}, the pairs of ${reach.name}(), binding ${binding}: only a program's scan is cached`, async () => {
     const keys = { ...KEY_MODES[mode], "engine.binding": binding };
-    const config = Object.entries(keys).map(
-      ([key, value]) => `${key} = ${JSON.stringify(value)}\n`,
-    );
+    const config = Object.entries(keys).map(([key, value]) => `${key} = ${JSON.stringify(value)}\n`);
     const node = await startRutile({ config: config.join("") });
     const pd = node.ready.pd as string;
     const cached = async () =>
@@ -40,13 +38,7 @@ for (const [mode, reach, binding] of [
       await db.batchPut(PAIRS);
       const before = await cached();
       await done("--pd", pd, "backup", join(tmpDir("cache"), "backup"));
-      await done(
-        "--pd",
-        pd,
-        "export",
-        ...(reach === open ? ["--txn"] : []),
-        join(tmpDir("cache"), "all.jsonl"),
-      );
+      await done("--pd", pd, "export", ...(reach === open ? ["--txn"] : []), join(tmpDir("cache"), "all.jsonl"));
       const added = (await cached()) - before;
       for await (const _ of db.scan());
       await db.close();

@@ -22,15 +22,7 @@ import * as assert from "uvu/assert";
 import { backupPlace } from "../../../../src/engine/external_storage/index.js";
 import { tsPhysical } from "../../../../src/format/codec/index.js";
 import { LogTarget } from "../../../../src/tools/backup/log/target.js";
-import {
-  done,
-  pairsOf,
-  reaches,
-  refused,
-  restored,
-  spansOf,
-  withRestored,
-} from "../../../support/backup/moments.js";
+import { done, pairsOf, reaches, refused, restored, spansOf, withRestored } from "../../../support/backup/moments.js";
 import { Shop } from "../../../support/backup/shop.js";
 import { runCtl } from "../../../support/client/ctl.js";
 import { eventually } from "../../../support/eventually.js";
@@ -50,14 +42,7 @@ test("a close loses nothing, also the first one, and a moment comes back with it
     const moments = [await db.timestamp(), new Date()] as const;
     await sleep(120);
     await db.deleteRange({ start: "b", end: "z" });
-    await done(
-      "--data-dir",
-      shop.dir,
-      "config",
-      "set",
-      "leader-schedule-limit=9",
-      "gc.life-time=3h",
-    );
+    await done("--data-dir", shop.dir, "config", "set", "leader-schedule-limit=9", "gc.life-time=3h");
     assert.is(await (await db.snapshot(moments[1])).text.get("b"), "2");
     await sleep(1000);
     return moments;
@@ -74,10 +59,7 @@ test("a close loses nothing, also the first one, and a moment comes back with it
   const settings = await done("--data-dir", twin, "config", "show");
   assert.match(settings, /leader-schedule-limit +9\b/);
   assert.match(settings, /gc.life-time +3h\b/);
-  assert.match(
-    await refused("--data-dir", `${twin}2`, "restore", shop.target, "--at", "0s"),
-    /the backup ends there/,
-  );
+  assert.match(await refused("--data-dir", `${twin}2`, "restore", shop.target, "--at", "0s"), /the backup ends there/);
   assert.match(
     await refused("--data-dir", `${twin}2`, "restore", shop.target, "--at", "1h"),
     /before the oldest point in time/,
@@ -106,10 +88,7 @@ test("with default settings a kill loses at most 10 s, and an idle program uploa
   const log = new LogTarget(backupPlace(shop.target));
   await eventually("the log knows of the base", async () => !(await log.end()).head?.isBeforeBase);
   // A segment can be read a moment before its temporary name is removed.
-  await eventually(
-    "its upload has ended",
-    async () => !shop.files().some((name) => name.endsWith(".tmp")),
-  );
+  await eventually("its upload has ended", async () => !shop.files().some((name) => name.endsWith(".tmp")));
   const idle = shop.files();
   await sleep(11_000);
   assert.equal(shop.files(), idle);
@@ -120,11 +99,7 @@ test("with default settings a kill loses at most 10 s, and an idle program uploa
   await program.ended;
   const [pair = ""] = await restored(shop.target);
   assert.ok(killedMs - Number(pair.split("=")[1]) <= 10_000, pair);
-  assert.equal(
-    await shop.with(pairsOf),
-    await restored(shop.target),
-    "the next start adds the rest",
-  );
+  assert.equal(await shop.with(pairsOf), await restored(shop.target), "the next start adds the rest");
   assert.equal(
     (await spansOf(shop.target)).map(({ bases }) => bases),
     [1],
@@ -142,9 +117,7 @@ test("neither a copy of the files nor another store can write to the target", as
     shop.log.lines.length = 0;
     await shop.with(async (db) => {
       await db.put("a", "wrong");
-      await shop.warned(
-        /holds the backup of another store, or of one from which this directory was copied/,
-      );
+      await shop.warned(/holds the backup of another store, or of one from which this directory was copied/);
     }, dir);
   }
   assert.equal(shop.files(), files);
@@ -180,19 +153,11 @@ test("a missing or damaged file is named with the last good moment, and nothing 
   const flipped = Buffer.from(whole.map((byte, at) => (at === whole.length - 3 ? byte ^ 1 : byte)));
   const never = join(shop.folder, "never");
   const foreign = readFileSync(join(shop.target, "log", "000000000001.seg"));
-  for (const content of [
-    flipped,
-    whole.subarray(0, -1),
-    Buffer.concat([whole, whole]),
-    foreign,
-    "",
-    undefined,
-  ]) {
+  for (const content of [flipped, whole.subarray(0, -1), Buffer.concat([whole, whole]), foreign, "", undefined]) {
     if (content === undefined) rmSync(second);
     else writeFileSync(second, content);
     const said = await refused("--data-dir", never, "restore", shop.target);
-    const [, good = ""] =
-      /\.seg (?:is \w+|holds segment 1)\. The last good point in time is (\d+) /.exec(said) ?? [];
+    const [, good = ""] = /\.seg (?:is \w+|holds segment 1)\. The last good point in time is (\d+) /.exec(said) ?? [];
     assert.ok(said.includes(second) && BigInt(good) >= first, said);
     assert.ok((await refused("backup", "verify", shop.target)).includes(second));
     assert.not.ok(existsSync(never));
@@ -204,9 +169,7 @@ test("a missing or damaged file is named with the last good moment, and nothing 
 
 test("new bases come by themselves, and only own files that the retention does not need are removed", async () => {
   const shop = new Shop({ "backup.retention": "2s" });
-  const mine = ["notes.txt", "log/notes.txt", "bases/2024/notes.txt"].map((name) =>
-    join(shop.target, name),
-  );
+  const mine = ["notes.txt", "log/notes.txt", "bases/2024/notes.txt"].map((name) => join(shop.target, name));
   for (const path of mine) {
     mkdirSync(join(path, ".."), { recursive: true });
     writeFileSync(path, "mine");
@@ -215,10 +178,7 @@ test("new bases come by themselves, and only own files that the retention does n
     const oldest = await reaches(shop.target);
     await eventually("the oldest base is gone", async () => {
       await db.put("a", `${Date.now()}`);
-      return (
-        (await reaches(shop.target)) > oldest &&
-        !existsSync(join(shop.target, "log", "000000000001.seg"))
-      );
+      return (await reaches(shop.target)) > oldest && !existsSync(join(shop.target, "log", "000000000001.seg"));
     });
     await db.put("a", "last");
   });
@@ -284,9 +244,7 @@ test("GC waits only for backup.gc-hold-time; then a new base follows, and the ga
     const ts = await db.timestamp();
     await db.put("a", "3");
     await shop.warned(/is gone; mount it again/);
-    await eventually("GC goes on", () =>
-      sleep(200).then(async () => (await safePointOf(shop)) > ts),
-    );
+    await eventually("GC goes on", () => sleep(200).then(async () => (await safePointOf(shop)) > ts));
     renameSync(`${shop.target}.away`, shop.target);
     return ts;
   });
@@ -310,16 +268,15 @@ test("a raw pair that a tool puts while the program is closed leads to a new bas
 });
 
 test("with a key, every kind of backup is encrypted, and a change or another key is noticed", async () => {
-  const [keyFile, otherKey] = ["key", "other"].map((name) => join(tmpDir("key"), name)) as [
-    string,
-    string,
-  ];
+  const [keyFile, otherKey] = ["key", "other"].map((name) => join(tmpDir("key"), name)) as [string, string];
   writeFileSync(keyFile, `${randomBytes(32).toString("hex")}\n`);
   writeFileSync(otherKey, randomBytes(32).toString("base64"));
   const shop = new Shop({ "backup.key-path": keyFile });
-  const [ofCall, ofCtl, plain] = ["call", "ctl", "plain"].map((name) =>
-    join(shop.target, "..", name),
-  ) as [string, string, string];
+  const [ofCall, ofCtl, plain] = ["call", "ctl", "plain"].map((name) => join(shop.target, "..", name)) as [
+    string,
+    string,
+    string,
+  ];
   await shop.with(async (db) => {
     await db.put("a", "secret");
     await db.backup(ofCall);
@@ -333,26 +290,15 @@ test("with a key, every kind of backup is encrypted, and a change or another key
       .filter((path) => statSync(path).isFile());
     assert.ok(files.every((path) => readFileSync(path, "latin1").startsWith("RUTILE-SEALED")));
     assert.equal(await restored(place, "--key-file", keyFile), ["a=secret"]);
-    assert.match(
-      await refused("backup", "verify", place),
-      /is encrypted; give its key by --key-file/,
-    );
-    assert.match(
-      await refused("backup", "verify", place, "--key-file", otherKey),
-      /with another key/,
-    );
+    assert.match(await refused("backup", "verify", place), /is encrypted; give its key by --key-file/);
+    assert.match(await refused("backup", "verify", place, "--key-file", otherKey), /with another key/);
     for (const path of files) {
       const whole = readFileSync(path);
       writeFileSync(
         path,
         whole.map((byte, at) => (at === whole.length - 1 ? byte ^ 1 : byte)),
       );
-      assert.ok(
-        (await refused("backup", "verify", place, "--key-file", keyFile)).includes(
-          `${path} is damaged`,
-        ),
-        path,
-      );
+      assert.ok((await refused("backup", "verify", place, "--key-file", keyFile)).includes(`${path} is damaged`), path);
       writeFileSync(path, whole);
     }
   }
@@ -361,9 +307,7 @@ test("with a key, every kind of backup is encrypted, and a change or another key
 test("a target or key that cannot work refuses the opening", async () => {
   const wrong = { "backup.continuous": "gcs://bucket", "backup.key-path": "/no/such/key" };
   for (const [key, value] of Object.entries(wrong)) {
-    const said = await new Shop({ [key]: value })
-      .with(async () => "")
-      .catch((error: Error) => error.message);
+    const said = await new Shop({ [key]: value }).with(async () => "").catch((error: Error) => error.message);
     assert.match(said, /gcs:\/\/ is not supported|backup.key-path: cannot read/);
   }
 });

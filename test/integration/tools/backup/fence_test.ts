@@ -43,9 +43,7 @@ for (const [name, args] of Object.entries(SHAPES)) {
     ];
     const [db, ...dbs] = await Promise.all([connect(), ...calls.map(connect)]);
     const raws = await Promise.all(
-      rawCalls.map(() =>
-        RawClient.connect({ pdEndpoints: [ready.pd], apiVersion: "auto", ...PATIENT }),
-      ),
+      rawCalls.map(() => RawClient.connect({ pdEndpoints: [ready.pd], apiVersion: "auto", ...PATIENT })),
     );
     const callAll = (): Promise<string[]> =>
       Promise.all([

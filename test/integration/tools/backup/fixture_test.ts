@@ -10,14 +10,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { open } from "../../../../src/open/index.js";
-import {
-  backedUp,
-  done,
-  pairsOf,
-  restored,
-  spansOf,
-  withRestored,
-} from "../../../support/backup/moments.js";
+import { backedUp, done, pairsOf, restored, spansOf, withRestored } from "../../../support/backup/moments.js";
 import { Shop } from "../../../support/backup/shop.js";
 import { tmpDir } from "../../../support/tmp.js";
 import { ROOT } from "../../../tidy/sources.js";
@@ -51,10 +44,7 @@ for (const [name, flags] of [
     if (process.env.REWRITE === "1" && !existsSync(target)) await write(target, flags[1] ?? "");
     await done("backup", "verify", target, ...flags);
     const [span] = await spansOf(target, ...flags);
-    assert.equal(await restored(target, ...flags, "--at", `${span?.first}`), [
-      "changed=1",
-      "deleted=1",
-    ]);
+    assert.equal(await restored(target, ...flags, "--at", `${span?.first}`), ["changed=1", "deleted=1"]);
     await withRestored([target, ...flags], async (db) => {
       assert.equal(await pairsOf(db), ["user,1=Ada", "changed=2"]);
       assert.ok(((await db.getKeyTtl(["user", 1])) ?? 0) > CENTURY_SECONDS / 2);

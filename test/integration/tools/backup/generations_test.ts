@@ -8,23 +8,13 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { open } from "../../../../src/open/index.js";
-import {
-  backedUp,
-  done,
-  pairsOf,
-  reaches,
-  refused,
-  restored,
-  spansOf,
-} from "../../../support/backup/moments.js";
+import { backedUp, done, pairsOf, reaches, refused, restored, spansOf } from "../../../support/backup/moments.js";
 import { Shop } from "../../../support/backup/shop.js";
 import { eventually } from "../../../support/eventually.js";
 import { startRutile } from "../../../support/process/rutile_process.js";
 
 const generationsOf = async ({ target }: Shop): Promise<string[]> =>
-  (await spansOf(target)).map(
-    ({ generation, isBranch }) => `${generation}${isBranch ? " branch" : ""}`,
-  );
+  (await spansOf(target)).map(({ generation, isBranch }) => `${generation}${isBranch ? " branch" : ""}`);
 
 test("after each lost disk the same setting goes on, and all earlier moments stay", async () => {
   const shop = new Shop();
@@ -49,27 +39,13 @@ test("after each lost disk the same setting goes on, and all earlier moments sta
     shop.warnings().filter((text) => !/restores the state at|this is generation/.test(text)),
     [],
   );
-  assert.match(
-    await done("backup", "verify", shop.target),
-    `generation 2 continues from the state at ${good}`,
-  );
+  assert.match(await done("backup", "verify", shop.target), `generation 2 continues from the state at ${good}`);
   assert.equal(await restored(shop.target), ["a=good", "b=second life", "c=third life"]);
   assert.equal(await restored(shop.target, "--at", `${first?.last}`), ["a=mistake"]);
   assert.equal(await restored(shop.target, "--generation", "2"), ["a=good", "b=second life"]);
   const never = ["--data-dir", join(shop.folder, "never"), "restore", shop.target];
   assert.match(await refused(...never, "--generation", "4"), /has no generation 4/);
-  await done(
-    "--data-dir",
-    shop.dir,
-    "undo",
-    "--from",
-    shop.target,
-    "--generation",
-    "1",
-    "--at",
-    `${good}`,
-    "--yes",
-  );
+  await done("--data-dir", shop.dir, "undo", "--from", shop.target, "--generation", "1", "--at", `${good}`, "--yes");
   assert.equal(await shop.with(pairsOf), ["a=good"]);
 });
 

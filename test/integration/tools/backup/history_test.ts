@@ -65,10 +65,7 @@ for (const [what, flags] of [
         assert.match(await refused(...ctl, "watch", "--since", at), begins);
       }
       for (const at of [shop.good, first - 1n, 5n, new Date(Date.now() - 3_600_000)])
-        assert.match(
-          await failure(db.snapshot(at)),
-          new RegExp(`GcTooEarly .*restore at ${first}`),
-        );
+        assert.match(await failure(db.snapshot(at)), new RegExp(`GcTooEarly .*restore at ${first}`));
       for (const since of [shop.good, 0n])
         assert.match(await failure(db.watch({ since }).next()), /WatchTooOld .*restore.*initial/);
       assert.not.match(await done(...ctl, "gc"), "rutile-backup");
@@ -86,18 +83,12 @@ test("a new store is empty at small numbers and early dates, but refuses another
   await using(dir, async (db) => {
     const first = await db.timestamp();
     await db.put("own", "1");
-    for (const at of [0n, 5n, new Date(Date.now() - 60_000)])
-      assert.is(await (await db.snapshot(at)).count(), 0);
-    for (const since of [0n, 5n])
-      assert.is((await db.text.watch({ since }).next()).value?.key, "own");
+    for (const at of [0n, 5n, new Date(Date.now() - 60_000)]) assert.is(await (await db.snapshot(at)).count(), 0);
+    for (const since of [0n, 5n]) assert.is((await db.text.watch({ since }).next()).value?.key, "own");
     assert.match(await done(...ctl, "watch", "--since", "1h", "--limit", "1"), '"own"');
     assert.match(await failure(db.snapshot(shop.good)), /GcTooEarly .*its creation/);
-    assert.match(
-      await failure(db.watch({ since: shop.good }).next()),
-      /WatchTooOld .*its creation/,
-    );
-    for (const at of ["0", "5"])
-      assert.match(await refused(...ctl, "undo", "--at", at, "--yes"), /its creation.*unit/);
+    assert.match(await failure(db.watch({ since: shop.good }).next()), /WatchTooOld .*its creation/);
+    for (const at of ["0", "5"]) assert.match(await refused(...ctl, "undo", "--at", at, "--yes"), /its creation.*unit/);
     assert.match(await refused(...ctl, "undo", "--at", "1h", "--yes"), /its creation.*--from/);
 
     // A range joins the history of a store that has one.

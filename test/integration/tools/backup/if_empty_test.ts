@@ -13,21 +13,8 @@ import { backupPlace } from "../../../../src/engine/external_storage/index.js";
 import { isRestoredAfter } from "../../../../src/format/region/index.js";
 import { type Client, open } from "../../../../src/open/index.js";
 import { verifiedBackup } from "../../../../src/tools/backup/index.js";
-import {
-  failureOf,
-  LAST_FILE,
-  Original,
-  trap,
-  upload,
-  withDb,
-} from "../../../support/backup/half_way.js";
-import {
-  backedUp,
-  type Config,
-  pairsOf,
-  reaches,
-  restored,
-} from "../../../support/backup/moments.js";
+import { failureOf, LAST_FILE, Original, trap, upload, withDb } from "../../../support/backup/half_way.js";
+import { backedUp, type Config, pairsOf, reaches, restored } from "../../../support/backup/moments.js";
 import { refusal, withBucket } from "../../../support/backup/s3_bucket.js";
 import { eventually } from "../../../support/eventually.js";
 import { LogLines } from "../../../support/log_lines.js";
@@ -77,10 +64,7 @@ async function clusterIdOf(db: Client): Promise<bigint> {
 
 test("an empty directory takes the newest moment, the key mode and a new cluster id, and only once", async () => {
   const key = { "backup.key-path": keyFile() };
-  const sealed = await Original.make(
-    { ...key, "storage.api-version": 2 },
-    ...["--key-file", key["backup.key-path"]],
-  );
+  const sealed = await Original.make({ ...key, "storage.api-version": 2 }, ...["--key-file", key["backup.key-path"]]);
   const dir = newDir();
   mkdirSync(join(dir, "lost+found"), { recursive: true });
   writeFileSync(join(dir, "notes.txt"), "mine");
@@ -100,9 +84,7 @@ test("an empty directory takes the newest moment, the key mode and a new cluster
     { config },
   );
   assert.equal(await withDb(dir, pairsOf, { config, apiVersion: "V2" }), ["a=1", "b=2"]);
-  assert.ok(
-    isRestoredAfter([await withDb(dir, clusterIdOf)], [await withDb(sealed.dir, clusterIdOf)]),
-  );
+  assert.ok(isRestoredAfter([await withDb(dir, clusterIdOf)], [await withDb(sealed.dir, clusterIdOf)]));
   assert.ok(existsSync(join(dir, "notes.txt")));
 });
 
@@ -117,8 +99,7 @@ test("a target that cannot be read refuses the start; one without a backup lets 
     const missing = newDir();
     bucket.serve = () => refusal(403, "SignatureDoesNotMatch");
     const damaged = without();
-    for (const name of readdirSync(join(damaged, "log")))
-      writeFileSync(join(damaged, "log", name), "damaged");
+    for (const name of readdirSync(join(damaged, "log"))) writeFileSync(join(damaged, "log", name), "damaged");
     for (const [target, why] of [
       [missing, /is missing; mount it, or make the folder/],
       [url, /403|SignatureDoesNotMatch/],
@@ -183,16 +164,11 @@ test("a container that starts before the last one stops waits for it, and the ne
   await reaches(`${config["backup.continuous"]}`, await first.timestamp());
   const log = new LogLines();
   const second = withDb(newDir(), (db) => db.put("second", "1"), { config, log });
-  await eventually("the wait", () =>
-    /waits until that has stopped/.test(JSON.stringify(log.lines)),
-  );
+  await eventually("the wait", () => /waits until that has stopped/.test(JSON.stringify(log.lines)));
   await first.put("late", "1");
   await first.close();
   await second;
-  assert.equal(
-    await withDb(newDir(), pairsOf, { config }),
-    [...MOMENT, "early=1", "late=1", "second=1"].sort(),
-  );
+  assert.equal(await withDb(newDir(), pairsOf, { config }), [...MOMENT, "early=1", "late=1", "second=1"].sort());
 });
 
 test("rutile start restores itself, also with PD and the store in two places", async () => {
@@ -219,20 +195,9 @@ test("where the key cannot apply, it is refused or ignored with a warning", asyn
   );
   const file = tomlFile(copyOf(original.target));
   const [pdDir, hostDir] = [newDir(), newDir()];
-  const pd = new Rutile([
-    ...["pd", "--client-urls", "127.0.0.1:0"],
-    ...["--config", file, "--data-dir", pdDir],
-  ]);
+  const pd = new Rutile([...["pd", "--client-urls", "127.0.0.1:0"], ...["--config", file, "--data-dir", pdDir]]);
   const join = ["--join", (await pd.ready()).pd ?? ""];
-  const host = new Rutile([
-    "start",
-    ...ANY_PORTS,
-    ...join,
-    "--config",
-    file,
-    "--data-dir",
-    hostDir,
-  ]);
+  const host = new Rutile(["start", ...ANY_PORTS, ...join, "--config", file, "--data-dir", hostDir]);
   try {
     for (const member of [pd, host])
       await eventually("the warning", () => member.stderr.includes("restore-if-empty is ignored"));

@@ -22,8 +22,7 @@ async function keyspaces(pd: string, method: string, path: string, body?: object
   return (await answer.json()) as { state: string };
 }
 
-const setState = (pd: string, name: string, state: string) =>
-  keyspaces(pd, "PUT", `/${name}/state`, { state });
+const setState = (pd: string, name: string, state: string) => keyspaces(pd, "PUT", `/${name}/state`, { state });
 
 /** Writes a raw and a transactional key, and returns a timestamp after that. */
 async function write(pd: string, keyspace: string, key: string): Promise<bigint> {
@@ -51,8 +50,7 @@ async function withCluster(work: (pd: string) => Promise<void>): Promise<void> {
 
 test("an ordinary backup holds it, also in a bucket that refuses deletions", () =>
   withBucket(async (bucket, { location }) => {
-    bucket.serve = ({ apply, operation }) =>
-      operation === "delete" ? refusal(403, "AccessDenied") : apply();
+    bucket.serve = ({ apply, operation }) => (operation === "delete" ? refusal(403, "AccessDenied") : apply());
     const url = `s3://bucket/a?endpoint=${location.endpoint}&access-key=ACCESS&secret-access-key=SECRET`;
     await withCluster(async (pd) => {
       await keyspaces(pd, "POST", "", { name: "shop" });

@@ -15,13 +15,7 @@ import { Prng } from "../../../../src/base/index.js";
 import { backupPlace } from "../../../../src/engine/external_storage/index.js";
 import { type Client, open } from "../../../../src/open/index.js";
 import { filesOf } from "../../../../src/tools/backup/log/generations.js";
-import {
-  backedUp,
-  type Config,
-  done,
-  spansOf,
-  withRestored,
-} from "../../../support/backup/moments.js";
+import { backedUp, type Config, done, spansOf, withRestored } from "../../../support/backup/moments.js";
 import { seaweedPresent, startSeaweed } from "../../../support/backup/seaweed.js";
 import { eventually } from "../../../support/eventually.js";
 import { LogLines } from "../../../support/log_lines.js";
@@ -96,14 +90,9 @@ class RealLife {
     if (offered.length > 0) {
       const { at, generation, seen } = this.prng.pick(offered);
       const flags = ["--at", `${at}`, "--generation", `${generation}`];
-      assert.equal(
-        await withRestored([this.target, ...flags], usersOf),
-        seen.pairs,
-        `law 1: ${flags}`,
-      );
+      assert.equal(await withRestored([this.target, ...flags], usersOf), seen.pairs, `law 1: ${flags}`);
     }
-    if (!this.isBehind)
-      assert.equal(await withRestored([this.target], usersOf), this.seen.at(-1)?.pairs, "law 2");
+    if (!this.isBehind) assert.equal(await withRestored([this.target], usersOf), this.seen.at(-1)?.pairs, "law 2");
   }
 
   /** Notes what `change` leaves. */
@@ -208,8 +197,7 @@ class RealLife {
   }
 
   private async loss(): Promise<void> {
-    const { generation = 1 } =
-      (await spansOf(this.target)).findLast(({ isBranch }) => !isBranch) ?? {};
+    const { generation = 1 } = (await spansOf(this.target)).findLast(({ isBranch }) => !isBranch) ?? {};
     const { bases, log } = filesOf(backupPlace(this.target), generation);
     const segment = async () => log.remove(this.prng.pick((await log.list()).slice(-3)));
     await this.prng.pick([segment, () => log.removeAll(), () => bases.removeAll()])();
@@ -222,14 +210,9 @@ class RealLife {
       await this.write(db);
       const [queue, runs] = [db.text.queue(["jobs"]), [] as bigint[]];
       const name = `job ${this.made++}`;
-      const worker = queue.work(
-        async ({ value }) => void (value === name && runs.push(await db.timestamp())),
-      );
+      const worker = queue.work(async ({ value }) => void (value === name && runs.push(await db.timestamp())));
       await queue.add(name);
-      await eventually(
-        "the job has run",
-        async () => runs.length > 0 && (await queue.counts()).active === 0,
-      );
+      await eventually("the job has run", async () => runs.length > 0 && (await queue.counts()).active === 0);
       const then = await usersOf(db);
       const lock = await db.lock(["leader"]);
       const watch = db.text.watch(USERS);
@@ -242,15 +225,10 @@ class RealLife {
       })();
       await this.noting(db, () => db.put(["user", 9], "mistake"));
       await eventually("the watch has the mistake", () => mirror.has("user,9"));
-      await this.noting(db, () =>
-        done("--data-dir", this.dir, "undo", "--at", `${runs[0]}`, "--yes"),
-      );
+      await this.noting(db, () => done("--data-dir", this.dir, "undo", "--at", `${runs[0]}`, "--yes"));
       assert.equal(await usersOf(db), then);
       await eventually("the job runs again in the open worker", () => runs.length > 1);
-      await eventually(
-        "the watch follows",
-        () => `${[...mirror].map((pair) => pair.join("=")).sort()}` === `${then}`,
-      );
+      await eventually("the watch follows", () => `${[...mirror].map((pair) => pair.join("=")).sort()}` === `${then}`);
       const rival = await db.lock(["leader"], { timeoutMs: 300 }).catch(() => undefined);
       assert.ok(rival === undefined && !lock.signal.aborted, "the lock has one holder");
       await Promise.all([worker.close(), lock.release()]);

@@ -107,27 +107,14 @@ function inDirectory(config: Config, prng: Prng): Site {
 }
 
 async function onHosts(config: Config, prng: Prng): Promise<Site> {
-  const settings = Object.fromEntries(
-    Object.entries(config).map(([key, value]) => [key, JSON.stringify(value)]),
-  );
-  const cluster = new JoinedCluster(
-    { prepare: (host) => void Object.assign(host.settings, settings) },
-    3,
-  );
+  const settings = Object.fromEntries(Object.entries(config).map(([key, value]) => [key, JSON.stringify(value)]));
+  const cluster = new JoinedCluster({ prepare: (host) => void Object.assign(host.settings, settings) }, 3);
   await cluster.start();
   const banks = new Banks([`rutile://${cluster.endpoints.join()}`, "{}"], prng);
   banks.start();
   const destroy = async ({ address }: { readonly address: string }): Promise<void> => {
-    const [channel, range] = [
-      openChannel(address),
-      { startKey: utf8("temp/"), endKey: utf8("temp0") },
-    ];
-    const reply = await callUnary(
-      channel,
-      methodInfo("tikvpb.Tikv", "UnsafeDestroyRange"),
-      range,
-      30_000,
-    );
+    const [channel, range] = [openChannel(address), { startKey: utf8("temp/"), endKey: utf8("temp0") }];
+    const reply = await callUnary(channel, methodInfo("tikvpb.Tikv", "UnsafeDestroyRange"), range, 30_000);
     channel.close();
     assert.ok(reply.ok && !reply.value.regionError, JSON.stringify(reply));
   };
@@ -181,40 +168,26 @@ function linesOf(pairs: readonly SeenPair[], nowTs: bigint): string[] {
   const lasting = pairs.filter(
     ({ expiresTs }) => expiresTs === "0" || secondsOfTs(BigInt(expiresTs)) > secondsOfTs(nowTs),
   );
-  return lasting.map(
-    ({ expiresTs, key, value }) => `${key}=${value} ${secondsOfTs(BigInt(expiresTs))}`,
-  );
+  return lasting.map(({ expiresTs, key, value }) => `${key}=${value} ${secondsOfTs(BigInt(expiresTs))}`);
 }
 
 function checkMoment(target: string, then: SeenSnapshot): Promise<void> {
   return withRestored([target, "--at", then.ts], async (db) => {
     const { pairs, ts } = await snapshotOf(db);
-    assert.equal(
-      linesOf(pairs, BigInt(ts)),
-      linesOf(then.pairs, BigInt(ts)),
-      `the moment ${then.ts}`,
-    );
+    assert.equal(linesOf(pairs, BigInt(ts)), linesOf(then.pairs, BigInt(ts)), `the moment ${then.ts}`);
   });
 }
 
 /** Writes a segment again, with right sums but without its last change of an account. Returns the moment of that. */
-async function dropChange(
-  bucket: Bucket,
-  target: string,
-  seen: readonly SeenSnapshot[],
-): Promise<SeenSnapshot> {
+async function dropChange(bucket: Bucket, target: string, seen: readonly SeenSnapshot[]): Promise<SeenSnapshot> {
   const log = new LogTarget(backupPlace(target));
   const { marks } = await log.listBases();
-  for (const number of (await log.numbers())
-    .filter((it) => it > (marks.at(-1)?.number ?? 0))
-    .reverse()) {
+  for (const number of (await log.numbers()).filter((it) => it > (marks.at(-1)?.number ?? 0)).reverse()) {
     const found = await log.reading(number, async (head, reader) => {
       const then = seen.find(({ ts }) => BigInt(ts) > head.fromTs && BigInt(ts) <= head.toTs);
       const blocks = [];
       for await (const block of reader.blocks()) blocks.push(block);
-      const all = blocks.flatMap(({ changes, part }) =>
-        changes.map((change) => ({ change, part })),
-      );
+      const all = blocks.flatMap(({ changes, part }) => changes.map((change) => ({ change, part })));
       const dropped = all.findLast(
         ({ change }) =>
           change.ts > (marks.at(-1)?.snapshotTs ?? 0n) &&
@@ -223,12 +196,8 @@ async function dropChange(
       );
       if (dropped === undefined) return undefined;
       const builder = new SegmentBuilder();
-      for (const { change, part } of all)
-        if (change !== dropped.change) builder.add(part, packChanges([change]));
-      bucket.objects.set(
-        log.pathOf(number).replace("s3://bucket/", ""),
-        Buffer.from(await builder.finish(head)),
-      );
+      for (const { change, part } of all) if (change !== dropped.change) builder.add(part, packChanges([change]));
+      bucket.objects.set(log.pathOf(number).replace("s3://bucket/", ""), Buffer.from(await builder.finish(head)));
       return then;
     });
     if (found !== undefined) return found;
@@ -238,76 +207,65 @@ async function dropChange(
 
 const canRun = PLACE !== "hosts" || requires("etcd", () => hasProgram("etcd"));
 
-(canRun ? test : test.skip)(
-  `${PLACE}: each restored moment equals the snapshot that was read then`,
-  () =>
-    withBucket(async (bucket, { location }) => {
-      bucket.pageKeys = 1000;
-      const prng = testPrng(1);
-      const target = `s3://bucket/shop?endpoint=${location.endpoint}&access-key=ACCESS&secret-access-key=SECRET`;
-      const config = backedUp(target, GC);
-      const site = PLACE === "hosts" ? await onHosts(config, prng) : inDirectory(config, prng);
-      const { banks, ctl } = site;
-      try {
-        await reaches(target);
-        const split = async (): Promise<void> => {
-          const key = `${prng.pick(["account", "cart", "session"])}/${prng.below(30)}`;
-          const [{ id }] = JSON.parse(
-            (await runCtl(...ctl, "--json", "region", "--txn", "--key", key)).out,
-          );
-          await runCtl(...ctl, "operator", "add", "split-region", "--txn", `${id}`, key);
-        };
-        const s3 = () => failS3(bucket, banks, prng);
-        const both = () => Promise.all([s3(), site.kill()]);
-        const bypass = async (): Promise<void> => {
-          const before = await banks.goOn(1);
-          await site.bypass();
-          await eventually("a new base", async () => (await reaches(target)) > before);
-        };
-        const faults = [site.kill, site.kill, both, s3, s3, split, split, split, bypass];
-        prng.shuffle(faults);
-        for (const fault of faults) await banks.goOn(prng.range(3, 12)).then<unknown>(fault);
-        await reaches(target, await banks.goOn(20));
-        await eventually("GC has run", async () => {
-          const [safePoint] = JSON.parse(
-            (await sleep(200).then(() => runCtl(...ctl, "--json", "gc"))).out,
-          );
-          return BigInt(safePoint.timestamp) > BigInt(banks.seen[0]?.ts ?? 0);
-        });
-        assert.ok(
-          JSON.parse((await runCtl(...ctl, "--json", "regions")).out).length > 1,
-          "Regions have split",
-        );
-      } finally {
-        await site.close();
-      }
+(canRun ? test : test.skip)(`${PLACE}: each restored moment equals the snapshot that was read then`, () =>
+  withBucket(async (bucket, { location }) => {
+    bucket.pageKeys = 1000;
+    const prng = testPrng(1);
+    const target = `s3://bucket/shop?endpoint=${location.endpoint}&access-key=ACCESS&secret-access-key=SECRET`;
+    const config = backedUp(target, GC);
+    const site = PLACE === "hosts" ? await onHosts(config, prng) : inDirectory(config, prng);
+    const { banks, ctl } = site;
+    try {
+      await reaches(target);
+      const split = async (): Promise<void> => {
+        const key = `${prng.pick(["account", "cart", "session"])}/${prng.below(30)}`;
+        const [{ id }] = JSON.parse((await runCtl(...ctl, "--json", "region", "--txn", "--key", key)).out);
+        await runCtl(...ctl, "operator", "add", "split-region", "--txn", `${id}`, key);
+      };
+      const s3 = () => failS3(bucket, banks, prng);
+      const both = () => Promise.all([s3(), site.kill()]);
+      const bypass = async (): Promise<void> => {
+        const before = await banks.goOn(1);
+        await site.bypass();
+        await eventually("a new base", async () => (await reaches(target)) > before);
+      };
+      const faults = [site.kill, site.kill, both, s3, s3, split, split, split, bypass];
+      prng.shuffle(faults);
+      for (const fault of faults) await banks.goOn(prng.range(3, 12)).then<unknown>(fault);
+      await reaches(target, await banks.goOn(20));
+      await eventually("GC has run", async () => {
+        const [safePoint] = JSON.parse((await sleep(200).then(() => runCtl(...ctl, "--json", "gc"))).out);
+        return BigInt(safePoint.timestamp) > BigInt(banks.seen[0]?.ts ?? 0);
+      });
+      assert.ok(JSON.parse((await runCtl(...ctl, "--json", "regions")).out).length > 1, "Regions have split");
+    } finally {
+      await site.close();
+    }
 
-      await done("backup", "verify", target);
-      const spans = await spansOf(target);
-      // A base that begins before all stores have heard of the backup is a single moment.
-      assert.is(
-        spans.filter(({ first, last }) => last > first).length,
-        2,
-        `only the bypass leaves a gap: ${await done("backup", "status", target)}`,
-      );
-      const isCovered = ({ ts }: SeenSnapshot): boolean =>
-        spans.some(({ first, last }) => first <= BigInt(ts) && BigInt(ts) <= last);
-      const covered = banks.seen.filter(isCovered);
-      assert.ok(covered.length >= 2 * MOMENTS, `${covered.length} of ${banks.seen.length}`);
-      prng.shuffle(covered);
-      for (const then of covered.slice(0, MOMENTS)) await checkMoment(target, then);
-      for (const { ts } of banks.seen
-        .filter((it) => !isCovered(it))
-        .filter((_, at) => at % 10 === 0))
-        await refused("--data-dir", tmpDir("never"), "restore", target, "--at", ts);
+    await done("backup", "verify", target);
+    const spans = await spansOf(target);
+    // A base that begins before all stores have heard of the backup is a single moment.
+    assert.is(
+      spans.filter(({ first, last }) => last > first).length,
+      2,
+      `only the bypass leaves a gap: ${await done("backup", "status", target)}`,
+    );
+    const isCovered = ({ ts }: SeenSnapshot): boolean =>
+      spans.some(({ first, last }) => first <= BigInt(ts) && BigInt(ts) <= last);
+    const covered = banks.seen.filter(isCovered);
+    assert.ok(covered.length >= 2 * MOMENTS, `${covered.length} of ${banks.seen.length}`);
+    prng.shuffle(covered);
+    for (const then of covered.slice(0, MOMENTS)) await checkMoment(target, then);
+    for (const { ts } of banks.seen.filter((it) => !isCovered(it)).filter((_, at) => at % 10 === 0))
+      await refused("--data-dir", tmpDir("never"), "restore", target, "--at", ts);
 
-      const planted = await dropChange(bucket, target, covered);
-      const verdict = await checkMoment(target, planted).then(
-        () => "it passed",
-        (error: Error) => error.message,
-      );
-      assert.match(verdict, /^the moment \d+$/, verdict);
-    }),
+    const planted = await dropChange(bucket, target, covered);
+    const verdict = await checkMoment(target, planted).then(
+      () => "it passed",
+      (error: Error) => error.message,
+    );
+    assert.match(verdict, /^the moment \d+$/, verdict);
+  }),
 );
 
 test.run();

@@ -47,9 +47,7 @@ async function withServer(
 
 /** Returns the pairs of a restored directory, as `scan` with these flags shows them. */
 async function scanned(dir: string, ...flags: string[]): Promise<string[]> {
-  const rows: { key: string; value: string }[] = JSON.parse(
-    (await runCtl("--data-dir", dir, "--json", ...flags)).out,
-  );
+  const rows: { key: string; value: string }[] = JSON.parse((await runCtl("--data-dir", dir, "--json", ...flags)).out);
   return rows.map(({ key, value }) => `${key}=${value}`);
 }
 
@@ -95,31 +93,13 @@ test("API V2: raw keys and new keyspaces are logged; a raw range delete ends the
   assert.equal(await scanned(early, "scan", "--no-txn"), ["a=1", "b=2"]);
   const file = join(tmpDir("export"), "pairs.jsonl");
   await done("--data-dir", early, "export", "--no-txn", "--prefix", "b", file);
-  assert.ok(
-    Math.abs(JSON.parse(readFileSync(file, "utf8")).expires - Date.now() / 1000 - 9000) < 300,
-  );
+  assert.ok(Math.abs(JSON.parse(readFileSync(file, "utf8")).expires - Date.now() / 1000 - 9000) < 300);
   assert.equal(await scanned(early, "--keyspace", "shop", "scan", "--txn"), ["t=in the shop"]);
-  assert.equal(await scanned(await restoredAt(target, at.beforeDelete), "scan", "--no-txn"), [
-    "a=just before",
-    "b=2",
-  ]);
-  assert.match(
-    await refused("--data-dir", newDir(), "restore", target, "--at", `${at.afterDelete}`),
-    /a range delete/,
-  );
+  assert.equal(await scanned(await restoredAt(target, at.beforeDelete), "scan", "--no-txn"), ["a=just before", "b=2"]);
+  assert.match(await refused("--data-dir", newDir(), "restore", target, "--at", `${at.afterDelete}`), /a range delete/);
   const newest = await restoredAt(target);
   assert.equal(await scanned(newest, "scan", "--no-txn"), ["d=just before the stop"]);
-  await done(
-    "--data-dir",
-    newest,
-    "undo",
-    "--no-txn",
-    "--from",
-    target,
-    "--at",
-    `${at.beforeDelete}`,
-    "--yes",
-  );
+  await done("--data-dir", newest, "undo", "--no-txn", "--from", target, "--at", `${at.beforeDelete}`, "--yes");
   assert.equal(await scanned(newest, "scan", "--no-txn"), ["a=just before", "b=2"]);
 });
 
@@ -134,12 +114,7 @@ test("API V1: no moment has the keys that UnsafeDestroyRange has taken", async (
     await reaches(target, await db.timestamp());
     const channel = openChannel(store);
     const range = { startKey: utf8("b"), endKey: utf8("c") };
-    const reply = await callUnary(
-      channel,
-      methodInfo("tikvpb.Tikv", "UnsafeDestroyRange"),
-      range,
-      10_000,
-    );
+    const reply = await callUnary(channel, methodInfo("tikvpb.Tikv", "UnsafeDestroyRange"), range, 10_000);
     channel.close();
     assert.ok(reply.ok && reply.value.error === "");
     const after = await db.timestamp();
@@ -189,8 +164,7 @@ test("a lag shows in the metric and on the page, and no key of S3 does", () =>
     await withServer("V1", target, async (node) => {
       const { pd } = node.ready;
       const { serve } = bucket;
-      const text = async (path: string): Promise<string> =>
-        (await fetch(`http://${pd}${path}`)).text();
+      const text = async (path: string): Promise<string> => (await fetch(`http://${pd}${path}`)).text();
       bucket.serve = () => ({ status: 503 });
       await done("--pd", pd, "put", "--txn", "a", "1");
       await eventually(

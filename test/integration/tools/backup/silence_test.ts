@@ -10,15 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { open } from "../../../../src/open/index.js";
-import {
-  backedUp,
-  type Config,
-  done,
-  reaches,
-  refused,
-  restored,
-  spansOf,
-} from "../../../support/backup/moments.js";
+import { backedUp, type Config, done, reaches, refused, restored, spansOf } from "../../../support/backup/moments.js";
 import { refusal, withBucket } from "../../../support/backup/s3_bucket.js";
 import { Shop } from "../../../support/backup/shop.js";
 import { eventually } from "../../../support/eventually.js";
@@ -51,10 +43,7 @@ test("a program without a log hears of a stranger's target, a new key, and a set
   writeFileSync(keyFile, "ab".repeat(32));
   const keyed = await heardBy(shop.dir, { ...config, "backup.key-path": keyFile }, work);
   assert.match(keyed, /is not encrypted.*a new key needs a new target/);
-  assert.match(
-    await heardBy(shop.dir, SMALL, FAULT + work),
-    /has stopped: backup.continuous is not set/,
-  );
+  assert.match(await heardBy(shop.dir, SMALL, FAULT + work), /has stopped: backup.continuous is not set/);
   await done("--data-dir", shop.dir, "gc", "barrier-delete", "rutile-backup");
   assert.is(await heardBy(shop.dir, SMALL, work), "");
 });
@@ -97,9 +86,7 @@ for (const [what, loss] of Object.entries(LOSSES)) {
       for (const path of loss(shop.files())) rmSync(path ?? "");
       await db.put("b", "4");
       await shop.warned(/(is missing|has lost its bases); it takes a new base/);
-      await eventually("the fault is over", () =>
-        sleep(100).then(async () => !(await db.backupStatus()).fault),
-      );
+      await eventually("the fault is over", () => sleep(100).then(async () => !(await db.backupStatus()).fault));
     });
     assert.equal(await restored(shop.target), ["a=3", "b=4"]);
     await done("backup", "status", shop.target, "--max-age", "10m");
@@ -127,8 +114,7 @@ test("after the loss of log/, the retention keeps the new log; short runs renew 
 test("keys that may not delete cost a warning, and no further base", () =>
   withBucket(async (bucket, { url }) => {
     bucket.pageKeys = 1000;
-    bucket.serve = ({ apply, operation }) =>
-      operation === "delete" ? refusal(403, "AccessDenied") : apply();
+    bucket.serve = ({ apply, operation }) => (operation === "delete" ? refusal(403, "AccessDenied") : apply());
     const [dir, log] = [new Shop().dir, new LogLines()];
     const run = async (value: string): Promise<void> => {
       const db = await open(dir, { config: backedUp(url, PATIENT), log });
@@ -138,9 +124,7 @@ test("keys that may not delete cost a warning, and no further base", () =>
     bucket.objects.set(`some/prefix/bases/base-${"1".repeat(18)}/txn.bin`, Buffer.alloc(1));
     await run("2");
     const warned = log.lines.filter(({ level }) => level === "warn").map(({ message }) => message);
-    assert.equal(warned, [
-      "the continuous backup cannot remove old files, so its target keeps growing",
-    ]);
+    assert.equal(warned, ["the continuous backup cannot remove old files, so its target keeps growing"]);
     assert.equal(
       (await spansOf(url)).map(({ bases }) => bases),
       [1],
@@ -158,10 +142,7 @@ test("the lag outlives a restart, and --max-age and backupStatus() agree with th
     const last = (await spansOf(url)).at(-1)?.last;
     await done("backup", "status", url, "--max-age", "10m");
     await sleep(3000);
-    assert.match(
-      await refused("backup", "status", url, "--max-age", "2s"),
-      /the newest point in time, .* s old/,
-    );
+    assert.match(await refused("backup", "status", url, "--max-age", "2s"), /the newest point in time, .* s old/);
     bucket.serve = () => refusal(503, "SlowDown");
     const config = `backup.continuous = ${JSON.stringify(url)}\n`;
     const node = await startRutile({ dataDir: shop.dir, config });

@@ -21,10 +21,7 @@ type Ctl = (...args: string[]) => Promise<string>;
 const newPath = (name = "it"): string => join(tmpDir("undo-live"), name);
 const IDLE = { waiting: 0, delayed: 0, active: 0, failed: 0 };
 
-async function withStore(
-  config: Config,
-  work: (db: Client, ctl: Ctl) => Promise<void>,
-): Promise<void> {
+async function withStore(config: Config, work: (db: Client, ctl: Ctl) => Promise<void>): Promise<void> {
   const dir = newPath();
   const db = await open(dir, { config: { ...SMALL, ...config } });
   await work(db, (...args) => done("--data-dir", dir, ...args)).finally(() => db.close());
@@ -100,10 +97,7 @@ for (const mode of ["V1", "V2"] as const) {
         runs = [];
       };
       await allRan();
-      assert.match(
-        await ctl("undo", "--at", `${at}`),
-        "the 3 from that time are requeued, replacing 1",
-      );
+      assert.match(await ctl("undo", "--at", `${at}`), "the 3 from that time are requeued, replacing 1");
       for (const command of [
         ["undo", "--at", `${at}`, "--yes"],
         ["undo", "--from", backup, "--prefix", '["mails"]', "--yes"],

@@ -10,15 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type Client, open } from "../../../../src/open/index.js";
-import {
-  backedUp,
-  type Config,
-  done,
-  pairsOf,
-  reaches,
-  refused,
-  restored,
-} from "../../../support/backup/moments.js";
+import { backedUp, type Config, done, pairsOf, reaches, refused, restored } from "../../../support/backup/moments.js";
 import { runCtl } from "../../../support/client/ctl.js";
 import { sectionOf } from "../../../support/docs/pages.js";
 import { eventually } from "../../../support/eventually.js";
@@ -44,8 +36,7 @@ async function withShop(
 for (const mode of ["V1", "V2"] as const) {
   test(`${mode}: an undo says what it would do, does it under a watch, and is undone`, () =>
     withShop(KEY_MODES[mode], async (db, dir) => {
-      const undo = (...args: string[]): Promise<string> =>
-        done("--data-dir", dir, "undo", ...USERS, ...args);
+      const undo = (...args: string[]): Promise<string> => done("--data-dir", dir, "undo", ...USERS, ...args);
       for (const id of [1, 2, 3]) await db.put(["user", id], `old ${id}`);
       await db.put(["user", 4], "expires", { ttlSeconds: 9000 });
       await db.put(["user", 5], "has expired", { ttlSeconds: 1 });
@@ -93,10 +84,7 @@ test("after a kill, the same command goes on with its moment although the age me
     const exited = once(child, "exit");
     let printed = "";
     child.stderr.on("data", (text) => (printed += text));
-    const [first] = await eventually(
-      "it says where it goes",
-      () => /goes back to .*\n/.exec(printed) ?? false,
-    );
+    const [first] = await eventually("it says where it goes", () => /goes back to .*\n/.exec(printed) ?? false);
     await eventually("it has begun", async () => (await db.count({ limit: 1 })) > 0);
     child.kill("SIGKILL");
     await exited;
@@ -123,9 +111,7 @@ test("gc.life-time changes while PD runs; what GC has taken comes from the backu
     await done(...ctl, "config", "set", "gc.life-time=100ms");
     await eventually("GC has passed", async () => {
       await db.put("other", "new").then(() => sleep(200));
-      return /GC has passed .*--from/.test(
-        (await runCtl(...ctl, "undo", ...USERS, "--at", `${at}`)).error,
-      );
+      return /GC has passed .*--from/.test((await runCtl(...ctl, "undo", ...USERS, "--at", `${at}`)).error);
     });
     await done(...ctl, "config", "set", "gc.life-time=configured");
     assert.match(await done(...ctl, "config", "show"), /gc.life-time +10m/);
@@ -144,10 +130,7 @@ test("gc.life-time changes while PD runs; what GC has taken comes from the backu
 test("each request with a body gets its answer through a directory's socket", () =>
   withShop({}, async (_db, dir) => {
     for (let count = 0; count < 200; count++)
-      assert.match(
-        await refused("--data-dir", dir, "config", "set", "gc.life-time=soon"),
-        "not a valid value",
-      );
+      assert.match(await refused("--data-dir", dir, "config", "set", "gc.life-time=soon"), "not a valid value");
   }));
 
 test("wrong flags are refused before anything is opened", async () => {
@@ -158,8 +141,7 @@ test("wrong flags are refused before anything is opened", async () => {
     ["--at", "5m", "--no-txn"],
     ["--at", "5m", "--start", "b", "--end", "a"],
   ];
-  for (const flags of wrong)
-    assert.is((await runCtl("--data-dir", "/no/such", "undo", ...flags)).code, 2, `${flags}`);
+  for (const flags of wrong) assert.is((await runCtl("--data-dir", "/no/such", "undo", ...flags)).code, 2, `${flags}`);
 });
 
 /** Runs the commands of a recipe, with this test's places and moment for those of the manual. */

@@ -92,10 +92,7 @@ test("after a kill, another backup in another key mode leaves nothing of the fir
     const held = trap(bucket, "hold", LAST_FILE, () => isMarked(dir));
     const ctl = new Rutile(["ctl", "--data-dir", dir, "restore", url], { isServer: false });
     await held.reached();
-    assert.match(
-      await refused("--data-dir", dir, "--timeout", "1", "restore", other),
-      "another restore runs",
-    );
+    assert.match(await refused("--data-dir", dir, "--timeout", "1", "restore", other), "another restore runs");
     const log = new LogLines();
     const waiting = failureOf(open(dir, { shared: true, log }));
     await eventually("it waits", () => log.lines.some(({ message }) => /waits/.test(message)));
@@ -163,10 +160,7 @@ test("a stored mark is read, and a damaged one refuses and lets nothing be clear
     '{"source":"/b","variables":"","needs":"","at":"7","content":"1 7","words":"restore /b --at 7",' +
     '"isDisposable":true,"isAutomatic":false}\n';
   writeFileSync(join(dir, "RESTORING"), stored);
-  assert.is(
-    commandIn(await failureOf(open(dir))),
-    `rutile ctl --data-dir ${dir} restore /b --at 7`,
-  );
+  assert.is(commandIn(await failureOf(open(dir))), `rutile ctl --data-dir ${dir} restore /b --at 7`);
   writeFileSync(join(dir, "RESTORING"), stored.slice(0, -9));
   assert.match(await failureOf(open(dir)), UNFINISHED);
   assert.match(await refused("--data-dir", dir, "restore", early), UNFINISHED);

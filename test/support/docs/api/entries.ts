@@ -1,13 +1,7 @@
 /** Reads the package's exports, and the types that they mention, with the compiler's API. */
 import { join, relative } from "node:path";
 import * as ast from "typescript/unstable/ast";
-import {
-  API,
-  type Checker,
-  type Project,
-  SymbolFlags,
-  type Symbol as TsSymbol,
-} from "typescript/unstable/sync";
+import { API, type Checker, type Project, SymbolFlags, type Symbol as TsSymbol } from "typescript/unstable/sync";
 import { ROOT, textOf } from "../../../tidy/sources.js";
 import { commentOf, genericNameOf, isPublic, nameOf, signatureOf, typeNodesOf } from "./syntax.js";
 
@@ -39,16 +33,14 @@ const DESCRIBED = /^src\/(client\/(?!rpc\/)|open\/|testing\/)/;
 /** These get none: they repeat a public type, or only a simulator needs them. */
 const INTERNAL = ["ClusterControls", "IdMethods", "KeyMode"];
 
-const pathOf = (node: ast.Node): string =>
-  relative(ROOT, node.getSourceFile().fileName).replaceAll("\\", "/");
+const pathOf = (node: ast.Node): string => relative(ROOT, node.getSourceFile().fileName).replaceAll("\\", "/");
 const isOurs = (node: ast.Node): boolean => pathOf(node).startsWith("src/");
 
 /** Leaves out setters, and the implementation of overloads. */
 function declarationsOf(symbol: TsSymbol | undefined): ast.Node[] {
   const nodes = symbol?.declarations.flatMap((handle) => handle.resolve() ?? []) ?? [];
   const isHidden = (node: ast.Node): boolean =>
-    ast.isSetAccessorDeclaration(node) ||
-    (ast.isMethodDeclaration(node) && node.body !== undefined);
+    ast.isSetAccessorDeclaration(node) || (ast.isMethodDeclaration(node) && node.body !== undefined);
   return nodes.length > 1 ? nodes.filter((node) => !isHidden(node)) : nodes;
 }
 
@@ -63,9 +55,7 @@ interface Export {
 }
 
 function exportsOf({ checker, program }: Project): Map<TsSymbol, Export> {
-  const manifest: { exports: Record<string, { default?: string }> } = JSON.parse(
-    textOf("package.json"),
-  );
+  const manifest: { exports: Record<string, { default?: string }> } = JSON.parse(textOf("package.json"));
   const found = new Map<TsSymbol, Export>();
   for (const [subpath, { default: built }] of Object.entries(manifest.exports)) {
     if (built === undefined) continue;
@@ -94,23 +84,14 @@ const hasMembers = (node: ast.Node): node is ast.ClassDeclaration | ast.Interfac
 const isStatic = (node: ast.Node): boolean => node.getText().startsWith("static ");
 
 /** Returns the public members of a type, inherited ones too. Of an alias, those whose comments its line omits. */
-function membersOf(
-  checker: Checker,
-  symbol: TsSymbol,
-  node: ast.Node,
-  isValue: boolean,
-): ast.Node[] {
-  if (!hasMembers(node))
-    return typeNodesOf(node).filter(ast.isPropertySignatureDeclaration).filter(commentOf);
+function membersOf(checker: Checker, symbol: TsSymbol, node: ast.Node, isValue: boolean): ast.Node[] {
+  if (!hasMembers(node)) return typeNodesOf(node).filter(ast.isPropertySignatureDeclaration).filter(commentOf);
   // Programs catch errors, and need not construct them.
   const isError = symbol.name.endsWith("Error");
-  const ofClass = [...node.members].filter(
-    (member) => ast.isConstructorDeclaration(member) || isStatic(member),
-  );
+  const ofClass = [...node.members].filter((member) => ast.isConstructorDeclaration(member) || isStatic(member));
   const properties = checker.getPropertiesOfType(checker.getDeclaredTypeOfSymbol(symbol));
   // As in the source; but the inherited methods of a class, such as get() and put(), are its main ones.
-  const isLate = (member: ast.Node) =>
-    Number((member.parent === node) === ast.isClassDeclaration(node));
+  const isLate = (member: ast.Node) => Number((member.parent === node) === ast.isClassDeclaration(node));
   const inOrder = (a: ast.Node, b: ast.Node): number =>
     isLate(a) - isLate(b) || pathOf(a).localeCompare(pathOf(b), "en") || a.pos - b.pos;
   return [
@@ -119,10 +100,7 @@ function membersOf(
       .filter(({ name }) => !(isError && name === "name"))
       .flatMap(declarationsOf)
       .sort(inOrder),
-  ].filter(
-    (member) =>
-      isOurs(member) && isPublic(member) && !/^#|^\[(?!Symbol\.\w+\])/.test(nameOf(member)),
-  );
+  ].filter((member) => isOurs(member) && isPublic(member) && !/^#|^\[(?!Symbol\.\w+\])/.test(nameOf(member)));
 }
 
 function memberOf(checker: Checker, holder: TsSymbol, node: ast.Node): Member {
@@ -136,9 +114,7 @@ function memberOf(checker: Checker, holder: TsSymbol, node: ast.Node): Member {
     name: nameOf(node),
     owner: nameOf(owner),
     signature: (isStatic(node) ? `${nameOf(owner)}.` : "") + signatureOf(checker, node, isOptional),
-    comment: [commentOf(node), ...inner.map((each) => `\`${nameOf(each)}\`: ${commentOf(each)}`)]
-      .join(" ")
-      .trim(),
+    comment: [commentOf(node), ...inner.map((each) => `\`${nameOf(each)}\`: ${commentOf(each)}`)].join(" ").trim(),
   };
 }
 
@@ -152,15 +128,11 @@ function entriesOf(project: Project): Entry[] {
   /** Skips the bases that users cannot name, as their members are listed anyway. */
   const basesOf = (node: ast.Node): string[] => {
     if (!hasMembers(node)) return [];
-    const clause = node.heritageClauses?.find(
-      ({ token }) => token === ast.SyntaxKind.ExtendsKeyword,
-    );
+    const clause = node.heritageClauses?.find(({ token }) => token === ast.SyntaxKind.ExtendsKeyword);
     return [...(clause?.types ?? [])].flatMap((type) => {
       const [base] = symbolAt(type.expression);
       if (!base || base.flags & SymbolFlags.TypeAlias) return [];
-      const hidden = symbols.get(base)?.modules.length
-        ? undefined
-        : declarationsOf(base).find(isOurs);
+      const hidden = symbols.get(base)?.modules.length ? undefined : declarationsOf(base).find(isOurs);
       return hidden ? basesOf(hidden) : type.getText().replace(/\s+/g, " ");
     });
   };
@@ -182,12 +154,8 @@ function entriesOf(project: Project): Entry[] {
       .filter(ast.isTypeReferenceNode)
       .flatMap(({ typeName }) => symbolAt(typeName))
       .filter(({ name }) => !INTERNAL.includes(name))
-      .filter(
-        (type) =>
-          symbols.has(type) || declarationsOf(type).some((at) => DESCRIBED.test(pathOf(at))),
-      );
-    for (const type of mentioned)
-      if (!symbols.has(type)) symbols.set(type, { modules: [], isValue: false });
+      .filter((type) => symbols.has(type) || declarationsOf(type).some((at) => DESCRIBED.test(pathOf(at))));
+    for (const type of mentioned) if (!symbols.has(type)) symbols.set(type, { modules: [], isValue: false });
     entries.push({
       name: symbol.name,
       path: pathOf(node),
@@ -205,9 +173,7 @@ function entriesOf(project: Project): Entry[] {
 export function readEntries(): Entry[] {
   const api = new API({ cwd: ROOT });
   try {
-    const [project] = api
-      .updateSnapshot({ openProjects: [join(ROOT, "src/tsconfig.json")] })
-      .getProjects();
+    const [project] = api.updateSnapshot({ openProjects: [join(ROOT, "src/tsconfig.json")] }).getProjects();
     if (!project) throw new Error("src/tsconfig.json does not load");
     return entriesOf(project);
   } finally {

@@ -2,8 +2,7 @@
 import type { Entry, Member } from "./entries.js";
 
 /** What stands before this line is the page's introduction, which is kept. */
-export const MARK =
-  "<!-- The rest is generated: REWRITE=1 node build/js/test/run.js docs/api_test -->";
+export const MARK = "<!-- The rest is generated: REWRITE=1 node build/js/test/run.js docs/api_test -->";
 
 /** An entry belongs to the last section that matches its "path name". */
 const SECTIONS: readonly (readonly [title: string, pattern: RegExp])[] = [
@@ -17,20 +16,15 @@ const SECTIONS: readonly (readonly [title: string, pattern: RegExp])[] = [
   ["Errors", /\/errors\.ts|Error$/],
   ["Adapters", /\/open\/(keyv|level|unstorage|source)/],
   ["Testing", /^src\/testing\//],
-  [
-    "Low-level clients",
-    /\/ports\.ts| (Raw|Txn)Client| (ClientPorts|Complete|PublishedPd|Given.*Options)$/,
-  ],
+  ["Low-level clients", /\/ports\.ts| (Raw|Txn)Client| (ClientPorts|Complete|PublishedPd|Given.*Options)$/],
 ];
 
 /** These lead their sections; the rest follow by the alphabet. */
-const LEADING =
-  `open Client OpenTarget OpenOptions connect ConnectTarget ConnectOptions Transaction Snapshot Watch
+const LEADING = `open Client OpenTarget OpenOptions connect ConnectTarget ConnectOptions Transaction Snapshot Watch
   Queue Lock ClientError Cluster RawClient TxnClient`.split(/\s+/);
 const COLUMNS_MAX = 120;
 
-const linkTo = (heading: string): string =>
-  `[${heading}](#${heading.toLowerCase().replaceAll(" ", "-")})`;
+const linkTo = (heading: string): string => `[${heading}](#${heading.toLowerCase().replaceAll(" ", "-")})`;
 const code = (text: string): string => (text.includes("`") ? `\`\` ${text} \`\`` : `\`${text}\``);
 const unique = (names: readonly string[]): string[] => [...new Set(names)];
 
@@ -56,9 +50,7 @@ function originOf({ isTypeOnly, modules: [module] }: Entry): string {
 
 /** A member is described once: under the export that declares it, or else under the first that inherits it. */
 function homeOf({ name, owner }: Member, all: readonly Entry[]): string {
-  const holders = all.filter(({ members }) =>
-    members.some((each) => each.owner === owner && each.name === name),
-  );
+  const holders = all.filter(({ members }) => members.some((each) => each.owner === owner && each.name === name));
   return holders.some((entry) => entry.name === owner && entry.modules.length > 0)
     ? owner
     : (holders[0]?.name ?? owner);
@@ -67,14 +59,10 @@ function homeOf({ name, owner }: Member, all: readonly Entry[]): string {
 function blocksOf(entry: Entry, all: readonly Entry[]): string[] {
   const homes = entry.members.map((member) => homeOf(member, all));
   const at = (home: string): Member[] => entry.members.filter((_, i) => homes[i] === home);
-  const others = (names: readonly string[]): string[] =>
-    unique(names).filter((name) => name !== entry.name);
-  const own = at(entry.name).map(
-    ({ comment, signature }) => code(signature) + (comment && ` — ${comment}`),
-  );
+  const others = (names: readonly string[]): string[] => unique(names).filter((name) => name !== entry.name);
+  const own = at(entry.name).map(({ comment, signature }) => code(signature) + (comment && ` — ${comment}`));
   const inherited = others(homes).map(
-    (home) =>
-      `As in ${linkTo(home)}: ${unique(at(home).map(({ name }) => code(name))).join(", ")}.`,
+    (home) => `As in ${linkTo(home)}: ${unique(at(home).map(({ name }) => code(name))).join(", ")}.`,
   );
   const shown = [entry, ...at(entry.name)].flatMap(({ signature }) => signature.split(/\W+/));
   const types = others(entry.mentions).filter((name) => shown.includes(name));
@@ -92,11 +80,8 @@ function rankOf({ modules, name }: Entry): number {
 }
 
 export function pageOf(entries: readonly Entry[]): string {
-  const sorted = entries.toSorted(
-    (a, b) => rankOf(a) - rankOf(b) || a.name.localeCompare(b.name, "en"),
-  );
-  const titleOf = ({ name, path }: Entry) =>
-    SECTIONS.findLast(([, pattern]) => pattern.test(`${path} ${name}`))?.[0];
+  const sorted = entries.toSorted((a, b) => rankOf(a) - rankOf(b) || a.name.localeCompare(b.name, "en"));
+  const titleOf = ({ name, path }: Entry) => SECTIONS.findLast(([, pattern]) => pattern.test(`${path} ${name}`))?.[0];
   const sections = SECTIONS.map(([title]) => ({
     title,
     own: sorted.filter((entry) => titleOf(entry) === title),
@@ -106,9 +91,6 @@ export function pageOf(entries: readonly Entry[]): string {
     const exported = own.filter(({ modules }) => modules.length > 0);
     return bullet(`**${linkTo(title)}**: ${exported.map(({ name }) => linkTo(name)).join(", ")}`);
   });
-  const body = sections.flatMap(({ own, title }) => [
-    `## ${title}`,
-    ...own.flatMap((entry) => blocksOf(entry, all)),
-  ]);
+  const body = sections.flatMap(({ own, title }) => [`## ${title}`, ...own.flatMap((entry) => blocksOf(entry, all))]);
   return `${[MARK, contents.join("\n"), ...body].filter(Boolean).join("\n\n")}\n`;
 }

@@ -62,22 +62,16 @@ function parameterOf(checker: Checker, node: ast.ParameterDeclaration): string {
 
 /** Returns the signature of a function, constant, type alias or member. */
 export function signatureOf(checker: Checker, node: Declaration, isOptional = false): string {
-  const name =
-    genericNameOf(node) + (isOptional || node.postfixToken?.getText() === "?" ? "?" : "");
+  const name = genericNameOf(node) + (isOptional || node.postfixToken?.getText() === "?" ? "?" : "");
   if (ast.isTypeAliasDeclaration(node)) return `type ${name} = ${lineOf(node.type)}`;
-  if (!node.parameters || node.kind === ast.SyntaxKind.GetAccessor)
-    return `${name}: ${typeOf(checker, node)}`;
+  if (!node.parameters || node.kind === ast.SyntaxKind.GetAccessor) return `${name}: ${typeOf(checker, node)}`;
   const list = `(${node.parameters.map((parameter) => parameterOf(checker, parameter)).join(", ")})`;
   if (node.kind === ast.SyntaxKind.Constructor) return `new ${nameOf(node.parent)}${list}`;
   return node.type ? `${name}${list}: ${lineOf(node.type)}` : name + list;
 }
 
 /** Returns the nodes in the types of a signature, leaving out bodies and initial values. */
-export function typeNodesOf({
-  parameters = [],
-  type,
-  typeParameters = [],
-}: Declaration): ast.Node[] {
+export function typeNodesOf({ parameters = [], type, typeParameters = [] }: Declaration): ast.Node[] {
   const nodes = [...typeParameters, ...parameters.flatMap((each) => each.type ?? [])];
   if (type) nodes.push(type);
   for (const node of nodes) node.forEachChild((child) => void nodes.push(child));

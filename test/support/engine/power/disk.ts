@@ -51,8 +51,7 @@ function folderOf(image: Image): Folder {
 
 function imageOf(folder: Folder, cut: Prng | undefined): Image {
   const names = cut?.pick(folder.states.slice(folder.synced)) ?? folder.newest;
-  const bytesOf = (file: File): Buffer =>
-    cut === undefined ? Buffer.concat(file.newest) : torn(file, cut);
+  const bytesOf = (file: File): Buffer => (cut === undefined ? Buffer.concat(file.newest) : torn(file, cut));
   return Object.fromEntries(
     [...names].map(([name, it]) => [name, it instanceof File ? bytesOf(it) : imageOf(it, cut)]),
   );

@@ -39,10 +39,7 @@ function afterFirstPromises(steps: readonly Step[]): number[] {
   return moments;
 }
 
-export async function cutPower(
-  name: WorkloadName,
-  { cuts, rounds, seed }: PowerCuts,
-): Promise<void> {
+export async function cutPower(name: WorkloadName, { cuts, rounds, seed }: PowerCuts): Promise<void> {
   const prng = new Prng(BigInt(seed));
   const home = realpathSync(tmpDirInMemory("power"));
   const root = join(home, "disk");
@@ -62,10 +59,7 @@ export async function cutPower(
     writeImage(root, after([]).image);
     const args = [PROGRAM, name, join(root, DATA), `${prng.nextU32()}`];
     const steps = await trace({ args, root, traceFile: join(home, "trace") });
-    assert.ok(
-      isDeepStrictEqual(after(steps).image, readImage(root)),
-      "the trace explains every byte",
-    );
+    assert.ok(isDeepStrictEqual(after(steps).image, readImage(root)), "the trace explains every byte");
     assert.ok(
       steps.some(({ kind }) => kind === "print"),
       "the trace shows the promises",

@@ -36,10 +36,7 @@ function mustHave(last: number, promised: string): void {
 }
 
 /** The smallest memtable makes RocksDB change its log, flush and compact in each round. */
-async function withEngine(
-  path: string,
-  work: (engine: Engine, last: number) => Promise<void>,
-): Promise<void> {
+async function withEngine(path: string, work: (engine: Engine, last: number) => Promise<void>): Promise<void> {
   const sizes = { blockCacheBytes: MIB, writeBufferBytes: 64 * KIB };
   const engine = await openEngine({
     path,
@@ -55,11 +52,7 @@ async function withEngine(
 }
 
 /** Each round draws one of `periods`, and promises one batch in so many. */
-function batches(
-  isHonest: boolean,
-  periods = [2, 6, 30],
-  ways: readonly Sync[] = ["with", "after"],
-): Workload {
+function batches(isHonest: boolean, periods = [2, 6, 30], ways: readonly Sync[] = ["with", "after"]): Workload {
   const writeOne = async (engine: Engine, number: number, sync: Sync): Promise<void> => {
     const batch = engine.newWriteBatch();
     sequenceBatch(batch, number);
@@ -140,8 +133,7 @@ const acrossRegions: Workload = {
         const ctl = (...words: string[]) => runCtl("--data-dir", dir, "--json", ...words);
         await eventually("two Regions", async () => {
           const [first, second] = JSON.parse((await ctl("regions")).out);
-          if (!second)
-            await ctl("operator", "add", "--txn", "split-region", `${first.id}`, '["row"]');
+          if (!second) await ctl("operator", "add", "--txn", "split-region", `${first.id}`, '["row"]');
           return second !== undefined;
         });
       },

@@ -24,9 +24,7 @@ export async function levelFace(db: RutileLevel, ledger: Ledger, draw: Draw): Pr
     batch: () => {
       const all = draw.writes();
       const operations = all.map(([key, value]) =>
-        value === undefined
-          ? ({ type: "del", key } as const)
-          : ({ type: "put", key, value } as const),
+        value === undefined ? ({ type: "del", key } as const) : ({ type: "put", key, value } as const),
       );
       return ledger.write(all, db.batch(operations));
     },
@@ -87,8 +85,7 @@ export function keyvFace(store: KeyvRutile, ledger: Ledger, draw: Draw): Face {
       return ledger.read(keys, store.getMany(keys));
     },
   };
-  const clear = () =>
-    ledger.write(ledger.deletions(ledger.pairs().map(([key]) => key)), store.clear());
+  const clear = () => ledger.write(ledger.deletions(ledger.pairs().map(([key]) => key)), store.clear());
   const pairs = async (): Promise<Write[]> => {
     const all: Write[] = [];
     for await (const pair of store.iterator()) all.push(pair);

@@ -102,9 +102,7 @@ function readsOf(db: Db, ledger: Ledger, draw: Draw): Calls {
     },
     snapshot: () => {
       const { keys, range } = draw.range(true);
-      const call = db
-        .snapshot()
-        .then((it) => pairsOf(it.reverseScan(range)).finally(() => it.close()));
+      const call = db.snapshot().then((it) => pairsOf(it.reverseScan(range)).finally(() => it.close()));
       return ledger.scan(keys, range.limit, call);
     },
     ttl: () => {
@@ -214,12 +212,7 @@ function longOf(db: Db, ledger: Ledger, draw: Draw, losesLocks: boolean): Calls 
 }
 
 /** If the store `losesLocks`, as in a restart, a commit may be aborted; it must then have written nothing. */
-export function clientFace(
-  { text: db }: Client,
-  ledger: Ledger,
-  draw: Draw,
-  losesLocks = false,
-): Face {
+export function clientFace({ text: db }: Client, ledger: Ledger, draw: Draw, losesLocks = false): Face {
   return {
     writes: writesOf(db, ledger, draw),
     reads: readsOf(db, ledger, draw),

@@ -50,8 +50,7 @@ export class Ledger {
    */
   during(keys: readonly string[], isFixed = false): () => Value[][] {
     const begun = keys.map((key) => this.of(key)).map((it) => ({ ...it, end: it.values.length }));
-    return () =>
-      begun.map(({ end, floor, values }) => values.slice(floor, isFixed ? end : undefined));
+    return () => begun.map(({ end, floor, values }) => values.slice(floor, isFixed ? end : undefined));
   }
 
   /** Checks a read that has just been called. It returns values for the keys, or for the first of them. */
@@ -69,12 +68,7 @@ export class Ledger {
   }
 
   /** Checks a scan over `keys`, which are in its order. */
-  scan(
-    keys: readonly string[],
-    limit: number,
-    call: Promise<Write[]>,
-    isFixed = false,
-  ): Promise<void> {
+  scan(keys: readonly string[], limit: number, call: Promise<Write[]>, isFixed = false): Promise<void> {
     const values = call.then((pairs) => {
       const found = new Map(pairs);
       const order = pairs.map(([key]) => key);

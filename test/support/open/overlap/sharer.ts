@@ -25,15 +25,7 @@ export interface SharerTask {
 }
 
 const { dir, face, name, seed, ...task } = JSON.parse(process.argv[2] as string) as SharerTask;
-const LIMITS = [
-  "timeout",
-  "requestTimeout",
-  "pdTimeout",
-  "connectTimeout",
-  "closeTimeout",
-  "lockWait",
-  "retryBudget",
-];
+const LIMITS = ["timeout", "requestTimeout", "pdTimeout", "connectTimeout", "closeTimeout", "lockWait", "retryBudget"];
 const endless = Object.fromEntries(LIMITS.map((limit) => [`${limit}Ms`, Infinity]));
 const options: OpenOptions = { shared: true, ...endless, ...task.options };
 const prng = new Prng(BigInt(seed));
@@ -73,10 +65,8 @@ async function watchAll(db: Client): Promise<void> {
 
 const FACES: Record<SharerTask["face"], Parameters<typeof runWaves>[0]> = {
   client: async (...model) => clientFace(await open(dir, options), ...model, true),
-  Level: (...model) =>
-    levelFace(new RutileLevel(dir, { prefix: `${name}/`, client: options }), ...model),
-  Keyv: async (...model) =>
-    keyvFace(Object.assign(new KeyvRutile(dir, options), { namespace: name }), ...model),
+  Level: (...model) => levelFace(new RutileLevel(dir, { prefix: `${name}/`, client: options }), ...model),
+  Keyv: async (...model) => keyvFace(Object.assign(new KeyvRutile(dir, options), { namespace: name }), ...model),
 };
 
 const db = await open(dir, options);

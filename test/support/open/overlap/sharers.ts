@@ -48,10 +48,7 @@ class Sharer {
     const counted = this.said.all.at(-1) ?? 0;
     await eventually(`progress of ${this.task.name}`, () => {
       ok(!this.isOver, `${this.task.name} has failed: ${this.stderr}`);
-      return (
-        lists.every(({ before, list }) => list.length > before) &&
-        (this.said.seen.at(-1) ?? 0) > counted
-      );
+      return lists.every(({ before, list }) => list.length > before) && (this.said.seen.at(-1) ?? 0) > counted;
     });
   }
 
@@ -64,11 +61,7 @@ class Sharer {
 }
 
 /** A killed process may have had one increment of each counter under way. */
-async function checkCounters(
-  dir: string,
-  options: OpenOptions,
-  all: readonly Sharer[],
-): Promise<void> {
+async function checkCounters(dir: string, options: OpenOptions, all: readonly Sharer[]): Promise<void> {
   const db = await open(dir, options);
   const check = async (key: string, acknowledged: number, unknown: number): Promise<void> => {
     const found = (await db.json.get<number>(key)) ?? 0;
@@ -76,8 +69,7 @@ async function checkCounters(
     ok(isRight, `"${key}" is ${found}, expected ${acknowledged} and at most ${unknown} more`);
   };
   try {
-    for (const { child, said, task } of all)
-      await check(`own ${task.name}`, said.own.length, Number(child.killed));
+    for (const { child, said, task } of all) await check(`own ${task.name}`, said.own.length, Number(child.killed));
     const sums = all.flatMap(({ said }) => said.all);
     ok(new Set(sums).size === sums.length, "two increments have returned the same sum");
     await check("all", sums.length, all.filter(({ child }) => child.killed).length);

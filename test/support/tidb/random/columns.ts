@@ -46,25 +46,10 @@ const TIMES = [
   "'9999-12-31 23:59:59'",
   "'2021-03-04'",
 ];
-const STAMPS = [
-  "'1970-01-01 00:00:01'",
-  "'2038-01-19 03:14:07'",
-  "'2020-02-29 12:30:45.678'",
-  "'2021-03-04 05:06:07'",
-];
+const STAMPS = ["'1970-01-01 00:00:01'", "'2038-01-19 03:14:07'", "'2020-02-29 12:30:45.678'", "'2021-03-04 05:06:07'"];
 /** None ends in a half: TiDB rounds a negative one towards zero, the store away from it. */
 const DURATIONS = ["'-838:59:59'", "'838:59:59'", "'00:00:00'", "'-00:00:01.26'", "'11:12:13.999'"];
-const DECIMALS = [
-  "0",
-  "1.5",
-  "-1.5",
-  "0.01",
-  "99999.99999",
-  "-99999.99999",
-  "12345.678",
-  "2",
-  "-7",
-];
+const DECIMALS = ["0", "1.5", "-1.5", "0.01", "99999.99999", "-99999.99999", "12345.678", "2", "-7"];
 const REALS = ["0", "1.5", "-1.5", "0.1", "1e-5", "12345678.9", "-3e7", "2", "100"];
 const JSONS = [
   "'null'",
@@ -85,15 +70,7 @@ const ASCII = ["''", "'a'", "'A'", "'b '", "'ab'", "'12'"];
 const BASIC_TEXTS = TEXTS.filter((text) => text !== "'😀'");
 
 /** Keys hold texts in groups of eight bytes, and without the spaces at their end. */
-const SHORT_EXTREMES = [
-  "' '",
-  "'abcdefg'",
-  "'abcdefgh'",
-  "'abcdefghi'",
-  "'a\\0'",
-  "'a\\t'",
-  "'a   '",
-];
+const SHORT_EXTREMES = ["' '", "'abcdefg'", "'abcdefgh'", "'abcdefghi'", "'a\\0'", "'a\\t'", "'a   '"];
 const TEXT_EXTREMES = [...SHORT_EXTREMES, "'ss'", "'ǅ'", "'ｱ'", "'é'", "'\uffff'", "'😁'"];
 /** Around one byte of length, and around the size of a value that lies beside its version. */
 const LONG_EXTREMES = [127, 128, 255, 256, 299].flatMap((size) => [
@@ -172,8 +149,7 @@ function real(sql: string, largest: string, least: string): ColumnType {
 }
 
 /** Texts differ in their first three characters, so that most prefixes of them do too. */
-const nthText = (n: number): string =>
-  `'${[...n.toString(36).padStart(3, "0")].reverse().join("")}'`;
+const nthText = (n: number): string => `'${[...n.toString(36).padStart(3, "0")].reverse().join("")}'`;
 
 function texts(options: string, values: readonly string[], extremes: string[]): ColumnType[] {
   const long = [...extremes, ...LONG_EXTREMES];
@@ -192,8 +168,7 @@ function bytes(sql: string, prefix: "may" | "must", extremes = BYTE_EXTREMES): C
 
 function time(sql: string): ColumnType {
   const isStamp = sql.startsWith("timestamp");
-  const nth = (n: number): string =>
-    `'${new Date(Date.UTC(1990, 0, n, 12)).toISOString().slice(0, 19)}'`;
+  const nth = (n: number): string => `'${new Date(Date.UTC(1990, 0, n, 12)).toISOString().slice(0, 19)}'`;
   const extremes = isStamp ? STAMP_EXTREMES : TIME_EXTREMES;
   return ordered(sql, "time", isStamp ? STAMPS : TIMES, { nth, extremes });
 }
@@ -242,9 +217,7 @@ export const COLUMN_TYPES: readonly ColumnType[] = [
   ...["utf8_bin", "utf8_general_ci", "utf8_unicode_ci"].map(
     (name) => texts(`collate ${name}`, BASIC_TEXTS, SHORT_EXTREMES)[1] as ColumnType,
   ),
-  ...["latin1", "ascii"].map(
-    (name) => texts(`character set ${name}`, ASCII, SHORT_EXTREMES)[1] as ColumnType,
-  ),
+  ...["latin1", "ascii"].map((name) => texts(`character set ${name}`, ASCII, SHORT_EXTREMES)[1] as ColumnType),
   bytes("binary(4)", "may"),
   bytes("varbinary(10)", "may", [...BYTE_EXTREMES, ...SHORT_EXTREMES]),
   bytes("blob", "must"),

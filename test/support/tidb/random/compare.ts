@@ -171,9 +171,7 @@ class Comparison {
 
   /** Whether TiDB plans a statement in a way that is wrong on any real store. */
   private async hasFaultyPlan(sql: string): Promise<boolean> {
-    const fault = await planFaultOf(this.table, sql, (query) =>
-      answerOf(this.lane[2].oracle, query),
-    );
+    const fault = await planFaultOf(this.table, sql, (query) => answerOf(this.lane[2].oracle, query));
     if (fault !== undefined) this.tally.add(`TiDB's own: ${fault}`);
     return fault !== undefined;
   }

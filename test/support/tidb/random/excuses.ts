@@ -30,9 +30,7 @@ const LIKE = /(\w+) like '([^'\\]*)'/g;
 /** Returns a condition that matches the bytes of a column against a pattern of LIKE. */
 function likeOnBytes(column: string, pattern: string): string {
   const wildcards: Readonly<Record<string, string>> = { _: "..", "%": "(..)*" };
-  const parts = [...pattern].map(
-    (each) => wildcards[each] ?? Buffer.from(each).toString("hex").toUpperCase(),
-  );
+  const parts = [...pattern].map((each) => wildcards[each] ?? Buffer.from(each).toString("hex").toUpperCase());
   const bytes = `hex(${column}) regexp '^${parts.join("")}$'`;
   return `if(collation(${column}) = 'binary', ${bytes}, ${column} like '${pattern}')`;
 }
@@ -67,9 +65,7 @@ const EXCUSES: readonly Excuse[] = [
   {
     name: "it parts equal times of two types, or equal decimals of two scales, into two groups",
     holds: async ({ got, query: { byCastKeys, sql }, recompute }) =>
-      byCastKeys !== undefined &&
-      byCastKeys !== sql &&
-      isSameAnswer(got, await recompute(byCastKeys)),
+      byCastKeys !== undefined && byCastKeys !== sql && isSameAnswer(got, await recompute(byCastKeys)),
   },
   {
     name: "its LIKE reads bytes as UTF-8, and computes Rutile's answer from their digits",
@@ -90,9 +86,7 @@ const EXCUSES: readonly Excuse[] = [
   {
     name: "a value is out of range for TiDB too, in a row for which it need not compute it",
     holds: async ({ compute, got, query: { calls = [] } }) =>
-      got.errno === OUT_OF_RANGE &&
-      calls.length > 0 &&
-      (await compute(calls.join(", "))).errno === OUT_OF_RANGE,
+      got.errno === OUT_OF_RANGE && calls.length > 0 && (await compute(calls.join(", "))).errno === OUT_OF_RANGE,
   },
 ];
 

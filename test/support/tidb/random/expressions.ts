@@ -182,11 +182,7 @@ const LITERALS: Readonly<Record<Kind, readonly string[]>> = {
   decimal: ["0.0", "1.5", "-1.50", "99999.99999", "0.001"],
   real: ["0e0", "1.5e0", "-3e7", "1e-5"],
   text: ["''", "'a'", "'A'", "'ab'", "'ä'", "'b '", "'12'", "'%a'"],
-  time: [
-    "timestamp '2021-03-04 05:06:07'",
-    "date '2020-02-29'",
-    "timestamp '1999-12-31 23:59:59.5'",
-  ],
+  time: ["timestamp '2021-03-04 05:06:07'", "date '2020-02-29'", "timestamp '1999-12-31 23:59:59.5'"],
   duration: ["time '11:12:13'", "time '-00:00:01.26'"],
   json: ["cast('[1, 2]' as json)", "cast('1' as json)", "cast('{\"a\": 1}' as json)"],
 };

@@ -101,9 +101,7 @@ export class RandomQueries {
   /** The first rows of a complete order. */
   private top(): Query {
     const { prng } = this;
-    const order = this.list(0, 3, () => this.key()).map(
-      (each) => `${each}${prng.ratio(1, 2) ? " desc" : ""}`,
-    );
+    const order = this.list(0, 3, () => this.key()).map((each) => `${each}${prng.ratio(1, 2) ? " desc" : ""}`);
     const by = [...order, "id"].join(", ");
     const columns = ["id", ...this.list(0, 3)].join(", ");
     const sql = `select ${columns} ${this.source()} order by ${by} limit ${prng.range(1, 30)}`;

@@ -34,8 +34,7 @@ export interface Findings {
 export const SEEDS_PER_RIG = 200;
 
 /** A seed decides this too: each fifth rig has the old collations. */
-export const hasNewCollations = (seed: number): boolean =>
-  Math.floor(seed / SEEDS_PER_RIG) % 5 !== 4;
+export const hasNewCollations = (seed: number): boolean => Math.floor(seed / SEEDS_PER_RIG) % 5 !== 4;
 
 export class Rig {
   private opening: Promise<unknown> = Promise.resolve();
@@ -74,12 +73,10 @@ export class Rig {
     const runLane = async (place: number): Promise<void> => {
       for (let next = seeds.next(); next.done !== true; next = seeds.next()) {
         const seed = next.value;
-        const outcome = await compareSeed(kind, seed, lanes[place] as Lane, laws.tally).catch(
-          (error: Error) => {
-            const logs = [this.node.output(), this.tidb.log(), this.oracle.log()].join("\n");
-            throw new Error(`seed ${seed} of ${kind}: ${error.message}\n${logs}`);
-          },
-        );
+        const outcome = await compareSeed(kind, seed, lanes[place] as Lane, laws.tally).catch((error: Error) => {
+          const logs = [this.node.output(), this.tidb.log(), this.oracle.log()].join("\n");
+          throw new Error(`seed ${seed} of ${kind}: ${error.message}\n${logs}`);
+        });
         differences.push(...outcome.differences.map((text) => ({ kind, seed, text })));
         if (outcome.hasHungUp) lanes.splice(place, 1, ...(await this.openLanes(1)));
       }

@@ -113,9 +113,7 @@ class TableMaker {
     const { columns, indexes, primary, rows, statements } = this;
     const [traits, isWide] = [[...this.traits], this.traits.has(WIDE)];
     const hasOldRowsUnderWeights =
-      this.formats.includes(1) &&
-      this.traits.has("clustered key") &&
-      primary.some(({ type }) => type.kind === "text");
+      this.formats.includes(1) && this.traits.has("clustered key") && primary.some(({ type }) => type.kind === "text");
     const kind = { traits, isWide, hasOldRowsUnderWeights };
     return { name, columns, indexes, primary, rows, statements, ...kind };
   }
@@ -153,9 +151,7 @@ class TableMaker {
     this.traits.add("partitions");
     const { name } = this.partitionedBy;
     if (prng.ratio(1, 2)) return ` partition by hash (${name}) partitions ${prng.range(2, 5)}`;
-    const parts = ["(2)", "(20)", "maxvalue"].map(
-      (end, i) => `partition p${i} values less than ${end}`,
-    );
+    const parts = ["(2)", "(20)", "maxvalue"].map((end, i) => `partition p${i} values less than ${end}`);
     return ` partition by range (${name}) (${parts.join(", ")})`;
   }
 
@@ -265,9 +261,7 @@ class TableMaker {
     for (const [i, format] of this.formats.entries()) {
       const share = Math.floor((count + i) / this.formats.length);
       const rows = Array.from({ length: share }, (_, n) =>
-        Object.fromEntries(
-          columns.map((column) => [column.name, this.valueOf(column, this.rows.length + n)]),
-        ),
+        Object.fromEntries(columns.map((column) => [column.name, this.valueOf(column, this.rows.length + n)])),
       );
       if (share === 0) continue;
       this.rows.push(...rows);

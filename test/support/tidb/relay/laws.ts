@@ -12,14 +12,7 @@
  */
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import {
-  compareBytes,
-  EMPTY_BYTES,
-  nextKey,
-  Prng,
-  prefixNext,
-  toHex,
-} from "../../../../src/base/index.js";
+import { compareBytes, EMPTY_BYTES, nextKey, Prng, prefixNext, toHex } from "../../../../src/base/index.js";
 import { librocksdbPresent } from "../../../../src/engine/librocksdb/api.js";
 import type { coprocessor } from "../../../../src/format/pb/index.js";
 import { spareThreads } from "../../../../src/store/storage/index.js";
@@ -139,8 +132,7 @@ export class Laws {
     const answer = response.isCacheHit ? await store.coprocess(request) : response;
     const question = new Question(store, request, answer);
     const content = await question.content();
-    if (hasOverlaps(request))
-      this.tally.add("requests whose ranges overlap, and get no cuts or pages");
+    if (hasOverlaps(request)) this.tally.add("requests whose ranges overlap, and get no cuts or pages");
     // Requests arrive in any order, so each has its own source. The id of the table is no part of it.
     const first = content.pairs[0]?.value ?? EMPTY_BYTES;
     const seed = createHash("sha1").update(`${data.length} ${content.pairs.length}`).update(first);
@@ -152,9 +144,7 @@ export class Laws {
         return error;
       });
       const difference =
-        parts instanceof Error
-          ? parts.stack
-          : await question.differenceOf(parts, way.prefix !== undefined);
+        parts instanceof Error ? parts.stack : await question.differenceOf(parts, way.prefix !== undefined);
       this.tally.add(`asked ${way.name}`);
       if (difference !== undefined) differences.push(`${describe(way)}: ${difference}`);
     };

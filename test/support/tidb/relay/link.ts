@@ -1,12 +1,6 @@
 /** The relay's own connection to a store. One stream carries its requests, which costs less than calls. */
 import type { ClientHttp2Session, ClientHttp2Stream } from "node:http2";
-import {
-  type coprocessor,
-  kvrpcpb,
-  type metapb,
-  tikvpb,
-  toNumber,
-} from "../../../../src/format/pb/index.js";
+import { type coprocessor, kvrpcpb, type metapb, tikvpb, toNumber } from "../../../../src/format/pb/index.js";
 import { frameOf } from "../../../../src/rpc/grpc/index.js";
 import { onMessages, openSession } from "./proxy.js";
 import { Interrupted, type LawStore } from "./question.js";
@@ -23,8 +17,7 @@ export class StoreLink implements LawStore {
   constructor(private readonly address: string) {}
 
   async coprocess(request: coprocessor.IRequest): Promise<coprocessor.Response> {
-    const response = (await this.call({ Coprocessor: request }))
-      .Coprocessor as coprocessor.Response;
+    const response = (await this.call({ Coprocessor: request })).Coprocessor as coprocessor.Response;
     for (const { locked, regionError } of [response, ...response.batchResponses]) {
       if (locked != null || regionError != null) throw new Interrupted();
     }
@@ -32,8 +25,7 @@ export class StoreLink implements LawStore {
   }
 
   async scan(request: kvrpcpb.IScanRequest): Promise<kvrpcpb.KvPair[]> {
-    const { error, pairs, regionError } = (await this.call({ Scan: request }))
-      .Scan as kvrpcpb.ScanResponse;
+    const { error, pairs, regionError } = (await this.call({ Scan: request })).Scan as kvrpcpb.ScanResponse;
     if (regionError != null || error != null || pairs.some((pair) => pair.error != null)) {
       throw new Interrupted();
     }

@@ -6,11 +6,7 @@ import { addDecimals, type Decimal } from "../../../../src/store/copr/datum/deci
 import { type Int, intOf } from "../../../../src/store/copr/datum/integer.js";
 import type { Value } from "../../../../src/store/copr/datum/value.js";
 import { TimeZone } from "../../../../src/store/copr/datum/zone.js";
-import {
-  comparisonOf,
-  identityOf,
-  KIND_NAMES,
-} from "../../../../src/store/copr/expr/functions/kinds.js";
+import { comparisonOf, identityOf, KIND_NAMES } from "../../../../src/store/copr/expr/functions/kinds.js";
 import {
   columnTypeOf,
   defaultFieldType,
@@ -51,8 +47,7 @@ function outputsOf({ executors, outputOffsets }: tipb.DAGRequest): Output[] {
   return outputOffsets.map((offset) => all[offset] as Output);
 }
 
-const isRealSum = ({ aggregate, type }: Output): boolean =>
-  aggregate === ExprType.Sum && kindOf(type) === "real";
+const isRealSum = ({ aggregate, type }: Output): boolean => aggregate === ExprType.Sum && kindOf(type) === "real";
 
 /** Returns the aggregate of two parts of a group, of which `a` was read first. */
 function joined({ aggregate, type }: Output, a: Value, b: Value): Value {
@@ -118,8 +113,7 @@ export class PlanAnswer {
   ) {
     const { timeZoneName, timeZoneOffset } = plan;
     this.outputs = outputsOf(plan);
-    this.zone =
-      timeZoneName === "" ? TimeZone.fixed(toNumber(timeZoneOffset)) : TimeZone.named(timeZoneName);
+    this.zone = timeZoneName === "" ? TimeZone.fixed(toNumber(timeZoneOffset)) : TimeZone.named(timeZoneName);
     this.expected = this.read([answer]);
   }
 
@@ -193,9 +187,7 @@ export class PlanAnswer {
     const groups = new Map<string, Row>();
     for (const row of rows) {
       const key = JSON.stringify(keys.map((keyOf) => keyOf(row)));
-      const merged = groups
-        .get(key)
-        ?.map((value, i) => joined(outputs[i] as Output, value, row[i] as Value));
+      const merged = groups.get(key)?.map((value, i) => joined(outputs[i] as Output, value, row[i] as Value));
       groups.set(key, merged ?? row);
     }
     return groups;
@@ -214,8 +206,7 @@ export class PlanAnswer {
         if (isRealSum(output) && a !== null && b !== null) {
           sizes ??= await this.sizesOfTerms();
           const bound = ROUNDING * (sizes.get(key)?.[i] as number);
-          if (bound === Number.POSITIVE_INFINITY || Math.abs(Number(a) - Number(b)) <= bound)
-            continue;
+          if (bound === Number.POSITIVE_INFINITY || Math.abs(Number(a) - Number(b)) <= bound) continue;
         }
         return `a group is ${lineOf(found)}, not ${lineOf(row)}`;
       }

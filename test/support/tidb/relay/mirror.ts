@@ -3,14 +3,7 @@
  * keyspace, no kernels, a thread. Each set of pairs that it is given gets a keyspace of its own.
  */
 import { rmSync } from "node:fs";
-import {
-  assert,
-  concatBytes,
-  EMPTY_BYTES,
-  MIB,
-  NULL_LOGGER,
-  NULL_METRICS,
-} from "../../../../src/base/index.js";
+import { assert, concatBytes, EMPTY_BYTES, MIB, NULL_LOGGER, NULL_METRICS } from "../../../../src/base/index.js";
 import { loadKernels } from "../../../../src/base/kernel/index.js";
 import type { Engine } from "../../../../src/engine/index.js";
 import {
@@ -47,11 +40,7 @@ export interface Copy {
 }
 
 /** Writes versions straight into an engine, where a read at READ_TS sees them. A transaction costs far more. */
-export async function writeCommitted(
-  engine: Engine,
-  pairs: Content["pairs"],
-  prefix = EMPTY_BYTES,
-) {
+export async function writeCommitted(engine: Engine, pairs: Content["pairs"], prefix = EMPTY_BYTES) {
   const batch = engine.newWriteBatch();
   for (const { key, value } of pairs) {
     const encoded = dataKey(keyFromRaw(concatBytes(prefix, key)));

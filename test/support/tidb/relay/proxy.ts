@@ -99,11 +99,7 @@ export class GrpcProxy {
     });
   }
 
-  private pass(
-    near: ServerHttp2Stream,
-    headers: IncomingHttpHeaders,
-    upstream: ClientHttp2Session,
-  ): void {
+  private pass(near: ServerHttp2Stream, headers: IncomingHttpHeaders, upstream: ClientHttp2Session): void {
     near.on("error", () => near.destroy());
     if (upstream.destroyed || upstream.closed) {
       near.session?.destroy();

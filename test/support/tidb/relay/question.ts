@@ -1,12 +1,7 @@
 /** One request of TiDB with its answer: how to ask it again in another way, and what then differs. */
 import { createHash } from "node:crypto";
 import { concatBytes, EMPTY_BYTES, type KeyRange, type Prng } from "../../../../src/base/index.js";
-import {
-  type coprocessor,
-  type kvrpcpb,
-  type metapb,
-  toNumber,
-} from "../../../../src/format/pb/index.js";
+import { type coprocessor, type kvrpcpb, type metapb, toNumber } from "../../../../src/format/pb/index.js";
 import { decodePlan, tipb } from "../../../../src/format/pb/tipb/index.js";
 import { REQUEST } from "../../../../src/store/storage/index.js";
 import { PlanAnswer } from "./merge.js";
@@ -66,10 +61,7 @@ export class Question {
       this.differenceOf = (parts) => known.differenceOf(parts);
       return;
     }
-    const totals =
-      tp === REQUEST.checksum
-        ? checksumTotals
-        : analyzeTotals(tipb.AnalyzeReq.decode(request.data));
+    const totals = tp === REQUEST.checksum ? checksumTotals : analyzeTotals(tipb.AnalyzeReq.decode(request.data));
     this.differenceOf = async (parts, isPrefixed) => {
       const [got, expected] = [totals(parts, isPrefixed), totals([answer], isPrefixed)];
       return got === expected ? undefined : `the answer is ${got}, not ${expected}`;
@@ -105,8 +97,7 @@ export class Question {
     }));
     const scan = plan?.executors[0];
     const isDesc = (scan?.tblScan ?? scan?.idxScan)?.desc === true;
-    const contextOf = (place: number): kvrpcpb.IContext =>
-      contexts?.[place] ?? request.context ?? {};
+    const contextOf = (place: number): kvrpcpb.IContext => contexts?.[place] ?? request.context ?? {};
     const tasks = tasksOf(ranges, way.cuts.map(inside), isDesc, contextOf);
     if (way.isBatched) return askBatched(ask, request, tasks);
     const size = plan === undefined ? 0 : way.pageSize;

@@ -11,8 +11,7 @@ import { type FieldType, isUnsigned, kindOf, TYPE } from "../../../../src/store/
 
 export type Row = Value[];
 
-const bufferOf = (bytes: Uint8Array): Buffer =>
-  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
 export function rowsOf(
   { chunks, encodeType }: tipb.SelectResponse,
@@ -20,9 +19,7 @@ export function rowsOf(
   zone: TimeZone,
 ): Row[] {
   return chunks.flatMap(({ rowsData }) =>
-    encodeType === tipb.EncodeType.TypeChunk
-      ? chunkRows(bufferOf(rowsData), types)
-      : datumRows(rowsData, types, zone),
+    encodeType === tipb.EncodeType.TypeChunk ? chunkRows(bufferOf(rowsData), types) : datumRows(rowsData, types, zone),
   );
 }
 
@@ -58,12 +55,9 @@ function chunkRows(bytes: Buffer, types: readonly FieldType[]): Row[] {
     const offsets = at + 8 + (bitmap === undefined ? 0 : Math.ceil(count / 8));
     const width = widthOf(type);
     const startOf = (row: number): number =>
-      width === undefined
-        ? offsets + 8 * (count + 1) + bytes.readUInt32LE(offsets + 8 * row)
-        : offsets + width * row;
+      width === undefined ? offsets + 8 * (count + 1) + bytes.readUInt32LE(offsets + 8 * row) : offsets + width * row;
     for (let row = 0; row < count; row++) {
-      const isNull =
-        bitmap !== undefined && ((bytes[bitmap + (row >> 3)] as number) & (1 << (row & 7))) === 0;
+      const isNull = bitmap !== undefined && ((bytes[bitmap + (row >> 3)] as number) & (1 << (row & 7))) === 0;
       rows[row] ??= [];
       rows[row]?.push(isNull ? null : cellOf(bytes.subarray(startOf(row), startOf(row + 1)), type));
     }
@@ -93,10 +87,7 @@ function cellOf(cell: Buffer, type: FieldType): Value {
 
 /** Reads MyDecimal: the digits before and after the point, the sign, and words of nine digits. */
 function decimalOf(cell: Buffer): Decimal {
-  const [intWords, fracWords] = [0, 1].map((at) => Math.ceil(cell.readUInt8(at) / 9)) as [
-    number,
-    number,
-  ];
+  const [intWords, fracWords] = [0, 1].map((at) => Math.ceil(cell.readUInt8(at) / 9)) as [number, number];
   let digits = 0n;
   for (let word = 0; word < intWords + fracWords; word++) {
     digits = digits * 1_000_000_000n + BigInt(cell.readUInt32LE(4 + 4 * word));

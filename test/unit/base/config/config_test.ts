@@ -39,9 +39,7 @@ function linesOf(text: string): string[] {
   const read = parseToml(text, "f.toml");
   if (!read.ok) return read.problems.map(formatProblem);
   const checked = validate(TIKV_FIELDS, { document: read.document }, Object.keys(PD_FIELDS));
-  return [...checked.problems, ...checkTikv(checked), ...checkTls(checked, true)].map(
-    formatProblem,
-  );
+  return [...checked.problems, ...checkTikv(checked), ...checkTls(checked, true)].map(formatProblem);
 }
 
 /** Name, file, all the lines it must get. */
@@ -59,23 +57,13 @@ const BAD: readonly (readonly [string, string, readonly string[]])[] = [
     '[sever]\naddr = "127.0.0.1:1"\n',
     ['f.toml:2: unknown key sever.addr (given "127.0.0.1:1"); did you mean server.addr?'],
   ],
-  [
-    "an empty unknown section",
-    "[storrage]\n",
-    ["f.toml:1: unknown key storrage (given {}); did you mean storage?"],
-  ],
+  ["an empty unknown section", "[storrage]\n", ["f.toml:1: unknown key storrage (given {}); did you mean storage?"]],
   [
     "a key like no other",
     "quux-frobnicate-all = true\n",
-    [
-      "f.toml:1: unknown key quux-frobnicate-all (given true); expected a setting listed by --print-default-config",
-    ],
+    ["f.toml:1: unknown key quux-frobnicate-all (given true); expected a setting listed by --print-default-config"],
   ],
-  [
-    "a value where a section belongs",
-    "server = 3\n",
-    ["f.toml:1: server: given 3, expected a section [server]"],
-  ],
+  ["a value where a section belongs", "server = 3\n", ["f.toml:1: server: given 3, expected a section [server]"]],
   [
     "a wrong unit",
     '[raftstore]\nraft-entry-max-size = "1GBB"\n',
@@ -87,9 +75,7 @@ const BAD: readonly (readonly [string, string, readonly string[]])[] = [
   [
     "a negative size",
     "[storage]\nmax-key-size = -1\n",
-    [
-      'f.toml:2: storage.max-key-size: given -1, expected a size with units B, KiB, MiB, GiB, such as "8MiB"',
-    ],
+    ['f.toml:2: storage.max-key-size: given -1, expected a size with units B, KiB, MiB, GiB, such as "8MiB"'],
   ],
   [
     "a size out of range",
@@ -99,9 +85,7 @@ const BAD: readonly (readonly [string, string, readonly string[]])[] = [
   [
     "a duration without unit",
     "[pd]\nretry-interval = 300\n",
-    [
-      'f.toml:2: pd.retry-interval: given 300, expected a duration with units d, h, m, s, ms, such as "1m30s"',
-    ],
+    ['f.toml:2: pd.retry-interval: given 300, expected a duration with units d, h, m, s, ms, such as "1m30s"'],
   ],
   [
     "a duration out of range",
@@ -172,10 +156,7 @@ const BAD: readonly (readonly [string, string, readonly string[]])[] = [
   [
     "names of certificates without certificates",
     '[security]\ncert-allowed-cn = ["client"]\n',
-    [
-      "f.toml:2: security.cert-allowed-cn: clients are known by their certificates, which need " +
-        "security.ca-path",
-    ],
+    ["f.toml:2: security.cert-allowed-cn: clients are known by their certificates, which need " + "security.ca-path"],
   ],
   [
     "a soft limit above the hard one",
@@ -193,21 +174,13 @@ const BAD: readonly (readonly [string, string, readonly string[]])[] = [
         "server.max-grpc-send-msg-len, or this store refuses messages of other stores",
     ],
   ],
-  [
-    "a key twice",
-    '[server]\naddr = "h:1"\n\naddr = "h:2"\n',
-    ["f.toml:4: server.addr is set twice, first on line 2"],
-  ],
+  ["a key twice", '[server]\naddr = "h:1"\n\naddr = "h:2"\n', ["f.toml:4: server.addr is set twice, first on line 2"]],
   [
     "a key twice by two spellings",
     'server.addr = "h:1"\n[server]\n"addr" = "h:2"\n',
     ["f.toml:3: server.addr is set twice, first on line 1"],
   ],
-  [
-    "a section twice",
-    "[server]\n[log]\n[server]\n",
-    ["f.toml:3: server is set twice, first on line 1"],
-  ],
+  ["a section twice", "[server]\n[log]\n[server]\n", ["f.toml:3: server is set twice, first on line 1"]],
   [
     "text that is not TOML",
     '[log]\nlevel = "info\n',
@@ -234,9 +207,7 @@ const BAD: readonly (readonly [string, string, readonly string[]])[] = [
   [
     "api version 2 without TTL",
     "[storage]\napi-version = 2\nenable-ttl = false\n",
-    [
-      "f.toml:3: storage.enable-ttl: given false, but storage.api-version 2 always has TTLs; leave it out",
-    ],
+    ["f.toml:3: storage.enable-ttl: given false, but storage.api-version 2 always has TTLs; leave it out"],
   ],
   [
     "one address for two servers",
@@ -356,10 +327,7 @@ test("files: empty, with a byte order mark, unreadable, a directory, huge, not U
     assert.ok(read.ok, name);
     assert.is(JSON.stringify(read.document.values), '{"storage":{"enable-ttl":true}}');
   }
-  assert.is(
-    lineOf(at("later", Buffer.concat([Buffer.from("\n\n"), latin1]))),
-    `D/later:3: ${notUtf8}`,
-  );
+  assert.is(lineOf(at("later", Buffer.concat([Buffer.from("\n\n"), latin1]))), `D/later:3: ${notUtf8}`);
 });
 
 test("a deeply nested file is refused without a crash", () => {

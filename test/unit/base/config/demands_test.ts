@@ -3,12 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  loadConfig,
-  loadProgramKeys,
-  type Role,
-  type Variables,
-} from "../../../../src/base/config/index.js";
+import { loadConfig, loadProgramKeys, type Role, type Variables } from "../../../../src/base/config/index.js";
 import { DEMANDING_KEYS } from "../../../../src/base/config/unused/demands.js";
 import { variableOf } from "../../../../src/base/config/variables.js";
 import { tmpDir } from "../../../support/tmp.js";

@@ -27,12 +27,7 @@ function load(flags: Record<string, string>, text = "", variables: Variables = {
 
 function addresses(...args: Parameters<typeof load>): string {
   const values = load(...args) as StartConfig;
-  const keys = [
-    "client-urls",
-    "advertise-client-urls",
-    "server.addr",
-    "server.status-addr",
-  ] as const;
+  const keys = ["client-urls", "advertise-client-urls", "server.addr", "server.status-addr"] as const;
   return keys.map((key) => values[key]).join(" ");
 }
 
@@ -84,12 +79,7 @@ test("PD's own empty join joins nobody", () => {
 
 test("a folder of certificates stands for its three files", () => {
   const values = load({ "security.certs-dir": "c" }) as StartConfig;
-  const keys = [
-    "security.ca-path",
-    "security.cacert-path",
-    "security.cert-path",
-    "security.key-path",
-  ] as const;
+  const keys = ["security.ca-path", "security.cacert-path", "security.cert-path", "security.key-path"] as const;
   const files = ["ca", "ca", "server", "server-key"].map((name) => join("c", `${name}.pem`));
   assert.equal(
     keys.map((key) => values[key]),

@@ -23,10 +23,7 @@ test("a key that they knew is a warning, and a misspelt one stays an error", () 
   ] as const) {
     const result = loaded(role, key);
     assert.ok(result.ok, key);
-    assert.match(
-      result.config.warnings.map(formatProblem).join(),
-      `${key} is a setting of TiKV or PD`,
-    );
+    assert.match(result.config.warnings.map(formatProblem).join(), `${key} is a setting of TiKV or PD`);
   }
   assert.not.ok(loaded("store", "raftstore.sync-logs").ok);
 });

@@ -31,9 +31,7 @@ function load(text: string): TikvConfig {
 function problemsOf(text: string): string[] {
   const file = fileOf(text);
   const loaded = loadConfig("store", file, []);
-  return loaded.ok
-    ? []
-    : loaded.problems.map((problem) => formatProblem(problem).replace(file, "f.toml"));
+  return loaded.ok ? [] : loaded.problems.map((problem) => formatProblem(problem).replace(file, "f.toml"));
 }
 
 /** What TiKV v8.5 does with an empty file. */
@@ -153,8 +151,7 @@ const BAD: readonly (readonly [string, readonly string[], readonly string[]])[] 
 ];
 
 test("who sets a timer of elections gets no election before its timeout", () => {
-  const timeoutOf = (text: string) =>
-    load(`[raftstore]\n${text}`)["raftstore.store-liveness-timeout"];
+  const timeoutOf = (text: string) => load(`[raftstore]\n${text}`)["raftstore.store-liveness-timeout"];
   assert.is(timeoutOf(""), 1500);
   assert.is(timeoutOf("raft-election-timeout-ticks = 60"), 60_000);
   assert.is(timeoutOf('raft-base-tick-interval = "100ms"'), 1000);

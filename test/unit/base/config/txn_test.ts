@@ -30,9 +30,7 @@ const PREFIXES = [
 ];
 
 function ofTxns(fields: Fields): [string, Field<unknown>][] {
-  return Object.entries(fields).filter(([key]) =>
-    PREFIXES.some((prefix) => key.startsWith(prefix)),
-  );
+  return Object.entries(fields).filter(([key]) => PREFIXES.some((prefix) => key.startsWith(prefix)));
 }
 
 const STORE = ofTxns(TIKV_FIELDS);

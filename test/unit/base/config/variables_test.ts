@@ -21,12 +21,7 @@ import { tmpDir } from "../../../support/tmp.js";
 
 const test = suite("variables");
 
-function load<R extends Role>(
-  role: R,
-  variables: Variables,
-  toml = "",
-  flags: readonly FlagValue[] = [],
-): Loaded<R> {
+function load<R extends Role>(role: R, variables: Variables, toml = "", flags: readonly FlagValue[] = []): Loaded<R> {
   const file = join(tmpDir("variables"), "rutile.toml");
   writeFileSync(file, toml);
   const loaded = loadConfig(role, file, flags, variables);

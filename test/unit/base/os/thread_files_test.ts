@@ -94,8 +94,7 @@ onLinux("while the disk holds an open back", async () => {
 
 test("a thread that never yields, or has ended in the middle of a call, is terminated too", async () => {
   await (await started(tmpDir("thread"), "ready(); for (;;);")).terminate();
-  const body =
-    'ready(); parentPort.on("message", () => { readFile(file("program.mjs")); process.exit(); });';
+  const body = 'ready(); parentPort.on("message", () => { readFile(file("program.mjs")); process.exit(); });';
   const worker = await started(tmpDir("thread"), body);
   worker.postMessage(0);
   await once(worker, "exit");

@@ -24,19 +24,11 @@ function stepsOf(statement: string, refusal?: string): string[] {
     const path = ${JSON.stringify(join(dir, "f"))}; ${statement};`;
   const strace = ["-fy", "-o", log, "-e", "trace=fsync,fdatasync,rename,renameat,renameat2"];
   if (refusal) strace.push("-P", dir, "-e", `inject=fsync:error=${refusal}`);
-  const run = spawnSync("strace", [
-    ...strace,
-    process.execPath,
-    "--input-type=module",
-    "-e",
-    program,
-  ]);
+  const run = spawnSync("strace", [...strace, process.execPath, "--input-type=module", "-e", program]);
   if (run.status !== 0) throw new Error(`${run.stderr}`);
   assert.equal(readdirSync(dir), ["f"]);
   assert.is(readFileSync(join(dir, "f"), "utf8"), "new");
-  const calls = readFileSync(log, "utf8").matchAll(
-    new RegExp(`(sync|rename).*?${dir}([^>"]*)`, "g"),
-  );
+  const calls = readFileSync(log, "utf8").matchAll(new RegExp(`(sync|rename).*?${dir}([^>"]*)`, "g"));
   return [...calls].map(([, call, path]) => `${call} ${path || "folder"}`);
 }
 
@@ -49,16 +41,9 @@ if (requires("strace", () => hasProgram("strace"))) {
   });
 
   test("a folder that cannot be synced takes an export, but no file of a store", () => {
-    for (const call of [
-      "replaceFileSync(path, 'new')",
-      "replaceFile(path, 'new')",
-      "syncDirectory(path.slice(0, -2))",
-    ])
+    for (const call of ["replaceFileSync(path, 'new')", "replaceFile(path, 'new')", "syncDirectory(path.slice(0, -2))"])
       assert.throws(() => stepsOf(`await host.${call}`, "EINVAL"), /EINVAL/);
-    for (const statement of [
-      EXPORT,
-      'host.replaceFileSync(path, "new", { takesAnyFolder: true })',
-    ]) {
+    for (const statement of [EXPORT, 'host.replaceFileSync(path, "new", { takesAnyFolder: true })']) {
       assert.equal(stepsOf(statement, "EINVAL"), ["sync folder"]);
       assert.throws(() => stepsOf(statement, "EIO"), /EIO/);
     }

@@ -26,11 +26,7 @@ test("an item expires within one step after its limit, whenever it starts", () =
   const timers = new FakeTimers();
   let nowMs = 0;
   const ages: number[] = [];
-  const timeouts = new AwakeTimeouts<number>(
-    LIMIT_MS,
-    (beganMs) => ages.push(nowMs - beganMs),
-    timers,
-  );
+  const timeouts = new AwakeTimeouts<number>(LIMIT_MS, (beganMs) => ages.push(nowMs - beganMs), timers);
   for (let ms = 0; ms < 3 * LIMIT_MS; ms++) {
     if (ms < LIMIT_MS) timeouts.start(ms);
     if (ms === LIMIT_MS / 2) timeouts.cancel(3);

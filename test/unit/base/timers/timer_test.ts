@@ -2,12 +2,7 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { DAY_MS, NULL_LOGGER } from "../../../../src/base/index.js";
-import {
-  realTimers,
-  startInterval,
-  startTimer,
-  TIMER_MAX_MS,
-} from "../../../../src/base/timers/index.js";
+import { realTimers, startInterval, startTimer, TIMER_MAX_MS } from "../../../../src/base/timers/index.js";
 import { NODE_TIMERS } from "../../../../src/base/timers/real.js";
 import { REAL_TIME } from "../../../../src/client/real_time.js";
 import { GcLeader } from "../../../../src/node/gc_leader.js";

@@ -66,14 +66,8 @@ const CLIENT: readonly Case[] = [
   [(to) => to.snapshot?.(-1n), /^the timestamp: given the bigint -1n/],
   [(to) => to.timestamp?.({ timeoutMS: "5" }), /did you mean timeoutMs\?/],
   [(to) => to.begin?.({ isPessimistic: true }), /did you mean pessimistic\?/],
-  [
-    (to) => to.begin?.({ isolation: "repeatable" }),
-    /expected "snapshot".*"readCommitted" or "serializable"/,
-  ],
-  [
-    (to) => to.transaction?.({ pessimistic: true }, () => {}),
-    /^the work: given an object, expected/,
-  ],
+  [(to) => to.begin?.({ isolation: "repeatable" }), /expected "snapshot".*"readCommitted" or "serializable"/],
+  [(to) => to.transaction?.({ pessimistic: true }, () => {}), /^the work: given an object, expected/],
   [(to) => to.transaction?.(() => {}, { retrys: 3 }), /did you mean retry\?/],
 ];
 

@@ -30,11 +30,7 @@ class Parts {
   readonly hold: GcHold;
 
   constructor() {
-    const updateServiceGcSafePoint = async (
-      id: string,
-      ttlSeconds: number,
-      at: bigint,
-    ): Promise<PdReply<bigint>> => {
+    const updateServiceGcSafePoint = async (id: string, ttlSeconds: number, at: bigint): Promise<PdReply<bigint>> => {
       this.ids.add(id);
       this.calls.push(`${ttlSeconds} ${at >> 18n}`);
       return this.isDown ? err({ kind: "unavailable", message: "no" }) : ok(this.safePoint);

@@ -16,11 +16,7 @@ const LOCK_LIFE_MS = 5000;
 const { PessimisticLock, Put } = kvrpcpb.Op;
 
 /** Prewrites a key that another transaction has locked; returns how that ends, and when. */
-async function meet(
-  lockVersion: number,
-  lockType: kvrpcpb.Op,
-  isPessimistic = false,
-): Promise<string> {
+async function meet(lockVersion: number, lockType: kvrpcpb.Op, isPessimistic = false): Promise<string> {
   let nowMs = 0;
   const send = async (): Promise<kvrpcpb.PrewriteResponse> => {
     const locked = { key: KEY, primaryLock: KEY, lockVersion, lockType };
@@ -67,13 +63,11 @@ test("of two optimistic commits the older gives way at once, and the younger wai
 });
 
 test("an optimistic commit gives way to a pessimistic lock at once, whatever its age", async () => {
-  for (const other of [OLDER, YOUNGER])
-    assert.is(await meet(other, PessimisticLock), "gives way at 0");
+  for (const other of [OLDER, YOUNGER]) assert.is(await meet(other, PessimisticLock), "gives way at 0");
 });
 
 test("a commit with locks of its own gives way to any other, which stores show as expired", async () => {
-  for (const type of [Put, PessimisticLock])
-    assert.is(await meet(OLDER, type, true), "gives way at 0");
+  for (const type of [Put, PessimisticLock]) assert.is(await meet(OLDER, type, true), "gives way at 0");
 });
 
 test.run();

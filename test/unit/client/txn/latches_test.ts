@@ -20,8 +20,7 @@ test("a call runs exactly when all earlier calls on its keys have ended", async 
     for (let step = 0; step < 60 || calls.length > 0; step++) {
       if (step < 60 && (calls.length === 0 || prng.ratio(3, 5))) {
         const span = spanOf(prng);
-        const keys =
-          "start" in span ? KEYS.filter((it) => keyInRange(it, span.start, span.end)) : span;
+        const keys = "start" in span ? KEYS.filter((it) => keyInRange(it, span.start, span.end)) : span;
         const call = { keys };
         calls.push(call);
         void latches.run(span, () => new Promise((end) => Object.assign(call, { end })));

@@ -1,10 +1,7 @@
 /** A spare timestamp names one write, and only while GC cannot have passed it. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  PrefetchedTimestamps,
-  SPARE_AGE_MAX_MS,
-} from "../../../../src/client/txn/direct/prefetched_timestamps.js";
+import { PrefetchedTimestamps, SPARE_AGE_MAX_MS } from "../../../../src/client/txn/direct/prefetched_timestamps.js";
 import { WINDOW_CALLS } from "../../../../src/client/txn/order/window.js";
 
 test("each is taken once, the newest first, and none that is too old", () => {

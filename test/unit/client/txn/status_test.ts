@@ -13,19 +13,9 @@ import {
   WriteConflictError,
 } from "../../../../src/client/txn/errors.js";
 import { errorOf, locksOf } from "../../../../src/client/txn/key_error.js";
-import {
-  isFinal,
-  StatusCache,
-  statusOf,
-  type TxnStatus,
-} from "../../../../src/client/txn/lock/txn_status.js";
+import { isFinal, StatusCache, statusOf, type TxnStatus } from "../../../../src/client/txn/lock/txn_status.js";
 import { remainingMs } from "../../../../src/client/txn/lock/view.js";
-import {
-  composeTs,
-  encodeBytes,
-  keyspacePrefix,
-  TS_MAX,
-} from "../../../../src/format/codec/index.js";
+import { composeTs, encodeBytes, keyspacePrefix, TS_MAX } from "../../../../src/format/codec/index.js";
 import { kvrpcpb } from "../../../../src/format/pb/index.js";
 
 const V1 = keyModeOf("V1", "txn", 0);
@@ -97,11 +87,7 @@ test("key errors become errors with the caller's keys", () => {
   const key = v2.toWire(utf8("k"));
   const rows: [kvrpcpb.IKeyError, string, boolean][] = [
     [{ conflict: { key, conflictTs: 3, conflictCommitTs: 4 } }, "KV:Storage:WriteConflict", true],
-    [
-      { conflict: { key, reason: kvrpcpb.WriteConflict.Reason.SelfRolledBack } },
-      "RUTILE:Client:TxnAborted",
-      true,
-    ],
+    [{ conflict: { key, reason: kvrpcpb.WriteConflict.Reason.SelfRolledBack } }, "RUTILE:Client:TxnAborted", true],
     [{ alreadyExist: { key } }, "KV:Storage:AlreadyExist", false],
     [{ deadlock: { lockKey: key, lockTs: 5 } }, "KV:Storage:Deadlock", true],
     [{ assertionFailed: { key } }, "KV:Storage:AssertionFailed", false],

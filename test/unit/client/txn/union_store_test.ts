@@ -114,9 +114,7 @@ test("bytes are keys once and the newest values", () => {
   assert.is(own.sizeBytes, 6);
 });
 
-const keyArb = fc
-  .constantFrom("", "a", "aa", "ab", "b", "bb", "c", "ca", "d")
-  .map((k) => b(`${k}`));
+const keyArb = fc.constantFrom("", "a", "aa", "ab", "b", "bb", "c", "ca", "d").map((k) => b(`${k}`));
 
 test("ranges and merges are those of a sorted map", async () => {
   const write = fc.record({ key: keyArb, value: fc.option(fc.nat(9)) });

@@ -4,11 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { REAL_TIME } from "../../../../src/client/real_time.js";
 import { Backoffer } from "../../../../src/client/region/backoff.js";
-import {
-  CallWindow,
-  WINDOW_CALLS,
-  WINDOW_PATIENCE_MS,
-} from "../../../../src/client/txn/order/window.js";
+import { CallWindow, WINDOW_CALLS, WINDOW_PATIENCE_MS } from "../../../../src/client/txn/order/window.js";
 import { rejection } from "../../../support/client/cluster.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
 import { FakeTimers } from "../../../support/time/fake_timers.js";

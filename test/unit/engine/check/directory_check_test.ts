@@ -178,10 +178,7 @@ test("an edit of the MANIFEST that failed at any byte is cut off, also if its le
   const path = make({});
   const file = join(path, "MANIFEST-000003");
   const good = readFileSync(file);
-  const whole = Buffer.concat([
-    good,
-    logOf([Buffer.from([1, 20, ...Buffer.alloc(20, "ab"), 4, 99])]),
-  ]);
+  const whole = Buffer.concat([good, logOf([Buffer.from([1, 20, ...Buffer.alloc(20, "ab"), 4, 99])])]);
   const edit = whole.length - good.length;
   for (let kept = 1; kept < edit; kept++) {
     for (const bytes of [...failedWrites(whole, good.length, kept), whole.subarray(0, -kept)]) {

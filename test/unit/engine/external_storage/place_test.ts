@@ -135,8 +135,7 @@ test("a 501 for If-None-Match is remembered by all folders of a place", () =>
     bucket.serve = ({ apply, request }) =>
       request.headers["if-none-match"] && ++refused ? refusal(501, "NotImplemented") : apply();
     const place = backupPlace(url);
-    for (const name of ["log", "bases", "log/more"])
-      assert.ok(await place.below(name).createNew("a", utf8("first")));
+    for (const name of ["log", "bases", "log/more"]) assert.ok(await place.below(name).createNew("a", utf8("first")));
     assert.not.ok(await place.below("log").createNew("a", utf8("second")));
     assert.equal([refused, await textIn(place, "log/a")], [1, "first"]);
   }));

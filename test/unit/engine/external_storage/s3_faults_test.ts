@@ -63,12 +63,7 @@ function withRig(work: (rig: Rig) => Promise<void>): Promise<void> {
   });
 }
 
-async function put(
-  storage: S3Storage,
-  bytes: Buffer,
-  name = "a",
-  step = bytes.length,
-): Promise<void> {
+async function put(storage: S3Storage, bytes: Buffer, name = "a", step = bytes.length): Promise<void> {
   const file = await storage.create(name);
   try {
     for (let at = 0; at < bytes.length; at += step) await file.write(bytes.subarray(at, at + step));
@@ -83,32 +78,19 @@ function only(operation: Operation, serve: Bucket["serve"]): Bucket["serve"] {
 }
 
 /** Sends a part of an answer and closes the connection, in a way in which HTTP shows no loss. */
-function cut(
-  { response }: Exchange,
-  { body = "", headers = {}, status }: Reply,
-  prng: Prng,
-): undefined {
+function cut({ response }: Exchange, { body = "", headers = {}, status }: Reply, prng: Prng): undefined {
   const sent = Buffer.from(body).subarray(0, prng.below(body.length || 1));
   const lines = Object.entries(headers).map(([name, text]) => `${name}: ${text}\r\n`);
   const isChunked = sent.length > 0 && prng.ratio(1, 2);
-  const framing = isChunked
-    ? `Transfer-Encoding: chunked\r\n\r\n${sent.length.toString(16)}\r\n`
-    : "\r\n";
-  response.socket?.write(
-    `HTTP/1.1 ${status} X\r\nConnection: close\r\n${lines.join("")}${framing}`,
-  );
+  const framing = isChunked ? `Transfer-Encoding: chunked\r\n\r\n${sent.length.toString(16)}\r\n` : "\r\n";
+  response.socket?.write(`HTTP/1.1 ${status} X\r\nConnection: close\r\n${lines.join("")}${framing}`);
   response.socket?.end(sent);
 }
 
 function faultsOf(prng: Prng, timers: TestTimers): Bucket["serve"][] {
   const refusals = [
     ...[refusal(503, "SlowDown"), refusal(500, "InternalError"), refusal(400, "RequestTimeout")],
-    ...[
-      refusal(409, "OperationAborted"),
-      { status: 429 },
-      { status: 408 },
-      { status: 502, body: "<html>" },
-    ],
+    ...[refusal(409, "OperationAborted"), { status: 429 }, { status: 408 }, { status: 502, body: "<html>" }],
   ];
   /** Of these, only the body tells the outcome. */
   const late = (exchange: Exchange, reply: Reply): Reply =>
@@ -193,12 +175,7 @@ test("throttling is borne for minutes, a wrong endpoint for seconds, and a refus
     [refusal(403, "RequestTimeTooSkewed"), /set the clock/, 0, 0],
     [refusal(400, "Bad", "ACCESS SECRET TOKEN\n"), /Bad: … … …$/, 0, 0],
     [refusal(501, "NotImplemented", "a\nb"), /NotImplemented: a\\u000ab$/, 0, 0],
-    [
-      refusal(404, "NoSuchBucket"),
-      /put object s3:\/\/bucket\/some\/prefix\/a at http.*NoSuchBucket/,
-      0,
-      0,
-    ],
+    [refusal(404, "NoSuchBucket"), /put object s3:\/\/bucket\/some\/prefix\/a at http.*NoSuchBucket/, 0, 0],
     [{ status: 307, headers: { location: "/other" } }, /HTTP 307; check the region/, 0, 0],
   ];
   for (const [reply, message, secondsMin, secondsMax] of cases) {
@@ -261,10 +238,7 @@ test("a cancellation ends a wait, and an abort that gets no answer", () =>
       if (operation === "abort") return timers.pass(GRACE_MS);
       return operation === "part" ? refusal(503, "SlowDown") : apply();
     };
-    await rejects(
-      put(new S3Storage(location, { signal: cancel.signal, timers: { after } }), LARGE),
-      /cancelled/,
-    );
+    await rejects(put(new S3Storage(location, { signal: cancel.signal, timers: { after } }), LARGE), /cancelled/);
   }));
 
 test("a file of the expected size has equal parts, and any file can have 1.5 TiB", () => {

@@ -132,8 +132,7 @@ test("a request of BR gets no role of the store", () =>
 test("without keys, the refusal says what was tried; a later request tries again", () =>
   withAccount(async (account) => {
     const code = "RUTILE:ExternalStorage:Failed";
-    const message =
-      /AccessDenied.*had no credentials; AWS's provider has no credentials for this machine/;
+    const message = /AccessDenied.*had no credentials; AWS's provider has no credentials for this machine/;
     await rejects(backupPlace(account.url).list(), { code, message });
     const file = fileWith("");
     Object.assign(process.env, { AWS_PROFILE: "late", AWS_SHARED_CREDENTIALS_FILE: file });

@@ -5,11 +5,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ToolError } from "../../../../src/base/index.js";
-import {
-  BackupKeyError,
-  backupPlace,
-  readBackupKey,
-} from "../../../../src/engine/external_storage/index.js";
+import { BackupKeyError, backupPlace, readBackupKey } from "../../../../src/engine/external_storage/index.js";
 import { tmpDirInMemory } from "../../../support/tmp.js";
 
 const CHUNK = 256 * 1024;
@@ -31,8 +27,7 @@ test("files of every length come back, however they were written", async () => {
   for (const length of [0, 1, CHUNK - 1, CHUNK, CHUNK + 1, 3 * CHUNK]) {
     const bytes = randomBytes(length);
     const output = await place.output("pieces", "", 0);
-    for (let at = 0; at < length; at += 100_000)
-      await output.write(bytes.subarray(at, at + 100_000), () => 0);
+    for (let at = 0; at < length; at += 100_000) await output.write(bytes.subarray(at, at + 100_000), () => 0);
     await output.finish(new Uint8Array(0));
     await place.replace("whole", bytes);
     assert.ok(bytes.equals(await read("pieces")) && bytes.equals(await read("whole")), `${length}`);
@@ -49,9 +44,7 @@ test("a file that was cut, extended, reordered or renamed is refused", async () 
     stored.subarray(HEAD, first),
     stored.subarray(second),
   ];
-  const wrong = [HEAD - 1, HEAD, first, second, stored.length - 1].map((end) =>
-    stored.subarray(0, end),
-  );
+  const wrong = [HEAD - 1, HEAD, first, second, stored.length - 1].map((end) => stored.subarray(0, end));
   for (const bytes of [...wrong, Buffer.concat([stored, Buffer.of(0)]), Buffer.concat(swapped)]) {
     writeFileSync(join(folder, "a"), bytes);
     assert.match(

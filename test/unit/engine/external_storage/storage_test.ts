@@ -73,12 +73,8 @@ test('"auto" allows temporary files and loopback, but only to a store that liste
   const auto = only({ folders: ["auto"], endpoints: ["auto"] });
   const shared = { ...auto, isOneMachine: false };
   assert.is(await outcomeOf(() => write(folder, "a", auto)), "allowed");
-  assert.match(
-    await outcomeOf(() => write(folder, "b", shared)),
-    /allowed-folders.*allows nothing/,
-  );
-  const check = (url: string, allowed: AllowedStorage) =>
-    outcomeOf(() => checkEndpoint(new URL(url), allowed));
+  assert.match(await outcomeOf(() => write(folder, "b", shared)), /allowed-folders.*allows nothing/);
+  const check = (url: string, allowed: AllowedStorage) => outcomeOf(() => checkEndpoint(new URL(url), allowed));
   for (const url of ["http://127.0.0.1:1", "http://localhost:1", "http://[::1]:1"]) {
     assert.is(await check(url, auto), "allowed");
     assert.match(await check(url, shared), /backup\.allowed-endpoints/);
@@ -105,10 +101,7 @@ test("an endpoint is allowed by its scheme, host and port", () => {
   const location = parseLocation("s3://bucket?endpoint=&region=eu-1") as S3Location;
   assert.is(endpointOf(location).origin, "https://s3.eu-1.amazonaws.com");
   for (const field of ["bucket", "region", "endpoint"]) {
-    assert.throws(
-      () => endpointOf({ ...location, [field]: "example.test/#" }),
-      /no name|must look/,
-    );
+    assert.throws(() => endpointOf({ ...location, [field]: "example.test/#" }), /no name|must look/);
   }
 });
 
@@ -130,18 +123,10 @@ test("URLs are read as BR reads them, and a wrong one shows no secret", async ()
     ...["a b", "C:\\x", "/a b", "/a"].map((path) => ({ kind: "local", path })),
   ]);
   const url = "S3://b/p%20q/?Access_Key=k&secret-access-key=a+b%2Fc=&force-path-style=false";
-  const { accessKey, bucket, forcePathStyle, prefix, secretAccessKey } = parseLocation(
-    url,
-  ) as S3Location;
-  assert.equal(
-    [bucket, prefix, accessKey, secretAccessKey, forcePathStyle],
-    ["b", "/p q/", "k", "a+b/c=", false],
-  );
+  const { accessKey, bucket, forcePathStyle, prefix, secretAccessKey } = parseLocation(url) as S3Location;
+  assert.equal([bucket, prefix, accessKey, secretAccessKey, forcePathStyle], ["b", "/p q/", "k", "a+b/c=", false]);
   assert.match(await outcomeOf(() => parseLocation("s3://b?endpiont=x")), /did you mean endpoint/);
-  assert.not.match(
-    await outcomeOf(() => parseLocation("s3://b?secret-access-key=a&HIDDEN")),
-    /HIDDEN/i,
-  );
+  assert.not.match(await outcomeOf(() => parseLocation("s3://b?secret-access-key=a&HIDDEN")), /HIDDEN/i);
   assert.match(await outcomeOf(() => parseLocation("gcs://b")), /gcs:\/\/ is not supported/);
 });
 
@@ -176,11 +161,7 @@ test("no slip of one character makes a folder of a URL, or shows its secret", ()
 test("what is nearly a URL is refused, and what is a path is not", async () => {
   const secrets = [
     ...["s3://id:hidden@b/p", "s3://id:hidden/hidden@b", "s3://b?endpoint=http://id:hidden@h.test"],
-    ...[
-      "local:///a?secret-access-key=hidden",
-      "b/p?AWS_SECRET_ACCESS_KEY=hidden",
-      "s3://b?scret=hidden",
-    ],
+    ...["local:///a?secret-access-key=hidden", "b/p?AWS_SECRET_ACCESS_KEY=hidden", "s3://b?scret=hidden"],
   ];
   const others = [
     ...["s3:/b/p", "S3:b", "s3//b", " s3://b", "s3:///b", "gcs:/b", "local:/a", "b/p?region=r"],

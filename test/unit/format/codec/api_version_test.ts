@@ -52,9 +52,7 @@ test("the mode of a range: complete in V2, both ends in one mode", () => {
 
 test("which store takes which raw request", () => {
   const keys = [utf8("rkey")];
-  const taken = [V1, V1TTL, V2].map((store) =>
-    [V1, V1TTL, V2].map((request) => checkRawKeys(store, request, keys).ok),
-  );
+  const taken = [V1, V1TTL, V2].map((store) => [V1, V1TTL, V2].map((request) => checkRawKeys(store, request, keys).ok));
   assert.equal(taken, [
     [true, false, false],
     [true, false, false],

@@ -31,10 +31,7 @@ const VECTORS: readonly (readonly [readonly KeyPart[], string])[] = [
 test("arrays have the bytes of FoundationDB's tuples", () => {
   for (const [parts, hex] of VECTORS) {
     assert.is(toHex(encodeArrayKey(parts)), hex);
-    assert.equal(
-      decodeArrayKey(fromHex(hex))?.map(String),
-      parts.map((it) => plain(it)).map(String),
-    );
+    assert.equal(decodeArrayKey(fromHex(hex))?.map(String), parts.map((it) => plain(it)).map(String));
   }
 });
 
@@ -99,17 +96,7 @@ test("no plain text is an array, although some are tuples", () => {
 });
 
 test("bytes are an array only if that array has the same bytes", () => {
-  const cut = [
-    "0261",
-    "15",
-    "1500",
-    "2100",
-    "0200ff",
-    "02ff00",
-    "1400",
-    "050000",
-    "217fffffffffffffff",
-  ];
+  const cut = ["0261", "15", "1500", "2100", "0200ff", "02ff00", "1400", "050000", "217fffffffffffffff"];
   for (const hex of ["", ...cut]) assert.is(decodeArrayKey(fromHex(hex)), undefined, hex);
   const byte = fc.oneof(fc.integer({ min: 0, max: 0x33 }), fc.constantFrom(0, 0xff));
   const law = fc.property(fc.array(byte, { maxLength: 12 }), (list) => {
@@ -123,18 +110,7 @@ test("the text of an array is safe for a terminal, and other texts are no arrays
   const key = encodeArrayKey(["a\u202e\x1b", 1.5, 7n, true, Uint8Array.of(0, 255)]);
   assert.is(arrayKeyText(key), '["a\\u202e\\u001b",1.5,7n,true,0x00ff]');
   assert.equal(parseArrayKey('[ "user" , 10 ] '), ["user", 10]);
-  for (const text of [
-    "[]",
-    "[1,]",
-    "[1",
-    "[1]x",
-    "[null]",
-    "[[1]]",
-    "[a]",
-    "[0x1]",
-    "[NaN]",
-    "1",
-  ]) {
+  for (const text of ["[]", "[1,]", "[1", "[1]x", "[null]", "[[1]]", "[a]", "[0x1]", "[NaN]", "1"]) {
     assert.is(parseArrayKey(text), undefined, text);
   }
 });

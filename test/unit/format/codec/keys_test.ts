@@ -1,14 +1,7 @@
 /** Versioned keys, engine keys and timestamps beyond the published bytes. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  compareBytes,
-  fromHex,
-  TikvError,
-  toHex,
-  U64_MAX,
-  utf8,
-} from "../../../../src/base/index.js";
+import { compareBytes, fromHex, TikvError, toHex, U64_MAX, utf8 } from "../../../../src/base/index.js";
 import {
   applyStateKey,
   composeTs,

@@ -2,14 +2,7 @@
 import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  concatBytes,
-  fromHex,
-  TikvError,
-  toHex,
-  U64_MAX,
-  utf8,
-} from "../../../../src/base/index.js";
+import { concatBytes, fromHex, TikvError, toHex, U64_MAX, utf8 } from "../../../../src/base/index.js";
 import {
   encodeLock,
   LOCK_TYPE,
@@ -23,9 +16,7 @@ const u64 = fc.bigInt({ min: 0n, max: U64_MAX });
 const optionalU64 = fc.oneof(fc.constant(0n), u64);
 const bytes = fc.uint8Array({ maxLength: 40 });
 
-const UNSHARED = (Object.values(LOCK_TYPE) as LockType[]).filter(
-  (type) => type !== LOCK_TYPE.shared,
-);
+const UNSHARED = (Object.values(LOCK_TYPE) as LockType[]).filter((type) => type !== LOCK_TYPE.shared);
 
 /** Any lock; what no record carries is left at its default. */
 const anyLock: fc.Arbitrary<Lock> = fc
@@ -40,9 +31,7 @@ const anyLock: fc.Arbitrary<Lock> = fc
     minCommitTs: optionalU64,
     secondaries: fc.option(fc.array(bytes, { maxLength: 4 }), { nil: undefined }),
     rollbackTs: fc.array(u64, { maxLength: 3 }),
-    lastChange: fc
-      .record({ ts: optionalU64, versions: optionalU64 })
-      .map(({ ts, versions }) => ({ ts, versions })),
+    lastChange: fc.record({ ts: optionalU64, versions: optionalU64 }).map(({ ts, versions }) => ({ ts, versions })),
     txnSource: optionalU64,
     isLockedWithConflict: fc.boolean(),
     generation: optionalU64,
@@ -97,14 +86,7 @@ test("shared locks as TiKV writes them: flags, no holder, the same in a list of 
     assert.is(lock.type, LOCK_TYPE.shared);
     assert.is(lock.startTs, sharedBy.length === 0 ? nobody.startTs : 9n);
   }
-  for (const hex of [
-    "4868",
-    "4869",
-    "486801",
-    `486802${size(shared)}${shared}`,
-    "4868010248",
-    "486801044868",
-  ]) {
+  for (const hex of ["4868", "4869", "486801", `486802${size(shared)}${shared}`, "4868010248", "486801044868"]) {
     assert.throws(() => parseLock(fromHex(hex)), isCut, hex);
   }
 });

@@ -6,18 +6,7 @@ import { decodeU64, encodeU64 } from "../../../../src/format/codec/index.js";
 import { decodeI64, encodeI64 } from "../../../support/copr/i64.js";
 
 const UNSIGNED = [0n, 1n, 127n, 128n, 2n ** 32n - 1n, 2n ** 32n, 2n ** 53n, 2n ** 63n, U64_MAX];
-const SIGNED = [
-  -(2n ** 63n),
-  -(2n ** 32n),
-  -129n,
-  -1n,
-  0n,
-  1n,
-  63n,
-  64n,
-  2n ** 53n,
-  2n ** 63n - 1n,
-];
+const SIGNED = [-(2n ** 63n), -(2n ** 32n), -129n, -1n, 0n, 1n, 63n, 64n, 2n ** 53n, 2n ** 63n - 1n];
 
 function inOrder(encoded: readonly Uint8Array[], what: string): void {
   for (let i = 1; i < encoded.length; i++) {

@@ -2,14 +2,7 @@
 import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  concatBytes,
-  fromHex,
-  TikvError,
-  toHex,
-  U64_MAX,
-  utf8,
-} from "../../../../src/base/index.js";
+import { concatBytes, fromHex, TikvError, toHex, U64_MAX, utf8 } from "../../../../src/base/index.js";
 import {
   encodeWrite,
   isProtectedRollback,
@@ -36,9 +29,7 @@ const anyWrite: fc.Arbitrary<Write> = fc
     shortValue: fc.option(fc.uint8Array({ maxLength: 255 }), { nil: undefined }),
     hasOverlappedRollback: fc.boolean(),
     gcFence: fc.option(u64, { nil: undefined }),
-    lastChange: fc
-      .record({ ts: optionalU64, versions: optionalU64 })
-      .map(({ ts, versions }) => ({ ts, versions })),
+    lastChange: fc.record({ ts: optionalU64, versions: optionalU64 }).map(({ ts, versions }) => ({ ts, versions })),
     txnSource: optionalU64,
   })
   .map((fields) => newWrite(fields));

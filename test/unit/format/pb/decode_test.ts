@@ -50,10 +50,7 @@ test("a message that contains itself 10,000 times is refused, 50 times is read",
 function txnInTxn(depth: number): Buffer {
   let inner = Buffer.alloc(0);
   for (let i = 0; i < 2 * depth; i++) {
-    inner = Buffer.concat([
-      Buffer.from([i % 2 === 0 ? 0x22 : 0x12, ...varint(inner.length)]),
-      inner,
-    ]);
+    inner = Buffer.concat([Buffer.from([i % 2 === 0 ? 0x22 : 0x12, ...varint(inner.length)]), inner]);
   }
   return inner;
 }
@@ -70,33 +67,15 @@ function varint(value: number): number[] {
 }
 
 test("lengths past the end are refused", () => {
-  for (const hex of [
-    "12 05 6162",
-    "12 ffffffff0f 61",
-    "12 ffffffffffffffffff01",
-    "0a 02 08",
-    "12",
-    "12 80",
-  ]) {
+  for (const hex of ["12 05 6162", "12 ffffffff0f 61", "12 ffffffffffffffffff01", "0a 02 08", "12", "12 80"]) {
     assert.throws(() => kvrpcpb.RawGetRequest.decode(bytes(hex)), undefined, hex);
   }
   // a length inside a nested message may not reach beyond that message
-  assert.throws(
-    () => kvrpcpb.RawGetRequest.decode(bytes("0a 03 12 05 08 12 03 616263")),
-    undefined,
-  );
+  assert.throws(() => kvrpcpb.RawGetRequest.decode(bytes("0a 03 12 05 08 12 03 616263")), undefined);
 });
 
 test("malformed tags and varints are refused", () => {
-  for (const hex of [
-    "00",
-    "02 00",
-    "0e 00",
-    "0f 00",
-    "0c",
-    "08 ffffffffffffffffffff01",
-    "ffffffffffffffffffff01",
-  ]) {
+  for (const hex of ["00", "02 00", "0e 00", "0f 00", "0c", "08 ffffffffffffffffffff01", "ffffffffffffffffffff01"]) {
     assert.throws(() => kvrpcpb.Context.decode(bytes(hex)), undefined, hex);
   }
 });
@@ -124,9 +103,7 @@ test("a wrong wire type for a known field is skipped", () => {
 });
 
 test("of two values of a scalar the last counts, messages merge, lists append", () => {
-  const context = kvrpcpb.Context.decode(
-    bytes("08 01 08 02 12 02 08 07 12 02 10 08 68 05 6a 02 06 07"),
-  );
+  const context = kvrpcpb.Context.decode(bytes("08 01 08 02 12 02 08 07 12 02 10 08 68 05 6a 02 06 07"));
   assert.is(context.regionId.toString(), "2");
   assert.is(context.regionEpoch?.confVer.toString(), "7");
   assert.is(context.regionEpoch?.version.toString(), "8");
@@ -159,9 +136,7 @@ test("a message with every kind of field comes back as it was", () => {
     requests: [{ RawGet: { key: Buffer.from("a"), cf: "default" } }, { Empty: { testId: 7 } }, {}],
     requestIds: [1, 2, 3],
   };
-  const decoded = tikvpb.BatchCommandsRequest.decode(
-    tikvpb.BatchCommandsRequest.encode(request).finish(),
-  );
+  const decoded = tikvpb.BatchCommandsRequest.decode(tikvpb.BatchCommandsRequest.encode(request).finish());
   assert.equal(
     decoded.requests.map((item) => item.cmd),
     ["RawGet", "Empty", undefined],
@@ -176,9 +151,7 @@ test("a message with every kind of field comes back as it was", () => {
 
 test("bytes of a decoded message are views into the input", () => {
   const input = Buffer.from(kvrpcpb.RawGetRequest.encode({ key: Uint8Array.of(1) }).finish());
-  const keys = [input, new StrictReader(input)].map(
-    (from) => kvrpcpb.RawGetRequest.decode(from).key,
-  );
+  const keys = [input, new StrictReader(input)].map((from) => kvrpcpb.RawGetRequest.decode(from).key);
   input.fill(9);
   assert.equal(
     keys.map((key) => [...key]),

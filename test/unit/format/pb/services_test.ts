@@ -65,10 +65,7 @@ test("a request that does not decode gets INTERNAL, an unknown method UNIMPLEMEN
       new Promise((resolve) => {
         client.makeUnaryRequest(path, same, same, body, (error) => resolve(error?.code));
       });
-    assert.is(
-      await codeOf("/pdpb.PD/GetMembers", Buffer.from("0a7f", "hex")),
-      grpc.status.INTERNAL,
-    );
+    assert.is(await codeOf("/pdpb.PD/GetMembers", Buffer.from("0a7f", "hex")), grpc.status.INTERNAL);
     assert.is(await codeOf("/pdpb.PD/Tso2", Buffer.alloc(0)), grpc.status.UNIMPLEMENTED);
     assert.is(await codeOf("/pdpb.PD/AllocID", Buffer.alloc(0)), grpc.status.UNIMPLEMENTED);
   }));
@@ -77,11 +74,7 @@ test("a raw method hands the frame over as it came", () =>
   serve(async (client) => {
     const method = rawMethodDefinition(methodInfo("tikvpb.Tikv", "BatchCommands"));
     const frame = tikvpb.BatchCommandsRequest.encode({ requestIds: [7], requests: [{}] }).finish();
-    const stream = client.makeBidiStreamRequest(
-      method.path,
-      method.requestSerialize,
-      method.responseDeserialize,
-    );
+    const stream = client.makeBidiStreamRequest(method.path, method.requestSerialize, method.responseDeserialize);
     const got = new Promise<Buffer>((resolve) => stream.once("data", resolve));
     stream.write(frame);
     assert.equal(Buffer.from(await got), Buffer.from(frame));

@@ -19,16 +19,14 @@ import { u64MapEntries } from "../../../support/pb.js";
 
 const TWO_53 = 1n << 53n;
 const TSO = (1_764_000_000_000n << 18n) | 262_143n;
-const CORNERS = [
-  0n,
-  1n,
-  0x7fff_ffffn,
-  0x8000_0000n,
-  0xffff_ffffn,
-  1n << 32n,
-  TWO_53 - 1n,
-  TWO_53,
-].concat([TWO_53 + 1n, TSO, 7_300_000_000_000_000_001n, 1n << 63n, U64_MAX - 1n, U64_MAX]);
+const CORNERS = [0n, 1n, 0x7fff_ffffn, 0x8000_0000n, 0xffff_ffffn, 1n << 32n, TWO_53 - 1n, TWO_53].concat([
+  TWO_53 + 1n,
+  TSO,
+  7_300_000_000_000_000_001n,
+  1n << 63n,
+  U64_MAX - 1n,
+  U64_MAX,
+]);
 
 function throughContext(value: bigint): bigint {
   const bytes = kvrpcpb.Context.encode({

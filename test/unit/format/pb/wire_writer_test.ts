@@ -2,13 +2,7 @@
 import fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  bytesSize,
-  eraftpb,
-  fieldSize,
-  raft_serverpb,
-  WireWriter,
-} from "../../../../src/format/pb/index.js";
+import { bytesSize, eraftpb, fieldSize, raft_serverpb, WireWriter } from "../../../../src/format/pb/index.js";
 import { encodeRaftApplyState } from "../../../../src/store/raftstore/types/local_state.js";
 
 const U53 = fc.oneof(

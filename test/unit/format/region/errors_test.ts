@@ -28,9 +28,7 @@ import {
 import { regionErrorToProto } from "../../../../src/store/server/error_map.js";
 
 const REGION = { ...initialRegion(1, 7, 8), startKey: Uint8Array.of(0xa0) };
-const FULL =
-  "propose failed: tikv disk full, cmd diskFullOpt=AllowedOnAlmostFull, " +
-  "leader diskUsage=AlreadyFull";
+const FULL = "propose failed: tikv disk full, cmd diskFullOpt=AllowedOnAlmostFull, " + "leader diskUsage=AlreadyFull";
 
 /** Error, text, and the field of errorpb.Error that says it. */
 const CASES: Readonly<Record<RegionError["kind"], readonly [RegionError, string, string?]>> = {
@@ -40,11 +38,7 @@ const CASES: Readonly<Record<RegionError["kind"], readonly [RegionError, string,
     "notLeader",
   ],
   regionNotFound: [regionNotFound(7), "region 7 not found", "regionNotFound"],
-  regionNotInitialized: [
-    regionNotInitialized(7),
-    "region 7 not initialized yet",
-    "regionNotInitialized",
-  ],
+  regionNotInitialized: [regionNotInitialized(7), "region 7 not initialized yet", "regionNotInitialized"],
   keyNotInRegion: [
     keyNotInRegion(Uint8Array.of(0x0f), REGION),
     "key 0F is not in region key range [A0, ) for region 7",
@@ -60,26 +54,14 @@ const CASES: Readonly<Record<RegionError["kind"], readonly [RegionError, string,
   undetermined: [undetermined("why"), 'undetermined write result "why"', "undeterminedResult"],
   storeNotMatch: [storeNotMatch(2, 1), "to store id 2, mine 1", "storeNotMatch"],
   mismatchPeerId: [mismatchPeerId(2, 1), "mismatch peer id 2 != 1", "mismatchPeerId"],
-  raftEntryTooLarge: [
-    raftEntryTooLarge(7, 9),
-    "raft entry is too large, region 7, entry size 9",
-    "raftEntryTooLarge",
-  ],
-  readIndexNotReady: [
-    readIndexNotReady(7, "why"),
-    "read index not ready, reason why, region 7",
-    "readIndexNotReady",
-  ],
+  raftEntryTooLarge: [raftEntryTooLarge(7, 9), "raft entry is too large, region 7, entry size 9", "raftEntryTooLarge"],
+  readIndexNotReady: [readIndexNotReady(7, "why"), "read index not ready, reason why, region 7", "readIndexNotReady"],
   proposalInMergingMode: [
     proposalInMergingMode(7),
     "7 peer in merging mode, can't do proposal",
     "proposalInMergingMode",
   ],
-  dataIsNotReady: [
-    dataIsNotReady(7, 8, 9n),
-    "peer 8 is not ready, safe_ts 9, region 7",
-    "dataIsNotReady",
-  ],
+  dataIsNotReady: [dataIsNotReady(7, 8, 9n), "peer 8 is not ready, safe_ts 9, region 7", "dataIsNotReady"],
   maxTimestampNotSynced: [
     maxTimestampNotSynced(7, 9n),
     "max timestamp not synced, region 7, start_ts 9",
@@ -90,11 +72,7 @@ const CASES: Readonly<Record<RegionError["kind"], readonly [RegionError, string,
     "region 7 is in the flashback progress with start_ts 9",
     "FlashbackInProgress",
   ],
-  flashbackNotPrepared: [
-    flashbackNotPrepared(7),
-    "region 7 not prepared the flashback",
-    "FlashbackNotPrepared",
-  ],
+  flashbackNotPrepared: [flashbackNotPrepared(7), "region 7 not prepared the flashback", "FlashbackNotPrepared"],
   diskFull: [diskFull(1), `store ids [1], errmsg ${FULL}`, "diskFull"],
   other: [CLOSING, "TiKV is Closing"],
 };

@@ -54,9 +54,7 @@ test("a client follows a cluster that grows or recovers, and goes neither back n
     recovered: { epoch: 2, soleAddress: "" },
   };
   const refusedAfter = (known: keyof typeof timelines) =>
-    Object.entries(timelines).flatMap(([name, found]) =>
-      whyOtherTimeline(timelines[known], found) ? name : [],
-    );
+    Object.entries(timelines).flatMap(([name, found]) => (whyOtherTimeline(timelines[known], found) ? name : []));
   assert.equal(refusedAfter("unknown"), []);
   assert.equal(refusedAfter("alone"), ["copy"]);
   assert.equal(refusedAfter("joined"), ["alone", "copy"]);

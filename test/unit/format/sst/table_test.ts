@@ -5,13 +5,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, keyInRange, nextKey, Prng, TikvError } from "../../../../src/base/index.js";
-import {
-  crc32c,
-  loadBackupTables,
-  maskedCrc,
-  type Span,
-  TableReader,
-} from "../../../../src/format/sst/index.js";
+import { crc32c, loadBackupTables, maskedCrc, type Span, TableReader } from "../../../../src/format/sst/index.js";
 import {
   COMPRESSIONS,
   type Entry,
@@ -104,9 +98,7 @@ test("damage below correct checksums is refused or read, and never crashes or ha
   const prng = testPrng(2);
   let refused = 0;
   for (let round = 0; round < FUZZ_ROUNDS; ) {
-    const entries = randomEntries(prng, 40).map(
-      ([key, value]): Entry => [key, value.subarray(0, 2000)],
-    );
+    const entries = randomEntries(prng, 40).map(([key, value]): Entry => [key, value.subarray(0, 2000)]);
     const whole = await tableOf(entries, prng.pick(COMPRESSIONS));
     const spans = await spansOf(whole);
     for (const end = round + 50; round < end; round++) {
@@ -116,25 +108,14 @@ test("damage below correct checksums is refused or read, and never crashes or ha
       for (let changes = prng.range(1, 5); changes > 0; changes--) {
         // Lengths and counts lie at both ends of a block.
         const near = Math.min(checked, 16);
-        const at = prng.pick([
-          prng.below(checked),
-          prng.below(near),
-          checked - 1 - prng.below(near),
-        ]);
+        const at = prng.pick([prng.below(checked), prng.below(near), checked - 1 - prng.below(near)]);
         const run = Math.min(checked - at, prng.pick([1, 1, 2, 5]));
-        file.fill(
-          prng.pick([0, 1, 0x7f, 0x80, 0xff, prng.below(256)]),
-          offset + at,
-          offset + at + run,
-        );
+        file.fill(prng.pick([0, 1, 0x7f, 0x80, 0xff, prng.below(256)]), offset + at, offset + at + run);
       }
       file.writeUInt32LE(maskedCrc(crc32c(file, offset, offset + checked)), offset + checked);
       if ((await entriesOrRefusal(file)) === undefined) refused++;
     }
-    assert.ok(
-      textOf((await readTable(whole)).entries) === textOf(entries),
-      "the libraries still work",
-    );
+    assert.ok(textOf((await readTable(whole)).entries) === textOf(entries), "the libraries still work");
   }
   assert.ok(refused > FUZZ_ROUNDS / 4, `${refused} were refused`);
 });

@@ -4,12 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { compareBytes, EMPTY_BYTES } from "../../../../src/base/index.js";
 import { equalRange, type Region, regionContains } from "../../../../src/format/region/index.js";
-import {
-  BasicCluster,
-  type RegionInfo,
-  RegionTree,
-  regionFromMeta,
-} from "../../../../src/pd/core/index.js";
+import { BasicCluster, type RegionInfo, RegionTree, regionFromMeta } from "../../../../src/pd/core/index.js";
 
 /** Key number n as two bytes; 0 is the empty start, and as an end `KEYS` is +inf. */
 const KEYS = 40;
@@ -37,8 +32,7 @@ function region(value: Region, term = 0): RegionInfo {
 }
 
 function overlap(a: Region, b: Region): boolean {
-  const before = (end: Uint8Array, start: Uint8Array): boolean =>
-    end.length > 0 && compareBytes(end, start) <= 0;
+  const before = (end: Uint8Array, start: Uint8Array): boolean => end.length > 0 && compareBytes(end, start) <= 0;
   return !before(a.endKey, b.startKey) && !before(b.endKey, a.startKey);
 }
 
@@ -87,9 +81,7 @@ function sameLookups(cluster: BasicCluster, list: readonly RegionInfo[]): void {
     const [here, before] = [list[at], list[at - 1]];
     assert.is(cluster.tree.search(key), here, `search ${n}`);
     const touches =
-      here !== undefined &&
-      before !== undefined &&
-      compareBytes(before.meta.endKey, here.meta.startKey) === 0;
+      here !== undefined && before !== undefined && compareBytes(before.meta.endKey, here.meta.startKey) === 0;
     assert.is(cluster.tree.searchPrev(key), touches ? before : undefined, `prev ${n}`);
     const probe = meta(99, n, n + 3);
     assert.equal(

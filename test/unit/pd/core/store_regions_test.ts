@@ -93,8 +93,7 @@ test("counts by role follow reports, evictions and changes of leader", () => {
 });
 
 test("the distinct score counts 100 to the power of the levels below the difference", () => {
-  const at = (id: number, zone: string, host: string): StoreInfo =>
-    scheduleStore(id, { zone, host });
+  const at = (id: number, zone: string, host: string): StoreInfo => scheduleStore(id, { zone, host });
   const labels = ["zone", "host"];
   const others = [at(1, "a", "x"), at(2, "b", "x")];
   assert.is(distinctScore(labels, others, at(3, "c", "x")), 200);
@@ -112,9 +111,7 @@ test("where labels are missing, the host of an address is the failure domain", (
   };
   const others = [at(1, "a:20160", { zone: "x" }), at(2, "[::1]:20160", { zone: "y" })];
   const scores = (labels: string[]) =>
-    ["b:20160", "A:20161", "localhost:20161", ""].map((address) =>
-      distinctScore(labels, others, at(3, address)),
-    );
+    ["b:20160", "A:20161", "localhost:20161", ""].map((address) => distinctScore(labels, others, at(3, address)));
   assert.equal(scores([]), [2, 1, 1, 2]);
   assert.equal(scores(["zone"]), [2, 1, 1, 2]);
   assert.is(distinctScore(["zone"], others, at(3, "a:20161", { zone: "z" })), 2, "labels decide");

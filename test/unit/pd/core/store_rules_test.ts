@@ -75,12 +75,7 @@ const REFUSED: readonly [string, StoreDescriptor, StoreDescriptor[], RegExp][] =
     /^duplicated store peer address: /,
   ],
   ["tombstone", store(1, "h:1"), [store(1, "h:1", REMOVED)], /^store is tombstone$/],
-  [
-    "bad version",
-    store(1, "h:1", { version: "eight" }),
-    [],
-    /^invalid put store .*, error: invalid version "eight"$/,
-  ],
+  ["bad version", store(1, "h:1", { version: "eight" }), [], /^invalid put store .*, error: invalid version "eight"$/],
 ];
 
 for (const [name, next, known, text] of REFUSED) {

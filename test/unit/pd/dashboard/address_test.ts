@@ -58,9 +58,7 @@ async function open(address: string) {
   location.hash = address;
   const [name = "", query] = address.slice(2).split("?");
   // Not a literal: the views compile with the types of browsers, which tests do not have.
-  const module: Record<string, View> = await import(
-    `../../../../src/pd/dashboard/web/views/${name}.js`
-  );
+  const module: Record<string, View> = await import(`../../../../src/pd/dashboard/web/views/${name}.js`);
   const view = module[name.toUpperCase()] as View;
   const asked: Record<string, unknown> = {};
   const get = async (what: string, given: object = {}): Promise<object | undefined> => {

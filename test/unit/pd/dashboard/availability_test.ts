@@ -6,11 +6,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex } from "../../../../src/base/index.js";
 import { PEER_ROLE, type PeerRole } from "../../../../src/format/region/index.js";
-import {
-  type Liveness,
-  outageOf,
-  unavailableOf,
-} from "../../../../src/pd/dashboard/availability.js";
+import { type Liveness, outageOf, unavailableOf } from "../../../../src/pd/dashboard/availability.js";
 import type { RegionInfo } from "../../../../src/pd/index.js";
 import { StoreSurvey } from "../../../../src/pd/server/tolerance/store_survey.js";
 import { regionsOf, startOf } from "../../../support/page/regions.js";
@@ -34,13 +30,7 @@ for (const [what, stores, roles, live, outage] of [
   ["one of two is lost", [1, 2], [], [1], "no-majority"],
   ["two of five are lost", [1, 2, 3, 4, 5], [], [1, 2, 3], undefined],
   ["a learner has no vote", [1, 2, 3], [voter, voter, learner], [1, 3], "no-majority"],
-  [
-    "the old half of a joint state",
-    [1, 2, 3, 4],
-    [voter, voter, demotingVoter, incomingVoter],
-    [1, 4],
-    "no-majority",
-  ],
+  ["the old half of a joint state", [1, 2, 3, 4], [voter, voter, demotingVoter, incomingVoter], [1, 4], "no-majority"],
 ] as const) {
   test(`${what}: ${outage ?? "the keys can be read"}`, () => {
     assert.is(outageOf(placed(whole, [...stores], roles), running(...live)), outage);

@@ -97,8 +97,7 @@ test("where the samples went with a store, the load of the Region is spread over
 test("rows are in order, bounded, and each has a sampled key", () => {
   for (let seed = 1n; seed <= 200n; seed++) {
     const prng = new Prng(seed);
-    const key = () =>
-      toHex(Uint8Array.from({ length: prng.range(1, 5) }, () => prng.below(9) * 16));
+    const key = () => toHex(Uint8Array.from({ length: prng.range(1, 5) }, () => prng.below(9) * 16));
     const keys = Array.from({ length: prng.range(1, 300) }, key);
     const most = prng.range(1, 32);
     const bounds = boundariesOf(keys, most);

@@ -7,11 +7,7 @@ import { MIB } from "../../../../src/base/index.js";
 import type { KvPair } from "../../../../src/client/index.js";
 import type { KeyReader } from "../../../../src/pd/dashboard/index.js";
 import { pageOf } from "../../../../src/pd/dashboard/keys.js";
-import type {
-  HeatJson,
-  OverviewJson,
-  RegionsJson,
-} from "../../../../src/pd/dashboard/web/types.js";
+import type { HeatJson, OverviewJson, RegionsJson } from "../../../../src/pd/dashboard/web/types.js";
 import { eventually } from "../../../support/eventually.js";
 import { regionsOf } from "../../../support/page/regions.js";
 import { storeOf, viewOf, withPage } from "../../../support/page/served.js";
@@ -137,9 +133,7 @@ test("a store says itself whether it lives, whatever PD knows", async () => {
   const frozen = createServer(() => undefined).listen(0, "127.0.0.1");
   const gone = createServer().listen(0, "127.0.0.1");
   const servers = [alive, frozen, gone];
-  await Promise.all(
-    servers.map((server) => new Promise((resolve) => server.on("listening", resolve))),
-  );
+  await Promise.all(servers.map((server) => new Promise((resolve) => server.on("listening", resolve))));
   const stores = servers.map((server, at) => {
     return storeOf(at + 1, `127.0.0.1:${(server.address() as AddressInfo).port}`);
   });

@@ -45,10 +45,7 @@ test("a store that began again counts from zero, one that is away does not count
 });
 
 test("one store can be chosen", () => {
-  const [before, now] = [
-    load(0, metrics(0, 0, 0), metrics(0, 0, 0)),
-    load(1000, metrics(1, 0, 0), metrics(7, 0, 0)),
-  ];
+  const [before, now] = [load(0, metrics(0, 0, 0), metrics(0, 0, 0)), load(1000, metrics(1, 0, 0), metrics(7, 0, 0))];
   assert.is(ratesOf(before, now)?.commands.get("get"), 8);
   assert.is(ratesOf(before, now, 2)?.commands.get("get"), 7);
 });
@@ -60,10 +57,7 @@ test("waiting transactions stand below those that they wait for; cycles end", ()
       `${txn}${waiting.length > 0 ? `(${waiting.map(line).join(" ")})` : ""}`;
     return waitTrees(waits).map(line).join(" ");
   };
-  assert.is(
-    text([wait("b", "a"), wait("c", "b", 5), wait("d", "a", 9), wait("y", "x")]),
-    "a(d b(c)) x(y)",
-  );
+  assert.is(text([wait("b", "a"), wait("c", "b", 5), wait("d", "a", 9), wait("y", "x")]), "a(d b(c)) x(y)");
   assert.is(text([wait("a", "b"), wait("b", "a")]), "b(a)");
   assert.is(text([]), "");
 });

@@ -2,15 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex, utf8 } from "../../../../src/base/index.js";
-import {
-  duration,
-  pieces,
-  roundUp,
-  short,
-  size,
-  timeOfTs,
-  typedToHex,
-} from "../../../../src/pd/dashboard/web/text.js";
+import { duration, pieces, roundUp, short, size, timeOfTs, typedToHex } from "../../../../src/pd/dashboard/web/text.js";
 
 /** Escapes in brackets. */
 function shown(bytes: Uint8Array): string {
@@ -44,13 +36,7 @@ test("what is typed is text, or hex after 0x", () => {
 });
 
 test("numbers are short", () => {
-  assert.equal([0, 12.345, 1234, 45_678, 2.5e6].map(short), [
-    "0",
-    "12.3",
-    "1,230",
-    "45.7k",
-    "2.5M",
-  ]);
+  assert.equal([0, 12.345, 1234, 45_678, 2.5e6].map(short), ["0", "12.3", "1,230", "45.7k", "2.5M"]);
   assert.equal([0, 1536, 2 ** 40].map(size), ["0 B", "1.5 KiB", "1 TiB"]);
   const times = [0, 0.25, 12, 3500, 150_000, 2 * 3_600_000, 72 * 3_600_000];
   assert.equal(times.map(duration), ["0 s", "250 µs", "12 ms", "3.5 s", "2 min", "2 h", "3 d"]);

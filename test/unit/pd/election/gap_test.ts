@@ -10,26 +10,20 @@ function atAnyMoment(title: string, work: (hosts: Hosts) => Promise<void>): void
   });
 }
 
-atAnyMoment(
-  "the host of both leaders freezes: a PD leads soon after etcd has elected",
-  async (hosts) => {
-    hosts.machines[0]?.pause(3_000_000);
-    hosts.loseEtcdLeader(1700);
-    await hosts.run(2000);
-    assert.is(hosts.terms, 2);
-    assert.equal([await hosts.run(3000), hosts.terms], [0, 2], "the first does not lead again");
-  },
-);
+atAnyMoment("the host of both leaders freezes: a PD leads soon after etcd has elected", async (hosts) => {
+  hosts.machines[0]?.pause(3_000_000);
+  hosts.loseEtcdLeader(1700);
+  await hosts.run(2000);
+  assert.is(hosts.terms, 2);
+  assert.equal([await hosts.run(3000), hosts.terms], [0, 2], "the first does not lead again");
+});
 
-atAnyMoment(
-  "a renewal that etcd commits after its election does not begin the lease anew",
-  async (hosts) => {
-    hosts.deafPd = 0;
-    hosts.loseEtcdLeader(1700, true);
-    await hosts.run(2100);
-    assert.is(hosts.terms, 2);
-  },
-);
+atAnyMoment("a renewal that etcd commits after its election does not begin the lease anew", async (hosts) => {
+  hosts.deafPd = 0;
+  hosts.loseEtcdLeader(1700, true);
+  await hosts.run(2100);
+  assert.is(hosts.terms, 2);
+});
 
 atAnyMoment("a leader that hears nothing stops renewing, and ends its calls", async (hosts) => {
   let ended = 0;
@@ -39,16 +33,13 @@ atAnyMoment("a leader that hears nothing stops renewing, and ends its calls", as
   assert.equal([hosts.terms, ended], [2, 1]);
 });
 
-atAnyMoment(
-  "the leader outlasts an election of etcd that is longer than its lease",
-  async (hosts) => {
-    hosts.loseEtcdLeader(2000);
-    await hosts.run(1990);
-    hosts.machines[0]?.pause(100_000);
-    await hosts.run(160);
-    assert.equal([hosts.leader, await hosts.run(2000), hosts.terms], [0, 0, 1]);
-  },
-);
+atAnyMoment("the leader outlasts an election of etcd that is longer than its lease", async (hosts) => {
+  hosts.loseEtcdLeader(2000);
+  await hosts.run(1990);
+  hosts.machines[0]?.pause(100_000);
+  await hosts.run(160);
+  assert.equal([hosts.leader, await hosts.run(2000), hosts.terms], [0, 0, 1]);
+});
 
 // The longer election ends when the holder has given up waiting for its renewal, and tries again.
 for (const electionMs of [3000, 12_000]) {
@@ -66,15 +57,12 @@ atAnyMoment("a silent follower of etcd interrupts nothing", async (hosts) => {
   assert.equal([await hosts.run(3000), hosts.terms], [0, 1]);
 });
 
-atAnyMoment(
-  "a leader that stops hands over, although its member of etcd is gone",
-  async (hosts) => {
-    hosts.silentMember = 0;
-    hosts.machines[0]?.afterUs(0, () => void hosts.pds[0]?.stop());
-    await hosts.run(400);
-    assert.is(hosts.terms, 2);
-  },
-);
+atAnyMoment("a leader that stops hands over, although its member of etcd is gone", async (hosts) => {
+  hosts.silentMember = 0;
+  hosts.machines[0]?.afterUs(0, () => void hosts.pds[0]?.stop());
+  await hosts.run(400);
+  assert.is(hosts.terms, 2);
+});
 
 test("two slow links on the way through etcd, and pauses of 500 ms, cause no election", () =>
   Hosts.with(0, async (hosts) => {

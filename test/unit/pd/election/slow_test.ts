@@ -22,8 +22,7 @@ function slowDown(hosts: Hosts, diskMs: (prng: Prng, isWrite: boolean) => number
 async function crowd(hosts: Hosts, prng: Prng, seconds: number): Promise<number> {
   let idleMs = 0;
   for (let second = 0; second < seconds; second++) {
-    for (const machine of hosts.machines)
-      if (prng.ratio(1, 3)) machine.pause(prng.range(500, 2500) * 1000);
+    for (const machine of hosts.machines) if (prng.ratio(1, 3)) machine.pause(prng.range(500, 2500) * 1000);
     idleMs += await hosts.run(1000);
   }
   return idleMs;

@@ -10,8 +10,7 @@ function put(parts: EtcdParts, key: string, lease: bigint): void {
   void parts.kvWriter.save(parts.store.commit());
 }
 
-const keysOf = ({ store }: EtcdParts, lease: bigint): string[] =>
-  store.keysOf(lease).map((key) => utf8Decode(key));
+const keysOf = ({ store }: EtcdParts, lease: bigint): string[] => store.keysOf(lease).map((key) => utf8Decode(key));
 
 /** Lets time pass, in ticks as PD has them. */
 function pass(parts: EtcdParts, seconds: number): void {

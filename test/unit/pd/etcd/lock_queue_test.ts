@@ -18,12 +18,10 @@ class Queue extends EtcdParts {
   /** Asks for the name; returns what gives up. */
   ask(lease: bigint, value?: string): AbortController {
     const aborter = new AbortController();
-    this.lockQueue
-      .take(NAME, lease, value === undefined ? undefined : utf8(value), aborter.signal)
-      .then(
-        ({ key }) => this.log.push(utf8Decode(key)),
-        (error: Error) => this.log.push(`${lease}: ${error.message}`),
-      );
+    this.lockQueue.take(NAME, lease, value === undefined ? undefined : utf8(value), aborter.signal).then(
+      ({ key }) => this.log.push(utf8Decode(key)),
+      (error: Error) => this.log.push(`${lease}: ${error.message}`),
+    );
     return aborter;
   }
 
@@ -136,8 +134,7 @@ test("observers see each leader and each value, one after the other, and no more
   for (const lease of [10n, 11n]) queue.ask(lease, "1");
   assert.is(await next(), "a=1");
   const revision = queue.lockQueue.holder(NAME)?.createRevision ?? 0n;
-  for (const value of ["2", "3"])
-    assert.ok(queue.lockQueue.change(utf8("lock/a"), revision, utf8(value)));
+  for (const value of ["2", "3"]) assert.ok(queue.lockQueue.change(utf8("lock/a"), revision, utf8(value)));
   assert.is(queue.lockQueue.change(utf8("lock/a"), revision + 1n, utf8("4")), false);
   queue.lockQueue.remove(utf8("lock/a"), revision + 1n);
   queue.lockQueue.remove(utf8("lock/a"), revision);

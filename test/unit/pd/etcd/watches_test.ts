@@ -46,8 +46,7 @@ class Stream {
 }
 
 function eventText({ kv, prevKv, type }: NonNullable<etcdserverpb.IWatchResponse["events"]>[0]) {
-  const value = (bytes: Uint8Array | null | undefined): string =>
-    utf8Decode(bytes ?? new Uint8Array(0));
+  const value = (bytes: Uint8Array | null | undefined): string => utf8Decode(bytes ?? new Uint8Array(0));
   const old = prevKv ? `(${value(prevKv.value)})` : "";
   const text = type === 1 ? `-${value(kv?.key)}` : `+${value(kv?.key)}=${value(kv?.value)}`;
   return `${text}@${kv?.modRevision}${old}`;
@@ -109,8 +108,7 @@ test("ids: given, chosen, taken; a cancelled watch is silent", async () => {
   stream.create("a", { watchId: 2 });
   stream.create("b", { rangeEnd: utf8("a") });
   stream.create("a", { watchId: -7 });
-  const cancel = (watchId: number): void =>
-    stream.watches.request(new WatchRequest({ cancelRequest: { watchId } }));
+  const cancel = (watchId: number): void => stream.watches.request(new WatchRequest({ cancelRequest: { watchId } }));
   for (const id of [0, 0, 99, -7]) cancel(id);
   parts.change("a=1");
   await parts.settle();

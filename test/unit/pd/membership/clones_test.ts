@@ -24,8 +24,7 @@ function rosterAt(...addresses: string[]): Roster {
 }
 
 test("a host at its recorded address follows voters that have all moved only if its --join names them", () => {
-  const reportOf = (roster: Roster, at: number) =>
-    ({ host: roster.hosts[at], roster, leader: "" }) as HostReport;
+  const reportOf = (roster: Roster, at: number) => ({ host: roster.hosts[at], roster, leader: "" }) as HostReport;
   const later = (roster: Roster): Roster => ({
     ...roster,
     epoch: 2,

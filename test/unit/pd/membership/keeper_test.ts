@@ -5,11 +5,7 @@ import { NULL_LOGGER } from "../../../../src/base/index.js";
 import type { ElectedPd } from "../../../../src/pd/index.js";
 import type { EtcdApi } from "../../../../src/pd/membership/etcd/api.js";
 import { RosterKeeper } from "../../../../src/pd/membership/keeper.js";
-import {
-  type HostReport,
-  peerUrlOf,
-  SILENT_MS,
-} from "../../../../src/pd/membership/rules/roster.js";
+import { type HostReport, peerUrlOf, SILENT_MS } from "../../../../src/pd/membership/rules/roster.js";
 
 function report(id: string, leader: string): HostReport {
   const addresses = { address: `${id}:1`, peerAddress: `${id}:2`, storeAddress: "" };
@@ -38,8 +34,7 @@ async function twoVoters() {
   const api = {
     get: async () => undefined,
     replace: async () => undefined,
-    members: async () =>
-      ["a", "b"].map((id) => ({ id, name: id, peerUrl: peerUrlOf(`${id}:2`), isLearner: false })),
+    members: async () => ["a", "b"].map((id) => ({ id, name: id, peerUrl: peerUrlOf(`${id}:2`), isLearner: false })),
     addLearner: () => Promise.reject(new Error("etcdserver: unhealthy cluster")),
   };
   const resign = async (name: string): Promise<void> => void state.successors.push(name);
@@ -56,12 +51,7 @@ async function twoVoters() {
     turnMs: () => state.nowMs,
   };
   const deps = { clock, logger: NULL_LOGGER };
-  const keeper = await RosterKeeper.open(
-    report("a", ""),
-    pd as unknown as ElectedPd,
-    api as unknown as EtcdApi,
-    deps,
-  );
+  const keeper = await RosterKeeper.open(report("a", ""), pd as unknown as ElectedPd, api as unknown as EtcdApi, deps);
   const hear = async (leader: string, ...ids: string[]): Promise<void> => {
     for (const id of ids) await keeper.admit(report(id, leader));
   };

@@ -5,11 +5,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { hasStoreAt } from "../../../../src/cli/host/calls.js";
 import { rutilepb } from "../../../../src/format/pb/index.js";
-import {
-  readConflict,
-  readHostFile,
-  writeHostFile,
-} from "../../../../src/pd/membership/host_file.js";
+import { readConflict, readHostFile, writeHostFile } from "../../../../src/pd/membership/host_file.js";
 import { admit, HOSTS_MAX } from "../../../../src/pd/membership/rules/admission.js";
 import { assessLoss } from "../../../../src/pd/membership/rules/loss.js";
 import { HostMachine } from "../../../../src/pd/membership/rules/machine.js";
@@ -71,10 +67,7 @@ test("a taken name and a full roster are refused for good", () => {
 });
 
 test("a report neither undoes a removal nor forgets the store", () => {
-  const admitted = admit(
-    withState(THREE, ["id2"], "leaving"),
-    host(2, { storeAddress: "", keyMode: "" }),
-  );
+  const admitted = admit(withState(THREE, ["id2"], "leaving"), host(2, { storeAddress: "", keyMode: "" }));
   assert.equal(admitted.ok && admitted.value.hosts.at(-1), host(2, { state: "leaving" }));
 });
 
@@ -89,15 +82,11 @@ test("a store that has lost its address is not taken for that of a host without 
 test("the roster remembers only the latest removals", () => {
   let roster: Roster = { ...THREE, hosts: Array.from({ length: 100 }, (_, n) => host(n)) };
   for (let n = 99; n > 0; n--) roster = withState(roster, [`id${n}`], "removed");
-  assert.equal(
-    [roster.hosts.length, isBanned(roster, "id1"), isBanned(roster, "id99")],
-    [33, true, false],
-  );
+  assert.equal([roster.hosts.length, isBanned(roster, "id1"), isBanned(roster, "id99")], [33, true, false]);
 });
 
 test("a sole PD moves for a newcomer, and stops in the place of a host of several", () => {
-  const sole = (n: number, clusterId: string) =>
-    report(host(n), { clusterId, epoch: 0, hosts: [] });
+  const sole = (n: number, clusterId: string) => report(host(n), { clusterId, epoch: 0, hosts: [] });
   const standby = host(4, { seat: "none" });
   const verdicts = [
     judgeCaller(sole(1, "8"), report(standby, NO_ROSTER), true),
@@ -128,10 +117,7 @@ test("a survivor founds a new etcd only without a majority, and only from a copy
   assert.match(assess(spare, host(1)), "run the command on h1:2379");
   assert.match(assess(spare), "rutile ctl pd recover");
   const learner = host(4, { seat: "learner" });
-  assert.match(
-    assess(learner, host(1)),
-    "a learner's copy of PD's data; run the command on h1:2379",
-  );
+  assert.match(assess(learner, host(1)), "a learner's copy of PD's data; run the command on h1:2379");
   assert.is(assess(learner), "id1,id2,id3 true");
   const after = rebootstrapped(roster, "id1", [host(2), host(3, { hasStore: false })]);
   assert.equal(
@@ -171,9 +157,7 @@ test("the file of a recovered host keeps its origin, its verdict and who was sil
   const { hosts, origin, silentIds, verdict } = file?.roster ?? NO_ROSTER;
   assert.ok(origin?.founderId && verdict?.lines.length && silentIds?.length && hosts[0]?.etcdMinor);
   writeHostFile(dir, file);
-  const [written, stored] = [dir, folder].map((at) =>
-    JSON.parse(readFileSync(join(at, "HOST"), "utf8")),
-  );
+  const [written, stored] = [dir, folder].map((at) => JSON.parse(readFileSync(join(at, "HOST"), "utf8")));
   assert.equal(written, stored);
   assert.match(readConflict(folder) ?? "", /has split at a recovery.*while .*CONFLICT exists/);
 });
@@ -198,9 +182,7 @@ test("a host without a vote bears with a slow leader for as long as its lease, w
     const file = withoutAssignment({ id: "id4", peerPort: 0 }, roster);
     const machine = new HostMachine(setup as unknown as HostSetup, file);
     const sent = reportToPb({ ...report(host(1), roster, "h1:2379"), stretchedMs });
-    const heard = reportFromPb(
-      rutilepb.HostReport.decode(rutilepb.HostReport.encode(sent).finish()),
-    );
+    const heard = reportFromPb(rutilepb.HostReport.decode(rutilepb.HostReport.encode(sent).finish()));
     const meeting = { report: heard, admission: { isAdmitted: true, seat: undefined } } as const;
     machine.onAnswer("h1:2379", { ok: true, value: meeting }, at(0));
     let ms = 0;

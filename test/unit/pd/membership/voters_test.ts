@@ -46,8 +46,7 @@ class World {
   get topology(): Topology {
     const heard = new Map<string, Presence>();
     for (const { droppedMemberId, facts, isAlive } of this.boxes)
-      if (isAlive)
-        heard.set(facts.id, { droppedMemberId, leadsEtcd: false, memberAgeMs: this.memberAgeMs });
+      if (isAlive) heard.set(facts.id, { droppedMemberId, leadsEtcd: false, memberAgeMs: this.memberAgeMs });
     return { roster: this.roster, members: this.members, heard, leaderId: this.leaderId };
   }
 
@@ -93,8 +92,7 @@ class World {
         const admitted = admit(this.roster, box.facts);
         assert.ok(admitted.ok);
         this.roster = admitted.value;
-        const given =
-          assignmentOf({ ...box.facts, state: "up", seat: "none" }, this.topology)?.memberId ?? "";
+        const given = assignmentOf({ ...box.facts, state: "up", seat: "none" }, this.topology)?.memberId ?? "";
         box.facts = { ...box.facts, memberId: given === box.droppedMemberId ? "" : given };
       }
     }
@@ -140,8 +138,7 @@ class World {
       assert.is.not(leader?.facts.memberId, step.member.id, "the leader removes its own member");
       this.members = others;
     } else if (step.kind === "resign") this.leaderId = step.host.id;
-    else if (step.kind === "retire")
-      this.roster = withState(this.roster, [step.host.id], "removed");
+    else if (step.kind === "retire") this.roster = withState(this.roster, [step.host.id], "removed");
   }
 }
 
@@ -229,8 +226,7 @@ test("whatever happens to hosts, no step costs the majority, and the votes end u
         if (kind === 4) box.isAlive = false;
         if ((kind === 5 || kind === 7) && box.isAlive) dropMember(box);
         if (!world.hasMajority()) Object.assign(box, before);
-        if (kind >= 6 && box.isAlive && other.isAlive && other.facts.id !== world.leaderId)
-          tradeAddresses(box, other);
+        if (kind >= 6 && box.isAlive && other.isAlive && other.facts.id !== world.leaderId) tradeAddresses(box, other);
         hasLostVoter ||= isVoter && kind > 4;
       }
       world.settle();

@@ -40,15 +40,13 @@ const onto =
     moveRegionOperator(context, region, stores, leader, MAKING);
 
 const TWO_AND_TWO =
-  "promote peer 1001 on store 4, peer 1002 on store 5; " +
-  "demote peer 10 on store 1, peer 20 on store 2";
+  "promote peer 1001 on store 4, peer 1002 on store 5; " + "demote peer 10 on store 1, peer 20 on store 2";
 
 const CASES: readonly Case[] = [
   {
     name: "one more voter: learner first, no joint state",
     region: { peers: "1 2" },
-    make: ({ context }, region) =>
-      addPeerOperator(context, region, { storeId: 3, role: "voter" }, MAKING),
+    make: ({ context }, region) => addPeerOperator(context, region, { storeId: 3, role: "voter" }, MAKING),
     steps: ["add learner peer 1001 on store 3", "promote learner peer 1001 on store 3 to voter"],
   },
   {

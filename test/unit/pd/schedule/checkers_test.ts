@@ -35,8 +35,7 @@ interface Case {
 }
 
 const ZONES = { locationLabels: ["zone"] };
-const inZones = (zones: string) =>
-  Object.fromEntries(zones.split(" ").map((zone, at) => [at + 1, labelled(zone)]));
+const inZones = (zones: string) => Object.fromEntries(zones.split(" ").map((zone, at) => [at + 1, labelled(zone)]));
 
 const CASES: readonly Case[] = [
   { name: "a complete region", region: { peers: "1 2 3" }, desc: undefined },
@@ -247,8 +246,7 @@ const CASES: readonly Case[] = [
 for (const { config = {}, count = 5, desc, firstStep, name, reason, region, stores } of CASES) {
   test(name, () => {
     const fixture = new ScheduleFixture(config).stores(count);
-    for (const [id, change] of Object.entries(stores ?? {}))
-      fixture.changeStore(Number(id), change);
+    for (const [id, change] of Object.entries(stores ?? {})) fixture.changeStore(Number(id), change);
     const info = fixture.region(1, region);
     fixture.coordinator.checkers.check(info);
     const operator = fixture.operators.get(1);

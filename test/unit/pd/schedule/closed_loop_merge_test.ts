@@ -34,8 +34,7 @@ for (const seed of SEEDS) {
     await cluster.run(REST_MS - cluster.nowMs - 1000);
     assert.is(cluster.regions.size, REGIONS, "they rest after the split");
     assert.is(cluster.orders.filter(({ merge }) => merge !== undefined).length, 0);
-    const isSmall = (): boolean =>
-      [...cluster.regions.values()].some((region) => region.sizeMiB <= 54n);
+    const isSmall = (): boolean => [...cluster.regions.values()].some((region) => region.sizeMiB <= 54n);
     await cluster.until(2 * HOUR_MS, "no region is small", () => !isSmall());
     assert.ok(cluster.regions.size <= 1000 / 55, `${cluster.regions.size} regions`);
     await cluster.run(30 * MINUTE_MS);
@@ -69,9 +68,7 @@ test("regions that split while others merge: none is lost, every key has one reg
   assert.ok(Array.isArray(whole), "no key is without a region");
   assert.is(whole.length, cluster.regions.size);
   assert.ok(cluster.regions.size < REGIONS / 4, `${cluster.regions.size} regions`);
-  const ended = cluster.pd.coordinator.operators
-    .all()
-    .filter(({ kinds }) => kinds.includes("merge"));
+  const ended = cluster.pd.coordinator.operators.all().filter(({ kinds }) => kinds.includes("merge"));
   assert.is(ended.length % 2, 0, "operators of merges come and go in pairs");
 });
 

@@ -14,16 +14,8 @@ function rule(id: string, role: string, count: number, zone: string): Rule {
 }
 
 /** The leader and a follower in one zone, the third replica in another. */
-const PRIMARY = [
-  rule("l", "leader", 1, "z1"),
-  rule("f", "follower", 1, "z1"),
-  rule("r", "follower", 1, "z2"),
-];
-const MOVED = [
-  rule("l", "leader", 1, "z3"),
-  rule("f", "follower", 1, "z3"),
-  rule("r", "learner", 1, "z2"),
-];
+const PRIMARY = [rule("l", "leader", 1, "z1"), rule("f", "follower", 1, "z1"), rule("r", "follower", 1, "z2")];
+const MOVED = [rule("l", "leader", 1, "z3"), rule("f", "follower", 1, "z3"), rule("r", "learner", 1, "z2")];
 
 test("replicas and leaders follow the rules, and follow them again when these change", async () => {
   const cluster = new PdFakeCluster({
@@ -39,9 +31,7 @@ test("replicas and leaders follow the rules, and follow them again when these ch
   const isDone = (): boolean =>
     [...cluster.regions.keys()].every((id) => {
       const region = basic.getRegion(id);
-      return (
-        region !== undefined && isPlaced(fitRegion(coordinator.operators.context, region, rules))
-      );
+      return region !== undefined && isPlaced(fitRegion(coordinator.operators.context, region, rules));
     });
   await cluster.until(3_600_000, "placed by the first rules", isDone);
   rules = MOVED;

@@ -51,9 +51,7 @@ test("a store of twice the weight gets twice the leaders, one of weight 0 none",
       });
     }
   }
-  const counts = [store1, store2, store3].map(
-    (id) => fixture.basic.storeLoad(id as never).leaderCount,
-  );
+  const counts = [store1, store2, store3].map((id) => fixture.basic.storeLoad(id as never).leaderCount);
   assert.is(counts[2], 0, counts.join());
   const ratio = (counts[0] as number) / (counts[1] as number);
   assert.ok(ratio > 1.2 && ratio < 2.8, counts.join());

@@ -67,10 +67,7 @@ test("grant-leader gives a store all leaders that it can take", () => {
 test("evict-slow-store empties the only slow store until it was well for long enough", () => {
   const fixture = cluster();
   const { schedulers } = fixture.coordinator;
-  assert.is(
-    schedulers.configure("evict-slow-store-scheduler", { "recovery-duration": 5 }),
-    undefined,
-  );
+  assert.is(schedulers.configure("evict-slow-store-scheduler", { "recovery-duration": 5 }), undefined);
   const slow = (id: number, slowScore: number): void =>
     fixture.changeStore(id, (store) => {
       const stats = store.stats as NonNullable<typeof store.stats>;
@@ -145,9 +142,7 @@ test("random-merge merges regions of any size that people do not keep apart", ()
   runAlone(fixture, "random-merge-scheduler");
   const made = fixture.operators.all();
   assert.ok(made.length >= 2, `${made.length} operators`);
-  assert.ok(
-    made.every(({ desc, partner }) => desc === "random-merge" && made.includes(partner as never)),
-  );
+  assert.ok(made.every(({ desc, partner }) => desc === "random-merge" && made.includes(partner as never)));
   assert.is(fixture.operators.get(held), undefined);
 });
 
@@ -187,11 +182,7 @@ test("what a scheduler cannot do is refused, and nothing changes", () => {
   ];
   const before = schedulers.states().map(({ name }) => name);
   for (const [name, settings, kind] of refused)
-    assert.is(
-      schedulers.add(name, settings as never)?.kind,
-      kind,
-      `${name} ${JSON.stringify(settings)}`,
-    );
+    assert.is(schedulers.add(name, settings as never)?.kind, kind, `${name} ${JSON.stringify(settings)}`);
   assert.equal(
     schedulers.states().map(({ name }) => name),
     before,

@@ -56,11 +56,7 @@ class HotCluster {
     const { fixture } = this;
     for (let minute = 0; minute < minutes; minute++) {
       for (const id of this.peers.keys()) {
-        fixture.coordinator.hot.observe(
-          loaded(this.report(id), this.flow, this.loads[id - 1] ?? 0),
-          60,
-          fixture.now,
-        );
+        fixture.coordinator.hot.observe(loaded(this.report(id), this.flow, this.loads[id - 1] ?? 0), 60, fixture.now);
       }
       for (let second = 0; second < 60; second += 5) {
         fixture.now += 5000;
@@ -135,10 +131,7 @@ test("one region that makes most of the load stays where it is", () => {
 test("settings: what can be set, and what is refused", () => {
   const { schedulers } = new ScheduleFixture().coordinator;
   const name = "balance-hot-region-scheduler";
-  assert.is(
-    schedulers.configure(name, { "great-dec-ratio": 0.9, "forbid-rw-type": "read" }),
-    undefined,
-  );
+  assert.is(schedulers.configure(name, { "great-dec-ratio": 0.9, "forbid-rw-type": "read" }), undefined);
   assert.equal(schedulers.get(name)?.settings?.(), {
     "great-dec-ratio": 0.9,
     "src-tolerance-ratio": 1.05,

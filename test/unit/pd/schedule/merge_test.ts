@@ -162,8 +162,7 @@ for (const { config, into, name, reason, ...parts } of CASES) {
 
 test("tables stay apart while enable-cross-table-merge is off", () => {
   const fixture = threeRegions({}, { enableCrossTableMerge: false });
-  const table = (id: number) =>
-    Uint8Array.of(0x74, 0x80, 0, 0, 0, 0, 0, 0, 0xff, id, 0, 0, 0, 0, 0, 0, 0, 0xf8);
+  const table = (id: number) => Uint8Array.of(0x74, 0x80, 0, 0, 0, 0, 0, 0, 0xff, id, 0, 0, 0, 0, 0, 0, 0, 0xf8);
   const put = (id: number, from: Uint8Array, to: Uint8Array): void => {
     const region = fixture.region(id, { peers: "1 2 3" });
     fixture.basic.putRegion({ ...region, meta: { ...region.meta, startKey: from, endKey: to } });
@@ -187,10 +186,7 @@ test("regions rest after a split, all of them after PD's start; a merge is no sp
   const why = (): string | undefined => fixture.coordinator.checkers.reasonFor(2)?.reason;
   wait(HOUR_MS / 2);
   assert.is(check(fixture, 2), undefined);
-  assert.is(
-    why(),
-    "small, but it rests for 30 min after a split or PD's start (split-merge-interval)",
-  );
+  assert.is(why(), "small, but it rests for 30 min after a split or PD's start (split-merge-interval)");
   const half = fixture.region(3, { peers: "1 2 3" });
   fixture.coordinator.heartbeat(half, true, true);
   wait(HOUR_MS / 2);
@@ -216,10 +212,7 @@ test("the replicas move to the stores of the target, then the order to merge goe
     [[2, 3]],
   );
   const moving = started();
-  assert.match(
-    stepsOf(moving.source).join(),
-    /^add learner peer \d+ on store 4,.*remove peer on store 1,merge/,
-  );
+  assert.match(stepsOf(moving.source).join(), /^add learner peer \d+ on store 4,.*remove peer on store 1,merge/);
   assert.equal(moving.source.kinds, ["merge", "region", "leader"]);
   assert.is(
     moving.fixture.orders.some(({ merge }) => merge !== undefined),
@@ -323,10 +316,7 @@ test("people merge what the checker would not, but only neighbours that may be o
   assert.ok(built.ok && fixture.operators.add(built.value) === undefined);
   assert.is(fixture.operators.get(3)?.kind, "admin");
   const second = build(region1, region2);
-  assert.match(
-    (second.ok && fixture.operators.add(second.value)) || "",
-    /^region 2: the region has/,
-  );
+  assert.match((second.ok && fixture.operators.add(second.value)) || "", /^region 2: the region has/);
 });
 
 test.run();

@@ -137,9 +137,7 @@ test("what is not taken: a second operator, an old epoch, an unknown region, an 
   const outdated = must(removePeerOperator(fixture.context, other, 3, making));
   fixture.region(2, { peers: "1 2 3", confVer: 2 });
   assert.match(fixture.operators.add(outdated) ?? "", /changed meanwhile/);
-  const late = must(
-    removePeerOperator(fixture.context, fixture.region(3, { peers: "1 2 3" }), 3, making),
-  );
+  const late = must(removePeerOperator(fixture.context, fixture.region(3, { peers: "1 2 3" }), 3, making));
   fixture.now += 3001;
   assert.match(fixture.operators.add(late) ?? "", /not started in time/);
   assert.is(late.status, "expired");

@@ -2,13 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type Rule, ruleFromJson } from "../../../../src/pd/placement/index.js";
-import {
-  fitRegion,
-  fitsPlace,
-  isPlaced,
-  NO_PLACEMENT,
-  type Placement,
-} from "../../../../src/pd/schedule/index.js";
+import { fitRegion, fitsPlace, isPlaced, NO_PLACEMENT, type Placement } from "../../../../src/pd/schedule/index.js";
 import { type RegionSpec, ScheduleFixture, stepsOf } from "../../../support/pd/schedule.js";
 
 function rule(id: string, more: object = {}): Rule {
@@ -39,10 +33,7 @@ function checked(fixture: ScheduleFixture, spec: RegionSpec): string {
 }
 
 const ANY3 = [rule("any", { count: 3 })];
-const LED = [
-  rule("l", { role: "leader", ...inZone("z1") }),
-  rule("f", { role: "follower", count: 2 }),
-];
+const LED = [rule("l", { role: "leader", ...inZone("z1") }), rule("f", { role: "follower", count: 2 })];
 const SPREAD = [rule("any", { count: 3, location_labels: ["zone", "host"] })];
 const Z1_FIRST = [rule("z1", { count: 2, ...inZone("z1") }), rule("z2", inZone("z2"))];
 const LEARNER = [rule("any", { count: 3 }), rule("l", { role: "learner", ...inZone("z3") })];
@@ -53,38 +44,13 @@ const CASES: readonly [string, readonly Rule[], RegionSpec, RegExp][] = [
   ["one is left over", ANY3, { peers: "1 2 3 4" }, /^remove-orphan-peer {rm peer: store \[4\]}/],
   ["the sick one goes", ANY3, { peers: "1 2 3 4", down: [2] }, /^remove-orphan-peer .*\[2\]/],
   ["none goes while one is sick", Z1_FIRST, { peers: "1 2 3 4", pending: [4] }, /^nothing$/],
-  [
-    "in the wrong zone",
-    Z1_FIRST,
-    { peers: "1 2 3" },
-    /^replace-rule-orphan-peer {mv .*\[3\] to \[4\]}/,
-  ],
+  ["in the wrong zone", Z1_FIRST, { peers: "1 2 3" }, /^replace-rule-orphan-peer {mv .*\[3\] to \[4\]}/],
   ["the leader is elsewhere", LED, { peers: "1 2 3", leader: 2 }, /^fix-leader-role {.* 2 to 1}/],
-  [
-    "the leader's place is empty",
-    LED,
-    { peers: "2 3 5" },
-    /^replace-rule-orphan-peer .* to \[[14]\]/,
-  ],
+  ["the leader's place is empty", LED, { peers: "2 3 5" }, /^replace-rule-orphan-peer .* to \[[14]\]/],
   ["two share a zone", SPREAD, { peers: "1 2 4" }, /^move-to-better-location .* to \[[36]\]}/],
-  [
-    "a learner is missing",
-    LEARNER,
-    { peers: "1 2 4" },
-    /^add-rule-peer {add peer: store \[[36]\]}/,
-  ],
-  [
-    "a learner should vote",
-    ANY3,
-    { peers: "1 2 3l" },
-    /^fix-peer-role {promote peer: store \[3\]}/,
-  ],
-  [
-    "a voter should learn",
-    LEARNER,
-    { peers: "1 2 4 3" },
-    /^fix-demote-voter {demote peer: store \[3\]}/,
-  ],
+  ["a learner is missing", LEARNER, { peers: "1 2 4" }, /^add-rule-peer {add peer: store \[[36]\]}/],
+  ["a learner should vote", ANY3, { peers: "1 2 3l" }, /^fix-peer-role {promote peer: store \[3\]}/],
+  ["a voter should learn", LEARNER, { peers: "1 2 4 3" }, /^fix-demote-voter {demote peer: store \[3\]}/],
   ["a joint state comes first", ANY3, { peers: "1 2i 3d 4" }, /^leave-joint-state/],
 ];
 
@@ -126,10 +92,7 @@ test("a replica on a dead store, and one on a store that leaves, are replaced un
     ...store,
     meta: { ...store.meta, state: 1, nodeState: 2 },
   }));
-  assert.match(
-    checked(leaving, { peers: "1 2 4" }),
-    /^replace-rule-offline-peer {mv .*\[2\] to \[5\]}/,
-  );
+  assert.match(checked(leaving, { peers: "1 2 4" }), /^replace-rule-offline-peer {mv .*\[2\] to \[5\]}/);
 });
 
 test("a region splits where other rules or labels begin", () => {

@@ -3,10 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { StoreInfo } from "../../../../src/pd/core/index.js";
 import { SPLIT_REST_MS } from "../../../../src/pd/schedule/recent_splits.js";
-import {
-  BalanceLeader,
-  leaderTolerance,
-} from "../../../../src/pd/schedule/schedulers/balance_leader.js";
+import { BalanceLeader, leaderTolerance } from "../../../../src/pd/schedule/schedulers/balance_leader.js";
 import { BALANCE_REGION } from "../../../../src/pd/schedule/schedulers/balance_region.js";
 import type { Scheduler } from "../../../../src/pd/schedule/schedulers/scheduler.js";
 import { ScheduleFixture, stepsOf } from "../../../support/pd/schedule.js";
@@ -114,8 +111,7 @@ test("no leader goes to a store that cannot take one, none is moved in an unheal
 /** Regions of 10 MiB, store 4 empty. */
 function filled(regions: number, config = {}): ScheduleFixture {
   const fixture = new ScheduleFixture(config).stores(4);
-  for (let id = 1; id <= regions; id++)
-    fixture.region(id, { peers: "1 2 3", leader: (id % 3) + 1 });
+  for (let id = 1; id <= regions; id++) fixture.region(id, { peers: "1 2 3", leader: (id % 3) + 1 });
   return fixture;
 }
 
@@ -179,8 +175,7 @@ test("a new store gets replicas however little of a shared disk is free", () => 
     }
     return schedule(fixture, BALANCE_REGION);
   };
-  for (const free of [90, 51, 49, 25])
-    assert.match(moves(free)[0] ?? "", /to \[4\]$/, `${free} GiB`);
+  for (const free of [90, 51, 49, 25]) assert.match(moves(free)[0] ?? "", /to \[4\]$/, `${free} GiB`);
   assert.equal(moves(30, 26), [], "they would come back once its disk looks fuller");
 });
 

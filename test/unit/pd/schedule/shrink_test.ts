@@ -91,11 +91,7 @@ for (const hasRule of [false, true]) {
         for (let leaving = 1; leaving <= had; leaving++) {
           const rules = [ruleOf(had)];
           const config = { maxReplicas: had, avoidTwoVoters: had > 2, regionScheduleLimit: 0 };
-          const cluster = await clusterOf(
-            [1, 2, 3].slice(0, had).join(" "),
-            hasRule ? rules : undefined,
-            config,
-          );
+          const cluster = await clusterOf([1, 2, 3].slice(0, had).join(" "), hasRule ? rules : undefined, config);
           while (cluster.stores.size < leaving + wanted) await cluster.grow();
           rules[0] = ruleOf(wanted);
           await cluster.pd.changeConfig({
@@ -126,8 +122,7 @@ test("the last store gets the leaders although it is drained", async () => {
     const cluster = await clusterOf(shape);
     const drain = { store_id: cluster.idOf(2) };
     assert.is(cluster.pd.coordinator.schedulers.add("evict-leader-scheduler", drain), undefined);
-    for (const store of [1, 3].slice(0, cluster.stores.size - 1))
-      assert.is(await cluster.shrink(store), "");
+    for (const store of [1, 3].slice(0, cluster.stores.size - 1)) assert.is(await cluster.shrink(store), "");
     await cluster.restsAt("2");
   }
 });
@@ -143,20 +138,12 @@ test("dropping is not paced by the limits of stores", async () => {
 test("it refuses what would cost a majority or the only copy, at once after a death", async () => {
   const three = await clusterOf("1 2 3");
   three.kill(three.idOf(2));
-  await assertRefused(
-    three,
-    3,
-    /would have no live majority: start the dead store \d+ \(.+\), or remove/,
-  );
+  await assertRefused(three, 3, /would have no live majority: start the dead store \d+ \(.+\), or remove/);
   three.kill(three.idOf(3));
   await assertRefused(three, 3, /has no majority without the dead stores .*host recover/);
   const two = await clusterOf("1 2l");
   two.kill(two.idOf(1));
-  await assertRefused(
-    two,
-    1,
-    /only up-to-date copy on the dead store 1 \(.+\): .*remove-failed-stores/,
-  );
+  await assertRefused(two, 1, /only up-to-date copy on the dead store 1 \(.+\): .*remove-failed-stores/);
   two.revive(two.idOf(1));
   two.kill(two.idOf(2));
   await assertRefused(two, 1, /would lose its only up-to-date copy.*start or add a store/);

@@ -14,10 +14,7 @@ const ZONES = ["z1", "z2", "z3", "z4", "z5"];
 const POLICIES = {
   "replication.*": undefined,
   "one rule": [zoneRule("v", "voter", 3, ...ZONES)],
-  "a leader and followers": [
-    zoneRule("l", "leader", 1, ...ZONES),
-    zoneRule("f", "follower", 2, ...ZONES),
-  ],
+  "a leader and followers": [zoneRule("l", "leader", 1, ...ZONES), zoneRule("f", "follower", 2, ...ZONES)],
   "a wide rule before a narrow one": [
     zoneRule("wide", "voter", 1, ...ZONES),
     zoneRule("narrow", "voter", 2, "z1", "z2"),
@@ -87,9 +84,7 @@ test("two voters stay, come when two are wanted, and come when the switch is tur
 
 test("the switch outlasts PD, in a record that older versions do not read", async () => {
   const kv = memoryKv();
-  const cluster = await new GrowingCluster({ seed, kv, config: { avoidTwoVoters: false } }).found(
-    1,
-  );
+  const cluster = await new GrowingCluster({ seed, kv, config: { avoidTwoVoters: false } }).found(1);
   await cluster.pd.changeConfig({ "replication.avoid-two-voters": "true", "max-replicas": 5 });
   await cluster.pd.changeConfig({ "avoid-two-voters": false });
   await cluster.pd.changeConfig({ "replication.avoid-two-voters": true });

@@ -114,11 +114,7 @@ test("orders: one change, several, none to leave; nothing while a new peer catch
   const fixture = new ScheduleFixture().stores(4);
   const before = fixture.region(1, { peers: "1 2 3" });
   const types = (step: OpStep, region = before): unknown =>
-    stepOrder(step, region)?.changePeers?.map(({ type, peer: { role, storeId } }) => [
-      type,
-      storeId,
-      role,
-    ]);
+    stepOrder(step, region)?.changePeers?.map(({ type, peer: { role, storeId } }) => [type, storeId, role]);
   assert.equal(types(LEARNER), [[2, 4, 1]]);
   assert.equal(types(VOTER), [[0, 4, 0]]);
   assert.equal(types(PROMOTE), [[0, 4, 0]]);

@@ -21,10 +21,7 @@ test("only replicas that have caught up count, and each copy has its own rate", 
   const progress = new CopyProgress();
   const at = (seconds: number, ...regions: never[]) =>
     progress.observe(regions, storesWith(0, 0, 0), 3, 1000 * seconds);
-  assert.is(
-    at(0, region(2, 1), region(1)),
-    "0B of about 400MiB are copied; ask again for the time left.",
-  );
+  assert.is(at(0, region(2, 1), region(1)), "0B of about 400MiB are copied; ask again for the time left.");
   assert.is(at(10, region(3, 1), region(1)), "100MiB of about 400MiB are copied, about 30 s left.");
   assert.is(at(40, region(3), region(4)), undefined);
   assert.match(at(9000, region(2), region(2)) ?? "", "ask again");
@@ -62,8 +59,7 @@ for (const [transferS, applyS] of [
       ]);
       const text = progress.observe([region(second < eachS ? 2 : 3, 1)], stores, 3, 1000 * second);
       const isKnown = second > transferS || (second > 0 && applyS === 2 * transferS);
-      if (isKnown)
-        assert.match(text ?? "", `about ${2 * eachS - second} s left`, `${second}: ${text}`);
+      if (isKnown) assert.match(text ?? "", `about ${2 * eachS - second} s left`, `${second}: ${text}`);
     }
   });
 }

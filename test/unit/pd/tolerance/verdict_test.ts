@@ -87,9 +87,7 @@ function randomCluster(prng: Prng): Facts {
     name: `pd${at}`,
     isLeader: at === 0,
   }));
-  const members = some(
-    (member, at): EtcdMemberFacts => ({ ...member, name: `e${at}`, isLearner: at > 0 && isRare() }),
-  );
+  const members = some((member, at): EtcdMemberFacts => ({ ...member, name: `e${at}`, isLearner: at > 0 && isRare() }));
   const isOwn = prng.ratio(1, 2);
   const endpoints = isOwn ? [] : members.slice(0, prng.pick([1, 3, 7]));
   const etcd = { isOwn, members, endpoints, isNearQuota: isRare() };
@@ -100,8 +98,7 @@ function randomCluster(prng: Prng): Facts {
 function stoppedWithout({ etcd, pds, regions, stores }: Facts, failed: string): string[] {
   const works = (member?: MemberFacts): boolean =>
     member !== undefined && member.host !== failed && !member.isDown && !member.obstacle;
-  const isMost = <T>(all: readonly T[], is: (each: T) => boolean): boolean =>
-    all.filter(is).length > all.length / 2;
+  const isMost = <T>(all: readonly T[], is: (each: T) => boolean): boolean => all.filter(is).length > all.length / 2;
   const commits = ({ downPeers, leader, meta, pendingPeers }: RegionFacts): boolean =>
     leader !== undefined &&
     [incomingVoter, demotingVoter].every((side) =>
@@ -133,16 +130,13 @@ test("the verdict is that of failing each host in turn, and every no has a reaso
     const { findings, hosts, may_fail } = verdictOf(facts);
     const isWorn =
       facts.etcd?.isNearQuota ||
-      facts.stores.some(
-        (store) => store.disk || (store.certificateEndMs ?? Infinity) < 15 * DAY_MS,
-      );
+      facts.stores.some((store) => store.disk || (store.certificateEndMs ?? Infinity) < 15 * DAY_MS);
     const outlasts = hosts.every(({ host }) => stoppedWithout(facts, host).length === 0);
     assert.is(may_fail, outlasts && !isWorn, "the answer");
     assert.ok(may_fail || findings.length > 0, "a reason");
     answers[`${may_fail}`]++;
     if (stoppedWithout(facts, "none").length > 0) continue;
-    for (const { host, needed_for } of hosts)
-      assert.equal(needed_for, stoppedWithout(facts, host), host);
+    for (const { host, needed_for } of hosts) assert.equal(needed_for, stoppedWithout(facts, host), host);
   }
   assert.ok(IS_REPLAY || Math.min(answers.true, answers.false) > 300, JSON.stringify(answers));
 });
@@ -176,8 +170,7 @@ const saidBy = (host: string, more: Partial<HostFacts> = {}): HostFacts => ({
 
 test("the data is on two hosts only if the second has PD's data too", () => {
   const two = { ...clusterOf(2), regions: [regionOn(1, [1, 2], [voter, learner])] };
-  const withCopy = (hasPdCopy: boolean): string =>
-    said({ ...two, hosts: [saidBy("h1"), saidBy("h2", { hasPdCopy })] });
+  const withCopy = (hasPdCopy: boolean): string => said({ ...two, hosts: [saidBy("h1"), saidBy("h2", { hasPdCopy })] });
   assert.match(withCopy(true), "The data is on two hosts");
   assert.match(withCopy(false), "No second host is known to have a current copy of PD's data.");
 });

@@ -8,12 +8,7 @@ import { AccessRules } from "../../../../src/rpc/access/index.js";
 import { checkLink } from "../../../../src/rpc/access/link.js";
 import * as link from "../../../../src/rpc/link/index.js";
 import { seedOf } from "../../../support/seeds.js";
-import {
-  DIRECT_NAMES,
-  type DirectName,
-  damaged,
-  requestOf,
-} from "../../../support/server/link_calls.js";
+import { DIRECT_NAMES, type DirectName, damaged, requestOf } from "../../../support/server/link_calls.js";
 
 /** A new route needs a line here. */
 const RIGHTS: Record<DirectName, "read" | "write"> = {
@@ -61,31 +56,17 @@ function may(rules: AccessRules, name: string, path: string, body: Uint8Array): 
 
 for (const [mode, rules, own, others] of [
   ["V1", V1, "app/", ["", "other/", "app"]],
-  [
-    "V2",
-    rulesFor({ keyspaceId: 1 }, true),
-    "x\0\0\x01app/",
-    ["app/", "x\0\0\0app/", "x\0\0\x02app/", "x\0\0\x01b"],
-  ],
+  ["V2", rulesFor({ keyspaceId: 1 }, true), "x\0\0\x01app/", ["app/", "x\0\0\0app/", "x\0\0\x02app/", "x\0\0\x01b"]],
 ] as const) {
   test(`${mode}: each direct call needs its right for each of its keys`, () => {
     for (const name of DIRECT_NAMES) {
       const asks = (client: string, first: string, second: string): boolean =>
-        may(
-          rules,
-          client,
-          link.DIRECT[name],
-          requestOf(name, {}, [utf8(`${first}a`), utf8(`${second}b`)]),
-        );
+        may(rules, client, link.DIRECT[name], requestOf(name, {}, [utf8(`${first}a`), utf8(`${second}b`)]));
       const answers = ["stranger", "read", "write"].map((client) => asks(client, own, own));
       assert.equal(answers, [false, RIGHTS[name] === "read", true], name);
       for (const other of others) {
         assert.not.ok(asks("write", own, other), `${name} with ${other} last`);
-        assert.is(
-          asks("write", other, own),
-          name === "update" || name === "renew",
-          `${name} with ${other} first`,
-        );
+        assert.is(asks("write", other, own), name === "update" || name === "renew", `${name} with ${other} first`);
       }
     }
   });
@@ -102,12 +83,7 @@ test("a scan without an end, or in reverse, needs the whole range that it reads"
     );
   };
   assert.equal(
-    [
-      scans("app/", "", false),
-      scans("app0", "app/", true),
-      scans("app/z", "", true),
-      scans("b", "app/", true),
-    ],
+    [scans("app/", "", false), scans("app0", "app/", true), scans("app/z", "", true), scans("b", "app/", true)],
     [false, true, false, false],
   );
 });
@@ -118,8 +94,7 @@ test("timestamps need a rule, a look needs only to read, and every other route n
     ["stranger", "read"].map((name) => may(V1, name, link.TIMESTAMPS_PATH, body)),
     [false, true],
   );
-  for (const path of ["/tikvpb.Tikv/KvGet", "/link/New", "constructor"])
-    assert.not.ok(may(V1, "write", path, body));
+  for (const path of ["/tikvpb.Tikv/KvGet", "/link/New", "constructor"]) assert.not.ok(may(V1, "write", path, body));
   const look = {
     context: body,
     key: utf8("app/a"),
@@ -148,9 +123,7 @@ test("whatever is damaged, no write that goes on has a key of others", () => {
   const body = requestOf("write", {}, [utf8("app/a"), utf8("app/b")]);
   let passed = 0;
   for (let i = 0; i < 5000; i++) {
-    const whole = link.batchOf([
-      frameOf(link.DIRECT.write, prng.ratio(1, 5) ? body : damaged(body, prng)),
-    ]);
+    const whole = link.batchOf([frameOf(link.DIRECT.write, prng.ratio(1, 5) ? body : damaged(body, prng))]);
     const batch = prng.ratio(1, 5) ? damaged(whole, prng) : whole;
     if (link.framesOf(batch) === undefined) {
       assert.throws(() => checked(V1, "write", batch), /no batch of the link/);
@@ -158,8 +131,7 @@ test("whatever is damaged, no write that goes on has a key of others", () => {
     }
     for (const frame of link.framesOf(checked(V1, "write", batch).rest ?? Buffer.alloc(0)) ?? []) {
       const { mutations } = kvrpcpb.PrewriteRequest.decode(link.writeOf(frame.body).prewrite);
-      for (const { key } of mutations)
-        assert.match(Buffer.from(key).toString(), /^app\//, `SEED=${seed}`);
+      for (const { key } of mutations) assert.match(Buffer.from(key).toString(), /^app\//, `SEED=${seed}`);
       passed++;
     }
   }

@@ -72,20 +72,18 @@ function table(name: string): string[][] {
 
 const FIELDS = table("kvproto-fields");
 /** Fields that hold no keys, and those that no store reads. */
-const IGNORED = new Set(
-  words("context value previous_value data error versioned_ranges table_shard_infos"),
-);
+const IGNORED = new Set(words("context value previous_value data error versioned_ranges table_shard_infos"));
 
 /** Builds a message in which `keyAt` gives each field of bytes, at any depth. */
 function filled(message: string, keyAt: (path: string) => Uint8Array, path = ""): object {
-  const entries = FIELDS.filter(
-    ([owner, , name = ""]) => owner === message && !IGNORED.has(name),
-  ).flatMap(([, , name = "", type = "", label]) => {
-    const inner = type === "bytes" ? keyAt(path + name) : filled(type, keyAt, `${path}${name}.`);
-    if (Object.keys(inner).length === 0) return [];
-    const camel = name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase());
-    return [[camel, label === "repeated" ? [inner] : inner] as const];
-  });
+  const entries = FIELDS.filter(([owner, , name = ""]) => owner === message && !IGNORED.has(name)).flatMap(
+    ([, , name = "", type = "", label]) => {
+      const inner = type === "bytes" ? keyAt(path + name) : filled(type, keyAt, `${path}${name}.`);
+      if (Object.keys(inner).length === 0) return [];
+      const camel = name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase());
+      return [[camel, label === "repeated" ? [inner] : inner] as const];
+    },
+  );
   return Object.fromEntries(entries);
 }
 
@@ -123,8 +121,7 @@ test("a client may ask for the history of raw keys, and for no other capability"
 });
 
 test("a subscription needs the right to read all keys that it is served", () => {
-  const feed = (request: object): boolean =>
-    may("reader", "cdcpb.ChangeData", "EventFeed", request);
+  const feed = (request: object): boolean => may("reader", "cdcpb.ChangeData", "EventFeed", request);
   const encoded = (key: string): Uint8Array => keyFromRaw(utf8(key));
   assert.ok(feed({ startKey: encoded("app/"), endKey: encoded("app0") }));
   assert.ok(feed({ deregister: {} }));
@@ -143,14 +140,10 @@ test("flags and column families that reach further need more", () => {
   const key = utf8("app/k");
   for (const flag of ["rollbackIfNotExist", "forceSyncCommit"]) {
     const request = { primaryKey: key, [flag]: true };
-    const answers = ["reader", "writer"].map((name) =>
-      may(name, TIKV, "KvCheckTxnStatus", request),
-    );
+    const answers = ["reader", "writer"].map((name) => may(name, TIKV, "KvCheckTxnStatus", request));
     assert.equal(answers, [false, true], flag);
   }
-  const puts = ["", "default", "lock", "write"].map((cf) =>
-    may("writer", TIKV, "RawPut", { key, cf }),
-  );
+  const puts = ["", "default", "lock", "write"].map((cf) => may("writer", TIKV, "RawPut", { key, cf }));
   assert.equal(puts, [true, true, false, false]);
 });
 
@@ -159,9 +152,7 @@ test("of the etcd API's keys, a limited client reads only the saved safe point",
   const asks = (method: string, key: string, end = "") =>
     may("reader", "etcdserverpb.KV", method, { key: utf8(key), rangeEnd: utf8(end) });
   assert.ok(asks("Range", path) && asks("Range", `/keyspaces/tidb/7${path}`));
-  assert.not.ok(
-    asks("Range", path, "\0") || asks("Range", `${path}x`) || asks("Range", `/x${path}`),
-  );
+  assert.not.ok(asks("Range", path, "\0") || asks("Range", `${path}x`) || asks("Range", `/x${path}`));
   assert.not.ok(asks("Put", path) || asks("DeleteRange", path) || asks("Txn", path));
 });
 
@@ -193,17 +184,13 @@ test("no two clients share a barrier, and together they leave room for others", 
   });
   assert.equal(ids, ["x (of reader)", "x (of writer)", "x (of token 1)", "x (of token 2)"]);
 
-  const set = (state: GcState, id: string) =>
-    setBarrier(state, { kind: "barriers", id, ts: 1n, ttl: 60n }, 0n);
+  const set = (state: GcState, id: string) => setBarrier(state, { kind: "barriers", id, ts: 1n, ttl: 60n }, 0n);
   const empty = { gcSafePoint: 0n, txnSafePoint: 0n, barriers: [], globalBarriers: [] };
   const first = set(empty, "first");
   assert.ok(first.ok);
   const barriers = Array.from({ length: GC_BARRIERS_MAX - 1 }, () => first.value.barrier);
   const crowded = { ...empty, barriers };
-  assert.equal(
-    [set(crowded, clientBarrierId("x", "reader")).ok, set(crowded, "backup").ok],
-    [false, true],
-  );
+  assert.equal([set(crowded, clientBarrierId("x", "reader")).ok, set(crowded, "backup").ok], [false, true]);
 });
 
 test.run();

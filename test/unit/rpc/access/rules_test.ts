@@ -27,13 +27,8 @@ function parsed(text: string) {
     key: `security.${key}`,
     value: "f.pem",
   }));
-  const value = Function(
-    `return ${text.replaceAll("token-sha256", '"token-sha256"').replaceAll(" = ", ": ")}`,
-  )();
-  return loadConfig("store", undefined, [
-    ...files,
-    { flag: "x", key: "security.access-rules", value },
-  ]);
+  const value = Function(`return ${text.replaceAll("token-sha256", '"token-sha256"').replaceAll(" = ", ": ")}`)();
+  return loadConfig("store", undefined, [...files, { flag: "x", key: "security.access-rules", value }]);
 }
 
 const loaded = parsed(TEXT);
@@ -52,12 +47,7 @@ test("a right holds inside of its prefix, and includes the lower ones", () => {
   assert.ok(may(app, "read", range("app/a", "app/b"), range("shared/", "shared0")));
   assert.not.ok(may(app, "admin", range("app/a", "app/b")));
   assert.not.ok(may(app, "write", range("shared/a", "shared/b")));
-  for (const outside of [
-    range("app/", "app1"),
-    range("app", "app/a"),
-    range("app/a", ""),
-    range("", ""),
-  ]) {
+  for (const outside of [range("app/", "app1"), range("app", "app/a"), range("app/a", ""), range("", "")]) {
     assert.not.ok(may(app, "read", outside));
   }
   assert.ok(may(by("ops"), "admin", range("", "")));
@@ -75,14 +65,8 @@ test("a refusal names who and what is missing, and no key", () => {
     rules.refusal(by("app"), need),
     'permission denied: the certificate "app" lacks the right "write" for the keys of the request',
   );
-  assert.is(
-    rules.refusal(by("x"), "membership"),
-    'permission denied: no access rule names the certificate "x"',
-  );
-  assert.match(
-    rules.refusal({ name: undefined, tokenHash: undefined }, need) ?? "",
-    /without a certificate/,
-  );
+  assert.is(rules.refusal(by("x"), "membership"), 'permission denied: no access rule names the certificate "x"');
+  assert.match(rules.refusal({ name: undefined, tokenHash: undefined }, need) ?? "", /without a certificate/);
 });
 
 test("methods need what they touch; unknown ones need everything", () => {
@@ -116,16 +100,7 @@ test("methods need what they touch; unknown ones need everything", () => {
 });
 
 test("every field with keys that a table relies on exists in its message", () => {
-  const fields = [
-    "key",
-    "primaryKey",
-    "primaryLock",
-    "startKey",
-    "keys",
-    "pairs",
-    "mutations",
-    "ranges",
-  ];
+  const fields = ["key", "primaryKey", "primaryLock", "startKey", "keys", "pairs", "mutations", "ranges"];
   for (const service of serviceNames()) {
     for (const [name, { request }] of Object.entries(methodsOf(service as ServiceName))) {
       const message = request.decode(EMPTY_BYTES) as Record<string, unknown>;
@@ -151,8 +126,7 @@ test("a rule that says nothing clear is refused", () => {
   for (const rule of bad) {
     const result = parsed(`[${rule}]`);
     assert.not.ok(result.ok, rule);
-    if (!result.ok)
-      assert.match(formatProblem(result.problems[0] as never), /expected tables such as/);
+    if (!result.ok) assert.match(formatProblem(result.problems[0] as never), /expected tables such as/);
   }
 });
 
@@ -175,22 +149,14 @@ test("hex never spells an array, a keyspace confines a rule, and an idle rule ha
     assert.ok(rule, rest);
     const start = fromHex(key);
     const need = { right: "read", keys: [{ start, end: nextKey(start) }] } as const;
-    assert.is(
-      new AccessRules([rule], [], isV2).refusal(by("app"), need) === undefined,
-      isCovered,
-      rest,
-    );
+    assert.is(new AccessRules([rule], [], isV2).refusal(by("app"), need) === undefined, isCovered, rest);
     assert.is(remedyForIdle(rule, isV2) !== undefined, isIdle, rest);
   }
-  for (const id of ["-1", "16777216", '"shop"', "0.5"])
-    assert.not.ok(ruleOf(`prefix = "", "keyspace-id" = ${id}`));
+  for (const id of ["-1", "16777216", '"shop"', "0.5"]) assert.not.ok(ruleOf(`prefix = "", "keyspace-id" = ${id}`));
   // `rutile up` hands the rules to its members in this form.
   const rule = ruleOf('prefix = "[1n]", "keyspace-id" = 1');
   assert.ok(rule);
-  assert.match(
-    TIKV_FIELDS["security.access-rules"].format([rule]),
-    'prefix = "[1n]", keyspace-id = 1,',
-  );
+  assert.match(TIKV_FIELDS["security.access-rules"].format([rule]), 'prefix = "[1n]", keyspace-id = 1,');
 });
 
 /** Sends bytes through the interceptor as the holder of a token; returns what the service gets. */
@@ -198,9 +164,7 @@ function passed(name: string, bytes: Uint8Array): Buffer[] {
   const tokenHash = createHash("sha256").update("secret").digest("hex");
   const config = parsed(`[{ token-sha256 = "${tokenHash}", prefix = "t", allow = "read" }]`);
   assert.ok(config.ok);
-  const interceptor = accessInterceptor(
-    new AccessRules(config.config.values["security.access-rules"], []),
-  );
+  const interceptor = accessInterceptor(new AccessRules(config.config.values["security.access-rules"], []));
   const metadata = new Metadata();
   metadata.set("authorization", "Bearer secret");
   const call = {
@@ -219,17 +183,14 @@ function passed(name: string, bytes: Uint8Array): Buffer[] {
 }
 
 test("a service gets the key that was checked, not the other one of a field that is there twice", () => {
-  const get = (key: string): Buffer =>
-    Buffer.from(kvrpcpb.RawGetRequest.encode({ key: utf8(key) }).finish());
+  const get = (key: string): Buffer => Buffer.from(kvrpcpb.RawGetRequest.encode({ key: utf8(key) }).finish());
   assert.equal(passed("RawGet", Buffer.concat([get("other"), get("t1")])), [get("t1")]);
   assert.equal(passed("RawGet", Buffer.concat([get("t1"), get("other")])), []);
 });
 
 test("a service gets the command that was checked, not the other one of a request with two", () => {
   const batch = (request: tikvpb.BatchCommandsRequest.IRequest): Buffer =>
-    Buffer.from(
-      tikvpb.BatchCommandsRequest.encode({ requests: [request], requestIds: [7] }).finish(),
-    );
+    Buffer.from(tikvpb.BatchCommandsRequest.encode({ requests: [request], requestIds: [7] }).finish());
   const { Request } = tikvpb.BatchCommandsRequest;
   const RawGet = { key: utf8("t1") };
   const both = Buffer.concat([

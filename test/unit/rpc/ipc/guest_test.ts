@@ -7,12 +7,7 @@ import { MIB, TikvError, utf8, utf8Decode } from "../../../../src/base/index.js"
 import { Guest } from "../../../../src/open/shared.js";
 import type { Lease } from "../../../../src/open/thread.js";
 import { IpcClient, IpcServer, SocketPipe } from "../../../../src/rpc/ipc/index.js";
-import {
-  LinkServer,
-  pipePair,
-  TIMESTAMPS_PATH,
-  timestampRoute,
-} from "../../../../src/rpc/link/index.js";
+import { LinkServer, pipePair, TIMESTAMPS_PATH, timestampRoute } from "../../../../src/rpc/link/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { tmpDir } from "../../../support/tmp.js";
 
@@ -113,11 +108,7 @@ test("a call and its answer have the bytes of protocol 1, which other versions r
     const entry = await new IpcClient(ipcServer.pass).enter("link");
     assert.ok(entry.ok);
     const { socket } = entry.value;
-    const call = [
-      hex("22000000 08000000 05000000 01 10"),
-      utf8("/link/Timestamps"),
-      hex("0100000000000000"),
-    ];
+    const call = [hex("22000000 08000000 05000000 01 10"), utf8("/link/Timestamps"), hex("0100000000000000")];
     const answer = hex("12000000 08000000 05000000 03 00 0900000000000000");
     socket.write(Buffer.concat(call));
     assert.equal(await eventually("the answer", () => socket.read(answer.length)), answer);

@@ -18,12 +18,7 @@ import {
   type Way,
 } from "../../../../src/rpc/ipc/index.js";
 import { UNAUTHENTICATED_MAX } from "../../../../src/rpc/ipc/ipc_server.js";
-import {
-  OWNER_FILE,
-  socketPath,
-  socketScope,
-  writeOwnerFile,
-} from "../../../../src/rpc/ipc/owner_file.js";
+import { OWNER_FILE, socketPath, socketScope, writeOwnerFile } from "../../../../src/rpc/ipc/owner_file.js";
 import { rejection } from "../../../support/client/cluster.js";
 import { testPrng } from "../../../support/seeds.js";
 import { tmpDir } from "../../../support/tmp.js";
@@ -147,10 +142,7 @@ test("a later version is used if it speaks this protocol, and else named", async
 test("damaged cards, and that of another container", async () => {
   const { dir } = await openIpcServer();
   editOwnerFile(dir, { scope: "net:[1]" });
-  assert.match(
-    await visit(dir),
-    socketScope() === "" ? "only programs on Linux" : "another container",
-  );
+  assert.match(await visit(dir), socketScope() === "" ? "only programs on Linux" : "another container");
   for (const text of ["", "{", "null", "[]", '{"key":1}']) {
     writeFileSync(join(dir, OWNER_FILE), text);
     assert.match(await visit(dir), "does not share it");

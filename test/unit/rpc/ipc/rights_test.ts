@@ -1,13 +1,5 @@
 /** Which users get through the IPC server of a directory, by the modes of the store's files. */
-import {
-  chmodSync,
-  chownSync,
-  linkSync,
-  mkdirSync,
-  readdirSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { chmodSync, chownSync, linkSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { test } from "uvu";
@@ -75,10 +67,7 @@ async function served(modes: Modes, kind = "program"): Promise<string> {
 
 /** Returns whether a client gets in that checks nothing and makes one file, as older versions do. */
 async function admitsPlain(dir: string, make: (file: string) => void): Promise<boolean> {
-  const socket = connect(socketPath(readOwnerFile(dir)?.key ?? "", socketScope())).on(
-    "error",
-    () => {},
-  );
+  const socket = connect(socketPath(readOwnerFile(dir)?.key ?? "", socketScope())).on("error", () => {});
   writeLine(socket, { nonce: "n" });
   make(join(dir, `.knock-${JSON.parse(await readLine(socket)).knock}`));
   writeLine(socket, { service: "hello", ticket: "" });

@@ -7,32 +7,17 @@ const one = (byte: number) => Uint8Array.of(byte);
 const [C, K, V] = [one(0xcc), one(0xaa), one(0xbb)];
 const u64 = (digit: number) => `090${digit}00000000000000`;
 
-function both<M>(
-  message: M,
-  hex: string,
-  pack: (it: M) => Uint8Array,
-  parse: (bytes: Uint8Array) => M | undefined,
-) {
+function both<M>(message: M, hex: string, pack: (it: M) => Uint8Array, parse: (bytes: Uint8Array) => M | undefined) {
   const bytes = Buffer.from(hex.replaceAll(" ", ""), "hex");
   assert.is(Buffer.from(pack(message)).toString("hex"), bytes.toString("hex"));
   assert.equal(parse(bytes), message);
 }
 
 test("reads", () => {
-  both(
-    { context: C, ts: 5n, keys: [K, V] },
-    `00 02cc ${u64(5)} 02aa 02bb`,
-    direct.packRead,
-    direct.readOf,
-  );
+  both({ context: C, ts: 5n, keys: [K, V] }, `00 02cc ${u64(5)} 02aa 02bb`, direct.packRead, direct.readOf);
   const answerOf = (bytes: Uint8Array) => direct.readAnswerOf(bytes, 2);
   both({ values: [undefined, V], expiries: [] }, "00 00 02bb", direct.packReadAnswer, answerOf);
-  both(
-    { values: [K, V], expiries: [0n, 7n] },
-    `00 02aa 02bb 00 ${u64(7)}`,
-    direct.packReadAnswer,
-    answerOf,
-  );
+  both({ values: [K, V], expiries: [0n, 7n] }, `00 02aa 02bb 00 ${u64(7)}`, direct.packReadAnswer, answerOf);
 });
 
 test("writes and updates", () => {
@@ -63,26 +48,13 @@ test("writes and updates", () => {
     (it: direct.Started<direct.UpdateRequest>) => direct.packUpdate(it.startTs, it),
     direct.updateOf,
   );
-  const answer = (it: direct.WriteAnswer, hex: string) =>
-    both(it, hex, direct.packWriteAnswer, direct.writeAnswerOf);
+  const answer = (it: direct.WriteAnswer, hex: string) => both(it, hex, direct.packWriteAnswer, direct.writeAnswerOf);
   const seen = { value: V, expiresTs: 0n, ts: 6n };
   answer({ outcome: { kind: "declined" }, spareTs: 4n }, `00 ${u64(0)} ${u64(4)}`);
-  answer(
-    { outcome: { kind: "unchanged", seen }, spareTs: undefined },
-    `00 00 00 02bb ${u64(0)} ${u64(6)}`,
-  );
-  answer(
-    { outcome: { kind: "written", commitTs: 7n, seen: undefined }, spareTs: 4n },
-    `00 ${u64(7)} ${u64(4)}`,
-  );
-  answer(
-    { outcome: { kind: "conflict", error: V }, spareTs: undefined },
-    `00 ${u64(0)} 00 00 00 00 02bb`,
-  );
-  answer(
-    { outcome: { kind: "locked", error: V }, spareTs: undefined },
-    `00 ${u64(0)} 00 00 00 00 00 02bb`,
-  );
+  answer({ outcome: { kind: "unchanged", seen }, spareTs: undefined }, `00 00 00 02bb ${u64(0)} ${u64(6)}`);
+  answer({ outcome: { kind: "written", commitTs: 7n, seen: undefined }, spareTs: 4n }, `00 ${u64(7)} ${u64(4)}`);
+  answer({ outcome: { kind: "conflict", error: V }, spareTs: undefined }, `00 ${u64(0)} 00 00 00 00 02bb`);
+  answer({ outcome: { kind: "locked", error: V }, spareTs: undefined }, `00 ${u64(0)} 00 00 00 00 00 02bb`);
   both(
     { startTs: 3n, prewrite: V, hasExpiries: false, isBlind: false, mustNotWait: true },
     `00 ${u64(3)} 02bb 00 00 01`,
@@ -124,13 +96,7 @@ test("first reads, pages, blind writes and stamped pairs", () => {
 test("another answer declines a call, and a request without its parts is refused", () => {
   assert.is(direct.readAnswerOf(new Uint8Array(), 1), undefined);
   assert.is(direct.writeAnswerOf(one(0x0a)).outcome.kind, "declined");
-  for (const parse of [
-    direct.readOf,
-    direct.writeOf,
-    direct.updateOf,
-    direct.pageRequestOf,
-    direct.stampRequestOf,
-  ])
+  for (const parse of [direct.readOf, direct.writeOf, direct.updateOf, direct.pageRequestOf, direct.stampRequestOf])
     assert.throws(() => parse(one(0)), /lacks a part/);
 });
 

@@ -7,13 +7,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, KIB, MIB } from "../../../../src/base/index.js";
 import { methodsOf } from "../../../../src/format/pb/index.js";
-import {
-  Link,
-  type LinkFailure,
-  LinkServer,
-  PortPipe,
-  pipePair,
-} from "../../../../src/rpc/link/index.js";
+import { Link, type LinkFailure, LinkServer, PortPipe, pipePair } from "../../../../src/rpc/link/index.js";
 import type { LinkReply } from "../../../../src/rpc/link/link.js";
 import type { LinkCaller, StreamRoute } from "../../../../src/rpc/link/routes.js";
 import { eventually } from "../../../support/eventually.js";
@@ -38,9 +32,7 @@ const ask = (link: Link, path: string) => link.call(path, EMPTY_BYTES, Infinity)
 
 async function endOf(call: Promise<LinkReply>): Promise<string> {
   const reply = await call;
-  return reply.ok
-    ? "answered"
-    : `${status[reply.error.status]}${reply.error.sent ? "" : " unsent"}`;
+  return reply.ok ? "answered" : `${status[reply.error.status]}${reply.error.sent ? "" : " unsent"}`;
 }
 
 test("bodies of any size cross a port unchanged, and calls of one turn share a message", async () => {
@@ -96,9 +88,7 @@ test("a batch that is cut short ends the pipe, and the link goes on over another
 test("a stream waits until its client has taken what was sent, and ends with its server", async () => {
   const { link, own, server, streams } = served();
   let received = 0;
-  const end = new Promise<LinkFailure>((onEnd) =>
-    link.open("/stream", { onMessage: () => received++, onEnd }),
-  );
+  const end = new Promise<LinkFailure>((onEnd) => link.open("/stream", { onMessage: () => received++, onEnd }));
   await eventually("the stream", () => streams.length === 1);
   const { send } = own;
   const held: Buffer[] = [];

@@ -20,17 +20,14 @@ const PARSERS = [
   (bytes: Uint8Array) => link.readAnswerOf(bytes, 1),
 ];
 
-const someBytes = (prng: Prng): Uint8Array =>
-  new Uint8Array(prng.pick([0, 1, 8, 126, 127, 300])).fill(prng.below(256));
+const someBytes = (prng: Prng): Uint8Array => new Uint8Array(prng.pick([0, 1, 8, 126, 127, 300])).fill(prng.below(256));
 
 test("a damaged request or answer is read, or refused as malformed", () => {
   const prng = new Prng(BigInt(SEED));
   for (let i = 0; i < 3000; i++) {
     const whole = prng.ratio(1, 2)
       ? requestOf(prng.pick(DIRECT_NAMES), { regionId: 2 }, [utf8("a"), utf8("b")], 5n)
-      : packParts(
-          Array.from({ length: prng.below(9) }, () => prng.pick([undefined, someBytes(prng)])),
-        );
+      : packParts(Array.from({ length: prng.below(9) }, () => prng.pick([undefined, someBytes(prng)])));
     const bytes = damaged(whole, prng);
     for (const parse of PARSERS) {
       try {
@@ -45,9 +42,7 @@ test("a damaged request or answer is read, or refused as malformed", () => {
 test("parts come back as they were, never reach beyond their bytes, and are bounded in number", () => {
   const prng = new Prng(BigInt(SEED));
   for (let i = 0; i < 500; i++) {
-    const parts = Array.from({ length: prng.below(6) }, () =>
-      prng.pick([undefined, someBytes(prng)]),
-    );
+    const parts = Array.from({ length: prng.below(6) }, () => prng.pick([undefined, someBytes(prng)]));
     const bytes = packParts(parts);
     assert.equal(partsOf(bytes), parts, `SEED=${SEED}`);
     if (parts.at(-1)?.length) assert.throws(() => partsOf(bytes.subarray(0, -1)), /truncated/);

@@ -4,11 +4,7 @@ import type { Socket } from "node:net";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { fileShares } from "../../../../src/node/process/open_files.js";
-import {
-  ConnectionBudget,
-  connectionName,
-  type PortConnections,
-} from "../../../../src/rpc/net/connection_budget.js";
+import { ConnectionBudget, connectionName, type PortConnections } from "../../../../src/rpc/net/connection_budget.js";
 
 const test = suite("connection budget");
 

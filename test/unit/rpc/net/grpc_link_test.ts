@@ -66,11 +66,7 @@ test("without another call the connection ends at 900 resets", () => {
 });
 
 test("an unanswered ping has the keepalive timeout, or the slow reader's behind answers", async () => {
-  const sessionOf = (
-    isSending: boolean,
-    keepaliveTimeoutMs: number,
-    slowReaderTimeoutMs: number,
-  ) => {
+  const sessionOf = (isSending: boolean, keepaliveTimeoutMs: number, slowReaderTimeoutMs: number) => {
     const { link, session } = setUp({
       keepaliveTimeMs: 1,
       keepaliveTimeoutMs,

@@ -28,19 +28,11 @@ for (const [host, expected] of [
 for (const [what, headers, expected] of [
   ["a program", {}, false],
   ["the page itself", { origin: "http://h:1", "sec-fetch-site": "same-origin" }, false],
-  [
-    "a link from elsewhere",
-    { "sec-fetch-site": "cross-site", "sec-fetch-mode": "navigate" },
-    false,
-  ],
+  ["a link from elsewhere", { "sec-fetch-site": "cross-site", "sec-fetch-mode": "navigate" }, false],
   ["a script of another site", { origin: "http://evil.example" }, true],
   ["a script on another port", { origin: "http://h:2" }, true],
   ["a file or a sandboxed frame", { origin: "null" }, true],
-  [
-    "an image of another site",
-    { "sec-fetch-site": "cross-site", "sec-fetch-mode": "no-cors" },
-    true,
-  ],
+  ["an image of another site", { "sec-fetch-site": "cross-site", "sec-fetch-mode": "no-cors" }, true],
 ] as const) {
   test(`${what} is ${expected ? "refused" : "served"}`, () => {
     assert.is(isFromOtherSite({ host: "h:1", ...headers }), expected);
@@ -51,24 +43,12 @@ const guard = webGuard({ names: ["https://pd.example.com:2379"], key: "the.key" 
 
 for (const [what, headers, isServed] of [
   ["Go's client", { "user-agent": "Go-http-client/1.1" }, true],
-  [
-    "Node's fetch",
-    { "user-agent": "node", "accept-language": "*", "sec-fetch-mode": "cors" },
-    true,
-  ],
+  ["Node's fetch", { "user-agent": "node", "accept-language": "*", "sec-fetch-mode": "cors" }, true],
   ["a health check without Host", { host: undefined }, true],
-  [
-    "a browser at an advertised name",
-    { "user-agent": "Mozilla/5.0", host: "pd.example.com" },
-    true,
-  ],
+  ["a browser at an advertised name", { "user-agent": "Mozilla/5.0", host: "pd.example.com" }, true],
   ["a browser", { "user-agent": "Mozilla/5.0" }, false],
   ["a script that calls itself curl", { "user-agent": "curl/8", "accept-language": "en" }, false],
-  [
-    "a script with the matching origin",
-    { "user-agent": "curl/8", origin: "http://a.example" },
-    false,
-  ],
+  ["a script with the matching origin", { "user-agent": "curl/8", origin: "http://a.example" }, false],
   ["a browser over TLS", { "sec-fetch-mode": "cors", "sec-fetch-site": "same-origin" }, false],
   ["a request that does not say who sends it", {}, false],
 ] as const) {

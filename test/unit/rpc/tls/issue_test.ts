@@ -11,14 +11,7 @@ import { tmpDir } from "../../../support/tmp.js";
 
 const FROM = new Date("2026-01-02T03:04:05Z");
 const UNTIL = new Date("2051-01-02T03:04:05Z");
-const HOSTS = [
-  "localhost",
-  "tikv-1.example.com",
-  "127.0.0.1",
-  "::1",
-  "fe80::1:2",
-  "::ffff:10.0.0.1",
-];
+const HOSTS = ["localhost", "tikv-1.example.com", "127.0.0.1", "::1", "fe80::1:2", "::ffff:10.0.0.1"];
 
 const authority = issueAuthority({ name: "Test CA", from: FROM, until: UNTIL });
 const server = issueCertificate(authority, {

@@ -49,28 +49,16 @@ const CASES: readonly (readonly [TlsFiles, RegExp])[] = [
   [{ ca: join(dir, "folder") }, /^ca-path: folder: it is a directory$/],
   [{ ca: file("empty.pem", "") }, /^ca-path: empty\.pem: the file is empty$/],
   [{ ca: file("text.pem", "hello") }, /^ca-path: text\.pem: the file is not PEM/],
-  [
-    { ca: file("der.pem", new X509Certificate(cert).raw) },
-    /^ca-path: der\.pem: the file is binary/,
-  ],
+  [{ ca: file("der.pem", new X509Certificate(cert).raw) }, /^ca-path: der\.pem: the file is binary/],
   [{ ca: good.key }, /^ca-path: .*: expected a certificate, found a private key$/],
   [{ ...good, key: good.cert }, /^key-path: .*: expected a private key, found a certificate/],
-  [
-    { ...good, key: other.key },
-    /^key-path: .*other-key\.pem: this private key does not belong to cert-path: /,
-  ],
+  [{ ...good, key: other.key }, /^key-path: .*other-key\.pem: this private key does not belong to cert-path: /],
   [
     { ...good, key: file("locked.pem", encrypted) },
     /^key-path: locked\.pem: the private key is encrypted.*openssl pkey/,
   ],
-  [
-    { ...good, cert: cert.replace(/\n.{20}/, "\nAAAAAAAAAAAAAAAAAAAA") },
-    /^cert-path: the certificate is damaged/,
-  ],
-  [
-    { ...good, cert: file("half.pem", cert.slice(0, 300)) },
-    /^cert-path: half\.pem: expected a certificate/,
-  ],
+  [{ ...good, cert: cert.replace(/\n.{20}/, "\nAAAAAAAAAAAAAAAAAAAA") }, /^cert-path: the certificate is damaged/],
+  [{ ...good, cert: file("half.pem", cert.slice(0, 300)) }, /^cert-path: half\.pem: expected a certificate/],
 ];
 
 test("each mistake is named, and no message holds a part of a key", () => {

@@ -7,13 +7,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Prng } from "../../../../src/base/index.js";
 import { type HandleResult, KEEP_PROCESSING, stopAt } from "../../../../src/store/batch/index.js";
-import {
-  BatchFixture,
-  TestFsm,
-  type TestSlot,
-  takeAll,
-  takeOne,
-} from "../../../support/batch_fixture.js";
+import { BatchFixture, TestFsm, type TestSlot, takeAll, takeOne } from "../../../support/batch_fixture.js";
 import { seedsFrom } from "../../../support/seeds.js";
 
 const SCHEDULES = 3000;

@@ -1,11 +1,7 @@
 /** Rounds: order of the parts, batch size, message cap, hot FSMs, lanes, control, shutdown. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  BATCH_CONFIG_DEFAULT,
-  KEEP_PROCESSING,
-  stopAt,
-} from "../../../../src/store/batch/index.js";
+import { BATCH_CONFIG_DEFAULT, KEEP_PROCESSING, stopAt } from "../../../../src/store/batch/index.js";
 import { BatchFixture, takeAll, takeOne } from "../../../support/batch_fixture.js";
 
 test("the defaults are TiKV's", () => {

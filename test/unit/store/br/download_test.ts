@@ -17,14 +17,7 @@ import {
   type Write,
 } from "../../../../src/format/codec/index.js";
 import type { Download } from "../../../../src/store/br/index.js";
-import {
-  type Entry,
-  NO_RULE,
-  randomBytes,
-  readTable,
-  tableOf,
-  textOf,
-} from "../../../support/backup/tables.js";
+import { type Entry, NO_RULE, randomBytes, readTable, tableOf, textOf } from "../../../support/backup/tables.js";
 import { testPrng } from "../../../support/seeds.js";
 
 function version(key: string | Uint8Array, commitTs: bigint, fields: Partial<Write> = {}): Entry {
@@ -34,26 +27,18 @@ function version(key: string | Uint8Array, commitTs: bigint, fields: Partial<Wri
     shortValue: utf8("v"),
     ...fields,
   });
-  return [
-    keyAppendTs(keyFromRaw(typeof key === "string" ? utf8(key) : key), commitTs),
-    encodeWrite(write),
-  ];
+  return [keyAppendTs(keyFromRaw(typeof key === "string" ? utf8(key) : key), commitTs), encodeWrite(write)];
 }
 
 /** Returns "key start_ts-commit_ts" for each record that a download of the write CF yields. */
-async function versionsOf(
-  entries: Entry[],
-  rule: Partial<Download["rule"]>,
-  fields: Partial<Download> = {},
-) {
+async function versionsOf(entries: Entry[], rule: Partial<Download["rule"]>, fields: Partial<Download> = {}) {
   const read = await readTable(await tableOf(entries), {
     cf: "write",
     rule: { ...NO_RULE, ...rule },
     ...fields,
   });
   return read.entries.map(
-    ([key, value]) =>
-      `${utf8Decode(keyToRawVersioned(key))} ${parseWrite(value).startTs}-${keyTs(key)}`,
+    ([key, value]) => `${utf8Decode(keyToRawVersioned(key))} ${parseWrite(value).startTs}-${keyTs(key)}`,
   );
 }
 
@@ -63,11 +48,7 @@ const refusalOf = (read: Promise<unknown>): Promise<string> =>
     (error: Error) => error.message,
   );
 
-const ROWS = [
-  version("t1_a", 10n),
-  version("t1_b", 20n),
-  version("t1_long key of three groups", 30n),
-];
+const ROWS = [version("t1_a", 10n), version("t1_b", 20n), version("t1_long key of three groups", 30n)];
 const USER_RULE = { isOnUserKeys: true, oldPrefix: utf8("t1_"), newPrefix: utf8("keyspace/t22_") };
 const range = (start: string, end: string) => ({ range: { start: utf8(start), end: utf8(end) } });
 
@@ -88,18 +69,11 @@ test("a rule on encoded keys, as BR 5 sends it for table 55 that becomes table 9
 });
 
 test("a rule on user keys may change their length, and its range is in new user keys", async () => {
-  const [a, b, long] = [
-    "keyspace/t22_a 9-10",
-    "keyspace/t22_b 19-20",
-    "keyspace/t22_long key of three groups 29-30",
-  ];
+  const [a, b, long] = ["keyspace/t22_a 9-10", "keyspace/t22_b 19-20", "keyspace/t22_long key of three groups 29-30"];
   assert.equal(await versionsOf(ROWS, USER_RULE), [a, b, long]);
   assert.equal(await versionsOf(ROWS, USER_RULE, range("keyspace/t22_b", "keyspace/t22_c")), [b]);
   const more = [...ROWS, version("t2_a", 5n)];
-  assert.equal(await versionsOf(more, USER_RULE, range("keyspace/t22_b", "keyspace/t22`")), [
-    b,
-    long,
-  ]);
+  assert.equal(await versionsOf(more, USER_RULE, range("keyspace/t22_b", "keyspace/t22`")), [b, long]);
 });
 
 test("a new timestamp replaces both of a record, and limits drop versions by their old one", async () => {
@@ -107,26 +81,14 @@ test("a new timestamp replaces both of a record, and limits drop versions by the
   const limits = { ignoreBeforeTs: 20n, ignoreAfterTs: 20n };
   assert.equal(await versionsOf(ROWS, { newTs: 99n, ...limits }), ["t1_b 99-99"]);
   const twice = [version("a", 20n), version("a", 10n)];
-  assert.match(
-    await refusalOf(versionsOf(twice, { newTs: 99n })),
-    /some_default.sst: .*do not ascend/,
-  );
+  assert.match(await refusalOf(versionsOf(twice, { newTs: 99n })), /some_default.sst: .*do not ascend/);
 });
 
 test("a key or a bound without its prefix is refused", async () => {
   const rule = { ...USER_RULE, oldPrefix: utf8("t1_a") };
-  assert.match(
-    await refusalOf(versionsOf(ROWS, rule)),
-    /some_default.sst: Key in SST has wrong prefix/,
-  );
-  assert.match(
-    await refusalOf(versionsOf(ROWS, USER_RULE, range("other", ""))),
-    /start range has wrong/,
-  );
-  assert.match(
-    await refusalOf(versionsOf(ROWS, USER_RULE, range("", "other"))),
-    /end range has wrong/,
-  );
+  assert.match(await refusalOf(versionsOf(ROWS, rule)), /some_default.sst: Key in SST has wrong prefix/);
+  assert.match(await refusalOf(versionsOf(ROWS, USER_RULE, range("other", ""))), /start range has wrong/);
+  assert.match(await refusalOf(versionsOf(ROWS, USER_RULE, range("", "other"))), /end range has wrong/);
 });
 
 test("a fence does not hide a restored record, whose newer version is not in the backup", async () => {
@@ -157,10 +119,7 @@ test("entries that the store could not read again are refused, in each key mode"
 
 test("any part of an encrypted file is read, also where the counter carries", async () => {
   const prng = testPrng(1);
-  const entries = Array.from(
-    { length: 200 },
-    (_, i): Entry => [utf8(`k${100 + i}`), randomBytes(prng, 999)],
-  );
+  const entries = Array.from({ length: 200 }, (_, i): Entry => [utf8(`k${100 + i}`), randomBytes(prng, 999)]);
   const plain = await tableOf(entries, "lz4");
   for (const bits of [128, 192, 256] as const) {
     const cipher = { bits, key: randomBytes(prng, bits / 8, 256) };
@@ -176,15 +135,11 @@ test("any part of an encrypted file is read, also where the counter carries", as
 
 test("a key is at or above a region's bound exactly if it is at or above the bound's user key", () => {
   const prng = testPrng(1);
-  const bytes = (length: number) =>
-    Uint8Array.from({ length }, () => prng.pick([0, 0, 1, 0xf7, 0xf9, 0xfe, 0xff]));
+  const bytes = (length: number) => Uint8Array.from({ length }, () => prng.pick([0, 0, 1, 0xf7, 0xf9, 0xfe, 0xff]));
   for (let round = 0; round < 20_000; round++) {
     const key = bytes(prng.below(20));
     const encoded = keyFromRaw(key);
-    const bound = Buffer.concat([
-      encoded.subarray(0, prng.below(encoded.length + 2)),
-      bytes(prng.below(4)),
-    ]);
+    const bound = Buffer.concat([encoded.subarray(0, prng.below(encoded.length + 2)), bytes(prng.below(4))]);
     const from = userKeyFrom(bound);
     assert.ok(Buffer.compare(keyFromRaw(from), bound) >= 0, toHex(bound));
     assert.is(Buffer.compare(key, from) >= 0, Buffer.compare(encoded, bound) >= 0, toHex(bound));

@@ -18,12 +18,7 @@ import {
   WRITE_TYPE,
 } from "../../../../src/format/codec/index.js";
 import type { Region } from "../../../../src/format/region/index.js";
-import {
-  FeedChannel,
-  FeedDelegate,
-  FeedQuota,
-  Subscription,
-} from "../../../../src/store/cdc/index.js";
+import { FeedChannel, FeedDelegate, FeedQuota, Subscription } from "../../../../src/store/cdc/index.js";
 import { trackedLock } from "../../../../src/store/cdc/lock_table.js";
 import type { MvccCursor, MvccSnapshot } from "../../../../src/store/mvcc/index.js";
 
@@ -55,10 +50,7 @@ class Watched {
   readonly delegate = new FeedDelegate(10, this.quota, this.quota);
 
   apply(index: number, entry: Entry): void {
-    for (const [to, rows] of this.delegate
-      .onWrite(index, new BatchRecords(entry.bytes()))
-      .read(NO_DATA))
-      to.send(rows);
+    for (const [to, rows] of this.delegate.onWrite(index, new BatchRecords(entry.bytes())).read(NO_DATA)) to.send(rows);
   }
 
   subscribe(appliedIndex: number): Subscription {
@@ -83,16 +75,8 @@ test("one key may be prewritten, committed and written again in one entry", () =
   const region = new Watched();
   region.delegate.locks.finishLoading();
   const subscription = region.subscribe(10);
-  region.apply(
-    11,
-    new Entry().prewrite("k", 1n).commit("k", 1n, 2n).commit("k", 3n, 4n).prewrite("k", 5n),
-  );
-  assert.equal(rowsOf(subscription), [
-    "prewrite k 1",
-    "commit k 1",
-    "committed k 3",
-    "prewrite k 5",
-  ]);
+  region.apply(11, new Entry().prewrite("k", 1n).commit("k", 1n, 2n).commit("k", 3n, 4n).prewrite("k", 5n));
+  assert.equal(rowsOf(subscription), ["prewrite k 1", "commit k 1", "committed k 3", "prewrite k 5"]);
   assert.is(subscription.resolution.oldestLockTs, 5n);
 });
 
@@ -110,15 +94,10 @@ test("an entry that a snapshot holds already makes no row for it, but its locks 
 test("locks that entries change while the table is loaded keep their newer state", () => {
   const region = new Watched();
   const { locks } = region.delegate;
-  const load = (key: string, startTs: bigint): void =>
-    locks.load(latin1(encoded(key)), trackedLock(lockOf(startTs)));
+  const load = (key: string, startTs: bigint): void => locks.load(latin1(encoded(key)), trackedLock(lockOf(startTs)));
   region.apply(10, new Entry().prewrite("in the snapshot, and gone there", 1n));
   load("a", 2n);
-  const entry = new Entry()
-    .commit("a", 2n, 9n)
-    .commit("b", 3n, 9n)
-    .commit("c", 4n, 9n)
-    .prewrite("c", 10n);
+  const entry = new Entry().commit("a", 2n, 9n).commit("b", 3n, 9n).commit("c", 4n, 9n).prewrite("c", 10n);
   entry.deleteRange("lock", dataKey(encoded("x")), Uint8Array.of(0x7b));
   region.apply(11, entry);
   for (const [key, startTs] of [

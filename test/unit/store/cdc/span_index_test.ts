@@ -8,8 +8,7 @@ import { seedsFrom, testPrng } from "../../../support/seeds.js";
 test("it finds exactly the spans that hold a key", () => {
   for (const seed of seedsFrom(1, 20)) {
     const prng = testPrng(seed);
-    const key = (): Uint8Array =>
-      Uint8Array.from({ length: prng.below(3) }, () => prng.pick([0, 1, 0x7f, 0x80, 0xff]));
+    const key = (): Uint8Array => Uint8Array.from({ length: prng.below(3) }, () => prng.pick([0, 1, 0x7f, 0x80, 0xff]));
     const index = new SpanIndex<{ id: number; span: ReturnType<typeof textSpanOf> }>();
     const items: Parameters<typeof index.add>[0][] = [];
     for (let id = 0; id < 300; id++) {

@@ -10,8 +10,7 @@ import { seedsFrom } from "../../../support/seeds.js";
 
 const KEYS = 200;
 const keyOf = (i: number): string => `${1000 + i}`;
-const hasEventAbove = (change: KeyChange, ts: bigint): boolean =>
-  change.commitTs > ts || change.expiresTs > ts;
+const hasEventAbove = (change: KeyChange, ts: bigint): boolean => change.commitTs > ts || change.expiresTs > ts;
 
 const WRITES = fc.array(fc.tuple(fc.nat(KEYS), fc.oneof(fc.constant(0), fc.nat(300))), {
   maxLength: 40,
@@ -47,9 +46,7 @@ test("a plan has each key with a later event exactly once", () => {
       const ts = nowTs - BigInt(age);
       for (let gap = summary.firstGap(span, ts); gap !== undefined; ) {
         const block = { start: gap.start, end: `${Math.min(+gap.start + blockKeys, +gap.end)}` };
-        const found = [...model.values()].filter(
-          (it) => spanHolds(block, it.key) && hasEventAbove(it, ts),
-        );
+        const found = [...model.values()].filter((it) => spanHolds(block, it.key) && hasEventAbove(it, ts));
         summary.beginDraft(gap);
         duringSurvey.forEach(write);
         summary.finishDraft(block.end, ts, found);
@@ -60,9 +57,7 @@ test("a plan has each key with a later event exactly once", () => {
       beforePlan.forEach(write);
       const { parts } = planner();
       for (const [key, change] of model) {
-        const reads = parts.filter((it) =>
-          typeof it === "string" ? it === key : spanHolds(it, key),
-        ).length;
+        const reads = parts.filter((it) => (typeof it === "string" ? it === key : spanHolds(it, key))).length;
         if (!spanHolds(span, key)) assert.is(reads, 0, key);
         else assert.ok(hasEventAbove(change, ts) ? reads === 1 : reads <= 1, key);
       }
@@ -70,8 +65,7 @@ test("a plan has each key with a later event exactly once", () => {
     summary.clear();
     assert.not(quota.isExceeded, "all memory is given back");
   });
-  for (const seed of seedsFrom(1, 3))
-    fc.assert(property, { seed, numRuns: 20, endOnFailure: true });
+  for (const seed of seedsFrom(1, 3)) fc.assert(property, { seed, numRuns: 20, endOnFailure: true });
 });
 
 test.run();

@@ -7,14 +7,7 @@ import { tipb } from "../../../../src/format/pb/tipb/index.js";
 import { TYPE } from "../../../../src/store/copr/field_type.js";
 import { type OpenPairs, openAnalyze, PlanError } from "../../../../src/store/copr/index.js";
 import { h1, h2, murmur3 } from "../../../../src/store/copr/statistics/murmur3.js";
-import {
-  arraySource,
-  clusteredKey,
-  indexKey,
-  intDatum,
-  rowKey,
-  textDatum,
-} from "../../../support/copr/plans.js";
+import { arraySource, clusteredKey, indexKey, intDatum, rowKey, textDatum } from "../../../support/copr/plans.js";
 import { intCell, newRow } from "../../../support/copr/rows.js";
 import { seedOf } from "../../../support/seeds.js";
 
@@ -32,8 +25,7 @@ function analyzed(request: tipb.IAnalyzeReq, open: OpenPairs): Uint8Array {
 
 function hashOf(bytes: Uint8Array): readonly [bigint, bigint] {
   murmur3(bytes);
-  const whole = ({ high, low }: typeof h1): bigint =>
-    (BigInt(high >>> 0) << 32n) + BigInt(low >>> 0);
+  const whole = ({ high, low }: typeof h1): bigint => (BigInt(high >>> 0) << 32n) + BigInt(low >>> 0);
   return [whole(h1), whole(h2)];
 }
 
@@ -73,10 +65,7 @@ test("full sampling counts NULLs, sizes and different values of columns and of g
     [3, 1, 1, 1, 8],
   );
   assert.equal(hashes[2], [hashOf(fromHex("0041"))[0]], "a text by its sort key");
-  assert.ok(
-    hashes[5]?.includes(hashOf(concatBytes(intDatum(-1), fromHex("00")))[0]),
-    "NULL in a group",
-  );
+  assert.ok(hashes[5]?.includes(hashOf(concatBytes(intDatum(-1), fromHex("00")))[0]), "NULL in a group");
   const mask = toBigInt(fmSketch?.[0]?.mask ?? 0);
   const kept = PAIRS.map((_, i) => hashOf(intDatum(i))[0]).filter((hash) => (hash & mask) === 0n);
   assert.equal(hashes[0]?.toSorted(), kept.toSorted());
@@ -86,16 +75,9 @@ test("full sampling counts NULLs, sizes and different values of columns and of g
 test("a sample has whole rows as they are stored: all, a share, or a number with weights", () => {
   const all = sampled({ sampleRate: 1 }).samples ?? [];
   assert.is(all.length, ROWS);
-  assert.equal(all[1201]?.row?.map(toHex), [
-    toHex(intDatum(1201)),
-    toHex(intDatum(0)),
-    "0206412020",
-    `06${PRICE}`,
-  ]);
+  assert.equal(all[1201]?.row?.map(toHex), [toHex(intDatum(1201)), toHex(intDatum(0)), "0206412020", `06${PRICE}`]);
   assert.ok(Math.abs((sampled({ sampleRate: 0.2 }).samples?.length ?? 0) - 300) < 90);
-  const weights = sampled({ sampleSize: 20, sampleRate: 1 }).samples?.map(({ weight }) =>
-    String(weight),
-  );
+  const weights = sampled({ sampleSize: 20, sampleRate: 1 }).samples?.map(({ weight }) => String(weight));
   assert.is(new Set(weights).size, 20);
 });
 
@@ -118,9 +100,7 @@ test("a sample has each type in the datum by which TiDB looks its values up", ()
     [{ tp: TYPE.varchar, collation: -255, flag: 1, defaultVal: fromHex("00") }, undefined, "00"],
   ];
   const columnsInfo = cases.map(([info], i) => ({ columnId: i + 1, ...info }));
-  const cells = cases.flatMap(([, cell], i) =>
-    cell === undefined ? [] : [[i + 1, fromHex(cell)] as const],
-  );
+  const cells = cases.flatMap(([, cell], i) => (cell === undefined ? [] : [[i + 1, fromHex(cell)] as const]));
   const colReq = { columnsInfo, sketchSize: 10, sampleRate: 1 };
   const open = arraySource([{ key: rowKey(1), value: newRow(cells) }]);
   const response = analyzed({ tp: AnalyzeType.TypeFullSampling, colReq }, open);
@@ -201,8 +181,7 @@ test("the count-min sketch of a column has a value where TiDB looks for it", () 
   ] as const) {
     const [first, second] = hashOf(fromHex(datum));
     const counts = collectors[place]?.cmSketch?.rows?.map(
-      ({ counters }, i) =>
-        counters?.[Number(BigInt.asUintN(64, first + BigInt(i) * second) % width)],
+      ({ counters }, i) => counters?.[Number(BigInt.asUintN(64, first + BigInt(i) * second) % width)],
     );
     assert.equal(counts, new Array(5).fill(count), datum);
   }

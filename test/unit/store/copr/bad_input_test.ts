@@ -24,11 +24,7 @@ const isTyped = (error: unknown): boolean =>
   (error instanceof PlanError || error instanceof EvaluationError) && error.message !== "";
 
 /** Returns the value of an expression without columns, or its typed error; others are thrown. */
-function evaluate(
-  expr: tipb.IExpr,
-  columns: readonly ValueColumn[] = [],
-  rows = [0],
-): Value | Error {
+function evaluate(expr: tipb.IExpr, columns: readonly ValueColumn[] = [], rows = [0]): Value | Error {
   try {
     const types = columns.map(({ type }) => type);
     return buildExpr(expr, types, testContext()).evaluate({ columns, rows })[0] as Value;
@@ -114,14 +110,7 @@ test("damaged rows and documents are reported", () => {
     const bytes = Uint8Array.from(prng.ratio(1, 2) ? row : document);
     for (let n = 0; n <= i % 3; n++) bytes[prng.below(bytes.length)] = prng.below(256);
     const cut = bytes.subarray(0, prng.ratio(1, 2) ? bytes.length : prng.below(bytes.length));
-    const types = [
-      TYPE.varchar,
-      TYPE.longlong,
-      TYPE.decimal,
-      TYPE.json,
-      TYPE.datetime,
-      TYPE.double,
-    ];
+    const types = [TYPE.varchar, TYPE.longlong, TYPE.decimal, TYPE.json, TYPE.datetime, TYPE.double];
     const columns = types.map((tp) => new StoredColumn(fieldTypeOf({ tp }), TimeZone.utc));
     try {
       decodeJson(cut);

@@ -36,8 +36,7 @@ const PLANS_PER_FUNCTION = 3;
 const KEEPS_SIGN = /^(Greatest|Least|IntAnyValue|Truncate)/;
 
 /** The one form, found without the code under test. */
-const formOf = (value: bigint): int.Int =>
-  Number.isSafeInteger(Number(value)) ? Number(value) : value;
+const formOf = (value: bigint): int.Int => (Number.isSafeInteger(Number(value)) ? Number(value) : value);
 
 /** Object.is also tells -0 from 0. */
 function isForm(value: Value, exact: bigint, what: string): void {
@@ -133,8 +132,7 @@ test("a cell that nobody asks for is not decoded: its damage does not show", () 
     tp: tipb.ExecType.TypeSelection,
     selection: { conditions: [columnExpr(0, fieldTypeOf(INT))] },
   };
-  const run = (...more: tipb.IExecutor[]) =>
-    runPlan([tableScan(2), ...more], [0, 1], arraySource(pairs));
+  const run = (...more: tipb.IExecutor[]) => runPlan([tableScan(2), ...more], [0, 1], arraySource(pairs));
   assert.equal(run(firstIsTrue).rows, [["1", "7"]]);
   assert.match(run().response.error?.msg ?? "", /an integer of 3 bytes/);
 });
@@ -144,11 +142,7 @@ test("a result has the kind of time that its column declares, in rows and in chu
   for (const tp of [TYPE.datetime, TYPE.timestamp]) {
     const type = fieldTypeOf({ tp });
     const [datetime, timestamp] = (["datetime", "timestamp"] as const).map((kind) => {
-      const column = new ValueColumn(
-        type,
-        [parseTime("2020-01-02 03:04:05", kind, 0, zone) ?? null],
-        zone,
-      );
+      const column = new ValueColumn(type, [parseTime("2020-01-02 03:04:05", kind, 0, zone) ?? null], zone);
       const [row, chunk] = [new ByteWriter(), new ByteWriter()];
       column.writeDatum(row, 0);
       writeChunkColumn(chunk, column, [0]);

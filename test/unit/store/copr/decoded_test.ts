@@ -8,13 +8,7 @@ import * as assert from "uvu/assert";
 import { concatBytes, EMPTY_BYTES, toHex, utf8 } from "../../../../src/base/index.js";
 import { type Kernels, loadKernels } from "../../../../src/base/kernel/index.js";
 import { type Engine, openEngine } from "../../../../src/engine/index.js";
-import {
-  dataKey,
-  encodeWrite,
-  keyAppendTs,
-  keyFromRaw,
-  newWrite,
-} from "../../../../src/format/codec/index.js";
+import { dataKey, encodeWrite, keyAppendTs, keyFromRaw, newWrite } from "../../../../src/format/codec/index.js";
 import { tipb } from "../../../../src/format/pb/tipb/index.js";
 import { StoredColumn } from "../../../../src/store/copr/datum/column.js";
 import { writeDatum } from "../../../../src/store/copr/datum/datum.js";
@@ -24,12 +18,7 @@ import { ByteWriter } from "../../../../src/store/copr/datum/writer.js";
 import { TimeZone } from "../../../../src/store/copr/datum/zone.js";
 import { columnTypeOf, TYPE } from "../../../../src/store/copr/field_type.js";
 import { DagRun } from "../../../../src/store/copr/index.js";
-import {
-  type OpenVersionScan,
-  openKernelScan,
-  openVersionScan,
-  Statistics,
-} from "../../../../src/store/mvcc/index.js";
+import { type OpenVersionScan, openKernelScan, openVersionScan, Statistics } from "../../../../src/store/mvcc/index.js";
 import type { ReadDelegate } from "../../../../src/store/raftstore/index.js";
 import { RangePairs } from "../../../../src/store/storage/read/ranges.js";
 import { BoundedSnapshot } from "../../../../src/store/storage/region/kv_engine.js";
@@ -152,10 +141,7 @@ function indexEntry({ cells, handle }: Row): [Uint8Array, Uint8Array] {
   const datums = INDEXED.map((id) => keyDatum(cells[id - 1] ?? null, id));
   const own = encodeI64(BigInt(handle));
   if (handle % 3 === 0) {
-    return [
-      concatBytes(INDEX_PREFIX, ...datums),
-      bytesOf(8, (b) => b.writeBigInt64BE(BigInt(handle))),
-    ];
+    return [concatBytes(INDEX_PREFIX, ...datums), bytesOf(8, (b) => b.writeBigInt64BE(BigInt(handle)))];
   }
   return [concatBytes(INDEX_PREFIX, ...datums, Uint8Array.of(3), own), Uint8Array.of(0x30)];
 }
@@ -194,10 +180,8 @@ const ids = (list: readonly number[]): tipb.IColumnInfo[] => [
   ...list.map((columnId) => ({ columnId, ...TYPES[columnId - 1] })),
   { columnId: 99, ...INT, pkHandle: true },
 ];
-const call = (text: string, ...children: tipb.IExpr[]): tipb.IExpr =>
-  functionExpr(parseExpression(text), children);
-const column = (offset: number, tp: number = TYPE.longlong): tipb.IExpr =>
-  columnExpr(offset, { tp } as never);
+const call = (text: string, ...children: tipb.IExpr[]): tipb.IExpr => functionExpr(parseExpression(text), children);
+const column = (offset: number, tp: number = TYPE.longlong): tipb.IExpr => columnExpr(offset, { tp } as never);
 const number = (value: number): tipb.IExpr => ({
   tp: ExprType.Int64,
   val: encodeI64(BigInt(value)),
@@ -330,9 +314,7 @@ function answer(engine: Engine, query: Query, open: OpenVersionScan): unknown {
   const scan = isIndex
     ? { tp: ExecType.TypeIndexScan, idxScan: { tableId: 45, indexId: 1, columns, desc } }
     : { tp: ExecType.TypeTableScan, tblScan: { tableId: 45, columns, desc } };
-  const [types = columns.map(({ tp }) => tp ?? 0), executors] = AFTER[
-    after
-  ] as (typeof AFTER)[number];
+  const [types = columns.map(({ tp }) => tp ?? 0), executors] = AFTER[after] as (typeof AFTER)[number];
   const plan = {
     executors: [scan, ...executors],
     outputOffsets: types.map((_, i) => i),
@@ -388,20 +370,17 @@ const KERNELS: readonly Kernels[] = [loadKernels({ backend: TWINS }), loadKernel
 test("queries over decoded rows see what those over single rows see", async () => {
   const seen = { decoded: 0 };
   const rows = fc.oneof(rowsArbitrary(1000), rowsArbitrary(20));
-  const property = fc.asyncProperty(
-    rows,
-    fc.array(queryArbitrary, { minLength: 6, maxLength: 6 }),
-    (all, queries) =>
-      withEngine(all, (engine) => {
-        for (const query of queries) {
-          const expected = answer(engine, query, openVersionScan);
-          for (const kernels of KERNELS) {
-            const before = kernels.calls.columnsDecode;
-            assert.equal(answer(engine, query, openKernelScan(kernels, openVersionScan)), expected);
-            seen.decoded += kernels.calls.columnsDecode - before;
-          }
+  const property = fc.asyncProperty(rows, fc.array(queryArbitrary, { minLength: 6, maxLength: 6 }), (all, queries) =>
+    withEngine(all, (engine) => {
+      for (const query of queries) {
+        const expected = answer(engine, query, openVersionScan);
+        for (const kernels of KERNELS) {
+          const before = kernels.calls.columnsDecode;
+          assert.equal(answer(engine, query, openKernelScan(kernels, openVersionScan)), expected);
+          seen.decoded += kernels.calls.columnsDecode - before;
         }
-      }),
+      }
+    }),
   );
   await fc.assert(property, { seed: SEED, numRuns: 40, includeErrorInReport: true });
   assert.ok(seen.decoded > 200, `${seen.decoded} batches were decoded`);

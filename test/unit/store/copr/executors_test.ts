@@ -35,10 +35,7 @@ const TABLE = new TypedTable({
   mask: [MASK, [513, 2, null, 513, 0, 1023, 2]],
   point: [vector().type, POINTS.map((floats) => floats && vector(...floats).value)],
   tags: [fieldTypeOf({ tp: TYPE.set, elems: ["a", "b", "c"] }), [1, 3, 0, null, 5, 1, 2]],
-  note: [
-    TYPES.text,
-    ["1.5", null, "-4", "10", null, "0.5", "0"].map((each) => (each === null ? null : utf8(each))),
-  ],
+  note: [TYPES.text, ["1.5", null, "-4", "10", null, "0.5", "0"].map((each) => (each === null ? null : utf8(each)))],
   document: [TYPES.json, ['{"k": "x"}', "[]", '{"k": 2}'].map((each) => json(each).value)],
 });
 const { color, document, id, large, mask, note, point, ratio, small, tags } = TABLE.columns;
@@ -47,8 +44,7 @@ const number = (value: number): tipb.IExpr => constantExpr(int(value));
 const nullOf = (type = TYPES.int): tipb.IExpr => constantExpr({ type, value: null });
 const plus = (a: tipb.IExpr, b: tipb.IExpr): tipb.IExpr => call("PlusInt", TYPES.int, a, b);
 const count = (argument = number(1)): tipb.IExpr => aggregate("Count", argument, TYPES.int);
-const top = (limit: number, ...orderBy: tipb.IByItem[]): tipb.IExecutor =>
-  topBy({ limit, orderBy });
+const top = (limit: number, ...orderBy: tipb.IByItem[]): tipb.IExecutor => topBy({ limit, orderBy });
 /** It is out of range in the first row, and in no other. */
 const OVERFLOW = call("PlusInt", TYPES.uint, large, number(1));
 const NO_ROWS = where(number(0));
@@ -91,10 +87,7 @@ table("conditions on enums and bit strings, with constants of their own types", 
   [[where(call("LTString", IGNORING_CASE, BLUE, color))], "1|2|5|7"],
   [[where(call("LTInt", TYPES.int, color, BLUE))], "1|2|5|6|7"],
   [[where(call("InString", IGNORING_CASE, color, BLUE, constantExpr(text(""))))], "4|6"],
-  [
-    [where(call("LikeSig", IGNORING_CASE, color, constantExpr(text("%R%")), number(92)))],
-    "1|2|5|7",
-  ],
+  [[where(call("LikeSig", IGNORING_CASE, color, constantExpr(text("%R%")), number(92)))], "1|2|5|7"],
   [[where(call("StringIsNull", TYPES.int, color))], "3"],
   [[where(call("EQInt", TYPES.int, mask, BITS_513))], "1|4"],
   [[where(call("InInt", TYPES.int, mask, BITS_513, number(0)))], "1|4|5"],
@@ -109,17 +102,11 @@ table("a projection repeats constants, and passes on columns that no expression 
     "9 NULL 4 1|9 NULL NULL 5|9 NULL 14 6|9 NULL 5 7",
   ],
   [
-    [
-      FIRST_THREE,
-      project(call("JsonUnquoteSig", TYPES.text, call("CastJsonAsString", TYPES.text, MEMBER))),
-    ],
+    [FIRST_THREE, project(call("JsonUnquoteSig", TYPES.text, call("CastJsonAsString", TYPES.text, MEMBER)))],
     "x|NULL|2",
   ],
   [[FIRST_THREE, project(tags, id, tags)], "1 1 1|3 2 3|0 3 0"],
-  [
-    [where(small), project(tags, color, mask, plus(id, id)), FIRST_THREE],
-    "1 2 513 2|0 NULL NULL 6|NULL 3 513 8",
-  ],
+  [[where(small), project(tags, color, mask, plus(id, id)), FIRST_THREE], "1 2 513 2|0 NULL NULL 6|NULL 3 513 8"],
   [[project(id, OVERFLOW)], "ERROR 1690"],
   [[NO_ROWS, project(OVERFLOW)], ""],
 ]);
@@ -150,10 +137,7 @@ table("top n orders by several items, with NULL as the smallest value", [
   [[top(3, descending(mask), ascending(id))], "6|1|4"],
   [[top(4, descending(point), ascending(id))], "5|7|1|4"],
   [[top(3, ascending(DISTANCE))], "3|5|7"],
-  [
-    [project(id, DISTANCE, tags), top(1, descending(columnExpr(1, TYPES.real)))],
-    `6 ${Math.sqrt(17)} 1`,
-  ],
+  [[project(id, DISTANCE, tags), top(1, descending(columnExpr(1, TYPES.real)))], `6 ${Math.sqrt(17)} 1`],
   [[NO_ROWS, top(3, ascending(id))], ""],
 ]);
 
@@ -174,9 +158,7 @@ test("top n of many batches keeps the first rows, in whatever order they come", 
 });
 
 const THIRDS = [ascending(call("IntDivideInt", TYPES.int, id, number(3)))];
-const BOTH = [call("IntIsNull", TYPES.int, small), call("IntIsNull", TYPES.int, color)].map(
-  ascending,
-);
+const BOTH = [call("IntIsNull", TYPES.int, small), call("IntIsNull", TYPES.int, color)].map(ascending);
 
 table("partitions are runs of rows in which all their expressions are equal", [
   [[topBy({ limit: 2, partitionBy: THIRDS, orderBy: [descending(large)] })], "1|2|3|5|7|6"],
@@ -197,41 +179,24 @@ table("the largest limit, by which SQL asks for all rows after an offset, passes
 const extremes = (argument: tipb.IExpr): tipb.IExecutor =>
   grouped([aggregate("Min", argument), aggregate("Max", argument)]);
 const bits = (argument: tipb.IExpr): tipb.IExecutor =>
-  grouped(
-    (["Agg_BitAnd", "Agg_BitOr", "Agg_BitXor"] as const).map((name) =>
-      aggregate(name, argument, TYPES.uint),
-    ),
-  );
+  grouped((["Agg_BitAnd", "Agg_BitOr", "Agg_BitXor"] as const).map((name) => aggregate(name, argument, TYPES.uint)));
 const ofReals = (name: "Avg" | "Sum" | "VarPop", argument: tipb.IExpr): tipb.IExpr =>
   aggregate(name, argument, TYPES.real);
 const ONLY_NULLS = where(call("IntIsNull", TYPES.int, small));
-const AS_TEXT = (offset: number): tipb.IExpr =>
-  call("VecAsTextSig", TYPES.text, columnExpr(offset, vector().type));
+const AS_TEXT = (offset: number): tipb.IExpr => call("VecAsTextSig", TYPES.text, columnExpr(offset, vector().type));
 
 table("aggregates of constants, of nothing but NULL, and of each type", [
   [[grouped([count(), count(nullOf()), count(color), count(point), count(document)])], "7 0 6 6 3"],
-  [
-    [grouped([ofReals("Avg", constantExpr(real(1.5))), aggregate("Avg", nullOf(TYPES.decimal))])],
-    "7 10.5 0 NULL",
-  ],
-  [
-    [ONLY_NULLS, grouped([aggregate("Avg", small, TYPES.decimal), aggregate("SumInt", small)])],
-    "0 NULL NULL",
-  ],
+  [[grouped([ofReals("Avg", constantExpr(real(1.5))), aggregate("Avg", nullOf(TYPES.decimal))])], "7 10.5 0 NULL"],
+  [[ONLY_NULLS, grouped([aggregate("Avg", small, TYPES.decimal), aggregate("SumInt", small)])], "0 NULL NULL"],
   [[ONLY_NULLS, grouped([ofReals("VarPop", small), aggregate("Max", small)])], "0 NULL NULL NULL"],
   [[ONLY_NULLS, grouped([aggregate("First", ratio), aggregate("First", color)])], "NULL 1"],
   [[ONLY_NULLS, bits(small)], `${MOST} 0 0`],
   [[bits(small)], `0 ${MOST} 8`],
   [[bits(mask)], "0 1023 1023"],
-  [
-    [grouped([aggregate("Sum", large, TYPES.decimal), aggregate("SumInt", small)])],
-    `${2n * MOST + 14n} 10`,
-  ],
+  [[grouped([aggregate("Sum", large, TYPES.decimal), aggregate("SumInt", small)])], `${2n * MOST + 14n} 10`],
   [[grouped([ofReals("Sum", note), ofReals("Sum", mask), ofReals("Avg", color)])], "8 2053 6 9"],
-  [
-    [FIRST_THREE, grouped([ofReals("VarPop", note), ofReals("VarPop", color)])],
-    "2 -2.5 7.5625 2 3 0.25",
-  ],
+  [[FIRST_THREE, grouped([ofReals("VarPop", note), ofReals("VarPop", color)])], "2 -2.5 7.5625 2 3 0.25"],
   [[extremes(large)], `0 ${MOST}`],
   [[extremes(mask)], "0 1023"],
   [[extremes(point), project(AS_TEXT(0), AS_TEXT(1))], "[-1,0] [3,0]"],
@@ -324,8 +289,7 @@ test("a decimal leaves the store in nine words at most", () => {
     wide: [TYPES.decimal, [wide, wide].map((each) => decimal(each).value)],
     huge: [TYPES.decimal, [0, 1].map(() => decimal("9".repeat(81)).value)],
   });
-  const sum = (argument: tipb.IExpr): string =>
-    decimals.answer([grouped([aggregate("Sum", argument)])]);
+  const sum = (argument: tipb.IExpr): string => decimals.answer([grouped([aggregate("Sum", argument)])]);
   assert.is(sum(decimals.columns.wide), `1${"9".repeat(72)}`);
   assert.is(sum(decimals.columns.huge), "ERROR 1690");
 

@@ -2,11 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { tipb } from "../../../../src/format/pb/tipb/index.js";
-import {
-  encodeDecimal,
-  parseDecimal,
-  readDecimal,
-} from "../../../../src/store/copr/datum/decimal.js";
+import { encodeDecimal, parseDecimal, readDecimal } from "../../../../src/store/copr/datum/decimal.js";
 import { parseTime } from "../../../../src/store/copr/datum/parse_time.js";
 import { TimeZone } from "../../../../src/store/copr/datum/zone.js";
 import { type FieldType, FLAG, fieldTypeOf, TYPE } from "../../../../src/store/copr/field_type.js";
@@ -189,12 +185,7 @@ table("an enum is its number or its name, a bit string its number or its bytes",
   ["CastIntAsJson", TYPES.json, [ENUM], '"2001-02-03"'],
   ["CastStringAsString", TYPES.text, [{ ...ENUM, value: 0 }], ""],
   ["CastIntAsString", TYPES.bytes, [bits(0x4142, 16)], "4142"],
-  [
-    "CastStringAsString",
-    { ...TYPES.text, tp: TYPE.string, flen: 3, charset: "binary" },
-    [text("a")],
-    "a\0\0",
-  ],
+  ["CastStringAsString", { ...TYPES.text, tp: TYPE.string, flen: 3, charset: "binary" }, [text("a")], "a\0\0"],
   ["CastStringAsString", TYPES.bytes, [bits(5, 17)], "000005"],
   ["CastIntAsString", { ...TYPES.bytes, flen: 2 }, [bits(5, -1)], "0005"],
   ["CastStringAsInt", TYPES.uint, [bits(65, 8)], "65"],
@@ -225,12 +216,7 @@ table("casts of numbers", [
   ["CastRealAsInt", TYPES.int, [real(2 ** 64)], "9223372036854775807 | 1690"],
   ["RoundReal", TYPES.real, [real(6.5)], "6"],
   ["RoundWithFracReal", TYPES.real, [real(0.125), int(2)], "0.12"],
-  [
-    "CastRealAsString",
-    TYPES.text,
-    [{ type: fieldTypeOf({ tp: TYPE.float }), value: Math.fround(1e-8) }],
-    "0.00000001",
-  ],
+  ["CastRealAsString", TYPES.text, [{ type: fieldTypeOf({ tp: TYPE.float }), value: Math.fround(1e-8) }], "0.00000001"],
   ["Degrees", TYPES.real, [real(1e308)], "ERROR 1690"],
   ["Conv", TYPES.text, [text("1ffffffffffffffff"), int(16), int(2)], "ERROR 1690"],
   ["OctString", TYPES.text, [text("-99999999999999999999")], "1777777777777777777777"],
@@ -287,8 +273,7 @@ function stored(digits: string, precision: number): Argument {
 }
 
 test("a product of more than nine words loses the last words of its factors", () => {
-  const product = (...factors: Argument[]): string =>
-    answerOf("MultiplyDecimal", TYPES.decimal, factors);
+  const product = (...factors: Argument[]): string => answerOf("MultiplyDecimal", TYPES.decimal, factors);
   const [long, zeros] = [`1.${"0".repeat(29)}7`, "0".repeat(28)];
   assert.is(product(stored("2", 32), stored(long, 32)), `2.${zeros}14`);
   assert.is(product(stored("2", 65), stored(long, 65)), `2.${zeros}00`);
@@ -405,12 +390,7 @@ table("vectors are summed in floats of 4 bytes, their norm in doubles", [
   ["VecCosineDistanceSig", TYPES.real, [vector(1, 2), vector(-2, -4)], "2"],
   ["VecL2NormSig", TYPES.real, [vector(4096, 1)], String(Math.sqrt(2 ** 24 + 1))],
   ["VecL2DistanceSig", TYPES.real, [vector(1), vector(1, 2)], "ERROR 1105"],
-  [
-    "VecAsTextSig",
-    TYPES.text,
-    [vector(1e-7, 1e22, 0.1)],
-    "[0.0000001,10000000000000000000000,0.1]",
-  ],
+  ["VecAsTextSig", TYPES.text, [vector(1e-7, 1e22, 0.1)], "[0.0000001,10000000000000000000000,0.1]"],
   ["LTVectorFloat32", TYPES.int, [vector(1), vector(1, -5)], "1"],
 ]);
 

@@ -36,10 +36,7 @@ const HANDLES = [9, -3, 40, 2, 41, 5];
 const ENTRIES = HANDLES.map((handle, value) => indexEntry(value, handle));
 /** This store has the rows below 40. Their column is ten times the handle. */
 const LOCAL = new Map(
-  HANDLES.filter((handle) => handle < 40).map((handle) => [
-    toHex(rowKey(handle)),
-    intRow([10 * handle]),
-  ]),
+  HANDLES.filter((handle) => handle < 40).map((handle) => [toHex(rowKey(handle)), intRow([10 * handle])]),
 );
 const readLocal: ReadLocalRows = (keys) =>
   keys.map((key) => {
@@ -84,11 +81,7 @@ test("executors below a lookup choose entries, and those above it see only the r
     [overIndex(topBy({ limit: 3, orderBy: [descending(HANDLE)] })), "90", "41,40"],
     [[...lookUpPlan(), where(isPositive), project(sum)], "22,55,99", "40,41"],
     [[...lookUpPlan(), grouped([aggregate("SumInt", VALUE)])], "130", "40,41"],
-    [
-      lookUpPlan(tableScan(0, { columns: [{ columnId: -5, tp: TYPE.longlong }] })),
-      "7,7,7,7",
-      "40,41",
-    ],
+    [lookUpPlan(tableScan(0, { columns: [{ columnId: -5, tp: TYPE.longlong }] })), "7,7,7,7", "40,41"],
   ];
   for (const [plan, ...expected] of cases) assert.equal(outcome(plan), expected);
 });
@@ -123,10 +116,7 @@ test("rows and entries each have their own encoding, and each executor its summa
   const { TypeChunk, TypeDefault } = tipb.EncodeType;
   const sets = tableScan(0, { columns: [{ columnId: 1, tp: TYPE.set }] });
   const { response } = run(lookUpPlan(sets), { encodeType: TypeChunk });
-  assert.equal(
-    [response.encodeType, response.intermediateOutputs[0]?.encodeType],
-    [TypeDefault, TypeChunk],
-  );
+  assert.equal([response.encodeType, response.intermediateOutputs[0]?.encodeType], [TypeDefault, TypeChunk]);
   const counted = run(overIndex(limitBy({ limit: 3 })), { collectExecutionSummaries: true });
   assert.equal(
     counted.response.executionSummaries.map(({ numProducedRows }) => Number(numProducedRows)),

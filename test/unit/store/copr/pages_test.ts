@@ -78,10 +78,7 @@ const PLANS: Readonly<Record<string, [tipb.IExecutor[], (rows: Row[]) => unknown
     merged(0, (first) => first),
   ],
   "groups of first rows": [[FIRST_OF_EACH, countBy(ExecType.TypeAggregation, 0)], keys],
-  "groups of groups": [
-    [countBy(ExecType.TypeStreamAgg, 0), countBy(ExecType.TypeAggregation, 1)],
-    keys,
-  ],
+  "groups of groups": [[countBy(ExecType.TypeStreamAgg, 0), countBy(ExecType.TypeAggregation, 1)], keys],
   "the last group": [
     [
       countBy(ExecType.TypeAggregation, 0),

@@ -5,12 +5,7 @@ import { fromHex, utf8 } from "../../../../src/base/index.js";
 import { tipb } from "../../../../src/format/pb/tipb/index.js";
 import { TYPE } from "../../../../src/store/copr/field_type.js";
 import { type OpenPairs, PlanError } from "../../../../src/store/copr/index.js";
-import {
-  columnExpr,
-  constantExpr,
-  functionExpr,
-  parseExpression,
-} from "../../../support/copr/expressions.js";
+import { columnExpr, constantExpr, functionExpr, parseExpression } from "../../../support/copr/expressions.js";
 import {
   arraySource,
   INT,
@@ -48,12 +43,7 @@ const limit = (count: number, more: tipb.ILimit = {}): tipb.IExecutor => ({
   tp: ExecType.TypeLimit,
   limit: { limit: count, ...more },
 });
-const topN = (
-  count: number,
-  offset: number,
-  desc = false,
-  more: tipb.ITopN = {},
-): tipb.IExecutor => ({
+const topN = (count: number, offset: number, desc = false, more: tipb.ITopN = {}): tipb.IExecutor => ({
   tp: ExecType.TypeTopN,
   topN: { limit: count, orderBy: [{ expr: column(offset), desc }], ...more },
 });
@@ -93,29 +83,20 @@ test("a column that a row does not have has its default, or is NULL, or is an er
 });
 
 test("a selection keeps rows whose conditions are all true; NULL is not", () => {
-  const { rows } = runPlan(
-    [tableScan(2), selection(greater(1, 9), greater(0, 1))],
-    [2],
-    arraySource(PAIRS),
-  );
+  const { rows } = runPlan([tableScan(2), selection(greater(1, 9), greater(0, 1))], [2], arraySource(PAIRS));
   assert.equal(rows, [["2"], ["4"], ["5"]]);
 });
 
 test("groups by hash and by order; NULL is a group of its own", () => {
   const functions = [aggregate(ExprType.Count, 0), aggregate(ExprType.Sum, 0, TYPE.decimal)];
-  const byValue = (rows: (string | null)[][]) =>
-    rows.sort((a, b) => String(a[2]).localeCompare(String(b[2])));
+  const byValue = (rows: (string | null)[][]) => rows.sort((a, b) => String(a[2]).localeCompare(String(b[2])));
   const expected = [
     ["2", "3", "10"],
     ["1", "3", "30"],
     ["1", "3", "40"],
     ["1", "2", null],
   ];
-  const hashed = runPlan(
-    [tableScan(2), grouped(functions, [column(1)])],
-    [0, 1, 2],
-    arraySource(PAIRS, 2),
-  );
+  const hashed = runPlan([tableScan(2), grouped(functions, [column(1)])], [0, 1, 2], arraySource(PAIRS, 2));
   assert.equal(byValue(hashed.rows), expected);
   const sorted = grouped(functions, [column(0)], ExecType.TypeStreamAgg);
   assert.equal(runPlan([tableScan(2), sorted], [0, 1, 2], arraySource(PAIRS, 2)).rows, [
@@ -141,9 +122,7 @@ test("an aggregate without groups has one row, and none over nothing", () => {
     ),
   ];
   const offsets = [0, 1, 2, 3, 4, 5, 6];
-  assert.equal(runPlan(plan, offsets, arraySource(PAIRS, 2)).rows, [
-    ["4", "4", "90", "10", "40", "10", "3"],
-  ]);
+  assert.equal(runPlan(plan, offsets, arraySource(PAIRS, 2)).rows, [["4", "4", "90", "10", "40", "10", "3"]]);
   assert.equal(runPlan(plan, offsets, arraySource([])).rows, []);
 });
 
@@ -211,16 +190,9 @@ test("the first rows in an order, NULL first, of all and of each partition", () 
     ["1", "10"],
     ["2", "10"],
   ]);
-  assert.equal(runPlan([tableScan(2), topN(2, 1, true)], [1], arraySource(PAIRS)).rows, [
-    ["40"],
-    ["30"],
-  ]);
+  assert.equal(runPlan([tableScan(2), topN(2, 1, true)], [1], arraySource(PAIRS)).rows, [["40"], ["30"]]);
   const partitionBy = [{ expr: column(0) }];
-  const each = runPlan(
-    [tableScan(2), topN(1, 1, true, { partitionBy })],
-    [0, 1],
-    arraySource(PAIRS, 2),
-  );
+  const each = runPlan([tableScan(2), topN(1, 1, true, { partitionBy })], [0, 1], arraySource(PAIRS, 2));
   assert.equal(each.rows, [
     ["1", "10"],
     ["2", "10"],
@@ -232,11 +204,7 @@ test("limits by partition, and with the rows that equal the last", () => {
   const partitionBy = [{ expr: column(0) }];
   const each = runPlan([tableScan(2), limit(1, { partitionBy })], [2], arraySource(PAIRS, 2));
   assert.equal(each.rows, [["1"], ["2"], ["4"]]);
-  const ranked = runPlan(
-    [tableScan(2), limit(2, { truncateKeyExpr: [column(0)] })],
-    [2],
-    arraySource(PAIRS, 2),
-  );
+  const ranked = runPlan([tableScan(2), limit(2, { truncateKeyExpr: [column(0)] })], [2], arraySource(PAIRS, 2));
   assert.equal(ranked.rows, [["1"], ["2"], ["3"]]);
 });
 
@@ -281,17 +249,13 @@ test("a sum of integers is an integer, and fails beyond the range of its type", 
 test("a projection computes columns", () => {
   const expression = parseExpression("PlusInt(int 1, int 2) -> bigint(20)");
   const sum = functionExpr(expression, [column(0), column(2)]);
-  const plan = [
-    tableScan(2),
-    { tp: ExecType.TypeProjection, Projection: { exprs: [sum, column(1)] } },
-  ];
+  const plan = [tableScan(2), { tp: ExecType.TypeProjection, Projection: { exprs: [sum, column(1)] } }];
   assert.equal(runPlan(plan, [0], arraySource(PAIRS)).rows, [["2"], ["4"], ["5"], ["7"], ["8"]]);
 });
 
 test("a timestamp of the hour that clocks repeat leaves as it was stored, also through a projection", () => {
   // 2021-10-31 01:30:00 UTC is the second 02:30 of that night in Berlin.
-  const packed =
-    ((BigInt(((2021 * 13 + 10) << 5) | 31) << 17n) | BigInt((1 << 12) | (30 << 6))) << 24n;
+  const packed = ((BigInt(((2021 * 13 + 10) << 5) | 31) << 17n) | BigInt((1 << 12) | (30 << 6))) << 24n;
   const cell = new Uint8Array(BigUint64Array.of(packed).buffer);
   const [scan, open] = scanOf({ tp: TYPE.timestamp }, [cell]);
   const projection = { tp: ExecType.TypeProjection, Projection: { exprs: [column(0), column(0)] } };
@@ -355,15 +319,9 @@ test("plans that cannot run are refused by name", () => {
   };
   assert.match(refused([]), /no executors/);
   assert.match(refused([limit(1)]), /Unexpected first executor TypeLimit/);
-  assert.match(
-    refused([tableScan(1), tableScan(1)]),
-    /Unexpected non-first executor TypeTableScan/,
-  );
+  assert.match(refused([tableScan(1), tableScan(1)]), /Unexpected non-first executor TypeTableScan/);
   assert.match(refused([tableScan(1), { tp: ExecType.TypeSort }]), /Sort executor not implemented/);
-  assert.match(
-    refused([tableScan(1)], [7]),
-    /Invalid output offset \(schema has 2 columns, access index 7\)/,
-  );
+  assert.match(refused([tableScan(1)], [7]), /Invalid output offset \(schema has 2 columns, access index 7\)/);
   assert.match(refused([tableScan(1), selection(column(5))]), /Invalid column offset/);
   const unknown = { tp: ExprType.ScalarFunc, sig: 9999, fieldType: INT, children: [] };
   assert.match(refused([tableScan(1), selection(unknown)]), /ScalarFunction \w+ is not supported/);

@@ -38,10 +38,8 @@ const NOT_UNIQUE = utf8("0");
 const CLUSTERED = fromHex("007d01");
 const KEYSPACE = fromHex("7800002a");
 const partition = (id: number): Uint8Array => concatBytes(fromHex("7e"), encodeI64(BigInt(id)));
-const handle = (value: bigint): Uint8Array =>
-  fromHex(BigInt.asUintN(64, value).toString(16).padStart(16, "0"));
-const commonHandle = (datums: Uint8Array): Uint8Array =>
-  concatBytes(Uint8Array.of(0x7f, 0, datums.length), datums);
+const handle = (value: bigint): Uint8Array => fromHex(BigInt.asUintN(64, value).toString(16).padStart(16, "0"));
+const commonHandle = (datums: Uint8Array): Uint8Array => concatBytes(Uint8Array.of(0x7f, 0, datums.length), datums);
 
 interface Shape {
   readonly columns: tipb.IColumnInfo[];

@@ -105,12 +105,7 @@ test("documents as deep as TiDB stores them work with every function", () => {
     ["JsonContainsSig", TYPES.int, [array, json("1")], "1"],
     ["JsonExtractSig", TYPES.json, [object, text(`$${".a".repeat(depth)}`)], "1"],
     ["JsonExtractSig", TYPES.json, [object, text("$**.a**.a**.b")], "NULL"],
-    [
-      "JsonSetSig",
-      TYPES.json,
-      [array, text(`$${"[0]".repeat(5 * depth)}`), json("2")],
-      arrays("2"),
-    ],
+    ["JsonSetSig", TYPES.json, [array, text(`$${"[0]".repeat(5 * depth)}`), json("2")], arrays("2")],
     ["JsonMergeSig", TYPES.json, [object, object], objects("[1, 1]")],
     ["JsonMergePatchSig", TYPES.json, [object, json(objects("3"))], objects("3")],
   ] as const) {

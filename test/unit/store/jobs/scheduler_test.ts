@@ -95,8 +95,7 @@ test("without a step nothing wakes the loop, and a cancelled step does not run",
   const loop = new Loop();
   loop.start("gc", 0.01, 1000);
   loop.start("long_read", 0.01, 1000);
-  for (const delayMs of [0, 5])
-    loop.scheduler.schedule("gc", () => assert.unreachable(), delayMs)();
+  for (const delayMs of [0, 5]) loop.scheduler.schedule("gc", () => assert.unreachable(), delayMs)();
   loop.measure(0.1);
   assert.is(loop.waiting.size, 0);
 });
@@ -122,9 +121,7 @@ for (const [fate, expected] of [
   test(`a read that misses memory lets other jobs run, and is then ${fate}`, async () => {
     const loop = new Loop();
     const log: string[] = [];
-    const misses = [
-      new Miss(() => (fate === "damaged" ? Promise.reject(new Error(fate)) : Promise.resolve())),
-    ];
+    const misses = [new Miss(() => (fate === "damaged" ? Promise.reject(new Error(fate)) : Promise.resolve()))];
     const attempt: ColdReads["attempt"] = (read) => {
       const found = read();
       return misses.pop() ?? found;

@@ -15,12 +15,7 @@ function engineOf(numbers: readonly number[]): MvccEngine {
   return engine;
 }
 
-function cursorOf(
-  engine: MvccEngine,
-  reverse: boolean,
-  firstBlock: number,
-  statistics: Statistics,
-) {
+function cursorOf(engine: MvccEngine, reverse: boolean, firstBlock: number, statistics: Statistics) {
   const cursor = engine.snapshot().cursor("write", { lower: EMPTY_BYTES, upper: EMPTY_BYTES });
   return new EntryCursor(cursor, statistics.write, { reverse, firstBlock });
 }

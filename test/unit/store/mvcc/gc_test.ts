@@ -11,20 +11,13 @@ import {
   WRITE_TYPE,
   type Write,
 } from "../../../../src/format/codec/index.js";
-import {
-  gcSlice,
-  type Modify,
-  MvccTxn,
-  PointGetter,
-  Statistics,
-} from "../../../../src/store/mvcc/index.js";
+import { gcSlice, type Modify, MvccTxn, PointGetter, Statistics } from "../../../../src/store/mvcc/index.js";
 import { seedsFrom } from "../../../support/seeds.js";
 import { MvccEngine } from "../../../support/txn/mvcc_engine.js";
 import { modifiesOf, naiveRead, randomHistory } from "../../../support/txn/mvcc_random_region.js";
 
 const K = keyFromRaw(utf8("k"));
-const put = (startTs: bigint): Write =>
-  newWrite({ type: WRITE_TYPE.put, startTs, shortValue: utf8("v") });
+const put = (startTs: bigint): Write => newWrite({ type: WRITE_TYPE.put, startTs, shortValue: utf8("v") });
 const longPut = (startTs: bigint): Write => newWrite({ type: WRITE_TYPE.put, startTs });
 const del = (startTs: bigint): Write => newWrite({ type: WRITE_TYPE.delete, startTs });
 const lock = (startTs: bigint): Write => newWrite({ type: WRITE_TYPE.lock, startTs });

@@ -101,23 +101,10 @@ class Data {
   }
 
   /** Scans to the end in slices; returns everything that a client would see. */
-  scan(
-    open: OpenVersionScan,
-    point: ReadPoint,
-    options: ScannerOptions,
-    slice: number,
-    encoder?: RowsEncoder,
-  ) {
+  scan(open: OpenVersionScan, point: ReadPoint, options: ScannerOptions, slice: number, encoder?: RowsEncoder) {
     const snapshot = new BoundedSnapshot(WHOLE_REGION as ReadDelegate, this.engine.snapshot(), 0n);
     const statistics = new Statistics();
-    const scanner = new Scanner(
-      new TxnSnapshot(snapshot),
-      statistics,
-      point,
-      options,
-      open,
-      encoder,
-    );
+    const scanner = new Scanner(new TxnSnapshot(snapshot), statistics, point, options, open, encoder);
     let steps = 0;
     while (!scanner.done) {
       scanner.step(slice);
@@ -185,8 +172,7 @@ test("the kernel's scan is the walk", () => {
         const got = data.scan(open, pointOf(reader), options, slice);
         assert.equal(comparable(got, reverse), comparable(want, reverse));
         // A scan that fails has counted the rows of its last step, and steps differ.
-        const sizeOf = ({ error, statistics }: typeof want) =>
-          error?.kind ?? statistics.processedSize;
+        const sizeOf = ({ error, statistics }: typeof want) => error?.kind ?? statistics.processedSize;
         assert.is(sizeOf(got), sizeOf(want));
         const first = new EncodedRows();
         const rest = data.scan(open, pointOf(reader), options, slice, first);
@@ -424,13 +410,7 @@ test("first reads that do not fit are left to the reader", () => {
   const keys = history.map(({ key }) => key);
   const want = withView(data, (view) => firstOf(view, keys));
   withView(data, (view) => {
-    const first = prefetchKeys(
-      KERNELS[1] as Kernels,
-      view,
-      keys,
-      true,
-      new LockProbe(),
-    ) as PrefetchedKeys;
+    const first = prefetchKeys(KERNELS[1] as Kernels, view, keys, true, new LockProbe()) as PrefetchedKeys;
     const read = keys.filter((key) => first.of(key) !== undefined).length;
     assert.ok(read > 100 && read < keys.length, `${read} keys`);
     view.prefetched = first;
@@ -442,9 +422,7 @@ test("first reads are left out while the arena is somebody else's", () => {
   const data = new Data(historyOf(2, () => 1, 0x50));
   const kernels = KERNELS[0] as Kernels;
   kernels.arena.enter();
-  const first = withView(data, (view) =>
-    prefetchKeys(kernels, view, [keyFromRaw(userKey(0))], true, new LockProbe()),
-  );
+  const first = withView(data, (view) => prefetchKeys(kernels, view, [keyFromRaw(userKey(0))], true, new LockProbe()));
   kernels.arena.leave();
   assert.is(first, undefined);
 });
@@ -517,12 +495,7 @@ test("an entry larger than a block sends the rest of the range to the walks", ()
       const range = { lower: EMPTY_BYTES, upper: EMPTY_BYTES, reverse };
       const options = { ...range, limit, keyOnly: false, sampleStep: 0 };
       const want = data.scan(openVersionScan, plainPoint, options, 7);
-      const got = data.scan(
-        openKernelScan(KERNELS[1] as Kernels, openVersionScan),
-        plainPoint,
-        options,
-        7,
-      );
+      const got = data.scan(openKernelScan(KERNELS[1] as Kernels, openVersionScan), plainPoint, options, 7);
       assert.equal(got.pairs, want.pairs);
     }
   }

@@ -2,19 +2,8 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
-import {
-  keyFromRaw,
-  LOCK_TYPE,
-  type Lock,
-  newLock,
-  TS_MAX,
-} from "../../../../src/format/codec/index.js";
-import {
-  checkTsConflict,
-  type LockCheck,
-  lockConflict,
-  type ReadPoint,
-} from "../../../../src/store/mvcc/index.js";
+import { keyFromRaw, LOCK_TYPE, type Lock, newLock, TS_MAX } from "../../../../src/format/codec/index.js";
+import { checkTsConflict, type LockCheck, lockConflict, type ReadPoint } from "../../../../src/store/mvcc/index.js";
 
 const KEY = keyFromRaw(utf8("k"));
 const POINT: ReadPoint = {
@@ -91,10 +80,7 @@ si("the error tells the user key and the lock", () => {
 
 si("locks in memory are not read from", () => {
   const lock = newLock({ type: LOCK_TYPE.put, primary: utf8("p"), startTs: 5n, ttl: 1n });
-  assert.is(
-    lockConflict(KEY, lock, { ...POINT, accessLocks: [5n] } as ReadPoint)?.kind,
-    "keyIsLocked",
-  );
+  assert.is(lockConflict(KEY, lock, { ...POINT, accessLocks: [5n] } as ReadPoint)?.kind, "keyIsLocked");
   assert.is(lockConflict(KEY, lock, { ...POINT, ts: 4n }), undefined);
 });
 

@@ -13,12 +13,7 @@ import {
   WRITE_TYPE,
   type Write,
 } from "../../../../src/format/codec/index.js";
-import {
-  DefaultNotFoundError,
-  MvccReader,
-  MvccTxn,
-  Statistics,
-} from "../../../../src/store/mvcc/index.js";
+import { DefaultNotFoundError, MvccReader, MvccTxn, Statistics } from "../../../../src/store/mvcc/index.js";
 import { MvccEngine } from "../../../support/txn/mvcc_engine.js";
 
 const K = keyFromRaw(utf8("k"));
@@ -231,8 +226,7 @@ const locks = suite("locks");
 locks("scanLocks takes a filter, a limit, a range, and says where to go on", () => {
   const engine = new MvccEngine();
   const names = ["a", "b", "c", "d", "e"].map((name) => keyFromRaw(utf8(name)));
-  const lockOf = (i: number) =>
-    newLock({ type: LOCK_TYPE.put, primary: utf8("a"), startTs: BigInt(i), ttl: 1n });
+  const lockOf = (i: number) => newLock({ type: LOCK_TYPE.put, primary: utf8("a"), startTs: BigInt(i), ttl: 1n });
   engine.apply(names.map((key, i) => ({ cf: "lock", key, value: encodeLock(lockOf(i)) })));
   const reader = new MvccReader(engine.snapshot(), new Statistics());
   const scan = (from: number, to: number, limit: number, scanned = 0) =>
@@ -265,13 +259,8 @@ locks("scanLocks takes a filter, a limit, a range, and says where to go on", () 
 
 locks("a lock in memory hides the stored one, in key order", () => {
   const engine = new MvccEngine();
-  const [a, b, c] = ["a", "b", "c"].map((name) => keyFromRaw(utf8(name))) as [
-    Uint8Array,
-    Uint8Array,
-    Uint8Array,
-  ];
-  const lockOf = (startTs: bigint) =>
-    newLock({ type: LOCK_TYPE.pessimistic, primary: utf8("a"), startTs, ttl: 1n });
+  const [a, b, c] = ["a", "b", "c"].map((name) => keyFromRaw(utf8(name))) as [Uint8Array, Uint8Array, Uint8Array];
+  const lockOf = (startTs: bigint) => newLock({ type: LOCK_TYPE.pessimistic, primary: utf8("a"), startTs, ttl: 1n });
   const stored = [a, c].map((key) => ({ cf: "lock" as const, key, value: encodeLock(lockOf(1n)) }));
   engine.apply(stored);
   const held = [b, c].map((key) => ({ key, lock: lockOf(2n) }));

@@ -39,15 +39,10 @@ interface ScanResult {
 }
 
 /** What a scan is to find: rows in its order, up to the limit, or up to what ends it. */
-function naiveScan(
-  history: readonly KeyHistory[],
-  point: ReadPoint,
-  options: ScannerOptions,
-): ScanResult {
+function naiveScan(history: readonly KeyHistory[], point: ReadPoint, options: ScannerOptions): ScanResult {
   const { lower, upper, reverse, limit, keyOnly } = options;
   const inside = history.filter(
-    ({ key }) =>
-      compareBytes(key, lower) >= 0 && (upper.length === 0 || compareBytes(key, upper) < 0),
+    ({ key }) => compareBytes(key, lower) >= 0 && (upper.length === 0 || compareBytes(key, upper) < 0),
   );
   const rows: { key: Uint8Array; found: Expected }[] = [];
   for (const ofKey of reverse ? inside.reverse() : inside) {
@@ -65,12 +60,7 @@ function naiveScan(
   return { rows, error: undefined };
 }
 
-function scan(
-  engine: MvccEngine,
-  point: ReadPoint,
-  options: ScannerOptions,
-  slice: number,
-): ScanResult {
+function scan(engine: MvccEngine, point: ReadPoint, options: ScannerOptions, slice: number): ScanResult {
   const scanner = new Scanner(engine.snapshot(), new Statistics(), point, options);
   for (let steps = 0; !scanner.done; steps++) {
     assert.ok(steps < 10_000, "a scan comes to its end");
@@ -94,11 +84,7 @@ function checkSeed(seed: number): void {
     prng.shuffle(order);
     for (const index of order) {
       const ofKey = history[index] as KeyHistory;
-      assert.equal(
-        seen(getter.get(ofKey.key)),
-        naiveRead(ofKey, point),
-        `get, ${at}, key ${index}`,
-      );
+      assert.equal(seen(getter.get(ofKey.key)), naiveRead(ofKey, point), `get, ${at}, key ${index}`);
     }
     const many = getter.getMany(history.map(({ key }) => key)).map(seen);
     assert.equal(
@@ -140,20 +126,11 @@ test("the histories meet every outcome", () => {
     const point = randomPoint(prng, history);
     for (const ofKey of history) {
       const found = naiveRead(ofKey, point);
-      const kind =
-        found === undefined ? "nothing" : "error" in found ? found.error : `${found.commitTs > 0n}`;
+      const kind = found === undefined ? "nothing" : "error" in found ? found.error : `${found.commitTs > 0n}`;
       met.set(kind, (met.get(kind) ?? 0) + 1);
     }
   }
-  const kinds = [
-    "nothing",
-    "true",
-    "false",
-    "keyIsLocked",
-    "writeConflict",
-    "defaultNotFound",
-    "needsTimestamp",
-  ];
+  const kinds = ["nothing", "true", "false", "keyIsLocked", "writeConflict", "defaultNotFound", "needsTimestamp"];
   for (const kind of kinds) assert.ok((met.get(kind) ?? 0) > 5, `${kind} is met`);
 });
 

@@ -30,8 +30,7 @@ import {
 import { MvccEngine } from "../../../support/txn/mvcc_engine.js";
 
 const K = keyFromRaw(utf8("k"));
-const put = (startTs: bigint): Write =>
-  newWrite({ type: WRITE_TYPE.put, startTs, shortValue: utf8("v") });
+const put = (startTs: bigint): Write => newWrite({ type: WRITE_TYPE.put, startTs, shortValue: utf8("v") });
 
 function lockOf(fields: Partial<Lock> = {}): Lock {
   return newLock({
@@ -45,10 +44,7 @@ function lockOf(fields: Partial<Lock> = {}): Lock {
 }
 
 /** Runs `act` for the transaction 10 on these versions; returns what it wrote, readable. */
-function changes(
-  versions: readonly [bigint, Write][],
-  act: (txn: MvccTxn, reader: MvccReader) => void,
-): string[] {
+function changes(versions: readonly [bigint, Write][], act: (txn: MvccTxn, reader: MvccReader) => void): string[] {
   const engine = new MvccEngine();
   const before = new MvccTxn(0n);
   for (const [commitTs, write] of versions) before.putWrite(K, commitTs, write);
@@ -122,21 +118,13 @@ marks("a lock that may commit at this start_ts remembers the rollback", () => {
 marks("other locks do not", () => {
   assert.is(marked({}, false), undefined, "an unprotected rollback may be overwritten");
   assert.is(marked({ minCommitTs: 11n }, true), undefined, "it commits above");
-  assert.is(
-    marked({ useAsyncCommit: false }, true),
-    undefined,
-    "PD gives it a commit_ts of its own",
-  );
+  assert.is(marked({ useAsyncCommit: false }, true), undefined, "PD gives it a commit_ts of its own");
   assert.throws(() => marked({ startTs: 10n }, true), /another/);
 });
 
 const locks = suite("rollback of a lock");
 
-function rolledBack(
-  lock: Partial<Lock>,
-  versions: readonly [bigint, Write][] = [],
-  collapse = true,
-): string[] {
+function rolledBack(lock: Partial<Lock>, versions: readonly [bigint, Write][] = [], collapse = true): string[] {
   return changes(versions, (txn, reader) => {
     const whole = lockOf(lock);
     const released = rollbackLock(txn, reader, K, whole, { collapse });
@@ -160,10 +148,7 @@ locks("a long value goes too, where there is one", () => {
   const all = ["default@10 deleted", "write@10 R", "lock deleted"];
   assert.equal(rolledBack(long), all);
   assert.equal(rolledBack({ ...long, type: LOCK_TYPE.delete }), ["write@10 R", "lock deleted"]);
-  assert.equal(rolledBack({ ...long, type: LOCK_TYPE.pessimistic }), [
-    "write@10 R",
-    "lock deleted",
-  ]);
+  assert.equal(rolledBack({ ...long, type: LOCK_TYPE.pessimistic }), ["write@10 R", "lock deleted"]);
 });
 
 locks("the rollback before it collapses if asked", () => {
@@ -182,10 +167,7 @@ locks("a commit in its place is flagged for the primary, with the next newer dat
   assert.equal(rolledBack({}, versions), ["lock deleted"]);
   const primary = { primary: utf8("k") };
   assert.equal(rolledBack(primary, versions), ["write@10 Pv,R,fence 14", "lock deleted"]);
-  assert.equal(rolledBack(primary, versions.slice(0, 2)), [
-    "write@10 Pv,R,fence 0",
-    "lock deleted",
-  ]);
+  assert.equal(rolledBack(primary, versions.slice(0, 2)), ["write@10 Pv,R,fence 0", "lock deleted"]);
 });
 
 locks("a transaction that is rolled back already only loses the lock", () => {

@@ -38,8 +38,7 @@ const ALL: ScannerOptions = {
   sampleStep: 0,
 };
 const nameOf = (i: number): string => `k${String(i).padStart(4, "0")}`;
-const put = (startTs: bigint): Write =>
-  newWrite({ type: WRITE_TYPE.put, startTs, shortValue: utf8(`v${startTs}`) });
+const put = (startTs: bigint): Write => newWrite({ type: WRITE_TYPE.put, startTs, shortValue: utf8(`v${startTs}`) });
 
 /** Keys k0000 to before `count`, each with `versions` versions at 10, 20, … */
 function engineOf(count: number, versions: number): MvccEngine {
@@ -56,9 +55,7 @@ function engineOf(count: number, versions: number): MvccEngine {
 }
 
 function lock(engine: MvccEngine, name: string): void {
-  const value = encodeLock(
-    newLock({ type: LOCK_TYPE.put, primary: utf8("p"), startTs: 50n, ttl: 1n }),
-  );
+  const value = encodeLock(newLock({ type: LOCK_TYPE.put, primary: utf8("p"), startTs: 50n, ttl: 1n }));
   engine.apply([{ cf: "lock", key: keyFromRaw(utf8(name)), value }]);
 }
 

@@ -48,8 +48,7 @@ test("200 seeds: safety under faults, then the group serves again", () => {
 test("the same seed gives the same messages, byte for byte", () => {
   const hashes = new Set<string>();
   for (const peers of [3, 4, 5]) {
-    const run = (): string =>
-      new RaftNetwork(BigInt(1000 + peers), { peers, rounds: 150, hash: true }).run().hash;
+    const run = (): string => new RaftNetwork(BigInt(1000 + peers), { peers, rounds: 150, hash: true }).run().hash;
     const first = run();
     assert.is(run(), first);
     hashes.add(first);

@@ -4,13 +4,7 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  type Message,
-  MessageType,
-  newMessage,
-  type RaftStatus,
-  Role,
-} from "../../../../src/store/raft/index.js";
+import { type Message, MessageType, newMessage, type RaftStatus, Role } from "../../../../src/store/raft/index.js";
 import { Env } from "../../../golden/raft/env.js";
 import { play } from "../../../golden/raft/verbs.js";
 
@@ -180,8 +174,7 @@ test("§5.3 conflicting entries are removed with all that follow; matching ones 
   play(env, "drop");
   assert.is(status(env, 2).lastIndex, 9);
   const data = new Uint8Array(0);
-  const entry = (term: number, index: number) =>
-    ({ type: 0, term, index, data, context: data }) as const;
+  const entry = (term: number, index: number) => ({ type: 0, term, index, data, context: data }) as const;
   const fields = { term: 8, index: 6, logTerm: 6, entries: [entry(6, 7), entry(8, 8)] };
   send(env, MessageType.Append, 3, 2, fields);
   assert.equal([6, 7, 8, 9].map((i) => env.peer(2).storage.term(i)).slice(0, 3), [6, 6, 8]);
@@ -326,14 +319,7 @@ test("change of members: a demoted voter votes until the joint state is left", (
 test("change of members: a new leader leaves a joint state that leaves by itself", () => {
   const env = led();
   play(env, "conf-change 1 r3 v4", "deliver", "deliver", "drop", "crash 1");
-  play(
-    env,
-    "tick 2",
-    "campaign 2",
-    "stabilize without=(1,4)",
-    "campaign 2",
-    "stabilize without=(1,4)",
-  );
+  play(env, "tick 2", "campaign 2", "stabilize without=(1,4)", "campaign 2", "stabilize without=(1,4)");
   const { role, config } = status(env, 2);
   assert.is(role, Role.Leader);
   assert.equal([config.autoLeave, config.voters], [true, [1, 2, 4]]);

@@ -107,8 +107,7 @@ test("unstable log: each entry is handed out once", () => {
 });
 
 test("rounds: eight bytes there and back; others are no round", () => {
-  for (const round of [0, 1, 2 ** 32, Number.MAX_SAFE_INTEGER])
-    assert.is(decodeRound(encodeRound(round)), round);
+  for (const round of [0, 1, 2 ** 32, Number.MAX_SAFE_INTEGER]) assert.is(decodeRound(encodeRound(round)), round);
   assert.is(decodeRound(new Uint8Array(3)), 0);
   assert.is(decodeRound(new Uint8Array(8).fill(255)), 0);
 });

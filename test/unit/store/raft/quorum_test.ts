@@ -55,11 +55,7 @@ test("vote result equals that of the subset twin", () => {
     fc.property(VOTERS, VOTERS, VOTES, (incoming, outgoing, votes) => {
       const of = (id: number): boolean | undefined => votes[String(id)];
       const halves = [dumbVote(incoming, of), dumbVote(outgoing, of)];
-      const expected = halves.includes("lost")
-        ? "lost"
-        : halves.includes("pending")
-          ? "pending"
-          : "won";
+      const expected = halves.includes("lost") ? "lost" : halves.includes("pending") ? "pending" : "won";
       assert.is(jointVote(incoming, outgoing, of), expected);
     }),
     RUNS,

@@ -57,8 +57,7 @@ function quorum(item: DataCase): string {
     if (values[i] !== "_") given.set(id, values[i] as string);
   });
   if (item.verb === "vote") {
-    const voteOf = (id: number): boolean | undefined =>
-      given.has(id) ? given.get(id) === "y" : undefined;
+    const voteOf = (id: number): boolean | undefined => (given.has(id) ? given.get(id) === "y" : undefined);
     const result = jointVote(incoming, outgoing, voteOf);
     return `Vote${result[0]?.toUpperCase()}${result.slice(1)}`;
   }
@@ -106,8 +105,7 @@ testWithVectors("quorum scripts", () => {
 
 testWithVectors("membership scripts", () => {
   let cases = 0;
-  for (const path of scriptsIn(join(FOLDER as string, "confchange")))
-    cases += runScript(path, confChanger());
+  for (const path of scriptsIn(join(FOLDER as string, "confchange"))) cases += runScript(path, confChanger());
   assert.is(cases, CONFCHANGE_CASES);
 });
 

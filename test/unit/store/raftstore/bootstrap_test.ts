@@ -1,15 +1,7 @@
 /** The first start of a store: bytes on disk, crashes after every step, races, refusals. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  MIB,
-  NULL_LOGGER,
-  NULL_METRICS,
-  TikvError,
-  type Timers,
-  toHex,
-  utf8,
-} from "../../../../src/base/index.js";
+import { MIB, NULL_LOGGER, NULL_METRICS, TikvError, type Timers, toHex, utf8 } from "../../../../src/base/index.js";
 import { loadKernels } from "../../../../src/base/kernel/index.js";
 import { type Engine, MemoryDisk, openMemoryEngine } from "../../../../src/engine/index.js";
 import { STORE_MEMORY_KEY } from "../../../../src/format/codec/index.js";

@@ -5,10 +5,7 @@ import * as assert from "uvu/assert";
 import { err, ok, utf8 } from "../../../../src/base/index.js";
 import type { Region } from "../../../../src/format/region/index.js";
 import type { AdminCommand, Peer } from "../../../../src/store/raftstore/index.js";
-import {
-  StoreCapabilities,
-  type StoreCapabilityDeps,
-} from "../../../../src/store/raftstore/workers/capabilities.js";
+import { StoreCapabilities, type StoreCapabilityDeps } from "../../../../src/store/raftstore/workers/capabilities.js";
 import { Consent, OLD_PD } from "../../../support/pd/consenting_pd.js";
 import { FakePd } from "../../../support/pd/fake_pd.js";
 import { RaftCluster } from "../../../support/raft/cluster.js";
@@ -183,10 +180,7 @@ test("a store that a rebuilt PD has not heard from delays a first use, and nothi
     message: "merge waits for store 2 to register with the rebuilt PD: start or remove it",
     isPassing: true,
   });
-  assert.equal(
-    [capabilities.allows("txn-expiry"), capabilities.allows("hibernate")],
-    [true, false],
-  );
+  assert.equal([capabilities.allows("txn-expiry"), capabilities.allows("hibernate")], [true, false]);
   consent.register(4, "oldest");
   assert.equal(await capabilities.acquire("merge"), {
     message: "merge is off because store 4 runs an older version of Rutile: upgrade or remove it",

@@ -62,14 +62,10 @@ async function restartFromEveryPrefix(maxApplyUnpersistedLogLimit: number): Prom
   for (let kept = 1; kept <= batches.length; kept++) {
     const again = await restartFrom(batches, kept);
     const expected = new Map<string, string>();
-    for (const write of acknowledged)
-      if (write.durable <= kept) expected.set(write.key, write.value);
+    for (const write of acknowledged) if (write.durable <= kept) expected.set(write.key, write.value);
     for (const [key, value] of expected) {
       const found = await again.mustGet(key);
-      assert.ok(
-        Number(found) >= Number(value),
-        `${kept} batches: ${key} is ${found}, not ${value}`,
-      );
+      assert.ok(Number(found) >= Number(value), `${kept} batches: ${key} is ${found}, not ${value}`);
     }
     await again.mustPut("k0", "9");
     await again.mustPut("k5", "9");

@@ -28,11 +28,7 @@ test("a disk that fills up and is emptied is reported once a change", () => {
   assert.is(disk.warning(), undefined);
   assert.equal(
     logger.lines.map(({ level, message }) => `${level} ${message}`),
-    [
-      "warn the disk is almost full",
-      "warn the disk is full: writes are refused",
-      "info the disk has room again",
-    ],
+    ["warn the disk is almost full", "warn the disk is full: writes are refused", "info the disk has room again"],
   );
   assert.equal(logger.lines[1]?.fields, { path: "/data", available: 40, reserve_space: 100 });
 });

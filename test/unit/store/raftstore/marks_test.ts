@@ -4,12 +4,7 @@ import * as assert from "uvu/assert";
 import { fromHex, toHex, utf8 } from "../../../../src/base/index.js";
 import { STORE_MEMORY_KEY } from "../../../../src/format/codec/index.js";
 import { NO_MARKS } from "../../../../src/format/region/index.js";
-import {
-  type CommandResult,
-  enginePort,
-  type PdPort,
-  readStoreMemory,
-} from "../../../../src/store/raftstore/index.js";
+import { type CommandResult, enginePort, type PdPort, readStoreMemory } from "../../../../src/store/raftstore/index.js";
 import { StoreMarks } from "../../../../src/store/raftstore/shared/marks.js";
 import { RaftCluster } from "../../../support/raft/cluster.js";
 import { memoryEngine } from "../../../support/store/fixture.js";
@@ -91,10 +86,7 @@ test("an order to add a peer is refused for an id in use, and a learner is still
   };
   assert.match(refusal(21, 2) ?? "", "refuses the id 21");
   assert.match(refusal(20, 2) ?? "", "refuses the id 20");
-  assert.equal(
-    [refusal(21, 20), refusal(30, 2), refusal(30, 2)],
-    [undefined, undefined, undefined],
-  );
+  assert.equal([refusal(21, 20), refusal(30, 2), refusal(30, 2)], [undefined, undefined, undefined]);
 });
 
 test("PD hears of a new, durable generation soon after a split, and when the store stops", async () => {
@@ -132,9 +124,7 @@ test("a replica that has forgotten entries ends its store with the cause, and st
   store.replaceDisk();
   store.open();
   for (const batch of copied) await store.engine.writeBytes(batch, { sync: true });
-  new StoreMarks(enginePort(store.engine, (error) => assert.unreachable(error.message))).advance(
-    () => {},
-  );
+  new StoreMarks(enginePort(store.engine, (error) => assert.unreachable(error.message))).advance(() => {});
   await cluster.until("a generation", () => readStoreMemory(store.engine).generation === 1);
   store.start();
   await cluster.until("the store ends", () => store.fatal.length > 0);
@@ -143,10 +133,7 @@ test("a replica that has forgotten entries ends its store with the cause, and st
     store.fatal.map(({ code }) => code),
     ["RUTILE:Store:OldCopy"],
   );
-  assert.match(
-    store.fatal[0]?.message ?? "",
-    /region 2 has acknowledged entry \d+, but its log ends/,
-  );
+  assert.match(store.fatal[0]?.message ?? "", /region 2 has acknowledged entry \d+, but its log ends/);
   assert.is(readStoreMemory(store.engine).generation, 0, "PD has seen a higher one");
   assert.is(await cluster.mustGet("b"), "acknowledged");
 });

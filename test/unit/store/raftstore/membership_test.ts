@@ -35,10 +35,7 @@ function remove(peer: PeerInfo): AdminCommand {
 
 async function grow(cluster: RaftCluster, store: number, id: number): Promise<void> {
   await cluster.mustAdmin(2, () => add(peerOn(store, id, LEARNER)));
-  await cluster.until(
-    `store ${store} has data`,
-    () => cluster.store(store).peer(2)?.dataReady === true,
-  );
+  await cluster.until(`store ${store} has data`, () => cluster.store(store).peer(2)?.dataReady === true);
   await cluster.mustAdmin(2, () => add(peerOn(store, id, VOTER)));
 }
 
@@ -143,12 +140,7 @@ test("a leader that is removed after a transfer goes too", async () => {
   cluster.shutdown();
 });
 
-async function split(
-  cluster: RaftCluster,
-  regionId: number,
-  key: string,
-  ids: number,
-): Promise<void> {
+async function split(cluster: RaftCluster, regionId: number, key: string, ids: number): Promise<void> {
   await cluster.mustAdmin(regionId, (peer) => ({
     kind: "split",
     rightDerive: true,
@@ -226,10 +218,7 @@ test("a store that was away during a split gets both parts", async () => {
   await cluster.mustPut("k1", "left");
   away.open();
   away.start();
-  await cluster.until(
-    "it has both",
-    () => away.peer(100)?.dataReady === true && away.get("k1") === "left",
-  );
+  await cluster.until("it has both", () => away.peer(100)?.dataReady === true && away.get("k1") === "left");
   cluster.shutdown();
 });
 

@@ -7,11 +7,7 @@ import { loadKernels, PAGE_BYTES } from "../../../../src/base/kernel/index.js";
 import { fromBigInt, raft_serverpb, tikvpb } from "../../../../src/format/pb/index.js";
 import type { Entry, Message } from "../../../../src/store/raft/index.js";
 import type { Frame, RaftMessage } from "../../../../src/store/raftstore/index.js";
-import {
-  decodeRaftMessage,
-  encodeRaftMessage,
-  MessageCodec,
-} from "../../../../src/store/raftstore/wire/codec.js";
+import { decodeRaftMessage, encodeRaftMessage, MessageCodec } from "../../../../src/store/raftstore/wire/codec.js";
 import { decodeEntries } from "../../../../src/store/raftstore/wire/entries.js";
 import { encodeEntryForTest } from "../../../support/raft/entries.js";
 import { appendTo, raftMessageArbitrary, showMessage } from "../../../support/raft/messages.js";
@@ -62,14 +58,11 @@ test("frames are protobufjs' bytes, target by target, in order", () => {
 
 test("frames of protobufjs decode to the messages that went in", () => {
   fc.assert(
-    fc.property(
-      fc.array(fc.array(raftMessageArbitrary, { maxLength: 6 }), { maxLength: 4 }),
-      (all) => {
-        const frames = all.map(framePlain);
-        assert.is(showMessage(CODEC.decodeFrames(frames)), showMessage(all));
-        assert.is(showMessage(frames.map(decodeFramePlain)), showMessage(all));
-      },
-    ),
+    fc.property(fc.array(fc.array(raftMessageArbitrary, { maxLength: 6 }), { maxLength: 4 }), (all) => {
+      const frames = all.map(framePlain);
+      assert.is(showMessage(CODEC.decodeFrames(frames)), showMessage(all));
+      assert.is(showMessage(frames.map(decodeFramePlain)), showMessage(all));
+    }),
     { seed: SEED, numRuns: 150 },
   );
 });
@@ -87,10 +80,7 @@ test("one message is protobufjs' bytes, and comes back", () => {
 });
 
 /** Damages bytes as `edits` say: overwrite, cut or insert. */
-function damage(
-  source: Uint8Array,
-  edits: readonly (readonly [number, number, number])[],
-): Uint8Array {
+function damage(source: Uint8Array, edits: readonly (readonly [number, number, number])[]): Uint8Array {
   let out = [...source];
   for (const [kind, at, value] of edits) {
     const place = out.length === 0 ? 0 : at % out.length;
@@ -110,23 +100,19 @@ test("damaged frames: refused, or what protobufjs makes of them; never a crash",
   let accepted = 0;
   let stricter = 0;
   fc.assert(
-    fc.property(
-      fc.array(raftMessageArbitrary, { minLength: 1, maxLength: 3 }),
-      edits,
-      (all, how) => {
-        const frame = damage(framePlain(all), how);
-        const good = framePlain(all);
-        const plain = showMessage(decodeFramePlain(frame));
-        const [before, hit, after] = CODEC.decodeFrames([good, frame, good]).map(showMessage);
-        assert.is(before, showMessage(all), "the frame before");
-        assert.is(after, showMessage(all), "the frame after");
-        // Stricter than protobufjs where the same field comes twice.
-        if (hit !== plain) assert.is(hit, '"malformed"', toHex(frame));
-        if (hit !== plain) stricter++;
-        if (hit === '"malformed"') malformed++;
-        else accepted++;
-      },
-    ),
+    fc.property(fc.array(raftMessageArbitrary, { minLength: 1, maxLength: 3 }), edits, (all, how) => {
+      const frame = damage(framePlain(all), how);
+      const good = framePlain(all);
+      const plain = showMessage(decodeFramePlain(frame));
+      const [before, hit, after] = CODEC.decodeFrames([good, frame, good]).map(showMessage);
+      assert.is(before, showMessage(all), "the frame before");
+      assert.is(after, showMessage(all), "the frame after");
+      // Stricter than protobufjs where the same field comes twice.
+      if (hit !== plain) assert.is(hit, '"malformed"', toHex(frame));
+      if (hit !== plain) stricter++;
+      if (hit === '"malformed"') malformed++;
+      else accepted++;
+    }),
     { seed: SEED, numRuns: 600 },
   );
   assert.ok(stricter < 10, `${stricter} stricter than protobufjs`);
@@ -292,11 +278,7 @@ test("messages that cannot be held are refused one by one", () => {
     const frame = tikvpb.BatchRaftMessage.encode({ msgs: [wire, message, wire] }).finish();
     const want = showMessage([[good, "refused", good]]);
     assert.is(showMessage(CODEC.decodeFrames([frame])), want, name);
-    assert.is(
-      decodeRaftMessage(raft_serverpb.RaftMessage.encode(message).finish()),
-      "refused",
-      name,
-    );
+    assert.is(decodeRaftMessage(raft_serverpb.RaftMessage.encode(message).finish()), "refused", name);
   }
 });
 

@@ -21,8 +21,7 @@ function changesOf(prng: Prng, { peers }: Region, step: number): PeerChange[] {
     const storeId = prng.range(1, 6);
     const known = peers.find((peer) => peer.storeId === storeId);
     const other = known?.role === 1 ? AddNode : AddLearnerNode;
-    const type =
-      known !== undefined && prng.ratio(1, known.role === 1 ? 8 : 2) ? RemoveNode : other;
+    const type = known !== undefined && prng.ratio(1, known.role === 1 ? 8 : 2) ? RemoveNode : other;
     const id = known?.id ?? 100 + 10 * step + storeId;
     return { type, peer: { id, storeId, role: type === AddNode ? 0 : 1 } };
   });
@@ -30,8 +29,7 @@ function changesOf(prng: Prng, { peers }: Region, step: number): PeerChange[] {
 
 function faultOf(prng: Prng, { confVer }: Region, leader: number): RaftCluster["filter"] {
   const hidesCommit: RaftCluster["filter"] = (_from, _to, { epoch, message }) =>
-    epoch.confVer <= confVer ||
-    (message?.type !== MessageType.Append && message?.type !== MessageType.Heartbeat);
+    epoch.confVer <= confVer || (message?.type !== MessageType.Append && message?.type !== MessageType.Heartbeat);
   return prng.pick<RaftCluster["filter"]>([
     () => true,
     () => prng.ratio(1, 2),

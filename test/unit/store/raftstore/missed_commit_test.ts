@@ -11,9 +11,7 @@ const { AddLearnerNode: DEMOTE, AddNode: PROMOTE, RemoveNode: REMOVE } = ConfCha
 
 function change(type: ConfChangeType, ...stores: number[]): AdminCommand {
   const role = type === DEMOTE ? 1 : 0;
-  const changes = stores.map(
-    (storeId) => ({ type, peer: { id: 10 + storeId, storeId, role } }) as const,
-  );
+  const changes = stores.map((storeId) => ({ type, peer: { id: 10 + storeId, storeId, role } }) as const);
   return { kind: "changePeer", changes };
 }
 
@@ -26,15 +24,10 @@ async function ledByFirst(stores: number): Promise<RaftCluster> {
   return cluster;
 }
 
-const commits = ({ message }: RaftMessage, index: number): boolean =>
-  (message?.commit ?? 0) >= index;
+const commits = ({ message }: RaftMessage, index: number): boolean => (message?.commit ?? 0) >= index;
 
 /** Store 1 proposes a change and loses its quorum. `successor` commits it, and tells nobody. */
-async function commitBy(
-  cluster: RaftCluster,
-  successor: number,
-  command: AdminCommand,
-): Promise<void> {
+async function commitBy(cluster: RaftCluster, successor: number, command: AdminCommand): Promise<void> {
   const index = peerOn(cluster, 1).rawNode.lastIndex + 1;
   const { confVer } = peerOn(cluster, 1).region;
   cluster.filter = (from) => from === 1;
@@ -44,10 +37,7 @@ async function commitBy(
     from === successor
       ? !commits(sent, index) && sent.message?.type !== MessageType.TimeoutNow
       : sent.message?.type !== MessageType.RequestPreVote;
-  await cluster.until(
-    "it is applied",
-    () => cluster.store(successor).peer(2)?.region.confVer !== confVer,
-  );
+  await cluster.until("it is applied", () => cluster.store(successor).peer(2)?.region.confVer !== confVer);
   assert.is(peerOn(cluster, 1).rawNode.committed, index - 1);
 }
 
@@ -138,8 +128,7 @@ test("a change that has lost its place in the log is not committed", async () =>
   await cluster.until("another leads", () => (cluster.leaderOf(2)?.id ?? 0) > 2);
   await cluster.mustAdmin(2, () => change(DEMOTE, 2));
   cluster.filter = (_from, _to, { message }) =>
-    message?.type === MessageType.RequestPreVote ||
-    message?.type === MessageType.RequestPreVoteResponse;
+    message?.type === MessageType.RequestPreVote || message?.type === MessageType.RequestPreVoteResponse;
   await cluster.tick(80);
   const { newerPeers, rawNode, region } = peerOn(cluster, 1);
   assert.ok(newerPeers.existFor(region));

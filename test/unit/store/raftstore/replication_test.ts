@@ -99,8 +99,7 @@ test("a store that lost power after its vote gives no second one in that term", 
   await cluster.mustTransfer(2, 2);
   const answers: boolean[] = [];
   cluster.filter = (from, _to, { message }) => {
-    if (from === 3 && message?.type === MessageType.RequestVoteResponse)
-      answers.push(!message.reject);
+    if (from === 3 && message?.type === MessageType.RequestVoteResponse) answers.push(!message.reject);
     return false;
   };
   await cluster.restart(3, 0);
@@ -214,10 +213,7 @@ test("nothing is acknowledged before it is durable on a quorum", async () => {
   const cluster = await RaftCluster.open();
   await cluster.mustPut("a", "1");
   const leader = await cluster.mustLead();
-  const [first, second] = cluster.stores.filter((store) => store !== leader) as [
-    TestStore,
-    TestStore,
-  ];
+  const [first, second] = cluster.stores.filter((store) => store !== leader) as [TestStore, TestStore];
   first.holdWrites = true;
   second.holdWrites = true;
   const answers = cluster.put(leader, "a", "2");

@@ -2,12 +2,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { concatBytes, EMPTY_BYTES, utf8 } from "../../../../src/base/index.js";
 import { WRITE_ID_BYTES, WRITE_SERIES_BYTES } from "../../../../src/format/region/index.js";
-import {
-  CLOSED_MAX,
-  CLOSED_MS,
-  SERIES_MAX,
-  WriteMemory,
-} from "../../../../src/store/raftstore/shared/write_memory.js";
+import { CLOSED_MAX, CLOSED_MS, SERIES_MAX, WriteMemory } from "../../../../src/store/raftstore/shared/write_memory.js";
 
 const ALL = { startKey: EMPTY_BYTES, endKey: EMPTY_BYTES };
 const LOW = { startKey: EMPTY_BYTES, endKey: utf8("m"), version: 2, confVer: 3 };
@@ -30,9 +25,7 @@ test("exactly the applied ids are remembered", () => {
   const { memory } = started();
   memory.onApplied(concatBytes(id(1, 0), id(1, 255), id(2, 9), id(1, 7)));
   const applied = (series: number): number[] =>
-    [...Array(256).keys()].filter(
-      (number) => memory.fateOf(id(series, number), ALL, KEY).isApplied,
-    );
+    [...Array(256).keys()].filter((number) => memory.fateOf(id(series, number), ALL, KEY).isApplied);
   assert.equal([1, 2, 3].map(applied), [[0, 7, 255], [9], []]);
 });
 
@@ -52,8 +45,7 @@ test("the memory does not claim the time of what it has dropped", () => {
 
 test("a snapshot shortens the memory of its keys, and a leader of an older version that of all", () => {
   const { clock, memory } = started();
-  const known = (): number[] =>
-    [LOW, HIGH].map((span) => memory.fateOf(id(1), span, span.startKey).knownMs);
+  const known = (): number[] => [LOW, HIGH].map((span) => memory.fateOf(id(1), span, span.startKey).knownMs);
   memory.onSnapshot(LOW, 60);
   clock.ms = 100;
   assert.equal(known(), [40, 100]);

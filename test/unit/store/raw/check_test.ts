@@ -41,10 +41,7 @@ test("V2 takes raw keys only, and names the first other one", () => {
     checkApiVersion(check, [utf8("r1"), utf8("x2")]),
     `${KEY_MODE}, cmd: raw_batch_put, storage: V2, key: 7832`,
   );
-  assert.is(
-    checkApiVersion(check, [utf8("")]),
-    `${KEY_MODE}, cmd: raw_batch_put, storage: V2, key: `,
-  );
+  assert.is(checkApiVersion(check, [utf8("")]), `${KEY_MODE}, cmd: raw_batch_put, storage: V2, key: `);
 });
 
 test("V2 takes ranges of raw keys only", () => {

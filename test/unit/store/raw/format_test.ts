@@ -3,18 +3,8 @@ import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { fromHex, toHex, U64_MAX, utf8 } from "../../../../src/base/index.js";
-import {
-  API_VERSION,
-  decodeRawValue,
-  isExpired,
-  keyAppendTs,
-} from "../../../../src/format/codec/index.js";
-import {
-  rawFormat,
-  removable,
-  sameUserKey,
-  V2_TOMBSTONE,
-} from "../../../../src/store/raw/index.js";
+import { API_VERSION, decodeRawValue, isExpired, keyAppendTs } from "../../../../src/format/codec/index.js";
+import { rawFormat, removable, sameUserKey, V2_TOMBSTONE } from "../../../../src/store/raw/index.js";
 import { seedOf } from "../../../support/seeds.js";
 
 const VERSIONS = [API_VERSION.V1, API_VERSION.V1TTL, API_VERSION.V2] as const;
@@ -61,15 +51,13 @@ test("damaged values are refused", () => {
 
 test("liveness agrees with the codec on any stored bytes", () => {
   const bytes = fc.uint8Array({ maxLength: 20 });
-  const plausible = fc
-    .tuple(bytes, fc.bigInt({ min: 0n, max: U64_MAX }), fc.nat(3))
-    .map(([value, expiry, flags]) => {
-      const out = new Uint8Array(value.length + 9);
-      out.set(value);
-      new DataView(out.buffer).setBigUint64(value.length, expiry);
-      out[out.length - 1] = flags;
-      return out;
-    });
+  const plausible = fc.tuple(bytes, fc.bigInt({ min: 0n, max: U64_MAX }), fc.nat(3)).map(([value, expiry, flags]) => {
+    const out = new Uint8Array(value.length + 9);
+    out.set(value);
+    new DataView(out.buffer).setBigUint64(value.length, expiry);
+    out[out.length - 1] = flags;
+    return out;
+  });
   fc.assert(
     fc.property(fc.oneof(bytes, plausible), fc.nat(2 ** 31), (stored, now) => {
       for (const version of VERSIONS) {
@@ -98,8 +86,7 @@ test("liveness agrees with the codec on any stored bytes", () => {
 
 test("V2 removal: superseded versions at once, a dead newest only with all below it", () => {
   const format = rawFormat(API_VERSION.V2);
-  const key = (name: string, ts: bigint): Uint8Array =>
-    keyAppendTs(format.encodeKey(utf8(name)), ts);
+  const key = (name: string, ts: bigint): Uint8Array => keyAppendTs(format.encodeKey(utf8(name)), ts);
   const live = format.encodeValue(utf8("v"), 0n, NOW);
   const entries = [
     [key("ra", 9n), live],

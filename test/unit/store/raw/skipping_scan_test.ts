@@ -1,22 +1,8 @@
 /** A scan past the data of transactions keeps every raw pair, however much that looks like such data. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  compareBytes,
-  EMPTY_BYTES,
-  keyInRange,
-  nextKey,
-  Prng,
-  toHex,
-  utf8,
-} from "../../../../src/base/index.js";
-import {
-  encodeWrite,
-  keyAppendTs,
-  keyFromRaw,
-  newWrite,
-  WRITE_TYPE,
-} from "../../../../src/format/codec/index.js";
+import { compareBytes, EMPTY_BYTES, keyInRange, nextKey, Prng, toHex, utf8 } from "../../../../src/base/index.js";
+import { encodeWrite, keyAppendTs, keyFromRaw, newWrite, WRITE_TYPE } from "../../../../src/format/codec/index.js";
 import { SkippingScan } from "../../../../src/store/raw/index.js";
 import { seedsFrom } from "../../../support/seeds.js";
 
@@ -32,11 +18,8 @@ function generate(prng: Prng, isOrdered: boolean): Stored {
   for (let n = prng.below(40); n >= 0; n--) {
     const name = n === 0 ? EMPTY_BYTES : utf8(`${n}`.padEnd(prng.below(20), "k"));
     const key = keyFromRaw(name);
-    for (const cf of ["default", "write"] as const)
-      for (const raw of [name, key]) mayAddRaw(cf, raw);
-    const starts = Array.from({ length: prng.pick([0, 1, 1, 3, 12]) }, (_, i) =>
-      BigInt(10 * i + 10),
-    );
+    for (const cf of ["default", "write"] as const) for (const raw of [name, key]) mayAddRaw(cf, raw);
+    const starts = Array.from({ length: prng.pick([0, 1, 1, 3, 12]) }, (_, i) => BigInt(10 * i + 10));
     if (!isOrdered) prng.shuffle(starts);
     const lag = isOrdered ? prng.pick([10, 15]) : 995;
     for (const [i, startTs] of starts.entries()) {
@@ -45,8 +28,7 @@ function generate(prng: Prng, isOrdered: boolean): Stored {
       const shortValue = !isLong && type === WRITE_TYPE.put ? utf8("v") : undefined;
       const value = encodeWrite(newWrite({ type, startTs, shortValue }));
       stored.write.push({ key: keyAppendTs(key, BigInt(10 * i + lag)), value, isRaw: false });
-      if (isLong)
-        stored.default.push({ key: keyAppendTs(key, startTs), value: utf8("long"), isRaw: false });
+      if (isLong) stored.default.push({ key: keyAppendTs(key, startTs), value: utf8("long"), isRaw: false });
       else mayAddRaw("default", keyAppendTs(key, startTs));
       mayAddRaw(prng.pick(["default", "write"]), keyAppendTs(key, startTs + 1n));
     }

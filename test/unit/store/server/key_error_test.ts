@@ -91,16 +91,11 @@ const ROWS: { readonly [K in TxnError["kind"]]: readonly [TxnError & { kind: K }
   txnLockNotFound: [
     { kind: "txnLockNotFound", startTs: 1n, commitTs: 2n, key: KEY },
     {
-      retryable: mvcc(
-        "TxnLockNotFound { start_ts: TimeStamp(1), commit_ts: TimeStamp(2), key: [107] }",
-      ),
+      retryable: mvcc("TxnLockNotFound { start_ts: TimeStamp(1), commit_ts: TimeStamp(2), key: [107] }"),
       txnLockNotFound: { key: "k" },
     },
   ],
-  txnNotFound: [
-    { kind: "txnNotFound", startTs: 1n, key: KEY },
-    { txnNotFound: { startTs: "1", primaryKey: "k" } },
-  ],
+  txnNotFound: [{ kind: "txnNotFound", startTs: 1n, key: KEY }, { txnNotFound: { startTs: "1", primaryKey: "k" } }],
   committed: [
     { kind: "committed", startTs: 1n, commitTs: 2n, key: KEY },
     { abort: mvcc("Committed { start_ts: TimeStamp(1), commit_ts: TimeStamp(2), key: [107] }") },
@@ -116,10 +111,7 @@ const ROWS: { readonly [K in TxnError["kind"]]: readonly [TxnError & { kind: K }
   pessimisticLockNotFound: [
     { kind: "pessimisticLockNotFound", startTs: 1n, key: KEY, reason: "lockMissingAmendFail" },
     {
-      abort: mvcc(
-        "PessimisticLockNotFound { start_ts: TimeStamp(1), key: [107], " +
-          "reason: LockMissingAmendFail }",
-      ),
+      abort: mvcc("PessimisticLockNotFound { start_ts: TimeStamp(1), key: [107], " + "reason: LockMissingAmendFail }"),
     },
   ],
   pessimisticLockRolledBack: [
@@ -149,10 +141,7 @@ const ROWS: { readonly [K in TxnError["kind"]]: readonly [TxnError & { kind: K }
       },
     },
   ],
-  primaryMismatch: [
-    { kind: "primaryMismatch", lock: LOCK },
-    { primaryMismatch: { lockInfo: LOCK_ON_WIRE } },
-  ],
+  primaryMismatch: [{ kind: "primaryMismatch", lock: LOCK }, { primaryMismatch: { lockInfo: LOCK_ON_WIRE } }],
   deadlock: [
     {
       kind: "deadlock",
@@ -175,9 +164,7 @@ const ROWS: { readonly [K in TxnError["kind"]]: readonly [TxnError & { kind: K }
         lockTs: "2",
         lockKey: "k",
         deadlockKeyHash: "18446744073709551615",
-        waitChain: [
-          { txn: "2", waitForTxn: "1", keyHash: "8", key: "pk", resourceGroupTag: "tag" },
-        ],
+        waitChain: [{ txn: "2", waitForTxn: "1", keyHash: "8", key: "pk", resourceGroupTag: "tag" }],
       },
     },
   ],
@@ -199,17 +186,12 @@ const ROWS: { readonly [K in TxnError["kind"]]: readonly [TxnError & { kind: K }
     { kind: "maxTimestampNotSynced", startTs: 1n },
     { abort: "Error(Txn(Error(MaxTimestampNotSynced { start_ts: TimeStamp(1) })))" },
   ],
-  defaultNotFound: [
-    { kind: "defaultNotFound", key: KEY },
-    { abort: mvcc("DefaultNotFound { key: [107] }") },
-  ],
+  defaultNotFound: [{ kind: "defaultNotFound", key: KEY }, { abort: mvcc("DefaultNotFound { key: [107] }") }],
   needsTimestamp: [{ kind: "needsTimestamp" }, { abort: mvcc("NeedsTimestamp {  }") }],
   gcTooEarly: [
     { kind: "gcTooEarly", startTs: 5n, gcSafePoint: 9n },
     {
-      abort:
-        "GC life time is shorter than transaction duration, " +
-        "transaction starts at 5, GC safe point is 9",
+      abort: "GC life time is shorter than transaction duration, " + "transaction starts at 5, GC safe point is 9",
     },
   ],
   invalidRequest: [

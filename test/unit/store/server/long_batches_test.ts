@@ -51,9 +51,7 @@ async function serve(
 }
 
 const shown = (found: readonly kvrpcpb.IKvPair[]): string =>
-  found
-    .map(({ key, value }) => `${utf8Decode(key as Uint8Array)}=${utf8Decode(value as Uint8Array)}`)
-    .join();
+  found.map(({ key, value }) => `${utf8Decode(key as Uint8Array)}=${utf8Decode(value as Uint8Array)}`).join();
 
 test("raw puts, gets and deletes of many keys leave the loop to others after each slice", async () => {
   const fixture = await startFixture();
@@ -62,10 +60,7 @@ test("raw puts, gets and deletes of many keys leave the loop to others after eac
   const put = kvrpcpb.RawBatchPutRequest.encode({ context, pairs }).finish();
   const written = await serve(fixture, "RawBatchPut", put);
   assert.equal(kvrpcpb.RawBatchPutResponse.decode(written.value).error, "");
-  assert.ok(
-    written.turns >= 2 * slices - 2,
-    `put: ${written.turns} turns for decoding and building`,
-  );
+  assert.ok(written.turns >= 2 * slices - 2, `put: ${written.turns} turns for decoding and building`);
 
   const get = kvrpcpb.RawBatchGetRequest.encode({ context, keys }).finish();
   const read = await serve(fixture, "RawBatchGet", get);
@@ -117,9 +112,7 @@ test("a message that is decoded or encoded in slices is the same message", async
   const again = Request.encode(Request.decode(encoded)).finish();
   assert.ok(Buffer.compare(again, whole) === 0, "encoded");
   const cut = await turnsOf(
-    (async () => decodeInSlices(jobs, Request, whole.subarray(0, whole.length - 1)))().catch(
-      String,
-    ),
+    (async () => decodeInSlices(jobs, Request, whole.subarray(0, whole.length - 1)))().catch(String),
   );
   assert.match(String(cut.value), /malformed|out of range/);
   await fixture.store.stop();

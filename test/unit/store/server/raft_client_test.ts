@@ -423,10 +423,7 @@ test("the notice of a commit leaves late, or with another message, unless the ne
 });
 
 test("a full frame does not wait, however busy the loop is", async () => {
-  const { client, frames } = await connected(
-    { heavyLoadWaitMs: 10, raftMsgMaxBatchSize: 8 },
-    () => 1,
-  );
+  const { client, frames } = await connected({ heavyLoadWaitMs: 10, raftMsgMaxBatchSize: 8 }, () => 1);
   for (let i = 0; i < 8; i++) client.send(appendTo(1, i, 1, 10));
   client.flush();
   assert.equal(frames, [8]);

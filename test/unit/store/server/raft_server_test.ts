@@ -10,11 +10,7 @@ import { MessageCodec, type RaftMessage } from "../../../../src/store/raftstore/
 import { newRaftCounters, registerRaftMetrics } from "../../../../src/store/server/raft/metrics.js";
 import { StoreResolver } from "../../../../src/store/server/raft/resolve.js";
 import { type RaftCall, RaftServer } from "../../../../src/store/server/raft/server.js";
-import {
-  FakeDirectory,
-  QUIET_LOGGER,
-  RecordedEvents,
-} from "../../../support/raft/fake_raft_net.js";
+import { FakeDirectory, QUIET_LOGGER, RecordedEvents } from "../../../support/raft/fake_raft_net.js";
 import { appendTo } from "../../../support/raft/messages.js";
 
 const KERNELS = loadKernels({ memoryBytes: 8 << 20 });

@@ -83,8 +83,7 @@ test("a long message that is no batch ends the stream, and nothing after it pass
 
 test("compressed messages, and those above the limit of messages, are left to grpc-js", () => {
   const compressed = frame([put(300)], [1]).fill(1, 0, 1);
-  for (const bytes of [compressed, frame([put(200_000)], [1])])
-    assert.ok(sifted(bytes).passed.equals(bytes));
+  for (const bytes of [compressed, frame([put(200_000)], [1])]) assert.ok(sifted(bytes).passed.equals(bytes));
 });
 
 test.run();

@@ -3,11 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { err, ok } from "../../../../src/base/index.js";
 import type { PdReply } from "../../../../src/format/region/index.js";
-import {
-  type OwnTimestamps,
-  PD_PATIENCE_MS,
-  StoreClock,
-} from "../../../../src/store/server/link/clock.js";
+import { type OwnTimestamps, PD_PATIENCE_MS, StoreClock } from "../../../../src/store/server/link/clock.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
 import { FakeTimers } from "../../../support/time/fake_timers.js";
 
@@ -55,10 +51,7 @@ test("while PD is late no call waits, one probe runs, and no later call gets an 
   const { answer, asked, take, timers } = setUp();
   const first = take();
   timers.advance(PD_PATIENCE_MS);
-  assert.equal(
-    [await first, await take(), await take(), asked.length],
-    ["none", "none", "none", 2],
-  );
+  assert.equal([await first, await take(), await take(), asked.length], ["none", "none", "none", 2]);
   timers.advance(PD_PATIENCE_MS);
   await answer(ok(1n));
   await answer(ok(2n));

@@ -3,11 +3,7 @@ import { connect } from "node:net";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { NULL_LOGGER, NULL_METRICS, TikvError } from "../../../../src/base/index.js";
-import {
-  listenStatus,
-  type StatusServer,
-  type StatusSources,
-} from "../../../../src/store/status/index.js";
+import { listenStatus, type StatusServer, type StatusSources } from "../../../../src/store/status/index.js";
 import { REAL_CLOCK } from "../../../support/time/clocks.js";
 
 const METRICS = "# TYPE a counter\na 1\n";
@@ -41,10 +37,7 @@ async function withServer(
   use: (url: string, server: StatusServer) => Promise<void>,
   sources: Partial<StatusSources> = {},
 ): Promise<void> {
-  const server = await listenStatus(
-    { host: "127.0.0.1", port: 0 },
-    { ...DEPS, sources: { ...SOURCES, ...sources } },
-  );
+  const server = await listenStatus({ host: "127.0.0.1", port: 0 }, { ...DEPS, sources: { ...SOURCES, ...sources } });
   try {
     await use(`http://127.0.0.1:${server.port}`, server);
   } finally {
@@ -52,10 +45,7 @@ async function withServer(
   }
 }
 
-async function get(
-  url: string,
-  method = "GET",
-): Promise<{ status: number; type: string | null; body: string }> {
+async function get(url: string, method = "GET"): Promise<{ status: number; type: string | null; body: string }> {
   const response = await fetch(url, { method });
   const type = response.headers.get("content-type");
   return { status: response.status, type, body: await response.text() };
@@ -115,12 +105,7 @@ for (const [path, method, status, body] of [
   ["/region/x", "GET", 404, "path /region/x not found"],
   ["/region/18446744073709551616", "GET", 400, "invalid region id"],
   ["/nothing", "GET", 404, "path not found"],
-  [
-    "/disk",
-    "GET",
-    200,
-    '{"stalled":false,"slow_score":4,"usage":"Normal","incoming_snapshot_bytes":9}',
-  ],
+  ["/disk", "GET", 200, '{"stalled":false,"slow_score":4,"usage":"Normal","incoming_snapshot_bytes":9}'],
   ["/leaderless", "GET", 200, "[7]"],
   ["/key-load?of=read", "GET", 200, '{"direction":"read"}'],
   ["/key-load?of=x", "GET", 400, "of: expected read or written"],
@@ -192,10 +177,7 @@ test("headers over the limit are refused with 431", async () => {
 
 test("a taken port names the address", async () => {
   await withServer(async (_url, server) => {
-    const error = await listenStatus(
-      { host: "127.0.0.1", port: server.port },
-      { ...DEPS, sources: SOURCES },
-    ).then(
+    const error = await listenStatus({ host: "127.0.0.1", port: server.port }, { ...DEPS, sources: SOURCES }).then(
       () => undefined,
       (thrown: unknown) => thrown,
     );

@@ -88,20 +88,12 @@ function query({ ctx, storage }: TxnSetup, desc: boolean) {
 }
 
 /** Scans as the server does, and returns the bytes of the answer. */
-async function encodedScan(
-  { ctx, storage }: TxnSetup,
-  from: string,
-  limit: number,
-  reverse = false,
-) {
+async function encodedScan({ ctx, storage }: TxnSetup, from: string, limit: number, reverse = false) {
   const range = { startKey: enc(from), endKey: enc(reverse ? "a" : "b"), reverse, limit };
   const request = { sampleStep: 0, keyOnly: false, version: 50n, ...range };
   const [rows, details] = [new EncodedRows(), newDetails()];
   const pairs = mustOk(await storage.txn.scan(ctx, request, details, rows));
-  return [
-    Buffer.concat([...rows.parts, encodePairs(pairs, false)]),
-    details.statistics.processedSize,
-  ];
+  return [Buffer.concat([...rows.parts, encodePairs(pairs, false)]), details.statistics.processedSize];
 }
 
 /** Reads keys as gets that have arrived together. */
@@ -226,10 +218,8 @@ test("a request for many keys needs few fetches, without any cache", async () =>
       "repeated commit": () => run(setup, commitOf(names, 10n, 11n)),
       rollback: () => run(setup, { kind: "batchRollback", keys, startTs: 20n }),
       "batch get past rollbacks": () => storage.txn.batchGet(ctx, keys, 25n, newDetails()),
-      "long batch get": () =>
-        storage.txn.batchGet(ctx, NAMES.slice(0, 300).map(enc), 25n, newDetails()),
-      "lock with values": () =>
-        run(setup, acquireRequest(names, "k", 30n, 30n, { returnValues: true })),
+      "long batch get": () => storage.txn.batchGet(ctx, NAMES.slice(0, 300).map(enc), 25n, newDetails()),
+      "lock with values": () => run(setup, acquireRequest(names, "k", 30n, 30n, { returnValues: true })),
     };
     for (const [name, request] of Object.entries(requests)) {
       fetches.resetCalls();
@@ -290,8 +280,7 @@ test("a read that lacks only long values does not seek its versions again", asyn
       needs: names.length,
     });
     assert.equal(await costOf((rc) => encodedScan(rc, "a", 10)), { iterators: 2, needs: 2 });
-    const batchGet = async ({ ctx, storage }: TxnSetup) =>
-      storage.txn.batchGet(ctx, names.map(enc), 50n, newDetails());
+    const batchGet = async ({ ctx, storage }: TxnSetup) => storage.txn.batchGet(ctx, names.map(enc), 50n, newDetails());
     assert.is((await costOf(batchGet)).iterators, 2);
     opened.restore();
   });
@@ -311,10 +300,7 @@ test("a checksum loads no pages into the range cache", async () => {
         version: 50,
         needSum,
       }).finish();
-      await kvScan(
-        { storage: setup.storage.txn, details: newDetails() } as never,
-        kvrpcpb.ScanRequest.decode(bytes),
-      );
+      await kvScan({ storage: setup.storage.txn, details: newDetails() } as never, kvrpcpb.ScanRequest.decode(bytes));
       return Number(engine.cache.stats()?.loads) - before;
     };
     assert.is(await loadsOf(true), 0);
@@ -323,9 +309,7 @@ test("a checksum loads no pages into the range cache", async () => {
 });
 
 /** `hold` stops the disk until its result is called. */
-async function withHeldDisk(
-  use: (setup: TxnSetup, hold: () => () => void) => Promise<void>,
-): Promise<void> {
+async function withHeldDisk(use: (setup: TxnSetup, hold: () => () => void) => Promise<void>): Promise<void> {
   let held = Promise.resolve();
   let release = (): void => {};
   const hold = (): (() => void) => {
@@ -359,8 +343,7 @@ test("a disk that does not answer fails requests by their deadline, and frees th
     ];
     await settle();
     setup.timers.advance(500);
-    for (const reply of await Promise.all(replies))
-      assert.match(JSON.stringify(reply), "deadline is exceeded");
+    for (const reply of await Promise.all(replies)) assert.match(JSON.stringify(reply), "deadline is exceeded");
     release();
     await write(setup, ["a"], "v", 50n);
   }));
@@ -385,8 +368,7 @@ test("a read that has waited shows the data of the moment when the lease was che
     assert.is(storage.txn.concurrencyManager.maxTs, ts);
     regions.depose(left);
     const removal = engine.newWriteBatch();
-    for (const cf of ["default", "write"] as const)
-      removal.deleteRange(cf, EMPTY_BYTES, EMPTY_BYTES);
+    for (const cf of ["default", "write"] as const) removal.deleteRange(cf, EMPTY_BYTES, EMPTY_BYTES);
     await engine.write(removal, { sync: false });
     release();
     assert.equal(mustOk(await reply).value, utf8(LONG));

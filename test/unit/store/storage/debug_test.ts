@@ -29,13 +29,7 @@ const ALL = dataRange(EMPTY_BYTES, EMPTY_BYTES);
 const keyOf = (name: string) => dataKey(keyFromRaw(utf8(name)));
 
 /** A version that began one tick before `ts`; a put has its value in the default CF. */
-function version(
-  name: string,
-  type: keyof typeof WRITE_TYPE,
-  ts: bigint,
-  value = "v",
-  expiresTs = 0n,
-): Entry[] {
+function version(name: string, type: keyof typeof WRITE_TYPE, ts: bigint, value = "v", expiresTs = 0n): Entry[] {
   const write = encodeWrite(newWrite({ type: WRITE_TYPE[type], startTs: ts - 1n, expiresTs }));
   const entries: Entry[] = [["write", keyAppendTs(keyOf(name), ts), write]];
   if (type === "put") entries.push(["default", keyAppendTs(keyOf(name), ts - 1n), utf8(value)]);
@@ -43,13 +37,7 @@ function version(
 }
 
 function lock(name: string, startTs: bigint): Entry[] {
-  return [
-    [
-      "lock",
-      keyOf(name),
-      encodeLock(newLock({ type: LOCK_TYPE.put, primary: utf8(name), startTs, ttl: 1n })),
-    ],
-  ];
+  return [["lock", keyOf(name), encodeLock(newLock({ type: LOCK_TYPE.put, primary: utf8(name), startTs, ttl: 1n }))]];
 }
 
 /** A store whose GC safe point is 100. */
@@ -66,13 +54,7 @@ const propertiesOf = async (records: readonly Entry[][]) =>
   (await storeOf(records)).rangeProperties(ALL, new AbortController());
 
 const RAW: Entry[] = [["default", dataKey(utf8("raw")), utf8("v")]];
-const LIVE = [
-  version("a", "put", 120n),
-  version("a", "put", 50n),
-  version("c", "delete", 110n),
-  lock("d", 130n),
-  RAW,
-];
+const LIVE = [version("a", "put", 120n), version("a", "put", 50n), version("c", "delete", 110n), lock("d", 130n), RAW];
 /** In an order in which GC may delete it. */
 const GARBAGE = [
   version("a", "rollback", 60n),
@@ -102,11 +84,7 @@ test("rows and versions are counted; what is no record is counted as an error", 
 test("the checksum stays while GC works, and changes with anything that can be read", async () => {
   const { checksum } = await propertiesOf(LIVE);
   for (const at of GARBAGE.keys()) {
-    assert.is(
-      (await propertiesOf([...LIVE, ...GARBAGE.slice(at)])).checksum,
-      checksum,
-      `garbage from ${at} on`,
-    );
+    assert.is((await propertiesOf([...LIVE, ...GARBAGE.slice(at)])).checksum, checksum, `garbage from ${at} on`);
   }
   const others = [
     ...LIVE.map((lost) => LIVE.filter((kept) => kept !== lost)),
@@ -149,9 +127,7 @@ test("pages hold each key once, with its lock, versions and values", async () =>
 
 test("few ranges are read at a time, and a stop ends them", async () => {
   const debug = await storeOf(LIVE);
-  const walks = Promise.allSettled(
-    [1, 2, 3, 4].map(() => debug.rangeProperties(ALL, new AbortController())),
-  );
+  const walks = Promise.allSettled([1, 2, 3, 4].map(() => debug.rangeProperties(ALL, new AbortController())));
   assert.ok(debug.isBusy);
   await debug.stop();
   assert.ok((await walks).every(({ status }) => status === "rejected"));

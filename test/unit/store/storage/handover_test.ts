@@ -4,10 +4,7 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
 import { MessageType } from "../../../../src/store/raft/index.js";
 import { Handover, type HandoverOutcome } from "../../../../src/store/storage/region/handover.js";
-import {
-  type AskSuccessor,
-  answerLeaver,
-} from "../../../../src/store/storage/region/successors.js";
+import { type AskSuccessor, answerLeaver } from "../../../../src/store/storage/region/successors.js";
 import { type ClusterOptions, outcomes, RaftCluster } from "../../../support/raft/cluster.js";
 
 const LIMIT_MS = 10_000;
@@ -125,8 +122,7 @@ test("a frozen store gets no leader, and the others are enough", async () => {
 
 test("nobody waits if no majority stays", async () => {
   const kept = { ledBefore: 1, ledAfter: 1, unsettled: 0 };
-  for (const stores of [1, 2])
-    assert.equal(await leave(await ledByFirst({ stores }), 1).within(0), kept);
+  for (const stores of [1, 2]) assert.equal(await leave(await ledByFirst({ stores }), 1).within(0), kept);
   const halved = await ledByFirst();
   halved.store(3).crash();
   assert.equal(await leave(halved, 1).within(STEP_MS), kept);

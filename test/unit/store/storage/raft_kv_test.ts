@@ -1,14 +1,7 @@
 /** Raw commands over regions whose leadership, leases and deliveries the test decides. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  EMPTY_BYTES,
-  MIB,
-  NULL_LOGGER,
-  NULL_METRICS,
-  utf8,
-  utf8Decode,
-} from "../../../../src/base/index.js";
+import { EMPTY_BYTES, MIB, NULL_LOGGER, NULL_METRICS, utf8, utf8Decode } from "../../../../src/base/index.js";
 import { loadKernels } from "../../../../src/base/kernel/index.js";
 import { type EnginePressure, NO_PRESSURE } from "../../../../src/engine/index.js";
 import { keyFromRaw } from "../../../../src/format/codec/index.js";
@@ -48,10 +41,7 @@ interface Setup {
   readonly ctx: RequestContext;
 }
 
-async function withRegions(
-  use: (setup: Setup) => Promise<void>,
-  options: Partial<StorageOptions> = {},
-): Promise<void> {
+async function withRegions(use: (setup: Setup) => Promise<void>, options: Partial<StorageOptions> = {}): Promise<void> {
   const engine = await memoryEngine();
   const { stats } = engine;
   let pressure = NO_PRESSURE;
@@ -202,8 +192,7 @@ test("a region that changes while a read waits is checked again", async () => {
     // The peer's own check is left out: what is tested is that storage looks again.
     assert.ok(message?.kind === "read");
     for (const sent of regions.take()) {
-      if (sent.kind === "read")
-        sent.command.done({ ok: true, value: { readIndex: 7, verdict: EMPTY_BYTES } });
+      if (sent.kind === "read") sent.command.done({ ok: true, value: { readIndex: 7, verdict: EMPTY_BYTES } });
     }
     const error = errorOf(await read);
     assert.is(error.kind === "epochNotMatch" && error.currentRegions[0]?.version, 2);
@@ -221,15 +210,9 @@ test("what a peer cannot take: busy, or not found", async () => {
       assert.is(errorOf(await storage.raw.get(ctx, "", KEY)).kind, "serverIsBusy");
       regions.sendResult = "closed";
       assert.is(errorOf(await storage.raw.get(ctx, "", KEY)).kind, "regionNotFound");
-      assert.is(
-        errorOf(await storage.raw.put(ctx, "", pair("k", "1"), false)).kind,
-        "regionNotFound",
-      );
+      assert.is(errorOf(await storage.raw.put(ctx, "", pair("k", "1"), false)).kind, "regionNotFound");
       regions.sendResult = "sent";
-      assert.ok(
-        (await storage.raw.put(ctx, "", pair("k", "1"), false)).ok,
-        "the quota was given back",
-      );
+      assert.ok((await storage.raw.put(ctx, "", pair("k", "1"), false)).ok, "the quota was given back");
     },
     { schedulerPendingWriteThresholdBytes: 20 },
   );
@@ -263,9 +246,7 @@ test("CAS without a lease reads by the log, and still one of two wins", async ()
   await withRegions(async ({ storage, left, ctx }) => {
     left.hasLease = false;
     const replies = await Promise.all(
-      ["a", "b", "c"].map((value) =>
-        storage.raw.compareAndSwap(ctx, "", KEY, undefined, utf8(value), 0n, false),
-      ),
+      ["a", "b", "c"].map((value) => storage.raw.compareAndSwap(ctx, "", KEY, undefined, utf8(value), 0n, false)),
     );
     const won = replies.map((reply) => reply.ok && reply.value.swapped);
     assert.equal(won, [true, false, false]);
@@ -279,9 +260,7 @@ test("scans, ranges and keys end at the region's bounds", async () => {
     for (const key of ["m", "z"]) await storage.raw.put(rightCtx, "", pair(key, "1"), false);
     const keysOf = async (context: RequestContext, more: object): Promise<string> => {
       const reply = await storage.raw.scan(context, "", { ...scanAll, ...more });
-      return reply.ok
-        ? reply.value.map(({ key }) => utf8Decode(key)).join("")
-        : errorOf(reply).kind;
+      return reply.ok ? reply.value.map(({ key }) => utf8Decode(key)).join("") : errorOf(reply).kind;
     };
     assert.is(await keysOf(ctx, {}), "al", "forward, clipped at the end");
     assert.is(await keysOf(rightCtx, { startKey: utf8("m") }), "mz");
@@ -442,10 +421,7 @@ for (const rightDerive of [true, false]) {
         assert.is(await told(1), "2 11 10");
         assert.is(await told(2), "2 11", "one split behind");
         assert.is(await told(4), "2", "a client that is ahead learns nothing");
-        assert.is(
-          errorOf(await storage.raw.put(ctx, "", pair("k", "1"), false)).kind,
-          "epochNotMatch",
-        );
+        assert.is(errorOf(await storage.raw.put(ctx, "", pair("k", "1"), false)).kind, "epochNotMatch");
         right.region = { ...right.region, version: 9 };
         assert.is(await told(0, regions.context(right)), rightDerive ? "3 2 11 10" : "3");
       },
@@ -459,9 +435,7 @@ test("SplitRegion hands encoded keys, ascending and once, to the peer; its answe
     const wanted = [utf8("k"), utf8("b"), utf8("k")];
     const raw = storage.regions.split(ctx, wanted, true);
     const txn = storage.regions.split(ctx, [utf8("k")], false);
-    const requests = regions.sent.flatMap((message) =>
-      message.kind === "splitRegion" ? [message.request] : [],
-    );
+    const requests = regions.sent.flatMap((message) => (message.kind === "splitRegion" ? [message.request] : []));
     assert.equal(requests[0]?.splitKeys, [utf8("b"), utf8("k")]);
     assert.equal([requests[0]?.version, requests[0]?.confVer], [1, 1]);
     assert.equal(requests[1]?.splitKeys, [keyFromRaw(utf8("k"))]);
@@ -481,9 +455,7 @@ test("ReadIndex: by the leader's log, or by a follower's question", async () => 
     assert.equal(await storage.regions.readIndex(ctx), answer);
     regions.depose(left);
     assert.equal(await storage.regions.readIndex(ctx), answer);
-    const kinds = regions.sent.map(
-      (message) => message.kind === "read" && message.command.replicaRead,
-    );
+    const kinds = regions.sent.map((message) => message.kind === "read" && message.command.replicaRead);
     assert.equal(kinds, [false, true]);
     const stale = await storage.regions.readIndex({ ...ctx, version: 0 });
     assert.is(errorOf(stale).kind, "epochNotMatch");
@@ -493,8 +465,7 @@ test("ReadIndex: by the leader's log, or by a follower's question", async () => 
 test("an engine that lags: writes wait or are refused, deletes go on, a stop answers them", async () => {
   await withRegions(async ({ storage, regions, timers, press, ctx }) => {
     storage.start();
-    const put = (key: string, bytes = 1) =>
-      storage.raw.put(ctx, "", pair(key, "v".repeat(bytes)), false);
+    const put = (key: string, bytes = 1) => storage.raw.put(ctx, "", pair(key, "v".repeat(bytes)), false);
     press({ ...NO_PRESSURE, level0Files: 21 });
     timers.advance(1000);
     for (let i = 0; i < 40; i++) timers.advance(1000);
@@ -525,8 +496,7 @@ test("in API V2, a delete waits behind an older version that flow control delays
     async ({ storage, regions, timers, press, right }) => {
       storage.start();
       const ctx = { ...regions.context(right), apiVersion: 2 };
-      const put = (key: string) =>
-        storage.raw.put(ctx, "", pair(key, "v".repeat(16 * 1024)), false);
+      const put = (key: string) => storage.raw.put(ctx, "", pair(key, "v".repeat(16 * 1024)), false);
       press({ ...NO_PRESSURE, level0Files: 21 });
       timers.advance(41_000);
       assert.ok((await put("ra")).ok);

@@ -2,11 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ok } from "../../../../src/base/index.js";
-import {
-  ReadPool,
-  type ReadPoolOptions,
-  type SlicedRead,
-} from "../../../../src/store/storage/read_pool.js";
+import { ReadPool, type ReadPoolOptions, type SlicedRead } from "../../../../src/store/storage/read_pool.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
 import { testScheduler } from "../../../support/time/scheduler.js";
 
@@ -106,9 +102,7 @@ test("reads take turns; those beyond the active ones open later", async () => {
 test("more than may wait are refused as busy", async () => {
   const clock = new FakeClock();
   const pool = poolOf(OPTIONS, clock);
-  const replies = Array.from({ length: 7 }, (_, i) =>
-    pool.run(new Fake(String(i), 4, [], { clock }).open),
-  );
+  const replies = Array.from({ length: 7 }, (_, i) => pool.run(new Fake(String(i), 4, [], { clock }).open));
   const settled = await Promise.all(replies);
   const busy = settled.filter((reply) => !reply.ok);
   assert.ok(busy.length >= 1, "some are refused");

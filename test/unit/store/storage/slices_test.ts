@@ -35,10 +35,7 @@ function same(got: readonly unknown[], expected: readonly unknown[], what: strin
 
 const alive = Array.from({ length: COUNT }, (_, i) => i).filter((i) => i % 7 !== 0);
 
-async function scan(
-  { store, ctx }: Fixture,
-  options: Partial<RawScanOptions>,
-): Promise<[string, string][]> {
+async function scan({ store, ctx }: Fixture, options: Partial<RawScanOptions>): Promise<[string, string][]> {
   const reply = await store.storage.raw.scan(ctx, "", {
     ...WHOLE,
     limit: COUNT,

@@ -43,11 +43,7 @@ test("a store that joins a bootstrapped cluster starts without a region", async 
   const second = await startFixture({ pd, address: "127.0.0.1:20161" });
   assert.is(second.store.regions().length, 0);
   assert.is.not(second.store.storeId, first.store.storeId);
-  const wrong = await second.store.storage.raw.get(
-    { ...first.ctx, storeId: second.store.storeId },
-    "",
-    utf8("a"),
-  );
+  const wrong = await second.store.storage.raw.get({ ...first.ctx, storeId: second.store.storeId }, "", utf8("a"));
   assert.is(!wrong.ok && wrong.error.type === "region" && wrong.error.error.kind, "regionNotFound");
   await first.store.stop();
   await second.store.stop();
@@ -57,10 +53,7 @@ test("a stopped store refuses with TiKV's words and leaves the engine closable",
   const { store, ctx, engine } = await startFixture();
   await store.stop();
   const refused = await store.storage.raw.put(ctx, "", pair("a", "1"), false);
-  assert.is(
-    !refused.ok && refused.error.type === "region" && refused.error.error.message,
-    "TiKV is Closing",
-  );
+  assert.is(!refused.ok && refused.error.type === "region" && refused.error.error.message, "TiKV is Closing");
   await engine.close();
 });
 

@@ -33,9 +33,7 @@ test("over the pending-write threshold the answer is ServerIsBusy, and later wri
   await withStore({ storage }, async ({ store, ctx }) => {
     const { raw } = store.storage;
     const value = "v".repeat(600);
-    const replies = await Promise.all(
-      ["a", "b", "c", "d"].map((key) => raw.put(ctx, "", pair(key, value), false)),
-    );
+    const replies = await Promise.all(["a", "b", "c", "d"].map((key) => raw.put(ctx, "", pair(key, value), false)));
     // 600 are under way when the second asks: it is let in, as in TiKV; the third is not.
     assert.equal(
       replies.map((reply) => reply.ok),
@@ -95,9 +93,7 @@ for (const apiVersion of [0, 1, 2] as const) {
       const total = await raw.get(ctx, "", key);
       assert.is(total.ok && total.value && utf8Decode(total.value), "20");
       const winners = await Promise.all(
-        Array.from({ length: 10 }, (_, i) =>
-          raw.compareAndSwap(ctx, "", key, utf8("20"), utf8(`w${i}`), 0n, false),
-        ),
+        Array.from({ length: 10 }, (_, i) => raw.compareAndSwap(ctx, "", key, utf8("20"), utf8(`w${i}`), 0n, false)),
       );
       assert.is(winners.filter((reply) => reply.ok && reply.value.swapped).length, 1);
     });
@@ -135,9 +131,7 @@ test("a full disk refuses puts, lets deletes pass, and heals without a restart",
         "store ids [1], errmsg propose failed: tikv disk full, " +
         "cmd diskFullOpt=AllowedOnAlmostFull, leader diskUsage=AlreadyFull",
       storeIds: [1],
-      reason:
-        "propose failed: tikv disk full, " +
-        "cmd diskFullOpt=AllowedOnAlmostFull, leader diskUsage=AlreadyFull",
+      reason: "propose failed: tikv disk full, " + "cmd diskFullOpt=AllowedOnAlmostFull, leader diskUsage=AlreadyFull",
     });
     const bytes = new WriteBatchBuilder();
     bytes.put("default", utf8("zb"), utf8("1"));
@@ -210,11 +204,7 @@ test("V2 without timestamps from PD: busy, then well", async () => {
     pd.answers.clear();
     assert.ok((await store.storage.raw.put(ctx, "", pair("ra", "1"), false)).ok);
     const calls = pd.calls.filter((call) => call === "getTimestamps").length;
-    await Promise.all(
-      Array.from({ length: 100 }, (_, i) =>
-        store.storage.raw.put(ctx, "", pair("ra", `${i}`), false),
-      ),
-    );
+    await Promise.all(Array.from({ length: 100 }, (_, i) => store.storage.raw.put(ctx, "", pair("ra", `${i}`), false)));
     assert.is(pd.calls.filter((call) => call === "getTimestamps").length, calls);
     const got = await store.storage.raw.get(ctx, "", utf8("ra"));
     assert.equal(got.ok && got.value, utf8("99"));
@@ -223,9 +213,7 @@ test("V2 without timestamps from PD: busy, then well", async () => {
 
 test("stop answers the writes under way", async () => {
   const { store, ctx, engine } = await startFixture();
-  const writes = Array.from({ length: 50 }, (_, i) =>
-    store.storage.raw.put(ctx, "", pair(`k${i}`, "v"), i % 3 === 0),
-  );
+  const writes = Array.from({ length: 50 }, (_, i) => store.storage.raw.put(ctx, "", pair(`k${i}`, "v"), i % 3 === 0));
   await store.stop();
   const replies = await Promise.all(writes);
   for (const reply of replies) {

@@ -211,14 +211,7 @@ test("rollback of start_ts found below a newer commit: needs the second seek", (
 
 test("should_not_exist violated: AlreadyExist", () => {
   const txn = withValue("k", 5);
-  const error = txn.mustAcquirePessimisticLockErr(
-    "alreadyExist",
-    "k",
-    "k",
-    10,
-    12,
-    noDuplicates("k"),
-  );
+  const error = txn.mustAcquirePessimisticLockErr("alreadyExist", "k", "k", 10, 12, noDuplicates("k"));
   assert.equal(error.key, utf8("k"));
   txn.mustUnlocked("k");
 });
@@ -241,18 +234,8 @@ test("should_not_exist holds: after a delete, and below a lock record", () => {
 
 for (const [what, fields, existing, missing] of [
   ["nothing asked", {}, { type: "empty" }, { type: "empty" }],
-  [
-    "return_values",
-    VALUES,
-    { type: "value", value: utf8("v5") },
-    { type: "value", value: undefined },
-  ],
-  [
-    "check_existence",
-    EXISTENCE,
-    { type: "existence", exists: true },
-    { type: "existence", exists: false },
-  ],
+  ["return_values", VALUES, { type: "value", value: utf8("v5") }, { type: "value", value: undefined }],
+  ["check_existence", EXISTENCE, { type: "existence", exists: true }, { type: "existence", exists: false }],
   [
     "both: the value says it",
     { ...VALUES, ...EXISTENCE },

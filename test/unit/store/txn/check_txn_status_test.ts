@@ -2,14 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
-import {
-  composeTs,
-  LOCK_TYPE,
-  newLock,
-  newWrite,
-  TS_MAX,
-  WRITE_TYPE,
-} from "../../../../src/format/codec/index.js";
+import { composeTs, LOCK_TYPE, newLock, newWrite, TS_MAX, WRITE_TYPE } from "../../../../src/format/codec/index.js";
 import type { TxnStatus } from "../../../../src/store/txn/index.js";
 import { TxnMust } from "../../../support/txn/must.js";
 import { asyncCommit, checkTxnStatusRequest, encode, put } from "../../../support/txn/requests.js";
@@ -111,10 +104,7 @@ test("async commit and !force_sync_commit: Uncommitted(lock) untouched, even if 
 test("async commit and force_sync_commit: judged as two phases", () => {
   const txn = prewritten(asyncCommit("s"));
   const fields = { forceSyncCommit: true };
-  mustBeUncommitted(
-    txn.mustCheckTxnStatus("k", START, at(400), ALIVE, fields),
-    "minCommitTsPushed",
-  );
+  mustBeUncommitted(txn.mustCheckTxnStatus("k", START, at(400), ALIVE, fields), "minCommitTsPushed");
   const status = txn.mustCheckTxnStatus("k", START, 0, EXPIRED, fields);
   assert.equal(status, rolledBack("ttlExpireRollback"));
 });

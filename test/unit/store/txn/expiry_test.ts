@@ -16,14 +16,7 @@ import { flushedPairs, gcSlice } from "../../../../src/store/mvcc/index.js";
 import { findDuplicates } from "../../../../src/store/txn/import.js";
 import type { Mutation } from "../../../../src/store/txn/index.js";
 import { TxnMust } from "../../../support/txn/must.js";
-import {
-  checkNotExists,
-  encode,
-  flushRequest,
-  insert,
-  lockOnly,
-  put,
-} from "../../../support/txn/requests.js";
+import { checkNotExists, encode, flushRequest, insert, lockOnly, put } from "../../../support/txn/requests.js";
 
 const LONG = "x".repeat(300);
 const UNTIL_50 = { expiresTs: 50n };
@@ -69,12 +62,8 @@ test("the stored records: another type and the expiry, then those of a Put", () 
   assert.is(toHex(encodeLock(lock)), `50${lockRest}`);
   assert.is(toHex(encodeWrite({ ...write, ...UNTIL_50 })), expiring + writeRest);
   assert.is(toHex(encodeLock({ ...lock, ...UNTIL_50 })), expiring + lockRest);
-  const parsed = [
-    parseWrite(fromHex(expiring + writeRest)),
-    parseLock(fromHex(expiring + lockRest)),
-  ];
-  for (const { expiresTs, startTs, type } of parsed)
-    assert.equal([type, startTs, expiresTs], [0x50, 5n, 50n]);
+  const parsed = [parseWrite(fromHex(expiring + writeRest)), parseLock(fromHex(expiring + lockRest))];
+  for (const { expiresTs, startTs, type } of parsed) assert.equal([type, startTs, expiresTs], [0x50, 5n, 50n]);
   assert.throws(() => parseWrite(fromHex("45000000")), /is cut/);
 });
 
@@ -131,8 +120,7 @@ for (const underLock of [false, true]) {
         const txn = history({ underLock });
         const mutations = [put("k", "v", { assertion })];
         const fields = { forUpdateTs, assertionLevel: "strict" } as const;
-        if (holding.some((name) => name === assertion))
-          txn.mustPrewrite(mutations, "k", startTs, fields);
+        if (holding.some((name) => name === assertion)) txn.mustPrewrite(mutations, "k", startTs, fields);
         else txn.mustPrewriteErr("assertionFailed", mutations, "k", startTs, fields);
       }
     }
@@ -147,8 +135,7 @@ for (const underLock of [false, true]) {
         if (isHeld) txn.mustAcquirePessimisticLock("k", "k", 40, 40);
         return txn;
       };
-      const lock = (ts: number, fields: object) =>
-        fresh().mustAcquirePessimisticLock("k", "k", 40, ts, fields)[0];
+      const lock = (ts: number, fields: object) => fresh().mustAcquirePessimisticLock("k", "k", 40, ts, fields)[0];
       const found = lock(49, value);
       assert.equal(found?.type === "value" && [found.value?.length, found.expiresTs], [3, 50n]);
       assert.equal(lock(50, value), { type: "value", value: undefined });
@@ -166,9 +153,7 @@ for (const underLock of [false, true]) {
 test("a pipelined transaction flushes an expiry, replaces it, and reads an expired value as deleted", () => {
   const txn = new TxnMust();
   const own = (): number[] =>
-    flushedPairs(txn.context(), [encode("k")], 60n).map((pair) =>
-      "value" in pair ? pair.value.length : -1,
-    );
+    flushedPairs(txn.context(), [encode("k")], 60n).map((pair) => ("value" in pair ? pair.value.length : -1));
   txn.must<"flush">(flushRequest([put("k", "v", UNTIL_50)], "k", 60, 1));
   assert.equal(own(), [0]);
   txn.must<"flush">(flushRequest([insert("k", "v", { expiresTs: 90n })], "k", 60, 2));
@@ -181,14 +166,7 @@ test("a pipelined transaction flushes an expiry, replaces it, and reads an expir
 test("a flashback brings values back with their expiry, and none that has expired", () => {
   const txn = new TxnMust();
   const until = { expiresTs: 200n };
-  commit(
-    txn,
-    10,
-    put("a", "old", until),
-    put("b", LONG, until),
-    put("c", LONG, UNTIL_50),
-    put("d", "old"),
-  );
+  commit(txn, 10, put("a", "old", until), put("b", LONG, until), put("c", LONG, UNTIL_50), put("d", "old"));
   commit(txn, 30, put("a", "new"), put("b", "new"), put("c", "new"), put("d", "new", UNTIL_50));
   for (const step of ["rollbackLocks", "lock", "write", "commit"] as const) {
     const range = { startKey: encode(""), endKey: EMPTY_BYTES, version: 20n, startTs: 100n };

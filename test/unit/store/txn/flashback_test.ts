@@ -9,10 +9,7 @@ import { del, encode, put } from "../../../support/txn/requests.js";
 
 const LONG = "x".repeat(300);
 
-function step(
-  name: FlashbackRequest["step"],
-  fields: Partial<FlashbackRequest> = {},
-): FlashbackRequest {
+function step(name: FlashbackRequest["step"], fields: Partial<FlashbackRequest> = {}): FlashbackRequest {
   return {
     ...{ kind: "flashback", step: name, version: 20n, startTs: 100n },
     ...{ startKey: keyFromRaw(EMPTY_BYTES), endKey: EMPTY_BYTES },

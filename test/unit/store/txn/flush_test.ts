@@ -6,14 +6,7 @@ import { keyToRaw, LOCK_TYPE } from "../../../../src/format/codec/index.js";
 import { flushedPairs, Statistics } from "../../../../src/store/mvcc/index.js";
 import type { FlushRequest, Mutation } from "../../../../src/store/txn/index.js";
 import { TxnMust } from "../../../support/txn/must.js";
-import {
-  checkNotExists,
-  del,
-  encode,
-  flushRequest,
-  insert,
-  put,
-} from "../../../support/txn/requests.js";
+import { checkNotExists, del, encode, flushRequest, insert, put } from "../../../support/txn/requests.js";
 
 const LONG = "x".repeat(300);
 
@@ -40,10 +33,7 @@ function flushed(txn: TxnMust, ...keys: string[]): string[] {
 test("no lock: a lock with the generation, which readers may push", () => {
   const txn = new TxnMust();
   flush(txn, 3, [put("k", "v")], { lockTtlMs: 50n });
-  const { generation, minCommitTs, primary, shortValue, ttl, txnSize, type } = txn.mustLocked(
-    "k",
-    10,
-  );
+  const { generation, minCommitTs, primary, shortValue, ttl, txnSize, type } = txn.mustLocked("k", 10);
   assert.equal(
     { generation, minCommitTs, ttl, type },
     {
@@ -149,8 +139,7 @@ test("insert: AlreadyExist if the transaction or an older one wrote a value", ()
   const txn = new TxnMust();
   txn.mustPrewrite([put("old", "v"), put("gone", "v")], "old", 1);
   txn.mustCommit(["old", "gone"], 1, 2);
-  const inserting = (key: string, generation: number) =>
-    flushRequest([insert(key, "v")], "p", 10, generation);
+  const inserting = (key: string, generation: number) => flushRequest([insert(key, "v")], "p", 10, generation);
   txn.mustErr("alreadyExist", inserting("old", 1));
   txn.mustErr("alreadyExist", flushRequest([checkNotExists("old")], "p", 10, 1));
   flush(txn, 1, [put("mine", "v"), del("gone")]);

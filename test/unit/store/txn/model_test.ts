@@ -12,12 +12,7 @@ import { Prng } from "../../../../src/base/index.js";
 import { IS_REPLAY, seedsFrom } from "../../../support/seeds.js";
 import { CommandSource } from "../../../support/txn/model_gen.js";
 import { effectsOf, RealPercolator } from "../../../support/txn/model_real.js";
-import {
-  type ModelAnswer,
-  type ModelCommand,
-  run,
-  scan,
-} from "../../../support/txn/percolator_commands.js";
+import { type ModelAnswer, type ModelCommand, run, scan } from "../../../support/txn/percolator_commands.js";
 import {
   type Changes,
   MAX,
@@ -101,8 +96,7 @@ class History {
 
   private between(): void {
     const { prng } = this;
-    while (this.writes.length > 0 && prng.ratio(1, 2))
-      this.applyOne(prng.below(this.writes.length));
+    while (this.writes.length > 0 && prng.ratio(1, 2)) this.applyOne(prng.below(this.writes.length));
     if (prng.ratio(1, 3)) this.read();
     if (prng.ratio(1, 60)) {
       this.log.push("the leader's memory is lost");
@@ -297,9 +291,7 @@ test("100,000 random commands: answers, locks, records and reads are those of th
     }
   }
   if (IS_REPLAY) return;
-  const wanted = Object.entries(MUST_BE_SEEN).flatMap(([kind, names]) =>
-    names.map((name) => `${kind} ${name}`),
-  );
+  const wanted = Object.entries(MUST_BE_SEEN).flatMap(([kind, names]) => names.map((name) => `${kind} ${name}`));
   const missing = wanted.filter((name) => !seen.has(name));
   assert.equal(missing, [], "the histories show all of this");
 });

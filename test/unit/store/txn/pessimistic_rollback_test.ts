@@ -81,10 +81,7 @@ test("no keys: many locks of others are passed in bounded steps", () => {
   const others = Array.from({ length: 5000 }, (_, index) => name(index));
   txn.mustAcquirePessimisticLock(others, name(0), 20, 20);
   txn.mustAcquirePessimisticLock("z", "z", 10, 10);
-  const first = commandOf("pessimisticRollback").scan?.(
-    { request: rollbackAll(10n) },
-    txn.context(),
-  );
+  const first = commandOf("pessimisticRollback").scan?.({ request: rollbackAll(10n) }, txn.context());
   if (first?.ok !== true) throw new Error("the scan succeeds");
   assert.equal(first.value?.scannedKeys, []);
   assert.equal(first.value?.resumeKey, encode(name(1024)));
@@ -123,8 +120,7 @@ function keyed(key: string, startTs: bigint): KeyedLock {
 
 function memoryOf(locks: readonly KeyedLock[]): MemoryLocks {
   return {
-    get: (key): Lock | undefined =>
-      locks.find((entry) => Buffer.compare(entry.key, key) === 0)?.lock,
+    get: (key): Lock | undefined => locks.find((entry) => Buffer.compare(entry.key, key) === 0)?.lock,
     range: (start, end) => locks.filter(({ key }) => keyInRange(key, start, end)),
   };
 }

@@ -8,14 +8,7 @@ import { utf8 } from "../../../../src/base/index.js";
 import { keyToRaw, WRITE_TYPE } from "../../../../src/format/codec/index.js";
 import type { Mutation } from "../../../../src/store/txn/index.js";
 import { TxnMust } from "../../../support/txn/must.js";
-import {
-  asyncCommit,
-  checkNotExists,
-  del,
-  insert,
-  lockOnly,
-  put,
-} from "../../../support/txn/requests.js";
+import { asyncCommit, checkNotExists, del, insert, lockOnly, put } from "../../../support/txn/requests.js";
 
 const PUT = { type: WRITE_TYPE.put, shortValue: utf8("old") } as const;
 const CHECK = { pessimisticAction: "doConstraintCheck" } as const;
@@ -219,10 +212,7 @@ test("assertion Exist vs none or Delete, NotExist vs Put: AssertionFailed", () =
 
 test("assertions that hold, and level Off, let the prewrite pass", () => {
   const holds = withPut("k", 5n, 6n);
-  const mutations = [
-    put("k", "v", { assertion: "exist" }),
-    put("n", "v", { assertion: "notExist" }),
-  ];
+  const mutations = [put("k", "v", { assertion: "exist" }), put("n", "v", { assertion: "notExist" })];
   holds.mustPrewrite(mutations, "k", 10, { assertionLevel: "strict" });
   const off = withPut("k", 5n, 6n);
   off.mustPrewrite([put("k", "v", { assertion: "notExist" })], "k", 10, { assertionLevel: "off" });

@@ -131,8 +131,7 @@ class Reader {
   }
 
   check(): void {
-    const blocks = (lock: Lock): Lock | undefined =>
-      lock.minCommitTs <= this.readTs ? lock : undefined;
+    const blocks = (lock: Lock): Lock | undefined => (lock.minCommitTs <= this.readTs ? lock : undefined);
     const checked = this.txn.concurrencyManager.readKeyCheck(encode(this.key), blocks);
     if (!checked.ok) this.blocked = true;
   }
@@ -155,11 +154,7 @@ type ReaderStep = "raise" | "check" | "snapshot";
 type WriterStep = "lock" | "compute" | "publish" | "write" | "release";
 const READER: readonly ReaderStep[] = ["raise", "check", "snapshot"];
 /** Steps of one turn of the event loop: nothing comes between them. */
-const WRITER: readonly (readonly WriterStep[])[] = [
-  ["lock", "compute", "publish"],
-  ["write"],
-  ["release"],
-];
+const WRITER: readonly (readonly WriterStep[])[] = [["lock", "compute", "publish"], ["write"], ["release"]];
 
 /** The writer of an async commit, step by step, in whatever order. */
 class Writer {
@@ -197,10 +192,7 @@ class Writer {
 }
 
 /** Returns the first interleaving in which a read misses a commit at or below its timestamp. */
-function anomaly(
-  writer: readonly (readonly WriterStep[])[],
-  reader: readonly ReaderStep[],
-): string | undefined {
+function anomaly(writer: readonly (readonly WriterStep[])[], reader: readonly ReaderStep[]): string | undefined {
   const readTs = 40n;
   const turns = writer.length;
   for (let first = 0; first <= turns; first++) {

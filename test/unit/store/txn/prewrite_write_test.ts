@@ -6,11 +6,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { U64_MAX, utf8 } from "../../../../src/base/index.js";
 import { keyAppendTs, LOCK_TYPE, TS_MAX, WRITE_TYPE } from "../../../../src/format/codec/index.js";
-import type {
-  PrewriteRequest,
-  PrewriteResult,
-  WriteOutcome,
-} from "../../../../src/store/txn/index.js";
+import type { PrewriteRequest, PrewriteResult, WriteOutcome } from "../../../../src/store/txn/index.js";
 import { TxnMust } from "../../../support/txn/must.js";
 import {
   asyncCommit,

@@ -117,10 +117,7 @@ test("full: batches of 256; write size >= 32 KiB is written before the next batc
   const sizes: number[] = [];
   let state: CommandState<"resolveLock"> | undefined = { request };
   while (state !== undefined) {
-    const scanned: ReturnType<NonNullable<typeof command.scan>> | undefined = command.scan?.(
-      state,
-      txn.context(),
-    );
+    const scanned: ReturnType<NonNullable<typeof command.scan>> | undefined = command.scan?.(state, txn.context());
     if (scanned?.ok !== true || scanned.value === undefined) break;
     assert.ok((scanned.value.scannedKeys?.length ?? 0) <= 256, "a batch is 256 locks");
     const step: Step = txn.process<"resolveLock">(scanned.value);
@@ -164,9 +161,7 @@ test("full: a lock that went between scan and write is passed, whoever has the k
   txn.mustPrewrite([put("b", "9")], "b", 30);
   const step = txn.process<"resolveLock">(scanned.value);
   if (!step.ok || step.value.type !== "write") throw new Error("the one step succeeds");
-  assert.equal(step.value.released, [
-    { startTs: 10n, commitTs: 20n, key: encode("c"), pessimistic: false },
-  ]);
+  assert.equal(step.value.released, [{ startTs: 10n, commitTs: 20n, key: encode("c"), pessimistic: false }]);
   txn.mustLocked("b", 30);
 });
 

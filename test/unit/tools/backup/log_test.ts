@@ -7,11 +7,7 @@ import { backupPlace } from "../../../../src/engine/external_storage/index.js";
 import { composeTs } from "../../../../src/format/codec/index.js";
 import { pauseMs, wantsBase } from "../../../../src/tools/backup/continuous/rules/base_times.js";
 import { oldestNeeded } from "../../../../src/tools/backup/continuous/rules/retention.js";
-import {
-  packChanges,
-  SegmentBuilder,
-  type SegmentHead,
-} from "../../../../src/tools/backup/log/segment.js";
+import { packChanges, SegmentBuilder, type SegmentHead } from "../../../../src/tools/backup/log/segment.js";
 import { type BaseMark, LogTarget } from "../../../../src/tools/backup/log/target.js";
 import { pastPairs } from "../../../../src/tools/backup/restore/past.js";
 import type { Manifest, Part } from "../../../../src/tools/backup/snapshot/manifest.js";
@@ -78,12 +74,7 @@ test("the pairs of a moment are those of a map, however little memory there is",
       .sort();
     for (const bytesMax of [undefined, 4000]) {
       const found: string[] = [];
-      for await (const pair of pastPairs(
-        point,
-        PARTS[0] as Part,
-        { start: EMPTY_BYTES, end: EMPTY_BYTES },
-        bytesMax,
-      ))
+      for await (const pair of pastPairs(point, PARTS[0] as Part, { start: EMPTY_BYTES, end: EMPTY_BYTES }, bytesMax))
         found.push(line(pair));
       assert.equal(found, expected);
     }
@@ -111,28 +102,15 @@ function markAt(hours: number): BaseMark {
 test("a base is wanted after a gap, and when the log has grown long or old", () => {
   const wants = (more: Partial<SegmentHead>): boolean =>
     wantsBase([markAt(1)], headOf(2, { toTs: hour(2), ...more }), TIMING);
-  const reasons = [
-    { wholeSinceTs: hour(1.5) },
-    { logBytes: 3 * GIB },
-    { number: 30_000 },
-    { toTs: hour(200) },
-  ];
-  assert.equal([{}, { logBytes: 2 * GIB }, ...reasons].map(wants), [
-    false,
-    false,
-    true,
-    true,
-    true,
-    true,
-  ]);
+  const reasons = [{ wholeSinceTs: hour(1.5) }, { logBytes: 3 * GIB }, { number: 30_000 }, { toTs: hour(200) }];
+  assert.equal([{}, { logBytes: 2 * GIB }, ...reasons].map(wants), [false, false, true, true, true, true]);
 });
 
 test("constant gaps cause about a base an hour, and a rare one a base at once", () => {
   const marks: BaseMark[] = [];
   for (let nowMs = 0; nowMs < 48 * HOUR_MS; nowMs += 10_000) {
     const toTs = composeTs(BigInt(nowMs), 0n);
-    if (pauseMs(marks, headOf(2, { toTs }), TIMING) === 0)
-      marks.push({ ...markAt(0), firstTs: toTs });
+    if (pauseMs(marks, headOf(2, { toTs }), TIMING) === 0) marks.push({ ...markAt(0), firstTs: toTs });
   }
   assert.ok(marks.length > 48 && marks.length < 80, `${marks.length}`);
   assert.is(pauseMs(marks, headOf(2, { toTs: hour(49) }), TIMING), 0);

@@ -12,8 +12,7 @@ test("old hosts take a target back from a restored store, but not from their rec
     end: { number: 1, head: { id: "s" } },
     newestTs: 1n,
   };
-  const kindBeside = (successor: object) =>
-    positionOf({ ...facts, generations: [own, successor] } as never).kind;
+  const kindBeside = (successor: object) => positionOf({ ...facts, generations: [own, successor] } as never).kind;
   assert.is(kindBeside(next), "resume");
   assert.is(kindBeside({ ...next, recoveryId: "o" }), "refuse");
 });

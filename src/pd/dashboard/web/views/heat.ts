@@ -248,9 +248,7 @@ export const HEAT: View = {
           })),
         ),
       ),
-      rows === 0
-        ? h("p", { class: "empty" }, "No Region has reported yet.")
-        : map(page, heat as HeatJson),
+      rows === 0 ? h("p", { class: "empty" }, "No Region has reported yet.") : map(page, heat as HeatJson),
       h(
         "p",
         { class: "muted small" },

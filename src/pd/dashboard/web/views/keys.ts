@@ -5,14 +5,7 @@ import { jsonLines } from "../json.js";
 import { hrefOf, type Page, type Query, type View } from "../page.js";
 import { badge, bytes, type Column, choice, table, textLines } from "../parts.js";
 import { count, dateTime, duration, size, timeOfTs, typedToHex } from "../text.js";
-import type {
-  ChangedJson,
-  KeysJson,
-  KeyspacesJson,
-  PairJson,
-  ValueJson,
-  VersionJson,
-} from "../types.js";
+import type { ChangedJson, KeysJson, KeyspacesJson, PairJson, ValueJson, VersionJson } from "../types.js";
 
 const KINDS = [
   { kind: "raw", text: "Raw" },
@@ -98,10 +91,7 @@ function wholeValue(page: Page, hex: string, length: number, decoded?: string): 
   return h("div", { class: "value" }, shown);
 }
 
-function versionColumns(
-  page: Page,
-  versions: readonly VersionJson[],
-): readonly Column<VersionJson>[] {
+function versionColumns(page: Page, versions: readonly VersionJson[]): readonly Column<VersionJson>[] {
   const expires: Column<VersionJson> = {
     title: "Expires",
     cell: ({ expiresTs }) => timeCell(expiresTs),
@@ -148,12 +138,7 @@ function content(page: Page, shown: ValueJson): Child {
   if (value === undefined) return h("p", {}, "This key is gone.");
   return [
     wholeValue(page, value, valueBytes, decoded),
-    h(
-      "p",
-      { class: "muted small" },
-      size(valueBytes),
-      ttlSeconds !== undefined && [", expires ", expiry(ttlSeconds)],
-    ),
+    h("p", { class: "muted small" }, size(valueBytes), ttlSeconds !== undefined && [", expires ", expiry(ttlSeconds)]),
   ];
 }
 
@@ -166,9 +151,7 @@ function details(page: Page): Child {
     "section",
     { class: "panel" },
     h("h2", {}, keyText(key, shown?.array, 200), " ", h("small", {}, close)),
-    shown === undefined
-      ? h("p", {}, "Asking the store …")
-      : [layouts(page, shown), content(page, shown)],
+    shown === undefined ? h("p", {}, "Asking the store …") : [layouts(page, shown), content(page, shown)],
   );
 }
 
@@ -195,8 +178,7 @@ function form(page: Page): Child {
       }),
     );
   const keyspace = page.query.get("keyspace") ?? DEFAULT_KEYSPACE;
-  const onchange = ({ currentTarget }: Event): void =>
-    (currentTarget as HTMLSelectElement).form?.requestSubmit();
+  const onchange = ({ currentTarget }: Event): void => (currentTarget as HTMLSelectElement).form?.requestSubmit();
   const options = [...new Set([...keyspaces, keyspace])].map((name) =>
     h("option", { value: name, selected: name === keyspace }, name),
   );
@@ -207,19 +189,16 @@ function form(page: Page): Child {
     input("prefix", "Key begins with", 'user/, ["user"] or 0x…', page.query.get("prefix")),
     input("contains", "Key or value contains", "text or 0x…", page.query.get("contains")),
     input("start", "From key", 'user/7, ["user",7] or 0x…'),
-    hasKeyspaces &&
-      h("label", {}, "Keyspace", h("select", { name: "keyspace", onchange }, options)),
+    hasKeyspaces && h("label", {}, "Keyspace", h("select", { name: "keyspace", onchange }, options)),
     h("button", {}, "Show"),
   );
 }
 
 function list(page: Page, { examined, next, pairs }: KeysJson): Child {
-  const from = (start: string | undefined): string =>
-    hrefOf("keys", given(page, { start, key: undefined }));
+  const from = (start: string | undefined): string => hrefOf("keys", given(page, { start, key: undefined }));
   const isSearch = Boolean(page.query.get("contains"));
   const none = isSearch || page.query.get("prefix") ? "No key fits." : "No key from here on.";
-  const hint =
-    kindOf(page) === "txn" ? "" : " Keys that transactions wrote are under Transactional.";
+  const hint = kindOf(page) === "txn" ? "" : " Keys that transactions wrote are under Transactional.";
   const empty = next === undefined ? none + hint : "No key fits so far; Next searches further.";
   return [
     table("Keys", columns(page, pairs), pairs, ({ key }) => key, empty),

@@ -7,8 +7,7 @@ import type { OperatorJson, OperatorsJson } from "../types.js";
 
 let all: OperatorsJson | undefined;
 
-const regionLink = (id: number) =>
-  h("a", { href: hrefOf("regions", { region: id, find: id }) }, String(id));
+const regionLink = (id: number) => h("a", { href: hrefOf("regions", { region: id, find: id }) }, String(id));
 
 const TONES: Readonly<Record<string, Tone>> = { success: "good", timeout: "bad", canceled: "warn" };
 
@@ -45,11 +44,7 @@ export const OPERATORS: View = {
     const { finished, running, running_total, waiting, waiting_total } = all;
     const keyOf = ({ desc, region_id }: OperatorJson): string => `${region_id} ${desc}`;
     return [
-      h(
-        "p",
-        { class: "muted" },
-        "An operator is a plan of PD for one Region: move a replica, a leader …",
-      ),
+      h("p", { class: "muted" }, "An operator is a plan of PD for one Region: move a replica, a leader …"),
       h("h2", {}, `Under way (${whole(running_total)})`),
       table("Operators under way", COLUMNS, running, keyOf, "PD changes nothing now."),
       waiting_total > 0 && [

@@ -41,24 +41,20 @@ function storeState({ disk, health, isBusy, state }: StoreJson): [tone: Tone, te
 const STORE_COLUMNS: readonly Column<StoreJson>[] = [
   {
     title: "Store",
-    cell: ({ id }) =>
-      h("a", { class: "whole", href: hrefOf("regions", { store: id }) }, storeName(id)),
+    cell: ({ id }) => h("a", { class: "whole", href: hrefOf("regions", { store: id }) }, storeName(id)),
   },
   {
     title: "State",
     cell: (store) => [
       badge(...storeState(store)),
-      !store.isLost &&
-        h("small", { class: "label" }, `began ${duration(age(store.startedMs))} ago`),
+      !store.isLost && h("small", { class: "label" }, `began ${duration(age(store.startedMs))} ago`),
     ],
   },
   {
     title: "Address",
     cell: ({ address, labels }) => [
       withAddresses(address),
-      Object.entries(labels).map(([key, value]) =>
-        h("small", { class: "label" }, `${key}=${value}`),
-      ),
+      Object.entries(labels).map(([key, value]) => h("small", { class: "label" }, `${key}=${value}`)),
     ],
   },
   { title: "Regions", isNumber: true, cell: ({ regions }) => whole(regions) },
@@ -86,11 +82,7 @@ function problemsOf({ regions, stores }: OverviewJson): Child {
     .filter(({ health }) => health === "silent")
     .map(({ address, id, leaders, regions: held }) => {
       const role = `It holds ${count(held, "Region")} and led ${whole(leaders)} of them.`;
-      return h(
-        "p",
-        { class: "notice bad" },
-        withAddresses(`${storeName(id)} at ${address} does not answer. ${role}`),
-      );
+      return h("p", { class: "notice bad" }, withAddresses(`${storeName(id)} at ${address} does not answer. ${role}`));
     });
   const wrong = Object.entries(regions.problems).map(([name, number]) =>
     h(
@@ -116,16 +108,10 @@ function holdsOf({ pauses, temporary }: OverviewJson): Child {
   const longest = Math.max(...temporary.map(({ leftMs }) => leftMs));
   return [
     pauses.map(({ leftMs, scheduler }) =>
-      notice(
-        `${scheduler} is paused ${lasting(leftMs)}`,
-        `rutile ctl scheduler resume ${scheduler}`,
-      ),
+      notice(`${scheduler} is paused ${lasting(leftMs)}`, `rutile ctl scheduler resume ${scheduler}`),
     ),
     temporary.length > 0 &&
-      notice(
-        `PD has temporary settings ${lasting(longest)}: ${values}`,
-        "rutile ctl config end-temporary",
-      ),
+      notice(`PD has temporary settings ${lasting(longest)}: ${values}`, "rutile ctl config end-temporary"),
   ];
 }
 
@@ -133,9 +119,7 @@ function leadership({ count: all, leaderless, unavailable }: OverviewJson["regio
   if (all === 0) return "none yet";
   if (unavailable === undefined) return "all have a leader";
   const { withoutMajority } = unavailable;
-  return withoutMajority > 0
-    ? `${whole(withoutMajority)} without a majority`
-    : `${whole(leaderless)} without a leader`;
+  return withoutMajority > 0 ? `${whole(withoutMajority)} without a majority` : `${whole(leaderless)} without a leader`;
 }
 
 function figures(page: Page, overview: OverviewJson): Child {
@@ -153,12 +137,7 @@ function figures(page: Page, overview: OverviewJson): Child {
   return h(
     "dl",
     { class: "tiles" },
-    tile(
-      "Stores",
-      `${answering} of ${present.length}`,
-      "answer",
-      answering < present.length ? "bad" : "good",
-    ),
+    tile("Stores", `${answering} of ${present.length}`, "answer", answering < present.length ? "bad" : "good"),
     tile("Regions", whole(regions.count), leadership(regions), isOut ? "bad" : "plain"),
     tile("Data", size(used), "with replicas and logs"),
     tile("Commands", rates === undefined ? "–" : short(commands), "a second"),

@@ -1,25 +1,10 @@
 /** The queues of programs, and the jobs and schedules of one. It only reads. */
-import {
-  type Answered,
-  answerTo,
-  ask,
-  keyspaceChoice,
-  keyspaceIn,
-  keyspaceNames,
-  withheld,
-} from "../answers.js";
+import { type Answered, answerTo, ask, keyspaceChoice, keyspaceIn, keyspaceNames, withheld } from "../answers.js";
 import { type Child, h } from "../dom.js";
 import { hrefOf, type Page, type Query, type View } from "../page.js";
 import { bytes, type Column, choice, table, textLines } from "../parts.js";
 import { dateTime, whole } from "../text.js";
-import type {
-  JobJson,
-  JobStateJson,
-  JobsJson,
-  QueuesJson,
-  ScheduleJson,
-  ShownValue,
-} from "../types.js";
+import type { JobJson, JobStateJson, JobsJson, QueuesJson, ScheduleJson, ShownValue } from "../types.js";
 
 type QueueJson = QueuesJson["queues"][number];
 
@@ -45,10 +30,8 @@ function hrefTo(page: Page, query: Query): string {
   return hrefOf("queues", { ...keyspaceIn(page), ...query });
 }
 
-const counted = (count: number, most: number): string =>
-  `${whole(count)}${count >= most ? "+" : ""}`;
-const text = (given: string | undefined): Child =>
-  given === undefined ? "–" : textLines(given.split("\n"));
+const counted = (count: number, most: number): string => `${whole(count)}${count >= most ? "+" : ""}`;
+const text = (given: string | undefined): Child => (given === undefined ? "–" : textLines(given.split("\n")));
 const time = (ms: number | undefined): Child =>
   ms === undefined ? "–" : h("span", { class: "unbroken" }, dateTime(ms));
 
@@ -146,13 +129,7 @@ function drawJobs(page: Page, { countedMax, counts, jobs, next, schedules }: Job
     isChosen: each === state,
   }));
   return [
-    h(
-      "h2",
-      {},
-      text(`${queue}`),
-      " ",
-      h("small", {}, h("a", { href: hrefTo(page, {}) }, "All queues")),
-    ),
+    h("h2", {}, text(`${queue}`), " ", h("small", {}, h("a", { href: hrefTo(page, {}) }, "All queues"))),
     h("div", { class: "controls" }, choice("State", states)),
     table("Jobs", JOB_COLUMNS, jobs, ({ id }) => id, "No job is in this state."),
     h(
@@ -161,12 +138,7 @@ function drawJobs(page: Page, { countedMax, counts, jobs, next, schedules }: Job
       after !== undefined && h("a", { href: hrefTo(page, { queue, state }) }, "First jobs"),
       next !== undefined && h("a", { href: hrefTo(page, { queue, state, after: next }) }, "Next"),
     ),
-    h(
-      "p",
-      { class: "muted small" },
-      h("code", {}, "rutile ctl queue"),
-      " retries and discards jobs.",
-    ),
+    h("p", { class: "muted small" }, h("code", {}, "rutile ctl queue"), " retries and discards jobs."),
     schedules.length > 0 && [
       h("h2", {}, "Schedules"),
       table("Schedules", SCHEDULE_COLUMNS, schedules, ({ name }) => name),

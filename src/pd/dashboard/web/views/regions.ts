@@ -41,8 +41,7 @@ function columns(page: Page): readonly Column<RegionJson>[] {
   return [
     {
       title: "Region",
-      cell: ({ id }) =>
-        h("a", { href: hrefOf("regions", filters(page, { region: id })) }, String(id)),
+      cell: ({ id }) => h("a", { href: hrefOf("regions", filters(page, { region: id })) }, String(id)),
     },
     { title: "From", cell: ({ start }) => boundary(start, "first key") },
     { title: "To", cell: ({ end }) => boundary(end, "last key") },
@@ -92,12 +91,7 @@ function details(page: Page): Child {
   const close = h("a", { href: hrefOf("regions", filters(page, { region: undefined })) }, "Close");
   const head = h("h2", {}, `Region ${id} `, h("small", {}, close));
   if (chosen === undefined || String(chosen.id) !== id) {
-    return h(
-      "section",
-      { class: "panel" },
-      head,
-      h("p", {}, "There is no such Region, or not yet."),
-    );
+    return h("section", { class: "panel" }, head, h("p", {}, "There is no such Region, or not yet."));
   }
   const rows = chosen.peers.map((peer): PeerRow => {
     const answer = raft?.stores.find((store) => store.id === peer.store);
@@ -109,9 +103,7 @@ function details(page: Page): Child {
     head,
     h("p", {}, boundary(chosen.start, "first key"), " to ", boundary(chosen.end, "last key")),
     h("p", { class: "muted" }, `Epoch: version ${chosen.version}, conf_ver ${chosen.confVer}`),
-    chosen.problems.map((name) =>
-      h("p", { class: "notice warn" }, `It has ${PROBLEMS[name] ?? name}.`),
-    ),
+    chosen.problems.map((name) => h("p", { class: "notice warn" }, `It has ${PROBLEMS[name] ?? name}.`)),
     table(`Replicas of Region ${id}`, PEER_COLUMNS, rows, (peer) => peer.id),
   );
 }
@@ -132,9 +124,7 @@ function form(page: Page): Child {
       h(
         "select",
         { name },
-        options.map(([value, text]) =>
-          h("option", { value, selected: (page.query.get(name) ?? "") === value }, text),
-        ),
+        options.map(([value, text]) => h("option", { value, selected: (page.query.get(name) ?? "") === value }, text)),
       ),
     );
   const stores = page.overview?.stores.map(({ id }) => [String(id), storeName(id)] as const) ?? [];
@@ -163,10 +153,8 @@ function form(page: Page): Child {
 function pager(page: Page, { regions, total }: RegionsJson): Child {
   const from = Number(page.query.get("from") ?? 0);
   const link = (text: string, to: number, isPossible: boolean): Child =>
-    isPossible &&
-    h("a", { href: hrefOf("regions", filters(page, { from: to || undefined })) }, text);
-  const range =
-    regions.length === 0 ? "" : `, ${whole(from + 1)} to ${whole(from + regions.length)} shown`;
+    isPossible && h("a", { href: hrefOf("regions", filters(page, { from: to || undefined })) }, text);
+  const range = regions.length === 0 ? "" : `, ${whole(from + 1)} to ${whole(from + regions.length)} shown`;
   return h(
     "nav",
     { class: "pager", "aria-label": "Pages" },

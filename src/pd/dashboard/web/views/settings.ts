@@ -37,10 +37,7 @@ export const SETTINGS: View = {
     if (config === undefined) return h("p", { class: "empty" }, "Asking PD and the stores …");
     const chosen = page.query.get("of") ?? "pd";
     const typed = page.query.get("find") ?? "";
-    const members = [
-      ["pd", "PD"],
-      ...config.stores.map(({ id }) => [String(id), storeName(id)]),
-    ] as const;
+    const members = [["pd", "PD"], ...config.stores.map(({ id }) => [String(id), storeName(id)])] as const;
     const links = members.map(([of = "", text = ""]) => ({
       text,
       href: hrefOf("settings", { of, find: typed }),
@@ -61,12 +58,7 @@ export const SETTINGS: View = {
         "div",
         { class: "controls" },
         choice("Of", links),
-        h(
-          "label",
-          {},
-          "Containing",
-          h("input", { type: "search", value: typed, oninput, placeholder: "gc, log …" }),
-        ),
+        h("label", {}, "Containing", h("input", { type: "search", value: typed, oninput, placeholder: "gc, log …" })),
       ),
       store !== undefined && storeProblems([store]),
       table("Settings", COLUMNS, fitting, ([name]) => name, "No setting contains this."),

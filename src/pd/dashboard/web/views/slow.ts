@@ -47,8 +47,7 @@ const COLUMNS: readonly Column<Row>[] = [
   {
     title: "Versions read",
     isNumber: true,
-    cell: ({ total_versions }) =>
-      total_versions === undefined ? "–" : whole(Number(total_versions)),
+    cell: ({ total_versions }) => (total_versions === undefined ? "–" : whole(Number(total_versions))),
   },
 ];
 

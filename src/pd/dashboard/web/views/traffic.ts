@@ -27,8 +27,7 @@ function history(page: Page): { times: number[]; rates: (Rates | undefined)[] } 
 function commandSeries(rates: readonly (Rates | undefined)[]): Series[] {
   const totals = new Map<string, number>();
   for (const each of rates)
-    for (const [kind, rate] of each?.commands ?? [])
-      totals.set(kind, (totals.get(kind) ?? 0) + rate);
+    for (const [kind, rate] of each?.commands ?? []) totals.set(kind, (totals.get(kind) ?? 0) + rate);
   const kinds = [...totals].sort(([, a], [, b]) => b - a).map(([kind]) => kind);
   const busy = kinds.filter((kind) => (totals.get(kind) ?? 0) > 0);
   const own = busy.slice(0, KINDS_MAX);
@@ -44,10 +43,7 @@ function commandSeries(rates: readonly (Rates | undefined)[]): Series[] {
   return [...lines, { name: "others", values: others }];
 }
 
-function perStore(
-  rates: readonly (Rates | undefined)[],
-  of: (rates: Rates) => ReadonlyMap<number, number>,
-): Series[] {
+function perStore(rates: readonly (Rates | undefined)[], of: (rates: Rates) => ReadonlyMap<number, number>): Series[] {
   const ids = new Set(rates.flatMap((each) => (each === undefined ? [] : [...of(each).keys()])));
   return [...ids]
     .sort((a, b) => a - b)
@@ -71,8 +67,7 @@ export const TRAFFIC: View = {
     }));
     const problems = storeProblems(page.loads.at(-1)?.stores ?? []);
     const controls = h("div", { class: "controls" }, choice("Stores", links));
-    if (times.length === 0)
-      return [controls, h("p", { class: "empty" }, "Looking for a few seconds …")];
+    if (times.length === 0) return [controls, h("p", { class: "empty" }, "Looking for a few seconds …")];
     const at = pointed === undefined ? undefined : Math.min(pointed, times.length - 1);
     const onPoint = (index: number | undefined): void => {
       pointed = index;

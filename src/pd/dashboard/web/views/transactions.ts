@@ -74,9 +74,7 @@ export const TRANSACTIONS: View = {
   },
   draw() {
     if (answers === undefined) return h("p", { class: "empty" }, "Asking the stores …");
-    const known = answers.stores.flatMap(({ id, value }) =>
-      value === undefined ? [] : [{ id, value }],
-    );
+    const known = answers.stores.flatMap(({ id, value }) => (value === undefined ? [] : [{ id, value }]));
     const waits = known.flatMap(({ value }) =>
       value.lock_waits.map(
         ({ key, txn, wait_for_txn, wait_ms }): Wait => ({
@@ -99,13 +97,7 @@ export const TRANSACTIONS: View = {
         ? h("p", { class: "empty" }, "No transaction waits for another.")
         : h("ul", { class: "tree" }, waitTrees(waits).map(tree)),
       h("h2", {}, "The most contended keys"),
-      table(
-        "Contended keys",
-        CONTENDED,
-        contended,
-        (row) => contended.indexOf(row),
-        "No recent conflict.",
-      ),
+      table("Contended keys", CONTENDED, contended, (row) => contended.indexOf(row), "No recent conflict."),
       h("h2", {}, "Commands under way, the oldest first"),
       table(
         "Commands under way",

@@ -17,9 +17,7 @@ const mark = ({ isEstimate }: Group): string => (isEstimate ? "~" : "");
 function columnsOf(page: Page): Column<Group>[] {
   const cell = ({ hex, kind, name }: Group) => {
     const text = textLines([kind === "rest" ? `(all from ${name} on)` : name]);
-    return kind === "prefix"
-      ? h("a", { href: hrefOf("usage", { ...keyspaceIn(page), prefix: hex }) }, text)
-      : text;
+    return kind === "prefix" ? h("a", { href: hrefOf("usage", { ...keyspaceIn(page), prefix: hex }) }, text) : text;
   };
   return [
     { title: "Prefix", cell },
@@ -32,16 +30,9 @@ export const USAGE: View = {
   title: "Usage",
   everyMs: 60_000,
   ...keyspaceView<UsageJson>("usage", "Prefixes", queryOf, (usage, page) => {
-    const note =
-      "Transactional keys and their values, without compression and old versions. ~ marks an estimate.";
+    const note = "Transactional keys and their values, without compression and old versions. ~ marks an estimate.";
     return [
-      table(
-        "Usage by prefix",
-        columnsOf(page),
-        usage.groups,
-        ({ hex, kind }) => kind + hex,
-        "No transactional keys.",
-      ),
+      table("Usage by prefix", columnsOf(page), usage.groups, ({ hex, kind }) => kind + hex, "No transactional keys."),
       h("p", { class: "muted small" }, note),
     ];
   }),

@@ -36,13 +36,7 @@ function ranged({ type: result, types }: Call, sign: string): (value: Int, a: In
 }
 
 define(
-  [
-    "PlusInt",
-    "PlusIntUnsignedUnsigned",
-    "PlusIntUnsignedSigned",
-    "PlusIntSignedUnsigned",
-    "PlusIntSignedSigned",
-  ],
+  ["PlusInt", "PlusIntUnsignedUnsigned", "PlusIntUnsignedSigned", "PlusIntSignedUnsigned", "PlusIntSignedSigned"],
   ["int", "int"],
   "int",
   (call) => {
@@ -63,13 +57,7 @@ define("IntDivideInt", ["int", "int"], "int", (call) => {
   return (a, b) => (b === 0 ? null : check(quotient(a, b), a, b));
 });
 define(
-  [
-    "ModInt",
-    "ModIntUnsignedUnsigned",
-    "ModIntUnsignedSigned",
-    "ModIntSignedUnsigned",
-    "ModIntSignedSigned",
-  ],
+  ["ModInt", "ModIntUnsignedUnsigned", "ModIntUnsignedSigned", "ModIntSignedUnsigned", "ModIntSignedSigned"],
   ["int", "int"],
   "int",
   () => (a, b) => (b === 0 ? null : remainder(a, b)),
@@ -80,24 +68,9 @@ const finite = (value: number, type: string, operation: () => string): number =>
   throw outOfRange(type, operation());
 };
 
-define(
-  "PlusReal",
-  ["real", "real"],
-  "real",
-  () => (a, b) => finite(a + b, "DOUBLE", () => `(${a} + ${b})`),
-);
-define(
-  "MinusReal",
-  ["real", "real"],
-  "real",
-  () => (a, b) => finite(a - b, "DOUBLE", () => `(${a} - ${b})`),
-);
-define(
-  "MultiplyReal",
-  ["real", "real"],
-  "real",
-  () => (a, b) => finite(a * b, "REAL", () => `(${a} * ${b})`),
-);
+define("PlusReal", ["real", "real"], "real", () => (a, b) => finite(a + b, "DOUBLE", () => `(${a} + ${b})`));
+define("MinusReal", ["real", "real"], "real", () => (a, b) => finite(a - b, "DOUBLE", () => `(${a} - ${b})`));
+define("MultiplyReal", ["real", "real"], "real", () => (a, b) => finite(a * b, "REAL", () => `(${a} * ${b})`));
 define("DivideReal", ["real", "real"], "real", ({ ctx }) => (a, b) => {
   if (b === 0) return ctx.dividedByZero();
   const value = a / b;

@@ -14,10 +14,7 @@ const BINARY_MAX_BYTES = 255;
 export function parsedDocument(text: Uint8Array): JsonNode {
   const node = parseJson(charsOf(text));
   if (node !== undefined) return node;
-  throw new EvaluationError(
-    INVALID_JSON_TEXT,
-    `Invalid JSON text: '${textOf(text.subarray(0, 64))}'`,
-  );
+  throw new EvaluationError(INVALID_JSON_TEXT, `Invalid JSON text: '${textOf(text.subarray(0, 64))}'`);
 }
 
 define("CastIntAsJson", ["int"], "json", ({ types }) => {
@@ -48,10 +45,5 @@ define(
   "json",
   () => (time) => encodeJson(new JsonTime(time.kind === "date" ? time : time.as(time.kind, 6))),
 );
-define(
-  "CastDurationAsJson",
-  ["duration"],
-  "json",
-  () => (nanos) => encodeJson(new JsonDuration(nanos, 6)),
-);
+define("CastDurationAsJson", ["duration"], "json", () => (nanos) => encodeJson(new JsonDuration(nanos, 6)));
 define("CastJsonAsJson", ["json"], "json", () => (document) => document);

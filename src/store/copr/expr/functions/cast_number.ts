@@ -18,14 +18,7 @@ import {
 import { roundTime, type Time } from "../../datum/time.js";
 import type { Value } from "../../datum/value.js";
 import { ERROR, EvaluationError, outOfRange, PlanError } from "../../errors.js";
-import {
-  type FieldType,
-  fspOf,
-  isBinaryText,
-  isUnsigned,
-  TYPE,
-  UNSPECIFIED,
-} from "../../field_type.js";
+import { type FieldType, fspOf, isBinaryText, isUnsigned, TYPE, UNSPECIFIED } from "../../field_type.js";
 import { decodeJson } from "../../json/binary.js";
 import { JsonInt, type JsonNode } from "../../json/node.js";
 import { jsonText } from "../../json/text.js";
@@ -76,17 +69,11 @@ function textToInt({ ctx, type }: Pick<Call, "ctx" | "type">, text: string): Int
   const value = intOf(BigInt((match[1] as string).replace("+", "")));
   if (value < I64_MIN || value > U64_MAX) truncated(ctx, "INTEGER", text);
   else if (!unsigned && value > I64_MAX) {
-    ctx.warn(
-      ERROR.unknown,
-      "Cast to signed converted positive out-of-range integer to it's negative complement",
-    );
+    ctx.warn(ERROR.unknown, "Cast to signed converted positive out-of-range integer to it's negative complement");
   }
   const limited = value < I64_MIN ? intOf(I64_MIN) : value > U64_MAX ? U64_MAX : value;
   if (unsigned && limited < 0 && limited === value) {
-    ctx.warn(
-      ERROR.unknown,
-      "Cast to unsigned converted negative integer to it's positive complement",
-    );
+    ctx.warn(ERROR.unknown, "Cast to unsigned converted negative integer to it's positive complement");
   }
   return asBits(limited, unsigned);
 }
@@ -268,12 +255,7 @@ function jsonToReal(call: Call, node: JsonNode): number {
   return unfitting(call, "DOUBLE", node);
 }
 
-define(
-  "CastJsonAsReal",
-  ["json"],
-  "real",
-  (call) => (document) => jsonToReal(call, decodeJson(document)),
-);
+define("CastJsonAsReal", ["json"], "real", (call) => (document) => jsonToReal(call, decodeJson(document)));
 
 const cutDecimal = (value: Decimal): string => `Truncated incorrect DECIMAL value: '${value}'`;
 
@@ -340,8 +322,7 @@ define(
   "CastDurationAsDecimal",
   ["duration"],
   "decimal",
-  (call) => (nanos) =>
-    fittedDecimal(call.ctx, durationToDecimal(nanos, durationFsp(call)), call.type),
+  (call) => (nanos) => fittedDecimal(call.ctx, durationToDecimal(nanos, durationFsp(call)), call.type),
 );
 define("CastJsonAsDecimal", ["json"], "decimal", (call) => (document) => {
   const node = decodeJson(document);

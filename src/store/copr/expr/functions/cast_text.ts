@@ -50,19 +50,9 @@ define("CastRealAsString", ["real"], "string", (call) => {
   const print = call.types[0]?.tp === TYPE.float ? floatText : realText;
   return (value) => fitted(call, bytesOf(print(value)));
 });
-define(
-  "CastDecimalAsString",
-  ["decimal"],
-  "string",
-  (call) => (value) => fitted(call, bytesOf(value.toString())),
-);
+define("CastDecimalAsString", ["decimal"], "string", (call) => (value) => fitted(call, bytesOf(value.toString())));
 define("CastStringAsString", ["string"], "string", (call) => (text) => fitted(call, text));
-define(
-  "CastTimeAsString",
-  ["time"],
-  "string",
-  (call) => (time) => fitted(call, bytesOf(time.toString())),
-);
+define("CastTimeAsString", ["time"], "string", (call) => (time) => fitted(call, bytesOf(time.toString())));
 define(
   "CastDurationAsString",
   ["duration"],

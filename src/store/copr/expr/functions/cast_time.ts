@@ -43,32 +43,16 @@ function yearToTime({ ctx, type }: Call, value: Int): Time | null {
 define("CastIntAsTime", ["int"], "time", (call) => {
   const { ctx, type, types } = call;
   if (types[0]?.tp === TYPE.year) return (value) => yearToTime(call, value);
-  return (value) =>
-    timeOfNumber(value, timeKindOf(type), fspOf(type), ctx.zone) ?? ctx.invalidTime(value);
+  return (value) => timeOfNumber(value, timeKindOf(type), fspOf(type), ctx.zone) ?? ctx.invalidTime(value);
 });
 const numberToTime = ({ ctx, type }: Call, text: string): Time | null =>
   timeOfDecimal(text, timeKindOf(type), fspOf(type), ctx.zone) ?? ctx.invalidTime(text);
 
-define(
-  "CastRealAsTime",
-  ["real"],
-  "time",
-  (call) => (value) => numberToTime(call, realText(value)),
-);
-define(
-  "CastDecimalAsTime",
-  ["decimal"],
-  "time",
-  (call) => (value: Decimal) => numberToTime(call, value.toString()),
-);
+define("CastRealAsTime", ["real"], "time", (call) => (value) => numberToTime(call, realText(value)));
+define("CastDecimalAsTime", ["decimal"], "time", (call) => (value: Decimal) => numberToTime(call, value.toString()));
 define("CastStringAsTime", ["string"], "time", (call) => (text) => textToTime(call, textOf(text)));
 define("CastTimeAsTime", ["time"], "time", (call) => (time) => timeToTime(call, time));
-define(
-  "CastDurationAsTime",
-  ["duration"],
-  "time",
-  (call) => (nanos) => timeToTime(call, todayPlus(call, nanos)),
-);
+define("CastDurationAsTime", ["duration"], "time", (call) => (nanos) => timeToTime(call, todayPlus(call, nanos)));
 define("CastJsonAsTime", ["json"], "time", (call) => (document) => {
   const node = decodeJson(document);
   if (node instanceof JsonTime) return timeToTime(call, node.time);
@@ -100,24 +84,14 @@ define("CastIntAsDuration", ["int"], "duration", ({ ctx, type }) => (value) => {
   else ctx.truncated(ERROR.truncatedWrongValue, `Truncated incorrect time value: '${value}'`);
   return null;
 });
-define(
-  "CastRealAsDuration",
-  ["real"],
-  "duration",
-  (call) => (value) => textToDuration(call, realText(value), true),
-);
+define("CastRealAsDuration", ["real"], "duration", (call) => (value) => textToDuration(call, realText(value), true));
 define(
   "CastDecimalAsDuration",
   ["decimal"],
   "duration",
   (call) => (value) => textToDuration(call, value.toString(), true),
 );
-define(
-  "CastStringAsDuration",
-  ["string"],
-  "duration",
-  (call) => (text) => textToDuration(call, textOf(text)),
-);
+define("CastStringAsDuration", ["string"], "duration", (call) => (text) => textToDuration(call, textOf(text)));
 define(
   "CastTimeAsDuration",
   ["time"],

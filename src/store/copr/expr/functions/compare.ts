@@ -35,20 +35,13 @@ for (const name of ALL) {
       return compare(a as never, b as never) === 0 ? 1 : 0;
     };
   });
-  defineNullable(
-    `${name}IsNull` as SigName,
-    [kind],
-    "int",
-    () => (value) => (value === null ? 1 : 0),
-  );
+  defineNullable(`${name}IsNull` as SigName, [kind], "int", () => (value) => (value === null ? 1 : 0));
 }
 
 for (const name of ALL) {
   if (name === "VectorFloat32") continue;
   const kind = KIND_NAMES[name];
-  defineMany(`In${name}` as SigName, { args: [kind, kind], takesNull: true }, "int", (call) =>
-    inList(kind, call),
-  );
+  defineMany(`In${name}` as SigName, { args: [kind, kind], takesNull: true }, "int", (call) => inList(kind, call));
   defineMany(
     `Coalesce${name}` as SigName,
     { args: [kind], takesNull: true },
@@ -58,10 +51,7 @@ for (const name of ALL) {
 }
 
 /** IN: constants are looked up in a set, where their kind allows it; the others are compared. */
-function inList(
-  kind: EvalKind,
-  { constants, type }: Call,
-): (values: readonly Value[]) => Int | null {
+function inList(kind: EvalKind, { constants, type }: Call): (values: readonly Value[]) => Int | null {
   const identity = identityOf(kind, type) as ((value: Value) => unknown) | undefined;
   const compare = comparisonOf(kind, type) as (a: Value, b: Value) => number;
   const known = new Set<unknown>();
@@ -98,19 +88,13 @@ for (const name of ["Int", "Real", "Decimal"] as const) {
       "int",
       () => (value) => (value !== null && holds(value) ? 1 : 0),
     );
-    define(
-      `${name}Is${truth}WithNull` as SigName,
-      [kind],
-      "int",
-      () => (value) => (holds(value) ? 1 : 0),
-    );
+    define(`${name}Is${truth}WithNull` as SigName, [kind], "int", () => (value) => (holds(value) ? 1 : 0));
   }
 }
 
 /** Returns the value that comes last (`sign` 1) or first (-1) in an order. */
 function extreme<T>(compare: (a: T, b: T) => number, sign: number): (values: readonly T[]) => T {
-  return (values) =>
-    values.reduce((best, value) => (sign * compare(value, best) > 0 ? value : best));
+  return (values) => values.reduce((best, value) => (sign * compare(value, best) > 0 ? value : best));
 }
 
 for (const [word, sign] of [
@@ -123,16 +107,14 @@ for (const [word, sign] of [
       `${word}${name}` as SigName,
       { args: [kind, kind] },
       kind,
-      ({ type }) =>
-        extreme(comparisonOf(kind, type) as (a: Value, b: Value) => number, sign) as never,
+      ({ type }) => extreme(comparisonOf(kind, type) as (a: Value, b: Value) => number, sign) as never,
     );
   }
   defineMany(`${word}Date`, { args: ["time", "time"] }, "time", ({ type }) => {
     return extreme(comparisonOf("time", type) as (a: Value, b: Value) => number, sign) as never;
   });
   defineMany(`${word}String`, { args: ["string", "string"] }, "string", () => {
-    const compare = (a: Value, b: Value): number =>
-      Buffer.compare(a as Uint8Array, b as Uint8Array);
+    const compare = (a: Value, b: Value): number => Buffer.compare(a as Uint8Array, b as Uint8Array);
     return extreme(compare, sign) as never;
   });
 }
@@ -147,22 +129,16 @@ for (const [word, sign] of [
     ["Time", "datetime"],
   ] as const) {
     const choose = extreme(compareTimes, sign);
-    defineMany(
-      `${word}CmpStringAs${name}`,
-      { args: ["string", "string"] },
-      "string",
-      ({ ctx }) =>
-        (texts) => {
-          const times: Time[] = [];
-          for (const text of texts.map((value) => textOf(value as Uint8Array))) {
-            const fraction = /\.(\d+)/.exec(text)?.[1]?.length ?? 0;
-            const time = parseTime(text, kind, Math.min(6, fraction), ctx.zone);
-            if (time === undefined) return ctx.invalidTime(text);
-            times.push(time);
-          }
-          return bytesOf(choose(times).toString());
-        },
-    );
+    defineMany(`${word}CmpStringAs${name}`, { args: ["string", "string"] }, "string", ({ ctx }) => (texts) => {
+      const times: Time[] = [];
+      for (const text of texts.map((value) => textOf(value as Uint8Array))) {
+        const fraction = /\.(\d+)/.exec(text)?.[1]?.length ?? 0;
+        const time = parseTime(text, kind, Math.min(6, fraction), ctx.zone);
+        if (time === undefined) return ctx.invalidTime(text);
+        times.push(time);
+      }
+      return bytesOf(choose(times).toString());
+    });
   }
 }
 

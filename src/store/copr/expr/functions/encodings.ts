@@ -11,15 +11,9 @@ import { define, defineNullable } from "../signature.js";
 import { bytesOf, TEXT_MAX_BYTES, textOf } from "./strings.js";
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
-const plain = ({ buffer, byteOffset, length }: Buffer): Uint8Array =>
-  new Uint8Array(buffer, byteOffset, length);
+const plain = ({ buffer, byteOffset, length }: Buffer): Uint8Array => new Uint8Array(buffer, byteOffset, length);
 
-define(
-  "HexIntArg",
-  ["int"],
-  "string",
-  () => (value) => bytesOf(asU64(value).toString(16).toUpperCase()),
-);
+define("HexIntArg", ["int"], "string", () => (value) => bytesOf(asU64(value).toString(16).toUpperCase()));
 define("HexStrArg", ["string"], "string", () => (text) => bytesOf(hex(text).toUpperCase()));
 define("Bin", ["int"], "string", () => (value) => bytesOf(asU64(value).toString(2)));
 define("OctInt", ["int"], "string", () => (value) => bytesOf(asU64(value).toString(8)));
@@ -47,8 +41,7 @@ define("FromBase64", ["string"], "string", () => (text) => {
   return isWhole ? plain(Buffer.from(encoded, "base64")) : null;
 });
 
-const digest = (name: string, text: Uint8Array): Uint8Array =>
-  bytesOf(createHash(name).update(text).digest("hex"));
+const digest = (name: string, text: Uint8Array): Uint8Array => bytesOf(createHash(name).update(text).digest("hex"));
 
 define("MD5", ["string"], "string", () => (text) => digest("md5", text));
 define("SHA1", ["string"], "string", () => (text) => digest("sha1", text));
@@ -169,12 +162,7 @@ define("Inet6Ntoa", ["string"], "string", () => (bytes) => {
   return text === null ? null : bytesOf(text);
 });
 const isTrue = (value: boolean): Int => (value ? 1 : 0);
-defineNullable(
-  "IsIPv4",
-  ["string"],
-  "int",
-  () => (text) => isTrue(text !== null && isIPv4(textOf(text))),
-);
+defineNullable("IsIPv4", ["string"], "int", () => (text) => isTrue(text !== null && isIPv4(textOf(text))));
 defineNullable(
   "IsIPv6",
   ["string"],
@@ -185,17 +173,14 @@ defineNullable(
   "IsIPv4Compat",
   ["string"],
   "int",
-  () => (bytes) =>
-    isTrue(bytes?.length === 16 && bytes.subarray(0, 12).every((byte) => byte === 0)),
+  () => (bytes) => isTrue(bytes?.length === 16 && bytes.subarray(0, 12).every((byte) => byte === 0)),
 );
 defineNullable(
   "IsIPv4Mapped",
   ["string"],
   "int",
   () => (bytes) =>
-    isTrue(
-      bytes?.length === 16 && bytes.subarray(0, 12).every((byte, i) => byte === (i < 10 ? 0 : 255)),
-    ),
+    isTrue(bytes?.length === 16 && bytes.subarray(0, 12).every((byte, i) => byte === (i < 10 ? 0 : 255))),
 );
 
 define("UUID", [], "string", ({ ctx }) => () => {

@@ -26,14 +26,10 @@ const ERROR = { nullKey: 3158, rootPath: 3153, malformed: 1582 } as const;
 /** Returns the items of a list two by two. */
 function pairsOf(values: readonly Value[]): [first: Value, second: Value][] {
   if (values.length % 2 !== 0) {
-    throw new EvaluationError(
-      ERROR.malformed,
-      "Incorrect parameter count in the call to native function",
-    );
+    throw new EvaluationError(ERROR.malformed, "Incorrect parameter count in the call to native function");
   }
   const pairs: [Value, Value][] = [];
-  for (let i = 0; i < values.length; i += 2)
-    pairs.push([values[i] as Value, values[i + 1] as Value]);
+  for (let i = 0; i < values.length; i += 2) pairs.push([values[i] as Value, values[i + 1] as Value]);
   return pairs;
 }
 
@@ -52,12 +48,7 @@ define("JsonUnquoteSig", ["string"], "string", () => (text) => {
   return bytesOf(parsedDocument(text) as string);
 });
 define("JsonQuoteSig", ["string"], "string", () => (text) => bytewise(text, quoteJson));
-define(
-  "JsonTypeSig",
-  ["json"],
-  "string",
-  () => (document) => bytesOf(typeNameOf(decodeJson(document))),
-);
+define("JsonTypeSig", ["json"], "string", () => (document) => bytesOf(typeNameOf(decodeJson(document))));
 
 /** Whether a document contains another: each item of an array somewhere, each member of an object. */
 function* contains(whole: JsonNode, part: JsonNode): Descent<boolean> {
@@ -97,8 +88,7 @@ define("JsonMemberOfSig", ["json", "json"], "int", () => (value, list) => {
 const NEW_VALUES = {
   JsonSetSig: (_old: JsonNode | undefined, value: JsonNode) => value,
   JsonInsertSig: (old: JsonNode | undefined, value: JsonNode) => (old === undefined ? value : old),
-  JsonReplaceSig: (old: JsonNode | undefined, value: JsonNode) =>
-    old === undefined ? undefined : value,
+  JsonReplaceSig: (old: JsonNode | undefined, value: JsonNode) => (old === undefined ? undefined : value),
   // An array is appended item by item, as TiDB and TiKV do; MySQL appends it as one item.
   JsonArrayAppendSig: (old: JsonNode | undefined, value: JsonNode) =>
     old === undefined ? undefined : [old, value].flat(1),
@@ -124,10 +114,7 @@ defineMany("JsonRemoveSig", { args: ["json", "string"] }, "json", () => ([docume
   let node = nodeOf(document as Value);
   for (const path of paths.map(exactPath)) {
     if (path.legs.length === 0) {
-      throw new EvaluationError(
-        ERROR.rootPath,
-        "The path expression '$' is not allowed in this context.",
-      );
+      throw new EvaluationError(ERROR.rootPath, "The path expression '$' is not allowed in this context.");
     }
     node = changeAt(node, path, () => undefined);
   }
@@ -148,11 +135,7 @@ defineMany(
   () => (values) => {
     const members = new Map<string, JsonNode>();
     for (const [key, value] of pairsOf(values)) {
-      if (key === null)
-        throw new EvaluationError(
-          ERROR.nullKey,
-          "JSON documents may not contain NULL member names.",
-        );
+      if (key === null) throw new EvaluationError(ERROR.nullKey, "JSON documents may not contain NULL member names.");
       members.set(charsOf(key as Uint8Array), value === null ? null : nodeOf(value));
     }
     return encodeJson(members);
@@ -201,22 +184,17 @@ defineMany(
   "json",
   () => (values) => encodeJson(descend(merged(values.map(nodeOf)))),
 );
-defineMany(
-  "JsonMergePatchSig",
-  { args: ["json", "json"], takesNull: true },
-  "json",
-  () => (values) => {
-    // Only what follows the last value that is no object decides, NULL included.
-    let result: JsonNode | undefined;
-    values.forEach((value, i) => {
-      const node = value === null ? undefined : nodeOf(value);
-      if (node === undefined) result = undefined;
-      else if (i === 0 || !isObject(node)) result = node;
-      else if (result !== undefined) result = descend(patched(result, node));
-    });
-    return result === undefined ? null : encodeJson(result);
-  },
-);
+defineMany("JsonMergePatchSig", { args: ["json", "json"], takesNull: true }, "json", () => (values) => {
+  // Only what follows the last value that is no object decides, NULL included.
+  let result: JsonNode | undefined;
+  values.forEach((value, i) => {
+    const node = value === null ? undefined : nodeOf(value);
+    if (node === undefined) result = undefined;
+    else if (i === 0 || !isObject(node)) result = node;
+    else if (result !== undefined) result = descend(patched(result, node));
+  });
+  return result === undefined ? null : encodeJson(result);
+});
 
 /** The place of a document that an optional path names. */
 function placeOf(document: Value, path: Value | undefined): JsonNode | undefined {
@@ -232,9 +210,7 @@ defineMany("JsonLengthSig", WITH_PATH, "int", () => ([document, path]) => {
 });
 defineMany(["JsonKeysSig", "JsonKeys2ArgsSig"], WITH_PATH, "json", () => ([document, path]) => {
   const node = placeOf(document as Value, path);
-  return node !== undefined && isObject(node)
-    ? encodeJson(membersOf(node).map(({ key }) => key))
-    : null;
+  return node !== undefined && isObject(node) ? encodeJson(membersOf(node).map(({ key }) => key)) : null;
 });
 
 function depthOf(node: JsonNode): number {
@@ -247,12 +223,7 @@ function depthOf(node: JsonNode): number {
 define("JsonDepthSig", ["json"], "int", () => (document) => depthOf(decodeJson(document)));
 
 define("JsonValidJsonSig", ["json"], "int", () => () => 1);
-define(
-  "JsonValidStringSig",
-  ["string"],
-  "int",
-  () => (text) => (parseJson(charsOf(text)) === undefined ? 0 : 1),
-);
+define("JsonValidStringSig", ["string"], "int", () => (text) => (parseJson(charsOf(text)) === undefined ? 0 : 1));
 defineMany(
   "JsonValidOthersSig",
   { args: ["any"], repeated: 0, takesNull: true },

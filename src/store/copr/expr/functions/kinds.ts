@@ -42,26 +42,17 @@ const COMPARE: { readonly [K in EvalKind]: (a: Values[K], b: Values[K]) => numbe
 };
 
 /** Returns the comparison of values of a kind; text is compared by the collation of `type`. */
-export function comparisonOf<K extends EvalKind>(
-  kind: K,
-  type: FieldType,
-): (a: Values[K], b: Values[K]) => number {
+export function comparisonOf<K extends EvalKind>(kind: K, type: FieldType): (a: Values[K], b: Values[K]) => number {
   if (kind !== "string") return COMPARE[kind];
   const collator = collatorOf(type.collate);
-  return ((a: Uint8Array, b: Uint8Array) => collator.compare(a, b)) as (
-    a: Values[K],
-    b: Values[K],
-  ) => number;
+  return ((a: Uint8Array, b: Uint8Array) => collator.compare(a, b)) as (a: Values[K], b: Values[K]) => number;
 }
 
 /**
  * Returns a function from values to keys that are equal when the values are; undefined: the kind has
  * none, and only comparison tells.
  */
-export function identityOf(
-  kind: EvalKind,
-  type: FieldType,
-): ((value: never) => string | number | bigint) | undefined {
+export function identityOf(kind: EvalKind, type: FieldType): ((value: never) => string | number | bigint) | undefined {
   switch (kind) {
     case "int":
     case "enum":

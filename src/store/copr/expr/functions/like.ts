@@ -25,11 +25,7 @@ function pointsOf(text: Uint8Array): number[] {
   return points;
 }
 
-function tokensOf(
-  pattern: ArrayLike<number>,
-  escapeCode: number,
-  weightOf: (char: number) => Weight,
-): Token[] {
+function tokensOf(pattern: ArrayLike<number>, escapeCode: number, weightOf: (char: number) => Weight): Token[] {
   const tokens: Token[] = [];
   for (let i = 0; i < pattern.length; i++) {
     const char = pattern[i] as number;
@@ -100,8 +96,7 @@ function hasParts(text: Uint8Array, { texts, anyStart, anyEnd }: Parts): boolean
 const escapeOf = (value: Int): number => Number(BigInt(asU64(value)) & 0xffff_ffffn);
 
 /** Whether the characters of a pattern match exactly where its bytes do. */
-const isPlainUtf8 = (pattern: Uint8Array): boolean =>
-  isUtf8(pattern) && indexOf(pattern, REPLACEMENT_BYTES) < 0;
+const isPlainUtf8 = (pattern: Uint8Array): boolean => isUtf8(pattern) && indexOf(pattern, REPLACEMENT_BYTES) < 0;
 
 define("LikeSig", ["string", "string", "int"], "int", ({ type, constants }) => {
   const collator = collatorOf(type.collate);
@@ -112,8 +107,7 @@ define("LikeSig", ["string", "string", "int"], "int", ({ type, constants }) => {
   const weights = hasWeights ? (text: Uint8Array) => pointsOf(text).map(weightOf) : charsOf;
   const [, pattern, escapeCode] = constants;
   if (!(pattern instanceof Uint8Array) || escapeCode === undefined || escapeCode === null) {
-    return (text, given, code) =>
-      matches(weights(text), tokensOf(charsOf(given), escapeOf(code), weightOf)) ? 1 : 0;
+    return (text, given, code) => (matches(weights(text), tokensOf(charsOf(given), escapeOf(code), weightOf)) ? 1 : 0);
   }
   const [chars, code] = [charsOf(pattern), escapeOf(escapeCode as Int)];
   const isBytewise = !hasWeights && !chars.includes(code) && (readsBytes || isPlainUtf8(pattern));

@@ -32,18 +32,8 @@ define("BitAndSig", ["int", "int"], "int", () => (a, b) => unsigned(bits(a) & bi
 define("BitOrSig", ["int", "int"], "int", () => (a, b) => unsigned(bits(a) | bits(b)));
 define("BitXorSig", ["int", "int"], "int", () => (a, b) => unsigned(bits(a) ^ bits(b)));
 define("BitNegSig", ["int"], "int", () => (value) => unsigned(~bits(value)));
-define(
-  "LeftShift",
-  ["int", "int"],
-  "int",
-  () => (a, b) => (asU64(b) >= 64 ? 0 : unsigned(bits(a) << BigInt(b))),
-);
-define(
-  "RightShift",
-  ["int", "int"],
-  "int",
-  () => (a, b) => (asU64(b) >= 64 ? 0 : unsigned(bits(a) >> BigInt(b))),
-);
+define("LeftShift", ["int", "int"], "int", () => (a, b) => (asU64(b) >= 64 ? 0 : unsigned(bits(a) << BigInt(b))));
+define("RightShift", ["int", "int"], "int", () => (a, b) => (asU64(b) >= 64 ? 0 : unsigned(bits(a) >> BigInt(b))));
 define("BitCount", ["int"], "int", () => (value) => {
   let count = 0;
   for (let rest = bits(value); rest > 0n; rest &= rest - 1n) count++;

@@ -26,12 +26,7 @@ define("AbsInt", ["int"], "int", () => (value) => {
 });
 define("AbsUInt", ["int"], "int", () => (value) => value);
 define("AbsReal", ["real"], "real", () => Math.abs);
-define(
-  "AbsDecimal",
-  ["decimal"],
-  "decimal",
-  () => (value) => (value.isNegative ? value.negated() : value),
-);
+define("AbsDecimal", ["decimal"], "decimal", () => (value) => (value.isNegative ? value.negated() : value));
 
 /** Returns the nearest integer above (`up`) or below. */
 function bound(value: Decimal, up: boolean): Decimal {
@@ -92,12 +87,7 @@ define(
   "real",
   () => (value, count) => roundTo(value, digits(count), roundToEven),
 );
-define(
-  "TruncateReal",
-  ["real", "int"],
-  "real",
-  () => (value, count) => roundTo(value, digits(count), Math.trunc),
-);
+define("TruncateReal", ["real", "int"], "real", () => (value, count) => roundTo(value, digits(count), Math.trunc));
 
 /** Rounds an integer left of its point. */
 function roundedInt({ type }: Call, value: Int, count: Int, mode: "half" | "cut"): Int {
@@ -106,12 +96,7 @@ function roundedInt({ type }: Call, value: Int, count: Int, mode: "half" | "cut"
   return asBits(rounded, isUnsigned(type));
 }
 
-define(
-  "RoundWithFracInt",
-  ["int", "int"],
-  "int",
-  (call) => (value, count) => roundedInt(call, value, count, "half"),
-);
+define("RoundWithFracInt", ["int", "int"], "int", (call) => (value, count) => roundedInt(call, value, count, "half"));
 define(
   ["TruncateInt", "TruncateUint"],
   ["int", "int"],
@@ -149,8 +134,7 @@ define(
   "Log2Args",
   ["real", "real"],
   "real",
-  () => (base, value) =>
-    base > 0 && base !== 1 && value > 0 ? Math.log(value) / Math.log(base) : null,
+  () => (base, value) => (base > 0 && base !== 1 && value > 0 ? Math.log(value) / Math.log(base) : null),
 );
 
 function bounded(value: number, operation: () => string): number {
@@ -160,12 +144,7 @@ function bounded(value: number, operation: () => string): number {
 
 define("Exp", ["real"], "real", () => (value) => bounded(Math.exp(value), () => `exp(${value})`));
 define("Pow", ["real", "real"], "real", () => (a, b) => bounded(a ** b, () => `pow(${a}, ${b})`));
-define(
-  "Cot",
-  ["real"],
-  "real",
-  () => (value) => bounded(1 / Math.tan(value), () => `cot(${value})`),
-);
+define("Cot", ["real"], "real", () => (value) => bounded(1 / Math.tan(value), () => `cot(${value})`));
 define("Sin", ["real"], "real", () => Math.sin);
 define("Cos", ["real"], "real", () => Math.cos);
 define("Tan", ["real"], "real", () => Math.tan);
@@ -173,12 +152,7 @@ define("Asin", ["real"], "real", () => (value) => defined(Math.asin(value)));
 define("Acos", ["real"], "real", () => (value) => defined(Math.acos(value)));
 define("Atan1Arg", ["real"], "real", () => Math.atan);
 define("Atan2Args", ["real", "real"], "real", () => Math.atan2);
-define(
-  "Degrees",
-  ["real"],
-  "real",
-  () => (value) => bounded(value * (180 / Math.PI), () => `degrees(${value})`),
-);
+define("Degrees", ["real"], "real", () => (value) => bounded(value * (180 / Math.PI), () => `degrees(${value})`));
 define("Radians", ["real"], "real", () => (value) => value * (Math.PI / 180));
 define("Sign", ["real"], "int", () => (value) => Math.sign(value) + 0);
 define("PI", [], "real", () => () => Math.PI);

@@ -17,10 +17,7 @@ const SHOWN_CHARS = 64;
 const REMEMBERED_MAX = 100;
 
 function refused(message: string): EvaluationError {
-  return new EvaluationError(
-    ERROR.regexp,
-    `Got error '${message.slice(0, SHOWN_CHARS)}' from regexp`,
-  );
+  return new EvaluationError(ERROR.regexp, `Got error '${message.slice(0, SHOWN_CHARS)}' from regexp`);
 }
 
 /** Returns the flags of a match type such as "ic"; the last of i and c counts. */
@@ -63,31 +60,19 @@ define(["RegexpSig", "RegexpUTF8Sig"], ["string", "string"], "int", (call) => {
   const compile = compiler(call);
   return (text, pattern) => (compile(pattern).matcher(charsOf(text)).find() ? 1 : 0);
 });
-defineMany(
-  "RegexpLikeSig",
-  { args: ["string", "string", "string"], optional: 1, repeated: 0 },
-  "int",
-  (call) => {
-    const compile = compiler(call);
-    return ([text, pattern, matchType]) => {
-      const compiled = compile(
-        pattern as Uint8Array,
-        (matchType as Uint8Array | undefined) ?? undefined,
-      );
-      return compiled.matcher(charsOf(text as Uint8Array)).find() ? 1 : 0;
-    };
-  },
-);
+defineMany("RegexpLikeSig", { args: ["string", "string", "string"], optional: 1, repeated: 0 }, "int", (call) => {
+  const compile = compiler(call);
+  return ([text, pattern, matchType]) => {
+    const compiled = compile(pattern as Uint8Array, (matchType as Uint8Array | undefined) ?? undefined);
+    return compiled.matcher(charsOf(text as Uint8Array)).find() ? 1 : 0;
+  };
+});
 
 /** The part of a text from the character `place` on. */
-function tailOf(
-  text: Uint8Array,
-  place: Value | undefined,
-): { readonly tail: string; readonly skipped: number } {
+function tailOf(text: Uint8Array, place: Value | undefined): { readonly tail: string; readonly skipped: number } {
   const from = place === undefined || place === null ? 1 : Number(place as Int);
   const count = VALID_CHARS.count(text);
-  if (from < 1 || from > Math.max(1, count))
-    throw refused("Index out of bounds in regular expression search");
+  if (from < 1 || from > Math.max(1, count)) throw refused("Index out of bounds in regular expression search");
   return { tail: charsOf(text.subarray(skipChars(text, 0, from - 1))), skipped: from - 1 };
 }
 
@@ -134,10 +119,7 @@ defineMany("RegexpInStrSig", { args: INSTR_ARGS, optional: 4, repeated: 0 }, "in
     const compiled = compile(pattern as Uint8Array, matchType as Uint8Array | undefined);
     const { tail, skipped } = tailOf(text as Uint8Array, place);
     if (side !== undefined && side !== 0 && side !== 1) {
-      throw new EvaluationError(
-        ERROR.unknown,
-        "Incorrect arguments to regexp_instr: return_option must be 1 or 0.",
-      );
+      throw new EvaluationError(ERROR.unknown, "Incorrect arguments to regexp_instr: return_option must be 1 or 0.");
     }
     const found = occurrence(compiled, tail, number);
     if (found === undefined) return 0;
@@ -148,38 +130,30 @@ defineMany("RegexpInStrSig", { args: INSTR_ARGS, optional: 4, repeated: 0 }, "in
 
 /** Fills in what the groups of a match hold: \1 is the first, \\ a backslash. */
 function filled(replacement: string, groups: (group: number) => string): string {
-  return replacement.replace(/\\(.?)/gs, (_, char: string) =>
-    /\d/.test(char) ? groups(Number(char)) : char,
-  );
+  return replacement.replace(/\\(.?)/gs, (_, char: string) => (/\d/.test(char) ? groups(Number(char)) : char));
 }
 
 const REPLACE_ARGS = ["string", "string", "string", "int", "int", "string"] as const;
-defineMany(
-  "RegexpReplaceSig",
-  { args: REPLACE_ARGS, optional: 3, repeated: 0 },
-  "string",
-  (call) => {
-    const compile = compiler(call);
-    return ([text, pattern, replacement, place, number, matchType]) => {
-      const compiled = compile(pattern as Uint8Array, matchType as Uint8Array | undefined);
-      const whole = charsOf(text as Uint8Array);
-      const { tail } = tailOf(text as Uint8Array, place);
-      const given = Number((number as Int | undefined) ?? 0);
-      const wanted = given < 0 ? 1 : given;
-      let result = whole.slice(0, whole.length - tail.length);
-      let from = 0;
-      let count = 0;
-      for (const matcher of matchesOf(compiled, tail)) {
-        if (wanted > 0 && ++count !== wanted) continue;
-        const group = (index: number): string => {
-          if (index <= matcher.groupCount()) return matcher.group(index) ?? "";
-          throw refused(`Substitution number is out of range: ${index}`);
-        };
-        result +=
-          tail.slice(from, matcher.start()) + filled(charsOf(replacement as Uint8Array), group);
-        from = matcher.end();
-      }
-      return bytesOf(result + tail.slice(from));
-    };
-  },
-);
+defineMany("RegexpReplaceSig", { args: REPLACE_ARGS, optional: 3, repeated: 0 }, "string", (call) => {
+  const compile = compiler(call);
+  return ([text, pattern, replacement, place, number, matchType]) => {
+    const compiled = compile(pattern as Uint8Array, matchType as Uint8Array | undefined);
+    const whole = charsOf(text as Uint8Array);
+    const { tail } = tailOf(text as Uint8Array, place);
+    const given = Number((number as Int | undefined) ?? 0);
+    const wanted = given < 0 ? 1 : given;
+    let result = whole.slice(0, whole.length - tail.length);
+    let from = 0;
+    let count = 0;
+    for (const matcher of matchesOf(compiled, tail)) {
+      if (wanted > 0 && ++count !== wanted) continue;
+      const group = (index: number): string => {
+        if (index <= matcher.groupCount()) return matcher.group(index) ?? "";
+        throw refused(`Substitution number is out of range: ${index}`);
+      };
+      result += tail.slice(from, matcher.start()) + filled(charsOf(replacement as Uint8Array), group);
+      from = matcher.end();
+    }
+    return bytesOf(result + tail.slice(from));
+  };
+});

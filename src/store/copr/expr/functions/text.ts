@@ -31,25 +31,13 @@ define("BitLength", ["string"], "int", () => (text) => text.length * 8);
 define("CharLengthUTF8", ["string"], "int", () => VALID_CHARS.count);
 define("CharLength", ["string"], "int", () => BYTES.count);
 
-defineMany(
-  "Concat",
-  { args: ["string"] },
-  "string",
-  () => (parts) => concat(parts as Uint8Array[]),
-);
-defineMany(
-  "ConcatWS",
-  { args: ["string", "string"], optional: 1, takesNull: true },
-  "string",
-  () => (values) => {
-    const [separator, ...parts] = values as (Uint8Array | null)[];
-    if (separator === null || separator === undefined) return null;
-    const joined = parts
-      .filter((part) => part !== null)
-      .flatMap((part, i) => (i === 0 ? [part] : [separator, part]));
-    return joined.length === 0 ? EMPTY_BYTES : concat(joined);
-  },
-);
+defineMany("Concat", { args: ["string"] }, "string", () => (parts) => concat(parts as Uint8Array[]));
+defineMany("ConcatWS", { args: ["string", "string"], optional: 1, takesNull: true }, "string", () => (values) => {
+  const [separator, ...parts] = values as (Uint8Array | null)[];
+  if (separator === null || separator === undefined) return null;
+  const joined = parts.filter((part) => part !== null).flatMap((part, i) => (i === 0 ? [part] : [separator, part]));
+  return joined.length === 0 ? EMPTY_BYTES : concat(joined);
+});
 
 for (const [name, toCase] of [
   ["UpperUTF8", upperCase],
@@ -75,10 +63,7 @@ function substring(units: Units, text: Uint8Array, from: Int, length?: Int): Uin
 }
 
 function left(units: Units, text: Uint8Array, count: Int): Uint8Array {
-  return text.subarray(
-    0,
-    units.skip(text, 0, Math.max(0, Math.min(units.count(text), lengthOf(count)))),
-  );
+  return text.subarray(0, units.skip(text, 0, Math.max(0, Math.min(units.count(text), lengthOf(count)))));
 }
 
 function right(units: Units, text: Uint8Array, count: Int): Uint8Array {
@@ -95,10 +80,7 @@ function locate(units: Units, text: Uint8Array, part: Uint8Array, from: Int = 1)
 }
 
 /** Returns LOCATE for a call: characters ignore their case if its collation does. */
-function locator(
-  units: Units,
-  { type }: Call,
-): (text: Uint8Array, part: Uint8Array, from?: Int) => Int {
+function locator(units: Units, { type }: Call): (text: Uint8Array, part: Uint8Array, from?: Int) => Int {
   if (units === BYTES) return (text, part, from) => locate(units, text, part, from);
   const folded = isCaseInsensitive(type.collate)
     ? (text: Uint8Array) => bytesOf(lowerCase(charsOf(text), ""))
@@ -126,13 +108,7 @@ function pad(
 }
 
 /** Replaces `length` units from `from` on. */
-function insert(
-  units: Units,
-  text: Uint8Array,
-  from: Int,
-  length: Int,
-  part: Uint8Array,
-): Uint8Array {
+function insert(units: Units, text: Uint8Array, from: Int, length: Int, part: Uint8Array): Uint8Array {
   const [place, count] = [lengthOf(from), lengthOf(length)];
   const size = units.count(text);
   if (place < 1 || place > size) return text;
@@ -145,12 +121,7 @@ for (const [ending, units] of [
   ["UTF8", VALID_CHARS],
   ["", BYTES],
 ] as const) {
-  define(
-    `Substring2Args${ending}`,
-    ["string", "int"],
-    "string",
-    () => (text, from) => substring(units, text, from),
-  );
+  define(`Substring2Args${ending}`, ["string", "int"], "string", () => (text, from) => substring(units, text, from));
   define(
     `Substring3Args${ending}`,
     ["string", "int", "int"],
@@ -188,12 +159,7 @@ for (const [ending, units] of [
   define(`Instr${ending}`, ["string", "string"], "int", (call) => locator(units, call));
 }
 
-define(
-  "ReverseUTF8",
-  ["string"],
-  "string",
-  () => (text) => bytesOf([...charsOf(text)].reverse().join("")),
-);
+define("ReverseUTF8", ["string"], "string", () => (text) => bytesOf([...charsOf(text)].reverse().join("")));
 define("Reverse", ["string"], "string", () => (text) => new Uint8Array(text).reverse());
 
 define("Replace", ["string", "string", "string"], "string", () => (text, from, to) => {
@@ -201,12 +167,7 @@ define("Replace", ["string", "string", "string"], "string", () => (text, from, t
   return concat(pieces.flatMap((piece, i) => (i === 0 ? [piece] : [to, piece])));
 });
 
-function trimmed(
-  text: Uint8Array,
-  part: Uint8Array,
-  leading: boolean,
-  trailing: boolean,
-): Uint8Array {
+function trimmed(text: Uint8Array, part: Uint8Array, leading: boolean, trailing: boolean): Uint8Array {
   let [from, to] = [0, text.length];
   if (part.length === 0) return text;
   const isAt = (at: number): boolean => part.every((byte, i) => text[at + i] === byte);
@@ -219,12 +180,7 @@ const SPACES = Uint8Array.of(SPACE);
 define("LTrim", ["string"], "string", () => (text) => trimmed(text, SPACES, true, false));
 define("RTrim", ["string"], "string", () => (text) => trimmed(text, SPACES, false, true));
 define("Trim1Arg", ["string"], "string", () => (text) => trimmed(text, SPACES, true, true));
-define(
-  "Trim2Args",
-  ["string", "string"],
-  "string",
-  () => (text, part) => trimmed(text, part, true, true),
-);
+define("Trim2Args", ["string", "string"], "string", () => (text, part) => trimmed(text, part, true, true));
 const TRIM = { both: 1, leading: 2, trailing: 3 } as const;
 define(
   "Trim3Args",
@@ -268,12 +224,8 @@ function fieldOf(isEqual: (a: Value, b: Value) => boolean): (values: readonly Va
   };
 }
 
-defineMany("FieldInt", { args: ["int", "int"], takesNull: true }, "int", () =>
-  fieldOf((a, b) => a === b),
-);
-defineMany("FieldReal", { args: ["real", "real"], takesNull: true }, "int", () =>
-  fieldOf((a, b) => a === b),
-);
+defineMany("FieldInt", { args: ["int", "int"], takesNull: true }, "int", () => fieldOf((a, b) => a === b));
+defineMany("FieldReal", { args: ["real", "real"], takesNull: true }, "int", () => fieldOf((a, b) => a === b));
 defineMany("FieldString", { args: ["string", "string"], takesNull: true }, "int", ({ type }) => {
   const collator = collatorOf(type.collate);
   return fieldOf((a, b) => collator.compare(a as Uint8Array, b as Uint8Array) === 0);
@@ -289,34 +241,18 @@ define("SubstringIndex", ["string", "string", "int"], "string", () => (text, par
 define("FindInSet", ["string", "string"], "int", ({ type }) => {
   const collator = collatorOf(type.collate);
   return (text, list) =>
-    list.length === 0
-      ? 0
-      : split(list, bytesOf(",")).findIndex((item) => collator.compare(text, item) === 0) + 1;
+    list.length === 0 ? 0 : split(list, bytesOf(",")).findIndex((item) => collator.compare(text, item) === 0) + 1;
 });
-defineMany(
-  "MakeSet",
-  { args: ["int", "string"], takesNull: true },
-  "string",
-  () =>
-    ([mask, ...texts]) => {
-      if (mask === null) return null;
-      const bits = BigInt.asUintN(64, BigInt(mask as Int));
-      const chosen = texts.filter(
-        (text, i) => text !== null && (bits >> BigInt(i)) & 1n,
-      ) as Uint8Array[];
-      return concat([
-        EMPTY_BYTES,
-        ...chosen.flatMap((text, i) => (i === 0 ? [text] : [bytesOf(","), text])),
-      ]);
-    },
-);
+defineMany("MakeSet", { args: ["int", "string"], takesNull: true }, "string", () => ([mask, ...texts]) => {
+  if (mask === null) return null;
+  const bits = BigInt.asUintN(64, BigInt(mask as Int));
+  const chosen = texts.filter((text, i) => text !== null && (bits >> BigInt(i)) & 1n) as Uint8Array[];
+  return concat([EMPTY_BYTES, ...chosen.flatMap((text, i) => (i === 0 ? [text] : [bytesOf(","), text]))]);
+});
 defineNullable("Quote", ["string"], "string", () => (text) => {
   if (text === null) return bytesOf("NULL");
   return bytewise(text, (bytes) => {
-    const escaped = bytes
-      .replace(/['\\]/g, "\\$&")
-      .replaceAll("\0", "\\0")
-      .replaceAll("\u001a", "\\Z");
+    const escaped = bytes.replace(/['\\]/g, "\\$&").replaceAll("\0", "\\0").replaceAll("\u001a", "\\Z");
     return `'${escaped}'`;
   });
 });

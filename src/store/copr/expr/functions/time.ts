@@ -1,20 +1,7 @@
 /** Parts of dates and times, calendars, formats, conversion from and to numbers of days and seconds. */
 import { Decimal } from "../../datum/decimal.js";
-import {
-  clampDuration,
-  clockOf,
-  DURATION_MAX,
-  durationOf,
-  roundDuration,
-} from "../../datum/duration.js";
-import {
-  dayOfYear,
-  formatTime,
-  MONTHS,
-  WEEKDAYS,
-  weekdayOf,
-  weekOf,
-} from "../../datum/format_time.js";
+import { clampDuration, clockOf, DURATION_MAX, durationOf, roundDuration } from "../../datum/duration.js";
+import { dayOfYear, formatTime, MONTHS, WEEKDAYS, weekdayOf, weekOf } from "../../datum/format_time.js";
 import { asI64, type Int, intOf } from "../../datum/integer.js";
 import { singleInterval } from "../../datum/interval.js";
 import { clockNanos } from "../../datum/parse_duration.js";
@@ -62,9 +49,7 @@ define("DayOfWeek", ["time"], "int", ({ ctx }) => ofDate(ctx, (time) => weekdayO
 define("WeekDay", ["time"], "int", ({ ctx }) => ofDate(ctx, (time) => (weekdayOf(time) + 6) % 7));
 define("DayOfYear", ["time"], "int", ({ ctx }) => ofDate(ctx, dayOfYear));
 define("WeekOfYear", ["time"], "int", ({ ctx }) => ofDate(ctx, (time) => weekOf(time, 3).week));
-define("WeekWithoutMode", ["time"], "int", ({ ctx }) =>
-  ofDate(ctx, (time) => weekOf(time, 0).week),
-);
+define("WeekWithoutMode", ["time"], "int", ({ ctx }) => ofDate(ctx, (time) => weekOf(time, 0).week));
 define(
   "WeekWithMode",
   ["time", "int"],
@@ -79,9 +64,7 @@ function yearWeek(time: Time, mode: number): Int {
   return year < 0 ? 0xffff_ffff : year * 100 + week;
 }
 
-define("YearWeekWithoutMode", ["time"], "int", ({ ctx }) =>
-  ofDate(ctx, (time) => yearWeek(time, 0)),
-);
+define("YearWeekWithoutMode", ["time"], "int", ({ ctx }) => ofDate(ctx, (time) => yearWeek(time, 0)));
 define(
   "YearWeekWithMode",
   ["time", "int"],
@@ -90,12 +73,8 @@ define(
     (time, mode) =>
       time.isIncomplete ? ctx.invalidTime(time) : yearWeek(time, Number(mode) & 7),
 );
-define("MonthName", ["time"], "string", ({ ctx }) =>
-  ofDate(ctx, (time) => bytesOf(MONTHS[time.month - 1] as string)),
-);
-define("DayName", ["time"], "string", ({ ctx }) =>
-  ofDate(ctx, (time) => bytesOf(WEEKDAYS[weekdayOf(time)] as string)),
-);
+define("MonthName", ["time"], "string", ({ ctx }) => ofDate(ctx, (time) => bytesOf(MONTHS[time.month - 1] as string)));
+define("DayName", ["time"], "string", ({ ctx }) => ofDate(ctx, (time) => bytesOf(WEEKDAYS[weekdayOf(time)] as string)));
 define("LastDay", ["time"], "time", ({ ctx }) => (time) => {
   if (time.month === 0) return ctx.invalidTime(time);
   const day = daysInMonth(time.year, time.month);
@@ -139,41 +118,29 @@ define("MakeDate", ["int", "int"], "time", () => (givenYear, givenDay) => {
   if (days > LAST_DAY) return null;
   return dateOfDays(days);
 });
-define(
-  "MakeTime",
-  ["int", "int", "real"],
-  "duration",
-  ({ ctx, type }) =>
-    (hour, minute, second) => {
-      if (minute < 0 || minute > 59 || second < 0 || second >= 60) return null;
-      const hours = Math.abs(Number(hour));
-      const isNegative = hour < 0;
-      // TiDB rounds the shortest text of the seconds, in which 30.0000005 is no less than it looks.
-      const micros = Number(Decimal.ofNumber(second).round(6).unscaled);
-      const clock = {
-        isNegative,
-        hours,
-        minutes: Number(minute),
-        seconds: Math.floor(micros / MICROS),
-        micro: micros % MICROS,
-      };
-      const nanos = roundDuration(durationOf(clock), fspOf(type));
-      if (Math.abs(nanos) > DURATION_MAX) {
-        ctx.warn(
-          ERROR.truncatedWrongValue,
-          `Truncated incorrect time value: '${hour}:${minute}:${second}'`,
-        );
-      }
-      return clampDuration(nanos);
-    },
-);
+define("MakeTime", ["int", "int", "real"], "duration", ({ ctx, type }) => (hour, minute, second) => {
+  if (minute < 0 || minute > 59 || second < 0 || second >= 60) return null;
+  const hours = Math.abs(Number(hour));
+  const isNegative = hour < 0;
+  // TiDB rounds the shortest text of the seconds, in which 30.0000005 is no less than it looks.
+  const micros = Number(Decimal.ofNumber(second).round(6).unscaled);
+  const clock = {
+    isNegative,
+    hours,
+    minutes: Number(minute),
+    seconds: Math.floor(micros / MICROS),
+    micro: micros % MICROS,
+  };
+  const nanos = roundDuration(durationOf(clock), fspOf(type));
+  if (Math.abs(nanos) > DURATION_MAX) {
+    ctx.warn(ERROR.truncatedWrongValue, `Truncated incorrect time value: '${hour}:${minute}:${second}'`);
+  }
+  return clampDuration(nanos);
+});
 define("TimeToSec", ["duration"], "int", () => (nanos) => Math.trunc(nanos / 1e9) + 0);
 
 /** Returns STR_TO_DATE with a result that `use` makes of the time. */
-function strToDate<R>(
-  ctx: EvalContext,
-  use: (time: Time) => R,
-): (text: Uint8Array, format: Uint8Array) => R | null {
+function strToDate<R>(ctx: EvalContext, use: (time: Time) => R): (text: Uint8Array, format: Uint8Array) => R | null {
   return (text, format) => {
     const given = textOf(text);
     const parsed = parseFormattedTime(given, textOf(format));
@@ -185,18 +152,13 @@ function strToDate<R>(
   };
 }
 
-define("StrToDateDate", ["string", "string"], "time", ({ ctx }) =>
-  strToDate(ctx, (time) => time.as("date")),
-);
+define("StrToDateDate", ["string", "string"], "time", ({ ctx }) => strToDate(ctx, (time) => time.as("date")));
 define("StrToDateDatetime", ["string", "string"], "time", ({ ctx, type }) =>
   strToDate(ctx, (time) => time.as("datetime", fspOf(type))),
 );
-define("StrToDateDuration", ["string", "string"], "duration", ({ ctx }) =>
-  strToDate(ctx, clockNanos),
-);
+define("StrToDateDuration", ["string", "string"], "duration", ({ ctx }) => strToDate(ctx, clockNanos));
 
-const periodYear = (year: bigint): bigint =>
-  year < 100n ? BigInt(fullYear(Number(year), 2)) : year;
+const periodYear = (year: bigint): bigint => (year < 100n ? BigInt(fullYear(Number(year), 2)) : year);
 
 /** Returns the months of YYYYMM; a year of two digits is completed. */
 function periodMonths(period: Int, name: string): bigint {
@@ -222,8 +184,7 @@ define(
 /** Whole months from `a` to a later `b`. */
 function monthsBetween(a: Time, b: Time): number {
   const months = (b.year - a.year) * 12 + b.month - a.month;
-  const rest = (time: Time): number =>
-    ((time.day * 24 + time.hour) * 60 + time.minute) * 60 + time.second;
+  const rest = (time: Time): number => ((time.day * 24 + time.hour) * 60 + time.minute) * 60 + time.second;
   const isEarlier = rest(b) < rest(a) || (rest(b) === rest(a) && b.micro < a.micro);
   return months - (isEarlier ? 1 : 0);
 }
@@ -236,8 +197,7 @@ define("TimestampDiff", ["string", "time", "time"], "int", ({ ctx }) => (unitTex
   if (interval === undefined) throw new EvaluationError(ERROR.unknown, `unknown unit ${unit}`);
   const seconds = wallSeconds(b) - wallSeconds(a);
   const difference = BigInt(seconds) * BigInt(MICROS) + BigInt(b.micro - a.micro);
-  if (interval.months === 0)
-    return intOf(difference / BigInt(interval.seconds * MICROS + interval.micros));
+  if (interval.months === 0) return intOf(difference / BigInt(interval.seconds * MICROS + interval.micros));
   const whole = difference < 0n ? -monthsBetween(b, a) : monthsBetween(a, b);
   return Math.trunc(whole / interval.months) + 0;
 });
@@ -304,10 +264,7 @@ defineMany(
     ([fsp]) => {
       const micros = ctx.nowMicros;
       const seconds = Math.floor(micros / MICROS);
-      const fields = fieldsOfSeconds(
-        seconds + ctx.zone.offsetAt(seconds),
-        micros - seconds * MICROS,
-      );
+      const fields = fieldsOfSeconds(seconds + ctx.zone.offsetAt(seconds), micros - seconds * MICROS);
       const digits = Math.max(0, Math.min(6, Number((fsp as Int | null | undefined) ?? 0)));
       const unit = 10 ** (6 - digits);
       const micro = Math.floor(fields.micro / unit) * unit;

@@ -2,14 +2,7 @@
 import { type Decimal, parseDecimal, subtractDecimals } from "../../datum/decimal.js";
 import { clampDuration, DURATION_MAX, durationText } from "../../datum/duration.js";
 import type { Int } from "../../datum/integer.js";
-import {
-  addInterval,
-  isClockUnit,
-  isUnit,
-  nanosOfInterval,
-  parseInterval,
-  partsOfUnit,
-} from "../../datum/interval.js";
+import { addInterval, isClockUnit, isUnit, nanosOfInterval, parseInterval, partsOfUnit } from "../../datum/interval.js";
 import { parseDuration } from "../../datum/parse_duration.js";
 import { parseTime, timeOfNumber } from "../../datum/parse_time.js";
 import { fieldsOfSeconds, MICROS, Time, wallSeconds } from "../../datum/time.js";
@@ -41,8 +34,7 @@ const POINTS: Readonly<Record<string, readonly [lead: string, point: string]>> =
 
 /** Returns an amount as text: in decimals the point separates parts, so 1.30 HOUR_MINUTE is 1:30. */
 function amountText(name: AmountName, value: Value, unit: string, { ctx, types }: Call): string {
-  const cut = (): void =>
-    ctx.truncated(ERROR.truncatedWrongValue, "Truncated incorrect DECIMAL value");
+  const cut = (): void => ctx.truncated(ERROR.truncatedWrongValue, "Truncated incorrect DECIMAL value");
   const decimals = types[1]?.decimal ?? UNSPECIFIED;
   switch (name) {
     case "Int":
@@ -87,11 +79,7 @@ const overflowed = (ctx: EvalContext): null => {
 };
 
 /** Returns what moves a time by an amount of the call's unit. */
-function mover(
-  call: Call,
-  amount: AmountName,
-  sign: number,
-): (time: Time, value: Value) => Time | null {
+function mover(call: Call, amount: AmountName, sign: number): (time: Time, value: Value) => Time | null {
   const { ctx } = call;
   const unit = unitOf(call);
   return (time, value) => {
@@ -155,44 +143,29 @@ for (const [word, sign] of [
           const time = DATES[date](given, call.ctx);
           if (time === undefined) return call.ctx.invalidTime(shownOf(given));
           const moved = move(time, value);
-          return moved === null
-            ? null
-            : bytesOf(moved.as(moved.kind, moved.micro === 0 ? 0 : 6).toString());
+          return moved === null ? null : bytesOf(moved.as(moved.kind, moved.micro === 0 ? 0 : 6).toString());
         };
       });
     }
-    define(
-      `${word}DateDuration${amount}` as SigName,
-      ["duration", kind, "string"],
-      "duration",
-      (call) => {
-        const unit = unitOf(call);
-        return (nanos, value) => {
-          const text = amountText(amount, value, unit, call);
-          const { interval, isCut } = parseInterval(text, unit);
-          if (isCut) return call.ctx.invalidTime(text);
-          const change = interval === undefined ? undefined : nanosOfInterval(interval, unit);
-          const result = change === undefined ? undefined : nanos + sign * change;
-          return result === undefined || Math.abs(result) > DURATION_MAX
-            ? overflowed(call.ctx)
-            : result;
-        };
-      },
-    );
-    define(
-      `${word}DateDuration${amount}Datetime` as SigName,
-      ["duration", kind, "string"],
-      "time",
-      (call) => {
-        const move = mover(call, amount, sign);
-        return (nanos, value) => move(todayPlus(call, nanos), value);
-      },
-    );
+    define(`${word}DateDuration${amount}` as SigName, ["duration", kind, "string"], "duration", (call) => {
+      const unit = unitOf(call);
+      return (nanos, value) => {
+        const text = amountText(amount, value, unit, call);
+        const { interval, isCut } = parseInterval(text, unit);
+        if (isCut) return call.ctx.invalidTime(text);
+        const change = interval === undefined ? undefined : nanosOfInterval(interval, unit);
+        const result = change === undefined ? undefined : nanos + sign * change;
+        return result === undefined || Math.abs(result) > DURATION_MAX ? overflowed(call.ctx) : result;
+      };
+    });
+    define(`${word}DateDuration${amount}Datetime` as SigName, ["duration", kind, "string"], "time", (call) => {
+      const move = mover(call, amount, sign);
+      return (nanos, value) => move(todayPlus(call, nanos), value);
+    });
   }
 }
 
-const shownOf = (value: Value): string =>
-  value instanceof Uint8Array ? textOf(value) : String(value);
+const shownOf = (value: Value): string => (value instanceof Uint8Array ? textOf(value) : String(value));
 
 /** Returns the datetime that lies `nanos` after the last midnight in the request's zone. */
 export function todayPlus({ ctx, type }: Pick<Call, "ctx" | "type">, nanos: number): Time {
@@ -248,23 +221,17 @@ for (const [word, sign] of [
     const change = shiftOf(text);
     return change === null ? null : add(nanos, change);
   });
-  define(
-    `${word}StringAndDuration`,
-    ["string", "duration"],
-    "string",
-    ({ ctx }) =>
-      (text, change) => {
-        const given = textOf(text);
-        if (/^\s*\d+-\d+-\d+/.test(given)) {
-          const time = parseTime(given, "datetime", 6, ctx.zone);
-          return time === undefined ? null : pointInTimeText(shifted(time, sign * change));
-        }
-        const parsed = parseDuration(given, 6);
-        if (parsed === undefined) return null;
-        const result = add(parsed.nanos, change);
-        return bytesOf(durationText(result, fspOfText(Math.abs(result) % 1e9)));
-      },
-  );
+  define(`${word}StringAndDuration`, ["string", "duration"], "string", ({ ctx }) => (text, change) => {
+    const given = textOf(text);
+    if (/^\s*\d+-\d+-\d+/.test(given)) {
+      const time = parseTime(given, "datetime", 6, ctx.zone);
+      return time === undefined ? null : pointInTimeText(shifted(time, sign * change));
+    }
+    const parsed = parseDuration(given, 6);
+    if (parsed === undefined) return null;
+    const result = add(parsed.nanos, change);
+    return bytesOf(durationText(result, fspOfText(Math.abs(result) % 1e9)));
+  });
 }
 define("AddDateAndString", ["time", "string"], "string", () => (date, text) => {
   const change = shiftOf(text);

@@ -57,8 +57,7 @@ export function floatText(value: number): string {
   return realText(value);
 }
 
-const vectorText = (vector: Uint8Array): string =>
-  `[${Array.from(floatsOf(vector), floatText).join(",")}]`;
+const vectorText = (vector: Uint8Array): string => `[${Array.from(floatsOf(vector), floatText).join(",")}]`;
 
 define(
   ["VecAsTextSig", "CastVectorFloat32AsString"],
@@ -69,8 +68,5 @@ define(
 define("CastVectorFloat32AsVectorFloat32", ["vector"], "vector", ({ type }) => (vector) => {
   const size = floatsOf(vector).length;
   if (type.flen < 0 || type.flen === size) return vector;
-  throw new EvaluationError(
-    ERROR.unknown,
-    `vector has ${size} dimensions, does not fit VECTOR(${type.flen})`,
-  );
+  throw new EvaluationError(ERROR.unknown, `vector has ${size} dimensions, does not fit VECTOR(${type.flen})`);
 });

@@ -31,11 +31,7 @@ export class ManualCompaction {
   ) {}
 
   /** Compacts `span`. With `rewrite`, also files that no deletion lies above; see TableFiles. */
-  async run(
-    span: TableSpan,
-    rewrite: boolean,
-    signal: AbortSignal,
-  ): Promise<Result<void, CompactionProblem>> {
+  async run(span: TableSpan, rewrite: boolean, signal: AbortSignal): Promise<Result<void, CompactionProblem>> {
     const { tables } = this.deps;
     if (tables === undefined) return ok(undefined);
     if (this.isRunning) {
@@ -62,11 +58,7 @@ export class ManualCompaction {
     this.stopped = true;
   }
 
-  private problemOf(
-    tables: TableFiles,
-    piece: TableSpan,
-    signal: AbortSignal,
-  ): CompactionProblem | undefined {
+  private problemOf(tables: TableFiles, piece: TableSpan, signal: AbortSignal): CompactionProblem | undefined {
     if (this.stopped || signal.aborted) return STOPPED;
     const files = tables.list().map((file) => ({ file, deadBytes: 0, target: undefined }));
     const needed = roomFor(effortOf(files, piece, tables.memtableBytes()));

@@ -47,11 +47,7 @@ function overlaps(a: TableSpan, b: TableSpan): boolean {
 }
 
 /** Estimates the effort of compacting `span`, with a memtable of `memtableBytes`. */
-export function effortOf(
-  tables: readonly JudgedTable[],
-  span: TableSpan,
-  memtableBytes: number,
-): Effort {
+export function effortOf(tables: readonly JudgedTable[], span: TableSpan, memtableBytes: number): Effort {
   const holders = tables.filter(({ file }) => overlaps(file, span));
   // The files of level 0 span all CFs, so they are merged with the whole of level 1.
   const isRead = ({ file }: JudgedTable): boolean =>
@@ -94,11 +90,7 @@ export function planCompaction(
  * Cuts `span` into consecutive pieces, in each of which files of about `pieceBytes` end. Neighbours
  * share their border key.
  */
-export function piecesOf(
-  files: readonly TableFile[],
-  span: TableSpan,
-  pieceBytes: number,
-): TableSpan[] {
+export function piecesOf(files: readonly TableFile[], span: TableSpan, pieceBytes: number): TableSpan[] {
   const ending = files
     .filter((file) => overlaps(file, span) && compareBytes(file.last, span.last) < 0)
     .sort((a, b) => compareBytes(a.last, b.last));

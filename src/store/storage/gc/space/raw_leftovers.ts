@@ -5,13 +5,7 @@
  */
 import { MIB } from "../../../../base/index.js";
 import type { Engine, Snapshot, TableSample } from "../../../../engine/index.js";
-import {
-  dataRange,
-  isDataKey,
-  keyModeOf,
-  originKey,
-  TS_SUFFIX_BYTES,
-} from "../../../../format/codec/index.js";
+import { dataRange, isDataKey, keyModeOf, originKey, TS_SUFFIX_BYTES } from "../../../../format/codec/index.js";
 import type { ReadDelegate } from "../../../raftstore/index.js";
 import { nowSeconds } from "../../raw/context.js";
 import type { TtlChecker, TtlCheckerDeps } from "../../raw/ttl_checker.js";
@@ -40,8 +34,7 @@ export class RawLeftovers {
     if (keyModeOf(format.version, originKey(key)) !== "raw") return NEVER;
     const now = nowSeconds(clock);
     const secondsLeft = format.remainingTtl(value, now);
-    if (secondsLeft === undefined || (format.versioned && this.hasNewerVersion(snapshot, key)))
-      return now;
+    if (secondsLeft === undefined || (format.versioned && this.hasNewerVersion(snapshot, key))) return now;
     return secondsLeft === 0n ? NEVER : now + Number(secondsLeft);
   }
 

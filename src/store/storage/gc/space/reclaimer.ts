@@ -219,8 +219,7 @@ export class SpaceReclaimer {
     this.count("raw_pass");
     if (this.stopped) return true;
     // A pass that could remove nothing, on a full disk for example, is not repeated at once.
-    if (engine.stats().bytesWritten === written)
-      this.passDueMs = clock.monotonicMs() + BUSY.patienceMs;
+    if (engine.stats().bytesWritten === written) this.passDueMs = clock.monotonicMs() + BUSY.patienceMs;
     else this.passAwaitsSurvey = true;
     return true;
   }

@@ -40,9 +40,7 @@ export class BaseState {
   private audited: Audited = { marks: [], loss: undefined, newestTs: undefined };
   private restorableTs_: bigint | undefined;
   private wantedSinceMs: number | undefined;
-  private failure:
-    | { readonly reason: string; readonly count: number; readonly untilMs: number }
-    | undefined;
+  private failure: { readonly reason: string; readonly count: number; readonly untilMs: number } | undefined;
 
   constructor(
     private readonly timing: Timing,
@@ -97,8 +95,7 @@ export class BaseState {
     const { phase } = this;
     // A loss is reported until a new base fixes it, even if the next audit finds nothing missing.
     const [before, newest] = [this.audited.marks.at(-1), audited.marks.at(-1)];
-    const isFixed =
-      (newest?.firstTs ?? 0n) > (before?.firstTs ?? 0n) || reachesEnd(audited.marks, head);
+    const isFixed = (newest?.firstTs ?? 0n) > (before?.firstTs ?? 0n) || reachesEnd(audited.marks, head);
     const loss = audited.loss ?? (isFixed ? undefined : this.audited.loss);
     this.audited = { ...audited, loss };
     this.restorableTs_ = audited.newestTs;
@@ -131,8 +128,7 @@ export class BaseState {
     const isWanted = isNeeded || wantsBase(audited.marks, head, timing);
     this.wantedSinceMs = isWanted ? (this.wantedSinceMs ?? nowMs) : undefined;
     if (this.wantedSinceMs === undefined) return undefined;
-    if (!isQuiet && nowMs - this.wantedSinceMs < PATIENT_INTERVALS * timing.intervalMs)
-      return undefined;
+    if (!isQuiet && nowMs - this.wantedSinceMs < PATIENT_INTERVALS * timing.intervalMs) return undefined;
     const isUrgent = isCatchingUp && isNeeded && isQuiet;
     return isUrgent || pauseMs(audited.marks, head, timing) === 0 ? "begin" : undefined;
   }

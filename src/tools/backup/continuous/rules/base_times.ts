@@ -14,8 +14,7 @@ const PACE_INTERVALS = 4320;
 
 export type Timing = Pick<ContinuousPlan, "intervalMs" | "retentionMs">;
 
-export const msBetween = (from: bigint, to: bigint): number =>
-  Number(tsPhysical(to) - tsPhysical(from));
+export const msBetween = (from: bigint, to: bigint): number => Number(tsPhysical(to) - tsPhysical(from));
 
 /** Returns whether the log leads from the newest base to its own end. */
 export function reachesEnd(marks: readonly BaseMark[], head: SegmentHead): boolean {
@@ -24,11 +23,7 @@ export function reachesEnd(marks: readonly BaseMark[], head: SegmentHead): boole
 }
 
 /** Returns whether the end of the log cannot be restored, or only slowly. */
-export function wantsBase(
-  marks: readonly BaseMark[],
-  head: SegmentHead,
-  { retentionMs }: Timing,
-): boolean {
+export function wantsBase(marks: readonly BaseMark[], head: SegmentHead, { retentionMs }: Timing): boolean {
   const newest = marks.at(-1);
   if (newest === undefined || !reachesEnd(marks, head)) return true;
   return (
@@ -39,11 +34,7 @@ export function wantsBase(
 }
 
 /** Returns how long the next base must wait, so that constant unlogged writes do not cause constant bases. */
-export function pauseMs(
-  marks: readonly BaseMark[],
-  head: SegmentHead,
-  { intervalMs }: Timing,
-): number {
+export function pauseMs(marks: readonly BaseMark[], head: SegmentHead, { intervalMs }: Timing): number {
   const ageOf = ({ firstTs }: BaseMark): number => msBetween(firstTs, head.toTs);
   const recent = marks.filter((mark) => ageOf(mark) < PACE_INTERVALS * intervalMs);
   const newest = recent.at(-1);

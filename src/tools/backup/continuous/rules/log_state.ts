@@ -57,8 +57,7 @@ export class LogState {
     assert(fromTs >= head.toTs, "a log goes on at or after its end");
     this.head_ = head;
     this.fromTs_ = fromTs;
-    this.wholeSinceTs =
-      fromTs === head.toTs ? head.wholeSinceTs : greater(head.wholeSinceTs, fromTs);
+    this.wholeSinceTs = fromTs === head.toTs ? head.wholeSinceTs : greater(head.wholeSinceTs, fromTs);
   }
 
   get head(): SegmentHead {
@@ -94,8 +93,7 @@ export class LogState {
     this.settings = { text: settingsOf(pd), untilTs: toTs };
     const isNewState = this.settings.text !== settings.text;
     const isStale = nowMs - this.appendMs >= IDLE_INTERVALS * this.intervalMs;
-    if (!isForced && !isStale && !isNewState && breakTs === undefined && bytes === undefined)
-      return undefined;
+    if (!isForced && !isStale && !isNewState && breakTs === undefined && bytes === undefined) return undefined;
     return {
       ...{ number: last.number + 1, previousId: last.id, lastId: ledger.lastId },
       ...{ fromTs, toTs, wholeSinceTs: this.wholeSinceTs, logBytes: last.logBytes + (bytes ?? 0) },

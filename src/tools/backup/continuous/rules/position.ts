@@ -47,11 +47,7 @@ export const newestClaim = (claims: PositionFacts["claims"]): number =>
   Math.max(0, ...claims.map(({ number }) => number));
 
 /** Returns the generations that have replaced `own`, whose last segment is `written`. */
-export function successorsOf(
-  generations: readonly Found[],
-  own: Generation,
-  written: number,
-): readonly Found[] {
+export function successorsOf(generations: readonly Found[], own: Generation, written: number): readonly Found[] {
   const isOutrun = ({ follows }: Found): boolean =>
     follows.some(({ generation, segment }) => generation === own.number && segment < written);
   const found = generations.find(({ number }) => number === own.number);
@@ -63,11 +59,7 @@ export function successorsOf(
  * Returns why a restore skips `own`, although it continues after the segment `written`; undefined if it is the
  * generation that a restore takes.
  */
-export function whyPassedOver(
-  generations: readonly Found[],
-  own: Generation,
-  written: number,
-): string | undefined {
+export function whyPassedOver(generations: readonly Found[], own: Generation, written: number): string | undefined {
   const { number } = own;
   const fix = `Only --generation ${number} restores this store; give it a target of its own`;
   const why = "the store from which it was restored has continued writing there";
@@ -118,8 +110,7 @@ function ownPosition(facts: PositionFacts): WritePosition | undefined {
 
 export function positionOf(facts: PositionFacts): WritePosition {
   const { claims, generations, origin, own, where } = facts;
-  if (facts.isOrdinaryBackup)
-    return { kind: "refuse", reason: `${where} holds an ordinary backup; ${NEW_TARGET}` };
+  if (facts.isOrdinaryBackup) return { kind: "refuse", reason: `${where} holds an ordinary backup; ${NEW_TARGET}` };
   const position = ownPosition(facts);
   if (position !== undefined) return position;
   if (generations.length === 0) return { kind: "begin", origin: undefined };

@@ -5,11 +5,7 @@ import { msBetween, type Timing } from "./base_times.js";
 import { TAKEOVER_MS } from "./position.js";
 
 /** Returns the oldest base that the points in time within the retention need. Undefined: all are needed. */
-export function oldestNeeded(
-  marks: readonly BaseMark[],
-  nowTs: bigint,
-  { retentionMs }: Timing,
-): BaseMark | undefined {
+export function oldestNeeded(marks: readonly BaseMark[], nowTs: bigint, { retentionMs }: Timing): BaseMark | undefined {
   return marks.findLast(({ firstTs }) => msBetween(firstTs, nowTs) >= retentionMs);
 }
 
@@ -17,10 +13,7 @@ export function oldestNeeded(
  * Returns the first segment to keep. An older version numbered from 1 again after a loss, so a later base may
  * need a lower number.
  */
-export function firstKeptSegment(
-  kept: readonly Pick<BaseMark, "number">[],
-  headNumber: number,
-): number {
+export function firstKeptSegment(kept: readonly Pick<BaseMark, "number">[], headNumber: number): number {
   return Math.min(headNumber, ...kept.map(({ number }) => number));
 }
 

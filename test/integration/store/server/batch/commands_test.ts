@@ -6,13 +6,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { concatBytes, utf8 } from "../../../../../src/base/index.js";
 import { BATCH_HOT_KEYS_MAX } from "../../../../../src/base/kernel/index.js";
-import {
-  fromBigInt,
-  kvrpcpb,
-  tikvpb,
-  toBigInt,
-  toNumber,
-} from "../../../../../src/format/pb/index.js";
+import { fromBigInt, kvrpcpb, tikvpb, toBigInt, toNumber } from "../../../../../src/format/pb/index.js";
 import { eventually } from "../../../../support/eventually.js";
 import { ENABLE_REQUEST_BATCH } from "../../../../support/server/request_batch.js";
 import { BatchClient, startServed, unary } from "../../../../support/store/tikv_server.js";
@@ -20,10 +14,7 @@ import { BatchClient, startServed, unary } from "../../../../support/store/tikv_
 const key = utf8("k");
 const big = fromBigInt;
 
-function frame(
-  requests: tikvpb.BatchCommandsRequest.IRequest[],
-  ids: readonly bigint[],
-): Uint8Array {
+function frame(requests: tikvpb.BatchCommandsRequest.IRequest[], ids: readonly bigint[]): Uint8Array {
   return tikvpb.BatchCommandsRequest.encode({ requests, requestIds: ids.map(big) }).finish();
 }
 
@@ -115,9 +106,7 @@ test("messages of one turn are answered by one message for each stream", async (
   await Promise.all(batches.map((batch) => batch.call({ RawGet: { context, key } })));
   const before = { ...served.server.counters };
   await Promise.all(
-    batches.flatMap((batch) =>
-      Array.from({ length: 100 }, () => batch.call({ RawGet: { context, key } })),
-    ),
+    batches.flatMap((batch) => Array.from({ length: 100 }, () => batch.call({ RawGet: { context, key } }))),
   );
   const { frames, messages, turns } = served.server.counters;
   assert.is(frames - before.frames, 200, "a request came in a message of its own");
@@ -342,15 +331,9 @@ test("a body that names the wrong type of a field is skipped as unknown, as prot
   const batch = new BatchClient(served.connect());
   const context = kvrpcpb.Context.encode(served.context).finish();
   // RawGet with key as a varint (0x10) before the real key: protobuf skips the former.
-  const body = concatBytes(
-    Uint8Array.of(0x0a, context.length),
-    context,
-    Uint8Array.of(0x10, 1, 0x12, 1, 0x6b),
-  );
+  const body = concatBytes(Uint8Array.of(0x0a, context.length), context, Uint8Array.of(0x10, 1, 0x12, 1, 0x6b));
   const request = concatBytes(Uint8Array.of(0x6a, body.length), body);
-  batch.sendBytes(
-    concatBytes(Uint8Array.of(0x0a, request.length), request, Uint8Array.of(0x12, 1, 3)),
-  );
+  batch.sendBytes(concatBytes(Uint8Array.of(0x0a, request.length), request, Uint8Array.of(0x12, 1, 3)));
   await eventually("the answer", () => batch.answers.has(3n));
   assert.is(batch.answers.get(3n)?.RawGet?.notFound, true);
   await served.stop();

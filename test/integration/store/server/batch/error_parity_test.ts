@@ -27,11 +27,7 @@ const LIES: readonly (readonly [string, keyof errorpb.IError, Change])[] = [
     (c) => ({ ...c, peer: { ...c.peer, storeId: plus(c.peer?.storeId, 1n << 32n) } }),
   ],
   ["another peer", "mismatchPeerId", (c) => ({ ...c, peer: { ...c.peer, id: big(77n) } })],
-  [
-    "an old epoch",
-    "epochNotMatch",
-    (c) => ({ ...c, regionEpoch: { ...c.regionEpoch, version: big(0n) } }),
-  ],
+  ["an old epoch", "epochNotMatch", (c) => ({ ...c, regionEpoch: { ...c.regionEpoch, version: big(0n) } })],
   [
     "a future epoch",
     "epochNotMatch",
@@ -41,9 +37,7 @@ const LIES: readonly (readonly [string, keyof errorpb.IError, Change])[] = [
 ];
 
 const plain = (error: errorpb.IError | null | undefined): unknown =>
-  error === null || error === undefined
-    ? error
-    : Buffer.from(errorpb.Error.encode(error).finish()).toString("hex");
+  error === null || error === undefined ? error : Buffer.from(errorpb.Error.encode(error).finish()).toString("hex");
 
 test("each lie gets TiKV's region error in every way", async () => {
   const served = await startServed();
@@ -104,10 +98,7 @@ test("wrong cluster id: INVALID_ARGUMENT with TiKV's text; a batch stream fails"
     );
     assert.equal([error?.code, error?.details], [3, text], method);
   }
-  for (const request of [
-    { RawGet: { context: other, key } },
-    { RawPut: { context: other, key } },
-  ]) {
+  for (const request of [{ RawGet: { context: other, key } }, { RawPut: { context: other, key } }]) {
     const batch = new BatchClient(client);
     void batch.call(request);
     const error = await batch.ended;

@@ -12,12 +12,7 @@ import { fromBigInt, kvrpcpb, tikvpb } from "../../../../../src/format/pb/index.
 import { BatchCommands } from "../../../../../src/store/server/batch/commands.js";
 import { eventually } from "../../../../support/eventually.js";
 import { dumpEngine } from "../../../../support/store/fixture.js";
-import {
-  BatchClient,
-  type Served,
-  startServed,
-  unary,
-} from "../../../../support/store/tikv_server.js";
+import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 
 type Request = tikvpb.BatchCommandsRequest.IRequest;
 
@@ -100,9 +95,7 @@ test("API V2: each put of a key is a version, in order, also across batches of t
       const part = values.slice(from, from + 100);
       await batch.call(...part.map((value) => ({ RawPut: { context, key, value: utf8(value) } })));
     }
-    const versions = dumpEngine(served.fixture.engine).filter((line) =>
-      line.startsWith("default 7a72"),
-    );
+    const versions = dumpEngine(served.fixture.engine).filter((line) => line.startsWith("default 7a72"));
     const stored = versions.map((line) => Buffer.from(line.split(" ")[2] as string, "hex"));
     assert.equal(stored.map((value) => value.subarray(0, -1).toString()).reverse(), values);
     assert.ok(served.server.counters.writes >= 1000, "most puts were served in groups");
@@ -133,11 +126,7 @@ for (const name of ["V1", "V2"] as const) {
         Commit: { context: contextOf(i), keys: [txnKey(i)], startVersion: 400, commitVersion: 401 },
       });
       await grouped(stage, ITEMS.filter((i) => i % 2 === 1).map(commit));
-      assert.is(
-        calls.memcomparableEncode - before.memcomparableEncode,
-        1.5 * ITEMS.length,
-        "each request is packed",
-      );
+      assert.is(calls.memcomparableEncode - before.memcomparableEncode, 1.5 * ITEMS.length, "each request is packed");
       const version = fromBigInt(U64_MAX);
       const gets = ITEMS.map((i) => ({ Get: { context: contextOf(i), key: txnKey(i), version } }));
       const answers = await grouped(stage, gets);
@@ -146,9 +135,7 @@ for (const name of ["V1", "V2"] as const) {
         ITEMS.map(String),
       );
       assert.is(calls.keyAppendTs, 1);
-      const times = answers.map(({ Get }) =>
-        String(Get?.execDetailsV2?.timeDetailV2?.totalRpcWallTimeNs),
-      );
+      const times = answers.map(({ Get }) => String(Get?.execDetailsV2?.timeDetailV2?.totalRpcWallTimeNs));
       assert.is(new Set(times).size, 1, "the gets were one group");
     }));
 }
@@ -165,9 +152,7 @@ test("a frame that follows a refused one on its stream does not disturb the stor
     };
     try {
       batch.sendBytes(Uint8Array.of(0x0e));
-      batch.sendBytes(
-        tikvpb.BatchCommandsRequest.encode({ requests: [get], requestIds: [9] }).finish(),
-      );
+      batch.sendBytes(tikvpb.BatchCommandsRequest.encode({ requests: [get], requestIds: [9] }).finish());
       await eventually("both frames wait", () => held !== undefined);
     } finally {
       BatchCommands.prototype.wake = wake;

@@ -57,8 +57,7 @@ function comparable(response: kvrpcpb.IGetResponse | null | undefined) {
   const { value, notFound, error, regionError, commitTs, expiresTs, keepsExpiry, execDetailsV2 } =
     response as kvrpcpb.GetResponse;
   const { processedVersions, processedVersionsSize } = execDetailsV2?.scanDetailV2 ?? {};
-  const scan =
-    error === null && regionError === null ? [processedVersions, processedVersionsSize] : [];
+  const scan = error === null && regionError === null ? [processedVersions, processedVersionsSize] : [];
   return JSON.stringify({
     value: value && [...value],
     notFound,
@@ -120,9 +119,7 @@ test("gets that ask for expiries are answered in their group, and as alone", asy
   const keys = mutations.map(({ key }) => key);
   await unary(client, "KvCommit", { context, keys, startVersion: 30, commitVersion: 31 });
   const requests = ["e1", "e300", "k1", "k3", "k5", "none"].flatMap((key) =>
-    [60n, 70n].flatMap((ts) =>
-      [true, false].map((needExpiry) => get(context, key, ts, { needExpiry })),
-    ),
+    [60n, 70n].flatMap((ts) => [true, false].map((needExpiry) => get(context, key, ts, { needExpiry }))),
   );
   const { txn } = served.fixture.store.storage;
   const getAlone = mock.method(txn, "get");
@@ -152,9 +149,7 @@ test("a lock in memory blocks the get of its key, and no other get of the messag
   ];
   const answers = await batch.call(...asked.map((Get): Batched => ({ Get })));
   const seen = answers.map(({ Get: answer }) =>
-    answer?.error == null
-      ? utf8Decode(answer?.value ?? EMPTY_BYTES)
-      : `locked ${answer.error.locked?.lockVersion}`,
+    answer?.error == null ? utf8Decode(answer?.value ?? EMPTY_BYTES) : `locked ${answer.error.locked?.lockVersion}`,
   );
   assert.equal(seen, ["1@20", "locked 40", "2@20", "locked 40", "4@20"]);
   for (const guard of guards) guard.release();
@@ -208,9 +203,7 @@ test("a batch get answers what gets answer, unary and batched", async () => {
       return [error === null ? utf8Decode(value) : `locked ${error.locked?.lockVersion}`];
     });
     const seen = alone.pairs.map((pair) =>
-      pair.error == null
-        ? utf8Decode(pair.value as Uint8Array)
-        : `locked ${pair.error.locked?.lockVersion}`,
+      pair.error == null ? utf8Decode(pair.value as Uint8Array) : `locked ${pair.error.locked?.lockVersion}`,
     );
     assert.equal(seen, want);
     assert.is(want.length, 10);

@@ -34,10 +34,7 @@ interface Setup {
   contextOf(peer: FakePeer): kvrpcpb.IContext;
 }
 
-async function withServer(
-  use: (setup: Setup) => Promise<void>,
-  options: Partial<StorageOptions> = {},
-): Promise<void> {
+async function withServer(use: (setup: Setup) => Promise<void>, options: Partial<StorageOptions> = {}): Promise<void> {
   const engine = await memoryEngine();
   const regions = new FakeRegions(engine);
   const left = regions.add(2, EMPTY_BYTES, utf8("m"));
@@ -172,9 +169,7 @@ test("entries stay below raft-entry-max-size; one that cannot fails alone", asyn
         { RawBatchPut: { context: a, pairs } },
         put(a, "a8", value),
       );
-      const errors = answers.map(
-        (answer) => (answer.RawPut ?? answer.RawBatchPut)?.regionError ?? null,
-      );
+      const errors = answers.map((answer) => (answer.RawPut ?? answer.RawBatchPut)?.regionError ?? null);
       assert.is(errors.filter((error) => error !== null).length, 1);
       assert.ok(errors[7]?.raftEntryTooLarge);
       assert.equal(entries(regions, 0), ["2: a1 a2 a3", "2: a4 a5 a6", "2: a7", "2: a8"]);

@@ -9,11 +9,7 @@ import { inspect, isDeepStrictEqual } from "node:util";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Prng, utf8 } from "../../../../../src/base/index.js";
-import {
-  type KernelName,
-  type Kernels,
-  loadKernels,
-} from "../../../../../src/base/kernel/index.js";
+import { type KernelName, type Kernels, loadKernels } from "../../../../../src/base/kernel/index.js";
 import { API_VERSION, type ApiVersion } from "../../../../../src/format/codec/index.js";
 import { kvrpcpb, type tikvpb } from "../../../../../src/format/pb/index.js";
 import { eventually } from "../../../../support/eventually.js";
@@ -21,12 +17,7 @@ import { seedsFrom } from "../../../../support/seeds.js";
 import { frameShaper } from "../../../../support/server/frame_shapes.js";
 import { RandomRequests, type Regions } from "../../../../support/server/random_requests.js";
 import { dumpEngine } from "../../../../support/store/fixture.js";
-import {
-  BatchClient,
-  type Served,
-  startServed,
-  unary,
-} from "../../../../support/store/tikv_server.js";
+import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 
 const SEEDS = [...seedsFrom(1, 2)].map(BigInt);
 const MESSAGES_PER_SEED = 60;
@@ -163,14 +154,11 @@ async function compare(seed: bigint, mode: Mode): Promise<void> {
     ) as [string[], string[]];
     assert.ok(together.length > 0);
     assert.equal(together, alone);
-    const [usedTogether, usedAlone] = sides.map(({ kernels: { calls } }) =>
-      FAST.filter((name) => calls[name] > 0),
-    );
+    const [usedTogether, usedAlone] = sides.map(({ kernels: { calls } }) => FAST.filter((name) => calls[name] > 0));
     // V1TTL refuses transactions, after their keys are encoded.
     const expected = mode.apiVersion === API_VERSION.V1TTL ? FAST.slice(0, 4) : FAST;
     // A turn whose raw gets miss answers them without that kernel, and on a cold disk every turn may.
-    const isCertain = (name: KernelName) =>
-      process.env.DISK !== "cold" || name !== "batchCommandsCollect";
+    const isCertain = (name: KernelName) => process.env.DISK !== "cold" || name !== "batchCommandsCollect";
     assert.equal(usedTogether?.filter(isCertain), expected.filter(isCertain));
     assert.equal(usedAlone, []);
   } finally {
@@ -194,8 +182,7 @@ async function compareAnswers(
 
 for (const seed of SEEDS) {
   for (const [name, mode] of Object.entries(MODES)) {
-    test(`stores that serve together and alone answer alike: ${name}, seed ${seed}`, () =>
-      compare(seed, mode));
+    test(`stores that serve together and alone answer alike: ${name}, seed ${seed}`, () => compare(seed, mode));
   }
 }
 

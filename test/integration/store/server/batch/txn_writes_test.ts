@@ -7,12 +7,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../../../src/base/index.js";
 import { fromBigInt, kvrpcpb, type tikvpb, toBigInt } from "../../../../../src/format/pb/index.js";
-import {
-  BatchClient,
-  type Served,
-  startServed,
-  unary,
-} from "../../../../support/store/tikv_server.js";
+import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 
 type Prewrite = kvrpcpb.IPrewriteRequest;
 type Commit = kvrpcpb.ICommitRequest;
@@ -47,12 +42,7 @@ async function stage(): Promise<Stage> {
   return { served, client, batch: new BatchClient(client) };
 }
 
-function prewrite(
-  context: kvrpcpb.IContext,
-  key: string,
-  startTs: bigint,
-  fields: Prewrite = {},
-): Prewrite {
+function prewrite(context: kvrpcpb.IContext, key: string, startTs: bigint, fields: Prewrite = {}): Prewrite {
   return {
     context,
     mutations: [{ op: Op.Put, key: utf8(key), value: utf8(`${key}@${startTs}`) }],
@@ -66,8 +56,7 @@ function prewrite(
 
 /** What an answer says; times, and commit timestamps of PD's, differ from store to store. */
 function comparable(response: Response | null | undefined): string {
-  const { errors, error, regionError, minCommitTs, onePcCommitTs, commitVersion, execDetailsV2 } =
-    response as Response;
+  const { errors, error, regionError, minCommitTs, onePcCommitTs, commitVersion, execDetailsV2 } = response as Response;
   // How many versions were passed depends on where a cursor stood.
   const { processedVersions, processedVersionsSize } = execDetailsV2?.scanDetailV2 ?? {};
   const decided = [minCommitTs, onePcCommitTs].map((ts) => toBigInt(ts ?? 0) > READ_TS);
@@ -170,9 +159,7 @@ test("each prewrite and commit of a message is answered as alone, and leaves the
   for (const request of commits(single.served.context)) {
     committed.push(comparable(await unary(single.client, "KvCommit", request)));
   }
-  const answers = await grouped.batch.call(
-    ...commits(grouped.served.context).map((Commit): Batched => ({ Commit })),
-  );
+  const answers = await grouped.batch.call(...commits(grouped.served.context).map((Commit): Batched => ({ Commit })));
   for (const [i, want] of committed.entries()) {
     assert.is(comparable(answers[i]?.Commit), want, `commit ${i}`);
   }

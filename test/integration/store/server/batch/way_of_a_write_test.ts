@@ -23,9 +23,7 @@ function passed(): string[] {
     sites.flatMap((site) => {
       const path = site.getFileName() ?? "";
       // grpc-js or grpc/direct_read.ts cuts a message out of its stream; then it has arrived.
-      const file = /node_modules|direct_read/.test(path)
-        ? undefined
-        : /\/src\/(.*)\.[jt]s$/.exec(path)?.[1];
+      const file = /node_modules|direct_read/.test(path) ? undefined : /\/src\/(.*)\.[jt]s$/.exec(path)?.[1];
       const name = site.getFunctionName()?.split(".").at(-1);
       // A function without a name is called where it stands.
       return file === undefined || !name ? [] : [`${file}.ts ${name}`];

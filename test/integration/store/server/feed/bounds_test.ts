@@ -45,9 +45,7 @@ class StalledClient {
   async readToEnd(): Promise<string> {
     this.isReading = true;
     this.done?.();
-    const last = await eventually("an end", () =>
-      this.events.find((event) => event.type === "end"),
-    );
+    const last = await eventually("an end", () => this.events.find((event) => event.type === "end"));
     return last.end.type === "region" ? last.end.error.kind : last.end.type;
   }
 }

@@ -29,12 +29,7 @@ function withWaitingRow(
     const fetch = fetcher.fetch.bind(fetcher);
     fetcher.fetch = async (order, needs) => {
       await fetch(order, needs);
-      if (
-        ![...needs.values()].some(
-          ({ key, kind }) => kind === "point" && key[0] === CF_PREFIX.default,
-        )
-      )
-        return;
+      if (![...needs.values()].some(({ key, kind }) => kind === "point" && key[0] === CF_PREFIX.default)) return;
       await new Promise<void>((resolve, reject) => {
         answer = (error) => (error ? reject(error) : resolve());
       });

@@ -7,11 +7,7 @@ import * as assert from "uvu/assert";
 import { MIB } from "../../../../../src/base/index.js";
 import { WRITE_BATCH_HEADER } from "../../../../../src/base/kernel/index.js";
 import { BatchIndex, rangeCacheLimits } from "../../../../../src/engine/index.js";
-import {
-  bindingOfEnvironment,
-  bindingPresent,
-  openDiskEngine,
-} from "../../../../support/engine/harness.js";
+import { bindingOfEnvironment, bindingPresent, openDiskEngine } from "../../../../support/engine/harness.js";
 import { writeRecords } from "../../../../support/engine/records.js";
 import { withRig } from "../../../../support/feed/rig.js";
 import { tmpDir } from "../../../../support/tmp.js";
@@ -27,9 +23,7 @@ check("one phase, two phases and a rollback walk each of their records once", as
   const walk = BatchIndex.of;
   BatchIndex.of = (bytes, count) => {
     const index = walk(bytes, count);
-    const data = writeRecords(bytes, index).filter(
-      (it) => "key" in it && it.key[1] === DATA_PREFIX,
-    );
+    const data = writeRecords(bytes, index).filter((it) => "key" in it && it.key[1] === DATA_PREFIX);
     if (data.length === 0) return index;
     walked.push(data.length);
     // Any other parser fails from here on, also in the worker. librocksdb itself needs the tags.

@@ -48,14 +48,9 @@ test("puts and deletes come complete, with their expiry, and apart from transact
     assert.equal(await txn.take(), [`COMMITTED put x000a=L*1000 ${span}`]);
     const [, put, deleted] = raw.rows as [unknown, cdcpb.Event.Row, cdcpb.Event.Row];
     const nowSeconds = BigInt(Math.floor(rig.served.fixture.clock.nowMs() / 1000));
-    assert.equal([put.expireTsUnixSecs, deleted.expireTsUnixSecs].map(toBigInt), [
-      nowSeconds + 100n,
-      0n,
-    ]);
+    assert.equal([put.expireTsUnixSecs, deleted.expireTsUnixSecs].map(toBigInt), [nowSeconds + 100n, 0n]);
     assert.is(toBigInt(put.startTs), toBigInt(put.commitTs));
-    const indexes = raw.messages.flatMap(({ events }) =>
-      events.map(({ index }) => toBigInt(index)),
-    );
+    const indexes = raw.messages.flatMap(({ events }) => events.map(({ index }) => toBigInt(index)));
     assert.is(new Set(indexes).size, 3, "live rows have the index of their entry");
     const { ts } = await raw.reaches(rig.ts());
     await write(rig, "r000b", "2");
@@ -114,9 +109,7 @@ test("a watch of raw keys is resolved promptly, without a question to PD", () =>
     const issued = pd.nextTs;
     await write(rig, "r000a", "2");
     assert.equal(withoutTs(await watch.take()), ["put r000a=2 old=1"]);
-    await watch.reaches(
-      toBigInt(watch.events.find(({ changes }) => changes[0])?.changes[0]?.commitTs ?? 0),
-    );
+    await watch.reaches(toBigInt(watch.events.find(({ changes }) => changes[0])?.changes[0]?.commitTs ?? 0));
     assert.is(pd.nextTs, issued);
   }));
 
@@ -131,8 +124,7 @@ test("a leader that gets no lease any more, as after a failed transfer, still re
       for (const watch of watches) await watch.reaches(ts);
       await eventually(
         "stale reads advance too",
-        async () =>
-          toBigInt((await unary(rig.client, "GetStoreSafeTS", { keyRange: {} })).safeTs) >= ts,
+        async () => toBigInt((await unary(rig.client, "GetStoreSafeTS", { keyRange: {} })).safeTs) >= ts,
       );
     } finally {
       Peer.prototype.canReadLocally = canReadLocally;
@@ -176,9 +168,7 @@ test("a store keeps history for the feeds of other stores, and while PD cannot s
     await runTtlPass(rig);
     assert.equal(await rig.feed(RAW).scanned(), ["END serverIsBusy"]);
     consent.failure = undefined;
-    await (pd as unknown as { agreeOnCapabilities(names: string[]): unknown }).agreeOnCapabilities([
-      "raw-feed",
-    ]);
+    await (pd as unknown as { agreeOnCapabilities(names: string[]): unknown }).agreeOnCapabilities(["raw-feed"]);
     await runTtlPass(rig);
     assert.is(storedVersions(rig), 2);
   }));
@@ -189,10 +179,7 @@ test("while an old store is a member, a watch is refused with the cause", () =>
     consent.register(4, "oldest");
     const refused = rig.watch(0n, { isRaw: true });
     assert.equal(await refused.scanned(), ["END REGION_ERROR"]);
-    assert.match(
-      refused.events[0]?.end?.regionError?.message ?? "",
-      "store 4 runs an older version",
-    );
+    assert.match(refused.events[0]?.end?.regionError?.message ?? "", "store 4 runs an older version");
     await rig.liveFeed({ ...RAW, checkpointTs: fromBigInt(rig.ts()) });
     consent.register(4, "this");
     assert.equal(await rig.watch(0n, { isRaw: true }).scanned(), ["INITIALIZED"]);

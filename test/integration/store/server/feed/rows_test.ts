@@ -31,11 +31,7 @@ test("two phases: a prewrite with both values, then a commit or a rollback", () 
     ]);
     const lost = (await rig.prewrite({ c: "5" })).startTs;
     await rig.rollBack(lost, ["c", "never"]);
-    assert.equal(await feed.take(), [
-      `PREWRITE put c=5 ${lost}`,
-      `ROLLBACK c ${lost}`,
-      `ROLLBACK never ${lost}`,
-    ]);
+    assert.equal(await feed.take(), [`PREWRITE put c=5 ${lost}`, `ROLLBACK c ${lost}`, `ROLLBACK never ${lost}`]);
     await feed.reaches(rig.ts());
   }));
 
@@ -68,10 +64,7 @@ test("a lock holds the resolved timestamp of its own range at its start_ts", () 
     assert.is(await inside.nextResolved(), startTs);
     const commitTs = await rig.commit(startTs, ["b"], toBigInt(answer.minCommitTs));
     await inside.reaches(commitTs);
-    assert.equal(await inside.take(), [
-      `PREWRITE put b=1 ${startTs}`,
-      `COMMIT put b=1 ${startTs}-${commitTs}`,
-    ]);
+    assert.equal(await inside.take(), [`PREWRITE put b=1 ${startTs}`, `COMMIT put b=1 ${startTs}-${commitTs}`]);
     assert.equal(await outside.take(), []);
   }));
 
@@ -106,9 +99,7 @@ for (const inMemory of [true, false]) {
       const feed = await rig.liveFeed();
       const forUpdateTs = fromBigInt(await lockForUpdate(rig, "k", startTs));
       await feed.reaches(rig.ts());
-      assert.equal(await rig.feed({ checkpointTs: fromBigInt(rig.ts()) }).scanned(), [
-        "INITIALIZED",
-      ]);
+      assert.equal(await rig.feed({ checkpointTs: fromBigInt(rig.ts()) }).scanned(), ["INITIALIZED"]);
       const fields = { startVersion: fromBigInt(startTs), forUpdateTs, pessimisticActions: [1] };
       await rig.prewrite({ k: "v" }, fields);
       const commitTs = await rig.commit(startTs, ["k"]);
@@ -151,10 +142,7 @@ test("a scan of many steps and the writes beside it bring each commit once", () 
     const { startTs } = await rig.prewrite(Object.fromEntries(keys.map((key) => [`l${key}`, "v"])));
     const feed = rig.feed();
     for (const key of keys.slice(0, 40)) {
-      await Promise.all([
-        rig.put({ [key]: "new" }),
-        rig.commit(startTs, [`l${key}`], startTs + 1n),
-      ]);
+      await Promise.all([rig.put({ [key]: "new" }), rig.commit(startTs, [`l${key}`], startTs + 1n)]);
     }
     await rig.commit(
       startTs,
@@ -243,10 +231,7 @@ test("a lock whose expiry was renewed is committed as a whole row with the later
       await rig.prewrite({ k: "" }, { mutations, startVersion: fromBigInt(startTs) });
     }
     const commitTs = await rig.commit(startTs, ["k"]);
-    assert.equal((await feed.take()).slice(2), [
-      `ROLLBACK k ${startTs}`,
-      `COMMITTED put k=v ${startTs}-${commitTs}`,
-    ]);
+    assert.equal((await feed.take()).slice(2), [`ROLLBACK k ${startTs}`, `COMMITTED put k=v ${startTs}-${commitTs}`]);
     const row = feed.rows.find((found) => toBigInt(found.commitTs) === commitTs);
     assert.is(toBigInt(row?.expiresTs ?? 0), composeTs(90_000n, 0n));
   }));
@@ -297,9 +282,7 @@ test("bounds that do not decode select the whole region, and an inverted range n
   withRig({}, async (rig) => {
     await rig.put({ a: "1", m: "2", z: "3" });
     const keysOf = async (startKey: Uint8Array, endKey: Uint8Array): Promise<string> =>
-      (await rig.feed({ startKey, endKey }).scanned())
-        .map((line) => / (\w)=/.exec(line)?.[1] ?? "")
-        .join("");
+      (await rig.feed({ startKey, endKey }).scanned()).map((line) => / (\w)=/.exec(line)?.[1] ?? "").join("");
     assert.is(await keysOf(encoded("a"), encoded("m")), "a");
     assert.is(await keysOf(encoded("m"), encoded("")), "mz");
     assert.is(await keysOf(utf8("m"), encoded("n")), "amz");

@@ -20,11 +20,7 @@ for (const isRaw of [false, true]) {
   const kind = isRaw ? "raw" : "txn";
   const keyOf = (i: number): string => `${isRaw ? "r" : "x"}000${10_000 + i}`;
 
-  const write = async (
-    rig: FeedRig,
-    numbers: readonly number[],
-    expires = false,
-  ): Promise<void> => {
+  const write = async (rig: FeedRig, numbers: readonly number[], expires = false): Promise<void> => {
     const pairs = numbers.map((i) => ({ key: utf8(keyOf(i)), value: utf8("v") }));
     if (isRaw) {
       const request = { context: rig.contextOf(), pairs, ttls: [expires ? 3600 : 0] };
@@ -32,10 +28,7 @@ for (const isRaw of [false, true]) {
       return;
     }
     const how = expires && { op: kvrpcpb.Op.PutExpiring, expiresTs: fromBigInt(1n << 62n) };
-    await rig.put(
-      { [keyOf(numbers[0] ?? 0)]: "" },
-      { mutations: pairs.map((pair) => ({ ...pair, ...how })) },
-    );
+    await rig.put({ [keyOf(numbers[0] ?? 0)]: "" }, { mutations: pairs.map((pair) => ({ ...pair, ...how })) });
   };
 
   /** Starts a watch of the keys `[first, end)` for each range, on one stream. */

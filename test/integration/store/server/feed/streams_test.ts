@@ -28,10 +28,8 @@ test("the version of the first request decides how resolved timestamps come", ()
       const { requestId } = await call.reaches(1n);
       return `${call.messages.some(({ resolvedTs }) => resolvedTs) ? "batch" : "event"} ${requestId}`;
     };
-    for (const old of ["", "nonsense", "4.0.7", "4.0.8-rc.1"])
-      assert.is(await formOf(old), "event 7", old);
-    for (const newer of ["4.0.8", "5.0.0", "5.2.10"])
-      assert.is(await formOf(newer), "batch 0", newer);
+    for (const old of ["", "nonsense", "4.0.7", "4.0.8-rc.1"]) assert.is(await formOf(old), "event 7", old);
+    for (const newer of ["4.0.8", "5.0.0", "5.2.10"]) assert.is(await formOf(newer), "batch 0", newer);
     assert.is(await formOf("5.0.0", MULTIPLEXING), "batch 7");
   }));
 
@@ -119,10 +117,7 @@ test("without PD rows go on, and the resolved timestamp waits", () =>
     await feed.reaches(1n);
     const { pd } = rig.served.fixture;
     pd.failure = { kind: "unavailable", message: "down" };
-    await eventually(
-      "a round fails",
-      () => rig.metric("rutile_cdc_advance_failures_total tso") > 0,
-    );
+    await eventually("a round fails", () => rig.metric("rutile_cdc_advance_failures_total tso") > 0);
     const { commitTs, span } = await rig.put({ k: "2" });
     assert.ok((await feed.nextResolved()) < commitTs);
     assert.equal(await feed.take(), [`COMMITTED put k=2 old=1 ${span}`]);
@@ -140,10 +135,7 @@ test("however a call ends, its subscriptions, locks and snapshots go with it", (
     closed.stream.end();
     cancelled.stream.cancel();
     invalid.stream.write({ notifyTxnStatus: {} });
-    assert.equal(
-      [(await closed.status).code, (await invalid.status).code],
-      [status.OK, status.INVALID_ARGUMENT],
-    );
+    assert.equal([(await closed.status).code, (await invalid.status).code], [status.OK, status.INVALID_ARGUMENT]);
     await eventually("no stream is left", () => rig.metric("tikv_cdc_grpc_connection_count") === 0);
     const left = ["tikv_cdc_captured_region_total", "tikv_cdc_sink_memory_bytes"];
     assert.equal(

@@ -70,18 +70,13 @@ test("a client that asks for it gets one timestamp for all regions, which any lo
   withRig({ feed }, async (rig) => {
     for (const key of ["b", "c", "d"]) await rig.split(key);
     const watch = rig.watch(1n, { ...rig.watchOf(1n, "a"), resolvesJointly: true });
-    const join = (key: string): void =>
-      watch.subscribe(1, { ...rig.watchOf(1n, key), resolvesJointly: true });
+    const join = (key: string): void => watch.subscribe(1, { ...rig.watchOf(1n, key), resolvesJointly: true });
     const early = await rig.prewrite({ d: "early" });
     for (const key of ["b", "c"]) join(key);
-    await eventually(
-      "all have begun",
-      () => watch.events.filter((it) => it.isInitialized).length === 3,
-    );
+    await eventually("all have begun", () => watch.events.filter((it) => it.isInitialized).length === 3);
     await watch.reaches((await rig.put({ a: "0" })).commitTs, 0);
     const from = watch.resolved.length;
-    const since = (): [number, bigint][] =>
-      watch.resolved.slice(from).map(({ regionId, ts }) => [regionId, ts]);
+    const since = (): [number, bigint][] => watch.resolved.slice(from).map(({ regionId, ts }) => [regionId, ts]);
     const { startTs } = await rig.prewrite({ c: "locked" });
     const { commitTs } = await rig.put({ b: "1" });
     await watch.reaches(startTs, 0);
@@ -109,10 +104,7 @@ test("a watch goes on by itself when PD answers again", () =>
     const { pd } = rig.served.fixture;
     pd.failure = { kind: "unavailable", message: "down" };
     const { commitTs } = await rig.put({ k: "v" });
-    await eventually(
-      "a round fails",
-      () => rig.metric("rutile_cdc_advance_failures_total tso") > 0,
-    );
+    await eventually("a round fails", () => rig.metric("rutile_cdc_advance_failures_total tso") > 0);
     pd.failure = undefined;
     await watch.reaches(commitTs);
   }));
@@ -147,10 +139,7 @@ test("a checkpoint that GC has passed is refused, but TiCDC's protocol serves wh
     assert.equal(await refused.scanned(), ["END CHECKPOINT_TOO_OLD"]);
     assert.is(toBigInt(refused.events[0]?.end?.safePoint ?? 0), commitTs);
     assert.equal(await rig.watch(commitTs).scanned(), ["INITIALIZED"]);
-    assert.match(
-      (await rig.feed().scanned())[0] ?? "",
-      new RegExp(`^COMMITTED put k=2.* ${span}$`),
-    );
+    assert.match((await rig.feed().scanned())[0] ?? "", new RegExp(`^COMMITTED put k=2.* ${span}$`));
   });
 });
 

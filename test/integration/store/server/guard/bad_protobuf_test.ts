@@ -8,12 +8,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { concatBytes, utf8 } from "../../../../../src/base/index.js";
 import { fromBigInt, kvrpcpb, tikvpb } from "../../../../../src/format/pb/index.js";
-import {
-  BatchClient,
-  type Served,
-  startServed,
-  unary,
-} from "../../../../support/store/tikv_server.js";
+import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(" ", ""), "hex");
 
@@ -84,10 +79,7 @@ for (const [name, tail, expected] of ROWS) {
       }
     } else {
       const value = expected === "value" ? "v" : "";
-      assert.is(
-        Buffer.from(kvrpcpb.RawGetResponse.decode(single as Buffer).value).toString(),
-        value,
-      );
+      assert.is(Buffer.from(kvrpcpb.RawGetResponse.decode(single as Buffer).value).toString(), value);
       batch.stream.end();
       await batch.ended;
       assert.is(Buffer.from(batch.answers.get(1n)?.RawGet?.value ?? []).toString(), value);
@@ -114,9 +106,7 @@ test("request ids packed, not packed, and both in one message", async () => {
   const { served, client, body } = await servedWithKey();
   const batch = new BatchClient(client);
   const request = field(0x0a, field(0x6a, body));
-  batch.sendBytes(
-    concatBytes(request, request, request, request, hex("10 07"), hex("12 02 08 09"), hex("10 0a")),
-  );
+  batch.sendBytes(concatBytes(request, request, request, request, hex("10 07"), hex("12 02 08 09"), hex("10 0a")));
   batch.stream.end();
   await batch.ended;
   assert.equal([...batch.answers.keys()].sort(), [10n, 7n, 8n, 9n]);

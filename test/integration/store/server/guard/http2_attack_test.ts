@@ -39,11 +39,7 @@ function getMessage(served: Served): Buffer {
 }
 
 /** Writes `count` pieces, 100 a turn, until the server ends the connection. */
-async function flood(
-  client: FrameClient,
-  count: number,
-  piece: (at: number) => Buffer,
-): Promise<void> {
+async function flood(client: FrameClient, count: number, piece: (at: number) => Buffer): Promise<void> {
   for (let at = 0; at < count && !client.closed && client.goawayCode() === undefined; at += 100) {
     await client.write(Buffer.concat(Array.from({ length: 100 }, (_, i) => piece(at + i))));
     await tick();
@@ -53,15 +49,10 @@ async function flood(
 /** Enough that the server finds more than it bears in one read, however the turns fall. */
 const manyOf = (frame: Buffer): Buffer => Buffer.concat(Array(50).fill(frame));
 const streamId = (at: number): number => 1 + 2 * at;
-const headers = (stream: number): Buffer =>
-  frameBytes(FRAME.HEADERS, FLAG.END_HEADERS, stream, requestHeaders(GET));
+const headers = (stream: number): Buffer => frameBytes(FRAME.HEADERS, FLAG.END_HEADERS, stream, requestHeaders(GET));
 
 /** Name, attack, the GOAWAY codes with one of which the connection ends. */
-type Attack = readonly [
-  string,
-  (client: FrameClient, get: Buffer) => Promise<void>,
-  readonly number[],
-];
+type Attack = readonly [string, (client: FrameClient, get: Buffer) => Promise<void>, readonly number[]];
 
 const FATAL: readonly Attack[] = [
   [
@@ -132,16 +123,8 @@ const FATAL: readonly Attack[] = [
     },
     FLOOD,
   ],
-  [
-    "PING flood",
-    (client) => flood(client, 50_000, () => manyOf(frameBytes(FRAME.PING, 0, 0, Buffer.alloc(8)))),
-    FLOOD,
-  ],
-  [
-    "SETTINGS flood",
-    (client) => flood(client, 50_000, () => manyOf(frameBytes(FRAME.SETTINGS, 0, 0))),
-    FLOOD,
-  ],
+  ["PING flood", (client) => flood(client, 50_000, () => manyOf(frameBytes(FRAME.PING, 0, 0, Buffer.alloc(8)))), FLOOD],
+  ["SETTINGS flood", (client) => flood(client, 50_000, () => manyOf(frameBytes(FRAME.SETTINGS, 0, 0))), FLOOD],
   [
     "SETTINGS with a thousand entries",
     (client) => {
@@ -163,11 +146,7 @@ const FATAL: readonly Attack[] = [
     (client) => client.write(frameBytes(FRAME.DATA, 0, 1, Buffer.alloc(10), 0xff_ffff)),
     FRAME_SIZE,
   ],
-  [
-    "DATA on a stream that was never opened",
-    (client) => client.send(FRAME.DATA, 0, 99, Buffer.alloc(10)),
-    PROTOCOL,
-  ],
+  ["DATA on a stream that was never opened", (client) => client.send(FRAME.DATA, 0, 99, Buffer.alloc(10)), PROTOCOL],
   ["a stream with an even id", (client) => client.request(2, GET), FLOOD],
   [
     "a header block that is no HPACK",
@@ -181,10 +160,7 @@ const FATAL: readonly Attack[] = [
   ],
   [
     "noise after a right preface",
-    (client) =>
-      client.write(
-        Buffer.from(Array.from({ length: 8192 }, (_, i) => (i * 7919 + (i >> 3)) & 255)),
-      ),
+    (client) => client.write(Buffer.from(Array.from({ length: 8192 }, (_, i) => (i * 7919 + (i >> 3)) & 255))),
     [...FLOOD, ...FRAME_SIZE],
   ],
 ];
@@ -216,9 +192,7 @@ test("PING flood whose answers are never read", async () => {
   await whileServed(served, async () => {
     const client = await FrameClient.open(served.server.port, { silent: true });
     client.pause(true);
-    const pings = Buffer.concat(
-      Array(1000).fill(frameBytes(FRAME.PING, 0, 0, Buffer.alloc(8))) as Buffer[],
-    );
+    const pings = Buffer.concat(Array(1000).fill(frameBytes(FRAME.PING, 0, 0, Buffer.alloc(8))) as Buffer[]);
     let writing: Promise<void> | undefined;
     for (let i = 0; i < 500 && !client.closed; i++) {
       writing ??= client.write(pings).then(() => {
@@ -348,9 +322,7 @@ test("clients killed in the middle of batch streams, 200 times", async () => {
     RawPut: { context, key: utf8(`killed${i}`), value: Buffer.alloc(100) },
   }));
   const requestIds = requests.map((_, i) => fromBigInt(BigInt(i)));
-  const message = grpcMessage(
-    tikvpb.BatchCommandsRequest.encode({ requests, requestIds }).finish(),
-  );
+  const message = grpcMessage(tikvpb.BatchCommandsRequest.encode({ requests, requestIds }).finish());
   const pieces = [message.subarray(0, 10_000), message.subarray(10_000)].filter((p) => p.length);
   await whileServed(served, async () => {
     for (let round = 0; round < 200; round++) {

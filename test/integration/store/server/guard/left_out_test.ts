@@ -35,9 +35,7 @@ test("calls under way end, new ones are refused without effect, and then it serv
     for (const listener of listeners) listener();
   };
   const faults = new EngineFaults();
-  const engine = new FaultEngine(await memoryEngine(), faults, (error) =>
-    assert.unreachable(error.message),
-  );
+  const engine = new FaultEngine(await memoryEngine(), faults, (error) => assert.unreachable(error.message));
   const served = await startServed({
     engine,
     serverDeps: { disk },
@@ -49,9 +47,7 @@ test("calls under way end, new ones are refused without effect, and then it serv
     const [key, value] = [utf8("key"), utf8("value")];
     const Prewrite = { context, mutations: [{ key, value }], primaryLock: key, startVersion: 5 };
     const feeds = () =>
-      ["/rutilepb.ChangeFeed/Watch", "/cdcpb.ChangeData/EventFeed"].map((path) =>
-        endOfFeed(client, path),
-      );
+      ["/rutilepb.ChangeFeed/Watch", "/cdcpb.ChangeData/EventFeed"].map((path) => endOfFeed(client, path));
     assert.ok(await isServing(client));
     faults.holdWrites();
     const batch = new BatchClient(client);
@@ -62,16 +58,11 @@ test("calls under way end, new ones are refused without effect, and then it serv
     assert.is((await unary(client, "GetHealthFeedback", {})).healthFeedback?.slowScore, 7);
 
     leaveOut(true);
-    for (const end of await Promise.all([...ends, ...feeds()]))
-      assert.is(end.code, status.UNAVAILABLE);
+    for (const end of await Promise.all([...ends, ...feeds()])) assert.is(end.code, status.UNAVAILABLE);
     assert.not.ok(await isServing(client));
     const again = new BatchClient(client);
     const RawGet = { context: { ...context, replicaRead: true }, key };
-    const [prewrite, put, get] = await again.call(
-      { Prewrite },
-      { RawPut: { context, key, value } },
-      { RawGet },
-    );
+    const [prewrite, put, get] = await again.call({ Prewrite }, { RawPut: { context, key, value } }, { RawGet });
     const swap = await unary(client, "RawCompareAndSwap", {
       context,
       key,

@@ -31,12 +31,7 @@ import {
   packRenew,
   requestOf,
 } from "../../../../support/server/link_calls.js";
-import {
-  type Served,
-  type ServedOptions,
-  startServed,
-  unary,
-} from "../../../../support/store/tikv_server.js";
+import { type Served, type ServedOptions, startServed, unary } from "../../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../../support/time/clocks.js";
 
 const { DIRECT, LINK_MESSAGE, LINK_PATH } = link;
@@ -51,10 +46,7 @@ function timestamps(count: number): bigint {
   return pd.nextTs;
 }
 
-async function serving(
-  options: ServedOptions,
-  work: (served: Served, logs: LogLines) => Promise<void>,
-) {
+async function serving(options: ServedOptions, work: (served: Served, logs: LogLines) => Promise<void>) {
   const logger = new LogLines();
   pd = new FakePd();
   const given = {
@@ -74,17 +66,12 @@ const callOf = (served: Served, name: DirectName, keys: readonly [Uint8Array, Ui
 /** Returns whether a call has read or written. */
 function isServed(name: DirectName, { body, kind }: link.LinkFrame): boolean {
   if (kind !== link.FRAME.message) return false;
-  if (link.isDirectWrite(DIRECT[name]) || name === "commit")
-    return link.writeAnswerOf(body).outcome.kind === "written";
+  if (link.isDirectWrite(DIRECT[name]) || name === "commit") return link.writeAnswerOf(body).outcome.kind === "written";
   if (name === "reserve") return (partsOf(body)?.[2]?.length ?? 0) > 0;
-  if (name === "lockRead")
-    return link.readAnswerOf(link.lockAnswerOf(body)?.read ?? link.DECLINED, 1) !== undefined;
+  if (name === "lockRead") return link.readAnswerOf(link.lockAnswerOf(body)?.read ?? link.DECLINED, 1) !== undefined;
   if (name === "lock") {
     const response = link.lockAnswerOf(body)?.response;
-    return (
-      response !== undefined &&
-      kvrpcpb.PessimisticLockResponse.decode(response).notFounds.length === 2
-    );
+    return response !== undefined && kvrpcpb.PessimisticLockResponse.decode(response).notFounds.length === 2;
   }
   const read = name === "read" ? body : link.firstAnswerOf(body)?.read;
   if (read === undefined) return false;
@@ -108,8 +95,7 @@ async function asTransaction(
   const own = { context: served.context, startVersion: fromBigInt(startTs) };
   const mutations = keys.map((key) => ({ key, value: utf8("1") }));
   const ignore = (): void => {};
-  if (name === "commit")
-    await unary(client, "KvPrewrite", { ...own, mutations, primaryLock: keys[0] }).catch(ignore);
+  if (name === "commit") await unary(client, "KvPrewrite", { ...own, mutations, primaryLock: keys[0] }).catch(ignore);
   const isDone = await ask(startTs);
   await unary(client, "KvBatchRollback", { ...own, keys: [...keys] }).catch(ignore);
   await unary(client, "KVPessimisticRollback", {
@@ -120,13 +106,7 @@ async function asTransaction(
   return isDone;
 }
 
-const routeServes = (
-  served: Served,
-  calls: LinkCalls,
-  name: DirectName,
-  keys: Keys,
-  context = served.context,
-) =>
+const routeServes = (served: Served, calls: LinkCalls, name: DirectName, keys: Keys, context = served.context) =>
   asTransaction(served, name, keys, async (id) => {
     const answers = await calls.call([DIRECT[name], requestOf(name, context, keys, id)]);
     await calls.call([DIRECT.renew, packRenew({ id, key: keys[0], runTs: undefined, ends: true })]);
@@ -134,13 +114,8 @@ const routeServes = (
   });
 
 /** Writes are declined until the store has seen a timestamp, and has agreed on expiries. */
-async function servesAll(
-  served: Served,
-  calls: LinkCalls,
-  keys: readonly [Uint8Array, Uint8Array] = KEYS,
-) {
-  for (const name of DATA_NAMES)
-    await eventually(name, () => routeServes(served, calls, name, keys));
+async function servesAll(served: Served, calls: LinkCalls, keys: readonly [Uint8Array, Uint8Array] = KEYS) {
+  for (const name of DATA_NAMES) await eventually(name, () => routeServes(served, calls, name, keys));
 }
 
 test("each route keeps to the transactional keys of API V2, and to its cluster", () =>
@@ -154,9 +129,7 @@ test("each route keeps to the transactional keys of API V2, and to its cluster",
       const answers = await calls.call(
         callOf(served, name, within("r\0\0\x01")),
         callOf(served, name, within("")),
-        ...[v1, foreign].map(
-          (it) => [DIRECT[name], requestOf(name, it, within("x\0\0\x01"))] as const,
-        ),
+        ...[v1, foreign].map((it) => [DIRECT[name], requestOf(name, it, within("x\0\0\x01"))] as const),
       );
       assert.equal(
         answers.map((answer) => isServed(name, answer)),
@@ -173,9 +146,7 @@ test("an update does not commit after a read has found its value expired", () =>
     await servesAll(served, calls);
     const { context } = served;
     const expiresTs = timestamps(1) + 1000n;
-    const mutations = [
-      { op: kvrpcpb.Op.PutExpiring, key, value: key, expiresTs: fromBigInt(expiresTs) },
-    ];
+    const mutations = [{ op: kvrpcpb.Op.PutExpiring, key, value: key, expiresTs: fromBigInt(expiresTs) }];
     const startVersion = fromBigInt(timestamps(2));
     await unary(client, "KvPrewrite", {
       context,
@@ -228,10 +199,7 @@ async function putLarge(served: Served, key: Uint8Array): Promise<void> {
 
 type Keys = readonly [Uint8Array, Uint8Array];
 /** Brings a guard into force, and returns what a request must have to meet it. */
-type Guard = (
-  served: Served,
-  disk: { isLeftOut: boolean },
-) => Promise<{ context?: kvrpcpb.IContext; keys?: Keys }>;
+type Guard = (served: Served, disk: { isLeftOut: boolean }) => Promise<{ context?: kvrpcpb.IContext; keys?: Keys }>;
 
 const GUARDS: Record<string, Guard> = {
   "another cluster": async () => ({ context: { clusterId: 12345 } }),
@@ -272,31 +240,32 @@ async function methodServes(
   const version = fromBigInt(ts);
   const [startKey, endKey] = keys;
   const mutations = keys.map((key) => ({ key, value: utf8("1") }));
-  const answer: Promise<{ regionError: unknown; error?: unknown; errors?: unknown[] }> =
-    link.isDirectWrite(DIRECT[name])
-      ? unary(client, "KvPrewrite", {
+  const answer: Promise<{ regionError: unknown; error?: unknown; errors?: unknown[] }> = link.isDirectWrite(
+    DIRECT[name],
+  )
+    ? unary(client, "KvPrewrite", {
+        context,
+        mutations,
+        primaryLock: startKey,
+        startVersion: version,
+        tryOnePc: true,
+      })
+    : name === "commit"
+      ? unary(client, "KvCommit", {
           context,
-          mutations,
-          primaryLock: startKey,
+          keys: [...keys],
           startVersion: version,
-          tryOnePc: true,
+          commitVersion: fromBigInt(ts + 1n),
         })
-      : name === "commit"
-        ? unary(client, "KvCommit", {
+      : name === "lock" || name === "lockRead" || name === "reserve"
+        ? unary(client, "KvPessimisticLock", {
             context,
-            keys: [...keys],
             startVersion: version,
-            commitVersion: fromBigInt(ts + 1n),
+            ...lockOf(keys, ts),
           })
-        : name === "lock" || name === "lockRead" || name === "reserve"
-          ? unary(client, "KvPessimisticLock", {
-              context,
-              startVersion: version,
-              ...lockOf(keys, ts),
-            })
-          : name === "scan"
-            ? unary(client, "KvScan", { context, startKey, endKey, version, limit: 9 })
-            : unary(client, "KvBatchGet", { context, keys: [...keys], version });
+        : name === "scan"
+          ? unary(client, "KvScan", { context, startKey, endKey, version, limit: 9 })
+          : unary(client, "KvBatchGet", { context, keys: [...keys], version });
   return answer.then(
     ({ error, errors, regionError }) => !(regionError ?? error ?? errors?.[0]),
     () => false,
@@ -315,9 +284,7 @@ for (const [what, guard] of Object.entries(GUARDS)) {
       const context = { ...served.context, ...wrong };
       let refused = 0;
       for (const name of DATA_NAMES) {
-        const expected = await asTransaction(served, name, keys, (ts) =>
-          methodServes(name, client, context, keys, ts),
-        );
+        const expected = await asTransaction(served, name, keys, (ts) => methodServes(name, client, context, keys, ts));
         assert.is(await routeServes(served, calls, name, keys, context), expected, name);
         refused += Number(!expected);
       }
@@ -346,9 +313,7 @@ for (const enableRequestBatch of [true, false]) {
         await calls.call(callOf(served, "scan"));
         for (const name of ["read", "begin", "scan", "update"] as const) {
           const before = delayed();
-          const answers = await calls.call(
-            ...Array.from({ length: 20 }, () => callOf(served, name)),
-          );
+          const answers = await calls.call(...Array.from({ length: 20 }, () => callOf(served, name)));
           assert.ok(
             answers.every(({ body }) => body.length > MIB),
             name,
@@ -378,13 +343,7 @@ test("the port serves no other route of a directory's link, and opens no stream"
         })),
       ),
     );
-    const paths = [
-      "/tikvpb.Tikv/KvGet",
-      "/rutilepb.ChangeFeed/Watch",
-      link.TIMESTAMPS_PATH,
-      "",
-      "constructor",
-    ];
+    const paths = ["/tikvpb.Tikv/KvGet", "/rutilepb.ChangeFeed/Watch", link.TIMESTAMPS_PATH, "", "constructor"];
     const answers = await calls.call(...paths.map((path) => [path, body] as const));
     assert.equal(
       answers.map(({ label }) => Number(label)),
@@ -401,14 +360,8 @@ test("each damaged request gets an answer, none is the store's fault, and the st
     const codes = new Set<string>();
     for (let round = 0; round < 150; round++) {
       const sent = Array.from({ length: 40 }, (_, i) => {
-        const [path, body] = callOf(served, prng.pick(DIRECT_NAMES), [
-          utf8(`k${i}`),
-          utf8(`l${i}`),
-        ]);
-        return [
-          prng.ratio(1, 20) ? DIRECT[prng.pick(DIRECT_NAMES)] : path,
-          damaged(body, prng),
-        ] as const;
+        const [path, body] = callOf(served, prng.pick(DIRECT_NAMES), [utf8(`k${i}`), utf8(`l${i}`)]);
+        return [prng.ratio(1, 20) ? DIRECT[prng.pick(DIRECT_NAMES)] : path, damaged(body, prng)] as const;
       });
       for (const [i, { body, label }] of (await calls.call(...sent)).entries()) {
         const what = `SEED=${seed} ${sent[i]?.[0]} ${sent[i]?.[1].toString("hex")}: ${body}`;
@@ -449,8 +402,7 @@ test("a batch that is cut short, too long or too large ends its stream, and only
 
 test("at the bounds of calls, a stream is not read until calls are answered", async () => {
   const held: (() => void)[] = [];
-  const holding = (count: number) =>
-    new Promise<bigint>((give) => held.push(() => give(timestamps(count))));
+  const holding = (count: number) => new Promise<bigint>((give) => held.push(() => give(timestamps(count))));
   const server = { batchStreamInflightMax: 4, batchTotalInflightMax: 6 };
   await serving({ server, serverDeps: { timestamps: holding } }, async (served) => {
     const answers: Promise<unknown>[] = [];
@@ -468,30 +420,24 @@ test("at the bounds of calls, a stream is not read until calls are answered", as
 });
 
 test("a client that asks for much and reads nothing loses its stream", () =>
-  serving(
-    { server: { streamBufferedMaxBytes: MIB, slowReaderTimeoutMs: 500 } },
-    async (served, logs) => {
-      await putLarge(served, utf8("a"));
-      await whileServed(served, async () => {
-        const client = await FrameClient.open(served.server.port, { settings: NO_WINDOW });
-        await client.request(1, LINK_PATH);
-        const [label, body] = callOf(served, "read");
-        const frames = Array.from({ length: 100 }, (_, id) => ({
-          kind: link.FRAME.call,
-          id,
-          label,
-          body,
-        }));
-        // A thousand answers of 1 MiB are far more than whileServed() lets the process grow.
-        for (let i = 0; i < 10; i++)
-          await client.send(FRAME.DATA, 0, 1, grpcMessage(link.batchOf(frames)));
-        await eventually("the store gives up", () =>
-          logs.lines.some(({ message }) => /does not read/.test(message)),
-        );
-        client.destroy();
-      });
-    },
-  ));
+  serving({ server: { streamBufferedMaxBytes: MIB, slowReaderTimeoutMs: 500 } }, async (served, logs) => {
+    await putLarge(served, utf8("a"));
+    await whileServed(served, async () => {
+      const client = await FrameClient.open(served.server.port, { settings: NO_WINDOW });
+      await client.request(1, LINK_PATH);
+      const [label, body] = callOf(served, "read");
+      const frames = Array.from({ length: 100 }, (_, id) => ({
+        kind: link.FRAME.call,
+        id,
+        label,
+        body,
+      }));
+      // A thousand answers of 1 MiB are far more than whileServed() lets the process grow.
+      for (let i = 0; i < 10; i++) await client.send(FRAME.DATA, 0, 1, grpcMessage(link.batchOf(frames)));
+      await eventually("the store gives up", () => logs.lines.some(({ message }) => /does not read/.test(message)));
+      client.destroy();
+    });
+  }));
 
 test("PD gives rising timestamps over the link, and refuses all that is damaged", async () => {
   const node = await startRutile();
@@ -503,24 +449,14 @@ test("PD gives rising timestamps over the link, and refuses all that is damaged"
     const asking = (count: bigint, id = clusterId) =>
       [link.TIMESTAMPS_PATH, Buffer.concat([link.u64Bytes(count), link.u64Bytes(id)])] as const;
     const calls = new LinkCalls(client);
-    const next = async () =>
-      link.leadingU64(((await calls.call(asking(5n)))[0] as link.LinkFrame).body);
+    const next = async () => link.leadingU64(((await calls.call(asking(5n)))[0] as link.LinkFrame).body);
     const before = await next();
-    const bad = [
-      asking(0n),
-      asking(1n << 18n),
-      asking(2n ** 32n + 1n),
-      asking(2n ** 64n - 1n),
-      asking(1n, 7n),
-    ];
+    const bad = [asking(0n), asking(1n << 18n), asking(2n ** 32n + 1n), asking(2n ** 64n - 1n), asking(1n, 7n)];
     for (const { kind, body } of await calls.call(...bad, [DIRECT.read, Uint8Array.of(0)]))
       assert.is(kind, link.FRAME.end, `${body}`);
     const prng = new Prng(BigInt(seedOf(1)));
     await calls.call(
-      ...Array.from(
-        { length: 500 },
-        () => [link.TIMESTAMPS_PATH, damaged(asking(1n)[1], prng)] as const,
-      ),
+      ...Array.from({ length: 500 }, () => [link.TIMESTAMPS_PATH, damaged(asking(1n)[1], prng)] as const),
     );
     assert.ok((await next()) >= before + 5n);
     calls.stream.write(Buffer.alloc(9));

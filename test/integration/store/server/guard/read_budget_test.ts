@@ -37,8 +37,7 @@ async function start(readBudgetBytes: number, apiVersion: 0 | 1 | 2 = API_VERSIO
     await unary(client, "KvCommit", { context, keys: [TXN], startVersion: 1, commitVersion: 2 });
   }
   const metric = (name: string): number => metrics.scrape()[`rutile_read_budget_${name}`] as number;
-  const emptied = () =>
-    eventually("an empty budget", () => metric("bytes held") + metric("bytes waiting") === 0);
+  const emptied = () => eventually("an empty budget", () => metric("bytes held") + metric("bytes waiting") === 0);
   return { client, context, emptied, metric, served };
 }
 
@@ -54,8 +53,7 @@ function readsOf(context: kvrpcpb.IContext): tikvpb.BatchCommandsRequest.IReques
 }
 
 function hasValue(answer: tikvpb.BatchCommandsResponse.Response): boolean {
-  const pairs =
-    (answer.RawBatchGet ?? answer.BatchGet ?? answer.Scan)?.pairs ?? answer.RawScan?.kvs;
+  const pairs = (answer.RawBatchGet ?? answer.BatchGet ?? answer.Scan)?.pairs ?? answer.RawScan?.kvs;
   const value = (answer.RawGet ?? answer.Get ?? pairs?.[0])?.value;
   return value !== undefined && VALUE.equals(value);
 }
@@ -78,9 +76,7 @@ for (const mode of ["V1", "V1TTL", "V2"] as const) {
 
 test("gets that have waited are served in groups again, and count once", async () => {
   const { client, context, emptied, served } = await start(256 * MIB);
-  const answers = await new BatchClient(client).call(
-    ...Array(READS).fill({ RawGet: { context, key: RAW } }),
-  );
+  const answers = await new BatchClient(client).call(...Array(READS).fill({ RawGet: { context, key: RAW } }));
   assert.ok(answers.every(hasValue));
   await emptied();
   const { gets, inflight, requests } = served.server.counters;
@@ -93,15 +89,11 @@ test("answers that get messages of their own keep their bytes apart", async () =
   const { client, context, served } = await start(256 * MIB);
   const values = Array.from({ length: 12 }, (_, i) => Buffer.alloc(300 * KIB - i, i));
   const batch = new BatchClient(client);
-  await batch.call(
-    ...values.map((value, i) => ({ RawPut: { context, key: utf8(`k${i}`), value } })),
-  );
+  await batch.call(...values.map((value, i) => ({ RawPut: { context, key: utf8(`k${i}`), value } })));
   const answers = await batch.call(
     ...values.map((_, i) => ({ RawScan: { context, startKey: utf8(`k${i}`), limit: 1 } })),
   );
-  assert.ok(
-    values.every((value, i) => value.equals(answers[i]?.RawScan?.kvs[0]?.value as Uint8Array)),
-  );
+  assert.ok(values.every((value, i) => value.equals(answers[i]?.RawScan?.kvs[0]?.value as Uint8Array)));
   await served.stop();
 });
 
@@ -112,10 +104,7 @@ test("beyond the budget reads get ServerIsBusy, and the stream goes on", async (
   const answers = await batch.call(...Array(1000).fill(get));
   const busy = answers.filter(({ RawGet }) => RawGet?.regionError?.serverIsBusy).length;
   assert.ok(busy > 800, `${busy} were refused`);
-  assert.equal(
-    [answers.filter(hasValue).length, metric("reads_total refused")],
-    [1000 - busy, busy],
-  );
+  assert.equal([answers.filter(hasValue).length, metric("reads_total refused")], [1000 - busy, busy]);
   await emptied();
   assert.ok((await batch.call(get)).every(hasValue));
   await served.stop();

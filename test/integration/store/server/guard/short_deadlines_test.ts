@@ -9,22 +9,10 @@ import * as assert from "uvu/assert";
 import { ok, utf8 } from "../../../../../src/base/index.js";
 import { fromBigInt, kvrpcpb, methodInfo } from "../../../../../src/format/pb/index.js";
 import { whileServed } from "../../../../support/client/control_client.js";
-import {
-  FLAG,
-  FRAME,
-  FrameClient,
-  grpcMessage,
-  H2_ERROR,
-  u32Bytes,
-} from "../../../../support/client/h2_frames.js";
+import { FLAG, FRAME, FrameClient, grpcMessage, H2_ERROR, u32Bytes } from "../../../../support/client/h2_frames.js";
 import { eventually } from "../../../../support/eventually.js";
 import { startTestPd } from "../../../../support/pd/embedded.js";
-import {
-  BatchClient,
-  type Served,
-  startServed,
-  unary,
-} from "../../../../support/store/tikv_server.js";
+import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../../support/time/clocks.js";
 import { FakeTxnStorage } from "../../../../support/txn/fake_txn_storage.js";
 

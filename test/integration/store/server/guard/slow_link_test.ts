@@ -10,12 +10,7 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../../../src/base/index.js";
 import { SlowLink } from "../../../../support/client/slow_link.js";
 import { LogLines } from "../../../../support/log_lines.js";
-import {
-  BatchClient,
-  type Served,
-  startServed,
-  unary,
-} from "../../../../support/store/tikv_server.js";
+import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../../support/time/clocks.js";
 
 import { stall } from "../../../../support/time/stall.js";
@@ -93,9 +88,7 @@ test("an answer in a BatchCommands stream, and small ones that overtake it", () 
   overSlowLink((client, served) => {
     const batch = new BatchClient(client);
     const large = Promise.race([
-      batch
-        .call({ RawGet: { context: served.context, key: KEY } })
-        .then(([answer]) => answer?.RawGet?.value.length),
+      batch.call({ RawGet: { context: served.context, key: KEY } }).then(([answer]) => answer?.RawGet?.value.length),
       batch.ended.then((error) => error?.message),
     ]);
     return overtake(client, served, large);

@@ -9,13 +9,7 @@ import * as assert from "uvu/assert";
 import { MIB, utf8 } from "../../../../../src/base/index.js";
 import { kvrpcpb } from "../../../../../src/format/pb/index.js";
 import { whileServed } from "../../../../support/client/control_client.js";
-import {
-  FLAG,
-  FRAME,
-  FrameClient,
-  grpcMessage,
-  u32Bytes,
-} from "../../../../support/client/h2_frames.js";
+import { FLAG, FRAME, FrameClient, grpcMessage, u32Bytes } from "../../../../support/client/h2_frames.js";
 import { eventually } from "../../../../support/eventually.js";
 import { LogLines } from "../../../../support/log_lines.js";
 import { type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
@@ -93,17 +87,13 @@ test("the refusal says how much is not read", async () => {
     ),
   );
   const failures = results.filter((result) => result !== VALUE_BYTES);
-  for (const failure of failures)
-    assert.match(String(failure), /^8 \d+ bytes of responses are not read$/);
+  for (const failure of failures) assert.match(String(failure), /^8 \d+ bytes of responses are not read$/);
   assert.is((await unary(client, "RawGet", request)).value.length, VALUE_BYTES, "and it heals");
   await served.stop();
 });
 
 test("a client that reads slowly, but reads, is not closed, also across a stall", async () => {
-  const served = await startWithValue(
-    { streamBufferedMaxBytes: 1024, slowReaderTimeoutMs: 600 },
-    new LogLines(),
-  );
+  const served = await startWithValue({ streamBufferedMaxBytes: 1024, slowReaderTimeoutMs: 600 }, new LogLines());
   const client = await FrameClient.open(served.server.port, { settings: NO_WINDOW });
   await ask(client, 0, 1, largeGet(served));
   const piece = 64 * 1024;
@@ -111,10 +101,7 @@ test("a client that reads slowly, but reads, is not closed, also across a stall"
   await client.send(FRAME.WINDOW_UPDATE, 0, 0, u32Bytes(64 << 20));
   for (let given = piece; client.dataBytes <= VALUE_BYTES; given += piece) {
     await client.send(FRAME.WINDOW_UPDATE, 0, 1, u32Bytes(piece));
-    await eventually(
-      "the piece",
-      () => client.closed || client.dataBytes >= Math.min(given, VALUE_BYTES + 1),
-    );
+    await eventually("the piece", () => client.closed || client.dataBytes >= Math.min(given, VALUE_BYTES + 1));
     assert.not(client.closed, `closed after ${client.dataBytes} of ${given} bytes`);
     if (given === 4 * piece) stall(1300);
     await sleep(100);

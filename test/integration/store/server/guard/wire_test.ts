@@ -43,10 +43,7 @@ function session(served: Served): ClientHttp2Session {
   return opened;
 }
 
-function send(
-  opened: ClientHttp2Session,
-  { headers, body = [], end = true }: Sent,
-): Promise<Outcome> {
+function send(opened: ClientHttp2Session, { headers, body = [], end = true }: Sent): Promise<Outcome> {
   return new Promise((resolve) => {
     const stream = opened.request({ ...HEADERS, ...headers });
     const seen: Record<string, unknown> = {};
@@ -112,12 +109,7 @@ test("framing, compression, methods and content types: a code and a text each", 
       /unsupported encoding "br"/,
     ],
     ["gzip", { headers: { "grpc-encoding": "gzip" }, body: [frame(gzipSync(get), 1)] }, 0, /OK/],
-    [
-      "gzip that is not",
-      { headers: { "grpc-encoding": "gzip" }, body: [frame(get, 1)] },
-      13,
-      /Failed to decompress/,
-    ],
+    ["gzip that is not", { headers: { "grpc-encoding": "gzip" }, body: [frame(get, 1)] }, 13, /Failed to decompress/],
     [
       "gzip bomb",
       { headers: { "grpc-encoding": "gzip" }, body: [frame(bomb, 1)] },
@@ -127,18 +119,8 @@ test("framing, compression, methods and content types: a code and a text each", 
     ["length over the limit", { body: [frame(get, 0, 1 << 21)] }, 8, /larger than max/],
     ["length 4 GiB", { body: [frame(get, 0, 0xffff_ffff)] }, 8, /larger than max/],
     ["garbage timeout", { headers: { "grpc-timeout": "soon" }, body: [frame(get)] }, 13, /timeout/],
-    [
-      "a timeout of 99,999,999 hours",
-      { headers: { "grpc-timeout": "99999999H" }, body: [frame(get)] },
-      0,
-      /OK/,
-    ],
-    [
-      "a timeout without unit",
-      { headers: { "grpc-timeout": "5" }, body: [frame(get)] },
-      13,
-      /timeout/,
-    ],
+    ["a timeout of 99,999,999 hours", { headers: { "grpc-timeout": "99999999H" }, body: [frame(get)] }, 0, /OK/],
+    ["a timeout without unit", { headers: { "grpc-timeout": "5" }, body: [frame(get)] }, 13, /timeout/],
     [
       "a header list over the limit",
       { headers: { "x-large": "x".repeat(17_000) }, body: [frame(get)] },

@@ -1,12 +1,5 @@
 /** Snapshots between stores over real gRPC on loopback. */
-import {
-  Client,
-  type ClientWritableStream,
-  credentials,
-  Metadata,
-  type ServiceError,
-  status,
-} from "@grpc/grpc-js";
+import { Client, type ClientWritableStream, credentials, Metadata, type ServiceError, status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { raft_serverpb } from "../../../../../src/format/pb/index.js";

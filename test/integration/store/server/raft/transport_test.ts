@@ -197,11 +197,7 @@ test("hostile frames end their stream with a status; others go on", async () => 
   assert.equal(receiver.events.messages, []);
   const ends = await rawStream(receiver.server.address, "BatchRaft", [good.bytes, cut, good.bytes]);
   assert.is(ends.code, status.INVALID_ARGUMENT);
-  assert.is(
-    receiver.events.messages.length,
-    1,
-    "what came before counts, what comes after does not",
-  );
+  assert.is(receiver.events.messages.length, 1, "what came before counts, what comes after does not");
   await untilArrives(sender, receiver, appendTo(1, 6, 1, 10));
   sender.stop();
   receiver.stop();

@@ -9,12 +9,7 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../../../src/base/index.js";
 import { fromBigInt, type kvrpcpb } from "../../../../../src/format/pb/index.js";
 import { whileServed } from "../../../../support/client/control_client.js";
-import {
-  BatchClient,
-  type Served,
-  startServed,
-  unary,
-} from "../../../../support/store/tikv_server.js";
+import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../../support/time/clocks.js";
 
 async function withServed(
@@ -43,8 +38,7 @@ async function fill(served: Served, count: number, value: Uint8Array): Promise<v
   }
 }
 
-const keysOf = ({ kvs }: kvrpcpb.RawScanResponse): string[] =>
-  kvs.map(({ key }) => Buffer.from(key).toString());
+const keysOf = ({ kvs }: kvrpcpb.RawScanResponse): string[] => kvs.map(({ key }) => Buffer.from(key).toString());
 
 test("scan limits: 0 is none, 1, u32::MAX is all, and -1 on the wire is u32::MAX", () =>
   withServed({}, async (served, client) => {
@@ -129,10 +123,7 @@ test("a key of 8 KiB fits, one byte more is TiKV's KeyTooLarge; 8 MiB of value i
     assert.match(error, /max key size exceeded, size: 8193, limit: 8192/);
     const large = { context, key: utf8("large"), value: new Uint8Array(8 << 20) };
     const { regionError } = await unary(client, "RawPut", large);
-    assert.match(
-      regionError?.message ?? "",
-      /^raft entry is too large, region \d+, entry size \d+/,
-    );
+    assert.match(regionError?.message ?? "", /^raft entry is too large, region \d+, entry size \d+/);
     assert.ok(regionError?.raftEntryTooLarge);
     const fits = { ...large, value: new Uint8Array((8 << 20) - 1024) };
     assert.is((await unary(client, "RawPut", fits)).regionError, null);
@@ -164,9 +155,7 @@ test("giant scans at once, while another client is served", () =>
     await fill(served, count, Buffer.alloc(20));
     const request = { context: served.context, limit: 0xffff_ffff };
     await whileServed(served, async () => {
-      const answers = await Promise.all(
-        Array.from({ length: 8 }, () => unary(client, "RawScan", request)),
-      );
+      const answers = await Promise.all(Array.from({ length: 8 }, () => unary(client, "RawScan", request)));
       for (const { kvs } of answers) assert.is(kvs.length, count);
     });
   }));
@@ -181,9 +170,7 @@ test("scans over the bounds: ServerIsBusy when too many wait, an error when one 
       await fill(served, 20_000, Buffer.alloc(10));
       const { context } = served;
       const all = { context, limit: 10_000, keyOnly: true };
-      const answers = await Promise.all(
-        Array.from({ length: 30 }, () => unary(client, "RawScan", all)),
-      );
+      const answers = await Promise.all(Array.from({ length: 30 }, () => unary(client, "RawScan", all)));
       const busy = answers.filter(({ regionError }) => regionError?.serverIsBusy);
       assert.ok(busy.length > 0, "some are refused");
       assert.is(busy[0]?.regionError?.serverIsBusy?.reason, "scheduler is busy");

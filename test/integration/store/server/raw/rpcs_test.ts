@@ -8,20 +8,10 @@ import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../../../src/base/index.js";
 import { crc64 } from "../../../../../src/base/kernel/index.js";
 import { API_VERSION } from "../../../../../src/format/codec/index.js";
-import {
-  fromBigInt,
-  type kvrpcpb,
-  type tikvpb,
-  toBigInt,
-} from "../../../../../src/format/pb/index.js";
+import { fromBigInt, type kvrpcpb, type tikvpb, toBigInt } from "../../../../../src/format/pb/index.js";
 import { TWINS } from "../../../../diff/twins/index.js";
 import { ENABLE_REQUEST_BATCH } from "../../../../support/server/request_batch.js";
-import {
-  BatchClient,
-  type Served,
-  startServed,
-  unary,
-} from "../../../../support/store/tikv_server.js";
+import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 import { FakeClock } from "../../../../support/time/fake_clock.js";
 
 type Batched = keyof tikvpb.BatchCommandsRequest.IRequest &
@@ -48,10 +38,7 @@ function ways(served: Served, client: Client): (readonly [string, Call])[] {
     [
       "unary",
       async (method, request) =>
-        (await unary(client, method, { context, ...request })) as unknown as Record<
-          string,
-          unknown
-        >,
+        (await unary(client, method, { context, ...request })) as unknown as Record<string, unknown>,
     ],
     [
       "batched",
@@ -157,8 +144,7 @@ test("compare and swap, checksum, unsafe destroy range", async () => {
   const served = await startServed();
   const client = served.connect();
   const { context } = served;
-  const cas = (fields: object) =>
-    unary(client, "RawCompareAndSwap", { context, key: k("c"), ...fields });
+  const cas = (fields: object) => unary(client, "RawCompareAndSwap", { context, key: k("c"), ...fields });
   const first = await cas({ value: k("1"), previousNotExist: true });
   assert.equal([first.succeed, first.previousNotExist], [true, true]);
   const lost = await cas({ value: k("2"), previousNotExist: true });
@@ -199,11 +185,7 @@ test("other methods are UNIMPLEMENTED; batched, their error field says so", asyn
     assert.is(error?.code, 12, method);
   }
   const batch = new BatchClient(client);
-  const [gc, txn, imported] = await batch.call(
-    { GC: { context } },
-    { BroadcastTxnStatus: {} },
-    { Import: {} },
-  );
+  const [gc, txn, imported] = await batch.call({ GC: { context } }, { BroadcastTxnStatus: {} }, { Import: {} });
   assert.is(gc?.GC?.error?.abort, "KvGC is not supported");
   assert.ok(txn?.BroadcastTxnStatus);
   assert.is(imported?.Import?.error, "KvImport is not supported");

@@ -8,12 +8,7 @@ import * as assert from "uvu/assert";
 import { concatBytes, utf8 } from "../../../../../src/base/index.js";
 import { API_VERSION, keyspacePrefix } from "../../../../../src/format/codec/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../../../src/format/pb/index.js";
-import {
-  BatchClient,
-  type Served,
-  startServed,
-  unary,
-} from "../../../../support/store/tikv_server.js";
+import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 
 const test = suite("transactions in API V2");
 const { Op } = kvrpcpb;
@@ -116,10 +111,7 @@ test("1PC and async commit", async () => {
   const check = { keys: [x("async")], startVersion };
   const secondaries = await both("KvCheckSecondaryLocks", "CheckSecondaryLocks", check);
   const [lock] = secondaries.locks as kvrpcpb.LockInfo[];
-  assert.equal(
-    [hex(lock?.key ?? prefix), lock?.secondaries.map(hex)],
-    [hex(x("async")), [hex(x("other"))]],
-  );
+  assert.equal([hex(lock?.key ?? prefix), lock?.secondaries.map(hex)], [hex(x("async")), [hex(x("other"))]]);
   const resolve = { startVersion, commitVersion: minCommitTs, keys: [x("async")] };
   noComplaint(await both("KvResolveLock", "ResolveLock", resolve), "resolve");
   const version = fromBigInt(nextTs() + 100n);

@@ -11,24 +11,13 @@ import * as assert from "uvu/assert";
 import { U64_MAX, utf8 } from "../../../../../src/base/index.js";
 import { REAL_CLOCK } from "../../../../../src/base/timers/real_clock.js";
 import { composeTs } from "../../../../../src/format/codec/index.js";
-import {
-  fromBigInt,
-  fromSignedBigInt,
-  kvrpcpb,
-  methodInfo,
-  toBigInt,
-} from "../../../../../src/format/pb/index.js";
+import { fromBigInt, fromSignedBigInt, kvrpcpb, methodInfo, toBigInt } from "../../../../../src/format/pb/index.js";
 import type { RaftStorage } from "../../../../../src/store/storage/storage.js";
 import { eventually } from "../../../../support/eventually.js";
 import { LogLines } from "../../../../support/log_lines.js";
 import { FakePd } from "../../../../support/pd/fake_pd.js";
 import { testPrng } from "../../../../support/seeds.js";
-import {
-  BatchClient,
-  type Served,
-  startServed,
-  unary,
-} from "../../../../support/store/tikv_server.js";
+import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 
 const test = suite("transactions of hostile clients");
 const { Op } = kvrpcpb;
@@ -65,11 +54,7 @@ const newKey = (): Uint8Array => utf8(`a/${++keys}`);
 const METHODS: readonly (readonly [string, string, () => Fields])[] = [
   ["KvGet", "Get", () => ({ key: newKey(), version: nextTs() })],
   ["KvBatchGet", "BatchGet", () => ({ keys: [newKey(), newKey()], version: nextTs() })],
-  [
-    "KvScan",
-    "Scan",
-    () => ({ startKey: utf8("a"), endKey: utf8("b"), version: nextTs(), limit: 3, sampleStep: 0 }),
-  ],
+  ["KvScan", "Scan", () => ({ startKey: utf8("a"), endKey: utf8("b"), version: nextTs(), limit: 3, sampleStep: 0 })],
   [
     "KvPrewrite",
     "Prewrite",
@@ -98,38 +83,18 @@ const METHODS: readonly (readonly [string, string, () => Fields])[] = [
     "PessimisticRollback",
     () => ({ keys: [newKey()], startVersion: nextTs(), forUpdateTs: clock }),
   ],
-  [
-    "KvCommit",
-    "Commit",
-    () => ({ keys: [newKey()], startVersion: nextTs(), commitVersion: nextTs() }),
-  ],
+  ["KvCommit", "Commit", () => ({ keys: [newKey()], startVersion: nextTs(), commitVersion: nextTs() })],
   ["KvBatchRollback", "BatchRollback", () => ({ keys: [newKey()], startVersion: nextTs() })],
   ["KvCleanup", "Cleanup", () => ({ key: newKey(), startVersion: nextTs(), currentTs: 0n })],
-  [
-    "KvTxnHeartBeat",
-    "TxnHeartBeat",
-    () => ({ primaryLock: newKey(), startVersion: nextTs(), adviseLockTtl: 9n }),
-  ],
+  ["KvTxnHeartBeat", "TxnHeartBeat", () => ({ primaryLock: newKey(), startVersion: nextTs(), adviseLockTtl: 9n })],
   [
     "KvCheckTxnStatus",
     "CheckTxnStatus",
     () => ({ primaryKey: newKey(), lockTs: nextTs(), callerStartTs: nextTs(), currentTs: clock }),
   ],
-  [
-    "KvCheckSecondaryLocks",
-    "CheckSecondaryLocks",
-    () => ({ keys: [newKey()], startVersion: nextTs() }),
-  ],
-  [
-    "KvResolveLock",
-    "ResolveLock",
-    () => ({ keys: [newKey()], startVersion: nextTs(), commitVersion: 0n }),
-  ],
-  [
-    "KvScanLock",
-    "ScanLock",
-    () => ({ startKey: utf8("a"), endKey: utf8("b"), maxVersion: nextTs(), limit: 3 }),
-  ],
+  ["KvCheckSecondaryLocks", "CheckSecondaryLocks", () => ({ keys: [newKey()], startVersion: nextTs() })],
+  ["KvResolveLock", "ResolveLock", () => ({ keys: [newKey()], startVersion: nextTs(), commitVersion: 0n })],
+  ["KvScanLock", "ScanLock", () => ({ startKey: utf8("a"), endKey: utf8("b"), maxVersion: nextTs(), limit: 3 })],
   ["KvDeleteRange", "DeleteRange", () => ({ startKey: utf8("c"), endKey: utf8("d") })],
   [
     "BroadcastTxnStatus",
@@ -138,11 +103,7 @@ const METHODS: readonly (readonly [string, string, () => Fields])[] = [
   ],
   ["MvccGetByKey", "", () => ({ key: newKey() })],
   ["MvccGetByStartTs", "", () => ({ startTs: nextTs() })],
-  [
-    "ReadIndex",
-    "",
-    () => ({ startTs: nextTs(), ranges: [{ startKey: utf8("a"), endKey: utf8("b") }] }),
-  ],
+  ["ReadIndex", "", () => ({ startTs: nextTs(), ranges: [{ startKey: utf8("a"), endKey: utf8("b") }] })],
   ["GetStoreSafeTS", "", () => ({ keyRange: { startKey: utf8("a"), endKey: utf8("b") } })],
   ["GetLockWaitInfo", "", () => ({})],
 ];
@@ -151,9 +112,7 @@ const U64 = [0n, 1n, U64_MAX, U64_MAX - 1n, 1n << 63n, (1n << 53n) + 1n, 1n << 1
 const I64 = [0n, -1n, 1n, (1n << 63n) - 1n, -(1n << 63n)];
 const U32 = [0, 1, 0xffff_ffff, 0x7fff_ffff];
 const ENUM = [-1, 0, 1, 99, 0x7fff_ffff];
-const BYTES = [0, 1, 8, 9, 8192, 1 << 20].map((length) =>
-  new Uint8Array(length).fill(length % 250),
-);
+const BYTES = [0, 1, 8, 9, 8192, 1 << 20].map((length) => new Uint8Array(length).fill(length % 250));
 /** Lists of this many: more than a turn's work, less than a message's bound. */
 const MANY = 1000;
 

@@ -68,10 +68,7 @@ function placeOf(region: Region, storeId: bigint | undefined) {
 
 const leaderOf = (region: Region) => placeOf(region, region.leader?.storeId);
 function followerOf(region: Region) {
-  return placeOf(
-    region,
-    region.peers.find(({ storeId }) => storeId !== region.leader?.storeId)?.storeId,
-  );
+  return placeOf(region, region.peers.find(({ storeId }) => storeId !== region.leader?.storeId)?.storeId);
 }
 
 /** Every command with keys of the left region: its method, its name in a batch, its fields. */

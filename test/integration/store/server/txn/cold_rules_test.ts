@@ -30,9 +30,7 @@ function withStored(stored: Changes, use: (rig: FeedRig) => Promise<void>): Prom
 }
 
 test("a large prewrite that is too late for one phase gets its locks", () => {
-  const pairs = Object.fromEntries(
-    Array.from({ length: 4000 }, (_, i) => [`k${1000 + i}`, "v".repeat(200)]),
-  );
+  const pairs = Object.fromEntries(Array.from({ length: 4000 }, (_, i) => [`k${1000 + i}`, "v".repeat(200)]));
   return withStored(pairs, async (rig) => {
     const startVersion = fromBigInt(rig.ts());
     const { errors, onePcCommitTs, regionError } = await unary(rig.client, "KvPrewrite", {

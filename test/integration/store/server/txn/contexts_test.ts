@@ -9,12 +9,7 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../../../src/base/index.js";
 import { REAL_CLOCK } from "../../../../../src/base/timers/real_clock.js";
 import { fromBigInt, kvrpcpb, toBigInt, type Wire64 } from "../../../../../src/format/pb/index.js";
-import {
-  BatchClient,
-  type Served,
-  startServed,
-  unary,
-} from "../../../../support/store/tikv_server.js";
+import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 
 const test = suite("contexts of transactions");
 const { Op } = kvrpcpb;

@@ -2,21 +2,9 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, err, NULL_LOGGER, ok, utf8 } from "../../../../../src/base/index.js";
-import {
-  type deadlock,
-  methodDefinition,
-  methodInfo,
-  toBigInt,
-} from "../../../../../src/format/pb/index.js";
-import {
-  DeadlockClient,
-  type DeadlockDirectory,
-} from "../../../../../src/store/server/deadlock/client.js";
-import type {
-  DeadlockFound,
-  DeadlockRequest,
-  WaitForEntry,
-} from "../../../../../src/store/txn/index.js";
+import { type deadlock, methodDefinition, methodInfo, toBigInt } from "../../../../../src/format/pb/index.js";
+import { DeadlockClient, type DeadlockDirectory } from "../../../../../src/store/server/deadlock/client.js";
+import type { DeadlockFound, DeadlockRequest, WaitForEntry } from "../../../../../src/store/txn/index.js";
 import { eventually } from "../../../../support/eventually.js";
 import { type Served, startServed } from "../../../../support/store/tikv_server.js";
 import { FakeTxnStorage } from "../../../../support/txn/fake_txn_storage.js";
@@ -72,8 +60,7 @@ async function leader(): Promise<{ storage: FakeTxnStorage; served: Served }> {
   return { storage, served: await startServed({ txn: storage }) };
 }
 
-const until = (what: string, condition: () => boolean): Promise<true> =>
-  eventually(what, condition) as Promise<true>;
+const until = (what: string, condition: () => boolean): Promise<true> => eventually(what, condition) as Promise<true>;
 
 test("edges travel to the leader, and the deadlock that it finds comes back", async () => {
   const { storage, served } = await leader();
@@ -98,10 +85,7 @@ test("edges travel to the leader, and the deadlock that it finds comes back", as
   await until("a deadlock came back", () => events.found.length === 1);
   const [got] = events.found as [DeadlockFound];
   assert.is(got.deadlockKeyHash, HASH);
-  assert.equal(
-    [told(got.edge), ...got.waitChain.map(told)],
-    [told(found.edge), ...found.waitChain.map(told)],
-  );
+  assert.equal([told(got.edge), ...got.waitChain.map(told)], [told(found.edge), ...found.waitChain.map(told)]);
   assert.equal(events.list, ["connected"]);
   client.close();
   await served.stop();

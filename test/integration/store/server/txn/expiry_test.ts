@@ -8,22 +8,12 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, utf8 } from "../../../../../src/base/index.js";
 import { TS_MAX } from "../../../../../src/format/codec/index.js";
-import {
-  type coprocessor,
-  fromBigInt,
-  kvrpcpb,
-  toBigInt,
-} from "../../../../../src/format/pb/index.js";
+import { type coprocessor, fromBigInt, kvrpcpb, toBigInt } from "../../../../../src/format/pb/index.js";
 import { tipb } from "../../../../../src/format/pb/tipb/index.js";
 import { intRow, rowKey, tableScan } from "../../../../support/copr/plans.js";
 import { bindingPresent, openDiskEngine } from "../../../../support/engine/harness.js";
 import { Consent } from "../../../../support/pd/consenting_pd.js";
-import {
-  BatchClient,
-  type Served,
-  startServed,
-  unary,
-} from "../../../../support/store/tikv_server.js";
+import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../../support/time/clocks.js";
 import { tmpDir } from "../../../../support/tmp.js";
 
@@ -38,17 +28,10 @@ const DAG = tipb.DAGRequest.encode({
 }).finish();
 
 /** Writes the rows `[from, to)`; those that `expires` names expire at EXPIRY. */
-async function write(
-  served: Served,
-  from: number,
-  to: number,
-  expires: (row: number) => boolean,
-): Promise<void> {
+async function write(served: Served, from: number, to: number, expires: (row: number) => boolean): Promise<void> {
   const mutations = Array.from({ length: to - from }, (_, i) => {
     const pair = { key: rowKey(from + i), value: intRow([7]) };
-    return expires(from + i)
-      ? { op: Op.PutExpiring, expiresTs: fromBigInt(EXPIRY), ...pair }
-      : pair;
+    return expires(from + i) ? { op: Op.PutExpiring, expiresTs: fromBigInt(EXPIRY), ...pair } : pair;
   });
   const at = { context: served.context, startVersion: 10 };
   const client = new BatchClient(served.connect());
@@ -61,11 +44,7 @@ async function write(
   assert.is(committed?.Commit?.error, null);
 }
 
-function query(
-  served: Served,
-  ts: bigint,
-  more: coprocessor.IRequest = {},
-): Promise<coprocessor.Response> {
+function query(served: Served, ts: bigint, more: coprocessor.IRequest = {}): Promise<coprocessor.Response> {
   const request = { tp: 103, data: DAG, startTs: fromBigInt(ts), ranges: [RANGE] };
   return unary(served.connect(), "Coprocessor", { context: served.context, ...request, ...more });
 }
@@ -157,9 +136,7 @@ test("reads tell expiries on request, and MvccGetByKey always", () =>
     const keys = [rowKey(0), rowKey(1)];
     for (const needExpiry of [false, true]) {
       const at = { context, version: 20, needExpiry };
-      const gets = await new BatchClient(client).call(
-        ...keys.map((key) => ({ Get: { key, ...at } })),
-      );
+      const gets = await new BatchClient(client).call(...keys.map((key) => ({ Get: { key, ...at } })));
       const answers = [
         gets.map(({ Get }) => Get as kvrpcpb.GetResponse),
         (await unary(client, "KvBatchGet", { keys, ...at })).pairs,
@@ -186,8 +163,7 @@ test("long reads, which threads take over, agree too", async () => {
   const engine = await openDiskEngine("librocksdb", join(tmpDir("expiry"), "db"));
   const rows = 12_000;
   const work = async (served: Served): Promise<void> => {
-    for (let from = 0; from < rows; from += 2000)
-      await write(served, from, from + 2000, (row) => row >= rows - 10);
+    for (let from = 0; from < rows; from += 2000) await write(served, from, from + 2000, (row) => row >= rows - 10);
     const scan = {
       context: served.context,
       limit: rows,

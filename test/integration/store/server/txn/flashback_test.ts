@@ -10,12 +10,7 @@ import { utf8, utf8Decode } from "../../../../../src/base/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../../../src/format/pb/index.js";
 import { FakePd } from "../../../../support/pd/fake_pd.js";
 import { memoryEngine } from "../../../../support/store/fixture.js";
-import {
-  BatchClient,
-  type Served,
-  startServed,
-  unary,
-} from "../../../../support/store/tikv_server.js";
+import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 
 const { Op } = kvrpcpb;
 const RANGE = { version: 20, startTs: 100 };
@@ -41,11 +36,7 @@ async function commit(
   assert.equal([committed.regionError, committed.error], [null, null]);
 }
 
-async function contents(
-  client: Client,
-  context: kvrpcpb.IContext,
-  version: number,
-): Promise<string[]> {
+async function contents(client: Client, context: kvrpcpb.IContext, version: number): Promise<string[]> {
   const answer = await unary(client, "KvScan", { context, limit: 100, version });
   assert.is(answer.regionError, null);
   return answer.pairs.map(({ error, key, value }) =>
@@ -134,10 +125,7 @@ test("what cannot succeed does not close the region", async () => {
   const [batched] = await new BatchClient(client).call({
     PrepareFlashbackToVersion: { context: { ...context, regionId: 99 }, version, startTs },
   });
-  assert.is(
-    toBigInt(batched?.PrepareFlashbackToVersion?.regionError?.regionNotFound?.regionId ?? 0),
-    99n,
-  );
+  assert.is(toBigInt(batched?.PrepareFlashbackToVersion?.regionError?.regionNotFound?.regionId ?? 0), 99n);
   assert.equal(await contents(client, context, 200), ["a=new"]);
   const other = { context, ...RANGE, startTs: fromBigInt(100n), commitTs: 100 };
   await prepare(client, context);

@@ -13,17 +13,11 @@ import { indexScan, WHOLE_INDEX } from "../../../../support/copr/plans.js";
 import { eventually } from "../../../../support/eventually.js";
 import { FakePd } from "../../../../support/pd/fake_pd.js";
 import { memoryEngine } from "../../../../support/store/fixture.js";
-import {
-  BatchClient,
-  type Served,
-  startServed,
-  unary,
-} from "../../../../support/store/tikv_server.js";
+import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 
 const SAFE_POINT = 35n;
 const POLL_MS = 10;
-const TEXT =
-  /^GC life time is shorter than transaction duration, transaction starts at 25, GC safe point is 35$/;
+const TEXT = /^GC life time is shorter than transaction duration, transaction starts at 25, GC safe point is 35$/;
 
 class GcPd extends FakePd {
   safePoint = 0n;
@@ -133,8 +127,7 @@ test("reads, prewrites and locks are refused, also when the store has started ag
   const { value } = await unary(served.connect(), "KvGet", read);
   assert.is(utf8Decode(value), "old");
   pd.safePoint = SAFE_POINT;
-  const isRefused = async (): Promise<boolean> =>
-    (await unary(served.connect(), "KvGet", read)).error !== null;
+  const isRefused = async (): Promise<boolean> => (await unary(served.connect(), "KvGet", read)).error !== null;
   await eventually("the store learns of it", isRefused);
   await refusesAll(served, 60n);
   await served.stop();

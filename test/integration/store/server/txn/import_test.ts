@@ -4,19 +4,9 @@ import type { Client } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../../../src/base/index.js";
-import {
-  import_sstpb,
-  methodDefinition,
-  methodInfo,
-  toBigInt,
-} from "../../../../../src/format/pb/index.js";
+import { import_sstpb, methodDefinition, methodInfo, toBigInt } from "../../../../../src/format/pb/index.js";
 import { loadCall } from "../../../../support/backup/rig.js";
-import {
-  type Served,
-  type ServedOptions,
-  startServed,
-  unary,
-} from "../../../../support/store/tikv_server.js";
+import { type Served, type ServedOptions, startServed, unary } from "../../../../support/store/tikv_server.js";
 
 const SERVICE = "import_sstpb.ImportSST";
 const LONG = "x".repeat(300);
@@ -48,33 +38,19 @@ class Loader {
 
   /** Returns the text of the error, if there is one. */
   ingest(ssts: import_sstpb.ISSTMeta[]): Promise<string | undefined> {
-    const { path, requestSerialize, responseDeserialize } = methodDefinition(
-      methodInfo(SERVICE, "MultiIngest"),
-    );
+    const { path, requestSerialize, responseDeserialize } = methodDefinition(methodInfo(SERVICE, "MultiIngest"));
     const request = { context: this.served.context, ssts };
     return new Promise((resolve, reject) => {
-      this.client.makeUnaryRequest(
-        path,
-        requestSerialize,
-        responseDeserialize,
-        request,
-        (error, response) =>
-          response === undefined ? reject(error) : resolve(response.error?.message),
+      this.client.makeUnaryRequest(path, requestSerialize, responseDeserialize, request, (error, response) =>
+        response === undefined ? reject(error) : resolve(response.error?.message),
       );
     });
   }
 
   async duplicates(request: import_sstpb.IDuplicateDetectRequest): Promise<string[]> {
-    const { path, requestSerialize, responseDeserialize } = methodDefinition(
-      methodInfo(SERVICE, "DuplicateDetect"),
-    );
+    const { path, requestSerialize, responseDeserialize } = methodDefinition(methodInfo(SERVICE, "DuplicateDetect"));
     const whole = { context: this.served.context, ...request };
-    const call = this.client.makeServerStreamRequest(
-      path,
-      requestSerialize,
-      responseDeserialize,
-      whole,
-    );
+    const call = this.client.makeServerStreamRequest(path, requestSerialize, responseDeserialize, whole);
     const found: string[] = [];
     call.on("data", ({ pairs, regionError }: import_sstpb.DuplicateDetectResponse) => {
       if (regionError?.epochNotMatch) found.push("epochNotMatch");
@@ -180,11 +156,7 @@ test("duplicates are the values above min_commit_ts, with the one before them", 
     await loader.write(30, [{ twice: "3", deleted: "3" }]);
     const twice = ["twice@30=3", `twice@20=${LONG}`];
     const minCommitTs = 10;
-    assert.equal(await loader.duplicates({ minCommitTs }), [
-      "before@20=2",
-      "before@10=1",
-      ...twice,
-    ]);
+    assert.equal(await loader.duplicates({ minCommitTs }), ["before@20=2", "before@10=1", ...twice]);
     assert.equal(await loader.duplicates({ minCommitTs, startKey: utf8("c") }), twice);
     const keys = await loader.duplicates({ minCommitTs, endKey: utf8("twice"), keyOnly: true });
     assert.equal(keys, ["before@20=", "before@10="]);

@@ -42,9 +42,7 @@ async function ask(method: Method, request: object): Promise<Answer> {
 /** The name of what a response complains about, with its text; "" = nothing. */
 function complaint({ regionError, error, errors }: Answer): string {
   if (regionError !== null && regionError !== undefined) {
-    const field = Object.entries(regionError).find(
-      ([name, value]) => name !== "message" && value !== null,
-    );
+    const field = Object.entries(regionError).find(([name, value]) => name !== "message" && value !== null);
     return `region ${field?.[0] ?? ""}: ${regionError.message}`;
   }
   const first = errors?.[0] ?? error ?? undefined;
@@ -85,11 +83,7 @@ const ROWS: readonly Row[] = [
   ["no transaction to resolve", () => ask("KvResolveLock", {}), ""],
   ["an empty key is read", () => ask("KvGet", { version: 1 }), ""],
   ["an empty key is written", () => prewrite([put("")]), ""],
-  [
-    "a key over the limit is written",
-    () => prewrite([put(LONG)]),
-    /^abort .*max key size exceeded/,
-  ],
+  ["a key over the limit is written", () => prewrite([put(LONG)]), /^abort .*max key size exceeded/],
   ["a key over the limit is locked", () => lock([LONG]), /^abort .*max key size exceeded/],
   ["a key over the limit is read", () => ask("KvGet", { key: k(LONG), version: 1 }), ""],
   [
@@ -120,18 +114,10 @@ const ROWS: readonly Row[] = [
     /InvalidTxnTso/,
   ],
   ["several keys over a conflict", () => lock(["f1", "f2"], { wakeUpMode: 1 }), /^abort/],
-  [
-    "locked only if it exists, unread",
-    () => lock(["only"], { lockOnlyIfExists: true }),
-    /LockIfExistsFailed/,
-  ],
+  ["locked only if it exists, unread", () => lock(["only"], { lockOnlyIfExists: true }), /LockIfExistsFailed/],
   ["a scan of 4,294,967,295 pairs", () => ask("KvScan", { limit: 0xffff_ffff, version: 1 }), ""],
   ["a scan of no pair", () => ask("KvScan", { limit: 0, version: 1 }), ""],
-  [
-    "a scan of crossed bounds",
-    () => ask("KvScan", { startKey: k("z"), endKey: k("a"), limit: 9, version: 1 }),
-    "",
-  ],
+  ["a scan of crossed bounds", () => ask("KvScan", { startKey: k("z"), endKey: k("a"), limit: 9, version: 1 }), ""],
   [
     "a reverse scan of crossed bounds",
     () => ask("KvScan", { startKey: k("a"), endKey: k("z"), reverse: true, limit: 9, version: 1 }),
@@ -143,11 +129,7 @@ const ROWS: readonly Row[] = [
     () => ask("KvScanLock", { startKey: k("z"), endKey: k("a"), maxVersion: 1 }),
     "",
   ],
-  [
-    "a deleted range of crossed bounds",
-    () => ask("KvDeleteRange", { startKey: k("z"), endKey: k("a") }),
-    /.*/,
-  ],
+  ["a deleted range of crossed bounds", () => ask("KvDeleteRange", { startKey: k("z"), endKey: k("a") }), /.*/],
   [
     "a heart beat of nobody",
     () =>
@@ -158,15 +140,10 @@ const ROWS: readonly Row[] = [
       }),
     "txnNotFound",
   ],
-  [
-    "a status of nobody",
-    () => ask("KvCheckTxnStatus", { primaryKey: k("nobody"), lockTs: 3 }),
-    "txnNotFound",
-  ],
+  ["a status of nobody", () => ask("KvCheckTxnStatus", { primaryKey: k("nobody"), lockTs: 3 }), "txnNotFound"],
   [
     "an unknown isolation level",
-    () =>
-      ask("KvGet", { context: { ...served.context, isolationLevel: 77 }, key: k("a"), version: 1 }),
+    () => ask("KvGet", { context: { ...served.context, isolationLevel: 77 }, key: k("a"), version: 1 }),
     "",
   ],
   [

@@ -9,12 +9,7 @@ import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../../../src/base/index.js";
 import { composeTs } from "../../../../../src/format/codec/index.js";
 import { fromBigInt, kvrpcpb, type tikvpb, toBigInt } from "../../../../../src/format/pb/index.js";
-import {
-  BatchClient,
-  type Served,
-  startServed,
-  unary,
-} from "../../../../support/store/tikv_server.js";
+import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 
 const { Op } = kvrpcpb;
 const START = composeTs(1000n, 0n);
@@ -31,11 +26,7 @@ class PipelinedTxn {
     private readonly batch: BatchClient | undefined,
   ) {}
 
-  async flush(
-    generation: number,
-    mutations: Mutations,
-    startTs = START,
-  ): Promise<kvrpcpb.KeyError[]> {
+  async flush(generation: number, mutations: Mutations, startTs = START): Promise<kvrpcpb.KeyError[]> {
     const request = {
       context: this.served.context,
       mutations,

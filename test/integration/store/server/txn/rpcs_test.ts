@@ -16,12 +16,7 @@ import {
 } from "../../../../../src/format/codec/index.js";
 import { fromBigInt, kvrpcpb, type tikvpb, toBigInt } from "../../../../../src/format/pb/index.js";
 import type { TxnError } from "../../../../../src/store/txn/index.js";
-import {
-  BatchClient,
-  type Served,
-  startServed,
-  unary,
-} from "../../../../support/store/tikv_server.js";
+import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 import { FakeTxnStorage } from "../../../../support/txn/fake_txn_storage.js";
 
 type Command = keyof tikvpb.BatchCommandsRequest.IRequest;
@@ -222,9 +217,7 @@ test("KvPrewrite: mutations, actions and constraints arrive; locks and timestamp
     assert.is(num(got.onePcCommitTs), 13n);
     assert.equal(got.errors, []);
     assert.is(storage.last.method, "prewrite");
-    const [sent] = storage.last.args as [
-      { mutations: { key: Uint8Array }[]; secondaries: Uint8Array[] },
-    ];
+    const [sent] = storage.last.args as [{ mutations: { key: Uint8Array }[]; secondaries: Uint8Array[] }];
     const { mutations: decoded, secondaries, ...fields } = sent;
     assert.equal(secondaries.map(text), ["b"]);
     assert.equal(fields, {
@@ -242,11 +235,7 @@ test("KvPrewrite: mutations, actions and constraints arrive; locks and timestamp
       assertionLevel: "strict",
       txnSource: 3n,
     });
-    const [skip, check, constraint] = [
-      "skipPessimisticCheck",
-      "doPessimisticCheck",
-      "doConstraintCheck",
-    ];
+    const [skip, check, constraint] = ["skipPessimisticCheck", "doPessimisticCheck", "doConstraintCheck"];
     const rows = (decoded as unknown as Answer[]).map((row) => [
       row.op,
       row.assertion,
@@ -297,16 +286,8 @@ test("requests that no client sends are refused before storage is asked", async 
       "prewrite request invalid: for_update_ts constraint set for index 1 while 1 mutations were given",
     ],
     ["prewrite", { mutations: [put], txnFileChunks: [1] }, "transaction files are not supported"],
-    [
-      "acquirePessimisticLock",
-      { mutations: [put], startVersion: 1 },
-      "mismatch Op in pessimistic lock mutations: 0",
-    ],
-    [
-      "resolveLock",
-      { keys: [k("a")] },
-      "resolve lock request invalid: keys are given without start_version",
-    ],
+    ["acquirePessimisticLock", { mutations: [put], startVersion: 1 }, "mismatch Op in pessimistic lock mutations: 0"],
+    ["resolveLock", { keys: [k("a")] }, "resolve lock request invalid: keys are given without start_version"],
   ];
   for (const [name, request, abort] of rows) {
     await each(name, request, (got) => {
@@ -383,24 +364,18 @@ test("KvPessimisticLock in force-lock mode answers one result a key, with an err
     startVersion: 5,
     wakeUpMode: kvrpcpb.PessimisticLockWakeUpMode.WakeUpModeForceLock,
   };
-  const { LockResultNormal, LockResultLockedWithConflict, LockResultFailed } =
-    kvrpcpb.PessimisticLockKeyResultType;
+  const { LockResultNormal, LockResultLockedWithConflict, LockResultFailed } = kvrpcpb.PessimisticLockKeyResultType;
   const rows: readonly (readonly [object, readonly unknown[]])[] = [
     [{ type: "empty" }, [LockResultNormal, "", false, 0n]],
     [{ type: "value", value: k("1") }, [LockResultNormal, "1", true, 0n]],
     [{ type: "value" }, [LockResultNormal, "", false, 0n]],
     [{ type: "existence", exists: true }, [LockResultNormal, "", true, 0n]],
-    [
-      { type: "lockedWithConflict", value: k("2"), conflictTs: 9n },
-      [LockResultLockedWithConflict, "2", true, 9n],
-    ],
+    [{ type: "lockedWithConflict", value: k("2"), conflictTs: 9n }, [LockResultLockedWithConflict, "2", true, 9n]],
   ];
   const fields = (got: Answer): unknown[] => {
     const results = got.results as kvrpcpb.PessimisticLockKeyResult[];
     assert.is(results.length, 1);
-    const [{ type, value, existence, lockedWithConflictTs }] = results as [
-      kvrpcpb.PessimisticLockKeyResult,
-    ];
+    const [{ type, value, existence, lockedWithConflictTs }] = results as [kvrpcpb.PessimisticLockKeyResult];
     return [type, text(value), existence, num(lockedWithConflictTs)];
   };
   for (const [result, expected] of rows) {
@@ -507,19 +482,9 @@ test("KvCheckTxnStatus reports each status by its action", async () => {
       0n,
       0n,
     ],
-    [
-      { type: "lockNotExistDoNothing", action: "lockNotExistDoNothing" },
-      Action.LockNotExistDoNothing,
-      0n,
-      0n,
-    ],
+    [{ type: "lockNotExistDoNothing", action: "lockNotExistDoNothing" }, Action.LockNotExistDoNothing, 0n, 0n],
     [{ type: "committed", commitTs: 9n, action: "noAction" }, Action.NoAction, 9n, 0n],
-    [
-      { type: "uncommitted", lock: LOCK, action: "minCommitTsPushed" },
-      Action.MinCommitTSPushed,
-      0n,
-      3000n,
-    ],
+    [{ type: "uncommitted", lock: LOCK, action: "minCommitTsPushed" }, Action.MinCommitTSPushed, 0n, 3000n],
   ];
   for (const [status, action, commitVersion, lockTtl] of rows) {
     storage.answer(status);
@@ -563,10 +528,7 @@ test("KvCheckSecondaryLocks and KvScanLock report locks; a commit; nothing for a
   const range = { startKey: k("a"), maxVersion: 5, limit: 3 };
   await each("scanLock", range, (got) => {
     const [lock] = got.locks as kvrpcpb.LockInfo[];
-    assert.equal(
-      [text(lock?.key), text(lock?.primaryLock), num(lock?.lockVersion)],
-      ["b", "p", 4n],
-    );
+    assert.equal([text(lock?.key), text(lock?.primaryLock), num(lock?.lockVersion)], ["b", "p", 4n]);
     const [sent] = storage.last.args as [{ endKey: Uint8Array }];
     const { endKey, ...fields } = sent;
     assert.is(endKey.length, 0);
@@ -667,12 +629,7 @@ test("KvDeleteRange, GetStoreSafeTS and GetLockWaitInfo", async () => {
   });
   const { entries } = await unary(client, "GetLockWaitInfo", {});
   const [entry] = entries;
-  assert.equal([entry?.txn, entry?.waitForTxn, entry?.keyHash, entry?.waitTime].map(num), [
-    1n,
-    2n,
-    3n,
-    45n,
-  ]);
+  assert.equal([entry?.txn, entry?.waitForTxn, entry?.keyHash, entry?.waitTime].map(num), [1n, 2n, 3n, 45n]);
   assert.equal([text(entry?.key), text(entry?.resourceGroupTag)], ["a", "tag"]);
   await served.stop();
 });

@@ -15,11 +15,7 @@ import { BatchClient, startServed, unary } from "../../../../support/store/tikv_
 const { Op } = kvrpcpb;
 /** The commits end the wait of the writer, not its time. */
 const WAIT_MS = 20_000;
-const [ONE, TWO, WRITER] = [1n, 2n, 3n].map((at) => composeTs(1000n + at, 0n)) as [
-  bigint,
-  bigint,
-  bigint,
-];
+const [ONE, TWO, WRITER] = [1n, 2n, 3n].map((at) => composeTs(1000n + at, 0n)) as [bigint, bigint, bigint];
 
 test("two transactions share a key; a writer gets it when both have committed", async () => {
   const txn = { ...STORAGE_DEFAULTS.txn, waitForLockTimeoutMs: WAIT_MS };
@@ -32,11 +28,7 @@ test("two transactions share a key; a writer gets it when both have committed", 
     ...{ context, mutations: [{ op, key }], primaryLock: utf8(`p${startTs}`), waitTimeout },
     ...{ startVersion: fromBigInt(startTs), forUpdateTs: fromBigInt(startTs), lockTtl: 20_000 },
   });
-  const first = await unary(
-    client,
-    "KvPessimisticLock",
-    request(Op.SharedPessimisticLock, ONE, -1),
-  );
+  const first = await unary(client, "KvPessimisticLock", request(Op.SharedPessimisticLock, ONE, -1));
   const [second] = await batch.call({
     PessimisticLock: request(Op.SharedPessimisticLock, TWO, -1),
   });
@@ -60,8 +52,7 @@ test("two transactions share a key; a writer gets it when both have committed", 
     assert.is(error, null);
   }
   const woken = await waiting;
-  const isRetry =
-    woken.errors[0]?.conflict?.reason === kvrpcpb.WriteConflict.Reason.PessimisticRetry;
+  const isRetry = woken.errors[0]?.conflict?.reason === kvrpcpb.WriteConflict.Reason.PessimisticRetry;
   assert.ok(isRetry || woken.errors.length === 0, JSON.stringify(woken.errors));
   const again = await unary(client, "KvPessimisticLock", request(Op.PessimisticLock, WRITER, -1));
   assert.equal(again.errors, []);
@@ -100,8 +91,7 @@ async function lockCalls() {
       });
       return errors[0]?.deadlock ? toBigInt(errors[0].deadlock.lockTs) : undefined;
     },
-    unlock: (ts: bigint, key: string) =>
-      unary(client, "KVPessimisticRollback", { ...of(ts), keys: [utf8(key)] }),
+    unlock: (ts: bigint, key: string) => unary(client, "KVPessimisticRollback", { ...of(ts), keys: [utf8(key)] }),
     waits: (ts: bigint) =>
       eventually(`${ts} waits`, async () => {
         const { entries } = await unary(client, "GetLockWaitInfo", {});

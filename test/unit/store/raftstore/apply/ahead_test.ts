@@ -5,17 +5,8 @@ import { utf8 } from "../../../../../src/base/index.js";
 import { WriteBatchBuilder } from "../../../../../src/engine/index.js";
 import { dataKey } from "../../../../../src/format/codec/index.js";
 import { ConfChangeType } from "../../../../../src/store/raft/index.js";
-import type {
-  AdminCommand,
-  CommandResult,
-  Peer,
-} from "../../../../../src/store/raftstore/index.js";
-import {
-  type ClusterOptions,
-  outcomes,
-  RaftCluster,
-  type TestStore,
-} from "../../../../support/raft/cluster.js";
+import type { AdminCommand, CommandResult, Peer } from "../../../../../src/store/raftstore/index.js";
+import { type ClusterOptions, outcomes, RaftCluster, type TestStore } from "../../../../support/raft/cluster.js";
 
 const SECOND = { id: 12, storeId: 2, role: 0 } as const;
 const TOGETHER = "1 of 1 synced";

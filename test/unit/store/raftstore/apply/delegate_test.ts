@@ -36,10 +36,7 @@ test("the writes of many regions are one engine write, with their applied indexe
   assert.equal(kinds(proposals), ["ok", "ok"]);
   assert.is(harness.get("a"), "3");
   assert.is(harness.get("x"), "9");
-  assert.is(
-    showApplyState(readRaftApplyState(harness.engine, 2)),
-    "applied=7 commit=7/6 truncated=5/5",
-  );
+  assert.is(showApplyState(readRaftApplyState(harness.engine, 2)), "applied=7 commit=7/6 truncated=5/5");
   const [first, second] = harness.results();
   assert.is(harness.results().length, 2);
   assert.is(first?.changes.putKeys, 3);
@@ -66,8 +63,7 @@ test("a write for another version is refused, and the applied index moves on", a
     error: {
       kind: "epochNotMatch",
       message:
-        "EpochNotMatch current epoch of region 2 is conf_ver: 3 version: 4, " +
-        "but you sent conf_ver: 3 version: 3",
+        "EpochNotMatch current epoch of region 2 is conf_ver: 3 version: 4, " + "but you sent conf_ver: 3 version: 3",
       currentRegions: [REGION],
     },
   });

@@ -101,11 +101,7 @@ for (const [name, parts, kind, message] of REFUSALS) {
     const harness = new ApplyHarness();
     harness.register(REGION);
     const waiting = proposal(6);
-    harness.apply(
-      2,
-      [adminEntry(REGION, 6, { kind: "split", parts, rightDerive: true })],
-      [waiting],
-    );
+    harness.apply(2, [adminEntry(REGION, 6, { kind: "split", parts, rightDerive: true })], [waiting]);
     await harness.settle();
     assert.equal(kinds([waiting]), [kind]);
     assert.is(readRegionLocalState(harness.engine, 2), undefined, "nothing is written");
@@ -214,13 +210,7 @@ test("a log cut moves the truncated state; one that is cut already, and a zero t
     adminEntry(testRegion({ version: 1, confVer: 1 }), at, { kind: "compactLog", index, term });
   harness.apply(
     2,
-    [
-      writeEntry(region, { index: 6 }, putBatch(["a", "1"])),
-      cut(7, 6, 6),
-      cut(8, 6, 6),
-      cut(9, 5, 5),
-      cut(10, 8, 0),
-    ],
+    [writeEntry(region, { index: 6 }, putBatch(["a", "1"])), cut(7, 6, 6), cut(8, 6, 6), cut(9, 5, 5), cut(10, 8, 0)],
     proposals,
   );
   await harness.settle();

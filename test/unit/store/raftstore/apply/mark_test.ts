@@ -15,9 +15,7 @@ for (const seed of seedsFrom(1, 3)) {
     const [leader, slow] = [cluster.store(1), cluster.store(3)];
     const seen = new Set<string>();
     const watch = (store: TestStore): void =>
-      store.live.watchMarks((_id, _index, [mark]) =>
-        seen.add(`${store.id} ${mark} ${store.get("k")}`),
-      );
+      store.live.watchMarks((_id, _index, [mark]) => seen.add(`${store.id} ${mark} ${store.get("k")}`));
     cluster.stores.forEach(watch);
     const expected: string[] = [];
     for (let mark = 0; mark < MARKS; mark++) {
@@ -36,10 +34,7 @@ for (const seed of seedsFrom(1, 3)) {
       watch(slow);
     }
     cluster.heal();
-    await cluster.until(
-      "all have applied",
-      () => slow.peer(2)?.applied === leader.peer(2)?.applied,
-    );
+    await cluster.until("all have applied", () => slow.peer(2)?.applied === leader.peer(2)?.applied);
     assert.equal([...seen].sort(), expected.sort());
     cluster.shutdown();
   });

@@ -117,9 +117,7 @@ class Replica {
     if (open.length === 0) return false;
     const [id, index] = this.prng.pick(open);
     const entries = this.log(id).log.slice(index - 5, index - 5 + 1 + this.prng.below(5));
-    const made = entries
-      .filter(() => this.prng.below(2) === 0)
-      .map((entry) => proposal(entry.index, entry.term));
+    const made = entries.filter(() => this.prng.below(2) === 0).map((entry) => proposal(entry.index, entry.term));
     this.proposals.get(id)?.push(...made);
     this.harness.apply(id, entries, made, this.log(id).log.at(-1));
     this.fed.set(id, index + entries.length);
@@ -197,18 +195,11 @@ for (const seed of SEEDS) {
     for (const [id, proposals] of replica.proposals) {
       const region = model.regions.get(id);
       for (const proposed of proposals) {
-        assert.equal(
-          kinds([proposed]),
-          [region?.answers.get(proposed.index)],
-          `${id}/${proposed.index}`,
-        );
+        assert.equal(kinds([proposed]), [region?.answers.get(proposed.index)], `${id}/${proposed.index}`);
         heard++;
       }
     }
-    assert.ok(
-      heard > 20 && model.regions.size > 1,
-      `${heard} answers, ${model.regions.size} regions`,
-    );
+    assert.ok(heard > 20 && model.regions.size > 1, `${heard} answers, ${model.regions.size} regions`);
   });
 
   test(`seed ${seed}: a crash after any engine write loses no agreement`, async () => {

@@ -170,8 +170,7 @@ test("a leader whose disk hangs is replaced, but not if all disks hang", async (
   const hang = (...ids: number[]) => {
     for (const { id, live } of cluster.stores) live.watchdog.isStalled = ids.includes(id);
   };
-  const leftOut = () =>
-    cluster.stores.filter(({ live }) => live.liveness.isLeftOut).map(({ id }) => id);
+  const leftOut = () => cluster.stores.filter(({ live }) => live.liveness.isLeftOut).map(({ id }) => id);
   const before = terms(cluster);
   hang(1, 2, 3);
   await pass(cluster, 10_000);

@@ -2,15 +2,8 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { fromHex, Prng } from "../../../../../src/base/index.js";
-import {
-  type Beat,
-  beatMessage,
-  beatOf,
-} from "../../../../../src/store/raftstore/liveness/beat.js";
-import {
-  BEATS_PER_TIMEOUT,
-  Neighbour,
-} from "../../../../../src/store/raftstore/liveness/neighbour.js";
+import { type Beat, beatMessage, beatOf } from "../../../../../src/store/raftstore/liveness/beat.js";
+import { BEATS_PER_TIMEOUT, Neighbour } from "../../../../../src/store/raftstore/liveness/neighbour.js";
 
 function run(seed: number): { leased: number; lapses: number } {
   const prng = new Prng(BigInt(seed));
@@ -41,12 +34,10 @@ function run(seed: number): { leased: number; lapses: number } {
       if (prng.ratio(1, 1500)) stores[i] = start();
       const [store, far] = [stores[i], stores[j]];
       const { lapses } = store.other;
-      for (const { at, beat, to } of underWay)
-        if (to === i && at <= now) store.other.onBeat(beat, store.clock());
+      for (const { at, beat, to } of underWay) if (to === i && at <= now) store.other.onBeat(beat, store.clock());
       underWay = underWay.filter(({ at, to }) => to !== i || at > now);
       if (store.clock() >= store.tickAt) {
-        store.tickAt =
-          store.clock() + store.timeoutMs / BEATS_PER_TIMEOUT + (prng.ratio(1, 50) ? 1400 : 0);
+        store.tickAt = store.clock() + store.timeoutMs / BEATS_PER_TIMEOUT + (prng.ratio(1, 50) ? 1400 : 0);
         store.other.tick();
         const beat = store.other.beat(store.clock());
         if (!prng.ratio(lossPercent, 100)) underWay.push({ to: j, at: now + prng.below(30), beat });
@@ -81,8 +72,7 @@ test("the bytes of a beat are fixed; more may follow, and nonsense is no beat", 
   const message = beatMessage(1, 2, beat);
   const read = (text: string) => beatOf({ ...message, extraCtx: fromHex(text) });
   assert.equal([beatOf(message), read(hex), read(`${hex}ff`)], [beat, beat, beat]);
-  for (const text of ["", hex.slice(2), "ff".repeat(49), "00".repeat(49)])
-    assert.is(read(text), undefined);
+  for (const text of ["", hex.slice(2), "ff".repeat(49), "00".repeat(49)]) assert.is(read(text), undefined);
 });
 
 test.run();

@@ -79,9 +79,7 @@ test("several writes are one batch with their records in order", () => {
   assert.is(command.kind, "write");
   if (command.kind !== "write") return;
   const puts = [...writeRecords(command.data)].map((record) =>
-    record.kind === "put"
-      ? `${Buffer.from(record.key).subarray(2)}=${Buffer.from(record.value)}`
-      : "",
+    record.kind === "put" ? `${Buffer.from(record.key).subarray(2)}=${Buffer.from(record.value)}` : "",
   );
   assert.equal(puts, ["a=1", "b=2", "a=3"]);
 });

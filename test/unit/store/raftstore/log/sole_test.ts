@@ -6,12 +6,7 @@ import { representationCount } from "../../../../../src/engine/index.js";
 import { raftLogKey } from "../../../../../src/format/codec/index.js";
 import { ConfChangeType } from "../../../../../src/store/raft/index.js";
 import type { Peer } from "../../../../../src/store/raftstore/index.js";
-import {
-  type ClusterOptions,
-  outcomes,
-  RaftCluster,
-  type TestStore,
-} from "../../../../support/raft/cluster.js";
+import { type ClusterOptions, outcomes, RaftCluster, type TestStore } from "../../../../support/raft/cluster.js";
 
 const LEFT = 100;
 
@@ -103,10 +98,7 @@ test("a merge that is proposed right behind a write finds the log that it needs"
   const target = (store.peer(2) as Peer).region;
   const merged = cluster.admin(store, LEFT, { kind: "prepareMerge", target, minIndex: 0 });
   await cluster.until("one region is left", () => [...store.live.allPeers()].length === 1);
-  assert.equal(
-    [outcomes(answers), outcomes(merged), await cluster.mustGet("a")],
-    ["ok", "ok", "v"],
-  );
+  assert.equal([outcomes(answers), outcomes(merged), await cluster.mustGet("a")], ["ok", "ok", "v"]);
 });
 
 test("a replica that is added between two writes gets both", async () => {

@@ -11,11 +11,7 @@ import { eraftpb } from "../../../../../src/format/pb/index.js";
 import { entryFromWire } from "../../../../../src/store/raft/index.js";
 import type { PeerMsg } from "../../../../../src/store/raftstore/index.js";
 import { RoundBatch } from "../../../../../src/store/raftstore/log/round_batch.js";
-import {
-  encodeRound,
-  RoundWriter,
-  type WriteRow,
-} from "../../../../../src/store/raftstore/log/write_task.js";
+import { encodeRound, RoundWriter, type WriteRow } from "../../../../../src/store/raftstore/log/write_task.js";
 import { decodeRaftLocalState } from "../../../../../src/store/raftstore/types/local_state.js";
 import { TWINS } from "../../../../diff/twins/index.js";
 import { writeRecords } from "../../../../support/engine/records.js";
@@ -33,11 +29,7 @@ function row(regionId: number, first: number, count: number, bytes = 20): WriteR
   return { regionId, cutFrom: first, cutTo: first, entries, raftState, snapshot: undefined };
 }
 
-function encoded(
-  rows: readonly WriteRow[],
-  memoryBytes = MIB,
-  options: KernelOptions = {},
-): Uint8Array {
+function encoded(rows: readonly WriteRow[], memoryBytes = MIB, options: KernelOptions = {}): Uint8Array {
   const kernels = loadKernels({ ...options, memoryBytes });
   let bytes: Uint8Array | undefined;
   encodeRound(kernels, rows, (view) => {

@@ -4,11 +4,7 @@ import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../../../src/base/index.js";
 import type { Region } from "../../../../../src/format/region/index.js";
 import { MessageType } from "../../../../../src/store/raft/index.js";
-import {
-  type AdminCommand,
-  type Peer,
-  regionMeta,
-} from "../../../../../src/store/raftstore/index.js";
+import { type AdminCommand, type Peer, regionMeta } from "../../../../../src/store/raftstore/index.js";
 import { outcomes, RaftCluster } from "../../../../support/raft/cluster.js";
 
 /** Region 2 has the keys from "m" on, region 100 those before. */
@@ -195,12 +191,9 @@ for (const heard of ["nothing", "the source's PrepareMerge"]) {
   test(`a snapshot from after the merge replaces the source; its store heard ${heard}`, async () => {
     const cluster = await twoRegions();
     const blocked = heard === "nothing" ? [LEFT, RIGHT] : [RIGHT];
-    cluster.filter = (from, to, { regionId }) =>
-      (from !== 3 && to !== 3) || !blocked.includes(regionId);
+    cluster.filter = (from, to, { regionId }) => (from !== 3 && to !== 3) || !blocked.includes(regionId);
     await cluster.mustAdmin(LEFT, merge(cluster, RIGHT));
-    await cluster.until("merged on two stores", () =>
-      [1, 2].every((id) => cluster.store(id).peer(LEFT) === undefined),
-    );
+    await cluster.until("merged on two stores", () => [1, 2].every((id) => cluster.store(id).peer(LEFT) === undefined));
     for (const key of ["a", "z"]) await cluster.mustPut(key, "new");
     await compact(cluster, RIGHT);
     assert.ok(cluster.store(3).peer(LEFT));
@@ -298,16 +291,11 @@ async function mergedWithoutSplit() {
 test("a store on which the target does not exist yet merges when its split is applied", async () => {
   const cluster = await mergedWithoutSplit();
   const [late, middle] = [cluster.store(3), MIDDLE];
-  await cluster.until("merged on two stores", () =>
-    [1, 2].every((id) => cluster.store(id).peer(LEFT) === undefined),
-  );
+  await cluster.until("merged on two stores", () => [1, 2].every((id) => cluster.store(id).peer(LEFT) === undefined));
   await cluster.tick(10);
   assert.ok(late.peer(LEFT)?.merge.prepared, "it waits for its target");
   cluster.heal();
-  await cluster.until(
-    "merged",
-    () => late.peer(LEFT) === undefined && late.peer(middle) !== undefined,
-  );
+  await cluster.until("merged", () => late.peer(LEFT) === undefined && late.peer(middle) !== undefined);
   assert.is(show(late.peer(middle)?.region).slice(0, 4), "[,t)");
   for (const key of ["a", "x"]) await cluster.mustPut(key, "new");
   await cluster.until("the data is there", () => late.get("a") === "new");
@@ -381,9 +369,7 @@ test("a snapshot replaces regions that were merged one after the other", async (
     [300, RIGHT],
   ] as const) {
     await cluster.mustAdmin(from, merge(cluster, into));
-    await cluster.until("merged on two stores", () =>
-      [1, 2].every((id) => cluster.store(id).peer(from) === undefined),
-    );
+    await cluster.until("merged on two stores", () => [1, 2].every((id) => cluster.store(id).peer(from) === undefined));
   }
   await cluster.mustPut("a", "new");
   await compact(cluster, RIGHT);

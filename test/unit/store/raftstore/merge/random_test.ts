@@ -114,8 +114,7 @@ class Run {
     const leaders = this.leaders();
     const isOne = leaders.length > 0 && this.prng.ratio(1, 2);
     const onlyRegion = isOne ? this.prng.pick(leaders).regionId : undefined;
-    this.cluster.filter = (_, to, { regionId }) =>
-      to !== deaf || (onlyRegion ?? regionId) !== regionId;
+    this.cluster.filter = (_, to, { regionId }) => to !== deaf || (onlyRegion ?? regionId) !== regionId;
     this.log.push(`store ${deaf} hears nothing of ${onlyRegion ?? "all"}`);
   }
 
@@ -213,9 +212,7 @@ class Run {
 }
 
 function isInside({ endKey, startKey }: Region, key: Uint8Array): boolean {
-  return (
-    Buffer.compare(startKey, key) < 0 && (endKey.length === 0 || Buffer.compare(key, endKey) < 0)
-  );
+  return Buffer.compare(startKey, key) < 0 && (endKey.length === 0 || Buffer.compare(key, endKey) < 0);
 }
 
 function mustNotOverlap(who: string, peers: readonly Peer[]): void {

@@ -4,19 +4,12 @@ import * as assert from "uvu/assert";
 import { EMPTY_BYTES, utf8 } from "../../../../../src/base/index.js";
 import type { Region } from "../../../../../src/format/region/index.js";
 import { MessageType, newMessage } from "../../../../../src/store/raft/index.js";
-import {
-  claimCreate,
-  isFirstMessage,
-  judgeUnknown,
-} from "../../../../../src/store/raftstore/fsm/create.js";
+import { claimCreate, isFirstMessage, judgeUnknown } from "../../../../../src/store/raftstore/fsm/create.js";
 import { judgeMessage } from "../../../../../src/store/raftstore/fsm/message.js";
 import type { RaftMessage } from "../../../../../src/store/raftstore/index.js";
 import { mayCreatePeer } from "../../../../../src/store/raftstore/peer/send.js";
 import { StoreMeta } from "../../../../../src/store/raftstore/shared/meta.js";
-import {
-  PEER_STATE,
-  type RegionLocalState,
-} from "../../../../../src/store/raftstore/types/local_state.js";
+import { PEER_STATE, type RegionLocalState } from "../../../../../src/store/raftstore/types/local_state.js";
 
 const OWN_STORE = 1;
 
@@ -123,20 +116,10 @@ const UNKNOWN: readonly (readonly [string, Given, RegionLocalState | undefined, 
   ["normal: a later append", { type: Append, index: 6 }, NORMAL, "drop"],
   ["normal: a heartbeat", { type: Heartbeat }, NORMAL, "drop"],
   ["applying: a vote", { type: RequestVote }, APPLYING, "keep"],
-  [
-    "tombstone: a removed sender",
-    { type: RequestVote, from: 30, confVer: 4 },
-    TOMBSTONE,
-    "tombstone",
-  ],
+  ["tombstone: a removed sender", { type: RequestVote, from: 30, confVer: 4 }, TOMBSTONE, "tombstone"],
   ["tombstone: its append too", { type: Append, from: 30, version: 3 }, TOMBSTONE, "tombstone"],
   ["tombstone: a member's stale vote", { type: RequestVote, confVer: 4 }, TOMBSTONE, "sendRegion"],
-  [
-    "tombstone: a member's question",
-    { extra: "checkStalePeer", confVer: 4 },
-    TOMBSTONE,
-    "sendRegion",
-  ],
+  ["tombstone: a member's question", { extra: "checkStalePeer", confVer: 4 }, TOMBSTONE, "sendRegion"],
   ["tombstone: a member's stale append", { type: Append, confVer: 4 }, TOMBSTONE, "drop"],
   ["tombstone: the same peer again", { type: RequestVote, confVer: 6 }, TOMBSTONE, "drop"],
   ["tombstone: an older peer", { type: RequestVote, confVer: 6, to: 10 }, TOMBSTONE, "drop"],

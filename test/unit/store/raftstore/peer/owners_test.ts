@@ -20,9 +20,7 @@ test("searches between changes find exactly the owners", () => {
       meta.removeSpans(id);
       model.delete(id);
     }
-    const owners = [...model].filter(
-      ([other, own]) => other !== id && own.some((key) => keys.includes(key)),
-    );
+    const owners = [...model].filter(([other, own]) => other !== id && own.some((key) => keys.includes(key)));
     assert.equal(
       meta.overlapping(span, id),
       owners.map(([other]) => other),

@@ -2,33 +2,13 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { loadKernels } from "../../../../../src/base/kernel/index.js";
-import {
-  DiskReads,
-  type Engine,
-  openMemoryEngine,
-  WriteBatchBuilder,
-} from "../../../../../src/engine/index.js";
+import { DiskReads, type Engine, openMemoryEngine, WriteBatchBuilder } from "../../../../../src/engine/index.js";
 import { raftLogKey } from "../../../../../src/format/codec/index.js";
-import type {
-  Proposal,
-  ReadCommand,
-  RequestHeader,
-  WriteCommand,
-} from "../../../../../src/store/raftstore/index.js";
-import {
-  CacheReserve,
-  LOAN_MAX_BYTES,
-  RESERVE_BYTES,
-} from "../../../../../src/store/raftstore/log/cache_reserve.js";
+import type { Proposal, ReadCommand, RequestHeader, WriteCommand } from "../../../../../src/store/raftstore/index.js";
+import { CacheReserve, LOAN_MAX_BYTES, RESERVE_BYTES } from "../../../../../src/store/raftstore/log/cache_reserve.js";
 import { EntryFetches } from "../../../../../src/store/raftstore/log/entry_fetch.js";
-import {
-  ENTRY_CACHE_MAX_BYTES,
-  EntryStorage,
-} from "../../../../../src/store/raftstore/log/entry_storage.js";
-import {
-  takePersisted,
-  type UnpersistedReady,
-} from "../../../../../src/store/raftstore/log/ready.js";
+import { ENTRY_CACHE_MAX_BYTES, EntryStorage } from "../../../../../src/store/raftstore/log/entry_storage.js";
+import { takePersisted, type UnpersistedReady } from "../../../../../src/store/raftstore/log/ready.js";
 import { EpochBarrier, HELD_MAX } from "../../../../../src/store/raftstore/peer/epoch_barrier.js";
 import { PeerLease } from "../../../../../src/store/raftstore/peer/lease.js";
 import { ProposalQueue, WriteBuffer } from "../../../../../src/store/raftstore/peer/proposal.js";
@@ -201,14 +181,11 @@ test("the barrier holds a bounded number of commands", () => {
 test("what has nothing to write is durable when all before it is", () => {
   const ready = (number: number, writes: boolean): UnpersistedReady => ({
     number,
-    write: writes
-      ? { entries: [], hardState: { term: 1, vote: 0, commit: 0 }, snapshot: null }
-      : undefined,
+    write: writes ? { entries: [], hardState: { term: 1, vote: 0, commit: 0 }, snapshot: null } : undefined,
     messages: [],
   });
   const queue = [ready(1, true), ready(2, false), ready(3, true), ready(4, false), ready(5, true)];
-  const numbers = (taken: readonly UnpersistedReady[]): number[] =>
-    taken.map((unpersisted) => unpersisted.number);
+  const numbers = (taken: readonly UnpersistedReady[]): number[] => taken.map((unpersisted) => unpersisted.number);
   assert.equal(numbers(takePersisted(queue, 1)), [1, 2]);
   assert.equal(numbers(takePersisted(queue, 2)), []);
   assert.equal(numbers(takePersisted(queue, 3)), [3, 4]);
@@ -308,11 +285,9 @@ test("old entries are fetched off the loop, and not used once the log has replac
   const reads = new DiskReads(engine);
   let told = 0;
   const fetches = new EntryFetches(log, { reads, onFetched: () => void told++ });
-  const ask = (to: number, start = 6) =>
-    indexesOf(fetches.entries(start, 9, 1000, { kind: "append", to }));
+  const ask = (to: number, start = 6) => indexesOf(fetches.entries(start, 9, 1000, { kind: "append", to }));
   // More followers than reads that may hold a snapshot.
-  for (let to = 1; to <= 40; to++)
-    assert.equal([ask(to), ask(to)], Array(2).fill("LogTemporarilyUnavailable"));
+  for (let to = 1; to <= 40; to++) assert.equal([ask(to), ask(to)], Array(2).fill("LogTemporarilyUnavailable"));
   while (told < 40) await new Promise(setImmediate);
   assert.equal(ask(40), [6, 7, 8]);
   assert.is(ask(1, 7), "LogTemporarilyUnavailable", "the follower wants others");

@@ -5,12 +5,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../../src/base/index.js";
-import {
-  PEER_ROLE,
-  type PeerChange,
-  type PeerInfo,
-  type Region,
-} from "../../../../../src/format/region/index.js";
+import { PEER_ROLE, type PeerChange, type PeerInfo, type Region } from "../../../../../src/format/region/index.js";
 import {
   checkConfChange,
   checkSplit,

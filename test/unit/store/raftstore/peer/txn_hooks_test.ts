@@ -4,12 +4,7 @@ import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../../../src/base/index.js";
 import { WriteBatchBuilder } from "../../../../../src/engine/index.js";
 import { dataKey } from "../../../../../src/format/codec/index.js";
-import type {
-  CommandResult,
-  Peer,
-  ReadConfirmed,
-  WriteCommand,
-} from "../../../../../src/store/raftstore/index.js";
+import type { CommandResult, Peer, ReadConfirmed, WriteCommand } from "../../../../../src/store/raftstore/index.js";
 import { outcomes, RaftCluster, type TestStore } from "../../../../support/raft/cluster.js";
 
 /** A write that notes its steps, and whether its key could be read in each. */
@@ -87,9 +82,7 @@ test("view stamps stay through writes, and change as soon as a transfer voids th
   const target = leader.peer(2)?.region.peers.find(({ storeId }) => storeId !== leader.id);
   assert.ok(target !== undefined);
   cluster.admin(leader, 2, { kind: "transferLeader", peer: target });
-  await cluster.until("all stamps change", () =>
-    stamps().every((stamp) => !before.includes(stamp)),
-  );
+  await cluster.until("all stamps change", () => stamps().every((stamp) => !before.includes(stamp)));
   assert.equal(seen[0], [true, false], "it still leads, but without its lease");
   cluster.shutdown();
 });

@@ -251,10 +251,7 @@ test("whatever happens: acknowledged writes are there, and those that may be rep
     const leader = await cluster.mustLead();
     const isEqual = ({ storeId }: { readonly storeId: number }): boolean =>
       cluster.store(Number(storeId)).get("last") === `${seed}`;
-    await cluster.until(
-      "all members are equal",
-      () => leader.peer(2)?.region.peers.every(isEqual) === true,
-    );
+    await cluster.until("all members are equal", () => leader.peer(2)?.region.peers.every(isEqual) === true);
     for (const { key, answers } of writes) {
       const end = outcomes(answers);
       ends.set(end, (ends.get(end) ?? 0) + 1);

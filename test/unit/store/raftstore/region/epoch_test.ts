@@ -53,8 +53,7 @@ test("a refusal names both epochs and carries the region, then its siblings", ()
   const error = checkEpoch("split", { version: 3, confVer: 0 }, REGION, [sibling]);
   assert.equal(error, {
     kind: "epochNotMatch",
-    message:
-      "EpochNotMatch current epoch of region 2 is conf_ver: 3 version: 4, but you sent version: 3",
+    message: "EpochNotMatch current epoch of region 2 is conf_ver: 3 version: 4, but you sent version: 3",
     currentRegions: [REGION, sibling],
   });
 });

@@ -8,10 +8,7 @@ const PROMOTE = { type: 0, peer: peerOn(2) } as const;
 const HAND_OVER = { kind: "transferLeader", peer: peerOn(2) } as const;
 
 /** Holds the calls of a method back; the returned function makes them. */
-function hold<K extends string>(
-  object: Record<K, (...args: never[]) => unknown>,
-  name: K,
-): () => void {
+function hold<K extends string>(object: Record<K, (...args: never[]) => unknown>, name: K): () => void {
   const original = object[name];
   const calls: never[][] = [];
   object[name] = (...args) => void calls.push(args);

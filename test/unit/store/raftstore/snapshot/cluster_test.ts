@@ -5,22 +5,10 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../../src/base/index.js";
-import {
-  beforeSnapshotKey,
-  regionStateKey,
-  snapshotRaftStateKey,
-} from "../../../../../src/format/codec/index.js";
+import { beforeSnapshotKey, regionStateKey, snapshotRaftStateKey } from "../../../../../src/format/codec/index.js";
 import type { Peer } from "../../../../../src/store/raftstore/index.js";
-import {
-  encodeRegionLocalState,
-  PEER_STATE,
-} from "../../../../../src/store/raftstore/types/local_state.js";
-import {
-  headerOf,
-  peerOn,
-  REGION_ID,
-  SnapshotCluster,
-} from "../../../../support/raft/snapshot_cluster.js";
+import { encodeRegionLocalState, PEER_STATE } from "../../../../../src/store/raftstore/types/local_state.js";
+import { headerOf, peerOn, REGION_ID, SnapshotCluster } from "../../../../support/raft/snapshot_cluster.js";
 
 const LEARNER = 1;
 
@@ -204,8 +192,7 @@ test("a snapshot from before a split does not replace the half that arrived firs
   await cluster.boot();
   await cluster.fill("b", 600, "x".repeat(500));
   let held = true;
-  cluster.onChunk = ({ chunk, regionId }) =>
-    held && regionId === REGION_ID && chunk === 1 ? "hold" : "go";
+  cluster.onChunk = ({ chunk, regionId }) => (held && regionId === REGION_ID && chunk === 1 ? "hold" : "go");
   const change = { type: 2 as const, peer: { ...peerOn(4), role: 1 as const } };
   assert.is(await cluster.admin({ kind: "changePeer", changes: [change] }), undefined);
   await underWay(cluster);
@@ -324,9 +311,7 @@ test("two snapshots in a short time", async () => {
   const cluster = await lagging();
   heal(cluster);
   await cluster.until("the first is applied", () => {
-    return (
-      (cluster.node(3).peer()?.applied ?? 0) > 20 && cluster.node(3).peer()?.dataReady === true
-    );
+    return (cluster.node(3).peer()?.applied ?? 0) > 20 && cluster.node(3).peer()?.dataReady === true;
   });
   cluster.isLost = ({ toPeer, fromPeer }) => toPeer.storeId === 3 || fromPeer.storeId === 3;
   await cluster.fill("c", 200, "third");

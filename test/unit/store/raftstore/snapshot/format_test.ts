@@ -9,19 +9,10 @@ import {
   CHUNK_TRAILER_BYTES,
 } from "../../../../../src/store/raftstore/snapshot/format.js";
 import { xxh64 } from "../../../../../src/store/raftstore/snapshot/hash.js";
-import {
-  decodeSnapshotData,
-  encodeSnapshotData,
-} from "../../../../../src/store/raftstore/snapshot/snapshot_data.js";
+import { decodeSnapshotData, encodeSnapshotData } from "../../../../../src/store/raftstore/snapshot/snapshot_data.js";
 import { StreamReader } from "../../../../../src/store/raftstore/snapshot/stream_reader.js";
 import { DATA_CFS } from "../../../../../src/store/raftstore/types/snapshot.js";
-import {
-  chunksOf,
-  fillRandom,
-  generate,
-  regionOf,
-  SnapshotStore,
-} from "../../../../support/raft/snapshot_store.js";
+import { chunksOf, fillRandom, generate, regionOf, SnapshotStore } from "../../../../support/raft/snapshot_store.js";
 import { testPrng } from "../../../../support/seeds.js";
 
 const REGION = regionOf(7, "a", "m");
@@ -134,11 +125,7 @@ test("every flipped bit is found", async () => {
     const edge = CHUNK_HEADER_BYTES + CHUNK_TRAILER_BYTES;
     const near = prng.below(edge);
     const byte =
-      round % 2 === 0
-        ? prng.below(copy.length)
-        : near < CHUNK_HEADER_BYTES
-          ? near
-          : copy.length - (edge - near);
+      round % 2 === 0 ? prng.below(copy.length) : near < CHUNK_HEADER_BYTES ? near : copy.length - (edge - near);
     copy[byte] = (copy[byte] as number) ^ (1 << prng.below(8));
     const what = verdict(replaced(chunks, at, copy));
     assert.ok(what !== undefined, `round ${round}: chunk ${at}, byte ${byte}`);

@@ -211,17 +211,13 @@ test("a stream that is read slowly does not expire", async () => {
 
 test("received snapshots are bounded and refused in words", async () => {
   const receiver = new SnapshotStore();
-  const message = (index: number, data = generateData()) =>
-    snapshotMessage({ ...KEY, index }, data, REGION);
+  const message = (index: number, data = generateData()) => snapshotMessage({ ...KEY, index }, data, REGION);
   const first = receiver.snapshots.receive(message(1));
   assert.ok(typeof first !== "string");
   assert.is(receiver.snapshots.receive(message(1)), "this snapshot is being received already");
   const second = receiver.snapshots.receive(message(2));
   assert.is(receiver.snapshots.stats().receivingCount, 2);
-  assert.is(
-    receiver.snapshots.receive(message(3)),
-    "the number of received snapshots 2 is at its limit",
-  );
+  assert.is(receiver.snapshots.receive(message(3)), "the number of received snapshots 2 is at its limit");
   if (typeof second !== "string") second.abort();
   const third = receiver.snapshots.receive(message(3));
   assert.ok(typeof third !== "string", "giving one up makes room");

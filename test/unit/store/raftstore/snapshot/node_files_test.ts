@@ -4,10 +4,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { concatBytes, utf8 } from "../../../../../src/base/index.js";
-import {
-  parseSnapFileName,
-  snapFileName,
-} from "../../../../../src/store/raftstore/snapshot/files.js";
+import { parseSnapFileName, snapFileName } from "../../../../../src/store/raftstore/snapshot/files.js";
 import { NodeSnapFiles } from "../../../../../src/store/raftstore/snapshot/node_files.js";
 import { eventually } from "../../../../support/eventually.js";
 import { tmpDir } from "../../../../support/tmp.js";

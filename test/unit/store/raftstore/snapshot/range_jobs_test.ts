@@ -2,12 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex, utf8 } from "../../../../../src/base/index.js";
-import {
-  gapsBetween,
-  type KeySpan,
-  mergeSpans,
-  spansOverlap,
-} from "../../../../../src/format/region/index.js";
+import { gapsBetween, type KeySpan, mergeSpans, spansOverlap } from "../../../../../src/format/region/index.js";
 import { RangeJobs } from "../../../../../src/store/raftstore/snapshot/range_jobs.js";
 import { testPrng } from "../../../../support/seeds.js";
 
@@ -46,9 +41,7 @@ test("jobs never run beside or before an earlier one that overlaps", () => {
       const start = prng.below(200);
       const keys = {
         startKey: Uint8Array.of(start),
-        endKey: prng.ratio(1, 10)
-          ? new Uint8Array(0)
-          : Uint8Array.of(Math.min(255, start + prng.range(1, 60))),
+        endKey: prng.ratio(1, 10) ? new Uint8Array(0) : Uint8Array.of(Math.min(255, start + prng.range(1, 60))),
       };
       spans.push(keys);
       jobs.add([keys], (done) => {

@@ -5,12 +5,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8 } from "../../../../../src/base/index.js";
 import { type Engine, openMemoryEngine } from "../../../../../src/engine/index.js";
-import {
-  dataKey,
-  dataRange,
-  keyAppendTs,
-  keyFromRaw,
-} from "../../../../../src/format/codec/index.js";
+import { dataKey, dataRange, keyAppendTs, keyFromRaw } from "../../../../../src/format/codec/index.js";
 import { type Estimate, samplesOf } from "../../../../../src/store/raftstore/split/approximate.js";
 import { FileSplit } from "../../../../../src/store/raftstore/split/by_files.js";
 import {
@@ -84,10 +79,7 @@ function twin(
   for (;;) {
     let end = from;
     let sum = 0;
-    while (
-      end < sizes.length &&
-      (end === from || sum + (sizes[end] as number) <= regionSplitSizeBytes)
-    ) {
+    while (end < sizes.length && (end === from || sum + (sizes[end] as number) <= regionSplitSizeBytes)) {
       sum += sizes[end] as number;
       end++;
     }
@@ -115,16 +107,15 @@ test("split keys by size equal the naive twin's", async () => {
   );
 });
 
-const BY_SIZE: readonly (readonly [string, readonly number[], Partial<SplitOptions>, string[]])[] =
-  [
-    ["nothing", [], {}, []],
-    ["one large entry", [500], {}, []],
-    ["below the maximum the rest is not worth a cut", [50, 50, 40], {}, []],
-    ["at the maximum", [50, 50, 50], {}, ["1002"]],
-    ["several", [60, 60, 60, 60], {}, ["1001", "1002", "1003"]],
-    ["the last cut is taken back", [100, 100, 49], {}, ["1001"]],
-    ["the limit", [100, 100, 100, 100, 100], { batchSplitLimit: 2 }, ["1001", "1002"]],
-  ];
+const BY_SIZE: readonly (readonly [string, readonly number[], Partial<SplitOptions>, string[]])[] = [
+  ["nothing", [], {}, []],
+  ["one large entry", [500], {}, []],
+  ["below the maximum the rest is not worth a cut", [50, 50, 40], {}, []],
+  ["at the maximum", [50, 50, 50], {}, ["1002"]],
+  ["several", [60, 60, 60, 60], {}, ["1001", "1002", "1003"]],
+  ["the last cut is taken back", [100, 100, 49], {}, ["1001"]],
+  ["the limit", [100, 100, 100, 100, 100], { batchSplitLimit: 2 }, ["1001", "1002"]],
+];
 
 for (const [name, sizes, options, keys] of BY_SIZE) {
   test(`by size: ${name}`, async () => {
@@ -245,10 +236,7 @@ test("a timestamp is recognised by the shape of the key", () => {
   const encoded = keyFromRaw(utf8("key"));
   assert.equal(withoutTimestamp(keyAppendTs(encoded, 5n)), encoded);
   assert.equal(withoutTimestamp(encoded), encoded);
-  assert.equal(
-    withoutTimestamp(utf8("any raw key of some length")),
-    utf8("any raw key of some length"),
-  );
+  assert.equal(withoutTimestamp(utf8("any raw key of some length")), utf8("any raw key of some length"));
 });
 
 test("approximate: the engine's bytes, keys by a sample", async () => {
@@ -438,9 +426,7 @@ test("controller: checks when deletes have ended, and counts anew when they come
 
 test("a large region is split by the sizes of its files, at stored keys without their timestamps", async () => {
   const keyOf = (i: number) => keyFromRaw(utf8(`a/long/common/prefix/${1e7 + i * i}`));
-  const engine = await engineOf(
-    Array.from({ length: 1000 }, (_, i) => ["write", keyAppendTs(keyOf(i), 5n), 100]),
-  );
+  const engine = await engineOf(Array.from({ length: 1000 }, (_, i) => ["write", keyAppendTs(keyOf(i), 5n), 100]));
   const stored = Array.from({ length: 1000 }, (_, i) => dataKey(keyOf(i)));
   const files: Pick<Engine, "approximateSize"> = {
     approximateSize: (cf, { end }) =>
@@ -458,9 +444,7 @@ test("a large region is split by the sizes of its files, at stored keys without 
     const snapshot = engine.snapshot();
     const keys = search.splitKeys(snapshot).map(dataKey);
     snapshot.close();
-    return keys.map(
-      (key) => 20 * Math.round(stored.findIndex((it) => Buffer.compare(it, key) === 0) / 20),
-    );
+    return keys.map((key) => 20 * Math.round(stored.findIndex((it) => Buffer.compare(it, key) === 0) / 20));
   };
   assert.equal(placesFor(1000), [300, 600], "no small part is left at the end");
   assert.equal(placesFor(1000, 1), [300]);

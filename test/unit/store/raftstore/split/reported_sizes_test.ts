@@ -59,16 +59,10 @@ test("the parts of a split by size need no estimate, and those of another split 
   const newController = () => new SplitController({ regionSplitCheckDiffBytes: MIB });
   const [parent, bySize, byClient] = [newController(), newController(), newController()];
   parent.onTick();
-  parent.onChecked(
-    { version: 1, sizeBytes: 80, keys: 8, isExact: false, splitKeys: [utf8("m")] },
-    1,
-  );
+  parent.onChecked({ version: 1, sizeBytes: 80, keys: 8, isExact: false, splitKeys: [utf8("m")] }, 1);
   parent.onSplit(2, [bySize]);
   parent.onSplit(2, [byClient]);
-  assert.equal(
-    [bySize.counted, bySize.isKnown, byClient.isKnown],
-    [{ sizeBytes: 40, keys: 4 }, true, false],
-  );
+  assert.equal([bySize.counted, bySize.isKnown, byClient.isKnown], [{ sizeBytes: 40, keys: 4 }, true, false]);
 });
 
 test.run();

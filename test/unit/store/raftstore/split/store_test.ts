@@ -7,12 +7,7 @@ import type { Region } from "../../../../../src/format/region/index.js";
 import { REPLICATION_DEFAULTS } from "../../../../../src/store/raftstore/index.js";
 import { eventually } from "../../../../support/eventually.js";
 import { FakePd } from "../../../../support/pd/fake_pd.js";
-import {
-  contextOf,
-  type Fixture,
-  memoryEngine,
-  startFixture,
-} from "../../../../support/store/fixture.js";
+import { contextOf, type Fixture, memoryEngine, startFixture } from "../../../../support/store/fixture.js";
 
 const FAST = {
   ...REPLICATION_DEFAULTS,
@@ -28,9 +23,7 @@ const KEYS = Array.from({ length: 500 }, (_, i) => `key${1000 + i}`);
 
 function regionOf(store: Fixture["store"], key: string): Region {
   const bytes = utf8(key);
-  const region = store
-    .regions()
-    .find(({ startKey, endKey }) => keyInRange(bytes, startKey, endKey));
+  const region = store.regions().find(({ startKey, endKey }) => keyInRange(bytes, startKey, endKey));
   assert.ok(region, `a region holds ${key}`);
   return region as Region;
 }
@@ -52,8 +45,7 @@ async function put(store: Fixture["store"], key: string, value: string): Promise
 async function get(store: Fixture["store"], key: string): Promise<string | undefined> {
   for (let attempt = 0; attempt < 100; attempt++) {
     const reply = await store.storage.raw.get(contextOf(regionOf(store, key), 1), "", utf8(key));
-    if (reply.ok)
-      return reply.value === undefined ? undefined : Buffer.from(reply.value).toString();
+    if (reply.ok) return reply.value === undefined ? undefined : Buffer.from(reply.value).toString();
     await new Promise((resolve) => setImmediate(resolve));
   }
   throw new Error(`${key} was never read`);
@@ -61,9 +53,7 @@ async function get(store: Fixture["store"], key: string): Promise<string | undef
 
 /** Regions in key order; asserts that they tile the key space and share no id. */
 function tiled(store: Fixture["store"]): Region[] {
-  const regions = [...store.regions()].sort((a, b) =>
-    toHex(a.startKey) < toHex(b.startKey) ? -1 : 1,
-  );
+  const regions = [...store.regions()].sort((a, b) => (toHex(a.startKey) < toHex(b.startKey) ? -1 : 1));
   let end = "";
   for (const [i, region] of regions.entries()) {
     assert.is(toHex(region.startKey), end, `region ${region.id} begins where the last one ends`);

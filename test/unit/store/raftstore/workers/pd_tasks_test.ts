@@ -2,13 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { err, NULL_LOGGER, ok, utf8 } from "../../../../../src/base/index.js";
-import type {
-  KnownRegion,
-  PdReply,
-  Region,
-  RegionOrder,
-  SplitIds,
-} from "../../../../../src/format/region/index.js";
+import type { KnownRegion, PdReply, Region, RegionOrder, SplitIds } from "../../../../../src/format/region/index.js";
 import { messageOfOrder } from "../../../../../src/store/raftstore/fsm/pd_order.js";
 import { downPeers, pendingPeers } from "../../../../../src/store/raftstore/peer/health.js";
 import type { SplitRequest } from "../../../../../src/store/raftstore/types/commands.js";
@@ -240,9 +234,7 @@ test("an order to merge prepares the merge; the leader finds out what its follow
 
 test("followers that are silent are down, those behind the log are pending", () => {
   const silent = (id: number): number => (id === 12 ? 600_000 : id === 13 ? 599_999 : 1e9);
-  assert.equal(downPeers(REGION, SELF, silent, 600_000), [
-    { peer: REGION.peers[1], downSeconds: 600 },
-  ]);
+  assert.equal(downPeers(REGION, SELF, silent, 600_000), [{ peer: REGION.peers[1], downSeconds: 600 }]);
   const match = (id: number): number => (id === 13 ? 49 : id === 12 ? 50 : 0);
   assert.equal(pendingPeers(REGION, SELF, match, 50), [REGION.peers[2]]);
 });

@@ -5,11 +5,7 @@ import { MIB } from "../../../../../src/base/index.js";
 import { MemoryDisk, openMemoryEngine } from "../../../../../src/engine/index.js";
 import { raftLogKey, raftLogRange } from "../../../../../src/format/codec/index.js";
 import { enginePort, REPLICATION_DEFAULTS } from "../../../../../src/store/raftstore/index.js";
-import {
-  compactIndexOf,
-  RaftLogGc,
-  type RaftLogView,
-} from "../../../../../src/store/raftstore/workers/raftlog_gc.js";
+import { compactIndexOf, RaftLogGc, type RaftLogView } from "../../../../../src/store/raftstore/workers/raftlog_gc.js";
 import { SimLoop } from "../../../../sim/machine/loop.js";
 import { testPrng } from "../../../../support/seeds.js";
 import { testScheduler } from "../../../../support/time/scheduler.js";

@@ -17,8 +17,7 @@ test("a peer that starts deletes what is left of its compacted log", async () =>
   await cluster.pass(100);
   await node.engine.sync();
   const truncated = BigInt(node.peer()?.storage.applyState.truncatedIndex ?? 0);
-  const isKept = (): boolean =>
-    node.engine.get("raft", raftLogKey(REGION_ID, truncated)) !== undefined;
+  const isKept = (): boolean => node.engine.get("raft", raftLogKey(REGION_ID, truncated)) !== undefined;
   cluster.crash(node);
   assert.ok(isKept());
   cluster.start(node);

@@ -1,11 +1,7 @@
 /** When a peer asks whether it still is a member, whom, and what proves that it is not. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  StalePeerCheck,
-  type StaleState,
-  type StaleView,
-} from "../../../../../src/store/raftstore/peer/stale_peer.js";
+import { StalePeerCheck, type StaleState, type StaleView } from "../../../../../src/store/raftstore/peer/stale_peer.js";
 import { regionOf } from "../../../../support/raft/snapshot_store.js";
 
 const OPTIONS = { abnormalLeaderMissingDurationMs: 600, maxLeaderMissingDurationMs: 7200 };

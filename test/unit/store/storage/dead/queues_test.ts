@@ -49,10 +49,7 @@ class Queues {
       this.rig.write(batch, key, { type, ts, expires });
       marks.put("default", this.rig.entryKey(key, ts), Uint8Array.of());
     }
-    await Promise.all([
-      this.engine.write(batch, { sync: false }),
-      this.written.write(marks, { sync: false }),
-    ]);
+    await Promise.all([this.engine.write(batch, { sync: false }), this.written.write(marks, { sync: false })]);
   }
 
   /** Returns the first keys, once the survey that the scan has caused is over. */
@@ -105,12 +102,9 @@ class Queues {
       iter.close = () => {
         const { lower, upper } = options;
         const stop = iter.valid ? iter.key() : undefined;
-        const passed = this.reverse
-          ? { start: stop ?? lower, end: upper }
-          : { start: lower, end: stop ?? upper };
+        const passed = this.reverse ? { start: stop ?? lower, end: upper } : { start: lower, end: stop ?? upper };
         const keyBytes = this.rig.entryKey(this.key("a", 0), 1).length;
-        if (isScanning)
-          this.cost += SEEK_COST + this.written.approximateSize("default", passed) / keyBytes;
+        if (isScanning) this.cost += SEEK_COST + this.written.approximateSize("default", passed) / keyBytes;
         close();
       };
       return iter;
@@ -169,10 +163,7 @@ const expiring: Round = async (queues, jobs) => {
 
 const withLateReader: Round = async (queues, jobs, round) => {
   await work(queues, "r/a", jobs("a"));
-  if (round > 1)
-    assert.equal(await queues.head("r/a", 1, queues.now - 3), [
-      queues.key("a", (round - 1) * BATCH),
-    ]);
+  if (round > 1) assert.equal(await queues.head("r/a", 1, queues.now - 3), [queues.key("a", (round - 1) * BATCH)]);
 };
 
 function steady(title: string, mode: Mode, run: Round): void {
@@ -181,8 +172,7 @@ function steady(title: string, mode: Mode, run: Round): void {
       const queues = new Queues(mode, reverse);
       const costs: number[] = [];
       for (let round = 0; round < 10 * ROUNDS; round++) {
-        const jobs = (queue: string) =>
-          Array.from({ length: BATCH }, (_, i) => queues.key(queue, round * BATCH + i));
+        const jobs = (queue: string) => Array.from({ length: BATCH }, (_, i) => queues.key(queue, round * BATCH + i));
         await run(queues, jobs, round);
         if (round % ROUNDS === ROUNDS - 1) costs.push(queues.cost);
       }

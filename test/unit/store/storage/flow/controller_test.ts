@@ -88,8 +88,7 @@ test("bytes take their time at the limit, and what would wait too long is not le
 
 test("pending compactions: a share of the writes by the logarithm, all at the hard limit", () => {
   const controller = new FlowController(OPTIONS);
-  const refusals = (): number =>
-    Array.from({ length: 1000 }, () => controller.refuses()).filter(Boolean).length;
+  const refusals = (): number => Array.from({ length: 1000 }, () => controller.refuses()).filter(Boolean).length;
   controller.tick(pressed({ pendingCompactionBytes: 1024 }), 1000);
   assert.is(refusals(), 0);
   controller.tick(pressed({ pendingCompactionBytes: 32 * 1024 }), 2000);
@@ -119,8 +118,7 @@ function newLimiter(options = OPTIONS): Setup {
     pressure: () => setup.pressure,
     onHeld: (waitedMs) => held.push(waitedMs),
   });
-  const reasonOf = ({ error }: Failure): string =>
-    error.type === "region" ? error.error.kind : error.type;
+  const reasonOf = ({ error }: Failure): string => (error.type === "region" ? error.error.kind : error.type);
   const setup: Setup = {
     ...{ limiter, timers, passed, held },
     pressure: NO_PRESSURE,

@@ -19,9 +19,7 @@ test("a thousand refusals of one cause are two lines: the first, and the end", (
     log.note("too many reads");
     timers.advance(20);
   }
-  assert.equal(logger.lines, [
-    { level: "warn", message: "requests are refused", fields: { cause: "too many reads" } },
-  ]);
+  assert.equal(logger.lines, [{ level: "warn", message: "requests are refused", fields: { cause: "too many reads" } }]);
   timers.advance(30_000);
   assert.is(logger.lines.length, 2);
   const end = logger.lines[1];

@@ -4,21 +4,9 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  EMPTY_BYTES,
-  NULL_LOGGER,
-  NULL_METRICS,
-  ok,
-  utf8,
-  utf8Decode,
-} from "../../../../../src/base/index.js";
+import { EMPTY_BYTES, NULL_LOGGER, NULL_METRICS, ok, utf8, utf8Decode } from "../../../../../src/base/index.js";
 import { TS_MAX } from "../../../../../src/format/codec/index.js";
-import {
-  PointGetter,
-  PointList,
-  type PointSink,
-  Statistics,
-} from "../../../../../src/store/mvcc/index.js";
+import { PointGetter, PointList, type PointSink, Statistics } from "../../../../../src/store/mvcc/index.js";
 import { enginePort, GcSafePoint } from "../../../../../src/store/raftstore/index.js";
 import { GcMetrics } from "../../../../../src/store/storage/gc/metrics.js";
 import { GcWorker } from "../../../../../src/store/storage/gc/worker.js";
@@ -91,13 +79,10 @@ const READS: Readonly<Record<string, Read>> = {
     storage.txn.get({ ...ctx, replicaRead: true }, enc("a0001"), ts, newDetails()),
   "stale get": async ({ ctx, storage }, ts) =>
     storage.txn.get({ ...ctx, staleRead: true }, enc("a0001"), ts, newDetails()),
-  "batch get": async ({ ctx, storage }, ts) =>
-    storage.txn.batchGet(ctx, KEYS.slice(0, 20).map(enc), ts, newDetails()),
-  "batch get in slices": async ({ ctx, storage }, ts) =>
-    storage.txn.batchGet(ctx, KEYS.map(enc), ts, newDetails()),
+  "batch get": async ({ ctx, storage }, ts) => storage.txn.batchGet(ctx, KEYS.slice(0, 20).map(enc), ts, newDetails()),
+  "batch get in slices": async ({ ctx, storage }, ts) => storage.txn.batchGet(ctx, KEYS.map(enc), ts, newDetails()),
   scan: ({ ctx, storage }, version) => storage.txn.scan(ctx, { ...forward, version }, newDetails()),
-  "scan backwards": ({ ctx, storage }, version) =>
-    storage.txn.scan(ctx, { ...backward, version }, newDetails()),
+  "scan backwards": ({ ctx, storage }, version) => storage.txn.scan(ctx, { ...backward, version }, newDetails()),
   "scan of keys": ({ ctx, storage }, version) =>
     storage.txn.scan(ctx, { ...forward, version, keyOnly: true }, newDetails()),
 };
@@ -157,8 +142,7 @@ test("a read that has its snapshot sees all of it, whatever GC does afterwards",
     const { engine, left, regions } = setup;
     await write(setup, 10n);
     await write(setup, 30n);
-    const view = (): BoundedSnapshot =>
-      new BoundedSnapshot(left, engine.snapshot(), regions.gcSafePoint.value);
+    const view = (): BoundedSnapshot => new BoundedSnapshot(left, engine.snapshot(), regions.gcSafePoint.value);
     const read = (snapshot: BoundedSnapshot): string[] => {
       const point = { ts: 25n, bypassLocks: [], accessLocks: [], isReplicaRead: false };
       const getter = new PointGetter(new TxnSnapshot(snapshot), new Statistics(), {

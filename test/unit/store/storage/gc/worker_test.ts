@@ -2,14 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  compareBytes,
-  EMPTY_BYTES,
-  NULL_METRICS,
-  ok,
-  type Timers,
-  utf8,
-} from "../../../../../src/base/index.js";
+import { compareBytes, EMPTY_BYTES, NULL_METRICS, ok, type Timers, utf8 } from "../../../../../src/base/index.js";
 import type { Engine } from "../../../../../src/engine/index.js";
 import { type ColdReads, Miss } from "../../../../../src/engine/index.js";
 import {
@@ -40,11 +33,7 @@ import { testPrng } from "../../../../support/seeds.js";
 import { dumpEngine, memoryEngine } from "../../../../support/store/fixture.js";
 import { REAL_CLOCK } from "../../../../support/time/clocks.js";
 import { testScheduler } from "../../../../support/time/scheduler.js";
-import {
-  HISTORY_KEYS,
-  modifiesOf,
-  randomHistory,
-} from "../../../../support/txn/mvcc_random_region.js";
+import { HISTORY_KEYS, modifiesOf, randomHistory } from "../../../../support/txn/mvcc_random_region.js";
 
 /**
  * Real ones, which keep the process alive. No delay means the next turn: after a stall, Node runs a
@@ -449,11 +438,7 @@ test("a pass ends although each process makes only a few steps of it", () =>
       await worker.stop();
     }
     const versions = dumpEngine(store.engine).filter((line) => line.startsWith("write "));
-    assert.is(
-      versions.length,
-      5000,
-      "the keys that had the earlier safe point are collected again",
-    );
+    assert.is(versions.length, 5000, "the keys that had the earlier safe point are collected again");
   }));
 
 test.run();

@@ -3,10 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, utf8 } from "../../../../../src/base/index.js";
 import type { ReadDelegate } from "../../../../../src/store/raftstore/index.js";
-import {
-  DeadlockDriver,
-  type DeadlockHooks,
-} from "../../../../../src/store/storage/lock/deadlock.js";
+import { DeadlockDriver, type DeadlockHooks } from "../../../../../src/store/storage/lock/deadlock.js";
 import type { DeadlockFound, WaitForEntry } from "../../../../../src/store/txn/index.js";
 import { FakeClock } from "../../../../support/time/fake_clock.js";
 import { FakeTimers } from "../../../../support/time/fake_timers.js";
@@ -66,12 +63,7 @@ test("the leader of the region with the empty key detects", () => {
 });
 
 test("no other store does: not its followers, not one without the region's data", () => {
-  for (const regions of [
-    [],
-    [region(false)],
-    [region(true, utf8("m"))],
-    [region(true, EMPTY_BYTES, 0)],
-  ]) {
+  for (const regions of [[], [region(false)], [region(true, utf8("m"))], [region(true, EMPTY_BYTES, 0)]]) {
     const store = new Store();
     store.regions = regions;
     store.detect(1n, 2n);

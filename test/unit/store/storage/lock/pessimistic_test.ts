@@ -45,8 +45,7 @@ async function write(setup: TxnSetup, key: string, startTs: bigint, commitTs: bi
   mustOk(await storage.txn.run<"commit">(ctx, commitOf([key], startTs, commitTs), newDetails()));
 }
 
-const stored = ({ engine }: TxnSetup, key: string): boolean =>
-  engine.get("lock", dataKey(enc(key))) !== undefined;
+const stored = ({ engine }: TxnSetup, key: string): boolean => engine.get("lock", dataKey(enc(key))) !== undefined;
 
 const rollback = ({ storage, ctx }: TxnSetup, key: string, startTs: bigint) =>
   storage.txn.run<"pessimisticRollback">(
@@ -61,8 +60,7 @@ async function scanLocks({ storage, ctx }: TxnSetup): Promise<string[]> {
   return locks.map((info) => utf8Decode(info.key));
 }
 
-const writesOf = ({ regions }: TxnSetup): number =>
-  regions.sent.filter(({ kind }) => kind === "write").length;
+const writesOf = ({ regions }: TxnSetup): number => regions.sent.filter(({ kind }) => kind === "write").length;
 
 test("a lock in memory: nothing is proposed, others meet it, a prewrite takes its place", async () => {
   await withTxnRegions(async (setup) => {

@@ -18,11 +18,7 @@ const RANGE = { startKey: utf8("ra"), endKey: utf8("rz") };
 const SCAN = { ...RANGE, limit: 10, keyOnly: false, reverse: false };
 const pair = (key: Uint8Array, ttl = 0n) => ({ key, value: utf8("v"), ttl });
 
-type Call = (
-  raw: RawStorage,
-  ctx: RequestContext,
-  cf: string,
-) => Reply<unknown> | Promise<Reply<unknown>>;
+type Call = (raw: RawStorage, ctx: RequestContext, cf: string) => Reply<unknown> | Promise<Reply<unknown>>;
 
 /** Every raw command, with keys that all modes accept. */
 const COMMANDS: Readonly<Record<string, Call>> = {
@@ -36,10 +32,8 @@ const COMMANDS: Readonly<Record<string, Call>> = {
   raw_batch_delete: (raw, ctx, cf) => raw.batchDelete(ctx, cf, [KEY], false),
   raw_delete_range: (raw, ctx, cf) => raw.deleteRange(ctx, cf, RANGE.startKey, RANGE.endKey),
   raw_scan: (raw, ctx, cf) => raw.scan(ctx, cf, SCAN),
-  raw_batch_scan: (raw, ctx, cf) =>
-    raw.batchScan(ctx, cf, [RANGE], 10, { keyOnly: false, reverse: false }),
-  raw_compare_and_swap: (raw, ctx, cf) =>
-    raw.compareAndSwap(ctx, cf, KEY, undefined, utf8("v"), 0n, false),
+  raw_batch_scan: (raw, ctx, cf) => raw.batchScan(ctx, cf, [RANGE], 10, { keyOnly: false, reverse: false }),
+  raw_compare_and_swap: (raw, ctx, cf) => raw.compareAndSwap(ctx, cf, KEY, undefined, utf8("v"), 0n, false),
   raw_checksum: (raw, ctx) => raw.checksum(ctx, [RANGE]),
 };
 
@@ -60,8 +54,7 @@ function errorOf(reply: Reply<unknown>): StorageError {
   return (reply as { error: StorageError }).error;
 }
 
-const show = (error: StorageError): string =>
-  error.type === "key" ? error.message : `region: ${error.error.kind}`;
+const show = (error: StorageError): string => (error.type === "key" ? error.message : `region: ${error.error.kind}`);
 
 const MODES: readonly [ApiVersion, number][] = [
   [API_VERSION.V1, 2],
@@ -149,18 +142,15 @@ test("keys: the longest one fits, one byte more does not; the empty key is a key
 });
 
 test("a command larger than a raft entry", async () => {
-  await withStore(
-    { raftEntryMaxSizeBytes: 1000, schedulerPendingWriteThresholdBytes: 10_000 },
-    async (raw, ctx) => {
-      const large = { key: KEY, value: new Uint8Array(1000), ttl: 0n };
-      const error = errorOf(await raw.put(ctx, "", large, false));
-      assert.is(show(error), "region: raftEntryTooLarge");
-      assert.match(
-        error.type === "region" ? error.error.message : "",
-        /^raft entry is too large, region 2, entry size 10\d\d$/,
-      );
-    },
-  );
+  await withStore({ raftEntryMaxSizeBytes: 1000, schedulerPendingWriteThresholdBytes: 10_000 }, async (raw, ctx) => {
+    const large = { key: KEY, value: new Uint8Array(1000), ttl: 0n };
+    const error = errorOf(await raw.put(ctx, "", large, false));
+    assert.is(show(error), "region: raftEntryTooLarge");
+    assert.match(
+      error.type === "region" ? error.error.message : "",
+      /^raft entry is too large, region 2, entry size 10\d\d$/,
+    );
+  });
 });
 
 test("ranges: an inverted scan is empty, an inverted delete range is refused", async () => {
@@ -171,10 +161,7 @@ test("ranges: an inverted scan is empty, an inverted delete range is refused", a
     const same = await raw.scan(ctx, "", { ...SCAN, startKey: KEY, endKey: KEY });
     assert.equal(same, { ok: true, value: [] });
     const backwards = await raw.deleteRange(ctx, "", utf8("z"), utf8("a"));
-    assert.is(
-      show(errorOf(backwards)),
-      "invalid delete range command, start_key: [122], end_key: [97]",
-    );
+    assert.is(show(errorOf(backwards)), "invalid delete range command, start_key: [122], end_key: [97]");
     const batch = await raw.batchScan(ctx, "", [{ startKey: utf8("z"), endKey: utf8("a") }], 1, {
       keyOnly: false,
       reverse: false,

@@ -6,12 +6,7 @@ import type { Engine, WriteBatch, WriteOptions } from "../../../../../src/engine
 import { composeTs, encodeU64 } from "../../../../../src/format/codec/index.js";
 import type { RunningStore } from "../../../../../src/store/storage/index.js";
 import { eventually } from "../../../../support/eventually.js";
-import {
-  dumpEngine,
-  type Fixture,
-  memoryEngine,
-  startFixture,
-} from "../../../../support/store/fixture.js";
+import { dumpEngine, type Fixture, memoryEngine, startFixture } from "../../../../support/store/fixture.js";
 import { FakeClock } from "../../../../support/time/fake_clock.js";
 
 const pair = (key: string, value: string, ttl: bigint) => ({
@@ -104,8 +99,7 @@ for (const apiVersion of [1, 2] as const) {
           await raw.put(ctx, "", pair("rk", "old", 1n), false);
           clock.advance(1000);
           // The put comes before the pass, or at different moments of it; plain or for CAS.
-          const put = (): Promise<unknown> =>
-            raw.put(ctx, "", pair("rk", "new", 0n), round % 2 === 0);
+          const put = (): Promise<unknown> => raw.put(ctx, "", pair("rk", "new", 0n), round % 2 === 0);
           const early = round % 3 === 0 ? put() : undefined;
           const pass = runPass(store);
           for (let i = 0; i < round % 8; i++) await Promise.resolve();
@@ -154,9 +148,7 @@ test("mode 2: a key with more versions than a slice never shows an old one", asy
   await withStore(2, async (fixture, clock) => {
     const { store, ctx } = fixture;
     const { raw } = store.storage;
-    const writes = Array.from({ length: 600 }, (_, i) =>
-      raw.put(ctx, "", pair("ra", `${i}`, 0n), false),
-    );
+    const writes = Array.from({ length: 600 }, (_, i) => raw.put(ctx, "", pair("ra", `${i}`, 0n), false));
     await Promise.all(writes);
     await raw.put(ctx, "", pair("ra", "last", 1n), false);
     clock.advance(1000);
@@ -251,8 +243,7 @@ test("the pass is due an interval after the last one, and goes on at its stored 
     await fixture.store.storage.runDuePasses();
     return dataCount(fixture);
   };
-  const put = (key: string) =>
-    fixture.store.storage.raw.put(fixture.ctx, "", pair(key, "v", 1n), false);
+  const put = (key: string) => fixture.store.storage.raw.put(fixture.ctx, "", pair(key, "v", 1n), false);
   await put("a");
   assert.equal([await leftAfter(7), await leftAfter(7)], [1, 0]);
   assert.is(toHex(engine.get("raft", recordKey) as Uint8Array), toHex(stamp()));

@@ -4,23 +4,10 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  EMPTY_BYTES,
-  err,
-  MIB,
-  NULL_LOGGER,
-  NULL_METRICS,
-  utf8,
-  utf8Decode,
-} from "../../../../../src/base/index.js";
+import { EMPTY_BYTES, err, MIB, NULL_LOGGER, NULL_METRICS, utf8, utf8Decode } from "../../../../../src/base/index.js";
 import { loadKernels } from "../../../../../src/base/kernel/index.js";
 import type { Engine } from "../../../../../src/engine/index.js";
-import {
-  composeTs,
-  dataKey,
-  keyAppendTs,
-  keyFromRaw,
-} from "../../../../../src/format/codec/index.js";
+import { composeTs, dataKey, keyAppendTs, keyFromRaw } from "../../../../../src/format/codec/index.js";
 import { type Reply, STORAGE_DEFAULTS } from "../../../../../src/store/storage/index.js";
 import { SLICE_ITEMS } from "../../../../../src/store/storage/slices.js";
 import { RaftStorage } from "../../../../../src/store/storage/storage.js";
@@ -93,20 +80,11 @@ function openStore(engine: Engine, pd: FakePd) {
   const ctx = () => ({ ...regions.context(peer), apiVersion: 2 });
   return {
     ...{ regions, peer, storage, ctx, timers },
-    putForASecond: (key: string, value: string) =>
-      raw.put(ctx(), "", { ...pair(key, value), ttl: 1n }, false),
+    putForASecond: (key: string, value: string) => raw.put(ctx(), "", { ...pair(key, value), ttl: 1n }, false),
     put: (key: string, value: string) => raw.put(ctx(), "", pair(key, value), false),
     delete: (key: string) => raw.delete(ctx(), "", utf8(key), false),
     swap: (key: string, from: string | undefined, to: string) =>
-      raw.compareAndSwap(
-        ctx(),
-        "",
-        utf8(key),
-        from === undefined ? from : utf8(from),
-        utf8(to),
-        0n,
-        false,
-      ),
+      raw.compareAndSwap(ctx(), "", utf8(key), from === undefined ? from : utf8(from), utf8(to), 0n, false),
     get: async (key: string) => {
       const reply = await raw.get(ctx(), "", utf8(key));
       assert.ok(reply.ok);
@@ -166,9 +144,7 @@ test("whoever leads, every acknowledged put, delete and swap is read", async () 
       }
       const [key, value] = [prng.pick(["ra", "rb", "rc"]), `v${step}`];
       const kind = prng.pick(["put", "delete", "swap"] as const);
-      const reply = await (kind === "swap"
-        ? leader.swap(key, model.get(key), value)
-        : leader[kind](key, value));
+      const reply = await (kind === "swap" ? leader.swap(key, model.get(key), value) : leader[kind](key, value));
       assert.is(outcomeOf(reply), "ok");
       if (kind === "delete") model.delete(key);
       else model.set(key, value);
@@ -243,9 +219,7 @@ test("timestamps of a PD that went back are not used", async () => {
 });
 
 const longBatch = (first: string, last: string) =>
-  [first, ...Array.from({ length: 4 * SLICE_ITEMS }, (_, i) => `rl${i}`), last].map((key) =>
-    pair(key, "v"),
-  );
+  [first, ...Array.from({ length: 4 * SLICE_ITEMS }, (_, i) => `rl${i}`), last].map((key) => pair(key, "v"));
 
 test("a delete does not overtake a long batch, so the TTL pass may take its tombstone", async () => {
   await withStores(async ({ a, engine }) => {
@@ -264,12 +238,7 @@ test("a long batch that is refused at its end lets the writes behind it go on, i
   await withStores(async ({ a }) => {
     a.peer.region = { ...a.peer.region, endKey: keyFromRaw(utf8("rm")) };
     const batch = a.storage.raw.batchPut(a.ctx(), "", longBatch("rk", "rz"), false);
-    const replies = await Promise.all([
-      batch,
-      a.put("rk", "1"),
-      a.put("rz", "2"),
-      a.put("rk", "3"),
-    ]);
+    const replies = await Promise.all([batch, a.put("rk", "1"), a.put("rz", "2"), a.put("rk", "3")]);
     assert.equal(replies.map(outcomeOf), ["keyNotInRegion", "ok", "keyNotInRegion", "ok"]);
     assert.is(await a.get("rk"), "3");
   });

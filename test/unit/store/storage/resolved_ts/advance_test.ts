@@ -16,10 +16,7 @@ import {
   newLock,
 } from "../../../../../src/format/codec/index.js";
 import type { ReadDelegate } from "../../../../../src/store/raftstore/index.js";
-import {
-  encodeRaftApplyState,
-  initialApplyState,
-} from "../../../../../src/store/raftstore/types/local_state.js";
+import { encodeRaftApplyState, initialApplyState } from "../../../../../src/store/raftstore/types/local_state.js";
 import { LeaderSet } from "../../../../../src/store/storage/resolved_ts/leader_set.js";
 import type { LeaderInfo } from "../../../../../src/store/storage/resolved_ts/leaders.js";
 import { ResolvedTsMetrics } from "../../../../../src/store/storage/resolved_ts/metrics.js";
@@ -199,16 +196,11 @@ test("many sleeping leaders share one promise, unless one has changed, has a loc
   const batch = engine.newWriteBatch();
   for (let id = 100; id < 200; id++) {
     regions.add(id, key(`x${id}`), key(`x${id + 1}`));
-    batch.put(
-      "raft",
-      applyStateKey(id),
-      encodeRaftApplyState({ ...initialApplyState(), appliedIndex: 10 }),
-    );
+    batch.put("raft", applyStateKey(id), encodeRaftApplyState({ ...initialApplyState(), appliedIndex: 10 }));
   }
   await engine.write(batch, { sync: false });
   [left.applied, right.applied] = [20, 30];
-  for (const peer of regions.delegates())
-    Object.assign(peer, { hasLease: false, isHibernating: true });
+  for (const peer of regions.delegates()) Object.assign(peer, { hasLease: false, isHibernating: true });
   made.onAsked = (infos) => infos.map(({ regionId }) => regionId);
   const followers = new ReadProgress();
   const behind = { regionId: 2, applied: 19 };
@@ -227,10 +219,7 @@ test("many sleeping leaders share one promise, unless one has changed, has a loc
     return told.length > 0;
   };
   assert.equal([await isApart(1000n), await isApart(2000n)], [true, false]);
-  assert.equal(
-    [progress.safeTs(left), followers.safeTs(right), followers.safeTs(behind)],
-    [2000n, 2000n, 0n],
-  );
+  assert.equal([progress.safeTs(left), followers.safeTs(right), followers.safeTs(behind)], [2000n, 2000n, 0n]);
   assert.is(followers.safeTs(left), 2000n, "once it has applied as far");
   isNew = false;
   assert.ok(await isApart(3000n));
@@ -250,8 +239,7 @@ test("many sleeping leaders are confirmed one by one only when a follower's stor
   const made = await parts();
   const { progress, regions, worker } = made;
   for (let id = 100; id < 200; id++) regions.add(id, key(`x${id}`), key(`x${id + 1}`));
-  for (const peer of regions.delegates())
-    Object.assign(peer, { hasLease: false, isHibernating: true });
+  for (const peer of regions.delegates()) Object.assign(peer, { hasLease: false, isHibernating: true });
   let [questions, lost] = [0, 0];
   made.onAsked = (infos) => {
     questions++;
@@ -324,9 +312,7 @@ test("a log that does not answer is asked once, and other regions go on", async 
 test("60,000 locks are read in many turns, as they were at the first; a stop ends that", async () => {
   const { engine, progress, worker } = await parts();
   const batch = engine.newWriteBatch();
-  const record = encodeLock(
-    newLock({ type: LOCK_TYPE.put, primary: utf8("a"), startTs: 900n, ttl: 1n }),
-  );
+  const record = encodeLock(newLock({ type: LOCK_TYPE.put, primary: utf8("a"), startTs: 900n, ttl: 1n }));
   for (let i = 0; i < 60_000; i++) batch.put("lock", dataKey(key(`a${i}`)), record);
   await engine.write(batch, { sync: false });
   await lock(engine, "last", LOCK_TYPE.put, 500n);
@@ -364,10 +350,7 @@ test("a set of sleeping leaders asks about each only when a follower's store has
   const { left, resolver, right } = made;
   for (const peer of [left, right]) Object.assign(peer, { hasLease: false, isHibernating: true });
   const leaders = new LeaderSet([left, right], resolver);
-  const ask = async (
-    stamp: bigint | undefined,
-    following: number[],
-  ): Promise<[allLead: boolean, asked: number]> => {
+  const ask = async (stamp: bigint | undefined, following: number[]): Promise<[allLead: boolean, asked: number]> => {
     let asked = 0;
     made.stamp = stamp;
     made.onAsked = (infos) => {
@@ -407,8 +390,7 @@ test("sleeping leaders are confirmed by a majority, whichever store freezes", as
       storeId === frozen ? new Promise(() => unanswered++) : value;
     mock.method(resolver.deps.port, "ask", answer([2, 3]));
     mock.method(resolver.deps.port, "viewStampOf", answer(1n));
-    for (let i = 0; i < 5; i++)
-      assert.is(await Promise.race([leaders.allLead(), nextTurn()]), true);
+    for (let i = 0; i < 5; i++) assert.is(await Promise.race([leaders.allLead(), nextTurn()]), true);
     assert.is(unanswered, 1, "questions do not pile up");
     const leads = await Promise.race([resolver.confirm([left, right]), nextTurn()]);
     assert.equal([leads?.(left), leads?.(right)], [true, true]);

@@ -3,10 +3,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, NULL_LOGGER } from "../../../../../src/base/index.js";
-import {
-  FeedAdvance,
-  type FeedAdvanceDeps,
-} from "../../../../../src/store/storage/feed/advance.js";
+import { FeedAdvance, type FeedAdvanceDeps } from "../../../../../src/store/storage/feed/advance.js";
 import type { FeedGroup } from "../../../../../src/store/storage/feed/state.js";
 import { NO_STORES } from "../../../../../src/store/storage/resolved_ts/leaders.js";
 import { TsResolver } from "../../../../../src/store/storage/resolved_ts/resolver.js";

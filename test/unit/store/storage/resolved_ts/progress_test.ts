@@ -2,10 +2,7 @@
 import fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  ReadProgress,
-  type ReadState,
-} from "../../../../../src/store/storage/resolved_ts/progress.js";
+import { ReadProgress, type ReadState } from "../../../../../src/store/storage/resolved_ts/progress.js";
 import { seedOf } from "../../../../support/seeds.js";
 
 const state = (appliedIndex: number, safeTs: bigint): ReadState => ({ appliedIndex, safeTs });
@@ -48,10 +45,7 @@ test("regions that are gone are forgotten", () => {
 });
 
 test("never more than the largest promise for what is applied, never less than before", () => {
-  const step = fc.oneof(
-    fc.record({ index: fc.nat(40), ts: fc.bigInt(0n, 400n) }),
-    fc.record({ applied: fc.nat(5) }),
-  );
+  const step = fc.oneof(fc.record({ index: fc.nat(40), ts: fc.bigInt(0n, 400n) }), fc.record({ applied: fc.nat(5) }));
   fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
       const progress = new ReadProgress();

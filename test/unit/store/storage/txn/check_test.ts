@@ -2,20 +2,14 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES } from "../../../../../src/base/index.js";
-import {
-  API_VERSION,
-  type ApiVersion,
-  keyFromRaw,
-  keyspacePrefix,
-} from "../../../../../src/format/codec/index.js";
+import { API_VERSION, type ApiVersion, keyFromRaw, keyspacePrefix } from "../../../../../src/format/codec/index.js";
 import { checkTxnRange, checkTxnVersion } from "../../../../../src/store/storage/txn/check.js";
 import type { TxnFailure } from "../../../../../src/store/storage/txn/errors.js";
 
 const { V1, V1TTL, V2 } = API_VERSION;
 const X = "x\0\0\x07";
 
-const encode = (key: string): Uint8Array =>
-  key === "" ? EMPTY_BYTES : keyFromRaw(Buffer.from(key, "latin1"));
+const encode = (key: string): Uint8Array => (key === "" ? EMPTY_BYTES : keyFromRaw(Buffer.from(key, "latin1")));
 
 /** "" = accepted. */
 function textOf(failure: TxnFailure | undefined): string {

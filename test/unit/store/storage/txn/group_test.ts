@@ -5,11 +5,7 @@ import { NULL_LOGGER, Prng, utf8 } from "../../../../../src/base/index.js";
 import type { Engine } from "../../../../../src/engine/index.js";
 import { dataKey, keyAppendTs } from "../../../../../src/format/codec/index.js";
 import { PromMetrics } from "../../../../../src/node/metrics/registry.js";
-import {
-  STORAGE_DEFAULTS,
-  type TxnContext,
-  type TxnReply,
-} from "../../../../../src/store/storage/index.js";
+import { STORAGE_DEFAULTS, type TxnContext, type TxnReply } from "../../../../../src/store/storage/index.js";
 import { RegionCursor } from "../../../../../src/store/storage/region/cursor.js";
 import type {
   CommitRequest,
@@ -43,11 +39,7 @@ type Result = PrewriteResult & CommitResult;
 type Command = Parameters<TxnSetup["storage"]["txn"]["scheduler"]["runGroup"]>[1][number];
 
 /** Runs requests of one kind together; the answers in their order. */
-function together(
-  { storage }: TxnSetup,
-  ctx: TxnContext,
-  requests: readonly Request[],
-): Promise<TxnReply<Result>[]> {
+function together({ storage }: TxnSetup, ctx: TxnContext, requests: readonly Request[]): Promise<TxnReply<Result>[]> {
   const commands: Command[] = [];
   const replies = requests.map((request) => {
     return new Promise<TxnReply<Result>>((answer, fail) => {
@@ -59,11 +51,7 @@ function together(
 }
 
 /** The same requests, each by itself, at once. */
-function alone(
-  { storage }: TxnSetup,
-  ctx: TxnContext,
-  requests: readonly Request[],
-): Promise<TxnReply<Result>[]> {
+function alone({ storage }: TxnSetup, ctx: TxnContext, requests: readonly Request[]): Promise<TxnReply<Result>[]> {
   const run = (request: Request) => storage.txn.run(ctx, request as never, newDetails());
   return Promise.all(requests.map(run)) as Promise<TxnReply<Result>[]>;
 }
@@ -84,8 +72,7 @@ async function sync({ storage, ctx }: TxnSetup): Promise<void> {
   await settle();
 }
 
-const writesOf = ({ regions }: TxnSetup): number =>
-  regions.sent.filter(({ kind }) => kind === "write").length;
+const writesOf = ({ regions }: TxnSetup): number => regions.sent.filter(({ kind }) => kind === "write").length;
 
 function assertIdle({ storage }: TxnSetup): void {
   const { concurrencyManager, scheduler } = storage.txn;
@@ -123,10 +110,7 @@ test("one of many conflicts, is locked, waits for a latch, is elsewhere, is inva
   await withTxnRegions(async (setup) => {
     await sync(setup);
     const { storage, ctx, regions } = setup;
-    for (const reply of await alone(setup, ctx, [
-      single(3000n, "fresh", ONE_PC),
-      single(3000n, "b"),
-    ])) {
+    for (const reply of await alone(setup, ctx, [single(3000n, "fresh", ONE_PC), single(3000n, "b")])) {
       mustOk(reply);
     }
     mustOk(await storage.txn.get(ctx, enc("a"), 5000n, newDetails()));
@@ -435,9 +419,7 @@ test("locks in memory give way to the prewrites of their transactions, those of 
       ["c", 2001n],
       ["d", 2002n],
     ] as const) {
-      mustOk(
-        await storage.txn.run<"acquirePessimisticLock">(ctx, lockOf(key, startTs), newDetails()),
-      );
+      mustOk(await storage.txn.run<"acquirePessimisticLock">(ctx, lockOf(key, startTs), newDetails()));
     }
     const held = (key: string, startTs: bigint): PrewriteRequest => {
       const mutation: Mutation = { ...put(key, "v"), pessimisticAction: "doPessimisticCheck" };
@@ -516,9 +498,7 @@ function contentsOf(engine: Engine): string[] {
   for (const cf of ["default", "lock", "write"] as const) {
     const iter = snapshot.iterate(cf, { lower: utf8(""), upper: utf8("") });
     for (let on = iter.seekToFirst(); on; on = iter.next()) {
-      lines.push(
-        `${cf} ${Buffer.from(iter.key()).toString("hex")} ${Buffer.from(iter.value()).toString("hex")}`,
-      );
+      lines.push(`${cf} ${Buffer.from(iter.key()).toString("hex")} ${Buffer.from(iter.value()).toString("hex")}`);
     }
     iter.close();
   }

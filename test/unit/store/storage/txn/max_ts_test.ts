@@ -63,8 +63,7 @@ test("what a command raises max_ts to is known before it runs", () => {
 test("commands with a timestamp too far ahead of PD's clock are refused", async () => {
   await withTxnRegions(async ({ storage, ctx }) => {
     const { concurrencyManager } = storage.txn;
-    const run = (request: TxnRequest) =>
-      storage.txn.run<TxnCommandKind>(ctx, request, newDetails());
+    const run = (request: TxnRequest) => storage.txn.run<TxnCommandKind>(ctx, request, newDetails());
     // Whether max_ts is synced is asked of PD, and so its clock is known.
     const first = prewriteRequest([put("k", "v")], "k", 5n, {
       useAsyncCommit: true,

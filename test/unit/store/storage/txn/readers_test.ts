@@ -12,10 +12,7 @@ test("no read within the pause is missed, and none counts for more than a slot l
   const readers = new Readers(clock, () => 0n);
   const all: { ts: bigint; atMs: number }[] = [];
   const oldestIn = (ms: number): bigint =>
-    all.reduce(
-      (min, { atMs, ts }) => (atMs >= clock.monotonicMs() - ms && ts < min ? ts : min),
-      TS_MAX,
-    );
+    all.reduce((min, { atMs, ts }) => (atMs >= clock.monotonicMs() - ms && ts < min ? ts : min), TS_MAX);
   for (let step = 1; step < 2000; step++) {
     const ts = BigInt(step + prng.below(50));
     readers.note(ts);
@@ -30,8 +27,7 @@ test("no read within the pause is missed, and none counts for more than a slot l
 test("a store that is read all the time forgets what is older than the longest pause", () => {
   const clock = new FakeClock();
   const readers = new Readers(clock, () => 0n);
-  for (let ms = 0; ms <= 3 * READ_PAUSE_MAX_MS; ms += 20, clock.advance(20))
-    readers.note(BigInt(ms + 1));
+  for (let ms = 0; ms <= 3 * READ_PAUSE_MAX_MS; ms += 20, clock.advance(20)) readers.note(BigInt(ms + 1));
   assert.is(readers.oldest(Number.POSITIVE_INFINITY), BigInt(2 * READ_PAUSE_MAX_MS - SLOT_MS + 1));
 });
 

@@ -4,11 +4,7 @@ import * as assert from "uvu/assert";
 import { EMPTY_BYTES, utf8 } from "../../../../../src/base/index.js";
 import { composeTs, LOCK_TYPE, newLock } from "../../../../../src/format/codec/index.js";
 import type { ReadIndexResult, Reply } from "../../../../../src/store/storage/index.js";
-import {
-  decodeVerdict,
-  encodeChecks,
-  judgeChecks,
-} from "../../../../../src/store/storage/region/read_check.js";
+import { decodeVerdict, encodeChecks, judgeChecks } from "../../../../../src/store/storage/region/read_check.js";
 import { ConcurrencyManager } from "../../../../../src/store/txn/index.js";
 import {
   enc,
@@ -126,9 +122,7 @@ test("ReadIndex with ranges: max_ts of the leader rises, its memory lock is the 
     await settle();
     const far = composeTs(9_000_000n, 0n);
     const refused = await storage.regions.readIndex(ctx, { ts: far, ranges: [] });
-    assert.ok(
-      !refused.ok && refused.error.type === "region" && refused.error.error.kind === "other",
-    );
+    assert.ok(!refused.ok && refused.error.type === "region" && refused.error.error.kind === "other");
     assert.is(leader.maxTs, 50n, "a timestamp of the far future does not reach the leader");
   });
 });

@@ -290,9 +290,7 @@ test("a slow command is logged with what it cost", async () => {
       assert.match(String(line?.fields["write_scan"]), /^(get|seek) \d+/);
       const { commands } = setup.storage.slowCommands() as { commands: object[] };
       assert.is(line?.fields["first_key"], "k");
-      assert.equal(commands, [
-        { ...line?.fields, first_key: "6B00000000000000F8", ended_ms: setup.clock.nowMs() },
-      ]);
+      assert.equal(commands, [{ ...line?.fields, first_key: "6B00000000000000F8", ended_ms: setup.clock.nowMs() }]);
     },
     {},
     log,
@@ -314,10 +312,7 @@ test("the slow log names a later page of a scan by the key before it", async () 
       };
       mock.method(SlowCommands.prototype, "isSlow", () => true, { times: 1 });
       mustOk(await storage.txn.scan(ctx, page, newDetails()));
-      assert.is(
-        log.lines.find(({ message }) => message === "slow command")?.fields["first_key"],
-        "after a/1",
-      );
+      assert.is(log.lines.find(({ message }) => message === "slow command")?.fields["first_key"], "after a/1");
     },
     {},
     log,

@@ -2,12 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, utf8, utf8Decode } from "../../../../../src/base/index.js";
-import {
-  API_VERSION,
-  type ApiVersion,
-  composeTs,
-  TS_MAX,
-} from "../../../../../src/format/codec/index.js";
+import { API_VERSION, type ApiVersion, composeTs, TS_MAX } from "../../../../../src/format/codec/index.js";
 import type { TxnPair, TxnReply } from "../../../../../src/store/storage/index.js";
 import type { TxnCommandKind } from "../../../../../src/store/txn/index.js";
 import {
@@ -91,10 +86,7 @@ test("a lock of another transaction stops a get, and stands in the pair of a bat
     const scanned = await storage.txn.scan(ctx, scanOf(30n), newDetails());
     assert.equal(values(scanned), ["a@10", "keyIsLocked", "c@10"]);
     const passing = { ...ctx, resolvedLocks: [25n] };
-    assert.equal(values(await storage.txn.scan(passing, scanOf(30n), newDetails())), [
-      "a@10",
-      "c@10",
-    ]);
+    assert.equal(values(await storage.txn.scan(passing, scanOf(30n), newDetails())), ["a@10", "c@10"]);
     const backward = scanOf(24n, { startKey: enc("m"), endKey: EMPTY_BYTES, reverse: true });
     assert.equal(values(await storage.txn.scan(ctx, backward, newDetails())), ["c@10", "a@10"]);
     const locks = await storage.txn.scanLock(
@@ -191,10 +183,7 @@ test("API versions and key modes, and keys that are too long", async () => {
   });
 });
 
-async function withReply<T>(
-  apiVersion: ApiVersion,
-  ask: (setup: TxnSetup) => Promise<T> | T,
-): Promise<T> {
+async function withReply<T>(apiVersion: ApiVersion, ask: (setup: TxnSetup) => Promise<T> | T): Promise<T> {
   let reply: T | undefined;
   await withTxnRegions(
     async (setup) => {
@@ -214,15 +203,9 @@ test("contexts are checked in TiKV's order, keys after them", async () => {
     const misplaced = await storage.txn.run<"commit">(other, commit, newDetails());
     assert.is(mustRefuse(misplaced).kind, "keyNotInRegion");
     const old = { ...ctx, version: 0 };
-    assert.is(
-      mustRefuse(await storage.txn.run<"commit">(old, commit, newDetails())).kind,
-      "epochNotMatch",
-    );
+    assert.is(mustRefuse(await storage.txn.run<"commit">(old, commit, newDetails())).kind, "epochNotMatch");
     regions.depose(left);
-    assert.is(
-      mustRefuse(await storage.txn.run<"commit">(ctx, commit, newDetails())).kind,
-      "notLeader",
-    );
+    assert.is(mustRefuse(await storage.txn.run<"commit">(ctx, commit, newDetails())).kind, "notLeader");
     assert.is(mustRefuse(await storage.txn.get(ctx, enc("k"), 5n, newDetails())).kind, "notLeader");
   });
 });
@@ -268,10 +251,7 @@ test("delete_range of an empty or crossed range is refused, and deletes nothing"
       for (const notifyOnly of [false, true]) {
         const reply = await storage.txn.deleteRange(ctx, start, end, notifyOnly);
         assert.ok(!reply.ok && reply.error.type === "key");
-        assert.match(
-          (reply as { error: { message: string } }).error.message,
-          /^invalid delete range/,
-        );
+        assert.match((reply as { error: { message: string } }).error.message, /^invalid delete range/);
       }
     }
     assert.equal(values(await storage.txn.scan(ctx, scanOf(30n), newDetails())), ["a@10", "b@10"]);

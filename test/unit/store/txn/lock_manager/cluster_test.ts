@@ -123,9 +123,7 @@ class Cluster {
     if (holder === undefined) {
       this.holders.set(key, startTs);
       txn.locked++;
-      store.carryOut(
-        store.manager.acquired(this.now, store.keyOf(key), pessimisticLock(key, startTs)),
-      );
+      store.carryOut(store.manager.acquired(this.now, store.keyOf(key), pessimisticLock(key, startTs)));
       this.after(1 + this.below(3), () => this.lock(txn));
       return;
     }

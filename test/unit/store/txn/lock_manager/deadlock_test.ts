@@ -6,11 +6,7 @@ import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../../src/base/index.js";
-import {
-  type DeadlockFound,
-  DetectTable,
-  type WaitForEntry,
-} from "../../../../../src/store/txn/index.js";
+import { type DeadlockFound, DetectTable, type WaitForEntry } from "../../../../../src/store/txn/index.js";
 import { seedOf } from "../../../../support/seeds.js";
 
 const TTL = 1000;
@@ -167,11 +163,7 @@ function checkChain({ edge: last, waitChain, deadlockKeyHash }: DeadlockFound): 
   for (const [at, { waitForTxn }] of waitChain.entries()) {
     if (at + 1 < waitChain.length) assert.is(waitChain[at + 1]?.txn, waitForTxn);
   }
-  assert.is(
-    new Set(waitChain.map(({ txn }) => txn)).size,
-    waitChain.length,
-    "no loop in the chain",
-  );
+  assert.is(new Set(waitChain.map(({ txn }) => txn)).size, waitChain.length, "no loop in the chain");
 }
 
 test("random edges, renewals and clean-ups: cycles are found when and only when they are there", () => {

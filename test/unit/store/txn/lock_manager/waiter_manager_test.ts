@@ -13,13 +13,7 @@ import {
   type LockWait,
   lockWaitAnswer,
 } from "../../../../../src/store/txn/index.js";
-import {
-  NotingDetector,
-  pessimisticLock,
-  released,
-  told,
-  waitFor,
-} from "../../../../support/txn/lock_waits.js";
+import { NotingDetector, pessimisticLock, released, told, waitFor } from "../../../../support/txn/lock_waits.js";
 import { encode } from "../../../../support/txn/requests.js";
 import { LOCK_MANAGER_DEFAULTS } from "./defaults.js";
 
