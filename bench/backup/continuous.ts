@@ -9,7 +9,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { MIB, utf8 } from "../../src/base/index.js";
-import { backupPlace } from "../../src/engine/external_storage/index.js";
+import { backupLocation } from "../../src/engine/external_storage/index.js";
 import { type Client, open } from "../../src/open/index.js";
 import { packChanges, SegmentBuilder } from "../../src/tools/backup/log/segment.js";
 import { LogTarget } from "../../src/tools/backup/log/target.js";
@@ -92,7 +92,7 @@ async function writes(rounds: number, ms: number): Promise<Report[]> {
 async function logOf(count: number): Promise<string> {
   const folder = tmpDir("continuous");
   await (await open(tmpDir("empty"), { config: { ...SMALL, "backup.continuous": folder } })).close();
-  const target = new LogTarget(backupPlace(folder));
+  const target = new LogTarget(backupLocation(folder));
   const part = { kind: "txn", cf: "", keyspace: "" } as const;
   let last = await target.head((await target.numbers()).at(-1) ?? 0);
   for (let index = 0; index < count; ) {

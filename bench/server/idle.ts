@@ -22,7 +22,7 @@ export async function run({ mode }: BenchContext): Promise<Report[]> {
     const percent = (cpuUs - before.cpuUs) / 10 / (performance.now() - start);
     const megabytes = rss / 1e6;
     console.log(
-      `idle all-in-one, engine ${engine}: ` + `CPU ${percent.toFixed(2)} % of a core, RSS ${Math.round(megabytes)} MB`,
+      `idle all-in-one, engine ${engine}: CPU ${percent.toFixed(2)} % of a core, RSS ${Math.round(megabytes)} MB`,
     );
     return [
       figure("idle CPU", "rutile start", [percent], "-", "% of a core", "lower"),

@@ -6,7 +6,7 @@ import { keyFromRaw } from "../../src/format/codec/index.js";
 import { fromBigInt } from "../../src/format/pb/index.js";
 import { open } from "../../src/open/index.js";
 import { openChannel, PdClient } from "../../src/pd_client/index.js";
-import { mustPd } from "../../src/tools/import_export/patience.js";
+import { mustPd } from "../../src/tools/import_export/pd_retry.js";
 import { ANY_PORTS, type Ready } from "../../test/support/process/rutile.js";
 import { unary } from "../../test/support/store/tikv_server.js";
 import { growRegions, keyOf } from "../cluster/pd_delay.js";

@@ -16,7 +16,7 @@ import {
   type Role,
 } from "../base/config/index.js";
 import { errorMessage, rethrowAssertion } from "../base/index.js";
-import { backupPlace, readBackupKey } from "../engine/external_storage/index.js";
+import { backupLocation, readBackupKey } from "../engine/external_storage/index.js";
 import type { RunOptions } from "../node/index.js";
 import { EXIT, exitFailed, exitRemoved } from "./exit.js";
 import { type FlagSet, type GeneralFlags, keyFlagValues } from "./flags.js";
@@ -81,7 +81,7 @@ function backupProblems(values: object): string[] {
     }
   };
   return [
-    ...problemOf("backup.continuous: ", () => backupPlace(target.trim())),
+    ...problemOf("backup.continuous: ", () => backupLocation(target.trim())),
     ...(keyPath ? problemOf("", () => readBackupKey(keyPath, "backup.key-path")) : []),
   ];
 }

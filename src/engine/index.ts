@@ -17,7 +17,7 @@ export { DiskReads, LATER } from "./cold/disk_reads.js";
 export { addDataChanges, type DataChanges, noDataChanges } from "./data_changes.js";
 export { FOR_READING } from "./directory/holder.js";
 export { type DirectoryLock, lockDirectory } from "./directory/lock.js";
-export { DirectoryPlace } from "./directory/place.js";
+export { DirectoryPathGuard } from "./directory/path_guard.js";
 export { noSpaceError } from "./disk_full.js";
 export { markExpiryFormat } from "./format.js";
 export { speedHint } from "./install_hint.js";

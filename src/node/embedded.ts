@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { type Loaded, loadProgramKeys, startDirs } from "../base/config/index.js";
 import { assert, errorMessage, type Logger, TikvError } from "../base/index.js";
 import { startAwakeTimer } from "../base/timers/index.js";
-import { DirectoryPlace, FOR_READING, type ReadOnlyOptions } from "../engine/index.js";
+import { DirectoryPathGuard, FOR_READING, type ReadOnlyOptions } from "../engine/index.js";
 import { type LinkedPd, onlyStoreAt, startLinkedPd } from "../pd/index.js";
 import { PdClient } from "../pd_client/index.js";
 import { holderIn, SINCE_THE_WAIT } from "../rpc/ipc/index.js";
@@ -216,7 +216,7 @@ async function startRoles(
   ).finally(() => limit?.stop());
   if (store.warning !== undefined && !readOnly) env.logger.warn(store.warning);
   const engineDirs = dir === "" ? [] : [dirs.pd, join(dirs.store, ENGINE_DIR)];
-  const places = engineDirs.map((path) => new DirectoryPlace(path));
+  const places = engineDirs.map((path) => new DirectoryPathGuard(path));
   const checkPlace = (): void => {
     const loss = places.map((place) => place.loss()).find((error) => error !== undefined);
     if (loss !== undefined) env.fatal(loss);
@@ -235,7 +235,7 @@ async function startRoles(
   const ipcServer = await openNodeIpc({ ...node, dir: readOnly ? "" : dir, addresses, makeWay, listen, serve }, env);
   backup?.start({
     leads: () => !env.signal.aborted,
-    source: async () => ({ way: await ipcServer.pass() }),
+    source: async () => ({ ipcTarget: await ipcServer.pass() }),
   });
   const duties = { advanceSafePoint: runDueGc, runPasses: store.runDuePasses };
   return { ...node, ...ipcServer, duties, pdAddress: addresses.pd };
@@ -258,14 +258,14 @@ async function startOwnPd(
   dir: string,
   links: LinkServer,
   env: Environment,
-  ways: Omit<Roles, "makeWay"> & { readonly isTool: boolean },
+  roles: Omit<Roles, "makeWay"> & { readonly isTool: boolean },
 ): Promise<{ readonly pd: LinkedPd; runDueGc(): Promise<void> }> {
   const toStore = onlyStoreAt(values["server.addr"], links.connect());
   let pd: Promise<LinkedPd> | undefined;
   const { runDueGc } = await startPdNode(values, dir, "the path", env, {
     start: (options, deps) => (pd = startLinkedPd(options, { ...deps, ...toStore, tickAtRestMs: PD_REST_MS }, links)),
     connect: () => links.connect(),
-    ...ways,
+    ...roles,
   });
   assert(pd !== undefined, "an embedded PD keeps its own data");
   return { pd: await pd, runDueGc };

@@ -38,7 +38,7 @@ export interface PdNode {
 }
 
 /** How a PD without etcd starts, and how its GC leader reaches the cluster if not by its ports. */
-interface PdWays {
+interface PdNodeOptions {
   readonly start?: typeof startPd;
   readonly connect?: () => Link;
   readonly backup?: PdDeps["backup"];
@@ -55,7 +55,7 @@ export async function startPdNode(
   dataDir: string,
   flag: string,
   env: Environment,
-  { backup, connect, isTool = false, readOnly, start = startPd }: PdWays = {},
+  { backup, connect, isTool = false, readOnly, start = startPd }: PdNodeOptions = {},
 ): Promise<PdNode> {
   const { clock, metrics, shutdown, fatal } = env;
   const logger = env.logger.child({ component: "pd" });

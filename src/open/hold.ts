@@ -109,7 +109,7 @@ async function asReadingGuest(wanted: Wanted, patienceMs: number, signal?: Abort
     return {
       ...hold,
       release: () => hold.release().finally(() => node.stop()),
-      backupSource: async () => (node.isRunning ? { way: await (await node.lease()).pass() } : hold.backupSource()),
+      backupSource: async () => (node.isRunning ? { ipcTarget: await (await node.lease()).pass() } : hold.backupSource()),
     };
   } catch (error) {
     await node.stop();
@@ -133,7 +133,7 @@ function asGuest(
     const presence = presenceIn(real, () => guest.isOwner);
     const backupSource = async (): Promise<BackupSource> => {
       store.check();
-      return { way: real };
+      return { ipcTarget: real };
     };
     const { keyMode } = found;
     return { link, keyMode, failed, release, stampsWrites: false, backupSource, presence };
@@ -144,7 +144,7 @@ function asGuest(
 }
 
 function asOwner(lease: Lease, presence: Presence): Hold {
-  const backupSource = async (): Promise<BackupSource> => ({ way: await lease.pass() });
+  const backupSource = async (): Promise<BackupSource> => ({ ipcTarget: await lease.pass() });
   return { link: new Link(lease.pipe), stampsWrites: true, backupSource, presence, ...lease };
 }
 

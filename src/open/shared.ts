@@ -37,8 +37,8 @@ const ADVICE = "stop that process, or raise connectTimeoutMs";
 /** Becomes a guest of the owner, or the owner. Throws TikvError. */
 export function visitOrLease(sharing: Sharing, signal?: AbortSignal, known?: KnownStore): Promise<Lease | Visit> {
   const { dir, lease, patienceMs } = sharing;
-  const ways = { visit: () => visit(dir, signal), own: lease, known };
-  return visitOrOwn<Lease | Visit>(dir, ways, { patienceMs, signal, advice: ADVICE });
+  const methods = { visit: () => visit(dir, signal), own: lease, known };
+  return visitOrOwn<Lease | Visit>(dir, methods, { patienceMs, signal, advice: ADVICE });
 }
 
 async function visit(dir: string, signal?: AbortSignal): Promise<Result<Visit, string>> {

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { EMPTY_BYTES } from "../../../src/base/index.js";
 import { fromBigInt } from "../../../src/format/pb/index.js";
 import { type LocatedRegion, openChannel, PdClient } from "../../../src/pd_client/index.js";
-import { mustPd } from "../../../src/tools/import_export/patience.js";
+import { mustPd } from "../../../src/tools/import_export/pd_retry.js";
 import { backupCall, filesOf, responsesOf } from "../../../test/support/backup/rig.js";
 import { runCtl } from "../../../test/support/client/ctl.js";
 import { freePort } from "../../../test/support/free_ports.js";

@@ -268,7 +268,7 @@ const RELATIONS: readonly Relation[] = [
     key: "raftstore.raft-store-max-leader-lease",
     holds: (v) => v["raftstore.raft-store-max-leader-lease"] <= leaseMaxMs(v),
     expected: (v) =>
-      `at most ${formatDuration(leaseMaxMs(v))}: ${TICKS} less one, times ` + "raftstore.raft-base-tick-interval",
+      `at most ${formatDuration(leaseMaxMs(v))}: ${TICKS} less one, times raftstore.raft-base-tick-interval`,
   },
   {
     key: "raftstore.peer-stale-state-check-interval",

@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
 import { errorMessage, TikvError, ToolError } from "../../base/index.js";
 import { isClutter, NEW_SUFFIX } from "../../base/os/index.js";
-import type { BackupPlace } from "../../engine/external_storage/index.js";
+import type { BackupLocation } from "../../engine/external_storage/index.js";
 import { composeTs } from "../../format/codec/index.js";
 import {
   engineFlags,
@@ -123,7 +123,7 @@ async function run(context: CtlContext, from: string, flags: RestoreFlags): Prom
 }
 
 /** No PD of the backup is at hand. But if its clock was ahead, the present is at least the newest point in time. */
-async function timestampFor(context: CtlContext, place: BackupPlace, time: PointInTime): Promise<bigint> {
+async function timestampFor(context: CtlContext, place: BackupLocation, time: PointInTime): Promise<bigint> {
   if (time.kind !== "age") return time.ts;
   const ownTs = composeTs(BigInt(Date.now()), 0n);
   const { newest } = await overviewOf(await continuousAt(place), false);

@@ -1,7 +1,7 @@
 /** What the commands of backups share: flags, the session with the cluster, and the list of files. */
 import { type Command, InvalidArgumentError } from "commander";
 import { compareBytes, EMPTY_BYTES, type KeyRange, prefixNext } from "../../base/index.js";
-import { type BackupPlace, backupPlace, readBackupKey } from "../../engine/external_storage/index.js";
+import { type BackupLocation, backupLocation, readBackupKey } from "../../engine/external_storage/index.js";
 import { arrayPrefixRange, parseArrayKey } from "../../format/codec/index.js";
 import { filesByPart, type Manifest, type Session } from "../../tools/backup/index.js";
 import { ProgressLine, summedTotals } from "../../tools/import_export/index.js";
@@ -24,9 +24,9 @@ export function keyOfFlags({ keyFile }: KeyFlags): Uint8Array | undefined {
   return keyFile === undefined ? undefined : readBackupKey(keyFile, "--key-file");
 }
 
-export function placeOfFlags(given: string, flags: KeyFlags): BackupPlace {
+export function placeOfFlags(given: string, flags: KeyFlags): BackupLocation {
   if (given.trim() === "") throw new InvalidArgumentError("the backup location is empty");
-  return backupPlace(given, { key: keyOfFlags(flags) });
+  return backupLocation(given, { key: keyOfFlags(flags) });
 }
 
 export interface RangeFlags {

@@ -1,6 +1,6 @@
 /** What `backup()` takes and returns, and what it tells the thread that does the work. */
 import type { ErrorCode } from "../../base/index.js";
-import type { Way } from "../../rpc/ipc/index.js";
+import type { IpcTarget } from "../../rpc/ipc/index.js";
 import type { TlsOptions } from "../tls.js";
 
 export interface BackupOptions {
@@ -48,7 +48,7 @@ export interface Backups {
 }
 
 export type BackupSource =
-  | { readonly way: Way }
+  | { readonly ipcTarget: IpcTarget }
   | { readonly pdEndpoints: readonly string[]; readonly tls: TlsOptions | undefined };
 
 export interface BackupTask {

@@ -3,7 +3,7 @@ import { innerOf, type Transaction } from "../txn/transaction.js";
 import type { OperationOptions } from "../types.js";
 import { AddGroups } from "./add_groups.js";
 import { JobFinder, type JobName, type Located } from "./finder.js";
-import type { Jobs, Within } from "./jobs.js";
+import type { Jobs, CallScope } from "./jobs.js";
 import { msOf, type StoredJob } from "./layout.js";
 import { LockingFinder } from "./locking_finder.js";
 import { RoundWrites } from "./round_writes.js";
@@ -29,10 +29,10 @@ export class JobChanges {
   }
 
   /** Returns the id of the new job, or of the existing job with the same key if that is kept. */
-  add(job: NewJob, within: Within): Promise<string> {
-    const { operation, txn: given } = within;
+  add(job: NewJob, scope: CallScope): Promise<string> {
+    const { operation, txn: given } = scope;
     const { bytes, key } = job;
-    const add = (txn: Transaction): Promise<string> => this.#enqueue(txn, job, within);
+    const add = (txn: Transaction): Promise<string> => this.#enqueue(txn, job, scope);
     if (given !== undefined && key === undefined) return add(given);
     const isPlain = key === undefined && job.delayMs === 0 && Object.keys(operation).length === 0;
     if (isPlain && bytes.length <= GROUPED_BYTES_MAX) return this.#groups.run(add, bytes, job.atMs === undefined);
@@ -46,21 +46,21 @@ export class JobChanges {
       return this.#groups.alone(transact, operation, job.atMs === undefined ? stampable : undefined);
     }
     const addOnce = async (txn: Transaction): Promise<string> => {
-      const finder = new LockingFinder(this.#jobs, txn, within);
+      const finder = new LockingFinder(this.#jobs, txn, scope);
       // A job that runs goes on, and only loses its key.
       const holder = await (job.replaces ? finder.take({ key }) : finder.find({ key }));
       return holder === undefined || job.replaces ? add(txn) : holder.job.id;
     };
-    const latched = (): Promise<string> => this.#jobs.latched(this.#jobs.layout.key("job-key", key), within, addOnce);
+    const latched = (): Promise<string> => this.#jobs.latched(this.#jobs.layout.key("job-key", key), scope, addOnce);
     return given === undefined ? this.#groups.alone(latched, operation) : latched();
   }
 
   /** Deletes a job that waits, and returns whether there was one. */
-  cancel(name: JobName, within: Within): Promise<boolean> {
+  cancel(name: JobName, scope: CallScope): Promise<boolean> {
     const jobs = this.#jobs;
     const latch = "key" in name ? jobs.layout.key("job-key", name.key) : jobs.layout.key("failed", name.id);
-    return jobs.latched(latch, within, async (txn) => {
-      const finder = new LockingFinder(jobs, txn, within);
+    return jobs.latched(latch, scope, async (txn) => {
+      const finder = new LockingFinder(jobs, txn, scope);
       const found = await finder.take(name);
       if (found?.section === "active") return false;
       const key = "key" in name ? name.key : found?.job.key;
@@ -106,16 +106,16 @@ export class JobChanges {
     }, operation);
   }
 
-  async #enqueue(txn: Transaction, given: NewJob, within: Within): Promise<string> {
+  async #enqueue(txn: Transaction, given: NewJob, scope: CallScope): Promise<string> {
     const { atMs, bytes, delayMs, key } = given;
     const job = { id: this.#jobs.newId(txn), attempts: 0, key, atMs, bytes };
     const dueMs = Math.max(this.#jobs.dueAfter(txn, delayMs), Math.ceil(atMs ?? 0));
     const place = this.#jobs.newId(txn);
-    if (within.txn !== undefined && delayMs > 0) {
+    if (scope.txn !== undefined && delayMs > 0) {
       const key = this.#jobs.layout.key("waiting", dueMs, place);
       this.#delayFromCommit(txn, job, delayMs, key);
     }
-    await this.#jobs.enqueue(txn, job, dueMs, place, within.operation);
+    await this.#jobs.enqueue(txn, job, dueMs, place, scope.operation);
     return job.id;
   }
 

@@ -46,7 +46,7 @@ export interface Common {
 }
 
 /** The transaction of a call: the caller's, or else one of its own. */
-export interface Within {
+export interface CallScope {
   readonly txn: Transaction | undefined;
   readonly operation: OperationOptions;
 }
@@ -106,7 +106,7 @@ export class Jobs {
   }
 
   /** Runs `work`, which reads `key` before it writes, after the earlier calls of this client or transaction on it. */
-  latched<T>(key: Uint8Array, { operation, txn }: Within, work: (txn: Transaction) => Promise<T>): Promise<T> {
+  latched<T>(key: Uint8Array, { operation, txn }: CallScope, work: (txn: Transaction) => Promise<T>): Promise<T> {
     if (txn === undefined) {
       const op = this.context.newOp(operation);
       const run = (): Promise<T> => this.transact(work, { retry: KEYED_RETRIES, ...operation });

@@ -9,7 +9,7 @@ import { KeyReads } from "../txn/key_reads.js";
 import type { ReadView } from "../txn/own_reads.js";
 import { innerOf, type Transaction } from "../txn/transaction.js";
 import { JobFinder, type JobName, type Located } from "./finder.js";
-import type { Jobs, Within } from "./jobs.js";
+import type { Jobs, CallScope } from "./jobs.js";
 import { decodePointer, type Pointer } from "./layout.js";
 
 class LatestReads extends KeyReads {
@@ -28,23 +28,23 @@ class LatestReads extends KeyReads {
 export class LockingFinder {
   readonly #jobs: Jobs;
   readonly #txn: Transaction;
-  readonly #within: Within;
+  readonly #scope: CallScope;
 
-  constructor(jobs: Jobs, txn: Transaction, within: Within) {
+  constructor(jobs: Jobs, txn: Transaction, scope: CallScope) {
     this.#jobs = jobs;
     this.#txn = txn;
-    this.#within = within;
+    this.#scope = scope;
   }
 
   async pointerOf(key: string): Promise<Pointer | undefined> {
-    const { operation, txn } = this.#within;
+    const { operation, txn } = this.#scope;
     const pointer = this.#jobs.layout.key("job-key", key);
     return decodePointer(await (txn?.getForUpdate(pointer, operation) ?? this.#txn.get(pointer)));
   }
 
   /** Returns a job that waits or runs. */
   async find(name: JobName): Promise<Located | undefined> {
-    const { operation, txn } = this.#within;
+    const { operation, txn } = this.#scope;
     if (txn !== undefined && "key" in name) await txn.lockKeys([this.#jobs.layout.key("job-key", name.key)], operation);
     const present = txn && new LatestReads(this.#jobs, await innerOf(txn).presentView(operation));
     const finder = new JobFinder(this.#jobs, present ?? this.#txn);
@@ -53,7 +53,7 @@ export class LockingFinder {
 
   /** As find(), and deletes the job if it waits. */
   async take(name: JobName): Promise<Located | undefined> {
-    const [txn, { operation }] = [this.#txn, this.#within];
+    const [txn, { operation }] = [this.#txn, this.#scope];
     for (;;) {
       const found = await this.find(name);
       if (found?.section !== "waiting") return found;

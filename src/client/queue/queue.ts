@@ -7,7 +7,7 @@ import type { Transaction } from "../txn/transaction.js";
 import type { BytesLike, KeyLike, OperationOptions } from "../types.js";
 import { JobChanges } from "./changes.js";
 import { JobFinder, type Located } from "./finder.js";
-import type { Jobs, Within } from "./jobs.js";
+import type { Jobs, CallScope } from "./jobs.js";
 import { Listing } from "./listing.js";
 import {
   check,
@@ -72,14 +72,14 @@ export class Queue<V = Uint8Array> {
    * CommitUndetermined the job may or may not exist.
    */
   async add(value: Given<V>, options: AddOptions = {}): Promise<string> {
-    const within = this.#within(options, KINDS.add);
-    return this.#changes.add(toNewJob(this.#bytesOf(value), options), within);
+    const scope = this.#scope(options, KINDS.add);
+    return this.#changes.add(toNewJob(this.#bytesOf(value), options), scope);
   }
 
   /** Deletes a job that waits or is delayed, and returns whether there was one. By its id, it searches them. */
   async cancel(job: JobRef, options: CancelOptions = {}): Promise<boolean> {
-    const [name, within] = [toJobName(job), this.#within(options, KINDS.cancel)];
-    return ("key" in name || JOB_ID.test(name.id)) && this.#changes.cancel(name, within);
+    const [name, scope] = [toJobName(job), this.#scope(options, KINDS.cancel)];
+    return ("key" in name || JOB_ID.test(name.id)) && this.#changes.cancel(name, scope);
   }
 
   /** Starts a worker, which keeps the process alive until it is closed. A job whose handler throws runs again. */
@@ -170,7 +170,7 @@ export class Queue<V = Uint8Array> {
     return this.#changes.discard(id, checkedOperation(options, KINDS.operation));
   }
 
-  #within(options: CancelOptions, kinds: OptionKinds): Within {
+  #scope(options: CancelOptions, kinds: OptionKinds): CallScope {
     this.#queues.checkWritable();
     const operation = checkedOperation(options, kinds);
     return { txn: isGiven(options.txn) ? this.#jobs.join(options.txn) : undefined, operation };
@@ -187,8 +187,8 @@ export class Queue<V = Uint8Array> {
   ): Promise<T> {
     check("the schedule's name", name, NAME);
     const jobs = this.#jobs;
-    const within = this.#within(options, KINDS.operation);
-    return jobs.latched(jobs.layout.key("job-schedule", name), within, (txn) => change(new Schedules(jobs, txn)));
+    const scope = this.#scope(options, KINDS.operation);
+    return jobs.latched(jobs.layout.key("job-schedule", name), scope, (txn) => change(new Schedules(jobs, txn)));
   }
 
   #bytesOf(value: unknown): Uint8Array {

@@ -42,7 +42,7 @@ export interface BatchTarget {
 }
 
 /** How long a request may take, and what else ends it; see StoreRpc.send(). */
-export interface Patience {
+export interface RequestLimits {
   readonly timeoutMs: number;
   readonly mostMs: number;
   readonly signal: AbortSignal | undefined;
@@ -149,7 +149,7 @@ export class BatchConn<Q, A> {
     name: string,
     request: Q,
     bytes: number,
-    { hasMoved, mostMs, signal, timeoutMs }: Patience,
+    { hasMoved, mostMs, signal, timeoutMs }: RequestLimits,
   ): Promise<Result<A, SendFailure>> {
     const full = pendingLimitText(this.#waiting, bytes, this.#options);
     if (full !== undefined) {

@@ -14,8 +14,8 @@ export class RpcPool {
   readonly direct: DirectPort = {
     stampsWrites: false,
     reaches: (address) => !this.#isClosed && this.#store(address).takesDirect,
-    call: (path, request, patience, address) =>
-      this.#isClosed ? Promise.resolve(CLOSED) : this.#store(address).call(path, request, patience),
+    call: (path, request, limits, address) =>
+      this.#isClosed ? Promise.resolve(CLOSED) : this.#store(address).call(path, request, limits),
   };
   /** Called when a store begins to look silent. Its host may have had other servers. */
   onQuiet = (): void => {};

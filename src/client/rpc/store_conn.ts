@@ -26,7 +26,7 @@ import {
   type BatchConnOptions,
   type HasMoved,
   MOVED_TEXT,
-  type Patience,
+  type RequestLimits,
   pendingLimitText,
   type SendFailure,
   type SendReply,
@@ -152,7 +152,7 @@ export class StoreConn {
   }
 
   /** See DirectPort.call(). */
-  call(path: string, request: Uint8Array, patience: Patience): Promise<DirectReply> {
+  call(path: string, request: Uint8Array, limits: RequestLimits): Promise<DirectReply> {
     const { length } = request;
     const { requestBytesMax = Infinity } = this.#options;
     const tooLarge = sizeFailure(length, {
@@ -161,19 +161,19 @@ export class StoreConn {
     if (tooLarge !== undefined) return Promise.resolve(err(tooLarge));
     this.#silence.wake();
     const isUpload = isDirectWrite(path) && !this.#fitsMain(length);
-    return (isUpload ? this.#upload : this.#main).link.send(path, request, length, patience);
+    return (isUpload ? this.#upload : this.#main).link.send(path, request, length, limits);
   }
 
   /** See StoreRpc.send(). */
-  send(command: CommandName, request: object, patience: Patience): Promise<SendReply> | SendReply {
-    const { hasMoved, mostMs, signal, timeoutMs } = patience;
+  send(command: CommandName, request: object, limits: RequestLimits): Promise<SendReply> | SendReply {
+    const { hasMoved, mostMs, signal, timeoutMs } = limits;
     const bytes = requestBytes(request);
     const tooLarge = sizeFailure(bytes, this.#options);
     if (tooLarge !== undefined) return err(tooLarge);
     this.#silence.wake();
     const connection = this.#connectionFor(command, bytes);
     if (this.#options.batchCommands && isBatched(command) && bytes <= BATCHED_BYTES_MAX) {
-      return connection.batch.send(command, request, bytes, patience);
+      return connection.batch.send(command, request, bytes, limits);
     }
     const full = pendingLimitText(this.#unary, bytes, this.#options);
     if (full !== undefined) return err({ kind: "tooMany", message: full, sent: false });

@@ -5,7 +5,7 @@ import type { PdReply } from "../../format/region/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import { addressOf } from "../../pd_client/index.js";
 import { ClientError } from "../errors.js";
-import { type Diagnosis, diagnose, type Outlook } from "./diagnosis.js";
+import { type Diagnosis, diagnose, type EndpointState } from "./diagnosis.js";
 
 const CHECK = "Check the address, and that PD runs (rutile start, rutile up).";
 const CHECK_STORES = "Check that a store runs; with the option apiVersion the client connects without asking one.";
@@ -61,7 +61,7 @@ export class Contact {
     const leaderless = (text: string): ClientError =>
       new ClientError("RUTILE:Client:PdUnavailable", text, { attempts, remedy: WAIT_FOR_LEADER });
     if (!this.#hasPd) {
-      const pds = this.#addresses.filter((_, i) => this.#found[i]?.outlook === "pd");
+      const pds = this.#addresses.filter((_, i) => this.#found[i]?.state === "pd");
       if (pds.length === 0) return this.#unreached(within);
       return leaderless(`PD has answered at ${pds.join(", ")}, but no leader serves${within}`);
     }
@@ -83,7 +83,7 @@ export class Contact {
     if (reply.ok || this.#isOver || this.#has("pd")) return reply;
     if (this.#has("busy") && monotonicMs() - this.#foundMs < BUSY_PAUSE_MS) return reply;
     await this.#look(pd);
-    if (this.#found.every(({ outlook }) => outlook === "never")) throw this.#unreached("");
+    if (this.#found.every(({ state }) => state === "never")) throw this.#unreached("");
     return reply;
   }
 
@@ -110,8 +110,8 @@ export class Contact {
     return this.#looking;
   }
 
-  #has(outlook: Outlook): boolean {
-    return this.#found.some((found) => found.outlook === outlook);
+  #has(state: EndpointState): boolean {
+    return this.#found.some((found) => found.state === state);
   }
 
   #unreached(within: string): ClientError {

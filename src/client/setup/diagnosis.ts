@@ -15,11 +15,11 @@ import { type ClientTls, isPortless, socketAddress } from "../../rpc/tls/index.j
  * What waiting is worth. "pd": a PD answers. "busy": the host takes the connection, and may be a PD without
  * time to answer. "absent": no PD is there now. "never": something else is there, or nothing ever will be.
  */
-export type Outlook = "pd" | "busy" | "absent" | "never";
+export type EndpointState = "pd" | "busy" | "absent" | "never";
 
 export interface Diagnosis {
   readonly reason: string;
-  readonly outlook: Outlook;
+  readonly state: EndpointState;
 }
 
 const STEP_MS = 700;
@@ -29,9 +29,9 @@ const RAW_GET = methodInfo("tikvpb.Tikv", "RawGet");
 
 /** What the operating system's codes mean; others are shown as they are. */
 const SOCKET_ERRORS: Readonly<Record<string, Diagnosis>> = {
-  ECONNREFUSED: { reason: "connection refused: nothing listens there", outlook: "absent" },
-  ENOTFOUND: { reason: "unknown host", outlook: "never" },
-  EHOSTUNREACH: { reason: "no route to the host", outlook: "absent" },
+  ECONNREFUSED: { reason: "connection refused: nothing listens there", state: "absent" },
+  ENOTFOUND: { reason: "unknown host", state: "never" },
+  EHOSTUNREACH: { reason: "no route to the host", state: "absent" },
 };
 
 const NOT_PD = `the server is not a PD, whose port is ${PD_PORT} by default`;
@@ -41,14 +41,14 @@ const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const SETTINGS_FRAME = 4;
 const SILENT: Diagnosis = {
   reason: "the host takes the connection, but gives no answer in time",
-  outlook: "busy",
+  state: "busy",
 };
 
 /** Returns why host:port is no PD, or not yet. `tls`: how the client connects. */
 export async function diagnose(address: string, tls: ClientTls | undefined): Promise<Diagnosis> {
-  if (isPortless(address)) return { reason: "the directory has no owner that answers", outlook: "absent" };
+  if (isPortless(address)) return { reason: "the directory has no owner that answers", state: "absent" };
   const found = (await tcpFailure(address)) ?? (await askPd(address, tls));
-  const hasPort = found.outlook === "pd" || found.reason === STORE || found.reason === NOT_PD;
+  const hasPort = found.state === "pd" || found.reason === STORE || found.reason === NOT_PD;
   return hasPort ? found : { ...found, reason: withPortHint(address, found.reason) };
 }
 
@@ -56,19 +56,19 @@ async function askPd(address: string, tls: ClientTls | undefined): Promise<Diagn
   const channel = openChannel(address, tls);
   try {
     const pd = await callUnary(channel, GET_MEMBERS, {}, STEP_MS);
-    if (pd.ok || isLeaderless(pd.error)) return { reason: "PD has no leader", outlook: "pd" };
+    if (pd.ok || isLeaderless(pd.error)) return { reason: "PD has no leader", state: "pd" };
     const { message, status: code } = pd.error;
     if (code === status.DEADLINE_EXCEEDED) return SILENT;
-    if (code === status.RESOURCE_EXHAUSTED) return { reason: message, outlook: "busy" };
+    if (code === status.RESOURCE_EXHAUSTED) return { reason: message, state: "busy" };
     if (code === status.UNIMPLEMENTED) {
       const store = await callUnary(channel, RAW_GET, {}, STEP_MS);
       const isStore = store.ok || store.error.status !== status.UNIMPLEMENTED;
-      return { reason: isStore ? STORE : NOT_PD, outlook: "never" };
+      return { reason: isStore ? STORE : NOT_PD, state: "never" };
     }
     // Its connections say what is wrong with certificates.
-    if (tls !== undefined) return { reason: message, outlook: "absent" };
-    if (await speaksTls(address)) return { reason: "the port expects TLS: give the option tls", outlook: "never" };
-    return { reason: (await isOtherServer(address)) ? NOT_PD : message, outlook: "absent" };
+    if (tls !== undefined) return { reason: message, state: "absent" };
+    if (await speaksTls(address)) return { reason: "the port expects TLS: give the option tls", state: "never" };
+    return { reason: (await isOtherServer(address)) ? NOT_PD : message, state: "absent" };
   } finally {
     channel.close();
   }
@@ -80,9 +80,9 @@ function tcpFailure(address: string): Promise<Diagnosis | undefined> {
   return settled(socket, (done) => {
     socket.once("connect", () => done(undefined));
     socket.once("error", ({ code = "", message }: NodeJS.ErrnoException) =>
-      done(SOCKET_ERRORS[code] ?? { reason: message || code, outlook: "absent" }),
+      done(SOCKET_ERRORS[code] ?? { reason: message || code, state: "absent" }),
     );
-    return { reason: "no answer to the connection", outlook: "absent" };
+    return { reason: "no answer to the connection", state: "absent" };
   });
 }
 

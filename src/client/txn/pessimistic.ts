@@ -4,7 +4,7 @@
  * txnkv/transaction/pessimistic.go.
  *
  * The keys of a call are locked in their order, so calls that sort them never deadlock each other. A direct call locks
- * fairly: each key as soon as its turn comes (tikv#13298). A request by Region takes all its keys or none, and has to
+ * fairly: each key as soon as it is granted (tikv#13298). A request by Region takes all its keys or none, and has to
  * ask again after each wait.
  */
 

@@ -5,7 +5,7 @@ import { SCAN_PAGE_DEFAULT } from "../options.js";
 import { earlierEnd } from "../region/locator.js";
 import { isEmptyRange, scanForward } from "../region/scan.js";
 import { SnapshotReader } from "../txn/snapshot_reader.js";
-import { pauseAfter, tolerate } from "./patience.js";
+import { pauseAfter, tolerate } from "./transient_errors.js";
 import { type FeedDeps, RangeFeed } from "./range_feed.js";
 import { changeBytes, type FeedChange } from "./types.js";
 

@@ -20,7 +20,7 @@ import type { TxnClientContext } from "../txn/context.js";
 import type { LockResolver } from "../txn/lock/resolver.js";
 import { lockPages } from "../txn/lock/scan.js";
 import { WatchTooOldError, watchUnsupported } from "./errors.js";
-import { pauseAfter, tolerate } from "./patience.js";
+import { pauseAfter, tolerate } from "./transient_errors.js";
 import type { FeedStreams, StoreSubscription, StoreWatch, SubscribeRequest, SubscriptionEnd } from "./streams.js";
 import type { FeedChange, Witness } from "./types.js";
 

@@ -6,7 +6,7 @@ import { constants, readdirSync, readFileSync, readlinkSync, realpathSync, statS
 import { basename, join } from "node:path";
 import { rethrowAssertion, TikvError } from "../../base/index.js";
 import { OWNER_FLAG } from "./descriptor.js";
-import { identityOf, LOCK_FILE } from "./place.js";
+import { identityOf, LOCK_FILE } from "./path_guard.js";
 
 /** Processes and descriptors end while they are read, and those of other users cannot be read. */
 function ifVisible<T>(read: () => T): T | undefined {

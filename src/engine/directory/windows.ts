@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { closeSync, constants, mkdtempSync, openSync, rmdirSync, symlinkSync, unlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
-import { identityOf } from "./place.js";
+import { identityOf } from "./path_guard.js";
 
 /** Empty. The lock is the open handle, so the file of a killed process stops nobody. */
 const OWNER_FILE = "RUTILE_LOCK";

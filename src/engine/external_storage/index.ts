@@ -10,7 +10,7 @@ export {
   readJsonObject,
   SAVE_MS,
 } from "./part_file.js";
-export { backupPlace, textIn } from "./place.js";
+export { backupLocation, textIn } from "./backup_location.js";
 export { S3Storage } from "./s3.js";
 export { BackupKeyError } from "./sealed.js";
 export type * from "./types.js";

@@ -8,7 +8,7 @@ import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:cr
 import { concatBytes, equalBytes, KIB, rethrowAssertion, ToolError, utf8, utf8Decode } from "../../base/index.js";
 import { ExactReader } from "./exact_reader.js";
 import type { Output } from "./part_file.js";
-import type { BackupPlace, InputFile } from "./types.js";
+import type { BackupLocation, InputFile } from "./types.js";
 
 export const KEY_BYTES = 32;
 const CIPHER = "aes-256-gcm";
@@ -144,8 +144,8 @@ function plainSize(stored: number): number {
 }
 
 /** Returns the place with all its files encrypted. Without a key it only recognizes such files. */
-export function sealed(place: BackupPlace, key: Uint8Array | undefined): BackupPlace {
-  const below = (name: string): BackupPlace => sealed(place.below(name), key);
+export function sealed(place: BackupLocation, key: Uint8Array | undefined): BackupLocation {
+  const below = (name: string): BackupLocation => sealed(place.below(name), key);
   const plain = (chunks: Chunks, name: string): Chunks =>
     key === undefined ? unlessSealed(chunks, place.pathOf(name)) : opened(chunks, key, name, place.pathOf(name));
   const input = async (name: string): Promise<InputFile | undefined> => {

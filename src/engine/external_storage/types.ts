@@ -65,11 +65,11 @@ export interface NameRange {
 }
 
 /** The folder of one of our own backups, or its prefix in S3. */
-export interface BackupPlace {
+export interface BackupLocation {
   /** Returns the place of a file, or without a name that of the backup, for messages. It has no secret. */
   pathOf(name?: string): string;
   /** Returns a folder inside this one. It shares the keys, and what is known of the service. */
-  below(name: string): BackupPlace;
+  below(name: string): BackupLocation;
   /** In S3, every prefix exists. */
   exists(): Promise<boolean>;
   make(): Promise<void>;

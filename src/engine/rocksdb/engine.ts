@@ -15,7 +15,7 @@ import { Fetcher } from "../cold/fetcher.js";
 import { ColdSnapshot } from "../cold/snapshot.js";
 import { lockedError } from "../directory/holder.js";
 import type { DirectoryLock } from "../directory/lock.js";
-import { DirectoryPlace, inPlaceOnly } from "../directory/place.js";
+import { DirectoryPathGuard, guardedByPath } from "../directory/path_guard.js";
 import { DiskProbe } from "../directory/probe.js";
 import { withSpareFiles } from "../file_shortage.js";
 import { LockKeys } from "../locks/keys.js";
@@ -120,7 +120,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   readonly tables: TableFiles;
   private readonly flushAtClose: boolean;
   /** Undefined while it opens. */
-  private place: DirectoryPlace | undefined;
+  private place: DirectoryPathGuard | undefined;
 
   constructor(
     options: EngineOptions,
@@ -153,7 +153,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
       apply: (_bytes: Uint8Array, sync: boolean, records: BatchRecords) => this.apply(records, sync),
       syncLog: () => this.bridge.write(NO_RECORDS, true, PIN_NONE),
     };
-    const port = inPlaceOnly(native, () => this.place?.loss());
+    const port = guardedByPath(native, () => this.place?.loss());
     const watched = this.cache.watch(this.fetcher.writes.watch(this.locks.watch(port)), true);
     const property = (name: string): number => Number(this.properties.get(name));
     this.queue = new WriteQueue(withSpareFiles(watched, options.writeBufferBytes, property), options.onFatal);
@@ -177,7 +177,7 @@ class RocksdbEngine extends QueuedEngine implements Engine {
       }
       throw error;
     }
-    this.place = new DirectoryPlace(this.path, pinnedPath);
+    this.place = new DirectoryPathGuard(this.path, pinnedPath);
   }
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {

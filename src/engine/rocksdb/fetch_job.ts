@@ -94,7 +94,7 @@ export class FetchJobs {
       const threads = pin === PIN_NONE ? Math.max(1, READ_THREADS - this.pointCalls) : 1;
       const size = Math.max(THREAD_NEEDS_MIN, Math.ceil(ofPin.length / threads));
       for (let at = 0; at < ofPin.length; at += size)
-        running.push(this.readPointsInTurn(pin, ofPin.slice(at, at + size)));
+        running.push(this.readPointsSerially(pin, ofPin.slice(at, at + size)));
     }
     await Promise.all(running);
     const answers = new AnswerWriter();
@@ -115,7 +115,7 @@ export class FetchJobs {
     return [answers.finish(performance.now() - startedMs), ...apart];
   }
 
-  private async readPointsInTurn(pin: number, readings: readonly NeedReading[]): Promise<void> {
+  private async readPointsSerially(pin: number, readings: readonly NeedReading[]): Promise<void> {
     if (this.pointCalls < READ_THREADS) this.pointCalls++;
     else await new Promise<void>((resolve) => this.waiting.push(resolve));
     await this.readPoints(pin, readings);

@@ -11,7 +11,7 @@ export const POOL_WARNING =
   "than UV_THREADPOOL_SIZE (default 4)";
 
 /** Resolves when the pool has begun all that was queued before. */
-function poolTurn(): Promise<void> {
+function poolRoundTrip(): Promise<void> {
   return new Promise((resolve) => access(devNull, () => resolve()));
 }
 
@@ -44,7 +44,7 @@ export class PoolWatch {
       if (isServed) this.isLooking = false;
       else this.onCrowded();
     };
-    void poolTurn().then(() => {
+    void poolRoundTrip().then(() => {
       isServed = true;
     });
     setTimeout(() => setImmediate(judge), LATE_MS).unref();

@@ -95,7 +95,7 @@ export function keyNotInRegion(key: Uint8Array, region: Region): RegionError {
   return {
     kind: "keyNotInRegion",
     message:
-      `key ${hex(key)} is not in region key range ` + `[${hex(startKey)}, ${hex(endKey)}) for region ${regionId}`,
+      `key ${hex(key)} is not in region key range [${hex(startKey)}, ${hex(endKey)}) for region ${regionId}`,
     key,
     regionId,
     startKey,
@@ -115,7 +115,7 @@ function show({ confVer, version }: RegionEpoch): string {
 export function epochNotMatch(from: RegionEpoch, region: Region, siblings: readonly Region[] = []): RegionError {
   return {
     kind: "epochNotMatch",
-    message: `EpochNotMatch current epoch of region ${region.id} is ${show(region)}, ` + `but you sent ${show(from)}`,
+    message: `EpochNotMatch current epoch of region ${region.id} is ${show(region)}, but you sent ${show(from)}`,
     currentRegions: [region, ...siblings],
   };
 }
@@ -212,7 +212,7 @@ export function flashbackNotPrepared(regionId: number): RegionError {
 /** The disk has too little free space left for writes. */
 export function diskFull(
   storeId: number,
-  reason = "propose failed: tikv disk full, cmd diskFullOpt=AllowedOnAlmostFull, " + "leader diskUsage=AlreadyFull",
+  reason = "propose failed: tikv disk full, cmd diskFullOpt=AllowedOnAlmostFull, leader diskUsage=AlreadyFull",
 ): RegionError {
   const message = `store ids [${storeId}], errmsg ${reason}`;
   return { kind: "diskFull", message, storeIds: [storeId], reason };

@@ -6,7 +6,7 @@ import { errorMessage } from "../../base/index.js";
 import { startWorker } from "../../base/os/index.js";
 import { realTimers } from "../../base/timers/index.js";
 import type { BackupSource } from "../../client/internal.js";
-import { backupPlace, parseLocation, readBackupKey } from "../../engine/external_storage/index.js";
+import { backupLocation, parseLocation, readBackupKey } from "../../engine/external_storage/index.js";
 import type { ContinuousNews, ContinuousPlan } from "../../tools/backup/index.js";
 import type { Environment } from "../process/environment.js";
 import { ContinuousBackup, type WriterThread } from "./supervisor.js";
@@ -30,7 +30,7 @@ export function continuousBackupOf(config: PdConfig, env: Environment): Continuo
   if (given === "") return undefined;
   const location = parseLocation(given);
   const target = location.kind === "local" ? resolve(location.path) : given;
-  const shown = backupPlace(target).pathOf();
+  const shown = backupLocation(target).pathOf();
   const plan: ContinuousPlan = {
     target,
     targetId: createHash("sha256").update(shown).digest("hex"),

@@ -37,18 +37,18 @@ export async function runUp(
   output: UpOutput,
 ): Promise<void> {
   const env = openUp(config, run);
-  const deaths = new Deaths(env, output);
+  const exits = new MemberExits(env, output);
   const cluster = new LocalCluster(
     { ...options, config, portRetry: run.portRetry },
-    { onDeath: (child, exit) => deaths.handle(child, exit, cluster), onLine: output.onLine },
+    { onDeath: (child, exit) => exits.handle(child, exit, cluster), onLine: output.onLine },
   );
   env.shutdown.add("members", async () => {
     if (!(await cluster.stop())) throw new Error("a member did not stop cleanly");
   });
   await announceUp(env, output, async () => {
     const starting = cluster.start().then(() => settleUp(upInfo(cluster, options.dataDir), config, env, output));
-    const info = await Promise.race([starting, deaths.first]);
-    deaths.isReady = true;
+    const info = await Promise.race([starting, exits.first]);
+    exits.isReady = true;
     return info;
   });
 }
@@ -90,7 +90,7 @@ export async function announceUp(env: Environment, output: UpOutput, start: () =
  * Handles members that end unexpectedly: reports them, and ends the whole cluster if it can no
  * longer serve.
  */
-class Deaths {
+class MemberExits {
   /** Rejects when a member ends before the cluster is ready. */
   readonly first: Promise<never>;
   isReady = false;

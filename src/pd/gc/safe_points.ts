@@ -134,7 +134,7 @@ const CLIENT_BARRIERS_MAX = GC_BARRIERS_MAX - 256;
 
 function badId(id: string): string | undefined {
   if (id === GC_WORKER_SERVICE_ID) {
-    return "[PD:gc:ErrReservedGCBarrierID]trying to set a GC barrier with a barrier ID that is " + `reserved: ${id}`;
+    return `[PD:gc:ErrReservedGCBarrierID]trying to set a GC barrier with a barrier ID that is reserved: ${id}`;
   }
   if (id !== "" && utf8(id).length <= GC_BARRIER_ID_MAX_BYTES) return undefined;
   return invalidArgument("barrierID", id.slice(0, 64));

@@ -145,7 +145,7 @@ export function keyspaceWithConfig(
   if (hasOwnGc(changed) === hasOwnGc(keyspace)) return ok(changed);
   // The other safe points may lie behind those that clients have seen.
   return refuse(
-    "[PD:keyspace:ErrUnsupportedOperationInKeyspace]it's a unsupported operation: " + `${GC_TYPE} cannot be changed`,
+    `[PD:keyspace:ErrUnsupportedOperationInKeyspace]it's a unsupported operation: ${GC_TYPE} cannot be changed`,
   );
 }
 

@@ -8,7 +8,7 @@ import { OWN_PREFIX } from "./etcd/member.js";
 import type { Member } from "./ports.js";
 import { admit } from "./rules/admission.js";
 import {
-  type Admission,
+  type JoinVerdict,
   type EtcdMember,
   type HostReport,
   isSame,
@@ -44,7 +44,7 @@ export interface KeeperDeps {
   readonly logger: Logger;
 }
 
-interface Heard {
+interface LastHeartbeat {
   readonly report: HostReport;
   readonly heardMs: number;
   readonly memberSinceMs: number;
@@ -56,7 +56,7 @@ interface Heard {
 export class RosterKeeper {
   private stored: Versioned | undefined;
   private members: readonly EtcdMember[] = [];
-  private readonly heard = new Map<string, Heard>();
+  private readonly heard = new Map<string, LastHeartbeat>();
   private readonly serial = new Serial();
   private readonly ownId: string;
   private readonly ownAddress: string;
@@ -119,7 +119,7 @@ export class RosterKeeper {
     return present(this.kept).flatMap(({ address, id }) => (heard.has(id) ? [] : [address]));
   }
 
-  async admit(report: HostReport): Promise<Admission> {
+  async admit(report: HostReport): Promise<JoinVerdict> {
     const { host } = report;
     const twin = this.twinOf(report);
     if (twin !== undefined) return { isAdmitted: false, obstacle: twin };
@@ -191,7 +191,7 @@ export class RosterKeeper {
   }
 
   /** The leader always counts as alive, although its own reports may be delayed by etcd. */
-  private isFresh({ heardMs, report }: Heard): boolean {
+  private isFresh({ heardMs, report }: LastHeartbeat): boolean {
     return report.host.id === this.ownId || this.deps.clock.monotonicMs() - heardMs < SILENT_MS;
   }
 

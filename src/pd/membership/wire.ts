@@ -3,7 +3,7 @@
 import { MalformedWire, type rutilepb } from "../../format/pb/index.js";
 import { STRETCHED_MAX_MS } from "../index.js";
 import {
-  type Admission,
+  type JoinVerdict,
   ETCD_ROLES,
   HOST_STATES,
   type HostRecord,
@@ -108,7 +108,7 @@ export function reportToPb(report: HostReport): rutilepb.IHostReport {
 export function meetingFromPb(answer: rutilepb.MeetResponse): Meeting {
   const { isAdmitted, isRefused, obstacle: text, reachedIds, report, seat, unreached } = answer;
   const obstacle = text === "" ? undefined : { text, isFinal: isRefused };
-  const admission: Admission = isAdmitted ? { isAdmitted, seat: assignmentFromPb(seat) } : { isAdmitted, obstacle };
+  const admission: JoinVerdict = isAdmitted ? { isAdmitted, seat: assignmentFromPb(seat) } : { isAdmitted, obstacle };
   return { report: reportFromPb(report), admission, links: { reachedIds, unreached } };
 }
 

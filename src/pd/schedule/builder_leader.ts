@@ -6,7 +6,7 @@ import { isRemoving, type RegionInfo, storePeer } from "../core/index.js";
 import type { TargetPeer } from "./builder_diff.js";
 import { type FilterContext, leaderTarget } from "./filters.js";
 import type { StepPeer } from "./joint_steps.js";
-import { leaderRank } from "./place.js";
+import { leaderRank } from "./replica_constraints.js";
 import { checkHeard, checkStore } from "./steps.js";
 
 /** Returns whether a store may lead: it is to hold a voter, and may take leaders. */

@@ -10,7 +10,7 @@ export { mergeRegionsOperator } from "./merge/create.js";
 export { ScheduleMetrics } from "./metrics.js";
 export { Operator, type OperatorKind, type OperatorStatus } from "./operator.js";
 export type { AddressedOrder, OrderSink } from "./order.js";
-export * from "./place.js";
+export * from "./replica_constraints.js";
 export * from "./placement.js";
 export * from "./scheduler_controller.js";
 export { stepText } from "./steps.js";

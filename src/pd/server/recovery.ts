@@ -71,7 +71,7 @@ function lossesOf(rescues: readonly Rescue[]): string[] {
       if (from === undefined) return `${keys}: ALL DATA IS LOST, no replica is left`;
       const { region, storeId } = from;
       return (
-        `${keys}: region ${region.id} continues from store ${storeId}; ` + "writes that only failed stores had are lost"
+        `${keys}: region ${region.id} continues from store ${storeId}; writes that only failed stores had are lost`
       );
     }),
   );

@@ -42,8 +42,8 @@ export interface EtcdFacts {
   readonly isNearQuota: boolean;
 }
 
-/** A way from a host to a member on another. */
-export interface Way {
+/** A member on another host, which a host tries to reach. */
+export interface MemberEndpoint {
   readonly role: "PD" | "etcd" | "store";
   readonly host: string;
   readonly address: string;
@@ -54,7 +54,7 @@ export interface HostFacts {
   readonly host: string;
   /** How far its clock is ahead of the others', or behind if negative; 0 if it is near. */
   readonly clockGapMs: number;
-  readonly unreached: readonly Way[];
+  readonly unreached: readonly MemberEndpoint[];
   readonly hasPdCopy: boolean;
 }
 

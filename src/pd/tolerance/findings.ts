@@ -1,6 +1,6 @@
 /** Why a host may not fail, and what to do about it, in words for people. */
 import { CERTIFICATE_ENDS_SOON_MS, clockGapText, HOUR_MS } from "../../base/index.js";
-import { type DiskTrouble, type Facts, type HostFacts, hostsOf, type MemberFacts, type Way } from "./facts.js";
+import { type DiskTrouble, type Facts, type HostFacts, hostsOf, type MemberFacts, type MemberEndpoint } from "./facts.js";
 import type { ReplicaCount } from "./replicas.js";
 
 /** Values of the label `kind` of rutile_host_findings. */
@@ -107,7 +107,7 @@ export function hostFindings(host: string, roles: readonly Role[], nowMs: number
 export function ownFindings({ clockGapMs, host, unreached }: HostFacts, facts: Facts): Finding[] {
   const { etcd, pds, stores } = facts;
   const members = { PD: pds, etcd: etcd?.members ?? [], store: stores };
-  const runs = (link: Way): boolean => members[link.role].some((it) => it.host === link.host && !it.isDown);
+  const runs = (link: MemberEndpoint): boolean => members[link.role].some((it) => it.host === link.host && !it.isDown);
   const broken = unreached.filter(runs).map(({ address, role }) => `${role} at ${address}`);
   const found: Finding[] = [];
   if (broken.length > 0) {

@@ -4,7 +4,7 @@
  */
 import { ok } from "../../base/index.js";
 import { tikvpb } from "../../format/pb/index.js";
-import type { Admission } from "./admit.js";
+import type { AccessDecision } from "./authorizer.js";
 
 const TEXT = new Set("RawGet RawPut RawBatchPut RawDelete RawBatchDelete RawDeleteRange DeleteRange Import".split(" "))
   .add("RawCoprocessor")
@@ -40,26 +40,26 @@ export interface BatchParts {
 
 type Command = NonNullable<tikvpb.BatchCommandsRequest.Request["cmd"]>;
 
-/** Returns a promise only if `admit` does. */
+/** Returns a promise only if `authorize` does. */
 export function checkBatch(
   message: object,
-  admit: (method: string, request: object) => Admission | Promise<Admission>,
+  authorize: (method: string, request: object) => AccessDecision | Promise<AccessDecision>,
 ): BatchParts | Promise<BatchParts> {
   const batch = message as tikvpb.BatchCommandsRequest;
   const commands = batch.requests.map((request) => tikvpb.BatchCommandsRequest.Request.create(request).cmd);
   const admissions = commands.map((cmd, index) => {
     const body = (cmd && batch.requests[index]?.[cmd]) ?? {};
-    return cmd === undefined || cmd === "Empty" ? ok(body) : admit(methodOf(cmd), body);
+    return cmd === undefined || cmd === "Empty" ? ok(body) : authorize(methodOf(cmd), body);
   });
   return admissions.some((admission) => admission instanceof Promise)
     ? Promise.all(admissions).then((all) => partsOf(batch, commands, all))
-    : partsOf(batch, commands, admissions as Admission[]);
+    : partsOf(batch, commands, admissions as AccessDecision[]);
 }
 
 function partsOf(
   batch: tikvpb.BatchCommandsRequest,
   commands: readonly (Command | undefined)[],
-  admissions: readonly Admission[],
+  admissions: readonly AccessDecision[],
 ): BatchParts {
   const rest = { ...batch, requests: [] as object[], requestIds: [] as unknown[] };
   const refused = { responses: [] as object[], requestIds: [] as unknown[] };

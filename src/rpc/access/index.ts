@@ -1,4 +1,4 @@
-export type { StoreFacts } from "./admit.js";
+export type { StoreFacts } from "./authorizer.js";
 export { accessInterceptor, guardedListener } from "./interceptor.js";
 export { observedRange } from "./observed_range.js";
 export { remedyForIdle } from "./ranges.js";

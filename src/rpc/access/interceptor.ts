@@ -12,7 +12,7 @@ import { raiseAssertion, setImmediate } from "../../base/timers/index.js";
 import { methodsOf, type ServiceName } from "../../format/pb/index.js";
 import { type CallListener, type CallWithStream, forwardCall, http2Stream } from "../grpc/index.js";
 import { forbid, peerName } from "../net/index.js";
-import { type Admission, Admitter, type StoreFacts } from "./admit.js";
+import { type AccessDecision, Authorizer, type StoreFacts } from "./authorizer.js";
 import { checkBatch } from "./batch.js";
 import { checkLink } from "./link.js";
 import { httpNeed } from "./needs.js";
@@ -68,7 +68,7 @@ class GuardedCall {
   /** What the services see. */
   readonly wrapped: CallWithStream;
   /** Undefined for a client that may do everything. */
-  private admitter: Admitter | undefined;
+  private authorizer: Authorizer | undefined;
   /** The check of the last message, if it had to ask the store. No message is read meanwhile. */
   private checking: Promise<void> | undefined;
   private isOver = false;
@@ -87,14 +87,14 @@ class GuardedCall {
       onReceiveMetadata: (metadata) => {
         const { rules, store } = this;
         const subject = subjectOf(this.call, metadata);
-        if (!rules.mayAll(subject)) this.admitter = new Admitter(rules, subject, store);
+        if (!rules.mayAll(subject)) this.authorizer = new Authorizer(rules, subject, store);
         const refusal = rules.refusal(subject, "membership");
         if (refusal === undefined) listener.onReceiveMetadata(metadata);
         else this.end(status.PERMISSION_DENIED, refusal);
       },
       onReceiveMessage: (message) => {
         if (this.isOver) return;
-        const checked = this.admitter === undefined ? { message } : this.check(this.admitter, message);
+        const checked = this.authorizer === undefined ? { message } : this.check(this.authorizer, message);
         if (!(checked instanceof Promise)) this.pass(checked, listener);
         else {
           this.checking = checked
@@ -132,19 +132,19 @@ class GuardedCall {
    * Methods that take bytes get what was checked, encoded anew: no other reader can understand the
    * bytes in another way.
    */
-  private check(admitter: Admitter, message: unknown): Checked | Promise<Checked> {
+  private check(authorizer: Authorizer, message: unknown): Checked | Promise<Checked> {
     const { codec, name, service } = this.method;
     if (!(message instanceof Uint8Array) || codec === undefined)
-      return whenKnown(admitter.admit(service, name, message as object), checkedOf);
+      return whenKnown(authorizer.authorize(service, name, message as object), checkedOf);
     try {
       if (service === LINK) {
-        const { answer, rest } = checkLink(message as Buffer, (need) => admitter.refusal(need));
+        const { answer, rest } = checkLink(message as Buffer, (need) => authorizer.refusal(need));
         return this.answerRefused(answer, rest);
       }
       const request = codec.decode(message);
       if (name !== BATCH_COMMANDS)
-        return whenKnown(admitter.admit(service, name, request), (one) => checkedOf(one, codec));
-      const parts = checkBatch(request, (method, body) => admitter.admit(service, method, body));
+        return whenKnown(authorizer.authorize(service, name, request), (one) => checkedOf(one, codec));
+      const parts = checkBatch(request, (method, body) => authorizer.authorize(service, method, body));
       return whenKnown(parts, ({ answer, rest }) =>
         this.answerRefused(answer && toBuffer(answer), rest && toBuffer(codec.encode(rest))),
       );
@@ -171,7 +171,7 @@ function whenKnown<T>(value: T | Promise<T>, next: (known: T) => Checked): Check
 }
 
 /** With `codec`, the service gets bytes. */
-function checkedOf(admission: Admission, codec?: Codec): Checked {
+function checkedOf(admission: AccessDecision, codec?: Codec): Checked {
   if (!admission.ok) return { refusal: admission.error };
   return {
     message: codec === undefined ? admission.value : toBuffer(codec.encode(admission.value)),

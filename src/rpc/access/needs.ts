@@ -86,7 +86,7 @@ const writesRaw =
     ["", "default"].includes(request.cf ?? "") ? writes(keysOf)(request) : onEverything("write");
 
 /**
- * Readers ask about the locks that they meet; admit.ts keeps them from ending a living transaction.
+ * Readers ask about the locks that they meet; authorizer.ts keeps them from ending a living transaction.
  * The first flag leaves a rollback where no lock is. The second rolls back the primary of an async
  * commit, which may have been acknowledged.
  */
@@ -115,7 +115,7 @@ const capabilities: NeedOf = ({ rawLossTs = 0, unloggedMs = 0, wanted = [] }) =>
     ? "membership"
     : onEverything("admin");
 
-/** One service moves the safe point, one holds it in all keyspaces; admit.ts confines the others. */
+/** One service moves the safe point, one holds it in all keyspaces; authorizer.ts confines the others. */
 const serviceSafePoint: NeedOf = ({ serviceId = EMPTY_BYTES }) =>
   [GC_WORKER_SERVICE_ID, GLOBAL_SERVICE_ID].includes(Buffer.from(serviceId).toString())
     ? onEverything("admin")

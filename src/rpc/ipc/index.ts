@@ -1,5 +1,5 @@
 export type { Pass, Service } from "./handshake.js";
-export { type Entry, IpcClient, type Way } from "./ipc_client.js";
+export { type Entry, IpcClient, type IpcTarget } from "./ipc_client.js";
 export { IpcServer, type IpcServerOptions, type Serve } from "./ipc_server.js";
 export { KnownStore } from "./known_store.js";
 export { directoryIdentity, readOwnerFile } from "./owner_file.js";

@@ -10,7 +10,7 @@ import { networkScope, type OwnerFile, readOwnerFile, socketPath, socketScope, t
 import { AccessProof } from "./rights.js";
 
 /** A directory, whoever owns it; or one owner. */
-export type Way = string | Pass;
+export type IpcTarget = string | Pass;
 
 export interface Entry {
   /** Nobody reads it yet, and its errors are ignored: it closes after each. */
@@ -32,9 +32,9 @@ export class IpcClient {
   /** Issued by the last owner. With it, further connections do not touch the directory. */
   private pass: Pass | undefined;
 
-  constructor(way: Way) {
-    this.dir = typeof way === "string" ? way : "";
-    this.pass = typeof way === "string" ? undefined : way;
+  constructor(ipcTarget: IpcTarget) {
+    this.dir = typeof ipcTarget === "string" ? ipcTarget : "";
+    this.pass = typeof ipcTarget === "string" ? undefined : ipcTarget;
   }
 
   /**

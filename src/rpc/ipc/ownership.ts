@@ -9,7 +9,7 @@ const PAUSE_MAX_MS = 250;
 /** Marks the error of an open that may have waited long for a restore: the owner that it found is a new one. */
 export const SINCE_THE_WAIT = ", which has come first";
 
-export interface Ways<T> {
+export interface OpenMethods<T> {
   /** Asks the owner; fails with the reason of IpcClient.enter(). */
   visit(): Promise<Result<T, string>>;
   /** Opens the directory; throws RUTILE:Engine:Locked if another has it. */
@@ -35,10 +35,10 @@ export function holderIn(locked: unknown): string {
 }
 
 /**
- * Alternates between both ways. Only the lock of the directory decides who owns it, so an owner that is slow
- * or stopped is waited for, and never replaced. Throws Locked with the reason, Aborted, or what a way throws.
+ * Alternates between both methods. Only the lock of the directory decides who owns it, so an owner that is slow
+ * or stopped is waited for, and never replaced. Throws Locked with the reason, Aborted, or what a method throws.
  */
-export async function visitOrOwn<T>(dir: string, ways: Ways<T>, { advice, patienceMs, signal }: Waiting): Promise<T> {
+export async function visitOrOwn<T>(dir: string, methods: OpenMethods<T>, { advice, patienceMs, signal }: Waiting): Promise<T> {
   let isLate = false;
   const startPatience = (): { stop(): void } => {
     isLate = false;
@@ -49,12 +49,12 @@ export async function visitOrOwn<T>(dir: string, ways: Ways<T>, { advice, patien
   let timer = startPatience();
   try {
     for (let pauseMs = PAUSE_MIN_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS)) {
-      ways.known?.check();
-      const visit = await ways.visit();
+      methods.known?.check();
+      const visit = await methods.visit();
       if (visit.ok) return visit.value;
       if (signal?.aborted) throw new TikvError("RUTILE:Client:Aborted", "aborted", { cause: signal.reason });
-      ways.known?.check();
-      const owned = await unlessLocked(ways.own);
+      methods.known?.check();
+      const owned = await unlessLocked(methods.own);
       if (owned.ok) return owned.value;
       if (errorMessage(owned.error).includes(SINCE_THE_WAIT)) {
         timer.stop();

@@ -18,7 +18,7 @@ export const PIECE_MIN_BYTES = 64 * KIB;
 const PIECE_MAX_BYTES = 256 * KIB;
 /**
  * Most bytes of a stream's messages that may be sent as one piece, so that small ones do not each
- * take a turn.
+ * take a turn of the event loop.
  */
 const TOGETHER_MAX_BYTES = 1024 * KIB;
 /**

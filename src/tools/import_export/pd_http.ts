@@ -1,7 +1,7 @@
 /** Asks the HTTP API of the leading PD, for tools. */
 import { ToolError } from "../../base/index.js";
 import { askPdAt, type PdClient } from "../../pd_client/index.js";
-import { mustPd } from "./patience.js";
+import { mustPd } from "./pd_retry.js";
 
 export type Method = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
 

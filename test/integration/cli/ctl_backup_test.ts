@@ -9,7 +9,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex, utf8 } from "../../../src/base/index.js";
 import { RawClient, TxnClient } from "../../../src/client/index.js";
-import { backupPlace } from "../../../src/engine/external_storage/place.js";
+import { backupLocation } from "../../../src/engine/external_storage/backup_location.js";
 import { composeTs, keyFromRaw } from "../../../src/format/codec/index.js";
 import { isRestoredAfter } from "../../../src/format/region/index.js";
 import { openEtcd } from "../../../src/tools/backup/snapshot/etcd.js";
@@ -211,7 +211,7 @@ test("a new PD begins above the backup, though its clock is a day behind", async
     timestamp: `${tomorrow}`,
     nextId: "5000",
   } as const;
-  await writeManifest(backupPlace(folder), { ...content, files: [], pd });
+  await writeManifest(backupLocation(folder), { ...content, files: [], pd });
   const before = await startRutile({ config: QUIET });
   assert.match(await refusal(before, "restore", folder), /timestamps are behind those of the backup/);
   await ctl(before, "restore", folder, "--pd-data-dir", join(dataDir, "pd"));

@@ -1,6 +1,6 @@
 /** A target in memory, which lists like S3 or like a folder, and whose rights can be taken away. */
 import { storageFailure } from "../../../src/engine/external_storage/errors.js";
-import type { BackupPlace } from "../../../src/engine/external_storage/index.js";
+import type { BackupLocation } from "../../../src/engine/external_storage/index.js";
 import { sealed } from "../../../src/engine/external_storage/sealed.js";
 
 export type Rights = "all" | "no deletes" | "reads" | "none";
@@ -47,7 +47,7 @@ export class Bucket {
   }
 
   /** Without a wire, it answers at once and to anybody. */
-  place(key: Uint8Array | undefined, wire: Wire = async (_verb, request) => request()): BackupPlace {
+  place(key: Uint8Array | undefined, wire: Wire = async (_verb, request) => request()): BackupLocation {
     return sealed(this.placeAt("", wire), key);
   }
 
@@ -63,7 +63,7 @@ export class Bucket {
     return this.sorted.filter((path) => path.startsWith(prefix));
   }
 
-  private placeAt(prefix: string, wire: Wire): BackupPlace {
+  private placeAt(prefix: string, wire: Wire): BackupLocation {
     const get = (name: string) => wire("read", () => this.files.get(prefix + name));
     const remove = (path: string) => wire("remove", () => this.set(path, undefined));
     return {

@@ -1,7 +1,7 @@
 /** Reads a target as `backup status` and `restore` do. */
 
 import { ToolError, utf8Decode } from "../../../src/base/index.js";
-import { type BackupPlace, textIn } from "../../../src/engine/external_storage/index.js";
+import { type BackupLocation, textIn } from "../../../src/engine/external_storage/index.js";
 import {
   continuousAt,
   type Overview,
@@ -21,7 +21,7 @@ export interface Restored {
 export const refusal = (error: unknown): Promise<ToolError> =>
   error instanceof ToolError ? Promise.resolve(error) : Promise.reject(error);
 
-export function statusOf(place: BackupPlace): Promise<Overview | ToolError> {
+export function statusOf(place: BackupLocation): Promise<Overview | ToolError> {
   return continuousAt(place)
     .then((generations) => overviewOf(generations, false))
     .catch(refusal);
@@ -37,6 +37,6 @@ export async function read(point: RestorePoint): Promise<Restored> {
   return { point, pairs, ts: BigInt(point.manifest.timestamp) };
 }
 
-export function restoredFrom(place: BackupPlace, at?: bigint, generation?: number): Promise<Restored | ToolError> {
+export function restoredFrom(place: BackupLocation, at?: bigint, generation?: number): Promise<Restored | ToolError> {
   return restorePoint(place, at, generation).then(read).catch(refusal);
 }

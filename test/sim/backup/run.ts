@@ -57,7 +57,7 @@ export class Run {
     this.logger = { ...NULL_LOGGER, info: say, warn };
     this.backup = config && this.supervise(config);
     this.ledger_ = store.openLedger(this.backup, this.logger);
-    this.backup?.start({ leads: () => this.leads, source: async () => ({ way: "" }) });
+    this.backup?.start({ leads: () => this.leads, source: async () => ({ ipcTarget: "" }) });
     const collect = (): void => {
       store.collectGarbage();
       this.scope.after(60_000, collect);

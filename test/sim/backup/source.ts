@@ -1,7 +1,7 @@
 /** A model store as the writer sees it. A base is written in pieces, and goes on after an interruption. */
 
 import { assert, ToolError, utf8 } from "../../../src/base/index.js";
-import { type BackupPlace, textIn } from "../../../src/engine/external_storage/index.js";
+import { type BackupLocation, textIn } from "../../../src/engine/external_storage/index.js";
 import type { BackupLedger } from "../../../src/pd/server/backup/ledger.js";
 import type { Source, Tail } from "../../../src/tools/backup/continuous/source.js";
 import { recordText } from "../../../src/tools/backup/log/record.js";
@@ -30,7 +30,7 @@ const JOURNAL = "backup.part.json";
 export interface Setting {
   readonly store: Store;
   readonly ledger: () => BackupLedger;
-  readonly place: BackupPlace;
+  readonly place: BackupLocation;
   readonly targetId: string;
   readonly gcHoldMs: number;
   readonly basePieces: number;
@@ -66,7 +66,7 @@ function tailOf(store: Store, since: bigint): Tail {
 
 async function writeBase(
   { basePieces, copyPiece, store }: Setting,
-  place: BackupPlace,
+  place: BackupLocation,
   signal: AbortSignal,
 ): Promise<Manifest> {
   if ((await place.input(MANIFEST_NAME)) !== undefined) return readManifest(place);

@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { utf8 } from "../../../src/base/index.js";
-import { backupPlace } from "../../../src/engine/external_storage/index.js";
+import { backupLocation } from "../../../src/engine/external_storage/index.js";
 import { open } from "../../../src/open/index.js";
 import { packChanges, SegmentBuilder } from "../../../src/tools/backup/log/segment.js";
 import { LogTarget } from "../../../src/tools/backup/log/target.js";
@@ -22,7 +22,7 @@ export async function fillWithLog(bucket: Bucket, count: number): Promise<void> 
     const path = join(folder, `${name}`);
     if (statSync(path).isFile()) bucket.objects.set(`${PREFIX}/${name}`, readFileSync(path));
   }
-  const target = new LogTarget(backupPlace(folder));
+  const target = new LogTarget(backupLocation(folder));
   let last = await target.head((await target.end()).number);
   for (let index = 1; index <= count; index++) {
     const [builder, toTs] = [new SegmentBuilder(), last.toTs + 1n];

@@ -3,7 +3,7 @@ import { type KeyRange, rethrowAssertion } from "../../../base/index.js";
 import { BYTES } from "../../coding.js";
 import type { TxnClientContext } from "../../txn/context.js";
 import { WatchTooOldError } from "../../watch/errors.js";
-import { pauseAfter, tolerate } from "../../watch/patience.js";
+import { pauseAfter, tolerate } from "../../watch/transient_errors.js";
 import { beginWatch, type Change } from "../../watch/watch.js";
 import type { Watches } from "../../watch/watches.js";
 

@@ -3,7 +3,7 @@
 import { rethrowAssertion } from "../../../base/index.js";
 import { ClientError } from "../../errors.js";
 import { isRetryable } from "../../txn/errors.js";
-import { pauseAfter } from "../../watch/patience.js";
+import { pauseAfter } from "../../watch/transient_errors.js";
 import type { Change } from "../../watch/watch.js";
 import type { Watches } from "../../watch/watches.js";
 import { type Jobs, LOOK_PAUSE_MIN_MS } from "../jobs.js";

@@ -4,7 +4,7 @@ import { logAssertion, rethrowAssertion } from "../../../base/index.js";
 import { ClientError } from "../../errors.js";
 import { atLeaseTime, LEASE_LOOK_MS, leaseTimeOf } from "../../lease_time.js";
 import { AssertionFailedError, isRetryable } from "../../txn/errors.js";
-import { pauseAfter } from "../../watch/patience.js";
+import { pauseAfter } from "../../watch/transient_errors.js";
 import type { Change } from "../../watch/watch.js";
 import type { Watches } from "../../watch/watches.js";
 import { Alarm } from "./alarm.js";

@@ -26,7 +26,7 @@ export async function joinLocks(locks: PessimisticLocks, own: UnionStore, op: Ba
 
 /**
  * Throws WriteConflict if retries of this client hold one of the keys or wait for it. A commit would only lose to
- * their turn.
+ * them.
  */
 export function checkNoQueue(keys: readonly Uint8Array[], { parts, retrying }: TxnClientContext): void {
   const key = keys.find((it) => retrying.has(it));

@@ -22,13 +22,13 @@ import { onBegin, onEnd, onOwnWrite } from "../order/own_calls.js";
 import { type LockedStart, lockThenBegin } from "../retry/locked_start.js";
 
 /** The result of a write's work. Unless `isChanged`, nothing is committed. */
-export interface Worked<T> {
+export interface WriteOutcome<T> {
   readonly result: T;
   readonly isChanged: boolean;
 }
 
 /** Reads and writes in `txn`. It may run several times. */
-export type WriteWork<T> = (txn: OpenTransaction) => Promise<Worked<T>>;
+export type WriteWork<T> = (txn: OpenTransaction) => Promise<WriteOutcome<T>>;
 
 /** Runs `work`, which writes no other keys than `keys`, and commits it; within `op`, if that is given. */
 export type Commit = <T>(
@@ -39,7 +39,7 @@ export type Commit = <T>(
 ) => Promise<T>;
 
 /** Has the effect of a work and its commit, without a transaction in the client. */
-export type Shortcut<T> = (op: Backoffer) => Promise<Pick<Worked<T>, "result"> | undefined> | undefined;
+export type Shortcut<T> = (op: Backoffer) => Promise<Pick<WriteOutcome<T>, "result"> | undefined> | undefined;
 
 export class SingleWriter {
   readonly #context: TxnClientContext;

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
 import { errorMessage, NULL_LOGGER, ToolError, withoutSecrets } from "../../../base/index.js";
 import { sleep } from "../../../base/timers/index.js";
-import { backupPlace, readBackupKey } from "../../../engine/external_storage/index.js";
+import { backupLocation, readBackupKey } from "../../../engine/external_storage/index.js";
 import { newestPoint, type RestorePoint, restoreAt } from "../../../tools/backup/index.js";
 import { embeddedConfig, startEmbedded } from "../../embedded.js";
 import { contradictedModeKey } from "../../key_mode.js";
@@ -29,7 +29,7 @@ const note = (text: string): void => tell({ kind: "log", level: "warn", text });
 /** Returns undefined if the target can be read and has no backup. */
 async function findPoint(): Promise<RestorePoint | undefined> {
   const key = keyFile === undefined ? undefined : readBackupKey(keyFile, "backup.key-path");
-  const place = backupPlace(from, { key });
+  const place = backupLocation(from, { key });
   if (!(await place.exists()))
     throw new ToolError(`${place.pathOf()} is missing; mount it, or make the folder for a new backup`);
   const point = await newestPoint(place, { note, sleep });

@@ -3,7 +3,7 @@ import { type HostReport, SILENT_MS } from "./roster.js";
 
 const KEPT_MS = 10_000;
 
-interface Heard {
+interface TimedReport {
   readonly report: HostReport;
   readonly atMs: number;
 }
@@ -16,7 +16,7 @@ interface Tried {
 
 export class Contacts {
   /** By id: hosts of this cluster, whether they have called or answered. */
-  private readonly heard = new Map<string, Heard>();
+  private readonly heard = new Map<string, TimedReport>();
   /** By address: the end of this host's last call. */
   private readonly tried = new Map<string, Tried>();
 

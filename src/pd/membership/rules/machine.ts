@@ -25,7 +25,7 @@ import {
 import type { Ending, EtcdConfig, HostSetup, Inputs, Phase } from "./phases.js";
 import { RELOCATION_WAIT_MS, relocatorOf } from "./relocation.js";
 import {
-  type Admission,
+  type JoinVerdict,
   type HostRecord,
   type HostReport,
   isBanned,
@@ -62,7 +62,7 @@ const leaderlessText = (address: string): string =>
 const FOLLOW_MS = 15_000;
 const unfollowedText = (leader: string): string =>
   `${leader} leads without it; fix the network between the hosts' etcd ports; ${SNAPSHOTS_ADVICE}`;
-const NOT_ADMITTED: Admission = { isAdmitted: false };
+const NOT_ADMITTED: JoinVerdict = { isAdmitted: false };
 
 export class HostMachine {
   /** Invariant: it is on disk before a role changes, and before another host hears of it. */
@@ -320,7 +320,7 @@ export class HostMachine {
   }
 
   /** Handles a call from another host. Returns the answer, or undefined if that is up to the leader's keeper. */
-  onCall(caller: HostReport, isJoining: boolean, inputs: Inputs): Admission | undefined {
+  onCall(caller: HostReport, isJoining: boolean, inputs: Inputs): JoinVerdict | undefined {
     const { kind } = this.phase;
     if (caller.host.id === this.setup.id || kind === "ended" || kind === "checking") return NOT_ADMITTED;
     if (kind === "sole" || kind === "moving") return this.answerAlone(caller, isJoining, inputs);
@@ -374,7 +374,7 @@ export class HostMachine {
   }
 
   /** Handles the answer of its own keeper. */
-  onOwnAdmission(admission: Admission, inputs: Inputs): void {
+  onOwnAdmission(admission: JoinVerdict, inputs: Inputs): void {
     if (this.phase.kind === "running") this.hear({ admission, report: this.report(inputs) }, inputs);
   }
 
@@ -537,14 +537,14 @@ export class HostMachine {
     if (text !== undefined) this.end({ kind: "conflict", text });
   }
 
-  private answerAlone(caller: HostReport, isJoining: boolean, inputs: Inputs): Admission {
+  private answerAlone(caller: HostReport, isJoining: boolean, inputs: Inputs): JoinVerdict {
     const { phase } = this;
     const own = this.report(inputs);
     if (own.roster.clusterId === "") return NOT_ADMITTED;
     const verdict = judgeCaller(own, caller, isJoining);
     if (verdict.kind === "stop") this.end({ kind: "conflict", text: verdict.text });
     if (verdict.kind !== "move") return NOT_ADMITTED;
-    const answer = (text: string, isFinal: boolean): Admission => ({
+    const answer = (text: string, isFinal: boolean): JoinVerdict => ({
       isAdmitted: false,
       obstacle: { text: `${inputs.address}${text}`, isFinal },
     });

@@ -111,7 +111,7 @@ export interface Obstacle {
 }
 
 /** The leader's answer to a host. */
-export type Admission =
+export type JoinVerdict =
   | { readonly isAdmitted: true; readonly seat: MemberAssignment | undefined }
   | { readonly isAdmitted: false; readonly obstacle?: Obstacle | undefined };
 
@@ -125,7 +125,7 @@ export interface Links {
 /** The answer to a call of another host. */
 export interface Meeting {
   readonly report: HostReport;
-  readonly admission: Admission;
+  readonly admission: JoinVerdict;
   readonly links?: Links | undefined;
 }
 

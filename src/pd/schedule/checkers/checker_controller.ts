@@ -12,7 +12,7 @@ import { SplitTimes } from "../merge/split_times.js";
 import type { ScheduleMetrics } from "../metrics.js";
 import type { Operator } from "../operator.js";
 import type { OperatorController } from "../operator_controller.js";
-import { isHeldAtOneVoter } from "../place.js";
+import { isHeldAtOneVoter } from "../replica_constraints.js";
 import { type CheckContext, reported } from "./context.js";
 import { checkMerge, type MergeContext } from "./merge.js";
 import { type CheckReason, CheckReasons } from "./reasons.js";

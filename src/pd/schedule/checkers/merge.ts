@@ -16,7 +16,7 @@ import { mergeRegionsOperator } from "../merge/create.js";
 import type { SplitTimes } from "../merge/split_times.js";
 import type { Operator } from "../operator.js";
 import type { OperatorController } from "../operator_controller.js";
-import { isReplicated } from "../place.js";
+import { isReplicated } from "../replica_constraints.js";
 import type { CheckContext } from "./context.js";
 
 const NAME = "merge_checker";

@@ -5,14 +5,14 @@
 import { PEER_ROLE, type PeerInfo } from "../../../format/region/index.js";
 import { type Id, isLearner, type RegionInfo } from "../../core/index.js";
 import type { FilterContext } from "../filters.js";
-import { type Place, placeOfRule } from "../place.js";
+import { type ReplicaConstraints, constraintsOfRule } from "../replica_constraints.js";
 import { fitRegion, rulesFor } from "../placement.js";
 import { checkHeard } from "../steps.js";
 import { type Choice, storeToAdd } from "./replica_strategy.js";
 
 /** Some replicas in one place, and those that the region has there. */
 export interface Need {
-  readonly place: Place;
+  readonly place: ReplicaConstraints;
   readonly count: number;
   readonly votes: boolean;
   readonly peers: readonly PeerInfo[];
@@ -30,7 +30,7 @@ export function needsOf(context: FilterContext, region: RegionInfo, peers: reado
     rules.map((rule) => ({ ...rule, role: "voter" })),
   );
   return rules.map((rule, at) => ({
-    place: placeOfRule(rule),
+    place: constraintsOfRule(rule),
     count: rule.count,
     votes: rule.role !== "learner",
     peers: peers.filter(({ id }) => fits[at]?.peers.some((peer) => peer.id === id)),

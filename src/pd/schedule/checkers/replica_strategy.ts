@@ -19,7 +19,7 @@ import {
   regionTarget,
   regionTargetLasting,
 } from "../filters.js";
-import type { Place } from "../place.js";
+import type { ReplicaConstraints } from "../replica_constraints.js";
 
 /** A store, or why none can be chosen. */
 export type Choice =
@@ -63,7 +63,7 @@ export function storeToAdd(
   context: FilterContext,
   region: RegionInfo,
   others: readonly StoreInfo[],
-  place: Place,
+  place: ReplicaConstraints,
   isAlive: (storeId: Id) => boolean = () => true,
 ): Choice {
   const { cluster } = context;
@@ -119,7 +119,7 @@ export function betterStore(
   context: FilterContext,
   region: RegionInfo,
   stores: readonly StoreInfo[],
-  place: Place,
+  place: ReplicaConstraints,
 ): { readonly from: Id; readonly to: Id } | undefined {
   const labels = place.locationLabels;
   if (allApart(stores, labels)) return undefined;

@@ -25,7 +25,7 @@ import {
 } from "../create_operator.js";
 import { welcomesLeaders } from "../filters.js";
 import type { Operator } from "../operator.js";
-import { leaderRank, placeOfRule } from "../place.js";
+import { leaderRank, constraintsOfRule } from "../replica_constraints.js";
 import {
   fitRegion,
   isSatisfied,
@@ -155,7 +155,7 @@ function addMissing(check: Check, ruleFit: RuleFit): Operator | undefined {
   const { context, fit, names, region } = check;
   const { peers, rule } = ruleFit;
   if (peers.length >= rule.count || !context.cluster.config.enableMakeUpReplica) return undefined;
-  const choice = storeToAdd(context, region, storesOf(check, ruleFit), placeOfRule(rule));
+  const choice = storeToAdd(context, region, storesOf(check, ruleFit), constraintsOfRule(rule));
   if (choice.storeId === undefined) return freeStore(check, ruleFit) ?? lacksStore(check, rule, choice.reason);
   // A replica that no rule wants makes room at once: it would be removed next.
   const orphan = fit.orphans.find((peer) => !isWell(check, peer)) ?? fit.orphans[0];
@@ -173,12 +173,12 @@ function addMissing(check: Check, ruleFit: RuleFit): Operator | undefined {
  */
 function freeStore(check: Check, lacking: RuleFit): Operator | undefined {
   const { context, fit, names, region } = check;
-  const place = placeOfRule(lacking.rule);
+  const place = constraintsOfRule(lacking.rule);
   for (const other of fit.fits) {
     if (other === lacking || !isSatisfied(other)) continue;
     for (const store of storesOf(check, other).filter((one) => place.allows(one))) {
       const beside = storesOf(check, other, store.meta.id);
-      const { storeId } = storeToAdd(context, region, beside, placeOfRule(other.rule));
+      const { storeId } = storeToAdd(context, region, beside, constraintsOfRule(other.rule));
       if (storeId === undefined) continue;
       const info = { desc: names.add, kind: "replica", isUrgent: true } as const;
       return done(check, addPeerOperator(context, region, { storeId, role: roleOf(other.rule) }, info));
@@ -202,7 +202,7 @@ function replaceLost(check: Check, ruleFit: RuleFit, loss: Loss): Operator | und
     if (lossOf(check, peer) !== loss) continue;
     if (fit.orphans.some(standsIn)) return remove(check, peer);
     const others = storesOf(check, ruleFit, peer.storeId);
-    const choice = storeToAdd(context, region, others, placeOfRule(rule));
+    const choice = storeToAdd(context, region, others, constraintsOfRule(rule));
     if (choice.storeId === undefined) {
       lacksStore(check, rule, choice.reason, loss);
       continue;
@@ -253,7 +253,7 @@ function mayLead(check: Check, peer: PeerInfo): boolean {
 function improve(check: Check, ruleFit: RuleFit): Operator | undefined {
   const { context, region } = check;
   if (!context.cluster.config.enableLocationReplacement) return undefined;
-  const place = placeOfRule(ruleFit.rule);
+  const place = constraintsOfRule(ruleFit.rule);
   const better = betterStore(context, region, storesOf(check, ruleFit), place);
   if (better === undefined) return undefined;
   const info = { desc: "move-to-better-location", kind: "replica" } as const;

@@ -18,7 +18,7 @@ import {
 import { changeVotersOperator, movePeerOperator } from "../create_operator.js";
 import type { FilterContext } from "../filters.js";
 import type { Operator } from "../operator.js";
-import { wantedVoters } from "../place.js";
+import { wantedVoters } from "../replica_constraints.js";
 import { checkHeard, isHeardAfter } from "../steps.js";
 import { type CheckContext, reported, stuck } from "./context.js";
 import { needsOf, standbys, storeForNeeds } from "./needs.js";

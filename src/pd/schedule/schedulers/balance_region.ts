@@ -12,7 +12,7 @@ import { movePeerOperator } from "../create_operator.js";
 import { regionSource, regionTarget } from "../filters.js";
 import type { Influence } from "../influence.js";
 import type { Operator } from "../operator.js";
-import { fitsPlace, isReplicated } from "../place.js";
+import { fitsConstraints, isReplicated } from "../replica_constraints.js";
 import { isIdle, SAMPLE_REGIONS, type ScheduleContext, type Scheduler } from "./scheduler.js";
 
 const NAME = "balance-region-scheduler";
@@ -95,7 +95,7 @@ function moveOff(
 ): Operator | undefined {
   const { context } = round;
   for (const target of targets) {
-    if (!fitsPlace(context, region, source, target)) continue;
+    if (!fitsConstraints(context, region, source, target)) continue;
     const info = { desc: "balance-region", kind: "region" } as const;
     const built = movePeerOperator(context, region, source.meta.id, target.meta.id, info);
     if (built.ok) return built.value;

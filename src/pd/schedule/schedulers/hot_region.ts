@@ -11,7 +11,7 @@ import { movePeerOperator, transferLeaderOperator } from "../create_operator.js"
 import { regionSource, regionTarget } from "../filters.js";
 import { FLOWS, type Flow, type HotRegion } from "../hot_regions.js";
 import type { Operator } from "../operator.js";
-import { fitsPlace, isReplicated, leaderRank } from "../place.js";
+import { fitsConstraints, isReplicated, leaderRank } from "../replica_constraints.js";
 import { healthyFollowers, isFree } from "./leaders_off.js";
 import type { ScheduleContext, Scheduler } from "./scheduler.js";
 import { unknownSetting, wrongNumber, wrongSetting } from "./settings.js";
@@ -149,7 +149,7 @@ export class BalanceHotRegion implements Scheduler {
       const leads = region.leader?.storeId === from;
       const fit = targets
         .filter(({ meta }) => !leads || !context.probation.has(meta.id))
-        .filter((store) => fitsPlace(context, region, source, store));
+        .filter((store) => fitsConstraints(context, region, source, store));
       const [to] = this.better(
         loads,
         from,

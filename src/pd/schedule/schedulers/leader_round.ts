@@ -1,7 +1,7 @@
 /** One round of balance-leader: which stores take part, and which regions may be touched. PURE. */
 import { PEER_ROLE } from "../../../format/region/index.js";
 import type { RegionInfo, StoreInfo } from "../../core/index.js";
-import { leaderRank } from "../place.js";
+import { leaderRank } from "../replica_constraints.js";
 import { isIdle, SAMPLE_REGIONS, type ScheduleContext } from "./scheduler.js";
 
 /** The state of one round. */

@@ -5,7 +5,7 @@ import { type Id, inJointState, isDown, isPending, type RegionInfo } from "../..
 import { transferLeaderOperator } from "../create_operator.js";
 import { leaderTarget } from "../filters.js";
 import type { Operator } from "../operator.js";
-import { leaderRank } from "../place.js";
+import { leaderRank } from "../replica_constraints.js";
 import { SAMPLE_REGIONS, type ScheduleContext } from "./scheduler.js";
 
 /**

@@ -5,7 +5,7 @@
 import { MERGE_LABEL, neighboursOf } from "../merge/borders.js";
 import { mergeRegionsOperator } from "../merge/create.js";
 import type { Operator } from "../operator.js";
-import { isReplicated } from "../place.js";
+import { isReplicated } from "../replica_constraints.js";
 import { isIdle, type ScheduleContext, type Scheduler } from "./scheduler.js";
 
 export const RANDOM_MERGE: Scheduler = {

@@ -9,7 +9,7 @@ import type { Built } from "../builder.js";
 import { moveRegionOperator } from "../create_operator.js";
 import { breaksIsolation, type FilterContext, leaderTarget, scatterTarget } from "../filters.js";
 import type { OperatorController } from "../operator_controller.js";
-import { isReplicated, leaderRank, type Place, placeBeside } from "../place.js";
+import { isReplicated, leaderRank, type ReplicaConstraints, constraintsBeside } from "../replica_constraints.js";
 
 /** Groups remembered; the one unused for longest goes first. */
 const GROUPS_MAX = 128;
@@ -93,7 +93,7 @@ function choosePeers(context: FilterContext, region: RegionInfo, group: Group): 
   const usable = basic.getStores().filter((store) => scatterTarget(context, store) === undefined);
   const holders = new Map(region.meta.peers.map((peer) => [peer.id, peer.storeId]));
   for (const peer of region.meta.peers) {
-    const found = placeBeside(context, region, peer.storeId);
+    const found = constraintsBeside(context, region, peer.storeId);
     if (found === undefined) continue;
     const others = found.others.flatMap(({ id }) => basic.getStore(holders.get(id) as number) ?? []);
     const taken = [...holders.values()];
@@ -104,7 +104,7 @@ function choosePeers(context: FilterContext, region: RegionInfo, group: Group): 
 }
 
 interface Choices {
-  readonly place: Place;
+  readonly place: ReplicaConstraints;
   /** Stores of the replicas beside it. */
   readonly others: readonly StoreInfo[];
   /** Stores that could take the replica. */

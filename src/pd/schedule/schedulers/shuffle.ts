@@ -7,7 +7,7 @@ import type { RegionRole } from "../../core/index.js";
 import { movePeerOperator, transferLeaderOperator } from "../create_operator.js";
 import { regionSource, regionTarget } from "../filters.js";
 import type { Operator } from "../operator.js";
-import { fitsPlace, isReplicated } from "../place.js";
+import { fitsConstraints, isReplicated } from "../replica_constraints.js";
 import { healthyFollowers } from "./leaders_off.js";
 import { isIdle, SAMPLE_REGIONS, type ScheduleContext, type Scheduler } from "./scheduler.js";
 import { ALL_KEYS, unknownSetting, wrongSetting } from "./settings.js";
@@ -63,7 +63,7 @@ export class ShuffleRegion implements Scheduler {
     const to = prng.pick(targets);
     for (const region of basic.sampleRegions(from.meta.id, prng.pick(this.roles), prng, SAMPLE_REGIONS)) {
       if (!isIdle(context, region) || !isReplicated(context, region)) continue;
-      if (!fitsPlace(context, region, from, to)) continue;
+      if (!fitsConstraints(context, region, from, to)) continue;
       const info = { desc: "shuffle-region", kind: "region" } as const;
       const built = movePeerOperator(context, region, from.meta.id, to.meta.id, info);
       if (built.ok) return [built.value];

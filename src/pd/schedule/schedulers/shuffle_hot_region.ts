@@ -7,7 +7,7 @@ import { movePeerOperator } from "../create_operator.js";
 import { regionSource, regionTarget } from "../filters.js";
 import { FLOWS } from "../hot_regions.js";
 import type { Operator } from "../operator.js";
-import { fitsPlace, isReplicated } from "../place.js";
+import { fitsConstraints, isReplicated } from "../replica_constraints.js";
 import type { ScheduleContext, Scheduler } from "./scheduler.js";
 import { unknownSetting, wrongNumber } from "./settings.js";
 
@@ -40,7 +40,7 @@ export class ShuffleHotRegion implements Scheduler {
     const fit = basic
       .getStores()
       .filter((store) => regionTarget(context, store) === undefined)
-      .filter((store) => fitsPlace(context, region, from, store));
+      .filter((store) => fitsConstraints(context, region, from, store));
     if (fit.length === 0) return [];
     const to = prng.pick(fit).meta.id;
     const info = { desc: "random-move-hot-leader", kind: this.kind, leader: to } as const;

@@ -42,7 +42,7 @@ interface Outcome {
 }
 
 /** One transaction with its copies. */
-interface Errand {
+interface PendingTxn {
   readonly request: etcdserverpb.ITxnRequest;
   /** The longest that the outcome can take. */
   readonly timeoutMs: number;
@@ -112,33 +112,33 @@ export class EtcdMembers {
   }
 
   /** The wait doubles with each copy, because the transaction may only be large, or etcd busy. */
-  private async pursue(errand: Errand): Promise<void> {
-    const { end, signal } = errand;
+  private async pursue(pending: PendingTxn): Promise<void> {
+    const { end, signal } = pending;
     for (let lateMs = Math.max(LATE_MIN_MS, 2 * Math.min(...this.tookMs)); ; lateMs *= 2) {
-      const attempt = this.attempt(this.current, errand);
+      const attempt = this.attempt(this.current, pending);
       await new Promise<void>((resolve, reject) => {
         const timer = startTimer(resolve, lateMs);
         attempt.finally(() => timer.stop()).then(() => resolve(), reject);
       });
       if (signal.aborted) return;
-      const member = await this.firstToAnswer(errand);
+      const member = await this.firstToAnswer(pending);
       if (signal.aborted) return;
       if (member === undefined) return end(await attempt);
       this.current = member;
     }
   }
 
-  private async attempt(member: number, errand: Errand): Promise<Outcome> {
+  private async attempt(member: number, pending: PendingTxn): Promise<Outcome> {
     const sentMs = this.wire.monotonicMs();
-    const reply = await this.wire.send(member, errand.request, errand.timeoutMs, errand.signal);
+    const reply = await this.wire.send(member, pending.request, pending.timeoutMs, pending.signal);
     if (reply.ok) this.tookMs = [this.tookMs[1], this.wire.monotonicMs() - sentMs];
-    if (reply.ok || !isSilence(reply.error)) errand.end({ member, reply });
-    else if (!errand.signal.aborted) await sleep(RETRY_MS);
+    if (reply.ok || !isSilence(reply.error)) pending.end({ member, reply });
+    else if (!pending.signal.aborted) await sleep(RETRY_MS);
     return { member, reply };
   }
 
   /** Returns undefined once all have failed. A member keeps a probe while it waits for a leader. */
-  private firstToAnswer({ signal, timeoutMs }: Errand): Promise<number | undefined> {
+  private firstToAnswer({ signal, timeoutMs }: PendingTxn): Promise<number | undefined> {
     return new Promise((resolve, reject) => {
       const probes = Array.from({ length: this.count }, async (_, member) => {
         while (!signal.aborted) {

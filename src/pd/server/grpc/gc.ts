@@ -48,7 +48,7 @@ function unmanagedKeyspace({ gc, keyspaces }: GcDeps, scope: Scope | null): stri
   if (gc.scopeOf(id) === id) return undefined;
   return (
     unknownKeyspace(keyspaces, scope) ??
-    `[PD:gc:ErrGCOnInvalidKeyspace]trying to manage GC on keyspace ${id}, where keyspace-level ` + "GC is not enabled"
+    `[PD:gc:ErrGCOnInvalidKeyspace]trying to manage GC on keyspace ${id}, where keyspace-level GC is not enabled`
   );
 }
 

@@ -12,14 +12,14 @@ export function questionMs(patience: number): number {
   return Math.ceil(QUESTION_MS * patience);
 }
 
-export interface Heard {
+export interface ProbeResult {
   /** Undefined if there was none in time. */
   readonly answer: HttpAnswer | undefined;
   readonly certificateEndMs: number | undefined;
 }
 
 /** Asks once. The reason for a silence does not matter, unless it is a certificate that has ended. */
-export async function ask(address: string, path: string, tls: ClientTls | undefined, limitMs: number): Promise<Heard> {
+export async function ask(address: string, path: string, tls: ClientTls | undefined, limitMs: number): Promise<ProbeResult> {
   let certificateEndMs: number | undefined;
   const request = {
     bytesMax: ANSWER_BYTES_MAX,
@@ -43,7 +43,7 @@ export async function askTwice(
   path: string,
   tls: ClientTls | undefined,
   limitMs: number,
-): Promise<Heard> {
+): Promise<ProbeResult> {
   const halfMs = Math.ceil(limitMs / 2);
   const first = ask(address, path, tls, limitMs);
   const early = await withDeadline(halfMs, (halfway) =>

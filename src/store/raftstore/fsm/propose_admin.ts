@@ -122,7 +122,7 @@ function checkSafety(view: LeaderView, after: Region): RegionError | undefined {
   const promoted = committedBy(confStateOf(after), view);
   if (promoted >= view.truncatedIndex) return undefined;
   return refusal(
-    `unsafe to perform conf change, truncated index ${view.truncatedIndex}, ` + `promoted commit index ${promoted}`,
+    `unsafe to perform conf change, truncated index ${view.truncatedIndex}, promoted commit index ${promoted}`,
   );
 }
 
@@ -142,7 +142,7 @@ function checkAvailability(view: LeaderView, after: Region): RegionError | undef
   const { live, slow } = countVoters(view, after);
   if (live > slow) return undefined;
   return refusal(
-    `ignore conf change command on healthy region, which would leave ${live} live and ` + `${slow} slow voters`,
+    `ignore conf change command on healthy region, which would leave ${live} live and ${slow} slow voters`,
   );
 }
 

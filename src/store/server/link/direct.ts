@@ -44,7 +44,7 @@ import { unavailable } from "../grpc_status.js";
 import { type Answer, answered, isStatus, type RpcContext } from "../rpc.js";
 import { type DirectCommits, decoded, type PrewriteTerms } from "./commits.js";
 import { type LockCall, lockInOrder } from "./locks.js";
-import { type Admit, BATCH_GET, GET, LOCK, readPairs, SCAN, valuesOf } from "./reads.js";
+import { type ThrottleRead, BATCH_GET, GET, LOCK, readPairs, SCAN, valuesOf } from "./reads.js";
 import type { Reservations } from "./reserve.js";
 
 const { Op } = kvrpcpb;
@@ -69,20 +69,20 @@ export class DirectCalls {
     private readonly reserved: Reservations,
   ) {}
 
-  read(bytes: Uint8Array, admit: Admit): Answer<LinkAnswer> {
+  read(bytes: Uint8Array, admit: ThrottleRead): Answer<LinkAnswer> {
     const request = readOf(bytes);
     const readAt = (ts: bigint) => admit(BATCH_GET, () => this.readAt(request, ts));
     return request.ts === undefined ? this.atPresent(1, readAt) : readAt(request.ts);
   }
 
-  begin(bytes: Uint8Array, admit: Admit): Answer<LinkAnswer> {
+  begin(bytes: Uint8Array, admit: ThrottleRead): Answer<LinkAnswer> {
     const request = readOf(bytes);
     return this.atPresent(1, (ts) =>
       admit(BATCH_GET, () => answered(this.readAt(request, ts), (read) => packFirstAnswer({ ts, read }))),
     );
   }
 
-  scan(bytes: Uint8Array, admit: Admit, caller: LinkCaller): Answer<LinkAnswer> {
+  scan(bytes: Uint8Array, admit: ThrottleRead, caller: LinkCaller): Answer<LinkAnswer> {
     const { bytesMax = 0, context: encoded, endKey, keyOnly, limit, needSum, reverse, startKey } = pageRequestOf(bytes);
     const { message: context } = this.commits.contextOf(encoded);
     return this.atPresent(1, (ts) => {
@@ -118,7 +118,7 @@ export class DirectCalls {
     });
   }
 
-  update(bytes: Uint8Array, admit: Admit): Answer<LinkAnswer> {
+  update(bytes: Uint8Array, admit: ThrottleRead): Answer<LinkAnswer> {
     const { context, key, kind, life, operand, startTs, value } = updateOf(bytes);
     const { ctx, message } = this.commits.contextOf(context);
     const { txn } = this.context.storage;
@@ -174,16 +174,16 @@ export class DirectCalls {
     return answerOf(await this.commits.commit(bytes));
   }
 
-  lock(bytes: Uint8Array, admit: Admit, caller: LinkCaller): Answer<LinkAnswer> {
+  lock(bytes: Uint8Array, admit: ThrottleRead, caller: LinkCaller): Answer<LinkAnswer> {
     return this.locking(bytes, undefined, admit, caller);
   }
 
-  lockRead(bytes: Uint8Array, admit: Admit, caller: LinkCaller): Answer<LinkAnswer> {
+  lockRead(bytes: Uint8Array, admit: ThrottleRead, caller: LinkCaller): Answer<LinkAnswer> {
     const { lock, reads } = lockReadOf(bytes);
     return this.locking(lock, reads, admit, caller);
   }
 
-  reserve(bytes: Uint8Array, admit: Admit, caller: LinkCaller): Answer<LinkAnswer> {
+  reserve(bytes: Uint8Array, admit: ThrottleRead, caller: LinkCaller): Answer<LinkAnswer> {
     const request = reserveOf(bytes);
     const { ctx } = this.commits.contextOf(request.context);
     return this.reserved.reserve(this.lockCall(ctx, admit, caller), request);
@@ -196,7 +196,7 @@ export class DirectCalls {
   private locking(
     bytes: Uint8Array,
     reads: readonly Uint8Array[] | undefined,
-    admit: Admit,
+    admit: ThrottleRead,
     caller: LinkCaller,
   ): Answer<LinkAnswer> {
     const message = decoded(() => kvrpcpb.PessimisticLockRequest.decode(new StrictReader(bytes)));
@@ -204,7 +204,7 @@ export class DirectCalls {
     return admit(LOCK, () => lockInOrder(call, message, reads));
   }
 
-  private lockCall(ctx: TxnContext, admit: Admit, caller: LinkCaller): LockCall {
+  private lockCall(ctx: TxnContext, admit: ThrottleRead, caller: LinkCaller): LockCall {
     const { clock, storage } = this.context;
     return { txn: storage.txn, timestamps: this.timestamps, clock, ctx, caller, admit };
   }

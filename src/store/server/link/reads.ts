@@ -20,7 +20,7 @@ export const PREFETCHED_BYTES_MAX = 64 * KIB;
  * Runs `read` once the budget has room. That comes after the wait for a timestamp: reads that are admitted and wait
  * together would all find their values at once, however large those are.
  */
-export type Admit = (rpc: Rpc, read: () => Answer<LinkAnswer>) => Answer<LinkAnswer>;
+export type ThrottleRead = (rpc: Rpc, read: () => Answer<LinkAnswer>) => Answer<LinkAnswer>;
 
 /** Reads encoded keys of any Regions that this store leads. Undefined: the read has failed. */
 export function readPairs(

@@ -1,5 +1,5 @@
 /**
- * Serves the calls with which transactions of 0.5.0 take turns after a conflict. They send no locks of their own, so
+ * Serves the calls with which transactions of 0.5.0 queue up after a conflict. They send no locks of their own, so
  * the store takes pessimistic locks on their behalf, in the same queues as everybody else. Those locks have a start_ts
  * that commits nothing, and the run that follows may replace them (ProcessContext.reservedAs). Its keys are checked as
  * without them, so they may be lost at any time.

@@ -20,7 +20,7 @@ import { type Answer, isStatus, onThrown, type Rpc, type RpcContext, type Served
 import { TXN_RPCS } from "../txn/service.js";
 import { DirectCommits } from "./commits.js";
 import { DirectCalls } from "./direct.js";
-import type { Admit } from "./reads.js";
+import type { ThrottleRead } from "./reads.js";
 import { Reservations } from "./reserve.js";
 
 export interface DirectRouteDeps extends RpcContext {
@@ -37,10 +37,10 @@ export interface StoreRouteDeps extends DirectRouteDeps {
 const HELD_BYTES_MIN = 16 * KIB;
 
 /** Runs `serve`, which must not fail, when a call of `rpc` would run. */
-type Admitting = (rpc: Rpc, request: Uint8Array, caller: LinkCaller, serve: () => Answer<Served>) => Answer<Served>;
+type ThrottleCall = (rpc: Rpc, request: Uint8Array, caller: LinkCaller, serve: () => Answer<Served>) => Answer<Served>;
 
 /** Each client's reads have an account in `budget`. */
-function admitting(budget: ReadBudget): Admitting {
+function admitting(budget: ReadBudget): ThrottleCall {
   const accounts = new WeakMap<AbortSignal, ReadAccount>();
   const openAccount = (gone: AbortSignal): ReadAccount => {
     const account = budget.account();
@@ -95,7 +95,7 @@ export function directRoutes(
       }
     };
     const route: CallRoute = (request, caller) => {
-      const admit: Admit = (rpc, read) => admitted(rpc, request, caller, () => guarded(read));
+      const admit: ThrottleRead = (rpc, read) => admitted(rpc, request, caller, () => guarded(read));
       return guarded(() => direct[call](request, admit, caller));
     };
     return [DIRECT[call], route];

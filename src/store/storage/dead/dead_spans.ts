@@ -11,7 +11,7 @@ import type { RawFormat } from "../../raw/index.js";
 import { SkippingIter } from "./iter.js";
 import type { SpanLimits } from "./span_list.js";
 import { GapSurvey } from "./survey.js";
-import { type Course, SpanTable } from "./table.js";
+import { type ScanScope, SpanTable } from "./table.js";
 
 export interface DeadSpanOptions extends SpanLimits {
   /** The time of scans between two surveys, ms. */
@@ -29,7 +29,7 @@ export interface DeadSpanDeps {
 }
 
 /** A scan that wants only the keys that are alive at its time. */
-export type LiveScan = Pick<Course, "reverse" | "time">;
+export type LiveScan = Pick<ScanScope, "reverse" | "time">;
 
 /** Most surveys look only at the head. Every fourth also looks behind jobs that are stuck there. */
 const HEAD_KEYS = 2;
@@ -102,7 +102,7 @@ export class DeadSpans {
     this.stopObserving();
   }
 
-  private sample(course: Course, view: DeadView): void {
+  private sample(scope: ScanScope, view: DeadView): void {
     const nowMs = this.deps.clock.monotonicMs();
     const tookMs = nowMs - (view.countedMs ?? nowMs);
     view.countedMs = nowMs;
@@ -110,16 +110,16 @@ export class DeadSpans {
     this.unsampledMs += tookMs;
     if (this.unsampledMs < this.options.sampleMs) return;
     this.unsampledMs = 0;
-    this._surveying = this.survey(course).finally(() => {
+    this._surveying = this.survey(scope).finally(() => {
       this._surveying = undefined;
     });
   }
 
-  private async survey(course: Course): Promise<void> {
+  private async survey(scope: ScanScope): Promise<void> {
     const { clock, engine, scheduler } = this.deps;
     const { weightMin } = this.options;
     const liveKeys = this.surveys++ % DEEP_EVERY === 0 ? DEEP_KEYS : HEAD_KEYS;
-    const survey = new GapSurvey({ clock, engine, table: this.table, weightMin }, course, liveKeys);
+    const survey = new GapSurvey({ clock, engine, table: this.table, weightMin }, scope, liveKeys);
     try {
       while (!survey.isDone && !this.isStopped) await scheduler.step("dead_spans", () => survey.step());
     } catch (error) {

@@ -5,7 +5,7 @@ import { isVersionOf } from "../../../format/codec/index.js";
 import { TS_BYTES } from "../../mvcc/index.js";
 import { entriesOf, type KeyRules } from "./rules.js";
 import { before } from "./span.js";
-import type { Course } from "./table.js";
+import type { ScanScope } from "./table.js";
 
 /** A range that holds no live key. It may be empty. */
 export interface Gap {
@@ -23,12 +23,12 @@ const BLOCK_BYTES = 256 * KIB;
 const UNDECIDED_MAX = 256;
 
 /** Reads about `entriesMax` entries. Throws what the engine throws, and for damaged entries. */
-export function readGap(snapshot: Snapshot, course: Course, entriesMax: number): Gap {
-  const { list, range } = course;
+export function readGap(snapshot: Snapshot, scope: ScanScope, entriesMax: number): Gap {
+  const { list, range } = scope;
   const options = { lower: range.start, upper: range.end, fillCache: false };
   const iter = snapshot.iterate(list.rules.cf, options);
   try {
-    return new GapReader(iter, course).read(entriesMax);
+    return new GapReader(iter, scope).read(entriesMax);
   } finally {
     iter.close();
   }
@@ -40,14 +40,14 @@ class GapReader {
 
   constructor(
     private readonly iter: Iter,
-    private readonly course: Course,
+    private readonly scope: ScanScope,
   ) {
-    this.rules = course.list.rules;
+    this.rules = scope.list.rules;
   }
 
   read(entriesMax: number): Gap {
     const { iter } = this;
-    const { range, reverse } = this.course;
+    const { range, reverse } = this.scope;
     if (!(reverse ? iter.seekToLast() : iter.seekToFirst())) return this.toEnd(0);
     // The first key is judged alone. A live one needs no step into the next gap, and a long one fills no block.
     const first = entriesOf(this.rules, iter.key());
@@ -91,7 +91,7 @@ class GapReader {
 
   private isDeadIn({ keys, values }: Entries, from: number, to: number): boolean {
     for (let newer = 0; newer < to - from; newer++) {
-      const at = this.course.reverse ? to - 1 - newer : from + newer;
+      const at = this.scope.reverse ? to - 1 - newer : from + newer;
       const isDead = this.judge(keys[at] as Uint8Array, values[at] as Uint8Array);
       if (isDead !== undefined) return isDead;
     }
@@ -100,18 +100,18 @@ class GapReader {
 
   /** Returns whether an entry makes its key dead; undefined if the older ones decide. */
   private judge(key: Uint8Array, value: Uint8Array): boolean | undefined {
-    const { deadFrom, hidesOlder } = this.rules.judge(key, value, this.course.time);
-    if (deadFrom === undefined || deadFrom > this.course.time) return false;
+    const { deadFrom, hidesOlder } = this.rules.judge(key, value, this.scope.time);
+    if (deadFrom === undefined || deadFrom > this.scope.time) return false;
     if (deadFrom > this.time) this.time = deadFrom;
     return hidesOlder ? true : undefined;
   }
 
   private upTo(place: KeyRange, entries: number, next: Gap["next"]): Gap {
-    const { range, reverse } = this.course;
+    const { range, reverse } = this.scope;
     return { range: before(range, place, reverse), time: this.time, entries, next };
   }
 
   private toEnd(entries: number): Gap {
-    return { range: this.course.range, time: this.time, entries, next: "end" };
+    return { range: this.scope.range, time: this.time, entries, next: "end" };
   }
 }

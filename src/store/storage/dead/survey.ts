@@ -1,9 +1,9 @@
-/** Follows the course of a scan gap by gap, and adds the gaps that are worth a seek to the table. */
+/** Follows a scan gap by gap, and adds the gaps that are worth a seek to the table. */
 import type { Clock } from "../../../base/index.js";
 import { type Engine, readThrough } from "../../../engine/index.js";
 import { type Gap, readGap } from "./gap.js";
 import { before, beyond, isEmpty } from "./span.js";
-import type { Course, SpanTable } from "./table.js";
+import type { ScanScope, SpanTable } from "./table.js";
 
 export interface SurveyDeps {
   readonly engine: Pick<Engine, "snapshot">;
@@ -35,14 +35,14 @@ export class GapSurvey {
   /** It ends at the `liveKeysLeft`-th live key. */
   constructor(
     private readonly deps: SurveyDeps,
-    private course: Course,
+    private scope: ScanScope,
     private liveKeysLeft: number,
   ) {
     this.blockEntries = deps.weightMin;
   }
 
   get isDone(): boolean {
-    return this.liveKeysLeft === 0 || isEmpty(this.course.range);
+    return this.liveKeysLeft === 0 || isEmpty(this.scope.range);
   }
 
   /** Reads one gap, or a block of a long one, on a snapshot of its own. Rejects as `readGap` throws. */
@@ -70,29 +70,29 @@ export class GapSurvey {
     }
   }
 
-  /** Moves over the spans that lie directly ahead, and returns the course up to the next one. */
-  private nextStretch(): Course {
+  /** Moves over the spans that lie directly ahead, and returns the scope up to the next one. */
+  private nextStretch(): ScanScope {
     for (;;) {
-      const { list, range, reverse } = this.course;
+      const { list, range, reverse } = this.scope;
       const span = list.first(range, reverse);
-      if (span === undefined) return this.course;
+      if (span === undefined) return this.scope;
       const stretch = before(range, span, reverse);
-      if (!isEmpty(stretch)) return { ...this.course, range: stretch };
-      this.course = { ...this.course, range: beyond(range, span, reverse) };
+      if (!isEmpty(stretch)) return { ...this.scope, range: stretch };
+      this.scope = { ...this.scope, range: beyond(range, span, reverse) };
     }
   }
 
   private pass({ next, range: passed }: Gap): void {
-    const { range, reverse } = this.course;
+    const { range, reverse } = this.scope;
     const isAtLiveKey = typeof next !== "string";
     // Keys that are not of their column family's form can leave a survey where it was.
     if (isAtLiveKey || isEmpty(passed)) this.liveKeysLeft--;
-    this.course = { ...this.course, range: beyond(range, isAtLiveKey ? next : passed, reverse) };
+    this.scope = { ...this.scope, range: beyond(range, isAtLiveKey ? next : passed, reverse) };
     this.blockEntries = next === "unread" ? Math.min(4 * this.blockEntries, BLOCK_ENTRIES_MAX) : this.deps.weightMin;
   }
 
   private isWorthSpan({ entries, next, range }: Gap): boolean {
-    return entries >= this.deps.weightMin || next === "unread" || this.course.list.touching(range).length > 0;
+    return entries >= this.deps.weightMin || next === "unread" || this.scope.list.touching(range).length > 0;
   }
 
   /**
@@ -100,7 +100,7 @@ export class GapSurvey {
    * worth a span. Only time tells of them. A slow disk or a pause does not slow every read down, and a busy
    * store also slows down a read without the gap.
    */
-  private async hiddenWeight(stretch: Course, { gap, hasWaited, tookUs }: TimedGap): Promise<number> {
+  private async hiddenWeight(stretch: ScanScope, { gap, hasWaited, tookUs }: TimedGap): Promise<number> {
     if (isEmpty(gap.range)) return 0;
     const without = { ...stretch, range: beyond(stretch.range, gap.range, stretch.reverse) };
     let [withUs, withoutUs] = [tookUs, hasWaited ? WAIT_US : 0];
@@ -112,7 +112,7 @@ export class GapSurvey {
     return 0;
   }
 
-  private async read(course: Course): Promise<TimedGap> {
+  private async read(scope: ScanScope): Promise<TimedGap> {
     const { clock, engine } = this.deps;
     const { blockEntries } = this;
     const snapshot = engine.snapshot();
@@ -121,7 +121,7 @@ export class GapSurvey {
       let runs = 0;
       const timed = () => {
         runs++;
-        const gap = readGap(snapshot, course, blockEntries);
+        const gap = readGap(snapshot, scope, blockEntries);
         return { gap, hasWaited: runs > 1, tookUs: (clock.monotonicMs() - startedMs) * 1000 };
       };
       // Most gaps end at their first entry, and reading ahead would add the time of later ones.

@@ -7,7 +7,7 @@ import { before } from "./span.js";
 import { type SpanLimits, SpanList } from "./span_list.js";
 
 /** Where a scan or a survey reads. */
-export interface Course {
+export interface ScanScope {
   readonly list: SpanList;
   readonly range: KeyRange;
   readonly reverse: boolean;
@@ -17,7 +17,7 @@ export interface Course {
 
 /** What a survey is reading. */
 interface Draft {
-  readonly course: Course;
+  readonly scope: ScanScope;
   /** The part of its range before the first key that was written since its snapshot. */
   unwritten: KeyRange;
 }
@@ -50,19 +50,19 @@ export class SpanTable implements WriteObserver {
   }
 
   /** Must be called in the turn in which the survey takes its snapshot. */
-  beginDraft(course: Course): void {
+  beginDraft(scope: ScanScope): void {
     const { running } = this;
     assert(this.draft === undefined, "one survey at a time");
-    this.draft = { course, unwritten: course.range };
+    this.draft = { scope, unwritten: scope.range };
     if (running !== undefined) this.enterPuts(running);
   }
 
   /** Adds what is still true of a range that the draft's snapshot shows dead. Returns whether it added any. */
   add(range: KeyRange, time: bigint, weight: number): boolean {
     assert(this.draft !== undefined, "a finding has a draft");
-    const { course, unwritten } = this.draft;
+    const { scope, unwritten } = this.draft;
     const { start, end } = overlap(range, unwritten);
-    return course.list.add({ start, end, findings: ++this.findings, time, weight, joins: 0 });
+    return scope.list.add({ start, end, findings: ++this.findings, time, weight, joins: 0 });
   }
 
   endDraft(): void {
@@ -81,11 +81,11 @@ export class SpanTable implements WriteObserver {
   private enterPut(list: SpanList, bytes: Uint8Array, at: number, end: number): void {
     list.revive(bytes, at, end);
     const { draft } = this;
-    if (draft?.course.list !== list) return;
+    if (draft?.scope.list !== list) return;
     const { start: lower, end: upper } = draft.unwritten;
     if (compareParts(bytes, at, end, lower, 0, lower.length, 0) < 0) return;
     if (compareParts(bytes, at, end, upper, 0, upper.length, 0) >= 0) return;
     const written = entriesOf(list.rules, bytes.subarray(at, end));
-    draft.unwritten = before(draft.unwritten, written, draft.course.reverse);
+    draft.unwritten = before(draft.unwritten, written, draft.scope.reverse);
   }
 }

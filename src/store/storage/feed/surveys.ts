@@ -1,6 +1,6 @@
 /**
  * Fills the summaries of regions (cdc/summary.ts) for the watches that wait for them. Watches of the same keys share
- * one survey. Surveys take turns block by block, each from a new snapshot, so a short one ends while long ones go on.
+ * one survey. Surveys alternate block by block, each from a new snapshot, so a short one ends while long ones go on.
  */
 import { BlockSurvey, type FeedScan, type KeySummary, type TextSpan } from "../../cdc/index.js";
 import type { MvccSnapshot } from "../../mvcc/index.js";
@@ -27,7 +27,7 @@ interface Survey {
 }
 
 export class Surveys {
-  /** By name, in the order of their next turns. */
+  /** By name, in the order of their next blocks. */
   private readonly queue = new Map<string, Survey>();
   private readonly byFeed = new Map<Feed, Survey>();
   /** One for each summary, so that overlapping ranges do not read the same keys. */
@@ -64,7 +64,7 @@ export class Surveys {
     if (survey === undefined) return false;
     this.byFeed.delete(feed);
     survey.feeds.delete(feed);
-    if (survey.feeds.size === 0) this.endTurn(survey);
+    if (survey.feeds.size === 0) this.endBlock(survey);
     return true;
   }
 
@@ -73,20 +73,20 @@ export class Surveys {
     for (const survey of this.queue.values()) {
       if (this.running.size >= this.concurrency) break;
       try {
-        if (!this.running.has(survey.summary)) this.beginTurn(survey);
+        if (!this.running.has(survey.summary)) this.beginBlock(survey);
       } catch (error) {
         this.deps.fail(survey.region, error);
       }
     }
     for (const { reading, survey } of this.running.values()) {
       this.deps.step(survey.region, reading, () => {
-        this.endTurn(survey);
+        this.endBlock(survey);
         this.gapOrFinish(survey);
       });
     }
   }
 
-  private beginTurn(survey: Survey): void {
+  private beginBlock(survey: Survey): void {
     const gap = this.gapOrFinish(survey);
     if (gap === undefined) return;
     const { isRaw, region, sinceTs, summary } = survey;
@@ -112,14 +112,14 @@ export class Surveys {
     return undefined;
   }
 
-  private endTurn(survey: Survey): void {
+  private endBlock(survey: Survey): void {
     const { feeds, name, summary } = survey;
     this.queue.delete(name);
     if (feeds.size > 0) this.queue.set(name, survey);
-    const turn = this.running.get(summary);
-    if (turn?.survey !== survey) return;
+    const block = this.running.get(summary);
+    if (block?.survey !== survey) return;
     this.running.delete(summary);
     summary.dropDraft();
-    closeScan(turn.reading);
+    closeScan(block.reading);
   }
 }

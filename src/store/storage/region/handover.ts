@@ -47,7 +47,7 @@ export interface HandoverOutcome {
 }
 
 /** The work on one region under one leader. */
-interface Errand {
+interface RegionHandover {
   readonly term: bigint;
   readonly leaderId: number | undefined;
   readonly beganMs: number;
@@ -62,7 +62,7 @@ function countLeaders(peers: readonly Peer[]): number {
 
 export class Handover {
   private readonly successors = new Map<number, Successor>();
-  private readonly errands = new Map<Peer, Errand>();
+  private readonly handovers = new Map<Peer, RegionHandover>();
   private nowMs = 0;
 
   constructor(private readonly deps: HandoverDeps) {}
@@ -81,7 +81,7 @@ export class Handover {
       }
       const { length } = store.delegates();
       const due = Math.floor((length * (this.nowMs - beganMs)) / (limitMs * ADMISSION_SHARE));
-      const active = this.admit(open, due - this.errands.size);
+      const active = this.admit(open, due - this.handovers.size);
       for (const peer of active) this.advance(peer);
       for (const successor of this.successors.values()) void successor.inquire(active);
       const pauseMs = ROUND_MS + Math.floor(length / REGIONS_PER_MS);
@@ -101,70 +101,70 @@ export class Handover {
     return successor;
   }
 
-  private errandOf(peer: Peer): Errand | undefined {
-    const errand = this.errands.get(peer);
-    return errand?.term === peer.term && errand.leaderId === peer.leader?.id ? errand : undefined;
+  private errandOf(peer: Peer): RegionHandover | undefined {
+    const handover = this.handovers.get(peer);
+    return handover?.term === peer.term && handover.leaderId === peer.leader?.id ? handover : undefined;
   }
 
-  private isFresh(errand: Errand | undefined): boolean {
-    return errand === undefined || this.nowMs < errand.beganMs + PATIENCE_MS;
+  private isFresh(handover: RegionHandover | undefined): boolean {
+    return handover === undefined || this.nowMs < handover.beganMs + PATIENCE_MS;
   }
 
   private needsWaiting(peer: Peer): boolean {
     // A flashback forbids transfers, and its region serves nobody anyway.
     if (peer.region.isInFlashback === true) return false;
     // Without a leader, only an election that has just begun is worth waiting for.
-    if (peer.leader === undefined && !this.errands.has(peer) && !peer.isAboutToLead) return false;
+    if (peer.leader === undefined && !this.handovers.has(peer) && !peer.isAboutToLead) return false;
     if (!this.areMajority(peer, (other) => other.stays)) return false;
-    const errand = this.errandOf(peer);
-    if (peer.isLeader || (errand?.isAnswered !== true && this.isFresh(errand))) return true;
+    const handover = this.errandOf(peer);
+    if (peer.isLeader || (handover?.isAnswered !== true && this.isFresh(handover))) return true;
     return !this.areMajority(peer, (other) => other.keepsUp(peer));
   }
 
   /** Returns the regions that are next. Leaders go first, in case the time is too short for all. */
   private admit(open: readonly Peer[], overdue: number): Peer[] {
-    const begun = open.filter((peer) => this.errands.has(peer));
+    const begun = open.filter((peer) => this.handovers.has(peer));
     const room = WINDOW - begun.filter((peer) => this.isFresh(this.errandOf(peer))).length;
-    const waiting = open.filter((peer) => !this.errands.has(peer));
+    const waiting = open.filter((peer) => !this.handovers.has(peer));
     waiting.sort((a, b) => Number(b.isLeader) - Number(a.isLeader));
     return [...begun, ...waiting.slice(0, Math.max(0, room, overdue))];
   }
 
   private advance(peer: Peer): void {
-    const errand = this.errandOf(peer) ?? {
+    const handover = this.errandOf(peer) ?? {
       ...{ term: peer.term, leaderId: peer.leader?.id, beganMs: this.nowMs },
       ...{ isAnswered: false, nextCallMs: 0, nextTransferMs: 0 },
     };
-    this.errands.set(peer, errand);
-    if (peer.leader !== undefined && this.nowMs >= errand.nextCallMs) this.callRoll(peer, errand);
-    if (peer.isLeader && this.nowMs >= errand.nextTransferMs) this.transfer(peer, errand);
+    this.handovers.set(peer, handover);
+    if (peer.leader !== undefined && this.nowMs >= handover.nextCallMs) this.callRoll(peer, handover);
+    if (peer.isLeader && this.nowMs >= handover.nextTransferMs) this.transfer(peer, handover);
   }
 
-  private callRoll(peer: Peer, errand: Errand): void {
-    errand.nextCallMs = this.nowMs + REPEAT_MS;
+  private callRoll(peer: Peer, handover: RegionHandover): void {
+    handover.nextCallMs = this.nowMs + REPEAT_MS;
     const done = (): void => {
-      errand.isAnswered = true;
+      handover.isAnswered = true;
     };
     const command = { header: ownHeader(peer), replicaRead: true, skipsLease: true, done };
     this.deps.store.send(peer.regionId, { kind: "read", command });
   }
 
-  private transfer(peer: Peer, errand: Errand): void {
-    const target = this.targetOf(peer, errand);
+  private transfer(peer: Peer, handover: RegionHandover): void {
+    const target = this.targetOf(peer, handover);
     if (target === undefined) return;
     // A transfer that fails counts too, so the next one tries another store sooner or later.
     this.successorAt(target).given++;
-    errand.nextTransferMs = this.nowMs + REPEAT_MS;
+    handover.nextTransferMs = this.nowMs + REPEAT_MS;
     const command = { kind: "transferLeader", peer: target } as const;
     const done = ({ ok }: { readonly ok: boolean }): void => {
-      if (!ok) errand.nextTransferMs = this.nowMs + REFUSED_PAUSE_MS;
+      if (!ok) handover.nextTransferMs = this.nowMs + REFUSED_PAUSE_MS;
     };
     const request = { header: ownHeader(peer), command, done };
     this.deps.store.send(peer.regionId, { kind: "admin", request });
   }
 
   /** Returns the voter that can take over and has got the fewest leaderships. */
-  private targetOf(peer: Peer, errand: Errand): PeerInfo | undefined {
+  private targetOf(peer: Peer, handover: RegionHandover): PeerInfo | undefined {
     const { config, progress } = peer.rawNode.status();
     const voters = peer.region.peers
       .filter(({ id }) => id !== peer.peerId && config.voters.includes(id))
@@ -180,7 +180,7 @@ export class Handover {
     const [wanted] = voters;
     if (wanted === undefined || wanted === able[0]) return wanted;
     const successor = this.successorAt(wanted);
-    successor.isLate ||= !this.isFresh(errand);
+    successor.isLate ||= !this.isFresh(handover);
     return successor.isLate ? able[0] : undefined;
   }
 }

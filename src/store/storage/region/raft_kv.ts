@@ -75,7 +75,7 @@ export interface RaftKvDeps {
 }
 
 /** A write that was admitted. */
-interface Admitted {
+interface PendingWrite {
   readonly peer: ReadDelegate;
   /** Not a copy: spread copies show in profiles. */
   readonly kind: WriteKind;
@@ -258,7 +258,7 @@ export class RaftKv implements KvEngine {
   }
 
   writeJointly(parts: readonly PartChanges[], kindOf: (part: SpanPart) => WriteKind): Promise<Reply<void>>[] {
-    const writes: Admitted[] = [];
+    const writes: PendingWrite[] = [];
     const replies = parts.map(
       ({ changes, part }) =>
         new Promise<Reply<void>>((resolve) => {
@@ -367,7 +367,7 @@ export class RaftKv implements KvEngine {
     return quota.tryAcquire(sizeBytes) ? undefined : busyFailure("too many bytes of writes are under way");
   }
 
-  private proposeInOrder(write: Admitted): void {
+  private proposeInOrder(write: PendingWrite): void {
     const { place } = write.kind;
     if (place === undefined) {
       this.propose(write);
@@ -381,7 +381,7 @@ export class RaftKv implements KvEngine {
   }
 
   /** Sends a write to the region's peer, or keeps it until the region's barrier opens. */
-  private propose(write: Admitted): void {
+  private propose(write: PendingWrite): void {
     const { regionId } = write.peer;
     if (!write.isExclusive && this.barriers.isClosed(regionId)) {
       this.barriers.hold(regionId, () => this.propose(write));
@@ -393,7 +393,7 @@ export class RaftKv implements KvEngine {
   }
 
   /** Counts a write as under way, until the command that this returns is answered. */
-  private begin(write: Admitted, isJoint: boolean): WriteCommand {
+  private begin(write: PendingWrite, isJoint: boolean): WriteCommand {
     const { batchIndex, data, header, kind, peer, resolve } = write;
     const { admitted, frees, onCommitted, onProposed } = kind;
     this.inFlight++;

@@ -83,7 +83,7 @@ export interface PartChanges {
 /** Divides the records of a transaction among the Regions that they concern. Hot path. */
 export function splitChanges(span: RegionSpan, changes: Changes): PartChanges[] {
   const bytes = changes.bytes();
-  /** For each part: where its records begin and end, in turn. */
+  /** For each part: where its records begin and end, alternately. */
   const places = span.map((): number[] => []);
   let recordAt = WRITE_BATCH_HEADER;
   const add = (keyAt: number, keyEnd: number, _valueAt?: number, recordEnd = keyEnd): void => {

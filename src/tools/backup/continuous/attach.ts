@@ -1,6 +1,6 @@
 /** Finds a store's write position in its target, or begins a generation there. rules/position.ts decides. */
 import { TikvError, ToolError } from "../../../base/index.js";
-import type { BackupPlace } from "../../../engine/external_storage/index.js";
+import type { BackupLocation } from "../../../engine/external_storage/index.js";
 import type { LedgerView } from "../../../pd/index.js";
 import { pointInTimeText } from "../../import_export/index.js";
 import {
@@ -47,7 +47,7 @@ export interface Attachment {
 /** The writer's state is stale, and a new writer must reload it. This alone is not a failure. */
 export class Outdated extends Error {}
 
-export function targetGone(place: BackupPlace): TikvError {
+export function targetGone(place: BackupLocation): TikvError {
   const text = `${place.pathOf()} is gone; mount it again, or make an empty folder there to start over`;
   return new TikvError("RUTILE:ExternalStorage:Failed", text);
 }

@@ -1,6 +1,6 @@
 /** What the writer needs of its cluster and its thread. cluster_source.ts is the real one; tests bring a model. */
 import type { Timers } from "../../../base/index.js";
-import type { BackupPlace } from "../../../engine/external_storage/index.js";
+import type { BackupLocation } from "../../../engine/external_storage/index.js";
 import type { LedgerView } from "../../../pd/index.js";
 import type { Origin } from "../log/generations.js";
 import type { SegmentBuilder, SegmentHead } from "../log/segment.js";
@@ -52,7 +52,7 @@ export interface Source {
 
 export interface WriterDeps {
   readonly plan: ContinuousPlan;
-  readonly place: BackupPlace;
+  readonly place: BackupLocation;
   readonly source: Source;
   readonly tell: TellNews;
   readonly timers: Timers;

@@ -10,7 +10,7 @@
  * The generation that begins after an unsafe recovery replaces that of the lost hosts permanently.
  */
 import { ToolError, utf8 } from "../../../base/index.js";
-import { type BackupPlace, textIn } from "../../../engine/external_storage/index.js";
+import { type BackupLocation, textIn } from "../../../engine/external_storage/index.js";
 import { readManifest } from "../snapshot/manifest.js";
 import { fetchAll } from "./ahead.js";
 import { recordOf, recordText } from "./record.js";
@@ -66,12 +66,12 @@ export function foldersOf(number: number): readonly string[] {
   return number === 1 ? [] : [FOLDER, `${number}`.padStart(NUMBER_DIGITS, "0")];
 }
 
-export function filesOf(place: BackupPlace, number: number): LogTarget {
+export function filesOf(place: BackupLocation, number: number): LogTarget {
   return new LogTarget(foldersOf(number).reduce((outer, name) => outer.below(name), place));
 }
 
 /** S3 lists all files of inner folders too, so each request asks for one name and then skips its folder. */
-async function laterNumbers(place: BackupPlace): Promise<number[]> {
+async function laterNumbers(place: BackupLocation): Promise<number[]> {
   const numbers: number[] = [];
   for (let after = "0"; ; ) {
     const [name] = await place.below(FOLDER).list({ after, limit: 1 });
@@ -105,7 +105,7 @@ async function described(files: LogTarget, number: number): Promise<Omit<FoundGe
 }
 
 /** Returns the generations of a target, the oldest first. */
-export async function generationsIn(place: BackupPlace): Promise<FoundGeneration[]> {
+export async function generationsIn(place: BackupLocation): Promise<FoundGeneration[]> {
   const numbers = [1, ...(await laterNumbers(place))];
   const all = await fetchAll(numbers, (number) => described(filesOf(place, number), number));
   const asked = new Map<string, Promise<boolean>>();

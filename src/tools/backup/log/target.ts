@@ -9,7 +9,7 @@
  * Invariant: no file is ever replaced by another one under the same name.
  */
 import { EMPTY_BYTES, ToolError, utf8 } from "../../../base/index.js";
-import { BackupKeyError, type BackupPlace, textIn } from "../../../engine/external_storage/index.js";
+import { BackupKeyError, type BackupLocation, textIn } from "../../../engine/external_storage/index.js";
 import { lostFiles, readManifest } from "../snapshot/manifest.js";
 import { fetchAll } from "./ahead.js";
 import { recordOf, recordText } from "./record.js";
@@ -76,10 +76,10 @@ const segmentName = (number: number): string => `${stemOf(number)}.seg`;
 const questionName = (number: number): string => `${stemOf(number)}.ask`;
 
 export class LogTarget {
-  readonly log: BackupPlace;
-  readonly bases: BackupPlace;
+  readonly log: BackupLocation;
+  readonly bases: BackupLocation;
 
-  constructor(readonly place: BackupPlace) {
+  constructor(readonly place: BackupLocation) {
     this.log = place.below("log");
     this.bases = place.below("bases");
   }

@@ -1,7 +1,7 @@
 /** The automatic restore before a store starts serving (src/node/restore). */
 
 import { rethrowAssertion, ToolError } from "../../../base/index.js";
-import type { BackupPlace } from "../../../engine/external_storage/index.js";
+import type { BackupLocation } from "../../../engine/external_storage/index.js";
 import { PdClient } from "../../../pd_client/index.js";
 import { PATIENCE_MS, ProgressLine, pointInTimeText } from "../../import_export/index.js";
 import { answerMsOf } from "../continuous/attach.js";
@@ -21,7 +21,7 @@ export interface Waiting {
 }
 
 /** Returns the generations of a target once nobody writes the newest. Throws ToolError. */
-async function onceAbandoned(place: BackupPlace, { note, sleep }: Waiting): Promise<readonly FoundGeneration[]> {
+async function onceAbandoned(place: BackupLocation, { note, sleep }: Waiting): Promise<readonly FoundGeneration[]> {
   const busy = `another store still writes to ${place.pathOf()}`;
   let lastEnd: string | undefined;
   for (let [round, waitedMs] = [0, 0]; ; round++) {
@@ -62,7 +62,7 @@ async function refuseNewerBranch(generations: readonly FoundGeneration[], { mani
  * Returns undefined only if the target was never restorable. Throws if it no longer is, or if a store would lose
  * writes.
  */
-export async function newestPoint(place: BackupPlace, waiting: Waiting): Promise<RestorePoint | undefined> {
+export async function newestPoint(place: BackupLocation, waiting: Waiting): Promise<RestorePoint | undefined> {
   if ((await place.input(MANIFEST_NAME)) !== undefined) return restorePoint(place, undefined);
   const generations = await onceAbandoned(place, waiting);
   if (await wasNeverRestorable(generations)) {

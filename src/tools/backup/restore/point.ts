@@ -4,7 +4,7 @@
  */
 import { bufferBytes } from "../../../base/config/index.js";
 import { ToolError } from "../../../base/index.js";
-import type { BackupPlace } from "../../../engine/external_storage/index.js";
+import type { BackupLocation } from "../../../engine/external_storage/index.js";
 import { pointInTimeText } from "../../import_export/index.js";
 import { aheadMax, fetchedAhead, numbersFrom } from "../log/ahead.js";
 import { type FoundGeneration, generationsIn, type Origin } from "../log/generations.js";
@@ -16,7 +16,7 @@ import { GAP_TEXT, notFollowing, reachOf } from "./spans.js";
 export interface RestorePoint {
   /** That of the base, with the timestamp, PD's state and the ids of the point in time. */
   readonly manifest: Manifest;
-  readonly base: BackupPlace;
+  readonly base: BackupLocation;
   readonly log?: {
     readonly target: LogTarget;
     /** The timestamp of the base. */
@@ -33,13 +33,13 @@ export interface RestorePoint {
 }
 
 /** Returns the generations of the continuous backup at a place; none if it has no such backup. */
-export async function continuousAt(place: BackupPlace): Promise<readonly FoundGeneration[]> {
+export async function continuousAt(place: BackupLocation): Promise<readonly FoundGeneration[]> {
   return (await place.input(MANIFEST_NAME)) === undefined ? generationsIn(place) : [];
 }
 
 /** Without `at`, it takes the newest point in time. Without `generation`, it skips branches. Throws ToolError. */
 export async function restorePoint(
-  place: BackupPlace,
+  place: BackupLocation,
   at: bigint | undefined,
   generation?: number,
 ): Promise<RestorePoint> {
@@ -59,7 +59,7 @@ const givesUpTo =
 
 /** Takes the newest generation that had a base at the requested time. */
 async function pointAmong(
-  place: BackupPlace,
+  place: BackupLocation,
   generations: readonly FoundGeneration[],
   at: bigint | undefined,
   wanted: number | undefined,
@@ -117,7 +117,7 @@ async function pointInLog(
   );
 }
 
-function baseAlone(manifest: Manifest, base: BackupPlace): RestorePoint {
+function baseAlone(manifest: Manifest, base: BackupLocation): RestorePoint {
   const note = "this is a base without its log: raw keys, range deletes and bulk loads are as it found them";
   return { manifest, base, notes: [note] };
 }

@@ -177,7 +177,7 @@ function barrierPrefix({ isTxn, keyspace, range, spelling }: UndoOrder): string 
 }
 
 /** The target of an undo. */
-interface Course {
+interface UndoTarget {
   readonly at: bigint;
   /** Undefined: the cluster's old versions serve. */
   readonly point: RestorePoint | undefined;
@@ -185,7 +185,7 @@ interface Course {
   readonly before: bigint | undefined;
 }
 
-async function courseOf(order: UndoOrder, barriers: readonly GcBarrier[]): Promise<Course> {
+async function targetOf(order: UndoOrder, barriers: readonly GcBarrier[]): Promise<UndoTarget> {
   const prefix = barrierPrefix(order);
   const begun = barriers.find(({ id }) => id.startsWith(prefix));
   const [begunAt, before] = begun?.id.slice(prefix.length).split("-").map(BigInt) ?? [];
@@ -228,12 +228,12 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
     keyspace: access.mode === "V2" ? order.keyspace : "",
   };
   const { barriers } = await patiently(() => pd.getGcState());
-  const { at, point, ...course } = await courseOf(order, barriers);
+  const { at, point, ...target } = await targetOf(order, barriers);
   if (point === undefined) await checkInHistory(pd, at, "name a backup by --from");
   else checkMode(access, point.manifest);
   for (const text of point?.notes ?? []) order.note(text);
   const nowTs = await patiently(() => pd.getTimestamps(1));
-  const before = course.before ?? nowTs;
+  const before = target.before ?? nowTs;
   // Only API V2 has a log of raw keys.
   const isLogged =
     access.mode === "V2" &&
@@ -242,7 +242,7 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
     barriers.some(({ id }) => id === BACKUP_SERVICE_ID);
   const keepsBefore = async ({ examples }: Differences): Promise<boolean> => {
     // The log of an idle cluster would not get there in time.
-    const hasWritten = examples.length > 0 || course.before !== undefined;
+    const hasWritten = examples.length > 0 || target.before !== undefined;
     if (!isTxn) return isLogged && hasWritten && getsLogged(order, before);
     const id = `${BARRIERS}done-${before}`;
     return (await patiently(() => pd.updateServiceGcSafePoint(id, UNDO_SECONDS, before))) <= before;

@@ -1,7 +1,7 @@
 /** `rutile ctl backup`: all that a cluster holds, into a directory. */
 import { EMPTY_BYTES, MIB, ToolError } from "../../../base/index.js";
 import { GcTooEarlyError } from "../../../client/index.js";
-import { type BackupPlace, backupPlace, parseLocation, SAVE_MS } from "../../../engine/external_storage/index.js";
+import { type BackupLocation, backupLocation, parseLocation, SAVE_MS } from "../../../engine/external_storage/index.js";
 import type { ProgressLine } from "../../import_export/index.js";
 import { patiently, RegionShare, snapshotAt, timeOf, withTxnClient } from "../../import_export/index.js";
 import { type Copying, copyPart, notBegun } from "./copy.js";
@@ -59,7 +59,7 @@ export async function backUp(
     const { regions } = await RegionShare.of(pd, EMPTY_BYTES, EMPTY_BYTES);
     return regions * REGION_BYTES_MAX;
   };
-  const outer = backupPlace(where, { fileBytesMax, key });
+  const outer = backupLocation(where, { fileBytesMax, key });
   const place = folders.reduce((within, name) => within.below(name), outer);
   // Taken first: if the cluster has no transactional keys after it, it had none at this timestamp.
   const began = await patiently(() => pd.getTimestamps(1));
@@ -98,7 +98,7 @@ function savingOf(where: string, { folders = [], key, saveMs }: BackupOptions): 
 }
 
 /** Returns the manifest of this cluster, if the place has one. Throws ToolError if it has lost a file. */
-async function finishedIn(place: BackupPlace, clusterId: string): Promise<Manifest | undefined> {
+async function finishedIn(place: BackupLocation, clusterId: string): Promise<Manifest | undefined> {
   if ((await place.input(MANIFEST_NAME)) === undefined) return undefined;
   const manifest = await readManifest(place);
   if (manifest.clusterId !== clusterId) return undefined;
@@ -106,7 +106,7 @@ async function finishedIn(place: BackupPlace, clusterId: string): Promise<Manife
   return manifest;
 }
 
-async function checkPresent(place: BackupPlace, files: readonly BackupFile[]): Promise<void> {
+async function checkPresent(place: BackupLocation, files: readonly BackupFile[]): Promise<void> {
   const [lost] = await lostFiles(place, files);
   if (lost === undefined) return;
   const fix = "make sure that nothing else writes or deletes there, and back up to a new location";

@@ -1,7 +1,7 @@
 /** Copies one part of a cluster into the files of a backup, from where the journal says. */
 import { createHash } from "node:crypto";
 import { fromHex, ToolError, toHex } from "../../../base/index.js";
-import type { BackupPlace, Output } from "../../../engine/external_storage/index.js";
+import type { BackupLocation, Output } from "../../../engine/external_storage/index.js";
 import {
   type ExportPlan,
   exportPairs,
@@ -17,7 +17,7 @@ import { PartCutter } from "./pieces.js";
 const NO_PAIRS: Reader = { timestamp: undefined, read: async function* () {} };
 
 export interface Copying {
-  readonly place: BackupPlace;
+  readonly place: BackupLocation;
   readonly access: Access;
   readonly journal: BackupJournal;
   readonly progress: ProgressLine;
@@ -42,8 +42,8 @@ export async function copyPart(run: Copying, part: NamedPart, at: bigint): Promi
     return journal.record(done);
   };
   await readingPart(access, part, { at, leaveOut: (what) => void leftOut.add(what) }, async (all) => {
-    const write = (reader: Reader, manner: Manner): Promise<BackupFile> =>
-      writeFile(run, part, done.files, { open: async () => reader, ...manner });
+    const write = (reader: Reader, fileOptions: FileOptions): Promise<BackupFile> =>
+      writeFile(run, part, done.files, { open: async () => reader, ...fileOptions });
     // No file that has saved its own progress has this identity.
     const atOnce = { identity: "", saveMs: Infinity };
     // The keys of etcd are read at one revision, which another run may not find: it reads all again.
@@ -66,14 +66,14 @@ export function notBegun(name: string): PartProgress {
   return { name, files: [], next: "", leftOut: [] };
 }
 
-type Manner = Pick<ExportPlan, "identity" | "saveMs" | "signal">;
+type FileOptions = Pick<ExportPlan, "identity" | "saveMs" | "signal">;
 
 /** Writes the file that follows `before` in its part. */
 async function writeFile(
   { place, progress }: Copying,
   { name: first, ...part }: NamedPart,
   before: readonly BackupFile[],
-  source: Manner & Pick<ExportPlan, "open">,
+  source: FileOptions & Pick<ExportPlan, "open">,
 ): Promise<BackupFile> {
   const name = before.length === 0 ? first : first.replace(/bin$/, `${before.length + 1}.bin`);
   const isTxn = part.kind === "txn" || part.kind === "tidb";
@@ -104,7 +104,7 @@ class Digest {
   private isResumed = false;
 
   constructor(
-    private readonly place: BackupPlace,
+    private readonly place: BackupLocation,
     private readonly name: string,
   ) {}
 

@@ -7,7 +7,7 @@
 
 import { assert, errorMessage, rethrowAssertion, ToolError, utf8 } from "../../../base/index.js";
 import { isClutter, NEW_SUFFIX } from "../../../base/os/index.js";
-import { BackupKeyError, type BackupPlace, jsonObjectOf, textIn } from "../../../engine/external_storage/index.js";
+import { BackupKeyError, type BackupLocation, jsonObjectOf, textIn } from "../../../engine/external_storage/index.js";
 import { type BackupFile, MANIFEST_NAME, type Manifest } from "./manifest.js";
 
 const STEM = "backup";
@@ -59,7 +59,7 @@ function partsIn({ finished, parts = [] }: Saved): readonly PartProgress[] {
 
 export class BackupJournal {
   private constructor(
-    private readonly place: BackupPlace,
+    private readonly place: BackupLocation,
     private readonly plan: BackupPlan,
     private saved: Saved | undefined,
   ) {}
@@ -70,7 +70,7 @@ export class BackupJournal {
    * there neither a lost journal nor a stale lock is an obstacle.
    */
   static async in<T>(
-    place: BackupPlace,
+    place: BackupLocation,
     plan: BackupPlan,
     isBase: boolean,
     work: (journal: BackupJournal) => Promise<T>,
@@ -120,7 +120,7 @@ export class BackupJournal {
 
 /** Removes the journal and the files that the manifest does not name, as far as the place allows. */
 export async function removeLeftovers(
-  place: BackupPlace,
+  place: BackupLocation,
   { files }: Manifest,
   note: (text: string) => void,
 ): Promise<void> {
@@ -135,7 +135,7 @@ export async function removeLeftovers(
 }
 
 async function lookInto(
-  place: BackupPlace,
+  place: BackupLocation,
   { clusterId }: BackupPlan,
   isBase: boolean,
 ): Promise<{ readonly names: readonly string[]; readonly saved: Saved | undefined }> {
@@ -152,7 +152,7 @@ async function lookInto(
 }
 
 /** Returns undefined if the journal is missing or damaged. */
-async function savedIn(place: BackupPlace): Promise<Saved | undefined> {
+async function savedIn(place: BackupLocation): Promise<Saved | undefined> {
   const text = await textIn(place, NAME).catch((error: unknown) => {
     if (!(error instanceof ToolError) || error instanceof BackupKeyError) throw error;
     return undefined;

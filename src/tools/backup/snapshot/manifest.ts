@@ -8,7 +8,7 @@ import { createHash } from "node:crypto";
 import { rethrowAssertion, ToolError, utf8 } from "../../../base/index.js";
 import type { ApiVersionName } from "../../../client/index.js";
 import type { InputFile } from "../../../engine/external_storage/index.js";
-import { type BackupPlace, backupPlace, textIn } from "../../../engine/external_storage/index.js";
+import { type BackupLocation, backupLocation, textIn } from "../../../engine/external_storage/index.js";
 import type { SavedTotals } from "../../import_export/index.js";
 import type { PdState } from "./pd_state.js";
 
@@ -69,7 +69,7 @@ export async function sha256Of(file: InputFile): Promise<string> {
 }
 
 /** Returns the files that are missing or have another size. It reads none. */
-export async function lostFiles(place: BackupPlace, files: readonly BackupFile[]): Promise<readonly BackupFile[]> {
+export async function lostFiles(place: BackupLocation, files: readonly BackupFile[]): Promise<readonly BackupFile[]> {
   const lost: BackupFile[] = [];
   for (let from = 0; from < files.length; from += FILES_ASKED_MAX) {
     const some = files.slice(from, from + FILES_ASKED_MAX);
@@ -99,7 +99,7 @@ function formatOf({ files, pd }: ManifestContent): number {
   return files.some(({ kind }) => kind === "tidb") ? 2 : 1;
 }
 
-export async function writeManifest(place: BackupPlace, content: ManifestContent): Promise<Manifest> {
+export async function writeManifest(place: BackupLocation, content: ManifestContent): Promise<Manifest> {
   const manifest = { format: formatOf(content), ...content };
   const whole = { ...manifest, sha256: checksumOf(manifest) };
   await place.replace(MANIFEST_NAME, utf8(`${JSON.stringify(whole, null, 2)}\n`));
@@ -107,7 +107,7 @@ export async function writeManifest(place: BackupPlace, content: ManifestContent
 }
 
 /** Returns what is wrong with a file; undefined if it is as it was written. */
-async function problemWith(place: BackupPlace, { name, sha256, size }: BackupFile): Promise<string | undefined> {
+async function problemWith(place: BackupLocation, { name, sha256, size }: BackupFile): Promise<string | undefined> {
   const path = place.pathOf(name);
   const found = await place.input(name);
   if (found === undefined) return `${path} is missing`;
@@ -116,8 +116,8 @@ async function problemWith(place: BackupPlace, { name, sha256, size }: BackupFil
 }
 
 /** Returns the manifest of a backup whose files are all as they were written. Throws ToolError. */
-export async function verifiedBackup(where: string | BackupPlace): Promise<Manifest> {
-  const place = typeof where === "string" ? backupPlace(where) : where;
+export async function verifiedBackup(where: string | BackupLocation): Promise<Manifest> {
+  const place = typeof where === "string" ? backupLocation(where) : where;
   const manifest = await readManifest(place);
   for (const file of manifest.files) {
     const problem = await problemWith(place, file);
@@ -126,7 +126,7 @@ export async function verifiedBackup(where: string | BackupPlace): Promise<Manif
   return manifest;
 }
 
-export async function readManifest(place: BackupPlace): Promise<Manifest> {
+export async function readManifest(place: BackupLocation): Promise<Manifest> {
   const path = place.pathOf(MANIFEST_NAME);
   const text = await textIn(place, MANIFEST_NAME);
   if (text === undefined && (await place.input(BR_META_NAME)) !== undefined) {

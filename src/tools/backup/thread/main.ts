@@ -9,9 +9,9 @@ import { errorMessage, TikvError, ToolError, withoutSecrets } from "../../../bas
 import { poll, startTimer } from "../../../base/timers/index.js";
 import type { BackupResult } from "../../../client/index.js";
 import { type BackupOutcome, type BackupSource, type BackupTask, openTls } from "../../../client/internal.js";
-import { backupPlace, readBackupKey } from "../../../engine/external_storage/index.js";
+import { backupLocation, readBackupKey } from "../../../engine/external_storage/index.js";
 import { PdClient } from "../../../pd_client/index.js";
-import { IpcClient, OwnerRoutes, type Way } from "../../../rpc/ipc/index.js";
+import { IpcClient, OwnerRoutes, type IpcTarget } from "../../../rpc/ipc/index.js";
 import { PATIENCE_MS, ProgressLine } from "../../import_export/index.js";
 import { ClusterSource } from "../continuous/cluster_source.js";
 import type { ContinuousPlan, TellNews, WriterOrder } from "../continuous/plan.js";
@@ -37,8 +37,8 @@ class Cancellation extends ProgressLine {
   }
 }
 
-async function pdAddressAt(way: Way): Promise<string> {
-  const ipcClient = new IpcClient(way);
+async function pdAddressAt(ipcTarget: IpcTarget): Promise<string> {
+  const ipcClient = new IpcClient(ipcTarget);
   const routes = new OwnerRoutes(async (service) => {
     const visit = () => ipcClient.enter(service);
     const entry = await poll(VISIT_PACE, visit, ({ ok }) => ok);
@@ -51,7 +51,7 @@ async function pdAddressAt(way: Way): Promise<string> {
 
 async function sessionWith(source: BackupSource, progress: ProgressLine): Promise<Session> {
   const { pdEndpoints, tls } =
-    "way" in source ? { pdEndpoints: [await pdAddressAt(source.way)], tls: undefined } : source;
+    "ipcTarget" in source ? { pdEndpoints: [await pdAddressAt(source.ipcTarget)], tls: undefined } : source;
   const patience = { timeoutMs: PATIENCE_MS, retryBudgetMs: PATIENCE_MS };
   const config = { pdEndpoints, tls, apiVersion: "auto", cf: "", ...patience } as const;
   return {
@@ -95,8 +95,8 @@ async function keepLog(from: BackupSource, plan: ContinuousPlan): Promise<void> 
     };
     writer = new LogWriter({
       ...{ plan, tell, timers: { after }, monotonicMs: () => performance.now(), newId: randomUUID },
-      place: backupPlace(plan.target, { key: plan.key, triesMax: S3_TRIES }),
-      source: new ClusterSource(plan, session, "way" in from ? "" : from.pdEndpoints.join()),
+      place: backupLocation(plan.target, { key: plan.key, triesMax: S3_TRIES }),
+      source: new ClusterSource(plan, session, "ipcTarget" in from ? "" : from.pdEndpoints.join()),
     });
     writer.obey(order);
     await writer.run();

@@ -19,7 +19,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { backupPlace } from "../../../../src/engine/external_storage/index.js";
+import { backupLocation } from "../../../../src/engine/external_storage/index.js";
 import { tsPhysical } from "../../../../src/format/codec/index.js";
 import { LogTarget } from "../../../../src/tools/backup/log/target.js";
 import { done, pairsOf, reaches, refused, restored, spansOf, withRestored } from "../../../support/backup/moments.js";
@@ -85,7 +85,7 @@ test("with default settings a kill loses at most 10 s, and an idle program uploa
     JSON.stringify({ ...SMALL, "backup.continuous": shop.target }),
   );
   await reaches(shop.target);
-  const log = new LogTarget(backupPlace(shop.target));
+  const log = new LogTarget(backupLocation(shop.target));
   await eventually("the log knows of the base", async () => !(await log.end()).head?.isBeforeBase);
   // A segment can be read a moment before its temporary name is removed.
   await eventually("its upload has ended", async () => !shop.files().some((name) => name.endsWith(".tmp")));

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { backupPlace } from "../../../../src/engine/external_storage/index.js";
+import { backupLocation } from "../../../../src/engine/external_storage/index.js";
 import { isRestoredAfter } from "../../../../src/format/region/index.js";
 import { type Client, open } from "../../../../src/open/index.js";
 import { verifiedBackup } from "../../../../src/tools/backup/index.js";
@@ -59,7 +59,7 @@ function tomlFile(target: string, top = "", storage = ""): string {
 async function clusterIdOf(db: Client): Promise<bigint> {
   const folder = newDir();
   await db.backup(folder);
-  return BigInt((await verifiedBackup(backupPlace(folder))).clusterId);
+  return BigInt((await verifiedBackup(backupLocation(folder))).clusterId);
 }
 
 test("an empty directory takes the newest moment, the key mode and a new cluster id, and only once", async () => {

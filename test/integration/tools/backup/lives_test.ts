@@ -12,7 +12,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Prng } from "../../../../src/base/index.js";
-import { backupPlace } from "../../../../src/engine/external_storage/index.js";
+import { backupLocation } from "../../../../src/engine/external_storage/index.js";
 import { type Client, open } from "../../../../src/open/index.js";
 import { filesOf } from "../../../../src/tools/backup/log/generations.js";
 import { backedUp, type Config, done, spansOf, withRestored } from "../../../support/backup/moments.js";
@@ -198,7 +198,7 @@ class RealLife {
 
   private async loss(): Promise<void> {
     const { generation = 1 } = (await spansOf(this.target)).findLast(({ isBranch }) => !isBranch) ?? {};
-    const { bases, log } = filesOf(backupPlace(this.target), generation);
+    const { bases, log } = filesOf(backupLocation(this.target), generation);
     const segment = async () => log.remove(this.prng.pick((await log.list()).slice(-3)));
     await this.prng.pick([segment, () => log.removeAll(), () => bases.removeAll()])();
     this.hasCause = true;

@@ -15,7 +15,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { JoinedCluster } from "../../../../bench/failover/support/joined.js";
 import { type Prng, utf8, utf8Decode } from "../../../../src/base/index.js";
-import { backupPlace } from "../../../../src/engine/external_storage/index.js";
+import { backupLocation } from "../../../../src/engine/external_storage/index.js";
 import { methodInfo } from "../../../../src/format/pb/index.js";
 import { callUnary, openChannel } from "../../../../src/pd_client/index.js";
 import { packChanges, SegmentBuilder } from "../../../../src/tools/backup/log/segment.js";
@@ -180,7 +180,7 @@ function checkMoment(target: string, then: SeenSnapshot): Promise<void> {
 
 /** Writes a segment again, with right sums but without its last change of an account. Returns the moment of that. */
 async function dropChange(bucket: Bucket, target: string, seen: readonly SeenSnapshot[]): Promise<SeenSnapshot> {
-  const log = new LogTarget(backupPlace(target));
+  const log = new LogTarget(backupLocation(target));
   const { marks } = await log.listBases();
   for (const number of (await log.numbers()).filter((it) => it > (marks.at(-1)?.number ?? 0)).reverse()) {
     const found = await log.reading(number, async (head, reader) => {

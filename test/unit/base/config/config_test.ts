@@ -156,7 +156,7 @@ const BAD: readonly (readonly [string, string, readonly string[]])[] = [
   [
     "names of certificates without certificates",
     '[security]\ncert-allowed-cn = ["client"]\n',
-    ["f.toml:2: security.cert-allowed-cn: clients are known by their certificates, which need " + "security.ca-path"],
+    ["f.toml:2: security.cert-allowed-cn: clients are known by their certificates, which need security.ca-path"],
   ],
   [
     "a soft limit above the hard one",

@@ -10,8 +10,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8 } from "../../../../src/base/index.js";
 import {
-  type BackupPlace,
-  backupPlace,
+  type BackupLocation,
+  backupLocation,
   parseLocation,
   type S3Location,
   S3Storage,
@@ -24,7 +24,7 @@ import { tmpDirInMemory } from "../../../support/tmp.js";
 const FAILED = { code: "RUTILE:ExternalStorage:Failed" };
 const PREFIX = "some/prefix/";
 
-async function bytesIn(place: BackupPlace, name: string): Promise<Buffer> {
+async function bytesIn(place: BackupLocation, name: string): Promise<Buffer> {
   const chunks: Uint8Array[] = [];
   for await (const chunk of (await place.stream(name)) ?? []) chunks.push(chunk);
   return Buffer.concat(chunks);
@@ -42,7 +42,7 @@ test("a listing has the names of its range in byte order, also if S3 ignores sta
   withBucket(async (bucket, { url }) => {
     const names = ["1", "10", "2", "B", "a", "a b", "a+", "\uff21", "😀"];
     for (const given of [tmpDirInMemory("place"), url]) {
-      const place = backupPlace(given, { key: randomBytes(32) }).below("log");
+      const place = backupLocation(given, { key: randomBytes(32) }).below("log");
       await place.make();
       for (const name of [...names].reverse()) await place.createNew(name, utf8(name));
       for (const ignores of [false, true]) {
@@ -60,12 +60,12 @@ test("a listing asks only for the pages of its range, unless they come out of or
   withBucket(async (bucket, { requests, url }) => {
     for (let i = 100; i < 200; i++) bucket.objects.set(`${PREFIX}${i}`, Buffer.of());
     bucket.pageKeys = 10;
-    assert.equal(await backupPlace(url).list({ after: "150", limit: 2 }), ["151", "152"]);
+    assert.equal(await backupLocation(url).list({ after: "150", limit: 2 }), ["151", "152"]);
     assert.is(requests.length, 2);
     bucket.serve = ({ request }) => (tokenOf(request.url) ? page(["a"]) : page(["c", "b"], 1));
-    assert.equal(await backupPlace(url).list({ limit: 2 }), ["a", "b"]);
+    assert.equal(await backupLocation(url).list({ limit: 2 }), ["a", "b"]);
     bucket.serve = ({ request }) => page(["a"], 1 + (tokenOf(request.url) % 2));
-    await rejects(backupPlace(url, { triesMax: 1 }).list(), /names no next one/);
+    await rejects(backupLocation(url, { triesMax: 1 }).list(), /names no next one/);
   }));
 
 test("a log of more than a million segments is listed, also in short pages", async () => {
@@ -87,7 +87,7 @@ test("a stream has the bytes of its file, for one request in 8 MiB", () =>
     const all = randomBytes(8 * MIB + 1);
     for (const given of [tmpDirInMemory("place"), url]) {
       for (const key of [undefined, randomBytes(32)]) {
-        const place = backupPlace(given, { key });
+        const place = backupLocation(given, { key });
         assert.is(await place.stream("missing"), undefined);
         for (const size of [0, 1, 300_000, all.length]) {
           await place.replace("a", all.subarray(0, size));
@@ -101,7 +101,7 @@ test("a stream has the bytes of its file, for one request in 8 MiB", () =>
 
 test("a stream is of one version of its object, and trusts no answer without a size", () =>
   withBucket(async (bucket, { url }) => {
-    const place = backupPlace(url);
+    const place = backupLocation(url);
     bucket.objects.set(`${PREFIX}a`, Buffer.alloc(8 * MIB + 1));
     bucket.serve = ({ apply }) => {
       const reply = apply();
@@ -124,7 +124,7 @@ test("64 streams are under way at once", () =>
       if (held.length === 64) for (const answer of held) answer();
       return undefined;
     };
-    const place = backupPlace(url);
+    const place = backupLocation(url);
     const texts = await Promise.all(Array.from({ length: 64 }, () => textIn(place, "a")));
     assert.equal(texts, Array(64).fill("text"));
   }));
@@ -134,7 +134,7 @@ test("a 501 for If-None-Match is remembered by all folders of a place", () =>
     let refused = 0;
     bucket.serve = ({ apply, request }) =>
       request.headers["if-none-match"] && ++refused ? refusal(501, "NotImplemented") : apply();
-    const place = backupPlace(url);
+    const place = backupLocation(url);
     for (const name of ["log", "bases", "log/more"]) assert.ok(await place.below(name).createNew("a", utf8("first")));
     assert.not.ok(await place.below("log").createNew("a", utf8("second")));
     assert.equal([refused, await textIn(place, "log/a")], [1, "first"]);
@@ -142,7 +142,7 @@ test("a 501 for If-None-Match is remembered by all folders of a place", () =>
 
 test("keys that may not delete are refused at once, and still store files", () =>
   withBucket(async (bucket, { requests, url }) => {
-    const place = backupPlace(url);
+    const place = backupLocation(url);
     const deletions = (): number => requests.splice(0).filter((it) => /^DELETE/.test(it)).length;
     for (const reply of [refusal(403, "AccessDenied"), { status: 403 }, refusal(405, "No")]) {
       let refused = ["delete", "abort"];
@@ -161,7 +161,7 @@ test("keys that may not delete are refused at once, and still store files", () =
 
 test("a folder fails with typed errors", async () => {
   const folder = tmpDirInMemory("place");
-  const place = backupPlace(folder);
+  const place = backupLocation(folder);
   mkdirSync(join(folder, "inner"));
   writeFileSync(join(folder, "file"), "");
   await rejects(place.remove("inner"), { ...FAILED, message: /cannot remove .*inner/ });

@@ -10,7 +10,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type Timers, utf8 } from "../../../../src/base/index.js";
 import {
-  backupPlace,
+  backupLocation,
   openStorage,
   parseLocation,
   type S3Location,
@@ -59,7 +59,7 @@ for (const [name, variablesOf] of Object.entries(ROLES)) {
   test(`the role of ${name} signs, and one look-up replaces a token that S3 finds expired`, () =>
     withAccount(async (account) => {
       Object.assign(process.env, variablesOf(account));
-      const place = backupPlace(account.url, { triesMax: 1 });
+      const place = backupLocation(account.url, { triesMax: 1 });
       const many = (work: (name: string) => Promise<unknown>) =>
         Promise.all(Array.from({ length: 8 }, (_, i) => work(`${i}`)));
       await many((file) => place.below("log").createNew(file, utf8("text")));
@@ -76,7 +76,7 @@ test("a token is replaced when it expires, without a refused request", () =>
   withAccount(async (account) => {
     Object.assign(process.env, container(account));
     account.lifeMs = 1000;
-    const place = backupPlace(account.url);
+    const place = backupLocation(account.url);
     await eventually("a later token signs", async () => {
       await place.list();
       return account.signers.at(-1) !== "ROLE1";
@@ -88,7 +88,7 @@ test("a profile is read again when its keys are refused, and no message shows th
   withAccount(async ({ url, valid }) => {
     const file = fileWith(profile("default", "FIRST"));
     process.env.AWS_SHARED_CREDENTIALS_FILE = file;
-    const place = backupPlace(url);
+    const place = backupLocation(url);
     valid.add("FIRST");
     await place.list();
     valid.clear();
@@ -105,7 +105,7 @@ test("keys of the URL come first, then those of the environment, and neither ask
       AWS_SECRET_ACCESS_KEY: "secret",
     });
     for (const query of ["&access-key=OF_URL&secret-access-key=secret", ""])
-      await rejects(backupPlace(account.url + query).list(), /ExpiredToken/);
+      await rejects(backupLocation(account.url + query).list(), /ExpiredToken/);
     assert.equal([account.signers, account.asked], [["OF_URL", "OF_ENV"], []]);
   }));
 
@@ -114,7 +114,7 @@ test("an open bucket gets unsigned requests, and nobody is asked for keys", () =
     Object.assign(process.env, instance(account));
     process.env.AWS_SHARED_CREDENTIALS_FILE = fileWith(profile("default", "MINE"));
     account.valid.add("");
-    const place = backupPlace(account.url);
+    const place = backupLocation(account.url);
     await place.createNew("a", utf8("text"));
     assert.is(await textIn(place, "a"), "text");
     assert.equal([new Set(account.signers), account.asked], [new Set([""]), []]);
@@ -133,10 +133,10 @@ test("without keys, the refusal says what was tried; a later request tries again
   withAccount(async (account) => {
     const code = "RUTILE:ExternalStorage:Failed";
     const message = /AccessDenied.*had no credentials; AWS's provider has no credentials for this machine/;
-    await rejects(backupPlace(account.url).list(), { code, message });
+    await rejects(backupLocation(account.url).list(), { code, message });
     const file = fileWith("");
     Object.assign(process.env, { AWS_PROFILE: "late", AWS_SHARED_CREDENTIALS_FILE: file });
-    const place = backupPlace(account.url);
+    const place = backupLocation(account.url);
     await rejects(place.list(), /no credentials for AWS_PROFILE/);
     account.valid.add("LATE");
     fileWith(profile("late", "LATE"), file);
@@ -147,7 +147,7 @@ test("a right that a role lacks is refused at once, without a look-up", () =>
   withAccount(async (account) => {
     Object.assign(process.env, container(account));
     account.denied = "delete";
-    await rejects(backupPlace(account.url).remove("a"), /AccessDenied: no; check the credentials/);
+    await rejects(backupLocation(account.url).remove("a"), /AccessDenied: no; check the credentials/);
     assert.equal([account.signers, account.issued], [["ROLE1"], 1]);
   }));
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ToolError } from "../../../../src/base/index.js";
-import { BackupKeyError, backupPlace, readBackupKey } from "../../../../src/engine/external_storage/index.js";
+import { BackupKeyError, backupLocation, readBackupKey } from "../../../../src/engine/external_storage/index.js";
 import { tmpDirInMemory } from "../../../support/tmp.js";
 
 const CHUNK = 256 * 1024;
@@ -13,7 +13,7 @@ const STORED_CHUNK = CHUNK + 16;
 const HEAD = 55;
 const key = Buffer.from("ff".repeat(16) + "01".repeat(16), "hex");
 const folder = tmpDirInMemory("sealed");
-const place = backupPlace(folder, { key });
+const place = backupLocation(folder, { key });
 
 async function read(name: string): Promise<Buffer> {
   const file = await place.input(name);
@@ -83,7 +83,7 @@ test("damage at the start of a file is not blamed on the key, and a wrong key is
       damaged.push(flipped(at, at + 1), stored.subarray(0, at), ...fills);
     }
     for (const bytes of damaged) assert.is(await verdictOn(bytes), "file: is damaged");
-    await backupPlace(folder, { key: randomBytes(32) }).replace("a", randomBytes(length));
+    await backupLocation(folder, { key: randomBytes(32) }).replace("a", randomBytes(length));
     const foreign = readFileSync(join(folder, "a"));
     assert.is(await verdictOn(foreign), "key: was encrypted with another key");
   }

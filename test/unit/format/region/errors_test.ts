@@ -28,7 +28,7 @@ import {
 import { regionErrorToProto } from "../../../../src/store/server/error_map.js";
 
 const REGION = { ...initialRegion(1, 7, 8), startKey: Uint8Array.of(0xa0) };
-const FULL = "propose failed: tikv disk full, cmd diskFullOpt=AllowedOnAlmostFull, " + "leader diskUsage=AlreadyFull";
+const FULL = "propose failed: tikv disk full, cmd diskFullOpt=AllowedOnAlmostFull, leader diskUsage=AlreadyFull";
 
 /** Error, text, and the field of errorpb.Error that says it. */
 const CASES: Readonly<Record<RegionError["kind"], readonly [RegionError, string, string?]>> = {

@@ -2,7 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type Rule, ruleFromJson } from "../../../../src/pd/placement/index.js";
-import { fitRegion, fitsPlace, isPlaced, NO_PLACEMENT, type Placement } from "../../../../src/pd/schedule/index.js";
+import { fitRegion, fitsConstraints, isPlaced, NO_PLACEMENT, type Placement } from "../../../../src/pd/schedule/index.js";
 import { type RegionSpec, ScheduleFixture, stepsOf } from "../../../support/pd/schedule.js";
 
 function rule(id: string, more: object = {}): Rule {
@@ -146,7 +146,7 @@ test("balance moves a replica only to where its rule allows it, and leaders to w
   const region = fixture.region(1, { peers: "1 2 4" });
   const stores = fixture.basic.getStores();
   const may = (from: number, to: number): boolean =>
-    fitsPlace(fixture.context, region, stores[from - 1] as never, stores[to - 1] as never);
+    fitsConstraints(fixture.context, region, stores[from - 1] as never, stores[to - 1] as never);
   assert.equal([may(2, 5), may(2, 3), may(1, 5), may(1, 2)], [true, false, false, false]);
   const led = cluster(LED);
   for (let id = 1; id <= 9; id++) led.region(id, { peers: "1 2 3" });

@@ -10,7 +10,7 @@ import { keyFromRaw } from "../../../../src/format/codec/index.js";
 import { methodsOf, pdpb, type ServiceName } from "../../../../src/format/pb/index.js";
 import { clientBarrierId } from "../../../../src/format/region/index.js";
 import { GC_BARRIERS_MAX, type GcState, setBarrier } from "../../../../src/pd/gc/index.js";
-import { Admitter } from "../../../../src/rpc/access/admit.js";
+import { Authorizer } from "../../../../src/rpc/access/authorizer.js";
 import { AccessRules } from "../../../../src/rpc/access/index.js";
 import { httpNeed, needOf } from "../../../../src/rpc/access/needs.js";
 import { onEverything } from "../../../../src/rpc/access/rules.js";
@@ -179,7 +179,7 @@ test("no two clients share a barrier, and together they leave room for others", 
     { name: "reader", tokenHash: "b" },
   ].map((subject) => {
     const request = pdpb.UpdateServiceGCSafePointRequest.create({ serviceId: utf8("x"), TTL: 60 });
-    new Admitter(rules, subject, undefined).admit("pdpb.PD", "UpdateServiceGCSafePoint", request);
+    new Authorizer(rules, subject, undefined).authorize("pdpb.PD", "UpdateServiceGCSafePoint", request);
     return Buffer.from(request.serviceId).toString();
   });
   assert.equal(ids, ["x (of reader)", "x (of writer)", "x (of token 1)", "x (of token 2)"]);

@@ -15,7 +15,7 @@ import {
   IpcServer,
   readOwnerFile,
   SocketPipe,
-  type Way,
+  type IpcTarget,
 } from "../../../../src/rpc/ipc/index.js";
 import { UNAUTHENTICATED_MAX } from "../../../../src/rpc/ipc/ipc_server.js";
 import { OWNER_FILE, socketPath, socketScope, writeOwnerFile } from "../../../../src/rpc/ipc/owner_file.js";
@@ -41,7 +41,7 @@ async function openIpcServer(dir = tmpDir("ipc")) {
 }
 
 /** Returns "in" if the echo behind the IPC server answers, else why not. */
-async function visit(way: Way): Promise<string> {
+async function visit(way: IpcTarget): Promise<string> {
   const entry = await new IpcClient(way).enter("link");
   if (!entry.ok) return entry.error;
   assert.equal(entry.value.owner, owner);

@@ -111,7 +111,7 @@ const ROWS: { readonly [K in TxnError["kind"]]: readonly [TxnError & { kind: K }
   pessimisticLockNotFound: [
     { kind: "pessimisticLockNotFound", startTs: 1n, key: KEY, reason: "lockMissingAmendFail" },
     {
-      abort: mvcc("PessimisticLockNotFound { start_ts: TimeStamp(1), key: [107], " + "reason: LockMissingAmendFail }"),
+      abort: mvcc("PessimisticLockNotFound { start_ts: TimeStamp(1), key: [107], reason: LockMissingAmendFail }"),
     },
   ],
   pessimisticLockRolledBack: [
@@ -191,7 +191,7 @@ const ROWS: { readonly [K in TxnError["kind"]]: readonly [TxnError & { kind: K }
   gcTooEarly: [
     { kind: "gcTooEarly", startTs: 5n, gcSafePoint: 9n },
     {
-      abort: "GC life time is shorter than transaction duration, " + "transaction starts at 5, GC safe point is 9",
+      abort: "GC life time is shorter than transaction duration, transaction starts at 5, GC safe point is 9",
     },
   ],
   invalidRequest: [

@@ -131,7 +131,7 @@ test("a full disk refuses puts, lets deletes pass, and heals without a restart",
         "store ids [1], errmsg propose failed: tikv disk full, " +
         "cmd diskFullOpt=AllowedOnAlmostFull, leader diskUsage=AlreadyFull",
       storeIds: [1],
-      reason: "propose failed: tikv disk full, " + "cmd diskFullOpt=AllowedOnAlmostFull, leader diskUsage=AlreadyFull",
+      reason: "propose failed: tikv disk full, cmd diskFullOpt=AllowedOnAlmostFull, leader diskUsage=AlreadyFull",
     });
     const bytes = new WriteBatchBuilder();
     bytes.put("default", utf8("zb"), utf8("1"));

@@ -3,7 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, GIB, HOUR_MS, Prng, toHex } from "../../../../src/base/index.js";
 import type { LoggedChange } from "../../../../src/client/internal.js";
-import { backupPlace } from "../../../../src/engine/external_storage/index.js";
+import { backupLocation } from "../../../../src/engine/external_storage/index.js";
 import { composeTs } from "../../../../src/format/codec/index.js";
 import { pauseMs, wantsBase } from "../../../../src/tools/backup/continuous/rules/base_times.js";
 import { oldestNeeded } from "../../../../src/tools/backup/continuous/rules/retention.js";
@@ -37,7 +37,7 @@ test("the pairs of a moment are those of a map, however little memory there is",
   for (const seed of seedsFrom(0, 8)) {
     const prng = new Prng(BigInt(seed));
     const key = seed % 2 === 0 ? undefined : new Uint8Array(32).fill(seed);
-    const target = new LogTarget(backupPlace(tmpDirInMemory("log"), { key }));
+    const target = new LogTarget(backupLocation(tmpDirInMemory("log"), { key }));
     await target.log.make();
     const at = BigInt(prng.range(100, 400));
     const model = new Map<string, LoggedChange>();

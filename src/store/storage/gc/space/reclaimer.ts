@@ -23,7 +23,7 @@ import {
 import type { Engine, TableFiles, TableSample } from "../../../../engine/index.js";
 import type { JobScheduler } from "../../../jobs/index.js";
 import type { RegionRouter } from "../../../raftstore/index.js";
-import { DeathWatch } from "./deaths.js";
+import { GarbageWatch } from "./garbage_watch.js";
 import { effortOf, planCompaction, roomFor } from "./plan.js";
 import type { RawLeftovers } from "./raw_leftovers.js";
 import { sumByRegion } from "./regions.js";
@@ -78,7 +78,7 @@ export class SpaceReclaimer {
   private pass: Promise<unknown> = Promise.resolve();
   /** The engine's written bytes at the end of the last round, and that time. */
   private lastRound: { readonly written: number; readonly atMs: number };
-  private readonly deaths = new DeathWatch();
+  private readonly garbage = new GarbageWatch();
   private readonly stopObserving: () => void;
   private surveyDueMs = 0;
   private settledAtMs = 0;
@@ -93,7 +93,7 @@ export class SpaceReclaimer {
   ) {
     const { clock, leftovers, metrics } = deps;
     this.lastRound = { written: 0, atMs: clock.monotonicMs() };
-    this.stopObserving = deps.engine.observeWrites(this.deaths);
+    this.stopObserving = deps.engine.observeWrites(this.garbage);
     this.survey = new TableSurvey({
       ...deps,
       hiddenFrom: (...stored) => leftovers.hiddenFrom(...stored),
@@ -172,7 +172,7 @@ export class SpaceReclaimer {
     const { clock } = this.deps;
     const startMs = clock.monotonicMs();
     let refreshMs = 0;
-    if (startMs >= this.surveyDueMs && (this.deaths.take() || this.passAwaitsSurvey)) {
+    if (startMs >= this.surveyDueMs && (this.garbage.take() || this.passAwaitsSurvey)) {
       this.passAwaitsSurvey = false;
       const { deadBytes } = this.survey;
       await this.survey.refresh(startMs);

@@ -21,7 +21,7 @@ import {
   type TableSample,
   type TableSpan,
 } from "../../../../../src/engine/index.js";
-import { DeathWatch } from "../../../../../src/store/storage/gc/space/deaths.js";
+import { GarbageWatch } from "../../../../../src/store/storage/gc/space/garbage_watch.js";
 import { ManualCompaction } from "../../../../../src/store/storage/gc/space/manual.js";
 import { SpaceReclaimer } from "../../../../../src/store/storage/gc/space/reclaimer.js";
 import { FakeClock } from "../../../../support/time/fake_clock.js";
@@ -191,8 +191,8 @@ test("an operator's compaction goes in pieces, needs room, and ends when it is g
 
 test("the store's own records make no new survey, and any other write makes one", async () => {
   const { engine } = new Rig(FILES, []);
-  const deaths = new DeathWatch();
-  engine.observeWrites(deaths);
+  const garbage = new GarbageWatch();
+  engine.observeWrites(garbage);
   for (const [cf, kind, mayKill] of [
     ["raft", "put", false],
     ["raft", "delete", true],
@@ -202,7 +202,7 @@ test("the store's own records make no new survey, and any other write makes one"
     const batch = engine.newWriteBatch();
     batch[kind](cf, utf8("a"), utf8("b"));
     await engine.write(batch, { sync: false });
-    assert.equal([deaths.take(), deaths.take()], [mayKill, false], `${kind} in ${cf}`);
+    assert.equal([garbage.take(), garbage.take()], [mayKill, false], `${kind} in ${cf}`);
   }
 });
 

@@ -5,14 +5,14 @@ import { breaksIsolation, type FilterContext } from "./filters.js";
 import { fitRegion, isPlaced, type ReplicaRule, ruleAllows, rulesFor } from "./placement.js";
 
 /** What the stores of some replicas must be like. */
-export interface Place {
+export interface ReplicaConstraints {
   readonly locationLabels: readonly string[];
   readonly isolationLevel: string;
   /** Returns whether a store may hold such a replica at all. */
   allows(store: StoreInfo): boolean;
 }
 
-export function placeOfRule(rule: ReplicaRule): Place {
+export function constraintsOfRule(rule: ReplicaRule): ReplicaConstraints {
   const { isolationLevel, locationLabels } = rule;
   return { isolationLevel, locationLabels, allows: (store) => ruleAllows(rule, store) };
 }
@@ -21,24 +21,24 @@ export function placeOfRule(rule: ReplicaRule): Place {
  * Returns the place of the replica on a store, and the replicas beside it that count for isolation;
  * undefined if no rule wants it.
  */
-export function placeBeside(
+export function constraintsBeside(
   context: FilterContext,
   region: RegionInfo,
   storeId: Id,
-): { readonly place: Place; readonly others: readonly PeerInfo[] } | undefined {
+): { readonly place: ReplicaConstraints; readonly others: readonly PeerInfo[] } | undefined {
   const { fits } = fitRegion(context, region, rulesFor(context.cluster, region.meta));
   const own = fits.find(({ peers }) => peers.some((peer) => peer.storeId === storeId));
   const others = own?.peers.filter((peer) => peer.storeId !== storeId) ?? [];
-  return own && { place: placeOfRule(own.rule), others };
+  return own && { place: constraintsOfRule(own.rule), others };
 }
 
 /**
  * Returns whether the replica on `from` may move to `to` for balance: `to` holds none, and the region
  * is placed as well there.
  */
-export function fitsPlace(context: FilterContext, region: RegionInfo, from: StoreInfo, to: StoreInfo): boolean {
+export function fitsConstraints(context: FilterContext, region: RegionInfo, from: StoreInfo, to: StoreInfo): boolean {
   if (storePeer(region.meta, to.meta.id) !== undefined) return false;
-  const found = placeBeside(context, region, from.meta.id);
+  const found = constraintsBeside(context, region, from.meta.id);
   if (found === undefined || !found.place.allows(to)) return false;
   const { place } = found;
   const others = found.others.flatMap(({ storeId }) => context.cluster.basic.getStore(storeId) ?? []);

@@ -11,7 +11,7 @@ import { lock, type Output, openOutput, unlock } from "./part_file.js";
 import { S3Storage } from "./s3.js";
 import type { BegunObject } from "./s3_reads.js";
 import { sealed } from "./sealed.js";
-import type { BackupPlace, InputFile } from "./types.js";
+import type { BackupLocation, InputFile } from "./types.js";
 import { parseLocation } from "./url.js";
 
 /** Bytes of one request for a part of an object, and of the pieces in which they are passed on. */
@@ -21,7 +21,7 @@ const CHUNK_BYTES = MIB / 4;
 /** What a kill may leave of a file that `createNew` was writing. */
 const UNFINISHED = /\.[0-9a-f-]{36}\.tmp$/;
 
-export interface PlaceOptions {
+export interface LocationOptions {
   /** Encrypts what is written, and authenticates what is read. */
   readonly key?: Uint8Array | undefined;
   /** Estimates the largest file. */
@@ -62,7 +62,7 @@ async function* chunksOfFile(path: string): AsyncGenerator<Uint8Array> {
   }
 }
 
-function inFolder(folder: string): BackupPlace {
+function inFolder(folder: string): BackupLocation {
   const pathOf = (name?: string): string => (name === undefined ? folder : join(folder, name));
   const make = async (): Promise<void> => {
     const made = await mkdir(folder, { recursive: true });
@@ -75,7 +75,7 @@ function inFolder(folder: string): BackupPlace {
   };
   const remove = (name: string): Promise<void> =>
     onFile("remove", pathOf(name), () => rm(pathOf(name), { force: true }));
-  const list: BackupPlace["list"] = async (range = {}) =>
+  const list: BackupLocation["list"] = async (range = {}) =>
     namesIn((await onFile("list", folder, () => unlessMissing(readdir(folder)))) ?? [], range);
   return {
     pathOf,
@@ -121,7 +121,7 @@ async function* chunksOfObject({ file, first }: BegunObject): AsyncGenerator<Uin
 }
 
 /** `cancel` ends the requests of `storage`. */
-function inS3(storage: S3Storage, cancel: AbortController, options: PlaceOptions): BackupPlace {
+function inS3(storage: S3Storage, cancel: AbortController, options: LocationOptions): BackupLocation {
   const { fileBytesMax = async () => 0 } = options;
   let expectedBytes: number | undefined;
   const output = async <S>(name: string): Promise<Output<S>> => {
@@ -168,7 +168,7 @@ function inS3(storage: S3Storage, cancel: AbortController, options: PlaceOptions
 }
 
 /** Takes a path, local://… or s3://…. It touches nothing yet. */
-export function backupPlace(given: string, options: PlaceOptions = {}): BackupPlace {
+export function backupLocation(given: string, options: LocationOptions = {}): BackupLocation {
   const location = parseLocation(given);
   const { key, triesMax } = options;
   if (location.kind === "local") return sealed(inFolder(location.path), key);
@@ -178,7 +178,7 @@ export function backupPlace(given: string, options: PlaceOptions = {}): BackupPl
 }
 
 /** Returns the text of a small file, or undefined if there is none. */
-export async function textIn(place: BackupPlace, name: string): Promise<string | undefined> {
+export async function textIn(place: BackupLocation, name: string): Promise<string | undefined> {
   const file = await place.stream(name);
   if (file === undefined) return undefined;
   const chunks: Uint8Array[] = [];

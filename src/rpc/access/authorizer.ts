@@ -26,14 +26,14 @@ export interface StoreFacts {
 }
 
 /** The request that the service gets, or why it gets none. */
-export type Admission = Result<object, string>;
+export type AccessDecision = Result<object, string>;
 
 /** A client that has gone holds GC back no longer than this. */
 const BARRIER_TTL_MAX_SECONDS = 86_400n;
 
 type Resolving = kvrpcpb.ResolveLockRequest | kvrpcpb.PessimisticRollbackRequest;
 
-export class Admitter {
+export class Authorizer {
   constructor(
     private readonly rules: AccessRules,
     private readonly subject: Subject,
@@ -41,7 +41,7 @@ export class Admitter {
   ) {}
 
   /** Returns a promise only where the store has to be asked. Narrows `request` in place. */
-  admit(service: string, method: string, request: object): Admission | Promise<Admission> {
+  authorize(service: string, method: string, request: object): AccessDecision | Promise<AccessDecision> {
     const refusal = this.refusal(needOf(service, method, request));
     if (refusal !== undefined) {
       const isResolving = method === "KvResolveLock" || method === "KVPessimisticRollback";
@@ -74,7 +74,7 @@ export class Admitter {
     return Object.assign(request, { currentTs, verifyIsPrimary: true });
   }
 
-  private ownBarrierOnly(request: pdpb.UpdateServiceGCSafePointRequest): Admission {
+  private ownBarrierOnly(request: pdpb.UpdateServiceGCSafePointRequest): AccessDecision {
     if (toBigInt(request.TTL) > BARRIER_TTL_MAX_SECONDS) {
       return err(
         `permission denied: without the right "admin" for all keys, a GC barrier lasts at most ` +
@@ -91,7 +91,7 @@ export class Admitter {
    * those that the sender may write; a client that meets a further lock asks again. Returns undefined
    * for any other request, and for a sender who may write nothing.
    */
-  private ownLocksOnly(request: Resolving): Promise<Admission> | undefined {
+  private ownLocksOnly(request: Resolving): Promise<AccessDecision> | undefined {
     const { rules, store, subject } = this;
     const startTs = toBigInt(request.startVersion);
     if (store === undefined || request.keys.length > 0 || startTs === 0n) return undefined;

@@ -1,7 +1,7 @@
 /** Notices the writes by which data can die. Even an idle store overwrites its own small records now and then. */
 import { type BatchRecords, CF_PREFIX, type WriteObserver } from "../../../../engine/index.js";
 
-export class DeathWatch implements WriteObserver {
+export class GarbageWatch implements WriteObserver {
   private isRunning = false;
   private hasEnded = false;
 

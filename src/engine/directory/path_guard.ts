@@ -19,7 +19,7 @@ export function identityOf(path: string): string {
   return `${dev}:${ino}`;
 }
 
-export class DirectoryPlace {
+export class DirectoryPathGuard {
   private readonly lockFile: string;
   private readonly identity: string | undefined;
 
@@ -53,7 +53,7 @@ export class DirectoryPlace {
 }
 
 /** Returns a port whose syncs neither begin nor succeed after a `loss`. */
-export function inPlaceOnly(port: WritePort, loss: DirectoryPlace["loss"]): WritePort {
+export function guardedByPath(port: WritePort, loss: DirectoryPathGuard["loss"]): WritePort {
   const mustBeInPlace = (): void => {
     const error = loss();
     if (error !== undefined) throw error;
