@@ -6,6 +6,16 @@
  *   PrepareMerge applied → checkMerge, at ticks ─▶ CommitMerge proposed by the target's leader
  *   CommitMerge committed → the target's delegate waits ─▶ "catchUp" → this peer applies its log and
  *   stops ─▶ CommitMerge applied, with this peer's tombstone ─▶ "merged" → its log is deleted
+ *
+ * Two properties are kept here:
+ * - A merge is never both committed and rolled back, which would leave two regions serving the same keys. The two
+ *   commands are in different logs, so Raft does not order them. But CommitMerge takes effect only at the target's
+ *   epoch that PrepareMerge names, and the source rolls back only with proof that the target left that epoch without
+ *   it.
+ * - This peer exists as long as the target on this store may still apply CommitMerge. Destroying it earlier would
+ *   delete data that the target is about to own.
+ *
+ * Both assume that the target's delegate, which applies its log, waits at CommitMerge until this peer has stopped.
  */
 import { assert, majorityOf } from "../../../base/index.js";
 import { PEER_ROLE, type PeerInfo, type Region } from "../../../format/region/index.js";
@@ -29,7 +39,7 @@ type TargetHere = "behind" | "asExpected" | "passed";
 /** Goes on with a prepared merge; called at ticks of merge-check-tick-interval. */
 export function checkMerge(peer: Peer, ctx: PeerContext): void {
   const { prepared, takenBy } = peer.merge;
-  // The target has found this peer already.
+  // The target here is waiting at a committed CommitMerge, so there is nothing left to propose or to roll back.
   if (ctx.meta.catchUps.has(peer.regionId)) return;
   if (takenBy !== undefined) {
     checkTaken(peer, ctx, takenBy);
@@ -47,10 +57,11 @@ function targetHere(ctx: PeerContext, target: Region): TargetHere {
     if (isEpochStale(target, local.region)) return "passed";
     return isEpochStale(local.region, target) ? "behind" : "asExpected";
   }
-  // A split that this store has not applied yet may still create it.
+  // A missing target has not necessarily left: a split that this store has not applied yet may still create it.
   const state = readRegionLocalState(ctx.port.engine, target.id);
   if (state?.state !== PEER_STATE.Tombstone) return "behind";
   const idOf = ({ peers }: Region): number => peers.find(({ storeId }) => storeId === ctx.storeId)?.id ?? 0;
+  // Peer ids ascend. A tombstone with a lower id is that of an earlier replica, and the expected one is yet to come.
   return idOf(state.region) >= idOf(target) ? "passed" : "behind";
 }
 
@@ -61,6 +72,8 @@ function askTarget(peer: Peer, ctx: PeerContext, merge: MergeState): void {
   if (local?.isLeader !== true) return;
   const entries = entriesOf(peer, minIndex, commit);
   const command: AdminCommand = { kind: "commitMerge", source: peer.region, commit, entries };
+  // The header has the epoch that PrepareMerge names. So a proposal that is delayed until after a rollback is refused,
+  // and so is a duplicate, because the first one raises the version. The next tick repeats a lost one.
   const { id: regionId, confVer, version } = target;
   const { peerId, self } = local;
   const header = { regionId, confVer, version, peerId, storeId: self.storeId, term: 0n };
@@ -87,6 +100,10 @@ function wantRollback(peer: Peer, ctx: PeerContext, { commit, target }: MergeSta
   const voters = region.peers.filter(({ role }) => role !== PEER_ROLE.learner).map(idOfPeer);
   const votes = merge.countRollbackVotes(voters);
   if (votes < majorityOf(voters.length)) return;
+  // A majority alone is no proof. A vote only says that the target on that store has changed or is gone, and it may
+  // have skipped CommitMerge by a snapshot or by its removal. The votes of all are proof: had the merge happened, some
+  // voter of the target would have applied it from the log, and the source peer there would have stopped without
+  // voting.
   if (votes < voters.length && !isSurelyUnmerged(peer, ctx, target)) return;
   ctx.logger.info("merge is rolled back", { region_id: peer.regionId, target_id: target.id });
   const { id: regionId, confVer, version } = region;
@@ -100,9 +117,10 @@ function idOfPeer({ id }: PeerInfo): number {
 }
 
 /**
- * Whether the target has changed without the merge. A target that reached its epoch by a snapshot
- * does not know: the merge may be in the part of the log that it skipped. It is known if the target
- * here has followed the log since before, or by the version, which a merge raises above the source's.
+ * Whether the target here, which has passed the expected epoch, did so without the merge. Either fact proves it:
+ * - Its version is not above the source's. CommitMerge would have raised it above.
+ * - It has applied every entry since the expected epoch, skipping none by a snapshot. CommitMerge among them would have
+ *   stopped this peer.
  */
 function isSurelyUnmerged({ region }: Peer, ctx: PeerContext, target: Region): boolean {
   const local = ctx.peers.get(target.id);
@@ -111,8 +129,9 @@ function isSurelyUnmerged({ region }: Peer, ctx: PeerContext, target: Region): b
 }
 
 /**
- * Accepts another store's report that `target` has taken over this region. The target here may
- * still need this peer: it waits for the target's log or snapshot, unless that has come already.
+ * Handles another store's report that `target`, given as it was before the merge, has taken over this region. This peer
+ * is destroyed only when the target here has passed that epoch. Until then the target may reach CommitMerge in its log
+ * and need this peer's data, so `checkMerge` repeats the check at each tick.
  */
 export function checkTaken(peer: Peer, ctx: PeerContext, target: Region): void {
   peer.merge.takenBy = target;
@@ -122,17 +141,19 @@ export function checkTaken(peer: Peer, ctx: PeerContext, target: Region): void {
 }
 
 /**
- * Handles that a newer region owns keys of this one. This one was split, which it will learn from its
- * log, or merged: then nobody is left to send it the log, but other stores know. If it was merged into
- * a region that is yet to be created here, from a snapshot, it is in the way.
+ * Called when a newer region claims keys of this one. If this one was split, it will learn that from its log. If it was
+ * merged, no peer may be left to send the log, so it asks the other stores. If it was merged into a region that has no
+ * replica here yet, it destroys itself, because its range blocks the creation of that replica.
  */
 export function onOverlapped(peer: Peer, ctx: PeerContext, by: Overlapping): void {
   if (!peer.isActive || !peer.storage.isInitialized || by.version <= peer.region.version) return;
   const { takenBy } = peer.merge;
   if (takenBy?.id === by.id) {
     const isHere = ctx.peers.get(by.id)?.storage.isInitialized === true;
+    // In each of these cases the target may run here from a state before the merge, and then needs this peer.
     if (isHere || ctx.meta.creates.isSplitting(by.id) || by.version <= takenBy.version) return;
-    // From now on no split creates it as it was before the merge.
+    // Destruction is asynchronous, so record this first. Otherwise a split or a delayed snapshot could meanwhile create
+    // the target as it was before the merge, and it would reach CommitMerge without a source.
     ctx.meta.noteTaken(takenBy);
     destroyWhenApplied(peer, ctx, undefined);
     return;
@@ -141,8 +162,9 @@ export function onOverlapped(peer: Peer, ctx: PeerContext, by: Overlapping): voi
 }
 
 /**
- * Takes the entries that the target has found committed; called when it waits for this peer. While
- * a snapshot is being applied, the request waits.
+ * Appends and commits the entries that CommitMerge carries. That needs no leader: they come from a peer that had
+ * applied them. The request stays in `catchUps`, so if this peer has not started yet or is applying a snapshot, it is
+ * handled by another call afterwards.
  */
 export function onCatchUp(peer: Peer, ctx: PeerContext): void {
   const request = ctx.meta.catchUps.get(peer.regionId);
@@ -154,12 +176,15 @@ export function onCatchUp(peer: Peer, ctx: PeerContext): void {
 /** Stops this peer if its target waits and PrepareMerge is applied. */
 export function endIfCaughtUp(peer: Peer, ctx: PeerContext): void {
   const request = ctx.meta.catchUps.get(peer.regionId);
+  // If this peer stopped earlier, nobody would apply its remaining entries, and the target on this store would lack
+  // writes that the source has acknowledged.
   if (request === undefined || !peer.isActive || peer.applied < request.commit) return;
   const { prepared } = peer.merge;
   assert(
     prepared?.commit === request.commit && prepared.target.id === request.targetId,
     "a merge that was committed is not rolled back",
   );
+  // With this flag, stopping keeps the data and resumes the target, which writes the tombstone (peer/destroy.ts).
   peer.merge.isEnding = true;
   stopServing(peer, ctx);
 }

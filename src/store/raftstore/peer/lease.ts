@@ -1,13 +1,23 @@
 /**
- * The lease of a leader: the time (base/clock.ts) until which no other leader can
- * exist. Peers that answer a heartbeat refuse votes for an election timeout from then on. The lease
- * is shorter than that, and starts before the heartbeat was sent.
- * It ends sooner when the store of such a peer stops supporting this one (src/store/raftstore/liveness/README.md).
+ * The lease of a leader: the time (base/clock.ts) until which no other leader can be elected, so that this one may
+ * serve reads without asking a quorum.
+ *
+ * A follower that answers a heartbeat refuses votes for an election timeout, also across a restart. Once a quorum has
+ * answered a round of heartbeats, every election needs the vote of one of its members. The lease starts before that
+ * round was sent and is shorter than the timeout, so it ends before any of them votes. This assumes that the clocks'
+ * rates differ by less than that margin; their readings need not agree.
+ *
+ * A follower may vote earlier once its store considers the leader's store dead. Stores promise each other not to do so
+ * for a time, which is called support (src/store/raftstore/liveness/README.md). The lease ends with that support.
+ *
  * Pure: time is an argument.
  * Source: tikv raftstore/store/util.rs Lease; raft dissertation §6.4.1.
  *
- * Not here: when a leader must not use it (peer.ts): after a TimeoutNow in this term, while a
- * split is committed but not applied, and while a merge is prepared.
+ * The caller (peer.ts) must not use even a valid lease:
+ * - before it has applied an entry of its own term, because it may lack writes that its predecessor acknowledged;
+ * - after a TimeoutNow in this term, because followers vote for the target of a transfer at once;
+ * - while a split is committed but not applied, or a merge is prepared, because the leader of another region may
+ *   already accept writes to these keys.
  */
 import { assert } from "../../../base/index.js";
 import type { Neighbour } from "../liveness/neighbour.js";
@@ -47,10 +57,12 @@ export class PeerLease {
    * `beforeMs`.
    */
   onRound(round: number, beforeMs: number): void {
+    // The caller reports the same round again in later polls. Only the first report has a time from before it left.
     if (round <= this.newestRound) return;
     this.newestRound = round;
     const newest = this.starts.at(-1);
     assert(newest === undefined || newest.ms <= beforeMs, "rounds start one after the other");
+    // Dropping a start is safe: the round then counts from an earlier start, or renews nothing.
     if (this.starts.length < STARTS_MAX) this.starts.push({ round, ms: beforeMs });
   }
 
@@ -61,6 +73,8 @@ export class PeerLease {
   onConfirmed(round: number, renews: boolean, backers = NO_BACKERS): void {
     if (round <= this.confirmed) return;
     this.confirmed = round;
+    // Count from the sending of the round, not from now. A follower's timeout runs from when it got the heartbeat: if
+    // its answer was delayed for that long, it may have voted already.
     let startMs: number | undefined;
     while (this.starts.length > 0 && (this.starts[0] as Start).round <= round) {
       startMs = (this.starts.shift() as Start).ms;
@@ -68,6 +82,7 @@ export class PeerLease {
     // An emptied array keeps its room, in each of many idle regions.
     if (this.starts.length === 0) this.starts = [];
     if (startMs === undefined || !renews) return;
+    // A follower may be configured with a shorter election timeout than this store, so the shortest grant applies.
     this.untilMs_ = startMs + Math.min(this.maxMs, ...backers.map(({ leaseMaxMs }) => leaseMaxMs));
     this.startMs = startMs;
     this.backers = backers;
@@ -84,7 +99,10 @@ export class PeerLease {
     return true;
   }
 
-  /** Ends the lease immediately and forgets all rounds; a new term numbers its own. */
+  /**
+   * Ends the lease and forgets all rounds; called at each change of role. Each term numbers its own rounds, so those of
+   * an old term must not be compared with them.
+   */
   expire(): void {
     this.starts = [];
     this.newestRound = 0;
@@ -94,6 +112,8 @@ export class PeerLease {
 
   get untilMs(): number {
     let untilMs = this.untilMs_;
+    // Computed at each use, because support is extended or lapses independently of this region's heartbeats. Support
+    // that resumes after a gap does not revive a lease from before it: the follower may have voted in the gap.
     for (const backer of this.backers) untilMs = Math.min(untilMs, backer.backsUntilMs(this.startMs));
     return untilMs;
   }

@@ -1,14 +1,17 @@
 /**
- * What a store does before it stops, so that no region misses it. It serves all the while, and needs no PD.
+ * Moves the leaderships off a store that is about to stop, and waits until each of its regions has a working majority
+ * without it. The store keeps serving meanwhile, and needs no PD. Only availability depends on this file: transfers go
+ * through Raft, so stale information or a timeout costs no more than a crash of this store would.
  *
- * 1. Its replicas say in each answer that they cannot take over (Store.leave), so leaders refuse to transfer
- *    here. A leadership that was on its way already is accepted and passed on, because a leader whose order to
- *    campaign is ignored takes no writes for an election timeout.
- * 2. Each region gets a roll call: a read for which its leader, here or elsewhere, sends a round of heartbeats.
- *    That wakes the region, carries the answer of step 1, and lets a store that has just come back catch up.
- * 3. Each leadership goes to a voter that keeps up (successors.ts).
- * 4. A region is settled when another store leads it, and a majority keeps up without this store. It is given
- *    up as soon as too few of its voters stay.
+ * 1. Its replicas mark their Raft responses as unable to take over (Store.leave), so leaders refuse to transfer here. A
+ *    transfer that is already under way is accepted and the leadership passed on, because a leader whose TimeoutNow is
+ *    ignored takes no writes for an election timeout.
+ * 2. Each region gets a roll call: a read that bypasses the lease, so that its leader, here or elsewhere, sends
+ *    heartbeats. That wakes a hibernating region, delivers the mark of step 1, and lets a restarted store catch up.
+ * 3. Each leadership goes to a voter that keeps up: it knows a leader, has reached this replica's term, and has applied
+ *    nearly as far (successors.ts).
+ * 4. A region is settled when another store leads it, and a majority keeps up without this store. It is not waited for
+ *    if the stores that stay (those not down or stopping too) are no majority.
  */
 import type { Timers } from "../../../base/index.js";
 import { hasMajority, type PeerInfo } from "../../../format/region/index.js";
@@ -17,7 +20,7 @@ import type { Peer, Store } from "../../raftstore/index.js";
 import { ownHeader } from "./own_reads.js";
 import { Successor, type SuccessorDeps } from "./successors.js";
 
-/** The pause between rounds. Each looks at all regions, so it grows by 1 ms for each so many of them. */
+/** The pause between rounds. A round visits all regions, so the pause grows by 1 ms per REGIONS_PER_MS regions. */
 const ROUND_MS = 10;
 const REGIONS_PER_MS = 250;
 /**
@@ -25,9 +28,15 @@ const REGIONS_PER_MS = 250;
  * only make each take longer.
  */
 const WINDOW = 128;
-/** Over slow links the window would be too narrow: it widens so that all have begun in this share of the time. */
+/**
+ * Over slow links, WINDOW regions at a time would not finish within the time limit. So regions also start at a minimum
+ * rate, by which all have started after this share of the limit.
+ */
 const ADMISSION_SHARE = 0.4;
-/** After this time a region leaves its place in the window, and does with the voters that keep up by then. */
+/**
+ * After this time under one leader, a region no longer counts against WINDOW, so that stuck regions do not block the
+ * rest. It also stops waiting for its roll call and its preferred successor: any voter that keeps up will do.
+ */
 const PATIENCE_MS = 500;
 /** A roll call or a transfer without effect is repeated after this time. */
 const REPEAT_MS = 1000;
@@ -72,9 +81,11 @@ export class Handover {
     const { clock, store, timers } = this.deps;
     const beganMs = clock.monotonicMs();
     const ledBefore = countLeaders(store.delegates());
+    // Before any transfer or roll call: otherwise a new leader could transfer its region straight back.
     store.leave();
     for (;;) {
       this.nowMs = clock.monotonicMs();
+      // Settled regions are checked again, because an election or the stop of another store can unsettle them.
       const open = store.delegates().filter((peer) => this.needsWaiting(peer));
       if (open.length === 0 || this.nowMs >= beganMs + limitMs) {
         return { ledBefore, ledAfter: countLeaders(store.delegates()), unsettled: open.length };
@@ -83,13 +94,14 @@ export class Handover {
       const due = Math.floor((length * (this.nowMs - beganMs)) / (limitMs * ADMISSION_SHARE));
       const active = this.admit(open, due - this.handovers.size);
       for (const peer of active) this.advance(peer);
+      // Not awaited: a store that does not answer must not delay the transfers to the others.
       for (const successor of this.successors.values()) void successor.inquire(active);
       const pauseMs = ROUND_MS + Math.floor(length / REGIONS_PER_MS);
       await new Promise<void>((resolve) => timers.after(pauseMs, resolve));
     }
   }
 
-  /** Whether the other stores that count have a majority of the region without this one. */
+  /** Whether the other stores for which `counts` holds are a majority of the region. */
   private areMajority({ region, self }: Peer, counts: (other: Successor) => boolean): boolean {
     const has = (storeId: number): boolean => storeId !== self.storeId && counts(this.successorAt({ storeId }));
     return hasMajority(region, { has });
@@ -101,6 +113,7 @@ export class Handover {
     return successor;
   }
 
+  /** Returns the region's state, unless term or leader have changed: a new leader needs its own roll call. */
   private errandOf(peer: Peer): RegionHandover | undefined {
     const handover = this.handovers.get(peer);
     return handover?.term === peer.term && handover.leaderId === peer.leader?.id ? handover : undefined;
@@ -117,11 +130,17 @@ export class Handover {
     if (peer.leader === undefined && !this.handovers.has(peer) && !peer.isAboutToLead) return false;
     if (!this.areMajority(peer, (other) => other.stays)) return false;
     const handover = this.errandOf(peer);
+    // A follower waits for its roll call, by which its leader learns not to transfer here.
     if (peer.isLeader || (handover?.isAnswered !== true && this.isFresh(handover))) return true;
+    // A follower matters too. In a rolling restart of three stores, the one that restarted last may still be catching
+    // up. If this one stopped now, the leader could commit nothing until it has.
     return !this.areMajority(peer, (other) => other.keepsUp(peer));
   }
 
-  /** Returns the regions that are next. Leaders go first, in case the time is too short for all. */
+  /**
+   * Returns the regions to work on: those already started, and new ones to fill the window, or `overdue` new ones if
+   * that is more. Leaders go first, in case the time is too short for all.
+   */
   private admit(open: readonly Peer[], overdue: number): Peer[] {
     const begun = open.filter((peer) => this.handovers.has(peer));
     const room = WINDOW - begun.filter((peer) => this.isFresh(this.errandOf(peer))).length;
@@ -152,7 +171,7 @@ export class Handover {
   private transfer(peer: Peer, handover: RegionHandover): void {
     const target = this.targetOf(peer, handover);
     if (target === undefined) return;
-    // A transfer that fails counts too, so the next one tries another store sooner or later.
+    // Count attempts, not successes, so that a store whose transfers keep failing does not stay the preferred one.
     this.successorAt(target).given++;
     handover.nextTransferMs = this.nowMs + REPEAT_MS;
     const command = { kind: "transferLeader", peer: target } as const;
@@ -175,8 +194,8 @@ export class Handover {
         this.successorAt(voter).keepsUp(peer) &&
         progress.some(({ id, state }) => id === voter.id && state === ProgressState.Replicate),
     );
-    // Otherwise the store that answers first would get everything. But one that has let a region wait in
-    // vain is not waited for again.
+    // Wait for the voter with the fewest leaderships even if another is ready, or the store that answers first would
+    // get them all. Once a store has kept one region waiting for PATIENCE_MS, no other region waits for it.
     const [wanted] = voters;
     if (wanted === undefined || wanted === able[0]) return wanted;
     const successor = this.successorAt(wanted);

@@ -1,6 +1,13 @@
 /**
- * The timestamp up to which each replica here holds everything that is committed: a leader's
- * message counts once the replica has applied as far as the leader had. Pure.
+ * The safe timestamp of each replica here, up to which it may answer stale reads. It never decreases. Pure.
+ *
+ * Leaders send pairs of an applied index and a timestamp (stale_reads.ts). These travel outside the Raft log and can
+ * overtake it, so a pair takes effect only when the replica has applied its index. Otherwise a follower at index 7
+ * could answer a read at timestamp 100 without the commit at 90 that is in entry 8.
+ *
+ * Each pair is assumed to be true by itself and for ever, whichever leader sent it. So pairs may be duplicated,
+ * reordered or dropped: that can only delay the safe timestamp.
+ *
  * Source: tikv components/raftstore/src/store/util.rs RegionReadProgress.
  */
 import { assert } from "../../../base/index.js";
@@ -39,15 +46,20 @@ export class ReadProgress {
     const { waiting } = progress;
     const last = waiting.at(-1);
     if (state.safeTs <= (last?.safeTs ?? progress.safeTs)) return;
-    // A state that requires less and promises more makes the ones before it useless.
+    // The new state has the highest timestamp, so it supersedes those that need the same index or a later one.
     while ((waiting.at(-1)?.appliedIndex ?? -1) >= state.appliedIndex) waiting.pop();
+    // Drop the newest, not the oldest. Otherwise a replica that always lags by more than WAITING_MAX states would lose
+    // each one before reaching its index, and never advance.
     if (waiting.length >= WAITING_MAX) waiting.pop();
+    assert((waiting.at(-1) ?? progress).safeTs < state.safeTs, "waiting states ascend by timestamp");
     waiting.push(state);
   }
 
-  /** As `advance`. It keeps no object for a replica that has applied far enough. */
+  /** As `advance`, but allocates nothing if the replica has applied far enough and no state waits. */
   raise(peer: AppliedPeer, appliedIndex: number, safeTs: bigint): void {
     const progress = this.regions.get(peer.regionId);
+    // Take the states that are due first. While any still waits, the new one must go through `advance`: set directly,
+    // it could exceed a waiting state, which would later lower the safe timestamp.
     if (progress?.waiting.length !== 0) this.safeTs(peer);
     if (progress?.waiting.length !== 0 || peer.applied < appliedIndex)
       this.advance(peer.regionId, { appliedIndex, safeTs });

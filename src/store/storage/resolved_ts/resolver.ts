@@ -1,16 +1,19 @@
 /**
- * The one way in which a store resolves timestamps, for stale reads and for change feeds:
+ * Resolves timestamps for stale reads and change feeds: finds a timestamp at or below which no unknown transaction can
+ * still commit in a region. Callers must take these steps in order:
  *
- * 1. `renew` takes a timestamp T from PD, and raises max_ts to it. A T stays good for ever.
- * 2. After that, the store makes sure that it leads the region: by the lease, or else by `confirm`. A later
- *    leader asks PD for its max_ts later still, so it commits above T.
- * 3. `belowMemoryLocks` lowers T, and at the same moment the caller looks at the applied locks.
+ * 1. `renew` takes a timestamp T from PD, and raises max_ts to it. T does not expire: an old one only promises less.
+ * 2. The store confirms that it leads the region: by the lease, or else by `confirm`. A later leader then syncs its
+ *    max_ts with PD after T was issued, and so computes commit timestamps above T. In the opposite order, a leader
+ *    elected between the two steps could commit below T without this store's knowledge.
+ * 3. `belowMemoryLocks` lowers T, and in the same synchronous step the caller captures the applied locks. If it did so
+ *    earlier, a prewrite could be applied and release its memory lock in between, and be seen in neither place.
  *
  * Then whatever commits at or below T has been applied, or has one of those locks:
- * - Two phases: the commit timestamp came from PD before T. So all prewrites were acknowledged, and
- *   applied by the leader of that time, before T was requested.
- * - Async commit and 1PC: the commit timestamp is computed above max_ts, unless the lock was
- *   published in memory before T. That memory lock is removed only when the write is applied.
+ * - Two phases: the commit timestamp came from PD before T. So all prewrites were acknowledged, and applied by the
+ *   leader of that time, before T was issued.
+ * - Async commit and 1PC: the commit timestamp is computed above max_ts, so it is above T unless the lock was published
+ *   in memory before step 1. That memory lock is held until the write is applied or has failed.
  *
  * Source: tikv components/resolved_ts/src/{advance,resolver}.rs, which always ask a quorum.
  */
@@ -25,7 +28,7 @@ import { isBacked, untilEnough } from "./quorums.js";
  * transfer a leader has none for the rest of its term, so after this time the log has to confirm it.
  */
 const LEASE_PATIENCE_MS = 2000;
-/** A region without a quorum holds up the others for at most so long, and once. */
+/** How long a round waits for the logs. A region that takes longer is `overdue`, and later rounds skip it. */
 const LOG_WAIT_MS = 1000;
 
 export interface ResolverDeps {
@@ -43,7 +46,7 @@ export interface ResolverDeps {
   askLog(peer: ReadDelegate): Promise<boolean>;
 }
 
-/** Returns whether a peer has certainly led its region since the question, and is still the same. */
+/** Whether a peer holds a lease now, or was confirmed by `confirm` and still leads in that term and epoch. */
 export type Leads = (peer: ReadDelegate) => boolean;
 
 export class TsResolver {
@@ -65,12 +68,17 @@ export class TsResolver {
     const { concurrencyManager, tso } = this.deps;
     const ts = await tso();
     if (ts === undefined) return false;
+    // Before T is published. Otherwise a 1PC that starts after step 3 could compute a commit timestamp at or below T.
     concurrencyManager.updateMaxTs(ts);
+    // Calls may overlap, and their answers may arrive out of order.
     if (ts > this.ts_) this.ts_ = ts;
     return true;
   }
 
-  /** Returns `ts`, or the least start_ts of the locks in memory on these encoded keys. */
+  /**
+   * Returns the minimum of `ts` and the start_ts of the locks in memory on these encoded keys. A transaction commits
+   * above its start_ts, so none of those commits at or below the result.
+   */
   belowMemoryLocks({ end, start }: KeyRange, ts: bigint): bigint {
     assert(ts <= this.ts_, "max_ts is raised before a promise");
     const least = this.deps.concurrencyManager.minLockTs(start, end) ?? ts;
@@ -102,9 +110,13 @@ export class TsResolver {
     sleepers?: { allLead(): boolean | Promise<boolean> },
   ): Promise<Leads> {
     const asked = leaders.filter((peer) => this.needsConfirming(peer));
+    // An answer holds only for the term and range that were asked about. During the waits below, a peer may lose and
+    // regain its leadership, or take over keys by a merge, so the returned test compares with this state.
     const before = new Map(asked.map((peer) => [peer, { term: peer.term, region: peer.region }]));
     const asleep = asked.filter((peer) => peer.isHibernating);
     const allLead = sleepers !== undefined && (await sleepers.allLead());
+    // Asking the followers' stores leaves a region asleep, but proves only who leads. A leader that is awake may also
+    // have committed entries left to apply, so it needs a read index, which waits for them.
     const answers = await Promise.all([
       allLead ? asleep : this.askFollowers(asleep.filter((peer) => peer.isHibernating)),
       this.askLogs(asked.filter((peer) => !peer.isHibernating && !this.overdue.has(peer))),

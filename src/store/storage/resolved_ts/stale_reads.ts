@@ -1,8 +1,12 @@
 /**
- * Advances the timestamps up to which replicas answer stale reads. For each region that this store leads, it
- * resolves a timestamp (resolver.ts) against the locks of one snapshot. The result holds for replicas that
- * have applied as far as that snapshot, whose apply state says how far that is. The snapshot keeps its
- * moment, so its locks can be read in many steps.
+ * Advances the timestamps up to which replicas answer stale reads. For each region that this store leads, a round makes
+ * a promise (appliedIndex, safeTs): a replica that has applied that index has every change that will ever commit at or
+ * below safeTs. That is a fact about the log, so it stays true if it arrives late or the leader changes.
+ *
+ * A round takes a timestamp from PD and raises max_ts to it, then confirms leadership, then reads the locks in memory
+ * and takes a snapshot. A transaction that commits at or below that timestamp is by then either applied or holds a lock
+ * in one of the two (resolver.ts has the proof). So safeTs is that timestamp, lowered to where none of those locks can
+ * commit.
  */
 
 import {
@@ -113,13 +117,16 @@ export class AdvanceTsWorker {
       metrics.onFail("tso");
       return;
     }
+    // Read once, before leadership is confirmed. Change feeds renew the same resolver, and a confirmation says nothing
+    // about a timestamp that was issued after it.
     const { ts } = resolver;
     if (peers() !== this.known) {
       this.known = peers();
       const here = new Set(this.known.map(({ regionId }) => regionId));
       progress.retain((regionId) => here.has(regionId));
     }
-    // A flashback writes versions at a timestamp that it has taken before.
+    // A flashback writes versions at a commit timestamp that was taken earlier, and does not lock each key first. A
+    // promise made meanwhile could pass that timestamp while versions are still to come.
     const leading = peers().filter((peer) => peer.isLeader && peer.region.isInFlashback !== true);
     for (const peer of leading) resolver.onInterval(peer, this.interval.ms);
     const sleepers = this.sleepersAmong(leading);
@@ -147,15 +154,21 @@ export class AdvanceTsWorker {
     return this.sleepers;
   }
 
-  /** Returns false if they must be resolved one by one. */
+  /**
+   * Promises `ts` for all hibernating leaders at once, without a snapshot: each was seen without stored locks at the
+   * index at which it still is. Returns false if they must be resolved one by one.
+   */
   private async promiseJointly(sleepers: Sleepers, ts: bigint): Promise<boolean> {
     const { port, progress, resolver } = this.deps;
     if (sleepers.list?.isUnchanged !== true)
       sleepers.list = SleeperList.of(sleepers.peers, (peer) => this.unlockedAt.get(peer) === peer.applied);
     const { list, set } = sleepers;
+    // Check the list again after the wait: a leader may have woken and applied a prewrite, whose lock is then no longer
+    // in memory. From that check to the promise, nothing may be awaited.
     if (list === undefined || !(await set.allLead()) || !list.isUnchanged) return false;
     if (![...list.byStore.keys()].every((storeId) => port.takesSleepers?.(storeId))) return false;
-    // Locks in memory are rarely theirs, and one look at all of them usually shows that none matters.
+    // A prewrite holds its memory lock before its proposal wakes the leader, so hibernation does not rule one out. One
+    // check of the whole key space usually saves the check of each region.
     const isFree = (start: Uint8Array, end: Uint8Array): boolean =>
       resolver.belowMemoryLocks({ start, end }, ts) === ts;
     const areFree =
@@ -185,7 +198,11 @@ export class AdvanceTsWorker {
     }
   }
 
-  /** Synchronous, because leadership, the locks in memory and the snapshot must belong to one moment. */
+  /**
+   * Checks leadership, reads the locks in memory and takes the snapshot in one synchronous step. With an earlier
+   * snapshot, a 1PC could be applied and release its memory lock in between: the promise would cover its commit
+   * timestamp, but name an index from before its write.
+   */
   private claim(peers: readonly ReadDelegate[], round: Round): Claims | undefined {
     const { engine, metrics, resolver } = this.deps;
     const claims: Claim[] = [];
@@ -196,7 +213,8 @@ export class AdvanceTsWorker {
       }
       const { endKey: end, startKey: start } = peer.region;
       const limit = resolver.belowMemoryLocks({ start, end }, round.ts);
-      // A leader that hibernates has applied its whole log: the engine holds no later entry.
+      // The last scan found no lock at this index, and a hibernating leader has no later entry. For one that is awake,
+      // `applied` can lag behind the engine, which may already hold a new lock.
       if (peer.isHibernating && this.unlockedAt.get(peer) === peer.applied) {
         this.promise(peer, { appliedIndex: peer.applied, safeTs: limit }, round);
       } else claims.push({ peer, limit, range: dataRange(start, end) });
@@ -206,6 +224,8 @@ export class AdvanceTsWorker {
 
   private async scan(snapshot: Snapshot, { limit, peer, range }: Claim, round: Round): Promise<void> {
     const { scheduler } = this.deps;
+    // The index comes from the snapshot, because `peer.applied` can lag behind it. If entry 8 commits a key and removes
+    // its lock, a promise for index 7 would cover a commit that a replica at 7 does not have.
     const appliedIndex = await scheduler.read("resolved_ts", {
       snapshot,
       read: () => appliedIndexOf(snapshot, peer.regionId),
@@ -235,8 +255,9 @@ export class AdvanceTsWorker {
 }
 
 /**
- * Lowers `ts` until none of these locks can commit a change at or below it. Pessimistic locks do not count,
- * as a prewrite follows them; neither do Lock records, which change no value.
+ * Lowers `ts` until none of these locks can commit a change at or below it. Pessimistic locks do not count: their
+ * prewrite is either among the locks in memory, or leads to a commit above the round's timestamp. Neither do locks of
+ * type Lock, which change no value.
  */
 function belowLocks(records: readonly Uint8Array[], ts: bigint): bigint {
   let safeTs = ts;

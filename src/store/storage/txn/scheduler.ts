@@ -8,20 +8,24 @@
  * write (or few, by size). A command alone is a group of one, and so is each command that first has to
  * wait: for PD's clock, for latches, for the lock of another transaction, for its next batch of keys.
  *
- * Not here: admission (admission.ts), the rules (txn/commands) and their kernels (txn/kernel),
- * how changes become one write
- * (write_data.ts), reads for a whole group (prefetch.ts), reads without a write
- * (storage/read/points.ts), waiting for locks (storage/txn/lock_waits.ts).
+ * Not here: admission (admission.ts), the rules (txn/commands) and their kernels (txn/kernel), how changes become one
+ * write (write_data.ts), reads for a whole group (prefetch.ts), reads without a write (storage/read/points.ts), waiting
+ * for locks (storage/txn/lock_waits.ts).
  * Hot path. Source: tikv src/storage/txn/scheduler.rs.
  *
- * Invariants:
- * - Latches are held from before the snapshot until the outcome of the write is known, and memory
- *   locks (guards) just as long: raftstore answers a write only then, whoever leads meanwhile. A
- *   leader that is cut off answers earlier, but serves nothing until a new term has settled them.
- * - The snapshot of a group is taken when the latches of all its members are held.
- * - The answer may come earlier (`ResponsePolicy`); nothing else does.
- * - Members whose rules need the disk keep their latches and their snapshot, and run again.
- * - A write carries the term of its snapshot.
+ * Each command is an atomic read-modify-write: no other command changes its keys between its snapshot and its write.
+ * - Latches (a mutex for each key) exclude the commands of this store. They are held from before the snapshot until the
+ *   outcome of the write is known. Otherwise two prewrites of one key could both find it unlocked, and both succeed.
+ * - The term excludes the commands of other stores: a write carries the term of its snapshot (see `write`).
+ * - Reads take no latches. An async commit or 1PC fixes its least commit timestamp before it writes, so it also holds
+ *   memory locks (guards), which reads check, until the outcome is known. Otherwise a read above that timestamp would
+ *   miss the write, and see it when repeated.
+ *
+ * This assumes that a snapshot on the leader contains all completed writes, and that raftstore reports a write only
+ * when it is applied or never will be. The exception is an undetermined result, as from a leader that is cut off. That
+ * peer serves again only in a new term, after it has applied whichever of those writes were committed.
+ *
+ * - A client may be answered before the write is applied (`ResponsePolicy`). Latches and guards are still held then.
  * - What happens to one command (refusal, conflict, a throw in its rules) does not concern the others;
  *   commands of one write share its outcome.
  */
@@ -104,8 +108,12 @@ export class TxnScheduler {
       const task = this.admission.admit<K>(ctx, command);
       if (task === undefined) continue;
       const state: CommandState<K> = { request: task.request };
+      // A command that also reads, such as an insert, raises max_ts before its snapshot. Otherwise a later async commit
+      // could get a timestamp below that of the read, and change what the read should have returned.
       const isRaised = task.raisedTs === 0n || maxTs.tryRaise(task.raisedTs);
       const isReady = isRaised && !mustScan(task, state);
+      // A group never waits for a latch: the holder could be an earlier member, which cannot finish before the group
+      // runs. So members have disjoint keys, and none needs to see the changes of another.
       const release = isReady ? this.latches.tryTake(task.keys) : undefined;
       if (release === undefined) this.start(task, state);
       else latched.push({ task, state, release });
@@ -158,7 +166,8 @@ export class TxnScheduler {
       this.takeSnapshot([{ task, state, release }]);
     };
     const [key] = keys;
-    // A request that was woken to lock comes before all that wait for the latch.
+    // A request that resumes after a lock wait goes to the front of the latch's queue. At the back, it could lose the
+    // lock to a newer request each time that it is woken.
     if (task.lockDeadlineMs !== undefined && key !== undefined && keys.length === 1) {
       this.latches.takeNext(key, onHeld);
     } else {
@@ -202,6 +211,7 @@ export class TxnScheduler {
     const [first] = members;
     if (!opened.ok || first === undefined) return;
     if (mustScan(first.task, first.state)) {
+      assert(members.length === 1, "a command that scans for its keys is not part of a group");
       this.scan(opened.value, first);
       return;
     }
@@ -222,8 +232,12 @@ export class TxnScheduler {
     const { changing, cold } = round;
     const miss = this.readOver(leader, members, cold, (snapshot) => {
       const leaders = leader.span ?? [leader];
-      // Each Region that is not synced asks PD.
+      // A new leader does not know the reads that its predecessor served, and could commit below one of them. So the
+      // rules refuse async commit and 1PC until max_ts is synced with PD. `isSynced` also starts that request, which is
+      // why it is called for all Regions, without a short circuit.
       const maxTsSynced = !leaders.map((each) => maxTs.isSynced(each)).includes(false);
+      // A conflict check may skip its seek if the key has no record at or above `ts`. `kv.written` knows only what this
+      // store has proposed, so `ts` must also be above all that earlier leaders can have written.
       const below: ProcessContext["writtenBelow"] = (ts) =>
         leaders.every(({ peer }) => maxTs.leadsSince(peer) < ts) ? kv.written.below(ts) : undefined;
       const contextOf = ({ task }: Member<K>): ProcessContext => {
@@ -248,7 +262,8 @@ export class TxnScheduler {
         return unread;
       }
       for (const member of rest) {
-        // What the rules miss along with the prefetch does not show that they need more than it asks for.
+        // The prefetch itself has missed, so a miss of the rules is expected. Do not count it as a sign that they read
+        // more than was prefetched.
         if (unread !== undefined) member.task.misses = 0;
         const decided = this.decide(leader, member, contextOf(member));
         if (typeof decided === "function") ends.push(decided);
@@ -261,14 +276,15 @@ export class TxnScheduler {
     });
     if (miss !== undefined) this.setAside(leader, cold, miss, () => this.runRules(leader, cold));
     for (const data of writesOf(this.deps, leader, changing)) this.write(leader, data);
-    // Last: an end can wake a waiter, which runs immediately.
+    // Ending a member releases its latches, which can run a waiting command synchronously. Doing that last keeps other
+    // commands from running between this group's rules and the submission of its writes.
     for (const end of ends) end();
   }
 
   /**
-   * Waits for the disk, then calls `again` for the same snapshot. The latches keep other commands from
-   * the members' keys. They do not stop another leader, a split or a handover of the locks in memory:
-   * after those the members begin again with a new snapshot.
+   * Waits for the disk, then calls `again` for the same snapshot if that is still current, or else starts over with a
+   * new one. The members keep their latches: otherwise another command could write their keys during the wait, and the
+   * rules would not see that in the old snapshot.
    */
   private setAside<K extends TxnCommandKind>(
     leader: LeaderSnapshot,
@@ -287,6 +303,11 @@ export class TxnScheduler {
         now.value === leader.peer &&
         now.value.term === leader.term &&
         !(leader.span && kv.spanFailure(leader.span));
+      // Latches do not prevent two changes that make the snapshot stale:
+      // - Another leader, or another region after a split, may have written the keys. The term and epoch of the write
+      //   are not enough here, because a command that changes nothing is answered without a write.
+      // - Before a split, merge or leader transfer, pessimistic locks move from memory to the engine. Such a lock is
+      //   neither in memory nor in the old snapshot, so the rules could grant it to a second transaction.
       if (failure === undefined && isLeading && memoryLocks.handovers === handovers) return again();
       leader.snapshot.close();
       this.takeSnapshot(this.refuseSome(members, () => failure));
@@ -323,7 +344,10 @@ export class TxnScheduler {
     return members;
   }
 
-  /** Finds the next batch of keys that a command on a whole region concerns, then goes on with it. */
+  /**
+   * Finds the next batch of keys for a command on a whole region. The scan holds no latches, so it only yields
+   * candidates: the rules run on a second snapshot, which is taken under their latches.
+   */
   private scan<K extends TxnCommandKind>(leader: LeaderSnapshot, member: Member<K>): void {
     const { state, task } = member;
     const { concurrencyManager } = this.deps;
@@ -386,6 +410,7 @@ export class TxnScheduler {
       const result = attemptRules(member, context);
       if (result instanceof Miss) return result;
       const guards = result.ok && result.value.type === "write" ? result.value.guards.length : 0;
+      // Only the guards of a write are released later. Any other would block the reads of its key for ever.
       assert(concurrencyManager.size === heldBefore + guards, "only a write holds memory locks");
       if (!result.ok) {
         const { error } = result;
@@ -420,6 +445,8 @@ export class TxnScheduler {
       const tookMs = clock.turnMs() - startedMs;
       txnMetrics.onEngine("write", tookMs, written, members.length);
       txnMetrics.onStage(tag, "write_finish", members.length);
+      // Before the latches are released: the next command must not find a pessimistic lock in memory that this write
+      // has replaced or removed in the engine.
       for (const locks of replaced) locks.onDone(written.ok);
       for (const member of members) {
         member.task.details.writeMs += tookMs;
@@ -439,7 +466,9 @@ export class TxnScheduler {
     }
     const { regionId, confVer, version, peerId, storeId, inFlashback } = first.task.ctx;
     assert(leader.term > 0n && leader.peer.regionId === regionId, "a write has the term of its region");
-    // With the term, the write is refused once another peer has led since the snapshot.
+    // Suppose that this peer loses its leadership after the snapshot, another leader writes these keys, and this peer
+    // is elected again. That takes at least two terms, and raftstore refuses a write that is two terms behind. If this
+    // peer leads the very next term, nobody else has led, and the latches have protected the keys.
     const plain = { regionId, confVer, version, peerId, storeId, term: leader.term };
     const header = inFlashback === undefined ? plain : { ...plain, inFlashback };
     const kind = writeKindOf(options.txn, data);
@@ -453,8 +482,10 @@ export class TxnScheduler {
   private conclude<K extends TxnCommandKind>(member: Decided<K>, written: Reply<void>): void {
     const { outcome, release, task } = member;
     const { commitWaits, lockWaits, nextTurn, txnMetrics } = this.deps;
+    // Guards go before latches: a key has at most one guard, and the next holder of the latch may take its own.
     releaseGuards(member);
-    // A prewrite that has only met a lock must not wake those that wait for the same.
+    // Wake the requests that wait for a commit on these keys, unless nothing has changed. Otherwise two prewrites that
+    // are blocked by the same lock would wake each other with each retry.
     if (written !== UNCHANGED || outcome.released.length > 0)
       commitWaits.onWritten(member.state.scannedKeys ?? task.keys);
     if (!written.ok) {
@@ -463,12 +494,13 @@ export class TxnScheduler {
     }
     for (const status of outcome.knownStatus) this.statusCache.note(status);
     if (outcome.type === "write") this.end(task, ok(outcome.response));
-    // Before the latches go: a request that is woken to lock gets them first.
+    // Before the latches are released, so that a waiter that resumes is next in the latch's queue. Otherwise a newer
+    // request in that queue would run first and take the lock.
     if (lockWaits.hasWaiters) lockWaits.onReleased(outcome.records?.released() ?? outcome.released);
     release();
     if (outcome.type === "continue") {
       txnMetrics.onStage(task.command.tag, "next_cmd");
-      // Other commands get a turn between the batches of a long one.
+      // The next batch starts in a later turn, so that a long command does not block the event loop.
       nextTurn(() => this.takeLatches(task, outcome.next));
     }
     if (lockWaits.hasWaiters) lockWaits.onAcquired(outcome.records?.acquired() ?? locksOf(outcome));
@@ -481,8 +513,8 @@ export class TxnScheduler {
     this.deps.txnMetrics.onStage(command.tag, "lock_wait");
     this.admission.finish(task);
     const answer = task.answer as BlockedRequest["answer"];
-    // Before the latches are released: a command that takes them next may release the lock, and
-    // must then find this request waiting.
+    // Register before the latches are released. Otherwise the lock's owner could take them, remove its lock and find no
+    // waiter, and this request would sleep on a free key until its timeout.
     this.deps.lockWaits.wait({ ctx, request, wait, lockDeadlineMs, details, answer, fail });
     release();
     this.deps.contention.note(wait.lock.key, "waits");
