@@ -1,7 +1,15 @@
 /**
- * Keeps hot key ranges in memory, so that reads there do not reach RocksDB. This file numbers the
- * engine's writes, passes them to the pages and admits new pages. README.md has the invariants and
- * the argument why every answer equals the engine's. Hot path.
+ * Keeps hot key ranges in memory, so that reads there do not reach RocksDB. This file numbers the engine's writes,
+ * passes them to the pages and admits new pages. Hot path.
+ *
+ * Every answer equals that of the reader's engine snapshot. State n is the data after write n. A reader gets the number
+ * s = `ended`; its snapshot shows state s, or s + 1 if that write is running. A page has all keys of a range, for the
+ * states from its `since` on. Before a write starts, each cached key that it changes is stamped with its number. A
+ * reader uses only pages with since <= s and keys with stamp <= s. No write after s has touched those, so they are the
+ * same in both states. For the rest it asks its snapshot.
+ *
+ * It assumes that data changes only through the port of `watch`, one write at a time. README.md extends the argument to
+ * thin pages, which omit old MVCC versions.
  */
 
 import { assert, type KeyRange } from "../../base/index.js";
@@ -24,6 +32,7 @@ import { PageUpdate } from "./update.js";
 
 export class RangeCache implements LoaderHost, ReaderHost {
   readonly pages = new Pages();
+  /** The number of the last write that has started. */
   started = 0;
   hits = 0;
   misses = 0;
@@ -54,9 +63,13 @@ export class RangeCache implements LoaderHost, ReaderHost {
   watch(port: WritePort, loadsFlanks = false): WritePort {
     if (this.isStopped) return port;
     const apply: WritePort["apply"] = (representation, sync, records) => {
+      // The pages come first, because the engine shows a write before its promise resolves. If a batch sets a and b, a
+      // reader in that interval would otherwise get the old a from a page and the new b from its snapshot.
       this.beforeWrite(records);
       const applied = port.apply(representation, sync, records);
-      // These callbacks run before the caller's, so whoever learns of the write can read it here.
+      // These callbacks are registered first and so run before the caller's: `ended` has advanced when the write is
+      // acknowledged or the next one starts. After a failure, it is unknown whether the engine has the write that the
+      // pages have, so the cache stops.
       applied.then(
         () => this.afterWrite(),
         // Assertions: the caller gets `applied`.
@@ -67,6 +80,8 @@ export class RangeCache implements LoaderHost, ReaderHost {
     return {
       syncLog: () => port.syncLog(),
       apply: (representation, sync, records) => {
+        // The pages on both sides of a range are loaded before it is deleted. Afterwards the load's own iterator would
+        // run through all the deleted entries.
         const flanks = loadsFlanks && records.index.hasRanges ? flanksOf(records) : undefined;
         const loading = flanks?.length ? this.loader.loadFirst(flanks) : undefined;
         return loading?.then(() => apply(representation, sync, records)) ?? apply(representation, sync, records);
@@ -74,7 +89,10 @@ export class RangeCache implements LoaderHost, ReaderHost {
     };
   }
 
-  /** Returns `inner`, a snapshot that was taken in this turn, with the cache in front of it. */
+  /**
+   * Returns `inner` with the cache in front of it. There must be no await between taking `inner` and this call: if a
+   * write ended in between, the pages would show it and `inner` might not.
+   */
   snapshot(inner: Snapshot): Snapshot {
     if (this.isStopped) return inner;
     return new CachedSnapshot(new CacheReader(this, this.ended, true, inner.cold), inner, this.handles);
@@ -86,7 +104,7 @@ export class RangeCache implements LoaderHost, ReaderHost {
     return new CachedSnapshot(new CacheReader(this, this.ended, false, inner.cold), inner, this.handles);
   }
 
-  /** Returns `engine`'s reads of the newest state, with the cache in front. For this turn only. */
+  /** Returns `engine`'s reads of the newest state, with the cache in front. Do not keep it across an await. */
   newest(engine: PointReads): PointReads {
     if (this.pages.count === 0) return engine;
     return new CachedPoints(new CacheReader(this, this.ended, false), engine);
@@ -126,9 +144,13 @@ export class RangeCache implements LoaderHost, ReaderHost {
     return { hits, misses, loads, evictions, pages: pages.count, sizeBytes, capacityBytes };
   }
 
+  /**
+   * Admits a page that was loaded without a snapshot. `writes` are all that had not ended when the load began, in
+   * order. The page may show any of them or none.
+   */
   add(page: CachePage, writes: readonly BatchRecords[]): void {
     const room = this.limits.capacityBytes - page.sizeBytes;
-    // A range delete may have left its page there meanwhile.
+    // The range had no page when the load began, but a range delete may have put an empty one there since.
     if (room < 0 || this.isStopped || this.pages.overlapping(page.start, page.end).length > 0) return;
     this.pages.shrinkTo(room, this.onEvicted);
     // Its miss counts as a read. Otherwise the next load could evict it before any reader has come.
@@ -137,13 +159,19 @@ export class RangeCache implements LoaderHost, ReaderHost {
     this.pages.replace([], [page]);
     this.loads++;
     const state = this.started - writes.length;
+    assert(state <= this.ended, "a new page gets the write that is running");
+    assert(state <= page.since, "a new page serves no state from before its load");
+    // These writes found no page here. If the load read a key before one of them changed it, the page would keep the
+    // old value; if after, it would show the new value to older readers. The replay corrects both value and stamp, and
+    // is synchronous, so no reader sees the page before it.
     for (const [i, write] of writes.entries()) this.update(write, state + 1 + i, page);
   }
 
   thin(page: CachePage, ts: bigint, state = Math.max(this.ended, page.since)): CachePage {
     const slotsMin = thinningSlotsMin(this.limits);
     let thin = thinned(page, { ts, state, dropsDead: false }, slotsMin) ?? page;
-    // A page that lacks keys cannot tell a write that its key is new, so dead keys must be worth that by themselves.
+    // Deleted and expired keys go in a second pass, which must free enough slots by itself. They have their own cost:
+    // without them, the page can no longer tell a conflict check that a key has no version.
     if (ts !== TS_MAX) thin = thinned(thin, { ts, state, dropsDead: true }, slotsMin) ?? thin;
     if (thin !== page) this.pages.replace([page], [thin]);
     return thin;

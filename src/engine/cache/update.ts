@@ -1,7 +1,13 @@
 /**
- * Enters the records of one native write into the pages, before the write starts. Every key that it
- * changes gets the number of the write as its stamp, so no reader trusts that key until the write
- * has ended. Hot path.
+ * Enters the records of one native write into the pages, before the write starts. Hot path.
+ *
+ * Writes are numbered, and state n is the data after write n. This file keeps the invariant of a page: in each state t
+ * from its `since` on, a key without a slot is absent, and a slot with stamp <= t has the key's value. So each key that
+ * the write changes gets the write's number as its stamp, or lies in a page with that `since`. Readers that began
+ * before the write ended have a lower state, and ask their engine snapshot there. Dropping a page is always safe.
+ *
+ * It assumes that a page gets all writes in order, and that no reader runs during an update. A thin page (one with a
+ * `horizon`) omits old MVCC versions; thin.ts decides what a write does to it.
  */
 import { assert, compareBytes, compareParts, equalBytes, type KeyRange } from "../../base/index.js";
 import { TS_MAX } from "../../format/codec/index.js";
@@ -17,11 +23,14 @@ import { onWriteToThin, thinned } from "./thin.js";
 const UNREAD_PAGES_MAX = 4;
 /** A page is split when it has grown to this many times the usual size. */
 const SPLIT_PAGES = 1.25;
-/** The newest slots of a full page hide nothing, so that the transactions under way still find their versions. */
+/** Thinning a full page ignores this share of its slots, the newest, so running transactions keep their versions. */
 const RECENT_SHARE = 1 / 8;
 
 export class PageUpdate implements RecordVisitor {
-  /** `only`: the range of a page that was loaded while the write is running. */
+  /**
+   * With `only`, the write is replayed into that range, whose page was loaded concurrently with it. Other pages must
+   * not change: they have this write already, and open iterators rely on slots moving only when a write starts.
+   */
   constructor(
     private readonly pages: Pages,
     private readonly limits: RangeCacheLimits,
@@ -32,12 +41,16 @@ export class PageUpdate implements RecordVisitor {
 
   put(keyAt: number, keyEnd: number, valueAt: number, valueEnd: number): void {
     const length = valueEnd - valueAt;
-    // The first byte says whether a version hides the older ones.
+    // A value that is too large still needs a slot, or its key would count as absent. NEVER_KNOWN sends all readers to
+    // the engine. The first byte is kept, because it says whether a version hides the older ones.
     if (length > this.limits.pageBytes) this.set(keyAt, keyEnd, valueAt, 1, NEVER_KNOWN);
     else this.set(keyAt, keyEnd, valueAt, length, this.stamp);
   }
 
-  /** A key without a slot gets one too: a page that was just loaded may show this write already. */
+  /**
+   * Leaves a tombstone, even for a key without a slot. A load may have read the range after this delete, and without
+   * the stamp a reader from before the delete would take the key for absent.
+   */
   delete(keyAt: number, keyEnd: number): void {
     this.set(keyAt, keyEnd, keyEnd, DELETED, this.stamp);
   }
@@ -54,15 +67,19 @@ export class PageUpdate implements RecordVisitor {
     if (only !== undefined && compareBytes(start, only.start) < 0) start = only.start;
     if (only !== undefined && compareBytes(end, only.end) > 0) end = only.end;
     if (compareBytes(start, end) >= 0) return;
-    // A range that is deleted in slices ends up as one page.
+    // A range that is deleted in slices ends up as one page. A thin page without slots is not merged, because the
+    // engine may have versions there. Nor is any page in a replay: a later write may have emptied it, and this stamp
+    // would show that to readers from before that write.
     const previous = pages.below(start);
     const isEmpty = previous?.count === 0 && previous.horizon === undefined;
     if (only === undefined && isEmpty && equalBytes(previous.end, start)) {
+      assert(previous.since <= stamp, "merging empty pages does not lower `since`");
       start = previous.start;
     }
     const old = pages.overlapping(start, end);
     if (old.length === 0 && start[0] === CF_PREFIX.raft) return;
     const [first, last] = [old[0], old.at(-1)];
+    // No tombstones remain to stop older readers, which must still see the keys. `since = stamp` keeps them out.
     const fresh = [new CachePage(start, end, stamp, 0, 0)];
     if (first !== undefined && compareBytes(first.start, start) < 0 && canCut(first, start)) {
       fresh.unshift(first.part(first.start, start, stamp - 1, 0));
@@ -94,7 +111,7 @@ export class PageUpdate implements RecordVisitor {
     if (page.set(source, keyAt, keyEnd, valueAt, valueLength, stamp)) return;
     assert(!hasRoom, "a page that replaces a full one has room for the entry");
     pages.replace([page], this.successorsOf(page, bytes));
-    // The new page may be thinner, so the write is judged again.
+    // The key's page may now be gone, a half or thin, so the lookup and the check for thin pages are repeated.
     this.set(keyAt, keyEnd, valueAt, valueLength, stamp, true);
   }
 
@@ -102,6 +119,8 @@ export class PageUpdate implements RecordVisitor {
   private successorsOf(page: CachePage, extraBytes: number): CachePage[] {
     const { pageBytes } = this.limits;
     if (page.unreadBytes > UNREAD_PAGES_MAX * pageBytes) return [];
+    // A copy omits the tombstones of earlier writes, and raises `since` to their stamps. Those of this write stay, or
+    // the whole page would serve no reader until the write has ended.
     const part = (start: Uint8Array, end: Uint8Array, of = page): CachePage =>
       of.part(start, end, this.stamp - 1, extraBytes);
     if (page.count < 2 || page.liveBytes() < SPLIT_PAGES * pageBytes) {
@@ -110,14 +129,16 @@ export class PageUpdate implements RecordVisitor {
     const thin = this.withoutOldVersions(page);
     if (thin !== undefined) return [part(page.start, page.end, thin)];
     let middle = page.key(page.count >>> 1);
-    // Versions that stay together can hide each other.
+    // Split between user keys if possible: thinning drops a version only if the one that hides it is in its page.
     if (isVersion(middle, 0, middle.length) && !page.hasKeyOf(0, middle, 0, middle.length))
       middle = beforeVersions(middle);
     return canCut(page, middle) ? [part(page.start, middle), part(middle, page.end)] : [];
   }
 
   private withoutOldVersions(page: CachePage): CachePage | undefined {
-    // The stamps of a page that was just loaded are too low until it has got all later writes.
+    // During a replay, stamps may be too low. A load that began in state 5 may have read a version of write 7, which
+    // has stamp 5 until that write is replayed. Thinning at write 6 would drop the versions that it hides without
+    // raising `since` to 7, although readers of state 5 need them.
     if (this.only !== undefined) return undefined;
     const stamps = new Float64Array(page.count);
     for (let slot = 0; slot < page.count; slot++) stamps[slot] = page.stamp(slot);
@@ -136,7 +157,10 @@ export class PageUpdate implements RecordVisitor {
   }
 }
 
-/** A thin page must not part a version from the older ones that it hides. */
+/**
+ * A thin page cannot be cut among the versions of one key. The part with the older ones would lack versions without
+ * having the slot that hides them, and would not notice when a write deletes that slot.
+ */
 function canCut(page: CachePage, bound: Uint8Array): boolean {
   return page.horizon === undefined || !splitsVersions(bound);
 }

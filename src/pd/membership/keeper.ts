@@ -1,4 +1,16 @@
-/** The leading PD's part: it keeps the roster in etcd, admits hosts, and changes etcd's members. */
+/**
+ * The leading PD's part of membership: it keeps the roster (the list of hosts) in etcd, admits hosts, and changes
+ * etcd's members as rules/voters.ts decides.
+ *
+ * - A host is in the stored roster before it is admitted or gets a member, so the next leader knows it.
+ * - Reads and changes of the roster run one at a time (`serial`). Each write is a compare-and-swap, because a deposed
+ *   leader's keeper may still be running.
+ * - Changes of members are not fenced, and one that fails may still take effect. So each is computed from a new read of
+ *   etcd, and the next round starts from whatever has happened.
+ *
+ * It assumes that rules/machine.ts passes on no report of an expelled host or of another cluster. Which hosts are alive
+ * is known only in memory, and each keeper learns it anew.
+ */
 import { type Clock, errorMessage, type Logger, rethrowAssertion } from "../../base/index.js";
 import { Serial } from "../../base/timers/index.js";
 import { rutilepb, toBigInt } from "../../format/pb/index.js";
@@ -8,10 +20,10 @@ import { OWN_PREFIX } from "./etcd/member.js";
 import type { Member } from "./ports.js";
 import { admit } from "./rules/admission.js";
 import {
-  type JoinVerdict,
   type EtcdMember,
   type HostReport,
   isSame,
+  type JoinVerdict,
   type LossVerdict,
   lineageField,
   type Obstacle,
@@ -52,7 +64,7 @@ interface LastHeartbeat {
   readonly contestedMs?: number | undefined;
 }
 
-/** It lives for one term. Its methods reject with RUTILE:Pd:Etcd. */
+/** agent.ts discards it in the first round in which its PD does not lead. Its methods reject with RUTILE:Pd:Etcd. */
 export class RosterKeeper {
   private stored: Versioned | undefined;
   private members: readonly EtcdMember[] = [];
@@ -97,7 +109,9 @@ export class RosterKeeper {
   /** With the current etcd roles and unreachable hosts. */
   get roster(): Roster {
     const topology = this.topology();
-    // A new leader inherits the list of unreachable hosts until it has its own: split-brain detection needs it.
+    // A new leader inherits the list of unreachable hosts until it has its own. If such a host has recovered without
+    // this side, the list shows that this side went on serving, and may have writes that the other lacks
+    // (rules/lineage.ts). A change of leader must not erase that.
     const silentIds = present(this.kept)
       .map(({ id }) => id)
       .filter((id) => !topology.heard.has(id) && (this.hasWaited || this.wereSilent.includes(id)));
@@ -108,7 +122,10 @@ export class RosterKeeper {
     };
   }
 
-  /** A new leader changes nothing until every host has reported or timed out. */
+  /**
+   * Whether every host has reported or timed out. Until then no member is changed, because running hosts would look
+   * silent: a healthy learner could be replaced, or a leaving voter removed without a check of the majority.
+   */
   get hasHeardAll(): boolean {
     const { heard } = this.topology();
     return this.hasWaited || present(this.roster).every(({ id }) => heard.has(id));
@@ -121,6 +138,8 @@ export class RosterKeeper {
 
   async admit(report: HostReport): Promise<JoinVerdict> {
     const { host } = report;
+    // This comes first, because `admit` overwrites the recorded address: a clone would take the original's record, and
+    // be assigned its member.
     const twin = this.twinOf(report);
     if (twin !== undefined) return { isAdmitted: false, obstacle: twin };
     const asked = admit(this.kept, host);
@@ -145,9 +164,12 @@ export class RosterKeeper {
   /** Starts removing hosts. If that is not possible, returns the reason and changes nothing. */
   remove(ids: readonly string[], isCheck: boolean, verdict?: LossVerdict): Promise<string | undefined> {
     return this.serial.run(async () => {
+      // The check and the write share one `serial` task. Otherwise two concurrent removals could each count on the host
+      // that the other removes.
       const named = present(this.roster).filter(({ id }) => ids.includes(id));
       const refusal = named.length === 0 ? undefined : whyNotRemovable(ids, this.topology());
       if (refusal !== undefined || isCheck) return refusal;
+      // An initial member whose host never reported is listed in `roster` only, and needs a record to be marked.
       const left = withState(named.reduce(withHost, this.kept), ids, "leaving");
       await this.write({ ...left, verdict: verdict ?? left.verdict });
       return undefined;
@@ -160,6 +182,7 @@ export class RosterKeeper {
       await this.read();
       if (!this.hasHeardAll) return;
       for (let step = nextStep(this.topology()); step && this.pd.leads(); step = nextStep(this.topology())) {
+        // A step that has timed out may have been applied, so no other follows before the next round has read etcd.
         if (!(await this.attempt(step))) break;
         await this.read();
       }
@@ -182,10 +205,13 @@ export class RosterKeeper {
     if (recorded === undefined || recorded === host.address) return undefined;
     const heard = this.heard.get(host.id);
     const isOwn = host.id === this.ownId && host.address === this.ownAddress;
+    // Before `hasWaited`, the original may be running and just not have reported to this leader yet.
     if (isOwn || (this.hasWaited && (heard === undefined || !this.isFresh(heard)))) return undefined;
     const nowMs = this.deps.clock.monotonicMs();
     const contestedMs = heard?.contestedMs ?? nowMs;
     if (heard !== undefined) this.heard.set(host.id, { ...heard, contestedMs });
+    // A host that has moved quickly may still have a fresh or delayed report from its old address. Only a report from
+    // there that arrives well after the first claim shows that two hosts run.
     const isFinal = heard !== undefined && heard.heardMs - contestedMs > SILENT_MS;
     return { text: `the leader waits until this host is silent at ${recorded}`, isFinal };
   }
@@ -207,6 +233,8 @@ export class RosterKeeper {
   }
 
   private async read(): Promise<void> {
+    // The get is linearizable, so the local member has applied all earlier changes when it lists the members. In the
+    // other order, the list could lack a member that the last leader has added, and its host would be told to drop it.
     this.stored = await this.api.get(ROSTER_KEY);
     this.members = await this.api.members();
     if (this.stored !== undefined) this.kept = rosterFromPb(rutilepb.Roster.decode(this.stored.value));
@@ -214,11 +242,15 @@ export class RosterKeeper {
 
   private async write(roster: Roster): Promise<void> {
     const value = rutilepb.Roster.encode(rosterToPb(roster)).finish();
+    // `kept` changes only afterwards, because `admit` answers from it outside `serial`. If the write is applied but its
+    // answer is lost, further writes fail on the old revision until the next `read`.
     this.stored = await this.api.replace(ROSTER_KEY, this.stored, value);
     this.kept = roster;
   }
 
   private async enter({ host }: HostReport): Promise<Obstacle | undefined> {
+    // The roster may have changed while this waited in `serial`. If two hosts join at once, writing the rosters
+    // computed before the wait would erase the first host, or miss that both have the same name.
     const admitted = admit(this.kept, host);
     if (!admitted.ok) return admitted.error;
     const isNew = !this.kept.hosts.some(({ id }) => id === host.id);
@@ -230,7 +262,10 @@ export class RosterKeeper {
     return undefined;
   }
 
-  /** It must be on before a second store registers, or each Region would need both. */
+  /**
+   * Keeps Regions from getting two voters, with which the loss of either store would stop them. It precedes the write
+   * of the roster: after a crash in the other order, the host would no longer be new, and the setting would stay off.
+   */
   private async avoidTwoVoters(): Promise<Obstacle | undefined> {
     const failure = await this.pd.changeConfig({ "replication.avoid-two-voters": true }).catch((error: unknown) => {
       rethrowAssertion(error);
@@ -261,8 +296,9 @@ export class RosterKeeper {
   }
 
   /**
-   * The member that is asked judges the cluster's health by its cached connection states, which it refreshes only when
-   * it connects. If each voter's PD sees the leader through its own member, that cache is stale.
+   * Hands PD's leadership to another voter, so that another etcd member gets the request. A member answers "unhealthy
+   * cluster" from its cached connection states, which it refreshes only when it connects. If every other voter's PD
+   * sees the leader through its own member, etcd is healthy and that cache is stale.
    */
   private async letAnotherTry(): Promise<void> {
     const others = votersOf(this.roster).filter(({ id }) => id !== this.ownId);

@@ -7,6 +7,21 @@
  *       └──────────────────► joining ───── the leader admits it ─► running ─► ended
  *   a start with a file of a cluster: asking ─ all were asked ────────┘
  *   a start with own data and --join: checking ─ no other host has data ─► sole
+ *
+ * A sole PD keeps its data in its directory; `moving` starts the etcd into which it migrates. The roster lists the
+ * hosts of a cluster. Its epoch grows whenever the cluster gets a new etcd, as in a recovery from quorum loss. `seat`
+ * is the etcd member assigned to a host, and the keeper (../keeper.ts) is the part of the leading PD that assigns it.
+ *
+ * Within one etcd, consensus prevents split-brain. This file covers what etcd cannot see:
+ * - A host whose file names a cluster never becomes `sole`. An empty host with --join does so only on answers from all
+ *   hosts of that list, never on a timeout.
+ * - A host that restarts calls the others before it starts its member, in case it was expelled or is a clone.
+ * - A member whose data is lost never starts again, because it could vote twice in one Raft term.
+ * - A partition can still leave two sides serving, for example after a recovery that declared running hosts lost. So
+ *   hosts keep comparing rosters, and when the sides meet, one ends (lineage.ts, sole.ts). `ended` is final.
+ *
+ * It assumes that ../driver.ts saves `file` synchronously after each input, and that ../roles.ts starts a member only
+ * in `moving` and `running`. An answer may arrive in a later phase than the one in which the call was made.
  */
 import { assert, clockGapText, err, ok, type Result, SNAPSHOTS_ADVICE } from "../../../base/index.js";
 import { bootstrapListOf, whyNotBootstrapping } from "./bootstrap.js";
@@ -25,10 +40,10 @@ import {
 import type { Ending, EtcdConfig, HostSetup, Inputs, Phase } from "./phases.js";
 import { RELOCATION_WAIT_MS, relocatorOf } from "./relocation.js";
 import {
-  type JoinVerdict,
   type HostRecord,
   type HostReport,
   isBanned,
+  type JoinVerdict,
   keyModeOf,
   lineageField,
   type Meeting,
@@ -45,7 +60,7 @@ import {
 import { isChecking, judgeCaller, whyGivingWay, whyUndecided } from "./sole.js";
 import { whyNotBeside, whyNotInCluster } from "./versions.js";
 
-/** A host that runs calls each address within a round and a call that has failed. */
+/** How long a starting host waits to be called by an existing cluster: more than a round plus a call's timeout. */
 const GREETING_WAIT_MS = 4000;
 /** Longer than the pauses between the calls of a leader, also to a host that it has expelled. */
 const ELSEWHERE_MS = 15_000;
@@ -65,7 +80,10 @@ const unfollowedText = (leader: string): string =>
 const NOT_ADMITTED: JoinVerdict = { isAdmitted: false };
 
 export class HostMachine {
-  /** Invariant: it is on disk before a role changes, and before another host hears of it. */
+  /**
+   * Invariant: a change of this host's cluster, epoch or member is on disk before its roles follow it, and before
+   * another host hears of it. Otherwise a crash could bring back a member that the host has reported as dropped.
+   */
   file: HostFile | undefined;
   phase: Phase;
   /** Why it has no leader. */
@@ -198,7 +216,9 @@ export class HostMachine {
     const { roster } = this;
     const leader = this.leaderAddress(inputs);
     const isLost = leader !== this.leader?.address || isLate(leader);
-    // Voters compare their clocks. An empty host that would bootstrap a cluster learns of this one first.
+    // Besides the leader and --join, a host always calls those that would bootstrap a cluster if they came back with an
+    // empty disk (`founds`), so that they hear of this one within GREETING_WAIT_MS. Voters call each other to compare
+    // clocks, and the leader calls the silent hosts, which may have recovered without it.
     const isRegular = ({ founds, id, seat }: HostRecord): boolean =>
       founds ||
       (seat === "voter" && this.file?.seat?.isVoter === true) ||
@@ -307,6 +327,8 @@ export class HostMachine {
     else if (phase.kind === "asking" && this.hasAskedAll(inputs)) this.phase = { kind: "running" };
     else if (phase.kind === "running") {
       const reports = [this.report(inputs), ...this.contacts.reports(nowMs)];
+      // The choice must hold at every tick for RELOCATION_WAIT_MS. If the old addresses still reach the members, etcd
+      // elects a leader in that time, and no new etcd is needed.
       const isChosen = relocatorOf(this.roster, reports) === this.setup.id;
       this.phase = {
         kind: "running",
@@ -332,6 +354,7 @@ export class HostMachine {
       if (hasCluster && isJoining) this.stranger = { report: caller, atMs: inputs.monotonicMs };
       return NOT_ADMITTED;
     }
+    // The keeper checks neither the cluster id nor whether a host was expelled, so such callers must not reach it.
     const isOurs = hasCluster && this.learn(caller, inputs, isJoining);
     const isWelcome = isJoining && (isOurs || !hasCluster);
     const kept = inputs.keptRoster;
@@ -345,6 +368,8 @@ export class HostMachine {
     if (kind !== "joining" && kind !== "asking" && kind !== "running") return;
     this.contacts.noteCall(address, met.ok ? met.value.report : undefined, inputs.monotonicMs);
     if (met.ok && met.value.report.host.id === this.setup.id) {
+      // This host has called itself under another name, or two hosts run on copies of one directory. Both copies may
+      // get here, so the roster decides: the one at the recorded address stays.
       const other = met.value.report.host.address;
       if (other !== inputs.address && this.isRecordedAt(other)) this.endAsClone(`the host that runs at ${other}`);
       return;
@@ -389,7 +414,10 @@ export class HostMachine {
     return ok(bootstrapping(file, this.setup.peerAddress(file.peerPort), "move"));
   }
 
-  /** The etcd of `planMove` serves, or has failed. The next host that asks gets the reason. */
+  /**
+   * The etcd of `planMove` serves, or has failed; then the next host that asks gets the reason. The file is set only
+   * now: once it names a cluster, the host cannot serve as a sole PD again, even if etcd never starts.
+   */
   onMoveBegun(begun: Result<HostFile, string>): void {
     if (this.phase.kind !== "moving") return;
     this.phase = begun.ok ? { kind: "running" } : { kind: "sole", failure: begun.error };
@@ -397,7 +425,10 @@ export class HostMachine {
     if (begun.ok) this.file = begun.value;
   }
 
-  /** Handles the roster that its etcd member holds. The last leader may have had no time to announce a change. */
+  /**
+   * Handles the roster that its etcd member holds, before a recovery or relocation. The last leader may have stored a
+   * join or a removal and failed before announcing it. A new etcd built from the file alone would undo that change.
+   */
   onStoredRoster(stored: Roster): void {
     const { file } = this;
     if (file === undefined || stored.epoch !== file.roster.epoch) return;
@@ -409,12 +440,15 @@ export class HostMachine {
   onRebootstrap(lost: readonly HostRecord[], inputs: Inputs): void {
     const { file, setup } = this;
     assert(file !== undefined, "a host with a copy of PD's data has a file");
+    assert(this.phase.kind !== "ended", "a host that has ended begins no new epoch");
     const found = [...this.others(inputs), { id: setup.id, address: inputs.address }];
     const hosts = file.roster.hosts.map((host) => ({
       ...host,
       address: found.find(({ id }) => id === host.id)?.address ?? host.address,
     }));
     const roster = rebootstrapped({ ...file.roster, hosts }, setup.id, lost, inputs.wallMs);
+    // The epoch and the task are saved together. With the epoch alone, a restart would run PD on an etcd that has not
+    // been filled yet.
     this.file = bootstrapping({ ...file, roster }, setup.peerAddress(file.peerPort), "restore");
     this.phase = { kind: "running" };
   }
@@ -423,7 +457,10 @@ export class HostMachine {
     this.file &&= { ...this.file, task: undefined };
   }
 
-  /** Its member must never start again. The leader gives it a new one. */
+  /**
+   * Drops its member, which may have forgotten its votes and log. The file keeps the id, because the leader goes on
+   * assigning that member until it has removed it. Then the host can get a new one.
+   */
   onMemberLost(): void {
     this.file &&= withMemberDropped(this.file);
   }
@@ -437,6 +474,7 @@ export class HostMachine {
     return stranger && nowMs - stranger.atMs < SILENT_MS ? stranger.report.host.address : undefined;
   }
 
+  /** Whether a failed call to `address` is the best reason to show: that is the leader, or no host is heard. */
   private isLastResort(address: string, inputs: Inputs): boolean {
     return address === this.seedPeer?.leader || this.heardAddresses(inputs).length === 0;
   }
@@ -461,7 +499,11 @@ export class HostMachine {
     );
   }
 
-  /** Returns a voter that answers at its recorded address, if --join lists other hosts and not its other name. */
+  /**
+   * Returns the address of a voter of the original cluster, if this host seems to be a clone that reaches it: this host
+   * has a new address, and --join lists only new ones. An entry of --join may be an alias of such a voter, so all
+   * entries are tried first.
+   */
   private unlistedVoter({ address, monotonicMs: nowMs }: Inputs): string | undefined {
     const { contacts, roster, setup } = this;
     if (!listsOthers(setup.join, { address, id: setup.id }, roster)) return undefined;
@@ -482,15 +524,21 @@ export class HostMachine {
   }
 
   /**
-   * The others may have declared this host lost, and then it must not form a majority with another such host. If it has
-   * a new address, it may be the clone of a host that runs, which only the leader can tell.
+   * Returns whether a restarted host may start its member without a leader's admission. It cannot always wait for one,
+   * because after a restart of all hosts there is no leader until members run.
+   *
+   * Suppose that A and B were down, and C has recovered without them. If they started their members at once, they would
+   * form a majority of the old etcd and serve beside C. By calling C first they learn that they are expelled. A failed
+   * call counts too, or one dead host would block every restart.
    */
   private hasAskedAll(inputs: Inputs): boolean {
     const { seedPeer } = this;
     const recorded = recordOf(seedPeer?.roster ?? NO_ROSTER, this.setup.id)?.address;
+    // At a new address this host may be a clone, and would run a second member with the original's id. If there is a
+    // leader, the host waits for its admission, which comes only once the old address is silent.
     const isDoubtful = recorded !== undefined && recorded !== inputs.address;
     if (isDoubtful && this.contacts.reports(inputs.monotonicMs).some(({ leader }) => leader !== "")) return false;
-    // Such a host may turn out to be the restore that replaces this cluster.
+    // A host in `checking` names no cluster yet. It may hold a restored backup that replaces this cluster.
     const answers = present(this.roster).flatMap(
       ({ address }) => this.contacts.answerAt(address, inputs.monotonicMs) ?? [],
     );
@@ -498,6 +546,11 @@ export class HostMachine {
     return [...this.targets(inputs, () => true)].every((address) => this.contacts.wasTried(address));
   }
 
+  /**
+   * Bootstraps a cluster if this host is the first of the sorted --join, and all others answer that they are empty and
+   * have the same list. Silence is not enough: a first host that returns with an empty disk during a partition would
+   * bootstrap a second cluster.
+   */
   private foundIfAllAreEmpty(hasListened: boolean, inputs: Inputs): void {
     const { address, monotonicMs: nowMs } = inputs;
     const list = bootstrapListOf(this.setup.join, address);
@@ -513,11 +566,16 @@ export class HostMachine {
     this.obstacle = obstacle ?? `${list[0]} is about to bootstrap it`;
     // Further hosts that --join does not name get the time to call.
     if (obstacle !== undefined || list[0] !== address || !hasListened) return;
+    assert(this.roster.clusterId === "", "a host whose file names a cluster never bootstraps one");
     this.file = undefined;
     this.phase = { kind: "sole" };
   }
 
-  /** The others may start much later, so it waits for them only as long as a host needs to open its port. */
+  /**
+   * Lets a host with data serve unless another host of --join may have data too. The others may start much later, so
+   * silence delays it only for GREETING_WAIT_MS and one call. It keeps calling them as `sole`, and if two hosts with
+   * data meet then, one ends in `hearAlone`.
+   */
   private serveIfNoOtherDoes(hasListened: boolean, inputs: Inputs): void {
     const own = this.report(inputs);
     const obstacles = [...this.targets(inputs, () => true)].map((address) => {
@@ -553,6 +611,8 @@ export class HostMachine {
       this.phase = { kind: "sole" };
       return answer(`: ${phase.failure}`, true);
     }
+    // An empty caller has epoch 0. If this PD was rebuilt for a cluster that lost all voters, the caller still has the
+    // epoch of the lost etcd, and the new one must supersede it.
     const roster = { ...own.roster, epoch: caller.roster.epoch + 1 };
     if (phase.kind === "sole") this.phase = { kind: "moving", roster, callerMinor: caller.host.etcdMinor };
     return answer(" starts its etcd", false);
@@ -569,8 +629,10 @@ export class HostMachine {
       return false;
     }
     if (!this.learn(report, inputs, false)) return false;
+    // Read after `learn`, which replaces the file when the report is of a newer etcd.
     const { file, phase } = this;
-    // The leader of another etcd is ignored.
+    // `learn` has set `seedPeer` unless the report is of a superseded etcd. That etcd may still have a leader, or its
+    // answer was delayed across a recovery. Its admission would take this host back to the old roster.
     const hasSay = this.seedPeer === report;
     if (file === undefined || !hasSay) return true;
     if (admission.isAdmitted) {
@@ -605,10 +667,12 @@ export class HostMachine {
         this.end(relation);
         return false;
       case "removed":
+        // With this roster saved, a restart ends in the constructor, even if no other host is reachable then.
         this.file = file && { ...file, roster: report.roster };
         this.endAsRemoved(report.roster);
         return false;
       case "ahead":
+        // Its member belongs to the superseded etcd, and must stop so that it adds to no majority there.
         this.file = file && withoutAssignment(file, report.roster);
         this.seedPeer = report;
         break;

@@ -1,10 +1,18 @@
 /**
- * Which hosts have an etcd member, and the next step towards that. Pure.
+ * Decides which hosts have an etcd member, and the next step towards that. Pure.
  *
- * Voters are added in pairs, because two survive no more losses than one and fail twice as often. A spare
- * host waits as a learner, which holds a copy and counts for no majority. etcd up to 3.5 has one learner
- * at a time, so a pair is: promote, add, promote. Only a removal leaves an even number, and that stays,
- * since every write is then on more disks.
+ * Voters are added in pairs, because two survive no more losses than one and fail twice as often. A spare host waits as
+ * a learner, which holds a copy and counts for no majority. etcd up to 3.5 has one learner at a time, so a pair is:
+ * promote, add, promote. An even number that a removal leaves is not reduced further, since every write is then on more
+ * disks.
+ *
+ * The steps preserve etcd's quorum, as far as the hosts' reports show:
+ * - A member joins as a learner, and is promoted only while all voters report.
+ * - A working voter is removed only if a majority of the remaining ones works. Silence alone removes no voter.
+ *
+ * No plan is stored. ../keeper.ts applies one step, reads etcd again and asks for the next, so a new leader continues
+ * where the old one stopped. It asks only after every host has had time to report. Reports can be seconds old, which
+ * can cost availability but not consistency: etcd commits each change of members through its own log.
  */
 import { isMajority } from "../../../base/index.js";
 import {
@@ -22,14 +30,14 @@ import { whyNotBeside } from "./versions.js";
 
 /** A host that reports to the leader. */
 export interface Presence extends Pick<HostReport, "droppedMemberId" | "leadsEtcd"> {
-  /** The uptime of its current member. */
+  /** For how long this leader has had uninterrupted reports with the host's current member id. */
   readonly memberAgeMs: number;
 }
 
 export interface Topology {
   readonly roster: Roster;
   readonly members: readonly EtcdMember[];
-  /** By the ids of hosts. */
+  /** By the ids of hosts. A host without an entry is silent. */
   readonly heard: ReadonlyMap<string, Presence>;
   /** The id of the host whose PD leads. */
   readonly leaderId: string;
@@ -52,7 +60,13 @@ interface Place {
   readonly presence: Presence | undefined;
 }
 
-/** A dropped member belongs to its host until it is removed, even if the host has another address by then. */
+/**
+ * Returns the member of a host: by the id that it reports, or by its peer URL while it knows none.
+ *
+ * A member that a host has dropped (it will never run it again) stays that host's until `repair` removes it. The URL
+ * matches no member that a host has claimed or dropped. Otherwise, when B takes over A's address, B would start A's
+ * member without its log and votes, and that member could vote twice in one term.
+ */
 function memberOf(host: HostRecord, { heard, members, roster }: Topology): EtcdMember | undefined {
   if (host.state === "removed") return undefined;
   if (host.memberId !== "") return members.find(({ id }) => id === host.memberId);
@@ -119,6 +133,7 @@ const isVoter = ({ member }: Place): boolean => member?.isLearner === false;
 const stays = ({ host }: Place): boolean => host.state === "up";
 const hasDropped = ({ member, presence }: Place): boolean =>
   member !== undefined && presence?.droppedMemberId === member.id;
+/** Whether the host reports, and has not dropped the member that etcd lists for it. */
 const isWell = (place: Place): boolean => place.presence !== undefined && !hasDropped(place);
 
 /** Returns why the hosts `ids` cannot leave; undefined if they can. */
@@ -126,7 +141,7 @@ export function whyNotRemovable(ids: readonly string[], topology: Topology): str
   const rest = placesOf(topology).filter((place) => stays(place) && !ids.includes(place.host.id));
   if (rest.length === 0) return "it is the last host; stop it instead";
   const voters = rest.filter(isVoter);
-  // A sole voter waits for a successor.
+  // If all voters leave, one working host is enough: `nextStep` promotes it before it removes a working voter.
   if (voters.length === 0 ? rest.some(isWell) : isMajority(voters, isWell)) return undefined;
   const silent = rest.filter((place) => !isWell(place)).map(({ host }) => host.address);
   return `PD would have no majority without it; start or remove ${silent.join(" and ")} first`;
@@ -137,8 +152,10 @@ function repair(places: readonly Place[]): MembershipStep | undefined {
   for (const place of places) {
     const { host, member, presence } = place;
     if (member === undefined) {
+      // A retired host stops for good, so its member goes first. Otherwise etcd would keep a dead voter.
       if (host.state === "leaving") return { kind: "retire", host };
     } else if (hasDropped(place) || (!stays(place) && (member.isLearner || !presence))) {
+      // No check of the majority is needed: this member casts no vote now, and the quorum does not grow without it.
       return { kind: "remove", member };
     } else if (presence !== undefined && member.peerUrl !== peerUrlOf(host.peerAddress)) {
       // Some releases of etcd promote a learner when its address changes (etcd#21694).
@@ -154,7 +171,13 @@ function repair(places: readonly Place[]): MembershipStep | undefined {
   return undefined;
 }
 
-/** Removes the voter of a running host. It transfers its leaderships first, to avoid an election. */
+/**
+ * Returns the next step in removing the voter of a running host; `voters` are those that stay. If C leaves A, B and C
+ * while B is down, A alone is no majority of the remaining two, so the removal waits.
+ *
+ * The host first hands over its leaderships, to avoid an election timeout: that of PD by the step `resign`, and that of
+ * etcd by itself, once it sees that it is leaving (../agent.ts).
+ */
 function removeVoter(place: Place, voters: readonly Place[], leaderId: string): MembershipStep | undefined {
   const successor = voters.find(isWell)?.host;
   if (successor === undefined || place.member === undefined || !isMajority(voters, isWell)) return undefined;
@@ -165,6 +188,7 @@ function removeVoter(place: Place, voters: readonly Place[], leaderId: string): 
 /** Returns the next change; undefined if there is none, or none can be made yet. */
 export function nextStep(topology: Topology): MembershipStep | undefined {
   const places = placesOf(topology);
+  // Repairs come first: a dropped voter counts towards the size of the quorum, and blocks growth until it is gone.
   const repaired = repair(places);
   if (repaired !== undefined) return repaired;
   const staying = places.filter(stays);
@@ -174,22 +198,29 @@ export function nextStep(topology: Topology): MembershipStep | undefined {
   const spares = staying.filter((it) => it.member === undefined && isWell(it) && fits(it));
   const votersWanted = Math.max(VOTERS, staying.filter(({ host }) => !host.hasStore).length);
   const hasRoom = voters.length < votersWanted;
+  // There is only one learner, so a silent one would keep every spare host from becoming a voter.
   const isReplaced = learner?.presence === undefined && spares.length > 0;
   if (learner?.member !== undefined && (!hasRoom || isReplaced)) return { kind: "remove", member: learner.member };
 
+  // The goal is the largest odd number within reach. So the first of a pair is promoted only if the second reports.
   const able = voters.length + spares.length + (learner !== undefined && isWell(learner) ? 1 : 0);
   const most = Math.min(votersWanted, able);
   const wanted = most % 2 === 1 ? most : most - 1;
-  // etcd adds no member while a voter is silent.
+  // etcd adds no member while a voter is silent, so a pair that began now could not be completed.
   const canGrow = places.filter(isVoter).every(isWell);
   const leaver = places.find((place) => isVoter(place) && !stays(place));
+  // If possible, the replacement is promoted first: three voters go through four, which survive a loss, and not through
+  // two, which do not.
   if (leaver !== undefined && voters.length > 0 && (voters.length >= wanted || !canGrow))
     return removeVoter(leaver, voters, topology.leaderId);
   if (!canGrow) return undefined;
   if (learner?.member === undefined)
     return hasRoom && spares[0] !== undefined ? { kind: "add", host: spares[0].host } : undefined;
+  // A host reports its member's id once it has saved the assignment. If it never started the member, a promotion would
+  // add a dead voter. etcd itself refuses a learner that has not caught up.
   if (voters.length >= wanted || learner.host.memberId === "") return undefined;
-  // After the first promotion of a pair, the cluster is less fault-tolerant until the second.
+  // Between the promotions of a pair, the quorum is larger and no more losses are survived. etcd would refuse to add
+  // the second member until all voters have been connected for 5 s, so that time is spent before the first promotion.
   const isFirstOfPair = voters.length % 2 === 1;
   const isSettled = ({ presence }: Place): boolean => (presence?.memberAgeMs ?? 0) >= SETTLED_MS;
   const isDue = !isFirstOfPair || [learner, ...voters].every(isSettled);

@@ -1,10 +1,19 @@
 /**
- * The lease of the leader: a key in etcd that its holder rewrites several times in each period. Another PD
- * takes it once it has seen the key unchanged for a whole period. The holder counts its lease from before
- * it sent the write, the others from no sooner than that: so no two PDs serve at once. The holder counts in
- * lease time (base/clock.ts), the others on their monotonic clocks.
- * Where renewals are slow, the holder writes a longer period (slowness.ts).
- * etcd's leases are not used, because etcd may end one before its holder expects it.
+ * The lease of the leading PD, and its writes to etcd. Two properties hold:
+ *
+ * - `isValid` is true on at most one PD at a time. The lease is a key that its holder rewrites several times per
+ *   `leaseMs`. The holder counts `leaseMs * (1 - DRIFT)` from before it sent a record. Another PD waits at least
+ *   `leaseMs` from a moment that is no earlier (election_state.ts), and takes the key only if it is still unchanged.
+ * - A write takes effect at most once, and never after another PD has taken the lease. This depends on no clock: each
+ *   write is conditional on a second key, the fence, which every write and every takeover replaces.
+ *
+ * It assumes that etcd's transactions are linearizable, that the rates of clocks differ by at most DRIFT, and that
+ * callers check `isValid` before they answer from memory. The holder counts in lease time (base/clock.ts), which
+ * includes a suspension of its machine. Any transaction may reach etcd late or several times, even after it was
+ * reported as failed, and the answer may be that to a duplicate.
+ *
+ * Where renewals are slow, the holder writes a longer `leaseMs` (slowness.ts). etcd's own leases are not used, because
+ * etcd may end one before its holder expects it.
  */
 import { randomUUID } from "node:crypto";
 import {
@@ -38,10 +47,13 @@ export type LeaseRecord =
 
 /** PERSISTED: members of every version look for the lease under this name. */
 export const LEASE_PATH = "/seat";
-/** Names the newest write. Each write expects the one before it, so a late copy has no effect. */
+/** Holds the holder's id and the number of its newest write. */
 const FENCE_PATH = "/fence";
 const RENEWALS_PER_LEASE = 5;
-/** A stretched lease is renewed less often, to spare a slow etcd, but so often that others go on naming its holder. */
+/**
+ * A lease that is stretched beyond the configured time is renewed less often, to spare a slow etcd. The period stays
+ * well below half of the lease, after which other PDs stop directing clients to the holder.
+ */
 const RENEWALS_PER_STRETCHED_LEASE = 10;
 /** The holder leaves this share of its lease unused, for clocks that run at different rates. */
 export const DRIFT = 0.1;
@@ -58,7 +70,10 @@ export class LeaderLease {
   private onLost = (_reason: string): void => {};
   private isLost = false;
   private validUntilMs = Number.NEGATIVE_INFINITY;
-  /** A renewal that begins later and fails is the last. Monotonic, so that a jump of the wall clock deposes nobody. */
+  /**
+   * If a renewal that began after this time fails, an expired lease is given up. It is monotonic time, so that a jump
+   * of the wall clock deposes nobody.
+   */
   private lastTryMs = Number.NEGATIVE_INFINITY;
   private renewal: Timer | undefined;
   private renewalsUnderWay = 0;
@@ -88,19 +103,24 @@ export class LeaderLease {
     return !this.isLost && leaseTimeMs(this.clock) < this.validUntilMs;
   }
 
-  /** Takes the lease if it is still as `seen`, and keeps it from then on. */
+  /**
+   * Takes the lease if its key is still as `seen`, and renews it from then on. The caller has waited until `seen` is
+   * free. If the old holder renews first, the revision differs and this fails; otherwise that renewal fails.
+   */
   async take(seen: mvccpb.KeyValue | undefined): Promise<boolean> {
     const { link } = this;
     const compare = [link.isUnchanged(LEASE_PATH, seen)];
+    // The fence changes in the same transaction, before this PD loads the data. Otherwise a delayed write of the old
+    // leader could be applied after that load, and this PD would serve from memory that lacks it.
     const isTaken = await this.claim(() => compare, [link.set(FENCE_PATH, this.fence())]);
     if (isTaken) this.renewAfter(this.periodMs - this.tookMs);
     return isTaken;
   }
 
   /**
-   * Carries out operations exactly once; one call at a time. Rejects when the lease is lost; they may
-   * have happened then, but not after the next leader has taken the lease. Resolves with etcd's words
-   * if they are too much for it; a member with other limits may have taken them, but none will later.
+   * Applies `ops` exactly once; one call at a time. Rejects when the lease is lost: they may have been applied then,
+   * but not after the next leader has taken the lease. Resolves with etcd's error message if they exceed its limits: a
+   * member with higher limits may have applied them, but none will later.
    */
   async write(ops: readonly EtcdOp[]): Promise<string | undefined> {
     assert(!this.isWriting, "saves take effect in order, one write at a time");
@@ -114,6 +134,8 @@ export class LeaderLease {
 
   private async writeFenced(ops: readonly EtcdOp[]): Promise<string | undefined> {
     const { clock, link } = this;
+    // Write n expects fence n - 1 and sets fence n. With one fence for the whole term, a delayed duplicate of write n
+    // could be applied after write n + 1 and restore old values.
     const compare = [link.holds(FENCE_PATH, this.fence())];
     this.writes++;
     const moveFence = link.set(FENCE_PATH, this.fence());
@@ -124,17 +146,22 @@ export class LeaderLease {
       try {
         const { responses, succeeded } = await link.txn(request);
         const fence = responses[0]?.responseRange?.kvs[0]?.value;
+        // Only this write sets the new fence. If the comparison has failed on that value, a duplicate or an earlier
+        // attempt has succeeded.
         if (succeeded || (fence !== undefined && equalBytes(fence, this.fence()))) return refusal;
         this.lose("another pd has taken over");
       } catch (error) {
         rethrowAssertion(error);
         const message = errorMessage(error);
         if (refusal === undefined && (TOO_MANY_OPS.test(message) || TOO_MANY_BYTES.test(message))) {
-          // The fence moves all the same, because an earlier attempt may still be on its way.
+          // An earlier attempt may still be on its way to a member with higher limits. Advancing the fence without the
+          // operations keeps it from being applied after the caller has moved on.
           refusal = message;
           request.success = [moveFence];
           continue;
         }
+        // The outcome is unknown, so this write cannot fail by itself: PD would know neither what etcd holds nor which
+        // fence to expect. The term ends, and the next leader loads the data again.
         if (clock.monotonicMs() > beganMs + 3 * this.wantedMs) this.lose(message);
         await sleep(RETRY_MS);
       }
@@ -156,7 +183,9 @@ export class LeaderLease {
 
   private async vacate(next: string | undefined): Promise<void> {
     const { link, name } = this;
+    // A successor takes a "left" record without waiting, so `isValid` must be false before the record is sent.
     this.lose("it has resigned");
+    // If this arrives after another PD has taken the lease, it must not free that PD's lease for a third one.
     const compare = this.isOwnBefore(this.record(AFTER_ALL));
     const success = [link.set(LEASE_PATH, encode({ state: "left", name, next }))];
     await link.txn({ compare, success }).catch(rethrowAssertion);
@@ -169,6 +198,8 @@ export class LeaderLease {
   ): Promise<boolean> {
     const { clock, link } = this;
     const beganMs = clock.monotonicMs();
+    // The lease counts from before the request. If it counted from the answer, and that was delayed by a whole lease,
+    // this PD would begin to serve just when another, which saw the record at once, takes over.
     const { leaseMs, sentMs } = this.promise();
     const record = this.record(String(sentMs).padStart(SENT_DIGITS, "0"), leaseMs);
     const { responses, succeeded } = await link.txn({
@@ -177,7 +208,10 @@ export class LeaderLease {
       failure: [link.get(LEASE_PATH)],
     });
     const found = succeeded ? record : responses[0]?.responseRange?.kvs[0]?.value;
+    // The comparison also fails if a duplicate or a later renewal came first. Either confirms this record, because a
+    // later one ends no sooner (`promise`).
     if (found === undefined || !utf8Decode(found).includes(this.id)) return false;
+    // Renewals overlap, so their answers may arrive out of order.
     this.validUntilMs = Math.max(this.validUntilMs, sentMs + leaseMs * (1 - DRIFT));
     this.lastTryMs = Math.max(this.lastTryMs, beganMs + leaseMs * (2 - DRIFT));
     this.tookMs = clock.monotonicMs() - beganMs;
@@ -185,8 +219,9 @@ export class LeaderLease {
   }
 
   /**
-   * Returns the times of the next record. Invariant: no record ends before an earlier one, because the holder
-   * may rely on the earlier one while others see only the later.
+   * Returns the times of the next record, which ends no sooner than any sent before. Suppose that a record of 30 s were
+   * followed at once by one of 3 s: the holder would still rely on the first, while others see only the second and take
+   * over after 3 s. `sentMs` grows strictly, because `isOwnBefore` orders records by it.
    */
   private promise(): { readonly sentMs: number; readonly leaseMs: number } {
     const sentMs = Math.max(Math.floor(leaseTimeMs(this.clock)), this.sentMs + 1);
@@ -196,7 +231,10 @@ export class LeaderLease {
     return { sentMs, leaseMs };
   }
 
-  /** The last renewal counts by itself: if the next is as slow, a shorter lease would be over before its answer. */
+  /**
+   * The lease to ask for. `neededMs` reacts only to two delays, but one slow renewal is enough here: if the next is as
+   * slow, a short lease would expire before its answer arrives.
+   */
   private get wantedMs(): number {
     const { slowness } = this.link;
     return Math.max(slowness.leaseFor(this.tookMs), slowness.neededMs(this.clock.monotonicMs()));
@@ -212,10 +250,12 @@ export class LeaderLease {
     const isLastTry = this.clock.monotonicMs() > this.lastTryMs;
     this.renewalsUnderWay++;
     try {
-      // A holder that can send but hears nothing must not renew through one member after the other.
+      // After a failure, a read must succeed first. If requests reach etcd but answers are lost, each retry would
+      // extend the lease for the other PDs and not for this one, and nobody would serve.
       if (this.isUnanswered) await this.link.txn({ success: [this.link.get(LEASE_PATH)] });
       this.isUnanswered = false;
-      // Others trust `sent`, so a renewal that comes late must not replace a newer one.
+      // A delayed renewal must not replace a newer one. It may have a shorter `leaseMs`, and others would take over
+      // while this PD still relies on the newer record.
       const isHeld = await this.claim((record) => this.isOwnBefore(record));
       if (!isHeld) this.lose("another pd has taken over");
       else if (this.renewalsUnderWay === 1) this.renewAfter(this.periodMs - this.tookMs);
@@ -230,8 +270,8 @@ export class LeaderLease {
   }
 
   /**
-   * Renewals overlap as far as a slow link needs it, and no further: a holder that can send but hears
-   * nothing would keep the others waiting for a lease that it cannot use.
+   * Starts a renewal, unless more are under way than the last round trip explains. Without that limit, a holder whose
+   * answers are lost would keep the others waiting for a lease that it cannot use.
    */
   private readonly tick = (): void => {
     const { periodMs, renewalsUnderWay } = this;
@@ -245,11 +285,15 @@ export class LeaderLease {
     if (!this.isLost) this.renewal = startTimer(this.tick, Math.max(0, delayMs));
   }
 
-  /** `sent` comes first of what changes, so the records of one holder sort by it, with no other between them. */
+  /**
+   * The order of the fields matters, because etcd compares values as bytes. All records of one holder share the prefix
+   * up to `sent`, which has a fixed width. So they sort by `sent`, and no other record sorts between them.
+   */
   private record(sent: string, leaseMs = 0): Uint8Array {
     return encode({ state: "held", name: this.name, id: this.id, sent, leaseMs });
   }
 
+  /** The condition that etcd has a record of this holder that is older than `record`. */
   private isOwnBefore(record: Uint8Array): etcdserverpb.ICompare[] {
     return this.link.holdsBetween(LEASE_PATH, this.record(""), record);
   }

@@ -3,12 +3,23 @@
  * which there were some. It only carries out what rules/ decides, and does all I/O through WriterDeps, so that a seed
  * can replay it. Not here: audits, bases and retention (bases.ts).
  *
+ * A restore replays segments onto a base, which is a full backup. Both lie in the target, a folder or bucket. The tail
+ * is the change feed. The ledger is PD's record of the segments that this cluster has claimed, and of the writes that
+ * bypass the feed.
+ *
  * Invariants:
- * - A segment is appended only after the one before it was seen in the target.
- * - GC is held at the end of the last segment, and only a start or a new segment renews that hold.
+ * - A segment has all changes of the feed in (fromTs, toTs]. Only `keepLog` fills the builder, and it awaits each step,
+ *   so nothing is added between the choice of `toTs` and the upload.
+ * - The log does not fork, although the writer of a deposed PD may still run. The target must create a file only if it
+ *   is absent, so one writer wins each number. The other ends with Outdated.
+ * - A segment is appended only after it was claimed in the ledger, and the one before it was seen in the target.
+ * - GC is held at or before the end of the last segment, so the next writer can read again what this one has not
+ *   uploaded. Only a start or a new segment renews the hold, so it expires if the writer is stuck.
+ *
+ * `waits.persistently` repeats its work during an outage, so that work must be safe to repeat.
  */
 import { bufferBytes } from "../../../base/config/index.js";
-import { errorMessage, KIB, rethrowAssertion, ToolError } from "../../../base/index.js";
+import { assert, errorMessage, KIB, rethrowAssertion, ToolError } from "../../../base/index.js";
 import { BackupKeyError } from "../../../engine/external_storage/index.js";
 import { SegmentBuilder, type SegmentHead } from "../log/segment.js";
 import { orDamage } from "../log/target.js";
@@ -39,7 +50,10 @@ interface Following {
   readonly bases: BaseKeeper;
 }
 
-/** Whether the log has yet to say that the first base is there. Until then, its loss would look like a new backup. */
+/**
+ * Whether the first base exists while the last segment still says `isBeforeBase`. Another segment is needed then: if
+ * the base were lost, the target would look like a backup that never had one, and not like a damaged one.
+ */
 function deniesBase({ bases, log }: Following): boolean {
   return log.head.isBeforeBase === true && bases.state.restorableTs !== undefined;
 }
@@ -80,6 +94,8 @@ export class LogWriter {
     const { source, tell } = deps;
     const attachment = await waits.persistently(() => attach(deps));
     const { generation, head } = attachment;
+    // This store may be a restored copy whose original still runs but is idle. The original gets time to append a
+    // segment, which makes this generation of the log a branch. Otherwise restores would prefer the copy.
     if (head.number === 0) await waits.sleep(await waits.persistently(() => askPredecessor(deps, generation)));
     const bases = new BaseKeeper(deps, waits, attachment);
     this.bases = bases;
@@ -92,6 +108,8 @@ export class LogWriter {
     const obstacle = found?.isFault ? found : { reason: "it is reading what has changed", isFault: false };
     tell({ kind: "progress", restorableTs, currentTs: restorableTs, obstacle });
     for (let fromTs = head.id === "" ? await this.now() : head.toTs; ; fromTs = await this.now()) {
+      // The hold comes first, or GC could remove versions that the feed has yet to scan. If GC has passed `fromTs`
+      // already, there is no tail: the log continues from the present, and LogState records the gap.
       await this.holdGc(bases, fromTs);
       const tail = await waits.persistently(() => source.follow(fromTs));
       if (tail !== undefined) return { attachment, bases, tail, log: new LogState(head, fromTs, deps.plan.intervalMs) };
@@ -103,10 +121,12 @@ export class LogWriter {
   private async keepLog(following: Following): Promise<never> {
     const { bases, log, tail } = following;
     const { monotonicMs, plan } = this.deps;
-    // The first segment shows that the log is ours.
+    // A segment is forced as soon as the feed reaches `wantedTs`. The first is wanted at once, even if it is empty:
+    // only a successful append shows that no other writer has continued the log.
     let wantedTs = log.fromTs + 1n;
     for (;;) {
       const { catchUp } = this;
+      // The timestamp is taken after the order, so it covers every commit that was acknowledged before the order.
       if (catchUp !== undefined) catchUp.endTs ??= await this.now();
       wantedTs = [catchUp?.endTs ?? 0n, bases.state.awaitedTs ?? 0n].reduce(greater, wantedTs);
       if (deniesBase(following)) wantedTs = greater(wantedTs, log.head.toTs + 1n);
@@ -133,14 +153,21 @@ export class LogWriter {
       const reason = "the change feed is stalled, for example by a long transaction or a Region without a leader";
       return tell({ kind: "waits", reason, isFault: false });
     }
+    // The ledger is read after the changes were collected. In the other order, a store could announce and run a range
+    // delete after the read and below `toTs`, and the segment would pass for complete without it.
     const runBefore = tail.liveRun;
     const [ledger, pd] = await waits.persistently(() => Promise.all([source.ledger(), source.state()]));
-    // Another member has led meanwhile, or the keyspaces have changed.
+    // A claim beyond our last segment is another writer's, so another PD has led meanwhile. Claims that were there at
+    // the start do not count: they may be of uploads that failed, and would then end every new writer.
     const isKnown = ({ id }: { id: string }): boolean => attachment.claims.some((it) => it.id === id);
     const isOvertaken = ledger.claims.some((it) => it.number > log.head.number && !isKnown(it));
-    // The ledger is read after the changes, and knows of a recovery before a recovered range has any.
+    // An unsafe recovery may lose writes that the log has, so later changes belong in a new generation. The ledger
+    // records it before a recovered range has changes, so if the builder has any of those, this read shows it.
     const isRecovered = ledger.recoveryId !== attachment.generation.recoveryId;
+    // Without `pd`, the keyspaces are no longer those that the tail follows.
     if (isOvertaken || isRecovered || pd === undefined) throw new Outdated();
+    // LogState takes `run` to mean that the feed was live when PD read the ledger. A rescan that ended during the call
+    // could have missed versions because of a range delete that this ledger does not show yet.
     const run = runBefore === tail.liveRun ? runBefore : undefined;
     const bytes = builder.isEmpty ? undefined : builder.bytes;
     const isAsked = (): Promise<boolean> => attachment.files.isAskedFor(log.head.number + 1);
@@ -156,6 +183,7 @@ export class LogWriter {
       run,
       isForced: isWanted,
     });
+    assert(next !== undefined || bytes === undefined, "collected changes are appended before progress is reported");
     if (next !== undefined) await this.append(following, { ...next, hasSeveralStores });
     await bases.onHead(log.head);
     const [silent] = ledger.silentStoreIds;
@@ -174,13 +202,17 @@ export class LogWriter {
     const intervalMs = this.catchUp === undefined ? plan.intervalMs : undefined;
     const hadNoBase = log.head.number === 0 ? attachment.generation.originTs === undefined : log.head.isBeforeBase;
     const isBeforeBase = (hadNoBase && bases.state.restorableTs === undefined) || undefined;
+    // All attempts use one id. If an upload succeeds but its answer is lost, the retry finds the file and recognizes it
+    // by that id.
     const head: SegmentHead = { id: newId(), intervalMs, ...next, isBeforeBase };
     const bytes = await this.builder.finish(head);
     let isClaimed = false;
     const isOurs = await this.waits.persistently(async () => {
       await this.checkHead(following);
-      // Also after a long time without the target, in which a restored store may have replaced this one.
+      // Checked in each attempt: during a long outage of the target, a restored store may have replaced this one.
       if (bases.isAuditDue) await bases.audit(log.head);
+      // The claim precedes the upload. After a crash in the other order, the next writer would find a last segment
+      // without a claim, take it for another cluster's, and refuse the target.
       if (!isClaimed) await source.claim(head, bases.state.restorableTs);
       isClaimed = true;
       return attachment.files.append(head, bytes);
@@ -189,10 +221,15 @@ export class LogWriter {
     log.onAppended(head, monotonicMs());
     this.builder = new SegmentBuilder();
     this.headBytes = bytes.length;
+    // The hold advances only after the upload. Otherwise GC could remove these versions while their only copy is in
+    // this process, and a crash would leave a gap.
     await this.holdGc(bases, log.fromTs);
   }
 
-  /** Throws Outdated unless the last segment is still there. */
+  /**
+   * Throws unless the last segment is still there. If the target was emptied or replaced, creating the next file would
+   * succeed all the same, and the writer would report progress on a log that cannot be restored.
+   */
   private async checkHead({ log: { head }, attachment: { files } }: Following): Promise<void> {
     const { place } = this.deps;
     if (head.id === "") return;
@@ -209,11 +246,14 @@ export class LogWriter {
     const { tell } = this.deps;
     const isSafe = (): boolean => log.head.toTs >= (catchUp.endTs ?? 0n) && bases.state.reaches(log.head);
     if (catchUp.phase === "log" && isSafe()) {
+      // The process may exit on "caughtUp", and `isSafe` rests on the last audit, so the files are checked again.
       await this.waits.persistently(() => this.checkHead(following).then(() => bases.audit(log.head)));
       await bases.onHead(log.head);
       const { restorableTs } = bases.state;
       const obstacle = bases.obstacle(log.head);
       tell({ kind: "progress", restorableTs, currentTs: restorableTs, obstacle });
+      // The audit may have found a loss. Or a new order has arrived during the awaits, and this answer would be taken
+      // for its own, although it needs a later `endTs`.
       if (!isSafe() || catchUp !== this.catchUp) return;
       catchUp.phase = "chores";
       tell({ kind: "caughtUp" });
@@ -224,6 +264,10 @@ export class LogWriter {
     tell({ kind: "idle" });
   }
 
+  /**
+   * Holds GC at `fromTs`, or at the start of an unfinished base if that is earlier, so that the base can resume. If GC
+   * has passed that start, the log still needs its hold.
+   */
   private holdGc({ state }: BaseKeeper, fromTs: bigint): Promise<unknown> {
     const { source } = this.deps;
     const { heldTs = fromTs } = state;
