@@ -198,6 +198,9 @@ export class RangeCache implements LoaderHost, ReaderHost {
   private readonly onEvicted = (page: CachePage): void => this.credit.onEvicted(page, this.lastReader);
 
   private update(records: BatchRecords, stamp: number, only?: KeyRange): void {
+    // In a replay, an earlier write may have stopped the cache. A range delete would then leave an empty page that no
+    // later write updates.
+    if (this.isStopped) return;
     const { limits, pages } = this;
     const update = new PageUpdate(pages, limits, records.bytes, stamp, only);
     try {

@@ -235,8 +235,11 @@ export class RosterKeeper {
   private async read(): Promise<void> {
     // The get is linearizable, so the local member has applied all earlier changes when it lists the members. In the
     // other order, the list could lack a member that the last leader has added, and its host would be told to drop it.
-    this.stored = await this.api.get(ROSTER_KEY);
+    const stored = await this.api.get(ROSTER_KEY);
     this.members = await this.api.members();
+    // Revision and roster change together. With the new revision alone, the next write would pass its compare-and-swap
+    // and erase what another leader has stored.
+    this.stored = stored;
     if (this.stored !== undefined) this.kept = rosterFromPb(rutilepb.Roster.decode(this.stored.value));
   }
 

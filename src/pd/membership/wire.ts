@@ -3,11 +3,11 @@
 import { MalformedWire, type rutilepb } from "../../format/pb/index.js";
 import { STRETCHED_MAX_MS } from "../index.js";
 import {
-  type JoinVerdict,
   ETCD_ROLES,
   HOST_STATES,
   type HostRecord,
   type HostReport,
+  type JoinVerdict,
   type LossVerdict,
   lineageField,
   type Meeting,

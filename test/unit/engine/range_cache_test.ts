@@ -1,7 +1,9 @@
 /** The range cache: equal to the engine below in random runs, and what it loads, keeps and drops. */
+import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, MIB, utf8, utf8Decode } from "../../../src/base/index.js";
+import { PageUpdate } from "../../../src/engine/cache/update.js";
 import { cfKey } from "../../../src/engine/cf.js";
 import {
   attempt,
@@ -301,5 +303,27 @@ for (const kind of ["snapshot", "passing"] as const) {
     });
   }
 }
+
+test("a cache that runs out of memory while it completes a page keeps no page", async () => {
+  const { engine } = await filled(10);
+  const load = engine.pageSource;
+  let finish = (): void => {};
+  engine.pageSource = (needs, done) => {
+    finish = () => load(needs, done);
+  };
+  scan(engine);
+  mock.method(engine.cache.loader, "loadFirst", () => undefined);
+  await putMany(engine, 0, 1);
+  await apply(engine, [["range", "write", name(2), name(8)]]);
+  engine.cache.pages.clear();
+  const put = mock.method(PageUpdate.prototype, "put", () => {
+    throw new RangeError("Array buffer allocation failed");
+  });
+  finish();
+  put.mock.restore();
+  assert.ok(engine.cache.isStopped);
+  await putMany(engine, 5, 6);
+  assert.ok(engine.get("write", utf8(name(5))));
+});
 
 test.run();

@@ -7,6 +7,8 @@
  * and takes a snapshot. A transaction that commits at or below that timestamp is by then either applied or holds a lock
  * in one of the two (resolver.ts has the proof). So safeTs is that timestamp, lowered to where none of those locks can
  * commit.
+ *
+ * A merge can bring in stored locks below the target's promise. So stale reads still check stored locks.
  */
 
 import {
@@ -133,7 +135,10 @@ export class AdvanceTsWorker {
     const awake = leading.filter((peer) => !peer.isHibernating);
     const isJoint = sleepers !== undefined && (await this.promiseJointly(sleepers, ts));
     const left = isJoint ? awake : leading;
-    const leads = await resolver.confirm(left, isJoint ? undefined : sleepers?.set);
+    // The set must hold every leader that hibernates. One that has begun to during the wait above would otherwise
+    // count as confirmed, although nobody was asked about it.
+    const set = isJoint || awake.some((peer) => peer.isHibernating) ? undefined : sleepers?.set;
+    const leads = await resolver.confirm(left, set);
     const round = { ts, leads, infos: new LeaderInfos() };
     this.scanning = this.advance(left, round);
     await this.scanning;

@@ -1,4 +1,5 @@
 /** The leader's keeper, with an etcd that refuses to add a member. */
+import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { NULL_LOGGER } from "../../../../src/base/index.js";
@@ -56,7 +57,7 @@ async function twoVoters() {
     for (const id of ids) await keeper.admit(report(id, leader));
   };
   await hear("a:1", "a", "b", "c");
-  return { hear, keeper, state };
+  return { api, hear, keeper, state };
 }
 
 test("a leader whose member keeps calling a healthy etcd unhealthy lets another try", async () => {
@@ -78,6 +79,18 @@ test("the leader does not take its own host for silent while it waits for etcd",
   state.nowMs += 2 * SILENT_MS;
   await hear("a:1", "c");
   assert.equal(keeper.silentAddresses(), ["b:1"]);
+});
+
+test("after a read that fails halfway, a write expects the revision of the roster that it builds on", async () => {
+  const { api, hear, keeper } = await twoVoters();
+  mock.method(api, "get", async () => ({ revision: 9n, value: new Uint8Array() }));
+  const members = mock.method(api, "members", () => Promise.reject(new Error("timed out")));
+  await keeper.round().catch(() => {});
+  assert.is(members.mock.callCount(), 1);
+  const expected: unknown[] = [];
+  mock.method(api, "replace", async (_key: string, stored: unknown) => void expected.push(stored));
+  await hear("a:1", "d");
+  assert.equal(expected, [undefined]);
 });
 
 test.run();

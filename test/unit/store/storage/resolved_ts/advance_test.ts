@@ -397,4 +397,19 @@ test("sleeping leaders are confirmed by a majority, whichever store freezes", as
   }
 });
 
+test("a leader that begins to hibernate during a round is not confirmed with the others", async () => {
+  const made = await parts();
+  const { left, progress, regions, worker } = made;
+  const asleep = { hasLease: false, isHibernating: true };
+  for (let id = 100; id < 200; id++) Object.assign(regions.add(id, key(`x${id}`), key(`x${id + 1}`)), asleep);
+  made.onAsked = (infos) => infos.map(({ regionId }) => regionId).filter((id) => id !== left.regionId);
+  Reflect.set(worker, "promiseJointly", async () => {
+    Object.assign(left, asleep);
+    return false;
+  });
+  await worker.runOnce();
+  assert.is(progress.safeTs({ regionId: 3, applied: 30 }), 1000n);
+  assert.is(progress.safeTs({ regionId: 2, applied: 20 }), 0n);
+});
+
 test.run();
