@@ -16,7 +16,7 @@ import { startRutile, THREE_STORES } from "../support/process/rutile_process.js"
 import { hasProgram, requires } from "../support/requires.js";
 
 const BINDING = process.env.RUTILE_ENGINE ?? "rocksdb";
-const CHECKS = 16;
+const CHECKS = 17;
 const HOT_CHECKS = 6;
 const ROWS = 5000;
 const IS_NPM = BINDING === "rocksdb";

@@ -218,7 +218,7 @@ export class RaftTxnStorage implements TxnStorage {
     version: bigint,
     details: ExecDetails,
   ): TxnReply<GetResult> | Promise<TxnReply<GetResult>> {
-    return this.patiently(ctx, () => this.reads.get(ctx, key, version, details));
+    return this.patiently(ctx, () => this.reads.get(this.preparer.contextAt(ctx, version), key, version, details));
   }
 
   getMany(ctx: TxnContext, list: PointList, details: ExecDetails, sink: GroupSink): boolean | Promise<boolean> {
@@ -232,7 +232,9 @@ export class RaftTxnStorage implements TxnStorage {
     details: ExecDetails,
     bytesMax?: number,
   ): TxnReply<readonly TxnPair[]> | Promise<TxnReply<readonly TxnPair[]>> {
-    return this.patiently(ctx, () => this.reads.batchGet(ctx, keys, version, details, bytesMax));
+    return this.patiently(ctx, () =>
+      this.reads.batchGet(this.preparer.contextAt(ctx, version), keys, version, details, bytesMax),
+    );
   }
 
   bufferBatchGet(
@@ -256,7 +258,7 @@ export class RaftTxnStorage implements TxnStorage {
     encoder?: ScanRows,
   ): Promise<TxnReply<readonly TxnPair[]>> {
     // Only a scan that has failed as a whole can run again: the encoder has taken nothing then.
-    const scan = () => this.scans.scan(ctx, request, details, encoder);
+    const scan = () => this.scans.scan(this.preparer.contextAt(ctx, request.version), request, details, encoder);
     return Promise.resolve(this.patiently(ctx, scan, (reply) => (reply.ok ? undefined : finishingIn(reply))));
   }
 
@@ -287,7 +289,7 @@ export class RaftTxnStorage implements TxnStorage {
     details: ExecDetails,
     open: OpenRangeJob<T>,
   ): Promise<TxnReply<T>> {
-    return this.scans.readRanges(ctx, request, details, open);
+    return this.scans.readRanges(this.preparer.contextAt(ctx, request.version), request, details, open);
   }
 
   /** Returns the snapshot that a read of encoded keys at `ts` may use. The caller closes it. */

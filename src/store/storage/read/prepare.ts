@@ -75,6 +75,17 @@ export class ReadPreparer {
   constructor(private readonly deps: ReadPreparerDeps) {}
 
   /**
+   * Returns the context by which to read. A leader serves a stale read above safe_ts as an ordinary read (tikv#15726):
+   * client-go never asks it again without the flag, and with one replica would wait until safe_ts has advanced. The
+   * flag must go before the first step, or an async commit could still take a timestamp below the read's.
+   */
+  contextAt(ctx: TxnContext, ts: bigint): TxnContext {
+    const peer = ctx.staleRead ? this.deps.router.delegate(ctx.regionId) : undefined;
+    if (peer?.isLeader !== true || ts <= this.deps.safeTs.safeTs(peer)) return ctx;
+    return { ...ctx, staleRead: false, replicaRead: false };
+  }
+
+  /**
    * Raises max_ts, then returns the result of `next`. A promise only if the read is ahead of PD's
    * clock or `next` returns one.
    */

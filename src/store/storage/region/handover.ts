@@ -114,7 +114,7 @@ export class Handover {
   }
 
   /** Returns the region's state, unless term or leader have changed: a new leader needs its own roll call. */
-  private errandOf(peer: Peer): RegionHandover | undefined {
+  private handoverOf(peer: Peer): RegionHandover | undefined {
     const handover = this.handovers.get(peer);
     return handover?.term === peer.term && handover.leaderId === peer.leader?.id ? handover : undefined;
   }
@@ -129,7 +129,7 @@ export class Handover {
     // Without a leader, only an election that has just begun is worth waiting for.
     if (peer.leader === undefined && !this.handovers.has(peer) && !peer.isAboutToLead) return false;
     if (!this.areMajority(peer, (other) => other.stays)) return false;
-    const handover = this.errandOf(peer);
+    const handover = this.handoverOf(peer);
     // A follower waits for its roll call, by which its leader learns not to transfer here.
     if (peer.isLeader || (handover?.isAnswered !== true && this.isFresh(handover))) return true;
     // A follower matters too. In a rolling restart of three stores, the one that restarted last may still be catching
@@ -143,14 +143,14 @@ export class Handover {
    */
   private admit(open: readonly Peer[], overdue: number): Peer[] {
     const begun = open.filter((peer) => this.handovers.has(peer));
-    const room = WINDOW - begun.filter((peer) => this.isFresh(this.errandOf(peer))).length;
+    const room = WINDOW - begun.filter((peer) => this.isFresh(this.handoverOf(peer))).length;
     const waiting = open.filter((peer) => !this.handovers.has(peer));
     waiting.sort((a, b) => Number(b.isLeader) - Number(a.isLeader));
     return [...begun, ...waiting.slice(0, Math.max(0, room, overdue))];
   }
 
   private advance(peer: Peer): void {
-    const handover = this.errandOf(peer) ?? {
+    const handover = this.handoverOf(peer) ?? {
       ...{ term: peer.term, leaderId: peer.leader?.id, beganMs: this.nowMs },
       ...{ isAnswered: false, nextCallMs: 0, nextTransferMs: 0 },
     };

@@ -25,6 +25,7 @@ var checks = []check{
 	{"an insert of an existing key fails", insert},
 	{"many keys over many Regions", manyRegions},
 	{"async commit", commitsAsync},
+	{"recent stale reads beside async commits", staleReads},
 	{"one-phase commit", commitsOnePhase},
 	{"pessimistic locks: wait, time out, read under the lock", pessimisticLocks},
 	{"locks taken over a conflict", forcedLocks},

@@ -26,9 +26,8 @@ function mustReply(reply: Reply<ReadIndexResult>): ReadIndexResult {
   throw new Error(JSON.stringify(reply.error));
 }
 
-/** A leader elsewhere that holds one memory lock. */
-function leaderWith(key: string, minCommitTs: bigint): ConcurrencyManager {
-  const manager = new ConcurrencyManager(0n);
+/** A leader that holds one memory lock. */
+function leaderWith(key: string, minCommitTs: bigint, manager = new ConcurrencyManager(0n)): ConcurrencyManager {
   manager.lockKey(enc(key)).publish(
     newLock({
       type: LOCK_TYPE.put,
@@ -162,6 +161,28 @@ test("a stale read above safe_ts is refused with it, below it raises nothing", a
     assert.is(storage.txn.concurrencyManager.maxTs, before);
     const late = mustRefuse(await storage.txn.get(stale, enc("k"), 6001n, newDetails()));
     assert.ok(late.kind === "dataIsNotReady" && late.safeTs === 6000n);
+  });
+});
+
+test("a leader serves a stale read above safe_ts: it raises max_ts, and meets the lock of an async commit", async () => {
+  await withTxnRegions(async ({ storage: { txn }, ctx }) => {
+    const stale = { ...ctx, staleRead: true };
+    const scan = { startKey: enc("a"), endKey: enc("c"), limit: 9, keyOnly: false, reverse: false, sampleStep: 0 };
+    const ranges = [{ start: utf8("a"), end: utf8("c") }];
+    const job = { bytes: 0, step: () => true, result: () => 0 };
+    const reads = [
+      (version: bigint) => txn.get(stale, enc("b"), version, newDetails()),
+      (version: bigint) => txn.batchGet(stale, [enc("b")], version, newDetails()),
+      (version: bigint) => txn.scan(stale, { ...scan, version }, newDetails()),
+      (version: bigint) => txn.readRanges(stale, { ranges, version }, newDetails(), () => job),
+    ];
+    let ts = txn.concurrencyManager.maxTs + 5000n;
+    for (const read of reads) {
+      mustOk<unknown>(await read(++ts));
+      assert.is(txn.concurrencyManager.maxTs, ts);
+    }
+    leaderWith("b", ++ts, txn.concurrencyManager);
+    for (const read of reads) assert.is(mustFail(await read(ts)).kind, "keyIsLocked");
   });
 });
 
