@@ -18,7 +18,7 @@ import type { BatchRecords } from "./batch_records.js";
 import type { RangeCacheLimits } from "./cache/limits.js";
 import type { CfName } from "./cf.js";
 import type { MayBeCold } from "./cold/attempt.js";
-import type { EnginePressure } from "./pressure.js";
+import type { EnginePressure } from "./tables/pressure.js";
 
 export { CF_NAMES, type CfName } from "./cf.js";
 

@@ -1,4 +1,5 @@
 export type { AllowedStorage } from "./allowed.js";
+export { backupLocation, textIn } from "./backup_location.js";
 export { ExactReader } from "./exact_reader.js";
 export { readBackupKey } from "./key_file.js";
 export { openStorage } from "./open.js";
@@ -10,7 +11,6 @@ export {
   readJsonObject,
   SAVE_MS,
 } from "./part_file.js";
-export { backupLocation, textIn } from "./backup_location.js";
 export { S3Storage } from "./s3.js";
 export { BackupKeyError } from "./sealed.js";
 export type * from "./types.js";

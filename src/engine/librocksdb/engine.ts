@@ -10,24 +10,18 @@ import { compareBytes, type KeyRange, KIB } from "../../base/index.js";
 import { guardExit } from "../../base/os/index.js";
 import { raiseAssertion } from "../../base/timers/index.js";
 import { representationCount } from "../batch_index.js";
-import { pageSourceOf } from "../cache/loader.js";
-import { RangeCache } from "../cache/range_cache.js";
 import { cfKey, cfUpperBound } from "../cf.js";
 import { checkExisting, recoverDirectory } from "../check/directory_check.js";
 import { ManifestNote } from "../check/manifest_seen.js";
 import { UnsyncedRecords } from "../check/unsynced.js";
 import { Fetcher } from "../cold/fetcher.js";
+import type { Frames } from "../cold/need.js";
 import { ColdSnapshot } from "../cold/snapshot.js";
 import { lockedError } from "../directory/holder.js";
 import type { DirectoryLock } from "../directory/lock.js";
 import { DirectoryPathGuard, guardedByPath } from "../directory/path_guard.js";
-import { DiskProbe } from "../directory/probe.js";
-import { withSpareFiles } from "../file_shortage.js";
-import { LockKeys } from "../locks/keys.js";
+import { DiskEngine } from "../disk_engine.js";
 import { isNotedUnlocked, noteUnlocked } from "../locks/unlocked_note.js";
-import { OpenHandles } from "../open_handles.js";
-import { pressureOf } from "../pressure.js";
-import { QueuedEngine } from "../queued_engine.js";
 import { viewOf } from "../read_only/view.js";
 import { closingWork } from "../tables/closing.js";
 import { ALL_KEYS, RocksdbTables } from "../tables/files.js";
@@ -37,12 +31,11 @@ import type {
   CfName,
   Engine,
   EngineOptions,
-  EngineStats,
   PointReads,
   Snapshot,
   TableFiles,
 } from "../types.js";
-import { WriteQueue } from "../write_queue.js";
+import type { WriteQueue } from "../write_queue.js";
 import { allocateFixed, type Librocksdb, loadLibrocksdb } from "./api.js";
 import { Compactor } from "./compactor.js";
 import { MultiGet } from "./multi_get.js";
@@ -141,23 +134,17 @@ function stopAtExit(database: NativeDatabase): void {
 }
 
 /** See Engine in engine/types.ts. */
-class LibrocksdbEngine extends QueuedEngine implements Engine {
+class LibrocksdbEngine extends DiskEngine implements Engine {
   readonly binding = "librocksdb";
   readonly description: string;
-  readonly path: string;
   /** Undefined for a reader. */
   readonly note: ManifestNote | undefined;
   private readonly database: NativeDatabase;
   protected override readonly queue: WriteQueue;
-  private readonly handles = new OpenHandles();
-  readonly locks = new LockKeys(this.handles, () => this.engineSnapshot());
   private readonly readers: DiskReaders;
   private readonly writers: Writers;
-  private readonly fetcher: Fetcher<LibrocksdbSnapshot>;
-  private readonly cache: RangeCache;
-  private readonly probe: DiskProbe;
-  /** Reads of the newest state that pass the cache by. */
-  private readonly uncached: PointReads = {
+  protected readonly fetcher: Fetcher<LibrocksdbSnapshot>;
+  protected readonly uncached: PointReads = {
     get: (cf, key) => this.database.get(this.readOptions, cf, key),
     multiGet: (cf, keys) => this.multi.list(this.readOptions, cf, keys),
     multiGetArena: (request) => this.multi.arena(request, this.readOptions),
@@ -176,19 +163,14 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
   private readonly keepLocked: (() => void) | undefined;
   private readonly keepOpen: () => void;
 
-  constructor(
-    database: NativeDatabase,
-    { flushAtClose, onFatal, rangeCache, readOnly, writeBufferBytes }: EngineOptions,
-    private readonly lock: DirectoryLock,
-  ) {
-    super();
+  constructor(database: NativeDatabase, options: EngineOptions, lock: DirectoryLock) {
+    super(options, lock);
+    const { flushAtClose, readOnly } = options;
     const { api } = database;
     const atThreadEnd = threadEndOf(api.file);
     this.keepLocked = lock.lastingFd === undefined ? undefined : atThreadEnd("close", lock.lastingFd);
     this.keepOpen = atThreadEnd("rocksdb_close", database.db);
     this.database = database;
-    this.path = database.path;
-    this.probe = new DiskProbe(lock.pinnedPath);
     this.note = readOnly ? undefined : new ManifestNote(lock.pinnedPath);
     this.description = `librocksdb ${api.version}`;
     this.multi = new MultiGet(database);
@@ -198,21 +180,15 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     api.rocksdb_writeoptions_set_sync(this.writeOptionsSync, 1);
     this.writeOptionsInline = api.rocksdb_writeoptions_create();
     api.rocksdb_writeoptions_set_no_slowdown(this.writeOptionsInline, 1);
-    const place = new DirectoryPathGuard(this.path, lock.pinnedPath);
+    const pathGuard = new DirectoryPathGuard(this.path, lock.pinnedPath);
     const native = { apply: this.apply.bind(this), syncLog: this.syncLog.bind(this) };
-    const port = guardedByPath(native, () => place.loss());
-    this.flushesAtClose = () => flushAtClose === true && !readOnly && place.loss() === undefined;
+    const port = guardedByPath(native, () => pathGuard.loss());
+    this.flushesAtClose = () => flushAtClose === true && !readOnly && pathGuard.loss() === undefined;
     this.readers = new DiskReaders(database);
     this.writers = new Writers(api);
     this.fetcher = new Fetcher(this.readers, this.handles);
-    this.cache = new RangeCache(
-      this.handles,
-      pageSourceOf((job) => this.readers.fetch(job)),
-      rangeCache,
-    );
     const watched = this.cache.watch(this.locks.watch(port));
-    const property = (name: string): number => database.property(name);
-    this.queue = new WriteQueue(withSpareFiles(watched, writeBufferBytes, property), onFatal);
+    this.queue = this.queueTo(watched);
     this.compactor = new Compactor(database, this.note);
     this.tables = new RocksdbTables(this, this.handles, {
       property: (name) => database.propertyText(name),
@@ -222,55 +198,25 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     stopAtExit(database);
   }
 
-  get(cf: CfName, key: Uint8Array): Uint8Array | undefined {
-    this.handles.mustBeOpen();
-    return this.cache.newest(this.uncached).get(cf, key);
-  }
-
-  multiGet(cf: CfName, keys: readonly Uint8Array[]): (Uint8Array | undefined)[] {
-    this.handles.mustBeOpen();
-    return this.cache.newest(this.uncached).multiGet(cf, keys);
-  }
-
   multiGetArena(request: ArenaGet): ArenaGetResult {
-    this.handles.mustBeOpen();
-    return this.cache.newest(this.uncached).multiGetArena(request);
-  }
-
-  snapshot(): Snapshot {
-    return this.cache.snapshot(this.locks.snapshot());
+    return this.newest().multiGetArena(request);
   }
 
   snapshotForGets(): Snapshot {
     return this.cache.passing(this.engineSnapshot());
   }
 
-  snapshotForSamples(): Snapshot {
-    return this.cache.passing(this.locks.snapshot());
+  protected fetch(job: Uint8Array): Promise<Frames> {
+    return this.readers.fetch(job);
   }
 
-  private engineSnapshot(): Snapshot {
+  protected property(name: string): number {
+    return this.database.property(name);
+  }
+
+  protected engineSnapshot(): Snapshot {
     this.handles.mustBeOpen();
     return new ColdSnapshot(this.fetcher, new LibrocksdbSnapshot(this.database, this.multi, this.handles));
-  }
-
-  probeDisk(): Promise<void> {
-    return this.probe.run();
-  }
-
-  stats(): EngineStats {
-    const property = (name: string): number => {
-      return this.handles.closed ? 0 : this.database.property(name);
-    };
-    return {
-      ...this.queue.stats(),
-      snapshotsOpen: this.handles.snapshots,
-      iteratorsOpen: this.handles.iterators,
-      lockKeys: this.locks.count,
-      rangeCache: this.cache.stats(),
-      sizeBytes: property("rocksdb.total-sst-files-size"),
-      pressure: pressureOf(property),
-    };
   }
 
   approximateSize(cf: CfName, range: KeyRange): number {
@@ -298,14 +244,7 @@ class LibrocksdbEngine extends QueuedEngine implements Engine {
     await this.compactor.compact(ALL_KEYS, false);
   }
 
-  async close(): Promise<void> {
-    this.locks.cancelLoad();
-    // A job keeps the snapshot that it reads open.
-    if (this.fetcher.isBusy) await this.fetcher.settled();
-    if (this.handles.closed) return;
-    this.handles.markClosed();
-    await Promise.all([this.cache.close(), this.queue.close()]);
-    await this.probe.close();
+  protected async closeDatabase(): Promise<void> {
     await Promise.all([this.readers.close(), this.writers.close()]);
     if (this.flushesAtClose()) await this.emptyLog();
     await this.compactor.stop();

@@ -10,8 +10,8 @@ import { cfKey, cfOfPrefix, cfUpperBound } from "../cf.js";
 import { MemoryIter } from "../memory/iter.js";
 import { MemoryTree, type TreeNode, treeGet, treeIsEmpty } from "../memory/tree.js";
 import { OpenHandles } from "../open_handles.js";
-import { NO_PRESSURE } from "../pressure.js";
 import { QueuedEngine } from "../queued_engine.js";
+import { NO_PRESSURE } from "../tables/pressure.js";
 import type {
   ArenaGet,
   ArenaGetResult,

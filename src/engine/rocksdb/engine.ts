@@ -8,21 +8,15 @@
 
 import { compareBytes, type KeyRange, MIB, TikvError } from "../../base/index.js";
 import { BatchRecords } from "../batch_records.js";
-import { pageSourceOf } from "../cache/loader.js";
-import { RangeCache } from "../cache/range_cache.js";
 import { CF_PREFIX, cfKey, cfUpperBound } from "../cf.js";
 import { Fetcher } from "../cold/fetcher.js";
+import type { Frames } from "../cold/need.js";
 import { ColdSnapshot } from "../cold/snapshot.js";
 import { lockedError } from "../directory/holder.js";
 import type { DirectoryLock } from "../directory/lock.js";
 import { DirectoryPathGuard, guardedByPath } from "../directory/path_guard.js";
-import { DiskProbe } from "../directory/probe.js";
-import { withSpareFiles } from "../file_shortage.js";
-import { LockKeys } from "../locks/keys.js";
+import { DiskEngine } from "../disk_engine.js";
 import { isNotedUnlocked, noteUnlocked } from "../locks/unlocked_note.js";
-import { OpenHandles } from "../open_handles.js";
-import { pressureOf } from "../pressure.js";
-import { QueuedEngine } from "../queued_engine.js";
 import { ENGINE_SUPPORTS } from "../supports.js";
 import { closingWork } from "../tables/closing.js";
 import { ALL_KEYS, RocksdbTables } from "../tables/files.js";
@@ -32,7 +26,6 @@ import type {
   CfName,
   Engine,
   EngineOptions,
-  EngineStats,
   PointReads,
   Snapshot,
   TableFiles,
@@ -40,7 +33,7 @@ import type {
 } from "../types.js";
 import { OPEN_TABLES_MAX } from "../types.js";
 import { mergeRepresentations } from "../write_batch.js";
-import { WriteQueue } from "../write_queue.js";
+import type { WriteQueue } from "../write_queue.js";
 import { bindingFile, bindingWarning } from "./binary.js";
 import { RocksdbBridge } from "./bridge.js";
 import { FetchPort } from "./fetch_port.js";
@@ -96,23 +89,17 @@ export async function openRocksdbEngine(
   return engine;
 }
 
-class RocksdbEngine extends QueuedEngine implements Engine {
+class RocksdbEngine extends DiskEngine implements Engine {
   readonly binding = "rocksdb";
   readonly description = DESCRIPTION;
   readonly warning = bindingWarning(bindingFile());
-  readonly path: string;
   private readonly bridge: RocksdbBridge;
   protected override readonly queue: WriteQueue;
-  private readonly handles = new OpenHandles();
-  readonly locks = new LockKeys(this.handles, () => this.engineSnapshot());
   private readonly properties: RecentProperties;
   private readonly snapshots: Snapshots;
-  private readonly fetcher: Fetcher<RocksdbSnapshot>;
-  private readonly cache: RangeCache;
-  private readonly probe: DiskProbe;
+  protected readonly fetcher: Fetcher<RocksdbSnapshot>;
   private readonly pool: PoolWatch;
-  /** Reads of the newest state that pass the cache by. */
-  private readonly uncached: PointReads = {
+  protected readonly uncached: PointReads = {
     get: (cf, key) => this.uncached.multiGet(cf, [key])[0],
     multiGet: (cf, keys) => readMany(this.bridge, this.snapshots.frame, PIN_NONE, CF_PREFIX[cf], keys),
     multiGetArena: (request) => readManyArena(this.bridge, this.snapshots.frame, PIN_NONE, request),
@@ -120,29 +107,18 @@ class RocksdbEngine extends QueuedEngine implements Engine {
   readonly tables: TableFiles;
   private readonly flushAtClose: boolean;
   /** Undefined while it opens. */
-  private place: DirectoryPathGuard | undefined;
+  private pathGuard: DirectoryPathGuard | undefined;
 
-  constructor(
-    options: EngineOptions,
-    private readonly lock: DirectoryLock,
-    tuning: RocksdbTuning,
-  ) {
-    super();
-    this.path = options.path;
-    this.probe = new DiskProbe(lock.pinnedPath);
+  constructor(options: EngineOptions, lock: DirectoryLock, tuning: RocksdbTuning) {
+    super(options, lock);
     this.pool = new PoolWatch(() => options.onWarning?.(POOL_WARNING));
     this.flushAtClose = options.flushAtClose === true && !options.readOnly;
-    this.cache = new RangeCache(
-      this.handles,
-      pageSourceOf((job) => this.bridge.fetch(job)),
-      options.rangeCache,
-    );
     this.bridge = new RocksdbBridge(tuning.workerUrl, {
       ...tuning,
       onFatal: (error) => {
         this.cache.stop();
         // While opening, the caller gets the error; onFatal is not called.
-        if (this.place !== undefined) this.queue.fail(error);
+        if (this.pathGuard !== undefined) this.queue.fail(error);
       },
     });
     this.properties = new RecentProperties(this.bridge, () => this.fetcher.isBusy);
@@ -153,10 +129,9 @@ class RocksdbEngine extends QueuedEngine implements Engine {
       apply: (_bytes: Uint8Array, sync: boolean, records: BatchRecords) => this.apply(records, sync),
       syncLog: () => this.bridge.write(NO_RECORDS, true, PIN_NONE),
     };
-    const port = guardedByPath(native, () => this.place?.loss());
+    const port = guardedByPath(native, () => this.pathGuard?.loss());
     const watched = this.cache.watch(this.fetcher.writes.watch(this.locks.watch(port)), true);
-    const property = (name: string): number => Number(this.properties.get(name));
-    this.queue = new WriteQueue(withSpareFiles(watched, options.writeBufferBytes, property), options.onFatal);
+    this.queue = this.queueTo(watched);
     this.tables = new RocksdbTables(this, this.handles, {
       property: (name) => this.properties.get(name),
       // The binding cannot rewrite the last level on request.
@@ -177,26 +152,12 @@ class RocksdbEngine extends QueuedEngine implements Engine {
       }
       throw error;
     }
-    this.place = new DirectoryPathGuard(this.path, pinnedPath);
-  }
-
-  get(cf: CfName, key: Uint8Array): Uint8Array | undefined {
-    this.handles.mustBeOpen();
-    return this.cache.newest(this.uncached).get(cf, key);
-  }
-
-  multiGet(cf: CfName, keys: readonly Uint8Array[]): (Uint8Array | undefined)[] {
-    this.handles.mustBeOpen();
-    return this.cache.newest(this.uncached).multiGet(cf, keys);
+    this.pathGuard = new DirectoryPathGuard(this.path, pinnedPath);
   }
 
   multiGetArena(request: ArenaGet): ArenaGetResult {
     this.handles.mustBeOpen();
     return this.cache.getTable(request, this.uncached);
-  }
-
-  snapshot(): Snapshot {
-    return this.cache.snapshot(this.locks.snapshot());
   }
 
   /** Its gets load pages, because a miss is a trip to the worker. */
@@ -205,32 +166,17 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     return this.cache.snapshot(new ColdSnapshot(this.fetcher, this.snapshots.take(this.handles.snapshots)));
   }
 
-  snapshotForSamples(): Snapshot {
-    return this.cache.passing(this.locks.snapshot());
+  protected fetch(job: Uint8Array): Promise<Frames> {
+    return this.bridge.fetch(job);
   }
 
-  private engineSnapshot(): Snapshot {
+  protected property(name: string): number {
+    return Number(this.properties.get(name));
+  }
+
+  protected engineSnapshot(): Snapshot {
     this.handles.mustBeOpen();
     return new ColdSnapshot(this.fetcher, this.snapshots.take(this.fetcher.orders));
-  }
-
-  probeDisk(): Promise<void> {
-    return this.probe.run();
-  }
-
-  stats(): EngineStats {
-    const property = (name: string): number => {
-      return this.handles.closed ? 0 : Number(this.properties.get(name));
-    };
-    return {
-      ...this.queue.stats(),
-      snapshotsOpen: this.handles.snapshots,
-      iteratorsOpen: this.handles.iterators,
-      lockKeys: this.locks.count,
-      rangeCache: this.cache.stats(),
-      sizeBytes: property("rocksdb.total-sst-files-size"),
-      pressure: pressureOf(property),
-    };
   }
 
   /** Counts table files only, not memtables. */
@@ -257,15 +203,8 @@ class RocksdbEngine extends QueuedEngine implements Engine {
     return this.compactSpan(ALL_KEYS);
   }
 
-  async close(): Promise<void> {
-    this.locks.cancelLoad();
-    // A job keeps the snapshot that it reads open.
-    if (this.fetcher.isBusy) await this.fetcher.settled();
-    if (this.handles.closed) return;
-    this.handles.markClosed();
-    await Promise.all([this.cache.close(), this.queue.close()]);
-    await this.probe.close();
-    const flushes = this.flushAtClose && this.place?.loss() === undefined;
+  protected async closeDatabase(): Promise<void> {
+    const flushes = this.flushAtClose && this.pathGuard?.loss() === undefined;
     const work = flushes ? closingWork(this.path, this.queue, (name) => Number(this.bridge.property(name))) : "nothing";
     try {
       await this.bridge.close(work);

@@ -4,8 +4,8 @@
  */
 import { statfsSync } from "node:fs";
 import { MIB, rethrowAssertion } from "../../base/index.js";
-import { pressureOf } from "../pressure.js";
 import type { WriteQueue } from "../write_queue.js";
+import { pressureOf } from "./pressure.js";
 
 /** "compact" flushes too, and then merges all table files, which drops deleted locks and log entries. */
 export type ClosingWork = "nothing" | "flush" | "compact";

@@ -54,7 +54,9 @@ async function fillCache(engine: Engine): Promise<void> {
 
 function limitsOf(rows: number, valueBytes: number): Work {
   const blocks = (rows * valueBytes) / (128 * KIB);
-  return { entries: 8 * rows + 16, seeks: 6 * rows + 16, trips: 4 + blocks, loads: 2 + rows / 4 };
+  // A page at the edge of a range keeps its dead entries if they fill less than half of it.
+  const kept = rows > 1 ? 256 : 16;
+  return { entries: 8 * rows + kept, seeks: 6 * rows + 16, trips: 4 + blocks, loads: 2 + rows / 4 };
 }
 
 function withStorage(history: History, use: (setup: TxnSetup) => Promise<void>): Promise<void> {

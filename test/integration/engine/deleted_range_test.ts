@@ -7,6 +7,7 @@ import * as assert from "uvu/assert";
 import { MIB, utf8 } from "../../../src/base/index.js";
 import { type Engine, rangeCacheLimits, type WriteBatch } from "../../../src/engine/index.js";
 import { apply, bounds, getText, scanNow, scanText } from "../../conformance/engine_case.js";
+import { workOf } from "../../support/cliffs/work.js";
 import { bindingOfEnvironment, bindingPresent, openDiskEngine } from "../../support/engine/harness.js";
 import { tmpDir } from "../../support/tmp.js";
 
@@ -44,25 +45,26 @@ check("a scan across a range delete reads at most the keys beside it", () =>
   withKeys(async (engine) => {
     await apply(engine, [["range", "write", name(2), name(KEYS - 2)]]);
     const before = engineReads(engine);
-    assert.equal(scanNow(engine, "write"), LEFT);
+    await workOf(async () => assert.equal(scanNow(engine, "write"), LEFT));
     // The npm binding would run through the range, so it has read those keys before the delete.
-    assert.is(engineReads(engine) - before, binding === "rocksdb" ? 0 : 2);
+    // The other misses once, and loads a page on each side.
+    assert.is(engineReads(engine) - before, binding === "rocksdb" ? 0 : 3);
   }),
 );
 
 check("keys that were deleted one by one are passed once", () =>
   withKeys(async (engine) => {
     await forKeys(engine, 2, KEYS - 2, (batch, key) => batch.delete("write", key));
-    const readAll = (): void => {
+    const readAll = async (): Promise<void> => {
       const snapshot = engine.snapshot();
       assert.is(getText(snapshot, "write", name(3000)), undefined);
       assert.is(getText(snapshot, "write", name(KEYS - 2)), "v");
       assert.equal(scanText(snapshot, "write", bounds(name(1), "")), LEFT.slice(1));
       snapshot.close();
     };
-    readAll();
+    await workOf(readAll);
     const before = engineReads(engine);
-    readAll();
+    await workOf(readAll);
     assert.is(engineReads(engine), before);
   }),
 );
