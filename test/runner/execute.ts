@@ -129,6 +129,8 @@ export function execute(job: Job, options: ExecuteOptions): Promise<Outcome> {
 function verdictOf(output: string, code: number | null, { title }: ExecuteOptions) {
   const [passed, skipped] = [countOf(output, "Passed"), countOf(output, "Skipped")];
   const failed = countOf(output, "Total") - passed || Number(code !== 0);
+  if (skipped > 0 && process.env.RUTILE_REQUIRE_ALL === "1" && !output.includes("SKIP needs "))
+    return { passed, skipped: 0, failed: failed + skipped, output: `${output}\nskip only through requires()\n` };
   if (passed + skipped + failed > 0 || title !== undefined) return { passed, skipped, failed, output };
   const hint = "no test ran; does the file end in .run()?";
   return { passed, skipped, failed: 1, output: `${output}\n${hint}\n` };

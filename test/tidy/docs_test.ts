@@ -53,6 +53,20 @@ test("paths in backticks exist", () => {
   );
 });
 
+test("the README of a folder names files that exist", () => {
+  const has = (name: string, page: string): boolean => {
+    const folder = dirname(page);
+    // A bare name sends the reader into this folder. A test, or a name with a folder, may be anywhere.
+    const scope = /\/|_test/.test(name) ? "" : `${folder}/`;
+    return (
+      existsSync(join(ROOT, folder, name)) ||
+      SOURCES.some((path) => path.startsWith(scope) && `/${path}`.endsWith(`/${name}`))
+    );
+  };
+  const read = (page: string): string => (page.endsWith("/README.md") ? proseOf(page) : "");
+  assert.is(missing(/(?<![\w./*<>{}-])((?:[\w.]+\/)*(?!x[._]|_)\w+\.ts)\b/g, has, read), "");
+});
+
 /** Returns the names by which links reach the headings of a page, as GitHub makes them. */
 function anchorsOf(page: string): Set<string> {
   const headings = [...proseOf(page).matchAll(/^#+ (.+)$/gm)].map((match) => match[1] as string);

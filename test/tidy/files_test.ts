@@ -108,6 +108,11 @@ test("console is for the command line, benches and tests", () => {
   assert.is(loud.join("\n"), "");
 });
 
+test("tests skip in one way", () => {
+  const skipping = filesBelow("test", ".ts").filter((path) => /console\.log\(.SKIP/.test(textOf(path)));
+  assert.equal(skipping, ["test/support/requires.ts"]);
+});
+
 test("sizes", () => {
   const lines = filesBelow("src", ".ts")
     .map((path) => ({ path, count: textOf(path).split("\n").length }))

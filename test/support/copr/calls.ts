@@ -59,6 +59,8 @@ export function vector(...floats: number[]): Argument {
 }
 
 export interface CallOptions {
+  /** Whether an error shows as its message, and not as its code. */
+  readonly showsMessage?: boolean;
   readonly zone?: string;
   readonly metadata?: Uint8Array;
   /** Whether the argument at a place is a constant; the others are columns. */
@@ -89,7 +91,7 @@ export function answerOf(name: string, type: FieldType, args: readonly Argument[
     const [value] = node.evaluate({ columns, rows: [0] });
     return [printed(value as Value, type), ...ctx.warnings.map(({ code }) => code)].join(" | ");
   } catch (error) {
-    if (error instanceof EvaluationError) return `ERROR ${error.code}`;
+    if (error instanceof EvaluationError) return `ERROR ${options.showsMessage ? error.message : error.code}`;
     throw error;
   }
 }

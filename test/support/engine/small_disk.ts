@@ -1,9 +1,11 @@
 /**
  * A small disk of its own for tests that fill one. Only root may mount it, not in every container.
  */
+
 import { spawnSync } from "node:child_process";
 import { rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { requires } from "../requires.js";
 import { tmpDir } from "../tmp.js";
 
 export class SmallDisk {
@@ -35,11 +37,8 @@ export class SmallDisk {
 export async function withSmallDisk(bytes: number, work: (disk: SmallDisk) => Promise<void>): Promise<void> {
   const dir = tmpDir("small-disk");
   const args = ["-t", "tmpfs", "-o", `size=${bytes}`, "tmpfs", dir];
-  if (spawnSync("mount", args).status !== 0) {
-    // Not `requires`: a container may have all the tools and still not this right.
-    console.log("SKIP needs the right to mount a tmpfs");
-    return;
-  }
+  const mount = (): boolean => spawnSync("mount", args).status === 0;
+  if (!requires("the right to mount a tmpfs", mount, { isOptional: true })) return;
   try {
     await work(new SmallDisk(dir));
   } finally {

@@ -1,10 +1,12 @@
 /** Programs of earlier commits, built from git's history into the cache. */
+
 import { execFileSync, spawnSync } from "node:child_process";
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
 import { ROOT, textOf } from "../../tidy/sources.js";
 import { cached } from "../cache.js";
+import { requires } from "../requires.js";
 import type { Program } from "./host.js";
 
 const MAIN = "build/js/src/cli/main.js";
@@ -48,10 +50,8 @@ function build(commit: string, folder: string, packages: string): void {
  * shallow clone.
  */
 export async function programOf(commit: string): Promise<Program | undefined> {
-  if (spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: ROOT }).status !== 0) {
-    console.log(`SKIP needs commit ${commit} in git's history`);
-    return undefined;
-  }
+  const isThere = (): boolean => spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: ROOT }).status === 0;
+  if (!requires(`commit ${commit} in git's history`, isThere, { isOptional: true })) return undefined;
   // A copy, because the builds outlive this checkout.
   const packages = await cached("packages", [textOf("package-lock.json")], (into) =>
     execFileSync("cp", ["-a", join(ROOT, "node_modules"), into]),

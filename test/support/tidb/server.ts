@@ -16,6 +16,9 @@ const LOG_SHOWN_BYTES = 3000;
 const ETCD_CLIENTS = 2;
 const LOG_POLL_MS = 500;
 
+/** A `tidb-server` to use in place of the build of 2021. */
+const GIVEN = process.env.RUTILE_TIDB_SERVER || undefined;
+
 /** The built server: to learn that it is up to date takes a second. */
 let program: Promise<string> | undefined;
 
@@ -36,9 +39,9 @@ export interface TidbOptions {
   readonly under?: readonly string[];
 }
 
-/** Returns whether TiDB can be built here; says so when not. */
+/** Returns whether TiDB is given or can be built here; says so when not. */
 export function tidbPresent(): boolean {
-  return requires("go", () => hasProgram("go"));
+  return GIVEN !== undefined || requires("go", () => hasProgram("go"));
 }
 
 /** The file of a socket is there a moment before it takes connections. */
@@ -91,13 +94,14 @@ export class Tidb {
       "enable-telemetry = false",
       `new_collations_enabled_on_first_bootstrap = ${newCollations}`,
       `tmp-storage-path = "${join(folder, "tmp")}"`,
+      ...(GIVEN === undefined ? [] : [`temp-dir = "${join(folder, "temp")}"`]),
       `log = { level = "${options.logLevel ?? "warn"}", slow-query-file = "${join(folder, "slow")}" }`,
       `status = { report-status = ${ports !== undefined}, ${statusAddress} }`,
       `performance = { ${["run-auto-analyze = false", ...performance].join(", ")} }`,
     ];
     const configFile = join(folder, "tidb.toml");
     writeFileSync(configFile, lines.join("\n"));
-    program ??= buildTidb();
+    program ??= GIVEN === undefined ? buildTidb() : Promise.resolve(GIVEN);
     const [command, ...args] = [...(options.under ?? []), await program, "-config", configFile];
     const child = spawn(command as string, args, {
       stdio: ["ignore", "pipe", "pipe"],

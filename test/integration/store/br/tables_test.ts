@@ -22,8 +22,8 @@ import { tmpDir } from "../../../support/tmp.js";
 const hasTools = requires("sst_dump and ldb", () => hasProgram("sst_dump") && hasProgram("ldb"));
 const withTools = hasTools ? test : test.skip;
 const VECTORS = process.env.RUTILE_TIKV_BACKUPS;
-if (VECTORS === undefined) console.log("SKIP needs RUTILE_TIKV_BACKUPS, a folder of TiKV's backups");
-const withVectors = VECTORS === undefined ? test.skip : test;
+const hasVectors = requires("RUTILE_TIKV_BACKUPS, a folder of TiKV's backups", () => VECTORS !== undefined);
+const withVectors = hasVectors ? test : test.skip;
 
 function tool(program: string, args: readonly string[], input = ""): string {
   return execFileSync(program, args, {

@@ -107,21 +107,21 @@ test("an interval of 30 days comes twelve times a year, until it is stopped", ({
   assert.is(count, 14);
 });
 
-test("gc.run-interval = 30d: no round in the first 29 days", ({ node }) => {
+test("gc.run-interval = 30d: no round in the first 29 days", async ({ node }) => {
   let rounds = 0;
-  const pd = {
-    get isLedOutside() {
-      rounds++;
-      return true;
-    },
-  } as PdGc;
   const options = { runIntervalMs: 30 * DAY_MS, lifeTimeMs: 1000, maxWaitMs: 0 };
-  const deps = { pd, logger: NULL_LOGGER, resolveLocks: () => assert.unreachable("it is off") };
-  const leader = new GcLeader(options, deps as never);
+  const leader = new GcLeader(options, { pd: {} as PdGc, logger: NULL_LOGGER } as never);
+  leader.round = async () => {
+    rounds++;
+    return { kind: "nothing" };
+  };
   leader.start();
-  node.pass(29 * DAY_MS);
-  assert.is(rounds, 0);
-  node.pass(DAY_MS);
+  // The leader sets its next timer in a promise, so here it sees the first one a day late.
+  for (let day = 1; day <= 31; day++) {
+    node.pass(DAY_MS);
+    await new Promise(setImmediate);
+    if (day < 30) assert.is(rounds, 0);
+  }
   assert.is(rounds, 1);
   void leader.stop();
 });

@@ -127,6 +127,13 @@ table("charsets and cases", [
   ["ToBinary", TYPES.bytes, [text("😀", GB18030)], "9439fc36"],
   ["ToBinary", TYPES.bytes, [text("😀", GBK)], "ERROR 3854"],
   ["FromBinary", { ...TYPES.text, ...GBK }, [bytes("d7d6fe50")], "字⺁"],
+  [
+    "FromBinary",
+    { ...TYPES.text, charset: "utf8mb4" },
+    [bytes("ffffff")],
+    "ERROR Cannot convert string '\\xFF\\xFF\\xFF' from binary to utf8mb4",
+    { showsMessage: true },
+  ],
   ["FromBinary", { ...TYPES.text, charset: "ascii" }, [bytes("c3a9")], "ERROR 3854"],
   ["LTString", under("gbk_bin"), [text("z"), text("€")], "1"],
   ["EQString", under("gbk_bin"), [text("㑇"), text("?")], "0"],

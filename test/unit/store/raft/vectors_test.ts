@@ -25,8 +25,9 @@ const FOLDER = process.env.RUTILE_RAFT_VECTORS;
 const QUORUM_CASES = 127;
 const CONFCHANGE_CASES = 58;
 
-if (FOLDER === undefined) console.log("SKIP needs RUTILE_RAFT_VECTORS, a folder of raft scripts");
-const ready = FOLDER !== undefined && requires(`folder ${FOLDER}`, () => existsSync(FOLDER));
+const ready = requires("RUTILE_RAFT_VECTORS, a folder of raft scripts", () => existsSync(FOLDER ?? ""), {
+  isOptional: FOLDER === undefined,
+});
 const testWithVectors = ready ? test : test.skip;
 
 function ids(item: DataCase, key: string): number[] {

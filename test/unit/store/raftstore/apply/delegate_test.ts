@@ -62,8 +62,7 @@ test("a write for another version is refused, and the applied index moves on", a
     ok: false,
     error: {
       kind: "epochNotMatch",
-      message:
-        "EpochNotMatch current epoch of region 2 is conf_ver: 3 version: 4, but you sent conf_ver: 3 version: 3",
+      message: "EpochNotMatch current epoch of region 2 is conf_ver: 3 version: 4, but you sent conf_ver: 3 version: 3",
       currentRegions: [REGION],
     },
   });
