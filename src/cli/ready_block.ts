@@ -30,7 +30,7 @@ const IN_MEMORY = "in memory, gone with the process";
 export function readyBlock(info: ReadyInfo, seconds: number): string {
   const rows: (readonly [string, string])[] = [];
   const pd = info.advertised_pd ?? info.pd;
-  if (pd !== null) rows.push(["PD", pd], ["page", urlOf(info, pd, "/")]);
+  if (pd !== null) rows.push(["PD", pd], ["dashboard", urlOf(info, pd, "/")]);
   if (info.store !== null) rows.push(["store", info.store]);
   if (info.status !== null) rows.push(["status", urlOf(info, info.status, "/status")]);
   if (info.engine !== "etcd") rows.push(["data", info.data_dir === "" ? IN_MEMORY : info.data_dir]);
@@ -55,7 +55,7 @@ export function upBlock(info: UpInfo, seconds: number): string {
   const pd = info.pd as string;
   const rows: (readonly [string, string])[] = [
     ["PD", info.pds?.map((member) => member.pd).join(",") ?? pd],
-    ["page", urlOf(info, pd, "/")],
+    ["dashboard", urlOf(info, pd, "/")],
     ...stores,
   ];
   rows.push(["data", info.data_dir === "" ? IN_MEMORY : info.data_dir]);
@@ -67,7 +67,7 @@ export function upBlock(info: UpInfo, seconds: number): string {
 }
 
 function block(rows: readonly (readonly [string, string])[], seconds: number, lack?: string): string {
-  const width = Math.max(8, ...rows.map(([name]) => name.length + 1));
+  const width = Math.max(10, ...rows.map(([name]) => name.length + 1));
   const lines = rows.map(([name, value]) => `  ${name.padEnd(width)}${value}`);
   const state =
     lack === undefined ? `is ready after ${seconds.toFixed(2)} s` : `runs, but its cluster is incomplete: ${lack}`;

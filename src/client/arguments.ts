@@ -23,9 +23,9 @@ import {
 } from "../format/codec/index.js";
 import { invalidArgument, WARNING_NAME } from "./errors.js";
 import type { KeyMode, WireRange } from "./key_mode.js";
-import { type CallOptions, TTL_SECONDS } from "./option_kinds.js";
-import { checkOptions, isGiven, joinOptions, type OptionRule, takes } from "./option_rules.js";
-import { KEY_SIZE_MAX_BYTES, SCAN_PAGE_DEFAULT } from "./options.js";
+import { KEY_SIZE_MAX_BYTES, SCAN_PAGE_DEFAULT } from "./options/client.js";
+import { type CallOptions, TTL_SECONDS } from "./options/kinds.js";
+import { checkOptions, isGiven, joinOptions, type OptionRule, takes } from "./options/rules.js";
 import { earlierEnd } from "./region/locator.js";
 import type { ScanPlan } from "./region/scan.js";
 import type { ArrayKey, BytesLike, KeyLike, KeyRange, OperationOptions, OrNull, ScanOptions } from "./types.js";

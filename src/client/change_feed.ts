@@ -2,7 +2,7 @@
 import { toWireRange } from "./arguments.js";
 import { connectParts } from "./connect.js";
 import { keyModeOf } from "./key_mode.js";
-import { clientOptions } from "./option_kinds.js";
+import { clientOptions } from "./options/kinds.js";
 import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "./options/txn.js";
 import { Gate } from "./region/gate.js";
 import { Transactions } from "./txn/transactions.js";

@@ -3,9 +3,9 @@
  * with keys and values as bytes, text or JSON. The single calls of connect() work on raw pairs, those of
  * open() on the pairs of transactions.
  */
-import type { KeyPart } from "../format/codec/index.js";
+
+import { type KeyPart, tsPhysical } from "../format/codec/index.js";
 import type { PdClient } from "../pd_client/index.js";
-import { backupStatusOf } from "./backup_status.js";
 import {
   type BytesForm,
   type Coding,
@@ -18,12 +18,12 @@ import {
   VALUES,
   type ValuesForm,
 } from "./coding.js";
-import { invalidArgument } from "./errors.js";
+import { ClientError, invalidArgument } from "./errors.js";
 import type { Locks } from "./locks/locks.js";
 import type { BackupOptions, BackupResult, BackupStatus, Backups } from "./options/backup.js";
+import type { ApiVersionName } from "./options/client.js";
 import type { AcquireOptions, Lock } from "./options/lock.js";
 import type { BeginOptions, TransactionOptions } from "./options/txn.js";
-import type { ApiVersionName } from "./options.js";
 import type { PairAccess } from "./pairs/access.js";
 import { PairOperations } from "./pairs/operations.js";
 import { Queue } from "./queue/queue.js";
@@ -35,6 +35,18 @@ import type { BytesLike, KeyLike, OperationOptions } from "./types.js";
 import type { WatchArguments } from "./watch/arguments.js";
 import { beginWatch, type Watch } from "./watch/watch.js";
 import type { Watches } from "./watch/watches.js";
+
+async function backupStatusOf(pd: PdClient): Promise<BackupStatus> {
+  const reply = await pd.getBackupStatus();
+  if (!reply.ok) {
+    const remedy = "Check that PD runs, and that its version has backupStatus().";
+    const text = `backupStatus: ${reply.error.message}`;
+    throw new ClientError("RUTILE:Client:PdUnavailable", text, { remedy });
+  }
+  const { fault, lagMs, restorableTs: timestamp } = reply.value;
+  const time = timestamp === undefined ? undefined : new Date(Number(tsPhysical(timestamp)));
+  return { timestamp, time, lagMs, fault };
+}
 
 /** What the views of one client share. */
 export interface Shared {

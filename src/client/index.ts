@@ -14,9 +14,9 @@ export { ClientError, type UserKey } from "./errors.js";
 export { LockLostError } from "./locks/errors.js";
 export type { AnyLogger } from "./logger.js";
 export type { BackupOptions, BackupResult, BackupStatus } from "./options/backup.js";
+export type { ApiVersionName, ApiVersionOption, RawClientOptions } from "./options/client.js";
 export type { ConnectOptions, ConnectTarget } from "./options/connect.js";
 export type { AcquireOptions, Lock } from "./options/lock.js";
-export type { ApiVersionName, ApiVersionOption, RawClientOptions } from "./options.js";
 export type { Batch } from "./pairs/batch.js";
 export type {
   CasResult,

@@ -15,7 +15,7 @@ import {
   suitsBothKinds,
 } from "../format/codec/index.js";
 import { ClientError } from "./errors.js";
-import type { ApiVersionName } from "./options.js";
+import type { ApiVersionName } from "./options/client.js";
 
 /** A range of keys as requests carry them. In the client, `KeyRange` names the ranges that users give. */
 export type WireRange = KeyRange;

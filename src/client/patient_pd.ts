@@ -6,7 +6,7 @@ import type { PdReply } from "../format/region/index.js";
 import type { CallOptions, PdClient } from "../pd_client/index.js";
 import { newBackoffer } from "./connect.js";
 import { ClientError } from "./errors.js";
-import type { ClientOptions } from "./options.js";
+import type { ClientOptions } from "./options/client.js";
 import { REAL_TIME } from "./real_time.js";
 
 type Ask = (...args: unknown[]) => Promise<PdReply<unknown>>;

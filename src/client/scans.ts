@@ -3,7 +3,7 @@ import type { KeyPart } from "../format/codec/index.js";
 import { type KeyScanArguments, type ScanArguments, type ScanCall, scanCaller } from "./arguments.js";
 import type { Form, Named } from "./coding.js";
 import type { KeyMode } from "./key_mode.js";
-import type { OptionRule } from "./option_rules.js";
+import type { OptionRule } from "./options/rules.js";
 import type { BytesLike, KvPair, Scan } from "./types.js";
 
 type BytesScanArguments = ScanArguments<BytesLike>;

@@ -1,9 +1,11 @@
 /** The placement driver of a process: its start, its port, its stop. */
 import { randomBytes } from "node:crypto";
+import type { RequestListener } from "node:http";
 import { type Host, type PdConfig, parseAddress } from "../base/config/index.js";
 import { rethrowAssertion } from "../base/index.js";
 import { type Engine, openEngine, type ReadOnlyOptions } from "../engine/index.js";
-import { type PdDeps, startElectedPd, startPd } from "../pd/index.js";
+import { ClientKeyReader, pageListener, StoreHttp } from "../pd/dashboard/index.js";
+import { type PdDeps, type PdView, startElectedPd, startPd } from "../pd/index.js";
 import { addressOf } from "../pd_client/index.js";
 import type { Link } from "../rpc/link/index.js";
 import type { ClientTls } from "../rpc/tls/index.js";
@@ -12,13 +14,31 @@ import { pdConfigJson } from "./effective_config.js";
 import type { GcLeader } from "./gc_leader.js";
 import { startGcLeader } from "./gc_leader_node.js";
 import { bindEngineMetrics } from "./metrics/engines.js";
-import { clusterPage } from "./page.js";
 import { etcdOptions, pdOptions } from "./pd_options.js";
 import type { Environment } from "./process/environment.js";
 import { fileShares } from "./process/open_files.js";
 import { listenOn } from "./process/ports.js";
 import { checkDataDir } from "./process/startup_checks.js";
 import { openTls } from "./tls.js";
+
+/** Returns the dashboard's listener; `endpoint` returns where PD serves clients, once it does. */
+function dashboardListener(
+  config: PdConfig,
+  view: PdView,
+  endpoint: () => string,
+  tls: ClientTls | undefined,
+  { clock, logger }: Environment,
+): RequestListener {
+  const http = new StoreHttp(tls);
+  return pageListener({
+    view,
+    http,
+    keys: config["dashboard.enable-key-browser"] ? new ClientKeyReader({ endpoint, tls }) : undefined,
+    nowMs: () => clock.nowMs(),
+    startedMs: clock.nowMs(),
+    logger: logger.child({ component: "page" }),
+  });
+}
 
 export interface PdNode {
   /** host:port that was actually bound. */
@@ -102,7 +122,7 @@ export async function startPdNode(
       return round?.kind === "failed" ? round.reason : undefined;
     },
     diagnostics: diagnosticsHandlers(dataDir, env),
-    page: (view) => clusterPage(config, view, () => endpoint, tls?.client, env),
+    page: (view) => dashboardListener(config, view, () => endpoint, tls?.client, env),
     backup,
     onFatal: fatal,
     randomU32: () => randomBytes(4).readUInt32LE(),

@@ -109,7 +109,8 @@ async function asReadingGuest(wanted: Wanted, patienceMs: number, signal?: Abort
     return {
       ...hold,
       release: () => hold.release().finally(() => node.stop()),
-      backupSource: async () => (node.isRunning ? { ipcTarget: await (await node.lease()).pass() } : hold.backupSource()),
+      backupSource: async () =>
+        node.isRunning ? { ipcTarget: await (await node.lease()).pass() } : hold.backupSource(),
     };
   } catch (error) {
     await node.stop();

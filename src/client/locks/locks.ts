@@ -1,8 +1,10 @@
 /** The locks of one client: leads each from the wait to the release, and ends them with the client. */
 import { setMaxListeners } from "node:events";
-import { logAssertion } from "../../base/index.js";
-import { mapKey } from "../arguments.js";
-import { ClientError } from "../errors.js";
+import { logAssertion, numberFrom, optionsProblem } from "../../base/index.js";
+import { mapKey, toKeyBytes } from "../arguments.js";
+import { ClientError, invalidArgument } from "../errors.js";
+import type { KeyMode } from "../key_mode.js";
+import { CALL_KINDS } from "../options/kinds.js";
 import type { AcquireOptions, Lock } from "../options/lock.js";
 import { UNDO_WAIT_MS } from "../options/txn.js";
 import { NAMELESS, type Presence } from "../records/presence.js";
@@ -10,13 +12,33 @@ import type { TxnClientContext } from "../txn/context.js";
 import type { Transactions } from "../txn/transactions.js";
 import type { KeyLike } from "../types.js";
 import { Watches } from "../watch/watches.js";
-import { checkAcquireOptions, toLockLayout } from "./arguments.js";
 import { LockClaim, type Taken } from "./claim.js";
 import { isPassing } from "./errors.js";
 import { Holder } from "./holder.js";
+import { LockLayout } from "./layout.js";
 import { Sightings } from "./sightings.js";
-import { TTL_DEFAULT_SECONDS } from "./times.js";
+import { TTL_DEFAULT_SECONDS, TTL_MAX_SECONDS } from "./times.js";
 import { Waiter } from "./waiter.js";
+
+/** The encoding can double a name, and the keys must still fit. */
+const NAME_BYTES_MAX = 1024;
+
+/** Throws InvalidArgument. */
+function toLockLayout(mode: KeyMode, name: KeyLike): LockLayout {
+  const bytes = toKeyBytes(mode, "the lock's name", name);
+  if (bytes.length > 0 && bytes.length <= NAME_BYTES_MAX) return new LockLayout(bytes);
+  throw invalidArgument(`the lock's name has ${bytes.length} bytes, expected 1 to ${NAME_BYTES_MAX}`);
+}
+
+/** Throws InvalidArgument. */
+function checkAcquireOptions(options: AcquireOptions): void {
+  const problem = optionsProblem("options", options, {
+    ttlSeconds: numberFrom(1, TTL_MAX_SECONDS),
+    timeoutMs: numberFrom(0),
+    signal: CALL_KINDS.signal,
+  });
+  if (problem !== undefined) throw invalidArgument(problem);
+}
 
 export class Locks {
   readonly #transactions: Transactions;

@@ -1,7 +1,7 @@
 /** The options of connect(): from the target's text, from an object, or from both. */
 import { invalidValueText, type LogFields, parseAddresses, withDefaults } from "../../base/index.js";
 import { invalidArgument } from "../errors.js";
-import { type GivenRawOptions, RAW_CLIENT_DEFAULTS } from "../options.js";
+import { type GivenRawOptions, RAW_CLIENT_DEFAULTS } from "./client.js";
 import { parseTarget } from "./target.js";
 import { type GivenTxnOptions, TXN_CLIENT_DEFAULTS } from "./txn.js";
 

@@ -1,7 +1,7 @@
 /** The options of TxnClient and of transactions. Sources of defaults: client-go, TiDB. */
 import { MIB } from "../../base/index.js";
-import { CLIENT_DEFAULTS, type Complete, type GivenOptions } from "../options.js";
 import type { OperationOptions } from "../types.js";
+import { CLIENT_DEFAULTS, type Complete, type GivenOptions } from "./client.js";
 import type { Lock } from "./lock.js";
 
 /**

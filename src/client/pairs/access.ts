@@ -3,7 +3,7 @@
  * the form of requests, arguments are checked already, and results may be parts of answers.
  */
 import type { KeyMode, WireRange } from "../key_mode.js";
-import type { OptionRule } from "../option_rules.js";
+import type { OptionRule } from "../options/rules.js";
 import type { Keyed } from "../region/chunks.js";
 import type { ScanPages, ScanPlan } from "../region/scan.js";
 import type { IncrementOptions, OperationOptions, PutOptions } from "../types.js";

@@ -14,8 +14,8 @@ import {
 import type { Coding, Form } from "../coding.js";
 import { invalidArgument } from "../errors.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
-import { TTL_SECONDS } from "../option_kinds.js";
-import { checkOptions, isGiven, joinOptions, NO_AFTER, type OptionRule, TAKES_RANGE, takes } from "../option_rules.js";
+import { TTL_SECONDS } from "../options/kinds.js";
+import { checkOptions, isGiven, joinOptions, NO_AFTER, type OptionRule, TAKES_RANGE, takes } from "../options/rules.js";
 import type { Keyed } from "../region/chunks.js";
 import type { IncrementOptions, KeyLike, OperationOptions, OrNull } from "../types.js";
 import type { RangeOptions, RawPair, SummedRange } from "./types.js";

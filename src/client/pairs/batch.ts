@@ -3,7 +3,7 @@
 import { checkCovered, mapKey, toCoveredKey } from "../arguments.js";
 import type { Coding, Form } from "../coding.js";
 import { throwToCaller } from "../errors.js";
-import { checkOptions, NO_RANGE, TAKES_TTL } from "../option_rules.js";
+import { checkOptions, NO_RANGE, TAKES_TTL } from "../options/rules.js";
 import type { Keyed } from "../region/chunks.js";
 import type { KeyLike, OperationOptions, PutOptions } from "../types.js";
 import type { PairAccess } from "./access.js";

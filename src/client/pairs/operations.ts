@@ -19,7 +19,7 @@ import {
 } from "../arguments.js";
 import { type BytesForm, type Coding, type Form, type Named, pairReader } from "../coding.js";
 import { throwToCaller } from "../errors.js";
-import { checkOptions, FROM_FIRST, NO_TTL_OPTION, TAKES_TTL, WITH_VALUES } from "../option_rules.js";
+import { checkOptions, FROM_FIRST, NO_TTL_OPTION, TAKES_TTL, WITH_VALUES } from "../options/rules.js";
 import type { PagePair } from "../region/scan.js";
 import { Scans } from "../scans.js";
 import type { IncrementOptions, KeyLike, OperationOptions, OrNull, PutOptions, Scan } from "../types.js";

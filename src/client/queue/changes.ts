@@ -3,7 +3,7 @@ import { innerOf, type Transaction } from "../txn/transaction.js";
 import type { OperationOptions } from "../types.js";
 import { AddGroups } from "./add_groups.js";
 import { JobFinder, type JobName, type Located } from "./finder.js";
-import type { Jobs, CallScope } from "./jobs.js";
+import type { CallScope, Jobs } from "./jobs.js";
 import { msOf, type StoredJob } from "./layout.js";
 import { LockingFinder } from "./locking_finder.js";
 import { RoundWrites } from "./round_writes.js";

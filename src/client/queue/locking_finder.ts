@@ -9,7 +9,7 @@ import { KeyReads } from "../txn/key_reads.js";
 import type { ReadView } from "../txn/own_reads.js";
 import { innerOf, type Transaction } from "../txn/transaction.js";
 import { JobFinder, type JobName, type Located } from "./finder.js";
-import type { Jobs, CallScope } from "./jobs.js";
+import type { CallScope, Jobs } from "./jobs.js";
 import { decodePointer, type Pointer } from "./layout.js";
 
 class LatestReads extends KeyReads {

@@ -15,8 +15,8 @@ import {
   TEXT,
 } from "../../base/index.js";
 import { invalidArgument } from "../errors.js";
-import { CALL_KINDS } from "../option_kinds.js";
-import { isGiven } from "../option_rules.js";
+import { CALL_KINDS } from "../options/kinds.js";
+import { isGiven } from "../options/rules.js";
 import type { OperationOptions } from "../types.js";
 import type { NewJob } from "./changes.js";
 import type { Times } from "./cron.js";

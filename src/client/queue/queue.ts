@@ -1,13 +1,13 @@
 /** The public API of a queue: validates arguments, and encodes and decodes values as its view does. */
 import { FUNCTION, type OptionKinds, TEXT, withDefaults } from "../../base/index.js";
 import { type Coding, type Form, UndecodableError } from "../coding.js";
-import { isGiven } from "../option_rules.js";
+import { isGiven } from "../options/rules.js";
 import { JOB_ID } from "../records/recognize.js";
 import type { Transaction } from "../txn/transaction.js";
 import type { BytesLike, KeyLike, OperationOptions } from "../types.js";
 import { JobChanges } from "./changes.js";
 import { JobFinder, type Located } from "./finder.js";
-import type { Jobs, CallScope } from "./jobs.js";
+import type { CallScope, Jobs } from "./jobs.js";
 import { Listing } from "./listing.js";
 import {
   check,

@@ -1,6 +1,6 @@
 /** Scans the sections of a queue, skipping the keys of nested queues. */
 import { nextKey } from "../../base/index.js";
-import { SCAN_PAGE_DEFAULT, SCAN_PAGE_MAX } from "../options.js";
+import { SCAN_PAGE_DEFAULT, SCAN_PAGE_MAX } from "../options/client.js";
 import type { KeyReads } from "../txn/key_reads.js";
 import type { KvPair } from "../types.js";
 import { isOwnKey, type SectionRange } from "./layout.js";

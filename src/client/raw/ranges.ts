@@ -6,7 +6,7 @@ import { nextKey } from "../../base/index.js";
 import { kvrpcpb, toBigInt } from "../../format/pb/index.js";
 import { invalidArgument } from "../errors.js";
 import type { WireRange } from "../key_mode.js";
-import { isDefaultCf } from "../option_rules.js";
+import { isDefaultCf } from "../options/rules.js";
 import type { RawChecksum } from "../pairs/types.js";
 import type { Keyed } from "../region/chunks.js";
 import { RELOAD } from "../region/request.js";

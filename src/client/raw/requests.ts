@@ -6,7 +6,7 @@ import { compareBytes } from "../../base/index.js";
 import { type ClientParts, newBackoffer } from "../connect.js";
 import { refusal } from "../errors.js";
 import type { WireRange } from "../key_mode.js";
-import { ANSWER_BYTES, type RawClientOptions } from "../options.js";
+import { ANSWER_BYTES, type RawClientOptions } from "../options/client.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
 import { type ChunkLimit, type Keyed, type SendChunk, sendChunks } from "../region/chunks.js";

@@ -1,5 +1,5 @@
 /** Writes of many raw pairs and deletions; keys are in the form of requests. */
-import { BATCH_KEYS_BYTES_MAX, BATCH_KEYS_MAX, BATCH_PUT_BYTES_MAX } from "../options.js";
+import { BATCH_KEYS_BYTES_MAX, BATCH_KEYS_MAX, BATCH_PUT_BYTES_MAX } from "../options/client.js";
 import type { WirePair } from "../pairs/arguments.js";
 import type { ChunkLimit, Keyed } from "../region/chunks.js";
 import type { OperationOptions, PutOptions } from "../types.js";

@@ -2,7 +2,7 @@
  * How many pairs to request so that an answer stays within a few MiB: TiKV limits no answer by
  * bytes, and Rutile only some scans. Estimated from the sizes of recent answers. Pure.
  */
-import { ANSWER_BYTES } from "../options.js";
+import { ANSWER_BYTES } from "../options/client.js";
 
 export class AnswerSizes {
   /**

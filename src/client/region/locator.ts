@@ -8,7 +8,7 @@ import type { errorpb } from "../../format/pb/index.js";
 import type { PdFailure, PdReply, Region } from "../../format/region/index.js";
 import { type LocatedRegion, regionInfo } from "../../pd_client/index.js";
 import type { KeyMode } from "../key_mode.js";
-import { ABOVE_ALL_KEYS } from "../options.js";
+import { ABOVE_ALL_KEYS } from "../options/client.js";
 import type { PdPort } from "../ports.js";
 import type { Backoffer } from "./backoff.js";
 import { type CachedRegion, isOlder, RegionCache } from "./cache.js";

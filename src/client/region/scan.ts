@@ -4,7 +4,7 @@ import { compareBytes, keyInRange, nextKey } from "../../base/index.js";
 import type { kvrpcpb } from "../../format/pb/index.js";
 import { toBigInt } from "../../format/pb/index.js";
 import type { WireRange } from "../key_mode.js";
-import { ABOVE_ALL_KEYS } from "../options.js";
+import { ABOVE_ALL_KEYS } from "../options/client.js";
 import type { AnswerSizes } from "./answer_sizes.js";
 import type { Backoffer } from "./backoff.js";
 import type { CachedRegion } from "./cache.js";

@@ -7,7 +7,7 @@ import { firstFulfilled } from "../../base/timers/index.js";
 import { API_VERSION, keyspacePrefix } from "../../format/codec/index.js";
 import { fromBigInt, type kvrpcpb } from "../../format/pb/index.js";
 import type { PdClient, StoreRecord } from "../../pd_client/index.js";
-import type { ApiVersionName } from "../options.js";
+import type { ApiVersionName } from "../options/client.js";
 import type { StoreRpc } from "../ports.js";
 import type { Backoffer } from "./backoff.js";
 import { onPdFailure } from "./locator.js";

@@ -8,7 +8,7 @@ import { type Client, Metadata, status } from "@grpc/grpc-js";
 import { assert, type ErrorCode, err, errorMessage, type Logger, logAssertion, type Result } from "../../base/index.js";
 import { monotonicMs, offAbort, onAbort, startDeadline, type Timer } from "../../base/timers/index.js";
 import { DirectCall } from "../../rpc/grpc/index.js";
-import { LATE_CHECK_MS, MESSAGE_BYTES_MAX } from "../options.js";
+import { LATE_CHECK_MS, MESSAGE_BYTES_MAX } from "../options/client.js";
 import type { Arrivals } from "./arrivals.js";
 import type { AnyResponse } from "./commands.js";
 

@@ -1,6 +1,6 @@
 /** Ends a unary call after its time-out, unless parts of its answer are still arriving. */
 import { monotonicMs, startDeadline, type Timer } from "../../base/timers/index.js";
-import { LATE_CHECK_MS } from "../options.js";
+import { LATE_CHECK_MS } from "../options/client.js";
 import type { Arrivals } from "./arrivals.js";
 
 export class UnaryDeadline {

@@ -3,7 +3,7 @@
  * each reads the other's data as its own.
  */
 import { ClientError } from "../errors.js";
-import type { ApiVersionName } from "../options.js";
+import type { ApiVersionName } from "../options/client.js";
 
 export type KeyKind = "raw pairs" | "transactions";
 

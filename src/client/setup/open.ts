@@ -8,12 +8,17 @@ import { assembleParts, type Connection, newBackoffer, openConnection } from "..
 import { ClientError, invalidArgument } from "../errors.js";
 import { type KeyMode, keyModeOf } from "../key_mode.js";
 import { Locks } from "../locks/locks.js";
-import { checkClientOptions, clientOptions } from "../option_kinds.js";
-import { checkNoColumnFamily, isDefaultCf } from "../option_rules.js";
 import type { Backups } from "../options/backup.js";
+import {
+  type ApiVersionName,
+  type ApiVersionOption,
+  RAW_CLIENT_DEFAULTS,
+  type RawClientOptions,
+} from "../options/client.js";
 import { CONNECT_TIMEOUT_MS, type ConnectOptions, type ConnectTarget, connectOptions } from "../options/connect.js";
+import { checkClientOptions, clientOptions } from "../options/kinds.js";
+import { checkNoColumnFamily, isDefaultCf } from "../options/rules.js";
 import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "../options/txn.js";
-import { type ApiVersionName, type ApiVersionOption, RAW_CLIENT_DEFAULTS, type RawClientOptions } from "../options.js";
 import { readOnlyPairs } from "../pairs/read_only.js";
 import { patientPd } from "../patient_pd.js";
 import type { ClientTime } from "../ports.js";

@@ -2,7 +2,7 @@
 import { assert } from "../../base/index.js";
 import { toBigInt } from "../../format/pb/index.js";
 import { toWireRange } from "../arguments.js";
-import { ANSWER_BYTES } from "../options.js";
+import { ANSWER_BYTES } from "../options/client.js";
 import { exportPlan, pairsOf, scanPages } from "../region/scan.js";
 import type { KeyRange } from "../types.js";
 import { type KeyReads, readViewOf } from "./key_reads.js";

@@ -2,7 +2,7 @@
 
 import { limitOf, type ScanCall, toCoveredKey, toCoveredKeys, toReadRange } from "../arguments.js";
 import type { BytesForm, Coding, Form, Named } from "../coding.js";
-import { checkOptions, type OptionRule, WITH_VALUES } from "../option_rules.js";
+import { checkOptions, type OptionRule, WITH_VALUES } from "../options/rules.js";
 import { checkNoSingleKey, rangeCall } from "../pairs/arguments.js";
 import type { RangeArguments, SummedRange } from "../pairs/types.js";
 import { Scans, scanOf } from "../scans.js";

@@ -11,7 +11,7 @@ import { offAbort, onAbort } from "../../base/timers/index.js";
 import { quoteKey } from "../../format/codec/index.js";
 import { mapKey } from "../arguments.js";
 import { ClientError, readOnlyError, withCaller, withLongKey } from "../errors.js";
-import { fixedAs, type OptionRule } from "../option_rules.js";
+import { fixedAs, type OptionRule } from "../options/rules.js";
 import {
   type BeginOptions,
   type CommitOptions,

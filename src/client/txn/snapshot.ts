@@ -13,7 +13,7 @@ import {
   VALUES,
   type ValuesForm,
 } from "../coding.js";
-import { OF_SNAPSHOT } from "../option_rules.js";
+import { OF_SNAPSHOT } from "../options/rules.js";
 import type { OperationOptions } from "../types.js";
 import type { TxnClientContext } from "./context.js";
 import { KeyReads } from "./key_reads.js";

@@ -35,7 +35,7 @@ import {
   TAKES_TTL,
   takes,
   WITH_VALUES,
-} from "../option_rules.js";
+} from "../options/rules.js";
 import type { CommitOptions, LockKeysOptions, LockOptions, TxnPutOptions } from "../options/txn.js";
 import { checkIncrement, rangeCall, toCoveredPairs, toDeletedRange } from "../pairs/arguments.js";
 import { lifetimesOf } from "../pairs/sums.js";

@@ -4,8 +4,9 @@
  */
 import { BYTES } from "../coding.js";
 import { type ClientParts, type ClientPorts, connectParts, partsOver } from "../connect.js";
-import { clientOptions } from "../option_kinds.js";
-import { checkNoColumnFamily } from "../option_rules.js";
+import type { GivenRawOptions } from "../options/client.js";
+import { clientOptions } from "../options/kinds.js";
+import { checkNoColumnFamily } from "../options/rules.js";
 import {
   type BeginOptions,
   type GivenTxnOptions,
@@ -13,7 +14,6 @@ import {
   TXN_CLIENT_DEFAULTS,
   type TxnClientOptions,
 } from "../options/txn.js";
-import type { GivenRawOptions } from "../options.js";
 import type { OperationOptions } from "../types.js";
 import type { Snapshot } from "./snapshot.js";
 import type { Transaction } from "./transaction.js";

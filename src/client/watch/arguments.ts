@@ -5,8 +5,8 @@ import { TS_MAX } from "../../format/codec/index.js";
 import { givesArrays, isArrayKey, isBytes, toWireKey, toWireRange } from "../arguments.js";
 import { invalidArgument } from "../errors.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
-import { CALL_KINDS } from "../option_kinds.js";
-import { checkOptions, isGiven, NO_AFTER, type OptionRule, WITH_VALUES } from "../option_rules.js";
+import { CALL_KINDS } from "../options/kinds.js";
+import { checkOptions, isGiven, NO_AFTER, type OptionRule, WITH_VALUES } from "../options/rules.js";
 import type { KeyLike, KeyRange } from "../types.js";
 import type { WatchPlan } from "./types.js";
 

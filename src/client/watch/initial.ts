@@ -1,12 +1,12 @@
 /** Reads the pairs that a range has at a timestamp, in key order, for the option `initial`. */
 import { compareBytes, nextKey } from "../../base/index.js";
 import type { WireRange } from "../key_mode.js";
-import { SCAN_PAGE_DEFAULT } from "../options.js";
+import { SCAN_PAGE_DEFAULT } from "../options/client.js";
 import { earlierEnd } from "../region/locator.js";
 import { isEmptyRange, scanForward } from "../region/scan.js";
 import { SnapshotReader } from "../txn/snapshot_reader.js";
-import { pauseAfter, tolerate } from "./transient_errors.js";
 import { type FeedDeps, RangeFeed } from "./range_feed.js";
+import { pauseAfter, tolerate } from "./transient_errors.js";
 import { changeBytes, type FeedChange } from "./types.js";
 
 export interface InitialRead {

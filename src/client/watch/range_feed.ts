@@ -20,8 +20,8 @@ import type { TxnClientContext } from "../txn/context.js";
 import type { LockResolver } from "../txn/lock/resolver.js";
 import { lockPages } from "../txn/lock/scan.js";
 import { WatchTooOldError, watchUnsupported } from "./errors.js";
-import { pauseAfter, tolerate } from "./transient_errors.js";
 import type { FeedStreams, StoreSubscription, StoreWatch, SubscribeRequest, SubscriptionEnd } from "./streams.js";
+import { pauseAfter, tolerate } from "./transient_errors.js";
 import type { FeedChange, Witness } from "./types.js";
 
 /** What all watches of a client share. */

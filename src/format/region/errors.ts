@@ -94,8 +94,7 @@ export function keyNotInRegion(key: Uint8Array, region: Region): RegionError {
   const hex = (bytes: Uint8Array): string => toHex(bytes).toUpperCase();
   return {
     kind: "keyNotInRegion",
-    message:
-      `key ${hex(key)} is not in region key range [${hex(startKey)}, ${hex(endKey)}) for region ${regionId}`,
+    message: `key ${hex(key)} is not in region key range [${hex(startKey)}, ${hex(endKey)}) for region ${regionId}`,
     key,
     regionId,
     startKey,

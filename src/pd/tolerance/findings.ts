@@ -1,6 +1,13 @@
 /** Why a host may not fail, and what to do about it, in words for people. */
 import { CERTIFICATE_ENDS_SOON_MS, clockGapText, HOUR_MS } from "../../base/index.js";
-import { type DiskTrouble, type Facts, type HostFacts, hostsOf, type MemberFacts, type MemberEndpoint } from "./facts.js";
+import {
+  type DiskTrouble,
+  type Facts,
+  type HostFacts,
+  hostsOf,
+  type MemberEndpoint,
+  type MemberFacts,
+} from "./facts.js";
 import type { ReplicaCount } from "./replicas.js";
 
 /** Values of the label `kind` of rutile_host_findings. */

@@ -38,7 +38,11 @@ export function holderIn(locked: unknown): string {
  * Alternates between both methods. Only the lock of the directory decides who owns it, so an owner that is slow
  * or stopped is waited for, and never replaced. Throws Locked with the reason, Aborted, or what a method throws.
  */
-export async function visitOrOwn<T>(dir: string, methods: OpenMethods<T>, { advice, patienceMs, signal }: Waiting): Promise<T> {
+export async function visitOrOwn<T>(
+  dir: string,
+  methods: OpenMethods<T>,
+  { advice, patienceMs, signal }: Waiting,
+): Promise<T> {
   let isLate = false;
   const startPatience = (): { stop(): void } => {
     isLate = false;

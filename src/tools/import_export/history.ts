@@ -2,8 +2,8 @@
 import { ToolError } from "../../base/index.js";
 import { composeTs, FIRST_REAL_TS } from "../../format/codec/index.js";
 import type { History, PdClient } from "../../pd_client/index.js";
-import { patiently } from "./pd_retry.js";
 import { askPd, PdRefusal, unlessMissing } from "./pd_http.js";
+import { patiently } from "./pd_retry.js";
 import { pointInTimeText } from "./time.js";
 
 /** Returns 0n if PD does not know it, or the user may not ask. */

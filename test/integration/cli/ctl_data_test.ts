@@ -151,8 +151,7 @@ test("a transactional export shows one moment, which it names", async () => {
 
 test("pipes: one process exports into another that imports, as transactions", async () => {
   const rutile = `'${process.execPath}' '${MAIN}' ctl ${globals().join(" ")}`;
-  const script =
-    `${rutile} export --no-ttl --prefix r/n --format binary - | ${rutile} import --txn --format binary -`;
+  const script = `${rutile} export --no-ttl --prefix r/n --format binary - | ${rutile} import --txn --format binary -`;
   const ran = await runAsync("sh", ["-c", script], process.env, PIPE_MS);
   assert.is(ran.code, 0, ran.stderr);
   assert.is(summaryOf(ran.stdout.trim()), summaryOf(ran.stderr.trim()));

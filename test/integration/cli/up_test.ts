@@ -79,7 +79,7 @@ test("three stores serve, PD knows them and keeps three replicas; SIGTERM ends a
     assert.is((await fetch(`http://${status}/status`)).status, 200, status);
   }
   await withClient(ready.pd, (client) => client.put("k", "v"));
-  assert.match(up.stdout, /^Rutile \S+ is ready after [\d.]+ s\n {2}PD {6}127/);
+  assert.match(up.stdout, /^Rutile \S+ is ready after [\d.]+ s\n {2}PD {8}127/);
   assert.equal(await up.stop(), { code: 0, signal: null });
   assert.equal(leftIn(runDir), [], "nothing is left behind");
   assert.equal(

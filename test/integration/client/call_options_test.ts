@@ -8,7 +8,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type Client, connect, RawClient, TxnClient } from "../../../src/client/index.js";
-import { CALL_KINDS } from "../../../src/client/option_kinds.js";
+import { CALL_KINDS } from "../../../src/client/options/kinds.js";
 import { open as openKeys } from "../../../src/open/index.js";
 import { PATIENT, rejection } from "../../support/client/cluster.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";

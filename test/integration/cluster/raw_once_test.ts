@@ -10,7 +10,7 @@ import { err, utf8 } from "../../../src/base/index.js";
 import { TEXT, type TextForm } from "../../../src/client/coding.js";
 import { assembleParts, connectParts } from "../../../src/client/connect.js";
 import type { ClientError } from "../../../src/client/errors.js";
-import { RAW_CLIENT_DEFAULTS } from "../../../src/client/options.js";
+import { RAW_CLIENT_DEFAULTS } from "../../../src/client/options/client.js";
 import { PairOperations } from "../../../src/client/pairs/operations.js";
 import type { ClientTime, StoreRpc } from "../../../src/client/ports.js";
 import { RawPairs } from "../../../src/client/raw/pairs.js";

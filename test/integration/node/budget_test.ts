@@ -4,6 +4,7 @@
  * @alone
  * @timeout 900
  */
+
 import { randomBytes } from "node:crypto";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -14,6 +15,7 @@ import { eventually } from "../../support/eventually.js";
 import { runInline } from "../../support/open/inline.js";
 import { containerEnv, peakBytes } from "../../support/process/container.js";
 import { ANY_PORTS, ANY_STORE_PORTS, Rutile } from "../../support/process/rutile.js";
+import { requires } from "../../support/requires.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const LIMIT_BYTES = 512 * MIB;
@@ -27,7 +29,7 @@ const WRITE = `await Promise.all([0, 1].map(async (first) => {
   }
 }));`;
 
-const onLinux = canShimSyncs() ? test : test.skip;
+const onLinux = requires("cc on Linux", canShimSyncs) ? test : test.skip;
 
 function assertFits(what: string, bytes: number): void {
   console.log(`${what}: at most ${Math.round(bytes / MIB)} MiB`);

@@ -1,10 +1,12 @@
 /** A store gives memory back that the allocator would keep. */
+
 import { execFileSync } from "node:child_process";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB } from "../../../src/base/index.js";
 import { isTrimDue } from "../../../src/node/process/free_memory.js";
 import { needsHeapGrowth } from "../../../src/node/process/heap_growth.js";
+import { requires } from "../../support/requires.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const at = (mib: number, atMs: number) => ({ bytes: mib * MIB, atMs });
@@ -26,7 +28,7 @@ test("the heap may grow further only on Node 20, with much memory, and if nobody
 });
 
 const { header } = process.report.getReport() as { header: { glibcVersionRuntime?: string } };
-const withGlibc = header.glibcVersionRuntime === undefined ? test.skip : test;
+const withGlibc = requires("glibc", () => header.glibcVersionRuntime !== undefined) ? test : test.skip;
 
 const moduleOf = (path: string): string => `(await import("${new URL(`../../../src/${path}.js`, import.meta.url)}"))`;
 const STORES = {

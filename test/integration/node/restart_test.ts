@@ -45,7 +45,7 @@ test("up, store and start keep the mode of a directory, and up gives it to a new
   const reader = await connect((await alone.ready()).pd as string, OPTIONS);
   assert.equal([reader.apiVersion, await reader.text.get("k")], ["V2", "v"]);
   await reader.close();
-  await alone.printed("keys    V2");
+  await alone.printed("keys      V2");
   assert.is((await alone.stop()).code, 0);
 
   const grown = up("--stores", "2");

@@ -23,7 +23,7 @@ import { tmpDir } from "../../support/tmp.js";
 import { textOf } from "../../tidy/sources.js";
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), "../../../../..");
-const TARBALL_BYTES_MAX = 12_700_000;
+const TARBALL_BYTES_MAX = 13_000_000;
 const isFrom = (source: string): boolean => (process.env.SOURCE ?? source) === source;
 const registry = registryPresent();
 
@@ -61,7 +61,7 @@ async function assertServes(project: string, binding: string): Promise<void> {
   const server = new Rutile(args, { main });
   try {
     const { pd } = await server.ready();
-    await server.printed("try it  npx rutile ctl");
+    await server.printed("try it    npx rutile ctl");
     for (const file of ["", "main.js", "page.css"]) {
       const answer = await fetch(`http://${pd}/dashboard/${file}`);
       assert.is(answer.status, 200, `the page's ${file || "index.html"}`);

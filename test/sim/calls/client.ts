@@ -4,7 +4,7 @@ import { utf8Decode } from "../../../src/base/index.js";
 import { TEXT, type TextForm } from "../../../src/client/coding.js";
 import { type ClientPorts, partsOver } from "../../../src/client/connect.js";
 import type { KeyMode } from "../../../src/client/key_mode.js";
-import { RAW_CLIENT_DEFAULTS, type RawClientOptions } from "../../../src/client/options.js";
+import { RAW_CLIENT_DEFAULTS, type RawClientOptions } from "../../../src/client/options/client.js";
 import { PairOperations } from "../../../src/client/pairs/operations.js";
 import type { StoreRpc } from "../../../src/client/ports.js";
 import { RawPairs } from "../../../src/client/raw/pairs.js";

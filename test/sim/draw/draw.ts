@@ -3,7 +3,7 @@
  * keep one plain cluster (API V1, three replicas, one PD), because planted bugs have their seeds there.
  */
 import { assert, MIB, type Prng } from "../../../src/base/index.js";
-import type { ApiVersionName } from "../../../src/client/options.js";
+import type { ApiVersionName } from "../../../src/client/options/client.js";
 import { withFeed } from "../feed/options.js";
 import { withDisaster } from "../nemesis/disaster.js";
 import { forResizing } from "../nemesis/resize.js";

@@ -60,7 +60,7 @@ export const QUEUE_BUGS: readonly Bug[] = [
     name: "queue_delay_from_start",
     what: "a delay counts from the start of the caller's transaction",
     file: "src/client/queue/changes.ts",
-    edits: [{ find: "within.txn !== undefined && delayMs > 0", replace: "false" }],
+    edits: [{ find: "scope.txn !== undefined && delayMs > 0", replace: "false" }],
     workload: "queues",
   },
   {

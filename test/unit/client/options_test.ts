@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB } from "../../../src/base/index.js";
+import { CLIENT_DEFAULTS, RAW_CLIENT_DEFAULTS, SCAN_PAGE_DEFAULT } from "../../../src/client/options/client.js";
 import { CONNECT_TIMEOUT_MS } from "../../../src/client/options/connect.js";
 import { RETRIES_DEFAULT, TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
-import { CLIENT_DEFAULTS, RAW_CLIENT_DEFAULTS, SCAN_PAGE_DEFAULT } from "../../../src/client/options.js";
 import { sectionOf } from "../../support/docs/pages.js";
 import { ROOT } from "../../tidy/sources.js";
 

@@ -3,7 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, err, ok, utf8 } from "../../../src/base/index.js";
 import { keyModeOf } from "../../../src/client/key_mode.js";
-import { CLIENT_DEFAULTS } from "../../../src/client/options.js";
+import { CLIENT_DEFAULTS } from "../../../src/client/options/client.js";
 import type { ClientTime, PdPort, StoreRpc } from "../../../src/client/ports.js";
 import { Backoffer } from "../../../src/client/region/backoff.js";
 import { RegionLocator } from "../../../src/client/region/locator.js";

@@ -49,8 +49,7 @@ const LACKS: readonly Lack[] = [
     },
     members: ["pd", "store"],
     isAboutFiles: true,
-    text:
-      "Rutile writes its files in plain text; put the directory on an encrypted volume, and remove the setting",
+    text: "Rutile writes its files in plain text; put the directory on an encrypted volume, and remove the setting",
   },
   {
     keys: { "security.cert-allowed-san": isSet },

@@ -8,7 +8,7 @@
 
 import { assert, type Defined, MIB } from "../../../base/index.js";
 import { leaseTimeOf } from "../../lease_time.js";
-import { CLIENT_DEFAULTS } from "../../options.js";
+import { CLIENT_DEFAULTS } from "../../options/client.js";
 import { isGone } from "../../records/presence.js";
 import { JOB_ID } from "../../records/recognize.js";
 import { CommitUndeterminedError } from "../../txn/errors.js";

@@ -4,7 +4,7 @@ import { compareBytes, equalBytes } from "../../../base/index.js";
 import { toBigInt } from "../../../format/pb/index.js";
 import { mapKey } from "../../arguments.js";
 import type { KeyMode, WireRange } from "../../key_mode.js";
-import { SCAN_PAGE_DEFAULT } from "../../options.js";
+import { SCAN_PAGE_DEFAULT } from "../../options/client.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { type PagePair, scanForward } from "../../region/scan.js";
 import { WriteConflictError } from "../errors.js";

@@ -1,8 +1,8 @@
 /** The condition that the option `lock` puts on a transaction. */
 import { invalidValueText } from "../../../base/index.js";
 import { invalidArgument } from "../../errors.js";
-import { isGiven } from "../../option_rules.js";
 import type { Lock } from "../../options/lock.js";
+import { isGiven } from "../../options/rules.js";
 import type { BeginOptions } from "../../options/txn.js";
 
 /** A guard only reads its key, so the transactions that share one have no conflict over it. */

@@ -6,7 +6,7 @@
 import { nextKey } from "../../../base/index.js";
 import { mapKey } from "../../arguments.js";
 import type { KeyMode, WireRange } from "../../key_mode.js";
-import type { OptionRule } from "../../option_rules.js";
+import type { OptionRule } from "../../options/rules.js";
 import type { PairAccess, Swap } from "../../pairs/access.js";
 import type { WirePair } from "../../pairs/arguments.js";
 import type { CasResult, RawChecksum } from "../../pairs/types.js";

@@ -2,7 +2,7 @@
 import { crc64 } from "../../../base/kernel/index.js";
 import { toBigInt } from "../../../format/pb/index.js";
 import type { WireRange } from "../../key_mode.js";
-import { ANSWER_BYTES } from "../../options.js";
+import { ANSWER_BYTES } from "../../options/client.js";
 import type { RawChecksum } from "../../pairs/types.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { RELOAD } from "../../region/request.js";

@@ -5,8 +5,8 @@
 import { PEER_ROLE, type PeerInfo } from "../../../format/region/index.js";
 import { type Id, isLearner, type RegionInfo } from "../../core/index.js";
 import type { FilterContext } from "../filters.js";
-import { type ReplicaConstraints, constraintsOfRule } from "../replica_constraints.js";
 import { fitRegion, rulesFor } from "../placement.js";
+import { constraintsOfRule, type ReplicaConstraints } from "../replica_constraints.js";
 import { checkHeard } from "../steps.js";
 import { type Choice, storeToAdd } from "./replica_strategy.js";
 

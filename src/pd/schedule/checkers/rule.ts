@@ -25,7 +25,6 @@ import {
 } from "../create_operator.js";
 import { welcomesLeaders } from "../filters.js";
 import type { Operator } from "../operator.js";
-import { leaderRank, constraintsOfRule } from "../replica_constraints.js";
 import {
   fitRegion,
   isSatisfied,
@@ -35,6 +34,7 @@ import {
   ruleAllows,
   rulesFor,
 } from "../placement.js";
+import { constraintsOfRule, leaderRank } from "../replica_constraints.js";
 import { checkHeard } from "../steps.js";
 import { type CheckContext, reported, stuck } from "./context.js";
 import { betterStore, storeToAdd } from "./replica_strategy.js";

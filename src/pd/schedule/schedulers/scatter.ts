@@ -9,7 +9,7 @@ import type { Built } from "../builder.js";
 import { moveRegionOperator } from "../create_operator.js";
 import { breaksIsolation, type FilterContext, leaderTarget, scatterTarget } from "../filters.js";
 import type { OperatorController } from "../operator_controller.js";
-import { isReplicated, leaderRank, type ReplicaConstraints, constraintsBeside } from "../replica_constraints.js";
+import { constraintsBeside, isReplicated, leaderRank, type ReplicaConstraints } from "../replica_constraints.js";
 
 /** Groups remembered; the one unused for longest goes first. */
 const GROUPS_MAX = 128;

@@ -21,11 +21,15 @@ import { READ_ROUTES } from "./read.js";
 import { RECOVERY_ROUTES } from "./recovery.js";
 import { REGION_LIST_ROUTES } from "./region_lists.js";
 import { REGION_ROUTES } from "./regions.js";
-import type { Answer, HttpDeps, Route, Routes } from "./route.js";
+import { type Answer, type HttpDeps, ok, type Route, type Routes } from "./route.js";
 import { SCHEDULER_ROUTES } from "./schedulers.js";
 import { STORE_LIST_ROUTES } from "./store_lists.js";
 import { STORE_ROUTES } from "./stores.js";
-import { TOLERANCE_ROUTES } from "./tolerance.js";
+
+/** Whether any one host may fail now. Rutile only. */
+const TOLERANCE_ROUTES: Routes = {
+  "GET tolerance": async ({ verdict }) => ok(await verdict()),
+};
 
 /** Longest request bodies that are accepted: an object with settings, and lists of rules. */
 const BODY_MAX_BYTES = 256 * 1024;

@@ -19,7 +19,12 @@ export interface ProbeResult {
 }
 
 /** Asks once. The reason for a silence does not matter, unless it is a certificate that has ended. */
-export async function ask(address: string, path: string, tls: ClientTls | undefined, limitMs: number): Promise<ProbeResult> {
+export async function ask(
+  address: string,
+  path: string,
+  tls: ClientTls | undefined,
+  limitMs: number,
+): Promise<ProbeResult> {
   let certificateEndMs: number | undefined;
   const request = {
     bytesMax: ANSWER_BYTES_MAX,

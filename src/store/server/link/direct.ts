@@ -44,7 +44,7 @@ import { unavailable } from "../grpc_status.js";
 import { type Answer, answered, isStatus, type RpcContext } from "../rpc.js";
 import { type DirectCommits, decoded, type PrewriteTerms } from "./commits.js";
 import { type LockCall, lockInOrder } from "./locks.js";
-import { type ThrottleRead, BATCH_GET, GET, LOCK, readPairs, SCAN, valuesOf } from "./reads.js";
+import { BATCH_GET, GET, LOCK, readPairs, SCAN, type ThrottleRead, valuesOf } from "./reads.js";
 import type { Reservations } from "./reserve.js";
 
 const { Op } = kvrpcpb;

@@ -21,7 +21,7 @@ import { answered } from "../rpc.js";
 import { keyErrorToProto } from "../txn/key_error.js";
 import { legacyFields } from "../txn/lock_handlers.js";
 import { encodedKeys, pessimisticLockRequest } from "../txn/requests.js";
-import { type ThrottleRead, BATCH_GET, PREFETCHED_BYTES_MAX, readPairs, valuesOf } from "./reads.js";
+import { BATCH_GET, PREFETCHED_BYTES_MAX, readPairs, type ThrottleRead, valuesOf } from "./reads.js";
 
 /** The most keys that share a command, and so a write if their locks do not stay in memory. */
 const COMMAND_KEYS_MAX = 256;

@@ -1,5 +1,7 @@
 /** Which points in time one generation of a continuous backup can restore, and whether all its files are sound. */
+
 import { ToolError } from "../../../base/index.js";
+import { IN_TIDB_TEXT } from "../continuous/rules/base_state.js";
 import { fetchedAhead } from "../log/ahead.js";
 import type { SegmentHead } from "../log/segment.js";
 import { type BaseMark, type LogTarget, orDamage } from "../log/target.js";
@@ -24,7 +26,8 @@ export interface Survey {
 type Faults = ReadonlyMap<number, string>;
 
 export const GAP_TEXT =
-  "the log lacks changes after it: a range delete, a bulk load or raw keys of API V1 have bypassed it, " +
+  "the log lacks changes after it: a range delete, a bulk load or raw keys of API V1 have bypassed it " +
+  `${IN_TIDB_TEXT}, ` +
   "or the backup was down for longer than it holds GC back";
 
 /** Returns the timestamp to which a segment can roll a base forward: possibly before its end, or none. */

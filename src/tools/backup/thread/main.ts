@@ -11,7 +11,7 @@ import type { BackupResult } from "../../../client/index.js";
 import { type BackupOutcome, type BackupSource, type BackupTask, openTls } from "../../../client/internal.js";
 import { backupLocation, readBackupKey } from "../../../engine/external_storage/index.js";
 import { PdClient } from "../../../pd_client/index.js";
-import { IpcClient, OwnerRoutes, type IpcTarget } from "../../../rpc/ipc/index.js";
+import { IpcClient, type IpcTarget, OwnerRoutes } from "../../../rpc/ipc/index.js";
 import { PATIENCE_MS, ProgressLine } from "../../import_export/index.js";
 import { ClusterSource } from "../continuous/cluster_source.js";
 import type { ContinuousPlan, TellNews, WriterOrder } from "../continuous/plan.js";

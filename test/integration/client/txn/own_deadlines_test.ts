@@ -3,7 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, ok, utf8 } from "../../../../src/base/index.js";
 import type { ClientParts } from "../../../../src/client/connect.js";
-import { RAW_CLIENT_DEFAULTS } from "../../../../src/client/options.js";
+import { RAW_CLIENT_DEFAULTS } from "../../../../src/client/options/client.js";
 import type { ClientTime } from "../../../../src/client/ports.js";
 import { Counters } from "../../../../src/client/raw/counters.js";
 import { RawRequests } from "../../../../src/client/raw/requests.js";

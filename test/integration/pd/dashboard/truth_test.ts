@@ -64,7 +64,7 @@ test("the terminal and the page give each store the same name and id", async () 
   await eventually("the block", () => up.stdout.includes("try it"));
   assert.is(stores.length, 3);
   for (const { address, id, name } of stores) {
-    assert.match(up.stdout, new RegExp(`\n  ${name} ${address} .* id ${id}\n`));
+    assert.match(up.stdout, new RegExp(`\n  ${name} +${address} .* id ${id}\n`));
   }
 });
 

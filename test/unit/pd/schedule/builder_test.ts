@@ -39,8 +39,7 @@ const onto =
   ({ context }, region) =>
     moveRegionOperator(context, region, stores, leader, MAKING);
 
-const TWO_AND_TWO =
-  "promote peer 1001 on store 4, peer 1002 on store 5; demote peer 10 on store 1, peer 20 on store 2";
+const TWO_AND_TWO = "promote peer 1001 on store 4, peer 1002 on store 5; demote peer 10 on store 1, peer 20 on store 2";
 
 const CASES: readonly Case[] = [
   {

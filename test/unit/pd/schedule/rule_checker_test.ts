@@ -2,7 +2,13 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type Rule, ruleFromJson } from "../../../../src/pd/placement/index.js";
-import { fitRegion, fitsConstraints, isPlaced, NO_PLACEMENT, type Placement } from "../../../../src/pd/schedule/index.js";
+import {
+  fitRegion,
+  fitsConstraints,
+  isPlaced,
+  NO_PLACEMENT,
+  type Placement,
+} from "../../../../src/pd/schedule/index.js";
 import { type RegionSpec, ScheduleFixture, stepsOf } from "../../../support/pd/schedule.js";
 
 function rule(id: string, more: object = {}): Rule {

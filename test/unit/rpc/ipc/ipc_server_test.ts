@@ -13,9 +13,9 @@ import {
   directoryIdentity,
   IpcClient,
   IpcServer,
+  type IpcTarget,
   readOwnerFile,
   SocketPipe,
-  type IpcTarget,
 } from "../../../../src/rpc/ipc/index.js";
 import { UNAUTHENTICATED_MAX } from "../../../../src/rpc/ipc/ipc_server.js";
 import { OWNER_FILE, socketPath, socketScope, writeOwnerFile } from "../../../../src/rpc/ipc/owner_file.js";

@@ -10,6 +10,10 @@ import type { BaseMark } from "../../log/target.js";
 import type { Obstacle } from "../plan.js";
 import { pauseMs, reachesEnd, type Timing, wantsBase } from "./base_times.js";
 
+/** The statements that make TiDB write past the log. */
+export const IN_TIDB_TEXT =
+  "(in TiDB: CREATE INDEX, ADD INDEX, IMPORT INTO, or the GC of what was dropped or truncated)";
+
 /** If unlogged writes continue for this many intervals, a base is taken during them. */
 const PATIENT_INTERVALS = 12;
 /** The wait after a failed base doubles up to this many intervals. */
@@ -87,7 +91,8 @@ export class BaseState {
     const reason =
       this.phase.kind !== "none" || marks.length === 0
         ? "it is writing a base"
-        : "it needs a new base, because a range delete, a bulk load or raw keys of API V1 have bypassed its log";
+        : "it needs a new base, because a range delete, a bulk load or raw keys of API V1 have bypassed its log " +
+          IN_TIDB_TEXT;
     return { reason: failed ?? reason, isFault: false };
   }
 

@@ -3,9 +3,9 @@
  * a call may be given an option that it does not implement. It ignores that option only if obeying
  * it would not change what the call reads, writes or deletes.
  */
-import { invalidArgument } from "./errors.js";
-import { type CallOptions, checkKinds } from "./option_kinds.js";
-import type { IsolationName } from "./options/txn.js";
+import { invalidArgument } from "../errors.js";
+import { type CallOptions, checkKinds } from "./kinds.js";
+import type { IsolationName } from "./txn.js";
 
 /** Returns why a call cannot obey these options; undefined if it can. */
 export interface OptionRule {

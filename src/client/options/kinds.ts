@@ -1,6 +1,6 @@
 /**
  * Checks the options of clients and of their calls, for callers without types. All calls share one
- * table, because programs pass one options object to different calls. option_rules.ts decides which
+ * table, because programs pass one options object to different calls. rules.ts decides which
  * of them a call refuses.
  */
 import {
@@ -15,14 +15,14 @@ import {
   optionsProblem,
   TEXT,
   withDefaults,
-} from "../base/index.js";
-import { addressOf } from "../pd_client/index.js";
-import { invalidArgument } from "./errors.js";
-import { LOGGER, loggerOver } from "./logger.js";
-import type { ConnectOptions } from "./options/connect.js";
-import type { LockKeysOptions, TransactionOptions } from "./options/txn.js";
-import { type ClientOptions, FOR_BACKUPS, type GivenOptions, SCAN_PAGE_MAX } from "./options.js";
-import type { KeyLike, PutOptions, ScanOptions } from "./types.js";
+} from "../../base/index.js";
+import { addressOf } from "../../pd_client/index.js";
+import { invalidArgument } from "../errors.js";
+import { LOGGER, loggerOver } from "../logger.js";
+import type { KeyLike, PutOptions, ScanOptions } from "../types.js";
+import { type ClientOptions, FOR_BACKUPS, type GivenOptions, SCAN_PAGE_MAX } from "./client.js";
+import type { ConnectOptions } from "./connect.js";
+import type { LockKeysOptions, TransactionOptions } from "./txn.js";
 
 /** The options of all calls. */
 export type CallOptions = PutOptions & ScanOptions<KeyLike> & LockKeysOptions & Omit<TransactionOptions, "lock">;

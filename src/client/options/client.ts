@@ -1,9 +1,9 @@
 /**
  * The options of clients and their defaults. Sources of defaults: client-go rawkv.go, client.go.
  */
-import { type Defined, type Logger, MIB, NULL_LOGGER } from "../base/index.js";
-import type { AnyLogger } from "./logger.js";
-import type { TlsOptions } from "./tls.js";
+import { type Defined, type Logger, MIB, NULL_LOGGER } from "../../base/index.js";
+import type { AnyLogger } from "../logger.js";
+import type { TlsOptions } from "../tls.js";
 
 /** The stores' format of keys and values; "V1" also for stores with enable-ttl. */
 export type ApiVersionName = "V1" | "V1TTL" | "V2";
