@@ -2,6 +2,7 @@
 import { ARENA_NOT_FOUND, ARENA_ROW_BYTES, arenaKey, arenaView } from "../arena_get.js";
 import { CF_PREFIX, cfKey } from "../cf.js";
 import type { ArenaGet, ArenaGetResult, CfName, PointReads } from "../types.js";
+import { isVersion } from "../versions.js";
 import { type Finder, getTable } from "./arena.js";
 import { type CachePage, DELETED } from "./page.js";
 import type { CacheReader } from "./reader.js";
@@ -23,7 +24,7 @@ export class CachedPoints implements PointReads, Finder {
     const outcome = this.find(cfKey(cf, key), 0, key.length + 1);
     if (outcome !== "unknown") return outcome === "found" ? this.value() : undefined;
     const value = this.engine.get(cf, key);
-    if (this.isWorthPage(CF_PREFIX[cf], value?.length)) this.reader.request(cfKey(cf, key), false);
+    if (this.isWorthPage(CF_PREFIX[cf], value?.length)) this.request(cfKey(cf, key));
     return value;
   }
 
@@ -39,8 +40,7 @@ export class CachedPoints implements PointReads, Finder {
     const missed = misses.map((item) => keys[item] as Uint8Array);
     this.engine.multiGet(cf, missed).forEach((value, miss) => {
       values[misses[miss] as number] = value;
-      if (this.isWorthPage(CF_PREFIX[cf], value?.length))
-        this.reader.request(cfKey(cf, missed[miss] as Uint8Array), false);
+      if (this.isWorthPage(CF_PREFIX[cf], value?.length)) this.request(cfKey(cf, missed[miss] as Uint8Array));
     });
     return values;
   }
@@ -87,7 +87,7 @@ export class CachedPoints implements PointReads, Finder {
       const length = view.getUint32(valueTable + row + 4, true);
       const cfPrefix = memory[view.getUint32(keyTable + row, true)] as number;
       if (this.isWorthPage(cfPrefix, length === ARENA_NOT_FOUND ? 0 : length))
-        this.reader.request(arenaKey(request, item), false);
+        this.request(arenaKey(request, item), request.areNeighbours);
     }
     return result;
   }
@@ -96,6 +96,13 @@ export class CachedPoints implements PointReads, Finder {
   private isWorthPage(cfPrefix: number, valueBytes = 0): boolean {
     const { reader } = this;
     return valueBytes <= reader.host.limits.pageBytes && reader.cold?.isInVain !== true && reader.mayLoad(cfPrefix);
+  }
+
+  private request(key: Uint8Array, areNeighboursRead = false): void {
+    const { credit, hasRoom } = this.reader.host;
+    // A full cache asks for credit instead.
+    const isRationed = hasRoom && !areNeighboursRead && key[0] === CF_PREFIX.default && isVersion(key, 0, key.length);
+    if (!isRationed || credit.isValuePageDue()) this.reader.request(key, false);
   }
 
   private value(): Uint8Array {

@@ -125,14 +125,19 @@ check("without a cache, one trip brings versions and values of a batch, and one 
   });
 });
 
-check("gets of large values load no page of values", async () => {
-  const history = await stored({ valueBytes: 64_000, depth: 1 }, 64 * MIB);
-  await withStorage(history, async (setup) => {
-    const { get, batch } = readsOf(setup, history);
-    for (const read of [get, batch, batch]) await workOf(read as () => Promise<number>);
-    assert.is(history.engine.stats().rangeCache?.loads, 1);
+for (const [valueBytes, pagesMax] of [
+  [64_000, 0],
+  [20_000, 2],
+] as const)
+  check(`41 gets of ${valueBytes} bytes load at most ${pagesMax} pages of values`, async () => {
+    const history = await stored({ valueBytes, depth: 1 }, 64 * MIB);
+    await withStorage(history, async (setup) => {
+      const { get, batch } = readsOf(setup, history);
+      for (const read of [get, batch, batch]) await workOf(read as () => Promise<number>);
+      const { loads = 0 } = history.engine.stats().rangeCache ?? {};
+      assert.ok(loads >= 1 && loads <= 1 + pagesMax, `${loads} pages, with that of the versions`);
+    });
   });
-});
 
 check("rows that are updated all the time take no more of the cache", async () => {
   const history = await stored({ valueBytes: 100, depth: 1 }, 64 * MIB);
