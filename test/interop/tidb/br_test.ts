@@ -69,7 +69,7 @@ check("br takes a full and an incremental backup to S3, and another cluster gets
   try {
     const [full, increment] = [s3.url("full"), s3.url("increment")];
     const sums = await withCluster({}, async (_cluster, pd) => {
-      const sql = await (await Tidb.start({ pd })).connect();
+      const sql = await (await Tidb.start({ matchesTools: true, pd })).connect();
       await sql.run("create database shop", "use shop");
       await fillArchive(sql, 11);
       await br(pd, full, "backup", "db", "--db", "shop");
@@ -86,7 +86,7 @@ check("br takes a full and an incremental backup to S3, and another cluster gets
       return [first, await tableSums(sql)];
     });
     await withCluster({}, async (_cluster, pd) => {
-      const sql = await (await Tidb.start({ pd })).connect();
+      const sql = await (await Tidb.start({ matchesTools: true, pd })).connect();
       for (const [i, storage] of [full, increment].entries()) {
         await br(pd, storage, "restore", "db", "--db", "shop");
         await sql.run("use shop");
@@ -102,7 +102,7 @@ check("br takes a full and an incremental backup to S3, and another cluster gets
 check("Lightning imports files in its local mode, with its checksum", () =>
   withCluster({}, async (_cluster, pd) => {
     const [sqlPort = 0, status = 0] = await freePorts(2);
-    const tidb = await Tidb.start({ pd, ports: { sql: sqlPort, status } });
+    const tidb = await Tidb.start({ matchesTools: true, pd, ports: { sql: sqlPort, status } });
     const source = tmpDir("source");
     const rows = Array.from({ length: 20_000 }, (_, i) => [i, `name ${i % 977}`, "x".repeat(i % 400)]);
     const schema = "create table people (id int primary key, name varchar(20), note text, key (name));";

@@ -1,6 +1,7 @@
 /**
  * A script of SQL statements, each of which ends with ";" at the end of a line. A line
- * "-- error 1062" before a statement says that it has to fail, and how.
+ * "-- error 1062" before a statement says that it has to fail, and how. With "-- error 0 or 1193" that depends on
+ * the version of TiDB.
  */
 import { readFileSync } from "node:fs";
 import * as assert from "uvu/assert";
@@ -19,9 +20,9 @@ export async function runScript(client: SqlClient, path: string): Promise<Answer
   for (const part of readFileSync(path, "utf8").split(/;$/m)) {
     const sql = part.replace(/^--.*$/gm, "").trim();
     if (sql === "") continue;
-    const expected = Number(/^-- error (\d+)$/m.exec(part)?.[1] ?? 0);
+    const expected = (/^-- error (.+)$/m.exec(part)?.[1] ?? "0").split(" or ").map(Number);
     const { rows, error, message } = await attempt(client, sql);
-    assert.is(error, expected, `${sql}\n${message}`);
+    assert.ok(expected.includes(error), `${sql}\nerror ${error}, expected ${expected}: ${message}`);
     answers.push({ sql, rows, error });
   }
   return answers;

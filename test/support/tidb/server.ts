@@ -20,9 +20,11 @@ const LOG_POLL_MS = 500;
 const GIVEN = process.env.RUTILE_TIDB_SERVER || undefined;
 
 /** The built server: to learn that it is up to date takes a second. */
-let program: Promise<string> | undefined;
+let built: Promise<string> | undefined;
 
 export interface TidbOptions {
+  /** Whether it must be the build of 2021, because br and Lightning work only with their own release. */
+  readonly matchesTools?: boolean;
   readonly logLevel?: "info" | "warn";
   /** Where PD listens; without it, TiDB keeps its data in `dataDir` by itself. */
   readonly pd?: string;
@@ -78,6 +80,7 @@ export class Tidb {
   /** Resolves once it answers; rejects with the end of its log. */
   static async start(options: TidbOptions) {
     const { pd, dataDir, ports, newCollations = false, config = "", performance = [] } = options;
+    const given = options.matchesTools ? undefined : GIVEN;
     const folder = tmpDir("tidb");
     const socket = join(folder, "sql");
     const logFile = join(folder, "log");
@@ -94,15 +97,15 @@ export class Tidb {
       "enable-telemetry = false",
       `new_collations_enabled_on_first_bootstrap = ${newCollations}`,
       `tmp-storage-path = "${join(folder, "tmp")}"`,
-      ...(GIVEN === undefined ? [] : [`temp-dir = "${join(folder, "temp")}"`]),
+      ...(given === undefined ? [] : [`temp-dir = "${join(folder, "temp")}"`]),
       `log = { level = "${options.logLevel ?? "warn"}", slow-query-file = "${join(folder, "slow")}" }`,
       `status = { report-status = ${ports !== undefined}, ${statusAddress} }`,
       `performance = { ${["run-auto-analyze = false", ...performance].join(", ")} }`,
     ];
     const configFile = join(folder, "tidb.toml");
     writeFileSync(configFile, lines.join("\n"));
-    program ??= GIVEN === undefined ? buildTidb() : Promise.resolve(GIVEN);
-    const [command, ...args] = [...(options.under ?? []), await program, "-config", configFile];
+    if (given === undefined) built ??= buildTidb();
+    const [command, ...args] = [...(options.under ?? []), given ?? ((await built) as string), "-config", configFile];
     const child = spawn(command as string, args, {
       stdio: ["ignore", "pipe", "pipe"],
     });

@@ -26,6 +26,7 @@ insert into t (a) values (-1);
 select d, e, f from t where a = -1;
 alter table t drop column e;
 alter table t drop column f;
+-- error 0 or 1193
 set tidb_enable_change_column_type = 1;
 alter table t modify column a bigint;
 alter table t modify column b varchar(80);
