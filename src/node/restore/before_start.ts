@@ -55,7 +55,8 @@ export async function restoreBeforeStart(
   const isWanted = values[RESTORE_IF_EMPTY];
   if (base === "") {
     if (!isWanted) return false;
-    const text = `${RESTORE_IF_EMPTY}: a store in memory cannot be restored; give it a directory, or remove the setting`;
+    const remedy = "give it a directory, or remove the setting";
+    const text = `${RESTORE_IF_EMPTY}: a store in memory cannot be restored; ${remedy}`;
     throw new TikvError("RUTILE:Start:Restore", text);
   }
   const isDue = (): boolean => isWanted && (readMark(base)?.isAutomatic ?? isNew(dirs));

@@ -70,7 +70,8 @@ function lossesOf(rescues: readonly Rescue[]): string[] {
       const keys = `keys ["${toHex(startKey)}", "${toHex(endKey)}")`;
       if (from === undefined) return `${keys}: ALL DATA IS LOST, no replica is left`;
       const { region, storeId } = from;
-      return `${keys}: region ${region.id} continues from store ${storeId}; writes that only failed stores had are lost`;
+      const loss = "writes that only failed stores had are lost";
+      return `${keys}: region ${region.id} continues from store ${storeId}; ${loss}`;
     }),
   );
 }

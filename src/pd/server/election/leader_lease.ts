@@ -106,6 +106,8 @@ export class LeaderLease {
   /**
    * Takes the lease if its key is still as `seen`, and renews it from then on. The caller has waited until `seen` is
    * free. If the old holder renews first, the revision differs and this fails; otherwise that renewal fails.
+   * Nobody deletes the key, so without `seen` there has been no holder. After a rejection, try again only with a new
+   * object: this one could find its earlier record, and take that for the confirmation of a later deadline.
    */
   async take(seen: mvccpb.KeyValue | undefined): Promise<boolean> {
     const { link } = this;

@@ -15,7 +15,11 @@
  * - This peer exists as long as the target on this store may still apply CommitMerge. Destroying it earlier would
  *   delete data that the target is about to own.
  *
- * Both assume that the target's delegate, which applies its log, waits at CommitMerge until this peer has stopped.
+ * Both assume that:
+ * - the target's delegate, which applies its log, waits at CommitMerge until this peer has stopped;
+ * - at the epoch that PrepareMerge names, both regions have their peers on the same stores, in the same roles;
+ * - after PrepareMerge the source applies only RollbackMerge: no write, split, change of membership or compaction;
+ * - CommitMerge gives the target a version above those of both regions.
  */
 import { assert, majorityOf } from "../../../base/index.js";
 import { PEER_ROLE, type PeerInfo, type Region } from "../../../format/region/index.js";
@@ -80,14 +84,20 @@ function askTarget(peer: Peer, ctx: PeerContext, merge: MergeState): void {
   ctx.router.notify(regionId, { kind: "admin", request: { header, command, done: () => {} } });
 }
 
-/** Returns the entries of `[from, to]`, which every replica has kept since the merge was prepared. */
+/**
+ * Returns the entries of `[from, to]`, for replicas that lag. The leader has chosen `from` (prepare.ts) so that every
+ * replica has all entries before it, and that no log begins after it, by compaction or by a snapshot.
+ */
 function entriesOf({ rawNode }: Peer, from: number, to: number): readonly Entry[] {
   const entries = rawNode.entries(from, to + 1);
   assert(entries !== undefined, "the log is not compacted while a merge is prepared");
   return entries;
 }
 
-/** Votes to roll back a merge that cannot happen; the leader does so once a quorum has voted. */
+/**
+ * Votes to roll back a merge that cannot happen here. The leader waits for a majority, as TiKV does, and also for proof
+ * that it has happened nowhere. Without that proof the region stays unavailable until the missing voters are back.
+ */
 function wantRollback(peer: Peer, ctx: PeerContext, { commit, target }: MergeState): void {
   const { leader, merge, region, self } = peer;
   if (self.role === PEER_ROLE.learner || leader === undefined) return;
@@ -120,7 +130,7 @@ function idOfPeer({ id }: PeerInfo): number {
  * Whether the target here, which has passed the expected epoch, did so without the merge. Either fact proves it:
  * - Its version is not above the source's. CommitMerge would have raised it above.
  * - It has applied every entry since the expected epoch, skipping none by a snapshot. CommitMerge among them would have
- *   stopped this peer.
+ *   stopped this peer. `followedFrom` is its epoch at its last snapshot or at its start, whichever came later.
  */
 function isSurelyUnmerged({ region }: Peer, ctx: PeerContext, target: Region): boolean {
   const local = ctx.peers.get(target.id);
@@ -154,6 +164,7 @@ export function onOverlapped(peer: Peer, ctx: PeerContext, by: Overlapping): voi
     if (isHere || ctx.meta.creates.isSplitting(by.id) || by.version <= takenBy.version) return;
     // Destruction is asynchronous, so record this first. Otherwise a split or a delayed snapshot could meanwhile create
     // the target as it was before the merge, and it would reach CommitMerge without a source.
+    // The store refuses such a target from here on. After a restart it reads the note from this peer's tombstone.
     ctx.meta.noteTaken(takenBy);
     destroyWhenApplied(peer, ctx, undefined);
     return;

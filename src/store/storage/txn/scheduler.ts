@@ -26,6 +26,9 @@
  * peer serves again only in a new term, after it has applied whichever of those writes were committed.
  *
  * - A client may be answered before the write is applied (`ResponsePolicy`). Latches and guards are still held then.
+ *   An async commit or 1PC may be answered once its entry is committed, and so durable. A pessimistic lock may be
+ *   answered once it is proposed, or be kept in memory only, so a change of leader can lose it. That costs no
+ *   isolation: a prewrite that finds its lock missing fails unless the key is unchanged.
  * - What happens to one command (refusal, conflict, a throw in its rules) does not concern the others;
  *   commands of one write share its outcome.
  */
@@ -242,6 +245,8 @@ export class TxnScheduler {
         leaders.every(({ peer }) => maxTs.leadsSince(peer) < ts) ? kv.written.below(ts) : undefined;
       const contextOf = ({ task }: Member<K>): ProcessContext => {
         const { statistics } = task.details;
+        // `leadsSince` is a timestamp that PD issued after this peer's election. Only our own client is known to take
+        // all its timestamps from PD, so only those can be compared with it.
         const writtenBelow = maxTsSynced && task.ctx.isOwnClient ? below : undefined;
         return {
           concurrencyManager,
@@ -454,12 +459,16 @@ export class TxnScheduler {
         this.conclude(member, written);
       }
     };
+    // Every outcome of raftstore is a reply. A rejection is a fault of this program, which must not block the keys.
     const onThrown = (error: unknown): void => {
       for (const member of members) {
         releaseGuards(member);
         this.fail(member, error);
       }
     };
+    // A span is several Regions that this store leads. Each part carries its own term and epoch, as below. The
+    // parts of a 1PC are written atomically. Other commands need that no more than if the client had sent one for each
+    // Region, and are reported as undetermined if only some parts succeed.
     if (leader.span !== undefined) {
       writeAcross(this.deps, leader.span, data).then(onWritten, onThrown);
       return;

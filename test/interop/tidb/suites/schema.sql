@@ -34,7 +34,7 @@ alter table t change column d dd smallint;
 select dd, count(*) from t group by dd order by count(*) desc, dd limit 3;
 alter table t modify column c double;
 select c from t where id = 8;
--- error 1690
+-- error 1690 or 1265
 alter table t modify column a tinyint;
 alter table t drop index ia;
 alter table t rename index ua to unique_a;

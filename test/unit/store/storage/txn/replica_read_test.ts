@@ -164,7 +164,7 @@ test("a stale read above safe_ts is refused with it, below it raises nothing", a
   });
 });
 
-test("a leader serves a stale read above safe_ts: it raises max_ts, and meets the lock of an async commit", async () => {
+test("a leader serves a stale read above safe_ts: it raises max_ts, and meets an async commit's lock", async () => {
   await withTxnRegions(async ({ storage: { txn }, ctx }) => {
     const stale = { ...ctx, staleRead: true };
     const scan = { startKey: enc("a"), endKey: enc("c"), limit: 9, keyOnly: false, reverse: false, sampleStep: 0 };
