@@ -73,6 +73,11 @@ export class EvictSlowStore implements Scheduler, LeaderStop {
     const nowMs = cluster.nowMs();
     metrics.scheduler(this.name, "schedule");
     for (const id of this.emptied) if (!this.staysSlow(cluster.basic.getStore(id), nowMs)) this.emptied.clear();
+    // Stores that are being removed must hand their leaders to one that stays. If that is only the slow one, their
+    // removal would wait for as long as it is slow.
+    const canLead = ({ meta }: StoreInfo): boolean =>
+      !isRemoving(meta) && !isRemoved(meta) && !this.emptied.has(meta.id);
+    if (!cluster.basic.getStores().some(canLead)) this.emptied.clear();
     if (this.emptied.size === 0) {
       const only = onlySlow(cluster.basic.getStores(), nowMs);
       if (only === undefined) return [];

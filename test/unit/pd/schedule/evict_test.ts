@@ -96,6 +96,14 @@ test("evict-slow-store empties the only slow store until it was well for long en
   assert.is(leaders(fixture)[0], 0, "not well for long enough");
   turns(30, [1, 1, 1]);
   assert.equal(leaders(fixture), [3, 3, 3]);
+  turns(20, [100, 1, 1]);
+  const evicted = [2, 3].map((id) => {
+    fixture.changeStore(id, (store) => ({ ...store, meta: { ...store.meta, state: 1, nodeState: 2 } }));
+    fixture.now += 5000;
+    fixture.coordinator.tick();
+    return schedulers.get("evict-slow-store-scheduler")?.settings?.()["evict-stores"];
+  });
+  assert.equal(evicted, [[1], []], "the last store that stays must take the leaders of those being removed");
 });
 
 test("shuffle schedulers keep moving, and keep every region on three stores", () => {
