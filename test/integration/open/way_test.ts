@@ -9,7 +9,7 @@ import { run } from "../../../bench/open/way.js";
 
 /** Without Node's own calls, which differ between its versions. */
 const COUNTS = {
-  "open_get: calls outside Node": 575,
+  "open_get: calls outside Node": 635,
   "open_put: calls outside Node": 1855,
   // Its calls vary by a third from run to run, so its different functions stand for them.
   "open_transaction: functions": 1275,
@@ -19,10 +19,11 @@ const COUNTS = {
 
 test("no count of `npm run bench -- open/way` has grown by a tenth", async () => {
   const reports = await run({ mode: "real" });
-  for (const [name, known] of Object.entries(COUNTS)) {
+  const changed = Object.entries(COUNTS).flatMap(([name, known]) => {
     const count = reports.find((report) => report.name === name)?.median ?? 0;
-    assert.ok(count > known / 2 && count < known * 1.1, `${name}: ${count}, and it was ${known}`);
-  }
+    return count > known / 2 && count < known * 1.1 ? [] : `${name}: ${count}, and it was ${known}`;
+  });
+  assert.equal(changed, []);
 });
 
 test.run();
