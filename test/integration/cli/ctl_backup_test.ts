@@ -188,7 +188,11 @@ test("API V1: raw keys beside transactional ones, and those of all column famili
     node = await startedAnew(node, QUIET);
     await ctl(node, "restore", mixed);
     await ctl(node, "backup", again);
-    assert.equal(await contentOf(again), await contentOf(mixed));
+    // The restore has recorded an id of the family that it replaces.
+    const { lineage } = (await verifiedBackup(again)).pd;
+    const familyOf = (id: string): bigint => BigInt.asUintN(20, BigInt(id));
+    assert.equal(lineage?.map(familyOf), [familyOf((await verifiedBackup(mixed)).clusterId)]);
+    assert.equal(await contentOf(again), { ...(await contentOf(mixed)), lineage });
 
     node = await startedAnew(node, QUIET);
     await ctl(node, "restore", raw);

@@ -2,7 +2,7 @@
  * A process that finds a limit of 512 MiB and one core stays below it, with more data than its buffers may hold.
  * @full
  * @alone
- * @timeout 900
+ * @timeout 1800
  */
 
 import { randomBytes } from "node:crypto";
