@@ -44,7 +44,8 @@ select id from t use index (i2) where id2 = 8;
 -- error 8200
 alter table t drop primary key;
 show columns from t;
-show index from t;
+-- Not `show index`, whose cardinality depends on when TiDB has saved its statistics.
+select key_name, seq_in_index, column_name, non_unique, sub_part from information_schema.tidb_indexes where table_schema = 'in_schema' and table_name = 't' order by 1, 2;
 create table copied like t;
 insert into copied (id, a, b, c, dd) select id, a, b, c, dd from t where id < 50 order by id;
 select count(*), sum(id2) from copied;
