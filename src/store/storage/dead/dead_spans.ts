@@ -1,16 +1,18 @@
 /**
  * The dead spans of a store as scans see them, and the choice of what to survey. That works like a sampling
  * profiler: whenever scans have taken a certain time, the last one is surveyed. So the chance of a range is its
- * share of the cost, and nothing is kept for each range. Hot path.
+ * share of the cost, and nothing is kept for each range. A write that deletes many keys is surveyed at once, because
+ * all scans that begin before that survey ends would each pass those keys. Hot path.
  */
-import { type Clock, type MetricsRegistry, TikvError } from "../../../base/index.js";
+import { type Clock, type MetricsRegistry, nextKey, TikvError } from "../../../base/index.js";
 import type { CfName, Engine, Iter, IterOptions, Snapshot } from "../../../engine/index.js";
 import { TS_MAX } from "../../../format/codec/index.js";
 import type { JobScheduler } from "../../jobs/index.js";
 import type { RawFormat } from "../../raw/index.js";
+import { DELETES_MIN, manyDeletesIn } from "./deletions.js";
 import { SkippingIter } from "./iter.js";
 import type { SpanLimits } from "./span_list.js";
-import { GapSurvey } from "./survey.js";
+import { GapSurvey, type SurveyPlan } from "./survey.js";
 import { type ScanScope, SpanTable } from "./table.js";
 
 export interface DeadSpanOptions extends SpanLimits {
@@ -41,10 +43,18 @@ const REST_MAX_MS = 250;
 /** After a long history was found, so many surveys follow without a rest: other queues are likely to have one. */
 const EAGER_SURVEYS = 16;
 const LONG_HISTORY_ENTRIES = 1024;
+/** Writes that wait for their survey. Further ones are left to the scans that meet their keys. */
+const DELETIONS_MAX = 256;
+/**
+ * The first live key is where the next write of a range delete goes on, so their spans touch. Short gaps are left to
+ * the range cache: a span among live rows cuts their scans in two, and the loads of their pages too.
+ */
+const AFTER_DELETES: SurveyPlan = { liveKeys: 1, weightMin: DELETES_MIN, followsDeletes: true };
 
 export class DeadSpans {
   private readonly table: SpanTable;
   private readonly stopObserving: () => void;
+  private readonly deletions: ScanScope[] = [];
   private unsampledMs = 0;
   private restUntilMs = Number.NEGATIVE_INFINITY;
   private surveys = 0;
@@ -57,7 +67,19 @@ export class DeadSpans {
     private readonly deps: DeadSpanDeps,
   ) {
     this.table = new SpanTable(deps.format, options);
-    this.stopObserving = deps.engine.observeWrites(this.table);
+    let deleted: ScanScope | undefined;
+    this.stopObserving = deps.engine.observeWrites({
+      beforeWrite: (records) => {
+        this.table.beforeWrite(records);
+        deleted = manyDeletesIn(records, this.table.txn);
+      },
+      afterWrite: () => {
+        this.table.afterWrite();
+        if (deleted === undefined || this.deletions.length === DELETIONS_MAX) return;
+        this.deletions.push(deleted);
+        this.surveyDeletions();
+      },
+    });
     const spans = deps.metrics.gauge({
       name: "rutile_dead_spans",
       help: "Ranges of deleted and expired keys that scans pass in one step.",
@@ -110,16 +132,31 @@ export class DeadSpans {
     this.unsampledMs += tookMs;
     if (this.unsampledMs < this.options.sampleMs) return;
     this.unsampledMs = 0;
-    this._surveying = this.survey(scope).finally(() => {
+    const liveKeys = this.surveys++ % DEEP_EVERY === 0 ? DEEP_KEYS : HEAD_KEYS;
+    this.begin(scope, { liveKeys, weightMin: this.options.weightMin, followsDeletes: false });
+  }
+
+  private surveyDeletions(): void {
+    const { deletions } = this;
+    while (this._surveying === undefined && !this.isStopped && deletions.length > 0) {
+      // With the time of the newest, one survey passes the keys of all writes that wait, and so catches up.
+      const { time } = deletions.reduce((a, b) => (a.time > b.time ? a : b));
+      const { list, range, reverse } = deletions.shift() as ScanScope;
+      const isPassed = list.first({ start: range.start, end: nextKey(range.start) }, false) !== undefined;
+      if (!isPassed) this.begin({ list, range, reverse, time }, AFTER_DELETES);
+    }
+  }
+
+  private begin(scope: ScanScope, plan: SurveyPlan): void {
+    this._surveying = this.survey(scope, plan).finally(() => {
       this._surveying = undefined;
+      this.surveyDeletions();
     });
   }
 
-  private async survey(scope: ScanScope): Promise<void> {
+  private async survey(scope: ScanScope, plan: SurveyPlan): Promise<void> {
     const { clock, engine, scheduler } = this.deps;
-    const { weightMin } = this.options;
-    const liveKeys = this.surveys++ % DEEP_EVERY === 0 ? DEEP_KEYS : HEAD_KEYS;
-    const survey = new GapSurvey({ clock, engine, table: this.table, weightMin }, scope, liveKeys);
+    const survey = new GapSurvey({ clock, engine, table: this.table }, scope, plan);
     try {
       while (!survey.isDone && !this.isStopped) await scheduler.step("dead_spans", () => survey.step());
     } catch (error) {

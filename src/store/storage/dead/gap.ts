@@ -16,6 +16,8 @@ export interface Gap {
   readonly entries: number;
   /** What follows: the entries of a key that may be alive, entries that were not read, or the end. */
   readonly next: KeyRange | "unread" | "end";
+  /** Whether the read has met a thin page of the range cache, which serves scans but not this read. */
+  readonly isThin: boolean;
 }
 
 const BLOCK_BYTES = 256 * KIB;
@@ -106,12 +108,16 @@ class GapReader {
     return hidesOlder ? true : undefined;
   }
 
+  private get isThin(): boolean {
+    return this.iter.hasPassedVersions === true;
+  }
+
   private upTo(place: KeyRange, entries: number, next: Gap["next"]): Gap {
     const { range, reverse } = this.scope;
-    return { range: before(range, place, reverse), time: this.time, entries, next };
+    return { range: before(range, place, reverse), time: this.time, entries, next, isThin: this.isThin };
   }
 
   private toEnd(entries: number): Gap {
-    return { range: this.scope.range, time: this.time, entries, next: "end" };
+    return { range: this.scope.range, time: this.time, entries, next: "end", isThin: this.isThin };
   }
 }

@@ -9,7 +9,14 @@ export interface SurveyDeps {
   readonly engine: Pick<Engine, "snapshot">;
   readonly clock: Clock;
   readonly table: SpanTable;
+}
+
+export interface SurveyPlan {
+  /** It ends at the last of so many live keys. */
+  readonly liveKeys: number;
   readonly weightMin: number;
+  /** Whether the scope begins with keys that were just deleted. Those can be counted, and are worth reading ahead. */
+  readonly followsDeletes: boolean;
 }
 
 interface TimedGap {
@@ -19,7 +26,10 @@ interface TimedGap {
   readonly hasWaited: boolean;
 }
 
-const BLOCK_ENTRIES_MAX = 1024;
+/** A survey competes for the engine's threads with scans that fetch about as much at a time. */
+const BLOCK_ENTRIES_MAX = 4096;
+/** The versions of the key before a block, and an entry after it. Without them a block takes two fetches. */
+const MARGIN_ENTRIES = 64;
 const CONFIRMING_READS = 4;
 /** What a read off the event loop may take without any deleted entry. */
 const WAIT_US = 250;
@@ -31,14 +41,15 @@ export class GapSurvey {
   /** The best evidence for what it has added. */
   found: "nothing" | "timed" | "counted" = "nothing";
   private blockEntries: number;
+  private liveKeysLeft: number;
 
-  /** It ends at the `liveKeysLeft`-th live key. */
   constructor(
     private readonly deps: SurveyDeps,
     private scope: ScanScope,
-    private liveKeysLeft: number,
+    private readonly plan: SurveyPlan,
   ) {
-    this.blockEntries = deps.weightMin;
+    this.blockEntries = plan.weightMin;
+    this.liveKeysLeft = plan.liveKeys;
   }
 
   get isDone(): boolean {
@@ -54,12 +65,18 @@ export class GapSurvey {
     try {
       const first = await this.read(stretch);
       const { gap } = first;
+      // Scans pass the gaps between the live keys of a thin page for nothing, and each span there would cost them a
+      // seek. Even empty gaps would seem worth one, because the page sends this read to the engine.
+      if (gap.isThin && this.liveKeysLeft < this.plan.liveKeys) {
+        this.liveKeysLeft = 0;
+        return;
+      }
       if (this.isWorthSpan(gap)) {
         if (table.add(gap.range, gap.time, Math.max(gap.entries, first.tookUs))) {
           this.found = "counted";
           this.deadEntries += gap.entries;
         }
-      } else {
+      } else if (!this.plan.followsDeletes) {
         const weight = await this.hiddenWeight(stretch, first);
         const isAdded = weight > 0 && table.add(gap.range, gap.time, weight);
         if (isAdded && this.found === "nothing") this.found = "timed";
@@ -88,11 +105,11 @@ export class GapSurvey {
     // Keys that are not of their column family's form can leave a survey where it was.
     if (isAtLiveKey || isEmpty(passed)) this.liveKeysLeft--;
     this.scope = { ...this.scope, range: beyond(range, isAtLiveKey ? next : passed, reverse) };
-    this.blockEntries = next === "unread" ? Math.min(4 * this.blockEntries, BLOCK_ENTRIES_MAX) : this.deps.weightMin;
+    this.blockEntries = next === "unread" ? Math.min(4 * this.blockEntries, BLOCK_ENTRIES_MAX) : this.plan.weightMin;
   }
 
   private isWorthSpan({ entries, next, range }: Gap): boolean {
-    return entries >= this.deps.weightMin || next === "unread" || this.scope.list.touching(range).length > 0;
+    return entries >= this.plan.weightMin || next === "unread" || this.scope.list.touching(range).length > 0;
   }
 
   /**
@@ -104,7 +121,7 @@ export class GapSurvey {
     if (isEmpty(gap.range)) return 0;
     const without = { ...stretch, range: beyond(stretch.range, gap.range, stretch.reverse) };
     let [withUs, withoutUs] = [tookUs, hasWaited ? WAIT_US : 0];
-    for (let reads = 0; withUs - 2 * withoutUs >= this.deps.weightMin; reads++) {
+    for (let reads = 0; withUs - 2 * withoutUs >= this.plan.weightMin; reads++) {
       if (reads === CONFIRMING_READS) return withUs - withoutUs;
       if (reads % 2 === 0) withUs = Math.min(withUs, (await this.read(stretch)).tookUs);
       else withoutUs = Math.max(withoutUs, (await this.read(without)).tookUs);
@@ -125,7 +142,7 @@ export class GapSurvey {
         return { gap, hasWaited: runs > 1, tookUs: (clock.monotonicMs() - startedMs) * 1000 };
       };
       // Most gaps end at their first entry, and reading ahead would add the time of later ones.
-      const ahead = blockEntries > this.deps.weightMin ? blockEntries + 1 : 1;
+      const ahead = this.plan.followsDeletes || blockEntries > this.plan.weightMin ? blockEntries + MARGIN_ENTRIES : 1;
       const found = await readThrough(snapshot, timed, ahead);
       this.spentUs += found.tookUs;
       return found;
