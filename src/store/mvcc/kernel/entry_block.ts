@@ -3,6 +3,7 @@
  * one scope of the arena. Row layout: assembly/store/mvcc_abi.ts. Hot path.
  */
 
+import { compareParts } from "../../../base/index.js";
 import { type Arena, type ArenaSegment, ENTRY_ROW_BYTES, MVCC_PREFIX_BYTES } from "../../../base/kernel/index.js";
 import type { HidesOlder } from "../../../engine/index.js";
 import type { MvccCursor } from "../snapshot.js";
@@ -99,6 +100,21 @@ export class EntryBlock {
   userKeyOf(index: number): Uint8Array {
     const key = this.keyOf(index);
     return key.subarray(0, key.length - TS_BYTES);
+  }
+
+  /** Returns to how many keys the first `count` entries of a write CF belong. */
+  countKeys(count: number): number {
+    const { u32, u8 } = this.arena;
+    let [keys, lastAt, lastEnd] = [0, 0, 0];
+    for (let index = 0; index < count; index++) {
+      const row = (this.rows + index * ENTRY_ROW_BYTES) >>> 2;
+      const at = u32[row] as number;
+      const end = at + (u32[row + 1] as number) - TS_BYTES;
+      if (compareParts(u8, at, end, u8, lastAt, lastEnd, 0) !== 0) keys++;
+      lastAt = at;
+      lastEnd = end;
+    }
+    return keys;
   }
 
   /** Returns a copy of the value of entry `index`. */

@@ -65,11 +65,11 @@ const SPARE_BYTES = 64;
 /** From this many entries of one key on, a seek is cheaper than reading the rest. */
 const LONG_KEY_ENTRIES = 32;
 /**
- * From this many entries per row on, a seek past each key costs less than reading its entries: a
+ * From this many entries per key on, a seek past each key costs less than reading its entries: a
  * seek of librocksdb costs as much as copying 5 to 8 entries into linear memory
  * (bench/hierarchy/mvcc_scan.ts).
  */
-const SEEK_ENTRIES_PER_ROW = 10;
+const SEEK_ENTRIES_PER_KEY = 10;
 /** Entries that are fetched of a key if a seek will leave it. */
 const SEEK_FILL = 2;
 /** After this many seeks, a block of LONG_KEY_ENTRIES shows whether the keys are still long. */
@@ -122,8 +122,8 @@ class KernelVersionScan implements VersionScan {
   private wanted = 0;
   /** Whether an entry was met that is no newest version with a lasting value, or a lock. */
   private sawOthers = false;
-  /** Entries that the last calls needed for a row. */
-  private entriesPerRow = 1;
+  /** Entries that the last calls needed for a key. */
+  private entriesPerKey = 1;
 
   constructor(
     private readonly kernels: Kernels,
@@ -197,7 +197,7 @@ class KernelVersionScan implements VersionScan {
 
   /** Whether a seek leaves each key, instead of reading the rest of its entries. */
   private get seeksPastKeys(): boolean {
-    return this.entriesPerRow >= SEEK_ENTRIES_PER_ROW;
+    return this.entriesPerKey >= SEEK_ENTRIES_PER_KEY;
   }
 
   private get hasMore(): boolean {
@@ -284,11 +284,14 @@ class KernelVersionScan implements VersionScan {
     const locksDone = call.get(MVCC_LOCKS_DONE);
     scope.wantsWrites = stop === MVCC_STOP_WRITES;
     if (writesDone + locksDone > 0) scope.progressed = true;
+    // Many entries for a row may also be those of short dead keys, and a seek past each of those costs far more.
+    const mayBeLong = count > 0 && writesDone >= SEEK_ENTRIES_PER_KEY * count;
+    const keys = mayBeLong ? writes.countKeys(writesDone) : count;
     if (stop === MVCC_STOP_END) this.ended = true;
     else if (scope.wantsWrites && (count === 0 || this.seeksPastKeys)) this.skipEntries(scope, writesDone, rows);
     else writes.consume(writesDone);
-    if (!this.seeksPastKeys && count > 0) {
-      this.entriesPerRow = Math.min(writesDone / count, 2 * SEEK_ENTRIES_PER_ROW);
+    if (!this.seeksPastKeys && keys > 0) {
+      this.entriesPerKey = Math.min(writesDone / keys, 2 * SEEK_ENTRIES_PER_KEY);
     }
     locks.consume(locksDone);
   }
@@ -388,7 +391,7 @@ class KernelVersionScan implements VersionScan {
       this.moveWrites(keyAppendTs(key, this.point.ts));
     } else return;
     if (!seeksPastKeys) return;
-    this.entriesPerRow -= SEEK_ENTRIES_PER_ROW / SEEKS_PER_CHECK;
+    this.entriesPerKey -= SEEK_ENTRIES_PER_KEY / SEEKS_PER_CHECK;
     this.wanted = LONG_KEY_ENTRIES;
   }
 

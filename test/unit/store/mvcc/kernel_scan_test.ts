@@ -16,6 +16,7 @@ import {
   keyFromRaw,
   newLock,
   newWrite,
+  WRITE_TYPE,
 } from "../../../../src/format/codec/index.js";
 import {
   KernelPoints,
@@ -518,5 +519,39 @@ test("a damaged record is the codec's error", async () => {
   scanner.close();
   snapshot.close();
 });
+
+/** Scans 2,000 keys, of which every `step`-th is alive, and returns the work on the write CF. */
+async function workAmongDeleted(step: number, versions: number, reverse: boolean) {
+  const engine = openMemoryEngine(() => {});
+  const batch = engine.newWriteBatch();
+  for (let n = 0; n < 2000; n++)
+    for (let ts = 1; ts <= versions; ts++) {
+      const isPut = ts < versions || n % step === 0;
+      const fields = isPut ? { type: WRITE_TYPE.put, shortValue: Uint8Array.of(1) } : { type: WRITE_TYPE.delete };
+      const key = keyAppendTs(keyFromRaw(Uint8Array.of(n >> 8, n & 0xff)), BigInt(2 * ts));
+      batch.put("write", dataKey(key), encodeWrite(newWrite({ startTs: BigInt(2 * ts - 1), ...fields })));
+    }
+  await engine.write(batch, { sync: false });
+  const region = new BoundedSnapshot(WHOLE_REGION as ReadDelegate, engine.snapshot(), 0n);
+  const statistics = new Statistics();
+  const point = { ts: 1000n, isolation: "si", bypassLocks: [], accessLocks: [], isReplicaRead: false } as const;
+  const options = { lower: EMPTY_BYTES, upper: EMPTY_BYTES, limit: 2000, reverse, keyOnly: false, sampleStep: 0 };
+  const byKernel = openKernelScan(KERNELS[0] as Kernels, openVersionScan);
+  const scanner = new Scanner(new TxnSnapshot(region), statistics, point, options, byKernel);
+  while (!scanner.done) scanner.step(256);
+  assert.is(scanner.pairs.length, 2000 / step);
+  scanner.close();
+  region.close();
+  const { next, prev, seek, seekForPrev } = statistics.write;
+  return { entries: next + prev, seeks: seek + seekForPrev };
+}
+
+for (const reverse of [false, true])
+  test(`a ${reverse ? "reverse" : "forward"} scan seeks past long deleted keys, but not short ones`, async () => {
+    const short = await workAmongDeleted(50, 2, reverse);
+    assert.ok(short.seeks < 50, `${short.seeks} seeks`);
+    const long = await workAmongDeleted(2, 40, reverse);
+    assert.ok(long.entries < 20_000, `${long.entries} entries`);
+  });
 
 test.run();
