@@ -41,14 +41,14 @@ export interface LoadRequest {
 }
 
 /** `key` is copied. */
-export function loadRequest(key: Uint8Array, reverse: boolean, bounds: Bounds | undefined): LoadRequest {
+export function loadRequest(key: Uint8Array, reverse: boolean, bounds: Bounds | undefined, entries = 0): LoadRequest {
   const cfPrefix = (bounds?.start ?? key)[0] as number;
   return {
     cfPrefix,
     key: new Uint8Array(key),
     reverse,
     bounds,
-    entries: 0,
+    entries,
     pages: 0,
     isPaid: false,
     scale: 1,

@@ -62,7 +62,8 @@ export class CachedPoints implements PointReads, Finder {
     const { reader } = this;
     const page = reader.use(reader.host.pages.holding(bytes, at, end), true);
     if (page !== undefined) {
-      const slot = page.find(bytes, at, end);
+      // The long values of a scan mostly follow each other.
+      const slot = page.find(bytes, at, end, page === this.page && this.slot >= 0 ? this.slot + 1 : -1);
       const hasSlot = slot >= 0;
       if (hasSlot ? page.stamp(slot) <= reader.state : page.isCompleteAt(~slot, bytes, at, end)) {
         reader.host.hits++;
@@ -83,12 +84,16 @@ export class CachedPoints implements PointReads, Finder {
     const result = this.engine.multiGetArena(request);
     if (!this.reader.fillsCache) return result;
     const view = arenaView(memory);
+    const wanted: number[] = [];
     for (let item = 0, row = 0; item < result.done; item++, row += ARENA_ROW_BYTES) {
       const length = view.getUint32(valueTable + row + 4, true);
       const cfPrefix = memory[view.getUint32(keyTable + row, true)] as number;
-      if (this.isWorthPage(cfPrefix, length === ARENA_NOT_FOUND ? 0 : length))
-        this.request(arenaKey(request, item), request.areNeighbours);
+      if (this.isWorthPage(cfPrefix, length === ARENA_NOT_FOUND ? 0 : length)) wanted.push(item);
     }
+    const [first] = wanted;
+    if (request.areNeighbours !== true) for (const item of wanted) this.request(arenaKey(request, item));
+    // A request for each neighbour would fill the reader's list with keys of one page.
+    else if (first !== undefined) this.reader.request(arenaKey(request, first), false, undefined, wanted.length);
     return result;
   }
 
@@ -98,10 +103,10 @@ export class CachedPoints implements PointReads, Finder {
     return valueBytes <= reader.host.limits.pageBytes && reader.cold?.isInVain !== true && reader.mayLoad(cfPrefix);
   }
 
-  private request(key: Uint8Array, areNeighboursRead = false): void {
+  private request(key: Uint8Array): void {
     const { credit, hasRoom } = this.reader.host;
     // A full cache asks for credit instead.
-    const isRationed = hasRoom && !areNeighboursRead && key[0] === CF_PREFIX.default && isVersion(key, 0, key.length);
+    const isRationed = hasRoom && key[0] === CF_PREFIX.default && isVersion(key, 0, key.length);
     if (!isRationed || credit.isValuePageDue()) this.reader.request(key, false);
   }
 

@@ -68,11 +68,14 @@ export class CacheReader {
     return this.fillsCache && !isFull && (host.hasRoom || host.credit.canPay(cfPrefix));
   }
 
-  /** Asks for a page with `key`, or in `reverse` with the keys below it. It is loaded after `close`. */
-  request(key: Uint8Array, reverse: boolean, bounds?: Bounds): void {
+  /**
+   * Asks for a page with `key`, or in `reverse` with the keys below it, and for further ones until they hold `entries`.
+   * They are loaded after `close`.
+   */
+  request(key: Uint8Array, reverse: boolean, bounds?: Bounds, entries = 0): void {
     if (!this.mayLoad((bounds?.start ?? key)[0] as number) || this.host.pages.at(key, reverse)) return;
     this.requests ??= [];
-    this.requests.push(loadRequest(key, reverse, bounds));
+    this.requests.push(loadRequest(key, reverse, bounds, entries));
   }
 
   /** Notes that a scan has read entries from the engine, at the cost of `weight` seeks. */

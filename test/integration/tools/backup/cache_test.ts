@@ -8,6 +8,7 @@ import * as assert from "uvu/assert";
 import { connect } from "../../../../src/client/index.js";
 import { open } from "../../../../src/open/index.js";
 import { done } from "../../../support/backup/moments.js";
+import { eventually } from "../../../support/eventually.js";
 import { KEY_MODES } from "../../../support/key_modes.js";
 import { scrape } from "../../../support/metrics/page.js";
 import { startRutile } from "../../../support/process/rutile_process.js";
@@ -43,7 +44,7 @@ for (const [mode, reach, binding] of [
       for await (const _ of db.scan());
       await db.close();
       assert.ok(added < 500_000, `${added} bytes were cached`);
-      assert.ok((await cached()) - before > 2_000_000, "a scan fills the cache");
+      await eventually("one scan fills the cache", async () => (await cached()) - before > 5_000_000);
     } finally {
       await node.stop();
     }
