@@ -1,5 +1,15 @@
 /** Writes the pairs of a range into a file or a pipe. */
-import { EMPTY_BYTES, escapeControls, fromHex, nextKey, ToolError, toHex, utf8, utf8Decode } from "../../base/index.js";
+import {
+  EMPTY_BYTES,
+  escapeControls,
+  fromHex,
+  nextKey,
+  reportedElsewhere,
+  ToolError,
+  toHex,
+  utf8,
+  utf8Decode,
+} from "../../base/index.js";
 import { GcTooEarlyError, type KeyRange } from "../../client/index.js";
 import { type Output, openOutput } from "../../engine/external_storage/index.js";
 import { type DataPair, type Encoder, FORMATS, type FormatName, isLargePair, type Totals } from "./format/index.js";
@@ -68,6 +78,26 @@ export async function exportPairs(plan: ExportPlan, open = openOutput): Promise<
   }
 }
 
+/**
+ * Begins to encode each batch that has pairs. Compression takes most of an export's time and runs in another thread,
+ * so a caller that asks ahead has two batches compressed at once.
+ */
+async function* encodedBatches(
+  plan: ExportPlan,
+  batches: AsyncIterable<readonly DataPair[]>,
+): AsyncGenerator<{ pairs: readonly DataPair[]; encoding: Promise<Uint8Array> }> {
+  for await (const found of batches) {
+    plan.signal?.throwIfAborted();
+    const hasEmptyKey = found[0]?.key.length === 0;
+    if (hasEmptyKey) plan.onEmptyKey?.();
+    const pairs = hasEmptyKey ? found.slice(1) : found;
+    if (pairs.length === 0) continue;
+    const encoding = Promise.resolve(encoderOf(plan).encode(pairs));
+    encoding.catch(reportedElsewhere);
+    yield { pairs, encoding };
+  }
+}
+
 async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promise<Exported> {
   const { progress, range } = plan;
   const encoder = encoderOf(plan);
@@ -92,18 +122,13 @@ async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promis
   });
   if (saved === undefined) await output.write(encoder.head, state);
   const rest = next === undefined ? range : { ...range, start: next };
-  for await (const found of ahead(reader.read(rest))) {
-    plan.signal?.throwIfAborted();
-    const hasEmptyKey = found[0]?.key.length === 0;
-    if (hasEmptyKey) plan.onEmptyKey?.();
-    const pairs = hasEmptyKey ? found.slice(1) : found;
-    const last = pairs.at(-1);
-    if (last === undefined) continue;
-    const bytes = await encoder.encode(pairs);
+  for await (const { encoding, pairs } of ahead(encodedBatches(plan, reader.read(rest)))) {
+    const last = pairs.at(-1) as DataPair;
     totals = withPairs(totals, pairs);
+    const bytes = await encoding;
     hasExpiry ||= pairs.some(({ expires }) => expires > 0);
     hasLargePair ||= pairs.some(isLargePair);
-    next = nextKey((last as DataPair).key);
+    next = nextKey(last.key);
     await output.write(output.isTerminal ? utf8(escapeControls(utf8Decode(bytes), "\n")) : bytes, state);
     progress.show(totals, () => plan.shareBefore(last.key));
   }

@@ -6,7 +6,7 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { KIB } from "../../../../src/base/index.js";
+import { MIB } from "../../../../src/base/index.js";
 import { type Client, open } from "../../../../src/open/index.js";
 import { type BackupOptions, backUp } from "../../../../src/tools/backup/snapshot/backup.js";
 import type { Manifest } from "../../../../src/tools/backup/snapshot/manifest.js";
@@ -18,11 +18,10 @@ import { patientPd } from "../../../support/pd/patient.js";
 import { tmpDir } from "../../../support/tmp.js";
 import { startTxnCluster } from "../../../support/txn/cluster.js";
 
-/** A batch has four of them, so there are four batches. */
-const PAIRS = Array.from({ length: 16 }, (_, i) => ({
-  key: `k${10 + i}`,
-  value: Buffer.alloc(256 * KIB, `${i}`),
-}));
+/** Each fills a batch, so there are four batches wherever the store ends its pages. */
+const PAIRS = Array.from({ length: 4 }, (_, i) => ({ key: `k${10 + i}`, value: Buffer.alloc(MIB, `${i}`) }));
+/** With the older versions, the search for raw pairs passes three pages. */
+const VERSIONS = 3;
 const PIECES = ["txn.bin", "txn.2.bin", "txn.3.bin", "txn.4.bin"];
 const KEY = Buffer.alloc(32, 7);
 const keyFile = join(tmpDir("key"), "key");
@@ -36,7 +35,7 @@ test.before(async () => {
   started = await startTxnCluster({});
   endpoint = started.cluster.pdEndpoints[0] as string;
   db = await open(`rutile://${endpoint}`, { connectTimeoutMs: 120_000, timeoutMs: 120_000 });
-  await db.batchPut(PAIRS);
+  for (let version = 0; version < VERSIONS; version++) await db.batchPut(PAIRS);
 });
 test.after(async () => {
   await db.close();
@@ -101,9 +100,9 @@ test("in a folder, killed runs add up to the totals of one file, and an undo rea
   const base = join(where, "base");
   assert.not(readdirSync(base).some((name) => name.includes(".part")));
   writeFileSync(join(whole, ".DS_Store"), "");
-  const totals = /^txn\.bin +- +(16 +\d+ +\w{16})/m.exec(await done("--pd", endpoint, "backup", whole));
+  const totals = /^txn\.bin +- +(4 +\d+ +\w{16})/m.exec(await done("--pd", endpoint, "backup", whole));
   assert.match(await assertRestores(base), new RegExp(`^txn\\.bin and 3 more +- +${totals?.[1]}`, "m"));
-  await db.delete("k25");
+  await db.delete("k13");
   await done("--pd", endpoint, "undo", "--from", base, "--prefix", "k", "--yes");
   assert.is((await db.scan({ keyOnly: true }).toArray()).length, PAIRS.length);
 });
@@ -155,8 +154,7 @@ test("the search for raw pairs among the values of transactions goes on too", as
     },
   });
   while ((await failureOf(run(where, { signal }))) === "ended");
-  // The store passes over the values in pages of 2 MiB, which is two batches.
-  assert.ok(positions.size >= PIECES.length / 2, `one position for each page, not ${positions.size}`);
+  assert.ok(positions.size >= VERSIONS - 1, `one position for each page, not ${positions.size}`);
   assert.is((await run(where, {})).files.filter(({ kind }) => kind === "raw").length, 3);
 });
 
