@@ -7,6 +7,7 @@ import { resolve } from "node:path";
 import { assert, errorMessage, TikvError } from "../base/index.js";
 import { lockedError, lockHolder } from "./directory/holder.js";
 import { type DirectoryLock, lockDirectory } from "./directory/lock.js";
+import { lastOpeningOf } from "./directory/openings.js";
 import { lockAfterReaders, watchForWriter } from "./directory/readers.js";
 import { noSpaceError } from "./disk_full.js";
 import { prepareDirectory, prepareMarker } from "./format.js";
@@ -41,10 +42,12 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
     const outlivesThread = binding === "librocksdb";
     lock = readOnly ? lockForReading(path, outlivesThread, readOnly) : await lockAfterReaders(path, outlivesThread);
     prepareMarker(path, readOnly !== undefined);
+    const previous = lastOpeningOf(lock.pinnedPath);
     const engine = await (binding === "librocksdb"
       ? openLibrocksdbEngine(onDisk, lock)
       : openRocksdbEngine(onDisk, lock));
-    return readOnly ? new OverlayEngine(engine, options.onFatal) : engine;
+    const openings = { previous, current: lastOpeningOf(lock.pinnedPath) };
+    return Object.assign(readOnly ? new OverlayEngine(engine, options.onFatal) : engine, { openings });
   } catch (error) {
     lock?.release();
     // An older version holds only RocksDB's lock, and its files change while the check reads them.

@@ -364,6 +364,11 @@ export interface Engine {
   readonly isReadOnly?: boolean;
   /** Directory, or the empty string for memory. */
   readonly path: string;
+  /**
+   * On disk: a name for this opening of the directory, and for the last one that could write, by whichever program.
+   * If `previous` is the `current` of an earlier opening, nobody has written in between.
+   */
+  readonly openings?: { readonly previous: string | undefined; readonly current: string | undefined };
 
   /** Reads the newest applied state. Throws RUTILE:Engine:Corruption for a damaged block. */
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined;

@@ -22,6 +22,7 @@ import {
 import type { Region } from "../../format/region/index.js";
 import { checkKeyModeSwitch } from "./key_mode.js";
 import { gcSafePointRecord } from "./shared/gc_safe_point.js";
+import { recordTxnOnly } from "./shared/txn_only.js";
 import {
   encodeRaftApplyState,
   encodeRaftLocalState,
@@ -86,6 +87,7 @@ export async function bootstrapStore(engine: Engine, ident: StoreIdent): Promise
   const batch = engine.newWriteBatch();
   batch.put("default", STORE_IDENT_KEY, encodeStoreIdent(ident));
   batch.put("raft", GC_SAFE_POINT_KEY, gcSafePointRecord(0n));
+  if (engine.openings?.current !== undefined) recordTxnOnly(batch, engine.openings.current);
   await engine.write(batch, SYNC);
 }
 

@@ -42,6 +42,7 @@ import { GcSafePoint } from "./shared/gc_safe_point.js";
 import { oldCopyError, StoreMarks } from "./shared/marks.js";
 import { StoreMeta } from "./shared/meta.js";
 import { RaftstoreMetrics } from "./shared/metrics.js";
+import { TxnOnly } from "./shared/txn_only.js";
 import { WriteMemory } from "./shared/write_memory.js";
 import type { SnapFiles } from "./snapshot/files.js";
 import { RegionSnapshots } from "./snapshot/manager.js";
@@ -117,6 +118,7 @@ export class Store implements RegionRouter {
   readonly disk: DiskMonitor;
   readonly watchdog: DiskWatchdog;
   readonly gcSafePoint: GcSafePoint;
+  readonly txnOnly: TxnOnly;
   readonly writeMemory: WriteMemory;
   private readonly startMs: number;
   readonly capabilities: StoreCapabilities;
@@ -159,7 +161,8 @@ export class Store implements RegionRouter {
     const { dataDir, replication, reserveSpaceBytes: reserveBytes } = options;
     this.counters = new RaftstoreMetrics(metrics);
     this.raftMetrics = new RaftMetrics(metrics);
-    this.router = new RaftRouter(this.raftMetrics);
+    this.txnOnly = new TxnOnly(port);
+    this.router = new RaftRouter(this.raftMetrics, this.txnOnly);
     this.peers = new StorePeers(this.router, this.storage, new CacheReserve(options.entryReserveBytes));
     const { notify } = this.router;
     this.disk = new DiskMonitor(

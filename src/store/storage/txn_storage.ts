@@ -384,7 +384,7 @@ export class RaftTxnStorage implements TxnStorage {
       for (const cf of DATA_CFS) batch.deleteRange(cf, start, end);
     }
     if (batch.count === 0 && !notifyOnly) return ok(undefined);
-    return this.deps.unlogged.guard(() => kv.write(peer.value, ctx, batch, { frees: true }));
+    return this.deps.unlogged.guard(() => kv.write(peer.value, ctx, batch, { frees: true, isTxn: true }));
   }
 
   safeTs(startKey: Uint8Array, endKey: Uint8Array): bigint {

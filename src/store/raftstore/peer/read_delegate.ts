@@ -8,6 +8,7 @@ import type { PeerInfo, RegionError, RestoreTimes } from "../../../format/region
 import type { RouteResult } from "../../batch/index.js";
 import type { PeerView } from "../region/request_check.js";
 import type { GcSafePoint } from "../shared/gc_safe_point.js";
+import type { TxnOnly } from "../shared/txn_only.js";
 import type { WriteMemory } from "../shared/write_memory.js";
 import type { WriteCommand } from "../types/commands.js";
 import type { OnMark, PeerMsg, WriteTap } from "../types/messages.js";
@@ -54,6 +55,8 @@ export interface RegionRouter {
   readonly clusterId: bigint;
   /** The GC safe point of this store's data. */
   readonly gcSafePoint: GcSafePoint;
+  /** Absent: the store may hold raw pairs. */
+  readonly txnOnly?: TxnOnly;
   /** The last restore into the running cluster, if there was one. */
   readonly restore?: RestoreTimes | undefined;
   readonly writeMemory: Pick<WriteMemory, "fateOf">;

@@ -12,6 +12,7 @@ import type { Router } from "../../batch/index.js";
 import type { PeerFsm } from "../fsm/peer.js";
 import type { StoreFsm } from "../fsm/store.js";
 import type { RaftMetrics } from "../peer/metrics.js";
+import type { TxnOnly } from "../shared/txn_only.js";
 import type { Notify, PeerMsg, StoreMsg } from "../types/messages.js";
 import { EXTRA_MESSAGE, type RaftMessage } from "../wire/message.js";
 import type { RaftEvents } from "../wire/transport.js";
@@ -21,7 +22,10 @@ export type RaftMailboxes = Router<number, PeerFsm, PeerMsg, StoreFsm, StoreMsg>
 export class RaftRouter implements RaftEvents {
   private attached: RaftMailboxes | undefined;
 
-  constructor(private readonly metrics: RaftMetrics) {}
+  constructor(
+    private readonly metrics: RaftMetrics,
+    private readonly txnOnly: TxnOnly,
+  ) {}
 
   /**
    * Sets the mailboxes. Separate from the constructor because peers need this router before their
@@ -46,6 +50,7 @@ export class RaftRouter implements RaftEvents {
   }
 
   onRaftMessage(message: RaftMessage): void {
+    this.txnOnly.revoke();
     if (message.extra === EXTRA_MESSAGE.Beat) {
       this.mailboxes.sendControl({ kind: "beat", message });
       return;

@@ -130,7 +130,8 @@ export class RawReads {
     if (refused !== undefined) return refused;
     const [started, starts, range] = [deps.clock.monotonicMs(), [options.startKey], this.forward(options)];
     const start = ({ cf, snapshot, wait }: OpenScan): Reply<SkippingRead> => {
-      const scan = new SkippingScan(cf, range, options.limit, options.bytesMax);
+      // A scan without room reads nothing, and reports the end of the range.
+      const scan = new SkippingScan(cf, range, deps.kv.hasOnlyTxnData ? 0 : options.limit, options.bytesMax);
       const onRead = (keys: number, bytes: number) => this.count(command, snapshot.peer, keys, bytes, starts);
       return ok(new SkippingRead(scan, snapshot, onRead, wait));
     };

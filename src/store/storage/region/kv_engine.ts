@@ -79,6 +79,8 @@ export interface LentRegion {
 export interface WriteKind {
   /** Whether it makes room: deletes go on while the disk is full. */
   readonly frees: boolean;
+  /** Whether it is that of a transactional command. Any other may leave raw pairs. */
+  readonly isTxn?: boolean;
   /** Whether the write quota already holds its bytes. */
   readonly admitted?: boolean;
   /** Its place among the writes that must not overtake each other. */
@@ -142,6 +144,8 @@ export interface KvEngine {
   readonly waits: DiskWaits;
   /** Whether the engine deletes a range of any size at a constant cost. */
   readonly isRangeDeleteCheap: boolean;
+  /** Whether the store is known to hold no raw pairs. */
+  readonly hasOnlyTxnData: boolean;
   newBatch(): WriteBatch;
   /**
    * Replicates a batch whose keys were checked with this header; the batch then belongs to the

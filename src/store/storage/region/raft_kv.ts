@@ -229,6 +229,10 @@ export class RaftKv implements KvEngine {
     return snapshot && new BoundedSnapshot(peer, snapshot, router.gcSafePoint.value);
   }
 
+  get hasOnlyTxnData(): boolean {
+    return this.deps.router.txnOnly?.holds === true;
+  }
+
   get isRangeDeleteCheap(): boolean {
     return ENGINE_SUPPORTS[this.deps.engine.binding].rangeDeleteCheap;
   }
@@ -396,6 +400,7 @@ export class RaftKv implements KvEngine {
   private begin(write: PendingWrite, isJoint: boolean): WriteCommand {
     const { batchIndex, data, header, kind, peer, resolve } = write;
     const { admitted, frees, onCommitted, onProposed } = kind;
+    if (kind.isTxn !== true) this.deps.router.txnOnly?.revoke();
     this.inFlight++;
     this.barriers.begin(peer.regionId);
     this.written.note(data, batchIndex);

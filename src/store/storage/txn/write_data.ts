@@ -83,7 +83,7 @@ export async function writeAcross<K extends TxnCommandKind>(
   const kindOf = (part: SpanPart): WriteKind => {
     const locks = memoryLocks.replacedBy(part, keys);
     replaced.push(locks);
-    return { frees: data.frees, admitted: true, ...(locks && { onProposed: locks.onProposed }) };
+    return { frees: data.frees, isTxn: true, admitted: true, ...(locks && { onProposed: locks.onProposed }) };
   };
   const request: TxnRequest = member.task.request;
   const replies = await Promise.all(
@@ -123,7 +123,7 @@ export function writeKindOf<K extends TxnCommandKind>(
 ): WriteKind {
   const answersProposed = pipelined && members.some((member) => hasPolicy(member, "onProposed"));
   const answersCommitted = asyncApplyPrewrite && members.some((member) => hasPolicy(member, "onCommitted"));
-  const kind: { -readonly [F in keyof WriteKind]: WriteKind[F] } = { frees, admitted: true };
+  const kind: { -readonly [F in keyof WriteKind]: WriteKind[F] } = { frees, isTxn: true, admitted: true };
   if (answersProposed || replaced.length > 0) {
     kind.onProposed = () => {
       for (const locks of replaced) locks.onProposed();
