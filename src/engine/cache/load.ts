@@ -26,7 +26,7 @@ export interface LoadRequest {
   /** The page will hold this key, or for a reader in `reverse` the keys directly below it. */
   key: Uint8Array;
   readonly reverse: boolean;
-  /** A get has none. */
+  /** Gets have none. */
   readonly bounds: Bounds | undefined;
   /** What a scan has read from the engine. Further pages are loaded until they have passed as many entries. */
   entries: number;

@@ -160,17 +160,14 @@ export class PageLoader {
 
   /** Returns the range without a page in which a request lies. That of a scan first moves past the pages in its way. */
   private gapOf(request: LoadRequest): KeyRange | undefined {
-    const { bounds, cfPrefix, reverse } = request;
+    const { cfPrefix, reverse } = request;
+    const wholeCf = { start: Uint8Array.of(cfPrefix), end: Uint8Array.of(cfPrefix + 1) };
+    const bounds = request.bounds ?? wholeCf;
     for (let passed = 0; ; ) {
       const { key } = request;
-      if (bounds && (reverse ? compareBytes(key, bounds.start) <= 0 : compareBytes(key, bounds.end) >= 0))
-        return undefined;
+      if (reverse ? compareBytes(key, bounds.start) <= 0 : compareBytes(key, bounds.end) >= 0) return undefined;
       const page = this.host.pages.at(key, reverse);
-      if (page === undefined)
-        return this.host.pages.gapAt(key, reverse, {
-          start: Uint8Array.of(cfPrefix),
-          end: Uint8Array.of(cfPrefix + 1),
-        });
+      if (page === undefined) return this.host.pages.gapAt(key, reverse, wholeCf);
       passed += 1 + page.count;
       if (passed > request.entries) return undefined;
       request.key = reverse ? page.start : page.end;

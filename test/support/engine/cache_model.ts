@@ -322,7 +322,9 @@ class ModelRun {
     if (kind === 0) this.compare("get", readers, (r) => keys.map((key) => text(r.get(cf, key))));
     if (kind === 1) this.compare("multiGet", readers, (r) => r.multiGet(cf, keys).map(text));
     if (kind !== 2) return;
-    const mixed = keys.map((key) => cfKey(this.cf(), key));
+    const drawn = keys.map((key) => cfKey(this.cf(), key));
+    const areNeighbours = keys.length % 2 === 0;
+    const mixed = areNeighbours ? keys.map((key) => cfKey(cf, key)).sort(Buffer.compare) : drawn;
     const outEnd = OUT + prng.pick([0, 60, 400, MEMORY_BYTES - OUT]);
     const area = {
       memory,
@@ -333,7 +335,7 @@ class ModelRun {
       scratchEnd: KEYS,
     };
     this.compare("multiGetArena", readers, (reader) => {
-      const result = reader.multiGetArena({ ...this.placeKeys(mixed), ...area });
+      const result = reader.multiGetArena({ areNeighbours, ...this.placeKeys(mixed), ...area });
       const lengths = mixed.slice(0, result.done).map((_, i) => view.getUint32(TABLE + 8 * i + 4));
       const tables = [this.bytesAt(KEY_TABLE, TABLE), this.bytesAt(TABLE, TABLE + 8 * result.done)];
       return [result, lengths, tables, this.bytesAt(OUT, result.outUsedEnd)];

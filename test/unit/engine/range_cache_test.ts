@@ -326,4 +326,24 @@ test("a cache that runs out of memory while it completes a page keeps no page", 
   assert.ok(engine.get("write", utf8(name(5))));
 });
 
+test("the neighbours that a scan has missed are all loaded, past a page and to the end of the CF", async () => {
+  const { engine } = await filled(0);
+  const keys = Array.from({ length: 20 }, (_, i) => ["default", name(i)] as const);
+  const batch = engine.newWriteBatch();
+  for (const [cf, key] of keys) batch.put(cf, utf8(key), new Uint8Array(16_000));
+  await engine.write(batch, { sync: false });
+  const read = (wanted: typeof keys) => {
+    const snapshot = engine.snapshot();
+    const request = new Arena(wanted).request(0, MIB / 2);
+    assert.is(snapshot.multiGetArena({ ...request, areNeighbours: true }).done, wanted.length);
+    snapshot.close();
+  };
+  read(keys.slice(10, 11));
+  read(keys);
+  const misses = () => engine.cache.stats()?.misses;
+  const before = misses();
+  read(keys);
+  assert.is(misses(), before);
+});
+
 test.run();
