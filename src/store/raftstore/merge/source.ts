@@ -16,9 +16,11 @@
  *   delete data that the target is about to own.
  *
  * Both assume that:
- * - the target's delegate, which applies its log, waits at CommitMerge until this peer has stopped;
+ * - the target's delegate, which applies its log, first checks the epoch of a CommitMerge, and then waits until this
+ *   peer has stopped;
  * - at the epoch that PrepareMerge names, both regions have their peers on the same stores, in the same roles;
- * - after PrepareMerge the source applies only RollbackMerge: no write, split, change of membership or compaction;
+ * - after PrepareMerge the source applies only RollbackMerge: no write, split, change of membership or compaction.
+ *   So no replica needs a snapshot, and none is removed from the group, which is the other way in which a peer ends;
  * - CommitMerge gives the target a version above those of both regions.
  */
 import { assert, majorityOf } from "../../../base/index.js";
@@ -58,6 +60,7 @@ export function checkMerge(peer: Peer, ctx: PeerContext): void {
 function targetHere(ctx: PeerContext, target: Region): TargetHere {
   const local = ctx.peers.get(target.id);
   if (local?.storage.isInitialized) {
+    // isEpochStale(a, b): b has a higher version or conf version. Neither ever falls.
     if (isEpochStale(target, local.region)) return "passed";
     return isEpochStale(local.region, target) ? "behind" : "asExpected";
   }
@@ -66,7 +69,9 @@ function targetHere(ctx: PeerContext, target: Region): TargetHere {
   if (state?.state !== PEER_STATE.Tombstone) return "behind";
   const idOf = ({ peers }: Region): number => peers.find(({ storeId }) => storeId === ctx.storeId)?.id ?? 0;
   // Peer ids ascend. A tombstone with a lower id is that of an earlier replica, and the expected one is yet to come.
-  return idOf(state.region) >= idOf(target) ? "passed" : "behind";
+  // One that was written when the peer applied its own removal does not list it. There the conf version tells: an
+  // earlier replica was removed before the expected one was added.
+  return idOf(state.region) >= idOf(target) || state.region.confVer > target.confVer ? "passed" : "behind";
 }
 
 /** Proposes CommitMerge if the target's leader is on this store. */
@@ -78,6 +83,7 @@ function askTarget(peer: Peer, ctx: PeerContext, merge: MergeState): void {
   const command: AdminCommand = { kind: "commitMerge", source: peer.region, commit, entries };
   // The header has the epoch that PrepareMerge names. So a proposal that is delayed until after a rollback is refused,
   // and so is a duplicate, because the first one raises the version. The next tick repeats a lost one.
+  // Term 0 means that the proposal is good in any term.
   const { id: regionId, confVer, version } = target;
   const { peerId, self } = local;
   const header = { regionId, confVer, version, peerId, storeId: self.storeId, term: 0n };
@@ -97,6 +103,7 @@ function entriesOf({ rawNode }: Peer, from: number, to: number): readonly Entry[
 /**
  * Votes to roll back a merge that cannot happen here. The leader waits for a majority, as TiKV does, and also for proof
  * that it has happened nowhere. Without that proof the region stays unavailable until the missing voters are back.
+ * The leader counts the votes only once its own target has passed, as every replica of the target will in time.
  */
 function wantRollback(peer: Peer, ctx: PeerContext, { commit, target }: MergeState): void {
   const { leader, merge, region, self } = peer;
@@ -111,9 +118,9 @@ function wantRollback(peer: Peer, ctx: PeerContext, { commit, target }: MergeSta
   const votes = merge.countRollbackVotes(voters);
   if (votes < majorityOf(voters.length)) return;
   // A majority alone is no proof. A vote only says that the target on that store has changed or is gone, and it may
-  // have skipped CommitMerge by a snapshot or by its removal. The votes of all are proof: had the merge happened, some
-  // voter of the target would have applied it from the log, and the source peer there would have stopped without
-  // voting.
+  // have skipped CommitMerge by a snapshot or by its removal. The votes of all are proof. Such a snapshot or notice of
+  // removal comes from a peer that is past CommitMerge, and the first of those was a voter that applied it from the
+  // log. The source peer on its store would have stopped without voting.
   if (votes < voters.length && !isSurelyUnmerged(peer, ctx, target)) return;
   ctx.logger.info("merge is rolled back", { region_id: peer.regionId, target_id: target.id });
   const { id: regionId, confVer, version } = region;
@@ -134,14 +141,16 @@ function idOfPeer({ id }: PeerInfo): number {
  */
 function isSurelyUnmerged({ region }: Peer, ctx: PeerContext, target: Region): boolean {
   const local = ctx.peers.get(target.id);
-  if (local?.isActive !== true) return false;
+  // A replica that is still without data has the epoch 0, which says nothing about its region.
+  if (local?.isActive !== true || !local.storage.isInitialized) return false;
   return local.region.version <= region.version || !isEpochStale(target, local.merge.followedFrom);
 }
 
 /**
  * Handles another store's report that `target`, given as it was before the merge, has taken over this region. This peer
  * is destroyed only when the target here has passed that epoch. Until then the target may reach CommitMerge in its log
- * and need this peer's data, so `checkMerge` repeats the check at each tick.
+ * and need this peer's data, so `checkMerge` repeats the check at each tick. If the target has got these keys by a
+ * snapshot, they stay: destruction deletes only the keys that no other region on this store owns.
  */
 export function checkTaken(peer: Peer, ctx: PeerContext, target: Region): void {
   peer.merge.takenBy = target;
@@ -152,15 +161,16 @@ export function checkTaken(peer: Peer, ctx: PeerContext, target: Region): void {
 
 /**
  * Called when a newer region claims keys of this one. If this one was split, it will learn that from its log. If it was
- * merged, no peer may be left to send the log, so it asks the other stores. If it was merged into a region that has no
- * replica here yet, it destroys itself, because its range blocks the creation of that replica.
+ * merged, no peer may be left to send the log, so it asks the other stores. If it was merged into a region whose
+ * replica this store has not created yet, it destroys itself, because its range blocks that creation.
  */
 export function onOverlapped(peer: Peer, ctx: PeerContext, by: Overlapping): void {
   if (!peer.isActive || !peer.storage.isInitialized || by.version <= peer.region.version) return;
   const { takenBy } = peer.merge;
   if (takenBy?.id === by.id) {
     const isHere = ctx.peers.get(by.id)?.storage.isInitialized === true;
-    // In each of these cases the target may run here from a state before the merge, and then needs this peer.
+    // The target needs this peer if it may run here from a state before the merge: it does already, a split is about to
+    // create it, or the claim itself dates from before the merge.
     if (isHere || ctx.meta.creates.isSplitting(by.id) || by.version <= takenBy.version) return;
     // Destruction is asynchronous, so record this first. Otherwise a split or a delayed snapshot could meanwhile create
     // the target as it was before the merge, and it would reach CommitMerge without a source.
@@ -174,8 +184,8 @@ export function onOverlapped(peer: Peer, ctx: PeerContext, by: Overlapping): voi
 
 /**
  * Appends and commits the entries that CommitMerge carries. That needs no leader: they come from a peer that had
- * applied them. The request stays in `catchUps`, so if this peer has not started yet or is applying a snapshot, it is
- * handled by another call afterwards.
+ * applied them, so they replace any conflicting end of this log. The request stays in `catchUps`, so if this peer has
+ * not started yet or is applying a snapshot, it is handled by another call afterwards.
  */
 export function onCatchUp(peer: Peer, ctx: PeerContext): void {
   const request = ctx.meta.catchUps.get(peer.regionId);
