@@ -2,22 +2,27 @@
  * The lease of a leader: the time (base/clock.ts) until which no other leader can be elected, so that this one may
  * serve reads without asking a quorum.
  *
- * A follower that answers a heartbeat refuses votes for an election timeout, also across a restart. Once a quorum has
- * answered a round of heartbeats, every election needs the vote of one of its members. The lease starts before that
- * round was sent and is shorter than the timeout, so it ends before any of them votes. This assumes that the clocks'
- * rates differ by less than that margin; their readings need not agree.
+ * A follower that answers a heartbeat neither votes nor campaigns for an election timeout, also across a restart, and
+ * a leader gives its lease up before it votes. Once a quorum has answered a round of heartbeats, every election needs
+ * the vote of one of its members; Raft keeps quorums overlapping across a change of membership. The lease starts before
+ * that round was sent and is shorter than the timeout, so it ends before any of them votes.
+ *
+ * Followers count that timeout in ticks, and the first may come at once, so the lease is a tick shorter. The readings
+ * of the clocks need not agree. Their rates must, within what is left of that tick and the delay of the heartbeat.
  *
  * A follower may vote earlier once its store considers the leader's store dead. Stores promise each other not to do so
- * for a time, which is called support (src/store/raftstore/liveness/README.md). The lease ends with that support.
+ * for a time, which is called support. The leader's store counts nine tenths of that time on its own clock, from before
+ * the promise was made. The lease ends with that support.
  *
- * Pure: time is an argument.
+ * Pure: time is an argument. It must not stand still while the machine is suspended, and a read takes it after its
+ * request has arrived.
  * Source: tikv raftstore/store/util.rs Lease; raft dissertation §6.4.1.
  *
  * The caller (peer.ts) must not use even a valid lease:
  * - before it has applied an entry of its own term, because it may lack writes that its predecessor acknowledged;
  * - after a TimeoutNow in this term, because followers vote for the target of a transfer at once;
- * - while a split is committed but not applied, or a merge is prepared, because the leader of another region may
- *   already accept writes to these keys.
+ * - from the commit of a split until it is applied, and from that of a PrepareMerge until it is rolled back, because
+ *   the leader of another region may already accept writes to these keys.
  */
 import { assert } from "../../../base/index.js";
 import type { Neighbour } from "../liveness/neighbour.js";
@@ -57,7 +62,7 @@ export class PeerLease {
    * `beforeMs`.
    */
   onRound(round: number, beforeMs: number): void {
-    // The caller reports the same round again in later polls. Only the first report has a time from before it left.
+    // The caller reports the same round again and again. Only the first report has a time from before the round left.
     if (round <= this.newestRound) return;
     this.newestRound = round;
     const newest = this.starts.at(-1);
@@ -67,8 +72,8 @@ export class PeerLease {
   }
 
   /**
-   * Notes the newest round that a quorum answered; with `renews` the lease is extended from its
-   * start.
+   * Notes the newest round of this term that a quorum answered. With `renews` the lease is extended from its start;
+   * not renewing is always safe. `backers` must then be the stores of all followers in that quorum.
    */
   onConfirmed(round: number, renews: boolean, backers = NO_BACKERS): void {
     if (round <= this.confirmed) return;
@@ -82,7 +87,7 @@ export class PeerLease {
     // An emptied array keeps its room, in each of many idle regions.
     if (this.starts.length === 0) this.starts = [];
     if (startMs === undefined || !renews) return;
-    // A follower may be configured with a shorter election timeout than this store, so the shortest grant applies.
+    // A follower may have a shorter election timeout than this store. So each answer says how long a lease it allows.
     this.untilMs_ = startMs + Math.min(this.maxMs, ...backers.map(({ leaseMaxMs }) => leaseMaxMs));
     this.startMs = startMs;
     this.backers = backers;

@@ -14,18 +14,25 @@
  * Hot path. Source: tikv src/storage/txn/scheduler.rs.
  *
  * Each command is an atomic read-modify-write: no other command changes its keys between its snapshot and its write.
+ * For a command that scans a whole Region for its keys, that holds for each batch.
  * - Latches (a mutex for each key) exclude the commands of this store. They are held from before the snapshot until the
  *   outcome of the write is known. Otherwise two prewrites of one key could both find it unlocked, and both succeed.
+ *   All commands take them in one order, so none deadlock.
  * - The term excludes the commands of other stores: a write carries the term of its snapshot (see `write`).
  * - Reads take no latches. An async commit or 1PC fixes its least commit timestamp before it writes, so it also holds
  *   memory locks (guards), which reads check, until the outcome is known. Otherwise a read above that timestamp would
- *   miss the write, and see it when repeated.
+ *   miss the write, and see it when repeated. A reader raises max_ts, the highest timestamp read here, and then checks
+ *   the guards. A writer takes its guard and then commits above max_ts. Both run on one thread, so whichever comes
+ *   second sees the other.
+ * - The keys of a direct call may lie in a span: several Regions that this store leads. It has one snapshot, and a
+ *   write for each Region with that Region's term. A 1PC needs Regions with a single replica, whose entries are then
+ *   proposed all or none and stored in one engine write (raftstore/fsm/joint_write.ts).
  *
  * This assumes that a snapshot on the leader contains all completed writes, and that raftstore reports a write only
  * when it is applied or never will be. The exception is an undetermined result, as from a leader that is cut off. That
  * peer serves again only in a new term, after it has applied whichever of those writes were committed.
  *
- * - A client may be answered before the write is applied (`ResponsePolicy`). Latches and guards are still held then.
+ * - A client may be answered before the write is applied (write_data.ts). Latches and guards are still held then.
  *   An async commit or 1PC may be answered once its entry is committed, and so durable. A pessimistic lock may be
  *   answered once it is proposed, or be kept in memory only, so a change of leader can lose it. That costs no
  *   isolation: a prewrite that finds its lock missing fails unless the key is unchanged.
@@ -170,7 +177,7 @@ export class TxnScheduler {
     };
     const [key] = keys;
     // A request that resumes after a lock wait goes to the front of the latch's queue. At the back, it could lose the
-    // lock to a newer request each time that it is woken.
+    // lock to a newer request each time that it is woken. With one key it holds no other latch, so it cannot deadlock.
     if (task.lockDeadlineMs !== undefined && key !== undefined && keys.length === 1) {
       this.latches.takeNext(key, onHeld);
     } else {
@@ -235,18 +242,18 @@ export class TxnScheduler {
     const { changing, cold } = round;
     const miss = this.readOver(leader, members, cold, (snapshot) => {
       const leaders = leader.span ?? [leader];
-      // A new leader does not know the reads that its predecessor served, and could commit below one of them. So the
-      // rules refuse async commit and 1PC until max_ts is synced with PD. `isSynced` also starts that request, which is
-      // why it is called for all Regions, without a short circuit.
+      // A new leader does not know the reads that its predecessor served, and could commit below one of them. The same
+      // holds for keys that a merge has brought. So in each term and version, the rules refuse async commit and 1PC
+      // until max_ts is synced with PD. `isSynced` also starts that request, so it is called for all Regions.
       const maxTsSynced = !leaders.map((each) => maxTs.isSynced(each)).includes(false);
-      // A conflict check may skip its seek if the key has no record at or above `ts`. `kv.written` knows only what this
-      // store has proposed, so `ts` must also be above all that earlier leaders can have written.
+      // A conflict check may skip its seek if the key has no record at or above `ts`. `below` returns a test of keys
+      // for that. It knows only what this store has proposed, so `ts` must be above all that others can have written.
       const below: ProcessContext["writtenBelow"] = (ts) =>
         leaders.every(({ peer }) => maxTs.leadsSince(peer) < ts) ? kv.written.below(ts) : undefined;
       const contextOf = ({ task }: Member<K>): ProcessContext => {
         const { statistics } = task.details;
-        // `leadsSince` is a timestamp that PD issued after this peer's election. Only our own client is known to take
-        // all its timestamps from PD, so only those can be compared with it.
+        // `leadsSince` is the timestamp of that sync. This assumes that earlier leaders wrote no timestamp that PD had
+        // yet to issue. Only our own client is known to take its own from PD, so only those are compared with it.
         const writtenBelow = maxTsSynced && task.ctx.isOwnClient ? below : undefined;
         return {
           concurrencyManager,
@@ -261,6 +268,7 @@ export class TxnScheduler {
       };
       const rest = attemptKernels(kernels, members, contextOf, round);
       const unread = this.prefetch.read(snapshot, rest);
+      // A read of what is not in memory is a miss: its members are cold, and run again once the disk has answered.
       // On a slow disk the rules still run, so that the members whose records are in memory do not wait.
       if (unread !== undefined && (rest.length === 1 || !kv.waits.isSlow)) {
         cold.push(...rest);
@@ -351,7 +359,8 @@ export class TxnScheduler {
 
   /**
    * Finds the next batch of keys for a command on a whole region. The scan holds no latches, so it only yields
-   * candidates: the rules run on a second snapshot, which is taken under their latches.
+   * candidates: the rules run on a second snapshot, which is taken under their latches. A lock that arrives after the
+   * scan is missed, as if it had come after the command.
    */
   private scan<K extends TxnCommandKind>(leader: LeaderSnapshot, member: Member<K>): void {
     const { state, task } = member;
@@ -459,16 +468,17 @@ export class TxnScheduler {
         this.conclude(member, written);
       }
     };
-    // Every outcome of raftstore is a reply. A rejection is a fault of this program, which must not block the keys.
+    // Every outcome of raftstore is a reply, also an unknown one. So a rejection is a fault of this program, for which
+    // the argument at the top does not hold. It fails the commands, and does not block their keys.
     const onThrown = (error: unknown): void => {
       for (const member of members) {
         releaseGuards(member);
         this.fail(member, error);
       }
     };
-    // A span is several Regions that this store leads. Each part carries its own term and epoch, as below. The
-    // parts of a 1PC are written atomically. Other commands need that no more than if the client had sent one for each
-    // Region, and are reported as undetermined if only some parts succeed.
+    // Each part of a span carries its own term and epoch, as below, and the reply comes when all parts have theirs.
+    // Only a 1PC needs them to be atomic: a client may send the other commands Region by Region anyway. Those are
+    // reported as undetermined if only some parts succeed.
     if (leader.span !== undefined) {
       writeAcross(this.deps, leader.span, data).then(onWritten, onThrown);
       return;
@@ -493,8 +503,8 @@ export class TxnScheduler {
     const { commitWaits, lockWaits, nextTurn, txnMetrics } = this.deps;
     // Guards go before latches: a key has at most one guard, and the next holder of the latch may take its own.
     releaseGuards(member);
-    // Wake the requests that wait for a commit on these keys, unless nothing has changed. Otherwise two prewrites that
-    // are blocked by the same lock would wake each other with each retry.
+    // Reads and prewrites that have met the lock of a commit in progress wait in `commitWaits`. Wake them, unless
+    // nothing has changed. Otherwise two prewrites that are blocked by one lock would wake each other with each retry.
     if (written !== UNCHANGED || outcome.released.length > 0)
       commitWaits.onWritten(member.state.scannedKeys ?? task.keys);
     if (!written.ok) {
@@ -568,8 +578,8 @@ export class TxnScheduler {
   }
 
   /**
-   * Remembers transactions that clients report as committed; a commit_ts must be above the
-   * start_ts.
+   * Remembers transactions that clients report as committed; a commit_ts must be above the start_ts. The cache only
+   * makes a late prewrite of such a transaction take the stricter checks of a retry, so a false report does no harm.
    */
   noteTxnStatus(news: readonly TxnStatusReport[]): void {
     for (const txn of news) if (txn.commitTs > txn.startTs) this.statusCache.note(txn);
