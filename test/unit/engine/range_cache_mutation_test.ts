@@ -12,7 +12,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Bug } from "../../sim/bugs/bug.js";
 
-const SEEDS = 60;
+/** A search ends with its first finding. */
+const SEEDS = 600;
 
 function bug(what: string, file: string, find: string, replace: string): Bug {
   return {
