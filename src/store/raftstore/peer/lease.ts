@@ -7,8 +7,9 @@
  * the vote of one of its members; Raft keeps quorums overlapping across a change of membership. The lease starts before
  * that round was sent and is shorter than the timeout, so it ends before any of them votes.
  *
- * Followers count that timeout in ticks, and the first may come at once, so the lease is a tick shorter. The readings
- * of the clocks need not agree. Their rates must, within what is left of that tick and the delay of the heartbeat.
+ * Followers count that timeout in ticks, which never come in a burst. The first may come at once, so the lease is a
+ * tick shorter. The readings of the clocks need not agree. Their rates must, within what is left of that tick and the
+ * delay of the heartbeat.
  *
  * A follower may vote earlier once its store considers the leader's store dead. Stores promise each other not to do so
  * for a time, which is called support. The leader's store counts nine tenths of that time on its own clock, from before

@@ -21,9 +21,9 @@
  * - The term excludes the commands of other stores: a write carries the term of its snapshot (see `write`).
  * - Reads take no latches. An async commit or 1PC fixes its least commit timestamp before it writes, so it also holds
  *   memory locks (guards), which reads check, until the outcome is known. Otherwise a read above that timestamp would
- *   miss the write, and see it when repeated. A reader raises max_ts, the highest timestamp read here, and then checks
- *   the guards. A writer takes its guard and then commits above max_ts. Both run on one thread, so whichever comes
- *   second sees the other.
+ *   miss the write, and see it when repeated. A reader raises max_ts, the highest timestamp read here, then checks
+ *   the guards, and then takes its snapshot. A writer takes its guard and then commits above max_ts. Both run on one
+ *   thread, so whichever comes second sees the other.
  * - The keys of a direct call may lie in a span: several Regions that this store leads. It has one snapshot, and a
  *   write for each Region with that Region's term. A 1PC needs Regions with a single replica, whose entries are then
  *   proposed all or none and stored in one engine write (raftstore/fsm/joint_write.ts).
