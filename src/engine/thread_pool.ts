@@ -40,6 +40,8 @@ interface Thread {
   readonly worker: Worker | undefined;
   readonly stop: Int32Array;
   isLoaded: boolean;
+  /** Whether it was started without a task. */
+  isPrepared: boolean;
   isBackground: boolean;
   user: ThreadUser<unknown> | undefined;
   idleTimer: NodeJS.Timeout | undefined;
@@ -71,9 +73,11 @@ export class ThreadPool {
     return performance.now() < this.brokenUntilMs;
   }
 
-  /** Makes sure that a thread is free for a read, and returns whether it has loaded its program. */
+  /** Makes sure that a thread is free for a read, and returns whether it has loaded. Its program must send LOADED. */
   prepare(): boolean {
-    return this.free(false).isLoaded;
+    const thread = this.free(false);
+    thread.isPrepared = true;
+    return thread.isLoaded;
   }
 
   /** Returns a free thread, or a new one. If that cannot start, its user hears of its end. */
@@ -121,6 +125,7 @@ export class ThreadPool {
       worker,
       stop,
       isLoaded: false,
+      isPrepared: false,
       isBackground: false,
       user: undefined,
       idleTimer: undefined,
@@ -166,6 +171,12 @@ export class ThreadPool {
   private async end(thread: Thread): Promise<void> {
     assert(thread.user === undefined, "a thread ends only while it reads no lent data");
     this.forget(thread);
-    await thread.worker?.terminate();
+    const { isLoaded, isPrepared, worker } = thread;
+    // koffi aborts the process if a thread is terminated while it loads a library. One that has had a task has loaded.
+    if (worker !== undefined && isPrepared && !isLoaded) {
+      worker.ref();
+      await new Promise((resolve) => worker.once("message", resolve).once("exit", resolve));
+    }
+    await worker?.terminate();
   }
 }

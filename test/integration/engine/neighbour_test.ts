@@ -5,6 +5,7 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { Worker } from "node:worker_threads";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { librocksdbPresent } from "../../../src/engine/librocksdb/api.js";
@@ -89,6 +90,21 @@ test("a thread that the system refuses ends its task, and another is tried later
   );
   assert.equal([cause, pool.isBroken], ["EAGAIN", true]);
   await eventually("another try", () => !pool.isBroken);
+});
+
+test("a thread that is still loading is not terminated, because koffi would abort the process", async () => {
+  const stage = new Int32Array(new SharedArrayBuffer(4));
+  const program = `
+    const { parentPort, workerData: stage } = require("node:worker_threads");
+    Atomics.store(stage, 0, 1);
+    Atomics.wait(stage, 0, 1, 500);
+    Atomics.store(stage, 0, 2);
+    parentPort.on("message", () => {}).postMessage(null);`;
+  const pool = new ThreadPool(() => new Worker(program, { eval: true, execArgv: [], workerData: stage }));
+  pool.prepare();
+  await eventually("it loads", () => Atomics.load(stage, 0) > 0);
+  await pool.close();
+  assert.is(Atomics.load(stage, 0), 2);
 });
 
 test("a store in memory refuses puts above its capacity but no deletes, and takes them again after GC", async () => {
