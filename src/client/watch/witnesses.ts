@@ -5,7 +5,7 @@
  * looks valid there. But a Region loses the end of its history, and never a part in between. So a watch remembers the
  * newest version that it has had from each Region, the *witness*, and asks for it before it subscribes again.
  */
-import { keyInRange, nextKey } from "../../base/index.js";
+import { fallbackTo, keyInRange, nextKey } from "../../base/index.js";
 import type { WireRange } from "../key_mode.js";
 import { WatchTooOldError } from "./errors.js";
 import { type FeedDeps, RangeFeed } from "./range_feed.js";
@@ -38,7 +38,8 @@ export class Witnesses {
     for (const [at, [regionId, witness]] of within.entries()) {
       if (await this.#isLost(witness, signal)) {
         const { context } = this.#deps;
-        const nowTs = await context.timestamp(context.newOp({ signal }));
+        // A PD that was put back with the store may give timestamps that this client has had, and so refuses.
+        const nowTs = await context.timestamp(context.newOp({ signal })).catch(fallbackTo(position));
         throw new WatchTooOldError(position, nowTs, "rollback");
       }
       if (at > 0 && this.#newest.get(regionId) === witness) this.#newest.delete(regionId);

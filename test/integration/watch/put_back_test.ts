@@ -4,6 +4,7 @@
  */
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { inspect } from "node:util";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, type Watch, WatchTooOldError } from "../../../src/client/index.js";
@@ -15,20 +16,22 @@ import { take } from "../../support/watch/changes.js";
 
 async function endsAsLost(watch: Watch<unknown, unknown>): Promise<void> {
   const end = await take(watch, 1).catch((error: unknown) => error);
-  assert.instance(end, WatchTooOldError);
+  assert.instance(end, WatchTooOldError, inspect(end));
   assert.match(`${end}`, "put back to an earlier state");
 }
 
-test("a watch ends if the store has lost what it had, and goes on if not", async () => {
+/** After a kill, PD's timestamps go on from those that it has reserved, so with many they fall back with the disk. */
+async function putBack(timestampsFallBack: boolean): Promise<void> {
+  const options = { env: { RUTILE_TSO_SAVE_INTERVAL: timestampsFallBack ? "5m" : "100ms" } };
   const [dir, copy] = [join(tmpDir("put_back"), "data"), join(tmpDir("put_back"), "copy")];
   const flags = ["start", "--api-version", "2", "--data-dir", dir];
-  let server = new Rutile([...flags, ...ANY_PORTS]);
+  let server = new Rutile([...flags, ...ANY_PORTS], options);
   const ready = await server.ready();
   const [pd, store] = [`${ready.pd}`, `${ready.store}`];
   const restart = async (between: () => void): Promise<void> => {
     await server.kill();
     between();
-    server = new Rutile([...flags, ...ANY_PORTS, "--pd-addr", pd, "--addr", store]);
+    server = new Rutile([...flags, ...ANY_PORTS, "--pd-addr", pd, "--addr", store], options);
     await server.ready();
   };
   const db = (await open(`rutile://${pd}`, PATIENT)).text;
@@ -53,6 +56,7 @@ test("a watch ends if the store has lost what it had, and goes on if not", async
     });
 
     for (const watch of [...watches, initial]) await endsAsLost(watch);
+    if (timestampsFallBack) return;
     await db.put("untouched", "later");
     assert.is((await take(untouched, 1))[0]?.value, "later");
     assert.is((await take(db.watch({ prefix: "put", initial: true }), 1))[0]?.value, "old");
@@ -60,6 +64,9 @@ test("a watch ends if the store has lost what it had, and goes on if not", async
     await Promise.all([db.close(), raw.close()]);
     await server.kill();
   }
-});
+}
+
+test("a watch ends if the store has lost what it had, and goes on if not", () => putBack(false));
+test("it ends with the same error if PD's timestamps have fallen back", () => putBack(true));
 
 test.run();
