@@ -245,7 +245,7 @@ test("rutile start serves an old copy of its whole directory, and one of its sto
     () => undefined,
   );
   assert.is((await refused.exited).code, 1);
-  assert.match(refused.stderr, /started on an old copy.*pd recover/s);
+  assert.match(refused.stderr, /started on an old copy.*"An old copy of a store" in docs/s);
   assert.not.match(refused.stderr, /^\s+at /m);
   await recover(pdDir, storeDir);
   await live("copied", "served", 3);
