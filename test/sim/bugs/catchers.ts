@@ -94,6 +94,7 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     cut_off_leader_stays: "a leader that is cut off answers its writes",
     deaf_store_is_alive: "a leader whose store hears nothing",
     granted_lease_ignored: "followers with shorter timers shorten the lease",
+    lease_outlasts_voters: "a lease does not outlast the voters",
     lease_survives_break: "a lease does not come back",
     old_leader_left_early: "nobody votes early",
     resignation_ignored: "a leader that has stepped down frees the votes",

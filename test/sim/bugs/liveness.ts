@@ -60,6 +60,9 @@ export const LIVENESS_BUGS: readonly Bug[] = [
     cut_off_leader_stays: ["a leader outlasts its followers' stores", "ctx.liveness.isGone(storeOf(id))", "false"],
     transfer_waits_for_gone_store: ["a transfer outlasts its target", "peer.rawNode.abortTransfer();", ";"],
   }),
+  ...inFile("store/raftstore/fsm/applied", {
+    lease_outlasts_voters: ["a lease goes on after changes of peers", "peer.lease.revoke(peer.rawNode.round);", ""],
+  }),
   ...inFile("store/raftstore/hibernate/agree", {
     silence_wakes_nobody: [
       "followers sleep on when the store of their leader is dead",

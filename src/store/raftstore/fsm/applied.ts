@@ -76,13 +76,13 @@ function cacheLimit(peer: Peer, applied: number): number {
 }
 
 /**
- * Starts a heartbeat round when the first entry of a leader's own term is applied, so that its
- * answers give the leader a lease at once.
+ * Starts a heartbeat round when a leader has applied the first entry of its term or a change of peers, so that the
+ * answers give it a lease at once.
  */
 function renewFirstLease(peer: Peer): void {
   const { rawNode, storage } = peer;
   if (rawNode.role !== Role.Leader || storage.appliedTerm !== rawNode.term) return;
-  if (peer.lease.beginsTerm(rawNode.term)) rawNode.readIndex(peer.reads.unusedContext());
+  if (peer.lease.takeRoundWanted()) rawNode.readIndex(peer.reads.unusedContext());
 }
 
 function onExecuted(peer: Peer, ctx: PeerContext, exec: ExecResult): void {
@@ -136,6 +136,8 @@ function onPeersChanged(
   const leads = peer.rawNode.role === Role.Leader;
   peer.rawNode.applyConfChange(change);
   peer.setRegion(exec.region);
+  // The lease rests on voters from before this change. After one more, a quorum without them could elect a leader.
+  peer.lease.revoke(peer.rawNode.round);
   if (leads) notifyRemoved(peer, ctx, before);
   ctx.peers.onViewChanged(peer);
   if (exec.region.peers.some(({ id }) => id === peer.peerId)) {

@@ -4,8 +4,11 @@
  *
  * A follower that answers a heartbeat neither votes nor campaigns for an election timeout, also across a restart, and
  * a leader gives its lease up before it votes. Once a quorum has answered a round of heartbeats, every election needs
- * the vote of one of its members; Raft keeps quorums overlapping across a change of membership. The lease starts before
- * that round was sent and is shorter than the timeout, so it ends before any of them votes.
+ * the vote of one of its members. The lease starts before that round was sent and is shorter than the timeout, so it
+ * ends before any of them votes.
+ *
+ * Quorums overlap across one change of membership, but not across two. A leader proposes a change only after it has
+ * applied the last one, and applying it ends the lease. So no peer is more than one change ahead of a valid lease.
  *
  * Followers count that timeout in ticks, which never come in a burst. The first may come at once, so the lease is a
  * tick shorter. The readings of the clocks need not agree. Their rates must, within what is left of that tick and the
@@ -48,7 +51,7 @@ export class PeerLease {
   private starts: Start[] = [];
   private newestRound = 0;
   private confirmed = 0;
-  private servedTerm = 0;
+  private isRoundWanted = true;
   private untilMs_ = Number.NEGATIVE_INFINITY;
   private startMs = 0;
   private backers = NO_BACKERS;
@@ -98,11 +101,19 @@ export class PeerLease {
     return this.confirmed;
   }
 
-  /** Returns true once in each term: the leader then starts the round that gives it its first lease. */
-  beginsTerm(term: number): boolean {
-    if (this.servedTerm === term) return false;
-    this.servedTerm = term;
-    return true;
+  /** Returns true once after the lease was ended: the leader then starts a round, and need not wait for a tick. */
+  takeRoundWanted(): boolean {
+    const { isRoundWanted } = this;
+    this.isRoundWanted = false;
+    return isRoundWanted;
+  }
+
+  /** Ends the lease. The rounds up to `round`, which is the newest that has begun, do not renew it. */
+  revoke(round: number): void {
+    this.starts = [];
+    this.newestRound = round;
+    this.untilMs_ = Number.NEGATIVE_INFINITY;
+    this.isRoundWanted = true;
   }
 
   /**
@@ -110,10 +121,8 @@ export class PeerLease {
    * an old term must not be compared with them.
    */
   expire(): void {
-    this.starts = [];
-    this.newestRound = 0;
+    this.revoke(0);
     this.confirmed = 0;
-    this.untilMs_ = Number.NEGATIVE_INFINITY;
   }
 
   get untilMs(): number {

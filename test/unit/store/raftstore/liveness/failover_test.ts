@@ -37,10 +37,10 @@ async function pass(cluster: RaftCluster, ms: number, isDone = () => false): Pro
 }
 
 /** Store 1 leads. */
-async function led({ stores = 3, isAsleep = false } = {}): Promise<RaftCluster> {
+async function led({ stores = 3, voters = 5, isAsleep = false } = {}): Promise<RaftCluster> {
   const { storeLivenessTimeoutMs } = REPLICATION_DEFAULTS;
   const options = { storeLivenessTimeoutMs, hibernateRegions: isAsleep };
-  const cluster = await RaftCluster.open({ stores, options });
+  const cluster = await RaftCluster.open({ stores, voters: Math.min(voters, stores), options });
   await pass(cluster, 60_000, () => cluster.leaderOf(2) !== undefined);
   const leader = cluster.leaderOf(2) ?? cluster.store(1);
   cluster.admin(leader, 2, { kind: "transferLeader", peer: peerOn(cluster, 1).self });
@@ -80,6 +80,46 @@ for (const [fate, type, role] of [
     assert.is(peerOn(cluster, 3).region.confVer, confVer + 1);
   });
 }
+
+const { AddLearnerNode: DEMOTE, AddNode: PROMOTE } = ConfChangeType;
+
+/** Store 1 changes the roles of the peers on these stores. No time passes, so no tick sends a heartbeat. */
+async function setRoles(cluster: RaftCluster, types: Record<number, ConfChangeType>): Promise<void> {
+  const changes = Object.entries(types).map(([store, type]) => {
+    return { type, peer: { id: 10 + Number(store), storeId: Number(store), role: type === DEMOTE ? 1 : 0 } } as const;
+  });
+  const answers = cluster.admin(cluster.store(1), 2, { kind: "changePeer", changes });
+  await cluster.settle();
+  assert.is(outcomes(answers), "ok");
+}
+
+for (const [what, stores, voters, steps] of [
+  ["one voter becomes three", 3, 1, [{ 2: PROMOTE }, { 3: PROMOTE }]],
+  ["the follower that has answered is replaced", 4, 3, [{ 2: DEMOTE, 4: PROMOTE }, {}]],
+] as const) {
+  test(`a lease does not outlast the voters that gave it: ${what}`, async () => {
+    const cluster = await led({ stores, voters });
+    for (let id = voters + 1; id <= stores; id++) await setRoles(cluster, { [id]: DEMOTE });
+    await pass(cluster, 5000);
+    cluster.filter = (from, _to, { message }) => from !== 3 || message?.type !== MessageType.HeartbeatResponse;
+    await pass(cluster, 2500);
+    for (const step of steps) await setRoles(cluster, step);
+    // The last two stores are a quorum. They give the leader up before it notices, because it pauses.
+    cluster.partition([1, stores - 2], [stores - 1, stores]);
+    const { term } = peerOn(cluster, 1);
+    cluster.store(1).isPaused = true;
+    await pass(cluster, 700);
+    cluster.store(1).isPaused = false;
+    await pass(cluster, 5000);
+    assert.ok(peerOn(cluster, stores).term > term);
+  });
+}
+
+test("a leader gets a new lease after a change of voters without waiting for a tick", async () => {
+  const cluster = await led();
+  await setRoles(cluster, { 3: DEMOTE });
+  assert.ok(peerOn(cluster, 1).canReadLocally());
+});
 
 const FAULTS: Record<string, (cluster: RaftCluster) => unknown> = {
   dies: (cluster) => cluster.store(1).crash(),
