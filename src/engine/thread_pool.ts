@@ -7,7 +7,7 @@ import type { Worker } from "node:worker_threads";
 import { assert, errorMessage } from "../base/index.js";
 import { beginHelp } from "./thread_exit.js";
 
-/** By this message a thread may say that it is ready before it has a task. */
+/** The first message of every thread: it has loaded its program and its libraries. */
 export const LOADED = null;
 
 const IDLE_MS = 30_000;
@@ -40,8 +40,6 @@ interface Thread {
   readonly worker: Worker | undefined;
   readonly stop: Int32Array;
   isLoaded: boolean;
-  /** Whether it was started without a task. */
-  isPrepared: boolean;
   isBackground: boolean;
   user: ThreadUser<unknown> | undefined;
   idleTimer: NodeJS.Timeout | undefined;
@@ -54,7 +52,7 @@ export class ThreadPool {
   /** `stop[0]` becomes 1 when the thread must end its task. */
   constructor(private readonly startWorker: (stop: Int32Array) => Worker) {}
 
-  /** How many threads have sent a message. */
+  /** How many threads have loaded their program. */
   get loaded(): number {
     let count = 0;
     for (const { isLoaded } of this.threads) if (isLoaded) count++;
@@ -73,11 +71,9 @@ export class ThreadPool {
     return performance.now() < this.brokenUntilMs;
   }
 
-  /** Makes sure that a thread is free for a read, and returns whether it has loaded. Its program must send LOADED. */
+  /** Makes sure that a thread is free for a read, and returns whether it has loaded. */
   prepare(): boolean {
-    const thread = this.free(false);
-    thread.isPrepared = true;
-    return thread.isLoaded;
+    return this.free(false).isLoaded;
   }
 
   /** Returns a free thread, or a new one. If that cannot start, its user hears of its end. */
@@ -125,7 +121,6 @@ export class ThreadPool {
       worker,
       stop,
       isLoaded: false,
-      isPrepared: false,
       isBackground: false,
       user: undefined,
       idleTimer: undefined,
@@ -171,9 +166,9 @@ export class ThreadPool {
   private async end(thread: Thread): Promise<void> {
     assert(thread.user === undefined, "a thread ends only while it reads no lent data");
     this.forget(thread);
-    const { isLoaded, isPrepared, worker } = thread;
-    // koffi aborts the process if a thread is terminated while it loads a library. One that has had a task has loaded.
-    if (worker !== undefined && isPrepared && !isLoaded) {
+    const { isLoaded, worker } = thread;
+    // koffi aborts the process if a thread is terminated while it loads a library.
+    if (worker !== undefined && !isLoaded) {
       worker.ref();
       await new Promise((resolve) => worker.once("message", resolve).once("exit", resolve));
     }

@@ -2,6 +2,7 @@
 
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "../../base/index.js";
+import { LOADED } from "../thread_pool.js";
 import type { LentSnapshot } from "../types.js";
 import { loadLibrocksdb } from "./api.js";
 import { answerJob } from "./fetch_job.js";
@@ -20,3 +21,4 @@ port.on("message", (job: Uint8Array) => {
     frames.map(({ buffer }) => buffer as ArrayBuffer),
   );
 });
+port.postMessage(LOADED);

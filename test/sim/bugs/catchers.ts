@@ -100,6 +100,7 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     resignation_ignored: "a leader that has stepped down frees the votes",
     restart_forgets_granted_lease: "a restart with shorter timers",
     rivals_split_vote: "a leader whose store dies",
+    split_forgets_granted_lease: "a new peer of a split keeps the promise",
     transfer_waits_for_gone_store: "a transfer to a store that goes",
   }),
   ...inFile("unit/store/raftstore/liveness/neighbour", {

@@ -114,5 +114,10 @@ export const LIVENESS_BUGS: readonly Bug[] = [
   }),
   ...inFile("store/raftstore/store/peers", {
     restart_forgets_granted_lease: ["a restarted peer votes by its new timers", "ctx.grantedLease.owedMs", "0"],
+    split_forgets_granted_lease: [
+      "a peer that a split creates after a restart votes at once",
+      " || storage.raftState.term > RAFT_INIT_LOG_TERM",
+      "",
+    ],
   }),
 ];

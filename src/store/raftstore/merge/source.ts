@@ -20,8 +20,14 @@
  *   peer has stopped;
  * - at the epoch that PrepareMerge names, both regions have their peers on the same stores, in the same roles;
  * - after PrepareMerge the source applies only RollbackMerge: no write, split, change of membership or compaction.
- *   So no replica needs a snapshot, and none is removed from the group, which is the other way in which a peer ends;
- * - CommitMerge gives the target a version above those of both regions.
+ *   So no replica is removed from the group, which is the other way in which a peer ends. Nor does one need a new
+ *   snapshot (see `entriesOf`), though one that was sent earlier may still arrive;
+ * - CommitMerge gives the target a version above those of both regions;
+ * - only leaders send snapshots, of what they have applied, and a leader proposes no change of membership and no merge
+ *   before it has applied a CommitMerge that precedes it in its log;
+ * - a crash loses only the newest writes of the engine. So this peer's tombstone never survives without the state of
+ *   the target that justified it, nor CommitMerge without this peer's data. A target that has lost CommitMerge applies
+ *   it again, and waits for this peer again.
  */
 import { assert, majorityOf } from "../../../base/index.js";
 import { PEER_ROLE, type PeerInfo, type Region } from "../../../format/region/index.js";
@@ -64,7 +70,8 @@ function targetHere(ctx: PeerContext, target: Region): TargetHere {
     if (isEpochStale(target, local.region)) return "passed";
     return isEpochStale(local.region, target) ? "behind" : "asExpected";
   }
-  // A missing target has not necessarily left: a split that this store has not applied yet may still create it.
+  // A missing target has not necessarily left: a split that this store has not applied yet may still create it. If it
+  // never comes, the keys stay with this peer until a later owner needs them here (`onOverlapped`, target.ts).
   const state = readRegionLocalState(ctx.port.engine, target.id);
   if (state?.state !== PEER_STATE.Tombstone) return "behind";
   const idOf = ({ peers }: Region): number => peers.find(({ storeId }) => storeId === ctx.storeId)?.id ?? 0;
@@ -113,14 +120,17 @@ function wantRollback(peer: Peer, ctx: PeerContext, { commit, target }: MergeSta
     ctx.transport.send({ ...messageBase(peer, leader), extra, extraIndex: commit });
     return;
   }
+  // A vote and a RollbackMerge count only for the PrepareMerge at index `commit`, so late ones harm no later merge.
   merge.addRollbackVote(self.id, commit);
   const voters = region.peers.filter(({ role }) => role !== PEER_ROLE.learner).map(idOfPeer);
   const votes = merge.countRollbackVotes(voters);
   if (votes < majorityOf(voters.length)) return;
   // A majority alone is no proof. A vote only says that the target on that store has changed or is gone, and it may
-  // have skipped CommitMerge by a snapshot or by its removal. The votes of all are proof. Such a snapshot or notice of
-  // removal comes from a peer that is past CommitMerge, and the first of those was a voter that applied it from the
-  // log. The source peer on its store would have stopped without voting.
+  // have skipped CommitMerge: by a snapshot, by its removal, or because it was merged away itself.
+  // The votes of all are proof. Each of those three needs a leader of the target that has applied CommitMerge. Take the
+  // first such leader. No snapshot or change of membership can have followed CommitMerge yet, so it had the entry from
+  // its log, and was a voter at the expected epoch. The source peer on its store was then a voter too, and has stopped
+  // without voting.
   if (votes < voters.length && !isSurelyUnmerged(peer, ctx, target)) return;
   ctx.logger.info("merge is rolled back", { region_id: peer.regionId, target_id: target.id });
   const { id: regionId, confVer, version } = region;
@@ -168,13 +178,15 @@ export function onOverlapped(peer: Peer, ctx: PeerContext, by: Overlapping): voi
   if (!peer.isActive || !peer.storage.isInitialized || by.version <= peer.region.version) return;
   const { takenBy } = peer.merge;
   if (takenBy?.id === by.id) {
-    const isHere = ctx.peers.get(by.id)?.storage.isInitialized === true;
-    // The target needs this peer if it may run here from a state before the merge: it does already, a split is about to
-    // create it, or the claim itself dates from before the merge.
+    const local = ctx.peers.get(by.id);
+    const isHere = local !== undefined && (local.storage.isInitialized || local.snapshot.incoming !== undefined);
+    // The target needs this peer if it may run here from a state before the merge: it does already, it has accepted a
+    // snapshot since the claim, a split is about to create it, or the claim itself dates from before the merge.
     if (isHere || ctx.meta.creates.isSplitting(by.id) || by.version <= takenBy.version) return;
     // Destruction is asynchronous, so record this first. Otherwise a split or a delayed snapshot could meanwhile create
     // the target as it was before the merge, and it would reach CommitMerge without a source.
-    // The store refuses such a target from here on. After a restart it reads the note from this peer's tombstone.
+    // From here on the store drops such a snapshot, and such a split leaves the target out, for a later snapshot to
+    // bring. After a restart the store reads the note from this peer's tombstone.
     ctx.meta.noteTaken(takenBy);
     destroyWhenApplied(peer, ctx, undefined);
     return;

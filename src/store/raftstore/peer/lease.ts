@@ -9,6 +9,7 @@
  *
  * Quorums overlap across one change of membership, but not across two. A leader proposes a change only after it has
  * applied the last one, and applying it ends the lease. So no peer is more than one change ahead of a valid lease.
+ * One that is two changes behind cannot win: each of its quorums has a member with a committed entry that it lacks.
  *
  * Followers count that timeout in ticks, which never come in a burst. The first may come at once, so the lease is a
  * tick shorter. The readings of the clocks need not agree. Their rates must, within what is left of that tick and the
@@ -16,7 +17,8 @@
  *
  * A follower may vote earlier once its store considers the leader's store dead. Stores promise each other not to do so
  * for a time, which is called support. The leader's store counts nine tenths of that time on its own clock, from before
- * the promise was made. The lease ends with that support.
+ * the promise was made. The lease ends with that support. A restarted store remembers no support, so its peers refuse
+ * votes for as long as a lease that it has granted may run (liveness/granted_lease.ts).
  *
  * Pure: time is an argument. It must not stand still while the machine is suspended, and a read takes it after its
  * request has arrived.

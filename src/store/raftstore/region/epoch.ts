@@ -91,5 +91,8 @@ export function mayFollow(command: EpochCommand, pending: EpochCommand): boolean
   const own = EPOCH_RULES[command];
   const before = EPOCH_RULES[pending];
   if (pending === "prepareFlashback") return !own.checksVersion && !own.checksConfVer;
+  // This one would be applied. But the rollback of a merge relies on the target's voters staying until its leader has
+  // applied CommitMerge (merge/source.ts). Only proposals ask, so peers need not agree on this rule.
+  if (pending === "commitMerge" && command === "changePeer") return false;
   return !((own.checksVersion && before.changesVersion) || (own.checksConfVer && before.changesConfVer));
 }

@@ -18,7 +18,13 @@ import { PeerStorage } from "../log/peer_storage.js";
 import type { PeerContext, PeerTable, StorageHooks } from "../peer/context.js";
 import { finishDestroy } from "../peer/destroy.js";
 import { Peer } from "../peer/peer.js";
-import { encodeRegionLocalState, PEER_STATE, readTogether, type StateReader } from "../types/local_state.js";
+import {
+  encodeRegionLocalState,
+  PEER_STATE,
+  RAFT_INIT_LOG_TERM,
+  readTogether,
+  type StateReader,
+} from "../types/local_state.js";
 import type { SnapshotTask } from "../types/snapshot.js";
 import type { RaftMessage } from "../wire/message.js";
 import type { RaftRouter } from "./router.js";
@@ -162,7 +168,10 @@ export class StorePeers implements PeerTable {
     const self = ownPeer(ctx, region);
     ctx.meta.setSpans(regionId, [region]);
     const storage = this.newStorage(ctx, region, false, states);
-    const peer = this.register(ctx, storage, region, before !== undefined);
+    // An uninitialised predecessor may have answered a heartbeat, on which a lease rests. After a restart, only the
+    // term that it has stored tells of it.
+    const mayOweVote = before !== undefined || storage.raftState.term > RAFT_INIT_LOG_TERM;
+    const peer = this.register(ctx, storage, region, mayOweVote);
     peer.inheritsLead = campaign;
     ctx.meta.creates.releaseSplit(regionId, self.id);
     this.router.notify(regionId, { kind: "start", campaign });

@@ -49,7 +49,7 @@ const DELETIONS_MAX = 256;
  * The first live key is where the next write of a range delete goes on, so their spans touch. Short gaps are left to
  * the range cache: a span among live rows cuts their scans in two, and the loads of their pages too.
  */
-const AFTER_DELETES: SurveyPlan = { liveKeys: 1, weightMin: DELETES_MIN, followsDeletes: true };
+const AFTER_DELETES: SurveyPlan = { liveKeys: 1, weightMin: DELETES_MIN, isAfterBulkDelete: true };
 
 export class DeadSpans {
   private readonly table: SpanTable;
@@ -133,7 +133,7 @@ export class DeadSpans {
     if (this.unsampledMs < this.options.sampleMs) return;
     this.unsampledMs = 0;
     const liveKeys = this.surveys++ % DEEP_EVERY === 0 ? DEEP_KEYS : HEAD_KEYS;
-    this.begin(scope, { liveKeys, weightMin: this.options.weightMin, followsDeletes: false });
+    this.begin(scope, { liveKeys, weightMin: this.options.weightMin, isAfterBulkDelete: false });
   }
 
   private surveyDeletions(): void {

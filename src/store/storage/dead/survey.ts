@@ -16,7 +16,7 @@ export interface SurveyPlan {
   readonly liveKeys: number;
   readonly weightMin: number;
   /** Whether the scope begins with keys that were just deleted. Those can be counted, and are worth reading ahead. */
-  readonly followsDeletes: boolean;
+  readonly isAfterBulkDelete: boolean;
 }
 
 interface TimedGap {
@@ -76,7 +76,7 @@ export class GapSurvey {
           this.found = "counted";
           this.deadEntries += gap.entries;
         }
-      } else if (!this.plan.followsDeletes) {
+      } else if (!this.plan.isAfterBulkDelete) {
         const weight = await this.hiddenWeight(stretch, first);
         const isAdded = weight > 0 && table.add(gap.range, gap.time, weight);
         if (isAdded && this.found === "nothing") this.found = "timed";
@@ -142,7 +142,8 @@ export class GapSurvey {
         return { gap, hasWaited: runs > 1, tookUs: (clock.monotonicMs() - startedMs) * 1000 };
       };
       // Most gaps end at their first entry, and reading ahead would add the time of later ones.
-      const ahead = this.plan.followsDeletes || blockEntries > this.plan.weightMin ? blockEntries + MARGIN_ENTRIES : 1;
+      const ahead =
+        this.plan.isAfterBulkDelete || blockEntries > this.plan.weightMin ? blockEntries + MARGIN_ENTRIES : 1;
       const found = await readThrough(snapshot, timed, ahead);
       this.spentUs += found.tookUs;
       return found;

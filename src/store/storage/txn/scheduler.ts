@@ -14,7 +14,8 @@
  * Hot path. Source: tikv src/storage/txn/scheduler.rs.
  *
  * Each command is an atomic read-modify-write: no other command changes its keys between its snapshot and its write.
- * For a command that scans a whole Region for its keys, that holds for each batch.
+ * For a command that scans a whole Region for its keys, that holds for each batch. The rules change, and depend on,
+ * only the keys that the command has named (`task.keys`) or found (`scannedKeys`).
  * - Latches (a mutex for each key) exclude the commands of this store. They are held from before the snapshot until the
  *   outcome of the write is known. Otherwise two prewrites of one key could both find it unlocked, and both succeed.
  *   All commands take them in one order, so none deadlock.
@@ -23,7 +24,8 @@
  *   memory locks (guards), which reads check, until the outcome is known. Otherwise a read above that timestamp would
  *   miss the write, and see it when repeated. A reader raises max_ts, the highest timestamp read here, then checks
  *   the guards, and then takes its snapshot. A writer takes its guard and then commits above max_ts. Both run on one
- *   thread, so whichever comes second sees the other.
+ *   thread, so whichever comes second sees the other. A follower's read has the leader make those first two steps,
+ *   and its stale read stays below all guards (storage/resolved_ts).
  * - The keys of a direct call may lie in a span: several Regions that this store leads. It has one snapshot, and a
  *   write for each Region with that Region's term. A 1PC needs Regions with a single replica, whose entries are then
  *   proposed all or none and stored in one engine write (raftstore/fsm/joint_write.ts).
@@ -35,9 +37,13 @@
  * - A client may be answered before the write is applied (write_data.ts). Latches and guards are still held then.
  *   An async commit or 1PC may be answered once its entry is committed, and so durable. A pessimistic lock may be
  *   answered once it is proposed, or be kept in memory only, so a change of leader can lose it. That costs no
- *   isolation: a prewrite that finds its lock missing fails unless the key is unchanged.
+ *   isolation: a prewrite that finds its lock missing fails if the key has another lock, or a record since start_ts.
+ * - Before a split, merge or leader transfer, a handover writes the locks in memory without their latches
+ *   (lock_keeper.ts). It leaves out those that a proposed write replaces, and precedes later writes in the log. So it
+ *   overwrites nothing and revives nothing. A command that runs meanwhile may overlook such a lock, which is then lost.
  * - What happens to one command (refusal, conflict, a throw in its rules) does not concern the others;
- *   commands of one write share its outcome.
+ *   commands of one write share its outcome. Rules that fail, miss or throw release their guards themselves. A throw
+ *   outside the rules is a bug, which this argument does not cover.
  */
 
 import { assert, ok } from "../../../base/index.js";
@@ -201,6 +207,8 @@ export class TxnScheduler {
       this.process(asking, askedMs, opened);
       return;
     }
+    // Without a lease, the snapshot is taken when a quorum has confirmed the leader, and `process` follows in that same
+    // turn. The latches cover the wait.
     opened.then(
       (reply) => this.process(asking, askedMs, reply),
       (error: unknown) => {
@@ -252,8 +260,11 @@ export class TxnScheduler {
         leaders.every(({ peer }) => maxTs.leadsSince(peer) < ts) ? kv.written.below(ts) : undefined;
       const contextOf = ({ task }: Member<K>): ProcessContext => {
         const { statistics } = task.details;
-        // `leadsSince` is the timestamp of that sync. This assumes that earlier leaders wrote no timestamp that PD had
-        // yet to issue. Only our own client is known to take its own from PD, so only those are compared with it.
+        // `leadsSince` is the timestamp of that sync, which PD issued after the election. An earlier leader has written
+        // only PD's older timestamps, or one more than a reader's, so none above it. This assumes, as the manual's
+        // guarantees do, that no client of these keys uses a timestamp that PD has yet to issue. If one does, a
+        // conflict with an earlier leader's record can be missed. Only our own client gets the shortcut, so a cluster
+        // that has only other clients does not depend on this.
         const writtenBelow = maxTsSynced && task.ctx.isOwnClient ? below : undefined;
         return {
           concurrencyManager,
@@ -316,11 +327,11 @@ export class TxnScheduler {
         now.value === leader.peer &&
         now.value.term === leader.term &&
         !(leader.span && kv.spanFailure(leader.span));
-      // Latches do not prevent two changes that make the snapshot stale:
-      // - Another leader, or another region after a split, may have written the keys. The term and epoch of the write
-      //   are not enough here, because a command that changes nothing is answered without a write.
-      // - Before a split, merge or leader transfer, pessimistic locks move from memory to the engine. Such a lock is
-      //   neither in memory nor in the old snapshot, so the rules could grant it to a second transaction.
+      // A leader that is deposed and does not know it may go on: its write fails, and an answer without a write was
+      // true at the snapshot, which followed the request. But two changes call for a new snapshot despite the latches:
+      // - A new term or version. The locks in memory belong to one of each, and no longer fit the snapshot.
+      // - A handover. Its locks are neither in memory nor in the old snapshot, so the rules could grant one to a second
+      //   transaction, and the first would have to abort.
       if (failure === undefined && isLeading && memoryLocks.handovers === handovers) return again();
       leader.snapshot.close();
       this.takeSnapshot(this.refuseSome(members, () => failure));
@@ -359,8 +370,9 @@ export class TxnScheduler {
 
   /**
    * Finds the next batch of keys for a command on a whole region. The scan holds no latches, so it only yields
-   * candidates: the rules run on a second snapshot, which is taken under their latches. A lock that arrives after the
-   * scan is missed, as if it had come after the command.
+   * candidates: the rules run on a second snapshot, which is taken under their latches. A lock that is applied after
+   * the scan is missed, even if its prewrite was answered early. It stays until its next reader resolves it, or GC,
+   * whose ScanLock also sees the guards. A flashback misses none, because it has closed the Region to writes before.
    */
   private scan<K extends TxnCommandKind>(leader: LeaderSnapshot, member: Member<K>): void {
     const { state, task } = member;

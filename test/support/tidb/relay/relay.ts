@@ -3,6 +3,7 @@
  * in place of those of PD and the stores. It gets each answer of the coprocessor unchanged, but only
  * after the laws have been checked for that request.
  */
+import { toHex } from "../../../../src/base/index.js";
 import { type coprocessor, pdpb, tikvpb, toNumber } from "../../../../src/format/pb/index.js";
 import { Tidb, type TidbOptions } from "../server.js";
 import { Laws } from "./laws.js";
@@ -14,6 +15,8 @@ export class Relay {
   private readonly fronts = new Map<string, Promise<string>>();
   private readonly proxies: GrpcProxy[] = [];
   private readonly links: StoreLink[] = [];
+  /** The plans of TiDB's own statements that have been checked. */
+  private readonly internalPlans = new Set<string>();
   private starting = 0;
 
   private constructor(readonly laws: Laws) {}
@@ -87,6 +90,13 @@ export class Relay {
     return pdpb.GetStoreResponse.encode(response).finish();
   }
 
+  /** Newer versions poll their system tables many times a second. Checking each poll would hold up all DDL. */
+  private isRepeatedPoll({ context, data }: coprocessor.Request): boolean {
+    if (!context?.requestSource?.includes("internal")) return false;
+    const { size } = this.internalPlans;
+    return this.internalPlans.add(toHex(data)).size === size;
+  }
+
   private tapOfCommands(link: StoreLink): Tap {
     const asked = new Map<number, coprocessor.Request>();
     return {
@@ -94,7 +104,7 @@ export class Relay {
         const { requestIds, requests } = tikvpb.BatchCommandsRequest.decode(message);
         for (const [i, id] of requestIds.entries()) {
           const request = requests[i]?.Coprocessor;
-          if (request != null && this.starting === 0) asked.set(toNumber(id), request);
+          if (request != null && this.starting === 0 && !this.isRepeatedPoll(request)) asked.set(toNumber(id), request);
         }
       },
       onResponse: async (message) => {

@@ -1,10 +1,11 @@
 /** Stores with the default timers lose one of them. After each step, no lease may overlap a later term's leader. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { toHex } from "../../../../../src/base/index.js";
-import { GRANTED_LEASE_KEY } from "../../../../../src/format/codec/index.js";
+import { toHex, utf8 } from "../../../../../src/base/index.js";
+import { GRANTED_LEASE_KEY, raftStateKey } from "../../../../../src/format/codec/index.js";
 import { ConfChangeType, MessageType } from "../../../../../src/store/raft/index.js";
 import { type Peer, REPLICATION_DEFAULTS } from "../../../../../src/store/raftstore/index.js";
+import { encodeRaftLocalState } from "../../../../../src/store/raftstore/types/local_state.js";
 import { outcomes, RaftCluster } from "../../../../support/raft/cluster.js";
 
 const STEP_MS = 50;
@@ -323,6 +324,20 @@ test("a restart with shorter timers honours the lease that the store has granted
   assert.is(record(), "00002328");
   await mustElectSoon(cluster, 12_000);
   assert.is(record().toLowerCase(), "000001c2");
+});
+
+test("a new peer of a split keeps the promise that one without data has made before a restart", async () => {
+  const cluster = await led();
+  const { engine } = cluster.store(3);
+  const batch = engine.newWriteBatch();
+  batch.put("raft", raftStateKey(100), encodeRaftLocalState({ term: 6, vote: 0, commit: 0, lastIndex: 0 }));
+  await engine.write(batch, { sync: true });
+  cluster.filter = (_from, _to, { regionId }) => regionId !== 100;
+  const parts = [{ splitKey: utf8("m"), newRegionId: 100, newPeerIds: [101, 102, 103] }];
+  cluster.admin(cluster.store(1), 2, { kind: "split", rightDerive: true, parts });
+  await cluster.settle();
+  const refuses = (id: number) => cluster.store(id).peer(100)?.rawNode.refusesFirstVotes;
+  assert.equal([refuses(2), refuses(3)], [false, true]);
 });
 
 test("a store that stops before it has met its neighbours sends no beats afterwards", async () => {

@@ -6,7 +6,7 @@ import { openMemoryEngine } from "../../../../../src/engine/index.js";
 import { regionStateKey } from "../../../../../src/format/codec/index.js";
 import type { Region } from "../../../../../src/format/region/index.js";
 import { uninitializedRegion } from "../../../../../src/store/raftstore/fsm/create.js";
-import { checkMerge } from "../../../../../src/store/raftstore/merge/source.js";
+import { checkMerge, onOverlapped } from "../../../../../src/store/raftstore/merge/source.js";
 import { MergeProgress } from "../../../../../src/store/raftstore/peer/merge_progress.js";
 import { encodeRegionLocalState, PEER_STATE } from "../../../../../src/store/raftstore/types/local_state.js";
 
@@ -51,6 +51,15 @@ test("a new replica of the target that has no data yet does not prove that the m
 test("a tombstone without its own peer, as a crash after the removal leaves it, is judged by its epoch", async () => {
   assert.ok(await rollsBack(regionOf(200, 6, [2, 3]), [2, 3]));
   assert.not(await rollsBack(regionOf(200, 4, [2, 3]), [2, 3]));
+});
+
+test("a source stays for a target that has accepted a snapshot, which may be from before the merge", () => {
+  const merge = Object.assign(new MergeProgress(SOURCE), { takenBy: TARGET });
+  const peer = { region: SOURCE, merge, isActive: true, storage: { isInitialized: true } };
+  const target = { storage: { isInitialized: false }, snapshot: { incoming: { region: TARGET } } };
+  const meta = { creates: { isSplitting: () => false }, noteTaken: () => assert.unreachable("the source ends") };
+  const ctx = { peers: { get: () => target }, meta };
+  assert.not.throws(() => onOverlapped(peer as never, ctx as never, { id: TARGET.id, version: TARGET.version + 1 }));
 });
 
 test.run();

@@ -83,4 +83,8 @@ test("a command does not follow a change of what it checks", () => {
   }
 });
 
+test("the members of a merge's target do not change before it has applied CommitMerge", () => {
+  assert.not(mayFollow("changePeer", "commitMerge"));
+});
+
 test.run();
