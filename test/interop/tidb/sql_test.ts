@@ -58,7 +58,11 @@ async function sysbenchAnswers(server: Tidb): Promise<unknown[]> {
   const id = (): number => 1 + prng.below(SYSBENCH_ROWS);
   const statements = Object.values(TRANSACTIONS).flatMap((make) => [...make(id), ...make(id)]);
   const answers: unknown[] = [];
-  for (const sql of [...statements, "select * from sbtest order by id"]) answers.push([sql, await client.rows(sql)]);
+  for (const sql of [...statements, "select * from sbtest order by id"]) {
+    const rows = await client.rows(sql);
+    // Without an order, Regions answer as they finish.
+    answers.push([sql, sql.includes("order by") ? rows : rows.toSorted()]);
+  }
   await checkTables(client);
   return answers;
 }
@@ -72,10 +76,12 @@ async function content(tidb: Tidb): Promise<unknown> {
 
 async function checkDetails(tidb: Tidb): Promise<void> {
   const client = await tidb.connect("root", "", "in_schema");
-  const plan = await client.rows("explain analyze select a, count(*) from t where c > 1 group by a");
+  const plan = await client.rows(
+    "explain analyze select /*+ agg_to_cop() */ a, count(*) from t where c > 1 group by a",
+  );
   const pushed = plan.filter((row) => row[3] === "cop[tikv]").map((row) => row.join(" "));
   assert.ok(pushed.length >= 3, `scan, selection and aggregation: ${JSON.stringify(plan)}`);
-  for (const row of pushed) assert.match(row, /tikv_task:\{/);
+  for (const row of pushed) assert.match(row, / [1-9]\d* cop\[tikv\] .*tikv_task:\{/, `it has rows: ${row}`);
   assert.match(pushed.join(), /total_process_keys: [1-9]/);
 }
 

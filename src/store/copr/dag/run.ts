@@ -287,15 +287,14 @@ export class DagRun {
     }).finish();
   }
 
-  /** One for each executor of the list. */
+  /** One for each executor, without its id: by an id TiDB recognizes TiFlash, and then ignores their order. */
   private summaries(): tipb.IExecutorExecutionSummary[] {
-    return this.request.executors.map(({ executorId }, place) => {
+    return this.request.executors.map((_, place) => {
       const { nanos, rows, iterations } = this.measured[place] as Measured;
       return {
         timeProcessedNs: Math.max(0, Math.round(nanos)),
         numProducedRows: rows,
         numIterations: iterations,
-        ...(executorId != null && { executorId }),
       };
     });
   }

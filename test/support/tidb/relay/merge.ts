@@ -2,6 +2,7 @@
 
 import { toNumber, toNumberSaturating } from "../../../../src/format/pb/index.js";
 import { tipb } from "../../../../src/format/pb/tipb/index.js";
+import { enumName } from "../../../../src/store/copr/datum/chunk.js";
 import { addDecimals, type Decimal } from "../../../../src/store/copr/datum/decimal.js";
 import { type Int, intOf } from "../../../../src/store/copr/datum/integer.js";
 import type { Value } from "../../../../src/store/copr/datum/value.js";
@@ -30,10 +31,18 @@ interface Output {
   readonly aggregate?: number;
 }
 
-function outputsOf({ executors, outputOffsets }: tipb.DAGRequest): Output[] {
+/** Returns the executor that decides how parts are merged. A projection after it works row by row. */
+const mergedBy = ({ executors }: tipb.DAGRequest): tipb.Executor =>
+  executors.findLast(({ Projection }) => Projection == null) as tipb.Executor;
+
+function outputsOf(plan: tipb.DAGRequest): Output[] {
+  const { executors, outputOffsets } = plan;
   const scan = executors[0]?.tblScan ?? executors[0]?.idxScan;
-  let all: Output[] = (scan?.columns ?? []).map((column) => ({ type: columnTypeOf(column) }));
-  const aggregation = executors.at(-1)?.aggregation;
+  const projected = executors.findLast(({ Projection }) => Projection != null)?.Projection?.exprs;
+  let all: Output[] =
+    projected?.map(({ fieldType }) => ({ type: fieldTypeOf(fieldType) })) ??
+    (scan?.columns ?? []).map((column) => ({ type: columnTypeOf(column) }));
+  const { aggregation } = mergedBy(plan);
   if (aggregation != null) {
     const count = { type: defaultFieldType(TYPE.longlong), aggregate: ExprType.Count };
     const results = aggregation.aggFunc.flatMap(({ fieldType, tp }) => {
@@ -54,6 +63,11 @@ function joined({ aggregate, type }: Output, a: Value, b: Value): Value {
   if (aggregate === undefined || aggregate === ExprType.First) return a;
   if (a === null || b === null) return a ?? b;
   const kind = kindOf(type) as EvalKind;
+  // MAX and MIN order an enum by its names.
+  const order = (): number =>
+    kind === "enum"
+      ? comparisonOf("string", type)(enumName(b as Int, type), enumName(a as Int, type))
+      : comparisonOf(kind, type)(b, a);
   const big = (value: Value): bigint => BigInt(value as Int);
   switch (aggregate) {
     case ExprType.Count:
@@ -61,9 +75,9 @@ function joined({ aggregate, type }: Output, a: Value, b: Value): Value {
       if (kind === "decimal") return addDecimals(a as Decimal, b as Decimal);
       return (a as number) + (b as number);
     case ExprType.Max:
-      return comparisonOf(kind, type)(b, a) > 0 ? b : a;
+      return order() > 0 ? b : a;
     case ExprType.Min:
-      return comparisonOf(kind, type)(b, a) < 0 ? b : a;
+      return order() < 0 ? b : a;
     case ExprType.Agg_BitAnd:
       return intOf(big(a) & big(b));
     case ExprType.Agg_BitOr:
@@ -120,7 +134,7 @@ export class PlanAnswer {
   /** Returns how parts, in the order of the scan, differ from this answer; undefined = they do not. */
   async differenceOf(parts: readonly Part[]): Promise<string | undefined> {
     const [expected, got] = [this.expected, this.read(parts)];
-    const { aggregation, limit, topN } = this.plan.executors.at(-1) as tipb.Executor;
+    const { aggregation, limit, topN } = mergedBy(this.plan);
     if (typeof expected === "string" || typeof got === "string") {
       return this.errorDifference(expected, got);
     }
@@ -149,7 +163,7 @@ export class PlanAnswer {
    * a limit ends the scan before the value, and a page that is smaller than a top n is not sorted.
    */
   private errorDifference(expected: Row[] | string, got: Row[] | string): string | undefined {
-    const { limit, topN } = this.plan.executors.at(-1) as tipb.Executor;
+    const { limit, topN } = mergedBy(this.plan);
     const [own, other] = [expected, got].map((answer) =>
       typeof answer === "string" ? answer.split(/[ :]/)[0] : "rows",
     );
@@ -169,7 +183,7 @@ export class PlanAnswer {
     const lost = lacking(expected, got);
     if (lost !== undefined) return `the row ${lost} of the first ${expected.length} is missing`;
     if (got.length === expected.length) return undefined;
-    const executors = this.plan.executors.slice(0, -1);
+    const executors = this.plan.executors.filter(({ topN }) => topN == null);
     this.unsorted ??= this.askFor({ ...this.plan, executors }).then((part) => this.read([part]));
     const all = await this.unsorted;
     if (typeof all === "string") return `without its order, the plan answers "${all}"`;

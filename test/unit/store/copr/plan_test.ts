@@ -279,15 +279,14 @@ test("a page ends after enough rows or groups, and says whether there is more", 
   assert.ok(passed.hasMore);
 });
 
-test("summaries come for each executor, in the order of the plan", () => {
-  const plan = [tableScan(2), selection(greater(0, 1)), limit(1)];
-  const { response } = runPlan(plan, [2], arraySource(PAIRS), { collectExecutionSummaries: true });
-  assert.equal(
-    response.executionSummaries.map(({ numProducedRows }) => Number(numProducedRows)),
-    [1, 0, 0].map((_, i) => Number(response.executionSummaries[i]?.numProducedRows)),
-  );
-  assert.is(response.executionSummaries.length, 3);
-  assert.is(Number(response.executionSummaries[2]?.numProducedRows), 1);
+test("summaries come for each executor, in the order of the plan and without ids", () => {
+  const plan = [tableScan(2), selection(greater(0, 1)), limit(1)].map((each) => ({ ...each, executorId: "" }));
+  const { executionSummaries } = runPlan(plan, [2], arraySource(PAIRS), { collectExecutionSummaries: true }).response;
+  const [scanned = 0, selected = 0, ...limited] = executionSummaries.map((each) => Number(each.numProducedRows));
+  assert.ok(scanned >= selected && selected >= 1);
+  assert.equal(limited, [1]);
+  for (const each of executionSummaries)
+    assert.not(Object.hasOwn(each, "executorId"), "TiDB would take the store for TiFlash");
 });
 
 test("lookups that cannot run are refused by name", () => {
