@@ -41,6 +41,9 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     delete_range_without_limit: "V1: a limit keeps a call to the first keys",
     increment_moves_expiry: "V2: increments keep the expiry exactly",
   }),
+  ...inFile("integration/open/txn/waits", {
+    waits_abandoned_lock_stays: "a lock that is granted after its caller has given up",
+  }),
   ...inFile("integration/open/one_trip", {
     direct_write_commits_in_past: "both paths answer alike",
   }),
@@ -57,6 +60,7 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     watch_ignores_gc: "a checkpoint that GC has passed",
   }),
   ...inFile("unit/store/raftstore/log/sole", {
+    joined_write_not_synced: "values of 1 bytes are written once",
     unapplied_entry_omitted: "an entry that is not applied in its round",
   }),
   ...inFile("unit/pd/old_copy", {
@@ -68,6 +72,7 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     joint_state_for_ever: "a joint state that demotes the leader, while",
   }),
   ...inFile("unit/store/raft/paper", {
+    append_without_check: "§5.3 a follower refuses entries whose predecessor",
     commit_old_term: "§5.4.2 only entries of the own term are committed by counting",
     read_before_commit_in_term: "§8 a new leader appends an empty entry",
     read_index_without_quorum: "§8 a read waits for a commit of the term",
@@ -160,6 +165,7 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
   ...inFile("unit/store/storage/raw/versions", {
     swap_reads_across_terms: "a swap is refused if the term changed",
     timestamps_outlive_the_second: "a write gets a timestamp of its own second",
+    timestamps_outlive_the_term: "timestamps that were on their way during an election",
     ttl_pass_takes_transactions: "the TTL pass leaves the long values",
     versions_overtake: "a delete does not overtake a long batch",
     version_without_term: "a write is refused if another store has led",

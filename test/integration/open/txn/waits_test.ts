@@ -7,7 +7,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 
 import { RegionSender } from "../../../../src/client/region/request.js";
-import { kvrpcpb } from "../../../../src/format/pb/index.js";
+import { TS_MAX } from "../../../../src/format/codec/index.js";
+import { kvrpcpb, toBigInt } from "../../../../src/format/pb/index.js";
 import {
   type Client,
   type JsonForm,
@@ -114,6 +115,26 @@ each("a call that gives up its wait has written nothing, and says so", async () 
   holder.next();
   await holder.result;
   assert.equal(await db.batchGet(["alice", "stock"]), [2, "holder"]);
+});
+
+each("a lock that is granted after its caller has given up is released", async () => {
+  const holder = await holderOf("stock");
+  const [count, stop] = [lockCalls(), new AbortController()];
+  const sent = mock.method(RegionSender.prototype, "send");
+  const aborted = failure(db.transaction((txn) => txn.put("stock", 1), { signal: stop.signal }));
+  await eventually("it waits", () => count() > 0);
+  const waitedTs = await db.timestamp();
+  stop.abort();
+  await aborted;
+  holder.next();
+  await holder.result;
+  // The transaction's own rollback has the largest timestamp, and may come too early. The release takes a new one.
+  const isRelease = ([, name, body]: unknown[]) => {
+    const ts = name === "PessimisticRollback" ? toBigInt((body as kvrpcpb.PessimisticRollbackRequest).forUpdateTs) : 0n;
+    return waitedTs < ts && ts < TS_MAX;
+  };
+  await eventually("the release", () => sent.mock.calls.some((it) => isRelease(it.arguments)));
+  assert.is(await db.get("stock"), "holder");
 });
 
 each("a renewal that has waited does not bring an expired key back", async () => {
