@@ -14,7 +14,7 @@ const LINES = [
   "client --quick --seconds 2 --binding npm --rows raw_get,txn_get,raw_insert,txn_insert,raw_replicated,txn_replicated",
   "steady --quick --rounds 1 --binding npm --rows far_put,new_replica,beyond_caches,large_store",
   "sql --quick --records 20000 --binding npm",
-  "queue/rate",
+  "queue/rate --quick",
   "backup/continuous --seconds 1 --rows writes,replay",
   "failover --hosts --rounds 3 --parallel 3",
   "failover --rounds 3 --parallel 3",

@@ -9,7 +9,8 @@
  *
  * Quorums overlap across one change of membership, but not across two. A leader proposes a change only after it has
  * applied the last one, and applying it ends the lease. So no peer is more than one change ahead of a valid lease.
- * One that is two changes behind cannot win: each of its quorums has a member with a committed entry that it lacks.
+ * One that is two changes behind cannot win. Either it lacks the second change, which one of each of its quorums has,
+ * or it has learned with that entry that the first is committed, and applies the first before it campaigns.
  *
  * Followers count that timeout in ticks, which never come in a burst. The first may come at once, so the lease is a
  * tick shorter. The readings of the clocks need not agree. Their rates must, within what is left of that tick and the

@@ -125,7 +125,8 @@ export class DirectCalls {
     const updateAt = (times: WriteTimes): Answer<LinkAnswer> => {
       const { nowTs, spareTs } = times;
       // It never waits: what it decides at `nowTs` would be outdated by the wait.
-      const atOnce = { ...ctx, mustNotWait: true };
+      // The spread comes last: after a leading one, V8 gives each such object a shape of its own.
+      const atOnce = { mustNotWait: true, ...ctx };
       return answered(txn.get(atOnce, keyFromRaw(key), nowTs, newExecDetails()), (reply) => {
         if (!reply.ok) return DECLINED;
         const { expiresTs: keptTs = 0n, value: present } = reply.value;

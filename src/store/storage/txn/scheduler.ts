@@ -40,7 +40,8 @@
  *   isolation: a prewrite that finds its lock missing fails if the key has another lock, or a record since start_ts.
  * - Before a split, merge or leader transfer, a handover writes the locks in memory without their latches
  *   (lock_keeper.ts). It leaves out those that a proposed write replaces, and precedes later writes in the log. So it
- *   overwrites nothing and revives nothing. A command that runs meanwhile may overlook such a lock, which is then lost.
+ *   overwrites nothing and revives nothing. A command that runs meanwhile may overlook such a lock. That is then lost,
+ *   or outlives its transaction until the next writer resolves it.
  * - What happens to one command (refusal, conflict, a throw in its rules) does not concern the others;
  *   commands of one write share its outcome. Rules that fail, miss or throw release their guards themselves. A throw
  *   outside the rules is a bug, which this argument does not cover.
