@@ -109,6 +109,22 @@ test("calls that meet the locks of a commit take the complete path", () =>
     assert.is.not(await db.get("a"), "old");
   }));
 
+test("an increment does not overwrite what is committed between its read and its write", () =>
+  asGuest(
+    () => "none",
+    async (db) => {
+      await db.put("n", "1", LONG);
+      await db.increment("n", 1, LONG);
+      const calls = DirectCalls.prototype as unknown as { commitAtOnce(...args: unknown[]): unknown };
+      const spy = mock.method(calls, "commitAtOnce", async function (this: typeof calls, ...args: unknown[]) {
+        spy.mock.restore();
+        await db.transaction((txn) => txn.put("n", "10"), { onePc: false });
+        return this.commitAtOnce(...args);
+      });
+      assert.is(await db.increment("n", 1, LONG), 11);
+    },
+  ));
+
 test("a write whose answer is lost is not sent again, and says that its outcome is unknown", () =>
   using({}, async (db) => {
     const abort = new AbortController();

@@ -46,6 +46,7 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
   }),
   ...inFile("integration/open/one_trip", {
     direct_write_commits_in_past: "both paths answer alike",
+    update_ignores_later_write: "an increment does not overwrite",
   }),
   ...inFile("integration/pd/capabilities", {
     old_store_understands_all: "PD orders no merge beside an old store",
