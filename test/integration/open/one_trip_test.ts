@@ -118,7 +118,7 @@ test("an increment does not overwrite what is committed between its read and its
       const calls = DirectCalls.prototype as unknown as { commitAtOnce(...args: unknown[]): unknown };
       const spy = mock.method(calls, "commitAtOnce", async function (this: typeof calls, ...args: unknown[]) {
         spy.mock.restore();
-        await db.transaction((txn) => txn.put("n", "10"), { onePc: false });
+        await db.transaction((txn) => txn.put("n", "10"), { onePc: false, asyncCommit: false });
         return this.commitAtOnce(...args);
       });
       assert.is(await db.increment("n", 1, LONG), 11);
