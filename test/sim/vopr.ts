@@ -177,8 +177,7 @@ export class Vopr {
     const { cluster, prng } = this;
     const lost = loseStores(cluster, prng);
     this.trace.line(this.loop.nowUs, "sim", `stores ${lost.ids} are lost`);
-    this.nemesis.heal();
-    this.workload.stop();
+    await this.heal();
     // Survivors may commit other entries than the lost stores did.
     if (this.options.disaster === "lossy") {
       this.checkers = [this.leaders, ...newCheckers()];
@@ -187,10 +186,18 @@ export class Vopr {
     await recover(cluster, lost, prng, this.runUntil);
   }
 
+  /** Ends the faults and the load. It is an event, so that its promises settle before another machine's turn begins. */
+  private heal(): Promise<void> {
+    this.loop.after(0, () => {
+      this.nemesis.heal();
+      this.workload.stop();
+    });
+    return this.loop.run(this.loop.nowUs, () => this.afterEvent());
+  }
+
   private async liveness(): Promise<void> {
     this.trace.line(this.loop.nowUs, "sim", "heal");
-    this.nemesis.heal();
-    this.workload.stop();
+    await this.heal();
     const { livenessMaxUs } = this.options;
     const isIdle = await this.runUntil(livenessMaxUs, () => this.workload.isIdle);
     if (!isIdle) throw new CheckFailed("liveness", "operations do not finish");
