@@ -98,14 +98,14 @@ export function execute(job: Job, options: ExecuteOptions): Promise<Outcome> {
   sampledCpu.set(pid, 0);
   if (options.stallMaxMs > 0) child.on("exit", injectStalls(pid, options.stallMaxMs));
   let [output, cpu] = ["", 0];
-  child.stdout.on("data", (chunk: Buffer) => {
-    output += chunk.toString();
+  child.stdout.setEncoding("utf8").on("data", (chunk: string) => {
+    output += chunk;
     // A case that has failed may leave a server running, which would hold the run until its limit.
     if (chunk.includes("Duration:") && countOf(output, "Passed") < countOf(output, "Total"))
       setTimeout(() => endGroup(pid), LAST_WORDS_MS).unref();
   });
-  child.stderr.on("data", (chunk: Buffer) => {
-    output += chunk.toString();
+  child.stderr.setEncoding("utf8").on("data", (chunk: string) => {
+    output += chunk;
   });
   const timer = setTimeout(() => {
     output += `\ntimed out after ${timeoutMs / 1000} s\n`;
