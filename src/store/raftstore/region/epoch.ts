@@ -85,7 +85,7 @@ export function isEpochStale(epoch: RegionEpoch, other: RegionEpoch): boolean {
 /**
  * Returns whether a command may follow an admin command in the log that is not applied yet. False
  * if that one changes what this one checks, or begins a flashback, so that this one would be refused
- * when applied.
+ * when applied. Also false for a change of peers behind a CommitMerge.
  */
 export function mayFollow(command: EpochCommand, pending: EpochCommand): boolean {
   const own = EPOCH_RULES[command];

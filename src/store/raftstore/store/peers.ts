@@ -168,10 +168,7 @@ export class StorePeers implements PeerTable {
     const self = ownPeer(ctx, region);
     ctx.meta.setSpans(regionId, [region]);
     const storage = this.newStorage(ctx, region, false, states);
-    // An uninitialised predecessor may have answered a heartbeat, on which a lease rests. After a restart, only the
-    // term that it has stored tells of it.
-    const mayOweVote = before !== undefined || storage.raftState.term > RAFT_INIT_LOG_TERM;
-    const peer = this.register(ctx, storage, region, mayOweVote);
+    const peer = this.register(ctx, storage, region, before !== undefined || hadPredecessor(storage));
     peer.inheritsLead = campaign;
     ctx.meta.creates.releaseSplit(regionId, self.id);
     this.router.notify(regionId, { kind: "start", campaign });
@@ -196,7 +193,7 @@ export class StorePeers implements PeerTable {
     const { regionId, toPeer } = message;
     const region = uninitializedRegion(regionId);
     const storage = this.newStorage(ctx, region, false);
-    this.register(ctx, storage, region, storage.raftState.term > 0, toPeer);
+    this.register(ctx, storage, region, hadPredecessor(storage), toPeer);
     this.router.notify(regionId, { kind: "raftMessage", message });
   }
 
@@ -252,6 +249,14 @@ export class StorePeers implements PeerTable {
     this.onServing?.();
     this.onServing = undefined;
   }
+}
+
+/**
+ * Whether an uninitialised peer of this region has run here. It may have answered a heartbeat, on which a lease rests.
+ * After a restart only its stored term tells of it, which is above the term that a new peer starts with.
+ */
+function hadPredecessor({ isInitialized, raftState }: PeerStorage): boolean {
+  return raftState.term > (isInitialized ? RAFT_INIT_LOG_TERM : 0);
 }
 
 function ownPeer(ctx: PeerContext, region: Region): PeerInfo {
