@@ -116,7 +116,7 @@ export const LIVENESS_BUGS: readonly Bug[] = [
     restart_forgets_granted_lease: ["a restarted peer votes by its new timers", "ctx.grantedLease.owedMs", "0"],
     split_forgets_granted_lease: [
       "a peer that a split creates after a restart votes at once",
-      " || storage.raftState.term > RAFT_INIT_LOG_TERM",
+      " || hadPredecessor(storage)",
       "",
     ],
   }),
