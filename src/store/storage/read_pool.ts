@@ -8,12 +8,16 @@
  * has computed so far. The thread goes on from there, so no row is read twice. The read itself stays as it
  * is meanwhile. If the thread gives up or dies, the read goes on here from the same place.
  *
+ * A scan among many dead keys may wait for their survey (storage/dead). Then it is closed and opened again, as if its
+ * request had arrived at that time, with all checks of a new snapshot.
+ *
  * Bounded: reads that hold a snapshot, reads that wait, bytes of results under way; beyond that the
  * answer is ServerIsBusy.
  */
 import type { Clock } from "../../base/index.js";
 import { raiseAssertion } from "../../base/timers/index.js";
 import type { JobScheduler } from "../jobs/index.js";
+import type { Shortcut } from "./dead/dead_spans.js";
 import { busyFailure, type Failure, keyFailure } from "./errors.js";
 import type { LentRegion } from "./region/kv_engine.js";
 import type { Caller, ReadReply, Reply } from "./request.js";
@@ -34,6 +38,8 @@ export interface SlicedRead<T> {
   result(): T;
   /** Releases the snapshot. Called once. */
   close(): void;
+  /** Is asked before each step. A wait is like that of `step`. */
+  shortcut?(): Shortcut<Promise<Failure | undefined>>;
   /** Whether it is known to be long. It then moves to a thread before its time is up. */
   readonly isLong?: boolean;
   /** Returns its snapshot for a thread. Absent or undefined: the read stays on the event loop. */
@@ -53,7 +59,7 @@ export interface ThreadRead<T> {
   result(pairs: ScannedPair[], findings: Findings, bytes: number): T;
 }
 
-/** Opens a read, or returns why it may not run; called when the read leaves the queue. */
+/** Opens a read, or returns why it may not run; called each time the read leaves the queue. */
 export type OpenRead<T> = () => ReadReply<SlicedRead<T>>;
 
 export interface ReadPoolOptions {
@@ -81,8 +87,10 @@ const UNPACK_ITEMS = 2048;
 const STEP_BYTES = 256 * 1024;
 /** A step counts for at most this long, so that a pause of the process does not make a read long. */
 const STEP_MAX_MS = 2;
+/** Writes can undo what a survey has found, so a read finally goes on by itself. */
+const RESTARTS_MAX = 8;
 
-interface Active extends Omit<Waiting, "open"> {
+interface Active extends Waiting {
   read: SlicedRead<unknown>;
   /** Time on the event loop that is left before it moves to a thread. */
   leftMs: number;
@@ -91,6 +99,7 @@ interface Active extends Omit<Waiting, "open"> {
 
 interface Waiting {
   readonly open: OpenRead<unknown>;
+  readonly restarts: number;
   readonly caller: Caller | undefined;
   readonly resolve: (reply: Reply<unknown>) => void;
   readonly reject: (error: unknown) => void;
@@ -141,6 +150,7 @@ export class ReadPool {
     return new Promise<Reply<T>>((resolve, reject) => {
       this.waiting.push({
         open: open as OpenRead<unknown>,
+        restarts: 0,
         caller,
         resolve: resolve as (reply: Reply<unknown>) => void,
         reject,
@@ -184,7 +194,8 @@ export class ReadPool {
   private readonly step = (): void => {
     this.admit();
     const next = this.active.shift();
-    if (next !== undefined && !this.move(next) && !this.slice(next)) this.active.push(next);
+    if (next === undefined || this.takeShortcut(next)) return;
+    if (!this.move(next) && !this.slice(next)) this.active.push(next);
   };
 
   private admit(): void {
@@ -203,10 +214,12 @@ export class ReadPool {
 
   private activate(task: Waiting, opened: Reply<SlicedRead<unknown>>): void {
     if (opened.ok) {
-      const { caller, reject, resolve } = task;
+      const { caller, open, reject, resolve, restarts } = task;
       const read = opened.value;
       const leftMs = this.deps.handover?.afterMs ?? Number.POSITIVE_INFINITY;
-      this.active.push({ read, caller, resolve, reject, leftMs, hasBegun: false });
+      // A read that was opened before counts the bytes of that run too, and `release` subtracts all.
+      this.heldBytes += read.bytes;
+      this.active.push({ read, open, restarts, caller, resolve, reject, leftMs, hasBegun: false });
     } else {
       task.resolve(opened);
     }
@@ -260,6 +273,20 @@ export class ReadPool {
     this.release(read);
     resolve(reply);
     return true;
+  }
+
+  /** Returns whether the read has left the rotation, to wait or to begin again. */
+  private takeShortcut(task: Active): boolean {
+    const { caller, open, read, reject, resolve, restarts } = task;
+    const next = restarts < RESTARTS_MAX && caller?.cancelled !== true ? read.shortcut?.() : undefined;
+    if (next === "restart") {
+      this.release(read);
+      // It was admitted once, so it goes first, and the bound of the queue does not refuse it.
+      this.waiting.unshift({ open, restarts: restarts + 1, caller, resolve, reject });
+    } else if (next !== undefined) {
+      this.park(task, next);
+    }
+    return next !== undefined;
   }
 
   private park(task: Active, fetched: Promise<Failure | undefined>): void {

@@ -4,15 +4,24 @@
  * share of the cost, and nothing is kept for each range. A write that deletes many keys is surveyed at once, because
  * all scans that begin before that survey ends would each pass those keys. Hot path.
  */
-import { type Clock, type MetricsRegistry, nextKey, TikvError } from "../../../base/index.js";
-import type { CfName, Engine, Iter, IterOptions, Snapshot } from "../../../engine/index.js";
+import {
+  type Clock,
+  equalBytes,
+  KIB,
+  type MetricsRegistry,
+  nextKey,
+  reportedElsewhere,
+  TikvError,
+} from "../../../base/index.js";
+import { type CfName, type Engine, type Iter, type IterOptions, Miss, type Snapshot } from "../../../engine/index.js";
 import { TS_MAX } from "../../../format/codec/index.js";
 import type { JobScheduler } from "../../jobs/index.js";
 import type { RawFormat } from "../../raw/index.js";
 import { DELETES_MIN, manyDeletesIn } from "./deletions.js";
 import { SkippingIter } from "./iter.js";
+import { before, isEmpty } from "./span.js";
 import type { SpanLimits } from "./span_list.js";
-import { GapSurvey, type SurveyPlan } from "./survey.js";
+import { GapSurvey, type ScanProgress, type SurveyPlan } from "./survey.js";
 import { type ScanScope, SpanTable } from "./table.js";
 
 export interface DeadSpanOptions extends SpanLimits {
@@ -33,6 +42,9 @@ export interface DeadSpanDeps {
 /** A scan that wants only the keys that are alive at its time. */
 export type LiveScan = Pick<ScanScope, "reverse" | "time">;
 
+/** What a read does in place of its next step: it waits, or begins again on a new snapshot. */
+export type Shortcut<Wait> = Wait | "restart" | undefined;
+
 /** Most surveys look only at the head. Every fourth also looks behind jobs that are stuck there. */
 const HEAD_KEYS = 2;
 const DEEP_KEYS = 32;
@@ -43,6 +55,10 @@ const REST_MAX_MS = 250;
 /** After a long history was found, so many surveys follow without a rest: other queues are likely to have one. */
 const EAGER_SURVEYS = 16;
 const LONG_HISTORY_ENTRIES = 1024;
+/** A scan counts as in a long gap after so many steps without a row. Waits for versions and values are fewer. */
+const EMPTY_STEPS_MIN = 5;
+/** A scan that has found more than this goes on by itself: a new start would repeat useful work. */
+const REPEATED_BYTES_MAX = 16 * KIB;
 /** Writes that wait for their survey. Further ones are left to the scans that meet their keys. */
 const DELETIONS_MAX = 256;
 /**
@@ -60,6 +76,8 @@ export class DeadSpans {
   private surveys = 0;
   private eagerUntil = 0;
   private _surveying: Promise<void> | undefined;
+  /** The survey under way, and its step. */
+  private current: { readonly survey: GapSurvey; readonly step: Promise<unknown> } | undefined;
   private isStopped = false;
 
   constructor(
@@ -94,7 +112,14 @@ export class DeadSpans {
 
   /** Returns the view for a snapshot that is taken in this turn. */
   view(): DeadView {
-    return { spans: this, findings: this.table.findings, countedMs: undefined };
+    return {
+      spans: this,
+      findings: this.table.findings,
+      countedMs: undefined,
+      scan: undefined,
+      foundBytes: 0,
+      emptySteps: 0,
+    };
   }
 
   /** Opens the iterator of a transactional scan of CF write, or of a raw scan of CF default. */
@@ -110,11 +135,38 @@ export class DeadSpans {
     const options = cf === "default" && list.rules.isVersioned ? { ...asked, visibleAt: TS_MAX } : asked;
     const range = { start: options.lower, end: options.upper };
     view.countedMs ??= this.deps.clock.monotonicMs();
+    const { scan: last } = view;
+    const bound = reverse ? "start" : "end";
+    // A scan opens another iterator after each wait for the disk. One with another far bound has come to a new range.
+    const whole = last !== undefined && equalBytes(last.range[bound], range[bound]) ? last.whole : range;
+    const scan = { list, range, reverse, time, whole };
+    view.scan = scan;
     const iter =
       this.isStopped || list.first(range, reverse) === undefined
         ? snapshot.iterate(cf, options)
         : new SkippingIter(snapshot, list, { findings: view.findings, time }, options);
-    return { iter, onClose: () => this.sample({ list, range, reverse, time }, view) };
+    return { iter, onClose: () => this.sample(scan, view) };
+  }
+
+  /**
+   * Is asked before each step of a read. A snapshot gains no span, so scans that begin together would each read a
+   * whole gap beside its survey. Instead they wait for the survey, and begin again on a snapshot that has its span.
+   */
+  shortcut(view: DeadView, foundBytes: number): Shortcut<Miss> {
+    view.emptySteps = foundBytes === view.foundBytes ? view.emptySteps + 1 : 0;
+    view.foundBytes = foundBytes;
+    const { findings, scan } = view;
+    if (scan === undefined || view.emptySteps < EMPTY_STEPS_MIN || foundBytes > REPEATED_BYTES_MAX) return undefined;
+    if (this.current?.survey.isReadingFor(scan)) return new Miss(() => this.untilSurveyed(scan));
+    const span = scan.list.first(scan.range, scan.reverse);
+    const isHere = span !== undefined && isEmpty(before(scan.range, span, scan.reverse));
+    const isGain = isHere && span.findings > findings && span.time <= scan.time && span.weight >= LONG_HISTORY_ENTRIES;
+    return isGain ? "restart" : undefined;
+  }
+
+  private async untilSurveyed(scan: ScanProgress): Promise<void> {
+    // `survey` awaits each step first, so `current` has moved on when this loop resumes. It takes the error too.
+    while (this.current?.survey.isReadingFor(scan)) await this.current.step.catch(reportedElsewhere);
   }
 
   /** Resolves when no survey holds a snapshot. */
@@ -158,10 +210,15 @@ export class DeadSpans {
     const { clock, engine, scheduler } = this.deps;
     const survey = new GapSurvey({ clock, engine, table: this.table }, scope, plan);
     try {
-      while (!survey.isDone && !this.isStopped) await scheduler.step("dead_spans", () => survey.step());
+      while (!survey.isDone && !this.isStopped) {
+        this.current = { survey, step: scheduler.step("dead_spans", () => survey.step()) };
+        await this.current.step;
+      }
     } catch (error) {
       // No snapshot is free, or data is damaged. Scans that meet the same report it.
       if (!(error instanceof TikvError)) throw error;
+    } finally {
+      this.current = undefined;
     }
     if (survey.deadEntries >= LONG_HISTORY_ENTRIES) this.eagerUntil = this.surveys + EAGER_SURVEYS;
     if (this.surveys < this.eagerUntil) return;
@@ -176,4 +233,8 @@ export interface DeadView {
   readonly spans: DeadSpans;
   /** Up to when the time of its scans is counted. A scan may close its iterator while it waits for the disk. */
   countedMs: number | undefined;
+  scan: ScanProgress | undefined;
+  /** What its read has found, and the steps that it has taken since the last of that. */
+  foundBytes: number;
+  emptySteps: number;
 }

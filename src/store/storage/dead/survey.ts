@@ -1,5 +1,5 @@
 /** Follows a scan gap by gap, and adds the gaps that are worth a seek to the table. */
-import type { Clock } from "../../../base/index.js";
+import { type Clock, type KeyRange, overlap } from "../../../base/index.js";
 import { type Engine, readThrough } from "../../../engine/index.js";
 import { type Gap, readGap } from "./gap.js";
 import { before, beyond, isEmpty } from "./span.js";
@@ -17,6 +17,12 @@ export interface SurveyPlan {
   readonly weightMin: number;
   /** Whether the scope begins with keys that were just deleted. Those can be counted, and are worth reading ahead. */
   readonly isAfterBulkDelete: boolean;
+}
+
+/** Where a scan has opened its latest iterator. */
+export interface ScanProgress extends ScanScope {
+  /** The range with which it began. `range` is what it had left of that. */
+  readonly whole: KeyRange;
 }
 
 interface TimedGap {
@@ -42,6 +48,8 @@ export class GapSurvey {
   found: "nothing" | "timed" | "counted" = "nothing";
   private blockEntries: number;
   private liveKeysLeft: number;
+  /** The range that was left at the beginning of the gap in which it stands. */
+  private fromGap: KeyRange;
 
   constructor(
     private readonly deps: SurveyDeps,
@@ -50,10 +58,19 @@ export class GapSurvey {
   ) {
     this.blockEntries = plan.weightMin;
     this.liveKeysLeft = plan.liveKeys;
+    this.fromGap = scope.range;
   }
 
   get isDone(): boolean {
     return this.liveKeysLeft === 0 || isEmpty(this.scope.range);
+  }
+
+  /** Whether it reads within the range of `scan`, and has not yet passed the end of the gap in which that stands. */
+  isReadingFor({ list, range, reverse, whole }: ScanProgress): boolean {
+    const { scope } = this;
+    if (list !== scope.list || reverse !== scope.reverse) return false;
+    const isWithin = isEmpty(before(scope.range, whole, reverse)) && !isEmpty(overlap(whole, scope.range));
+    return isWithin && isEmpty(before(range, this.fromGap, reverse));
   }
 
   /** Reads one gap, or a block of a long one, on a snapshot of its own. Rejects as `readGap` throws. */
@@ -105,6 +122,7 @@ export class GapSurvey {
     // Keys that are not of their column family's form can leave a survey where it was.
     if (isAtLiveKey || isEmpty(passed)) this.liveKeysLeft--;
     this.scope = { ...this.scope, range: beyond(range, isAtLiveKey ? next : passed, reverse) };
+    if (isAtLiveKey) this.fromGap = this.scope.range;
     this.blockEntries = next === "unread" ? Math.min(4 * this.blockEntries, BLOCK_ENTRIES_MAX) : this.plan.weightMin;
   }
 

@@ -27,6 +27,7 @@ import {
   SkippingScan,
   secondsLeft,
 } from "../../raw/index.js";
+import type { Shortcut } from "../dead/dead_spans.js";
 import { keyFailure } from "../errors.js";
 import { type ReadPool, type SlicedRead, type ThreadRead, TURN_KEYS_MAX } from "../read_pool.js";
 import type { DiskWait } from "../region/disk_waits.js";
@@ -370,6 +371,10 @@ class RawScanRead implements SlicedRead<KvPair[]> {
     else this.pairs.push(...scan.pairs.splice(0));
     if (!finished && scan.position.range === position.range) this.likely *= 2;
     return finished;
+  }
+
+  shortcut(): Shortcut<DiskWait> {
+    return this.open.snapshot.shortcut(this.bytes, this.open.wait);
   }
 
   private scanFrom(position: RawRangesPosition | undefined): RawRangesScan {

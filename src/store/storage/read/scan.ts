@@ -20,6 +20,7 @@ import {
 } from "../../mvcc/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
 import type { LockInfo, MvccInfo } from "../../txn/index.js";
+import type { Shortcut } from "../dead/dead_spans.js";
 import type { Failure } from "../errors.js";
 import { LONG_PASS_BYTES, type ReadPool, type SlicedRead, type ThreadRead } from "../read_pool.js";
 import type { DiskWait } from "../region/disk_waits.js";
@@ -363,6 +364,10 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
     return run.wait(isDone);
   }
 
+  shortcut(): Shortcut<DiskWait> {
+    return this.snapshot.shortcut(this.bytes, (survey) => this.run.wait(survey));
+  }
+
   /** A bounded page may end with its first step, whatever its limit. */
   private likelyRows(limit: number, stepRows: number): number {
     return this.bytesMax !== undefined && this.bytes === 0 ? Math.min(limit, stepRows) : limit;
@@ -508,6 +513,10 @@ class RangesReading<T> implements SlicedRead<TxnReply<T>> {
       this.refused = error.reason;
       return true;
     }
+  }
+
+  shortcut(): Shortcut<DiskWait> {
+    return this.snapshot.shortcut(this.run.details.statistics.processedSize, (survey) => this.run.wait(survey));
   }
 
   result(): TxnReply<T> {

@@ -13,6 +13,7 @@ import {
   type IterOptions,
   type LentSnapshot,
   type MayBeCold,
+  type Miss,
   openLentSnapshot,
   type Snapshot,
   type WriteBatch,
@@ -22,7 +23,7 @@ import type { KeySpan, Region } from "../../../format/region/index.js";
 import { appliedIndexOf, type ReadDelegate, type RequestHeader } from "../../raftstore/index.js";
 import type { RawCursor, RawPointReader, RawReader, RawScanLimits } from "../../raw/index.js";
 import type { LockInfo } from "../../txn/index.js";
-import type { DeadView, LiveScan } from "../dead/dead_spans.js";
+import type { DeadView, LiveScan, Shortcut } from "../dead/dead_spans.js";
 import type { Failure } from "../errors.js";
 import type { ReadReply, Reply } from "../request.js";
 import { RegionCursor } from "./cursor.js";
@@ -51,6 +52,8 @@ export interface RegionSnapshot extends RawReader, MayBeCold {
   iterate(cf: CfName, lower: Uint8Array, upper: Uint8Array, options: CursorOptions): Iter;
   /** As `iterate`, for a scan that may pass over dead keys (storage/dead). */
   scan(cf: CfName, lower: Uint8Array, upper: Uint8Array, options: CursorOptions, live: LiveScan): RegionCursor;
+  /** As DeadSpans.shortcut, for its latest `scan`. `wait` makes a wait of what it must wait for. */
+  shortcut<Wait>(foundBytes: number, wait: (miss: Miss) => Wait): Shortcut<Wait>;
   /** As Engine.multiGetArena; the caller has checked the keys, which are the engine's. */
   multiGetArena(request: ArenaGet): ArenaGetResult;
   /** As engine Snapshot.provenEmpty, within the region. */
@@ -206,6 +209,11 @@ export class BoundedSnapshot implements RegionSnapshot {
     if (dead === undefined) return new RegionCursor(inner.iterate(cf, bounded));
     const { iter, onClose } = dead.spans.open(inner, dead, cf, bounded, live);
     return new RegionCursor(iter, onClose);
+  }
+
+  shortcut<Wait>(foundBytes: number, wait: (miss: Miss) => Wait): Shortcut<Wait> {
+    const next = this.dead?.spans.shortcut(this.dead, foundBytes);
+    return typeof next === "object" ? wait(next) : next;
   }
 
   iterate(cf: CfName, lower: Uint8Array, upper: Uint8Array, options: CursorOptions): Iter {

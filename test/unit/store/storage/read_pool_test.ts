@@ -2,6 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ok } from "../../../../src/base/index.js";
+import { busyFailure } from "../../../../src/store/storage/errors.js";
 import { ReadPool, type ReadPoolOptions, type SlicedRead } from "../../../../src/store/storage/read_pool.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
 import { testScheduler } from "../../../support/time/scheduler.js";
@@ -137,6 +138,38 @@ test("a result over the limit is refused, and so is one that exceeds the common 
     const reply = await pool.run(new Fake(name, 4, [], { clock, stepBytes: 240 }).open);
     assert.ok(reply.ok);
   }
+});
+
+test("a read that always asks to begin again is closed each time, and in the end goes on", async () => {
+  const reads: Fake[] = [];
+  const open = () => {
+    const read = Object.assign(new Fake(`run ${reads.length}`, 3, []), { shortcut: () => "restart" as const });
+    reads.push(read);
+    return read.open();
+  };
+  assert.equal(await poolOf(OPTIONS, new FakeClock()).run(open), { ok: true, value: "run 8" });
+  assert.ok(reads.every((read) => read.closed === 1));
+});
+
+test("a wait before a step that fails is the answer, and a stop waits for it", async () => {
+  const pool = poolOf(OPTIONS, new FakeClock());
+  const late = busyFailure("late");
+  const shortcut = () => new Promise<typeof late>((resolve) => setImmediate(resolve, late));
+  const read = Object.assign(new Fake("a", 3, []), { shortcut });
+  const reply = pool.run(read.open);
+  await pool.stop();
+  assert.is(await Promise.race([reply, "waits"]), late);
+  assert.is(read.closed, 1);
+});
+
+test("bytes that a read has when it is opened do not raise the common memory", async () => {
+  const clock = new FakeClock();
+  const pool = poolOf(OPTIONS, clock);
+  await pool.run(Object.assign(new Fake("a", 3, [], { clock }), { bytes: 900 }).open);
+  const replies = await Promise.all(
+    ["b", "c"].map((name) => pool.run(new Fake(name, 4, [], { clock, stepBytes: 240 }).open)),
+  );
+  assert.is(replies.filter((reply) => reply.ok).length, 1);
 });
 
 test("a read that throws is closed, and the next ones go on", async () => {
