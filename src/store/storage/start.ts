@@ -180,8 +180,10 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
   store.startHeartbeats();
   storage.start();
   let stopping: Promise<void> | undefined;
-  let hasCaughtUp = false;
-  let canVote = false;
+  // A store without replicas has both from its start. Otherwise the first probe might come only when PD is adding
+  // some, and find a new host unready for as long as they keep arriving.
+  let hasCaughtUp = store.delegates().length === 0;
+  let canVote = hasCaughtUp;
   return {
     storeId: store.storeId,
     clusterId: store.clusterId,

@@ -37,6 +37,24 @@ test("a second start finds its identity, region and data", async () => {
   await second.store.stop();
 });
 
+test("a store that starts empty is ready, also if it is first asked while a replica arrives", async () => {
+  const pd = new FakePd();
+  const fixtures = [await startFixture({ pd }), await startFixture({ pd, address: "127.0.0.1:20161" })];
+  const arriving = { dataReady: false, leaseTerms: {}, rawNode: { refusesFirstVotes: true } };
+  const answers = [];
+  for (const { store } of fixtures) {
+    const { router } = Reflect.get(store.storage, "deps");
+    router.delegates = () => [arriving];
+    answers.push([store.arePeersCaughtUp(), store.canPeersVote()]);
+    Reflect.deleteProperty(router, "delegates");
+    await store.stop();
+  }
+  assert.equal(answers, [
+    [false, false],
+    [true, true],
+  ]);
+});
+
 test("a store that joins a bootstrapped cluster starts without a region", async () => {
   const pd = new FakePd();
   const first = await startFixture({ pd });
