@@ -6,7 +6,8 @@
  * (set of operations that took effect, value) is visited only once. Open operations may take effect
  * at any time after their call, or never:
  * - an open write whose value no operation saw is left out: it can always take effect last;
- * - open deletes are equivalent, so they are used in the order of their calls;
+ * - an open write takes effect only right before an operation that sees it: anywhere else it can be left out;
+ * - open writes that do the same (deletes, repetitions of a put) are used in the order of their calls;
  * - an open write that expires counts as an open delete too.
  * A value is not overwritten while an operation must still see it, unless a repetition of its write
  * can bring it back. A value that expires reads as absent from some time on. Between the earliest and
@@ -14,7 +15,7 @@
  */
 
 import { CheckFailed } from "../cluster/view.js";
-import type { Record, Value } from "../history.js";
+import type { Operation, Record, Value } from "../history.js";
 
 const NAME = "linearizability";
 /** The search gives up when the memo has more pairs; the histories of a run need some thousands. */
@@ -120,6 +121,15 @@ function blank(record: Record | undefined, number: number, isReturn: boolean): N
   return { record, number, isReturn, match: undefined, previous: undefined, next: undefined };
 }
 
+function isOpen(call: Node): boolean {
+  return call.match === undefined;
+}
+
+function isSameWrite(a: Operation, b: Operation): boolean {
+  if (a.kind === "cas") return b.kind === "cas" && a.expect === b.expect && a.value === b.value;
+  return a.kind === "put" ? b.kind === "put" && a.value === b.value : a.kind === b.kind;
+}
+
 function unlink(node: Node): void {
   (node.previous as Node).next = node.next;
   if (node.next !== undefined) node.next.previous = node.previous;
@@ -179,7 +189,6 @@ class Search {
   private value: Value = null;
   /** Remaining returns. When there are none, the other operations are open and need no effect. */
   private returnsLeft: number;
-  private readonly openDeletes: readonly number[];
   /** Number of completed operations, by the value they saw, that have not taken effect yet. */
   private readonly seers = new Map<Value, number>();
   /** Number of writes, by their value, that have not taken effect yet. */
@@ -200,33 +209,37 @@ class Search {
     this.effects = new Effects(ordered.length, closed.length);
     this.returnsLeft = closed.length;
     for (const record of ordered) this.count(record, 1);
-    this.openDeletes = ordered.flatMap((record, number) =>
-      record.outcome === undefined && record.operation.kind === "delete" ? [number] : [],
-    );
   }
 
   run(): boolean {
-    let node = this.head.next;
+    // Each state tries its completed operations first. Open ones that are spent early are missed by later reads,
+    // and the search would have to go back through the whole history for each.
+    let [node, triesOpen] = [this.head.next, false];
     while (this.returnsLeft > 0) {
       if (node !== undefined && !node.isReturn) {
-        node = this.tryEffect(node) ? this.head.next : node.next;
+        if (isOpen(node) === triesOpen && this.tryEffect(node)) [node, triesOpen] = [this.head.next, false];
+        else node = node.next;
+        continue;
+      }
+      if (!triesOpen) {
+        [node, triesOpen] = [this.head.next, true];
         continue;
       }
       const last = this.stack.pop();
       if (last === undefined) return false;
       this.undo(last.node, last.value);
-      node = last.node.next;
+      [node, triesOpen] = [last.node.next, isOpen(last.node)];
     }
     return true;
   }
 
   private tryEffect(node: Node): boolean {
     const record = node.record as Record;
-    if (!this.isNextOpenDelete(node) || !this.matters(node.number)) return false;
+    if (!this.matters(node.number)) return false;
     const after = step(this.value, record, this.expiries);
     if (after === undefined || this.hidesSeen(record, after.value)) return false;
     // An open operation that changes nothing can as well never take effect.
-    if (node.match === undefined && after.value === this.value) return false;
+    if (isOpen(node) && (after.value === this.value || !this.isNeeded(node, after.value))) return false;
     this.effects.set(node.number, 1);
     const pair = `${this.effects.text(this.matters)}=${after.value}`;
     if (this.memo.has(pair)) {
@@ -274,10 +287,18 @@ class Search {
     return (this.seers.get(this.value) ?? 0) > own;
   }
 
-  private isNextOpenDelete(node: Node): boolean {
-    const { outcome, operation } = node.record as Record;
-    if (outcome !== undefined || operation.kind !== "delete") return true;
-    return this.openDeletes.find((number) => !this.effects.has(number)) === node.number;
+  /** Returns whether an operation that can follow sees `after`, and no older open write does the same as `node`. */
+  private isNeeded(node: Node, after: Value): boolean {
+    let [isOlder, isSeen] = [true, false];
+    for (let other = this.head.next; other !== undefined && !other.isReturn; other = other.next) {
+      const { operation, outcome } = other.record as Record;
+      if (other === node) isOlder = false;
+      else if (outcome !== undefined) {
+        isSeen ||= (operation.kind === "get" || operation.kind === "cas") && outcome.seen === after;
+      } else if (isOlder && isSameWrite(operation, (node.record as Record).operation)) return false;
+      else isSeen ||= operation.kind === "cas" && operation.expect === after;
+    }
+    return isSeen;
   }
 
   private undo(node: Node, value: Value): void {

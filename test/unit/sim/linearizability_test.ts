@@ -178,4 +178,22 @@ test("a value expires neither early nor late, and takes no later value with it",
   assert.not.ok(isLegal([50, 51, swap, saw(null, true)]));
 });
 
+test("open deletes and repeated puts that only the last reads need do not exhaust the search", () => {
+  const [deletes, puts] = [300, 10_000];
+  const at = (us: number, operation: Operation, outcome?: Outcome): Record => ({
+    ...(historyOf([[us, us + 1, operation, DONE]])[0] as Record),
+    outcome,
+    returnedUs: outcome === undefined ? Number.POSITIVE_INFINITY : us + 1,
+  });
+  const records = Array.from({ length: deletes }, () => at(0, { kind: "delete" }));
+  const late = Array.from({ length: 30 }, (_, i) => `late${i % 5}`);
+  for (const value of late) records.push(at(0, { kind: "put", value }));
+  for (let i = 1; i <= puts; i++) {
+    records.push(at(10 * i, { kind: "put", value: `v${i}` }, DONE));
+    if (i > puts - deletes) records.push(at(10 * i + 5, { kind: "get" }, saw(null)));
+  }
+  for (const [i, value] of late.entries()) records.push(at(10 * (puts + i + 1), { kind: "get" }, saw(value)));
+  assert.ok(isLinearizable("k", records));
+});
+
 test.run();
