@@ -20,6 +20,7 @@ test("every wait has a cause and ends in time, and the seeds have each case", as
 });
 
 for (const [seed, rule] of [
+  [81, "a reader does not wait for a lock that is gone, whose rollback has left no record at the primary"],
   [485, "getForUpdate calls that are made together share their timeoutMs"],
   [734, "no request waits behind a lock that has expired"],
   [1500, "a writer that gives up opens a shared lock to readers again"],

@@ -31,6 +31,8 @@ export interface ReadVerdict {
 }
 
 const ROLLED_BACK: TxnStatus = { kind: "rolledBack", isFinal: true };
+/** The prewrite of a primary usually follows those of its secondaries at once. So many waits for it, of at most ms. */
+const PRIMARY_WAITS = { count: 4, mostMs: 16 };
 
 export class LockResolver {
   readonly #context: TxnClientContext;
@@ -99,10 +101,10 @@ export class LockResolver {
     return status;
   }
 
-  /** Asks the primary until the status is known or the lock has expired. */
+  /** Asks the primary. While that has neither lock nor record, the transaction lives as long as `lock`. */
   async #ask(lock: LockView, callerTs: bigint, forceSyncCommit: boolean, op: Backoffer): Promise<TxnStatus> {
     let rollbackIfNotExist = false;
-    for (;;) {
+    for (let waits = 0; ; waits++) {
       const nowTs = lock.ttlMs === 0n ? TS_MAX : await this.#context.timestamp(op);
       const body = {
         primaryKey: lock.primary,
@@ -121,9 +123,14 @@ export class LockResolver {
       if (error.primaryMismatch !== null && lock.isPessimistic) return NOT_LOCKED;
       if (error.txnNotFound === null) throw errorOf(error, lock.startTs, mode);
       const leftMs = remainingMs(lock.startTs, lock.ttlMs, nowTs);
-      if (leftMs < 0) rollbackIfNotExist = true;
-      else if (lock.isPessimistic) return alive(leftMs);
-      else await op.wait("txnNotFound", `transaction ${lock.startTs} has no primary lock yet`);
+      if (leftMs < 0) {
+        rollbackIfNotExist = true;
+        continue;
+      }
+      // The caller must look at its key again, whose lock may be gone. The primary may never tell: a rollback leaves
+      // no record where another commit has its timestamp, and a later rollback of the key removes that record.
+      if (lock.isPessimistic || waits >= PRIMARY_WAITS.count) return alive(leftMs);
+      await op.wait("txnNotFound", `transaction ${lock.startTs} has no primary lock yet`, 0, PRIMARY_WAITS.mostMs);
     }
   }
 
