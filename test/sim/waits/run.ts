@@ -154,7 +154,8 @@ export class WaitsRun {
     nemesis.start();
     await this.runUntil(options.safetyUs);
     this.trace.line(loop.nowUs, "sim", "heal");
-    nemesis.heal();
+    // As an event, so that its promises settle before another machine's turn begins.
+    loop.after(0, () => nemesis.heal());
     await this.runUntil(SETTLE_US);
     this.calmFromUs = loop.nowUs;
   }
