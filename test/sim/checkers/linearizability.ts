@@ -238,7 +238,7 @@ class Search {
     if (!this.matters(node.number)) return false;
     const after = step(this.value, record, this.expiries);
     if (after === undefined || this.hidesSeen(record, after.value)) return false;
-    // An open operation that changes nothing can as well never take effect.
+    // An open operation may never take effect. So it is tried only where it changes the value and that is needed.
     if (isOpen(node) && (after.value === this.value || !this.isNeeded(node, after.value))) return false;
     this.effects.set(node.number, 1);
     const pair = `${this.effects.text(this.matters)}=${after.value}`;

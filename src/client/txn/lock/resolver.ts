@@ -31,7 +31,7 @@ export interface ReadVerdict {
 }
 
 const ROLLED_BACK: TxnStatus = { kind: "rolledBack", isFinal: true };
-/** The prewrite of a primary usually follows those of its secondaries at once. So many waits for it, of at most ms. */
+/** How often and how long a reader waits for a primary's lock, which usually comes right after the secondaries'. */
 const PRIMARY_WAITS = { count: 4, mostMs: 16 };
 
 export class LockResolver {
