@@ -13,6 +13,7 @@ export {
 } from "./rpc/batch_commands";
 export { columnsDecode } from "./store/columns";
 export { crc64Pairs } from "./format/crc";
+export { exportBlock } from "./tools/export_block";
 export { keyAppendTs } from "./format/key";
 export { memcomparableEncode } from "./format/memcomparable";
 export { mvccPoint, mvccScan } from "./store/mvcc_scan";

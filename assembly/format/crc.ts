@@ -56,6 +56,11 @@ function update(crc: u64, from: usize, length: usize): u64 {
   return crc;
 }
 
+/** Returns the CRC of `length` bytes. */
+export function crc64Of(from: usize, length: usize): u64 {
+  return ~update(~(<u64>0), from, length);
+}
+
 /**
  * XORs the CRCs of key · value of `count` pairs and sums their lengths; the two u64 go to `result`
  * (8-byte aligned, 16 bytes). Returns count.

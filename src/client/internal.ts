@@ -31,7 +31,13 @@ export {
 export { openTls, tlsOptionOf } from "./tls.js";
 export { connectTxnAdmin, type TxnAdmin, txnAdminOver } from "./txn/admin.js";
 export { secondsLeft } from "./txn/expiry.js";
-export { type PairWithExpiry, pagesWithExpiry, scanWithExpiry } from "./txn/expiry_scan.js";
+export {
+  type ExportPage,
+  exportPages,
+  type PairWithExpiry,
+  pagesWithExpiry,
+  scanWithExpiry,
+} from "./txn/expiry_scan.js";
 export type { GcLocksResult } from "./txn/lock/gc_locks.js";
 export type { LockView } from "./txn/lock/view.js";
 export { KeyLatches, type KeySpan } from "./txn/order/latches.js";

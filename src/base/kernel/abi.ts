@@ -5,3 +5,4 @@ export * from "../../../assembly/store/columns_abi.js";
 export * from "../../../assembly/store/mvcc_abi.js";
 export * from "../../../assembly/store/raft_abi.js";
 export * from "../../../assembly/store/txn_abi.js";
+export * from "../../../assembly/tools/export_block_abi.js";

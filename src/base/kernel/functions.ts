@@ -37,6 +37,7 @@ export interface KernelFunctions {
   ): number;
   columnsDecode(rows: number, count: number, columns: number, columnCount: number, out: number, outEnd: number): number;
   crc64Pairs(keys: number, values: number, count: number, result: number): number;
+  exportBlock(from: number, end: number, prefixLength: number, out: number, outEnd: number, result: number): number;
   mvccPoint(params: number): number;
   mvccScan(params: number): number;
   pairsEncode(rows: number, count: number, out: number, outEnd: number): number;
@@ -61,6 +62,7 @@ export const KERNEL_NAMES = [
   "batchCommandsPlan",
   "columnsDecode",
   "crc64Pairs",
+  "exportBlock",
   "keyAppendTs",
   "memcomparableEncode",
   "mvccPoint",

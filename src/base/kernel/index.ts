@@ -18,6 +18,7 @@ export { columnsDecode } from "./columns.js";
 export { crc64Pairs } from "./crc.js";
 export { checksumWith } from "./crc_pairs.js";
 export { crc64 } from "./crc_single.js";
+export { type ExportBlock, exportBlock } from "./export_block.js";
 export { KERNEL_NAMES, type KernelFunctions, type KernelName } from "./functions.js";
 export type { Kernels } from "./kernels.js";
 export { type KeyPrefix, keyAppendTs } from "./key.js";

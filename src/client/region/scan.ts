@@ -8,6 +8,7 @@ import { ABOVE_ALL_KEYS } from "../options/client.js";
 import type { AnswerSizes } from "./answer_sizes.js";
 import type { Backoffer } from "./backoff.js";
 import type { CachedRegion } from "./cache.js";
+import { type EncodedPairs, encodedPairsOf } from "./encoded_pairs.js";
 import { earlierEnd, type RegionLocator } from "./locator.js";
 import { RELOAD } from "./request.js";
 
@@ -32,6 +33,8 @@ export interface Page {
   readonly lastKey: Uint8Array | undefined;
   /** Stands for pairs that the store has summed instead of sending them. */
   readonly sum?: kvrpcpb.ScanSum;
+  /** Stands for the pairs, if the scan has asked for that and the store has agreed. */
+  readonly encoded?: EncodedPairs;
 }
 
 export type PagePair = Pick<kvrpcpb.KvPair, "key" | "value"> & Partial<Pick<kvrpcpb.KvPair, "commitTs" | "expiresTs">>;
@@ -66,15 +69,22 @@ export async function* pairsOf<P>(pages: AsyncIterable<readonly P[]>): AsyncGene
 
 /** Yields the pairs of a range from its start, at most `limit`. */
 export function scanForward(plan: ScanPlan, deps: ScanDeps): AsyncGenerator<PagePair, void> {
-  return pairsOf(pagesForward(plan, deps));
+  return pairsOf(pagesForward(plan, deps, pairsIn));
 }
 
 /** Yields the same in pages; with `reverse` from the end of the range. */
 export function scanPages(plan: ScanPlan, deps: ScanDeps, reverse: boolean): ScanPages {
-  return reverse ? pagesBackward(plan, deps) : pagesForward(plan, deps);
+  return reverse ? pagesBackward(plan, deps) : pagesForward(plan, deps, pairsIn);
 }
 
-async function* pagesForward(plan: ScanPlan, deps: ScanDeps): ScanPages {
+const pairsIn = (page: Page): Page["pairs"] => page.pairs;
+
+/** Yields what `take` makes of each page, from the start of the range. */
+export async function* pagesForward<T>(
+  plan: ScanPlan,
+  deps: ScanDeps,
+  take: (page: Page) => T,
+): AsyncGenerator<T, void> {
   const { end } = plan.range;
   let { start } = plan.range;
   let left = plan.limit;
@@ -87,8 +97,8 @@ async function* pagesForward(plan: ScanPlan, deps: ScanDeps): ScanPages {
     const page = await pageOf(part, Math.min(left, size), region, op, deps);
     if (page === RELOAD) continue;
     op = undefined;
-    yield page.pairs;
-    left -= page.sum ? Number(toBigInt(page.sum.totalKvs)) : page.pairs.length;
+    yield take(page);
+    left -= page.sum ? Number(toBigInt(page.sum.totalKvs)) : (page.encoded?.count ?? page.pairs.length);
     size = Math.min(2 * size, plan.pageSizeMax ?? size);
     if (page.lastKey !== undefined) start = nextKey(page.lastKey);
     else if (part.end.length === 0) return;
@@ -132,14 +142,27 @@ async function pageOf(
   const limit = deps.sizes?.fit(most) ?? most;
   const page = await deps.readPage(region, range, limit, op);
   if (page === RELOAD) return RELOAD;
+  const { encoded, pairs } = page;
   let bytes = 0;
-  for (const { key, value } of page.pairs) {
+  for (const { key, value } of pairs) {
     bytes += key.length + value.length;
-    if (!keyInRange(key, range.start, range.end))
-      throw op.error("RUTILE:Client:Protocol", "a scan returned a key outside its range");
+    checkInRange(key, range, op);
   }
-  if (page.pairs.length > 0) deps.sizes?.note(page.pairs.length, bytes);
+  if (pairs.length > 0) deps.sizes?.note(pairs.length, bytes);
+  if (encoded === undefined) return page;
+  checkInRange(encoded.firstKey, range, op);
+  checkInRange(encoded.lastKey, range, op);
+  deps.sizes?.note(encoded.count, encoded.bytes.length);
   return page;
+}
+
+function checkInRange(key: Uint8Array, { end, start }: WireRange, op: Backoffer): void {
+  if (!keyInRange(key, start, end)) throw op.error("RUTILE:Client:Protocol", "a scan returned a key outside its range");
+}
+
+export function encodedPage({ encodedPairs, isCut }: kvrpcpb.ScanResponse, limit: number): Page {
+  const encoded = encodedPairsOf(encodedPairs);
+  return { pairs: [], encoded, lastKey: isCut || encoded.count >= limit ? encoded.lastKey : undefined };
 }
 
 export function summedPage(sum: kvrpcpb.ScanSum): Page {

@@ -1,11 +1,13 @@
 /** Scans transactional pairs together with their expiries, for exports, backups and the dashboard. */
-import { assert } from "../../base/index.js";
+import { assert, EMPTY_BYTES } from "../../base/index.js";
 import { toBigInt } from "../../format/pb/index.js";
 import { toWireRange } from "../arguments.js";
 import { ANSWER_BYTES } from "../options/client.js";
-import { exportPlan, pairsOf, scanPages } from "../region/scan.js";
+import { decodedPairs } from "../region/encoded_pairs.js";
+import { exportPlan, pagesForward, pairsOf } from "../region/scan.js";
 import type { KeyRange } from "../types.js";
 import { type KeyReads, readViewOf } from "./key_reads.js";
+import type { ScanNeeds } from "./snapshot_reader.js";
 
 export interface PairWithExpiry {
   readonly key: Uint8Array;
@@ -15,29 +17,51 @@ export interface PairWithExpiry {
   readonly expiresTs: bigint;
 }
 
+export interface ExportPage {
+  /** The field `pairs` of a ScanResponse, if the store has sent it so. */
+  readonly encoded: Uint8Array | undefined;
+  /** Bytes before the user's part of each key in `encoded`. */
+  readonly prefixLength: number;
+  /** Decodes the pairs. Throws Protocol. */
+  pairs(): PairWithExpiry[];
+}
+
 /**
  * Yields the pairs of a range in key order, as a snapshot or a transaction without writes sees them. A store that
  * bounds its pages by bytes may put `boundedLimit` pairs into each.
  */
-export async function* pagesWithExpiry(
+export async function* exportPages(
   reads: KeyReads,
   range: KeyRange<Uint8Array>,
   pageSize: number,
-  boundedLimit = pageSize,
-): AsyncGenerator<PairWithExpiry[], void> {
+  needs: Pick<ScanNeeds, "boundedLimit" | "needEncoded" | "needExpiry">,
+): AsyncGenerator<ExportPage, void> {
   const { mode, newOp, own, reader } = readViewOf(reads);
   const plan = exportPlan(toWireRange(mode, range), pageSize);
   const isReadOnly = await own(plan.range, newOp(), (writes) => writes.isReadOnly);
   assert(isReadOnly, "no own write hides a stored pair");
-  const needs = { needExpiry: true, bytesMax: ANSWER_BYTES, boundedLimit };
-  const deps = (await reader(newOp())).scanDeps(false, false, newOp, needs);
-  for await (const page of scanPages(plan, deps, false)) {
-    yield page.map(({ expiresTs, key, value }) => ({
-      key: mode.fromWire(key),
-      value,
-      expiresTs: toBigInt(expiresTs ?? 0),
-    }));
-  }
+  const deps = (await reader(newOp())).scanDeps(false, false, newOp, { bytesMax: ANSWER_BYTES, ...needs });
+  const prefixLength = mode.toWire(EMPTY_BYTES).length;
+  yield* pagesForward(plan, deps, ({ encoded, pairs }) => ({
+    encoded: encoded?.bytes,
+    prefixLength,
+    pairs: () =>
+      (encoded === undefined ? pairs : decodedPairs(encoded.bytes)).map(({ expiresTs, key, value }) => ({
+        key: mode.fromWire(key),
+        value,
+        expiresTs: toBigInt(expiresTs ?? 0),
+      })),
+  }));
+}
+
+/** The same, decoded. */
+export async function* pagesWithExpiry(
+  reads: KeyReads,
+  range: KeyRange<Uint8Array>,
+  pageSize: number,
+): AsyncGenerator<PairWithExpiry[], void> {
+  const needs = { boundedLimit: pageSize, needExpiry: true };
+  for await (const page of exportPages(reads, range, pageSize, needs)) yield page.pairs();
 }
 
 /** The same, pair by pair. */

@@ -17,7 +17,15 @@ import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
 import { type ChunkLimit, type Keyed, sendChunks } from "../region/chunks.js";
 import { type Attempts, RELOAD } from "../region/request.js";
-import { lastOfFull, type Page, type PagePair, type ScanDeps, scanBounds, summedPage } from "../region/scan.js";
+import {
+  encodedPage,
+  lastOfFull,
+  type Page,
+  type PagePair,
+  type ScanDeps,
+  scanBounds,
+  summedPage,
+} from "../region/scan.js";
 import { freshAttempts, type TxnClientContext } from "./context.js";
 import { readDirect } from "./direct/calls.js";
 import { WriteConflictError } from "./errors.js";
@@ -37,7 +45,7 @@ const GET_LIMIT: ChunkLimit<Keyed> = {
 
 export type ScanNeeds = Pick<
   kvrpcpb.IScanRequest,
-  "needExpiry" | "needSum" | "needEstimate" | "bytesMax" | "boundedLimit"
+  "needExpiry" | "needSum" | "needEstimate" | "bytesMax" | "boundedLimit" | "needEncoded"
 >;
 type PageOptions = Pick<kvrpcpb.ScanRequest, "limit" | "keyOnly" | "reverse"> & ScanNeeds;
 
@@ -245,6 +253,7 @@ export class SnapshotReader {
         continue;
       }
       if (response.sum) return summedPage(response.sum);
+      if (response.encodedPairs.length > 0) return encodedPage(response, how.limit);
       const keys = response.pairs.map(({ error, key }) => error?.locked?.key ?? key);
       const pairs = await this.#unlockedPairs(response.pairs, how, op);
       return { pairs, lastKey: lastOfFull(keys, how.limit, response.isCut) };

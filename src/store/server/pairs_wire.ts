@@ -63,6 +63,18 @@ export function encodePairs(pairs: readonly TxnPair[], needCommitTs: boolean, ne
   return writer.finish();
 }
 
+/** Tag of `encoded_pairs` in ScanResponse. */
+const ENCODED_PAIRS_TAG = (1003 << 3) | 2;
+
+/** Returns the tag and the length that make the parts of a `pairs` field into the field `encoded_pairs`. */
+export function encodedPairsHead(parts: readonly Uint8Array[]): Uint8Array {
+  const length = parts.reduce((sum, part) => sum + part.length, 0);
+  const writer = new WireWriter(new Uint8Array(varintSize(ENCODED_PAIRS_TAG) + varintSize(length)));
+  writer.varint(ENCODED_PAIRS_TAG);
+  writer.varint(length);
+  return writer.finish();
+}
+
 function writePair(writer: WireWriter, key: Uint8Array, value: Uint8Array, size: number): void {
   const valueSize = bytesSize(value.length);
   if (size > valueSize) {

@@ -1,5 +1,6 @@
 /** Writes the pairs of a range into a file or a pipe. */
 import {
+  assert,
   EMPTY_BYTES,
   escapeControls,
   fromHex,
@@ -12,7 +13,8 @@ import {
 } from "../../base/index.js";
 import { GcTooEarlyError, type KeyRange } from "../../client/index.js";
 import { type Output, openOutput } from "../../engine/external_storage/index.js";
-import { type DataPair, type Encoder, FORMATS, type FormatName, isLargePair, type Totals } from "./format/index.js";
+import { type Batch, factsOf, firstKeyOf, isBlock } from "./batch.js";
+import { type Encoder, encodeBlock, FORMATS, type FormatName, type Totals } from "./format/index.js";
 import type { ProgressLine } from "./progress.js";
 import { ahead, type Reader } from "./sides.js";
 import { loadedTotals, NO_TOTALS, type SavedTotals, savedTotals, withPairs } from "./totals.js";
@@ -37,7 +39,7 @@ export interface ExportPlan {
   /** Identifies the export: only the same export resumes after a kill. */
   readonly identity: string;
   /** Returns the reader of the pairs; `saved`: the timestamp of an export that resumes. */
-  readonly open: (saved: bigint | undefined) => Promise<Reader>;
+  readonly open: (saved: bigint | undefined) => Promise<Reader<Batch>>;
   /** Returns the share of the range that lies before a key, if that is known. */
   readonly shareBefore: (key: Uint8Array) => number | undefined;
   readonly saveMs: number;
@@ -84,18 +86,25 @@ export async function exportPairs(plan: ExportPlan, open = openOutput): Promise<
  */
 async function* encodedBatches(
   plan: ExportPlan,
-  batches: AsyncIterable<readonly DataPair[]>,
-): AsyncGenerator<{ pairs: readonly DataPair[]; encoding: Promise<Uint8Array> }> {
+  batches: AsyncIterable<Batch>,
+): AsyncGenerator<{ batch: Batch; encoding: Promise<Uint8Array> }> {
   for await (const found of batches) {
     plan.signal?.throwIfAborted();
-    const hasEmptyKey = found[0]?.key.length === 0;
+    // The kernel makes no block with the empty key.
+    const hasEmptyKey = !isBlock(found) && found[0]?.key.length === 0;
     if (hasEmptyKey) plan.onEmptyKey?.();
-    const pairs = hasEmptyKey ? found.slice(1) : found;
-    if (pairs.length === 0) continue;
-    const encoding = Promise.resolve(encoderOf(plan).encode(pairs));
+    const batch = hasEmptyKey ? found.slice(1) : found;
+    if (firstKeyOf(batch) === undefined) continue;
+    const encoding = encode(plan, batch);
     encoding.catch(reportedElsewhere);
-    yield { pairs, encoding };
+    yield { batch, encoding };
   }
+}
+
+function encode(plan: ExportPlan, batch: Batch): Promise<Uint8Array> {
+  if (!isBlock(batch)) return Promise.resolve(encoderOf(plan).encode(batch));
+  assert(plan.format === "binary", "only a binary file is read in blocks");
+  return encodeBlock(batch, plan.isTxn === true);
 }
 
 async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promise<Exported> {
@@ -122,15 +131,16 @@ async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promis
   });
   if (saved === undefined) await output.write(encoder.head, state);
   const rest = next === undefined ? range : { ...range, start: next };
-  for await (const { encoding, pairs } of ahead(encodedBatches(plan, reader.read(rest)))) {
-    const last = pairs.at(-1) as DataPair;
-    totals = withPairs(totals, pairs);
+  const source = plan.format === "binary" ? (reader.inBlocks ?? reader) : reader;
+  for await (const { batch, encoding } of ahead(encodedBatches(plan, source.read(rest)))) {
+    const facts = factsOf(batch);
+    totals = withPairs(totals, batch);
     const bytes = await encoding;
-    hasExpiry ||= pairs.some(({ expires }) => expires > 0);
-    hasLargePair ||= pairs.some(isLargePair);
-    next = nextKey(last.key);
+    hasExpiry ||= facts.hasExpiry;
+    hasLargePair ||= facts.hasLargePair;
+    next = nextKey(facts.lastKey);
     await output.write(output.isTerminal ? utf8(escapeControls(utf8Decode(bytes), "\n")) : bytes, state);
-    progress.show(totals, () => plan.shareBefore(last.key));
+    progress.show(totals, () => plan.shareBefore(facts.lastKey));
   }
   return { totals, timestamp: reader.timestamp, hasExpiry, hasLargePair };
 }

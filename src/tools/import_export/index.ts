@@ -1,3 +1,4 @@
+export { type Batch, bytesOf, firstKeyOf } from "./batch.js";
 export { type Exported, type ExportPlan, exportPairs } from "./export.js";
 export {
   type ColumnChoice,

@@ -1,6 +1,7 @@
 /** The two sides of a cluster that data are read from and written to: raw pairs, and transactions. */
 
 import { MIB, reportedElsewhere, TikvError, ToolError } from "../../base/index.js";
+import { EXPORT_BLOCK_BYTES, EXPORT_BLOCK_PAIRS } from "../../base/kernel/index.js";
 import type {
   KeyRange,
   KvPair,
@@ -10,17 +11,20 @@ import type {
   TxnClient,
   TxnClientConfig,
 } from "../../client/index.js";
-import type { ExportScanner, PairWithTtl } from "../../client/internal.js";
+import type { ExportPage, ExportScanner, PairWithTtl } from "../../client/internal.js";
 import { expiresTsAfter, hasExpired, tsPhysical } from "../../format/codec/index.js";
+import { type Batch, blocksOf } from "./batch.js";
 import { type DataPair, EXPIRES_MAX } from "./format/index.js";
 
-export interface Reader {
+export interface Reader<B extends Batch = readonly DataPair[]> {
   /** The timestamp of the snapshot that is read; undefined for raw pairs, which have none. */
   readonly timestamp: bigint | undefined;
   /** Yields the pairs of a range in key order, in batches. */
-  read(range: KeyRange<Uint8Array>): AsyncIterable<readonly DataPair[]>;
+  read(range: KeyRange<Uint8Array>): AsyncIterable<B>;
   /** Of a reader that leaves pairs out, and so yields empty batches: the last key that it has looked at. */
   readonly passedKey?: () => Uint8Array | undefined;
+  /** Reads the same pairs for a binary file, where it can without an object for each. */
+  readonly inBlocks?: Reader<Batch>;
 }
 
 /** A value for a key, or its deletion. */
@@ -45,8 +49,8 @@ export interface Writer<P = DataPair> {
 }
 
 /** Pairs that are encoded together, and asked for in one request. */
-const BATCH_PAIRS = 1024;
-const BATCH_BYTES = MIB;
+const BATCH_PAIRS = EXPORT_BLOCK_PAIRS;
+const BATCH_BYTES = EXPORT_BLOCK_BYTES;
 /** Pairs of one request to a store that bounds its answer by bytes. */
 const BOUNDED_PAGE_PAIRS = 16 * BATCH_PAIRS;
 /** Most requests for TTLs under way. */
@@ -222,22 +226,29 @@ export function tsOfSeconds(expires: number): bigint {
   return expiresTsAfter(0n, BigInt(expires) * 1000n);
 }
 
+function batchesOfTxnPage(page: ExportPage): readonly DataPair[][] {
+  return batchesOfPage(
+    page.pairs().map(({ expiresTs, key, value }) => ({ key, value, expires: secondsOfTs(expiresTs) })),
+  );
+}
+
+/** A page that has met a lock is not encoded, nor is one of TiKV or of an older version. */
+function blocksOfTxnPage(page: ExportPage): readonly Batch[] {
+  return (page.encoded && blocksOf(page.encoded, page.prefixLength)) ?? batchesOfTxnPage(page);
+}
+
 /** Returns a reader of all pairs as of the snapshot's timestamp; without `keepsExpiry`, none expires. */
 export function txnReader(snapshot: Snapshot, keepsExpiry = true): Reader {
-  const read = async function* (range: KeyRange<Uint8Array>) {
-    const { pagesWithExpiry } = await import("../../client/internal.js");
-    // A page has several batches, and the store reads the next page meanwhile.
-    for await (const page of ahead(pagesWithExpiry(snapshot, range, BATCH_PAIRS, BOUNDED_PAGE_PAIRS))) {
-      yield* batchesOfPage(
-        page.map(({ expiresTs, key, value }) => ({
-          key,
-          value,
-          expires: keepsExpiry ? secondsOfTs(expiresTs) : 0,
-        })),
-      );
-    }
-  };
-  return { timestamp: snapshot.ts, read };
+  const readerOf = <B extends Batch>(needEncoded: boolean, cut: (page: ExportPage) => readonly B[]): Reader<B> => ({
+    timestamp: snapshot.ts,
+    async *read(range) {
+      const { exportPages } = await import("../../client/internal.js");
+      const needs = { boundedLimit: BOUNDED_PAGE_PAIRS, needEncoded, needExpiry: keepsExpiry };
+      // A page has several batches, and the store reads the next page meanwhile.
+      for await (const page of ahead(exportPages(snapshot, range, BATCH_PAIRS, needs))) yield* cut(page);
+    },
+  });
+  return { ...readerOf(false, batchesOfTxnPage), inBlocks: readerOf(true, blocksOfTxnPage) };
 }
 
 /**

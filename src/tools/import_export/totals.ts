@@ -1,30 +1,13 @@
 /** Sums of pairs, and how the command line shows them. */
-import { MIB, rethrowAssertion } from "../../base/index.js";
-import { checksumWith, crc64, loadKernels } from "../../base/kernel/index.js";
-import type { DataPair, Totals } from "./format/index.js";
+import { type Batch, bytesOf, checksumOf, isBlock } from "./batch.js";
+import type { Totals } from "./format/index.js";
 
 export const NO_TOTALS: Totals = { pairs: 0, bytes: 0, checksum: 0n };
 
-type Checksum = (pairs: readonly DataPair[]) => bigint;
-let checksumOf: Checksum | undefined;
-
-function loadChecksum(): Checksum {
-  try {
-    return checksumWith(loadKernels({ memoryBytes: 4 * MIB }));
-  } catch (error) {
-    rethrowAssertion(error);
-    // Only stores need WebAssembly.
-    return (pairs) => pairs.reduce((sum, { key, value }) => sum ^ crc64(key, value), 0n);
-  }
-}
-
 /** Returns the totals with more pairs in them. */
-export function withPairs(totals: Totals, pairs: readonly DataPair[]): Totals {
-  let { bytes } = totals;
-  for (const { key, value } of pairs) bytes += key.length + value.length;
-  checksumOf ??= loadChecksum();
-  const checksum = totals.checksum ^ checksumOf(pairs);
-  return { pairs: totals.pairs + pairs.length, bytes, checksum };
+export function withPairs(totals: Totals, batch: Batch): Totals {
+  const { checksum, pairs } = isBlock(batch) ? batch : { pairs: batch.length, checksum: checksumOf(batch) };
+  return { pairs: totals.pairs + pairs, bytes: totals.bytes + bytesOf(batch), checksum: totals.checksum ^ checksum };
 }
 
 /** Totals as JSON keeps them. */

@@ -12,6 +12,7 @@ import {
 import { batchCommandsCollect, batchCommandsDecode, batchCommandsEncode, batchCommandsPlan } from "./batch_commands.js";
 import { columnsDecode } from "./columns.js";
 import { crc64Pairs } from "./crc.js";
+import { exportBlock } from "./export_block.js";
 import { keyAppendTs } from "./key.js";
 import { memcomparableEncode } from "./memcomparable.js";
 import { mvccPoint, mvccScan } from "./mvcc_scan.js";
@@ -49,6 +50,7 @@ function bindTwins(memory: LinearMemory): KernelFunctions {
     crc64Pairs: crc64Pairs.bind(undefined, memory),
     keyAppendTs: keyAppendTs.bind(undefined, memory),
     memcomparableEncode: memcomparableEncode.bind(undefined, memory),
+    exportBlock: exportBlock.bind(undefined, memory),
     mvccPoint: mvccPoint.bind(undefined, memory),
     mvccScan: mvccScan.bind(undefined, memory),
     pairsEncode: pairsEncode.bind(undefined, memory),

@@ -99,6 +99,7 @@ export class DirectCalls {
         sampleStep: 0,
         bytesMax,
         boundedLimit: 0,
+        needEncoded: false,
       };
       return admit(SCAN, () =>
         answered(SCAN.run(this.context, request, caller), (read) =>

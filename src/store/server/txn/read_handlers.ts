@@ -8,7 +8,7 @@ import { keyFromRaw, keyToRaw } from "../../../format/codec/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../format/pb/index.js";
 import { EncodedRows, type GetResult, inSlices, SummedRows, type TxnPair, type TxnReply } from "../../storage/index.js";
 import type { MvccInfo } from "../../txn/index.js";
-import { encodePairs } from "../pairs_wire.js";
+import { encodedPairsHead, encodePairs } from "../pairs_wire.js";
 import { type Answer, answered, EncodedResponse } from "../rpc.js";
 import { txnContext } from "./context.js";
 import { keyErrorToProto, lockInfoToProto } from "./key_error.js";
@@ -131,8 +131,12 @@ export async function kvScan(
       : checksumOf(storage, summed, reply.value, limit));
     if (sum !== undefined) return { sum };
   }
-  if (encoder?.isCut === true) first.parts.push(IS_CUT);
-  return encodedPairs(call, reply.value, { needCommitTs: false, needExpiry }, first.parts);
+  const isCut = encoder?.isCut === true ? [IS_CUT] : [];
+  if (!request.needEncoded || reply.value.some((pair) => "error" in pair))
+    return encodedPairs(call, reply.value, { needCommitTs: false, needExpiry }, [...first.parts, ...isCut]);
+  const rest = await inSlices(storage.jobs, reply.value, (part) => encodePairs(part, false, needExpiry));
+  const parts = [...first.parts, ...rest];
+  return new EncodedResponse(Buffer.concat([...isCut, encodedPairsHead(parts), ...parts]));
 }
 
 export async function kvScanLock(call: TxnCall, request: kvrpcpb.ScanLockRequest): Promise<kvrpcpb.IScanLockResponse> {

@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { fromHex, ToolError, toHex } from "../../../base/index.js";
 import type { BackupLocation, Output } from "../../../engine/external_storage/index.js";
 import {
+  type Batch,
   type ExportPlan,
   exportPairs,
   type ProgressLine,
@@ -42,7 +43,7 @@ export async function copyPart(run: Copying, part: NamedPart, at: bigint): Promi
     return journal.record(done);
   };
   await readingPart(access, part, { at, leaveOut: (what) => void leftOut.add(what) }, async (all) => {
-    const write = (reader: Reader, fileOptions: FileOptions): Promise<BackupFile> =>
+    const write = (reader: Reader<Batch>, fileOptions: FileOptions): Promise<BackupFile> =>
       writeFile(run, part, done.files, { open: async () => reader, ...fileOptions });
     // No file that has saved its own progress has this identity.
     const atOnce = { identity: "", saveMs: Infinity };
@@ -50,7 +51,7 @@ export async function copyPart(run: Copying, part: NamedPart, at: bigint): Promi
     if (part.kind === "etcd") return record(await write(all, { signal, ...atOnce }), undefined);
     if (saveMs !== undefined && start.length === 0)
       return record(await write(all, { identity: `${at}`, saveMs, signal }), undefined);
-    for (const pieces = new PartCutter(all, start, signal); pieces.next !== undefined; ) {
+    for (const pieces = new PartCutter(all.inBlocks ?? all, start, signal); pieces.next !== undefined; ) {
       signal?.throwIfAborted();
       const found = await pieces.take(run.pieceMs());
       const isEmptyPart = pieces.next === undefined && done.files.length === 0;

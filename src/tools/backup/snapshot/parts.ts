@@ -5,6 +5,7 @@ import type { ApiVersionName, KeyRange, RawClient, RawClientConfig } from "../..
 import { FOR_BACKUPS } from "../../../client/internal.js";
 import type { PdClient } from "../../../pd_client/index.js";
 import {
+  type Batch,
   hasRecords,
   type KeyChange,
   type Reader,
@@ -133,11 +134,11 @@ function afterEmptyKey(reader: Reader): Reader {
   };
 }
 
-function tidbReader(reader: Reader): Reader {
+function tidbReader<B extends Batch>(reader: Reader<B>): Reader<B> {
   const read = async function* (range: KeyRange<Uint8Array>) {
     for (const prefix of TIDB_PREFIXES) yield* reader.read({ ...range, prefix });
   };
-  return { timestamp: reader.timestamp, read };
+  return { timestamp: reader.timestamp, read, ...(reader.inBlocks && { inBlocks: tidbReader(reader.inBlocks) }) };
 }
 
 /** Runs `work` with a writer of a part. */

@@ -3,7 +3,7 @@
  * midway, and a finished piece is never read again.
  */
 import { MIB, nextKey } from "../../../base/index.js";
-import type { DataPair, Reader } from "../../import_export/index.js";
+import { type Batch, bytesOf, firstKeyOf, type Reader } from "../../import_export/index.js";
 
 /** A small store stays in one file, however slow the machine is. */
 const PIECE_BYTES_MIN = MIB;
@@ -22,12 +22,12 @@ export function pieceMs(runMs: number, leastMs: number): number {
 export class PartCutter {
   /** All keys before it are handed out; undefined at the end of the part. */
   next: Uint8Array | undefined;
-  private readonly batches: AsyncIterator<readonly DataPair[]>;
+  private readonly batches: AsyncIterator<Batch>;
   /** Read, and not handed out yet. */
-  private held: readonly DataPair[] = [];
+  private held: Batch = [];
 
   constructor(
-    private readonly reader: Reader,
+    private readonly reader: Reader<Batch>,
     start: Uint8Array,
     private readonly signal: AbortSignal | undefined,
   ) {
@@ -36,13 +36,13 @@ export class PartCutter {
   }
 
   /** Returns the next piece, or undefined if it has no pairs. It must be read to its end. */
-  async take(ms: number): Promise<Reader | undefined> {
+  async take(ms: number): Promise<Reader<Batch> | undefined> {
     const endMs = performance.now() + ms;
     const isOver = (isLongEnough: boolean): boolean =>
       this.signal?.aborted === true || (isLongEnough && performance.now() >= endMs);
     // In API V1, the reader of raw pairs may pass all that transactions have stored, and find nothing.
-    while (this.held.length === 0) {
-      if (!(await this.advance()) || (this.held.length === 0 && isOver(true))) return undefined;
+    while (this.holdsNothing()) {
+      if (!(await this.advance()) || (this.holdsNothing() && isOver(true))) return undefined;
     }
     return { timestamp: this.reader.timestamp, read: () => this.until(isOver) };
   }
@@ -50,10 +50,14 @@ export class PartCutter {
   private async *until(isOver: (isLongEnough: boolean) => boolean) {
     let bytes = 0;
     do {
-      for (const { key, value } of this.held) bytes += key.length + value.length;
+      bytes += bytesOf(this.held);
       yield this.held;
       // Reading on first keeps a part from ending with an empty file.
-    } while ((await this.advance()) && !isOver(bytes >= PIECE_BYTES_MIN || this.held.length === 0));
+    } while ((await this.advance()) && !isOver(bytes >= PIECE_BYTES_MIN || this.holdsNothing()));
+  }
+
+  private holdsNothing(): boolean {
+    return firstKeyOf(this.held) === undefined;
   }
 
   /** Reads a batch in place of the one that is held. Returns false at the end of the part. */
@@ -62,7 +66,7 @@ export class PartCutter {
     this.held = done === true ? [] : value;
     const passed = this.reader.passedKey?.();
     if (done === true) this.next = undefined;
-    else this.next = this.held[0]?.key ?? (passed === undefined ? this.next : nextKey(passed));
+    else this.next = firstKeyOf(this.held) ?? (passed === undefined ? this.next : nextKey(passed));
     return done !== true;
   }
 }

@@ -6,6 +6,7 @@
 import { promisify } from "node:util";
 import { crc32, deflateRaw, inflateRaw, type ZlibOptions } from "node:zlib";
 import { concatBytes, GIB, KIB, MIB, rethrowAssertion, utf8 } from "../../../base/index.js";
+import { type ExportBlock, EXPORT_PAIR_HEAD_BYTES as PAIR_HEAD_BYTES } from "../../../base/kernel/index.js";
 import { ExactReader } from "../../../engine/external_storage/index.js";
 import {
   DataError,
@@ -24,8 +25,6 @@ const HEAD = concatBytes(MAGIC, Uint8Array.of(FORMAT_NUMBER));
 const BLOCK_HEAD_BYTES = 16;
 const CHECKED_HEAD_BYTES = 12;
 const TOTALS_BYTES = 24;
-/** Two lengths and an expiry time. */
-const PAIR_HEAD_BYTES = 16;
 /** Follows the pairs of a block if they are transactional. Version 0.1.0 does not look there. */
 const TXN_MARK = 1;
 /** A larger block is stored without compression: so a small file cannot claim much memory. */
@@ -60,7 +59,8 @@ async function blockOf(content: Uint8Array, pairs: number, isLarge = false): Pro
   return concatBytes(head, stored);
 }
 
-function contentOf(pairs: readonly DataPair[], isTxn: boolean): Uint8Array {
+/** Returns a block before its compression. */
+export function contentOf(pairs: readonly DataPair[], isTxn: boolean): Uint8Array {
   let length = isTxn ? 1 : 0;
   for (const { key, value } of pairs) length += PAIR_HEAD_BYTES + key.length + value.length;
   const content = Buffer.allocUnsafe(length);
@@ -75,6 +75,11 @@ function contentOf(pairs: readonly DataPair[], isTxn: boolean): Uint8Array {
   }
   if (isTxn) content[at] = TXN_MARK;
   return content;
+}
+
+/** Returns what the binary encoder returns for the same pairs. */
+export function encodeBlock({ content, pairs }: ExportBlock, isTxn: boolean): Promise<Uint8Array> {
+  return blockOf(isTxn ? concatBytes(content, Uint8Array.of(TXN_MARK)) : content, pairs);
 }
 
 function totalsContent({ bytes, checksum, pairs }: Totals): Uint8Array {
