@@ -6,7 +6,7 @@ import { reapedSeconds, secondsBySession } from "./cpu.js";
 import type { Job } from "./jobs.js";
 import { nameOf } from "./runs.js";
 import { injectStalls } from "./stalls.js";
-import { type Cost, sumOf } from "./times.js";
+import { type Cost, limitMsOf, sumOf } from "./times.js";
 
 /** `eventually` gives up this long before a run is ended, and says what it waited for. */
 const LAST_WORDS_MS = 5000;
@@ -89,7 +89,7 @@ function start(job: Job, timeoutMs: number, { title, nodes }: ExecuteOptions) {
 
 export function execute(job: Job, options: ExecuteOptions): Promise<Outcome> {
   const startMs = performance.now();
-  const timeoutMs = Math.min(2, job.length) * Math.max(...job.map(({ file }) => file.timeoutMs));
+  const timeoutMs = Math.min(2, job.length) * Math.max(...job.map(limitMsOf));
   // Other children of the runner, such as builds, count for no job.
   if (sampledCpu.size === 0) takeReaped();
   const child = start(job, timeoutMs, options);

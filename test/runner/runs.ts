@@ -5,7 +5,7 @@
  *   @variants NAME=a,b,c   a run for each value of an environment variable; the gate takes the first
  *   @quick NAME=value      what the gate runs it with, in place of the variants
  *   @full                  it takes long, so the gate has it only if sets.ts names it
- *   @timeout SECONDS       limit of one run (default 300)
+ *   @timeout SECONDS       limit of one run (default 300); times.ts raises it for a run that is recorded as long
  *   @cluster               runs several servers, so few of these run at once
  *   @registry              talks to the package registry, and so keeps NODE_EXTRA_CA_CERTS
  *   @alone                 shares no process: it is slow, or measures or changes its process

@@ -16,6 +16,8 @@ export const RECORDED_PATH = join(ROOT, "test/runner/times.tsv");
 /** What this checkout has measured. It is kept apart, so that running tests changes no tracked file. */
 export const MEASURED_PATH = join(ROOT, "build/times.tsv");
 const UNKNOWN: Cost = { wall: 1, cpu: 1 };
+/** Beside other runs on a slow machine, a run can take four times its recorded time and be sound. */
+const SLOWDOWN_MAX = 6;
 
 export function readCosts(path: string): Costs {
   const text = existsSync(path) ? readFileSync(path, "utf8") : "";
@@ -43,6 +45,11 @@ export function recordedCostOf(run: Run): Cost | undefined {
 
 export function costOf(run: Run): Cost {
   return recordedCostOf(run) ?? UNKNOWN;
+}
+
+/** Returns how long a run may take: the limit of its file, or more if its recorded time is near that. */
+export function limitMsOf(run: Run): number {
+  return Math.max(run.file.timeoutMs, SLOWDOWN_MAX * 1000 * Math.ceil(recordedCostOf(run)?.wall ?? 0));
 }
 
 export function sumOf(costs: readonly Cost[]): Cost {

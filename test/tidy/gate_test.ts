@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { SAMPLED } from "../runner/pairwise.js";
 import { fullNameOf, matches, nameOf, type Run, TEST_FILES } from "../runner/runs.js";
 import { allRuns, GATE, NODES, PORTABLE, type SetName, setsUpTo } from "../runner/sets.js";
-import { type Cost, costOf, recordedCostOf, sumOf } from "../runner/times.js";
+import { type Cost, costOf, limitMsOf, recordedCostOf, sumOf } from "../runner/times.js";
 
 /** The recorded seconds with which 2 cores finish within 30 minutes, also at 0.6 of the recorded speed. */
 const GATE_MAX: Cost = { wall: 2700, cpu: 1550 };
@@ -40,6 +40,11 @@ test("the recorded times of the gate and of the full gate are within their budge
       assert.ok(over <= 0, `the ${name} is ${over} s over its ${key} time: make a test cheaper`);
     }
   }
+});
+
+test("every run has the limit of its file, and time for a machine that is five times slower", () => {
+  const hurried = SOAK.filter((run) => limitMsOf(run) < Math.max(run.file.timeoutMs, 5000 * costOf(run).wall));
+  assert.equal(hurried.map(fullNameOf), []);
 });
 
 test("every filter of a set matches a run", () => {
