@@ -27,7 +27,19 @@ export function seaweedPresent(): boolean {
   return requires("SeaweedFS (weed)", () => hasProgram("weed"));
 }
 
-export async function startSeaweed(): Promise<Seaweed> {
+/** SeaweedFS cannot take port 0, and another test may take one of its eight ports before it listens. */
+export async function startSeaweed(triesLeft = 3): Promise<Seaweed> {
+  try {
+    return await startOnFreePorts();
+  } catch (error) {
+    if (triesLeft > 1 && String(error).includes("address already in use")) return startSeaweed(triesLeft - 1);
+    // uvu drops what a `before` hook throws.
+    console.error(error);
+    throw error;
+  }
+}
+
+async function startOnFreePorts(): Promise<Seaweed> {
   const dir = tmpDir("seaweed");
   const credentials = [{ accessKey: KEYS.accessKey, secretKey: KEYS.secretAccessKey }];
   const identity = { name: "test", credentials, actions: ["Admin", "Read", "Write", "List"] };
@@ -55,7 +67,8 @@ export async function startSeaweed(): Promise<Seaweed> {
   const client = new AwsClient({ accessKeyId, secretAccessKey, service: "s3", retries: 0 });
   const send: Seaweed["fetch"] = (path, init) => client.fetch(`${endpoint}/${BUCKET}${path}`, init);
   await eventually("SeaweedFS stores an object", async () => {
-    if (child.exitCode !== null) throw new Error(`SeaweedFS has ended: ${log}`);
+    // The end of its log arrives after its exit.
+    if (child.exitCode !== null) throw await ended.then(() => new Error(`SeaweedFS has ended: ${log}`));
     await send("", { method: "PUT" }).catch(() => undefined);
     const body = "x".repeat(100_000);
     return (await send("/probe", { method: "PUT", body }).catch(() => undefined))?.ok;
