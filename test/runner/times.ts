@@ -16,7 +16,7 @@ export const RECORDED_PATH = join(ROOT, "test/runner/times.tsv");
 /** What this checkout has measured. It is kept apart, so that running tests changes no tracked file. */
 export const MEASURED_PATH = join(ROOT, "build/times.tsv");
 const UNKNOWN: Cost = { wall: 1, cpu: 1 };
-/** Beside other runs on a slow machine, a run can take four times its recorded time and be sound. */
+/** On a slow, busy machine a sound run takes up to four times its recorded time. The rest is a margin. */
 const SLOWDOWN_MAX = 6;
 
 export function readCosts(path: string): Costs {
