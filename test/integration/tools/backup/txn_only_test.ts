@@ -5,6 +5,8 @@
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @timeout 600
  */
+import { cpSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8Decode } from "../../../../src/base/index.js";
@@ -20,6 +22,7 @@ import { programOf } from "../../../support/procedures/old_builds.js";
 import { ANY_PORTS, Rutile, runRutile } from "../../../support/process/rutile.js";
 import { startRutile, THREE_STORES } from "../../../support/process/rutile_process.js";
 import { tmpDir } from "../../../support/tmp.js";
+import { ROOT } from "../../../tidy/sources.js";
 
 const binding = bindingOfEnvironment();
 const check = bindingPresent(binding) ? test : test.skip;
@@ -82,6 +85,20 @@ check("a stop, a kill and a reader keep the record; a raw write ends it, also ac
   await served(dir, "stop", async (pd) => {
     await findsRaw(pd);
     assert.match(await done("--pd", pd, "backup", tmpDir("backup")), /^raw-default\.bin +\S+ +1 /m);
+  });
+});
+
+check("a directory of version 0.6.0 keeps its values and its record, until a raw write", () => {
+  const dir = tmpDir("txn_only");
+  // The record names the numbers of the MANIFEST and OPTIONS files, so the fixture includes the latter.
+  cpSync(join(ROOT, "test/fixtures/start_0_6"), dir, { recursive: true });
+  return served(dir, "kill", async (pd) => {
+    const db = await open(`rutile://${pd}`, PATIENT);
+    for (const key of "abcdef") assert.ok((await db.text.get(key)) === key.repeat(MIB), key);
+    await db.close();
+    await isSpared(pd);
+    await writeRaw(pd, (raw) => raw.put("raw", "1"));
+    await findsRaw(pd);
   });
 });
 
