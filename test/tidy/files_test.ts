@@ -113,6 +113,11 @@ test("tests skip in one way", () => {
   assert.equal(skipping, ["test/support/requires.ts"]);
 });
 
+test("suites are set up in one way, which prints a failure", () => {
+  const hooked = filesBelow("test", ".ts").filter((path) => /\b(test|suite)\.before\(/.test(codeOf(path)));
+  assert.equal(hooked, ["test/support/set_up.ts"]);
+});
+
 test("sizes", () => {
   const lines = filesBelow("src", ".ts")
     .map((path) => ({ path, count: textOf(path).split("\n").length }))

@@ -15,13 +15,14 @@ import { NO_DEADLINES } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { ROOT } from "../../support/interop.js";
 import { seedsFrom, testPrng } from "../../support/seeds.js";
+import { setUp } from "../../support/set_up.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const NAMESPACES = [undefined, "a", "ab"];
 const KEYS = ["j", "k", "x::y"];
 
 let db: Client;
-test.before(async () => {
+setUp(test, async () => {
   db = await open(":memory:", NO_DEADLINES);
 });
 test.before.each(() => db.deleteRange({ prefix: ["keyv"] }));

@@ -11,6 +11,7 @@ import { type Manifest, verifiedBackup } from "../../../src/tools/backup/snapsho
 import { ProgressLine } from "../../../src/tools/import_export/progress.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { patientPd } from "../../support/pd/patient.js";
+import { setUp } from "../../support/set_up.js";
 import { tmpDir } from "../../support/tmp.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 
@@ -43,7 +44,7 @@ async function backUpSome(folder: string, batches: number, notes: string[] = [])
 
 const sums = ({ files }: Manifest) => files.map(({ checksum, name, pairs }) => [name, pairs, checksum]);
 
-test.before(async () => {
+setUp(test, async () => {
   started = await startTxnCluster({ config: V2 });
   endpoint = started.cluster.pdEndpoints[0] as string;
   const client = await connect(endpoint, { connectTimeoutMs: 60_000, timeoutMs: 120_000 });

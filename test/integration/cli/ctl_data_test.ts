@@ -13,6 +13,7 @@ import { eventually } from "../../support/eventually.js";
 import { runAsync } from "../../support/process/run_async.js";
 import { MAIN } from "../../support/process/rutile.js";
 import { type RutileProcess, startRutile } from "../../support/process/rutile_process.js";
+import { setUp } from "../../support/set_up.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const CONFIG = 'storage.api-version = 2\nstorage.enable-ttl = true\nlog.level = "warn"\n';
@@ -44,7 +45,7 @@ function summaryOf(line: string): string {
   return `${sums}, ${checksum}`;
 }
 
-test.before(async () => {
+setUp(test, async () => {
   node = await startRutile({ config: CONFIG });
   client = await RawClient.connect({ pdEndpoints: [node.ready.pd], apiVersion: "V2" });
 });

@@ -10,6 +10,7 @@ import { runCtl } from "../../support/client/ctl.js";
 import { eventually } from "../../support/eventually.js";
 import { ANY_PORTS } from "../../support/process/rutile.js";
 import { startRutile } from "../../support/process/rutile_process.js";
+import { setUp } from "../../support/set_up.js";
 import { TxnStage } from "../../support/txn/stage.js";
 
 const LIMIT_MS = 60_000;
@@ -39,7 +40,7 @@ interface Page {
 let stage: TxnStage;
 const ctl = (...args: string[]) => runCtl("--pd", stage.node.ready.pd, ...args);
 
-test.before(async () => {
+setUp(test, async () => {
   stage = await TxnStage.start(CONFIG);
 });
 test.after(() => stage.stop());

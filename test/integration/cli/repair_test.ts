@@ -25,6 +25,7 @@ import { QUICK } from "../../support/cluster_load.js";
 import { eventually } from "../../support/eventually.js";
 import { scrape } from "../../support/metrics/page.js";
 import { runRutile } from "../../support/process/rutile.js";
+import { setUp } from "../../support/set_up.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const dataDir = tmpDir("repair");
@@ -47,7 +48,7 @@ async function hashes(store: number, result: string): Promise<number> {
   return page.get(`tikv_raftstore_hash_total{type="verify",result="${result}"}`);
 }
 
-test.before(async () => {
+setUp(test, async () => {
   await cluster.start();
   await cluster.ready();
   await cluster.splitAt(keyFromRaw(utf8("m")));

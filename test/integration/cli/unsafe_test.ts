@@ -11,6 +11,7 @@ import { Cluster } from "../../../src/testing/index.js";
 import { QUICK } from "../../support/cluster_load.js";
 import { eventually } from "../../support/eventually.js";
 import { runRutile } from "../../support/process/rutile.js";
+import { setUp } from "../../support/set_up.js";
 
 const LIMIT_MS = 120_000;
 const cluster = new Cluster({ config: QUICK });
@@ -26,7 +27,7 @@ async function post(path: string, body: object): Promise<string> {
 
 const start = (body: object) => post("admin/unsafe/remove-failed-stores", body);
 
-test.before(async () => {
+setUp(test, async () => {
   await cluster.start();
   await cluster.ready();
 });

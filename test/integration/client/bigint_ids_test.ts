@@ -12,6 +12,7 @@ import { REAL_TIME } from "../../../src/client/real_time.js";
 import { RpcPool } from "../../../src/client/rpc/pool.js";
 import type { Cluster } from "../../../src/testing/index.js";
 import { NO_DEADLINES } from "../../support/client/cluster.js";
+import { setUp } from "../../support/set_up.js";
 import { startTxnCluster, text } from "../../support/txn/cluster.js";
 import { mustOk } from "../../support/txn/stage.js";
 
@@ -20,7 +21,7 @@ const START = new Uint8Array(0);
 
 let started: Awaited<ReturnType<typeof startTxnCluster>>;
 let raw: RawClient;
-test.before(async () => {
+setUp(test, async () => {
   started = await startTxnCluster();
   raw = await RawClient.connect({ pdEndpoints: started.cluster.pdEndpoints, ...NO_DEADLINES });
 });

@@ -11,6 +11,7 @@ import { type Client, connect, RawClient, TxnClient } from "../../../src/client/
 import { CALL_KINDS } from "../../../src/client/options/kinds.js";
 import { open as openKeys } from "../../../src/open/index.js";
 import { PATIENT, rejection } from "../../support/client/cluster.js";
+import { setUp } from "../../support/set_up.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 
 let started: Awaited<ReturnType<typeof startTxnCluster>>;
@@ -19,7 +20,7 @@ let opened: Client;
 let rawClient: RawClient;
 let txnClient: TxnClient;
 
-test.before(async () => {
+setUp(test, async () => {
   const config = { "storage.api-version": 2, "storage.enable-ttl": true };
   started = await startTxnCluster({ config });
   const { pdEndpoints } = started.cluster;

@@ -9,6 +9,7 @@ import * as assert from "uvu/assert";
 import { type Client, connect, RawClient, TxnClient } from "../../../src/client/index.js";
 import { PATIENT, rejection } from "../../support/client/cluster.js";
 import { KEY_MODES } from "../../support/key_modes.js";
+import { setUp } from "../../support/set_up.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 
 const logKey = (i: number): string => `log/${String(i).padStart(4, "0")}`;
@@ -18,7 +19,7 @@ for (const mode of ["V1", "V1TTL", "V2"] as const) {
   let client: Client;
   let pdEndpoints: readonly string[];
 
-  test.before(async () => {
+  setUp(test, async () => {
     started = await startTxnCluster({ config: KEY_MODES[mode] });
     ({ pdEndpoints } = started.cluster);
     client = await connect(pdEndpoints, PATIENT);

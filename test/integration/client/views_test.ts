@@ -8,12 +8,13 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type Client, connect, UndecodableError } from "../../../src/client/index.js";
 import { PATIENT, rejection } from "../../support/client/cluster.js";
+import { setUp } from "../../support/set_up.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 
 let started: Awaited<ReturnType<typeof startTxnCluster>>;
 let client: Client;
 
-test.before(async () => {
+setUp(test, async () => {
   const config = { "storage.api-version": 2, "storage.enable-ttl": true };
   started = await startTxnCluster({ config });
   client = await connect(started.cluster.pdEndpoints, PATIENT);

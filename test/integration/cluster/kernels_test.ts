@@ -9,6 +9,7 @@ import { Cluster } from "../../../src/testing/index.js";
 import { NO_DEADLINES } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { scrape } from "../../support/metrics/page.js";
+import { setUp } from "../../support/set_up.js";
 
 const STORES = [0, 1, 2];
 const KEYS = Array.from({ length: 64 }, (_, i) => `key/${String(i).padStart(2, "0")}`);
@@ -23,7 +24,7 @@ const cluster = new Cluster({
     "raftstore.raft-log-gc-tick-interval": "1h",
   },
 });
-test.before(async () => {
+setUp(test, async () => {
   await cluster.start();
   await cluster.ready();
 });

@@ -20,6 +20,7 @@ import { isRawWrite } from "../../../src/client/rpc/commands.js";
 import { Cluster } from "../../../src/testing/index.js";
 import { NO_DEADLINES, PATIENT, rejection } from "../../support/client/cluster.js";
 import { KEY_MODES } from "../../support/key_modes.js";
+import { setUp } from "../../support/set_up.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const KEY = "k";
@@ -101,7 +102,7 @@ function suiteOf(mode: keyof typeof KEY_MODES): { run(): void } {
     }
   };
 
-  test.before(async () => {
+  setUp(test, async () => {
     cluster = new Cluster({ stores: 3, mode: "processes", config: KEY_MODES[mode] });
     await cluster.start();
     await cluster.ready();

@@ -12,6 +12,7 @@ import { tsPhysical } from "../../../src/format/codec/index.js";
 import { type Client, connect, open } from "../../../src/open/index.js";
 import { NO_DEADLINES, PATIENT, rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
+import { setUp } from "../../support/set_up.js";
 import { FakeTimers } from "../../support/time/fake_timers.js";
 import { HeldClock } from "../../support/time/held_clock.js";
 import { startTxnCluster, Wire } from "../../support/txn/cluster.js";
@@ -22,7 +23,7 @@ const pdClock = new HeldClock();
 let started: Awaited<ReturnType<typeof startTxnCluster>>;
 let db: Client;
 
-test.before(async () => {
+setUp(test, async () => {
   started = await startTxnCluster({ nowMs: pdClock.nowMs });
   db = await open(started.cluster.pdEndpoints, OPTIONS);
 });

@@ -14,6 +14,7 @@ import { type OpenOptions, open } from "../../../src/open/index.js";
 import { NO_DEADLINES, rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { ANY_PORTS, ANY_STORE_PORTS, Rutile } from "../../support/process/rutile.js";
+import { setUp } from "../../support/set_up.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const FLAGS = {
@@ -70,7 +71,7 @@ function contentOf(dir: string): string[] {
 
 /** Where a store that fails to refuse would go. */
 let strangePd: Awaited<ReturnType<typeof serve>>;
-test.before(async () => {
+setUp(test, async () => {
   strangePd = await serve("pd", tmpDir("pd"));
 });
 test.after(() => strangePd.stop());

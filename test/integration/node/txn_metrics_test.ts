@@ -8,6 +8,7 @@ import { MIB, utf8, utf8Decode } from "../../../src/base/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../src/format/pb/index.js";
 import { eventually } from "../../support/eventually.js";
 import type { MetricsPage } from "../../support/metrics/page.js";
+import { setUp } from "../../support/set_up.js";
 import { BatchClient, unary } from "../../support/store/tikv_server.js";
 import { mustOk, TxnStage } from "../../support/txn/stage.js";
 
@@ -39,7 +40,7 @@ async function expectMoved(
 }
 
 let stage: TxnStage;
-test.before(async () => {
+setUp(test, async () => {
   stage = await TxnStage.start(CONFIG);
 });
 test.after(() => stage.stop());

@@ -17,6 +17,7 @@ import { Watches } from "../../../src/client/watch/watches.js";
 import { CommitUndeterminedError, connect, open, RawClient } from "../../../src/open/index.js";
 import { NO_DEADLINES, PATIENT, rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
+import { setUp } from "../../support/set_up.js";
 import { failure, startTxnCluster, Wire } from "../../support/txn/cluster.js";
 
 let started: Awaited<ReturnType<typeof startTxnCluster>>;
@@ -24,7 +25,7 @@ let db: Client;
 let others: Client[];
 let raw: Client;
 
-test.before(async () => {
+setUp(test, async () => {
   started = await startTxnCluster({ config: { "storage.api-version": 2 } });
   const opened = () => open(started.cluster.pdEndpoints, { ...PATIENT, ...NO_DEADLINES });
   db = await opened();

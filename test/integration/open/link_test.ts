@@ -20,6 +20,7 @@ import { eventually } from "../../support/eventually.js";
 import { historyOf, LONG, singleCalls } from "../../support/open/call_history.js";
 import { type RutileProcess, startRutile, THREE_STORES } from "../../support/process/rutile_process.js";
 import { seedOf } from "../../support/seeds.js";
+import { setUp } from "../../support/set_up.js";
 
 type Db = Client["text"];
 type Call = Parameters<StoreConn["call"]>;
@@ -45,7 +46,7 @@ async function connected(options: OpenOptions = {}): Promise<Db> {
   return client.text;
 }
 
-test.before(async () => {
+setUp(test, async () => {
   node = await startRutile(PLACES[PLACE]);
   [db, other] = [await connected(), await connected()];
 });

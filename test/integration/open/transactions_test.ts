@@ -3,11 +3,12 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type Client, open, type TextForm, type Transaction } from "../../../src/open/index.js";
 import { NO_DEADLINES, rejection } from "../../support/client/cluster.js";
+import { setUp } from "../../support/set_up.js";
 
 type Call = (txn: Transaction<TextForm>) => Promise<unknown>;
 
 let db: Client<TextForm>;
-test.before(async () => {
+setUp(test, async () => {
   db = (await open(":memory:", { ...NO_DEADLINES, lockWaitMs: Infinity })).text;
 });
 test.after(() => db.close());

@@ -19,13 +19,14 @@ import {
 } from "../../support/client/h2_frames.js";
 import { eventually } from "../../support/eventually.js";
 import { startTestPd, type TestPd } from "../../support/pd/embedded.js";
+import { setUp } from "../../support/set_up.js";
 
 const MEMBERS = "/pdpb.PD/GetMembers";
 const TSO = "/pdpb.PD/Tso";
 
 let pd: TestPd;
 
-test.before(async () => {
+setUp(test, async () => {
   pd = await startTestPd();
 });
 test.after(() => pd.stop());

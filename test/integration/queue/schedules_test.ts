@@ -4,6 +4,7 @@ import * as assert from "uvu/assert";
 import { type Client, type Job, type JsonForm, open } from "../../../src/open/index.js";
 import { NO_DEADLINES, PATIENT } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
+import { setUp } from "../../support/set_up.js";
 import { HeldClock } from "../../support/time/held_clock.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 import { gate, HOUR_MS, nowMsOf, reaches, refusalOf, upTo } from "./support.js";
@@ -13,7 +14,7 @@ let started: Awaited<ReturnType<typeof startTxnCluster>>;
 let clients: Client<JsonForm>[];
 let db: Client<JsonForm>;
 
-test.before(async () => {
+setUp(test, async () => {
   started = await startTxnCluster({ nowMs: clock.nowMs });
   const connect = async () => (await open(started.cluster.pdEndpoints, { ...PATIENT, ...NO_DEADLINES })).json;
   clients = await Promise.all(upTo(3).map(connect));

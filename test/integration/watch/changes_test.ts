@@ -5,6 +5,7 @@ import { utf8 } from "../../../src/base/index.js";
 import { type Client, connect, open, type TextForm } from "../../../src/open/index.js";
 import { NO_DEADLINES, PATIENT, rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
+import { setUp } from "../../support/set_up.js";
 import { HeldClock } from "../../support/time/held_clock.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 import { lineOf, lines, take } from "../../support/watch/changes.js";
@@ -25,7 +26,7 @@ const suites = KINDS.map(({ reach, title, version }) => {
   let db: Client<TextForm>;
   const another = (): Promise<Client> => reach(started.cluster.pdEndpoints, OPTIONS);
 
-  test.before(async () => {
+  setUp(test, async () => {
     const config = { "storage.api-version": version, "cdc.min-ts-interval": "50ms" };
     started = await startTxnCluster({ config, nowMs: clock.nowMs });
     client = await another();

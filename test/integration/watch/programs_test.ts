@@ -11,6 +11,7 @@ import { runCtl } from "../../support/client/ctl.js";
 import { eventually } from "../../support/eventually.js";
 import { UserProgram } from "../../support/open/program.js";
 import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
+import { setUp } from "../../support/set_up.js";
 import { tmpDir } from "../../support/tmp.js";
 import { take } from "../../support/watch/changes.js";
 
@@ -19,7 +20,7 @@ let pd: string;
 let url: string;
 let json: Client<JsonForm>;
 
-test.before(async () => {
+setUp(test, async () => {
   server = new Rutile(["start", ...ANY_PORTS, "--data-dir", tmpDir("watch")]);
   pd = (await server.ready()).pd as string;
   url = `rutile://${pd}?connectTimeoutMs=${PATIENT.connectTimeoutMs}`;

@@ -11,6 +11,7 @@ import { handleOf } from "../../../src/store/copr/datum/table_key.js";
 import { REQUEST } from "../../../src/store/storage/index.js";
 import { encodeI64 } from "../../support/copr/i64.js";
 import { INT, rowKey, tableOf, tableScan } from "../../support/copr/plans.js";
+import { setUp } from "../../support/set_up.js";
 import { type Served, startServed } from "../../support/store/tikv_server.js";
 import { Laws } from "../../support/tidb/relay/laws.js";
 import { StoreLink } from "../../support/tidb/relay/link.js";
@@ -40,7 +41,7 @@ type Fault = (response: coprocessor.Response, request: coprocessor.IRequest) => 
 
 const test = suite<{ served: Served; link: StoreLink; laws: Laws }>("laws");
 
-test.before(async (context) => {
+setUp(test, async (context) => {
   context.served = await startServed();
   context.link = new StoreLink(context.served.server.address);
   context.laws = await Laws.start();

@@ -33,8 +33,6 @@ export async function startSeaweed(triesLeft = 3): Promise<Seaweed> {
     return await startOnFreePorts();
   } catch (error) {
     if (triesLeft > 1 && String(error).includes("address already in use")) return startSeaweed(triesLeft - 1);
-    // uvu drops what a `before` hook throws.
-    console.error(error);
     throw error;
   }
 }

@@ -5,6 +5,7 @@ import { NO_DEADLINES, PATIENT } from "../client/cluster.js";
 import { librocksdbLoads } from "../engine/librocksdb.js";
 import { startRutile, THREE_STORES } from "../process/rutile_process.js";
 import { requires } from "../requires.js";
+import { setUp } from "../set_up.js";
 import { tmpDirInMemory } from "../tmp.js";
 
 interface Place {
@@ -38,7 +39,7 @@ export function usePlace() {
   const name = (process.env.PLACE ?? "directory") as keyof typeof PLACES;
   const each = name !== "librocksdb" || requires(name, librocksdbLoads) ? test : test.skip;
   let place: Place;
-  test.before(async () => {
+  setUp(test, async () => {
     place = await PLACES[name]();
   });
   test.after(async () => void (await place.stop?.()));

@@ -2,6 +2,7 @@
  * A real cluster in this process for tests of TxnClient, and clients whose requests a test watches,
  * loses or answers itself.
  */
+import type { Test } from "uvu";
 import { err, utf8 } from "../../../src/base/index.js";
 import { assembleParts, type ClientParts, connectParts } from "../../../src/client/connect.js";
 import { TxnClient, type TxnClientOptions } from "../../../src/client/index.js";
@@ -16,6 +17,7 @@ import { encodeBytes } from "../../../src/format/codec/index.js";
 import { Cluster, type ClusterOptions } from "../../../src/testing/index.js";
 import { NO_DEADLINES } from "../client/cluster.js";
 import { ENABLE_REQUEST_BATCH } from "../server/request_batch.js";
+import { setUp } from "../set_up.js";
 import type { HeldClock } from "../time/held_clock.js";
 
 /** What a test does with requests of one client. */
@@ -159,11 +161,11 @@ export async function withClients(
  * Gives a suite a cluster of its own; returns what runs the body of a test on it, as withClients.
  */
 export function onTxnCluster(
-  test: { before(hook: () => Promise<void>): void; after(hook: () => Promise<void>): void },
+  test: Pick<Test, "before" | "after">,
   { clock, ...options }: ClusterOptions & { readonly clock?: HeldClock } = {},
 ): (body: (parts: TxnCluster) => Promise<void>) => Promise<void> {
   let started: Awaited<ReturnType<typeof startTxnCluster>>;
-  test.before(async () => {
+  setUp(test, async () => {
     started = await startTxnCluster({ ...options, ...(clock && { nowMs: clock.nowMs }) });
   });
   test.after(() => started.stop());

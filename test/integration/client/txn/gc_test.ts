@@ -19,6 +19,7 @@ import type { Cluster } from "../../../../src/testing/index.js";
 import { NO_DEADLINES } from "../../../support/client/cluster.js";
 import { eventually } from "../../../support/eventually.js";
 import { patientPd } from "../../../support/pd/patient.js";
+import { setUp } from "../../../support/set_up.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
 import { failure, pairs, startTxnCluster, text } from "../../../support/txn/cluster.js";
 
@@ -30,7 +31,7 @@ const SPEED = 20;
 
 let started: Awaited<ReturnType<typeof startTxnCluster>>;
 let pd: PdClient;
-test.before(async () => {
+setUp(test, async () => {
   started = await startTxnCluster({
     nowMs: clock.nowMs,
     config: { "gc.run-interval": "100ms", "gc.life-time": "25s", "gc.poll-interval": "50ms" },

@@ -8,6 +8,7 @@ import type { Transaction, TxnClient } from "../../../../src/client/index.js";
 import { KeyExistsError } from "../../../../src/client/txn/errors.js";
 import { rejection } from "../../../support/client/cluster.js";
 import { boundaryAt, KEY_MODES } from "../../../support/key_modes.js";
+import { setUp } from "../../../support/set_up.js";
 import { passSeconds } from "../../../support/time/cluster_time.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
 import { onTxnCluster, Wire } from "../../../support/txn/cluster.js";
@@ -45,7 +46,7 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
     config: { ...KEY_MODES[mode], "gc.life-time": "100h" },
   });
   const config = { apiVersion: mode, isolation: "serializable" } as const;
-  test.before(() => run(async ({ cluster }) => void (await cluster.splitAt(boundaryAt(mode, "txn", "seat")))));
+  setUp(test, () => run(async ({ cluster }) => void (await cluster.splitAt(boundaryAt(mode, "txn", "seat")))));
 
   for (const pessimistic of [false, true]) {
     test(`pessimistic ${pessimistic}: exactly the changes of what was read are conflicts`, () =>

@@ -12,12 +12,13 @@ import {
   type TxnClient,
   WriteConflictError,
 } from "../../../../src/client/index.js";
+import { setUp } from "../../../support/set_up.js";
 import { failure, onTxnCluster, splitAt, text, Wire } from "../../../support/txn/cluster.js";
 
 const test = suite("txn unwritten");
 
 const run = onTxnCluster(test);
-test.before(() => run(({ cluster }) => splitAt(cluster, "m")));
+setUp(test, () => run(({ cluster }) => splitAt(cluster, "m")));
 
 const MODES: readonly (readonly [string, BeginOptions])[] = [
   ["1PC", { onePc: true, asyncCommit: true }],

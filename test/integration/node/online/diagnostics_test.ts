@@ -15,6 +15,7 @@ import { scrape } from "../../../support/metrics/page.js";
 import { type ElectedPd, ElectedPds } from "../../../support/pd/elected.js";
 import { collect, PdTestClient, startTestPd, statusOf } from "../../../support/pd/embedded.js";
 import { type RutileProcess, startRutile } from "../../../support/process/rutile_process.js";
+import { setUp } from "../../../support/set_up.js";
 import { tmpDir } from "../../../support/tmp.js";
 
 const SERVICE = "diagnosticspb.Diagnostics";
@@ -54,7 +55,7 @@ async function levelAt(address: string, path: string): Promise<string> {
   return ((await (await fetch(`http://${address}${path}`)).json()) as { log: { level: string } }).log.level;
 }
 
-test.before(async () => {
+setUp(test, async () => {
   node = await startRutile(options);
 });
 

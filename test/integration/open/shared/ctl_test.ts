@@ -17,6 +17,7 @@ import { runCtl } from "../../../support/client/ctl.js";
 import { eventually } from "../../../support/eventually.js";
 import { SMALL } from "../../../support/open/owner.js";
 import { ANY_PORTS, Rutile, runRutile } from "../../../support/process/rutile.js";
+import { setUp } from "../../../support/set_up.js";
 import { tmpDir } from "../../../support/tmp.js";
 
 const dir = tmpDir("ctl");
@@ -29,7 +30,7 @@ async function ctl(...args: string[]): Promise<string> {
   return out;
 }
 
-test.before(async () => {
+setUp(test, async () => {
   const db = await openDir();
   await db.put("hello", "world").finally(() => db.close());
 });

@@ -16,6 +16,7 @@ import { PATIENT } from "../../../support/client/cluster.js";
 import { runCtl } from "../../../support/client/ctl.js";
 import { eventually } from "../../../support/eventually.js";
 import { boundaryAt, KEY_MODES } from "../../../support/key_modes.js";
+import { setUp } from "../../../support/set_up.js";
 import { tmpDir } from "../../../support/tmp.js";
 import { startTxnCluster } from "../../../support/txn/cluster.js";
 
@@ -34,7 +35,7 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
     return out;
   };
 
-  test.before(async () => {
+  setUp(test, async () => {
     ({ cluster } = await startTxnCluster({ stores, config: KEY_MODES[mode] }));
     for (const key of ["h", "p/250", "s/2"]) await cluster.splitAt(boundaryAt(mode, "txn", key));
     const quiet = () => {};

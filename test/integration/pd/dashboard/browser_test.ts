@@ -17,6 +17,7 @@ import { browserPresent, launchBrowser, newPage, PHONE, shows } from "../../../s
 import { regionOf, regionsOf } from "../../../support/page/regions.js";
 import { viewOf, withPage } from "../../../support/page/served.js";
 import { ANY_PORTS, Rutile } from "../../../support/process/rutile.js";
+import { setUp } from "../../../support/set_up.js";
 import { tmpDir } from "../../../support/tmp.js";
 
 const VIEWS = [
@@ -314,7 +315,7 @@ test("a boundary that is an array is shown and found as one", (context) => {
   });
 });
 
-if (browserPresent()) inBrowser.before(start);
+if (browserPresent()) setUp(inBrowser, start);
 inBrowser.after(async ({ browser, pd, store }) => {
   await browser?.close();
   await store?.kill();

@@ -15,12 +15,13 @@ import { NO_DEADLINES } from "../../../support/client/cluster.js";
 import { runCtl } from "../../../support/client/ctl.js";
 import { KEY_MODES } from "../../../support/key_modes.js";
 import { patientPd } from "../../../support/pd/patient.js";
+import { setUp } from "../../../support/set_up.js";
 
 const isPresent = seaweedPresent();
 const check = isPresent ? test : test.skip;
 let s3: Seaweed;
 
-test.before(async () => {
+setUp(test, async () => {
   if (isPresent) s3 = await startSeaweed();
 });
 

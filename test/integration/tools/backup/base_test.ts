@@ -15,6 +15,7 @@ import { done, withRestored } from "../../../support/backup/moments.js";
 import { refusal, withBucket } from "../../../support/backup/s3_bucket.js";
 import type { S3Mock } from "../../../support/backup/s3_mock.js";
 import { patientPd } from "../../../support/pd/patient.js";
+import { setUp } from "../../../support/set_up.js";
 import { tmpDir } from "../../../support/tmp.js";
 import { startTxnCluster } from "../../../support/txn/cluster.js";
 
@@ -31,7 +32,7 @@ let started: Awaited<ReturnType<typeof startTxnCluster>>;
 let endpoint: string;
 let db: Client;
 
-test.before(async () => {
+setUp(test, async () => {
   started = await startTxnCluster({});
   endpoint = started.cluster.pdEndpoints[0] as string;
   db = await open(`rutile://${endpoint}`, { connectTimeoutMs: 120_000, timeoutMs: 120_000 });

@@ -9,6 +9,7 @@ import { type Client, open } from "../../../../src/open/index.js";
 import { backedUp, done, pairsOf, reaches, refused } from "../../../support/backup/moments.js";
 import { SMALL } from "../../../support/open/owner.js";
 import { startRutile } from "../../../support/process/rutile_process.js";
+import { setUp } from "../../../support/set_up.js";
 import { passHour } from "../../../support/time/cluster_time.js";
 import { tmpDir } from "../../../support/tmp.js";
 import { ROOT } from "../../../tidy/sources.js";
@@ -30,7 +31,7 @@ function failure(call: Promise<unknown>): Promise<string> {
 /** The continuous backup of a store that had "a" and "b" at `good`, and only "b" at the end. */
 const shop = { target: newDir(), good: 0n };
 
-test.before(async () => {
+setUp(test, async () => {
   const db = await open(newDir(), { config: backedUp(shop.target) });
   await reaches(shop.target);
   await db.batchPut(["a", "b"].map((key) => ({ key, value: "1" })));

@@ -20,6 +20,7 @@ import { eventually } from "../../../support/eventually.js";
 import { LogLines } from "../../../support/log_lines.js";
 import { UserProgram } from "../../../support/open/program.js";
 import { ANY_PORTS, Rutile } from "../../../support/process/rutile.js";
+import { setUp } from "../../../support/set_up.js";
 import { tmpDir } from "../../../support/tmp.js";
 
 const MOMENT = ["a=1", "b=2", "gone=1"];
@@ -31,7 +32,7 @@ const ifEmpty = (target: string, more: Config = {}): Config =>
 
 let original: Original;
 
-test.before(async () => {
+setUp(test, async () => {
   original = await Original.make();
 });
 

@@ -27,6 +27,7 @@ import { SMALL } from "../../../support/open/owner.js";
 import { UserProgram } from "../../../support/open/program.js";
 import { ANY_PORTS, Rutile } from "../../../support/process/rutile.js";
 import { startRutile } from "../../../support/process/rutile_process.js";
+import { setUp } from "../../../support/set_up.js";
 import { tmpDir } from "../../../support/tmp.js";
 
 const UNFINISHED = /holds a restore that has not finished/;
@@ -40,7 +41,7 @@ const pairsIn = (dir: string): Promise<string[]> => withDb(dir, pairsOf);
 let early: string;
 let late: string;
 
-test.before(async () => {
+setUp(test, async () => {
   const original = await Original.make();
   early = newDir("early");
   cpSync(original.target, early, { recursive: true });

@@ -20,6 +20,7 @@ import {
   u32Bytes,
 } from "../../../../support/client/h2_frames.js";
 import { eventually } from "../../../../support/eventually.js";
+import { setUp } from "../../../../support/set_up.js";
 import { type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../../support/time/clocks.js";
 
@@ -167,7 +168,7 @@ const FATAL: readonly Attack[] = [
 
 let served: Served;
 
-test.before(async () => {
+setUp(test, async () => {
   served = await startServed({ clock: REAL_CLOCK });
 });
 test.after(() => served.stop());

@@ -15,6 +15,7 @@ import { FrameSplitter, messageOf } from "../../../../../src/rpc/grpc/index.js";
 import { PATIENT, rejection } from "../../../../support/client/cluster.js";
 import { ANY_PORTS, Rutile } from "../../../../support/process/rutile.js";
 import type { Ready } from "../../../../support/process/rutile_process.js";
+import { setUp } from "../../../../support/set_up.js";
 
 const VALUE_MIB = 200;
 /** Discarded chunks wait for the garbage collector; holding the request would take far more. */
@@ -74,7 +75,7 @@ async function send(method: string, before: Buffer, after: Uint8Array) {
   return { answers, sent };
 }
 
-test.before(async () => {
+setUp(test, async () => {
   store = new Rutile(["start", "--memory", ...ANY_PORTS]);
   ready = (await store.ready()) as Ready;
   peakAtStart = peak();

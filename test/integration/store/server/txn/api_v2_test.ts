@@ -8,6 +8,7 @@ import * as assert from "uvu/assert";
 import { concatBytes, utf8 } from "../../../../../src/base/index.js";
 import { API_VERSION, keyspacePrefix } from "../../../../../src/format/codec/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../../../src/format/pb/index.js";
+import { setUp } from "../../../../support/set_up.js";
 import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 
 const test = suite("transactions in API V2");
@@ -20,7 +21,7 @@ let batch: BatchClient;
 let lastTs = 1000n;
 const nextTs = (): bigint => ++lastTs;
 
-test.before(async () => {
+setUp(test, async () => {
   served = await startServed({ storage: { apiVersion: API_VERSION.V2 } });
   client = served.connect();
   batch = new BatchClient(client);

@@ -17,6 +17,7 @@ import { eventually } from "../../../../support/eventually.js";
 import { LogLines } from "../../../../support/log_lines.js";
 import { FakePd } from "../../../../support/pd/fake_pd.js";
 import { testPrng } from "../../../../support/seeds.js";
+import { setUp } from "../../../../support/set_up.js";
 import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 
 const test = suite("transactions of hostile clients");
@@ -31,7 +32,7 @@ const log = new LogLines();
 let clock = composeTs(BigInt(Date.now()), 0n);
 const nextTs = (): bigint => ++clock;
 
-test.before(async () => {
+setUp(test, async () => {
   const pd = new FakePd();
   pd.nextTs = clock;
   served = await startServed({ clock: REAL_CLOCK, pd, logger: log });

@@ -11,6 +11,7 @@ import { composeTs, keyFromRaw } from "../../../../../src/format/codec/index.js"
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../../../src/format/pb/index.js";
 import { Cluster } from "../../../../../src/testing/index.js";
 import { eventually } from "../../../../support/eventually.js";
+import { setUp } from "../../../../support/set_up.js";
 import { BatchClient, unary } from "../../../../support/store/tikv_server.js";
 
 const test = suite("transactions on three stores");
@@ -28,7 +29,7 @@ let right: Region;
 let clock = composeTs(BigInt(Date.now()), 0n);
 const nextTs = (): bigint => ++clock;
 
-test.before(async () => {
+setUp(test, async () => {
   cluster = new Cluster({ shortTicks: false, stores: 3, memory: true, mode: "inProcess" });
   await cluster.start();
   await cluster.ready();

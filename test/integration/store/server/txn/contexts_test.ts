@@ -9,6 +9,7 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../../../src/base/index.js";
 import { REAL_CLOCK } from "../../../../../src/base/timers/real_clock.js";
 import { fromBigInt, kvrpcpb, toBigInt, type Wire64 } from "../../../../../src/format/pb/index.js";
+import { setUp } from "../../../../support/set_up.js";
 import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 
 const test = suite("contexts of transactions");
@@ -20,7 +21,7 @@ let batch: BatchClient;
 let lastTs = 1000n;
 const nextTs = (): bigint => ++lastTs;
 
-test.before(async () => {
+setUp(test, async () => {
   served = await startServed({ clock: REAL_CLOCK });
   client = served.connect();
   batch = new BatchClient(client);

@@ -8,6 +8,7 @@ import * as assert from "uvu/assert";
 import { U64_MAX, utf8 } from "../../../../../src/base/index.js";
 import { API_VERSION } from "../../../../../src/format/codec/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../../../src/format/pb/index.js";
+import { setUp } from "../../../../support/set_up.js";
 import { type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 
 const test = suite("hostile transactions");
@@ -20,7 +21,7 @@ let client: Client;
 let lastTs = 1000n;
 const nextTs = (): bigint => ++lastTs;
 
-test.before(async () => {
+setUp(test, async () => {
   served = await startServed();
   client = served.connect();
 });
