@@ -114,7 +114,9 @@ test("tests skip in one way", () => {
 });
 
 test("suites are set up in one way, which prints a failure", () => {
-  const hooked = filesBelow("test", ".ts").filter((path) => /\b(test|suite)\.before\(/.test(codeOf(path)));
+  // A suite can have any name, so a call of `before` that is a statement of its own counts too.
+  const hook = /(\b(test|suite)|^ *(if \(.*\) )?\w+)\.before\(/m;
+  const hooked = filesBelow("test", ".ts").filter((path) => hook.test(codeOf(path)));
   assert.equal(hooked, ["test/support/set_up.ts"]);
 });
 
