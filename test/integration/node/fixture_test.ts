@@ -4,7 +4,7 @@
  * a directory of version 0.3.0 whose transactional values expire.
  * @variants ENGINE=rocksdb,librocksdb
  */
-import { cpSync, createReadStream } from "node:fs";
+import { createReadStream } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { test } from "uvu";
@@ -13,9 +13,9 @@ import { toHex, utf8Decode } from "../../../src/base/index.js";
 import { connect } from "../../../src/client/index.js";
 import { librocksdbPresent } from "../../../src/engine/index.js";
 import { FORMATS, type FormatName, formatOf } from "../../../src/tools/import_export/format/index.js";
+import { copyFixture } from "../../support/engine/fixture.js";
 import { startRutile } from "../../support/process/rutile_process.js";
 import { requires } from "../../support/requires.js";
-import { tmpDir } from "../../support/tmp.js";
 
 const FIXTURES = fileURLToPath(new URL("../../../../../test/fixtures", import.meta.url));
 const binding = process.env.ENGINE === "librocksdb" ? "librocksdb" : "rocksdb";
@@ -48,8 +48,7 @@ test("exports of both kinds give their pairs and their kind", async () => {
 
 if (binding === "rocksdb" || requires("librocksdb", librocksdbPresent)) {
   test(`the directory opens with ${binding}, and serves its raw and transactional pairs`, async () => {
-    const dataDir = tmpDir("fixture");
-    cpSync(join(FIXTURES, "start_0_2"), dataDir, { recursive: true });
+    const dataDir = copyFixture("start_0_2");
     const node = await startRutile({ dataDir, config: `engine.binding = "${binding}"` });
     try {
       const client = await connect(node.ready.pd, { connectTimeoutMs: 60_000 });
@@ -67,8 +66,7 @@ if (binding === "rocksdb" || requires("librocksdb", librocksdbPresent)) {
   });
 
   test(`a directory with values that expire opens with ${binding}, and keeps their expiry`, async () => {
-    const dataDir = tmpDir("fixture");
-    cpSync(join(FIXTURES, "start_0_3"), dataDir, { recursive: true });
+    const dataDir = copyFixture("start_0_3");
     const node = await startRutile({ dataDir, config: `engine.binding = "${binding}"` });
     try {
       const client = await connect(node.ready.pd, { connectTimeoutMs: 60_000 });

@@ -2,7 +2,7 @@
  * The small files beside the data keep their meaning. The fixture is a directory that open() of version 0.3.0 has
  * closed, with the OWNER that it had while it was open, Windows' RUTILE_LOCK, and the GROWN_BY_UP of `rutile up`.
  */
-import { appendFileSync, cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -11,14 +11,9 @@ import { isNotedUnlocked } from "../../../src/engine/locks/unlocked_note.js";
 import { open } from "../../../src/open/index.js";
 import { directoryIdentity, readOwnerFile, socketPath } from "../../../src/rpc/ipc/owner_file.js";
 import { rejection } from "../../support/client/cluster.js";
-import { tmpDir } from "../../support/tmp.js";
-import { ROOT } from "../../tidy/sources.js";
+import { copyFixture } from "../../support/engine/fixture.js";
 
-function copy(): string {
-  const dir = tmpDir("fixture");
-  cpSync(join(ROOT, "test/fixtures/open_0_3"), dir, { recursive: true });
-  return dir;
-}
+const copy = (): string => copyFixture("open_0_3");
 
 test("OWNER names the same socket, but only in its own directory, and a dead owner stops nobody", async () => {
   const dir = copy();

@@ -5,8 +5,6 @@
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @timeout 600
  */
-import { cpSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8Decode } from "../../../../src/base/index.js";
@@ -15,6 +13,7 @@ import { connectExportScanner } from "../../../../src/client/internal.js";
 import { type Client, open } from "../../../../src/open/index.js";
 import { done } from "../../../support/backup/moments.js";
 import { runCtl } from "../../../support/client/ctl.js";
+import { copyFixture } from "../../../support/engine/fixture.js";
 import { bindingOfEnvironment, bindingPresent } from "../../../support/engine/harness.js";
 import { eventually } from "../../../support/eventually.js";
 import type { Program } from "../../../support/procedures/host.js";
@@ -22,7 +21,6 @@ import { programOf } from "../../../support/procedures/old_builds.js";
 import { ANY_PORTS, Rutile, runRutile } from "../../../support/process/rutile.js";
 import { startRutile, THREE_STORES } from "../../../support/process/rutile_process.js";
 import { tmpDir } from "../../../support/tmp.js";
-import { ROOT } from "../../../tidy/sources.js";
 
 const binding = bindingOfEnvironment();
 const check = bindingPresent(binding) ? test : test.skip;
@@ -89,9 +87,8 @@ check("a stop, a kill and a reader keep the record; a raw write ends it, also ac
 });
 
 check("a directory of version 0.6.0 keeps its values and its record, until a raw write", () => {
-  const dir = tmpDir("txn_only");
   // The record names the numbers of the MANIFEST and OPTIONS files, so the fixture includes the latter.
-  cpSync(join(ROOT, "test/fixtures/start_0_6"), dir, { recursive: true });
+  const dir = copyFixture("start_0_6");
   return served(dir, "kill", async (pd) => {
     const db = await open(`rutile://${pd}`, PATIENT);
     for (const key of "abcdef") assert.ok((await db.text.get(key)) === key.repeat(MIB), key);
