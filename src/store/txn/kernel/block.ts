@@ -16,7 +16,6 @@ import {
   TXN_IS_PRIMARY,
   TXN_KEYS,
   TXN_MESSAGE_BYTES,
-  TXN_MUST_HOLD,
   TXN_PAYLOAD_BYTES,
   TXN_ROW_BYTES,
   TXN_ROW_FLAGS,
@@ -105,19 +104,9 @@ export class TxnBlock {
     return conditions === 0 && this.u32(row + TXN_ROW_TYPE) !== WRITE_TYPE.lock;
   }
 
-  /**
-   * Returns the numbers of the keys that a pessimistic transaction has not locked, and whose versions it has checked.
-   */
-  get constrained(): number[] {
-    const actions = this.bytesOf(TXN_ACTIONS);
-    const found: number[] = [];
-    for (let i = 0; i < this.keys.length; i++) if (actions[i] === DO_CONSTRAINT_CHECK) found.push(i);
-    return found;
-  }
-
-  /** Whether the transaction must hold a pessimistic lock on some key. */
-  get holdsLocks(): boolean {
-    return (this.u32(TXN_FLAGS) & TXN_MUST_HOLD) !== 0;
+  /** Whether a pessimistic transaction writes keys that it has not locked, and asks for a check of their versions. */
+  get hasConstraintChecks(): boolean {
+    return this.bytesOf(TXN_ACTIONS).includes(DO_CONSTRAINT_CHECK);
   }
 
   u32(field: number): number {

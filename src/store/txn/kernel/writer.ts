@@ -83,7 +83,8 @@ export class KernelWriter {
     const { startTs, tryOnePc, useAsyncCommit } = request;
     const minCommitTs = minCommitTsOf(request, context);
     if (minCommitTs === undefined || !isFirstAttempt(request, context)) return undefined;
-    if (isPessimistic(request) && !hasNoNewerVersions(request, block, context)) return undefined;
+    // The kernel reads no versions for a pessimistic transaction, so it would miss a conflict or a fence on such a key.
+    if (isPessimistic(request) && block.hasConstraintChecks) return undefined;
     const seeker = (): MvccCursor => {
       this.cursor ??= snapshot.cursor("write", { lower: EMPTY_BYTES, upper: EMPTY_BYTES });
       return this.cursor;
@@ -161,25 +162,6 @@ function minCommitTsOf(request: PrewriteRequest, context: ProcessContext): bigin
 /** A pessimistic prewrite that is repeated must check the versions of the keys that it has not locked. */
 function isFirstAttempt(request: PrewriteRequest, context: ProcessContext): boolean {
   return !isPessimistic(request) || (!request.isRetryRequest && context.committedTs(request.startTs) === undefined);
-}
-
-/**
- * Whether the keys that a pessimistic transaction has not locked are known to pass their check. The kernel reads no
- * versions for such a transaction.
- */
-function hasNoNewerVersions(
-  { readTs, startTs, tryOnePc }: PrewriteRequest,
-  block: TxnBlock,
-  { writtenBelow }: ProcessContext,
-): boolean {
-  const { constrained } = block;
-  if (constrained.length === 0) return true;
-  // Versions between start_ts and the snapshot of a retry are no conflict, but they may hide a rollback record of this
-  // transaction. In one phase that does not matter. Whoever ends a transaction counts it as rolled back only after the
-  // pessimistic lock on its primary is gone too. The kernel declines the request then, and until then it commits all
-  // keys at once, which the rollback will find at the primary.
-  const isOld = writtenBelow?.(tryOnePc && block.holdsLocks ? (readTs ?? startTs) : startTs);
-  return isOld !== undefined && constrained.every((i) => block.overwrites(i) && isOld(block.keys[i] as Uint8Array));
 }
 
 /** Returns the lock that a reader meets. It lacks the last change, which readers do not look at. */
