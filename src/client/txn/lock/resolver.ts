@@ -50,7 +50,7 @@ export class LockResolver {
     const ignored: bigint[] = [];
     const committed: bigint[] = [];
     let waitMs = Number.POSITIVE_INFINITY;
-    for (const group of byTxn(locks)) {
+    for (const group of byStatus(locks)) {
       const [lock] = group as [LockView];
       const status = await this.#ended(lock, readTs, op);
       if (status.kind === "alive") {
@@ -79,7 +79,7 @@ export class LockResolver {
   /** As `forWrite`, but returns by start_ts how long each of the others lives at least, ms. */
   async liveAmong(locks: readonly LockView[], op: Backoffer): Promise<Map<bigint, number>> {
     const live = new Map<bigint, number>();
-    for (const group of byTxn(locks)) {
+    for (const group of byStatus(locks)) {
       const [lock] = group as [LockView];
       const status = await this.#ended(lock, 0n, op);
       if (status.kind === "alive") live.set(lock.startTs, Math.max(1, status.remainingMs));
@@ -149,15 +149,12 @@ export class LockResolver {
     return status;
   }
 
-  /** Resolves locks of one ended transaction. */
+  /** Resolves one group of `byStatus`, whose status is not "alive". */
   async #finish(locks: readonly LockView[], status: TxnStatus, op: Backoffer): Promise<void> {
     const [first] = locks as [LockView];
-    const pessimistic = locks.filter(({ isPessimistic }) => isPessimistic);
-    const written = locks.filter(({ isPessimistic }) => !isPessimistic);
-    if (pessimistic.length > 0) await this.#unlock(pessimistic, op);
-    if (written.length === 0) return;
-    const keys = written.map(({ key }) => key);
-    const isBig = written.some(({ txnSize }) => txnSize >= BigInt(BIG_TXN_KEYS));
+    if (first.isPessimistic) return this.#unlock(locks, op);
+    const keys = locks.map(({ key }) => key);
+    const isBig = locks.some(({ txnSize }) => txnSize >= BigInt(BIG_TXN_KEYS));
     await this.#resolve(keys, first.startTs, status, op, isBig);
   }
 
@@ -172,7 +169,7 @@ export class LockResolver {
     op: Backoffer,
     isBig = false,
   ): Promise<void> {
-    assert(status.kind !== "alive", "only locks of ended transactions are resolved");
+    assert(isFinal(status), "only locks of ended transactions are resolved");
     const commitTs = status.kind === "committed" ? status.commitTs : 0n;
     await this.#context.sendKeys(keys, op, async (region, part, partOp) => {
       const body = {
@@ -204,13 +201,20 @@ function alive(leftMs: number): TxnStatus {
   return { kind: "alive", remainingMs: leftMs, isPushed: false, primary: undefined };
 }
 
-/** Groups locks by transaction, and keeps one lock for each key. */
-function byTxn(locks: readonly LockView[]): LockView[][] {
-  const groups = new Map<bigint, Map<string, LockView>>();
+/**
+ * Groups the locks for which one answer of a primary holds, and keeps one lock for each key.
+ *
+ * A pessimistic lock can be void although its transaction lives: the primary gets no rollback record, and may still be
+ * prewritten and committed. If that answer removed a prewritten lock too, the commit would lack that key. Likewise, a
+ * lock that names an abandoned primary says nothing about the locks that name the present one.
+ */
+function byStatus(locks: readonly LockView[]): LockView[][] {
+  const groups = new Map<string, Map<string, LockView>>();
   for (const lock of locks) {
-    const group = groups.get(lock.startTs) ?? new Map<string, LockView>();
+    const name = `${lock.startTs} ${lock.isPessimistic} ${mapKey(lock.primary)}`;
+    const group = groups.get(name) ?? new Map<string, LockView>();
     if (!group.has(mapKey(lock.key))) group.set(mapKey(lock.key), lock);
-    groups.set(lock.startTs, group);
+    groups.set(name, group);
   }
   return [...groups.values()].map((group) => [...group.values()]);
 }
