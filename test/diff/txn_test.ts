@@ -12,7 +12,7 @@ import { encodeLock, LAST_CHANGE_UNKNOWN, type Lock } from "../../src/format/cod
 import { kvrpcpb } from "../../src/format/pb/index.js";
 import { capabilityFor } from "../../src/store/storage/txn/capabilities.js";
 import { requestBytes } from "../../src/store/storage/txn/check.js";
-import { commandOf, type ProcessContext, raisedMaxTs, type WriteOutcome } from "../../src/store/txn/index.js";
+import { commandOf, type ProcessContext, raisedMaxTs, type WriteResult } from "../../src/store/txn/index.js";
 import { CachedEngine } from "../support/engine/cached_engine.js";
 import { testPrng } from "../support/seeds.js";
 import {
@@ -44,7 +44,7 @@ function tracesIn({ concurrencyManager, statistics }: ProcessContext) {
   };
 }
 
-function effectsOf({ guards, modifies, records, released, ...answer }: WriteOutcome<unknown>, context: ProcessContext) {
+function effectsOf({ guards, modifies, records, released, ...answer }: WriteResult<unknown>, context: ProcessContext) {
   const traces = tracesIn(context);
   for (const guard of guards) guard.release();
   assert.is(context.concurrencyManager.size, 0);
@@ -154,7 +154,7 @@ test("sorted keys in an empty range take one check of locks and one of versions,
     return { bytes: kvrpcpb.PrewriteRequest.encode(fields).finish(), isCommit: false };
   };
   const empty = engine.snapshot();
-  const neighbours = byRules(prewrite(["a", "z"]), contextOn(empty)) as WriteOutcome<unknown>;
+  const neighbours = byRules(prewrite(["a", "z"]), contextOn(empty)) as WriteResult<unknown>;
   await engine.writeBytes(batchOf(neighbours.modifies), { sync: false });
   const message = prewrite(Array.from({ length: 1000 }, (_, i) => `k${1000 + i}`));
   for (const run of [byKernels.bind(undefined, BUILDS[0] as Kernels), byRules]) {

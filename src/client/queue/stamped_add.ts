@@ -100,7 +100,7 @@ async function stampOfLost(
       if (!place.endsWith(serial)) continue;
       // Other clients use the same serial numbers.
       const fate = await fence({ startTs, keys: [key], minCommitTs: 0n }, context, op);
-      if (fate.commitTs === commitTs) return place.slice(0, STAMP_DIGITS);
+      if (fate.kind === "committed" && fate.commitTs === commitTs) return place.slice(0, STAMP_DIGITS);
     }
   }
   return undefined;

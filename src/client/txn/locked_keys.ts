@@ -157,7 +157,9 @@ export class LockedKeys {
   async #newest(keys: readonly Uint8Array[], known: LockedValues, op: Backoffer): Promise<(Uint8Array | undefined)[]> {
     const { own, readerAt } = this.#deps;
     const unknown = keys.filter((key) => !known.has(mapKey(key)) && own.get(key) === undefined);
-    // No commit can change a locked key, so its value at for_update_ts is the newest.
+    // No commit can change a locked key, but its value may have expired since it was locked. At the old for_update_ts,
+    // `expire` or `increment` would restore a key that a get has already found gone.
+    if (unknown.length > 0) await this.locks.renew(op);
     const read = await readerAt(this.locks.forUpdateTs).batchGet(unknown, op);
     return keys.map((key) => {
       const written = own.get(key);

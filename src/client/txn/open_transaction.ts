@@ -38,8 +38,8 @@ import { LockedKeys } from "./locked_keys.js";
 import { KeyLatches, type KeySpan } from "./order/latches.js";
 import { onBegin, onEnd, onOwnWrite } from "./order/own_calls.js";
 import { type ReadView, readMany, readOne } from "./own_reads.js";
-import { PessimisticLocks, type StartTime } from "./pessimistic.js";
-import { checkNoQueue, joinLocks } from "./retry/before_commit.js";
+import { PessimisticLocks } from "./pessimistic.js";
+import { joinLocks } from "./retry/before_commit.js";
 import type { LockedStart } from "./retry/locked_start.js";
 import { type KnownValues, SnapshotReader } from "./snapshot_reader.js";
 import { UnionStore } from "./union_store.js";
@@ -92,8 +92,6 @@ export class OpenTransaction {
   /** Stops holding GC back. */
   readonly #releaseGc: () => void;
   #state: TxnState = "active";
-  /** Whether a store may have a lock or a rollback record of its prewrites. */
-  #hasPrewritten = false;
   #isStartRecent = false;
   #committed: Promise<bigint | undefined> | undefined;
   readonly #latches: KeyLatches;
@@ -131,12 +129,11 @@ export class OpenTransaction {
     this.#context = context;
     this.#resolver = resolver;
     this.#snapshot = this.#readerAt(startTs, start?.known);
-    this.#releaseGc = context.gcHold.add(this.#snapshot, this.lockTs);
+    this.#releaseGc = context.gcHold.add(this.#snapshot, startTs);
     this.#latches = new KeyLatches(context.options.pendingMax);
     const { managedTtlMs } = context.options;
     const locks =
-      start?.locks ??
-      (this.isPessimistic ? new PessimisticLocks({ startTs, ageMs: 0 }, context, resolver, managedTtlMs) : undefined);
+      start?.locks ?? (this.isPessimistic ? new PessimisticLocks(startTs, context, resolver, managedTtlMs) : undefined);
     const beganMs = context.parts.time.nowMs();
     this.#elapsedMs = locks?.elapsedMs ?? (() => context.parts.time.nowMs() - beganMs);
     this.#locks = locks;
@@ -163,12 +160,6 @@ export class OpenTransaction {
     return this.#snapshot.firstReads;
   }
 
-  /** Returns its start_ts for the locks of its retry, if it has failed and no store knows that timestamp. */
-  get unusedStart(): StartTime | undefined {
-    if (this.#state !== "rolledBack" || this.#locks !== undefined || this.#hasPrewritten) return undefined;
-    return { startTs: this.lockTs, ageMs: this.#elapsedMs() };
-  }
-
   get isSerializable(): boolean {
     return this.#isolation === "serializable";
   }
@@ -181,14 +172,19 @@ export class OpenTransaction {
     return { written, reads: this.#reads?.without(written) };
   }
 
+  /** Whether it is a retry that still holds the locks with which it began. */
+  get canGiveWay(): boolean {
+    return this.lockTs !== this.startTs && this.#state === "active" && this.#gaveWay === undefined;
+  }
+
   /**
-   * Releases the locks of a retry, because its function awaits a write of `key`. The run is lost with them: it could go
+   * Releases the locks of a retry, because a call of its function waits for `key`. The run is lost with them: it could go
    * on only with another primary, while other clients may still ask at this one what has become of the transaction.
    */
   async giveWay(key: Uint8Array): Promise<void> {
-    if (this.lockTs === this.startTs || this.#state !== "active") return;
-    const reason = "wanted by a call of this transaction's own function";
-    this.#gaveWay ??= new WriteConflictError(this.#context.parts.mode.fromWire(key), 0n, 0n, reason);
+    if (!this.canGiveWay) return;
+    const reason = "given up, because a call on the client inside this transaction's function had to wait for its lock";
+    this.#gaveWay = new WriteConflictError(this.#context.parts.mode.fromWire(key), 0n, 0n, reason);
     await this.#locks?.release();
   }
 
@@ -376,8 +372,6 @@ export class OpenTransaction {
       const keys = input.mutations.map(({ key }) => key);
       const released = onOwnWrite(keys, this.lockTs);
       if (released !== undefined) await released;
-      if (this.mayRetry && this.#locks === undefined && !this.#context.retrying.isEmpty)
-        checkNoQueue([...keys, ...(input.serialCheck?.keys ?? [])], this.#context);
       const commit = (): Promise<bigint | undefined> => {
         heartbeat = new Heartbeat(this.#context, this.lockTs, this.#elapsedMs);
         heartbeat.start(input.primary, LOCK_TTL_MS / 2);
@@ -449,9 +443,6 @@ export class OpenTransaction {
       startTs: this.lockTs,
       isSingleCall,
       mayRetry: this.mayRetry,
-      onUndo: () => {
-        this.#hasPrewritten = true;
-      },
       nowTs: isSingleCall || this.#isStartRecent ? this.startTs : undefined,
       mutations,
       primary,

@@ -22,13 +22,14 @@ import type { TxnClientContext } from "./context.js";
 import { noteFailure } from "./direct/calls.js";
 import { withContext } from "./direct/prewrite_bytes.js";
 import { hasDirectCalls, leadingPart } from "./direct/routes.js";
-import { LockTimeoutError, WriteConflictError } from "./errors.js";
+import { DeadlockError, LockTimeoutError, WriteConflictError } from "./errors.js";
 import type { OnExpiry } from "./isolation/read_set.js";
 import { errorOf, locksOf } from "./key_error.js";
 import { rollbackPessimistic } from "./lock/pessimistic_rollback.js";
 import type { LockResolver } from "./lock/resolver.js";
 import type { LockView } from "./lock/view.js";
-import { onLongWait } from "./order/own_calls.js";
+import type { QueuedCall } from "./order/latches.js";
+import { AWAITED_AFTER_MS, awaitersOf, type TracedRun } from "./order/own_calls.js";
 
 /** The keys to lock, and how. */
 export interface LockRequest {
@@ -42,16 +43,12 @@ export interface LockRequest {
   /** Whether readers may push the commit above their timestamps; a prewrite inherits that from the lock. */
   readonly isPushable?: boolean;
   readonly onExpiry?: OnExpiry | undefined;
+  /** The single write for which the keys are locked. */
+  readonly write?: QueuedCall | undefined;
 }
 
 /** Newest values by map key, undefined for missing keys; empty unless `returnValues` was set. */
 export type LockedValues = Map<string, Uint8Array | undefined>;
-
-/** A start_ts, and how long ago it was taken. */
-export interface StartTime {
-  readonly startTs: bigint;
-  readonly ageMs: number;
-}
 
 /** A request under way. */
 interface Call {
@@ -64,6 +61,8 @@ interface Call {
   storeWaitMs: number;
   /** The holders of that lock whose primaries were alive. */
   liveTxns: readonly bigint[];
+  /** The retries whose functions wait for this call, as the latest request has named them to the deadlock detector. */
+  awaiters: readonly TracedRun[];
   /** The keys to read at a new timestamp once all locks are held. */
   readonly reads?: readonly Uint8Array[];
   /** The answer to that read. Without one, no store has taken the timestamp. */
@@ -88,6 +87,8 @@ export class PessimisticLocks {
   readonly #resolver: LockResolver;
   readonly #ttlMs: number;
   readonly #beganMs: number;
+  /** Stores refuse a start_ts that GC has passed, so one hold lasts from the first wait to the release. */
+  readonly #releaseGc: () => void;
   /** All three by map key. */
   readonly #locked = new Map<string, Uint8Array>();
   /** Keys that may have a shared lock. They are not part of the commit. */
@@ -108,14 +109,15 @@ export class PessimisticLocks {
   #abandoned: Promise<unknown> | undefined;
   #isEnded = false;
 
-  /** The locks outlive a client that dies by `ttlMs`. */
-  constructor({ ageMs, startTs }: StartTime, context: TxnClientContext, resolver: LockResolver, ttlMs: number) {
+  /** `startTs` is fresh. The locks outlive a client that dies by `ttlMs`. */
+  constructor(startTs: bigint, context: TxnClientContext, resolver: LockResolver, ttlMs: number) {
     this.startTs = startTs;
     this.#context = context;
     this.#resolver = resolver;
     this.#ttlMs = ttlMs;
-    this.#beganMs = context.parts.time.nowMs() - ageMs;
+    this.#beganMs = context.parts.time.nowMs();
     this.#forUpdateTs = startTs;
+    this.#releaseGc = context.gcHold.add(this, startTs);
   }
 
   /** Returns the time since start_ts, from which the TTL of a lock counts. */
@@ -159,7 +161,7 @@ export class PessimisticLocks {
     const call = this.#newCall(request);
     if (this.#abandoned !== undefined) await op.join(this.#abandoned);
     this.#abandoned = undefined;
-    if (this.#isReleasing) await this.#renew(op);
+    if (this.#isReleasing) await this.renew(op);
     await this.unshare(request.keys, op);
     try {
       await this.#lockAll(call, op);
@@ -193,7 +195,7 @@ export class PessimisticLocks {
     assert(!this.shares(call.primary), "a key that is shared is no transaction's primary");
     await this.#lockAll(call, op);
     this.#pending = [];
-    if (call.read === undefined) await this.#renew(op);
+    if (call.read === undefined) await this.renew(op);
     return call.read;
   }
 
@@ -203,7 +205,7 @@ export class PessimisticLocks {
     if (held.length === 0) return undefined;
     return rollbackPessimistic(this.#context, held, this.startTs, this.#forUpdateTs, op).then(() => {
       for (const key of held) this.#shared.delete(mapKey(key));
-      return this.#renew(op);
+      return this.renew(op);
     });
   }
 
@@ -213,6 +215,7 @@ export class PessimisticLocks {
    */
   async release(committed: readonly { readonly key: Uint8Array }[] = []): Promise<void> {
     this.#isEnded = true;
+    this.#releaseGc();
     this.#stopHeartbeat();
     for (const { key } of committed) this.#locked.delete(mapKey(key));
     const pending = this.#pending.filter((key) => !this.shares(key));
@@ -235,6 +238,7 @@ export class PessimisticLocks {
       beganMs: this.elapsedMs(),
       storeWaitMs: STORE_WAIT_MS,
       liveTxns: [],
+      awaiters: [],
     };
   }
 
@@ -271,6 +275,9 @@ export class PessimisticLocks {
     const ahead = request.ahead?.filter((key) => isAhead(key) && !this.has(key) && !this.shares(key)) ?? [];
     for (let left = [...request.keys, ...ahead]; left.length > ahead.length; ) {
       const sentMs = this.elapsedMs();
+      const awaiters = awaitersOf(this.startTs, request.write);
+      if (sentMs - call.beganMs >= AWAITED_AFTER_MS) call.awaiters = awaiters;
+      else if (awaiters.length > 0) call.storeWaitMs = AWAITED_AFTER_MS;
       let step = await this.#sendDirect(call, left, op);
       if (step === undefined && this.shares(left[0] as Uint8Array)) {
         left = left.filter((key) => !this.shares(key));
@@ -360,7 +367,7 @@ export class PessimisticLocks {
       });
     try {
       const answer = await (mayGiveUp ? op.join(sent) : sent);
-      if (this.#expected !== undefined || answer?.forUpdateTs === 0n) await this.#renew(op);
+      if (this.#expected !== undefined || answer?.forUpdateTs === 0n) await this.renew(op);
       if (answer === undefined) return undefined;
       if (answer.forUpdateTs && answer.forUpdateTs >= this.#forUpdateTs) {
         this.#forUpdateTs = answer.forUpdateTs;
@@ -383,7 +390,7 @@ export class PessimisticLocks {
   async #hasExpired(response: kvrpcpb.PessimisticLockResponse, { request }: Call, op: Backoffer): Promise<boolean> {
     const expiresTs = firstExpiryIn(response);
     if (expiresTs === 0n) return false;
-    await this.#renew(op);
+    await this.renew(op);
     if (expiresTs > this.#forUpdateTs) request.onExpiry?.(request.keys[0] as Uint8Array, expiresTs);
     return expiresTs <= this.#forUpdateTs;
   }
@@ -397,7 +404,7 @@ export class PessimisticLocks {
   }
 
   #body(
-    { liveTxns, primary, request }: Call,
+    { awaiters, liveTxns, primary, request }: Call,
     keys: readonly Uint8Array[],
     waitMs: number,
   ): kvrpcpb.IPessimisticLockRequest {
@@ -414,8 +421,9 @@ export class PessimisticLocks {
       startVersion: fromBigInt(this.startTs),
       lockTtl: fromMs(this.elapsedMs() + this.#ttlMs),
       forUpdateTs: fromBigInt(this.#forUpdateTs),
-      // Nobody waits for a transaction without locks, so its wait closes no cycle.
-      isFirstLock: this.#heartbeat === undefined,
+      // If nobody can wait for this transaction, its wait closes no cycle.
+      isFirstLock: this.#heartbeat === undefined && awaiters.length === 0,
+      awaitedBy: awaiters.map(({ txn }) => fromBigInt(txn.lockTs)),
       waitTimeout: waitMs === 0 ? NO_WAIT : fromMs(waitMs),
       currentMs: fromMs(Number(tsPhysical(this.startTs)) + this.elapsedMs()),
       liveTxns: liveTxns.map((ts) => fromBigInt(ts)),
@@ -432,13 +440,14 @@ export class PessimisticLocks {
     op: Backoffer,
   ): Promise<void> {
     const { mode } = this.#context.parts;
-    const conflict = errors.find((error) => error.conflict !== null);
+    const conflict = errors.find((error) => error.conflict !== null || error.deadlock !== null);
     if (conflict !== undefined) {
       const error = errorOf(conflict, this.startTs, mode);
+      if (error instanceof DeadlockError) return this.#onDeadlock(error, call, op);
       if (!(error instanceof WriteConflictError)) throw error;
       // The key was written after for_update_ts.
       op.note(error.message);
-      await this.#renew(op);
+      await this.renew(op);
       return;
     }
     const locks = locksOf(errors, this.startTs, mode);
@@ -455,12 +464,23 @@ export class PessimisticLocks {
     call.storeWaitMs = Math.min(STORE_WAIT_MS, Math.max(livesMs, SERVER_WAITED_MS));
     // A request that has waited in the store's queue returns there at once: the store wakes it.
     // So does one that the store may have turned away because a holder seemed dead.
-    if (last.hasWaited) onLongWait(first.key, this.startTs);
     if (last.hasWaited || call.liveTxns.some((ts) => !last.liveTxns.includes(ts))) op.note(reason);
     else await op.wait("txnLockFast", reason, 0, Math.min(livesMs, this.#leftMs(call)));
   }
 
-  async #renew(op: Backoffer): Promise<void> {
+  /** Throws `error`, unless the cycle leads through a retry that awaits this call. Only that retry can break it. */
+  async #onDeadlock(error: DeadlockError, { awaiters }: Call, op: Backoffer): Promise<void> {
+    for (const { txn } of awaiters) {
+      const edge = error.chain.find(({ waitForTxn }) => waitForTxn === txn.lockTs);
+      if (edge === undefined) continue;
+      op.note(error.withoutRemedy);
+      return txn.giveWay(this.#context.parts.mode.toWire(edge.key));
+    }
+    throw error;
+  }
+
+  /** Moves for_update_ts to the present. */
+  async renew(op: Backoffer): Promise<void> {
     const nowTs = await this.#context.timestamp(op);
     if (nowTs > this.#forUpdateTs) this.#forUpdateTs = nowTs;
     this.#isReleasing = false;

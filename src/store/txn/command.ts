@@ -42,7 +42,7 @@ export interface Effects {
   readonly records?: KernelRecords | undefined;
 }
 
-export interface WriteOutcome<R> extends Effects {
+export interface WriteResult<R> extends Effects {
   readonly type: "write";
   readonly response: R;
   /** Held until the write is applied or has failed, then released. */
@@ -70,14 +70,14 @@ export interface WaitOutcome {
 /** A part of a long command is done: write it, then run `next` on a new snapshot. */
 export interface ContinueOutcome<K extends TxnCommandKind> extends Effects {
   readonly type: "continue";
-  readonly knownStatus: WriteOutcome<undefined>["knownStatus"];
+  readonly knownStatus: WriteResult<undefined>["knownStatus"];
   readonly next: CommandState<K>;
   /** false: it writes more than it ends. */
   readonly frees?: false;
 }
 
 export type ProcessOutcome<K extends TxnCommandKind> =
-  | WriteOutcome<ResultOf<K>>
+  | WriteResult<ResultOf<K>>
   | (K extends "acquirePessimisticLock" ? WaitOutcome : never)
   | (K extends "acquirePessimisticLock" | "resolveLock" | "pessimisticRollback" | "flashback"
       ? ContinueOutcome<K>

@@ -7,7 +7,7 @@ export type {
   ResponsePolicy,
   TxnCommand,
   WaitOutcome,
-  WriteOutcome,
+  WriteResult,
 } from "./command.js";
 export { raisedMaxTs } from "./commands/max_ts.js";
 export { commandOf } from "./commands/table.js";

@@ -38,7 +38,9 @@ export const LINK_BUGS: readonly Bug[] = [
     name: "direct_write_not_fenced",
     what: "a direct write without an answer is repeated, although it may have been committed or may still arrive",
     file: "src/client/txn/direct/calls.ts",
-    edits: [{ find: "await fenceOwn(startTs, write.fenceKeys(startTs), context, op)", replace: "0n" }],
+    edits: [
+      { find: "await fenceOwn(startTs, write.fenceKeys(startTs), context, op)", replace: '{ kind: "rolledBack" }' },
+    ],
     workload: "single",
     usesLink: true,
   },

@@ -31,14 +31,14 @@ import {
   type RequestOf,
   type TxnCommandKind,
   type TxnError,
-  type WriteOutcome,
+  type WriteResult,
 } from "../../../src/store/txn/index.js";
 import { MvccEngine } from "./mvcc_engine.js";
 import type { ModelAnswer, ModelCommand } from "./percolator_commands.js";
 import { MAX, type ModelError, type ModelLock, type ReadFrom } from "./percolator_model.js";
 import { acquireRequest, checkTxnStatusRequest, encode, prewriteRequest } from "./requests.js";
 
-type Outcome = WriteOutcome<unknown>;
+type Outcome = WriteResult<unknown>;
 
 const big = (ts: number): bigint => (ts === MAX ? TS_MAX : BigInt(ts));
 const small = (ts: bigint): number => (ts === TS_MAX ? MAX : Number(ts));

@@ -43,8 +43,6 @@ export interface CommitInput {
   readonly isPessimistic: boolean;
   /** Whether a conflict is followed by a run that queues for the key. */
   readonly mayRetry?: boolean;
-  /** Is told that a failed commit may have left locks, whose rollback bars its start_ts for good. */
-  readonly onUndo?: () => void;
   /** 0n unless it holds pessimistic locks. It has read the keys without one at this timestamp. */
   readonly forUpdateTs: bigint;
   /** By map key: the for_update_ts that a lock must have; see PessimisticLocks. */

@@ -107,31 +107,28 @@ function lockedKeysOf({ mutations }: CommitInput): Uint8Array[] {
  */
 async function settle(input: CommitInput, context: TxnClientContext, op: Backoffer): Promise<bigint | undefined> {
   const keys = lockedKeysOf(input);
-  let commitTs: bigint | undefined;
-  try {
-    commitTs = await fenceOwn(input.startTs, keys, context, op);
-  } catch (error) {
+  const fate = await fenceOwn(input.startTs, keys, context, op).catch((error: unknown) => {
     context.undetermined.add(input.startTs, keys, false);
     throw error;
-  }
-  if (commitTs === undefined || commitTs === 0n) return undefined;
-  await new Committer(input, context).commitRest(commitTs);
-  return commitTs;
+  });
+  if (fate.kind !== "committed") return undefined;
+  await new Committer(input, context).commitRest(fate.commitTs);
+  return fate.commitTs;
 }
 
 /** Ends a transaction whose outcome is unknown, one way or the other, as a client would that met its expired locks. */
 async function decide(input: CommitInput, context: TxnClientContext): Promise<void> {
   const [keys, op] = [lockedKeysOf(input), context.backgroundOp()];
-  let commitTs = await fenceOwn(input.startTs, keys, context, op);
-  if (commitTs === undefined) {
+  let fate = await fenceOwn(input.startTs, keys, context, op);
+  if (fate.kind === "prewritten") {
     // All keys are locked for two phases, and the commit of the primary may be on its way. Only the primary can settle
     // that race, so it is rolled back alone. If the commit has won, the store refuses, and the fence tells commit_ts.
     const primary = input.mutations.filter(({ key }) => key === input.primary);
     await rollBack(input, primary, context).catch(rethrowAssertion);
-    commitTs = await fenceOwn(input.startTs, keys, context, op);
+    fate = await fenceOwn(input.startTs, keys, context, op);
   }
-  if (commitTs === 0n) await rollBack(input, input.mutations.filter(leavesLock), context);
-  else if (commitTs !== undefined) await new Committer(input, context).commitRest(commitTs);
+  if (fate.kind === "rolledBack") await rollBack(input, input.mutations.filter(leavesLock), context);
+  else if (fate.kind === "committed") await new Committer(input, context).commitRest(fate.commitTs);
 }
 
 /** Rolls keys back; continues in the background if that takes longer than UNDO_WAIT_MS. */
@@ -142,7 +139,6 @@ async function undo(
 ): Promise<void> {
   const locks = mutations.filter(leavesLock);
   if (locks.length === 0) return;
-  input.onUndo?.();
   await context.background.runAwhile("roll back", UNDO_WAIT_MS, () => rollBack(input, locks, context));
 }
 

@@ -228,8 +228,9 @@ export async function writeOnce(context: TxnClientContext, write: DirectWrite, o
   if (startTs === undefined) throw undetermined(op, outcome.why);
   // The fence finds the commit, or makes sure that the request fails if it arrives later. Only then may the caller
   // write again.
-  const commitTs = await fenceOwn(startTs, write.fenceKeys(startTs), context, op);
-  return commitTs ? { kind: "written", commitTs, lostTs: startTs } : WRITE_DECLINED;
+  const fate = await fenceOwn(startTs, write.fenceKeys(startTs), context, op);
+  assert(fate.kind !== "prewritten", "a write that is sent once commits in one phase or not at all");
+  return fate.kind === "committed" ? { kind: "written", commitTs: fate.commitTs, lostTs: startTs } : WRITE_DECLINED;
 }
 
 /** The error has 0 as its start_ts, which only the store may know. */

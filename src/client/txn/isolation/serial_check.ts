@@ -36,11 +36,6 @@ export class SerialCheck {
     this.#guard = guard;
   }
 
-  /** The single keys that must not have changed. */
-  get keys(): readonly Uint8Array[] {
-    return this.#reads.keys;
-  }
-
   /** Whether stores must be asked, so that no prewrite may commit by itself. */
   get needsTwoPhases(): boolean {
     return this.#reads.keys.length > 0 || this.#reads.ranges.length > 0 || this.#guard !== undefined;

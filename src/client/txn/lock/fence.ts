@@ -28,16 +28,19 @@ export interface FencedTxn {
   readonly minCommitTs: bigint;
 }
 
-interface Fate {
-  /**
-   * 0n if no commit was found, and none can follow; undefined if all keys are locked for a commit in two
-   * phases, which the primary decides.
-   */
-  readonly commitTs: bigint | undefined;
-  /**
-   * Not 0n if GC may have removed a commit. That cannot be so for a transaction that still has a lock, because
-   * GC resolves the locks of committed transactions first.
-   */
+export type Fate =
+  | { readonly kind: "committed"; readonly commitTs: bigint }
+  /** No commit exists, and none can follow. */
+  | { readonly kind: "rolledBack" }
+  /** All keys are locked for a commit in two phases, which the primary decides. */
+  | { readonly kind: "prewritten" };
+
+/**
+ * No commit was found and none can follow, but GC may have removed one. A transaction that still has a lock is rolled
+ * back, because GC resolves the locks of committed transactions first.
+ */
+interface Collected {
+  readonly kind: "collected";
   readonly gcSafePoint: bigint;
 }
 
@@ -45,7 +48,7 @@ export async function fence(
   { keys, minCommitTs, startTs }: FencedTxn,
   context: FenceDeps,
   op: Backoffer,
-): Promise<Fate> {
+): Promise<Fate | Collected> {
   const { mode, sender } = context.parts;
   let commitTs = minCommitTs;
   let decided: bigint | undefined;
@@ -65,23 +68,23 @@ export async function fence(
     }
     return response;
   });
-  return { commitTs: decided ?? (isAsync ? commitTs : undefined), gcSafePoint };
+  if (decided === undefined && !isAsync) return { kind: "prewritten" };
+  commitTs = decided ?? commitTs;
+  if (commitTs !== 0n) return { kind: "committed", commitTs };
+  return gcSafePoint === 0n ? { kind: "rolledBack" } : { kind: "collected", gcSafePoint };
 }
 
-/**
- * Fences all keys of the caller's own transaction, and returns Fate.commitTs; after 0n it is safe to write
- * again. Throws CommitUndetermined.
- */
+/** Fences the caller's own transaction. After "rolledBack" it is safe to write again. Throws CommitUndetermined. */
 export async function fenceOwn(
   startTs: bigint,
   keys: readonly Uint8Array[],
   context: FenceDeps,
   op: Backoffer,
-): Promise<bigint | undefined> {
+): Promise<Fate> {
   try {
-    const { commitTs, gcSafePoint } = await fence({ startTs, keys, minCommitTs: 0n }, context, op);
-    if (commitTs === 0n && gcSafePoint !== 0n) throw new GcTooEarlyError(startTs, gcSafePoint);
-    return commitTs;
+    const fate = await fence({ startTs, keys, minCommitTs: 0n }, context, op);
+    if (fate.kind === "collected") throw new GcTooEarlyError(startTs, fate.gcSafePoint);
+    return fate;
   } catch (error) {
     throw new CommitUndeterminedError(startTs, error);
   }

@@ -140,9 +140,9 @@ export class LockResolver {
    */
   async #endAsync(lock: LockView, primary: LockView, callerTs: bigint, op: Backoffer): Promise<TxnStatus> {
     const { minCommitTs, secondaries: keys } = primary;
-    const { commitTs: ts } = await fence({ startTs: lock.startTs, keys, minCommitTs }, this.#context, op);
-    if (ts === undefined) return this.#ask(lock, callerTs, true, op);
-    const status: TxnStatus = ts === 0n ? ROLLED_BACK : { kind: "committed", commitTs: ts };
+    const fate = await fence({ startTs: lock.startTs, keys, minCommitTs }, this.#context, op);
+    if (fate.kind === "prewritten") return this.#ask(lock, callerTs, true, op);
+    const status = fate.kind === "committed" ? fate : ROLLED_BACK;
     await this.#context.background.run("finish an async commit", () =>
       this.#resolve([primary.key, ...primary.secondaries], lock.startTs, status, this.#context.backgroundOp()),
     );

@@ -12,6 +12,13 @@ import { type NamedRange, namedRange, RangeMap } from "./range_map.js";
 /** What a call works on: some keys, or all of a range. */
 export type KeySpan = readonly Uint8Array[] | WireRange;
 
+/** Lets others see what a call waits for. */
+export interface QueuedCall {
+  readonly span: KeySpan;
+  /** The calls that it directly follows on its keys. Undefined unless it holds its latches or waits for them. */
+  ahead: readonly QueuedCall[] | undefined;
+}
+
 export interface LatchEntry {
   /** Resolves when the earlier calls on the keys have ended; undefined if there are none. */
   readonly ready: Promise<unknown> | undefined;
@@ -31,7 +38,7 @@ export function checkPending(waiting: number, pendingMax: number): void {
 
 export class KeyLatches {
   readonly #pendingMax: number;
-  readonly #calls = new Set<Call>();
+  readonly #calls = new Map<Call, QueuedCall | undefined>();
   /** By map key: the last call on it, if that entered after the last range. Only a range needs keys sorted. */
   readonly #recent = new Map<string, Call>();
   /** The last call on all other keys; it may have ended. */
@@ -50,7 +57,7 @@ export class KeyLatches {
   }
 
   /** Enters the queues of all keys at once; `span` must not change afterwards. Throws TooManyPending. */
-  enter(span: KeySpan): LatchEntry {
+  enter(span: KeySpan, queued?: QueuedCall): LatchEntry {
     checkPending(this.#calls.size, this.#pendingMax);
     let resolve = (): void => {};
     const call = new Promise<void>((done) => {
@@ -64,12 +71,15 @@ export class KeyLatches {
     };
     this.#nameSingle?.();
     this.#nameSingle = this.isIdle ? take : undefined;
-    const earlier = this.isIdle ? [] : take().filter((other) => other !== undefined && this.#calls.has(other));
+    const isPending = (other: Call | undefined): other is Call => other !== undefined && this.#calls.has(other);
+    const earlier = this.isIdle ? [] : take().filter(isPending);
     const ready = earlier.length === 0 ? undefined : Promise.all(new Set(earlier));
-    this.#calls.add(call);
+    this.#calls.set(call, queued);
+    if (queued) queued.ahead = earlier.flatMap((other) => this.#calls.get(other) ?? []);
     const end = (): void => {
       for (const name of names) if (this.#recent.get(name) === call) this.#recent.delete(name);
       this.#calls.delete(call);
+      if (queued) queued.ahead = undefined;
       if (this.#nameSingle === take) this.#nameSingle = undefined;
       else if (this.isIdle) this.#sweep();
       resolve();
@@ -82,8 +92,9 @@ export class KeyLatches {
     span: KeySpan,
     work: () => T | Promise<T>,
     wait = (ready: Promise<unknown>): Promise<unknown> => ready,
+    queued?: QueuedCall,
   ): Promise<T> {
-    const { leave, ready } = this.enter(span);
+    const { leave, ready } = this.enter(span, queued);
     try {
       if (ready !== undefined) await wait(ready);
       return await work();
@@ -94,7 +105,7 @@ export class KeyLatches {
 
   /** Resolves when all calls that have entered so far have ended. */
   async idle(): Promise<void> {
-    await Promise.all(this.#calls);
+    await Promise.all(this.#calls.keys());
   }
 
   /** Makes `call` the last one on some keys; returns those that were. */

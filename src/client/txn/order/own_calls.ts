@@ -1,7 +1,11 @@
 /**
- * Recognizes a write that a transaction's function makes through a client, on a key of that transaction. If the
- * function awaits such a write while the transaction holds the key's lock, neither can end, and no store sees that
- * deadlock. So a retry gives its locks up to such a write. This file also names the mistake in errors.
+ * Recognizes the writes that a transaction's function makes through a client. If the function awaits such a write while
+ * that waits for one of the transaction's locks, neither can end. The program has not asked for the locks of a retry,
+ * so a retry gives them up, but only if there is such a cycle:
+ *
+ *     the write wants a locked key itself                      onOwnWrite; errors name this mistake
+ *     it follows a write of its client that wants such a key   onQueued
+ *     it waits in a store, for a holder that waits in turn     awaitersOf, and the stores' deadlock detector
  *
  * The state belongs to the process, because the function may write through another client of the same cluster.
  */
@@ -12,8 +16,9 @@ import { quoteKey } from "../../../format/codec/index.js";
 import { mapKey } from "../../arguments.js";
 import { ClientError, replaceRemedy } from "../../errors.js";
 import type { KeyMode } from "../../key_mode.js";
+import type { ClientTime } from "../../ports.js";
 import { LockTimeoutError, WriteConflictError } from "../errors.js";
-import type { KeySpan } from "./latches.js";
+import type { KeySpan, QueuedCall } from "./latches.js";
 
 const REMEDY =
   "A call on db inside its own transaction is no part of that transaction: make it on txn, or after the commit.";
@@ -25,14 +30,21 @@ const ENDS_OF_WAITS: readonly ErrorCode[] = [
   "RUTILE:Client:Timeout",
 ];
 
+/** Nothing shows whether a function awaits a call. It is taken to, if both are still running after this time. */
+export const AWAITED_AFTER_MS = 50;
+
 /** A run of a function whose calls are traced. */
 export interface TracedRun {
-  /** The start_ts in the transaction's locks. */
-  readonly lockTs: bigint;
+  /** See OpenTransaction. */
+  readonly txn: {
+    readonly lockTs: bigint;
+    readonly canGiveWay: boolean;
+    giveWay(key: Uint8Array): Promise<void>;
+  };
   /** By map key: the keys that it has locked in advance, or would have. */
   readonly keys: ReadonlyMap<string, Uint8Array>;
-  /** Is told that a write of the function is in its way. The result resolves when the locks are released. */
-  giveWay(key: Uint8Array): Promise<void>;
+  /** Is told that the function has written one of these keys through a client. */
+  onWrittenItself(): void;
 }
 
 interface Trace {
@@ -43,6 +55,8 @@ interface Trace {
 }
 
 const traces = new AsyncLocalStorage<Trace>();
+/** For a single write, the functions whose own writes are queued behind it. */
+const followers = new WeakMap<QueuedCall, Set<Trace>>();
 let tracesRunning = 0;
 /** Writes and runs are numbered as they begin. */
 let lastBegun = 0;
@@ -80,32 +94,58 @@ export async function traced<T>(run: TracedRun, work: () => Promise<T>): Promise
 }
 
 /** Returns the traced runs whose functions have made the present call, except that of the transaction `lockTs`. */
-function callers(lockTs: bigint | undefined): TracedRun[] {
-  const runs: TracedRun[] = [];
+function callers(lockTs?: bigint): Trace[] {
+  const found: Trace[] = [];
   for (let trace = traces.getStore(); trace !== undefined; trace = trace.outer)
-    if (!trace.isOver && trace.run.lockTs !== lockTs) runs.push(trace.run);
-  return runs;
+    if (!trace.isOver && trace.run.txn.lockTs !== lockTs) found.push(trace);
+  return found;
+}
+
+function keyInCommon({ keys }: TracedRun, span: KeySpan): Uint8Array | undefined {
+  return "start" in span
+    ? [...keys.values()].find((held) => keyInRange(held, span.start, span.end))
+    : span.find((written) => keys.has(mapKey(written)));
 }
 
 /** Call it when a write of `span` begins, with the `lockTs` of its transaction if it has one. Hot path. */
 export function onOwnWrite(span: KeySpan, lockTs?: bigint): Promise<unknown> | undefined {
   if (tracesRunning === 0) return undefined;
-  const released = callers(lockTs).flatMap((run) => {
-    const key =
-      "start" in span
-        ? [...run.keys.values()].find((held) => keyInRange(held, span.start, span.end))
-        : span.find((written) => run.keys.has(mapKey(written)));
-    return key === undefined ? [] : run.giveWay(key);
+  const released = callers(lockTs).flatMap(({ run }) => {
+    const key = keyInCommon(run, span);
+    if (key === undefined) return [];
+    run.onWrittenItself();
+    return run.txn.giveWay(key);
   });
   return released.length === 0 ? undefined : Promise.all(released);
 }
 
 /**
- * Call it when the transaction `lockTs` has waited in vain for the lock of `key`. The holder of that may wait for a
- * transaction whose function awaits this one.
+ * Call it when the present call has to wait for the latches of `write`. It cannot overtake the writes ahead of it,
+ * because a client's writes to a key take effect in the order of their calls.
  */
-export function onLongWait(key: Uint8Array, lockTs: bigint): void {
-  if (tracesRunning > 0) for (const run of callers(lockTs)) void run.giveWay(key);
+export function onQueued(write: QueuedCall, time: ClientTime): void {
+  if (tracesRunning > 0) for (const trace of callers()) time.after(AWAITED_AFTER_MS, () => follow(trace, write), true);
+}
+
+/** Visits each write at most once for a trace, however many calls its function makes. */
+function follow(trace: Trace, last: QueuedCall): void {
+  if (trace.isOver) return;
+  const writes = [last];
+  for (const write of writes) {
+    const known = followers.get(write) ?? new Set();
+    if (write.ahead === undefined || known.has(trace)) continue;
+    followers.set(write, known.add(trace));
+    const key = keyInCommon(trace.run, write.span);
+    if (key !== undefined) void trace.run.txn.giveWay(key);
+    for (const earlier of write.ahead) writes.push(earlier);
+  }
+}
+
+/** Returns the retries that hold locks while their functions wait for the transaction `lockTs`, which may serve `write`. */
+export function awaitersOf(lockTs: bigint, write: QueuedCall | undefined): TracedRun[] {
+  if (tracesRunning === 0) return [];
+  const all = new Set([...callers(lockTs), ...((write && followers.get(write)) ?? [])]);
+  return [...all].filter(({ isOver, run }) => !isOver && run.txn.canGiveWay).map(({ run }) => run);
 }
 
 /** The locks of a transaction. */

@@ -17,7 +17,8 @@ import type { TxnClientContext } from "../context.js";
 import { shareOf, storeParts } from "../direct/routes.js";
 import { DeadlockError, isRetryable } from "../errors.js";
 import type { LockResolver } from "../lock/resolver.js";
-import { PessimisticLocks, type StartTime } from "../pessimistic.js";
+import type { QueuedCall } from "../order/latches.js";
+import { PessimisticLocks } from "../pessimistic.js";
 import type { KnownValues } from "../snapshot_reader.js";
 import type { Place } from "./places.js";
 
@@ -31,8 +32,10 @@ export interface WantedLocks {
   readonly isPessimistic: boolean;
   /** For each lock. `op` bounds the whole wait. */
   readonly waitMs: number;
-  /** That of the run which has lost, if it is free. It saves a trip to PD, and keeps the transaction's age. */
-  readonly start?: StartTime | undefined;
+  /** How long the locks must live without a heartbeat, if that is longer than usual. */
+  readonly ttlMinMs?: number;
+  /** The single write for which the keys are locked. */
+  readonly write?: QueuedCall;
   /** Whether it takes a place among the retries of this client that begin with the same key. */
   readonly queuesHere?: boolean;
 }
@@ -56,9 +59,9 @@ export async function lockThenBegin(
   // All retries lock in key order, and so never deadlock each other. The exception is a shared key below the first
   // exclusive one, because the primary comes first and cannot be shared. After a deadlock that key is the primary.
   let primary = wanted.exclusive.reduce((a, b) => (compareBytes(a, b) <= 0 ? a : b));
-  for (let { start } = wanted; ; start = undefined) {
+  for (;;) {
     try {
-      return await attempt(primary, all, { ...wanted, start }, { context, resolver, op });
+      return await attempt(primary, all, wanted, { context, resolver, op });
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
       if (!isRetryable(error)) throw explained(error, primary, all.length, context);
@@ -86,28 +89,25 @@ function explained(error: ClientError, first: Uint8Array, count: number, { parts
 async function attempt(
   primary: Uint8Array,
   all: readonly Uint8Array[],
-  { isPessimistic, queuesHere, reads: likely, shared, start, waitMs }: WantedLocks,
+  { isPessimistic, queuesHere, reads: likely, shared, ttlMinMs = 0, waitMs, write }: WantedLocks,
   { context, op, resolver }: { context: TxnClientContext; resolver: LockResolver; op: Backoffer },
 ): Promise<LockedStart> {
   const { managedTtlMs } = context.options;
   const ttlMs = isPessimistic ? managedTtlMs : Math.min(managedTtlMs, RETRY_LOCK_TTL_MS);
-  const time = start ?? { startTs: await context.timestamp(op), ageMs: 0 };
-  const locks = new PessimisticLocks(time, context, resolver, ttlMs);
+  const locks = new PessimisticLocks(await context.timestamp(op), context, resolver, Math.max(ttlMs, ttlMinMs));
   const keys = [primary, ...all.filter((key) => key !== primary)];
-  const place = queuesHere ? context.retrying.enter(primary) : undefined;
-  const releaseGc = context.gcHold.add(locks, locks.startTs);
+  let place: Place | undefined;
   try {
+    if (queuesHere) place = context.retrying.enter(primary);
     if (place?.ready !== undefined) await op.join(place.ready);
     const reads = readsBeside(keys.at(-1) as Uint8Array, likely, context);
     const sharedKeys = shared.filter((key) => key !== primary);
-    const read = await locks.lockBeforeReading({ keys, waitMs }, sharedKeys, reads, op);
+    const read = await locks.lockBeforeReading({ keys, waitMs, write }, sharedKeys, reads, op);
     return { locks, known: read && knownValues(reads, read), place };
   } catch (error) {
     await locks.release();
     place?.leave();
     throw error;
-  } finally {
-    releaseGc();
   }
 }
 

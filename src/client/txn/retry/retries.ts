@@ -7,7 +7,6 @@
  *
  * So a transaction whose keys stay the same commits by its third run. A key that it only reads is not locked sooner,
  * because most such keys change seldom, and a shared lock holds their writers up for as long as the function takes.
- * Where second runs of this client have lately lost on a key, the next ones lock it too: they would lose again.
  */
 
 import { keyInRange, MIB } from "../../../base/index.js";
@@ -27,12 +26,11 @@ import type { OpenTransaction } from "../open_transaction.js";
 import { hasEnclosedWrite, onBegin, traced } from "../order/own_calls.js";
 import { SnapshotReader } from "../snapshot_reader.js";
 import { type LockedStart, lockThenBegin } from "./locked_start.js";
+import { Stalls } from "./stalls.js";
 
 const LOCKED_BYTES_MAX = MIB;
 /** A transaction that has lost a conflict is logged if it has taken so long. */
 const SLOW_MS = 1000;
-/** A key that stays contended costs one third run in this time. */
-const LATELY_MS = 30_000;
 
 /** The keys for one run, within the limits. Those that are added first get in. */
 class KeyChoice {
@@ -71,6 +69,8 @@ export class Retries {
   readonly #lost: Uint8Array[] = [];
   /** Those of the latest run. */
   #keys: KeyChoice | undefined;
+  /** Undefined in the first run, which most transactions never leave. */
+  #stalls: Stalls | undefined;
   #isTraced = false;
   /** Whether the latest run has come to the end of its function, and so has shown all its writes. */
   #isComplete = false;
@@ -87,15 +87,16 @@ export class Retries {
     this.runs++;
     this.hasWrittenItself = false;
     this.#isComplete = false;
-    const giveWay = (key: Uint8Array): Promise<void> => {
+    const onWrittenItself = (): void => {
       this.hasWrittenItself = true;
-      return run.giveWay(key);
     };
+    const stopWatch = this.#stalls?.watch();
     try {
-      const result = await (keys && this.#isTraced ? traced({ lockTs: run.lockTs, keys, giveWay }, work) : work());
+      const result = await (keys && this.#isTraced ? traced({ txn: run, keys, onWrittenItself }, work) : work());
       this.#isComplete = true;
       return result;
     } finally {
+      stopWatch?.();
       this.#isTraced ||= hasEnclosedWrite(begun);
     }
   }
@@ -103,14 +104,14 @@ export class Retries {
   /** Notes what has ended a run. */
   onFailure(error: unknown): void {
     if (!(error instanceof WriteConflictError || error instanceof DeadlockError)) return;
-    const key = this.#context.parts.mode.toWire(error.key);
-    if (this.#lost.unshift(key) > 1) this.#context.lostAgainMs.set(mapKey(key), this.#nowMs());
+    this.#lost.unshift(this.#context.parts.mode.toWire(error.key));
   }
 
   /** Waits for the next run after `last` has failed. Undefined: that run has no locks. Throws what ends `options`. */
   async next(last: OpenTransaction, options: TransactionOptions): Promise<LockedStart | undefined> {
     const context = this.#context;
     const [op, beganMs] = [context.newOp(options), this.#nowMs()];
+    this.#stalls ??= new Stalls(context.parts.time);
     try {
       this.#keys = await this.#choose(last, op);
       const { exclusive, shared } = this.#keys;
@@ -119,7 +120,7 @@ export class Retries {
       if (this.hasWrittenItself) return undefined;
       if (this.runs > 2 || this.#lost.length < this.runs) await this.#pause(op);
       if (exclusive.length === 0) return undefined;
-      const { isPessimistic, firstReads: reads, unusedStart: start } = last;
+      const { isPessimistic, firstReads: reads } = last;
       const waitMs = isPessimistic ? (options.lockWaitMs ?? context.options.lockWaitMs) : Infinity;
       const wanted = {
         exclusive,
@@ -127,7 +128,7 @@ export class Retries {
         reads,
         isPessimistic,
         waitMs,
-        start,
+        ttlMinMs: Math.min(this.#stalls.ttlMs, context.options.lifetimeMaxMs),
         queuesHere: !isPessimistic,
       };
       return await lockThenBegin(wanted, context, this.#resolver, op);
@@ -153,14 +154,13 @@ export class Retries {
   async #choose(last: OpenTransaction, op: Backoffer): Promise<KeyChoice> {
     const choice = new KeyChoice();
     const [latest] = this.#lost;
-    if (latest === undefined) return choice;
     const { reads, written } = last.usedKeys();
     const names = new Set(written.map(mapKey));
     // A pessimistic function that a conflict has cut short was about to write that key, and may write any that it has
     // read. A shared lock would have to be given up for that.
     const isCutShort = last.isPessimistic && !this.#isComplete;
     const lost = this.#lost.filter((key) => isCutShort || names.has(mapKey(key)));
-    choice.add([...lost, ...this.#starving(written)], "exclusive");
+    choice.add(lost, "exclusive");
     // Transactions that each add a key to a range that all have read conflict without a key in common. They meet at the
     // start of the range.
     const isWrittenInto = ({ end, start }: WireRange): boolean =>
@@ -172,26 +172,15 @@ export class Retries {
       ranges.filter(isWrittenInto).map(({ start }) => start),
       "exclusive",
     );
-    const isSecond = this.#lost.length === 1;
-    if (!isSecond || last.isPessimistic || !this.#checksAboveSnapshot(latest)) choice.add(written, "exclusive");
-    if (reads === undefined || !(isCutShort || last.isSerializable)) return choice;
-    if (isSecond) {
-      const starving = this.#starving(reads.keys);
-      // A shared lock needs a primary.
-      if (starving.length > 0 && choice.exclusive.length === 0) choice.add(written.slice(0, 1), "exclusive");
-      choice.add(starving, "shared");
-      return choice;
-    }
+    const isSecond = this.runs === 1;
+    const isLostEnough = isSecond && !last.isPessimistic && latest !== undefined && this.#checksAboveSnapshot(latest);
+    if (!isLostEnough) choice.add(written, "exclusive");
+    if (isSecond || reads === undefined || !(isCutShort || last.isSerializable)) return choice;
     const how = isCutShort ? "exclusive" : "shared";
     choice.add(this.#lost, how);
     choice.add(reads.keys, how);
     for (const range of ranges) choice.add(await this.#keysIn(range, choice.room, op), how);
     return choice;
-  }
-
-  #starving(keys: readonly Uint8Array[]): Uint8Array[] {
-    const [{ lostAgainMs }, sinceMs] = [this.#context, this.#nowMs() - LATELY_MS];
-    return keys.filter((key) => (lostAgainMs.get(mapKey(key)) ?? -Infinity) > sinceMs);
   }
 
   /**

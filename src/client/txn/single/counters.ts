@@ -11,12 +11,13 @@ import type { TxnClientContext } from "../context.js";
 import { CommitUndeterminedError } from "../errors.js";
 import { expiryAfter } from "../expiry.js";
 import type { OpenTransaction } from "../open_transaction.js";
-import { onOwnWrite } from "../order/own_calls.js";
+import type { QueuedCall } from "../order/latches.js";
+import { onOwnWrite, onQueued } from "../order/own_calls.js";
 import type { OneTrip } from "./one_trip.js";
 import type { Commit, Shortcut, SingleWriter, WriteWork } from "./writer.js";
 
 /** Increments that share a transaction. */
-interface Round {
+interface Round extends QueuedCall {
   readonly calls: Increments;
   /** The latest attempt that has added them up. */
   attempt: Pick<OpenTransaction, "startTs" | "state"> | undefined;
@@ -49,10 +50,10 @@ export class TxnCounters {
       void onOwnWrite([key]);
       const name = mapKey(key);
       const gathering = this.#gathering.get(name);
-      const round = gathering ?? this.#newRound();
+      const round = gathering ?? this.#newRound(key);
       this.#writer.admit(round.calls.size);
       round.calls.add({ by, op, resolve, reject, ...lifetimesOf(options) });
-      if (gathering !== undefined) return;
+      if (gathering !== undefined) return onQueued(round, this.#context.parts.time);
       if (!isAlone) this.#gathering.set(name, round);
       void this.#run(key, round, isAlone ? options : SHARED);
     });
@@ -68,12 +69,14 @@ export class TxnCounters {
     this.#gathering.clear();
   }
 
-  #newRound(): Round {
+  #newRound(key: Uint8Array): Round {
     const errorOf = (end: unknown): unknown =>
       round.attempt === undefined || round.attempt.state === "rolledBack"
         ? end
         : new CommitUndeterminedError(round.attempt.startTs, end);
     const round: Round = {
+      span: [key],
+      ahead: undefined,
       calls: new Increments(this.#context.parts.time, errorOf),
       attempt: undefined,
     };
@@ -84,13 +87,14 @@ export class TxnCounters {
     const close = (): void => {
       if (this.#gathering.get(mapKey(key)) === round) this.endRound(key);
     };
+    const write = async (commit: Commit): Promise<(() => void) | undefined> => {
+      // The increments that are called before the next await join the round.
+      await undefined;
+      close();
+      return this.#write(key, round, commit);
+    };
     try {
-      const answer = await this.#writer.latched([key], options, async (commit) => {
-        // The increments that are called before the next await join the round.
-        await undefined;
-        close();
-        return this.#write(key, round, commit);
-      });
+      const answer = await this.#writer.latched(round.span, options, write, round);
       round.calls.remove();
       answer?.();
     } catch (error) {

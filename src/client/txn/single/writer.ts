@@ -17,18 +17,18 @@ import type { TxnClientContext } from "../context.js";
 import { CommitUndeterminedError, isRetryable } from "../errors.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { OpenTransaction } from "../open_transaction.js";
-import { checkPending, KeyLatches, type KeySpan } from "../order/latches.js";
-import { onBegin, onEnd, onOwnWrite } from "../order/own_calls.js";
+import { checkPending, KeyLatches, type KeySpan, type QueuedCall } from "../order/latches.js";
+import { onBegin, onEnd, onOwnWrite, onQueued } from "../order/own_calls.js";
 import { type LockedStart, lockThenBegin } from "../retry/locked_start.js";
 
 /** The result of a write's work. Unless `isChanged`, nothing is committed. */
-export interface WriteOutcome<T> {
+export interface WorkResult<T> {
   readonly result: T;
   readonly isChanged: boolean;
 }
 
 /** Reads and writes in `txn`. It may run several times. */
-export type WriteWork<T> = (txn: OpenTransaction) => Promise<WriteOutcome<T>>;
+export type WriteWork<T> = (txn: OpenTransaction) => Promise<WorkResult<T>>;
 
 /** Runs `work`, which writes no other keys than `keys`, and commits it; within `op`, if that is given. */
 export type Commit = <T>(
@@ -39,7 +39,13 @@ export type Commit = <T>(
 ) => Promise<T>;
 
 /** Has the effect of a work and its commit, without a transaction in the client. */
-export type Shortcut<T> = (op: Backoffer) => Promise<Pick<WriteOutcome<T>, "result"> | undefined> | undefined;
+export type Shortcut<T> = (op: Backoffer) => Promise<Pick<WorkResult<T>, "result"> | undefined> | undefined;
+
+interface SingleCommit {
+  readonly keys: readonly Uint8Array[];
+  readonly options: BeginOptions;
+  readonly queued: QueuedCall;
+}
 
 export class SingleWriter {
   readonly #context: TxnClientContext;
@@ -63,6 +69,7 @@ export class SingleWriter {
     span: KeySpan,
     given: BeginOptions,
     write: (commit: Commit, op: Backoffer) => Promise<T>,
+    queued: QueuedCall = { span, ahead: undefined },
   ): Promise<T> {
     // A copy: the caller may change its object while the write waits.
     const options = { ...given };
@@ -72,7 +79,7 @@ export class SingleWriter {
     const { undetermined } = this.#context;
     const commit: Commit = (keys, work, shortcut, op = callOp) =>
       this.#context.window.run(op, () => {
-        const complete = () => this.#commit(keys, options, work, op.fork());
+        const complete = () => this.#commit({ keys, options, queued }, work, op.fork());
         if (options.pessimistic || !(options.onePc ?? this.#context.options.onePc)) return complete();
         return (
           shortcut?.(op)?.then(
@@ -90,7 +97,11 @@ export class SingleWriter {
       return await this.#latches.run(
         span,
         () => undetermined.fence(span, "all", callOp)?.then(run) ?? run(),
-        (ready) => beforeEnd(callOp, this.#context.parts.time, ready),
+        (ready) => {
+          onQueued(queued, this.#context.parts.time);
+          return beforeEnd(callOp, this.#context.parts.time, ready);
+        },
+        queued,
       );
     } finally {
       onEnd(begun);
@@ -113,13 +124,13 @@ export class SingleWriter {
     over.abort();
   }
 
-  async #commit<T>(keys: readonly Uint8Array[], options: BeginOptions, work: WriteWork<T>, op: Backoffer): Promise<T> {
-    const context = this.#context;
+  async #commit<T>(commit: SingleCommit, work: WriteWork<T>, op: Backoffer): Promise<T> {
+    const [context, { keys, options }] = [this.#context, commit];
     let lost: OpenTransaction | undefined;
     for (let locksFirst = options.pessimistic ?? false; ; locksFirst = true) {
       let txn: OpenTransaction | undefined;
       try {
-        const start = locksFirst ? await this.#lock(keys, lost, options, op) : undefined;
+        const start = locksFirst ? await this.#lock(commit, lost?.firstReads ?? [], op) : undefined;
         txn = await this.#begin(options, start, op);
         const { isChanged, result } = await work(txn);
         if (isChanged) await txn.commit({ timeoutMs: op.leftMs() }, !locksFirst);
@@ -137,16 +148,10 @@ export class SingleWriter {
     }
   }
 
-  #lock(
-    keys: readonly Uint8Array[],
-    lost: OpenTransaction | undefined,
-    options: BeginOptions,
-    op: Backoffer,
-  ): Promise<LockedStart> {
+  #lock({ keys, options, queued }: SingleCommit, reads: readonly Uint8Array[], op: Backoffer): Promise<LockedStart> {
     const exclusive = [...new Map(keys.map((key) => [mapKey(key), key])).values()];
     const waitMs = options.lockWaitMs ?? Infinity;
-    const [reads, start] = [lost?.firstReads ?? [], lost?.unusedStart];
-    const wanted = { exclusive, shared: [], reads, isPessimistic: false, waitMs, start };
+    const wanted = { exclusive, shared: [], reads, isPessimistic: false, waitMs, write: queued };
     return lockThenBegin(wanted, this.#context, this.#resolver, op);
   }
 

@@ -93,8 +93,7 @@ export class DirectCommits {
     const reply = await answered(txn.across(given, request.keys), (ctx) =>
       txn.run<"commit">(ctx, request, newExecDetails()),
     );
-    // A commit can be repeated, so one whose outcome is unknown may count as declined.
-    return reply.ok ? { kind: "written", commitTs: reply.value.commitTs } : WRITE_DECLINED;
+    return reply.ok ? { kind: "written", commitTs: reply.value.commitTs } : outcomeOf(reply);
   }
 
   private prewrite(ctx: TxnContext, request: PrewriteRequest): Promise<TxnReply<PrewriteResult>> {
@@ -139,10 +138,12 @@ function outcomeOf(reply: TxnReply<PrewriteResult>): WriteOutcome {
     // The client gives way to a pessimistic lock, whatever else is in its way.
     const lock = locks.find((it) => !isFinishing(it)) ?? locks[0];
     if (lock) return { kind: "locked", error: encoded({ kind: "keyIsLocked", lock }) };
-    // Without either timestamp the keys are locked for two phases, which commits nothing. That happens only to a
-    // request that has a start_ts of the client, and the complete path takes the locks for its own.
+    // Without either timestamp the keys are locked for two phases. The client must know that it has locks to commit or
+    // to undo, and after an unknown outcome clients of every version repeat the prewrite by Region.
     const commitTs = onePcCommitTs || minCommitTs;
-    return commitTs === 0n ? WRITE_DECLINED : { kind: "written", commitTs };
+    return commitTs === 0n
+      ? { kind: "unknown", why: "the keys are locked for two phases" }
+      : { kind: "written", commitTs };
   }
   const failure = reply.error;
   if (failure.type === "region" && failure.error.kind === "undetermined")

@@ -58,7 +58,7 @@ import type {
   ResultOf,
   TxnCommandKind,
   WaitOutcome,
-  WriteOutcome,
+  WriteResult,
 } from "../../txn/index.js";
 import { placeFailure } from "../region/key_check.js";
 import type { Reply } from "../request.js";
@@ -642,7 +642,7 @@ function releaseGuards<K extends TxnCommandKind>({ outcome }: Decided<K>): void 
 function locksOf({
   modifies,
   pessimisticLocks,
-}: Pick<WriteOutcome<unknown>, "modifies" | "pessimisticLocks">): readonly KeyedLock[] {
+}: Pick<WriteResult<unknown>, "modifies" | "pessimisticLocks">): readonly KeyedLock[] {
   if (pessimisticLocks !== undefined) return pessimisticLocks;
   return modifies.flatMap(({ cf, key, value }) =>
     cf === "lock" && value !== undefined ? [{ key, lock: parseLock(value) }] : [],

@@ -13,7 +13,7 @@ import type {
   TxnCommand,
   TxnCommandKind,
   WaitOutcome,
-  WriteOutcome,
+  WriteResult,
 } from "../../txn/index.js";
 import type { WriteQuota } from "../flow/write_quota.js";
 import type { CommitWaits } from "../lock/commit_waits.js";
@@ -83,7 +83,7 @@ export interface Member<K extends TxnCommandKind> {
 
 /** A command whose rules have run, and have neither failed nor found a lock to wait for. */
 export interface Decided<K extends TxnCommandKind> extends Member<K> {
-  readonly outcome: WriteOutcome<ResultOf<K>> | ContinueOutcome<K>;
+  readonly outcome: WriteResult<ResultOf<K>> | ContinueOutcome<K>;
   /** The changes to write: those of the outcome, or none if they were made in memory. */
   readonly modifies: readonly Modify[];
 }

@@ -2,7 +2,7 @@
 import { err, ok } from "../../../base/index.js";
 import { belowSafePoint, MvccTxn, type ReleasedLock } from "../../mvcc/index.js";
 import { commitKey } from "../actions/commit.js";
-import type { Effects, TxnCommand, WriteOutcome } from "../command.js";
+import type { Effects, TxnCommand, WriteResult } from "../command.js";
 import type { CommitResult } from "../requests.js";
 import { withReader } from "./with_reader.js";
 
@@ -34,7 +34,7 @@ export function committed(
   startTs: bigint,
   commitTs: bigint,
   { modifies, records, released }: Effects,
-): WriteOutcome<CommitResult> {
+): WriteResult<CommitResult> {
   return {
     type: "write",
     modifies,

@@ -9,7 +9,7 @@ import { committedBefore } from "../actions/committed_record.js";
 import { prewriteKey } from "../actions/prewrite.js";
 import type { PrewriteProps } from "../actions/prewrite_state.js";
 import { PrewriteTxn } from "../actions/prewrite_txn.js";
-import type { ProcessContext, TxnCommand, WriteOutcome } from "../command.js";
+import type { ProcessContext, TxnCommand, WriteResult } from "../command.js";
 import type { LockInfo, TxnError } from "../errors.js";
 import type { FlushRequest, FlushResult } from "../requests.js";
 import { written } from "./outcome.js";
@@ -35,7 +35,7 @@ function flush(
   request: FlushRequest,
   { concurrencyManager }: ProcessContext,
   reader: MvccReader,
-): Result<WriteOutcome<FlushResult>, TxnError> {
+): Result<WriteResult<FlushResult>, TxnError> {
   const { mutations, startTs } = request;
   const props = propsOf(request);
   const txn = new PrewriteTxn(startTs, concurrencyManager);
@@ -57,7 +57,7 @@ function flush(
   return assertionFailed === undefined ? outcome(txn, locks) : err(assertionFailed);
 }
 
-function outcome(txn: PrewriteTxn, locks: readonly LockInfo[]): Result<WriteOutcome<FlushResult>, TxnError> {
+function outcome(txn: PrewriteTxn, locks: readonly LockInfo[]): Result<WriteResult<FlushResult>, TxnError> {
   return ok({ ...written(txn.mvcc, { locks }).value, frees: false });
 }
 

@@ -10,7 +10,7 @@ import { committedBefore } from "../actions/committed_record.js";
 import { prewriteKey } from "../actions/prewrite.js";
 import { type CommitKind, isPessimistic, type PrewriteProps } from "../actions/prewrite_state.js";
 import { PrewriteTxn } from "../actions/prewrite_txn.js";
-import type { Effects, ProcessContext, TxnCommand, WriteOutcome } from "../command.js";
+import type { Effects, ProcessContext, TxnCommand, WriteResult } from "../command.js";
 import type { KeysGuard } from "../concurrency_manager.js";
 import type { LockInfo, TxnError } from "../errors.js";
 import type { Mutation, PrewriteRequest, PrewriteResult } from "../requests.js";
@@ -127,8 +127,8 @@ class Prewriter {
   }
 
   /** No memory lock outlives a failure, thrown ones included. */
-  run(): Result<WriteOutcome<PrewriteResult>, TxnError> {
-    let result: Result<WriteOutcome<PrewriteResult>, TxnError> | undefined;
+  run(): Result<WriteResult<PrewriteResult>, TxnError> {
+    let result: Result<WriteResult<PrewriteResult>, TxnError> | undefined;
     try {
       result = this.prewriteAll();
       return result;
@@ -137,7 +137,7 @@ class Prewriter {
     }
   }
 
-  private prewriteAll(): Result<WriteOutcome<PrewriteResult>, TxnError> {
+  private prewriteAll(): Result<WriteResult<PrewriteResult>, TxnError> {
     // Only an async commit treats the primary in its own way.
     const primary = this.secondaries && keyFromRaw(this.props.primary);
     let assertionFailed: TxnError | undefined;
@@ -184,19 +184,19 @@ class Prewriter {
     this.txn.fallBack();
   }
 
-  private lockedByOthers(): WriteOutcome<PrewriteResult> {
+  private lockedByOthers(): WriteResult<PrewriteResult> {
     this.txn.clear();
     const minCommitTs = this.secondaries === undefined ? 0n : this.minCommitTs;
     return this.outcome({ locks: this.locks, minCommitTs, onePcCommitTs: 0n });
   }
 
-  private alreadyCommitted(commitTs: bigint): WriteOutcome<PrewriteResult> {
+  private alreadyCommitted(commitTs: bigint): WriteResult<PrewriteResult> {
     this.txn.clear();
     this.minCommitTs = commitTs;
     return this.prewritten();
   }
 
-  private prewritten(): WriteOutcome<PrewriteResult> {
+  private prewritten(): WriteResult<PrewriteResult> {
     const isOnePc = this.props.commitKind === "onePc";
     assert(!isOnePc || this.minCommitTs !== 0n, "a 1PC has a commit_ts");
     const released = isOnePc ? this.txn.commitOnePc(this.minCommitTs) : [];
@@ -208,7 +208,7 @@ class Prewriter {
     return this.outcome(response, released);
   }
 
-  private outcome(response: PrewriteResult, released: Effects["released"] = []): WriteOutcome<PrewriteResult> {
+  private outcome(response: PrewriteResult, released: Effects["released"] = []): WriteResult<PrewriteResult> {
     const { guards, mvcc } = this.txn;
     return prewriteOutcome(
       this.props.startTs,
@@ -226,7 +226,7 @@ export function prewriteOutcome(
   { modifies, records, released }: Effects,
   guards: readonly KeysGuard[],
   onlyDeletes: boolean,
-): WriteOutcome<PrewriteResult> {
+): WriteResult<PrewriteResult> {
   const { minCommitTs, onePcCommitTs, locks } = response;
   const decided = onePcCommitTs !== 0n;
   const early = locks.length === 0 && (decided || minCommitTs !== 0n);

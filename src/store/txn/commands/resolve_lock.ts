@@ -7,7 +7,7 @@
 import { ok, type Result } from "../../../base/index.js";
 import type { Lock } from "../../../format/codec/index.js";
 import { holdersOf, type Modify, type MvccReader, MvccTxn, type ReleasedLock } from "../../mvcc/index.js";
-import type { CommandState, ProcessOutcome, TxnCommand, WriteOutcome } from "../command.js";
+import type { CommandState, ProcessOutcome, TxnCommand, WriteResult } from "../command.js";
 import type { TxnError } from "../errors.js";
 import type { ResolveLockRequest } from "../requests.js";
 import { written } from "./outcome.js";
@@ -75,7 +75,7 @@ class BatchResolver {
     return { type: "continue", modifies, released, knownStatus, next: { request, resumeKey } };
   }
 
-  private knownStatus(): WriteOutcome<undefined>["knownStatus"] {
+  private knownStatus(): WriteResult<undefined>["knownStatus"] {
     return [...this.known].map(([startTs, commitTs]) => ({ startTs, commitTs }));
   }
 

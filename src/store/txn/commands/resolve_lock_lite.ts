@@ -6,7 +6,7 @@ import { assert, err, type Result } from "../../../base/index.js";
 import { type MvccReader, MvccTxn, type ReleasedLock } from "../../mvcc/index.js";
 import { cleanupKey } from "../actions/cleanup.js";
 import { commitKey } from "../actions/commit.js";
-import type { WriteOutcome } from "../command.js";
+import type { WriteResult } from "../command.js";
 import type { TxnError } from "../errors.js";
 import type { ResolveLockRequest } from "../requests.js";
 import { written } from "./outcome.js";
@@ -32,7 +32,7 @@ export function resolveKey(
 export function resolveKeys(
   reader: MvccReader,
   { txns, keys }: ResolveLockRequest,
-): Result<WriteOutcome<undefined>, TxnError> {
+): Result<WriteResult<undefined>, TxnError> {
   const [only, ...others] = txns;
   assert(only !== undefined && others.length === 0, "keys are resolved for one transaction");
   const [startTs, commitTs] = only;

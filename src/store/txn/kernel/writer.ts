@@ -11,7 +11,7 @@ import { belowSafePoint, type MvccCursor } from "../../mvcc/index.js";
 import { lockOf } from "../actions/prewrite.js";
 import { isPessimistic, newPrewriteKey } from "../actions/prewrite_state.js";
 import { minCommitTsAbove } from "../actions/prewrite_txn.js";
-import type { ProcessContext, WriteOutcome } from "../command.js";
+import type { ProcessContext, WriteResult } from "../command.js";
 import { committed } from "../commands/commit.js";
 import { prewriteOutcome, propsOf } from "../commands/prewrite.js";
 import type { CommitRequest, CommitResult, Mutation, PrewriteRequest, PrewriteResult } from "../requests.js";
@@ -36,7 +36,7 @@ export class KernelWriter {
     request: PrewriteRequest | CommitRequest,
     block: TxnBlock,
     context: ProcessContext,
-  ): WriteOutcome<PrewriteResult | CommitResult> | Miss | undefined {
+  ): WriteResult<PrewriteResult | CommitResult> | Miss | undefined {
     const { arena } = this.kernels;
     if (arena.isBusy) return undefined;
     arena.enter();
@@ -60,7 +60,7 @@ export class KernelWriter {
     block: TxnBlock,
     reader: BlockReader,
     context: ProcessContext,
-  ): WriteOutcome<CommitResult> | Miss | undefined {
+  ): WriteResult<CommitResult> | Miss | undefined {
     const locks = tryRead(context, block, () => reader.locks());
     if (typeof locks !== "number") return locks;
     const count = txnCommit(this.kernels, reader.at, locks);
@@ -78,7 +78,7 @@ export class KernelWriter {
     block: TxnBlock,
     reader: BlockReader,
     context: ProcessContext,
-  ): WriteOutcome<PrewriteResult> | Miss | undefined {
+  ): WriteResult<PrewriteResult> | Miss | undefined {
     const { concurrencyManager, snapshot } = context;
     const { startTs, tryOnePc, useAsyncCommit } = request;
     const minCommitTs = minCommitTsOf(request, context);

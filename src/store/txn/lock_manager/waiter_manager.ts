@@ -58,6 +58,9 @@ const TICK_EFFECTS_MAX = 512;
 /** Deleted entries that may stay in the heap beside the live ones. */
 const STALE_DUE_MAX = 64;
 
+/** Further transactions in `awaitedBy` are ignored, and a deadlock through one of them ends by a timeout. */
+const AWAITERS_MAX = 256;
+
 export class LockManager {
   private readonly waiters = new Map<LockWaitToken, Waiter>();
   /** By digest (key hash, start_ts): the newest wait of a transaction for a key. */
@@ -118,6 +121,8 @@ export class LockManager {
     const refused = this.waiters.size >= this.options.waitersMax || deadlineMs <= nowMs;
     if (refused) return { token, effects: [answer(token, lockedError(wait.lock))] };
     const waiter = this.add(nowMs, token, wait, deadlineMs);
+    // These edges come first, so that a cycle is closed by the waiter's own edge, for which it can be answered.
+    for (const edge of edgesInClient(waiter)) this.detector.detect(nowMs, edge);
     return { token, effects: this.detect(nowMs, waiter) };
   }
 
@@ -283,8 +288,7 @@ export class LockManager {
   }
 
   private wake(nowMs: number, { entry: waiter, reason }: Woken<Waiter>): LockWaitEffect {
-    this.drop(waiter);
-    this.removeEdges(nowMs, waiter);
+    this.drop(nowMs, waiter);
     const { token, wait, deadlineMs } = waiter;
     if (waiter.resumable) return { type: "resume", token, request: wait.request, deadlineMs };
     return answer(token, {
@@ -301,16 +305,17 @@ export class LockManager {
   /** Ends a wait that was not woken. */
   private end(nowMs: number, waiter: Waiter): void {
     this.queues.remove(waiter);
-    this.drop(waiter);
-    this.removeEdges(nowMs, waiter);
+    this.drop(nowMs, waiter);
   }
 
   /** Forgets a waiter that has left its queue. */
-  private drop(waiter: Waiter): void {
+  private drop(nowMs: number, waiter: Waiter): void {
     const isLive = this.waiters.delete(waiter.token);
     assert(isLive, "a wait ends once");
     const id = digest(waiter.keyHash, waiter.startTs);
     if (this.digests.get(id) === waiter) this.digests.delete(id);
+    this.removeEdges(nowMs, waiter);
+    for (const edge of edgesInClient(waiter)) this.detector.cleanUpWaitFor(nowMs, edge);
   }
 }
 
@@ -352,6 +357,12 @@ function blockersOf({ lock, startTs }: Waiter): Set<bigint> {
   const holders = new Set(holdersOf(lock.lock).map((holder) => holder.startTs));
   if (holders.size > 1) holders.delete(startTs);
   return holders;
+}
+
+/** Returns the edges from the transactions that wait for this request in its client. */
+function edgesInClient(waiter: Waiter): WaitForEntry[] {
+  const { awaitedBy = [] } = waiter.wait.request;
+  return awaitedBy.slice(0, AWAITERS_MAX).map((txn) => ({ ...edgeOf(waiter, waiter.startTs), txn }));
 }
 
 function edgeOf({ startTs, keyHash, userKey, wait }: Waiter, waitForTxn: bigint): WaitForEntry {

@@ -6,7 +6,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { U64_MAX, utf8 } from "../../../../src/base/index.js";
 import { keyAppendTs, LOCK_TYPE, TS_MAX, WRITE_TYPE } from "../../../../src/format/codec/index.js";
-import type { PrewriteRequest, PrewriteResult, WriteOutcome } from "../../../../src/store/txn/index.js";
+import type { PrewriteRequest, PrewriteResult, WriteResult } from "../../../../src/store/txn/index.js";
 import { TxnMust } from "../../../support/txn/must.js";
 import {
   asyncCommit,
@@ -23,7 +23,7 @@ const MUST_HOLD = { pessimisticAction: "doPessimisticCheck" } as const;
 const ONE_PC = { tryOnePc: true } as const;
 
 /** Returns what a prewrite wants written; nothing is, and its memory locks stay. */
-function outcomeOf(txn: TxnMust, request: PrewriteRequest): WriteOutcome<PrewriteResult> {
+function outcomeOf(txn: TxnMust, request: PrewriteRequest): WriteResult<PrewriteResult> {
   const outcome = txn.process<"prewrite">({ request });
   if (!outcome.ok) throw new Error(`a failure: ${outcome.error.kind}`);
   return outcome.value;
