@@ -4,6 +4,7 @@
  * wait for its barrier.
  */
 
+import { mock } from "node:test";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { LOGICAL_BITS } from "../../../../src/base/index.js";
@@ -13,6 +14,7 @@ import { TXN_CLIENT_DEFAULTS } from "../../../../src/client/options/txn.js";
 import type { ClientTime } from "../../../../src/client/ports.js";
 import { publishedPd } from "../../../../src/client/published_pd.js";
 import { REAL_TIME } from "../../../../src/client/real_time.js";
+import { GcHold } from "../../../../src/client/txn/gc_hold.js";
 import type { PdReply } from "../../../../src/format/region/index.js";
 import type { GcState, PdClient } from "../../../../src/pd_client/index.js";
 import type { Cluster } from "../../../../src/testing/index.js";
@@ -92,6 +94,27 @@ test("a living transaction and a snapshot keep what they see; GC follows when th
   await client.close();
   assert.equal((await stateOf()).barriers, []);
   await eventually("GC goes on", async () => (await stateOf()).gcSafePoint > later);
+});
+
+test("a retry outlives the start of its lost attempt, and holds GC back from its wait to its commit", async () => {
+  const [client, other] = [await connect(started.cluster), await connect(started.cluster)];
+  const barrier = async () => (await stateOf()).barriers.length;
+  const holds = mock.method(GcHold.prototype, "add");
+  let lostTs = 0n;
+  await client.transaction(async (txn) => {
+    await txn.put("hot", "mine");
+    if (lostTs === 0n) {
+      lostTs = txn.startTs;
+      return put(other, "hot", "theirs");
+    }
+    await eventually("the client sets its barrier", async () => (await barrier()) > 0);
+    clock.advance(2 * LIFE_TIME_MS);
+    await eventually("GC passes the lost attempt", async () => (await stateOf()).gcSafePoint > lostTs);
+  });
+  const held = holds.mock.calls.map((call) => call.arguments[1]);
+  holds.mock.restore();
+  assert.equal(held, [...new Set(held)], "a timestamp that is held anew has no barrier for a while");
+  await Promise.all([client.close(), other.close()]);
 });
 
 test("what GC has passed is an error, from PD at once, from the store without PD's help", async () => {

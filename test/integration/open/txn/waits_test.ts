@@ -19,6 +19,7 @@ import {
 import { DIRECT } from "../../../../src/rpc/link/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { usePlace } from "../../../support/open/places.js";
+import { lockCalls, stepped } from "../../../support/open/stepped.js";
 import { failure } from "../../../support/txn/cluster.js";
 
 type Txn = Transaction<JsonForm>;
@@ -33,23 +34,9 @@ test.after.each(() => {
   return db.close();
 });
 
-/** Starts a transaction whose every run stops after `work`, until `next`. */
-function stepped(work: (txn: Txn) => Promise<unknown>, how: TransactionOptions = {}) {
-  const stops: (() => void)[] = [];
-  const result = db.transaction(async (txn) => {
-    await work(txn);
-    await new Promise<void>((go) => stops.push(go));
-  }, how);
-  return {
-    result,
-    reaches: (run: number) => eventually(`run ${run}`, () => stops.length === run),
-    next: () => stops.at(-1)?.(),
-  };
-}
-
 /** Returns a transaction that has stopped in its second run, and so holds `key`. */
 async function holderOf(key: string, how: TransactionOptions = {}) {
-  const holder = stepped((txn) => txn.put(key, "holder"), how);
+  const holder = stepped(db, (txn) => txn.put(key, "holder"), how);
   await holder.reaches(1);
   await db.put(key, "between");
   holder.next();
@@ -57,15 +44,10 @@ async function holderOf(key: string, how: TransactionOptions = {}) {
   return holder;
 }
 
-function lockCalls(): () => number {
-  const spy = mock.method(RegionSender.prototype, "sendDirect");
-  return () => spy.mock.calls.filter((it) => it.arguments[1] === DIRECT.lockRead).length;
-}
-
 each("readers of a key run side by side, and hold its writers up only in a third run", async () => {
   await db.put("price", 1);
   const orders = [0, 1, 2, 3].map((id) =>
-    stepped(async (txn) => txn.put(["order", id], await txn.get("price")), SERIALIZABLE),
+    stepped(db, async (txn) => txn.put(["order", id], await txn.get("price")), SERIALIZABLE),
   );
   for (const run of [1, 2]) {
     for (const order of orders) await order.reaches(run);
@@ -169,7 +151,7 @@ each("a commit of begin() that meets a lock is a conflict, and leaves none of it
 each("a retry reads at its startTs, and a key that it has not locked conflicts only above that", async () => {
   const holder = await holderOf("hot");
   const [seen, count] = [[] as unknown[], lockCalls()];
-  const waiter = stepped(async (txn) => {
+  const waiter = stepped(db, async (txn) => {
     seen.push(await txn.get("other"));
     const snapshot = await db.snapshot(txn.startTs);
     assert.is(await snapshot.get("other").finally(() => snapshot.close()), seen.at(-1));
@@ -211,7 +193,7 @@ each("a write during the wait for one key is no conflict on another", async () =
 
 each("a retry that inserts a key which it has locked finds its value", async () => {
   let runs = 0;
-  const loser = stepped((txn) => (++runs === 1 ? txn.put("name", 1) : txn.insert("name", 1)));
+  const loser = stepped(db, (txn) => (++runs === 1 ? txn.put("name", 1) : txn.insert("name", 1)));
   await loser.reaches(1);
   await db.put("name", "taken");
   loser.next();
@@ -224,10 +206,9 @@ each("a retry that inserts a key which it has locked finds its value", async () 
 each("a retry may write a key that it shares, and leave one alone that it has locked", async () => {
   for (const pessimistic of [false, true]) {
     let runs = 0;
-    // Another key each time: the client remembers on which ones its retries have lost.
-    const read = `read ${pessimistic}`;
+    const read = "read";
     const work = async (txn: Txn) => txn.put(++runs < 3 ? "mine" : read, `${await txn.get(read)}+`);
-    const fickle = stepped(work, { ...SERIALIZABLE, pessimistic });
+    const fickle = stepped(db, work, { ...SERIALIZABLE, pessimistic });
     for (const run of [1, 2]) {
       await fickle.reaches(run);
       await db.put(read, run);
