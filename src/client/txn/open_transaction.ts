@@ -172,18 +172,23 @@ export class OpenTransaction {
     return { written, reads: this.#reads?.without(written) };
   }
 
+  get hasGivenWay(): boolean {
+    return this.#gaveWay !== undefined;
+  }
+
   /** Whether it is a retry that still holds the locks with which it began. */
   get canGiveWay(): boolean {
-    return this.lockTs !== this.startTs && this.#state === "active" && this.#gaveWay === undefined;
+    return this.lockTs !== this.startTs && this.#state === "active" && !this.hasGivenWay;
   }
 
   /**
    * Releases the locks of a retry, because a call of its function waits for `key`. The run is lost with them: it could go
    * on only with another primary, while other clients may still ask at this one what has become of the transaction.
    */
-  async giveWay(key: Uint8Array): Promise<void> {
+  async giveWay(key = this.#locks?.primary as Uint8Array): Promise<void> {
     if (!this.canGiveWay) return;
-    const reason = "given up, because a call on the client inside this transaction's function had to wait for its lock";
+    const reason =
+      "given up, because a call on the client inside this transaction's function seemed to wait for its lock";
     this.#gaveWay = new WriteConflictError(this.#context.parts.mode.fromWire(key), 0n, 0n, reason);
     await this.#locks?.release();
   }

@@ -29,7 +29,7 @@ import { rollbackPessimistic } from "./lock/pessimistic_rollback.js";
 import type { LockResolver } from "./lock/resolver.js";
 import type { LockView } from "./lock/view.js";
 import type { QueuedCall } from "./order/latches.js";
-import { AWAITED_AFTER_MS, awaitersOf, type TracedRun } from "./order/own_calls.js";
+import { awaitersOf, type TracedRun } from "./order/own_calls.js";
 
 /** The keys to lock, and how. */
 export interface LockRequest {
@@ -62,7 +62,7 @@ interface Call {
   /** The holders of that lock whose primaries were alive. */
   liveTxns: readonly bigint[];
   /** The retries whose functions wait for this call, as the latest request has named them to the deadlock detector. */
-  awaiters: readonly TracedRun[];
+  awaiters: TracedRun[];
   /** The keys to read at a new timestamp once all locks are held. */
   readonly reads?: readonly Uint8Array[];
   /** The answer to that read. Without one, no store has taken the timestamp. */
@@ -78,6 +78,11 @@ interface Step {
 
 /** An answer that took longer comes from the store's queue of waiters, ms. */
 const SERVER_WAITED_MS = 100;
+/**
+ * No detector sees a cycle on a store that ignores `awaited_by`, or one through a function that is not traced. So a retry
+ * gives way to a call that has waited this long, or for half of its time. That is a guess, and is made at most once.
+ */
+const UNSEEN_CYCLE_MS = 20_000;
 /** wait_timeout of a request that does not wait. */
 const NO_WAIT = -1;
 
@@ -87,8 +92,7 @@ export class PessimisticLocks {
   readonly #resolver: LockResolver;
   readonly #ttlMs: number;
   readonly #beganMs: number;
-  /** Stores refuse a start_ts that GC has passed, so one hold lasts from the first wait to the release. */
-  readonly #releaseGc: () => void;
+  #releaseGc: (() => void) | undefined;
   /** All three by map key. */
   readonly #locked = new Map<string, Uint8Array>();
   /** Keys that may have a shared lock. They are not part of the commit. */
@@ -117,7 +121,6 @@ export class PessimisticLocks {
     this.#ttlMs = ttlMs;
     this.#beganMs = context.parts.time.nowMs();
     this.#forUpdateTs = startTs;
-    this.#releaseGc = context.gcHold.add(this, startTs);
   }
 
   /** Returns the time since start_ts, from which the TTL of a lock counts. */
@@ -143,6 +146,11 @@ export class PessimisticLocks {
   /** Map keys of the keys that are locked exclusively. */
   get keys(): ReadonlySet<string> {
     return new Set(this.#locked.keys());
+  }
+
+  /** For locks that are older than their transaction's snapshot. Stores refuse a start_ts that GC has passed. */
+  holdGcUntilRelease(): void {
+    this.#releaseGc = this.#context.gcHold.add(this, this.startTs);
   }
 
   has(key: Uint8Array): boolean {
@@ -215,7 +223,7 @@ export class PessimisticLocks {
    */
   async release(committed: readonly { readonly key: Uint8Array }[] = []): Promise<void> {
     this.#isEnded = true;
-    this.#releaseGc();
+    this.#releaseGc?.();
     this.#stopHeartbeat();
     for (const { key } of committed) this.#locked.delete(mapKey(key));
     const pending = this.#pending.filter((key) => !this.shares(key));
@@ -275,9 +283,7 @@ export class PessimisticLocks {
     const ahead = request.ahead?.filter((key) => isAhead(key) && !this.has(key) && !this.shares(key)) ?? [];
     for (let left = [...request.keys, ...ahead]; left.length > ahead.length; ) {
       const sentMs = this.elapsedMs();
-      const awaiters = awaitersOf(this.startTs, request.write);
-      if (sentMs - call.beganMs >= AWAITED_AFTER_MS) call.awaiters = awaiters;
-      else if (awaiters.length > 0) call.storeWaitMs = AWAITED_AFTER_MS;
+      this.#findAwaiters(call, op);
       let step = await this.#sendDirect(call, left, op);
       if (step === undefined && this.shares(left[0] as Uint8Array)) {
         left = left.filter((key) => !this.shares(key));
@@ -313,6 +319,19 @@ export class PessimisticLocks {
           { hasWaited: this.elapsedMs() - sentMs >= SERVER_WAITED_MS, liveTxns },
           op,
         );
+    }
+  }
+
+  /** Decides which retries the next request names as waiting for it. */
+  #findAwaiters(call: Call, op: Backoffer): void {
+    const waitedMs = this.elapsedMs() - call.beganMs;
+    call.awaiters = [];
+    for (const run of awaitersOf(this.startTs, call.request.write)) {
+      const untilAwaitedMs = Math.ceil(run.awaitedAfterMs - waitedMs);
+      if (untilAwaitedMs > 0) call.storeWaitMs = Math.min(call.storeWaitMs, untilAwaitedMs);
+      else if (!run.hasGivenWay && waitedMs > Math.min(op.leftMs(), this.#leftMs(call), UNSEEN_CYCLE_MS))
+        void run.txn.giveWay();
+      else call.awaiters.push(run);
     }
   }
 

@@ -1,7 +1,7 @@
 /**
  * Recognizes the writes that a transaction's function makes through a client. If the function awaits such a write while
  * that waits for one of the transaction's locks, neither can end. The program has not asked for the locks of a retry,
- * so a retry gives them up, but only if there is such a cycle:
+ * so a retry gives them up when it finds such a cycle:
  *
  *     the write wants a locked key itself                      onOwnWrite; errors name this mistake
  *     it follows a write of its client that wants such a key   onQueued
@@ -30,19 +30,20 @@ const ENDS_OF_WAITS: readonly ErrorCode[] = [
   "RUTILE:Client:Timeout",
 ];
 
-/** Nothing shows whether a function awaits a call. It is taken to, if both are still running after this time. */
-export const AWAITED_AFTER_MS = 50;
-
 /** A run of a function whose calls are traced. */
 export interface TracedRun {
   /** See OpenTransaction. */
   readonly txn: {
     readonly lockTs: bigint;
     readonly canGiveWay: boolean;
-    giveWay(key: Uint8Array): Promise<void>;
+    giveWay(key?: Uint8Array): Promise<void>;
   };
   /** By map key: the keys that it has locked in advance, or would have. */
   readonly keys: ReadonlyMap<string, Uint8Array>;
+  /** Nothing shows whether a function awaits a call. It is taken to, if both are still running after this time. */
+  readonly awaitedAfterMs: number;
+  /** Whether an earlier run of the transaction has given its locks up. */
+  readonly hasGivenWay: boolean;
   /** Is told that the function has written one of these keys through a client. */
   onWrittenItself(): void;
 }
@@ -124,7 +125,8 @@ export function onOwnWrite(span: KeySpan, lockTs?: bigint): Promise<unknown> | u
  * because a client's writes to a key take effect in the order of their calls.
  */
 export function onQueued(write: QueuedCall, time: ClientTime): void {
-  if (tracesRunning > 0) for (const trace of callers()) time.after(AWAITED_AFTER_MS, () => follow(trace, write), true);
+  if (tracesRunning > 0)
+    for (const trace of callers()) time.after(trace.run.awaitedAfterMs, () => follow(trace, write), true);
 }
 
 /** Visits each write at most once for a trace, however many calls its function makes. */

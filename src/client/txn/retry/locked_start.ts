@@ -95,6 +95,7 @@ async function attempt(
   const { managedTtlMs } = context.options;
   const ttlMs = isPessimistic ? managedTtlMs : Math.min(managedTtlMs, RETRY_LOCK_TTL_MS);
   const locks = new PessimisticLocks(await context.timestamp(op), context, resolver, Math.max(ttlMs, ttlMinMs));
+  locks.holdGcUntilRelease();
   const keys = [primary, ...all.filter((key) => key !== primary)];
   let place: Place | undefined;
   try {

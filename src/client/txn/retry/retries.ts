@@ -23,7 +23,7 @@ import { leadingPart } from "../direct/routes.js";
 import { DeadlockError, WriteConflictError } from "../errors.js";
 import type { LockResolver } from "../lock/resolver.js";
 import type { OpenTransaction } from "../open_transaction.js";
-import { hasEnclosedWrite, onBegin, traced } from "../order/own_calls.js";
+import { hasEnclosedWrite, onBegin, type TracedRun, traced } from "../order/own_calls.js";
 import { SnapshotReader } from "../snapshot_reader.js";
 import { type LockedStart, lockThenBegin } from "./locked_start.js";
 import { Stalls } from "./stalls.js";
@@ -31,6 +31,11 @@ import { Stalls } from "./stalls.js";
 const LOCKED_BYTES_MAX = MIB;
 /** A transaction that has lost a conflict is logged if it has taken so long. */
 const SLOW_MS = 1000;
+/**
+ * See TracedRun. Once a retry has given way, it allows its function twice the time of the first run, up to `most`. A
+ * function that does not await its call ends by then, and so does not give way again and again.
+ */
+const AWAITED_AFTER_MS = { least: 50, most: 5000 };
 
 /** The keys for one run, within the limits. Those that are added first get in. */
 class KeyChoice {
@@ -72,6 +77,8 @@ export class Retries {
   /** Undefined in the first run, which most transactions never leave. */
   #stalls: Stalls | undefined;
   #isTraced = false;
+  #hasGivenWay = false;
+  #firstRunMs = 0;
   /** Whether the latest run has come to the end of its function, and so has shown all its writes. */
   #isComplete = false;
 
@@ -87,12 +94,9 @@ export class Retries {
     this.runs++;
     this.hasWrittenItself = false;
     this.#isComplete = false;
-    const onWrittenItself = (): void => {
-      this.hasWrittenItself = true;
-    };
     const stopWatch = this.#stalls?.watch();
     try {
-      const result = await (keys && this.#isTraced ? traced({ txn: run, keys, onWrittenItself }, work) : work());
+      const result = await (keys && this.#isTraced ? traced(this.#tracedRun(run, keys), work) : work());
       this.#isComplete = true;
       return result;
     } finally {
@@ -111,6 +115,8 @@ export class Retries {
   async next(last: OpenTransaction, options: TransactionOptions): Promise<LockedStart | undefined> {
     const context = this.#context;
     const [op, beganMs] = [context.newOp(options), this.#nowMs()];
+    if (this.runs === 1) this.#firstRunMs = beganMs - this.#beganMs;
+    this.#hasGivenWay ||= last.hasGivenWay;
     this.#stalls ??= new Stalls(context.parts.time);
     try {
       this.#keys = await this.#choose(last, op);
@@ -149,6 +155,15 @@ export class Retries {
       total_ms: Math.round(totalMs),
       committed: isCommitted,
     });
+  }
+
+  #tracedRun(txn: OpenTransaction, keys: TracedRun["keys"]): TracedRun {
+    const [{ least, most }, hasGivenWay] = [AWAITED_AFTER_MS, this.#hasGivenWay];
+    const awaitedAfterMs = hasGivenWay ? Math.min(least + 2 * this.#firstRunMs, most) : least;
+    const onWrittenItself = (): void => {
+      this.hasWrittenItself = true;
+    };
+    return { txn, keys, awaitedAfterMs, hasGivenWay, onWrittenItself };
   }
 
   async #choose(last: OpenTransaction, op: Backoffer): Promise<KeyChoice> {

@@ -13,7 +13,14 @@ import { keyToRaw, LOCK_TYPE, type Lock, tsPhysical } from "../../../format/code
 import { holderOf, holdersOf, type ReleasedLock } from "../../mvcc/index.js";
 import type { LockInfo, TxnError, WaitForEntry } from "../errors.js";
 import type { PessimisticRollbackRequest } from "../requests.js";
-import type { DeadlockDetector, DeadlockFound, LockWait, LockWaitEffect, LockWaitToken } from "./lock_wait.js";
+import {
+  type DeadlockDetector,
+  type DeadlockFound,
+  IN_CLIENT,
+  type LockWait,
+  type LockWaitEffect,
+  type LockWaitToken,
+} from "./lock_wait.js";
 import { LockWaitQueues, type QueueEntry, type Woken } from "./wait_queue.js";
 
 export interface LockManagerOptions {
@@ -362,7 +369,9 @@ function blockersOf({ lock, startTs }: Waiter): Set<bigint> {
 /** Returns the edges from the transactions that wait for this request in its client. */
 function edgesInClient(waiter: Waiter): WaitForEntry[] {
   const { awaitedBy = [] } = waiter.wait.request;
-  return awaitedBy.slice(0, AWAITERS_MAX).map((txn) => ({ ...edgeOf(waiter, waiter.startTs), txn }));
+  return awaitedBy
+    .slice(0, AWAITERS_MAX)
+    .map((txn) => ({ ...edgeOf(waiter, waiter.startTs), txn, keyHash: IN_CLIENT }));
 }
 
 function edgeOf({ startTs, keyHash, userKey, wait }: Waiter, waitForTxn: bigint): WaitForEntry {

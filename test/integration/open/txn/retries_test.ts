@@ -3,6 +3,7 @@
  * @variants PLACE=directory,librocksdb,server,cluster
  */
 import { mock } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { RegionSender } from "../../../../src/client/region/request.js";
@@ -162,6 +163,45 @@ each("two retries that write each other's keys through the client both end", asy
       await db.put(wanted, 1);
     });
   assert.is(Math.max(...(await Promise.all([cross("x", "y"), cross("y", "x")]))), 3);
+});
+
+each("a transaction that closes a cycle through a retry's call waits, and the retry gives way", async () => {
+  const bystander = await other.begin({ pessimistic: true });
+  await bystander.put("b", 1);
+  const closing = outside(() => bystander.put("z", 1).then(() => bystander.commit()));
+  const runs = await retryOn("z", async (run) => {
+    if (run > 2) return;
+    const [count, call] = [lockCalls(), db.increment("b")];
+    await eventually("the call names the retry", () => count() > 1);
+    await closing.start();
+    await Promise.all([call, closing.done]);
+  });
+  assert.equal([runs, await db.get("b")], [3, 2]);
+});
+
+each("a cycle that no detector sees ends before the call's time does", async () => {
+  const holder = await other.begin({ pessimistic: true });
+  await holder.put("b", 1);
+  const hidden = outside(() => other.put("z", 1).then(() => holder.commit()));
+  const runs = await retryOn("z", async (run) => {
+    if (run === 2) await hidden.start().then(() => db.increment("b", 1, { timeoutMs: 6000 }));
+  });
+  assert.equal([runs, await db.get("b")], [3, 2]);
+});
+
+each("a retry that does not await its call commits, although a batch comes between in every run", async () => {
+  const batches = [1, 2, 3].map(() => outside(() => batchOf(db, "b", "z")));
+  const calls: Promise<unknown>[] = [];
+  await db.transaction(async (txn) => {
+    await txn.put("z", 1);
+    const batch = batches[calls.length];
+    await batch?.start();
+    calls.push(db.increment("b"));
+    if (calls.length < 3) await batch?.done;
+    await sleep(calls.length === 1 ? 500 : 100);
+  });
+  await Promise.all(calls);
+  assert.is(calls.length, 3);
 });
 
 each("a retry keeps its locks while a call on another key is slow", async () => {
