@@ -168,7 +168,7 @@ const SEED_SPREAD = 0xbf58_476d_1ce4_e5b9n;
 const STREAM_STEP = 0x9e37_79b9_7f4a_7c15n;
 
 /** Returns random stream `index` of a seed. */
-function stream(seed: bigint, index: bigint): Prng {
+export function stream(seed: bigint, index: bigint): Prng {
   const start = seed < DRAWN_FROM ? seed : seed * SEED_SPREAD;
   return new Prng(BigInt.asUintN(64, start + index * STREAM_STEP));
 }

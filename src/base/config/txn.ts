@@ -21,7 +21,12 @@ export const TXN_FIELDS = {
     "Committed transactions to remember, to refuse late prewrites. TiKV's default is 5120000.",
   ),
   "storage.max-ts.max-drift": online(
-    duration("60s", "1s", "365d", "How far a read's timestamp may be ahead of PD's clock."),
+    duration(
+      "60s",
+      "1s",
+      "365d",
+      "A read further ahead of PD's clock is invalid. A nearer one is retried until PD has caught up.",
+    ),
   ),
   "storage.max-ts.cache-sync-interval": duration(
     "15s",

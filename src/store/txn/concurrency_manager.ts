@@ -7,7 +7,7 @@
  * has either raised max_ts before min_commit_ts was computed, or finds the published lock.
  */
 import { assert, compareBytes, EMPTY_BYTES, err, lowerBound, ok, type Result, U64_MAX } from "../../base/index.js";
-import type { Lock } from "../../format/codec/index.js";
+import { type Lock, tsPhysical } from "../../format/codec/index.js";
 
 /** Holds keys in the table; `release` removes their locks. Release exactly once. */
 export interface KeysGuard {
@@ -35,6 +35,14 @@ interface Entry {
   readonly index: number;
 }
 
+/** The timestamps that a prewrite brings along. */
+export interface WriterTimestamps {
+  readonly startTs: bigint;
+  readonly forUpdateTs: bigint;
+  readonly minCommitTs: bigint;
+  readonly readTs?: bigint | undefined;
+}
+
 /** Among so many entries, comparing references finds one sooner than comparing keys. */
 const FEW_ENTRIES = 512;
 const HELD_ONCE = "a key is held in memory by one command at a time";
@@ -42,6 +50,8 @@ const HELD_ONCE = "a key is held in memory by one command at a time";
 /** Keeps the keys in order; they are few at any time: those of prewrites that are being written. */
 export class ConcurrencyManager {
   private maxTsValue: bigint;
+  /** The millisecond of the newest timestamp that this store has got from PD. */
+  private issuedMs = 0n;
   /** Ascending by key. Invariant: a key occurs once; its latch ensures that. */
   private readonly entries: Entry[] = [];
 
@@ -61,6 +71,25 @@ export class ConcurrencyManager {
   /** Raises max_ts. U64_MAX is "newest" and raises nothing. */
   updateMaxTs(ts: bigint): void {
     if (ts !== U64_MAX && ts > this.maxTsValue) this.maxTsValue = ts;
+  }
+
+  /** Notes a timestamp that this store has got from PD itself. */
+  noteIssued(ts: bigint): void {
+    if (tsPhysical(ts) > this.issuedMs) this.issuedMs = tsPhysical(ts);
+  }
+
+  /**
+   * Whether only a reader claims that PD has reached the millisecond of `ts`, so that a commit above `ts` could
+   * lie in the future. A writer's timestamps are trusted for its own commit alone. Comparing milliseconds costs a store
+   * one request for each step of PD's clock at most; comparing whole timestamps would cost one for most commits.
+   */
+  isUnconfirmed(writer: WriterTimestamps, ts = this.maxTsValue): boolean {
+    if (ts <= writer.minCommitTs) return false;
+    const ms = tsPhysical(ts);
+    if (ms <= this.issuedMs) return false;
+    return [writer.minCommitTs, writer.startTs, writer.forUpdateTs, writer.readTs ?? 0n].every(
+      (own) => tsPhysical(own) < ms,
+    );
   }
 
   /** Takes a key; its latch must be held. */

@@ -10,6 +10,23 @@ export const TXN_BUGS: readonly Bug[] = [
     edits: [{ find: "if (lock.startTs > ts)", replace: "if (lock.startTs > 0n)" }],
   },
   {
+    name: "max_ts_ahead_of_pd",
+    what: "a read raises max_ts up to max-drift ahead of PD, and commits follow it into the future",
+    file: "src/store/storage/txn/max_ts.ts",
+    workload: "txn",
+    edits: [
+      { find: "estimate(ESTIMATE_SLACK_MS)", replace: "estimate(this.options.maxTsDriftMs)" },
+      { find: "noteIssued(reply.value)", replace: "noteIssued(TS_MAX)" },
+    ],
+  },
+  {
+    name: "max_ts_estimate_trusted",
+    what: "a commit relies on the estimate of PD's clock, and lands some milliseconds in the future",
+    file: "src/store/storage/txn/max_ts.ts",
+    workload: "txn",
+    edits: [{ find: "noteIssued(reply.value)", replace: "noteIssued(TS_MAX)" }],
+  },
+  {
     name: "max_ts_not_raised",
     what: "a read does not raise max_ts: async commit and 1PC commit below it",
     file: "src/store/storage/txn/max_ts.ts",

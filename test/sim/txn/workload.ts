@@ -7,6 +7,7 @@ import { CheckFailed } from "../cluster/view.js";
 import type { SimHost } from "../machine/host.js";
 import { exponential, type SimOptions, thinkUs } from "../options.js";
 import type { RunUntil, Workload, WorkloadCounts } from "../workload/workload.js";
+import { readAhead } from "./ahead.js";
 import { clientConfig, newAccess } from "./client.js";
 import { OpenSnapshots, SimGc } from "./gc.js";
 import { clientPorts } from "./ports.js";
@@ -35,7 +36,11 @@ export class TxnWorkload implements Workload {
   private isStopping = false;
   private finals: ReadonlyMap<string, readonly number[]> = new Map();
 
-  constructor(cluster: SimCluster, hosts: readonly SimHost[], prng: Prng) {
+  constructor(
+    private readonly cluster: SimCluster,
+    hosts: readonly SimHost[],
+    prng: Prng,
+  ) {
     const { shared } = this;
     const { options } = cluster.deps;
     this.options = options;
@@ -74,6 +79,7 @@ export class TxnWorkload implements Workload {
         if (isOpen === true) {
           for (const worker of this.workers) worker.start();
           for (const number of this.movers.keys()) this.moveTokens(number);
+          void readAhead(this.cluster, host, () => this.isStopping);
           this.gc?.start();
           this.rivals?.start((task) => first.once(task));
         } else host.afterUs(RETRY_US, () => this.start());

@@ -58,6 +58,11 @@ export class RealPercolator {
   private memory: { readonly key: Uint8Array; readonly lock: Lock }[] = [];
   private readonly known = new Map<bigint, bigint>();
 
+  constructor() {
+    // The model has no PD: each of its timestamps counts as issued.
+    this.concurrencyManager.noteIssued(TS_MAX);
+  }
+
   get maxTs(): number {
     return small(this.concurrencyManager.maxTs);
   }

@@ -22,7 +22,7 @@ export interface TxnOptions {
   readonly waitForLockTimeoutMs: number;
   /** pessimistic-txn.wake-up-delay-duration, ms. */
   readonly wakeUpDelayMs: number;
-  /** max-ts.max-drift, ms: how far a read may be ahead of PD's clock. */
+  /** max-ts.max-drift, ms: a read further ahead of PD's clock is invalid, and not worth a retry. */
   readonly maxTsDriftMs: number;
   /** max-ts.cache-sync-interval, ms: how often PD's clock is read for that limit. */
   readonly maxTsSyncIntervalMs: number;

@@ -41,7 +41,7 @@ export function ask<T, R>(
   });
 }
 
-/** Raises max_ts. Resolves with a failure if the timestamp is too far ahead of PD's clock. */
+/** Raises max_ts. Resolves with a failure if the timestamp is ahead of PD's clock. */
 export type RaiseMaxTs = (ts: bigint) => Promise<Failure | undefined>;
 
 /** Returns the commands over `router`; raw split keys are encoded as `format` encodes keys. */
@@ -76,7 +76,7 @@ async function readIndex(
 ): Promise<Reply<ReadIndexResult>> {
   const found = checkRequest(ctx, router.storeId, (id) => router.delegate(id), "replica");
   if (!found.ok) return regionFailure(found.error);
-  // The leader accepts any timestamp: one far in the future must be refused here.
+  // The leader accepts any timestamp: one ahead of PD must be refused here.
   const refused = check === undefined ? undefined : await raise(check.ts);
   if (refused !== undefined) return refused;
   const replicaRead = !found.value.isLeader;

@@ -68,6 +68,7 @@ export class TsResolver {
     const { concurrencyManager, tso } = this.deps;
     const ts = await tso();
     if (ts === undefined) return false;
+    concurrencyManager.noteIssued(ts);
     // Before T is published. Otherwise a 1PC that starts after step 3 could compute a commit timestamp at or below T.
     concurrencyManager.updateMaxTs(ts);
     // Calls may overlap, and their answers may arrive out of order.

@@ -49,3 +49,12 @@ export function deadlineFailure(): TxnFailure {
 export function invalidMaxTsFailure(ts: bigint, limit: bigint): TxnFailure {
   return txnRegionFailure(refusal(`invalid max_ts update: ${ts} exceeds the limit ${limit}`));
 }
+
+/** Refuses a timestamp that PD has yet to reach. Clients retry this error soon, and do not take the store for slow. */
+export function aheadOfPdFailure(ts: bigint): TxnFailure {
+  return txnRegionFailure({
+    kind: "maxTimestampNotSynced",
+    regionId: 0,
+    message: `the timestamp ${ts} is ahead of PD's clock; retry later`,
+  });
+}

@@ -2,6 +2,13 @@
  * max_ts of this store: raised by reads, refreshed from PD for each region that a peer here begins
  * to lead, and bounded by PD's clock. A new leader does not know the reads of earlier leaders; a
  * timestamp that PD gives after the election is above all of them.
+ *
+ * An async commit or 1PC commits above max_ts. If that were ahead of PD, later transactions would not see the commit,
+ * and the next leader's `leadsSince` would not cover it. Two checks prevent that:
+ * - A read is compared with an estimate of PD's clock, and PD is asked only about a read beyond the estimate.
+ * - No estimate is exact: PD's time advances in steps, and runs slow after a restart. So a commit relies only on
+ *   timestamps that PD has issued (`ConcurrencyManager.isUnconfirmed`). Clocks thus affect speed, but not safety.
+ *
  * Source: tikv components/concurrency_manager, raftstore/store/worker/pd.rs update_max_timestamp.
  */
 import { assert, type Clock, type Logger, type Timers } from "../../../base/index.js";
@@ -11,7 +18,7 @@ import type { PdPort, ReadDelegate } from "../../raftstore/index.js";
 import type { ConcurrencyManager } from "../../txn/index.js";
 import { type Failure, regionFailure } from "../errors.js";
 import type { TxnOptions } from "../options/txn.js";
-import { invalidMaxTsFailure, type TxnFailure, txnRegionFailure } from "./errors.js";
+import { aheadOfPdFailure, invalidMaxTsFailure, type TxnFailure, txnRegionFailure } from "./errors.js";
 
 export interface MaxTsDeps {
   readonly concurrencyManager: ConcurrencyManager;
@@ -41,6 +48,11 @@ const LEADERSHIPS_MAX = 65_536;
 const RETRY_MS = 100;
 const RETRIES_MAX = 100;
 
+/** A timestamp lags behind PD's clock by up to one step of 50 ms. The estimate allows for two. */
+const ESTIMATE_SLACK_MS = 100;
+/** How long requests wait for `confirm`. Clients may reach a PD that this store does not. */
+const CONFIRM_PATIENCE_MS = 200;
+
 const PD_SILENT = "pd has not confirmed a timestamp that is far ahead of its last one";
 
 export class MaxTs {
@@ -50,6 +62,7 @@ export class MaxTs {
   private isAsking = false;
   /** PD's clock, ms, and when it was read by the monotonic clock. */
   private pdClock: { readonly physicalMs: bigint; readonly atMs: number } | undefined;
+  private confirming: Promise<boolean> | undefined;
   private cancel: (() => void) | undefined;
   private cancelRetry: (() => void) | undefined;
   /** Requests that PD has failed since its last answer. */
@@ -73,9 +86,8 @@ export class MaxTs {
   }
 
   /**
-   * Raises max_ts to the timestamp of a read. A timestamp further ahead of PD's clock than
-   * `maxTsDriftMs` is refused, after PD was asked once more: max_ts never falls, so every later 1PC
-   * would commit in the future. Returns a promise only for such a timestamp.
+   * Raises max_ts to the timestamp of a read. A timestamp ahead of PD's clock is refused, after PD was asked once
+   * more: up to `maxTsDriftMs` with an error that clients retry. Returns a promise only if PD must be asked.
    */
   raise(ts: bigint): undefined | Promise<TxnFailure | undefined> {
     return this.tryRaise(ts) ? undefined : this.raiseBeyond(ts);
@@ -83,8 +95,8 @@ export class MaxTs {
 
   /** As `raise`, but returns false, and raises nothing, if PD must be asked first. */
   tryRaise(ts: bigint): boolean {
-    const { limit } = this;
-    if (ts !== TS_MAX && limit !== undefined && ts > limit) return false;
+    const isRaising = ts > this.deps.concurrencyManager.maxTs && ts !== TS_MAX;
+    if (isRaising && ts > this.estimate(ESTIMATE_SLACK_MS)) return false;
     this.deps.concurrencyManager.updateMaxTs(ts);
     return true;
   }
@@ -97,16 +109,35 @@ export class MaxTs {
 
   private async raiseBeyond(ts: bigint): Promise<TxnFailure | undefined> {
     const { concurrencyManager, logger } = this.deps;
-    const hasAnswered = (await this.timestamp()) !== undefined;
-    const limit = this.limit ?? ts;
-    if (ts > limit) {
-      // PD's timestamps may have leapt, so only PD can show that this one is invalid.
-      if (!hasAnswered) return txnRegionFailure(serverIsBusy(PD_SILENT, PD_SILENT));
-      logger.warn("a read is too far ahead of pd's clock", { ts, limit });
-      return invalidMaxTsFailure(ts, limit);
+    if (ts > (this.limit ?? 0n)) {
+      // PD's timestamps may have leapt, so only a request that is sent now can show that this one is invalid.
+      if ((await this.timestamp()) === undefined) return txnRegionFailure(serverIsBusy(PD_SILENT, PD_SILENT));
+      const limit = this.estimate(this.options.maxTsDriftMs);
+      if (ts > limit) {
+        logger.warn("a read is too far ahead of pd's clock", { ts, limit });
+        return invalidMaxTsFailure(ts, limit);
+      }
+    } else if (!(await this.confirm())) {
+      // A new leader of PD starts some seconds ahead. A store that cannot reach it must still serve its timestamps.
+      concurrencyManager.updateMaxTs(ts);
     }
-    concurrencyManager.updateMaxTs(ts);
-    return undefined;
+    return this.tryRaise(ts) ? undefined : aheadOfPdFailure(ts);
+  }
+
+  /**
+   * Reads PD's clock, and resolves with whether PD has answered in time. Callers share the request in flight, so
+   * nobody waits while that is overdue. Its answer may predate the call, which costs the caller a retry.
+   */
+  confirm(): Promise<boolean> {
+    this.confirming ??= new Promise((resolve) => {
+      const cancel = this.deps.timers.after(CONFIRM_PATIENCE_MS, () => resolve(false));
+      void this.timestamp().then((ts) => {
+        cancel();
+        this.confirming = undefined;
+        resolve(ts !== undefined);
+      });
+    });
+    return this.confirming;
   }
 
   /** Whether max_ts covers what earlier leaders of the region have read; asks PD if not. */
@@ -139,12 +170,16 @@ export class MaxTs {
     return Number(this.pdClock?.physicalMs ?? 0n);
   }
 
-  /** The largest timestamp that a read may have; undefined until PD's clock is known. */
+  /** Timestamps above this one are invalid; undefined until PD's clock is known. */
   get limit(): bigint | undefined {
-    if (this.pdClock === undefined) return undefined;
-    const { physicalMs, atMs } = this.pdClock;
-    const passedMs = Math.ceil(this.deps.clock.monotonicMs() - atMs);
-    return composeTs(physicalMs + BigInt(passedMs + this.options.maxTsDriftMs), 0n);
+    return this.pdClock && this.estimate(this.options.maxTsDriftMs);
+  }
+
+  /** Returns the timestamp that PD's clock should show in `aheadMs`. A clock that is not known yet stands at 0. */
+  private estimate(aheadMs: number): bigint {
+    const { pdClock } = this;
+    const passedMs = pdClock === undefined ? 0 : Math.ceil(this.deps.clock.monotonicMs() - pdClock.atMs);
+    return composeTs((pdClock?.physicalMs ?? 0n) + BigInt(passedMs + aheadMs), 0n);
   }
 
   private ask(leadership: Leadership): void {
@@ -182,7 +217,7 @@ export class MaxTs {
     });
   }
 
-  /** Reads PD's clock at intervals, for `limit`. */
+  /** Reads PD's clock at intervals, for `estimate`. */
   private async readClock(): Promise<void> {
     await this.timestamp();
     if (this.stopped) return;
@@ -201,7 +236,8 @@ export class MaxTs {
       return undefined;
     }
     this.failures = 0;
-    // Counted from before the request: the limit may be too high, never too low.
+    this.deps.concurrencyManager.noteIssued(reply.value);
+    // Counted from before the request: the estimate may be too high, never too low.
     this.pdClock = { physicalMs: tsPhysical(reply.value), atMs: askedMs };
     return reply.value;
   }

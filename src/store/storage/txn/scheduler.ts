@@ -57,6 +57,7 @@ import type {
   RequestOf,
   ResultOf,
   TxnCommandKind,
+  TxnRequest,
   WaitOutcome,
   WriteResult,
 } from "../../txn/index.js";
@@ -138,7 +139,7 @@ export class TxnScheduler {
     if (latched.length === 0) return;
     metrics.observeLatchWait(tagOf(latched), 0, latched.length);
     for (let from = 0; from < latched.length; from += GROUP_COMMANDS_MAX) {
-      this.takeSnapshot(latched.slice(from, from + GROUP_COMMANDS_MAX));
+      this.confirmMaxTs(latched.slice(from, from + GROUP_COMMANDS_MAX));
     }
   }
 
@@ -149,7 +150,7 @@ export class TxnScheduler {
   }
 
   /**
-   * Begins a command that may have to wait. It is refused if it would raise max_ts too far ahead of
+   * Begins a command that may have to wait. It is refused if it would raise max_ts ahead of
    * PD's clock.
    */
   private start<K extends TxnCommandKind>(task: Task<K>, state: CommandState<K>): void {
@@ -180,7 +181,7 @@ export class TxnScheduler {
       const waitedMs = clock.turnMs() - queuedMs;
       task.details.latchWaitMs += waitedMs;
       metrics.observeLatchWait(task.command.tag, waitedMs);
-      this.takeSnapshot([{ task, state, release }]);
+      this.confirmMaxTs([{ task, state, release }]);
     };
     const [key] = keys;
     // A request that resumes after a lock wait goes to the front of the latch's queue. At the back, it could lose the
@@ -190,6 +191,20 @@ export class TxnScheduler {
     } else {
       this.latches.take(keys, onHeld);
     }
+  }
+
+  /**
+   * Asks PD first if a member would commit above a max_ts that is unconfirmed. Usually PD's clock has just made a step,
+   * and the answer saves a second phase. The rules check again, so nothing depends on the answer.
+   */
+  private confirmMaxTs<K extends TxnCommandKind>(group: readonly Member<K>[]): void {
+    const { concurrencyManager, maxTs } = this.deps;
+    const mustAsk = (request: TxnRequest): boolean =>
+      request.kind === "prewrite" &&
+      (request.tryOnePc || request.useAsyncCommit) &&
+      concurrencyManager.isUnconfirmed(request);
+    if (group.some(({ task }) => mustAsk(task.request))) void maxTs.confirm().then(() => this.takeSnapshot(group));
+    else this.takeSnapshot(group);
   }
 
   /**

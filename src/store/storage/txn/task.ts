@@ -28,7 +28,7 @@ export interface SchedulerDeps extends TxnDeps {
   /** Bytes of the writes under way, raw ones included. */
   readonly quota: WriteQuota;
   readonly commandOf: <K extends TxnCommandKind>(kind: K) => TxnCommand<K>;
-  readonly maxTs: Pick<MaxTs, "isSynced" | "leadsSince" | "raise" | "tryRaise">;
+  readonly maxTs: Pick<MaxTs, "confirm" | "isSynced" | "leadsSince" | "raise" | "tryRaise">;
   readonly lockWaits: LockWaits;
   readonly reservedAs: (startTs: bigint) => bigint | undefined;
   readonly hasWaitingWriter: (key: Uint8Array) => boolean;

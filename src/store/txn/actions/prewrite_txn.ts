@@ -5,7 +5,7 @@
 import { assert, err, ok, type Result, U64_MAX } from "../../../base/index.js";
 import { LOCK_TYPE, type Lock, newWrite, WRITE_TYPE, type WriteType } from "../../../format/codec/index.js";
 import { MvccTxn, type ReleasedLock } from "../../mvcc/index.js";
-import type { ConcurrencyManager, LockGuard } from "../concurrency_manager.js";
+import type { ConcurrencyManager, LockGuard, WriterTimestamps } from "../concurrency_manager.js";
 import type { TxnError } from "../errors.js";
 import type { PrewriteProps } from "./prewrite_state.js";
 
@@ -30,16 +30,22 @@ export function writeTypeOf(lock: Lock): WriteType {
   }
 }
 
-/** Returns the first timestamp from `least` on that lies above all reads, or commitTsTooLarge. */
+/** Returns the first timestamp from `least` on that lies above all reads, or why the prewrite cannot commit there. */
 export function minCommitTsAbove(
-  maxTs: bigint,
+  manager: ConcurrencyManager,
   least: bigint,
-  { startTs, forUpdateTs, maxCommitTs }: Pick<PrewriteProps, "startTs" | "forUpdateTs" | "maxCommitTs">,
+  writer: WriterTimestamps & Pick<PrewriteProps, "maxCommitTs">,
 ): Result<bigint, TxnError> {
+  const { maxTs } = manager;
+  const { startTs, forUpdateTs, maxCommitTs } = writer;
   let above = maxTs > startTs ? maxTs : startTs;
   if (forUpdateTs > above) above = forUpdateTs;
   const minCommitTs = least > above ? least : above + 1n;
-  if (minCommitTs <= (maxCommitTs === 0n ? U64_MAX : maxCommitTs)) return ok(minCommitTs);
+  // Not only max_ts: a reader may also have pushed `least`, under an earlier leader.
+  const isUnconfirmed = manager.isUnconfirmed(writer, minCommitTs - 1n);
+  // A client that sets no bound does not expect a fall-back to two phases, so it must retry.
+  if (isUnconfirmed && maxCommitTs === 0n) return err({ kind: "maxTimestampNotSynced", startTs });
+  if (!isUnconfirmed && minCommitTs <= (maxCommitTs === 0n ? U64_MAX : maxCommitTs)) return ok(minCommitTs);
   return err({ kind: "commitTsTooLarge", startTs, minCommitTs, maxCommitTs });
 }
 
@@ -64,7 +70,7 @@ export class PrewriteTxn {
   /**
    * Computes min_commit_ts, at least `least`, and shows the lock to readers: it takes the key's
    * handle, then reads max_ts, then publishes the lock. An earlier reader has raised max_ts; a
-   * later one finds the lock. Returns the lock; after commitTsTooLarge nothing is held.
+   * later one finds the lock. Returns the lock; after an error nothing is held.
    */
   holdInMemory(
     key: Uint8Array,
@@ -73,14 +79,13 @@ export class PrewriteTxn {
     lockAt: (minCommitTs: bigint) => Lock,
   ): Result<Lock, TxnError> {
     const guard = this.concurrencyManager.lockKey(key);
-    const { maxTs } = this.concurrencyManager;
-    const minCommitTs = minCommitTsAbove(maxTs, least, props);
+    const minCommitTs = minCommitTsAbove(this.concurrencyManager, least, props);
     if (!minCommitTs.ok) {
       guard.release();
       return minCommitTs;
     }
     const lock = lockAt(minCommitTs.value);
-    assert(lock.minCommitTs > maxTs, "a published lock commits after all reads so far");
+    assert(lock.minCommitTs >= minCommitTs.value, "a published lock commits after all reads so far");
     guard.publish(lock);
     this.held.push(guard);
     return ok(lock);

@@ -1,5 +1,5 @@
 /**
- * How far a command raises max_ts, so that storage can refuse a timestamp far in the future in
+ * How far a command raises max_ts, so that storage can refuse a timestamp ahead of PD in
  * time: max_ts never falls. Source: tikv src/storage/txn/commands.
  */
 import { TS_MAX } from "../../../format/codec/index.js";

@@ -155,7 +155,7 @@ function tryRead<T>({ snapshot }: ProcessContext, { keys }: TxnBlock, read: () =
 function minCommitTsOf(request: PrewriteRequest, context: ProcessContext): bigint | undefined {
   if (belowSafePoint(context.snapshot, request.startTs) !== undefined) return undefined;
   if (!request.tryOnePc && !request.useAsyncCommit) return request.minCommitTs;
-  const found = minCommitTsAbove(context.concurrencyManager.maxTs, request.minCommitTs, request);
+  const found = minCommitTsAbove(context.concurrencyManager, request.minCommitTs, request);
   return context.maxTsSynced && found.ok ? found.value : undefined;
 }
 

@@ -318,24 +318,23 @@ test("close() waits for the second half of commits, but not for ever", () =>
     }
   }));
 
-// The last one: max_ts stays ahead of PD's clock for a while, and commits in one phase with it.
-test("a reader of the future makes async commit and 1PC fall back", () =>
+test("a reader of the future hides no commit", () =>
   run(async ({ connect }) => {
     // This client reads nothing ahead of the present, but others do.
     const ahead = new Wire();
-    const reader = await (await connect({}, ahead)).snapshot();
-    const version = fromBigInt(reader.ts + (10_000n << LOGICAL_BITS));
-    ahead.before = (_, request) => void Object.assign(request, { version });
-    for (const name of ["ASYNC", "ONE_PC"]) await reader.get(`ahead/${name}`);
-    const client = await connect();
-    for (const [name, mode] of Object.entries({ ASYNC, ONE_PC })) {
-      const wire = new Wire();
-      const writer = await connect({}, wire);
-      const txn = await writer.begin(mode);
-      await txn.put(`ahead/${name}`, "1");
-      await txn.commit();
-      assert.ok(wire.sent("Commit") > 0, `${name} needed a second phase`);
-      assert.is(text(await (await client.snapshot()).get(`ahead/${name}`)), "1");
+    const [reading, client] = [await connect({}, ahead), await connect()];
+    for (const aheadMs of [60n, 1_000n]) {
+      for (const [name, mode] of Object.entries({ ASYNC, ONE_PC })) {
+        const key = `ahead/${aheadMs}/${name}`;
+        const reader = await reading.snapshot();
+        const version = fromBigInt(((reader.ts >> LOGICAL_BITS) + aheadMs) << LOGICAL_BITS);
+        ahead.before = (_, request) => void Object.assign(request, { version });
+        await reader.get(key);
+        const txn = await client.begin(mode);
+        await txn.put(key, "1");
+        await txn.commit();
+        assert.is(text(await (await client.snapshot()).get(key)), "1", key);
+      }
     }
   }));
 

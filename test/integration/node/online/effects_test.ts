@@ -227,11 +227,11 @@ test("storage.max-ts.max-drift", () =>
   withLiveNode({}, async (node) => {
     const version = fromBigInt((await node.pd.timestamp()) + (3_600_000n << LOGICAL_BITS));
     const request = { context: await node.context(), key: utf8("k"), version };
-    const isRead = async () => (await node.store.callRaw(TIKV, "KvGet", request)).notFound;
+    const refusal = async () => (await node.store.callRaw(TIKV, "KvGet", request)).regionError?.message ?? "";
     await lock(node, "a");
-    assert.not.ok(await isRead());
+    assert.match(await refusal(), "invalid max_ts update");
     await node.set({ "storage.max-ts.max-drift": "2h" });
-    assert.ok(await isRead());
+    assert.not.match(await refusal(), "invalid max_ts update");
   }));
 
 test("storage.scheduler-pending-write-threshold", () =>

@@ -1,4 +1,4 @@
-/** Timestamps of the far future do not get into max_ts, whichever request brings them. */
+/** Timestamps of the future do not get into max_ts, whichever request brings them. */
 import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -16,7 +16,14 @@ import {
 import { FakeClock } from "../../../../support/time/fake_clock.js";
 import { FakeTimers } from "../../../../support/time/fake_timers.js";
 import { TxnMust } from "../../../../support/txn/must.js";
-import { mustRefuse, newDetails, settle, withTxnRegions } from "../../../../support/txn/regions.js";
+import {
+  mustOk,
+  mustRefuse,
+  newDetails,
+  settle,
+  type TxnSetup,
+  withTxnRegions,
+} from "../../../../support/txn/regions.js";
 import {
   acquireRequest,
   checkNotExists,
@@ -81,22 +88,86 @@ test("commands with a timestamp too far ahead of PD's clock are refused", async 
     }
     assert.is(storage.txn.scheduler.running, 0);
     for (const request of raising(composeTs(driftMs / 2n, 0n))) {
-      const reply = await run(request);
-      const isRefused = !reply.ok && reply.error.type === "region";
-      assert.is(isRefused, false, request.kind);
+      assert.is(mustRefuse(await run(request)).kind, "maxTimestampNotSynced", request.kind);
     }
-    assert.is(concurrencyManager.maxTs, composeTs(driftMs / 2n, 0n));
+    assert.is(concurrencyManager.maxTs, before);
   });
 });
 
+const at = (ms: number): bigint => composeTs(BigInt(1_000_000 + ms), 0n);
+
+/** Syncs the store with a PD whose clock stands at `at(0)`. */
+async function synced({ storage: { txn }, ctx, pd }: TxnSetup) {
+  pd.nextTs = at(0);
+  const get = (ts: bigint, flags = {}) => txn.get({ ...ctx, ...flags }, encode("k"), ts, newDetails());
+  const commit = (key: string, maxCommitTs = 0n) =>
+    txn.run<"prewrite">(
+      ctx,
+      prewriteRequest([put(key, "v")], key, at(0), { tryOnePc: true, maxCommitTs }),
+      newDetails(),
+    );
+  mustRefuse(await commit("a"));
+  await settle();
+  return { get, commit };
+}
+
+test("reads ahead of PD raise nothing, and are served once PD is there", () =>
+  withTxnRegions(async (setup) => {
+    const { commit, get } = await synced(setup);
+    for (const flags of [{}, { staleRead: true }, { replicaRead: true }]) {
+      for (const ms of [101, 1_000, 30_000])
+        assert.is(mustRefuse(await get(at(ms), flags)).kind, "maxTimestampNotSynced");
+    }
+    assert.ok(mustOk(await commit("a")).onePcCommitTs < at(1));
+    setup.pd.nextTs = at(30_000);
+    mustOk(await get(at(30_000)));
+  }));
+
+test("a store that has not read PD's clock yet does so before it believes a read", () =>
+  withTxnRegions(async ({ storage, ctx, pd }) => {
+    pd.nextTs = at(0);
+    mustRefuse(await storage.txn.get(ctx, encode("k"), at(30_000), newDetails()));
+  }));
+
+test("a read of an idle store does not ask PD, and the commits above it ask once", () =>
+  withTxnRegions(async (setup) => {
+    const { commit, get } = await synced(setup);
+    const asked = mock.method(setup.pd, "getTimestamps").mock;
+    setup.clock.advance(200);
+    setup.pd.nextTs = at(250);
+    mustOk(await get(at(250)));
+    assert.is(asked.callCount(), 0);
+    const replies = [...(await Promise.all([commit("a"), commit("b")])), await commit("c")];
+    for (const reply of replies) assert.is(mustOk(reply).onePcCommitTs, at(250) + 1n);
+    assert.is(asked.callCount(), 1);
+  }));
+
+test("nothing commits above a read that is only 1 ms ahead of PD", () =>
+  withTxnRegions(async (setup) => {
+    const { commit, get } = await synced(setup);
+    mustOk(await get(at(1)));
+    assert.is(mustOk(await commit("a", at(2_000))).onePcCommitTs, 0n);
+    assert.is(mustRefuse(await commit("b")).kind, "maxTimestampNotSynced");
+    setup.pd.nextTs = at(50);
+    assert.is(mustOk(await commit("b")).onePcCommitTs, at(1) + 1n);
+  }));
+
+test("a store that PD does not answer serves reads after a leap, and commits in two phases", () =>
+  withTxnRegions(async (setup) => {
+    const { commit, get } = await synced(setup);
+    mock.method(setup.pd, "getTimestamps", () => new Promise(() => undefined));
+    const first = get(at(5_000));
+    setup.timers.advance(200);
+    mustOk(await first);
+    mustOk(await get(at(5_050)));
+    assert.is(mustOk(await commit("a", at(9_000))).onePcCommitTs, 0n);
+  }));
+
 test("a region that has taken over another asks PD before it trusts max_ts again", async () => {
-  let [pdTs, maxTs] = [100n, 0n];
+  let pdTs = 100n;
+  const concurrencyManager = new ConcurrencyManager(0n);
   const maxTsOf = new MaxTs(STORAGE_DEFAULTS.txn, {
-    concurrencyManager: {
-      updateMaxTs: (ts: bigint) => {
-        maxTs = ts;
-      },
-    } as ConcurrencyManager,
+    concurrencyManager,
     pd: { getTimestamps: async () => ok(pdTs) },
     clock: new FakeClock(),
     timers: { after: () => () => undefined },
@@ -113,7 +184,7 @@ test("a region that has taken over another asks PD before it trusts max_ts again
   pdTs = 200n;
   assert.is(maxTsOf.isSynced(leader(5)), false, "the merge has raised the version");
   await settle();
-  assert.equal([maxTsOf.isSynced(leader(5)), maxTs], [true, 200n]);
+  assert.equal([maxTsOf.isSynced(leader(5)), concurrencyManager.maxTs], [true, 200n]);
 });
 
 test("a timestamp beyond the limit is not called invalid while PD does not answer", async () => {

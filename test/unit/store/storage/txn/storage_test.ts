@@ -131,7 +131,7 @@ test("a read far ahead of PD's clock is refused and raises nothing; PD is asked 
     pd.nextTs = ts(1_000_000);
     maxTs.start();
     await settle();
-    mustOk(await storage.txn.get(ctx, enc("k"), ts(1_060_000), newDetails()));
+    mustOk(await storage.txn.get(ctx, enc("k"), ts(1_000_100), newDetails()));
     const before = storage.txn.concurrencyManager.maxTs;
     const refused = mustRefuse(await storage.txn.get(ctx, enc("k"), ts(1_060_100), newDetails()));
     const limit = ts(1_060_000);
@@ -140,7 +140,7 @@ test("a read far ahead of PD's clock is refused and raises nothing; PD is asked 
     assert.is(storage.txn.concurrencyManager.maxTs, before);
     // PD's clock goes on, and jumps.
     clock.advance(200);
-    mustOk(await storage.txn.get(ctx, enc("k"), ts(1_060_100), newDetails()));
+    mustOk(await storage.txn.get(ctx, enc("k"), ts(1_000_300), newDetails()));
     pd.nextTs = ts(5_000_000);
     mustOk(await storage.txn.get(ctx, enc("k"), ts(5_000_001), newDetails()));
     // "Newest" is no timestamp.
