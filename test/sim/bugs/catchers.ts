@@ -171,6 +171,9 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     versions_overtake: "a delete does not overtake a long batch",
     version_without_term: "a write is refused if another store has led",
   }),
+  ...inFile("unit/store/storage/txn/max_ts", {
+    max_ts_estimate_trusted: "nothing commits above a read that is only 1 ms ahead",
+  }),
   ...inFile("unit/store/storage/txn/scheduler", {
     latches_not_held: "commands that share a key run one after the other",
     max_ts_of_leader_not_synced: "async commit and 1PC wait until max_ts covers",

@@ -12,7 +12,7 @@ import { fromBigInt, kvrpcpb, type tikvpb, toBigInt } from "../../../../../src/f
 import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 
 const { Op } = kvrpcpb;
-const START = composeTs(1000n, 0n);
+const START = composeTs(1n, 0n);
 const LONG = "x".repeat(70_000);
 
 type Mutations = kvrpcpb.IMutation[];

@@ -15,7 +15,7 @@ import { BatchClient, startServed, unary } from "../../../../support/store/tikv_
 const { Op } = kvrpcpb;
 /** The commits end the wait of the writer, not its time. */
 const WAIT_MS = 20_000;
-const [ONE, TWO, WRITER] = [1n, 2n, 3n].map((at) => composeTs(1000n + at, 0n)) as [bigint, bigint, bigint];
+const [ONE, TWO, WRITER] = [1n, 2n, 3n].map((at) => composeTs(at, 0n)) as [bigint, bigint, bigint];
 
 test("two transactions share a key; a writer gets it when both have committed", async () => {
   const txn = { ...STORAGE_DEFAULTS.txn, waitForLockTimeoutMs: WAIT_MS };
