@@ -203,7 +203,15 @@ test("ReadIndex of a follower: the leader's index; its start_ts and ranges reach
   };
   const first = await ask(0n);
   assert.ok(first > 0n);
-  const ahead = nextTs() + (5000n << LOGICAL_BITS);
+  // Above all that the leader has seen. A read at the other Region's leader shows that PD has got there.
+  const ahead = composeTs(BigInt(Date.now() + 1), 0n);
+  await eventually("PD's clock", async () => {
+    const other = leaderOf(right);
+    const version = fromBigInt(ahead + (200n << LOGICAL_BITS));
+    return (
+      (await unary(other.client, "KvGet", { context: other.context, key: utf8("z"), version })).regionError === null
+    );
+  });
   assert.ok((await ask(ahead, { startKey: utf8("a"), endKey: utf8("b") }, {})) >= first);
   const startTs = nextTs();
   const place = leaderOf(left);
