@@ -17,7 +17,7 @@ import { hasProgram, requires } from "../support/requires.js";
 
 const BINDING = process.env.RUTILE_ENGINE ?? "rocksdb";
 const CHECKS = 17;
-const HOT_CHECKS = 6;
+const HOT_CHECKS = 8;
 const ROWS = 5000;
 const IS_NPM = BINDING === "rocksdb";
 const CLIENTS = [

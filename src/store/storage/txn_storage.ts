@@ -43,6 +43,7 @@ import type { WriteQuota } from "./flow/write_quota.js";
 import { CommitWaits, finishingIn } from "./lock/commit_waits.js";
 import { ContendedKeys } from "./lock/contended_keys.js";
 import { DeadlockDriver, type OpenDeadlockTransport } from "./lock/deadlock.js";
+import { KeyHolds } from "./lock/key_holds.js";
 import { LockManagerMetrics } from "./lock/metrics.js";
 import type { OnCommand, StorageMetrics } from "./metrics.js";
 import type { StorageOptions } from "./options.js";
@@ -134,6 +135,7 @@ export class RaftTxnStorage implements TxnStorage {
   private readonly points: TxnPoints;
   private readonly scans: TxnScans;
   private readonly waits: LockWaitDriver;
+  private readonly holds: KeyHolds;
   private readonly manager: LockManager;
   private readonly deadlocks: DeadlockDriver;
   private readonly memoryLocks: MemoryLockKeeper;
@@ -177,10 +179,12 @@ export class RaftTxnStorage implements TxnStorage {
     });
     const manager = new LockManager({ waitForLockTimeoutMs, wakeUpDelayMs, waitersMax: WAITERS_MAX }, this.deadlocks);
     this.manager = manager;
+    this.holds = new KeyHolds(options.txn, deps);
     this.waits = new LockWaitDriver({
       ...deps,
       metrics: lockMetrics,
       manager,
+      holds: this.holds,
       resume: (blocked, lockDeadlineMs) => this.scheduler.resume(blocked, lockDeadlineMs),
     });
     this.contention = new ContendedKeys(deps.clock);
@@ -196,6 +200,7 @@ export class RaftTxnStorage implements TxnStorage {
       commandOf: deps.commandOf ?? commandOf,
       maxTs: this.maxTs,
       lockWaits: this.waits,
+      holds: this.holds,
       memoryLocks: this.memoryLocks,
     });
     this.flashbacks = new Flashbacks(deps.router, deps.unlogged, (ctx, request, details) =>
@@ -454,6 +459,7 @@ export class RaftTxnStorage implements TxnStorage {
   close(): void {
     this.maxTs.stop();
     this.waits.close();
+    this.holds.close();
     this.deadlocks.close();
   }
 }

@@ -3,6 +3,9 @@
  * the store takes pessimistic locks on their behalf, in the same queues as everybody else. Those locks have a start_ts
  * that commits nothing, and the run that follows may replace them (ProcessContext.reservedAs). Its keys are checked as
  * without them, so they may be lost at any time.
+ *
+ * The store cannot just decline these calls. Such a client would then retry without locks, and use up all its attempts
+ * on a key for which later clients queue.
  */
 
 import { assert, compareBytes, EMPTY_BYTES, equalBytes, rethrowAssertion } from "../../../base/index.js";

@@ -14,6 +14,7 @@ import {
   type ReleasedLock,
   type TxnError,
 } from "../../txn/index.js";
+import type { KeyHolds } from "../lock/key_holds.js";
 import type { LockManagerMetrics } from "../lock/metrics.js";
 import { txnFailure } from "./errors.js";
 import type { BlockedRequest, LockWaits } from "./task.js";
@@ -21,6 +22,7 @@ import type { LockWait } from "./types.js";
 
 export interface LockWaitDeps {
   readonly manager: LockManager;
+  readonly holds: KeyHolds;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly metrics: LockManagerMetrics;
@@ -70,6 +72,11 @@ export class LockWaitDriver implements LockWaits {
     if (this.waiting.size === 0 || locks.length === 0) return;
     const nowMs = this.deps.clock.monotonicMs();
     this.carryOut(nowMs, this.deps.manager.release(nowMs, locks));
+  }
+
+  wakeNext(key: Uint8Array): void {
+    const nowMs = this.deps.clock.monotonicMs();
+    this.carryOut(nowMs, this.deps.manager.wakeNext(nowMs, key));
   }
 
   withdraw(rollback: PessimisticRollbackRequest): void {
@@ -126,6 +133,7 @@ export class LockWaitDriver implements LockWaits {
         this.deps.resume(blocked, effect.deadlineMs);
         continue;
       }
+      if (isWoken) this.deps.holds.onConflict(blocked, blocked.wait.key);
       this.answer(blocked, effect.error);
     }
     this.arm();

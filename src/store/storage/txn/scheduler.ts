@@ -49,7 +49,7 @@
 
 import { assert, ok } from "../../../base/index.js";
 import { Miss } from "../../../engine/index.js";
-import { parseLock } from "../../../format/codec/index.js";
+import { keyFromRaw, parseLock } from "../../../format/codec/index.js";
 import type { KeyedLock } from "../../mvcc/index.js";
 import type {
   CommandState,
@@ -147,6 +147,16 @@ export class TxnScheduler {
   resume(blocked: BlockedRequest, lockDeadlineMs: number): void {
     const task = this.admission.readmit(blocked, lockDeadlineMs);
     if (task !== undefined) this.start(task, { request: task.request });
+    // In a later turn: a busy store may refuse the whole queue, which must not recurse.
+    else this.deps.nextTurn(() => this.deps.lockWaits.wakeNext(blocked.wait.key));
+  }
+
+  /**
+   * Call it when a command ends without a new lock, before its latches are released. If it had been woken, the rest of
+   * its queue would otherwise sleep on a free key. If the key is locked after all, the next request only waits again.
+   */
+  private passWakeUp<K extends TxnCommandKind>({ keys, lockDeadlineMs }: Task<K>): void {
+    if (lockDeadlineMs !== undefined) for (const key of keys) this.deps.lockWaits.wakeNext(key);
   }
 
   /**
@@ -212,9 +222,10 @@ export class TxnScheduler {
    * its keys. Ends the members whose deadline has passed.
    */
   private takeSnapshot<K extends TxnCommandKind>(group: readonly Member<K>[]): void {
-    const { clock, kv, txnMetrics } = this.deps;
+    const { clock, holds, kv, txnMetrics } = this.deps;
     const askedMs = clock.turnMs();
-    const asking = this.refuseSome(group, ({ deadlineMs }) => (askedMs < deadlineMs ? undefined : deadlineFailure()));
+    const free = holds.isEmpty ? group : group.filter((member) => this.passesHolds(member));
+    const asking = this.refuseSome(free, ({ deadlineMs }) => (askedMs < deadlineMs ? undefined : deadlineFailure()));
     const [first] = asking;
     if (first === undefined) return;
     txnMetrics.onStage(tagOf(asking), "snapshot", asking.length);
@@ -231,6 +242,13 @@ export class TxnScheduler {
         for (const member of asking) this.fail(member, error);
       },
     );
+  }
+
+  /** Sets a command aside, without its latches, while one of its keys is held for another transaction. */
+  private passesHolds<K extends TxnCommandKind>({ release, state, task }: Member<K>): boolean {
+    const isAdmitted = this.deps.holds.admits(task, task.keys, () => this.takeLatches(task, state));
+    if (!isAdmitted) release();
+    return isAdmitted;
   }
 
   /**
@@ -458,7 +476,10 @@ export class TxnScheduler {
         const { error } = result;
         txnMetrics.onRefused(task.command.tag, error);
         const failure = txnFailure(error, task.ctx.regionId);
-        if (error.kind === "writeConflict") this.deps.contention.note(error.key, "conflicts");
+        if (error.kind === "writeConflict") {
+          this.deps.contention.note(error.key, "conflicts");
+          this.deps.holds.onConflict(task, keyFromRaw(error.key));
+        }
         return () => this.refuse(member, failure);
       }
       const { value } = result;
@@ -541,6 +562,7 @@ export class TxnScheduler {
     }
     for (const status of outcome.knownStatus) this.statusCache.note(status);
     if (outcome.type === "write") this.end(task, ok(outcome.response));
+    if (outcome.type === "write" && outcome.pessimisticLocks?.length === 0) this.passWakeUp(task);
     // Before the latches are released, so that a waiter that resumes is next in the latch's queue. Otherwise a newer
     // request in that queue would run first and take the lock.
     if (lockWaits.hasWaiters) lockWaits.onReleased(outcome.records?.released() ?? outcome.released);
@@ -591,6 +613,7 @@ export class TxnScheduler {
   private fail<K extends TxnCommandKind>({ release, task }: Pick<Member<K>, "release" | "task">, error: unknown): void {
     this.admission.finish(task);
     failOnce(task, error);
+    this.passWakeUp(task);
     release();
   }
 
@@ -603,6 +626,7 @@ export class TxnScheduler {
     }
     this.admission.finish(task);
     answerOnce(task, reply);
+    if (!reply.ok) this.passWakeUp(task);
   }
 
   /**

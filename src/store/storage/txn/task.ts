@@ -18,6 +18,7 @@ import type {
 import type { WriteQuota } from "../flow/write_quota.js";
 import type { CommitWaits } from "../lock/commit_waits.js";
 import type { ContendedKeys } from "../lock/contended_keys.js";
+import type { KeyHolds } from "../lock/key_holds.js";
 import type { TxnDeps } from "./deps.js";
 import type { MemoryLockKeeper } from "./lock_keeper.js";
 import type { MaxTs } from "./max_ts.js";
@@ -34,6 +35,7 @@ export interface SchedulerDeps extends TxnDeps {
   readonly hasWaitingWriter: (key: Uint8Array) => boolean;
   readonly commitWaits: CommitWaits;
   readonly contention: ContendedKeys;
+  readonly holds: KeyHolds;
   readonly memoryLocks: MemoryLockKeeper;
 }
 
@@ -50,6 +52,7 @@ export interface LockWaits {
   readonly hasWaiters: boolean;
   wait(blocked: BlockedRequest): void;
   onReleased(locks: readonly ReleasedLock[]): void;
+  wakeNext(key: Uint8Array): void;
   onAcquired(locks: readonly KeyedLock[]): void;
 }
 

@@ -4,10 +4,10 @@
  * Source: tikv src/storage/lock_manager/lock_waiting_queue.rs.
  *
  * A released lock wakes the first entry of its queue. A force-lock request (allowLockWithConflict)
- * runs again, and the requests that it blocks wait for its lock. Any other request is answered with
- * WriteConflict, and its client may never come back. So the entries that were in the queue at that
- * time are woken a little later ("delayed"), up to the first force-lock request, which takes the
- * lock instead of the rest. Requests that arrive in between found a newer lock and stay:
+ * runs again, and the requests that it blocks wait for its lock; if it takes none, the next entry is woken.
+ * Any other request is answered with WriteConflict, and its client may never come back. So the entries that were in
+ * the queue at that time are woken a little later ("delayed"), up to the first force-lock request, which takes
+ * the lock instead of the rest. Requests that arrive in between found a newer lock and stay:
  * `legacyWakeUpIndex` tells them apart.
  */
 import { AssertionError, assert, MinHeap, toHex } from "../../../base/index.js";
@@ -107,20 +107,20 @@ export class LockWaitQueues<E extends QueueEntry> {
 
   /**
    * Removes and returns the first entry of a queue, because the lock on `key` was released.
-   * undefined: no entry waits.
+   * undefined: no entry waits. Without `reason`, the last release is the reason.
    */
-  pop(nowMs: number, key: Uint8Array, reason: WakeReason): Woken<E> | undefined {
+  pop(nowMs: number, key: Uint8Array, reason?: WakeReason): Woken<E> | undefined {
     if (this.queues.size === 0) return undefined;
     const queue = this.queues.get(toHex(key));
     if (queue === undefined) return undefined;
     const { entry } = takeHead(queue);
-    queue.reason = reason;
+    queue.reason = reason ?? queue.reason;
     if (!entry.resumable) {
       queue.legacyWakeUpIndex++;
       if (queue.waiting.size > 0) this.delay(queue, nowMs);
     }
     this.dropIfEmpty(queue);
-    return { entry, reason };
+    return { entry, reason: queue.reason };
   }
 
   /** Removes and returns the first entry of a queue, if that is a force-lock request. */

@@ -144,6 +144,12 @@ export class LockManager {
     return effects;
   }
 
+  /** Wakes the next request, because a resumed one has ended without locking `key`: no release will follow. */
+  wakeNext(nowMs: number, key: Uint8Array): readonly LockWaitEffect[] {
+    const woken = this.queues.pop(nowMs, key);
+    return woken === undefined ? [] : [this.wake(nowMs, woken)];
+  }
+
   /**
    * The lock on `key` is new or has changed: the requests that wait there now wait for its holders.
    * For an exclusive lock, only force-lock requests are checked for deadlocks again; others are woken

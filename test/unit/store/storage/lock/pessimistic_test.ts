@@ -386,6 +386,84 @@ test("a waiter that was woken to lock comes before those that wait for the latch
   });
 });
 
+const FORCE = { allowLockWithConflict: true };
+
+test("a woken request that takes no lock wakes the next", async () => {
+  const exists = { keys: [{ key: enc("k"), shouldNotExist: true }], forUpdateTs: 50n };
+  const absent = { lockOnlyIfExists: true, returnValues: true };
+  for (const fields of [exists, absent])
+    for (const isFair of [true, false])
+      await withTxnRegions(async (setup) => {
+        mustOk(await lock(setup, "k", 10n));
+        for (const startTs of [20n, 21n]) void lock(setup, "k", startTs, { ...FORCE, ...fields });
+        const last = lock(setup, "k", 30n, { allowLockWithConflict: isFair });
+        await settle();
+        await (fields === exists ? write(setup, "k", 10n, 40n) : rollback(setup, "k", 10n));
+        await settle();
+        assert.equal(setup.storage.txn.lockWaits(), []);
+        assert.is((await last).ok, isFair);
+      });
+});
+
+test("a Region error of a woken request reaches its whole queue", async () => {
+  await withTxnRegions(async (setup) => {
+    mustOk(await lock(setup, "k", 10n));
+    const waiting = Array.from({ length: 3000 }, (_, i) => lock(setup, "k", BigInt(20 + i), FORCE));
+    await settle();
+    setup.left.region = { ...setup.left.region, version: 2 };
+    mustOk(await rollback({ ...setup, ctx: { ...setup.ctx, version: 2 } }, "k", 10n));
+    await settle();
+    assert.is(setup.storage.txn.lockWaits().length, 0);
+    for (const reply of await Promise.all(waiting)) mustRefuse(reply);
+  }, SLOW);
+});
+
+const asOwn = (setup: TxnSetup): TxnSetup => ({ ...setup, ctx: { ...setup.ctx, isOwnClient: true } });
+
+/** The transaction 20, without fair locking, conflicts on "k" at once, and again after a wait. */
+async function loseTwice(setup: TxnSetup, tripMs: number): Promise<void> {
+  mustOk(await lock(asOwn(setup), "k", 21n, FORCE));
+  await write(asOwn(setup), "k", 21n, 22n);
+  assert.is(mustFail(await lock(setup, "k", 20n)).kind, "writeConflict");
+  mustOk(await lock(asOwn(setup), "k", 30n, FORCE));
+  setup.timers.advance(tripMs);
+  const second = lock(setup, "k", 20n, { forUpdateTs: 25n });
+  await settle();
+  await write(asOwn(setup), "k", 30n, 31n);
+  assert.is(mustFail(await second).kind, "writeConflict");
+}
+
+test("a key is held for a slow client without fair locking until its prewrite", async () => {
+  await withTxnRegions(async (setup) => {
+    await loseTwice(setup, 300);
+    const own = asOwn(setup);
+    const fair = lock(own, "k", 40n, FORCE);
+    const optimistic = own.storage.txn.run<"prewrite">(own.ctx, prewriteOf(41n, [put("k", "v")]), newDetails());
+    setup.timers.advance(500);
+    await settle();
+    mustOk(await lock(setup, "k", 20n, { forUpdateTs: 35n, waitTimeoutMs: -1 }));
+    await write(setup, "k", 20n, 50n);
+    assert.is(mustOk(await fair).results[0]?.type, "lockedWithConflict");
+    assert.is(mustOk(await optimistic).locks[0]?.lock.startTs, 20n);
+  });
+});
+
+test("a hold expires if its client is gone, and delays neither older transactions nor other clients", async () => {
+  for (const tripMs of [5, 5000])
+    await withTxnRegions(async (setup) => {
+      await loseTwice(setup, tripMs);
+      const absent = { keys: [{ key: enc("k"), shouldNotExist: true }], forUpdateTs: 50n, ...FORCE };
+      mustFail(await lock(asOwn(setup), "k", 15n, absent));
+      mustFail(await lock(setup, "k", 45n, absent));
+      const fair = lock(asOwn(setup), "k", 40n, FORCE);
+      setup.timers.advance(Math.min(2 * tripMs, 1000) - 1);
+      await settle();
+      assert.equal(await scanLocks(setup), []);
+      setup.timers.advance(1);
+      mustOk(await fair);
+    });
+});
+
 test("two transactions that wait for each other: the second gets a deadlock", async () => {
   await withTxnRegions(async (setup) => {
     mustOk(await lock(setup, "a", 10n, { isFirstLock: true }));

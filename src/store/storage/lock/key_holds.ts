@@ -1,0 +1,101 @@
+/**
+ * Keeps a transaction without fair locking (client-go's default) from starving beside Rutile's clients. Its lock
+ * request fails with WriteConflict, and succeeds with a new for_update_ts only if nobody has written the key during
+ * that round trip. Our clients leave no such gap on a hot key. So from the transaction's second conflict on, the key is
+ * held for it: our younger transactions can neither lock nor write the key until it prewrites, or the hold expires.
+ *
+ * - A hold only delays commands before their snapshot, as a latch does. No rule depends on it.
+ * - It lasts twice the time since the first conflict, which includes a round trip of that client, however slow. A
+ *   client that gives up at its first conflict delays nobody.
+ * - It is never prolonged, and lasts at most as long as a lock wait. That bounds the cost of a client that does not
+ *   return, and of a cycle through a hold, which the deadlock detector does not see.
+ * - It outlasts the lock request, because client-go releases all keys of a statement if one of them conflicts.
+ * - Other clients are not delayed, so among themselves they behave as on TiKV.
+ */
+import { type Clock, type Timers, toHex } from "../../../base/index.js";
+import type { RequestOf, TxnCommandKind } from "../../txn/index.js";
+
+/** Beyond so many transactions the earliest is forgotten, and beyond so many holds no key is held. */
+const ENTRIES_MAX = 4096;
+
+interface Command {
+  readonly ctx: { readonly isOwnClient?: boolean };
+  readonly request: RequestOf<TxnCommandKind>;
+}
+
+interface Hold {
+  readonly startTs: bigint;
+  /** Bounded by the scheduler's quotas: a delayed command stays admitted. */
+  readonly delayed: (() => void)[];
+  readonly cancelTimer: () => void;
+}
+
+export class KeyHolds {
+  /** By start_ts. */
+  private readonly firstConflictMs = new Map<bigint, number>();
+  /** By encoded key, in hex. */
+  private readonly holds = new Map<string, Hold>();
+  private closed = false;
+
+  constructor(
+    private readonly options: { readonly waitForLockTimeoutMs: number },
+    private readonly deps: { readonly clock: Clock; readonly timers: Timers },
+  ) {}
+
+  get isEmpty(): boolean {
+    return this.holds.size === 0;
+  }
+
+  /** Notes that a command is answered with WriteConflict on an encoded key. */
+  onConflict({ ctx, request }: Command, key: Uint8Array): void {
+    if (ctx.isOwnClient || request.kind !== "acquirePessimisticLock" || request.allowLockWithConflict) return;
+    const { firstConflictMs, holds, options } = this;
+    const { startTs } = request;
+    const nowMs = this.deps.clock.monotonicMs();
+    const firstMs = firstConflictMs.get(startTs);
+    if (firstMs === undefined) {
+      firstConflictMs.set(startTs, nowMs);
+      if (firstConflictMs.size > ENTRIES_MAX) firstConflictMs.delete(firstConflictMs.keys().next().value as bigint);
+      return;
+    }
+    const id = toHex(key);
+    if (this.closed || holds.has(id) || holds.size >= ENTRIES_MAX) return;
+    const holdMs = Math.min(2 * (nowMs - firstMs), options.waitForLockTimeoutMs);
+    const hold: Hold = { startTs, delayed: [], cancelTimer: this.deps.timers.after(holdMs, () => this.end(id, hold)) };
+    holds.set(id, hold);
+  }
+
+  /**
+   * Returns whether a command that has the latches of `keys` may run. If not, it must release them, and `retry` is
+   * called when the hold ends.
+   */
+  admits({ ctx, request }: Command, keys: readonly Uint8Array[], retry: () => void): boolean {
+    if (request.kind !== "prewrite" && request.kind !== "acquirePessimisticLock") return true;
+    const isPrewrite = request.kind === "prewrite";
+    // A pessimistic prewrite already has its locks, and the key is free only after its commit.
+    const yields = ctx.isOwnClient && !(isPrewrite && request.forUpdateTs > 0n);
+    for (const key of keys) {
+      const id = toHex(key);
+      const hold = this.holds.get(id);
+      if (hold === undefined) continue;
+      if (isPrewrite && request.startTs === hold.startTs) this.end(id, hold);
+      // Older transactions pass, so that a series of holds cannot starve ours in turn.
+      if (yields && request.startTs > hold.startTs) {
+        hold.delayed.push(retry);
+        return false;
+      }
+    }
+    return true;
+  }
+
+  close(): void {
+    this.closed = true;
+    for (const [id, hold] of this.holds) this.end(id, hold);
+  }
+
+  private end(id: string, { cancelTimer, delayed }: Hold): void {
+    this.holds.delete(id);
+    cancelTimer();
+    for (const retry of delayed) retry();
+  }
+}
