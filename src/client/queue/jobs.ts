@@ -99,7 +99,7 @@ export class Jobs {
   /** The client's isolation level does not apply: a serializable scan of the queue would conflict with every add. */
   transact<T>(
     work: (txn: Transaction) => Promise<T>,
-    options: OperationOptions & { readonly retry?: number },
+    options: OperationOptions & { readonly retry?: number; readonly pessimistic?: boolean },
   ): Promise<T> {
     const own = { isolation: "snapshot", assertions: "strict", ...options } as const;
     return this.#common.transactions.run(BYTES, work, own);
@@ -171,6 +171,10 @@ export class Jobs {
     return jobs.map((job) => (lost.includes(job) ? { ...job, key: undefined } : job));
   }
 
+  pointerKeyOf({ key }: StoredJob): Uint8Array | undefined {
+    return key === undefined ? undefined : this.layout.key("job-key", key);
+  }
+
   /** For a job that ends, as withOwnKeys() has returned it. */
   freeKey(txn: Writer, { key }: Pick<StoredJob, "key">): void | Promise<void> {
     if (key !== undefined) return txn.delete(this.layout.key("job-key", key));
@@ -196,9 +200,8 @@ export class Jobs {
       await this.transact((txn) => txn.scan({ start, end }, head).toArray(), { signal });
   }
 
-  /** Requeues the jobs of an expired lease. */
-  async recover(txn: Transaction, writes: RoundWrites, lease: Lease, attemptsMax: number): Promise<void> {
-    const claims = await txn.scan(this.layout.claimsOf(lease), { limit: BATCH_MAX }).toArray();
+  /** Requeues jobs of an expired lease, as many as `writes` admits. */
+  async recover(txn: Transaction, writes: RoundWrites, claims: readonly KvPair[], attemptsMax: number): Promise<void> {
     const found = claims.map(({ value }) => this.decode(txn, value));
     for (const [i, left] of (await this.withOwnKeys(txn, found)).entries()) {
       const job = { ...left, ...plainFailure(ABANDONED) };
@@ -207,7 +210,6 @@ export class Jobs {
       if (job.attempts >= attemptsMax) this.fail(writes, job);
       else if (!isReplaced(found[i] as StoredJob, left)) await this.putBack(writes, job);
     }
-    if (claims.length < BATCH_MAX) writes.delete(this.layout.key("lease", lease.worker));
   }
 
   /** Ends a job in a caller's transaction. Whoever takes the job away deletes the same key, so only one commits. */
@@ -215,8 +217,7 @@ export class Jobs {
     const txn = this.join(given);
     // As one change, so that a commit waits for the check even if the handler does not.
     await innerOf(txn).change(async () => {
-      const { key } = job;
-      const pointerKey = key === undefined ? undefined : this.layout.key("job-key", key);
+      const pointerKey = this.pointerKeyOf(job);
       const [held, pointer] = await Promise.all([
         txn.getForUpdate(claim),
         pointerKey && txn.getForUpdate(pointerKey),

@@ -317,4 +317,100 @@ each("wrong keys, times and states are refused by name", async (db) => {
   assert.equal([await queue.cancel("no id"), await queue.counts()], [false, NONE]);
 });
 
+each("a job whose key is held keeps its lease, and delays no other job", async (db) => {
+  const queue = db.json.queue<string>("held");
+  await queue.add("keyed", { key: "k" });
+  const txn = await db.begin({ pessimistic: true });
+  await queue.add("joined", { key: "k", txn });
+  for (const value of ["a", "b"]) await queue.add(value);
+  const ran: string[] = [];
+  const worker = queue.work(({ value }) => ran.push(value), { leaseMs: 1000 });
+  await reaches(queue, { active: 1 });
+  const lease = async () => JSON.stringify(await db.json.scan({ prefix: ["held", "lease"] }).toArray());
+  const before = await lease();
+  await eventually("a renewal", async () => (await lease()) !== before);
+  await txn.commit();
+  await reaches(queue);
+  await worker.close();
+  assert.equal([ran, await db.count({ prefix: ["held"] })], [["keyed", "a", "b"], 0]);
+});
+
+each("a worker skips the jobs that an open transaction cancels, and runs them after its rollback", async (db) => {
+  const queue = db.json.queue<number>("skipped");
+  const ids = await Promise.all(upTo(20).map((i) => queue.add(i, i % 2 ? { key: `${i}` } : {})));
+  const txn = await db.begin({ pessimistic: true });
+  for (const id of ids) await queue.cancel(id, { txn });
+  await queue.add(-1);
+  const ran: number[] = [];
+  const worker = queue.work(({ value }) => ran.push(value));
+  await reaches(queue, { waiting: 20 });
+  assert.equal(ran, [-1]);
+  await txn.rollback();
+  await reaches(queue);
+  await worker.close();
+  assert.is(ran.length, 21);
+});
+
+each("a finish() whose transaction stays open delays no other job", async (db) => {
+  const queue = db.json.queue<boolean>("finishing");
+  for (const finishes of [true, false]) await queue.add(finishes);
+  const txn = await db.begin({ pessimistic: true });
+  const other = gate();
+  const worker = queue.work((job) => (job.value ? job.finish(txn) : other.open()));
+  await other.opened;
+  await txn.commit();
+  await reaches(queue);
+  await worker.close();
+});
+
+each("a held key delays the recovery of no other job", async (db) => {
+  const queue = db.json.queue<number>("orphans");
+  const idOf = (i: number): string => `${i}`.padStart(24, "0");
+  for (const [i, digit] of ["1", "1", "2"].entries()) {
+    const dead = digit.padStart(16, "0");
+    await db.json.put(["orphans", "lease", dead], { untilMs: 1, firstClaim: 0 });
+    await db.put(["orphans", "active", dead, i], `${JSON.stringify({ id: idOf(i), attempts: 1, key: `${i}` })}\n${i}`);
+    await db.json.put(["orphans", "job-key", `${i}`], { job: idOf(i), dueMs: 0, place: idOf(i) });
+  }
+  const txn = await db.begin({ pessimistic: true });
+  assert.is(await queue.add(9, { key: "0", txn }), idOf(0));
+  const ran: number[] = [];
+  const worker = queue.work(({ value }) => ran.push(value));
+  await reaches(queue, { active: 1 });
+  await txn.rollback();
+  await eventually("no key is left", async () => (await db.count({ prefix: ["orphans"] })) === 0);
+  await worker.close();
+  assert.equal(ran, [1, 2, 0]);
+});
+
+each("a schedule whose key is held delays no other schedule", async (db) => {
+  const queue = db.json.queue<string>("times");
+  const txn = await db.begin({ pessimistic: true });
+  await queue.cancel({ key: "k" }, { txn });
+  await queue.schedule("a", { cron: "* * * * * *", key: "k" }, "a");
+  await queue.schedule("b", { cron: "* * * * * *" }, "b");
+  const ran = new Set<string>();
+  const worker = queue.work(({ value }) => ran.add(value));
+  await eventually("the other schedule", async () => ran.has("b"));
+  await txn.rollback();
+  await eventually("the schedule with the key", async () => ran.has("a"));
+  await worker.close();
+});
+
+for (const replace of [false, true]) {
+  each(`all jobs run while transactions ${replace ? "replace" : "add"} one without a break`, async (db) => {
+    const queue = db.json.queue<"keyed" | "other">(`busy ${replace}`);
+    const ran = { keyed: 0, other: 0 };
+    const edit = async (): Promise<void> => {
+      while (ran.keyed < 5 || ran.other < 20)
+        await db.transaction((txn) => queue.add("keyed", { key: "k", replace, txn }).then(() => sleep(20)), {
+          pessimistic: replace,
+        });
+    };
+    const worker = queue.work(({ value }) => sleep(30).then(() => ran[value]++), { concurrency: 4 });
+    await Promise.all([...upTo(4).map(edit), ...upTo(20).map(() => queue.add("other"))]);
+    await worker.close();
+  });
+}
+
 test.run();

@@ -70,4 +70,11 @@ export const QUEUE_BUGS: readonly Bug[] = [
     edits: [{ find: "job.attempts >= attemptsMax", replace: "false" }],
     workload: "queues",
   },
+  {
+    name: "queue_stalls_on_held_key",
+    what: "a worker repeats its whole round while a transaction holds the key of one job",
+    file: "src/client/queue/worker/rounds.ts",
+    edits: [{ find: "this.#setAside(error, taken)", replace: "false" }],
+    workload: "queues",
+  },
 ];

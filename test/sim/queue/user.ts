@@ -32,6 +32,7 @@ const LEASE_MS = 3000;
 const CLOSE_MS = 500;
 const DRIFT_PPM = 100_000;
 const KEYS = ["a", "b", "c"];
+const OTHER_JOBS = 3;
 const TICK: Task = { number: -1, kind: "tick" };
 
 function newProcess(cluster: SimCluster, host: SimHost, prng: Prng, mortals: Mortals, timeoutMs: number) {
@@ -126,6 +127,47 @@ export class QueueUser implements StepWorker {
       this.model.final = { added, cancelled, replaced, counts, failed, failedTicks, effects };
       return (await numbers("added")).length === added.size;
     });
+  }
+
+  /**
+   * Runs a worker, on a queue of its own, beside transactions that add a job with one key. The first holds that key
+   * until other jobs have run; then they take turns without a break. `steps` receives what it waits for.
+   */
+  async workBesideKeyedAdds(steps: string[]): Promise<void> {
+    const { queues, transactions } = this.own;
+    const queue = new Queue<string>(queues, "beside", JSON_TEXT);
+    const until = async (step: string, isReached: () => Promise<boolean>): Promise<void> => {
+      steps.push(step);
+      while (!(await this.attempt(isReached))) await this.sleep(100);
+    };
+    const ran = new Map<string, string>();
+    const runs = (value: string): number => [...ran.values()].filter((it) => it === value).length;
+    const options = { key: "k", replace: this.prng.ratio(1, 2) };
+    let [isHeld, isOver] = [false, false];
+    const edit = async (txn: Transaction<JsonForm>): Promise<boolean> => {
+      await queue.add("keyed", { txn, ...options });
+      isHeld ||= txn.isPessimistic;
+      do await this.sleep(50);
+      while (runs("other") < OTHER_JOBS);
+      return true;
+    };
+    const keepEditing = async (pessimistic: boolean): Promise<void> => {
+      while (!isOver) await this.attempt(() => transactions.run(JSON_TEXT, edit, { pessimistic }));
+    };
+    await until("the keyed job is added", async () => Boolean(await queue.add("keyed", options)));
+    const editors = [keepEditing(true)];
+    await until("its key is held", async () => isHeld);
+    const worker = queue.work(({ id, value }) => void ran.set(id, value), { concurrency: this.prng.pick([1, 4]) });
+    for (let count = 1; count <= OTHER_JOBS; count++) {
+      await until("another job is added", async () => Boolean(await queue.add("other")));
+      await until("another job runs", async () => runs("other") >= count);
+    }
+    editors.push(keepEditing(false), keepEditing(false));
+    for (const count of [1, 2, 3]) await until("the keyed job runs", async () => runs("keyed") >= count);
+    isOver = true;
+    steps.push("the transactions end and the worker closes");
+    await Promise.all(editors);
+    await worker.close();
   }
 
   /** In the other seeds the workers live on: a new one reads the whole queue, and would find what they have missed. */
@@ -223,6 +265,7 @@ export class QueueUser implements StepWorker {
         await txn.put(["cancelled", number], number);
         return number;
       }
+      if (prng.ratio(1, 4)) await this.sleep(prng.below(LEASE_MS));
       return undefined;
     };
     const cancelled = await own.transactions.run(JSON_TEXT, work, this.someMode());

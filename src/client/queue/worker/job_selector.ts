@@ -1,10 +1,11 @@
 /**
  * Chooses the jobs that one worker tries to take. Its choices only save work: transactions decide who gets a job.
  *
- * Invariant: a waiting job is at or above the floor (the low-water mark of scans), or its notification is pending. So
- * no scan begins among deleted jobs, and a job whose transaction commits late is still found.
+ * Invariant: a waiting job is at or above the floor (the low-water mark of scans), is hidden, or its notification is
+ * pending. So no scan begins among deleted jobs, and a job whose transaction commits late is still found.
  */
-import { compareBytes, KIB, nextKey } from "../../../base/index.js";
+import { compareBytes, equalBytes, KIB, nextKey } from "../../../base/index.js";
+import { mapKey } from "../../arguments.js";
 import type { Transaction } from "../../txn/transaction.js";
 import { BATCH_MAX } from "../jobs.js";
 import type { QueueLayout } from "../layout.js";
@@ -58,6 +59,8 @@ export class JobSelector {
   #ahead = 0;
   /** Set if the scan of this round has chosen all jobs below this key. */
   #chosenUpTo: Uint8Array | undefined;
+  /** By map key: the jobs that scans leave out while a side task queues for their gate (contended_jobs.ts). */
+  readonly #hidden = new Map<string, { readonly key: Uint8Array; readonly gate: Uint8Array }>();
 
   constructor(layout: QueueLayout) {
     this.#layout = layout;
@@ -74,6 +77,19 @@ export class JobSelector {
 
   notify(place: Uint8Array): void {
     this.#notified = lower(place, this.#notified);
+  }
+
+  hide(key: Uint8Array, gate: Uint8Array): void {
+    this.#hidden.set(mapKey(key), { key, gate });
+  }
+
+  /** The floor may have passed the hidden jobs, and a rollback sends no notification. */
+  reveal(gate: Uint8Array): void {
+    for (const [name, hidden] of this.#hidden) {
+      if (!equalBytes(hidden.gate, gate)) continue;
+      this.#hidden.delete(name);
+      this.notify(hidden.key);
+    }
   }
 
   /** Call it before a transaction begins: an older snapshot would lack the job, and raise the floor past it. */
@@ -131,10 +147,13 @@ export class JobSelector {
     const isAtHead = this.#onward === undefined;
     const start = this.#onward ?? this.#floor;
     const range = { ...this.#layout.waiting, start };
-    const scan = firstIn(txn, range, limit, { pageSize: limit, keyOnly: true });
+    const withHidden = limit + this.#hidden.size;
+    const scan = firstIn(txn, range, withHidden, { pageSize: limit, keyOnly: true });
     const [pairs, { busy, rank }] = await Promise.all([scan, share]);
     this.#busy = busy;
-    const keys = pairs.map(({ key }) => key);
+    const shown =
+      withHidden === limit ? pairs : pairs.filter(({ key }) => !this.#hidden.has(mapKey(key))).slice(0, limit);
+    const keys = shown.map(({ key }) => key);
     const [first] = keys;
     const future = this.#layout.key("waiting", nowMs + 1);
     const due = keys.filter((key) => compareBytes(key, future) < 0);

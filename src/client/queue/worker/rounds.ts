@@ -1,22 +1,24 @@
 /**
  * The transactions of one worker. A round stores the outcomes of runs, claims further jobs and renews the lease, all in
- * one commit. One round runs at a time.
+ * one commit. One round runs at a time. It never queues for a key: the job on which it conflicts goes to a side task.
  *
  * Invariant: a round that claims, or resolves an unknown commit outcome, writes the lease. So it conflicts with whoever
  * ends that lease, and once it has committed, no earlier round with an unknown outcome can still commit.
  */
 
-import { assert, type Defined, MIB } from "../../../base/index.js";
+import { assert, type Defined, equalBytes, MIB } from "../../../base/index.js";
 import { leaseTimeOf } from "../../lease_time.js";
 import { CLIENT_DEFAULTS } from "../../options/client.js";
 import { isGone } from "../../records/presence.js";
 import { JOB_ID } from "../../records/recognize.js";
-import { CommitUndeterminedError } from "../../txn/errors.js";
+import { AssertionFailedError, CommitUndeterminedError, WriteConflictError } from "../../txn/errors.js";
 import { innerOf, type Transaction } from "../../txn/transaction.js";
+import type { KvPair } from "../../types.js";
 import { BATCH_MAX, isReplaced, type Jobs, LOOK_PAUSE_MIN_MS } from "../jobs.js";
 import {
   ABANDONED,
   addedMsOf,
+  decodeJob,
   encodeJob,
   encodeLease,
   type Failure,
@@ -29,7 +31,9 @@ import {
 } from "../layout.js";
 import { RoundWrites } from "../round_writes.js";
 import type { WorkOptions } from "../types.js";
+import { ContendedJobs } from "./contended_jobs.js";
 import { JobSelector } from "./job_selector.js";
+import { SideTasks } from "./side_tasks.js";
 
 export type WorkPlan = Defined<Omit<WorkOptions, "signal">>;
 
@@ -40,6 +44,8 @@ export type Outcome = "done" | "handedBack" | { readonly failure: Failure; reado
 export interface Claim {
   readonly number: number;
   readonly key: Uint8Array;
+  /** The key under which the job has waited. */
+  readonly waiting: Uint8Array;
   readonly job: StoredJob;
   /** When it was due, and the delay or backoff that led up to that. */
   readonly dueMs: number;
@@ -65,7 +71,7 @@ const RENEWALS_PER_LEASE = 3;
 
 export class Rounds {
   readonly selector: JobSelector;
-  /** In the order of their numbers; at most `concurrency`. */
+  /** In the order of their numbers; at most `concurrency`, plus those whose outcomes went to side tasks. */
   held: readonly Claim[] = [];
   /** By the local clock (the client's lease time), as is #lookAtMs. */
   renewedAtMs = 0;
@@ -73,6 +79,12 @@ export class Rounds {
   isClosing = false;
   readonly #jobs: Jobs;
   readonly #plan: WorkPlan;
+  readonly #signal: AbortSignal;
+  /** By the key of a claim: they store its outcome, or recover it from another worker. */
+  readonly #sideTasks: SideTasks;
+  readonly #contended: ContendedJobs;
+  /** What the current round recovers. */
+  #abandoned: { readonly worker: string; readonly claims: readonly KvPair[] } | undefined;
   #lookAtMs = 0;
   #worker = "";
   /** The leases of the other workers at the last scan. */
@@ -82,17 +94,25 @@ export class Rounds {
   /** Grows while rounds fail: one that needs longer than the program allows its own calls must still end. */
   #timeoutMs = 0;
 
-  constructor(jobs: Jobs, plan: WorkPlan) {
+  /** `wake` is called when nextAtMs may have changed. */
+  constructor(jobs: Jobs, plan: WorkPlan, signal: AbortSignal, wake: () => void) {
     this.selector = new JobSelector(jobs.layout);
     this.#jobs = jobs;
     this.#plan = plan;
+    this.#signal = signal;
+    this.#contended = new ContendedJobs(jobs, this.selector, signal, wake);
+    this.#sideTasks = new SideTasks(jobs.context, signal, () => {
+      // This requests a scan of the leases, even from within a round, and leaves the floor where it is.
+      this.selector.notify(jobs.layout.waiting.end);
+      wake();
+    });
   }
 
   /** When the next round is needed, by the local clock. */
   get nextAtMs(): number {
     const { held } = this;
     const { kind } = this.#state;
-    if (kind === "settling" || held.some(({ outcome }) => outcome !== undefined)) return 0;
+    if (kind === "settling" || this.#ended().length > 0 || this.#contended.turns.length > 0) return 0;
     if (kind === "leased" && held.length === 0) return 0;
     const renewAtMs = kind === "leased" ? this.renewedAtMs + this.#plan.leaseMs / RENEWALS_PER_LEASE : Infinity;
     if (this.#roomBeside(held) === 0) return renewAtMs;
@@ -110,12 +130,15 @@ export class Rounds {
   }
 
   /** Runs a round, and returns the new claims. After an error, the next round makes up for it. */
-  async run(signal: AbortSignal): Promise<readonly Claim[]> {
+  async run(): Promise<readonly Claim[]> {
     const beganMs = this.#nowMs();
     const state = this.#state;
     assert(state.kind !== "idle" || this.held.length === 0, "a worker holds jobs under a lease");
     if (this.selector.isNotified) this.#lookAtMs = 0;
     this.selector.lowerFloor();
+    const turns = state.kind === "settling" ? [] : this.#contended.turns;
+    // The jobs that were chosen before a pointer was locked may have been replaced.
+    if (turns.length > 0) this.selector.forget();
     const endedEarly = this.#ended().length;
     let taken: readonly Claim[] = [];
     const round = async (txn: Transaction) => {
@@ -130,7 +153,7 @@ export class Rounds {
         : this.#claim(txn, writes, this.#roomBeside(kept)));
       const held = [...kept, ...taken];
       const isRenewed = this.#writeLease(writes, held, taken.length > 0);
-      signal.throwIfAborted();
+      this.#signal.throwIfAborted();
       return { held, isRenewed };
     };
     const timeoutMs = Math.max(this.#timeoutMs, this.#jobs.context.options.timeoutMs);
@@ -149,8 +172,46 @@ export class Rounds {
       if (state.kind !== "settling" && isAtStake) this.#state = { kind: "settling", doubtful };
       this.#lookAtMs = 0;
       this.selector.forget();
+      if (this.#setAside(error, taken)) return [];
       throw error;
+    } finally {
+      this.#abandoned = undefined;
+      for (const turn of turns) turn.abort();
     }
+  }
+
+  /**
+   * Gives the job on which a round has conflicted to a side task, and returns whether it has. A claim of this worker
+   * stays held, and so under the lease, until a later round finds that it is gone.
+   */
+  #setAside(error: unknown, taken: readonly Claim[]): boolean {
+    if (!(error instanceof WriteConflictError || error instanceof AssertionFailedError)) return false;
+    const jobs = this.#jobs;
+    const lost = taken.find(({ waiting }) => equalBytes(waiting, error.key));
+    if (lost !== undefined) {
+      const isLocked = error instanceof WriteConflictError && error.conflictCommitTs === 0n;
+      return this.#contended.onLostClaim(lost.waiting, lost.job, isLocked ? error.conflictTs : 0n);
+    }
+    const isCause = (key: Uint8Array, job: StoredJob): boolean =>
+      [key, jobs.pointerKeyOf(job)].some((written) => written && equalBytes(written, error.key));
+    const start = (key: Uint8Array, move: (txn: Transaction, writes: RoundWrites) => Promise<unknown>): boolean =>
+      this.#sideTasks.start(key, (options) =>
+        jobs.transact((txn) => move(txn, new RoundWrites(txn, jobs.layout, jobs.context)), options),
+      );
+    // A replaced job and its successor have the same pointer, so there may be several causes.
+    const own = this.#ended()
+      .filter(({ job, key }) => isCause(key, job))
+      .map((claim) => start(claim.key, (txn, writes) => this.#storeOutcomes(txn, writes, [claim])));
+    const { claims = [], worker = "" } = this.#abandoned ?? {};
+    const others = claims
+      .filter(({ key, value }) =>
+        isCause(
+          key,
+          decodeJob(value, () => ""),
+        ),
+      )
+      .map(({ key }) => start(key, (txn, writes) => this.#recoverOne(txn, writes, worker, key)));
+    return [...own, ...others].includes(true);
   }
 
   #nowMs(): number {
@@ -161,8 +222,12 @@ export class Rounds {
     return isGone(this.#jobs.presence, process);
   }
 
+  #isOver(lease: Lease, txn: Transaction): boolean {
+    return lease.untilMs <= msOf(txn.startTs) || this.#isDead(lease);
+  }
+
   #ended(): Claim[] {
-    return this.held.filter(({ outcome }) => outcome !== undefined);
+    return this.held.filter(({ key, outcome }) => outcome !== undefined && !this.#sideTasks.has(key));
   }
 
   /** A possible poison job: it killed its worker, or ran beside one that did. Its last attempt tells which. */
@@ -170,9 +235,10 @@ export class Rounds {
     return error === ABANDONED && attempts >= this.#plan.attempts;
   }
 
-  #roomBeside(held: readonly Claim[]): number {
+  #roomBeside(claims: readonly Claim[]): number {
+    const held = this.#sideTasks.size === 0 ? claims : claims.filter(({ key }) => !this.#sideTasks.has(key));
     if (this.isClosing || held.some(({ job }) => this.#isSuspect(job))) return 0;
-    return Math.min(this.#plan.concurrency - held.length, BATCH_MAX);
+    return Math.max(0, Math.min(this.#plan.concurrency - held.length, BATCH_MAX));
   }
 
   async #stillHeld(txn: Transaction, claims: readonly Claim[]): Promise<Claim[]> {
@@ -224,8 +290,8 @@ export class Rounds {
     const taken: Claim[] = [];
     let bytes = 0;
     for (const [i, stored] of values.entries()) {
-      if (stored !== undefined) {
-        const found = this.#jobs.decode(txn, stored);
+      const found = stored && this.#jobs.decode(txn, stored);
+      if (stored && found && !this.#contended.skips(keys[i] as Uint8Array, found)) {
         const job = { ...found, attempts: found.attempts + 1 };
         // A possible poison job fills a round by itself.
         bytes += this.#isSuspect(job) ? Infinity : stored.length;
@@ -250,7 +316,7 @@ export class Rounds {
     const dueMs = this.#jobs.layout.dueMsOf(waiting);
     const place = lastPartOf(waiting);
     const delayMs = JOB_ID.test(place) ? Math.max(0, dueMs - addedMsOf(place)) : 0;
-    return { number, key, job, dueMs, delayMs, outcome: undefined };
+    return { number, key, waiting, job, dueMs, delayMs, outcome: undefined };
   }
 
   /**
@@ -266,14 +332,32 @@ export class Rounds {
       return { rank, busy: others.length + 1 };
     });
     const dueMs = await this.selector.look(txn, nowMs, share, room);
-    const ended = others.find((lease) => lease.untilMs <= nowMs || this.#isDead(lease));
+    const ended = others.filter((lease) => this.#isOver(lease, txn));
     this.#others = others;
-    if (ended !== undefined) {
-      await this.#jobs.recover(txn, writes, ended, this.#plan.attempts);
-      return 0;
-    }
-    const waitMs = Math.min(dueMs, ...others.map(({ untilMs }) => untilMs)) - nowMs;
+    for (const lease of ended) if (await this.#recover(txn, writes, lease)) return 0;
+    const living = others.filter((lease) => !ended.includes(lease));
+    const waitMs = Math.min(dueMs, ...living.map(({ untilMs }) => untilMs)) - nowMs;
     return waitMs > 0 ? this.#nowMs() + Math.max(waitMs, LOOK_PAUSE_MIN_MS) : 0;
+  }
+
+  /** Requeues the jobs of an expired lease. Returns false if side tasks have all that are left. */
+  async #recover(txn: Transaction, writes: RoundWrites, lease: Lease): Promise<boolean> {
+    const { layout } = this.#jobs;
+    const all = await txn.scan(layout.claimsOf(lease), { limit: BATCH_MAX + this.#sideTasks.size }).toArray();
+    const claims = all.filter(({ key }) => !this.#sideTasks.has(key)).slice(0, BATCH_MAX);
+    if (claims.length === 0 && all.length > 0) return false;
+    this.#abandoned = { worker: lease.worker, claims };
+    await this.#jobs.recover(txn, writes, claims, this.#plan.attempts);
+    const isEmptied = all.length < BATCH_MAX && claims.length === all.length && !writes.isFull;
+    if (isEmptied) writes.delete(layout.key("lease", lease.worker));
+    return true;
+  }
+
+  /** While a side task has queued, the worker may have renewed its lease or ended the job. */
+  async #recoverOne(txn: Transaction, writes: RoundWrites, worker: string, key: Uint8Array): Promise<void> {
+    const [leases, value] = await Promise.all([this.#jobs.leases(txn), txn.get(key)]);
+    if (value !== undefined && leases.some((lease) => lease.worker === worker && this.#isOver(lease, txn)))
+      await this.#jobs.recover(txn, writes, [{ key, value }], this.#plan.attempts);
   }
 
   /** Returns whether it has renewed the lease. A worker that has lost a race writes one to be given a share. */

@@ -3,6 +3,7 @@
 import { rethrowAssertion } from "../../../base/index.js";
 import { ClientError } from "../../errors.js";
 import { isRetryable } from "../../txn/errors.js";
+import type { OperationOptions } from "../../types.js";
 import { pauseAfter } from "../../watch/transient_errors.js";
 import type { Change } from "../../watch/watch.js";
 import type { Watches } from "../../watch/watches.js";
@@ -11,6 +12,7 @@ import { decodeSchedule, isOwnKey, lastPartOf, msOf } from "../layout.js";
 import { Schedules } from "../schedules.js";
 import { Alarm } from "./alarm.js";
 import { listen } from "./listener.js";
+import { SideTasks } from "./side_tasks.js";
 
 /** PD's clock decides. The local one drifts from it, and stops while the machine is suspended. */
 const SLEEP_MAX_MS = 60_000;
@@ -19,6 +21,7 @@ export class Timetable {
   readonly #jobs: Jobs;
   readonly #alarm: Alarm;
   readonly #signal: AbortSignal;
+  readonly #sideTasks: SideTasks;
   /** By name. These are only hints for when to check: a transaction decides. */
   readonly #nextMs = new Map<string, { readonly atMs: number }>();
   /** A leap of the clock while the loop is awake makes its timestamp too old to sleep by. */
@@ -28,6 +31,7 @@ export class Timetable {
     this.#jobs = jobs;
     this.#alarm = new Alarm(jobs.context.parts.time);
     this.#signal = signal;
+    this.#sideTasks = new SideTasks(jobs.context, signal, this.#alarm.ring);
     signal.addEventListener("abort", this.#alarm.ring);
     const stopFollowing = jobs.context.parts.time.onLeap?.(() => {
       this.#leaps++;
@@ -77,23 +81,30 @@ export class Timetable {
   }
 
   async #look(): Promise<void> {
-    const { context } = this.#jobs;
+    const { context, layout } = this.#jobs;
     const leaps = this.#leaps;
     const nowMs = msOf(await context.timestamp(context.newOp({ signal: this.#signal })));
     let waitMs = SLEEP_MAX_MS;
     for (const [name, { atMs }] of [...this.#nextMs]) {
+      const key = layout.key("job-schedule", name);
+      if (this.#sideTasks.has(key)) continue;
       waitMs = Math.min(waitMs, atMs - nowMs);
-      if (atMs <= nowMs) await this.#fire(name);
+      if (atMs > nowMs) continue;
+      // A retry queues for the key of the schedule's job, and the other schedules must not wait for that.
+      await this.#fire(name, { retry: 0, signal: this.#signal }).catch((error: unknown) => {
+        if (!isRetryable(error)) throw error;
+        if (!this.#sideTasks.start(key, (options) => this.#fire(name, options))) throw error;
+      });
     }
     if (waitMs > 0 && leaps === this.#leaps && !this.#signal.aborted)
       await this.#alarm.sleep(Math.max(waitMs, LOOK_PAUSE_MIN_MS));
   }
 
-  async #fire(name: string): Promise<void> {
+  async #fire(name: string, options: OperationOptions & { readonly retry?: number }): Promise<void> {
     const jobs = this.#jobs;
     const known = this.#nextMs.get(name);
     const nextMs = await jobs
-      .transact((txn) => new Schedules(jobs, txn).fire(name), { signal: this.#signal })
+      .transact((txn) => new Schedules(jobs, txn).fire(name), options)
       .catch((error: unknown) => {
         // This process may lack the time zone, or have lower limits. The other schedules must go on.
         const isLasting = error instanceof ClientError && /:(InvalidArgument|TxnTooLarge)$/.test(error.code);

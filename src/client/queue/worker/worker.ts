@@ -38,9 +38,9 @@ export class OpenWorker {
 
   constructor(setup: WorkerSetup, watches: Watches) {
     this.#setup = setup;
-    this.#rounds = new Rounds(setup.jobs, setup.plan);
     this.#runs = new Runs(setup, () => this.#onChange());
     this.#alarm = new Alarm(setup.jobs.context.parts.time);
+    this.#rounds = new Rounds(setup.jobs, setup.plan, this.#stopped.signal, this.#alarm.ring);
     const working = Promise.race([this.#listen(watches), this.#work()]);
     const timetable = new Timetable(setup.jobs, this.#closing.signal).run(watches);
     this.closed = Promise.race([working, timetable.then(() => working)]).finally(() => this.#stop());
@@ -117,7 +117,7 @@ export class OpenWorker {
         continue;
       }
       try {
-        const taken = await rounds.run(signal);
+        const taken = await rounds.run();
         if (!signal.aborted) this.#begin(taken);
         failures = 0;
       } catch (error) {
