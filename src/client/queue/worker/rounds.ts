@@ -6,7 +6,7 @@
  * ends that lease, and once it has committed, no earlier round with an unknown outcome can still commit.
  */
 
-import { assert, type Defined, equalBytes, MIB } from "../../../base/index.js";
+import { assert, type Defined, equalBytes, MIB, rethrowAssertion } from "../../../base/index.js";
 import { leaseTimeOf } from "../../lease_time.js";
 import { CLIENT_DEFAULTS } from "../../options/client.js";
 import { isGone } from "../../records/presence.js";
@@ -166,6 +166,7 @@ export class Rounds {
       this.#state = { kind: held.length > 0 || state.kind === "settling" ? "leased" : "idle" };
       return taken;
     } catch (error) {
+      rethrowAssertion(error);
       if (this.#nowMs() - beganMs > timeoutMs / 2) this.#timeoutMs = Math.min(4 * timeoutMs, CLIENT_DEFAULTS.timeoutMs);
       const doubtful = error instanceof CommitUndeterminedError ? taken : [];
       const isAtStake = this.held.length + doubtful.length + this.selector.chosen.length > 0;
