@@ -23,6 +23,7 @@
  *     --link                            adds direct calls to a run whose cluster is drawn
  *     --locks                           runs users of lock(), and --late; odd seeds have GC
  *     --waits                           checks what calls wait for, and for how long (waits/README.md)
+ *     --retries                         the same for retries beside late calls, GC, expiry and their own client
  *     --mixed                           lets each seed choose one of these workloads
  *     --bug NAME                        plants a bug; every seed is expected to pass without it
  */

@@ -27,6 +27,7 @@ export function parseFlags(args: readonly string[]) {
       serializable: { type: "boolean", default: false },
       locks: { type: "boolean", default: false },
       waits: { type: "boolean", default: false },
+      retries: { type: "boolean", default: false },
       once: { type: "boolean", default: false },
       link: { type: "boolean", default: false },
       late: { type: "boolean", default: false },

@@ -29,6 +29,7 @@ export interface Bug {
     | "serializable"
     | "locks"
     | "waits"
+    | "retries"
     | "once"
     | "lose";
   /** Whether it shows only in direct calls. */

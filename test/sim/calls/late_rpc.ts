@@ -20,7 +20,7 @@ const UNREPEATED_US = 2_000_000;
 const LOST_ANSWER_US = 500_000;
 /** A direct write with this timeout is on a slow uplink: it arrives after its caller has given up. */
 export const IMPATIENT_MS = 50;
-const BROKEN = err({ kind: "unreachable", message: "the connection broke", sent: true } as const);
+export const BROKEN = err({ kind: "unreachable", message: "the connection broke", sent: true } as const);
 
 /** Returns what a request has in common with its repeats, whose context and lock TTL may differ. */
 function subjectOf(command: CommandName, request: object): string {

@@ -10,6 +10,7 @@ import { forResizing } from "../nemesis/resize.js";
 import { DRAWN_FROM, MERGE_WEIGHT, optionsOf, PROCEDURES, type SimOptions, streamsOf } from "../options.js";
 import { TraceHash } from "../trace.js";
 import { describePlan, waitsOptions } from "../waits/draw.js";
+import { retriesOptions } from "../waits/moves.js";
 import { CHOICES, type Choice, type Settings } from "./choices.js";
 
 /** What a seed has drawn. */
@@ -39,6 +40,7 @@ export interface RunKind {
   readonly serializable?: boolean;
   readonly locks?: boolean;
   readonly waits?: boolean;
+  readonly retries?: boolean;
   readonly once?: boolean;
   readonly late?: boolean;
   readonly link?: boolean;
@@ -58,6 +60,7 @@ const FLAGS = [
   "serializable",
   "locks",
   "waits",
+  "retries",
   "once",
   "late",
   "link",
@@ -83,6 +86,7 @@ const LOSES_EVERY = 10;
 /** Returns the options of a run. */
 export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
   if (kind.waits === true) return waitsOptions(seed);
+  if (kind.retries === true) return retriesOptions(seed);
   if (kind.link === true) {
     const options = runOptions(seed, { ...kind, link: false });
     assert(options.drawn !== undefined, `the plain cluster serves no link: take a seed from ${DRAWN_FROM} on`);

@@ -115,6 +115,7 @@ export const GATE_SEEDS = {
   serializable: 2,
   locks: 2,
   waits: 128,
+  retries: 210,
   once: 3,
   link: 1,
   lose: 12,

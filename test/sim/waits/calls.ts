@@ -1,5 +1,8 @@
 /** The calls that a program draws from. */
-import { type CallKind, COUNTER, LEASE } from "./draw.js";
+import { TEXT } from "../../../src/client/coding.js";
+import type { TextForm, Transaction } from "../../../src/client/index.js";
+import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
+import { type CallKind, COUNTER, INNER_KEY, LEASE } from "./draw.js";
 import type { Keys, Phase, Write } from "./history.js";
 import type { ClientProcess } from "./process.js";
 import { QUEUE } from "./recorder.js";
@@ -20,7 +23,33 @@ export class Calls {
   constructor(private readonly stage: Stage) {}
 
   make(kind: CallKind, process: ClientProcess): Promise<void> {
-    return kind === "transaction" ? transact(this.stage, process) : this[kind](process);
+    return this[kind](process);
+  }
+
+  private transaction(process: ClientProcess): Promise<void> {
+    const { stage } = this;
+    const hasInner = stage.plan.move === "inner calls" && stage.prng.ratio(2, 3);
+    return transact(stage, process, hasInner ? { inner: () => this.put(process, INNER_KEY) } : {});
+  }
+
+  /** Locks a key for the time of a function, and rolls back. */
+  private hold(process: ClientProcess): Promise<void> {
+    const { stage } = this;
+    const write = stage.plan.move === "inner calls" ? [INNER_KEY] : [stage.busyKey()];
+    const { lockWaitMs } = TXN_CLIENT_DEFAULTS;
+    return stage.record(process, `hold ${write}`, async (recorder) => {
+      recorder.enter("wait", `lock ${write}`, { write }, { leastMs: lockWaitMs, mostMs: lockWaitMs, parts: 1 });
+      const work = async (txn: Transaction<TextForm>): Promise<void> => {
+        await txn.lockKeys(write);
+        recorder.holds = { write };
+        recorder.enter("function", `holds ${write}`);
+        await process.sleep(stage.functionMs());
+        recorder.enter("wait", "roll back");
+        await txn.rollback();
+      };
+      await process.transactions.run(TEXT, work, { pessimistic: true });
+      return false;
+    });
   }
 
   /** Starts a worker that always has room for another job. */
@@ -76,6 +105,7 @@ export class Calls {
     const { stage } = this;
     const writes = stage.plan.keys.filter(() => stage.prng.ratio(3, 4)).map((key) => stage.newPut(key));
     if (writes.length === 0) return this.put(process);
+    if (stage.plan.move === "inner calls") writes.push(stage.newPut(INNER_KEY));
     const pairs = writes.map(({ key, value }) => ({ key, value }));
     return this.single(process, "batchPut", writes, (options) => process.db.batchPut(pairs, options));
   }
@@ -132,7 +162,7 @@ export class Calls {
       for (const phase of dead) this.overcome.add(phase);
       recorder.holds = { write: [LOCK] };
       recorder.enter("function", "holds the lock");
-      await (stage.prng.ratio(1, 2) ? transact(stage, process, lock) : process.sleep(stage.functionMs()));
+      await (stage.prng.ratio(1, 2) ? transact(stage, process, { lock }) : process.sleep(stage.functionMs()));
       recorder.enter("wait", "release");
       await lock.release();
       return true;

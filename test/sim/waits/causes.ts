@@ -17,12 +17,12 @@ export interface Stretch {
   readonly blockers: readonly Party[];
 }
 
-function meet(some: readonly string[] = [], others: readonly string[] = []): boolean {
+export function meet(some: readonly string[] = [], others: readonly string[] = []): boolean {
   return some.some((key) => others.includes(key));
 }
 
 /** A waiter counts as a holder: it may have some of its keys, and is ahead in the queues of the others. */
-function locksOut({ share, write }: Keys, other: Phase): boolean {
+export function locksOut({ share, write }: Keys, other: Phase): boolean {
   return [other.holds, other.wants].some(
     (held) => meet(write, held.write) || meet(write, held.share) || meet(share, held.write),
   );

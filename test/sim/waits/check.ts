@@ -1,4 +1,4 @@
-/** Judges a history by all six rules, and tells the story of a broken one. */
+/** Judges a history by rules 1 to 6, and tells the story of a broken one. */
 import { checkRuns, checkVersions } from "./effect_rules.js";
 import { type Call, type History, keysOf, seconds, type Violation } from "./history.js";
 import { checkWaits } from "./wait_rules.js";

@@ -9,6 +9,8 @@ import { optionsOf, type SimOptions, streamsOf } from "../options.js";
 export const PLAIN_KEYS = ["a1", "b1", "c1", "a2", "b2"] as const;
 export const LEASE = "b-lease";
 export const COUNTER = "c-count";
+/** Functions write it through their client. It is the last key, so a batch that holds it waits for no other key. */
+export const INNER_KEY = "cz";
 export const SPLIT_KEYS = ["b", "c"] as const;
 
 const LAYOUTS = {
@@ -21,14 +23,17 @@ const LAYOUTS = {
 export type Layout = keyof typeof LAYOUTS;
 
 const KINDS = ["read", "put", "batch", "increment", "lease", "transaction", "lock", "job"] as const;
-export type CallKind = (typeof KINDS)[number];
+export type CallKind = (typeof KINDS)[number] | "hold";
+
+export type Move = "late calls" | "gc" | "gc and cuts" | "one client" | "inner calls" | "blocking functions" | "expire";
+export type LinkFault = "late" | "cut";
 
 export interface Mode {
   readonly pessimistic: boolean;
   readonly isolation: "snapshot" | "serializable";
 }
 
-const MODES: readonly Mode[] = [false, true].flatMap((pessimistic) =>
+export const MODES: readonly Mode[] = [false, true].flatMap((pessimistic) =>
   (["snapshot", "serializable"] as const).map((isolation) => ({ pessimistic, isolation })),
 );
 
@@ -53,13 +58,19 @@ export interface WaitsPlan {
   readonly hasDeath: boolean;
   /** Whether a time of faults comes first. */
   readonly hasFaults: boolean;
+  /** Only --retries sets the fields from here on; see moves.ts. */
+  readonly move?: Move;
+  readonly clients?: number;
+  readonly hasGc?: boolean;
+  /** It lasts for the whole run, so only what the calls have written is judged. */
+  readonly link?: LinkFault;
 }
 
 /** One seed in so many has faults, which cost as much as several seeds without. */
 const FAULTS_EVERY = 16n;
 const FAULTS_US = 4_000_000;
 
-function some<T>(prng: Prng, all: readonly T[]): T[] {
+export function some<T>(prng: Prng, all: readonly T[]): T[] {
   const chosen = all.filter(() => prng.ratio(1, 2));
   return chosen.length > 0 ? chosen : [prng.pick(all)];
 }
@@ -87,11 +98,11 @@ function planOf(seed: bigint, prng: Prng): WaitsPlan {
   };
 }
 
-export function waitsOptions(seed: bigint): SimOptions {
+export function waitsOptions(seed: bigint, drawPlan = planOf): SimOptions {
   const prng = streamsOf(seed).cluster;
   // The first numbers hardly depend on a small seed.
   for (let i = 0; i < 4; i++) prng.nextU32();
-  const waits = planOf(seed, prng);
+  const waits = drawPlan(seed, prng);
   const { replicas, stores } = LAYOUTS[waits.layout];
   const plain = optionsOf(seed);
   const mode = prng.pick(["V1", "V1", "V2"] as const);
@@ -101,7 +112,8 @@ export function waitsOptions(seed: bigint): SimOptions {
     waits,
     stores,
     replicas,
-    clients: prng.range(2, 5),
+    hasGc: waits.hasGc ?? false,
+    clients: waits.clients ?? prng.range(2, 5),
     isTxn: true,
     usesLink: true,
     hibernates: false,
@@ -124,6 +136,7 @@ export function waitsOptions(seed: bigint): SimOptions {
         "schedule.region-schedule-limit": 0,
         "schedule.merge-schedule-limit": 0,
         "schedule.patrol-region-interval": 200,
+        ...(waits.hasGc && { "gc.poll-interval": 1_000 }),
       },
     },
   };
@@ -132,6 +145,7 @@ export function waitsOptions(seed: bigint): SimOptions {
 export function describePlan(plan: WaitsPlan): string {
   return [
     plan.layout,
+    ...(plan.move ? [plan.move] : []),
     `functions up to ${plan.functionMaxMs} ms`,
     ...(plan.hasDeath ? ["a death"] : []),
     ...(plan.hasFaults ? ["faults"] : []),

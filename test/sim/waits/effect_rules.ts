@@ -10,7 +10,12 @@ interface Authored {
 }
 
 /** Returns the writes that a version consists of. Increments of one client may share a commit. */
-function authorsOf(version: Version, before: Version | undefined, all: readonly Authored[]): Authored[] {
+function authorsOf(
+  version: Version,
+  before: Version | undefined,
+  all: readonly Authored[],
+  { versions }: History,
+): Authored[] {
   const own = all.filter(({ write }) => write.key === version.key);
   if (version.value !== before?.value) {
     return own.filter(({ write }) =>
@@ -19,13 +24,18 @@ function authorsOf(version: Version, before: Version | undefined, all: readonly 
         : write.kind !== "expire" && write.value === version.value,
     );
   }
-  // A renewal has no value of its own. It belongs to the first call that can have made it and has not ended before.
-  const renewals = own
-    .filter(({ write }) => write.kind === "expire")
+  // A renewal has no value of its own. That of a transaction is known by the puts in the same commit.
+  const expires = own.filter(({ write }) => write.kind === "expire");
+  const beside = versions.filter(({ commitTs }) => commitTs === version.commitTs).map(({ value }) => value);
+  const known = expires.find(({ call }) => call.writes.some((it) => it.kind === "put" && beside.includes(it.value)));
+  if (known !== undefined) return [known];
+  // Any other belongs to the first single call that can have made it and has not ended before.
+  const renewals = expires
+    .filter(({ call }) => call.runs.length === 0)
     .filter(({ call }) => call.effect === "unknown" || call.endClockMs >= version.commitMs - SLACK_MS);
   const rank = ({ call }: Authored): number => ["written", "unknown", "none"].indexOf(call.effect);
   const [author] = renewals.toSorted((a, b) => rank(a) - rank(b));
-  if (author === undefined) return own.filter(({ write }) => write.kind === "expire").slice(-1);
+  if (author === undefined) return expires.slice(-1);
   return [author];
 }
 
@@ -41,8 +51,9 @@ function staleness({ call, write }: Authored, version: Version, before: Version 
   if (!sawOld) return leftMs > SLACK_MS ? `takes ${before?.value} for missing` : undefined;
   if (write.kind === "swap" && write.expected !== before?.value)
     return `replaces ${before?.value}, and has expected ${write.expected}`;
-  // A transaction evaluates expiries from the start of its run on.
-  const goneMs = (call.runs.at(-1)?.clockMs ?? version.commitMs) - (before?.expiresMs ?? -Infinity);
+  // A transaction evaluates expiries from the start of its run on, and a pessimistic one when it locks the key.
+  const run = call.runs.at(-1);
+  const goneMs = (run?.lockedMs?.get(write.key) ?? run?.clockMs ?? version.commitMs) - (before?.expiresMs ?? -Infinity);
   return goneMs > SLACK_MS ? `finds a value that has expired ${goneMs} ms before` : undefined;
 }
 
@@ -70,12 +81,12 @@ export function checkVersions(history: History): Violation[] {
   return history.versions.flatMap((version) => {
     const before = newest.get(version.key);
     newest.set(version.key, version);
-    return authorsOf(version, before, all).flatMap((author) => checkVersion(author, version, before, history));
+    return authorsOf(version, before, all, history).flatMap((author) => checkVersion(author, version, before, history));
   });
 }
 
 /** No lock stops an expiry, so a run in which a checked key has expired may be lost. */
-function hasExpiry({ checked }: Call, fromMs: number, toMs: number, { versions }: History): boolean {
+export function hasExpiry({ checked }: Call, fromMs: number, toMs: number, { versions }: History): boolean {
   return versions.some(({ expiresMs, key }, i) => {
     if (!checked.includes(key) || expiresMs < fromMs || expiresMs > toMs) return false;
     const next = versions.find((other, j) => j > i && other.key === key);

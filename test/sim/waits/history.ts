@@ -45,6 +45,10 @@ export interface Run {
   readonly clockMs: number;
   /** The keys that it has got as far as. */
   readonly keys: Set<string>;
+  /** Set if its function has come to its end: when that began, and the phase that follows it. */
+  span?: { readonly fromUs: number; readonly commit: Phase };
+  /** By key: a lower bound of PD's time when a pessimistic run first asked for its lock. */
+  readonly lockedMs?: Map<string, number>;
 }
 
 /** A write that a call makes if it succeeds. No two calls write the same value, or add the same bit. */
@@ -80,6 +84,7 @@ export interface Call {
 export interface Version {
   readonly key: string;
   readonly value: string;
+  readonly commitTs: bigint;
   readonly commitMs: number;
   /** Infinity if it never expires. */
   readonly expiresMs: number;
@@ -101,7 +106,7 @@ export const SLACK_US = 1000 * SLACK_MS;
 
 /** A broken rule. */
 export interface Violation {
-  readonly rule: 1 | 2 | 3 | 4 | 5 | 6;
+  readonly rule: 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8;
   readonly call: Call;
   readonly text: string;
 }

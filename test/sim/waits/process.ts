@@ -14,9 +14,14 @@ import type { SimHost } from "../machine/host.js";
 import { clientPorts } from "../txn/ports.js";
 import { directoryRpc } from "./directory.js";
 import type { WaitsPlan } from "./draw.js";
+import { withBarriers } from "./gc.js";
+import { SLACK_MS } from "./history.js";
+import { faultyRpc } from "./links.js";
 
 /** The simulated network loses a request without breaking its connection, so only this time-out tells of it. */
 const FAULTY_REQUEST_MS = 3_000;
+/** Pessimistic locks expire during most cuts. */
+const CUT_TTL_MS = 2_000;
 
 export class ClientProcess {
   readonly transactions: Transactions;
@@ -28,22 +33,37 @@ export class ClientProcess {
     cluster: SimCluster,
     readonly host: SimHost,
     prng: Prng,
-    { hasFaults, layout }: WaitsPlan,
+    { functionMaxMs, hasFaults, hasGc, layout, link }: WaitsPlan,
   ) {
-    const ports = clientPorts(cluster, host, prng, "txn");
+    const plain = clientPorts(cluster, host, prng, "txn");
+    const ports = hasGc ? withBarriers(plain, cluster, host) : plain;
     const own = layout === "directory" ? directoryRpc(ports.rpc, cluster, host) : ports.rpc;
-    const rpc = withOpenFeed(own, cluster, host);
+    const deps = {
+      prng,
+      functionMaxMs,
+      sleep: (ms: number) => this.sleep(ms),
+      onLate: () => void cluster.lateRequests++,
+    };
+    const rpc = withOpenFeed(link ? faultyRpc(link, own, deps) : own, cluster, host);
     const mode = { ...ports.mode, arrayKeys: "found" } as const;
     const options = {
       ...TXN_CLIENT_DEFAULTS,
       pdEndpoints: [],
       ...(hasFaults && { requestTimeoutMs: FAULTY_REQUEST_MS }),
+      ...(link === "cut" && { managedTtlMs: CUT_TTL_MS }),
     };
     const presence = { mark: () => `1@${host.name}` };
     this.transactions = new Transactions(partsOver({ ...ports, mode, rpc }, options), options);
     this.db = new SingleCalls(this.transactions);
     this.locks = new Locks(this.transactions, presence);
     this.queue = new Queue(new Queues(this.transactions, presence), "jobs", TEXT);
+  }
+
+  /** Blocks the event loop, after the background work of earlier calls has ended. */
+  async block(ms: number): Promise<void> {
+    await this.sleep(SLACK_MS);
+    this.host.pause(1000 * ms);
+    await this.sleep(ms);
   }
 
   sleep(ms: number): Promise<void> {

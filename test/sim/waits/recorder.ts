@@ -30,7 +30,7 @@ export class Recorder {
   constructor(
     name: string,
     label: string,
-    private readonly clocks: Clocks,
+    readonly clocks: Clocks,
     mayConflict = false,
   ) {
     const lists = { phases: [], runs: [], checked: [], writes: [] };

@@ -1,4 +1,4 @@
-/** One run of --waits: boot, perhaps a time of faults, the calls of the programs, and the check of their history. */
+/** One run of --waits or --retries: boot, perhaps a time of faults, the calls, and the check of their history. */
 import { assert, fromHex, utf8Decode } from "../../../src/base/index.js";
 import { tsPhysical } from "../../../src/format/codec/index.js";
 import { SimCluster } from "../cluster/cluster.js";
@@ -12,14 +12,16 @@ import { Nemesis } from "../nemesis/nemesis.js";
 import { exponential, type SimOptions, streamsOf } from "../options.js";
 import { SimFailure, type SimReport } from "../report.js";
 import { SimTrace } from "../trace.js";
-import { keyModeFor } from "../txn/ports.js";
+import { clientPorts, keyModeFor } from "../txn/ports.js";
 import { PRODUCTION } from "../vopr.js";
 import { Calls } from "./calls.js";
 import { describeViolation, timelineOf, violationsOf } from "./check.js";
 import type { WaitsPlan } from "./draw.js";
+import { startGc } from "./gc.js";
 import { type History, SLACK_US, type Version } from "./history.js";
 import { arrange } from "./layout.js";
 import { ClientProcess } from "./process.js";
+import { checkRetries } from "./retry_rules.js";
 import { Stage } from "./stage.js";
 
 const STEP_US = 50_000;
@@ -42,6 +44,7 @@ export class WaitsRun {
   private readonly calls: Calls;
   private readonly processes: readonly ClientProcess[];
   private calmFromUs = 0;
+  private gcRounds = 0;
   /** The tasks that have not ended, with their clients. */
   private readonly tasks = new Set<{ readonly process: ClientProcess }>();
 
@@ -73,8 +76,9 @@ export class WaitsRun {
       await this.boot();
       if (this.plan.hasFaults) await this.faults();
       await this.calm();
+      if (this.plan.move) await this.resolveLocks();
       const history = this.history();
-      const [first, ...others] = violationsOf(history);
+      const [first, ...others] = [...(this.plan.move ? checkRetries(history) : []), ...violationsOf(history)];
       if (first !== undefined) {
         story = [...timelineOf(first.call, history), ...others.map((it) => `also ${describeViolation(it)}`)];
         throw new CheckFailed("waits", describeViolation(first));
@@ -129,6 +133,8 @@ export class WaitsRun {
     const last = processes.at(-1) as ClientProcess;
     if (plan.kinds.includes("job"))
       last.host.turn(() => this.calls.work(last).catch((error: unknown) => this.loop.fail(error)));
+    if (plan.hasGc)
+      startGc(cluster, clientPorts(cluster, cluster.pd.host, this.stage.prng, "txn"), () => this.gcRounds++);
     await this.runUntil(SLACK_US);
   }
 
@@ -172,6 +178,14 @@ export class WaitsRun {
     await this.runUntil(2 * SLACK_US);
   }
 
+  /** Reads all keys, which turns the remaining locks of committed transactions into versions. */
+  private async resolveLocks(): Promise<void> {
+    const process = this.processes[0] as ClientProcess;
+    this.spawn(process, () => process.db.scan({ start: "a", end: "d" }).toArray());
+    assert(await this.finish(CALLS_MAX_US), "the last scan ends");
+    await this.runUntil(SLACK_US);
+  }
+
   /** Changes the key that all read during two runs of their functions, and then leaves the readers to themselves. */
   private changeSharedKey(): void {
     const { functionMaxMs, keys } = this.plan;
@@ -210,6 +224,7 @@ export class WaitsRun {
         {
           key: name,
           value: utf8Decode(fromHex(value)),
+          commitTs,
           commitMs: Number(tsPhysical(commitTs)),
           expiresMs,
         },
@@ -219,7 +234,7 @@ export class WaitsRun {
       calls: this.stage.calls,
       versions,
       ttlMs: this.plan.ttlMs,
-      calmFromUs: this.calmFromUs,
+      calmFromUs: this.plan.link ? Infinity : this.calmFromUs,
     };
   }
 
@@ -233,6 +248,7 @@ export class WaitsRun {
       givenUp: phases.filter(({ error = "" }) => /Timeout|Aborted/.test(error)).length,
       thirdRuns: calls.filter(({ runs }) => runs.length > 2).length,
       dead: phases.filter(({ kind }) => kind === "dead").length,
+      gcRounds: this.gcRounds,
     };
     return {
       seed: options.seed,
@@ -248,7 +264,7 @@ export class WaitsRun {
       staleReads: 0,
       waits,
       ...cluster.counts(),
-      lateRequests: 0,
+      lateRequests: cluster.lateRequests,
       directCalls: cluster.directCalls,
       leaderChanges: 0,
       regions: cluster.pd.regions.length,

@@ -94,6 +94,14 @@ export class Stage {
     return keys.slice(0, this.prng.range(1, most + 1));
   }
 
+  /** Returns a key that a running retry writes, other than the counter; if there is none, a plain key. */
+  busyKey(): string {
+    const keys = [...this.running.keys()]
+      .flatMap(({ call, holds }) => (call.runs.length > 1 ? (holds.write ?? []) : []))
+      .filter((key) => key !== COUNTER);
+    return this.prng.pick(keys.length > 0 ? keys : this.plan.keys);
+  }
+
   /** Returns a range of plain keys, with the keys of the run that may be in it. */
   someRange(): { range: { start: string; end: string }; keys: string[] } {
     const start = this.prng.pick(["a1", "b1"]);

@@ -3,8 +3,8 @@ import { TEXT } from "../../../src/client/coding.js";
 import type { Lock, TextForm, Transaction } from "../../../src/client/index.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
 import { tsPhysical } from "../../../src/format/codec/index.js";
-import { LEASE, type Mode } from "./draw.js";
-import type { Limits, Phase, Write } from "./history.js";
+import { INNER_KEY, LEASE, type Mode } from "./draw.js";
+import type { Limits, Phase, Run, Write } from "./history.js";
 import type { ClientProcess } from "./process.js";
 import type { Recorder } from "./recorder.js";
 import type { Stage } from "./stage.js";
@@ -19,6 +19,8 @@ interface Step {
   /** Whether an optimistic one reads those keys. */
   readonly isReading?: boolean;
   readonly isFunction?: boolean;
+  /** Whether it awaits a write of INNER_KEY through the client, which is a call of its own. */
+  readonly isInner?: boolean;
   readonly isAddingJob?: boolean;
   /** Resolves with what it writes. */
   run(txn: Txn): Promise<Write | undefined>;
@@ -56,15 +58,24 @@ function putStep(stage: Stage, key: string): Step {
   return { label: `put ${key}`, locks: [key], run };
 }
 
+function expireStep({ plan }: Stage): Step {
+  const write: Write = { kind: "expire", key: LEASE };
+  const run = async (txn: Txn) => ((await txn.expire(LEASE, plan.ttlMs / 1000)) ? write : undefined);
+  return { label: `expire ${LEASE}`, locks: [LEASE], isReading: true, run };
+}
+
 /** Returns the steps on the other things that the run has. */
 function furtherSteps(stage: Stage, process: ClientProcess): { before: Step[]; after: Step[] } {
   const { plan, prng } = stage;
   const [before, after]: [Step[], Step[]] = [[], []];
-  if (plan.kinds.includes("lease") && prng.ratio(1, 2)) {
+  if (plan.move === "expire" && prng.ratio(2, 3)) {
+    if (prng.ratio(1, 2)) before.push(getStep([LEASE]));
+    prng.pick([before, after, after]).push(expireStep(stage));
+  } else if (plan.kinds.includes("lease") && prng.ratio(1, 2)) {
     if (prng.ratio(2, 3)) before.push(prng.pick([getStep, lockStep])([LEASE]));
     else prng.pick([before, after]).push(putStep(stage, LEASE));
   }
-  const add = plan.kinds.includes("increment") && prng.ratio(1, 3) ? stage.newAdd() : undefined;
+  const add = plan.kinds.includes("increment") && prng.ratio(plan.move ? 2 : 1, 3) ? stage.newAdd() : undefined;
   if (add !== undefined) {
     const { bit, key } = add;
     const run = (txn: Txn) => txn.increment(key, Number(bit), stage.expiryOf(key)).then(() => add);
@@ -77,21 +88,31 @@ function furtherSteps(stage: Stage, process: ClientProcess): { before: Step[]; a
   return { before, after };
 }
 
+function ownKey({ calls, prng }: Stage): string {
+  return `${prng.pick([..."abc"])}-own${calls.length}`;
+}
+
 function stepsOf(stage: Stage, process: ClientProcess): Step[] {
   const { plan, prng } = stage;
   const ms = plan.sharesReads && prng.ratio(2, 3) ? plan.functionMaxMs : stage.functionMs();
+  const blocks = plan.move === "blocking functions" && prng.ratio(2, 3);
   const outside: Step = {
-    label: `awaits ${ms} ms`,
+    label: `${blocks ? "blocks for" : "awaits"} ${ms} ms`,
     isFunction: true,
-    run: async () => void (await process.sleep(ms)),
+    run: async () => void (await (blocks ? process.block(ms) : process.sleep(ms))),
   };
   const { after, before } = furtherSteps(stage, process);
   if (plan.sharesReads) {
-    const own = `${prng.pick([..."abc"])}-own${stage.calls.length}`;
+    const own = ownKey(stage);
+    // These keys follow the shared key in its Region, or lie in other Regions.
+    const further = plan.move ? [..."abc"].filter(() => prng.ratio(2, 3)) : [];
+    for (const letter of further) after.push(putStep(stage, `${letter}x${stage.calls.length}`));
     return [getStep(plan.keys.slice(0, 1)), ...before, outside, putStep(stage, own), ...after];
   }
-  const written = stage.someKeys(prng.pick([1, 2, 3]));
-  if (prng.ratio(1, 2)) before.push(readStep(stage));
+  // A late request can commit only if nobody else has written its keys.
+  const isAlone = plan.link === "late" && prng.ratio(3, 4);
+  const written = isAlone ? [ownKey(stage)] : stage.someKeys(prng.pick([1, 2, 3]));
+  if (plan.move === "one client" || prng.ratio(1, 2)) before.push(readStep(stage));
   if (prng.ratio(2, 3)) before.push(prng.pick([getStep, lockStep, lockStep])(written));
   for (const key of written) prng.pick([before, after, after]).push(putStep(stage, key));
   return [...before, outside, ...after];
@@ -125,7 +146,9 @@ class Drawn {
   async run(txn: Txn): Promise<void> {
     const { checked, locked, recorder } = this;
     const { call } = recorder;
-    const run = { clockMs: Number(tsPhysical(txn.startTs)), keys: new Set<string>() };
+    const lockedMs = new Map<string, number>();
+    const run: Run = { clockMs: Number(tsPhysical(txn.startTs)), keys: new Set<string>(), lockedMs };
+    const fromUs = recorder.clocks.nowUs();
     const mayWrite = call.runs.length > 1 ? this.readWhenCutShort : [];
     if (call.runs.push(run) > 1) recorder.holds = { write: [...locked, ...mayWrite], share: checked };
     this.readWhenCutShort = [];
@@ -133,6 +156,8 @@ class Drawn {
     try {
       for (const step of this.steps) {
         for (const key of [...(step.reads ?? []), ...(step.locks ?? [])]) run.keys.add(key);
+        for (const key of step.locks ?? [])
+          if (this.mode.pessimistic && !lockedMs.has(key)) lockedMs.set(key, recorder.clocks.pdMs());
         this.enter(step, `run ${call.runs.length}: ${step.label}`);
         const write = await step.run(txn);
         if (write) call.writes.push(write);
@@ -144,6 +169,7 @@ class Drawn {
       throw error;
     }
     this.enterEnd("commit");
+    run.span = { fromUs, commit: recorder.phase as Phase };
   }
 
   /** The last wait has turned out to be a commit, and no wait for another run. */
@@ -151,9 +177,10 @@ class Drawn {
     (this.recorder.phase as Phase).wants = { write: this.locked, read: this.checked };
   }
 
-  private enter({ isFunction, isReading, locks = [], reads = [] }: Step, label: string): void {
+  private enter({ isFunction, isInner, isReading, locks = [], reads = [] }: Step, label: string): void {
     const { limits, recorder } = this;
     if (isFunction) recorder.enter("function", label, {}, limits);
+    else if (isInner) recorder.enter("wait", label, { write: [INNER_KEY] });
     else if (!this.mode.pessimistic || locks.length === 0)
       recorder.enter("wait", label, { read: isReading ? locks : reads }, limits);
     else {
@@ -175,11 +202,21 @@ class Drawn {
   }
 }
 
-/** Makes a transaction, guarded by `lock` if that is given. */
-export function transact(stage: Stage, process: ClientProcess, lock?: Lock): Promise<void> {
+interface Extras {
+  /** Guards the transaction. */
+  readonly lock?: Lock;
+  /** A call that each run of the function awaits. */
+  readonly inner?: () => Promise<void>;
+}
+
+export function transact(stage: Stage, process: ClientProcess, { inner, lock }: Extras): Promise<void> {
   const { plan, prng } = stage;
   const mode = prng.pick(plan.modes);
   const steps = stepsOf(stage, process);
+  if (inner !== undefined) {
+    const step = { label: "a call on db", isInner: true, run: async () => void (await inner()) };
+    steps.splice(prng.below(steps.length + 1), 0, step);
+  }
   const { limits, options } = stage.haste(process);
   const lockWaitMs = mode.pessimistic && prng.ratio(plan.hastyPercent, 100) ? stage.shortMs() : undefined;
   const retry = prng.ratio(1, 8) ? 0 : RETRIES;

@@ -3,6 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { describeViolation, timelineOf, violationsOf } from "../../sim/waits/check.js";
 import type { Call, History, Keys, Phase, Version, Write } from "../../sim/waits/history.js";
+import { checkRetries } from "../../sim/waits/retry_rules.js";
 
 const TTL_MS = 1000;
 
@@ -119,8 +120,8 @@ function over(
   expiresMs = commitMs + TTL_MS,
 ): string[] {
   const versions: Version[] = [
-    { key: "a", value: "1", commitMs: 0, expiresMs: TTL_MS },
-    { key: "a", value, commitMs, expiresMs },
+    { key: "a", value: "1", commitTs: 1n, commitMs: 0, expiresMs: TTL_MS },
+    { key: "a", value, commitTs: 2n, commitMs, expiresMs },
   ];
   return broken([call("writer", [wait(0, 1, A)], { writes: [write], endClockMs: commitMs, ...more })], { versions });
 }
@@ -172,7 +173,7 @@ test("6: a fourth run needs a new key or an expiry", () => {
   assert.equal(broken([running("ab", "ab", "ab")]), []);
   assert.equal(broken([running("ab", "ab", "a", "ab")]), ["txn 6"]);
   assert.equal(broken([running("a", "ab", "ab", "ab")]), []);
-  const lease = { key: "a", value: "1", commitMs: 0, expiresMs: 2500 };
+  const lease = { key: "a", value: "1", commitTs: 1n, commitMs: 0, expiresMs: 2500 };
   const renewed = { ...lease, commitMs: 100, expiresMs: Infinity };
   assert.equal(broken([running("a", "a", "a", "a")], { versions: [lease] }), []);
   assert.equal(broken([running("a", "a", "a", "a")], { versions: [lease, renewed] }), ["txn 6"]);
@@ -193,6 +194,29 @@ test("a failure says who has waited how long for whom, and shows only the calls 
     "> 0.010..3.005 waiter wait of waiter",
     "  1.000..1.005 holder wait",
   ]);
+});
+
+test("7: the writes of a call are committed once and together", () => {
+  const judge = (effect: Call["effect"], ...commits: string[]): string => {
+    const versions = commits.flatMap((keys, i) =>
+      [...keys].map((key) => ({ key, value: PUT.value, commitTs: BigInt(i), commitMs: i, expiresMs: Infinity })),
+    );
+    const writer = call("writer", [wait(0, 1, BOTH)], { effect, writes: [PUT, { ...PUT, key: "b" }] });
+    return checkRetries(history([writer], { versions }))[0]?.text ?? "";
+  };
+  assert.equal([judge("written", "ab"), judge("unknown", "ab"), judge("unknown")], ["", "", ""]);
+  assert.match(judge("written", "ab", "ab"), "2 times");
+  assert.match(judge("written", "a", "b"), "2 commits");
+  assert.match(judge("unknown", "a"), "torn");
+  assert.match(judge("written"), "acknowledged, and missing");
+});
+
+test("8: a retry needs a holder of a written key, or a commit on a key that was read", () => {
+  const commit = wait(500, 505, { write: ["a"], share: ["b"] });
+  const run = { clockMs: 0, keys: new Set("ab") };
+  const retried = call("txn", [commit], { runs: [{ ...run, span: { fromUs: 0, commit } }, run] });
+  const rules = (other: Call): number[] => checkRetries(history([retried, other])).map(({ rule }) => rule);
+  assert.equal([holder(5000, A), waiter(20, B), holder(5000, B)].map(rules), [[], [], [8]]);
 });
 
 test.run();
