@@ -1,4 +1,4 @@
-/** Bugs of waiting. With most of them, every answer is still right. */
+/** Bugs of waiting and of retries. With most of them, every answer is still right. */
 import type { Bug } from "../bugs/bug.js";
 
 const RETRIES = "src/client/txn/retry/retries.ts";
@@ -53,4 +53,43 @@ const BUGS: readonly Omit<Bug, "workload">[] = [
   },
 ];
 
-export const WAIT_BUGS: readonly Bug[] = BUGS.map((bug) => ({ ...bug, workload: "waits" }));
+const RETRY_BUGS: readonly Omit<Bug, "workload">[] = [
+  {
+    name: "retries_commit_passes_fence",
+    what: "a retry's commit in one phase skips the seek on its unlocked keys, and so misses a fence",
+    file: "src/store/txn/kernel/writer.ts",
+    edits: [{ find: "&& block.hasConstraintChecks", replace: "&& block.hasConstraintChecks && !tryOnePc" }],
+  },
+  {
+    name: "retries_gc_tears_commit",
+    what: "the answer about a pessimistic lock also removes the prewritten locks of its transaction",
+    file: "src/client/txn/lock/resolver.ts",
+    edits: [
+      { find: "{lock.isPessimistic}", replace: "{0}" },
+      { find: "return this.#unlock(locks, op);", replace: "await this.#unlock(locks, op);" },
+    ],
+  },
+  {
+    name: "retries_expire_restores_key",
+    what: "a key that a retry has locked in advance is read at the time of that lock",
+    file: "src/client/txn/locked_keys.ts",
+    edits: [{ find: "await this.locks.renew(op);", replace: ";" }],
+  },
+  {
+    name: "retries_cycle_through_latch",
+    what: "a retry keeps its locks while its function's call follows a batch that waits for them",
+    file: "src/client/txn/single/writer.ts",
+    edits: [{ find: "onQueued(queued, this.#context.parts.time);", replace: "" }],
+  },
+  {
+    name: "retries_blocked_function_starves",
+    what: "the locks of every retry expire while its function blocks the event loop",
+    file: RETRIES,
+    edits: [{ find: "this.#stalls.ttlMs", replace: "0" }],
+  },
+];
+
+export const WAIT_BUGS: readonly Bug[] = [
+  ...BUGS.map((bug): Bug => ({ ...bug, workload: "waits" })),
+  ...RETRY_BUGS.map((bug): Bug => ({ ...bug, workload: "retries" })),
+];

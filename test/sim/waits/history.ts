@@ -34,6 +34,8 @@ export interface Phase {
   /** What it may hold from earlier phases. */
   readonly holds: Keys;
   readonly limits?: Limits | undefined;
+  /** Whether it is a function whose locks may expire, because it blocks their heartbeat. */
+  mayLapse?: boolean;
   /** The last part of the code of the error with which it has ended. */
   error?: string;
   message?: string;
@@ -47,6 +49,8 @@ export interface Run {
   readonly keys: Set<string>;
   /** Set if its function has come to its end: when that began, and the phase that follows it. */
   span?: { readonly fromUs: number; readonly commit: Phase };
+  /** The phase in which its function has awaited a call on its client. */
+  inner?: Phase;
   /** By key: a lower bound of PD's time when a pessimistic run first asked for its lock. */
   readonly lockedMs?: Map<string, number>;
 }

@@ -19,6 +19,7 @@ interface Step {
   /** Whether an optimistic one reads those keys. */
   readonly isReading?: boolean;
   readonly isFunction?: boolean;
+  readonly blocks?: boolean;
   /** Whether it awaits a write of INNER_KEY through the client, which is a call of its own. */
   readonly isInner?: boolean;
   readonly isAddingJob?: boolean;
@@ -99,6 +100,7 @@ function stepsOf(stage: Stage, process: ClientProcess): Step[] {
   const outside: Step = {
     label: `${blocks ? "blocks for" : "awaits"} ${ms} ms`,
     isFunction: true,
+blocks,
     run: async () => void (await (blocks ? process.block(ms) : process.sleep(ms))),
   };
   const { after, before } = furtherSteps(stage, process);
@@ -137,6 +139,8 @@ class Drawn {
     const reads = steps.flatMap(({ reads = [] }) => (isChecked ? reads : []));
     this.checked = reads.filter((key) => !this.locked.includes(key));
     if (isChecked) recorder.call.checked.push(...reads, ...this.locked);
+    else if (mode.pessimistic)
+      recorder.call.checked.push(...this.locked.filter((key) => steps.some((step) => step.reads?.includes(key))));
     if (mode.pessimistic) recorder.deadHoldMs = DEAD_PESSIMISTIC_MS;
     recorder.addsJob = steps.some(({ isAddingJob }) => isAddingJob);
     recorder.enter("wait", "begin", {}, limits);
@@ -159,6 +163,9 @@ class Drawn {
         for (const key of step.locks ?? [])
           if (this.mode.pessimistic && !lockedMs.has(key)) lockedMs.set(key, recorder.clocks.pdMs());
         this.enter(step, `run ${call.runs.length}: ${step.label}`);
+        const phase = recorder.phase as Phase;
+        if (step.isInner) run.inner = phase;
+        if (step.blocks && call.runs.length === 2) phase.mayLapse = true;
         const write = await step.run(txn);
         if (write) call.writes.push(write);
       }
@@ -213,7 +220,8 @@ export function transact(stage: Stage, process: ClientProcess, { inner, lock }: 
   const { plan, prng } = stage;
   const mode = prng.pick(plan.modes);
   const steps = stepsOf(stage, process);
-  if (inner !== undefined) {
+  // A pessimistic function keeps the locks that it has asked for, even if a batch ahead of its call waits for them.
+  if (inner !== undefined && !(mode.pessimistic && plan.kinds.includes("batch"))) {
     const step = { label: "a call on db", isInner: true, run: async () => void (await inner()) };
     steps.splice(prng.below(steps.length + 1), 0, step);
   }
