@@ -16,7 +16,7 @@ export interface LinkDeps {
 }
 
 const LOCKS = ["PessimisticLock", DIRECT.lock, DIRECT.lockRead];
-const CUT_MS = { least: 2_000, most: 7_000 };
+const CUT_MS = { least: 4_000, most: 7_000 };
 
 /**
  * Breaks the connection under some direct writes, mostly under the commits of retries. Such a write arrives after a
@@ -55,7 +55,7 @@ function cut(rpc: StoreRpc, direct: DirectPort, { onLate, prng, sleep }: LinkDep
   let hasLocked = false;
   const pass = async (address: string, request: string): Promise<void> => {
     hasLocked ||= LOCKS.includes(request);
-    if (hasLocked && ["Prewrite", DIRECT.prewrite].includes(request) && cuts.size === 0 && prng.ratio(1, 3)) {
+    if (hasLocked && ["Prewrite", DIRECT.prewrite].includes(request) && cuts.size === 0 && prng.ratio(2, 3)) {
       const healed = sleep(prng.range(CUT_MS.least, CUT_MS.most)).then(() => cuts.delete(address));
       cuts.set(address, healed.then(onLate));
     }
