@@ -66,7 +66,11 @@ const RETRY_BUGS: readonly Omit<Bug, "workload">[] = [
     file: "src/client/txn/lock/resolver.ts",
     edits: [
       { find: "{lock.isPessimistic}", replace: "{0}" },
-      { find: "return this.#unlock(locks, op);", replace: "await this.#unlock(locks, op);" },
+      {
+        find: "return this.#unlock(locks, op);",
+        replace:
+          "await this.#unlock(locks, op); locks = locks.filter((it) => !it.isPessimistic); if (!locks[0]) return;",
+      },
     ],
   },
   {

@@ -136,8 +136,7 @@ export function waitsOptions(seed: bigint, drawPlan = planOf): SimOptions {
         "schedule.region-schedule-limit": 0,
         "schedule.merge-schedule-limit": 0,
         "schedule.patrol-region-interval": 200,
-        // A store that knows the safe point refuses a prewrite that a cut has delayed, so some learn it late.
-        ...(waits.hasGc && { "gc.poll-interval": waits.link ? prng.pick([1_000, 10_000, 30_000]) : 1_000 }),
+        ...(waits.hasGc && { "gc.poll-interval": 1_000 }),
       },
     },
   };

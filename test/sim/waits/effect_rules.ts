@@ -1,5 +1,14 @@
 /** The rules on what calls have written, and after how many runs: 4 to 6. */
-import { type Call, type History, isCalm, type Run, SLACK_MS, type Version, type Violation, type Write } from "./history.js";
+import {
+  type Call,
+  type History,
+  isCalm,
+  type Run,
+  SLACK_MS,
+  type Version,
+  type Violation,
+  type Write,
+} from "./history.js";
 
 /** A run that meets no new key may be the second or the third. */
 const REPEATS_MAX = 2;
@@ -98,7 +107,9 @@ export function hasExpiry({ checked }: Call, fromMs: number, toMs: number, { ver
 function mayGiveWay({ name }: Call, { inner }: Run, { calls }: History): boolean {
   if (inner === undefined) return false;
   return calls
-    .filter((other) => other.name.split("#")[0] === name.split("#")[0] && other.writes.length > 1 && other.runs.length === 0)
+    .filter(
+      (other) => other.name.split("#")[0] === name.split("#")[0] && other.writes.length > 1 && other.runs.length === 0,
+    )
     .flatMap(({ phases }) => phases)
     .some(({ fromUs, toUs }) => fromUs <= inner.fromUs && toUs > inner.fromUs);
 }
@@ -110,7 +121,8 @@ export function checkRuns(history: History): Violation[] {
     for (const [i, { clockMs, keys }] of call.runs.entries()) {
       const before = call.runs[i - 1];
       const isRepeat = before !== undefined && [...keys].every((key) => known.has(key));
-      if (isRepeat && !hasExpiry(call, before.clockMs, clockMs, history) && !mayGiveWay(call, before, history)) repeats++;
+      if (isRepeat && !hasExpiry(call, before.clockMs, clockMs, history) && !mayGiveWay(call, before, history))
+        repeats++;
       for (const key of keys) known.add(key);
     }
     if (repeats <= REPEATS_MAX || !isCalm(call, history)) return [];

@@ -100,14 +100,14 @@ function stepsOf(stage: Stage, process: ClientProcess): Step[] {
   const outside: Step = {
     label: `${blocks ? "blocks for" : "awaits"} ${ms} ms`,
     isFunction: true,
-blocks,
+    blocks,
     run: async () => void (await (blocks ? process.block(ms) : process.sleep(ms))),
   };
   const { after, before } = furtherSteps(stage, process);
   if (plan.sharesReads) {
     const own = ownKey(stage);
-    // These keys follow the shared key in its Region, or lie in other Regions.
-    const further = plan.move ? [..."abc"].filter(() => prng.ratio(2, 3)) : [];
+    // Mostly, one Region has both the shared lock of a retry and a key that it writes.
+    const further = plan.move ? [..."abc"].filter((letter) => prng.ratio(plan.keys[0]?.[0] === letter ? 5 : 1, 6)) : [];
     for (const letter of further) after.push(putStep(stage, `${letter}x${stage.calls.length}`));
     return [getStep(plan.keys.slice(0, 1)), ...before, outside, putStep(stage, own), ...after];
   }

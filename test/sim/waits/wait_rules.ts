@@ -84,7 +84,7 @@ function endsAtEvent({ fromUs, toUs }: Phase, stretches: readonly Stretch[]): bo
         stretch.blockers.some(
           ({ phase }) =>
             phase.kind === "dead" ||
-phase.mayLapse ||
+            phase.mayLapse ||
             // A signal frees the keys of a function that goes on.
             [phase.fromUs, phase.toUs, phase.limits?.abortUs ?? Infinity].some(isRecent),
         ),
