@@ -103,7 +103,7 @@ export function hasExpiry({ checked }: Call, fromMs: number, toMs: number, { ver
   });
 }
 
-/** A retry gives its locks up if its function awaits a call that follows a batch of its client, which waits for them. */
+/** A retry gives its locks up if its function awaits a call behind a batch of its client, which waits for them. */
 function mayGiveWay({ name }: Call, { inner }: Run, { calls }: History): boolean {
   if (inner === undefined) return false;
   return calls
