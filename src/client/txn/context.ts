@@ -1,5 +1,6 @@
 /** What all transactions of one client share. */
 
+import { RecentMap } from "../../base/index.js";
 import { tsPhysical } from "../../format/codec/index.js";
 import { PD_CLIENT_DEFAULTS } from "../../pd_client/index.js";
 import { type ClientParts, newBackoffer, untilAnswered } from "../connect.js";
@@ -28,6 +29,7 @@ const KEYS_LIMIT: ChunkLimit<Keyed> = {
   sizeOf: ({ key }) => key.length,
 };
 
+const LOST_KEYS_MAX = 256;
 /** The longest wait for a timestamp of the future. */
 const AHEAD_MAX_MS = 60_000;
 /** PD moves the time of its timestamps in such steps. */
@@ -45,6 +47,8 @@ export class TxnClientContext {
   readonly commits = new RunningCommits();
   readonly holders = new OwnHolders();
   readonly retrying: RetryPlaces;
+  /** By map key: when a run that was not the first has lost on it. */
+  readonly lostAgainMs = new RecentMap<string, number>(LOST_KEYS_MAX);
   readonly prefetched = new PrefetchedTimestamps();
   readonly undetermined = new UndeterminedWrites((startTs, keys, op) =>
     startTs === 0n ? fenceStamped(this, op) : fence({ startTs, keys, minCommitTs: 0n }, this, op),

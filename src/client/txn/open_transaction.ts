@@ -39,7 +39,7 @@ import { KeyLatches, type KeySpan } from "./order/latches.js";
 import { onBegin, onEnd, onOwnWrite } from "./order/own_calls.js";
 import { type ReadView, readMany, readOne } from "./own_reads.js";
 import { PessimisticLocks } from "./pessimistic.js";
-import { joinLocks } from "./retry/before_commit.js";
+import { checkNoQueue, joinLocks } from "./retry/before_commit.js";
 import type { LockedStart } from "./retry/locked_start.js";
 import { type KnownValues, SnapshotReader } from "./snapshot_reader.js";
 import { UnionStore } from "./union_store.js";
@@ -182,8 +182,8 @@ export class OpenTransaction {
   }
 
   /**
-   * Releases the locks of a retry, because a call of its function waits for `key`. The run is lost with them: it could go
-   * on only with another primary, while other clients may still ask at this one what has become of the transaction.
+   * Releases the locks of a retry, because a call of its function waits for `key`. The run is lost with them: it could
+   * continue only with another primary, while other clients may still ask this one about the transaction.
    */
   async giveWay(key = this.#locks?.primary as Uint8Array): Promise<void> {
     if (!this.canGiveWay) return;
@@ -377,6 +377,8 @@ export class OpenTransaction {
       const keys = input.mutations.map(({ key }) => key);
       const released = onOwnWrite(keys, this.lockTs);
       if (released !== undefined) await released;
+      if (this.mayRetry && this.#locks === undefined && !this.#context.retrying.isEmpty)
+        checkNoQueue(keys, this.#context);
       const commit = (): Promise<bigint | undefined> => {
         heartbeat = new Heartbeat(this.#context, this.lockTs, this.#elapsedMs);
         heartbeat.start(input.primary, LOCK_TTL_MS / 2);

@@ -79,8 +79,8 @@ interface Step {
 /** An answer that took longer comes from the store's queue of waiters, ms. */
 const SERVER_WAITED_MS = 100;
 /**
- * No detector sees a cycle on a store that ignores `awaited_by`, or one through a function that is not traced. So a retry
- * gives way to a call that has waited this long, or for half of its time. That is a guess, and is made at most once.
+ * No detector sees a cycle on a store that ignores `awaited_by`, or one through a function that is not traced. So a
+ * retry gives way to a call that has waited this long, or for half of its time. It makes that guess at most once.
  */
 const UNSEEN_CYCLE_MS = 20_000;
 /** wait_timeout of a request that does not wait. */

@@ -11,6 +11,7 @@ const CONFLICTS = ["WriteConflict", "Deadlock"];
 const ENDS_BY_CALLER = ["Timeout", "LockTimeout", "Aborted", "CommitUndetermined"];
 /** Timers round to milliseconds. */
 const ROUNDING_US = 2_000;
+const PATIENCE_US = 5_000_000;
 
 function names(parties: readonly Party[]): string {
   return parties.map(({ call, phase }) => `${call.name} (${phase.label})`).join(", ") || "nobody";
@@ -38,8 +39,16 @@ function standstill(
   return undefined;
 }
 
+/** Whether it is a call on the client in a third or later run, for which a retry may take PATIENCE_US to give way. */
+function isPatient({ call, phase }: Party): boolean {
+  return call.runs.slice(2).some(({ inner }) => inner === phase);
+}
+
 function checkCause(waiter: Party, stretches: readonly Stretch[], all: readonly Party[]): Finding {
-  const idle = standstill(stretches, SLACK_US, ({ blockers }) => blockers.some(({ phase }) => phase.kind !== "wait"));
+  const hasCause = ({ blockers }: Stretch): boolean => blockers.some(({ phase }) => phase.kind !== "wait");
+  const idle =
+    standstill(stretches, SLACK_US, (it) => hasCause(it) || [waiter, ...it.blockers].some(isPatient)) ??
+    standstill(stretches, PATIENCE_US + SLACK_US, hasCause);
   if (idle === undefined) return undefined;
   const { blockers, fromUs, toUs } = idle;
   const waits = `waits ${seconds(toUs - fromUs)} s from ${seconds(fromUs)} without a cause`;

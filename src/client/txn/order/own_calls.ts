@@ -143,7 +143,7 @@ function follow(trace: Trace, last: QueuedCall): void {
   }
 }
 
-/** Returns the retries that hold locks while their functions wait for the transaction `lockTs`, which may serve `write`. */
+/** Returns the retries that hold locks while their functions wait for the transaction `lockTs`, or for `write`. */
 export function awaitersOf(lockTs: bigint, write: QueuedCall | undefined): TracedRun[] {
   if (tracesRunning === 0) return [];
   const all = new Set([...callers(lockTs), ...((write && followers.get(write)) ?? [])]);

@@ -30,6 +30,14 @@ export class RetryPlaces {
     this.#pendingMax = pendingMax;
   }
 
+  get isEmpty(): boolean {
+    return this.#queues.size === 0;
+  }
+
+  has(key: Uint8Array): boolean {
+    return this.#queues.has(mapKey(key));
+  }
+
   /** Throws TooManyPending. */
   enter(key: Uint8Array): Place {
     const name = mapKey(key);

@@ -7,6 +7,8 @@
  *
  * So a transaction whose keys stay the same commits by its third run. A key that it only reads is not locked sooner,
  * because most such keys change seldom, and a shared lock holds their writers up for as long as the function takes.
+ * Where retries of this client have lately lost on a key, second runs lock it too: they would lose again. That only
+ * takes a lock of the third run sooner, and isolation depends on none of these locks.
  */
 
 import { keyInRange, MIB } from "../../../base/index.js";
@@ -31,6 +33,8 @@ import { Stalls } from "./stalls.js";
 const LOCKED_BYTES_MAX = MIB;
 /** A transaction that has lost a conflict is logged if it has taken so long. */
 const SLOW_MS = 1000;
+/** A key that stays contended costs one third run in this time. */
+const LATELY_MS = 30_000;
 /**
  * See TracedRun. Once a retry has given way, it allows its function twice the time of the first run, up to `most`. A
  * function that does not await its call ends by then, and so does not give way again and again.
@@ -108,7 +112,8 @@ export class Retries {
   /** Notes what has ended a run. */
   onFailure(error: unknown): void {
     if (!(error instanceof WriteConflictError || error instanceof DeadlockError)) return;
-    this.#lost.unshift(this.#context.parts.mode.toWire(error.key));
+    const key = this.#context.parts.mode.toWire(error.key);
+    if (this.#lost.unshift(key) > 1) this.#context.lostAgainMs.set(mapKey(key), this.#nowMs());
   }
 
   /** Waits for the next run after `last` has failed. Undefined: that run has no locks. Throws what ends `options`. */
@@ -175,7 +180,7 @@ export class Retries {
     // read. A shared lock would have to be given up for that.
     const isCutShort = last.isPessimistic && !this.#isComplete;
     const lost = this.#lost.filter((key) => isCutShort || names.has(mapKey(key)));
-    choice.add(lost, "exclusive");
+    choice.add([...lost, ...this.#starving(written)], "exclusive");
     // Transactions that each add a key to a range that all have read conflict without a key in common. They meet at the
     // start of the range.
     const isWrittenInto = ({ end, start }: WireRange): boolean =>
@@ -190,12 +195,24 @@ export class Retries {
     const isSecond = this.runs === 1;
     const isLostEnough = isSecond && !last.isPessimistic && latest !== undefined && this.#checksAboveSnapshot(latest);
     if (!isLostEnough) choice.add(written, "exclusive");
-    if (isSecond || reads === undefined || !(isCutShort || last.isSerializable)) return choice;
+    if (reads === undefined || !(isCutShort || last.isSerializable)) return choice;
+    if (isSecond) {
+      const starving = this.#starving(reads.keys);
+      // A shared lock needs a primary.
+      if (starving.length > 0 && choice.exclusive.length === 0) choice.add(written.slice(0, 1), "exclusive");
+      choice.add(starving, "shared");
+      return choice;
+    }
     const how = isCutShort ? "exclusive" : "shared";
     choice.add(this.#lost, how);
     choice.add(reads.keys, how);
     for (const range of ranges) choice.add(await this.#keysIn(range, choice.room, op), how);
     return choice;
+  }
+
+  #starving(keys: readonly Uint8Array[]): Uint8Array[] {
+    const [{ lostAgainMs }, sinceMs] = [this.#context, this.#nowMs() - LATELY_MS];
+    return keys.filter((key) => (lostAgainMs.get(mapKey(key)) ?? -Infinity) > sinceMs);
   }
 
   /**

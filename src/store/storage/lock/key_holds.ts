@@ -15,7 +15,7 @@
 import { type Clock, type Timers, toHex } from "../../../base/index.js";
 import type { RequestOf, TxnCommandKind } from "../../txn/index.js";
 
-/** Beyond so many transactions the earliest is forgotten, and beyond so many holds no key is held. */
+/** Beyond so many conflicts the earliest is forgotten, and beyond so many holds no key is held. */
 const ENTRIES_MAX = 4096;
 
 interface Command {
@@ -31,8 +31,8 @@ interface Hold {
 }
 
 export class KeyHolds {
-  /** By start_ts. */
-  private readonly firstConflictMs = new Map<bigint, number>();
+  /** By start_ts and key. */
+  private readonly firstConflictMs = new Map<string, number>();
   /** By encoded key, in hex. */
   private readonly holds = new Map<string, Hold>();
   private closed = false;
@@ -52,13 +52,14 @@ export class KeyHolds {
     const { firstConflictMs, holds, options } = this;
     const { startTs } = request;
     const nowMs = this.deps.clock.monotonicMs();
-    const firstMs = firstConflictMs.get(startTs);
+    const id = toHex(key);
+    const conflict = `${startTs} ${id}`;
+    const firstMs = firstConflictMs.get(conflict);
     if (firstMs === undefined) {
-      firstConflictMs.set(startTs, nowMs);
-      if (firstConflictMs.size > ENTRIES_MAX) firstConflictMs.delete(firstConflictMs.keys().next().value as bigint);
+      firstConflictMs.set(conflict, nowMs);
+      if (firstConflictMs.size > ENTRIES_MAX) firstConflictMs.delete(firstConflictMs.keys().next().value as string);
       return;
     }
-    const id = toHex(key);
     if (this.closed || holds.has(id) || holds.size >= ENTRIES_MAX) return;
     const holdMs = Math.min(2 * (nowMs - firstMs), options.waitForLockTimeoutMs);
     const hold: Hold = { startTs, delayed: [], cancelTimer: this.deps.timers.after(holdMs, () => this.end(id, hold)) };

@@ -7,7 +7,7 @@
  * and the next leader's `leadsSince` would not cover it. Two checks prevent that:
  * - A read is compared with an estimate of PD's clock, and PD is asked only about a read beyond the estimate.
  * - No estimate is exact: PD's time advances in steps, and runs slow after a restart. So a commit relies only on
- *   timestamps that PD has issued (`ConcurrencyManager.isUnconfirmed`). Clocks thus affect speed, but not safety.
+ *   milliseconds that PD has reached (`ConcurrencyManager.isUnconfirmed`). The logical part is not checked.
  *
  * Source: tikv components/concurrency_manager, raftstore/store/worker/pd.rs update_max_timestamp.
  */

@@ -247,8 +247,10 @@ export class TxnScheduler {
   /** Sets a command aside, without its latches, while one of its keys is held for another transaction. */
   private passesHolds<K extends TxnCommandKind>({ release, state, task }: Member<K>): boolean {
     const isAdmitted = this.deps.holds.admits(task, task.keys, () => this.takeLatches(task, state));
-    if (!isAdmitted) release();
-    return isAdmitted;
+    if (isAdmitted) return true;
+    this.passWakeUp(task);
+    release();
+    return false;
   }
 
   /**

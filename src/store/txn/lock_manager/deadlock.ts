@@ -111,7 +111,8 @@ export class DetectTable {
    * waits.
    *
    * A cycle with a wait in a client is reported only to a request that is awaited in that way, because its client can
-   * break the cycle without failing a call. If another request closes the cycle, the awaited one finds it when it asks again.
+   * break the cycle without failing a call. If another request closes the cycle, the awaited one finds it when
+   * it asks again.
    */
   private search(nowMs: number, closing: WaitForEntry, throughClients = false): DeadlockFound | undefined {
     const { txn, waitForTxn } = closing;

@@ -206,7 +206,8 @@ each("a retry that inserts a key which it has locked finds its value", async () 
 each("a retry may write a key that it shares, and leave one alone that it has locked", async () => {
   for (const pessimistic of [false, true]) {
     let runs = 0;
-    const read = "read";
+    // Another key each time: the client remembers on which ones its retries have lost.
+    const read = `read ${pessimistic}`;
     const work = async (txn: Txn) => txn.put(++runs < 3 ? "mine" : read, `${await txn.get(read)}+`);
     const fickle = stepped(db, work, { ...SERIALIZABLE, pessimistic });
     for (const run of [1, 2]) {
