@@ -58,7 +58,7 @@ const RETRY_BUGS: readonly Omit<Bug, "workload">[] = [
     name: "retries_commit_passes_fence",
     what: "a retry's commit in one phase skips the seek on its unlocked keys, and so misses a fence",
     file: "src/store/txn/kernel/writer.ts",
-    edits: [{ find: "&& block.hasConstraintChecks", replace: "&& block.hasConstraintChecks && !tryOnePc" }],
+    edits: [{ find: "&& !hasNoNewerRecords(", replace: "&& !tryOnePc && !hasNoNewerRecords(" }],
   },
   {
     name: "retries_gc_tears_commit",

@@ -91,8 +91,9 @@ function endsAtEvent({ fromUs, toUs }: Phase, stretches: readonly Stretch[]): bo
       (stretch) =>
         stretch.toUs >= sinceUs &&
         stretch.blockers.some(
-          ({ phase }) =>
+          ({ call, phase }) =>
             phase.kind === "dead" ||
+            isPatient({ call, phase }) ||
             phase.mayLapse ||
             // A signal frees the keys of a function that goes on.
             [phase.fromUs, phase.toUs, phase.limits?.abortUs ?? Infinity].some(isRecent),

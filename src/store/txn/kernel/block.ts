@@ -104,9 +104,14 @@ export class TxnBlock {
     return conditions === 0 && this.u32(row + TXN_ROW_TYPE) !== WRITE_TYPE.lock;
   }
 
-  /** Whether a pessimistic transaction writes keys that it has not locked, and asks for a check of their versions. */
-  get hasConstraintChecks(): boolean {
-    return this.bytesOf(TXN_ACTIONS).includes(DO_CONSTRAINT_CHECK);
+  /**
+   * Returns the numbers of the keys that a pessimistic transaction has not locked, and whose versions it has checked.
+   */
+  get constrained(): number[] {
+    const actions = this.bytesOf(TXN_ACTIONS);
+    const found: number[] = [];
+    for (let i = 0; i < this.keys.length; i++) if (actions[i] === DO_CONSTRAINT_CHECK) found.push(i);
+    return found;
   }
 
   u32(field: number): number {

@@ -83,8 +83,7 @@ export class KernelWriter {
     const { startTs, tryOnePc, useAsyncCommit } = request;
     const minCommitTs = minCommitTsOf(request, context);
     if (minCommitTs === undefined || !isFirstAttempt(request, context)) return undefined;
-    // The kernel reads no versions for a pessimistic transaction, so it would miss a conflict or a fence on such a key.
-    if (isPessimistic(request) && block.hasConstraintChecks) return undefined;
+    if (isPessimistic(request) && !hasNoNewerRecords(startTs, block, context)) return undefined;
     const seeker = (): MvccCursor => {
       this.cursor ??= snapshot.cursor("write", { lower: EMPTY_BYTES, upper: EMPTY_BYTES });
       return this.cursor;
@@ -162,6 +161,20 @@ function minCommitTsOf(request: PrewriteRequest, context: ProcessContext): bigin
 /** A pessimistic prewrite that is repeated must check the versions of the keys that it has not locked. */
 function isFirstAttempt(request: PrewriteRequest, context: ProcessContext): boolean {
   return !isPessimistic(request) || (!request.isRetryRequest && context.committedTs(request.startTs) === undefined);
+}
+
+/**
+ * Whether the keys that a pessimistic transaction has not locked are known to pass their check, by the test that
+ * optimistic transactions use. The kernel reads no versions for a pessimistic transaction.
+ *
+ * The bound must be start_ts even for a retry, which has read later. A fence leaves its rollback record at start_ts,
+ * and on one key only. With a higher bound, a late request would commit after its client had run the function again.
+ */
+function hasNoNewerRecords(startTs: bigint, block: TxnBlock, { writtenBelow }: ProcessContext): boolean {
+  const { constrained } = block;
+  if (constrained.length === 0) return true;
+  const isOld = writtenBelow?.(startTs);
+  return isOld !== undefined && constrained.every((i) => block.overwrites(i) && isOld(block.keys[i] as Uint8Array));
 }
 
 /** Returns the lock that a reader meets. It lacks the last change, which readers do not look at. */
