@@ -11,7 +11,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { open } from "../../../src/open/index.js";
 import { PATIENT } from "../../support/client/cluster.js";
-import { blocksOf, promised } from "../../support/docs/pages.js";
+import { blocksOf, compileStrictly, promised } from "../../support/docs/pages.js";
 import { SMALL } from "../../support/open/owner.js";
 import { UserProgram } from "../../support/open/program.js";
 import { tmpDirInMemory } from "../../support/tmp.js";
@@ -123,21 +123,7 @@ test("the types pass a strict check", () => {
   const folder = mkdtempSync(join(ROOT, "build/example-"));
   try {
     writeFileSync(join(folder, "shop.ts"), blocksOf(PAGE, "ts")[0]?.text ?? "none");
-    const flags = [
-      "--ignoreConfig",
-      "--noEmit",
-      "--strict",
-      "--target",
-      "es2023",
-      "--module",
-      "nodenext",
-      "--types",
-      "node",
-    ];
-    execFileSync(join(ROOT, "node_modules/.bin/tsc"), [...flags, "shop.ts"], {
-      cwd: folder,
-      stdio: "inherit",
-    });
+    compileStrictly(folder, ["shop.ts"]);
   } finally {
     rmSync(folder, { recursive: true });
   }

@@ -1,4 +1,5 @@
 /** Pages of the manual as tests read them: their code blocks, and sections that tests write. */
+import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
@@ -33,7 +34,16 @@ export function blocksOf(page: string, language?: string): CodeBlock[] {
 
 /** Returns the name in a first line such as `// db.mjs`. Such a block is a file that test/hosts runs. */
 export function fileNameOf({ text }: CodeBlock): string | undefined {
-  return /^\/\/ (\S+\.[cm]?js)\n/.exec(text)?.[1];
+  return /^\/\/ (\S+\.[cm]?[jt]s)\n/.exec(text)?.[1];
+}
+
+/** Compiles files of `folder` as strict TypeScript, and writes the JavaScript beside them. Throws if a type is wrong. */
+export function compileStrictly(folder: string, files: readonly string[]): void {
+  const flags = ["--ignoreConfig", "--strict", "--target", "es2023", "--module", "nodenext", "--types", "node"];
+  execFileSync(join(ROOT, "node_modules/.bin/tsc"), [...flags, "--rootDir", ".", ...files], {
+    cwd: folder,
+    stdio: "inherit",
+  });
 }
 
 /** Returns what the program says that it prints, one entry a line. */
