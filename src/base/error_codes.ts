@@ -286,7 +286,8 @@ export const ERROR_CODES = {
     remedy: "Roll back and run the transaction again, or allow a longer lockWaitMs.",
   },
   "RUTILE:Client:CommitUndetermined": {
-    cause: "The connection broke while the transaction was being committed.",
+    cause:
+      "The outcome of a commit is unknown. A connection broke, a timeout passed or a signal aborted while the commit was in flight, or GC has removed its records.",
     remedy: "Read its keys to see whether it was committed, before running it again.",
   },
   "RUTILE:Client:PdUnavailable": {
@@ -350,7 +351,8 @@ export const ERROR_CODES = {
     remedy: "Use another key, or put a number of decimal digits within ±9,007,199,254,740,991.",
   },
   "RUTILE:Client:InvalidArgument": {
-    cause: "The protocol cannot carry an argument.",
+    cause:
+      "An argument or option is wrong: it has the wrong type, is out of range, is misspelt, or does not apply to this call.",
     remedy: "Pass what the message says is expected.",
   },
   "RUTILE:Client:TooManyPending": {
