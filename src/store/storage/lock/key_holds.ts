@@ -1,22 +1,25 @@
 /**
  * Keeps a transaction without fair locking (client-go's default) from starving beside Rutile's clients. Its lock
  * request fails with WriteConflict, and succeeds with a new for_update_ts only if nobody has written the key during
- * that round trip. Our clients leave no such gap on a hot key. So from the transaction's second conflict on, the key is
- * held for it: our younger transactions can neither lock nor write the key until it prewrites, or the hold expires.
+ * that round trip. Our clients leave no such gap on a hot key. So from the second such conflict in a row, the key is
+ * held: our younger transactions can neither lock nor write it until another client prewrites it, or the hold expires.
+ * Conflicts are counted by key, because a program may answer each of them with a new transaction.
  *
- * - A hold only delays commands before their snapshot, as a latch does. No rule depends on it.
+ * - A hold only delays or refuses commands before their snapshot. No rule depends on it.
  * - It lasts twice the time since the first conflict, which includes a round trip of that client, however slow. A
- *   client that gives up at its first conflict delays nobody.
+ *   single conflict delays nobody.
  * - It is never prolonged, and lasts at most as long as a lock wait. That bounds the cost of a client that does not
  *   return, and of a cycle through a hold, which the deadlock detector does not see.
  * - It outlasts the lock request, because client-go releases all keys of a statement if one of them conflicts.
  * - Other clients are not delayed, so among themselves they behave as on TiKV.
  */
-import { type Clock, type Timers, toHex } from "../../../base/index.js";
+import { type Clock, RecentMap, type Timers, toHex } from "../../../base/index.js";
 import type { RequestOf, TxnCommandKind } from "../../txn/index.js";
 
-/** Beyond so many conflicts the earliest is forgotten, and beyond so many holds no key is held. */
+/** Beyond so many keys with conflicts the earliest is forgotten, and beyond so many holds no key is held. */
 const ENTRIES_MAX = 4096;
+/** A conflict follows another one if it comes within so many lock waits: its own, a round trip and a pause. */
+const IN_A_ROW_WAITS = 3;
 
 interface Command {
   readonly ctx: { readonly isOwnClient?: boolean };
@@ -31,9 +34,10 @@ interface Hold {
 }
 
 export class KeyHolds {
-  /** By start_ts and key. */
-  private readonly firstConflictMs = new Map<string, number>();
-  /** By encoded key, in hex. */
+  /** Both by encoded key, in hex. */
+  private readonly conflicts = new RecentMap<string, { readonly firstMs: number; readonly lastMs: number }>(
+    ENTRIES_MAX,
+  );
   private readonly holds = new Map<string, Hold>();
   private closed = false;
 
@@ -49,28 +53,24 @@ export class KeyHolds {
   /** Notes that a command is answered with WriteConflict on an encoded key. */
   onConflict({ ctx, request }: Command, key: Uint8Array): void {
     if (ctx.isOwnClient || request.kind !== "acquirePessimisticLock" || request.allowLockWithConflict) return;
-    const { firstConflictMs, holds, options } = this;
+    const { conflicts, holds, options } = this;
     const { startTs } = request;
     const nowMs = this.deps.clock.monotonicMs();
     const id = toHex(key);
-    const conflict = `${startTs} ${id}`;
-    const firstMs = firstConflictMs.get(conflict);
-    if (firstMs === undefined) {
-      firstConflictMs.set(conflict, nowMs);
-      if (firstConflictMs.size > ENTRIES_MAX) firstConflictMs.delete(firstConflictMs.keys().next().value as string);
-      return;
-    }
-    if (this.closed || holds.has(id) || holds.size >= ENTRIES_MAX) return;
-    const holdMs = Math.min(2 * (nowMs - firstMs), options.waitForLockTimeoutMs);
+    const earlier = conflicts.get(id);
+    const isInARow = earlier !== undefined && nowMs - earlier.lastMs <= IN_A_ROW_WAITS * options.waitForLockTimeoutMs;
+    conflicts.set(id, { firstMs: isInARow ? earlier.firstMs : nowMs, lastMs: nowMs });
+    if (!isInARow || this.closed || holds.has(id) || holds.size >= ENTRIES_MAX) return;
+    const holdMs = Math.min(2 * (nowMs - earlier.firstMs), options.waitForLockTimeoutMs);
     const hold: Hold = { startTs, delayed: [], cancelTimer: this.deps.timers.after(holdMs, () => this.end(id, hold)) };
     holds.set(id, hold);
   }
 
   /**
-   * Returns whether a command that has the latches of `keys` may run. If not, it must release them, and `retry` is
-   * called when the hold ends.
+   * Returns whether a command that has the latches of `keys` may run. If not, it must release them, and `retry`, if
+   * given, is called when the hold ends.
    */
-  admits({ ctx, request }: Command, keys: readonly Uint8Array[], retry: () => void): boolean {
+  admits({ ctx, request }: Command, keys: readonly Uint8Array[], retry: (() => void) | undefined): boolean {
     if (request.kind !== "prewrite" && request.kind !== "acquirePessimisticLock") return true;
     const isPrewrite = request.kind === "prewrite";
     // A pessimistic prewrite already has its locks, and the key is free only after its commit.
@@ -79,10 +79,10 @@ export class KeyHolds {
       const id = toHex(key);
       const hold = this.holds.get(id);
       if (hold === undefined) continue;
-      if (isPrewrite && request.startTs === hold.startTs) this.end(id, hold);
+      if (isPrewrite && !ctx.isOwnClient) this.end(id, hold);
       // Older transactions pass, so that a series of holds cannot starve ours in turn.
       if (yields && request.startTs > hold.startTs) {
-        hold.delayed.push(retry);
+        if (retry !== undefined) hold.delayed.push(retry);
         return false;
       }
     }

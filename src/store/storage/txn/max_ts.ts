@@ -37,7 +37,7 @@ interface Leadership {
   readonly version: number;
   synced: boolean;
   asked: boolean;
-  /** The timestamp that has synced it. */
+  /** The end of the millisecond that has synced it. The logical parts of earlier commits may be ahead of PD's. */
   sinceTs?: bigint | undefined;
 }
 
@@ -200,7 +200,7 @@ export class MaxTs {
       if (ts !== undefined) this.deps.concurrencyManager.updateMaxTs(ts);
       for (const leadership of batch) {
         leadership.synced = ts !== undefined;
-        leadership.sinceTs = ts;
+        leadership.sinceTs = ts && composeTs(tsPhysical(ts) + 1n, 0n);
         leadership.asked = false;
       }
       if (ts === undefined) this.retry();

@@ -67,7 +67,7 @@ import { type Running, TxnAdmission } from "./admission.js";
 import { attemptKernels, type Round } from "./attempt_kernels.js";
 import { attemptRules } from "./attempt_rules.js";
 import { type LeaderSnapshot, openOnLeader } from "./deps.js";
-import { deadlineFailure, fromFailure, type TxnFailure, txnFailure } from "./errors.js";
+import { deadlineFailure, fromFailure, heldKeyFailure, type TxnFailure, txnFailure } from "./errors.js";
 import { LatchQueue } from "./latches.js";
 import { Prefetch } from "./prefetch.js";
 import { attemptCounted, TxnSnapshot } from "./snapshot.js";
@@ -244,11 +244,15 @@ export class TxnScheduler {
     );
   }
 
-  /** Sets a command aside, without its latches, while one of its keys is held for another transaction. */
+  /**
+   * Sets a lock request aside, without its latches, while one of its keys is held for another client. A prewrite must
+   * wait in its client instead: here its lifetimes would run down, and a caller that gives up could not know its outcome.
+   */
   private passesHolds<K extends TxnCommandKind>({ release, state, task }: Member<K>): boolean {
-    const isAdmitted = this.deps.holds.admits(task, task.keys, () => this.takeLatches(task, state));
-    if (isAdmitted) return true;
-    this.passWakeUp(task);
+    const retry = task.request.kind === "prewrite" ? undefined : () => this.takeLatches(task, state);
+    if (this.deps.holds.admits(task, task.keys, retry)) return true;
+    if (retry === undefined) this.end(task, heldKeyFailure());
+    else this.passWakeUp(task);
     release();
     return false;
   }
@@ -296,9 +300,9 @@ export class TxnScheduler {
         leaders.every(({ peer }) => maxTs.leadsSince(peer) < ts) ? kv.written.below(ts) : undefined;
       const contextOf = ({ task }: Member<K>): ProcessContext => {
         const { statistics } = task.details;
-        // `leadsSince` is the timestamp of that sync, which PD issued after the election. An earlier leader has written
-        // only PD's older timestamps, or one more than a reader's, so none above it. This assumes, as the manual's
-        // guarantees do, that no client of these keys uses a timestamp that PD has yet to issue. If one does, a
+        // `leadsSince` is the end of the millisecond of that sync, which followed the election. An earlier leader has
+        // committed only in milliseconds that PD had reached, so never above it. This assumes, as the manual's
+        // guarantees do, that no writer of these keys uses a timestamp that PD has yet to issue. If one does, a
         // conflict with an earlier leader's record can be missed. Only our own client gets the shortcut, so a cluster
         // that has only other clients does not depend on this.
         const writtenBelow = maxTsSynced && task.ctx.isOwnClient ? below : undefined;

@@ -439,17 +439,36 @@ test("a key is held for a slow client without fair locking until its prewrite", 
     const own = asOwn(setup);
     const fair = lock(own, "k", 40n, FORCE);
     const optimistic = own.storage.txn.run<"prewrite">(own.ctx, prewriteOf(41n, [put("k", "v")]), newDetails());
+    assert.is(mustRefuse(await optimistic).kind, "staleCommand", "a prewrite never waits in the store");
     setup.timers.advance(500);
     await settle();
     mustOk(await lock(setup, "k", 20n, { forUpdateTs: 35n, waitTimeoutMs: -1 }));
     await write(setup, "k", 20n, 50n);
     assert.is(mustOk(await fair).results[0]?.type, "lockedWithConflict");
-    assert.is(mustOk(await optimistic).locks[0]?.lock.startTs, 20n);
   });
 });
 
+test("conflicts of different transactions hold a key if they come in a row, and a later transaction ends the hold", async () => {
+  for (const pauseMs of [100, 5000])
+    await withTxnRegions(async (setup) => {
+      const own = asOwn(setup);
+      const prewrite = (key: string) =>
+        own.storage.txn.run<"prewrite">(own.ctx, prewriteOf(60n, [put(key, "v")]), newDetails());
+      mustOk(await lock(own, "k", 30n, FORCE));
+      await write(own, "k", 30n, 31n);
+      mustFail(await lock(setup, "k", 20n));
+      setup.timers.advance(pauseMs);
+      mustFail(await lock(setup, "k", 25n));
+      assert.is((await prewrite("k")).ok, pauseMs === 5000);
+      if (pauseMs === 5000) return;
+      mustOk(await lock(setup, "k", 40n));
+      await write(setup, "k", 40n, 41n);
+      mustOk(await prewrite("k"));
+    });
+});
+
 test("a hold expires if its client is gone, and delays neither older transactions nor other clients", async () => {
-  for (const tripMs of [5, 5000])
+  for (const tripMs of [5, 2000])
     await withTxnRegions(async (setup) => {
       await loseTwice(setup, tripMs);
       const absent = { keys: [{ key: enc("k"), shouldNotExist: true }], forUpdateTs: 50n, ...FORCE };

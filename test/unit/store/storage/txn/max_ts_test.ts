@@ -185,6 +185,8 @@ test("a region that has taken over another asks PD before it trusts max_ts again
   assert.is(maxTsOf.isSynced(leader(5)), false, "the merge has raised the version");
   await settle();
   assert.equal([maxTsOf.isSynced(leader(5)), concurrencyManager.maxTs], [true, 200n]);
+  // One of them may have invented the logical part of its timestamp, and a commit may lie above that.
+  assert.is(maxTsOf.leadsSince(leader(5).peer), composeTs(1n, 0n));
 });
 
 test("a timestamp beyond the limit is not called invalid while PD does not answer", async () => {
