@@ -4,10 +4,12 @@
  * @variants PLACE=directory,memory,librocksdb,cluster
  */
 import { readFileSync } from "node:fs";
+import { mock } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { JobState, KeyPart, Queue } from "../../../src/open/index.js";
+import { PessimisticLocks } from "../../../src/client/txn/pessimistic.js";
+import type { JobState, KeyPart, Queue, Transaction } from "../../../src/open/index.js";
 import { eventually } from "../../support/eventually.js";
 import { gate, HOUR_MS, inEachPlace, NONE, nowMsOf, reaches, refusalOf, upTo } from "./support.js";
 
@@ -349,6 +351,44 @@ each("a worker skips the jobs that an open transaction cancels, and runs them af
   await reaches(queue);
   await worker.close();
   assert.is(ran.length, 21);
+});
+
+each(
+  "a worker skips a job that an open transaction rewrites, and leaves only a short-lived lock on its key",
+  async (db) => {
+    const queue = db.json.queue<string>("rewritten");
+    await queue.add("keyed", { key: "k" });
+    const txn = await db.begin({ pessimistic: true });
+    for await (const { key, value } of txn.scan({ prefix: ["rewritten", "waiting"] })) await txn.put(key, value);
+    await queue.add("other");
+    const locks = mock.method(PessimisticLocks.prototype, "lock");
+    const ran: string[] = [];
+    const worker = queue.work(({ value }) => ran.push(value), { concurrency: 2 });
+    await eventually("the other job", async () => ran.length > 0);
+    await txn.rollback();
+    await reaches(queue);
+    await worker.close();
+    locks.mock.restore();
+    assert.equal(ran, ["other", "keyed"]);
+    assert.is(locks.mock.callCount(), 0, "the locks of a pessimistic transaction outlive a handler that exits by 20 s");
+  },
+);
+
+each("other jobs run while transactions replace the jobs of many keys without a break", async (db) => {
+  const queue = db.json.queue<"keyed" | "other">("many busy");
+  const ran = { keyed: 0, other: 0 };
+  const edit = async (i: number): Promise<void> => {
+    const replace = (txn: Transaction) =>
+      queue.add("keyed", { key: `${i % 16}`, replace: true, txn }).then(() => sleep(100));
+    while (ran.other < 5) await db.transaction(replace, { pessimistic: true });
+  };
+  const edits = Promise.all(upTo(32).map(edit));
+  await eventually("each key has a job", async () => (await queue.counts()).waiting === 16);
+  const worker = queue.work(({ value }) => ran[value]++, { concurrency: 64 });
+  for (const count of upTo(5))
+    await queue.add("other").then(() => eventually("it runs", async () => ran.other > count));
+  await edits;
+  await worker.close();
 });
 
 each("a finish() whose transaction stays open delays no other job", async (db) => {

@@ -4,7 +4,9 @@
  */
 import { RecentMap } from "../../../base/index.js";
 import { mapKey } from "../../arguments.js";
-import type { Transaction } from "../../txn/transaction.js";
+import type { PessimisticLocks } from "../../txn/pessimistic.js";
+import { lockThenBegin } from "../../txn/retry/locked_start.js";
+import type { OperationOptions } from "../../types.js";
 import type { Jobs } from "../jobs.js";
 import type { StoredJob } from "../layout.js";
 import type { JobSelector } from "./job_selector.js";
@@ -12,6 +14,12 @@ import { SIDE_TASKS_MAX, SideTasks } from "./side_tasks.js";
 
 /** The longest time for which a pointer stays locked for a round, while the program's transactions wait. */
 const TURN_MAX_MS = 1000;
+
+interface WaitingJob {
+  /** The key under which the job waits. */
+  readonly waiting: Uint8Array;
+  readonly job: StoredJob;
+}
 
 export class ContendedJobs {
   readonly #jobs: Jobs;
@@ -39,31 +47,52 @@ export class ContendedJobs {
   }
 
   /** Returns whether a round must skip a job, and if so hides that job from later scans. */
-  skips(waiting: Uint8Array, job: StoredJob): boolean {
+  skips(candidate: WaitingJob): boolean {
     if (this.#tasks.size === 0) return false;
-    const gate = this.#jobs.pointerKeyOf(job) ?? waiting;
+    const gate = this.#gateOf(candidate);
     if (!this.#tasks.has(gate) || this.#turns.has(mapKey(gate))) return false;
-    this.#selector.hide(waiting, gate);
+    this.#selector.hide(candidate.waiting, gate);
     return true;
   }
 
   /**
-   * Returns whether rounds skip the job from now on. That takes a second loss on its gate, or to the same lock holder
-   * (0n: none), since a single loss is the usual race among workers.
+   * Returns whether rounds skip the job `lost` from now on. That takes a second loss on its gate, or to the same lock
+   * holder (0n: none), since a single loss is the usual race among workers.
+   *
+   * A conflict names one key, but each job with a key that the round has `taken` may be contended. They are set aside
+   * together. One by one, the first would be back before the last is found, and no round would ever commit.
    */
-  onLostClaim(waiting: Uint8Array, job: StoredJob, holderTs: bigint): boolean {
-    const gate = this.#jobs.pointerKeyOf(job) ?? waiting;
-    const isRepeated = this.#hasLost.get(mapKey(gate)) || (holderTs !== 0n && holderTs === this.#lastHolderTs);
-    this.#hasLost.set(mapKey(gate), !isRepeated);
+  onLostClaim(lost: WaitingJob, taken: readonly WaitingJob[], holderTs: bigint): boolean {
+    const isRepeated =
+      this.#hasLost.get(mapKey(this.#gateOf(lost))) || (holderTs !== 0n && holderTs === this.#lastHolderTs);
     this.#lastHolderTs = holderTs;
-    if (!isRepeated) return false;
-    const queue = async (txn: Transaction): Promise<void> => {
-      await txn.lockKeys([gate], { lockWaitMs: Infinity });
-      if (gate !== waiting) await this.#holdForRound(gate);
-      await txn.rollback();
-    };
-    this.#tasks.start(gate, (options) => this.#jobs.transact(queue, { pessimistic: true, ...options }));
-    return this.skips(waiting, job);
+    const suspects = lost.job.key === undefined ? [lost] : taken.filter(({ job }) => job.key !== undefined);
+    for (const suspect of suspects) this.#hasLost.set(mapKey(this.#gateOf(suspect)), !isRepeated);
+    return isRepeated && suspects.map((suspect) => this.#setAside(suspect)).includes(true);
+  }
+
+  #gateOf({ job, waiting }: WaitingJob): Uint8Array {
+    return this.#jobs.pointerKeyOf(job) ?? waiting;
+  }
+
+  #setAside(suspect: WaitingJob): boolean {
+    const [gate, { waiting }] = [this.#gateOf(suspect), suspect];
+    this.#tasks.start(gate, async (options) => {
+      // A program that rewrites the job holds this key, and not the pointer.
+      await (await this.#lock(waiting, options)).release();
+      if (gate === waiting) return;
+      const locks = await this.#lock(gate, options);
+      await this.#holdForRound(gate).finally(() => locks.release());
+    });
+    return this.skips(suspect);
+  }
+
+  /** It is the short-lived lock of a retry: a handler may block the event loop, or exit, before it is released. */
+  async #lock(key: Uint8Array, options: OperationOptions): Promise<PessimisticLocks> {
+    const { context, resolver } = this.#jobs;
+    const exclusive = [context.parts.mode.toWire(key)];
+    const wanted = { exclusive, shared: [], reads: [], isPessimistic: false, waitMs: Infinity };
+    return (await lockThenBegin(wanted, context, resolver, context.newOp(options))).locks;
   }
 
   /** A claim does not write the pointer, so this lock keeps only replacements and cancels away from the job. */

@@ -191,7 +191,7 @@ export class Rounds {
     const lost = taken.find(({ waiting }) => equalBytes(waiting, error.key));
     if (lost !== undefined) {
       const isLocked = error instanceof WriteConflictError && error.conflictCommitTs === 0n;
-      return this.#contended.onLostClaim(lost.waiting, lost.job, isLocked ? error.conflictTs : 0n);
+      return this.#contended.onLostClaim(lost, taken, isLocked ? error.conflictTs : 0n);
     }
     const isCause = (key: Uint8Array, job: StoredJob): boolean =>
       [key, jobs.pointerKeyOf(job)].some((written) => written && equalBytes(written, error.key));
@@ -292,7 +292,7 @@ export class Rounds {
     let bytes = 0;
     for (const [i, stored] of values.entries()) {
       const found = stored && this.#jobs.decode(txn, stored);
-      if (stored && found && !this.#contended.skips(keys[i] as Uint8Array, found)) {
+      if (stored && found && !this.#contended.skips({ waiting: keys[i] as Uint8Array, job: found })) {
         const job = { ...found, attempts: found.attempts + 1 };
         // A possible poison job fills a round by itself.
         bytes += this.#isSuspect(job) ? Infinity : stored.length;
