@@ -29,7 +29,7 @@ import { rollbackPessimistic } from "./lock/pessimistic_rollback.js";
 import type { LockResolver } from "./lock/resolver.js";
 import type { LockView } from "./lock/view.js";
 import type { QueuedCall } from "./order/latches.js";
-import { awaitersOf, type TracedRun } from "./order/own_calls.js";
+import { awaitersOf, patienceMs, type TracedRun } from "./order/own_calls.js";
 
 /** The keys to lock, and how. */
 export interface LockRequest {
@@ -78,11 +78,6 @@ interface Step {
 
 /** An answer that took longer comes from the store's queue of waiters, ms. */
 const SERVER_WAITED_MS = 100;
-/**
- * No detector sees a cycle on a store that ignores `awaited_by`, or one through a function that is not traced. So a
- * retry gives way to a call that has waited this long, or for half of its time. It makes that guess at most once.
- */
-const UNSEEN_CYCLE_MS = 20_000;
 /** wait_timeout of a request that does not wait. */
 const NO_WAIT = -1;
 
@@ -329,8 +324,7 @@ export class PessimisticLocks {
     for (const run of awaitersOf(this.startTs, call.request.write)) {
       const untilAwaitedMs = Math.ceil(run.awaitedAfterMs - waitedMs);
       if (untilAwaitedMs > 0) call.storeWaitMs = Math.min(call.storeWaitMs, untilAwaitedMs);
-      else if (!run.hasGivenWay && waitedMs > Math.min(op.leftMs(), this.#leftMs(call), UNSEEN_CYCLE_MS))
-        void run.txn.giveWay();
+      else if (waitedMs > patienceMs(run, waitedMs + Math.min(op.leftMs(), this.#leftMs(call)))) void run.txn.giveWay();
       else call.awaiters.push(run);
     }
   }

@@ -7,6 +7,8 @@
  *     it follows a write of its client that wants such a key   onQueued
  *     it waits in a store, for a holder that waits in turn     awaitersOf, and the stores' deadlock detector
  *
+ * Some cycles cannot be seen, so a retry also gives way to a call that has waited for very long (`patienceMs`).
+ *
  * The state belongs to the process, because the function may write through another client of the same cluster.
  */
 
@@ -17,6 +19,7 @@ import { mapKey } from "../../arguments.js";
 import { ClientError, replaceRemedy } from "../../errors.js";
 import type { KeyMode } from "../../key_mode.js";
 import type { ClientTime } from "../../ports.js";
+import type { Backoffer } from "../../region/backoff.js";
 import { LockTimeoutError, WriteConflictError } from "../errors.js";
 import type { KeySpan, QueuedCall } from "./latches.js";
 
@@ -24,6 +27,8 @@ const REMEDY =
   "A call on db inside its own transaction is no part of that transaction: make it on txn, or after the commit.";
 /** Beyond so many, transactions are not followed, and their errors keep the general remedy. */
 const HOLDERS_MAX = 1024;
+/** Half of the default lockWaitMs, so that a pessimistic transaction in the cycle is still waiting. */
+const PATIENCE_MS = 5000;
 const ENDS_OF_WAITS: readonly ErrorCode[] = [
   "KV:Storage:KeyIsLocked",
   "RUTILE:Client:LockTimeout",
@@ -42,8 +47,8 @@ export interface TracedRun {
   readonly keys: ReadonlyMap<string, Uint8Array>;
   /** Nothing shows whether a function awaits a call. It is taken to, if both are still running after this time. */
   readonly awaitedAfterMs: number;
-  /** Whether an earlier run of the transaction has given its locks up. */
-  readonly hasGivenWay: boolean;
+  /** How many earlier runs of the transaction have given their locks up. */
+  readonly timesGivenWay: number;
   /** Is told that the function has written one of these keys through a client. */
   onWrittenItself(): void;
 }
@@ -127,6 +132,26 @@ export function onOwnWrite(span: KeySpan, lockTs?: bigint): Promise<unknown> | u
 export function onQueued(write: QueuedCall, time: ClientTime): void {
   if (tracesRunning > 0)
     for (const trace of callers()) time.after(trace.run.awaitedAfterMs, () => follow(trace, write), true);
+}
+
+/**
+ * Returns how long a call with `limitMs` in all may wait before `run` assumes a cycle. No detector sees one on a store
+ * that ignores `awaited_by`, or through a function that is not traced. The call may merely be slow, so each later run
+ * waits twice as long, and half as far from the limit: in the end one outlasts the call.
+ */
+export function patienceMs({ timesGivenWay }: TracedRun, limitMs: number): number {
+  return Math.min(PATIENCE_MS * 2 ** timesGivenWay, limitMs * (1 - 0.5 ** (timesGivenWay + 1)));
+}
+
+/** Waits, within `op`, in a queue of the client that no detector sees. */
+export function joinUnseen(ready: Promise<unknown>, op: Backoffer, time: ClientTime): Promise<unknown> {
+  if (tracesRunning === 0) return op.join(ready);
+  const cancels = callers().map((trace) =>
+    time.after(patienceMs(trace.run, op.leftMs()), () => void (trace.isOver || trace.run.txn.giveWay()), true),
+  );
+  return op.join(ready).finally(() => {
+    for (const cancel of cancels) cancel();
+  });
 }
 
 /** Visits each write at most once for a trace, however many calls its function makes. */

@@ -25,7 +25,7 @@ import { leadingPart } from "../direct/routes.js";
 import { DeadlockError, WriteConflictError } from "../errors.js";
 import type { LockResolver } from "../lock/resolver.js";
 import type { OpenTransaction } from "../open_transaction.js";
-import { hasEnclosedWrite, onBegin, type TracedRun, traced } from "../order/own_calls.js";
+import { awaitersOf, hasEnclosedWrite, onBegin, type TracedRun, traced } from "../order/own_calls.js";
 import { SnapshotReader } from "../snapshot_reader.js";
 import { type LockedStart, lockThenBegin } from "./locked_start.js";
 import { Stalls } from "./stalls.js";
@@ -81,7 +81,7 @@ export class Retries {
   /** Undefined in the first run, which most transactions never leave. */
   #stalls: Stalls | undefined;
   #isTraced = false;
-  #hasGivenWay = false;
+  #timesGivenWay = 0;
   #firstRunMs = 0;
   /** Whether the latest run has come to the end of its function, and so has shown all its writes. */
   #isComplete = false;
@@ -121,7 +121,7 @@ export class Retries {
     const context = this.#context;
     const [op, beganMs] = [context.newOp(options), this.#nowMs()];
     if (this.runs === 1) this.#firstRunMs = beganMs - this.#beganMs;
-    this.#hasGivenWay ||= last.hasGivenWay;
+    if (last.hasGivenWay) this.#timesGivenWay++;
     this.#stalls ??= new Stalls(context.parts.time);
     try {
       this.#keys = await this.#choose(last, op);
@@ -140,7 +140,8 @@ export class Retries {
         isPessimistic,
         waitMs,
         ttlMinMs: Math.min(this.#stalls.ttlMs, context.options.lifetimeMaxMs),
-        queuesHere: !isPessimistic,
+        // The stores' detector must see the wait of a transaction that another retry awaits.
+        queuesHere: !isPessimistic && awaitersOf(0n, undefined).length === 0,
       };
       return await lockThenBegin(wanted, context, this.#resolver, op);
     } finally {
@@ -163,12 +164,12 @@ export class Retries {
   }
 
   #tracedRun(txn: OpenTransaction, keys: TracedRun["keys"]): TracedRun {
-    const [{ least, most }, hasGivenWay] = [AWAITED_AFTER_MS, this.#hasGivenWay];
-    const awaitedAfterMs = hasGivenWay ? Math.min(least + 2 * this.#firstRunMs, most) : least;
+    const [{ least, most }, timesGivenWay] = [AWAITED_AFTER_MS, this.#timesGivenWay];
+    const awaitedAfterMs = timesGivenWay > 0 ? Math.min(least + 2 * this.#firstRunMs, most) : least;
     const onWrittenItself = (): void => {
       this.hasWrittenItself = true;
     };
-    return { txn, keys, awaitedAfterMs, hasGivenWay, onWrittenItself };
+    return { txn, keys, awaitedAfterMs, timesGivenWay, onWrittenItself };
   }
 
   async #choose(last: OpenTransaction, op: Backoffer): Promise<KeyChoice> {

@@ -179,14 +179,52 @@ each("a transaction that closes a cycle through a retry's call waits, and the re
   assert.equal([runs, await db.get("b")], [3, 2]);
 });
 
-each("a cycle that no detector sees ends before the call's time does", async () => {
-  const holder = await other.begin({ pessimistic: true });
-  await holder.put("b", 1);
-  const hidden = outside(() => other.put("z", 1).then(() => holder.commit()));
-  const runs = await retryOn("z", async (run) => {
-    if (run === 2) await hidden.start().then(() => db.increment("b", 1, { timeoutMs: 6000 }));
+each("cycles that no detector sees end before the call's time does, also the second one", async () => {
+  const cycles = [1, 2].map(() => {
+    const begun = other.begin({ pessimistic: true });
+    return { begun, hidden: outside(() => other.put("z", 1).then(async () => (await begun).commit())) };
   });
-  assert.equal([runs, await db.get("b")], [3, 2]);
+  const runs = await retryOn("z", async (run) => {
+    const cycle = cycles[run - 2];
+    if (cycle === undefined) return;
+    await (await cycle.begun).put(`unseen ${run}`, 1);
+    await cycle.hidden.start().then(() => db.increment(`unseen ${run}`, 1, { timeoutMs: 60_000 }));
+  });
+  assert.equal([runs, await db.batchGet(["unseen 2", "unseen 3"])], [4, [2, 2]]);
+});
+
+each("a cycle through an earlier add of the same job key ends", async () => {
+  const add = (client: Client<JsonForm>, txn?: Txn) => client.queue("latched").add(1, { key: "k", replace: true, txn });
+  const holder = await other.begin({ pessimistic: true });
+  await add(other, holder);
+  const earlier = outside(() => Promise.all([add(db), holder.put("z", 1).then(() => holder.commit())]));
+  const runs = await retryOn("z", async (run) => {
+    if (run !== 2) return;
+    const count = lockCalls();
+    await earlier.start();
+    await eventually("the earlier add waits", () => count() > 0);
+    await add(db);
+  });
+  await earlier.done;
+  assert.is(runs, 3);
+});
+
+each("a transaction inside a retry does not wait behind its client's other retries", async () => {
+  const holder = await other.begin({ pessimistic: true });
+  await holder.put("queued", 0);
+  const increment = () => db.transaction((txn) => txn.increment("queued"));
+  const rivals = outside(() => Promise.all(Array.from({ length: 12 }, increment)));
+  const closing = outside(() => holder.put("z", 1).then(() => holder.commit()));
+  await retryOn("z", async (run) => {
+    if (run !== 2) return;
+    const count = lockCalls();
+    await rivals.start();
+    await eventually("the rivals have filled the key's places", () => count() >= 8);
+    await closing.start();
+    await increment();
+  });
+  await Promise.all([rivals.done, closing.done]);
+  assert.is(await db.get("queued"), 13);
 });
 
 each("a retry that does not await its call commits, although a batch comes between in every run", async () => {
@@ -207,6 +245,7 @@ each("a retry that does not await its call commits, although a batch comes betwe
 each("a retry keeps its locks while a call on another key is slow", async () => {
   const holder = await other.begin({ pessimistic: true });
   await holder.lockKeys(["slow"]);
+  const beganMs = performance.now();
   const runs = await retryOn("hot", async (run) => {
     if (run > 2) return;
     const count = lockCalls();
@@ -215,7 +254,7 @@ each("a retry keeps its locks while a call on another key is slow", async () => 
     await holder.rollback();
     await put;
   });
-  assert.is(runs, 2);
+  assert.ok(runs === 2 || performance.now() - beganMs > 5000, "only a call that waits for 5 s is taken for a cycle");
 });
 
 each("the locks of a third attempt outlast a function that blocks the event loop", async () => {
