@@ -29,7 +29,15 @@ const FINAL_CODES = new Set([
   ...["AccessDenied", "EntityTooSmall", "EntityTooLarge"],
   ...["InvalidPart", "InvalidPartOrder", "NoSuchUpload"],
 ]);
-const BROKEN_CONNECTION = new Set(["ECONNRESET", "EPIPE", "UND_ERR_SOCKET"]);
+/** HTTP's statuses for what a service lacks: a method, a version, or space. */
+const FINAL_STATUSES = new Set([501, 505, 507]);
+/** BR asks again after a failure with one of these texts, and ends a backup at any that it does not know. */
+const CONNECTION_PROBLEMS: Readonly<Record<string, Problem>> = {
+  ECONNREFUSED: { kind: "doubtful", text: "connection refused" },
+  ECONNRESET: { kind: "passing", text: "connection reset by peer" },
+  EPIPE: { kind: "passing", text: "the server closed the connection" },
+  UND_ERR_SOCKET: { kind: "passing", text: "the server closed the connection" },
+};
 /** While S3 joins parts it sends blanks, also before a declaration, where XML allows none. */
 const PREAMBLE = /^(?:\s*<\?xml[^>]*>)*/;
 
@@ -81,7 +89,7 @@ export function notOfS3(text: string): Result<never, Problem> {
 
 function kindOf(status: number, code: string): Problem["kind"] {
   if (PASSING_CODES.has(code) || status === 408 || status === 429) return "passing";
-  if (FINAL_CODES.has(code) || status === 501 || status === 505) return "final";
+  if (FINAL_CODES.has(code) || FINAL_STATUSES.has(status)) return "final";
   if (status >= 500 || status === 200) return "passing";
   // The code may be a passing one, but an answer to HEAD has no body, and any other may be cut off.
   return code === "" && (status === 400 || status === 409) ? "doubtful" : "final";
@@ -121,7 +129,5 @@ export function problemOf(answer: S3Answer): Problem {
 export function networkProblem(error: unknown): Problem {
   const cause = (error as Error).cause ?? error;
   const { code = "" } = cause as NodeJS.ErrnoException;
-  // BR asks again if a failure to put or get an object has these words.
-  const text = code === "ECONNREFUSED" ? "connection refused" : errorMessage(cause);
-  return { text, kind: BROKEN_CONNECTION.has(code) ? "passing" : "doubtful" };
+  return CONNECTION_PROBLEMS[code] ?? { kind: "doubtful", text: errorMessage(cause) };
 }

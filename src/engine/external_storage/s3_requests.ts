@@ -227,7 +227,9 @@ export class S3Requests {
       throw this.failure(request, problem);
     });
     const end = new AbortController();
-    const onSilence = (): void => end.abort(new Error("the answer has timed out"));
+    // BR asks again after the words "timeout after".
+    const onSilence = (): void =>
+      end.abort(new Error(`timeout after ${SILENCE_MS / 1000} s or more without an answer`));
     const firstMs = SILENCE_MS * (1 + Math.floor((body?.length ?? 0) / BYTES_PER_SILENCE));
     let endSilence = this.timers.after(firstMs, onSilence);
     const endListening = whenAborted(cancel, () => end.abort());

@@ -7,7 +7,14 @@ import { assert, err, errorMessage, ok } from "../../../base/index.js";
 import { checksumWith, type Kernels } from "../../../base/kernel/index.js";
 import { type ExternalStorage, openStorage } from "../../../engine/external_storage/index.js";
 import { WriteBatchBuilder } from "../../../engine/index.js";
-import { backUpRange, type Downloaded, type ReadEntries, readDownload, readEntries } from "../../br/index.js";
+import {
+  backUpRange,
+  backupFailureText,
+  type Downloaded,
+  type ReadEntries,
+  readDownload,
+  readEntries,
+} from "../../br/index.js";
 import { lowerOwnPriority } from "../../jobs/index.js";
 import type { ReadError } from "../../mvcc/index.js";
 import { openLentRegion } from "../region/kv_engine.js";
@@ -92,10 +99,11 @@ export function onFileMessage(message: ToThread, kernels: Kernels): void {
     aborter.abort();
     waiter?.reject(aborter.signal.reason);
   } else {
+    const textOf = message.job.kind === "backup" ? backupFailureText : errorMessage;
     run(message, kernels).then(
       (result) => send({ kind: "done", outcome: ok(result) }),
       // Assertions: the work of this thread ends, and its owner reports the message.
-      (error: unknown) => send({ kind: "done", outcome: err(errorMessage(error)) }),
+      (error: unknown) => send({ kind: "done", outcome: err(textOf(error)) }),
     );
   }
 }

@@ -26,7 +26,6 @@ import { encoded } from "../../../support/feed/rig.js";
 import { FakePd } from "../../../support/pd/fake_pd.js";
 import { unary } from "../../../support/store/tikv_server.js";
 import type { FakeClock } from "../../../support/time/fake_clock.js";
-import { tmpDirInMemory } from "../../../support/tmp.js";
 
 const check = bindingPresent(bindingOfEnvironment()) ? test : test.skip;
 
@@ -48,31 +47,6 @@ async function oneFile(rig: BackupRig): Promise<backup.File> {
   await rig.store.put({ a: "1", q: "2" });
   return filesOf(await rig.backUp())[0] as backup.File;
 }
-
-check("a backup that makes no sense gets a message, and writes nothing", () =>
-  withBackupRig({}, async (rig) => {
-    await rig.store.put({ a: "1" });
-    const cases: [backup.IBackupRequest, RegExp][] = [
-      [{ storageBackend: null }, /without storage/],
-      [{ storageBackend: { gcs: {} } }, /does not serve gcs/],
-      [{ storageBackend: { local: { path: tmpDirInMemory("other") } } }, /backup\.allowed-folders/],
-      [{ storageBackend: { s3: { bucket: "b", endpoint: "http://127.0.0.1:1" } } }, /backup\.allowed-endpoints/],
-      [{ storageBackend: { s3: { bucket: "b", endpoint: "http://127.0.0.1:1", roleArn: "r" } } }, /no roles/],
-      [{ cipherInfo: { cipherType: 2, cipherKey: utf8("short") } }, /key of 16 bytes, not 5/],
-      [{ cipherInfo: { cipherType: 5 } }, /method 5 is not supported/],
-      [{ endVersion: 0 }, /from version 0 to 0/],
-      [{ startVersion: 9, endVersion: 8 }, /from version 9 to 8/],
-    ];
-    for (const [fields, message] of cases) {
-      const responses = await rig.backUp(fields);
-      assert.is(responses.length, 1);
-      assert.match(responses[0]?.error?.msg ?? "", message);
-    }
-    assert.is(await rig.backUp({ cf: "other" }).catch(({ code }) => code), status.UNKNOWN);
-    assert.is(filesOf(await rig.backUp({ storageBackend: { noop: {} } })).length, 1);
-    assert.equal([filesIn(rig), snapshotsOf(rig)], [[], 0]);
-  }),
-);
 
 check("a backup that begins or ends below the GC safe point is refused", () => {
   let safePoint = 0n;

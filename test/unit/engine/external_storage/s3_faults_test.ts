@@ -6,10 +6,11 @@ import { rejects } from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { MIB, type Prng, type Timers } from "../../../../src/base/index.js";
+import { errorMessage, MIB, type Prng, type Timers } from "../../../../src/base/index.js";
 import { type S3Location, S3Storage } from "../../../../src/engine/external_storage/index.js";
 import { GRACE_MS, SILENCE_MS } from "../../../../src/engine/external_storage/s3_requests.js";
 import { partBytes } from "../../../../src/engine/external_storage/s3_upload.js";
+import { verdictOfBr8 } from "../../../support/backup/br_verdict.js";
 import {
   type Bucket,
   type Exchange,
@@ -176,6 +177,7 @@ test("throttling is borne for minutes, a wrong endpoint for seconds, and a refus
     [refusal(400, "Bad", "ACCESS SECRET TOKEN\n"), /Bad: … … …$/, 0, 0],
     [refusal(501, "NotImplemented", "a\nb"), /NotImplemented: a\\u000ab$/, 0, 0],
     [refusal(404, "NoSuchBucket"), /put object s3:\/\/bucket\/some\/prefix\/a at http.*NoSuchBucket/, 0, 0],
+    [refusal(507, "XMinioStorageFull"), /HTTP 507 XMinioStorageFull: no$/, 0, 0],
     [{ status: 307, headers: { location: "/other" } }, /HTTP 307; check the region/, 0, 0],
   ];
   for (const [reply, message, secondsMin, secondsMax] of cases) {
@@ -187,6 +189,20 @@ test("throttling is borne for minutes, a wrong endpoint for seconds, and a refus
     });
   }
 });
+
+test("a connection that breaks or falls silent fails with words at which BR 8.5 asks again", () =>
+  withRig(async ({ bucket, storage, timers }) => {
+    const faults: Bucket["serve"][] = [
+      ({ response }) => void response.socket?.resetAndDestroy(),
+      ({ response }) => void response.socket?.end(),
+      () => timers.pass(SILENCE_MS),
+    ];
+    for (const fault of faults) {
+      bucket.serve = fault;
+      const message = await put(storage, SMALL).then(() => "stored", errorMessage);
+      assert.is(verdictOfBr8(new Array(11).fill(message)), "asks again", message);
+    }
+  }));
 
 test("a key that cannot be sent is not shown", () =>
   withRig(async ({ location }) => {
