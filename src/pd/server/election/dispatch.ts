@@ -16,7 +16,7 @@ import { type MemberCondition, withProbes } from "../http/probes.js";
 import { pdMetrics } from "../metrics.js";
 import { listedCall } from "../open_calls.js";
 import type { Candidate } from "./candidate.js";
-import { type AnyCall, type Reply, refuse } from "./forward.js";
+import { type AnyCall, LEADER_CHANGED, type Reply, refuse } from "./forward.js";
 
 const REFUSED: readonly ServiceName[] = [
   "pdpb.PD",
@@ -39,6 +39,7 @@ const PASSED_ON: readonly ServiceName[] = [
 ];
 /** Clients match the text. */
 const NOT_LEADER = { code: status.UNAVAILABLE, details: "not leader" };
+const ETCD_PATH = /^\/(etcdserverpb|v3lockpb|v3electionpb)\./;
 
 /** What a member must know to answer, refuse or pass on. */
 export type Dispatcher = Discovery & MemberCondition & Pick<Candidate, "forwarder" | "leadership" | "term">;
@@ -54,12 +55,15 @@ function leaseGuard(candidate: Dispatcher): ServerInterceptor {
     const { leadership } = candidate;
     if (/^\/(grpc\.health\.|diagnosticspb\.|rutilepb\.Hosts\/)|\/(GetMembers|GetClusterInfo)$/.test(path))
       return call as never;
-    const end = (): void => call.sendStatus(NOT_LEADER);
+    const end = (): void => call.sendStatus(ETCD_PATH.test(path) ? LEADER_CHANGED : NOT_LEADER);
+    const isOver = (): boolean => leadership !== candidate.leadership || leadership?.lease.isValid === false;
     const guarded = listedCall(call, leadership?.calls, end);
     guarded.sendMessage = (message, callback) => {
-      if (leadership !== candidate.leadership || leadership?.lease.isValid === false) end();
+      if (isOver()) end();
       else call.sendMessage(message, callback);
     };
+    // A write that loses the lease fails its handler, which may answer before the leadership ends its calls.
+    guarded.sendStatus = (sent) => (sent.code === status.INTERNAL && isOver() ? end() : call.sendStatus(sent));
     return guarded as never;
   };
 }

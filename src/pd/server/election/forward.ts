@@ -26,8 +26,8 @@ export type AnyCall = ServerUnaryCall<object, object> | ServerDuplexStream<objec
 export type Reply = sendUnaryData<object> | undefined;
 
 const FORWARDED = "pd-redirector";
-/** etcd's clients try again after this. */
-const NO_LEADER = { code: status.UNAVAILABLE, details: "etcdserver: leader changed" };
+/** etcd's clients try again after this. TiCDC knows its exact text, and restarts at errors that are not etcd's. */
+export const LEADER_CHANGED = { code: status.UNAVAILABLE, details: "etcdserver: leader changed" };
 const NO_LEADER_HTTP = "[PD:apiutil:ErrRedirect]no leader";
 const HEALTH = methodInfo("grpc.health.v1.Health", "Check");
 /** How often the leader is asked for a sign of life while requests wait for it. */
@@ -46,6 +46,13 @@ export function addressOfMember({ clientUrls: [url = ""] }: Member): string {
 export function refuse(call: AnyCall, reply: Reply, end: Partial<StatusObject>): void {
   if (reply === undefined) call.emit("error", end);
   else reply(end);
+}
+
+/** Whether a call has ended because its connection broke or its peer leads no longer, and not with an answer. */
+function isLeaderLost(code: status, details: string): boolean {
+  if (code === status.UNAVAILABLE || code === status.CANCELLED) return true;
+  // grpc-js has only this text for a stream that ends without a status.
+  return code === status.INTERNAL && details.startsWith("Received RST_STREAM");
 }
 
 export class Forwarder {
@@ -72,7 +79,7 @@ export class Forwarder {
   /** On the wire, every kind of call is a stream both ways. */
   grpc(method: MethodInfo<object, object, object, object>, call: AnyCall, reply: Reply): void {
     if (this.leader === undefined || call.metadata.get(FORWARDED).length > 0) {
-      refuse(call, reply, NO_LEADER);
+      refuse(call, reply, LEADER_CHANGED);
       return;
     }
     const metadata = new Metadata();
@@ -91,7 +98,7 @@ export class Forwarder {
     onward.on("error", () => {});
     onward.on("status", ({ code, details }: StatusObject) => {
       this.running.delete(cancel);
-      if (code !== status.OK) refuse(call, reply, code === status.CANCELLED ? NO_LEADER : { code, details });
+      if (code !== status.OK) refuse(call, reply, isLeaderLost(code, details) ? LEADER_CHANGED : { code, details });
       else if (call instanceof Writable) finished(onward as Readable, { writable: false }, () => call.end());
     });
     if (call instanceof Readable) call.pipe(onward as Writable);
