@@ -13,6 +13,12 @@ import { constraintsBeside, isReplicated, leaderRank, type ReplicaConstraints } 
 
 /** Groups remembered; the one unused for longest goes first. */
 const GROUPS_MAX = 128;
+/**
+ * BR and Lightning ask again, for up to an hour, if a refusal has these words, "has no leader" or "is not fully
+ * replicated". So only an obstacle that passes may have them.
+ * Source: tidb br/pkg/restore/split/client.go PdErrorCanRetry.
+ */
+const NOT_QUEUED = "cannot add an operator to the execute queue";
 
 /** What became of one region. `scheduled`: false when it is well placed already. */
 export type ScatterOutcome =
@@ -51,7 +57,7 @@ export class RegionScatterer {
     if (!unchanged && !built.ok) return { ok: false, reason: built.error };
     if (!unchanged && built.ok) {
       const refused = this.operators.add(built.value);
-      if (refused !== undefined) return { ok: false, reason: refused };
+      if (refused !== undefined) return { ok: false, reason: `${NOT_QUEUED}: ${refused}` };
     }
     for (const storeId of chosen) grow(group.peers, storeId);
     if (leader !== undefined) grow(group.leaders, leader);
@@ -61,12 +67,11 @@ export class RegionScatterer {
   private unfit(region: RegionInfo): string | undefined {
     const { id } = region.meta;
     if (region.leader === undefined) return `region ${id} has no leader`;
-    if (learners(region.meta).length > 0 || !isReplicated(this.operators.context, region)) {
-      return `region ${id} is not fully replicated`;
-    }
+    if (!isReplicated(this.operators.context, region)) return `region ${id} is not fully replicated`;
+    if (learners(region.meta).length > 0) return `region ${id} has learners, and only regions of voters are scattered`;
     if (!isHealthy(region)) return `region ${id} is not healthy`;
     const running = this.operators.get(id);
-    return running === undefined ? undefined : `region ${id} has an operator: ${running.desc}`;
+    return running === undefined ? undefined : `${NOT_QUEUED}: region ${id} has an operator: ${running.desc}`;
   }
 
   private group(name: string): Group {

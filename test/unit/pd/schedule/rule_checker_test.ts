@@ -75,6 +75,19 @@ test("under rules, a dead replica goes for a spare one, and a leftover learner f
   assert.match(checked(full, { peers: "1 2 4 5l", down: [2] }), /^remove-orphan-peer .*\[5\]/);
 });
 
+test("BR repeats a scatter that an operator or a missing learner prevents, but not one of a placed learner", () => {
+  const asksAgain = /is not fully replicated|has no leader|cannot add an operator to the execute queue/;
+  const why = (fixture: ScheduleFixture, peers: string): string => {
+    const outcome = fixture.coordinator.scatterer.scatter(fixture.region(1, { peers }), "");
+    return outcome.ok ? "ok" : outcome.reason;
+  };
+  assert.match(why(cluster(LEARNER), "1 2 4"), asksAgain);
+  assert.match(why(cluster(LEARNER), "1 2 4 3l"), /^region 1 has learners, and only regions of voters are scattered$/);
+  const busy = cluster(SPREAD);
+  assert.match(checked(busy, { peers: "1 2 4" }), /^move-to-better-location/);
+  assert.match(why(busy, "1 2 4"), asksAgain);
+});
+
 test("the switches of the configuration hold under rules", () => {
   for (const [name, rules, spec] of [
     ["enableMakeUpReplica", ANY3, { peers: "1 2" }],
