@@ -1,4 +1,5 @@
 export type { Built } from "./builder.js";
+export { isUndersized } from "./checkers/merge.js";
 export { shrinkProblem } from "./checkers/shrink.js";
 export type { ScheduleCluster } from "./cluster.js";
 export { SCHEDULE_DEFAULTS, type ScheduleConfig } from "./config.js";

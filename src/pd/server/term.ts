@@ -148,7 +148,12 @@ function grpcServices(parts: TermParts): ClientPortServices["grpc"] {
   ];
 }
 
-function httpListener(parts: TermParts, inspector: Inspector, survey: PdView["survey"]): RequestListener {
+function httpListener(
+  parts: TermParts,
+  inspector: Inspector,
+  survey: PdView["survey"],
+  stores: StoreSurvey,
+): RequestListener {
   const { deps } = parts;
   const { clock, metricsText } = deps;
   const verdict: PdView["verdict"] = () => inspector.verdict();
@@ -161,6 +166,7 @@ function httpListener(parts: TermParts, inspector: Inspector, survey: PdView["su
     monotonicMs: () => deps.clock.monotonicMs(),
     config: () => configJson(parts, quotedSection),
     verdict,
+    stores,
     metricsText: metricsText && (() => inspector.refresh().then(metricsText)),
     runGc: deps.runGc,
     setLogLevel: deps.setLogLevel,
@@ -247,7 +253,7 @@ export async function startTerm(
       tsoInterceptor({ clusterId, metrics, tso, pendingMax: limits.streamPendingMax }),
       linkInterceptor(tso, clusterId, limits.streamPendingMax),
     ],
-    http: httpListener(parts, inspector, survey),
+    http: httpListener(parts, inspector, survey, stores),
   };
   cluster.marks.cover(markedState(parts));
   await messenger.askAll();

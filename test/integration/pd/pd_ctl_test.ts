@@ -1,13 +1,16 @@
 /** What pd-ctl asks for, by its paths and bodies: regions by rank, stores by label and state, weights. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { startTestPd, type TestPd } from "../../support/pd/embedded.js";
+import { encodeBytes, keyspacePrefix } from "../../../src/format/codec/index.js";
+import { eventually } from "../../support/eventually.js";
+import { startTestPd, type TestPd, testStore } from "../../support/pd/embedded.js";
 import { type AnyJson, ask, mustAsk } from "../../support/pd/http.js";
 import { PdLeader, startStores } from "../../support/pd/leader.js";
+import { withLiveNode } from "../../support/store/live_node.js";
 import { tmpDirInMemory } from "../../support/tmp.js";
 
 /** Four stores; region 2 up to "k" on 1, 2 and 3, region 5 from there on, with a learner on 4. */
-async function withRegions(body: (pd: TestPd) => Promise<void>): Promise<void> {
+async function withRegions(body: (pd: TestPd, leader: PdLeader) => Promise<void>): Promise<void> {
   const pd = await startTestPd();
   const leader = new PdLeader(pd);
   try {
@@ -21,7 +24,7 @@ async function withRegions(body: (pd: TestPd) => Promise<void>): Promise<void> {
     const learner = { id: 204, storeId: 4, role: 1 };
     const right = { confVer: 9, version: 2, startKey: k, pending: [learner] };
     await leader.report({ id: 5, ...right, peers: [...more, learner], leader: 2 });
-    await body(pd);
+    await body(pd, leader);
   } finally {
     leader.end();
     await pd.stop();
@@ -54,6 +57,62 @@ test("region: top, store, histograms, holes, labels", () =>
     assert.equal(await get("region/id/5/labels"), [{ key: "x", value: "y" }]);
     assert.is(await get("region/id/5/label/x"), "y");
     assert.equal(await get("region/id/2/labels"), []);
+  }));
+
+test("region: undersized ones, those of a keyspace, and one that is missing", () =>
+  withRegions(async (pd, leader) => {
+    const get = (path: string) => mustAsk(pd, "GET", `v1/${path}`);
+    assert.equal(ids(await get("regions/check/undersized-region")), [2, 5]);
+    await mustAsk(pd, "POST", "v1/config", { "max-merge-region-size": 9 });
+    assert.equal(ids(await get("regions/check/undersized-region")), []);
+
+    assert.equal(ids(await get("regions/keyspace/id/0")), [5], "it holds both kinds of keys, and is shown once");
+    await mustAsk(pd, "POST", "v2/keyspaces/id", { name: "a", id: 1 });
+    const border = (mode: "raw" | "txn", id: number) => encodeBytes(keyspacePrefix(mode, id));
+    const borders = [border("raw", 1), border("raw", 2), border("txn", 1), border("txn", 2)];
+    for (const [at, startKey] of borders.entries()) {
+      const [id, endKey = new Uint8Array(0)] = [10 + at, borders[at + 1]];
+      await leader.report({
+        id,
+        confVer: 9,
+        version: 3,
+        startKey,
+        endKey,
+        peers: [{ id: 300 + at, storeId: 1 }],
+        leader: 1,
+      });
+    }
+    assert.equal(ids(await get("regions/keyspace/id/1")), [10, 12]);
+    assert.equal(ids(await get("regions/keyspace/id/1?limit=1")), [10]);
+    assert.equal(ids(await get("regions/keyspace/id/1?limit=0")), [10, 12]);
+
+    for (const path of ["id/77", "id/9007199254740993", "key/l"]) {
+      const { end_key, epoch, id, start_key } = await get(`region/${path}`);
+      assert.equal([id, start_key, end_key, epoch], [0, "", "", undefined], path);
+    }
+  }));
+
+test("region: oversized ones, by the limits that a store has at the time", () =>
+  withLiveNode({}, ({ set, status: statusAddress }) =>
+    withRegions(async (pd) => {
+      // Store 1 gets the status port of a real store. The leader of region 5 has none, so the same limits count there.
+      await pd.client.call("PutStore", { store: testStore(1, "127.0.0.1:20001", { statusAddress }) });
+      const oversizedFrom = async (size: string): Promise<number[]> => {
+        await set({ "coprocessor.region-split-size": size, "coprocessor.region-max-size": size });
+        return eventually("the store answers PD", async () => {
+          const { json, status } = await ask(pd, "GET", "v1/regions/check/oversized-region");
+          return status === 200 && ids(json);
+        });
+      };
+      assert.equal(await oversizedFrom("11MiB"), []);
+      assert.equal(await oversizedFrom("10MiB"), [2, 5]);
+    }),
+  ));
+
+test("config: the server's values and the replication mode", () =>
+  withRegions(async (pd) => {
+    assert.is((await mustAsk(pd, "GET", "v1/config/pd-server"))["max-gap-reset-ts"], "24h0m0s");
+    assert.equal(await mustAsk(pd, "GET", "v1/config/replication-mode"), { "replication-mode": "majority" });
   }));
 
 test("store: labels, by label, by state, weight and limits over a restart", async () => {
@@ -113,6 +172,14 @@ test("what is not there says so", () =>
     const cases: readonly [string, string, unknown, number, RegExp][] = [
       ["POST", "config", { "region-score-formula-version": "v1" }, 400, /stays v2/],
       ["POST", "config/label-property", { type: "reject-leader" }, 501, /placement rule/],
+      ["POST", "config", { "high-space-ratio": 0.7 }, 400, /would have no effect/],
+      ["POST", "config", { "pd-server.max-gap-reset-ts": "24h" }, 400, /cannot be set/],
+      ["POST", "config/replication-mode", { "replication-mode": "dr-auto-sync" }, 501, /majority/],
+      ["POST", "config/cluster-version", { "cluster-version": "9.0.0" }, 501, /cannot be set/],
+      ["GET", "regions/check/oversized-region", undefined, 503, /status ports/],
+      ["GET", "regions/keyspace/id/7", undefined, 400, /keyspace does not exist/],
+      ["GET", "regions/keyspace/id/x", undefined, 400, /invalid syntax/],
+      ["GET", "regions/keyspace/id/0?limit=x", undefined, 400, /invalid limit/],
       ["GET", "hotspot/regions/history", undefined, 501, /not kept/],
       ["GET", "regions/cpu", undefined, 501, /not queries or CPU/],
       ["GET", "regions/size?limit=x", undefined, 400, /whole number/],

@@ -60,6 +60,12 @@ function mostToMerge({ maxMergeRegionKeys, maxMergeRegionSizeMiB }: ScheduleConf
   return { size: maxMergeRegionSizeMiB, keys };
 }
 
+/** Returns whether a region is small enough to merge. */
+export function isUndersized(region: RegionInfo, config: ScheduleConfig): boolean {
+  const [{ size, keys }, most] = [sizeOf(region), mostToMerge(config)];
+  return size <= most.size && keys <= most.keys;
+}
+
 /** Returns what keeps a region from any merge for now: it has to rest, be well and be quiet. */
 function unfit(context: MergeContext, region: RegionInfo): Obstacle | undefined {
   const { cluster, hot, operators, splitTimes } = context;
@@ -138,9 +144,8 @@ function unfitTarget(context: MergeContext, source: RegionInfo, target: RegionIn
 /** Returns the operator that merges the region into a neighbour, if it is small and one fits. */
 export function checkMerge(context: MergeContext, region: RegionInfo): Operator | undefined {
   const { cluster, metrics } = context;
-  const [{ size, keys }, most] = [sizeOf(region), mostToMerge(cluster.config)];
-  const isOff = cluster.config.mergeScheduleLimit === 0 || most.size === 0;
-  if (isOff || size > most.size || keys > most.keys) return undefined;
+  const isOff = cluster.config.mergeScheduleLimit === 0 || cluster.config.maxMergeRegionSizeMiB === 0;
+  if (isOff || !isUndersized(region, cluster.config)) return undefined;
   const near = neighboursOf(cluster, region);
   if (near.length === 0) return undefined;
   metrics.checker(NAME, "check");

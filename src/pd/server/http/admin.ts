@@ -7,7 +7,7 @@ import { timeText } from "./answers.js";
 import { type Answer, fail, type HttpDeps, ok, type Routes } from "./route.js";
 
 /** Longest jump without force-use-larger. Source: pd max-gap-reset-ts. */
-const GAP_MAX_MS = 24 * 3600 * 1000;
+export const GAP_MAX_MS = 24 * 3600 * 1000;
 /** The window is saved in nanoseconds, and Go's end in 2262; timestamps must go on after the jump. */
 const PHYSICAL_MAX_MS = Date.UTC(2200, 0);
 /** Timestamps to ask for after a jump; PD refuses each after half a second without the new window. */

@@ -81,6 +81,13 @@ export function regionJson({ meta, leader, stats, ...region }: RegionInfo): Json
   };
 }
 
+/** What PD shows, with status 200, when it is asked for one region and has none. */
+export const NO_REGION_JSON: Json = {
+  ...{ id: 0, start_key: "", end_key: "", leader: { role_name: "" }, cpu_usage: 0 },
+  ...{ written_bytes: 0, read_bytes: 0, written_keys: 0, read_keys: 0 },
+  ...{ approximate_size: 0, approximate_keys: 0, approximate_kv_size: 0 },
+};
+
 /** `nowMs` is monotonic. */
 export function storeJson(
   store: StoreInfo,

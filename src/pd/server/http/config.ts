@@ -2,8 +2,16 @@
 
 import { type LogLevel, PD_FIELDS } from "../../../base/config/index.js";
 import { err, type Result } from "../../../base/index.js";
-import { type ConfigChanges, type ConfigSection, configSection, quotedSection } from "../scheduling/config.js";
-import { timeText } from "./answers.js";
+import {
+  type ConfigChanges,
+  type ConfigSection,
+  configSection,
+  quotedSection,
+  UNSETTABLE,
+} from "../scheduling/config.js";
+import { GAP_MAX_MS } from "./admin.js";
+import { durationText, timeText } from "./answers.js";
+import { RESOLVED_INTERVAL } from "./read.js";
 import { type Answer, fail, type Handle, type HttpDeps, ok, type RouteRequest, type Routes } from "./route.js";
 
 /** Returns the level that a request names, or what is wrong with it. */
@@ -80,6 +88,11 @@ export const CONFIG_ROUTES: Routes = {
   "GET config/label-property": () => ok({}),
   "POST config/label-property": () =>
     fail(501, "label properties are not kept: use a placement rule, or the weight of a store"),
+  "POST config/cluster-version": () => fail(501, UNSETTABLE["cluster-version"]),
+  "GET config/pd-server": () =>
+    ok({ "max-gap-reset-ts": durationText(GAP_MAX_MS), "min-resolved-ts-persistence-interval": RESOLVED_INTERVAL }),
+  "GET config/replication-mode": () => ok({ "replication-mode": "majority" }),
+  "POST config/replication-mode": () => fail(501, UNSETTABLE["replication-mode"]),
   "GET config/schedule": ({ cluster }) => ok(quotedSection(cluster.config, "schedule")),
   "POST config/schedule": changeSection("schedule"),
   "GET config/replicate": ({ cluster }) => ok(quotedSection(cluster.config, "replication")),

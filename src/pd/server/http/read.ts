@@ -2,10 +2,10 @@
 import type { PeerInfo } from "../../../format/region/index.js";
 import { isRemoved, learners, parseId, type RegionInfo, STORE_STATE, type StoreInfo } from "../../core/index.js";
 import { PD_VERSION } from "../options.js";
-import { regionJson, storeJson } from "./answers.js";
+import { NO_REGION_JSON, regionJson, storeJson } from "./answers.js";
 import type { Json } from "./json.js";
 import { allRegions } from "./regions.js";
-import { badId, bootstrapped, fail, type HttpDeps, noRegion, noStore, ok, parseKey, type Routes } from "./route.js";
+import { badId, bootstrapped, fail, type HttpDeps, noStore, ok, parseKey, type Routes } from "./route.js";
 
 export function showStore({ cluster, monotonicMs }: HttpDeps, store: StoreInfo): Json {
   const { id } = store.meta;
@@ -41,7 +41,7 @@ const CLUSTER: Routes = {
 };
 
 /** How often stores report what they have resolved; PD shows it as its own interval. */
-const RESOLVED_INTERVAL = "1s";
+export const RESOLVED_INTERVAL = "1s";
 
 const RESOLVED_TS: Routes = bootstrapped({
   "GET min-resolved-ts": ({ cluster, resolvedTs }, { query }) => {
@@ -106,13 +106,13 @@ const REGIONS: Routes = bootstrapped({
     const id = parseId(text);
     if (id === undefined) return badId(text);
     const region = cluster.basic.getRegion(id);
-    return region === undefined ? noRegion(text) : ok(regionJson(region));
+    return ok(region === undefined ? NO_REGION_JSON : regionJson(region));
   },
   "GET region/key/{}": ({ cluster }, { args: [text = ""], query }) => {
     const key = parseKey(text, query.get("format"));
     if (key === undefined) return fail(400, `invalid key ${JSON.stringify(text)}`);
     const region = cluster.basic.tree.search(key);
-    return region === undefined ? fail(404, "region not found") : ok(regionJson(region));
+    return ok(region === undefined ? NO_REGION_JSON : regionJson(region));
   },
   "GET regions/store/{}": ({ cluster }, { args: [text = ""], query }) => {
     const id = parseId(text);

@@ -1,12 +1,24 @@
 /** PD's HTTP API: regions by key range, those that need attention, and statistics. */
-import { EMPTY_BYTES, isJsonObject } from "../../../base/index.js";
-import { inJointState, isLearner, isRemoving, parseId, type RegionInfo, voters } from "../../core/index.js";
+import { EMPTY_BYTES, isJsonObject, MIB } from "../../../base/index.js";
+import { encodeBytes, keyspacePrefix, prefixedRange } from "../../../format/codec/index.js";
+import { inJointState, isLearner, isRemoved, isRemoving, parseId, type RegionInfo, voters } from "../../core/index.js";
 import { keyOfHex, rangeOf } from "../../placement/index.js";
-import { fitRegion, isPlaced } from "../../schedule/index.js";
+import { fitRegion, isPlaced, isUndersized } from "../../schedule/index.js";
 import type { RaftCluster } from "../cluster.js";
 import { regionJson } from "./answers.js";
 import type { Json } from "./json.js";
-import { type Answer, badId, bootstrapped, fail, type HttpDeps, noRegion, ok, queryKey, type Routes } from "./route.js";
+import {
+  type Answer,
+  badId,
+  bootstrapped,
+  fail,
+  type HttpDeps,
+  noRegion,
+  ok,
+  queryKey,
+  type RouteRequest,
+  type Routes,
+} from "./route.js";
 
 /** Regions in an answer, unless the request says how many. Source: pd. */
 const REGIONS_DEFAULT = 16;
@@ -86,6 +98,49 @@ function showRegions(regions: readonly RegionInfo[]): Json {
   return { count: regions.length, regions: regions.map(regionJson) };
 }
 
+/** Returns the limit in a query, which as in PD may be negative, or the answer to a bad one. */
+function limitOf({ query }: RouteRequest): number | Answer {
+  const text = query.get("limit") || `${REGIONS_DEFAULT}`;
+  if (!/^-?\d{1,9}$/.test(text)) return fail(400, `invalid limit ${JSON.stringify(text)}`);
+  return Math.min(Number(text), REGIONS_MAX);
+}
+
+/** Shows the regions that have reached the limits of their leader's store, or of another if that one is silent. */
+async function oversized({ cluster, stores }: HttpDeps): Promise<Answer> {
+  const asked = cluster.basic.getStores().filter(({ meta }) => !isRemoved(meta) && meta.statusAddress !== "");
+  const answers = asked.map(async ({ meta }) => [meta.id, await stores.regionMax(meta.statusAddress)] as const);
+  const limits = new Map(await Promise.all(answers));
+  const fallback = [...limits.values()].find((max) => max !== undefined);
+  if (fallback === undefined) {
+    return fail(
+      503,
+      "no store has told its coprocessor.region-max-size; check that PD reaches the stores' status ports",
+    );
+  }
+  const found = allRegions(cluster).filter(({ leader, stats }) => {
+    const max = limits.get(leader?.storeId ?? 0) ?? fallback;
+    return Number(stats.approximateSizeMiB) * MIB >= max.sizeBytes || stats.approximateKeys >= max.keys;
+  });
+  return ok(showRegions(found));
+}
+
+/** Shows the regions with the raw keys of a keyspace, and then those with its transactional keys. */
+async function ofKeyspace({ cluster, keyspaces }: HttpDeps, request: RouteRequest): Promise<Answer> {
+  const [text = ""] = request.args;
+  if (!/^\d{1,10}$/.test(text)) return badId(text);
+  const keyspace = await keyspaces.find(Number(text));
+  if (!keyspace.ok) return fail(400, keyspace.error);
+  const given = limitOf(request);
+  if (typeof given !== "number") return given;
+  const limit = Math.max(given, 0);
+  const found = (["raw", "txn"] as const).flatMap((mode) => {
+    const { end, start } = prefixedRange(keyspacePrefix(mode, keyspace.value.id), EMPTY_BYTES);
+    return cluster.basic.scanRegions(encodeBytes(start), encodeBytes(end), limit) as RegionInfo[];
+  });
+  // One region may hold keys of both kinds.
+  return ok(showRegions([...new Set(found)].slice(0, limit || undefined)));
+}
+
 /** Returns whether a region's replicas are where the placement rules want them. */
 function isFit({ cluster, placement }: HttpDeps, region: RegionInfo): boolean {
   const rules = rangeOf(placement.rules.ranges, region.meta.startKey)?.applied ?? [];
@@ -125,15 +180,19 @@ export const REGION_ROUTES: Routes = bootstrapped({
     const found = allRegions(cluster).filter((region) => check(region, cluster));
     return ok(showRegions(found));
   },
+  // A size is nothing that a region lacks, so these two are no REGION_CHECKS, which the metrics count.
+  "GET regions/check/oversized-region": oversized,
+  "GET regions/check/undersized-region": ({ cluster }) =>
+    ok(showRegions(allRegions(cluster).filter((region) => isUndersized(region, cluster.config)))),
+  "GET regions/keyspace/id/{}": ofKeyspace,
   "GET regions/key": ({ cluster }, request) => {
     const [start, end] = [queryKey(request, "key"), queryKey(request, "end_key")];
     if (start === undefined || end === undefined) return fail(400, "invalid key");
-    const text = request.query.get("limit") || `${REGIONS_DEFAULT}`;
-    if (!/^-?\d{1,9}$/.test(text)) return fail(400, `invalid limit ${JSON.stringify(text)}`);
+    const limit = limitOf(request);
+    if (typeof limit !== "number") return limit;
+    if (limit === 0) return ok(showRegions([]));
     // As in PD, a negative limit means all.
-    const limit = Number(text) < 0 ? 0 : Math.min(Number(text), REGIONS_MAX);
-    if (limit === 0 && Number(text) === 0) return ok(showRegions([]));
-    return ok(showRegions(cluster.basic.scanRegions(start, end, limit) as RegionInfo[]));
+    return ok(showRegions(cluster.basic.scanRegions(start, end, Math.max(limit, 0)) as RegionInfo[]));
   },
   "GET regions/count": ({ cluster }) => ok({ count: cluster.basic.regionCount, regions: null }),
   "GET regions/sibling/{}": ({ cluster }, { args: [text = ""] }) => {

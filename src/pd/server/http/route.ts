@@ -20,6 +20,7 @@ import type { PlacementManager } from "../rules/placement_manager.js";
 import type { SchedulerManager } from "../scheduling/scheduler_manager.js";
 import type { StoreSettings } from "../scheduling/store_settings.js";
 import type { MinResolvedTs } from "../timestamps.js";
+import type { StoreSurvey } from "../tolerance/store_survey.js";
 import type { TsoService } from "../tso.js";
 import type { Json } from "./json.js";
 
@@ -39,6 +40,7 @@ export interface HttpDeps {
   readonly membership: Membership;
   /** Whether any one host may fail now. */
   readonly verdict: () => Promise<Verdict>;
+  readonly stores: Pick<StoreSurvey, "regionMax">;
   readonly nowMs: () => number;
   /** The clock that measures the ages of operators. */
   readonly monotonicMs: () => number;

@@ -130,6 +130,22 @@ const FIXED: Readonly<Record<string, Fixed>> = {
   "enable-witness": { section: "schedule", value: false, why: "stores have no witnesses" },
 };
 
+/** Items of PD that are refused with any value, and why. */
+export const UNSETTABLE = {
+  "cluster-version": "cluster-version cannot be set: PD learns from its members what they can do",
+  "high-space-ratio": "high-space-ratio would have no effect: only low-space-ratio enters the score of a store",
+  "key-type": "key-type would have no effect: to keep tables apart, set enable-cross-table-merge to false",
+  "max-gap-reset-ts": "max-gap-reset-ts cannot be set: for a longer jump, give admin/reset-ts force-use-larger",
+  "min-resolved-ts-persistence-interval":
+    "min-resolved-ts-persistence-interval cannot be set: PD shows what stores have last reported",
+  "replication-mode": "replication-mode cannot be set: a write always needs the majority of its Region's voters",
+} as const;
+
+function unknownItem(given: string): string {
+  const known = Object.entries(UNSETTABLE).find(([name]) => given.split(".").includes(name));
+  return known?.[1] ?? `config item ${given} not found`;
+}
+
 /** Returns why an item cannot be set to a value; undefined if it has that value anyway. */
 function fixedProblem(given: string, { value, why }: Fixed, wanted: unknown): string | undefined {
   return String(wanted) === String(value) ? undefined : `${given} stays ${value}: ${why}`;
@@ -147,7 +163,7 @@ export function changedConfig(config: ScheduleConfig, changes: ConfigChanges): R
       if (problem !== undefined) return err(problem);
       continue;
     }
-    if (key === undefined) return err(`config item ${given} not found`);
+    if (key === undefined) return err(unknownItem(given));
     const parsed = key.parse(value);
     if (parsed === undefined) return err(`${given}: ${JSON.stringify(value)} is not a valid value`);
     next[key.field] = parsed;

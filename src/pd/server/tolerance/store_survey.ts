@@ -1,6 +1,6 @@
 /** Asks the stores how they are now, whatever PD knows: PD hears from a store every 10 s. */
 
-import { rethrowAssertion } from "../../../base/index.js";
+import { parseSize, rethrowAssertion } from "../../../base/index.js";
 import type { ClientTls } from "../../../rpc/tls/index.js";
 import { STORE_DISCONNECT_MS } from "../../core/index.js";
 import type { DiskTrouble } from "../../tolerance/index.js";
@@ -61,6 +61,21 @@ interface DiskJson {
   readonly applied_snapshot_bytes?: number;
 }
 
+/** From which size or number of keys a store splits a Region. */
+export interface RegionMax {
+  readonly sizeBytes: number;
+  readonly keys: number;
+}
+
+interface ConfigJson {
+  readonly coprocessor: { readonly "region-max-size": string; readonly "region-max-keys": number };
+}
+
+function regionMaxOf({ coprocessor }: ConfigJson): RegionMax | undefined {
+  const sizeBytes = parseSize(coprocessor["region-max-size"]);
+  return sizeBytes === undefined ? undefined : { sizeBytes, keys: coprocessor["region-max-keys"] };
+}
+
 function troubleOf({ slow_score, stalled, usage }: DiskJson): DiskTrouble | undefined {
   if (stalled) return "stalled";
   if (usage === "AlreadyFull") return "full";
@@ -93,6 +108,11 @@ export class StoreSurvey {
       const isGone = sinceMs !== undefined && askedMs - store.silenceMs <= sinceMs;
       return { isLost: health !== "answers" && (isUnheard || isGone), ...each };
     });
+  }
+
+  /** Asks the store with this status address for its limits; undefined if it does not tell them. */
+  regionMax(address: string): Promise<RegionMax | undefined> {
+    return this.read(address, "/config", questionMs(this.patience()), regionMaxOf);
   }
 
   private silenceOf({ id, startedMs }: StoreRecord): Silence {
