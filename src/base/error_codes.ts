@@ -382,3 +382,6 @@ export const ERROR_CODES = {
 } as const satisfies Record<string, ErrorCodeInfo>;
 
 export type ErrorCode = keyof typeof ERROR_CODES;
+
+/** Follows the holder in the message of RUTILE:Engine:Locked, if that is a reader. */
+export const FOR_READING = " for reading only";

@@ -37,7 +37,7 @@ export function prepareMarker(path: string, isReadOnly = false): void {
   if (marker !== undefined) {
     checkMarker(path, marker);
   } else if (existsSync(join(path, ROCKSDB_FILE))) {
-    const text = `${path} holds a RocksDB database that Rutile did not write (no ${FORMAT_FILE})`;
+    const text = `${path} holds a RocksDB database without ${FORMAT_FILE}: Rutile did not write it, or that file is lost`;
     throw new TikvError("RUTILE:Engine:Format", text);
   } else if (!isReadOnly) {
     syncParents(path);

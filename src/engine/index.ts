@@ -2,6 +2,7 @@ export { BatchIndex, representationCount } from "./batch_index.js";
 export { BatchRecords } from "./batch_records.js";
 export { rangeCacheLimits } from "./cache/limits.js";
 export { CF_PREFIX, type CfName, cfKey, cfUpperBound } from "./cf.js";
+export { holdsDatabase } from "./check/directory_check.js";
 export {
   attempt,
   type ColdReads,
@@ -15,9 +16,9 @@ export {
 } from "./cold/attempt.js";
 export { DiskReads, LATER } from "./cold/disk_reads.js";
 export { addDataChanges, type DataChanges, noDataChanges } from "./data_changes.js";
-export { FOR_READING } from "./directory/holder.js";
 export { type DirectoryLock, lockDirectory } from "./directory/lock.js";
 export { DirectoryPathGuard } from "./directory/path_guard.js";
+export { ifReadersLeft } from "./directory/readers.js";
 export { noSpaceError } from "./disk_full.js";
 export { markExpiryFormat } from "./format.js";
 export { speedHint } from "./install_hint.js";
@@ -33,9 +34,4 @@ export { LOADED, ThreadPool } from "./thread_pool.js";
 export type * from "./types.js";
 export { CF_NAMES, OPEN_TABLES_MAX } from "./types.js";
 export { hidesOlder } from "./versions.js";
-export {
-  mergedBytes,
-  mergeRepresentations,
-  pickRecords,
-  WriteBatchBuilder,
-} from "./write_batch.js";
+export { mergedBytes, mergeRepresentations, pickRecords, WriteBatchBuilder } from "./write_batch.js";

@@ -5,12 +5,12 @@
  */
 
 import { once, setMaxListeners } from "node:events";
-import { existsSync, realpathSync, statSync } from "node:fs";
+import { realpathSync } from "node:fs";
 import { join } from "node:path";
 import { type Loaded, loadProgramKeys, startDirs } from "../base/config/index.js";
-import { assert, errorMessage, type Logger, TikvError } from "../base/index.js";
+import { assert, errorMessage, FOR_READING, type Logger, TikvError } from "../base/index.js";
 import { startAwakeTimer } from "../base/timers/index.js";
-import { DirectoryPathGuard, FOR_READING, type ReadOnlyOptions } from "../engine/index.js";
+import { DirectoryPathGuard, type ReadOnlyOptions } from "../engine/index.js";
 import { type LinkedPd, onlyStoreAt, startLinkedPd } from "../pd/index.js";
 import { PdClient } from "../pd_client/index.js";
 import { holderIn, SINCE_THE_WAIT } from "../rpc/ipc/index.js";
@@ -20,7 +20,7 @@ import { storeRoutes } from "../store/server/index.js";
 import { continuousBackupOf } from "./continuous_backup/start.js";
 import type { ContinuousBackup } from "./continuous_backup/supervisor.js";
 import { type NodeIpc, openNodeIpc } from "./ipc_server.js";
-import { IN_MEMORY, type NodeDirs, nodeDirs, refuseHost } from "./layout.js";
+import { dataState, IN_MEMORY, lacksData, type NodeDirs, nodeDirs, refuseHost } from "./layout.js";
 import type { RootLogger } from "./log/logger.js";
 import { OldLocks } from "./old_locks.js";
 import { startPdNode } from "./pd_node.js";
@@ -172,7 +172,8 @@ async function startRoles(
 ): Promise<Omit<EmbeddedNode, "catchUp" | "failed" | "stop"> & { readonly duties: Duties }> {
   const dir = dirs.base;
   refuseHost(dirs.pd);
-  if (readOnly) refuseUnreadable(dirs);
+  if (readOnly) refuseUnfinished(dir);
+  refuseLostPd(dirs);
   const addresses = newPortlessAddresses();
   const values = {
     ...config.values,
@@ -196,7 +197,7 @@ async function startRoles(
     isTool: makeWay !== undefined,
   });
   if (makeWay === undefined || readOnly) refuseUnfinished(dir);
-  if (dir !== "") await checkAlone(dir, dirs.store, links);
+  if (dir !== "") await checkStores(dirs, links, readOnly !== undefined);
   let limit: ReturnType<typeof limitStart> | undefined;
   const store = await startTikvNode(
     {
@@ -271,27 +272,39 @@ async function startOwnPd(
   return { pd: await pd, runDueGc };
 }
 
-/** A first start that was killed may have left a PD without a store. */
-function refuseUnreadable({ base, store }: NodeDirs): void {
-  refuseUnfinished(base);
-  if (statSync(join(store, ENGINE_DIR, "CURRENT"), { throwIfNoEntry: false })) return;
-  const text = `${base} holds no store to read, only its PD; open it once without readOnly`;
-  throw new TikvError("RUTILE:Client:NoStore", text);
+/** A new PD would be that of another cluster, and would stand in the way of the rebuilt one. */
+function refuseLostPd({ base, pd, store }: NodeDirs): void {
+  // In this order: a first start in another process makes its PD before its store.
+  if (dataState("store", store) !== "existing" || !lacksData("pd", pd)) return;
+  const what = `${base} holds a store, but the data of its PD is missing from ${pd}`;
+  const rebuild = `if this is the cluster's only store, run rutile ctl pd recover --data-dir ${pd} ${store}`;
+  throw new TikvError("RUTILE:Engine:Corruption", `${what}; put it back or, ${rebuild}`);
 }
 
 function openUrlAdvice(command: string): string {
   return `serve it with ${command}, and open "rutile://127.0.0.1:2379"`;
 }
 
-/** Refuses a cluster with other stores: they cannot reach this one, so writes would wait for ever. */
-async function checkAlone(dir: string, storeDir: string, links: LinkServer): Promise<void> {
+/** Refuses a cluster whose stores are not just the directory's own: calls would wait for the others for ever. */
+async function checkStores({ base, store }: NodeDirs, links: LinkServer, isReadOnly: boolean): Promise<void> {
   const pd = new PdClient({ endpoints: LINK_ENDPOINTS, link: links.connect() });
   // A PD without a cluster refuses the question.
   const reply = await pd.getAllStores().finally(() => pd.close());
   const count = reply.ok ? reply.value.filter(({ removed }) => !removed).length : 0;
-  if (count <= (existsSync(join(storeDir, ENGINE_DIR)) ? 1 : 0)) return;
-  const what = `the cluster of ${dir} has stores in other directories, and a path opens only one`;
-  throw invalid(`${what}; ${openUrlAdvice("the commands that made it, such as rutile up")}`);
+  if (count > 1) {
+    const what = `the cluster of ${base} has stores in other directories, and a path opens only one`;
+    throw invalid(`${what}; ${openUrlAdvice("the commands that made it, such as rutile up")}`);
+  }
+  if (!lacksData("store", store)) return;
+  if (count === 1) {
+    const what = `the PD of ${base} knows a store, but its data is missing from ${join(store, ENGINE_DIR)}`;
+    const elsewhere = `If the store has a directory elsewhere, ${openUrlAdvice("the commands that made it")}`;
+    const text = `${what}; put it back, or restore a backup into a new directory. ${elsewhere}`;
+    throw new TikvError("RUTILE:Engine:Corruption", text);
+  }
+  // A first start that was killed may have left a PD without a store.
+  const text = `${base} holds no store to read, only its PD; open it once without readOnly`;
+  if (isReadOnly) throw new TikvError("RUTILE:Client:NoStore", text);
 }
 
 /** Replaces advice about the flags of a server by what a program can do. */

@@ -12,9 +12,10 @@
  * stands for the first store-N that is missing, and the file GROWN_BY_UP says that the stores beside it
  * are those of `up`. Without that file they are run by hand, beside `start`.
  */
-import { existsSync, readdirSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { rethrowAssertion, TikvError } from "../base/index.js";
+import { holdsDatabase } from "../engine/index.js";
 import { refuseUnfinished } from "./restore/mark.js";
 import { ENGINE_DIR, SNAP_DIR } from "./tikv_node.js";
 
@@ -50,7 +51,7 @@ export function hasHostFile(dir: string): boolean {
 }
 
 function hasEngine(dir: string, ...names: string[]): boolean {
-  return has(dir, ...names, "CURRENT");
+  return holdsDatabase(join(dir, ...names));
 }
 
 function storesIn(dir: string): string[] {
@@ -125,6 +126,17 @@ export function dataState(kind: "pd" | "store" | "up", dir: string): DataState {
     up: () => storesIn(dir).some((name) => hasEngine(dir, name, ENGINE_DIR)),
   };
   return hasData[kind]() ? "existing" : "new";
+}
+
+/** Whether a member's data is certainly not in `dir`. That is unknown if this user may not look. */
+export function lacksData(kind: "pd" | "store", dir: string): boolean {
+  if (dataState(kind, dir) !== "new") return false;
+  try {
+    return statSync(join(dir, kind === "store" ? ENGINE_DIR : "", "CURRENT"), { throwIfNoEntry: false }) === undefined;
+  } catch (error) {
+    rethrowAssertion(error);
+    return false;
+  }
 }
 
 /** Whether neither PD nor the store has run there. Other files do not count. */

@@ -1,10 +1,9 @@
 /** What one store knows of its cluster: asked while it runs, else read from its directory. */
 
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type Clock, MIB, NULL_LOGGER, NULL_METRICS, ToolError } from "../../base/index.js";
 import { realTimers } from "../../base/timers/index.js";
-import { type Engine, openEngine } from "../../engine/index.js";
+import { type Engine, holdsDatabase, openEngine } from "../../engine/index.js";
 import { DATA_MAX_KEY, DATA_MIN_KEY } from "../../format/codec/index.js";
 import { methodInfo, toBigInt } from "../../format/pb/index.js";
 import { idFromPb, type Region, regionFromPb, type StoreMemory, storeMemoryFromPb } from "../../format/region/index.js";
@@ -50,7 +49,7 @@ async function read(directory: string, choice: EngineChoice): Promise<StoreFacts
   const path = join(directory, ENGINE_DIR);
   const noStore = new ToolError(`${directory} is neither host:port nor the data directory of a store`);
   // Opening would create a database.
-  if (!existsSync(join(path, "CURRENT"))) throw noStore;
+  if (!holdsDatabase(path)) throw noStore;
   const engine = await openEngine({
     path,
     ...choice,

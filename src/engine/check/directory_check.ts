@@ -4,17 +4,20 @@
  * Not here: the format marker and the lock.
  */
 
-import { existsSync, readdirSync, statSync, truncateSync } from "node:fs";
+import { existsSync, readdirSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { TikvError } from "../../base/index.js";
 import { syncPath } from "../../base/os/index.js";
 import { damaged } from "../../format/sst/index.js";
+import { isNotedUnlocked } from "../locks/unlocked_note.js";
 import { tablePath } from "../tables/files.js";
 import type { TornEnd } from "./log_reader.js";
 import { currentManifest, type Manifest, readManifest } from "./manifest_check.js";
-import { checkSeen, recordSeen, SEEN_FILE } from "./manifest_seen.js";
+import { checkSeen, manifestNumber, recordSeen, SEEN_FILE, type Seen } from "./manifest_seen.js";
 import { checkTable } from "./table_check.js";
-import { checkWals, type WalState } from "./wal_check.js";
+import { checkWals, logPath, type WalState } from "./wal_check.js";
+
+const LOG_FILE = /^(\d+)\.log$/;
 
 export interface DirectoryCheckOptions {
   /** Whether to read and verify all blocks of all table files. */
@@ -24,6 +27,13 @@ export interface DirectoryCheckOptions {
 export interface DirectoryState {
   readonly manifest: Manifest;
   readonly wal: WalState;
+  /** Whether there is a log that RocksDB will replay. */
+  readonly hasLiveLog: boolean;
+}
+
+/** Returns whether RocksDB has made a database in `directory`, even if that has lost a file. */
+export function holdsDatabase(directory: string): boolean {
+  return ["CURRENT", SEEN_FILE].some((name) => existsSync(join(directory, name)));
 }
 
 /**
@@ -34,7 +44,13 @@ export interface DirectoryState {
 export function recoverDirectory(directory: string, options: DirectoryCheckOptions): void {
   const state = checkDirectory(directory, options);
   if (state === undefined) return;
-  const { failedBytes, name, sizeBytes } = state.manifest;
+  const { failedBytes, name, nextFileNumber, sizeBytes } = state.manifest;
+  // RocksDB 6 writes its new MANIFEST before its new log. After a crash between the two, nothing would show
+  // any more that the missing log was empty.
+  if (!state.hasLiveLog) {
+    writeFileSync(logPath(directory, nextFileNumber), "");
+    syncPath(directory);
+  }
   if (failedBytes > 0) recordSeen(directory, { name, sizeBytes });
   // The last log first, so that after another power cut the logs end at the same record.
   for (const { file, offset } of tornEndsOf(state).reverse()) {
@@ -69,15 +85,43 @@ export function checkDirectory(directory: string, options: DirectoryCheckOptions
   const name = currentManifest(directory);
   const manifest = readManifest(directory, name);
   // Older versions record the length of the file, with what has failed.
-  checkSeen(directory, name, manifest.sizeBytes + manifest.failedBytes);
+  const seen = checkSeen(directory, name, manifest.sizeBytes + manifest.failedBytes);
   checkTables(directory, manifest, options);
-  const logs = names
-    .map((file) => /^(\d+)\.log$/.exec(file)?.[1])
-    .filter((digits) => digits !== undefined)
+  const live = numbersIn(names, LOG_FILE).filter((number) => number >= manifest.logNumber);
+  // A clean stop has noted that its log was empty, and each later opening has voided that note.
+  if (live.length === 0 && hasLostLog(names, manifest, seen) && !isNotedUnlocked(directory)) {
+    const what = "the write-ahead log is missing, and it may hold the newest writes";
+    const advice = "copy the directory with its *.log files, which .gitignore and .dockerignore often leave out";
+    throw damaged(join(directory, "*.log"), undefined, `${what}; ${advice}`);
+  }
+  return { manifest, wal: checkWals(directory, live, manifest.lastSequence), hasLiveLog: live.length > 0 };
+}
+
+/** Returns the numbers that `pattern` captures in `names`, ascending. */
+function numbersIn(names: readonly string[], pattern: RegExp): number[] {
+  return names
+    .flatMap((name) => pattern.exec(name)?.[1] ?? [])
     .map(Number)
-    .filter((number) => number >= manifest.logNumber)
     .sort((a, b) => a - b);
-  return { manifest, wal: checkWals(directory, logs, manifest.lastSequence) };
+}
+
+/**
+ * Returns whether a directory without a live log must have had one; RocksDB would take it for empty. RocksDB
+ * deletes a log only after it has created the next, so only a first opening that has not finished leaves none at all.
+ *
+ * Logs that the MANIFEST has passed are no substitute: RocksDB 7 keeps empty ones until its next flush. A crash
+ * leaves only such logs in two cases, which the numbers of the files tell from a loss:
+ * - An opening has written its MANIFEST, and has not created its log yet. OPTIONS and `seen` come after that log.
+ * - A flush has recorded a new log whose name is not synced, as on btrfs. Recording `seen` syncs the directory.
+ */
+function hasLostLog(names: readonly string[], manifest: Manifest, seen: Seen | undefined): boolean {
+  if (!names.some((name) => LOG_FILE.test(name))) return seen !== undefined || manifest.logNumber > 0;
+  if (seen?.name !== manifest.name) return false;
+  const opening = manifestNumber(manifest.name);
+  // An opening records the number that follows the last log it has found.
+  const hasFlushed = manifest.logNumber > opening + 1;
+  if (hasFlushed) return seen.sizeBytes >= manifest.sizeBytes;
+  return numbersIn(names, /^OPTIONS-(\d+)$/).some((number) => number > opening);
 }
 
 /**

@@ -21,20 +21,20 @@ export const SEEN_FILE = "RUTILE_MANIFEST";
 /** Bytes written between two checks of the MANIFEST's length: several checks per memtable. */
 const CHECK_EVERY_BYTES = 4 * MIB;
 
-interface Seen {
+export interface Seen {
   readonly name: string;
   readonly sizeBytes: number;
 }
 
 /** Returns the number in a MANIFEST's name. */
-function manifestNumber(name: string): number {
+export function manifestNumber(name: string): number {
   return Number(name.slice("MANIFEST-".length));
 }
 
-/** Throws RUTILE:Engine:Corruption if MANIFEST `name` is older or shorter than the recorded one. */
-export function checkSeen(directory: string, name: string, sizeBytes: number): void {
+/** Returns the record, if any. Throws RUTILE:Engine:Corruption if MANIFEST `name` is older or shorter than it says. */
+export function checkSeen(directory: string, name: string, sizeBytes: number): Seen | undefined {
   const file = join(directory, SEEN_FILE);
-  if (!existsSync(file)) return;
+  if (!existsSync(file)) return undefined;
   const seen = parse(utf8Decode(readFileSync(file)));
   if (seen === undefined) throw damaged(file, undefined, "its checksum does not match");
   if (manifestNumber(name) < manifestNumber(seen.name)) {
@@ -44,6 +44,7 @@ export function checkSeen(directory: string, name: string, sizeBytes: number): v
   if (name === seen.name && sizeBytes < seen.sizeBytes) {
     throw damaged(join(directory, name), sizeBytes, `it had ${seen.sizeBytes} bytes before`);
   }
+  return seen;
 }
 
 /** Records a length that the disk has already. Throws what the file system throws. */

@@ -4,7 +4,7 @@
  */
 import { constants, readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
-import { rethrowAssertion, TikvError } from "../../base/index.js";
+import { FOR_READING, rethrowAssertion, TikvError } from "../../base/index.js";
 import { OWNER_FLAG } from "./descriptor.js";
 import { identityOf, LOCK_FILE } from "./path_guard.js";
 
@@ -24,10 +24,20 @@ function ifVisible<T>(read: () => T): T | undefined {
  */
 export function isHeldBy(pid: number | "self", directory: string, exceptFd?: number): boolean {
   const real = ifVisible(() => realpathSync(directory)) ?? directory;
-  const signs = [
-    { path: real, flag: OWNER_FLAG },
-    { path: join(real, LOCK_FILE), flag: constants.O_RDWR },
-  ];
+  return hasDescriptor(pid, [{ path: real, flag: OWNER_FLAG }, lockSign(real)], exceptFd);
+}
+
+/** A file, and a flag with which its owner opens it. */
+interface Sign {
+  readonly path: string;
+  readonly flag: number;
+}
+
+function lockSign(directory: string): Sign {
+  return { path: join(directory, LOCK_FILE), flag: constants.O_RDWR };
+}
+
+function hasDescriptor(pid: number | "self", signs: readonly Sign[], exceptFd?: number): boolean {
   const isOwners = (fd: string): boolean => {
     const link = `/proc/${pid}/fd/${fd}`;
     // Names come first: asking for the identity of a stranger's file could hang on a lost mount.
@@ -54,24 +64,39 @@ export function otherHolder(directory: string): number | undefined {
 /** Returns the process that holds RocksDB's LOCK, of whichever user it is. */
 export function lockHolder(directory: string): number | undefined {
   return ifVisible(() => {
-    const inode = statSync(join(directory, LOCK_FILE)).ino;
+    const { dev, ino } = statSync(join(directory, LOCK_FILE), { bigint: true });
     for (const line of readFileSync("/proc/locks", "utf8").split("\n")) {
       // "1: POSIX  ADVISORY  WRITE 4711 08:01:123456 0 EOF"
-      const match = /:\s+POSIX\s+\S+\s+WRITE\s+(\d+)\s+\S+:\S+:(\d+)\s/.exec(line);
-      if (match !== null && Number(match[2]) === inode) return Number(match[1]);
+      const [, pid, major, minor, inode] = /:\s+POSIX\s+\S+\s+WRITE\s+(\d+)\s+(\w+):(\w+):(\d+)\s/.exec(line) ?? [];
+      if (inode !== `${ino}`) continue;
+      // A snapshot of a volume has the inode numbers of its original. On btrfs and some overlays, stat names
+      // another device than this list does, and only the descriptors of the process tell the two apart.
+      const isSameDevice = deviceOf(BigInt(`0x${major}`), BigInt(`0x${minor}`)) === dev;
+      if (isSameDevice || hasDescriptor(Number(pid), [lockSign(directory)])) return Number(pid);
     }
     return undefined;
   });
 }
 
-/** Follows the holder in the error, if that is a reader. */
-export const FOR_READING = " for reading only";
+/** Linux's makedev(3), for the 12 bits that a major number has. */
+function deviceOf(major: bigint, minor: bigint): bigint {
+  return ((minor >> 8n) << 20n) | (major << 8n) | (minor & 0xffn);
+}
 
-/** Returns RUTILE:Engine:Locked with the directory and, if known, the pid. */
+/** Returns RUTILE:Engine:Locked with the directory and, if known, who has it. */
 export function lockedError(directory: string, cause?: unknown, isReader = false): TikvError {
-  const pid = lockHolder(directory) ?? otherHolder(directory);
-  const holder = pid === undefined ? "another process" : `process ${pid}`;
-  const how = isReader ? FOR_READING : "";
-  const text = `${directory} is open in ${holder}${how}; stop it or choose another --data-dir`;
+  const holder = isReader ? `${readerOf(directory)}${FOR_READING}` : writerOf(directory);
+  const text = `${directory} is open in ${holder}; stop it or choose another --data-dir`;
   return new TikvError("RUTILE:Engine:Locked", text, { cause });
+}
+
+function writerOf(directory: string): string {
+  const pid = lockHolder(directory) ?? otherHolder(directory);
+  return pid === undefined ? "another process" : `process ${pid}`;
+}
+
+function readerOf(directory: string): string {
+  if (isHeldBy("self", directory)) return "this process";
+  const pid = otherHolder(directory);
+  return pid === undefined ? "this or another process" : `process ${pid}`;
 }

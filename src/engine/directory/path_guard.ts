@@ -2,7 +2,7 @@
  * Notices that an open directory is no longer at its path. Writes to its files would still succeed,
  * and nobody who opens the path would find them.
  */
-import { statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { rethrowAssertion, TikvError } from "../../base/index.js";
 import type { WritePort } from "../write_queue.js";
@@ -20,7 +20,8 @@ export function identityOf(path: string): string {
 }
 
 export class DirectoryPathGuard {
-  private readonly lockFile: string;
+  /** The file that must stay the same. */
+  private readonly witness: string;
   private readonly identity: string | undefined;
 
   /** RocksDB must have the directory open, under the name `openedAs`. */
@@ -28,13 +29,15 @@ export class DirectoryPathGuard {
     private readonly path: string,
     openedAs = path,
   ) {
-    this.lockFile = join(path, LOCK_FILE);
-    this.identity = this.identityAt(join(openedAs, LOCK_FILE));
+    // A reader creates no LOCK where a copy lacks it. It keeps the directory itself open.
+    const name = existsSync(join(openedAs, LOCK_FILE)) ? LOCK_FILE : "";
+    this.witness = join(path, name);
+    this.identity = this.identityAt(join(openedAs, name));
   }
 
   /** Returns RUTILE:Engine:Io if the path no longer leads to the open directory. */
   loss(): TikvError | undefined {
-    const found = this.identityAt(this.lockFile);
+    const found = this.identityAt(this.witness);
     if (found !== undefined && found === this.identity) return undefined;
     const what = `${this.path} was removed, moved or replaced while it was open`;
     return new TikvError("RUTILE:Engine:Io", `${what}; open the directory again where it is now`);

@@ -1,7 +1,8 @@
 /**
  * Tells the next start that the lock CF is empty. To find that out, it would step over the mark of every deleted
  * lock, and those grow with the data. The note names the whole MANIFEST, and counts only while all logs are empty.
- * So any later write voids it, also that of a version which does not know the note.
+ * So any later write voids it, also that of a version which does not know the note. While it counts, a copy of the
+ * directory may lack its logs (../check/directory_check.ts).
  *
  *   RUTILE_UNLOCKED: `MANIFEST-000005 <its length> <its crc32c, hex>\n`
  */

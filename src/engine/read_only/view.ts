@@ -2,7 +2,16 @@
  * What RocksDB opens in place of a read-only directory that it could not read as it is: a temporary folder with
  * links to the directory's files, and corrected copies of those that a power cut or a full disk has torn.
  */
-import { linkSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  linkSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
 import { errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
@@ -21,12 +30,13 @@ export interface DirectoryView {
 }
 
 /**
- * Returns a view of the directory that `state` describes; that is the directory itself unless a file is torn.
- * RocksDB finds `lastBatch` after all that the logs hold. Throws RUTILE:Engine:Io.
+ * Returns a view of the directory that `state` describes; that is the directory itself unless a file is torn
+ * or IDENTITY is missing, which RocksDB 6 would write. RocksDB finds `lastBatch` after all that the logs hold. Throws RUTILE:Engine:Io.
  */
 export function viewOf(directory: string, state: DirectoryState, lastBatch?: Uint8Array): DirectoryView {
   const ends = new Map(tornEndsOf(state).map(({ file, offset }) => [basename(file), offset]));
-  if (ends.size === 0 && lastBatch === undefined) return { path: directory, remove: () => {} };
+  const isWhole = ends.size === 0 && existsSync(join(directory, "IDENTITY"));
+  if (isWhole && lastBatch === undefined) return { path: directory, remove: () => {} };
   const fill = (path: string): void => {
     const names = readdirSync(directory).filter((name) => ROCKSDB_FILE.test(name));
     for (const name of names) {

@@ -15,10 +15,7 @@ export class KnownStore {
   private readonly locks: readonly string[];
   /** Linux reuses the inode number of a removed file, unless it is still open. */
   private readonly fds: number[] = [];
-  /** Inode numbers, which differ even for an older copy of the same store. */
-  private readonly numbers: string;
-  /** These show files that were overwritten in place. */
-  private readonly names: string;
+  private readonly signs: readonly (string | undefined)[];
 
   /** Throws RUTILE:Engine:Io. */
   constructor(private readonly dir: string) {
@@ -26,13 +23,14 @@ export class KnownStore {
     this.locks = this.folders.map((folder) => join(folder, LOCK_FILE));
     for (const lock of process.platform === "linux" ? this.locks : [])
       this.look(() => this.fds.push(openSync(lock, LINUX_O_PATH)));
-    this.numbers = this.readNumbers();
-    this.names = this.readNames();
+    this.signs = this.readSigns();
   }
 
   /** Throws RUTILE:Engine:Io if the path leads to no store or to another. */
   check(): void {
-    if (this.readNumbers() === this.numbers && this.readNames() === this.names) return;
+    const found = this.readSigns();
+    // A reader opens a copy that lacks some of these files, and the next writer creates them.
+    if (this.signs.every((sign, at) => sign === undefined || sign === found[at])) return;
     const what = `${this.dir} was removed, moved or replaced while it was open`;
     throw new TikvError("RUTILE:Engine:Io", `${what}; open the directory again where it is now`);
   }
@@ -42,13 +40,14 @@ export class KnownStore {
     for (const fd of this.fds.splice(0)) closeSync(fd);
   }
 
-  private readNumbers(): string {
-    return [this.dir, ...this.folders, ...this.locks].map(directoryIdentity).join();
-  }
-
-  private readNames(): string {
+  private readSigns(): (string | undefined)[] {
     const nameIn = (folder: string): string => readFileSync(join(folder, NAME_FILE), "latin1").trim();
-    return this.folders.map((folder) => this.look(() => nameIn(folder))).join();
+    return [
+      // Inode numbers differ even for an older copy of the same store.
+      ...[this.dir, ...this.folders, ...this.locks].map(directoryIdentity),
+      // Names show files that were overwritten in place.
+      ...this.folders.map((folder) => this.look(() => nameIn(folder))),
+    ];
   }
 
   private look<T>(read: () => T): T | undefined {

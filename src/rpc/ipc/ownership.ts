@@ -1,5 +1,5 @@
 /** Waits until this process can either connect to the owner of a directory or become its owner. */
-import { err, errorMessage, ok, type Result, TikvError } from "../../base/index.js";
+import { err, errorMessage, FOR_READING, ok, type Result, TikvError } from "../../base/index.js";
 import { sleep, startAwakeTimer } from "../../base/timers/index.js";
 import type { KnownStore } from "./known_store.js";
 
@@ -31,7 +31,10 @@ export function isLocked(error: unknown): boolean {
 
 /** Returns the holder that the error of a locked directory names. */
 export function holderIn(locked: unknown): string {
-  return / is open in (process \d+)/.exec(errorMessage(locked))?.[1] ?? "another process or thread";
+  return (
+    / is open in (process \d+|this (or another )?process)/.exec(errorMessage(locked))?.[1] ??
+    "another process or thread"
+  );
 }
 
 /**
@@ -64,8 +67,12 @@ export async function visitOrOwn<T>(
         timer.stop();
         timer = startPatience();
       }
-      const text = `${dir} is open in ${holderIn(owned.error)}, which ${visit.error}; ${advice}`;
-      if (isLate) throw new TikvError("RUTILE:Engine:Locked", text);
+      if (isLate) {
+        // A reader announces nothing, and the error of the lock says how to make it leave.
+        if (errorMessage(owned.error).includes(FOR_READING)) throw owned.error;
+        const text = `${dir} is open in ${holderIn(owned.error)}, which ${visit.error}; ${advice}`;
+        throw new TikvError("RUTILE:Engine:Locked", text);
+      }
       // Jitter: two processes that try the lock simultaneously may both be refused.
       await sleep(pauseMs * (0.5 + Math.random()));
     }

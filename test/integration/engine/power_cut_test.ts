@@ -7,6 +7,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { errorMessage } from "../../../src/base/index.js";
+import { checkDirectory } from "../../../src/engine/check/directory_check.js";
 import { bindingOfEnvironment, bindingPresent } from "../../support/engine/harness.js";
 import { cutPower } from "../../support/engine/power/rounds.js";
 import { hasProgram, requires } from "../../support/requires.js";
@@ -20,6 +21,15 @@ const CUTS = binding === "rocksdb" ? 8 : 24;
 
 each("an engine keeps whole batches in their order, up to the last sync at least", async () => {
   for (const seed of seedsFrom(1, 1)) await cutPower("batches", { seed, rounds: 5, cuts: CUTS });
+});
+
+each("no step of an opening or of a change of the log leaves a directory that is refused", async () => {
+  let checked = 0;
+  const atEachName = (dir: string): void => {
+    if (checkDirectory(dir, { tables: false }) !== undefined) checked++;
+  };
+  await cutPower("batches", { seed: 1, rounds: 3, cuts: 0, atEachName });
+  assert.ok(checked > 30, `${checked}`);
 });
 
 each("open() keeps each acknowledged transaction, and its timestamps go on", async () => {

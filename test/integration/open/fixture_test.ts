@@ -2,7 +2,7 @@
  * The small files beside the data keep their meaning. The fixture is a directory that open() of version 0.3.0 has
  * closed, with the OWNER that it had while it was open, Windows' RUTILE_LOCK, and the GROWN_BY_UP of `rutile up`.
  */
-import { appendFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -32,6 +32,14 @@ test("RUTILE_UNLOCKED holds until something is written", () => {
   assert.ok(isNotedUnlocked(engine));
   appendFileSync(join(engine, "999999.log"), "x");
   assert.not(isNotedUnlocked(engine));
+});
+
+test("RUTILE_UNLOCKED lets a copy without its logs open", async () => {
+  const dir = copy();
+  for (const name of readdirSync(dir, { recursive: true, encoding: "utf8" }))
+    if (name.endsWith(".log")) rmSync(join(dir, name));
+  const db = await open(dir);
+  assert.is(await db.text.get("apple").finally(() => db.close()), "red");
 });
 
 test("RUTILE_LOCK is the file that Windows locks", () => {

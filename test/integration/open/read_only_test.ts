@@ -5,7 +5,7 @@
  * @full
  */
 import { spawnSync } from "node:child_process";
-import { appendFileSync, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { appendFileSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
 import { test } from "uvu";
@@ -161,7 +161,9 @@ each("a reader keeps a writer out, unless it is shared: then it follows the writ
   await using(dir, READER, async () => {
     const { code, message } = await failure(open(dir, options));
     assert.is(code, "RUTILE:Engine:Locked");
-    assert.match(message, "for reading only. Close that client");
+    assert.match(message, `${dir} is open in this process for reading only. Close that client`);
+    const sharing = await failure(open(dir, { ...options, shared: true, connectTimeoutMs: 1 }));
+    assert.is(sharing.message, message);
   });
   await using(dir, { ...READER, shared: true }, async (db) => {
     await readsBoth(db);
@@ -181,6 +183,25 @@ each("a reader keeps a writer out, unless it is shared: then it follows the writ
     const before = imageOf(dir);
     assert.is(await db.text.get("c"), "3");
     assert.equal(imageOf(dir), before);
+  });
+});
+
+each("a copy without its empty files is read while other directories open, and a writer may come", async () => {
+  const dir = await filled();
+  for (const name of readdirSync(dir, { recursive: true, encoding: "utf8" }))
+    if (/(LOCK|\.log)$/.test(name)) rmSync(join(dir, name));
+  await using(dir, READER, async (db) => {
+    await filled();
+    await readsBoth(db);
+    renameSync(dir, `${dir}.moved`);
+    await filled();
+    await eventually("the reader has stopped", () => db.get("a").then(() => false, Boolean));
+    assert.match((await failure(db.get("a"))).message, "was removed, moved or replaced");
+  });
+  renameSync(`${dir}.moved`, dir);
+  await using(dir, { ...READER, shared: true }, async (db) => {
+    await using(dir, {}, (writer) => writer.put("c", "3"));
+    assert.is(await db.text.get("c"), "3");
   });
 });
 
@@ -223,6 +244,22 @@ const mounts = requires("unshare", () => spawnSync("unshare", ["-Urm", "true"]).
   const script = 'mount --bind "$0" "$0" && mount -o remount,bind,ro "$0" && ! touch "$0/x" && exec "$@"';
   const get = [process.execPath, MAIN, "ctl", "--data-dir", dir, "--timeout", "60", "get", "a"];
   const { stderr, stdout } = spawnSync("unshare", ["-Urm", "sh", "-c", script, dir, ...get]);
+  assert.is(`${stdout}`, "1\n", `${stderr}`);
+});
+
+(mounts ? each : test.skip)("a copy with the inode numbers of a running original is read", async () => {
+  // Each tmpfs counts its inodes from 1, as a snapshot of a volume repeats those of the original.
+  const [source, original, copy] = [await filled(), tmpDir("original"), tmpDir("copy")];
+  const script = `for dir in "$1" "$2"; do mount -t tmpfs none "$dir" && cp -r "$0/." "$dir"; done
+    test $(stat -c %i "$1/pd/LOCK") = $(stat -c %i "$2/pd/LOCK") && shift 2 && exec "$@"`;
+  const program = `import { open } from ${JSON.stringify(new URL("../../../src/open/index.js", import.meta.url))};
+    const options = ${JSON.stringify(options)};
+    const writer = await open(${JSON.stringify(original)}, options);
+    const reader = await open(${JSON.stringify(copy)}, { ...options, readOnly: true });
+    console.log(await reader.text.get("a"));
+    await Promise.all([writer.close(), reader.close()]);`;
+  const node = [process.execPath, "--input-type=module", "-e", program];
+  const { stderr, stdout } = spawnSync("unshare", ["-Urm", "sh", "-c", script, source, original, copy, ...node]);
   assert.is(`${stdout}`, "1\n", `${stderr}`);
 });
 

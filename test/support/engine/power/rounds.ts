@@ -24,14 +24,18 @@ export interface PowerCuts {
   readonly rounds: number;
   /** Cuts that are opened in each round. */
   readonly cuts: number;
+  /** Gets what a kill would leave after each step that changes a name. */
+  readonly atEachName?: (dir: string) => void;
 }
+
+const createsFile = (step: Step): boolean => step.kind === "open" && step.flags.includes("O_CREAT");
 
 /** Returns the moments after each promise that is the first since a file was created. */
 function afterFirstPromises(steps: readonly Step[]): number[] {
   const moments: number[] = [];
   let isFirst = true;
   for (const [at, step] of steps.entries()) {
-    if (step.kind === "open" && step.flags.includes("O_CREAT")) isFirst = true;
+    if (createsFile(step)) isFirst = true;
     if (step.kind !== "print") continue;
     if (isFirst) moments.push(at + 1);
     isFirst = false;
@@ -39,7 +43,7 @@ function afterFirstPromises(steps: readonly Step[]): number[] {
   return moments;
 }
 
-export async function cutPower(name: WorkloadName, { cuts, rounds, seed }: PowerCuts): Promise<void> {
+export async function cutPower(name: WorkloadName, { atEachName, cuts, rounds, seed }: PowerCuts): Promise<void> {
   const prng = new Prng(BigInt(seed));
   const home = realpathSync(tmpDirInMemory("power"));
   const root = join(home, "disk");
@@ -64,6 +68,11 @@ export async function cutPower(name: WorkloadName, { cuts, rounds, seed }: Power
       steps.some(({ kind }) => kind === "print"),
       "the trace shows the promises",
     );
+    for (const [at, step] of atEachName === undefined ? [] : steps.entries()) {
+      if (!createsFile(step) && step.kind !== "rename" && step.kind !== "unlink") continue;
+      writeImage(root, after(steps.slice(0, at + 1)).image);
+      atEachName?.(join(root, DATA));
+    }
     // The most is at stake just before a sync ends, and just after a promise that may rest on a new file.
     const all = [...steps.keys()];
     const beforeSyncs = all.filter((at) => steps[at]?.kind === "sync ends");

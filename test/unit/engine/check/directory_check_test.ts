@@ -1,11 +1,12 @@
 /** The start-up checks over hand-made directories: gaps between logs, lost ends, missing files. */
-import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { TikvError } from "../../../../src/base/index.js";
 import { checkDirectory, recoverDirectory } from "../../../../src/engine/check/directory_check.js";
 import { ManifestNote, recordSeen, SEEN_FILE } from "../../../../src/engine/check/manifest_seen.js";
+import { noteUnlocked } from "../../../../src/engine/locks/unlocked_note.js";
 import { batchOf, logOf } from "../../../support/engine/log_writer.js";
 import { tmpDir } from "../../../support/tmp.js";
 
@@ -15,6 +16,8 @@ function varint(value: number): number[] {
   return value < 128 ? [value] : [(value & 127) | 128, ...varint(value >>> 7)];
 }
 
+const EMPTY = Buffer.alloc(0);
+
 interface Made {
   readonly logs?: Readonly<Record<string, Buffer>>;
   readonly logNumber?: number;
@@ -23,7 +26,7 @@ interface Made {
 }
 
 /** Makes a directory whose MANIFEST says `logNumber` and `lastSequence`. */
-function make({ logs = {}, logNumber = 4, lastSequence = 10, table }: Made): string {
+function make({ logs = { "000004.log": EMPTY }, logNumber = 4, lastSequence = 10, table }: Made): string {
   const path = mkdtempSync(join(root, "d"));
   const edits = [
     Buffer.from([1, 3, 0x63, 0x6d, 0x70]), // comparator "cmp"
@@ -63,6 +66,43 @@ test("batches that continue the MANIFEST and each other are accepted, over sever
 test("logs below the MANIFEST's number are not looked at", () => {
   const logs = { "000003.log": logOf([batchOf(500, 1, 5)]), "000004.log": logOf([first]) };
   assert.is(checked(make({ logs })), 12);
+});
+
+const NO_LOG = /^damaged file \*\.log: the write-ahead log is missing/;
+
+test("a directory without a log is refused, unless its first opening has not finished", async () => {
+  assert.match(`${checked(make({ logs: {} }))}`, NO_LOG);
+  const path = make({ logs: {}, logNumber: 0 });
+  assert.is(checked(path), 10);
+  await new ManifestNote(path).update();
+  assert.match(`${checked(path)}`, NO_LOG);
+});
+
+test("a log that the MANIFEST has passed is no substitute, unless a crash can have left only that", async () => {
+  const opened = make({ logs: { "000001.log": EMPTY }, logNumber: 2 });
+  await new ManifestNote(opened).update();
+  assert.is(checked(opened), 10, "an opening has failed before it created its log");
+  writeFileSync(join(opened, "OPTIONS-000006"), "");
+  assert.match(`${checked(opened)}`, NO_LOG);
+
+  const flushed = make({ logs: { "000004.log": logOf([first]) }, logNumber: 8 });
+  recordSeen(flushed, { name: "MANIFEST-000003", sizeBytes: 12 });
+  assert.is(checked(flushed), 10, "the name of the log after a flush may not have been synced");
+  await new ManifestNote(flushed).update();
+  assert.match(`${checked(flushed)}`, NO_LOG);
+});
+
+test("the empty log of a clean stop may be missing, also after a crash in the next opening", () => {
+  const path = make({});
+  noteUnlocked(path);
+  rmSync(join(path, "000004.log"));
+  assert.is(checked(path), 10);
+  recoverDirectory(path, { tables: false });
+  writeFileSync(join(path, "MANIFEST-000008"), readFileSync(join(path, "MANIFEST-000003")));
+  writeFileSync(join(path, "CURRENT"), "MANIFEST-000008\n");
+  assert.is(checked(path), 10);
+  rmSync(join(path, "000050.log"));
+  assert.match(`${checked(path)}`, NO_LOG);
 });
 
 test("a batch that is missing shows as a gap: inside a log, between logs, before the first", () => {
