@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import type { RequestListener } from "node:http";
 import { type Host, type PdConfig, parseAddress } from "../base/config/index.js";
 import { rethrowAssertion } from "../base/index.js";
-import { type Engine, openEngine, type ReadOnlyOptions } from "../engine/index.js";
+import { type Engine, ifReadersLeft, openEngine, type ReadOnlyOptions } from "../engine/index.js";
 import { ClientKeyReader, pageListener, StoreHttp } from "../pd/dashboard/index.js";
 import { type PdDeps, type PdView, startElectedPd, startPd } from "../pd/index.js";
 import { addressOf } from "../pd_client/index.js";
@@ -142,6 +142,7 @@ export async function startPdNode(
   shutdown.add("pd", () => pd.stop());
   // Not earlier: with --port-retry, earlier attempts opened engines that are closed again.
   if (engine !== undefined) bindEngineMetrics(metrics, engine, "pd");
+  if (dataDir !== "" && !readOnly) await ifReadersLeft(dataDir, async () => pd.gc.holdForReaders?.());
   if (!readOnly) gcLeader = startGcLeader(config, { address: endpoint, gc: pd.gc, connect, isTool }, tls?.client, env);
   return {
     address: pd.address,

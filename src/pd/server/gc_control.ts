@@ -4,6 +4,7 @@ import { isExpired } from "../gc/index.js";
 import type { RaftCluster } from "./cluster.js";
 import type { GcManager } from "./gc_manager.js";
 import type { GcReaders, OldestRead } from "./gc_readers.js";
+import { holdForReaders } from "./readers_barrier.js";
 import type { TsoService } from "./tso.js";
 
 export interface PdGc {
@@ -27,6 +28,8 @@ export interface PdGc {
    * Returns the GC safe point once it is on disk.
    */
   publish(target: bigint): Promise<Result<bigint, string>>;
+  /** Keeps the snapshots of read-only clients that have made way for this PD. Absent where several share their data. */
+  holdForReaders?(): Promise<void>;
 }
 
 const METHOD = "builtin gc leader";
@@ -55,6 +58,7 @@ export function pdGc(cluster: RaftCluster, tso: TsoService, gc: GcManager, reade
       return { gcSafePoint, barriers: alive.map(({ ts }) => ts) };
     },
     oldestRead: (pauseMs, signal) => readers.oldest(pauseMs, signal),
+    holdForReaders: () => holdForReaders(gc, cluster.config.gcLifeTimeMs || gc.loadLifeTime()),
     publish: async (target) => {
       let { txnSafePoint } = await gc.state();
       if (target > txnSafePoint) {
