@@ -37,8 +37,8 @@ export function prepareMarker(path: string, isReadOnly = false): void {
   if (marker !== undefined) {
     checkMarker(path, marker);
   } else if (existsSync(join(path, ROCKSDB_FILE))) {
-    const text = `${path} holds a RocksDB database without ${FORMAT_FILE}: Rutile did not write it, or that file is lost`;
-    throw new TikvError("RUTILE:Engine:Format", text);
+    const what = `${path} holds a RocksDB database without ${FORMAT_FILE}`;
+    throw new TikvError("RUTILE:Engine:Format", `${what}: Rutile did not write it, or that file is lost`);
   } else if (!isReadOnly) {
     syncParents(path);
     writeMarker(path, FORMAT_FIRST);

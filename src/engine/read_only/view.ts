@@ -31,7 +31,8 @@ export interface DirectoryView {
 
 /**
  * Returns a view of the directory that `state` describes; that is the directory itself unless a file is torn
- * or IDENTITY is missing, which RocksDB 6 would write. RocksDB finds `lastBatch` after all that the logs hold. Throws RUTILE:Engine:Io.
+ * or IDENTITY is missing, which RocksDB 6 would write. RocksDB finds `lastBatch` after all that the logs hold.
+ * Throws RUTILE:Engine:Io.
  */
 export function viewOf(directory: string, state: DirectoryState, lastBatch?: Uint8Array): DirectoryView {
   const ends = new Map(tornEndsOf(state).map(({ file, offset }) => [basename(file), offset]));

@@ -1,10 +1,9 @@
 /** Safe points for PD's own GC leader, which lives in src/node because it is a client of stores. */
 import { ok, type Result } from "../../base/index.js";
-import { isExpired } from "../gc/index.js";
+import { isExpired, readersBarrier } from "../gc/index.js";
 import type { RaftCluster } from "./cluster.js";
 import type { GcManager } from "./gc_manager.js";
 import type { GcReaders, OldestRead } from "./gc_readers.js";
-import { holdForReaders } from "./readers_barrier.js";
 import type { TsoService } from "./tso.js";
 
 export interface PdGc {
@@ -58,7 +57,12 @@ export function pdGc(cluster: RaftCluster, tso: TsoService, gc: GcManager, reade
       return { gcSafePoint, barriers: alive.map(({ ts }) => ts) };
     },
     oldestRead: (pauseMs, signal) => readers.oldest(pauseMs, signal),
-    holdForReaders: () => holdForReaders(gc, cluster.config.gcLifeTimeMs || gc.loadLifeTime()),
+    holdForReaders: async () => {
+      const lifeTimeMs = cluster.config.gcLifeTimeMs || gc.loadLifeTime();
+      const { outdatedId, request } = readersBarrier(await gc.state(), lifeTimeMs, gc.nowSeconds);
+      const set = await gc.setBarrier(request);
+      if (set.ok && outdatedId !== undefined) await gc.deleteBarrier("barriers", outdatedId);
+    },
     publish: async (target) => {
       let { txnSafePoint } = await gc.state();
       if (target > txnSafePoint) {

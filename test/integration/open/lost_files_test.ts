@@ -1,5 +1,5 @@
 /**
- * A directory that has lost one of its files or folders shows all its data, or is refused with the name of what it lacks.
+ * A directory that has lost a file or a folder shows all its data, or is refused with the name of what it lacks.
  *
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @full

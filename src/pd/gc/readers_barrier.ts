@@ -8,7 +8,8 @@
  * PERSISTED: the id, `rutile-readers-` and Unix seconds.
  */
 import { DAY_MS, LOGICAL_BITS } from "../../base/index.js";
-import type { GcManager } from "./gc_manager.js";
+import type { GcState } from "./gc_state.js";
+import type { BarrierRequest } from "./safe_points.js";
 
 const ID_PREFIX = "rutile-readers-";
 const ID = new RegExp(`^${ID_PREFIX}\\d+$`);
@@ -17,10 +18,12 @@ const TTL_SECONDS = 180n;
 /** The default of a client's gcHoldMaxMs. */
 const HOLD_MAX_SECONDS = BigInt(DAY_MS / 1000);
 
-/** Sets the barrier durably. `lifeTimeMs` is undefined if GC has been off. */
-export async function holdForReaders(gc: GcManager, lifeTimeMs: number | undefined): Promise<void> {
-  const { barriers, txnSafePoint } = await gc.state();
-  const { nowSeconds } = gc;
+/** Returns the barrier to set, and the id of one to delete after that. `lifeTimeMs` is undefined if GC has been off. */
+export function readersBarrier(
+  { barriers, txnSafePoint }: GcState,
+  lifeTimeMs: number | undefined,
+  nowSeconds: bigint,
+): { readonly request: BarrierRequest; readonly outdatedId: string | undefined } {
   const former = barriers.find(({ id }) => ID.test(id));
   const since = former === undefined ? nowSeconds : BigInt(former.id.slice(ID_PREFIX.length));
   const isOver = nowSeconds - since > HOLD_MAX_SECONDS;
@@ -28,6 +31,5 @@ export async function holdForReaders(gc: GcManager, lifeTimeMs: number | undefin
   const due = isOver && lifeTimeMs !== undefined ? (since * 1000n - BigInt(lifeTimeMs)) << LOGICAL_BITS : 0n;
   const id = `${ID_PREFIX}${isOver ? nowSeconds : since}`;
   const ts = [due, former?.ts ?? 0n, txnSafePoint].reduce((a, b) => (a > b ? a : b));
-  const set = await gc.setBarrier({ kind: "barriers", id, ts, ttl: TTL_SECONDS });
-  if (set.ok && former !== undefined && former.id !== id) await gc.deleteBarrier("barriers", former.id);
+  return { request: { kind: "barriers", id, ts, ttl: TTL_SECONDS }, outdatedId: isOver ? former?.id : undefined };
 }
