@@ -16,6 +16,7 @@ export {
 } from "./cold/attempt.js";
 export { DiskReads, LATER } from "./cold/disk_reads.js";
 export { addDataChanges, type DataChanges, noDataChanges } from "./data_changes.js";
+export { DELETION_ORDER, DeletionSlices } from "./deletion_slices.js";
 export { type DirectoryLock, lockDirectory } from "./directory/lock.js";
 export { DirectoryPathGuard } from "./directory/path_guard.js";
 export { ifReadersLeft } from "./directory/readers.js";

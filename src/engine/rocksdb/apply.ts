@@ -7,11 +7,13 @@
  * last chunk are deleted before the batch, in separate unsynced native batches. The log keeps their
  * order, so a crash in between leaves a prefix of the range deleted and nothing of the batch
  * applied; applying the batch again ends in the same state. Reads of the newest state may see that
- * prefix missing; snapshots do not.
+ * prefix missing; older snapshots do not. So the newest versions of a key are never in an earlier chunk than its
+ * oldest ones, for the reason given in ../deletion_slices.ts.
  */
 import { assert, compareBytes, EMPTY_BYTES, equalBytes, hashBytes } from "../../base/index.js";
 import type { BatchIndex, RecordVisitor } from "../batch_index.js";
 import { UnsyncedRecords } from "../check/unsynced.js";
+import { isVersion, sharesKey } from "../versions.js";
 import { batchNumberOf, END_MARKER_KEY, MARKER_KEY, SEPARATOR_KEYS } from "./markers.js";
 import type { NativeBatch, NativeDb } from "./native.js";
 import { Cursor } from "./pins.js";
@@ -130,9 +132,18 @@ export class Applier {
     const cursor = new Cursor(this.db.iterator(false), false);
     try {
       await cursor.seek(start, true);
+      /** The newest versions of the key in which the last chunk has ended. */
+      let kept: Uint8Array[] = [];
       for (;;) {
-        const keys = await takeKeys(cursor, end, this.chunkKeys);
-        const last = (await cursor.peek()) === undefined || isAtOrAfter(cursor.peekNow(), end);
+        const taken = await takeKeys(cursor, end, this.chunkKeys);
+        const next = await cursor.peek();
+        const last = next === undefined || isAtOrAfter(next, end);
+        const cut = last ? taken.length : firstVersionOf(next, taken);
+        let keys = taken;
+        if (cut > 0 || last || kept.length === 0) {
+          keys = [...kept, ...taken.slice(0, cut)];
+          kept = taken.slice(cut);
+        }
         const target = last ? batch : this.db.batch();
         for (const key of keys) {
           this.noteChange(key, 0, key.length);
@@ -194,6 +205,12 @@ async function takeKeys(cursor: Cursor, end: Uint8Array, max: number): Promise<U
     cursor.take();
   }
   return keys;
+}
+
+/** Returns the index from which on `keys` are versions of the same key as `next`, which follows them. */
+function firstVersionOf(next: Uint8Array, keys: readonly Uint8Array[]): number {
+  if (!isVersion(next, 0, next.length)) return keys.length;
+  return keys.findLastIndex((key) => !sharesKey(next, 0, next.length, key, 0, key.length)) + 1;
 }
 
 function isAtOrAfter(key: Uint8Array | undefined, end: Uint8Array): boolean {

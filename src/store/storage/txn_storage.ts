@@ -18,10 +18,11 @@ import {
 } from "../../base/index.js";
 import { checksumWith, type Kernels } from "../../base/kernel/index.js";
 import type { CfName, Engine } from "../../engine/index.js";
+import { DELETION_ORDER } from "../../engine/index.js";
 import { dataEndKey, dataKey, dataRange } from "../../format/codec/index.js";
 import type { JobScheduler } from "../jobs/index.js";
 import { openKernelScan, openVersionScan, type PointList } from "../mvcc/index.js";
-import { DATA_CFS, type PdPort, type ReadDelegate, type RegionRouter } from "../raftstore/index.js";
+import type { PdPort, ReadDelegate, RegionRouter } from "../raftstore/index.js";
 import type { Crc64Pairs } from "../raw/index.js";
 import type { TxnRequest } from "../txn/index.js";
 import {
@@ -386,7 +387,7 @@ export class RaftTxnStorage implements TxnStorage {
     const batch = kv.newBatch();
     if (!notifyOnly) {
       const [start, end] = [dataKey(startKey), dataEndKey(endKey)];
-      for (const cf of DATA_CFS) batch.deleteRange(cf, start, end);
+      for (const cf of DELETION_ORDER) batch.deleteRange(cf, start, end);
     }
     if (batch.count === 0 && !notifyOnly) return ok(undefined);
     return this.deps.unlogged.guard(() => kv.write(peer.value, ctx, batch, { frees: true, isTxn: true }));

@@ -3,13 +3,12 @@
  * turn. Not synced: a caller that needs the deletion to be durable must sync a later write.
  * Idempotent.
  */
-import { type KeyRange, nextKey } from "../../../base/index.js";
-import { type CfName, ENGINE_SUPPORTS, type Snapshot } from "../../../engine/index.js";
+import type { KeyRange } from "../../../base/index.js";
+import { type CfName, DELETION_ORDER, DeletionSlices, ENGINE_SUPPORTS, type Snapshot } from "../../../engine/index.js";
 import { dataRange } from "../../../format/codec/index.js";
 import type { KeySpan } from "../../../format/region/index.js";
 import { type JobScheduler, type Page, type Portion, readPage } from "../../jobs/index.js";
 import type { EnginePort } from "../types/engine_port.js";
-import { DATA_CFS } from "../types/snapshot.js";
 
 /** Pause before the next attempt to get a snapshot handle, when all are in use. */
 export const BUSY_RETRY_MS = 100;
@@ -33,22 +32,20 @@ export function deleteSpan(deps: SliceDeps, span: KeySpan, done: () => void): vo
 function deleteAtOnce({ port }: SliceDeps, span: KeySpan, done: () => void): void {
   const { start, end } = dataRange(span.startKey, span.endKey);
   const batch = port.engine.newWriteBatch();
-  for (const cf of DATA_CFS) batch.deleteRange(cf, start, end);
+  for (const cf of DELETION_ORDER) batch.deleteRange(cf, start, end);
   port.write(batch.bytes(), false, done);
 }
 
 /** Deletes the CFs of a range one after the other. It holds a snapshot only while it reads a slice. */
 class SlicedDeletion {
   private cf = 0;
-  private rest: KeyRange;
+  private slices: DeletionSlices | undefined;
 
   constructor(
     private readonly deps: SliceDeps,
     private readonly range: KeyRange,
     private readonly done: () => void,
-  ) {
-    this.rest = range;
-  }
+  ) {}
 
   schedule(delayMs = 0): void {
     this.deps.scheduler.schedule("delete_range", () => this.proceed(), delayMs);
@@ -56,7 +53,7 @@ class SlicedDeletion {
 
   private proceed(): void {
     if (this.deps.signal.aborted) return;
-    const cf = DATA_CFS[this.cf];
+    const cf = DELETION_ORDER[this.cf];
     if (cf === undefined) {
       this.done();
       return;
@@ -68,15 +65,17 @@ class SlicedDeletion {
 
   private read(snapshot: Snapshot, cf: CfName): void {
     const { onUnreadable, scheduler, signal } = this.deps;
+    this.slices ??= new DeletionSlices(cf, this.range);
+    const { slices } = this;
     const release = (): void => {
       signal.removeEventListener("abort", release);
       cancel();
       snapshot.close();
     };
-    const read = (portion: Portion): Page => readPage(snapshot, cf, this.rest, portion, true);
+    const read = (portion: Portion): Page => readPage(snapshot, cf, slices.unread, portion, true);
     const use = (page: Page): void => {
       release();
-      this.delete(cf, page);
+      this.delete(cf, slices, page);
     };
     const cancel = scheduler.scheduleRead(
       "delete_range",
@@ -90,17 +89,20 @@ class SlicedDeletion {
     signal.addEventListener("abort", release);
   }
 
-  private delete(cf: CfName, { keys, rest }: Page): void {
+  private delete(cf: CfName, slices: DeletionSlices, { keys, rest }: Page): void {
     const { port } = this.deps;
-    const [{ start }, last] = [this.rest, keys.at(-1)];
-    this.rest = rest ?? this.range;
-    if (rest === undefined) this.cf++;
-    if (last === undefined) {
+    const [first, last] = [keys[0], keys.at(-1)];
+    const slice = rest && first && last ? slices.cut(first, last) : slices.rest;
+    if (rest === undefined) {
+      this.cf++;
+      this.slices = undefined;
+    }
+    if (slice === undefined || (last === undefined && !slices.keepsVersions)) {
       this.schedule();
       return;
     }
     const batch = port.engine.newWriteBatch();
-    batch.deleteRange(cf, start, nextKey(last));
+    batch.deleteRange(cf, slice.start, slice.end);
     port.write(batch.bytes(), false, () => this.schedule());
   }
 }

@@ -1,11 +1,11 @@
 /**
  * Writes a raw range delete. A binding without range deletes has to delete key by key, and all other
  * writes of the store wait meanwhile. So there a large range is deleted in slices, one proposal after
- * the other. The slices do not overlap: each key is deleted at one moment of the request.
+ * the other. Each key is deleted at one moment of the request, with all its versions.
  */
 import { type KeyRange, ok } from "../../../base/index.js";
-import type { CfName } from "../../../engine/index.js";
-import { dataEndKey, dataKey } from "../../../format/codec/index.js";
+import { type CfName, DeletionSlices } from "../../../engine/index.js";
+import { dataKey, dataRange, originKey } from "../../../format/codec/index.js";
 import type { ReadDelegate, RequestHeader } from "../../raftstore/index.js";
 import type { KvEngine } from "../region/kv_engine.js";
 import type { ReadReply, Reply } from "../request.js";
@@ -21,38 +21,47 @@ export async function writeRangeDelete(
   cf: CfName,
   { start, end }: KeyRange,
 ): Promise<Reply<void>> {
-  for (let from = start; ; ) {
+  const slices = new DeletionSlices(cf, dataRange(start, end));
+  for (;;) {
     const peer = kv.check(header);
     if (!peer.ok) return peer;
-    const reading = kv.isRangeDeleteCheap ? ok(undefined) : nextSlice(kv, peer.value, cf, from, end);
-    const slice = reading instanceof Promise ? await reading : reading;
-    if (!slice.ok) return slice;
-    const next = slice.value;
+    const from = originKey(slices.unread.start);
+    const reading = kv.isRangeDeleteCheap ? ok(undefined) : readSlice(kv, peer.value, cf, from, end);
+    const read = reading instanceof Promise ? await reading : reading;
+    if (!read.ok) return read;
+    const ends = read.value;
+    const slice = ends === undefined ? slices.rest : slices.cut(dataKey(ends.first), dataKey(ends.last));
+    if (slice === undefined) continue;
     const batch = kv.newBatch();
-    batch.deleteRange(cf, dataKey(from), dataEndKey(next ?? end));
+    batch.deleteRange(cf, slice.start, slice.end);
     // The request counts as applied with its last slice.
-    const ofSlice = next === undefined ? header : { ...header, writeIds: undefined };
+    const ofSlice = ends === undefined ? header : { ...header, writeIds: undefined };
     const reply = await kv.write(peer.value, ofSlice, batch, { frees: true });
-    if (!reply.ok || next === undefined) return reply;
-    from = next;
+    if (!reply.ok || ends === undefined) return reply;
   }
 }
 
-/** Returns the first key after the slice that begins at `from`; undefined if that is the last one. */
-function nextSlice(
+interface SliceEnds {
+  readonly first: Uint8Array;
+  readonly last: Uint8Array;
+}
+
+/** Reads the keys of a slice that begins at `from`. Returns undefined if no key follows them. */
+function readSlice(
   kv: KvEngine,
   peer: ReadDelegate,
   cf: CfName,
   from: Uint8Array,
   end: Uint8Array,
-): ReadReply<Uint8Array | undefined> {
+): ReadReply<SliceEnds | undefined> {
   const snapshot = kv.snapshot(peer);
-  const read = (): Reply<Uint8Array | undefined> => {
+  const read = (): Reply<SliceEnds | undefined> => {
     const cursor = snapshot.cursor(cf, from, end, true);
     try {
       cursor.seekToFirst();
-      cursor.take(SLICE_KEYS, SLICE_KEY_BYTES);
-      return ok(cursor.take(1, 1).keys[0]);
+      const { keys } = cursor.take(SLICE_KEYS, SLICE_KEY_BYTES);
+      const [first, last] = [keys[0], keys.at(-1)];
+      return ok(cursor.valid && first && last ? { first, last } : undefined);
     } finally {
       cursor.close();
     }

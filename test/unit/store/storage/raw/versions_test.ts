@@ -8,6 +8,7 @@ import { EMPTY_BYTES, err, MIB, NULL_LOGGER, NULL_METRICS, utf8, utf8Decode } fr
 import { loadKernels } from "../../../../../src/base/kernel/index.js";
 import type { Engine } from "../../../../../src/engine/index.js";
 import { composeTs, dataKey, keyAppendTs, keyFromRaw } from "../../../../../src/format/codec/index.js";
+import { V2_TOMBSTONE } from "../../../../../src/store/raw/index.js";
 import { type Reply, STORAGE_DEFAULTS } from "../../../../../src/store/storage/index.js";
 import { SLICE_ITEMS } from "../../../../../src/store/storage/slices.js";
 import { RaftStorage } from "../../../../../src/store/storage/storage.js";
@@ -333,5 +334,33 @@ test("the TTL pass leaves the long values of transactions alone", async () => {
     assert.equal(dumpData(engine), values);
   });
 });
+
+test("between the slices of a range delete, each key is as it was or gone", () =>
+  withStores(async ({ a, engine }) => {
+    const names = Array.from({ length: 900 }, (_, i) => `r000k${1000 + i}`);
+    const fill = engine.newWriteBatch();
+    const old = Uint8Array.of(...utf8("old"), 0);
+    for (const [i, name] of names.entries()) {
+      const count = i === 500 || i === 501 ? 7000 : 5;
+      const key = keyFromRaw(utf8(name));
+      for (let ts = 1; ts <= count; ts++)
+        fill.put("default", dataKey(keyAppendTs(key, BigInt(ts))), ts === count ? V2_TOMBSTONE : old);
+    }
+    await engine.write(fill, { sync: false });
+    const { writeBytes } = engine;
+    const shown: (string | undefined)[][] = [];
+    engine.writeBytes = async (...given) => {
+      await writeBytes.apply(engine, given);
+      shown.push((await Promise.all(names.map(a.get))).filter((value) => value !== undefined));
+    };
+    assert.ok((await a.storage.raw.deleteRange(a.ctx(), "", utf8("r000k"), utf8("r000l"))).ok);
+    assert.ok(shown.length >= 7, "a long history takes several slices");
+    assert.equal(shown.flat(), []);
+    const rest = engine.snapshot();
+    const iter = rest.iterate("default", { lower: EMPTY_BYTES, upper: EMPTY_BYTES });
+    assert.not.ok(iter.seekToFirst());
+    iter.close();
+    rest.close();
+  }));
 
 test.run();
