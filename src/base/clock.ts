@@ -5,7 +5,7 @@
 export interface Clock {
   /** Wall-clock milliseconds since the Unix epoch. May jump. */
   nowMs(): number;
-  /** Whether a test moves `nowMs`: it may stand still, and what follows it must not lag. */
+  /** Whether a test moves `nowMs`: it may stand still, and timestamps with it. */
   readonly isOfTest?: boolean;
   /** Monotonic milliseconds from an arbitrary origin, with a fraction. Never goes back. */
   monotonicMs(): number;

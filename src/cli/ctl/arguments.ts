@@ -12,7 +12,7 @@ import {
   parseDuration,
   rethrowAssertion,
 } from "../../base/index.js";
-import { composeTs, FIRST_REAL_TS, parseKey } from "../../format/codec/index.js";
+import { composeTs, FIRST_REAL_TS, parseKey, TS_MAX, tsPhysical } from "../../format/codec/index.js";
 
 /** Returns a reader of whole numbers from `least` on. */
 export function countFrom(least: number): (text: string) => number {
@@ -111,7 +111,7 @@ export function parsePointInTime(given: string): PointInTime {
   const ms = isNumber ? undefined : parseDuration(text);
   if (ms !== undefined && ms <= Date.now()) return { text, kind: "age", ms };
   const atMs = isNumber ? Number(text) * (UNIX_UNITS[text.length] ?? Number.NaN) : timeOfDate(text);
-  if (atMs >= 0) return { text, kind: "time", ts: composeTs(BigInt(atMs), 0n) };
+  if (atMs >= 0 && atMs <= tsPhysical(TS_MAX)) return { text, kind: "time", ts: composeTs(BigInt(atMs), 0n) };
   throw new InvalidArgumentError(`Expected ${POINT_IN_TIME_HELP}, or Unix seconds or milliseconds.`);
 }
 

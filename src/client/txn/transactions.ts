@@ -3,13 +3,14 @@
 import { setMaxListeners } from "node:events";
 import { isDate } from "node:util/types";
 import { FUNCTION, invalidValueText, problemOf } from "../../base/index.js";
-import { composeTs, TS_MAX } from "../../format/codec/index.js";
+import { composeTsUnchecked, TS_MAX } from "../../format/codec/index.js";
 import type { Coding, Form } from "../coding.js";
 import type { ClientParts } from "../connect.js";
 import { ClientError, invalidArgument, readOnlyError } from "../errors.js";
 import type { Lock } from "../options/lock.js";
 import { checkOptions, NO_EXPIRY, NO_RANGE, OF_SNAPSHOT, takes, WITH_VALUES } from "../options/rules.js";
 import { type BeginOptions, RETRIES_DEFAULT, type TransactionOptions, type TxnClientOptions } from "../options/txn.js";
+import type { Backoffer } from "../region/backoff.js";
 import type { OperationOptions } from "../types.js";
 import { TxnClientContext } from "./context.js";
 import { isRetryable } from "./errors.js";
@@ -62,16 +63,17 @@ export class Transactions {
     time: bigint | Date | undefined,
     options: OperationOptions,
   ): Promise<Snapshot<F>> {
-    const ts = isDate(time) && time.getTime() >= 0 ? composeTs(BigInt(time.getTime()), 0n) : time;
+    const ts = isDate(time) && time.getTime() >= 0 ? composeTsUnchecked(BigInt(time.getTime()), 0n) : time;
     if (ts !== undefined && (typeof ts !== "bigint" || ts < 0n || ts > TS_MAX)) {
-      throw invalidArgument(invalidValueText("the timestamp", ts, "a bigint, as timestamp() returns, or a Date"));
+      throw invalidArgument(invalidValueText("the timestamp", time, "a bigint, as timestamp() returns, or a Date"));
     }
     checkOptions(options, OF_SNAPSHOT, NO_RANGE, WITH_VALUES);
-    const at = ts ?? (await this.timestamp(options));
     // The largest timestamp stands for the present, and leaves no trace in a store.
-    if (at !== ts || at === TS_MAX) return Snapshot.at(at, this.#context, this.#resolver, coding);
+    if (ts === undefined || ts === TS_MAX)
+      return Snapshot.at(ts ?? (await this.timestamp(options)), this.#context, this.#resolver, coding);
     const op = this.#context.newOp(options);
-    await this.#context.reach(at, op);
+    await this.#context.reach(ts, op);
+    const at = isDate(time) ? await this.#lastOfMillisecond(ts, op) : ts;
     // GC goes first: where it has passed the start of history, its error names the earliest point in time.
     const snapshot = await Snapshot.at(at, this.#context, this.#resolver, coding);
     try {
@@ -82,6 +84,16 @@ export class Transactions {
       snapshot.close();
       throw error;
     }
+  }
+
+  /**
+   * Returns the last timestamp so far of the millisecond that begins with `ts`. It does not wait for the end of that
+   * millisecond, because the clock of a test may stand still in it.
+   */
+  async #lastOfMillisecond(ts: bigint, op: Backoffer): Promise<bigint> {
+    const lastTs = ts + composeTsUnchecked(1n, 0n) - 1n;
+    const nowTs = await this.#context.timestamp(op);
+    return nowTs < lastTs ? nowTs : lastTs;
   }
 
   /** Begins a transaction. */

@@ -167,7 +167,6 @@ export class TsoService {
   /** Requests `count` timestamps; `reply` may be called before this returns. Replies keep order. */
   request(count: number, reply: Reply): void {
     this.isUsed = true;
-    if (this.clock.isOfTest) this.allocator.skipTo(this.nowMs);
     if (this.isResting) this.tick();
     this.perform(this.allocator.request(reply, count, this.now()));
   }
@@ -190,14 +189,11 @@ export class TsoService {
     await saveTimestampUsed(this.kv, this.clusterId, usedMs, this.windowEndMs).catch(rethrowAssertion);
   }
 
-  /**
-   * Follows the clock. While nobody asks, ticks rest until the window is nearly used up; a request
-   * makes up for them, so its timestamp is as close to the clock as ever.
-   */
+  /** While nobody asks, ticks rest until the window is nearly used up. A request starts them again. */
   private readonly tick = (): void => {
     const { allocator, updateIntervalMs } = this;
     const nowMs = this.now();
-    const effects = this.isResting ? allocator.wake(nowMs) : allocator.tick(nowMs);
+    const effects = allocator.tick(nowMs);
     const restMs = this.isUsed ? 0 : allocator.restMs(nowMs) - updateIntervalMs;
     this.isUsed = false;
     this.isResting = restMs > updateIntervalMs;

@@ -3,7 +3,7 @@
  * Out: answers, and at most one window to persist at a time. PURE; the driver is server/tso.ts.
  */
 import { assert, LIMITS } from "../../base/index.js";
-import { type OracleStep, type Timestamp, TimestampOracle } from "./oracle.js";
+import { type Timestamp, TimestampOracle } from "./oracle.js";
 
 /** Default milliseconds between ticks (tso-update-physical-interval). */
 export const TSO_UPDATE_INTERVAL_MS = 50;
@@ -39,6 +39,8 @@ export interface TsoAllocatorOptions {
 interface Waiting<T> {
   readonly token: T;
   readonly count: number;
+  /** Its timestamps are not older. The time of the answer would not do: each save may take longer than its window. */
+  readonly arrivalMs: number;
   ticks: number;
 }
 
@@ -57,8 +59,6 @@ export class TsoAllocator<T> {
   private last: Timestamp = { physical: 0, logical: 0 };
   private saving = false;
   private isClosed = false;
-  /** Whether the current millisecond is too old to serve while the next window is saved. */
-  private isBehind = false;
 
   /** `savedMs` is the end of the window persisted last, 0 if none. */
   constructor(savedMs: number, options: TsoAllocatorOptions) {
@@ -80,7 +80,7 @@ export class TsoAllocator<T> {
     this.oracle.skipTo(ms);
   }
 
-  /** Returns for how long ticks may pause; `wake` must then precede the next request. */
+  /** Returns for how long ticks may pause, unless a request comes. */
   restMs(nowMs: number): number {
     if (this.saving || this.waiting.length > 0) return 0;
     return Math.max(0, this.oracle.windowEndMs - nowMs);
@@ -110,7 +110,7 @@ export class TsoAllocator<T> {
     } else if (this.waiting.length >= this.pendingMax) {
       this.refuse(token, "too many timestamp requests wait", effects);
     } else {
-      this.waiting.push({ token, count, ticks: 0 });
+      this.waiting.push({ token, count, arrivalMs: nowMs, ticks: 0 });
       this.serve(nowMs, effects);
     }
     return effects;
@@ -120,7 +120,7 @@ export class TsoAllocator<T> {
   tick(nowMs: number): TsoEffects<T> {
     const effects = noEffects<T>();
     for (const request of this.waiting) request.ticks++;
-    if (this.oracle.ready && !this.saving) this.perform(this.oracle.update(nowMs), effects);
+    if (this.oracle.ready) this.perform(this.oracle.update(nowMs), effects);
     this.serve(nowMs, effects);
     while ((this.waiting[0]?.ticks ?? 0) > RETRY_TICKS_MAX) {
       const request = this.waiting.shift() as Waiting<T>;
@@ -129,44 +129,29 @@ export class TsoAllocator<T> {
     return effects;
   }
 
-  /** The first tick after a pause. If the clock has left the window, requests wait for a new one. */
-  wake(nowMs: number): TsoEffects<T> {
-    const effects = this.tick(nowMs);
-    this.isBehind = this.saving;
-    return effects;
-  }
-
   /** The window that was asked for last is persisted. */
   saved(untilMs: number, nowMs: number): TsoEffects<T> {
     assert(this.saving, "only a window that was asked for is saved");
     const effects = noEffects<T>();
     this.saving = false;
-    this.isBehind = false;
     this.oracle.saved(untilMs);
     this.serve(nowMs, effects);
     return effects;
   }
 
   private serve(nowMs: number, effects: TsoEffects<T>): void {
-    if (this.isBehind || this.isClosed) return;
-    // While a window is being saved the current millisecond still serves: it lies below the
-    // window saved before.
-    let mayUpdate = !this.saving;
-    for (let next = this.waiting[0]; next !== undefined && this.oracle.ready; ) {
-      const timestamp = this.oracle.generate(next.count);
-      if (timestamp !== undefined) {
-        this.follow(timestamp, next.count);
-        this.waiting.shift();
-        this.metrics.timestamps += next.count;
-        effects.answers.push({ token: next.token, answer: { kind: "ok", timestamp } });
-        next = this.waiting[0];
-      } else if (mayUpdate) {
-        this.perform(this.oracle.catchUp(nowMs), effects);
-        mayUpdate = false;
-      } else {
+    if (this.isClosed || !this.oracle.ready || this.waiting.length === 0) return;
+    this.perform(this.oracle.catchUp(nowMs), effects);
+    for (let next = this.waiting[0]; next !== undefined; next = this.waiting[0]) {
+      const timestamp = this.oracle.generate(next.count, next.arrivalMs);
+      if (timestamp === undefined) {
         this.metrics.waits++;
         return;
       }
+      this.follow(timestamp, next.count);
+      this.waiting.shift();
+      this.metrics.timestamps += next.count;
+      effects.answers.push({ token: next.token, answer: { kind: "ok", timestamp } });
     }
   }
 
@@ -179,13 +164,13 @@ export class TsoAllocator<T> {
     this.last = timestamp;
   }
 
-  private perform(step: OracleStep, effects: TsoEffects<T>): void {
-    if (step.kind === "done") return;
-    assert(!this.saving, "one window is saved at a time, so that its end never goes back on disk");
-    assert(step.untilMs > this.windowEndMs, "no window is written that ends before the one on disk");
+  private perform(untilMs: number | undefined, effects: TsoEffects<T>): void {
+    // One window is saved at a time, so that its end never goes back on disk.
+    if (untilMs === undefined || this.saving) return;
+    assert(untilMs > this.windowEndMs, "no window is written that ends before the one on disk");
     this.saving = true;
     this.metrics.saves++;
-    effects.save = step.untilMs;
+    effects.save = untilMs;
   }
 
   private refuse(token: T, reason: string, effects: TsoEffects<T>): void {

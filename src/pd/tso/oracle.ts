@@ -8,6 +8,9 @@
  *
  * That puts the next process ahead of the clock, and keys expire by timestamps. So that crashes do not
  * add up, a process that starts ahead saves narrower windows, and widens them as the clock catches up.
+ *
+ * Unlike in PD, the physical part follows the clock at each request and not only at each tick. A read at a date
+ * relies on that: it would otherwise see writes that began up to a tick later.
  */
 
 import { assert, LIMITS } from "../../base/index.js";
@@ -16,8 +19,10 @@ import { PACE_AHEAD } from "./physical_clock.js";
 
 /** Default milliseconds of physical time that one save makes available (tso-save-interval). */
 export const TSO_SAVE_INTERVAL_MS = 5000;
-/** Differences up to this are not worth an update (updateTimestampGuard). */
+/** The distance that is kept from the end of a window (updateTimestampGuard). */
 const GUARD_MS = 1;
+/** A request asks for the next window when this share of one is left, so that no request waits for the disk. */
+const RENEWAL_SHARE = 1 / 4;
 /** The narrowest window. A process takes longer to start, so the clock gains more than a crash skips. */
 const WINDOW_MIN_MS = 50;
 
@@ -32,16 +37,12 @@ export function timestampToU64(timestamp: Timestamp): bigint {
   return composeTsUnchecked(BigInt(timestamp.physical), BigInt(timestamp.logical));
 }
 
-/** What a move of the clock needs: nothing, or a persisted window first. */
-export type OracleStep = { readonly kind: "done" } | { readonly kind: "save"; readonly untilMs: number };
-
 export class TimestampOracle {
   /** Invariant: once synced, physical < savedMs: no timestamp at or above the persisted end. */
   private physical = 0;
   private logical = 0;
   private savedMs: number;
   private readonly saveIntervalMs: number;
-  private nextPhysical = 0;
   /** No timestamp is given below this millisecond. */
   private floorMs = 0;
   private synced = false;
@@ -70,72 +71,73 @@ export class TimestampOracle {
   }
 
   /**
-   * Starts above `usedMs`, beyond which earlier processes have given nothing. `wallMs` is the wall
-   * clock, which may be behind `nowMs`.
+   * Starts above `usedMs`, beyond which earlier processes have given nothing; 0 if there were none. `wallMs` is the
+   * wall clock, which may be behind `nowMs`. Returns the end of the window to persist.
    */
-  sync(nowMs: number, wallMs: number, usedMs: number): OracleStep {
+  sync(nowMs: number, wallMs: number, usedMs: number): number {
     assert(!this.synced, "an oracle is synced once");
-    this.nextPhysical = Math.max(Math.floor(nowMs), usedMs + GUARD_MS);
-    const aheadMs = this.nextPhysical - Math.floor(wallMs);
+    this.physical = Math.max(Math.floor(nowMs), usedMs === 0 ? 0 : usedMs + GUARD_MS);
+    const aheadMs = this.physical - Math.floor(wallMs);
     const widthMs = Math.max(WINDOW_MIN_MS, this.saveIntervalMs - aheadMs);
-    this.first = { physical: this.nextPhysical, widthMs };
-    return this.nextWindow();
+    this.first = { physical: this.physical, widthMs };
+    return this.windowFrom(this.physical);
+  }
+
+  private widthAt(ms: number): number {
+    const caughtUpMs = Math.floor((ms - this.first.physical) * (1 - PACE_AHEAD));
+    return Math.min(this.saveIntervalMs, this.first.widthMs + caughtUpMs);
   }
 
   /** The end always grows, even if the last process gave its window back: that voids its note. */
-  private nextWindow(): OracleStep {
-    const caughtUpMs = Math.floor((this.nextPhysical - this.first.physical) * (1 - PACE_AHEAD));
-    const widthMs = Math.min(this.saveIntervalMs, this.first.widthMs + caughtUpMs);
-    return { kind: "save", untilMs: Math.max(this.nextPhysical + widthMs, this.savedMs + 1) };
-  }
-
-  /** Follows the clock: forward to now, or one step when the logical part is half used. */
-  update(nowMs: number): OracleStep {
-    const now = Math.floor(nowMs);
-    if (now - this.physical > GUARD_MS) return this.moveTo(now);
-    const halfUsed = this.logical > LIMITS.tsoLogicalMax / 2;
-    return halfUsed ? this.moveTo(this.physical + 1) : { kind: "done" };
+  private windowFrom(ms: number): number {
+    return Math.max(ms + this.widthAt(ms), this.savedMs + 1);
   }
 
   /**
-   * Moves to the clock's millisecond if that is a later one. Unlike `update` it never runs ahead of
-   * the clock, so it may be called for every request that finds no timestamps left.
+   * For a tick: moves forward to now, or one step when the logical part is half used. Returns the end of the next
+   * window to persist, if this one is used up.
    */
-  catchUp(nowMs: number): OracleStep {
-    const now = Math.floor(nowMs);
-    return now > this.physical ? this.moveTo(now) : { kind: "done" };
+  update(nowMs: number): number | undefined {
+    const isHalfUsed = this.logical > LIMITS.tsoLogicalMax / 2;
+    const ms = Math.max(Math.floor(nowMs), this.physical + (isHalfUsed ? 1 : 0));
+    return this.moveTo(ms, GUARD_MS);
   }
 
-  private moveTo(physical: number): OracleStep {
+  /** For a request: as `update`, but it never runs ahead of the clock, and asks for the next window early. */
+  catchUp(nowMs: number): number | undefined {
+    const ms = Math.max(Math.floor(nowMs), this.physical);
+    return this.moveTo(ms, this.widthAt(ms) * RENEWAL_SHARE);
+  }
+
+  /** Moves as far towards `ms` as the persisted window reaches. */
+  private moveTo(ms: number, leftMinMs: number): number | undefined {
     assert(this.synced, "an oracle is synced before it follows the clock");
-    this.nextPhysical = physical;
-    if (this.savedMs - this.nextPhysical <= GUARD_MS) return this.nextWindow();
-    this.publish();
-    return { kind: "done" };
+    const physical = Math.min(ms, this.savedMs - 1);
+    if (physical > this.physical) {
+      this.physical = physical;
+      this.logical = 0;
+    }
+    return this.savedMs - ms <= leftMinMs ? this.windowFrom(ms) : undefined;
   }
 
-  /** Notes that the window up to `untilMs` is persisted; the move that asked for it takes place. */
+  /** Notes that the window up to `untilMs` is persisted. */
   saved(untilMs: number): void {
     assert(untilMs > this.savedMs, "the timestamp window only grows");
+    assert(this.physical < untilMs, "the window is saved before it is used");
     this.savedMs = untilMs;
-    this.publish();
     this.synced = true;
   }
 
-  /** Takes a block of `count` (1 .. 262,143); undefined when this millisecond cannot serve it. */
-  generate(count: number): Timestamp | undefined {
+  /**
+   * Takes a block of `count` (1 .. 262,143) for a request that has arrived at `arrivalMs`; undefined when this
+   * millisecond cannot serve it.
+   */
+  generate(count: number, arrivalMs: number): Timestamp | undefined {
     assert(this.synced, "no timestamp before the window is saved");
     assert(count >= 1, "a block of timestamps is not empty, or two requests would get the same");
-    if (this.physical < this.floorMs) return undefined;
+    if (this.physical < Math.max(this.floorMs, Math.floor(arrivalMs))) return undefined;
     if (this.logical + count >= LIMITS.tsoLogicalMax) return undefined;
     this.logical += count;
     return { physical: this.physical, logical: this.logical };
-  }
-
-  private publish(): void {
-    assert(this.nextPhysical > this.physical, "physical time never goes back");
-    assert(this.nextPhysical < this.savedMs, "the window is saved before it is used");
-    this.physical = this.nextPhysical;
-    this.logical = 0;
   }
 }

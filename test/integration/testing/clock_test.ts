@@ -1,4 +1,5 @@
 /** The option `clock`: the time of ":memory:" is what a test says. */
+import { setImmediate } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { DAY_MS, HOUR_MS } from "../../../src/base/index.js";
@@ -22,7 +23,8 @@ async function at(
 
 for (const [startMs, apiVersion] of [
   [START_MS, "V1"],
-  [1000, "V2"],
+  [0, "V1"],
+  [0, "V2"],
 ] as const) {
   test(`from ${startMs} in ${apiVersion}: a key lives to the millisecond, however far the clock leaps`, () =>
     at(
@@ -42,6 +44,46 @@ for (const [startMs, apiVersion] of [
       apiVersion,
     ));
 }
+
+for (const startMs of [0, START_MS]) {
+  test(`from ${startMs}: a snapshot of a date has the writes of that time, and no later ones`, () =>
+    at(startMs, async (db) => {
+      const valueAt = async (ms: number): Promise<string | undefined> => {
+        const snapshot = await db.snapshot(new Date(ms));
+        return snapshot.get("k").finally(() => snapshot.close());
+      };
+      for (let i = 0; i < 3; i++, nowMs++) {
+        for (const value of ["first", `last ${i}`]) {
+          await db.put("k", value);
+          assert.is(await valueAt(nowMs), value);
+        }
+      }
+      for (let i = 0; i < 3; i++) assert.is(await valueAt(startMs + i), `last ${i}`);
+      assert.match(await rejection(db.snapshot(new Date(8e15))), "InvalidArgument");
+    }));
+}
+
+test("by the real clock, a snapshot of a date has the writes before it, and none after it", async () => {
+  const db = (await open(":memory:", PATIENT)).text;
+  const nextMs = async (): Promise<number> => {
+    const ms = Date.now();
+    while (Date.now() === ms) await setImmediate();
+    return Date.now();
+  };
+  const dates: Date[] = [];
+  for (let i = 0; i < 20; i++) {
+    await (i % 2 === 0 ? db.put("k", `${i}`) : db.transaction((txn) => txn.put("k", `${i}`)));
+    dates.push(new Date(await nextMs()));
+    await nextMs();
+  }
+  const seen = await Promise.all(dates.map(async (date) => (await db.snapshot(date)).get("k"))).finally(() =>
+    db.close(),
+  );
+  assert.equal(
+    seen,
+    dates.map((_, i) => `${i}`),
+  );
+});
 
 test("delays, retries and schedules come when the clock says, and not before", () =>
   at(START_MS, async (db) => {
@@ -73,7 +115,7 @@ test("a watch reports an expiry without a further call, and a clock that goes ba
     await db.put("k", "v", { ttlSeconds: 86_400 });
     const watch = db.watch("k");
     await watch.ready;
-    nowMs += DAY_MS + 1;
+    nowMs += DAY_MS;
     assert.is((await watch.next()).value?.type, "delete");
     nowMs = 0;
     assert.is(await db.get("k"), undefined);

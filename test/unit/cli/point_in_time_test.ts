@@ -51,6 +51,7 @@ test("what would silently be another moment is refused", () => {
     "2026-03-01-14",
     "2026-03-01 14:05 CET",
     "1969-12-31T00:00Z",
+    "9999-12-31T00:00Z",
   ];
   for (const text of ["", "now", "-5m", "99999d", `${AT_MS}000`, "1e12", ...dates])
     assert.throws(() => momentOf(text), /Expected a timestamp, a date/, text);

@@ -338,7 +338,7 @@ test("no timestamp is given below a leap, also while an earlier window is being 
   const { answers, save } = allocator.saved(earlier, 9000);
   assert.equal(answers, []);
   const [served] = allocator.saved(save as number, 9001).answers;
-  assert.equal(served?.answer, { kind: "ok", timestamp: { physical: 9000, logical: 1 } });
+  assert.equal(served?.answer, { kind: "ok", timestamp: { physical: 9001, logical: 1 } });
 });
 
 test("barriers below what stores have collected end, and the others stay", () => {

@@ -29,6 +29,7 @@ class Driver {
   private tokenAnswered = -1;
   private readonly pendingMax: number;
   private readonly counts = new Map<number, number>();
+  private readonly arrivalsMs = new Map<number, number>();
 
   constructor(pendingMax = 100) {
     this.pendingMax = pendingMax;
@@ -61,15 +62,12 @@ class Driver {
   request(count: number): void {
     const token = this.tokenNext++;
     this.counts.set(token, count);
+    this.arrivalsMs.set(token, Math.floor(this.nowMs));
     this.absorb(this.allocator.request(token, count, this.nowMs));
   }
 
   tick(): void {
     this.absorb(this.allocator.tick(this.nowMs));
-  }
-
-  wake(): void {
-    this.absorb(this.allocator.wake(this.nowMs));
   }
 
   get restMs(): number {
@@ -120,6 +118,7 @@ class Driver {
       assert.ok(logical < 1 << 18, "logical fits 18 bits");
       assert.ok(logical - count >= 0, "the block lies in one millisecond");
       assert.ok(physical < this.persistedMs, "given only below the persisted window");
+      assert.ok(physical >= (this.arrivalsMs.get(token) as number), "not older than its request");
       const last = timestampToU64(answer.timestamp);
       const first = last - BigInt(count - 1);
       assert.ok(first > this.largest, `block ${first}..${last} is above ${this.largest}`);
@@ -133,7 +132,7 @@ class Driver {
   }
 }
 
-type StepKind = "request" | "tick" | "wake" | "save" | "jump" | "crash" | "restart";
+type StepKind = "request" | "tick" | "pass" | "save" | "jump" | "crash" | "restart";
 function step(weight: number, kind: StepKind, min: number, max: number) {
   return { weight, arbitrary: fc.record({ kind: fc.constant(kind), n: fc.integer({ min, max }) }) };
 }
@@ -141,7 +140,8 @@ const arbitraryStep = fc.oneof(
   step(8, "request", 1, 262_143),
   step(8, "request", 1, 200),
   step(6, "tick", 0, 60),
-  step(1, "wake", 0, 6000),
+  step(1, "pass", 0, 6000),
+  step(4, "pass", 0, 2),
   step(4, "save", 0, 0),
   step(1, "jump", -HOUR_MS, HOUR_MS),
   step(1, "crash", 0, 1),
@@ -149,11 +149,11 @@ const arbitraryStep = fc.oneof(
 );
 
 function perform(driver: Driver, kind: StepKind, n: number): void {
-  if (kind === "tick" || kind === "wake") driver.pass(n);
+  if (kind === "tick" || kind === "pass") driver.pass(n);
   if (kind === "request") driver.request(n);
   else if (kind === "jump") driver.wallMs += n;
   else if (kind === "crash") driver.crash(n === 1);
-  else driver[kind]();
+  else if (kind !== "pass") driver[kind]();
 }
 
 test("property: crashes and restarts do not add up, even under a clock that was set back", () => {
@@ -182,7 +182,7 @@ test("windows regain their width within a minute, however far timestamps are ahe
   driver.runFor(MINUTE_MS);
   const endMs = driver.persistedMs;
   while (driver.persistedMs === endMs) driver.runFor(50);
-  near(driver.persistedMs - endMs, TSO_SAVE_INTERVAL_MS, 50, "width");
+  near(driver.persistedMs - driver.nowMs, TSO_SAVE_INTERVAL_MS, 50, "width");
 });
 
 test("property: unique and increasing over crashes, clock jumps and slow saves", () => {
@@ -204,7 +204,6 @@ test("after a rest the first timestamp is that of the clock", () => {
   driver.save();
   assert.is(driver.restMs, TSO_SAVE_INTERVAL_MS);
   driver.pass(3000);
-  driver.wake();
   driver.request(1);
   assert.is(Number(driver.largest >> 18n), START_MS + 3000);
 });
@@ -213,11 +212,31 @@ test("if the clock left the window during a rest, a request waits for the next w
   const driver = new Driver();
   driver.save();
   driver.wallMs += HOUR_MS;
-  driver.wake();
   driver.request(1);
   assert.is(driver.given, 0);
   driver.save();
   assert.is(Number(driver.largest >> 18n), START_MS + HOUR_MS);
+});
+
+test("each request gets its millisecond, and none waits for a window that is saved within a second", () => {
+  const driver = new Driver();
+  driver.save();
+  for (let ms = 1; ms <= 3 * TSO_SAVE_INTERVAL_MS; ms++) {
+    driver.pass(1);
+    driver.request(1);
+    assert.is(Number(driver.largest >> 18n), START_MS + ms);
+    if (ms % 1000 === 0) driver.save();
+  }
+});
+
+test("a request is served although each save takes longer than its window", () => {
+  const driver = new Driver();
+  driver.save();
+  driver.pass(2 * TSO_SAVE_INTERVAL_MS);
+  driver.request(1);
+  driver.pass(2 * TSO_SAVE_INTERVAL_MS);
+  driver.save();
+  assert.is(driver.given, 1);
 });
 
 test("nothing is given before the first window is saved", () => {

@@ -7,7 +7,7 @@
 import { SAFE_WINDOW_MS } from "../../options/txn.js";
 import type { CommitMutation } from "./plan.js";
 
-/** PD moves its time in steps of 50 ms, so a new timestamp would gain little on a younger one. */
+/** A new timestamp would gain too little on a younger one to be worth a trip to PD. */
 const FRESH_MS = 100;
 /** The share of its life that a value may lose to the commit; never more than SAFE_WINDOW_MS. */
 const LOST_SHARE_MAX = 1 / 4;
