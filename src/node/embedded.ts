@@ -194,6 +194,7 @@ async function startRoles(
   const { pd, runDueGc } = await startOwnPd(values, dirs.pd, links, env, {
     backup,
     readOnly,
+    given: config.given,
     isTool: makeWay !== undefined,
   });
   if (makeWay === undefined || readOnly) refuseUnfinished(dir);
@@ -259,7 +260,7 @@ async function startOwnPd(
   dir: string,
   links: LinkServer,
   env: Environment,
-  roles: Omit<Roles, "makeWay"> & { readonly isTool: boolean },
+  roles: Omit<Roles, "makeWay"> & { readonly given: ReadonlySet<string>; readonly isTool: boolean },
 ): Promise<{ readonly pd: LinkedPd; runDueGc(): Promise<void> }> {
   const toStore = onlyStoreAt(values["server.addr"], links.connect());
   let pd: Promise<LinkedPd> | undefined;

@@ -41,7 +41,7 @@ export interface GcLeaderDeps {
 
 /** The outcome of a round; `safePoint` is where the published one has got to. */
 export type GcRound =
-  | { readonly kind: "off"; readonly reason: "outside" | "notBootstrapped" }
+  | { readonly kind: "off"; readonly reason: "disabled" | "outside" | "notBootstrapped" }
   | { readonly kind: "nothing" }
   | { readonly kind: "failed"; readonly reason: string }
   | { readonly kind: "published"; readonly safePoint: bigint };
@@ -124,7 +124,7 @@ export class GcLeader {
    */
   private async dueInMs(): Promise<number> {
     const { pd } = this.deps;
-    const now = pd.isBootstrapped && !pd.isLedOutside ? await pd.now() : undefined;
+    const now = pd.isBootstrapped && !pd.isLedOutside && !pd.isDisabled ? await pd.now() : undefined;
     if (now === undefined) return this.options.runIntervalMs;
     const { gcSafePoint } = await pd.state();
     const lastMs = Math.max(Number(tsPhysical(gcSafePoint)) + this.lifeTimeMs, pd.createdMs ?? 0);
@@ -144,6 +144,7 @@ export class GcLeader {
   /** Runs one round. */
   async round(): Promise<GcRound> {
     const { pd } = this.deps;
+    if (pd.isDisabled) return { kind: "off", reason: "disabled" };
     if (pd.isLedOutside) return { kind: "off", reason: "outside" };
     if (!pd.isBootstrapped) return { kind: "off", reason: "notBootstrapped" };
     const now = await pd.now();

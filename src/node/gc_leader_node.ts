@@ -96,16 +96,12 @@ export function startGcLeader(
   tls: ClientTls | undefined,
   env: Environment,
 ): GcLeader | undefined {
-  const { isTool = false, gc } = pd;
-  const configuredMs = config["gc.enable"] ? config["gc.life-time"] : undefined;
-  if (!isTool) gc.record?.saveLifeTime(configuredMs);
-  const lifeTimeMs = isTool ? gc.record?.loadLifeTime() : configuredMs;
-  if (lifeTimeMs === undefined) return undefined;
+  if (!config["gc.enable"]) return undefined;
   const resolver = new GcLockResolver(pd, tls, env);
   const leader = new GcLeader(
     {
       runIntervalMs: config["gc.run-interval"],
-      lifeTimeMs,
+      lifeTimeMs: config["gc.life-time"],
       maxWaitMs: config["gc.max-wait-time"],
     },
     {
@@ -114,7 +110,7 @@ export function startGcLeader(
       logger: env.logger.child({ component: "gc leader" }),
     },
   );
-  if (!isTool) leader.start();
+  if (!pd.isTool) leader.start();
   env.shutdown.add("gc leader", async () => {
     resolver.close();
     await leader.stop();

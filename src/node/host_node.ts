@@ -20,7 +20,7 @@ import { continuousBackupOf } from "./continuous_backup/start.js";
 import type { ContinuousBackup } from "./continuous_backup/supervisor.js";
 import { type HostRole, hostSettings } from "./host_options.js";
 import { moveDirectory } from "./pd_move.js";
-import { type PdNode, startPdNode } from "./pd_node.js";
+import { type PdNode, type PdNodeOptions, startPdNode } from "./pd_node.js";
 import type { Environment } from "./process/environment.js";
 import { isHostRemoval, leave, partOf } from "./process/removal.js";
 import { checkDataDir } from "./process/startup_checks.js";
@@ -50,7 +50,7 @@ class NodeFronts implements PdFronts {
     private readonly role: HostRole,
     private readonly env: Environment,
     private readonly hooks: () => HostHooks,
-    private readonly backup: PdDeps["backup"],
+    private readonly common: Pick<PdNodeOptions, "backup" | "given">,
   ) {}
 
   sole: PdFronts["sole"] = () => this.open(this.config, startPd);
@@ -74,7 +74,7 @@ class NodeFronts implements PdFronts {
     const starting = new AbortController();
     let pd: P;
     const started = startPdNode(config, this.role.dir, this.role.flag, env, {
-      backup: this.backup,
+      ...this.common,
       start: async (options, deps) => (pd = await start(options, { ...deps, hosts: this.hooks() }, starting.signal)),
     }).then((node) => {
       this.node = node;
@@ -122,10 +122,10 @@ function backupStarter(
 
 /** Starts PD and waits until its port serves a cluster. Ends the process if the host was removed. */
 export async function startHostNode(config: Loaded<"pd">, role: HostRole, env: Environment): Promise<HostNode> {
-  const { values } = config;
+  const { given, values } = config;
   const backup = continuousBackupOf(values, env);
   if (values["etcd.endpoints"].length > 0) {
-    const pd = await startPdNode(values, role.dir, role.flag, env, { backup });
+    const pd = await startPdNode(values, role.dir, role.flag, env, { backup, given });
     const startBackup = backupStarter(backup, () => pd, env);
     return { pd, ownTimestamps: pd.timestampsAtOnce, startBackup };
   }
@@ -139,7 +139,7 @@ export async function startHostNode(config: Loaded<"pd">, role: HostRole, env: E
   const deps = { clock: env.clock, logger, signal: env.signal, onFatal };
   const named = { ...values, name: settings.name ?? values.name };
   const hooks = (): HostHooks => hostHooks(agent, settings.tls?.peers.name, { ...deps, sleep });
-  const fronts = new NodeFronts(named, role, env, hooks, backup);
+  const fronts = new NodeFronts(named, role, env, hooks, { backup, given });
   const agent: HostAgent = new HostAgent(settings, systemPorts(settings, fronts, deps), deps);
   env.shutdown.add("host", () => agent.stop());
   await agent.start().catch(async (error: unknown) => {

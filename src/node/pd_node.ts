@@ -58,10 +58,12 @@ export interface PdNode {
 }
 
 /** How a PD without etcd starts, and how its GC leader reaches the cluster if not by its ports. */
-interface PdNodeOptions {
+export interface PdNodeOptions {
   readonly start?: typeof startPd;
   readonly connect?: () => Link;
   readonly backup?: PdDeps["backup"];
+  /** The keys of the configuration that the user has set. */
+  readonly given?: ReadonlySet<string>;
   readonly isTool?: boolean;
   readonly readOnly?: ReadOnlyOptions | undefined;
 }
@@ -75,7 +77,7 @@ export async function startPdNode(
   dataDir: string,
   flag: string,
   env: Environment,
-  { backup, connect, isTool = false, readOnly, start = startPd }: PdNodeOptions = {},
+  { backup, connect, given = new Set(), isTool = false, readOnly, start = startPd }: PdNodeOptions = {},
 ): Promise<PdNode> {
   const { clock, metrics, shutdown, fatal } = env;
   const logger = env.logger.child({ component: "pd" });
@@ -109,16 +111,17 @@ export async function startPdNode(
     access: tls?.access,
     metrics,
     metricsText: () => metrics.scrape(),
-    settings: () => pdConfigJson({ ...config, "log.level": level }, engine?.binding ?? config["engine.binding"]),
+    settings: (kept) =>
+      pdConfigJson({ ...config, ...kept, "log.level": level }, engine?.binding ?? config["engine.binding"]),
     setLogLevel: (wanted) => {
       level = wanted;
       env.logger.setLevel(level);
       logger.info("log level is changed", { log_level: level });
     },
     runGc: async () => {
-      if (isTool && gcLeader === undefined)
-        return "the directory records no gc.life-time; open it once with its program and gc.enable";
       const round = await gcLeader?.runNow();
+      if (isTool && (round === undefined || (round.kind === "off" && round.reason === "disabled")))
+        return "the directory records no gc.life-time, or that GC is off; open it once with gc.enable = true";
       return round?.kind === "failed" ? round.reason : undefined;
     },
     diagnostics: diagnosticsHandlers(dataDir, env),
@@ -133,6 +136,7 @@ export async function startPdNode(
     const options = {
       ...pdOptions(config, dataDir, address, at),
       isReadOnly: readOnly !== undefined,
+      kept: { configured: config, given, isTool },
     };
     return etcd === undefined ? start(options, deps) : startElectedPd(options, etcd, deps, env.signal);
   });

@@ -61,7 +61,7 @@ export class InProcessBackend implements Backend {
       "client-urls": [`127.0.0.1:${this.#pdPort}`],
       "advertise-client-urls": [this.#hooks.advertise("pd")],
     };
-    const pd = await orStop(env, startPdNode(config, this.#dirOf("pd"), "pd", env));
+    const pd = await orStop(env, startPdNode(config, this.#dirOf("pd"), "pd", env, { given: this.#given }));
     this.#pdPort = Number(pd.address.split(":")[1]);
     return this.#pdPort;
   }

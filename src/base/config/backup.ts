@@ -47,14 +47,15 @@ export const CONTINUOUS_FIELDS = {
     "7d",
     "1s",
     "3650d",
-    "Retention period of the continuous backup: how far back it can restore.",
+    "Retention period of the continuous backup: how far back it can restore. If not set, a directory keeps its own.",
   ),
   "backup.interval": duration("5s", "100ms", "1h", "How often the continuous backup uploads changes."),
   "backup.gc-hold-time": duration(
     "24h",
     "1s",
     "365d",
-    "How long GC waits for a continuous backup that makes no progress; after that it needs a new base.",
+    "How long GC waits for a continuous backup that makes no progress; after that it needs a new base." +
+      " If not set, a directory keeps its own.",
   ),
   "backup.key-path": filePath("File with the key that encrypts the continuous backup and those of db.backup()."),
   "backup.restore-if-empty": bool(

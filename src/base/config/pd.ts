@@ -33,7 +33,12 @@ export const PD_FIELDS = {
   ...MEMBERSHIP_FIELDS,
   lease: float(1.5, 1, 3600, "Lease of the PD leader in seconds; when it expires, another PD takes over."),
   "tso-save-interval": duration("5s", "100ms", "1h", "How far ahead PD reserves timestamps with each save."),
-  "tso-update-physical-interval": duration("50ms", "1ms", "10s", "How often the time in timestamps advances."),
+  "tso-update-physical-interval": duration(
+    "50ms",
+    "1ms",
+    "10s",
+    "Interval of PD's checks of its timestamp window; a request that waits for more than ten is refused.",
+  ),
   "schedule.max-store-down-time": duration("30m", "1s", "365d", "Time without a heartbeat before a store is Down."),
   "schedule.leader-schedule-limit": int(4, 0, 1_000_000, "Maximum concurrent leader transfers."),
   "schedule.region-schedule-limit": int(2048, 0, 1_000_000, "Maximum concurrent Region moves for balancing."),
@@ -111,13 +116,16 @@ export const PD_FIELDS = {
   "etcd.key-path": filePath("Private key of etcd.cert-path (PEM)."),
   "etcd.username": text("", "User name for etcd authentication; empty = no authentication."),
   "etcd.password-path": filePath("File whose first line is the password of etcd.username."),
-  "gc.enable": bool(true, "Whether PD leads GC of transactional data, until a client moves a safe point."),
+  "gc.enable": bool(
+    true,
+    "Whether PD leads GC of transactional data, until a client moves a safe point. If not set, a directory keeps its own.",
+  ),
   "gc.run-interval": duration("10m", "100ms", "365d", "Interval between rounds of PD's GC leader."),
   "gc.life-time": duration(
     "10m",
     "100ms",
     "365d",
-    "How long an overwritten version can still be read, if PD leads GC.",
+    "How long an overwritten version can still be read, if PD leads GC. If not set, a directory keeps its own.",
   ),
   "gc.max-wait-time": duration(
     "24h",

@@ -44,7 +44,7 @@ export function continuousBackupOf(config: PdConfig, env: Environment): Continuo
     logger: env.logger.child({ component: "backup", target: shown }),
     timers: realTimers,
     monotonicMs: () => env.clock.monotonicMs(),
-    startThread: (source, tell) => startThread({ source, plan }, tell),
+    startThread: (source, tell, kept) => startThread({ source, plan: { ...plan, ...kept } }, tell),
   });
   const lag = env.metrics.gauge({
     name: "rutile_backup_lag_seconds",

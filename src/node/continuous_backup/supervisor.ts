@@ -25,11 +25,14 @@ export interface WriterThread {
   end(): Promise<unknown>;
 }
 
+/** What PD's kept settings change in the plan. */
+export type KeptTimes = Pick<ContinuousPlan, "gcHoldMs" | "retentionMs">;
+
 export interface SupervisorDeps {
   readonly logger: Logger;
   readonly timers: Timers;
   monotonicMs(): number;
-  startThread(source: BackupSource, tell: (news: ContinuousNews) => void): WriterThread;
+  startThread(source: BackupSource, tell: (news: ContinuousNews) => void, kept?: KeptTimes): WriterThread;
 }
 
 export interface BackupHost {
@@ -41,6 +44,7 @@ export class ContinuousBackup implements BackupRunner {
   private readonly alarm: BackupAlarm;
   private host: BackupHost | undefined;
   private pdMs: (() => number) | undefined;
+  private kept: KeptTimes | undefined;
   private cancelLook = (): void => {};
   private thread: WriterThread | undefined;
   private order: WriterOrder = "run";
@@ -65,7 +69,11 @@ export class ContinuousBackup implements BackupRunner {
     return this.pdMs === undefined || this.isReplaced ? 0 : this.health().lagMs;
   }
 
-  onTerm({ nowMs, restorableTs, sinceMs, target }: BackupTerm): void {
+  onTerm({ kept, nowMs, restorableTs, sinceMs, target }: BackupTerm): void {
+    const times = kept && { retentionMs: kept["backup.retention"], gcHoldMs: kept["backup.gc-hold-time"] };
+    // A writer that has paused must not go on with values that another leader has replaced meanwhile.
+    if (times?.retentionMs !== this.kept?.retentionMs || times?.gcHoldMs !== this.kept?.gcHoldMs) void this.endThread();
+    this.kept = times;
     this.pdMs = nowMs;
     const known = target === this.plan.targetId ? restorableTs : undefined;
     this.alarm.onLead(known, sinceMs, this.deps.monotonicMs());
@@ -176,9 +184,10 @@ export class ContinuousBackup implements BackupRunner {
     try {
       const source = await host.source();
       if (this.host === undefined) return;
-      const thread = this.deps.startThread(source, (news) => {
+      const tell = (news: ContinuousNews): void => {
         if (this.thread === thread) this.onNews(news);
-      });
+      };
+      const thread = this.deps.startThread(source, tell, this.kept);
       this.thread = thread;
       thread.send(this.order);
     } catch (error) {

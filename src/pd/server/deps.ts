@@ -11,6 +11,7 @@ import type { AccessRules } from "../../rpc/access/index.js";
 import type { ServerTls } from "../../rpc/net/index.js";
 import type { ClientTls } from "../../rpc/tls/index.js";
 import type { OrderSink } from "../schedule/index.js";
+import type { KeptSettings } from "../storage/index.js";
 import type { EtcdFacts, HostFacts } from "../tolerance/index.js";
 import type { BackupRunner } from "./backup/ledger.js";
 import type { PdGc } from "./gc_control.js";
@@ -44,7 +45,7 @@ export interface PdDeps {
   /** Text of /metrics; without it that path is 404. */
   readonly metricsText?: () => Promise<string>;
   /** Settings of the whole process that /config shows beside PD's own, as nested tables. */
-  readonly settings?: () => object;
+  readonly settings?: (kept: KeptSettings | undefined) => object;
   /**
    * Returns the listener of the paths that are not PD's API: a page for people. Without it they are
    * 404.

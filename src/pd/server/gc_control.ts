@@ -1,6 +1,7 @@
 /** Safe points for PD's own GC leader, which lives in src/node because it is a client of stores. */
 import { ok, type Result } from "../../base/index.js";
 import { isExpired, readersBarrier } from "../gc/index.js";
+import type { KeptSettings } from "../storage/index.js";
 import type { RaftCluster } from "./cluster.js";
 import type { GcManager } from "./gc_manager.js";
 import type { GcReaders, OldestRead } from "./gc_readers.js";
@@ -10,10 +11,10 @@ export interface PdGc {
   /** Whether a client leads GC: it has moved a safe point. */
   readonly isLedOutside: boolean;
   readonly isBootstrapped: boolean;
-  /** `gc.life-time`, if it was changed while PD ran. */
+  /** `gc.life-time` as it was changed while PD ran, or else as it is given or recorded. */
   readonly lifeTimeMs?: number | undefined;
-  /** Absent where several PDs share their data. */
-  readonly record?: Pick<GcManager, "loadLifeTime" | "saveLifeTime">;
+  /** Whether `gc.enable` is given or recorded as false. */
+  readonly isDisabled?: boolean | undefined;
   /** When the cluster was bootstrapped, in Unix milliseconds. */
   readonly createdMs?: number | undefined;
   /** Returns a new timestamp; undefined while PD cannot give one. */
@@ -34,7 +35,13 @@ export interface PdGc {
 const METHOD = "builtin gc leader";
 
 /** Returns what PD's own GC leader needs of it. */
-export function pdGc(cluster: RaftCluster, tso: TsoService, gc: GcManager, readers: GcReaders): PdGc {
+export function pdGc(
+  cluster: RaftCluster,
+  tso: TsoService,
+  gc: GcManager,
+  readers: GcReaders,
+  kept: KeptSettings | undefined,
+): PdGc {
   return {
     get isLedOutside() {
       return gc.isLedOutside;
@@ -43,12 +50,12 @@ export function pdGc(cluster: RaftCluster, tso: TsoService, gc: GcManager, reade
       return cluster.bootstrapped;
     },
     get lifeTimeMs() {
-      return cluster.config.gcLifeTimeMs || undefined;
+      return cluster.config.gcLifeTimeMs || kept?.["gc.life-time"];
     },
     get createdMs() {
       return cluster.raftBootstrapTimeMs;
     },
-    record: gc,
+    isDisabled: kept?.["gc.enable"] === false,
     now: () => tso.next(),
     state: async () => {
       const { barriers, gcSafePoint, globalBarriers } = await gc.state();
@@ -58,7 +65,7 @@ export function pdGc(cluster: RaftCluster, tso: TsoService, gc: GcManager, reade
     },
     oldestRead: (pauseMs, signal) => readers.oldest(pauseMs, signal),
     holdForReaders: async () => {
-      const lifeTimeMs = cluster.config.gcLifeTimeMs || gc.loadLifeTime();
+      const lifeTimeMs = kept?.["gc.enable"] ? cluster.config.gcLifeTimeMs || kept["gc.life-time"] : undefined;
       const { outdatedId, request } = readersBarrier(await gc.state(), lifeTimeMs, gc.nowSeconds);
       const set = await gc.setBarrier(request);
       if (set.ok && outdatedId !== undefined) await gc.deleteBarrier("barriers", outdatedId);

@@ -42,12 +42,10 @@ import { isReadable } from "../keyspace/index.js";
 import {
   type EtcdStore,
   externalGcLeaderChange,
-  gcLifeTimeChange,
   gcStateChanges,
   type Kv,
   type KvChange,
   loadExternalGcLeader,
-  loadGcLifeTime,
   loadGcState,
   loadRestoredTs,
   restoredTsChange,
@@ -164,16 +162,6 @@ export class GcManager {
     if (ts > this.restored) this.restored = ts;
     this.deps.logger.info("history begins with a restore", { ts: this.restored });
     await this.deps.kvWriter.save([restoredTsChange(this.clusterId, this.restored)]);
-  }
-
-  /** Returns the `gc.life-time` of the last program or server here, ms; undefined if it had GC off or is unknown. */
-  loadLifeTime(): number | undefined {
-    return loadGcLifeTime(this.deps.kv, this.clusterId);
-  }
-
-  /** Records it for tools. Only a change is written. */
-  saveLifeTime(ms: number | undefined): void {
-    if (ms !== this.loadLifeTime()) void this.deps.kvWriter.save([gcLifeTimeChange(this.clusterId, ms)]);
   }
 
   /** Moves the txn safe point towards `target`; see ../gc. */

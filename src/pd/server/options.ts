@@ -7,6 +7,7 @@ import type { EngineOptions } from "../../engine/index.js";
 import { FRONT_DEFAULTS, LOOPBACK } from "../../rpc/net/index.js";
 import { SCHEDULE_DEFAULTS, type ScheduleConfig } from "../schedule/index.js";
 import { TSO_SAVE_INTERVAL_MS, TSO_UPDATE_INTERVAL_MS } from "../tso/index.js";
+import type { KeptOptions } from "./kept_settings.js";
 
 /** Bounds; tests shorten them. */
 export interface PdLimits {
@@ -52,6 +53,8 @@ export interface PdOptions {
   readonly tsoSaveIntervalMs: number;
   /** `tso-update-physical-interval`, milliseconds. */
   readonly tsoUpdateIntervalMs: number;
+  /** Without it, no settings are recorded. */
+  readonly kept?: KeptOptions;
   readonly limits: PdLimits;
 }
 

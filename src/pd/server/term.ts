@@ -8,7 +8,7 @@ import { type Clock, Prng } from "../../base/index.js";
 import { startTimer } from "../../base/timers/index.js";
 import type { ServiceName } from "../../format/pb/index.js";
 import { newClusterId } from "../../format/region/index.js";
-import { EtcdStore, type Kv, loadClusterId, saveClusterId } from "../storage/index.js";
+import { EtcdStore, type KeptSettings, type Kv, loadClusterId, saveClusterId } from "../storage/index.js";
 import { BackupLedger } from "./backup/ledger.js";
 import { RestoringMark } from "./backup/restoring.js";
 import { backupHandlers } from "./backup/status.js";
@@ -36,6 +36,7 @@ import { httpApi } from "./http/api.js";
 import type { Json } from "./http/json.js";
 import { allRegions } from "./http/regions.js";
 import { IdService } from "./id.js";
+import { keepSettings } from "./kept_settings.js";
 import { KvWriter } from "./kv_writer.js";
 import { linkInterceptor } from "./link.js";
 import { MarkMessenger } from "./marks/messenger.js";
@@ -88,9 +89,9 @@ function agreedClock({ clock, hosts }: PdDeps): Clock {
 }
 
 /** Returns the configuration in effect, under PD's names. */
-function configJson({ cluster, deps, membership, options }: TermParts, section: typeof configSection): Json {
+function configJson({ cluster, deps, kept, membership, options }: TermParts, section: typeof configSection): Json {
   const { clientUrls } = membership.self();
-  const settings = deps.settings?.() as Readonly<Record<string, Record<string, Json>>> | undefined;
+  const settings = deps.settings?.(kept) as Readonly<Record<string, Record<string, Json>>> | undefined;
   return {
     ...settings,
     gc: { ...settings?.gc, ...section(cluster.config, "gc") },
@@ -112,6 +113,7 @@ export interface TermParts extends SharedState {
   readonly tso: TsoService;
   readonly ids: IdService;
   readonly gc: GcManager;
+  readonly kept: KeptSettings | undefined;
   readonly backupLedger: BackupLedger;
   readonly restoring: RestoringMark;
   readonly store: EtcdStore;
@@ -225,7 +227,8 @@ export async function startTerm(
   const shared = loadSharedState(cluster, { kv, kvWriter, clock, etcd: store });
   const { keyspaces } = shared;
   const gc = new GcManager(clusterId, { kv, etcd: store, keyspaces, kvWriter, clock, logger });
-  const own = { cluster, tso, ids, gc, store, lessor, kvWriter, heartbeats, metrics, ...shared };
+  const kept = options.kept && keepSettings(clusterId, options.kept, { kv, kvWriter, logger });
+  const own = { cluster, tso, ids, gc, kept, store, lessor, kvWriter, heartbeats, metrics, ...shared };
   const messenger = new MarkMessenger(cluster, deps.tls?.client, deps.callStore);
   const backupLedger = new BackupLedger(deps.backup, { ...own, kv, clock, logger });
   const restoring = new RestoringMark(clusterId, kv, kvWriter);
@@ -283,5 +286,5 @@ export async function startTerm(
     return tso.stop();
   };
   const readers = new GcReaders(cluster, deps);
-  return { ...services, parts, gc: pdGc(cluster, tso, gc, readers), rest, stop };
+  return { ...services, parts, gc: pdGc(cluster, tso, gc, readers, kept), rest, stop };
 }

@@ -3,6 +3,7 @@ import { cpSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { defaultsOf, PD_FIELDS } from "../../../src/base/config/index.js";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
 import { toBigInt } from "../../../src/format/pb/index.js";
 import { TTL_NEVER } from "../../../src/pd/gc/index.js";
@@ -95,6 +96,34 @@ test("the end of a restore is a decimal text, and older directories have none", 
 
 test("the life time is stored in decimal milliseconds", () => {
   assert.equal(gcLifeTimeChange(7n, 600_000), { key: "/pd/7/gc/life_time", value: utf8("600000") });
+});
+
+test("the kept settings begin with the life time that an older version has recorded, and follow it", async () => {
+  const dataDir = copyOfFixture();
+  const configured = { ...defaultsOf(PD_FIELDS), "backup.retention": 5000 };
+  const start = async (): Promise<unknown[]> => {
+    const kept = { configured, given: new Set<string>(), isTool: false };
+    const pd = await startTestPd({ options: { dataDir, kept }, deps: { clock: FIXTURE_CLOCK } });
+    const { isDisabled, lifeTimeMs } = pd.pd.gc;
+    await pd.stop();
+    return [isDisabled, lifeTimeMs];
+  };
+  /** Writes what an older version does at its start, and returns the record that it does not know. */
+  const startOlder = async (lifeTimeMs: number | undefined): Promise<string> => {
+    const engine = await openDiskEngine("auto", dataDir);
+    const kv = engineKv(engine);
+    const id = loadClusterId(kv) ?? 0n;
+    await kv.save([gcLifeTimeChange(id, lifeTimeMs)]);
+    const record = utf8Decode(kv.load(`/pd/${id}/config/kept`) ?? utf8("none"));
+    await engine.close();
+    return record;
+  };
+  assert.is(await startOlder(7000), "none");
+  assert.equal(await start(), [false, 7000]);
+  assert.is(await startOlder(9000), '{"gc.life-time":7000,"backup.retention":5000,"backup.gc-hold-time":86400000}');
+  assert.equal(await start(), [false, 9000]);
+  await startOlder(undefined);
+  assert.equal(await start(), [true, 9000]);
 });
 
 test.run();

@@ -51,6 +51,22 @@ test("ctl compact keeps the versions that the settings of the program keep", asy
   assert.is(await versionsIn(dir), 3);
 });
 
+for (const [key, kept, usual] of [
+  ["gc.life-time", "48h", "10m"],
+  ["gc.enable", false, true],
+] as const) {
+  test(`a program without ${key} keeps the recorded value, until the default is given`, async () => {
+    const dir = await writtenYesterday({ [key]: kept });
+    const script = await open(dir);
+    await ctl(dir, "compact").finally(() => script.close());
+    assert.is(await versionsIn(dir), 3);
+    await (await open(dir, { config: { [key]: usual } })).close();
+    await (await open(dir)).close();
+    await ctl(dir, "compact");
+    assert.is(await versionsIn(dir), 1);
+  });
+}
+
 test("ctl usage counts the small values behind large ones", async () => {
   const dir = tmpDir("upkeep");
   const db = await open(dir);

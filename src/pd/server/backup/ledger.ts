@@ -12,7 +12,7 @@ import { type Clock, LOGICAL_BITS, type Logger } from "../../../base/index.js";
 import { BACKUP_SERVICE_ID } from "../../../format/region/index.js";
 import { isRemoved, storesLacking } from "../../core/index.js";
 import { isExpired } from "../../gc/index.js";
-import { type Kv, keyPath, loadRecords, recordChange } from "../../storage/index.js";
+import { type KeptSettings, type Kv, keyPath, loadRecords, recordChange } from "../../storage/index.js";
 import type { RaftCluster } from "../cluster.js";
 import type { GcManager } from "../gc_manager.js";
 import type { IdService } from "../id.js";
@@ -64,6 +64,7 @@ export interface BackupTerm {
   readonly sinceMs: number;
   readonly target: string;
   readonly restorableTs: bigint | undefined;
+  readonly kept: KeptSettings | undefined;
 }
 
 /** Who runs the backup beside a PD. */
@@ -91,6 +92,7 @@ export interface LedgerDeps {
   readonly gc: GcManager;
   readonly ids: IdService;
   readonly tso: TsoService;
+  readonly kept: KeptSettings | undefined;
 }
 
 const NAME = "ledger";
@@ -125,7 +127,7 @@ export class BackupLedger {
     private readonly runner: BackupRunner | undefined,
     private readonly deps: LedgerDeps,
   ) {
-    const { cluster, kv, tso } = deps;
+    const { cluster, kept, kv, tso } = deps;
     this.prefix = keyPath.backupPrefix(cluster.id);
     [this.saved] = loadRecords(kv, this.prefix, (_name, record) => record as Saved);
     const originOf = (_name: string, record: unknown): string => (record as { text: string }).text;
@@ -136,7 +138,7 @@ export class BackupLedger {
     }
     const { firstMs, sinceMs, target } = this.saved && this.canGoOn ? this.saved : this.beginAnew();
     const { restorableTs } = this;
-    runner.onTerm({ nowMs: () => tso.nowMs, sinceMs: firstMs ?? sinceMs, target, restorableTs });
+    runner.onTerm({ nowMs: () => tso.nowMs, sinceMs: firstMs ?? sinceMs, target, restorableTs, kept });
   }
 
   get demandsNotices(): boolean {

@@ -40,6 +40,9 @@ function leadersGc(candidate: Candidate): PdGc {
     get createdMs() {
       return candidate.term?.gc.createdMs;
     },
+    get isDisabled() {
+      return candidate.term?.gc.isDisabled;
+    },
     get lifeTimeMs() {
       return candidate.term?.gc.lifeTimeMs;
     },

@@ -43,6 +43,7 @@ export const keyPath = {
   backupOriginPrefix: (cluster: bigint) => `/pd/${cluster}/backup_origin/`,
   config: (cluster: bigint) => `/pd/${cluster}/config`,
   ownConfig: (cluster: bigint) => `/pd/${cluster}/config/rutile`,
+  keptSettings: (cluster: bigint) => `/pd/${cluster}/config/kept`,
   temporaryConfig: (cluster: bigint) => `/pd/${cluster}/config/ttl`,
   rulePrefix: (cluster: bigint) => `/pd/${cluster}/rules/`,
   ruleGroupPrefix: (cluster: bigint) => `/pd/${cluster}/rule_group/`,

@@ -21,6 +21,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { backupLocation } from "../../../../src/engine/external_storage/index.js";
 import { tsPhysical } from "../../../../src/format/codec/index.js";
+import { open } from "../../../../src/open/index.js";
 import { LogTarget } from "../../../../src/tools/backup/log/target.js";
 import { done, pairsOf, reaches, refused, restored, spansOf, withRestored } from "../../../support/backup/moments.js";
 import { Shop } from "../../../support/backup/shop.js";
@@ -168,7 +169,9 @@ test("a missing or damaged file is named with the last good moment, and nothing 
 });
 
 test("new bases come by themselves, and only own files that the retention does not need are removed", async () => {
-  const shop = new Shop({ "backup.retention": "2s" });
+  const shop = new Shop();
+  // The directory keeps the retention for the starts that give none.
+  await (await open(shop.dir, { config: { "backup.retention": "2s" } })).close();
   const mine = ["notes.txt", "log/notes.txt", "bases/2024/notes.txt"].map((name) => join(shop.target, name));
   for (const path of mine) {
     mkdirSync(join(path, ".."), { recursive: true });
