@@ -16,7 +16,6 @@ export {
 } from "./cold/attempt.js";
 export { DiskReads, LATER } from "./cold/disk_reads.js";
 export { addDataChanges, type DataChanges, noDataChanges } from "./data_changes.js";
-export { DELETION_ORDER, DeletionSlices } from "./deletion_slices.js";
 export { type DirectoryLock, lockDirectory } from "./directory/lock.js";
 export { DirectoryPathGuard } from "./directory/path_guard.js";
 export { ifReadersLeft } from "./directory/readers.js";
@@ -34,5 +33,5 @@ export { isStillStored } from "./tables/sample.js";
 export { LOADED, ThreadPool } from "./thread_pool.js";
 export type * from "./types.js";
 export { CF_NAMES, OPEN_TABLES_MAX } from "./types.js";
-export { hidesOlder } from "./versions.js";
+export { beforeVersions, hidesOlder, isVersion } from "./versions.js";
 export { mergedBytes, mergeRepresentations, pickRecords, WriteBatchBuilder } from "./write_batch.js";

@@ -118,7 +118,8 @@ export const PD_FIELDS = {
   "etcd.password-path": filePath("File whose first line is the password of etcd.username."),
   "gc.enable": bool(
     true,
-    "Whether PD leads GC of transactional data, until a client moves a safe point. If not set, a directory keeps its own.",
+    "Whether PD leads GC of transactional data, until a client moves a safe point. " +
+      "If not set, a directory keeps its own.",
   ),
   "gc.run-interval": duration("10m", "100ms", "365d", "Interval between rounds of PD's GC leader."),
   "gc.life-time": duration(

@@ -8,7 +8,7 @@
  * order, so a crash in between leaves a prefix of the range deleted and nothing of the batch
  * applied; applying the batch again ends in the same state. Reads of the newest state may see that
  * prefix missing; older snapshots do not. So the newest versions of a key are never in an earlier chunk than its
- * oldest ones, for the reason given in ../deletion_slices.ts.
+ * oldest ones, or a reader would see an old value.
  */
 import { assert, compareBytes, EMPTY_BYTES, equalBytes, hashBytes } from "../../base/index.js";
 import type { BatchIndex, RecordVisitor } from "../batch_index.js";

@@ -7,7 +7,7 @@ import type { EngineOptions } from "../../engine/index.js";
 import { FRONT_DEFAULTS, LOOPBACK } from "../../rpc/net/index.js";
 import { SCHEDULE_DEFAULTS, type ScheduleConfig } from "../schedule/index.js";
 import { TSO_SAVE_INTERVAL_MS, TSO_UPDATE_INTERVAL_MS } from "../tso/index.js";
-import type { KeptOptions } from "./kept_settings.js";
+import type { KeptOptions } from "./scheduling/kept_settings.js";
 
 /** Bounds; tests shorten them. */
 export interface PdLimits {

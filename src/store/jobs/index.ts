@@ -1,3 +1,4 @@
+export { DELETION_ORDER, DeletionSlices } from "./deletion_slices.js";
 export type { JobName } from "./jobs.js";
 export { type Page, readPage } from "./page.js";
 export type { Portion } from "./portion.js";

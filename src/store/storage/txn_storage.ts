@@ -18,9 +18,9 @@ import {
 } from "../../base/index.js";
 import { checksumWith, type Kernels } from "../../base/kernel/index.js";
 import type { CfName, Engine } from "../../engine/index.js";
-import { DELETION_ORDER } from "../../engine/index.js";
 import { dataEndKey, dataKey, dataRange } from "../../format/codec/index.js";
 import type { JobScheduler } from "../jobs/index.js";
+import { DELETION_ORDER } from "../jobs/index.js";
 import { openKernelScan, openVersionScan, type PointList } from "../mvcc/index.js";
 import type { PdPort, ReadDelegate, RegionRouter } from "../raftstore/index.js";
 import type { Crc64Pairs } from "../raw/index.js";

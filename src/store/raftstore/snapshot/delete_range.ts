@@ -4,10 +4,17 @@
  * Idempotent.
  */
 import type { KeyRange } from "../../../base/index.js";
-import { type CfName, DELETION_ORDER, DeletionSlices, ENGINE_SUPPORTS, type Snapshot } from "../../../engine/index.js";
+import { type CfName, ENGINE_SUPPORTS, type Snapshot } from "../../../engine/index.js";
 import { dataRange } from "../../../format/codec/index.js";
 import type { KeySpan } from "../../../format/region/index.js";
-import { type JobScheduler, type Page, type Portion, readPage } from "../../jobs/index.js";
+import {
+  DELETION_ORDER,
+  DeletionSlices,
+  type JobScheduler,
+  type Page,
+  type Portion,
+  readPage,
+} from "../../jobs/index.js";
 import type { EnginePort } from "../types/engine_port.js";
 
 /** Pause before the next attempt to get a snapshot handle, when all are in use. */

@@ -4,8 +4,9 @@
  * the other. Each key is deleted at one moment of the request, with all its versions.
  */
 import { type KeyRange, ok } from "../../../base/index.js";
-import { type CfName, DeletionSlices } from "../../../engine/index.js";
+import type { CfName } from "../../../engine/index.js";
 import { dataKey, dataRange, originKey } from "../../../format/codec/index.js";
+import { DeletionSlices } from "../../jobs/index.js";
 import type { ReadDelegate, RequestHeader } from "../../raftstore/index.js";
 import type { KvEngine } from "../region/kv_engine.js";
 import type { ReadReply, Reply } from "../request.js";

@@ -7,9 +7,8 @@
  * slice, its newest ones are deleted last, together with its oldest ones. Raw keys of API V1 may look like
  * versions, which only changes the order in which they go.
  */
-import { compareBytes, type KeyRange, nextKey } from "../base/index.js";
-import { type CfName, cfKey } from "./cf.js";
-import { beforeVersions, isVersion } from "./versions.js";
+import { compareBytes, type KeyRange, nextKey } from "../../base/index.js";
+import { beforeVersions, type CfName, cfKey, isVersion } from "../../engine/index.js";
 
 /** A write record goes before the value to which it points, and before a lock whose loss would uncover it. */
 export const DELETION_ORDER = ["write", "lock", "default"] as const satisfies readonly CfName[];

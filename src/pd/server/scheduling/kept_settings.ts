@@ -2,10 +2,10 @@
  * The settings whose defaults would delete what an earlier start was told to keep. The leading PD records them, and
  * one that is not given has the recorded value. So a script without a configuration leaves a service's history alone.
  */
-import { PD_FIELDS, type PdConfig } from "../../base/config/index.js";
-import { EMPTY_BYTES, equalBytes, type Logger, rethrowAssertion } from "../../base/index.js";
-import { KEPT_KEYS, type KeptSettings, type Kv, keptSettingsChanges, loadKeptSettings } from "../storage/index.js";
-import type { KvWriter } from "./kv_writer.js";
+import { PD_FIELDS, type PdConfig } from "../../../base/config/index.js";
+import { EMPTY_BYTES, equalBytes, type Logger, rethrowAssertion } from "../../../base/index.js";
+import { KEPT_KEYS, type KeptSettings, type Kv, keptSettingsChanges, loadKeptSettings } from "../../storage/index.js";
+import type { KvWriter } from "../kv_writer.js";
 
 export interface KeptOptions {
   readonly configured: Pick<PdConfig, keyof KeptSettings>;
