@@ -92,8 +92,9 @@ test("the wall clock jumps an hour forward and back while serving", async () => 
   // The clock is two hours behind the largest time seen: timestamps grow with the time that passes.
   const grown = (await pass(0)) / 500;
   assert.ok(grown > 0.7 && grown < 1.1, `${grown} ms of physical time in a millisecond`);
-  const said = pd.logs.lines.filter(({ message }) => /^the clock was set back/.test(message));
-  assert.ok(said.length > 0 && said.length <= 2, `${said.length}, once for each time at most`);
+  const warnings = (): number => pd.logs.lines.filter(({ message }) => /^the clock was set back/.test(message)).length;
+  await eventually("a tick notices the clock", () => warnings() > 0);
+  assert.ok(warnings() <= 2, `${warnings()}, once for each time at most`);
   const ahead = (last >> 18n) - BigInt(clock.nowMs());
   assert.ok(ahead > BigInt(2 * HOUR_MS - 10_000), "it went on from the largest time seen");
   assert.ok(ahead < BigInt(2 * HOUR_MS + 10_000), "and did not run away");
