@@ -2,7 +2,7 @@
  * Capabilities: the things that a member may write to a log, a snapshot or a message only when all
  * members understand them. Whatever an older member cannot safely ignore gets a line here, and its
  * writer asks `StoreCapabilities` first (raftstore/workers/capabilities.ts). PD keeps the account
- * (pd/server/capabilities.ts).
+ * (pd/server/capabilities.ts); under TiKV's PD, the stores do (pd_client/capabilities.ts).
  */
 import { VERSION } from "./version.js";
 
@@ -12,6 +12,8 @@ import { VERSION } from "./version.js";
  * store is a member.
  */
 export const CAPABILITIES = {
+  /** A store learns what is in use also from a PD that keeps no account. There, all others depend on this one. */
+  "any-pd": { isLasting: false },
   /** A store tells PD of the writes that the change feed does not show. A continuous backup relies on it. */
   "backup-notices": { isLasting: false },
   /** PrepareFlashback and FinishFlashback in a log, and a region that is closed between the two. */
@@ -80,6 +82,18 @@ export interface Lacking {
 
 export function olderStoreIds({ lackingStoreIds, unregisteredStoreIds }: Lacking): number[] {
   return lackingStoreIds.filter((id) => !unregisteredStoreIds.includes(id));
+}
+
+/** Returns why a store may not be a member of a cluster that has used the capabilities `unknown`. */
+export function tooOldText(
+  store: { readonly id: number; readonly address: string },
+  unknown: readonly string[],
+): string {
+  return (
+    `store ${store.id} at ${store.address} runs a version of Rutile that is too old for this ` +
+    `cluster, which has used ${unknown.join(", ")}: start it on the same data directory with the ` +
+    "version that the other stores run"
+  );
 }
 
 /** Returns why a capability is off, given at least one store that lacks it. */

@@ -165,7 +165,9 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
       snapFiles: openSnapFiles(readOnly ? "" : dataDir),
       onCapabilityInUse: (capability) => {
         const isOnDisk = engine.binding !== "memory" && !readOnly;
-        if (capability === "txn-expiry" && isOnDisk) markExpiryFormat(join(dataDir, ENGINE_DIR));
+        // Where PD refuses no store, the directory does: every version that opens this format has all lasting ones.
+        const raisesFormat = capability === "txn-expiry" || pd.admitsOldStores;
+        if (raisesFormat && isOnDisk) markExpiryFormat(join(dataDir, ENGINE_DIR));
       },
       transport: (hooks) => raft.start(hooks).transport,
       checkLeader: {

@@ -38,11 +38,26 @@ export class PdCaller {
    * Calls `info` at the leader. A call that may have reached a lost leader is repeated once at the
    * next one, so set `retry` to false for a call that must not run twice.
    */
-  async call<ReqIn, Res extends Answer>(
+  call<ReqIn, Res extends Answer>(
     info: MethodInfo<ReqIn, unknown, never, Res>,
     build: Build<ReqIn>,
     options: CallOptions = {},
     retry = true,
+  ): Promise<PdReply<Res>> {
+    return this.send(info, build, options, retry, (response, leader) => this.check(response, leader));
+  }
+
+  /** As `call`, for the etcd API on the leader's port, whose messages have no header of PD. */
+  callEtcd<ReqIn, Res>(info: MethodInfo<ReqIn, unknown, never, Res>, request: ReqIn): Promise<PdReply<Res>> {
+    return this.send(info, () => request, {}, true, ok);
+  }
+
+  private async send<ReqIn, Res>(
+    info: MethodInfo<ReqIn, unknown, never, Res>,
+    build: Build<ReqIn>,
+    options: CallOptions,
+    retry: boolean,
+    read: (response: Res, leader: Leader) => PdReply<Res>,
   ): Promise<PdReply<Res>> {
     const deadline = monotonicMs() + (options.timeoutMs ?? this.options.requestTimeoutMs);
     for (let attempt = 0; ; attempt++) {
@@ -59,7 +74,7 @@ export class PdCaller {
       member.expect();
       const reply = await callUnary(member.channel(), info, request, leftMs, options.signal);
       member.release();
-      if (reply.ok) return this.check(reply.value, leader.value);
+      if (reply.ok) return read(reply.value, leader.value);
       const lost = isLeaderChange(reply.error) || member.isSilent;
       if (lost || reply.error.status === status.DEADLINE_EXCEEDED) this.members.forget(leader.value);
       if (!lost || !retry || attempt > 0) return err(callFailure(reply.error));

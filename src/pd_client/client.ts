@@ -6,13 +6,14 @@
  * decides how long to retry. Not here: region caches, the store's heartbeat schedule.
  */
 import { err, ok } from "../base/index.js";
-import { fromBigInt, methodInfo, toBigInt } from "../format/pb/index.js";
+import { methodInfo, toBigInt } from "../format/pb/index.js";
 import {
   type CapabilityState,
   idFromPb,
   type KnownRegion,
   type MarksAnswer,
   type MarksReport,
+  NO_MARKS,
   type PdReply,
   type Region,
   type RegionReport,
@@ -24,8 +25,9 @@ import {
 } from "../format/region/index.js";
 import type { ClientTls } from "../rpc/tls/index.js";
 import { PdCaller } from "./caller.js";
+import { CapabilityCalls } from "./capabilities.js";
 import { converted, keyspaceInfo, storeMessage } from "./convert.js";
-import { unavailable } from "./failure.js";
+import { isUnimplemented, unavailable } from "./failure.js";
 import * as gc from "./gc.js";
 import { type OnRegionOrder, RegionHeartbeats, reportMinResolvedTs, storeHeartbeat } from "./heartbeat.js";
 import { exchangeMarks } from "./marks.js";
@@ -42,9 +44,9 @@ const IS_BOOTSTRAPPED = methodInfo("pdpb.PD", "IsBootstrapped");
 const ALLOC_ID = methodInfo("pdpb.PD", "AllocID");
 const PUT_STORE = methodInfo("pdpb.PD", "PutStore");
 const BACKUP_STATUS = methodInfo("rutilepb.Backups", "Status");
-const AGREE = methodInfo("rutilepb.Capabilities", "Agree");
 const GET_CLUSTER_CONFIG = methodInfo("pdpb.PD", "GetClusterConfig");
 const LOAD_KEYSPACE = methodInfo("keyspacepb.Keyspace", "LoadKeyspace");
+const NO_BACKUP = "this PD runs no continuous backup, which needs a current version of Rutile's PD";
 
 /** The options that a PdClient needs and those that it may be given. */
 export type PdClientConfig = Pick<PdClientOptions, "endpoints"> & Partial<PdClientOptions>;
@@ -55,6 +57,9 @@ export class PdClient {
   private readonly tso: TsoClient;
   readonly recovery: RecoveryCalls;
   private readonly heartbeats: RegionHeartbeats;
+  private readonly capabilities: CapabilityCalls;
+  /** Whether this is the client of a store whose PD keeps no marks. Such a PD may admit stores of any version. */
+  private checksStores = false;
 
   /** How it connects, for others that talk to the same cluster. */
   readonly tls: ClientTls | undefined;
@@ -68,6 +73,7 @@ export class PdClient {
     this.tso = new TsoClient(this.members, options);
     this.recovery = new RecoveryCalls(this.caller);
     this.heartbeats = new RegionHeartbeats(this.caller);
+    this.capabilities = new CapabilityCalls(this.caller);
   }
 
   /** Returns the cluster's id, as GetMembers reported it. */
@@ -123,31 +129,13 @@ export class PdClient {
    * `rawLossTs`, a store announces up to where it will remove the history of raw keys, and with
    * `unloggedMs` for how long it may make writes that the change feed does not show.
    */
-  async agreeOnCapabilities(
-    wanted: readonly string[],
-    rawLossTs = 0n,
-    unloggedMs = 0,
-  ): Promise<PdReply<CapabilityState[]>> {
-    const reply = await this.caller.call(AGREE, (header) => ({
-      header,
-      wanted,
-      rawLossTs: fromBigInt(rawLossTs),
-      unloggedMs,
-    }));
-    if (!reply.ok) return reply;
-    return converted(() =>
-      reply.value.capabilities.map(
-        ({ name, isDemanded, isInUse, isUncertain, rawLostTs, lackingStoreIds, unregisteredStoreIds }) => ({
-          name,
-          isInUse,
-          ...(isUncertain && { isUncertain }),
-          ...(isDemanded && { isDemanded }),
-          ...(toBigInt(rawLostTs) > 0n && { rawLostTs: toBigInt(rawLostTs) }),
-          lackingStoreIds: lackingStoreIds.map((id) => idFromPb(id)),
-          unregisteredStoreIds: unregisteredStoreIds.map((id) => idFromPb(id)),
-        }),
-      ),
-    );
+  agreeOnCapabilities(wanted: readonly string[], rawLossTs = 0n, unloggedMs = 0): Promise<PdReply<CapabilityState[]>> {
+    return this.capabilities.agree(wanted, rawLossTs, unloggedMs);
+  }
+
+  /** Whether the last agreement on capabilities was made under a PD that admits stores of any version. */
+  get admitsOldStores(): boolean {
+    return this.capabilities.isInEtcd;
   }
 
   /** Returns how the continuous backup fares. Only Rutile's PD answers. */
@@ -155,7 +143,7 @@ export class PdClient {
     PdReply<{ restorableTs: bigint | undefined; lagMs: number; fault: string | undefined }>
   > {
     const reply = await this.caller.call(BACKUP_STATUS, (header) => ({ header }));
-    if (!reply.ok) return reply;
+    if (!reply.ok) return isUnimplemented(reply.error) ? err({ ...reply.error, message: NO_BACKUP }) : reply;
     const { fault, lagMs, restorableTs } = reply.value;
     return converted(() => ({
       restorableTs: toBigInt(restorableTs) || undefined,
@@ -164,9 +152,17 @@ export class PdClient {
     }));
   }
 
-  /** Reports what a store remembers, and returns PD's marks. */
-  exchangeMarks(report: MarksReport): Promise<PdReply<MarksAnswer>> {
-    return exchangeMarks(this.caller, report);
+  /**
+   * Reports what a store remembers, and returns PD's marks. TiKV's PD and older versions keep none, and refuse
+   * no store. A store asks before and after it registers, so this is where it then refuses itself if it is too old.
+   */
+  async exchangeMarks(report: MarksReport): Promise<PdReply<MarksAnswer>> {
+    const reply = await exchangeMarks(this.caller, report);
+    if (reply.ok) this.checksStores = false;
+    if (reply.ok || !isUnimplemented(reply.error)) return reply;
+    this.checksStores = true;
+    const admitted = await this.capabilities.admitOwn(report.storeId, report.address);
+    return admitted.ok ? ok({ marks: NO_MARKS, generation: 0 }) : admitted;
   }
 
   /** Returns a store; undefined if PD does not know it. */
@@ -210,7 +206,7 @@ export class PdClient {
     return region.getRegionById(this.caller, id, options);
   }
 
-  /** Returns where a store is; refused when PD does not know it. */
+  /** Returns where a store is; refused when PD does not know it, or has admitted it although it is too old. */
   async getStoreAddress(id: number): Promise<PdReply<StoreAddress>> {
     const reply = await region.getStore(this.caller, id);
     if (!reply.ok) return reply;
@@ -222,6 +218,10 @@ export class PdClient {
         kind: "unavailable",
         message: `store ${id} has not registered with this PD yet`,
       });
+    }
+    if (this.checksStores && !reply.value.removed) {
+      const admitted = await this.capabilities.admitOther(reply.value);
+      if (!admitted.ok) return admitted;
     }
     return ok({ address: reply.value.address, removed: reply.value.removed });
   }
@@ -310,7 +310,7 @@ export class PdClient {
 
   /** Sets, renews or removes a service safe point; see gc.ts. */
   updateServiceGcSafePoint(id: string, ttlSeconds: number, ts: bigint): Promise<PdReply<bigint>> {
-    return gc.updateServiceGcSafePoint(this.caller, id, ttlSeconds, ts);
+    return gc.updateService(this.caller, id, ttlSeconds, ts);
   }
 
   /** Removes a GC barrier; returns it, undefined when there was none. */

@@ -24,6 +24,11 @@ export function isLeaderChange(failure: CallFailure): boolean {
   return failure.status === status.UNAVAILABLE || isLeaderless(failure);
 }
 
+/** Returns whether PD lacks the method, as TiKV's PD and older versions lack some. */
+export function isUnimplemented({ grpcStatus }: PdFailure): boolean {
+  return grpcStatus === status.UNIMPLEMENTED;
+}
+
 /** Returns the failure of a call. */
 export function callFailure(failure: CallFailure): PdFailure {
   const { status: grpcStatus, message } = failure;

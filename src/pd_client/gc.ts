@@ -1,10 +1,17 @@
-/** Safe points and barriers of PD, for PdClient. Source: pd client gc_client.go. */
+/**
+ * Safe points and barriers of PD, for PdClient. Source: pd client gc_client.go.
+ *
+ * TiKV's PD 8.5 has only the older form of both: a barrier is the safe point of a service, and the txn safe point is
+ * that of the service "gc_worker". Source: pd pkg/gc/safepoint.go.
+ */
 
-import { status } from "@grpc/grpc-js";
 import { err, ok, utf8 } from "../base/index.js";
+import { withDeadline } from "../base/timers/index.js";
 import { fromBigInt, fromSignedBigInt, methodInfo, type pdpb, toBigInt } from "../format/pb/index.js";
 import type { PdReply } from "../format/region/index.js";
 import type { PdCaller } from "./caller.js";
+import { isUnimplemented, unavailable } from "./failure.js";
+import { askPdAt } from "./http.js";
 
 const GET_GC_SAFE_POINT = methodInfo("pdpb.PD", "GetGCSafePoint");
 const GET_GC_STATE = methodInfo("pdpb.PD", "GetGCState");
@@ -18,6 +25,7 @@ const ADVANCE_GC_SAFE_POINT = methodInfo("pdpb.PD", "AdvanceGCSafePoint");
 const NULL_KEYSPACE = { keyspaceId: 0xffff_ffff };
 /** The TTL that stands for "never". */
 const TTL_NEVER = (1n << 63n) - 1n;
+const GC_WORKER = "gc_worker";
 
 /** What keeps the txn safe point from passing `ts`. */
 export interface GcBarrier {
@@ -72,7 +80,7 @@ export async function getGcState(caller: PdCaller): Promise<PdReply<GcState>> {
     header,
     keyspaceScope: NULL_KEYSPACE,
   }));
-  if (!reply.ok) return reply;
+  if (!reply.ok) return isUnimplemented(reply.error) ? stateOfServices(caller) : reply;
   const state = reply.value.gcState;
   if (state === null) return err({ kind: "refused", message: "PD answered no GC state" });
   return ok({
@@ -82,11 +90,70 @@ export async function getGcState(caller: PdCaller): Promise<PdReply<GcState>> {
   });
 }
 
+/** What GET gc/safepoint answers. Numbers from 2^53 on are strings. */
+interface ServiceList {
+  readonly gc_safe_point: number | string;
+  readonly service_gc_safe_points: readonly {
+    readonly service_id: string;
+    readonly safe_point: number | string;
+    /** Unix seconds. */
+    readonly expired_at: number | string;
+  }[];
+}
+
+async function stateOfServices(caller: PdCaller): Promise<PdReply<GcState>> {
+  const leader = await caller.members.leader();
+  if (!leader.ok) return leader;
+  const { requestTimeoutMs, tls } = caller.options;
+  const answer = await withDeadline(requestTimeoutMs, (signal) =>
+    askPdAt(leader.value.address, tls, "gc/safepoint", { signal, isExact: true }),
+  );
+  if (!answer.ok) {
+    const { reason, status = 500 } = answer.error;
+    if (status < 500) return err({ kind: "refused", message: reason });
+    caller.members.forget(leader.value);
+    return err(unavailable(reason));
+  }
+  const list = answer.value as ServiceList;
+  const nowSeconds = BigInt(Math.floor(Date.now() / 1000));
+  const services = list.service_gc_safe_points.map(({ expired_at, safe_point, service_id: id }): GcBarrier => {
+    const end = BigInt(expired_at);
+    return { id, ts: BigInt(safe_point), ttlSeconds: end === TTL_NEVER ? undefined : end - nowSeconds };
+  });
+  const gcSafePoint = BigInt(list.gc_safe_point);
+  const workerTs = services.find(({ id }) => id === GC_WORKER)?.ts ?? 0n;
+  return ok({
+    txnSafePoint: workerTs > gcSafePoint ? workerTs : gcSafePoint,
+    gcSafePoint,
+    // PD lists an expired one until its next update.
+    barriers: services.filter(({ id, ttlSeconds = 0n }) => id !== GC_WORKER && ttlSeconds >= 0n),
+  });
+}
+
+async function setService(caller: PdCaller, barrier: GcBarrier): Promise<PdReply<GcBarrier>> {
+  const { id, ts, ttlSeconds = TTL_NEVER } = barrier;
+  if (id === GC_WORKER) return err({ kind: "refused", message: `the barrier id ${id} is reserved; choose another` });
+  // PD compares only with the other services, and a GC leader need not be one.
+  const collected = await getGcSafePoint(caller);
+  const reached = collected.ok && collected.value <= ts ? await updateService(caller, id, ttlSeconds, ts) : collected;
+  if (!reached.ok) return reached;
+  if (reached.value <= ts) return ok(barrier);
+  return err({ kind: "refused", message: `a barrier at ${ts} comes too late: GC has reached ${reached.value}` });
+}
+
+async function deleteService(caller: PdCaller, id: string): Promise<PdReply<GcBarrier | undefined>> {
+  const state = await stateOfServices(caller);
+  if (!state.ok) return state;
+  const barrier = state.value.barriers.find((each) => each.id === id);
+  if (barrier === undefined) return ok(undefined);
+  const removed = await updateService(caller, id, 0n, 0n);
+  return removed.ok ? ok(barrier) : removed;
+}
+
 export async function getHistory(caller: PdCaller): Promise<PdReply<History>> {
   const body = { keyspaceScope: NULL_KEYSPACE, excludeGcBarriers: true };
   const reply = await caller.call(GET_GC_STATE, (header) => ({ header, ...body }));
-  // An older PD of TiKV lacks the method.
-  if (!reply.ok && reply.error.grpcStatus !== status.UNIMPLEMENTED) return reply;
+  if (!reply.ok && !isUnimplemented(reply.error)) return reply;
   const state = reply.ok ? reply.value.gcState : null;
   return ok({
     createdTs: toBigInt(state?.createdTs ?? 0),
@@ -108,7 +175,7 @@ export async function setGcBarrier(
     ttlSeconds: fromSignedBigInt(ttlSeconds ?? TTL_NEVER),
   };
   const reply = await caller.call(SET_GC_BARRIER, (header) => ({ header, ...body }));
-  if (!reply.ok) return reply;
+  if (!reply.ok) return isUnimplemented(reply.error) ? setService(caller, { id, ts, ttlSeconds }) : reply;
   const info = reply.value.newBarrierInfo;
   if (info === null) return err({ kind: "refused", message: "PD answered no barrier" });
   return ok(barrierOf(info));
@@ -118,7 +185,7 @@ export async function setGcBarrier(
 export async function deleteGcBarrier(caller: PdCaller, id: string): Promise<PdReply<GcBarrier | undefined>> {
   const body = { keyspaceScope: NULL_KEYSPACE, barrierId: id };
   const reply = await caller.call(DELETE_GC_BARRIER, (header) => ({ header, ...body }));
-  if (!reply.ok) return reply;
+  if (!reply.ok) return isUnimplemented(reply.error) ? deleteService(caller, id) : reply;
   const info = reply.value.deletedBarrierInfo;
   return ok(info === null ? undefined : barrierOf(info));
 }
@@ -128,13 +195,17 @@ export async function deleteGcBarrier(caller: PdCaller, id: string): Promise<PdR
  * 0 removes it. Returns the least safe point of all services; if it is above `ts`, the request came
  * too late and set nothing.
  */
-export async function updateServiceGcSafePoint(
+export async function updateService(
   caller: PdCaller,
   id: string,
-  ttlSeconds: number,
+  ttlSeconds: bigint | number,
   ts: bigint,
 ): Promise<PdReply<bigint>> {
-  const body = { serviceId: utf8(id), TTL: ttlSeconds, safePoint: fromBigInt(ts) };
+  const body = {
+    serviceId: utf8(id),
+    TTL: typeof ttlSeconds === "bigint" ? fromSignedBigInt(ttlSeconds) : ttlSeconds,
+    safePoint: fromBigInt(ts),
+  };
   const reply = await caller.call(UPDATE_SERVICE_GC_SAFE_POINT, (header) => ({ header, ...body }));
   return reply.ok ? ok(toBigInt(reply.value.minSafePoint)) : reply;
 }

@@ -1,5 +1,5 @@
 /** Which stores understand a capability (base/capabilities.ts), and who may join. PURE. */
-import { type Lacking, understands } from "../../base/index.js";
+import { type Lacking, tooOldText, understands } from "../../base/index.js";
 import { hasRegistered, isRemoved, type StoreDescriptor, type StoreInfo } from "./store_info.js";
 import type { Refusal } from "./store_rules.js";
 
@@ -21,10 +21,5 @@ export function storesLacking(stores: readonly StoreInfo[], capability: string):
 /** Returns why `store` cannot register in a cluster that has used `inUse`, or undefined. */
 export function checkCapabilities(store: StoreDescriptor, inUse: Iterable<string>): Refusal | undefined {
   const unknown = [...inUse].filter((name) => !understands(store.gitHash, name));
-  if (unknown.length === 0) return undefined;
-  const message =
-    `store ${store.id} at ${store.address} runs a version of Rutile that is too old for this ` +
-    `cluster, which has used ${unknown.join(", ")}: start it on the same data directory with the ` +
-    "version that the other stores run";
-  return { kind: "invalid", message };
+  return unknown.length === 0 ? undefined : { kind: "invalid", message: tooOldText(store, unknown) };
 }

@@ -1,7 +1,7 @@
 /**
  * Tells a store's writers whether the other members understand what they are about to write
  * (base/capabilities.ts). The store asks PD at intervals, and before the first use of a lasting
- * capability. Until PD has answered, and under a PD that does not know the question, nothing is allowed.
+ * capability. Until there is an answer, nothing is allowed. Under TiKV's PD, the port works the answer out.
  *
  * Only the beginning of something is held back. What is under way, such as a merge that a leader of
  * another version has prepared, is always finished.
