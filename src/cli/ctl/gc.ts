@@ -1,7 +1,8 @@
 /** `rutile ctl gc`: safe points, barriers, and the GC leader. */
 import type { Command } from "commander";
 import { ToolError } from "../../base/index.js";
-import { askPd, mustPd, timeOf } from "../../tools/import_export/index.js";
+import type { PdClient } from "../../pd_client/index.js";
+import { askPd, checkOwnPd, mustPd, timeOf } from "../../tools/import_export/index.js";
 import { countFrom, timestampOf } from "./arguments.js";
 import type { CtlContext } from "./context.js";
 import { sendToPd } from "./http.js";
@@ -53,10 +54,12 @@ export function addGcCommands(ctl: Command, context: CtlContext): void {
     .description("shows or sets the GC leader")
     .argument("[leader]", "builtin (PD itself) or external")
     .action((leader: string | undefined) => {
+      const check = (pd: PdClient) => checkOwnPd(pd, "gc leader", "that PD never leads GC, so TiDB or a client must");
       if (leader !== undefined) {
-        return sendToPd(context, "POST", async () => ({ path: "gc/leader", body: { leader } }));
+        return sendToPd(context, "POST", (pd) => check(pd).then(() => ({ path: "gc/leader", body: { leader } })));
       }
       return context.withPd(async (pd) => {
+        await check(pd);
         const state = (await askPd(pd, "GET", "gc/state")) as { readonly leader: string };
         return [{ leader: state.leader }];
       });

@@ -1,7 +1,8 @@
 /** `rutile ctl operator`: what PD does to Regions, why, and operators on request. */
 import { type Command, InvalidArgumentError } from "commander";
 import { toHex } from "../../base/index.js";
-import { askPd } from "../../tools/import_export/index.js";
+import type { PdClient } from "../../pd_client/index.js";
+import { askPd, checkOwnPd } from "../../tools/import_export/index.js";
 import { idOf, spelledKeyOf } from "./arguments.js";
 import { boundariesAt, type KindFlags, TXN_KEYS_HELP } from "./boundaries.js";
 import type { CtlContext } from "./context.js";
@@ -80,22 +81,31 @@ function operatorRow(operator: OperatorJson): Row {
   };
 }
 
+/** Asks for what only Rutile's PD tells about operators: their steps as objects, and reasons. */
+async function askDetails(pd: PdClient, command: string, path: string): Promise<unknown> {
+  await checkOwnPd(pd, `operator ${command}`, "use `pd-ctl operator`");
+  return askPd(pd, "GET", path);
+}
+
 /** Adds `operator` to `ctl`. */
 export function addOperatorCommands(ctl: Command, context: CtlContext): void {
   const operator = ctl.command("operator").description("what PD is doing with Regions, and why");
-  const list = (path: string) => () =>
+  const list = (command: string, path: string) => () =>
     context.withPd(async (pd) => {
-      const found = (await askPd(pd, "GET", `${path}?object=true`)) as OperatorJson[];
+      const found = (await askDetails(pd, command, `${path}?object=true`)) as OperatorJson[];
       return found.map(operatorRow);
     });
-  operator.command("list", { isDefault: true }).description("operators under way").action(list("operators"));
-  operator.command("history").description("finished operators and their outcomes").action(list("operators/records"));
+  operator.command("list", { isDefault: true }).description("operators under way").action(list("list", "operators"));
+  operator
+    .command("history")
+    .description("finished operators and their outcomes")
+    .action(list("history", "operators/records"));
   operator
     .command("why")
     .description("why Regions that need an operator get none")
     .action(() =>
       context.withPd(async (pd) => {
-        const found = (await askPd(pd, "GET", "operators/reasons")) as ReasonJson[];
+        const found = (await askDetails(pd, "why", "operators/reasons")) as ReasonJson[];
         return found.map(({ checker, reason, region_id, seconds }) => ({
           region: region_id,
           checker,
@@ -111,7 +121,7 @@ export function addOperatorCommands(ctl: Command, context: CtlContext): void {
     .action((region: number) =>
       context.withPd(async (pd) => {
         const path = `operators/${region}?object=true`;
-        const shown = (await askPd(pd, "GET", path)) as OperatorJson;
+        const shown = (await askDetails(pd, "show", path)) as OperatorJson;
         return shown.steps.map((step, at) => ({
           step: at + 1,
           what: step,

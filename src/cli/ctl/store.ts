@@ -1,6 +1,6 @@
 /** `rutile ctl` store and config: what stores hold, and commands to PD about them. */
 import type { Command } from "commander";
-import { askPd } from "../../tools/import_export/index.js";
+import { askPd, checkOwnPd } from "../../tools/import_export/index.js";
 import { countFrom, idOf, type Pairs, pairsOf } from "./arguments.js";
 import type { CtlContext } from "./context.js";
 import { sendToPd } from "./http.js";
@@ -62,9 +62,10 @@ export function addStoreCommands(ctl: Command, context: CtlContext): void {
     .option("--shrink", "no store takes its place: drop the replicas that cannot move")
     .action((id: number, { force, shrink }: { force?: true; shrink?: true }) => {
       const query = [force && "force", shrink && "shrink=true"].filter(Boolean).join("&");
-      return sendToPd(context, "DELETE", async () => ({
-        path: `store/${id}${query === "" ? "" : `?${query}`}`,
-      }));
+      return sendToPd(context, "DELETE", async (pd) => {
+        if (shrink) await checkOwnPd(pd, "--shrink", "lower replication.max-replicas, and delete the store without it");
+        return { path: `store/${id}${query === "" ? "" : `?${query}`}` };
+      });
     });
   store
     .command("up")

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { errorMessage, ToolError } from "../../base/index.js";
 import { poll, retry } from "../../base/timers/index.js";
 import type { PdClient } from "../../pd_client/index.js";
-import { askPd } from "../../tools/import_export/index.js";
+import { askPd, checkOwnPd } from "../../tools/import_export/index.js";
 import { countFrom, idOf } from "./arguments.js";
 import type { CtlContext } from "./context.js";
 import type { Row } from "./output.js";
@@ -57,6 +57,8 @@ function journalAtEnd(pd: PdClient): Promise<readonly Stage[]> {
 }
 
 async function recover(context: CtlContext, pd: PdClient, body: object): Promise<Row[]> {
+  // TiKV's PD would take a dry run for a real one, and the stores do not speak its protocol of recovery.
+  await checkOwnPd(pd, "unsafe recovery", "start the failed stores, or restore a backup");
   await askPd(pd, "POST", PATH, body);
   context.note("Asking the other stores for their replicas; this can take a minute.");
   const journal = await journalAtEnd(pd);

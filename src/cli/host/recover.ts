@@ -5,7 +5,7 @@ import { fallbackTo, ToolError } from "../../base/index.js";
 import { methodInfo } from "../../format/pb/index.js";
 import { addressOf, type PdClient } from "../../pd_client/index.js";
 import { askHttp } from "../../rpc/tls/index.js";
-import { askPd, unlessMissing } from "../../tools/import_export/index.js";
+import { askPd, isOwnPd, needsOwnPd, unlessMissing } from "../../tools/import_export/index.js";
 import type { CtlContext } from "../ctl/context.js";
 import { removeFailedStores } from "../ctl/unsafe.js";
 import { askToLeave, callHost, FinalAnswer, PATIENCE_MS, patiently, retireHosts, storesOf } from "./calls.js";
@@ -36,6 +36,9 @@ export async function recoverHosts(context: CtlContext, pd: PdClient, isConfirme
       const reply = await callHost(pd, address, RECOVER, request);
       if (reply.ok) return reply.value;
       if (reply.error.status !== status.UNIMPLEMENTED) return reply.error.message;
+      if (!(await isOwnPd(pd).catch(fallbackTo(true)))) {
+        throw new ToolError(needsOwnPd("host recover", "start the lost hosts, or restore a backup"));
+      }
       const advice = "use `rutile ctl unsafe remove-failed-stores` and `rutile ctl pd recover --data-dir DIR STORES`";
       throw new ToolError(`the PD at ${address} does not run its own etcd; ${advice}`);
     },

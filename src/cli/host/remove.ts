@@ -6,7 +6,7 @@
 import { parseAddress } from "../../base/config/index.js";
 import { ToolError } from "../../base/index.js";
 import { addressOf, type PdClient } from "../../pd_client/index.js";
-import { askPd, mustPd } from "../../tools/import_export/index.js";
+import { askPd, isOwnPd, mustPd, needsOwnPd } from "../../tools/import_export/index.js";
 import type { CtlContext } from "../ctl/context.js";
 import type { Row } from "../ctl/output.js";
 import {
@@ -37,6 +37,10 @@ export async function removeHost(context: CtlContext, pd: PdClient, given: strin
   // The host may have led a moment ago. But a wrong --pd should show soon.
   const timeoutMs = context.options.timeout * 1000;
   const members = await patiently(timeoutMs, async () => mustPd(await pd.getMembers()));
+  // TiKV's PD would take the check below for the removal itself.
+  if (!(await patiently(PATIENCE_MS, () => isOwnPd(pd)))) {
+    throw new ToolError(needsOwnPd("host remove", "use `rutile ctl store delete` and `rutile ctl member delete`"));
+  }
   const roster = await patiently(PATIENCE_MS, () => askToLeave(pd, [], true));
   const byAddress = roster.filter(({ address }) => isNamed(address));
   const meant = byAddress.length > 0 ? byAddress : roster.filter(({ name }) => name === named);

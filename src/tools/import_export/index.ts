@@ -23,7 +23,7 @@ export { type ImportPlan, importPairs } from "./import.js";
 export { ImportQueue } from "./import_queue.js";
 export { liveTxnWriter } from "./live_writer.js";
 export { ClusterKinds, checkTransactional, storeMode } from "./modes.js";
-export { askPd, leaderUrl, type Method, PdRefusal, unlessMissing } from "./pd_http.js";
+export { askPd, checkOwnPd, isOwnPd, leaderUrl, type Method, needsOwnPd, PdRefusal, unlessMissing } from "./pd_http.js";
 export { mustPd, PATIENCE_MS, patiently } from "./pd_retry.js";
 export { ProgressLine } from "./progress.js";
 export { RegionShare } from "./region_share.js";

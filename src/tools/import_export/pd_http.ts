@@ -37,6 +37,24 @@ export async function askPd(pd: PdClient, method: Method, path: string, body?: o
   throw new PdRefusal(status, `PD: ${reason}`);
 }
 
+/** Returns whether PD is Rutile's, by a route that TiKV's PD lacks. Throws ToolError if PD does not answer. */
+export async function isOwnPd(pd: PdClient): Promise<boolean> {
+  return (await unlessMissing(askPd(pd, "GET", "gc/state"))) !== undefined;
+}
+
+/** Returns the text for a request that TiKV's PD cannot serve. */
+export function needsOwnPd(what: string, instead: string): string {
+  return `${what} needs Rutile's PD, and this cluster runs TiKV's; ${instead}`;
+}
+
+/**
+ * Throws ToolError under TiKV's PD. That PD ignores parameters that it does not know, so ask before a request
+ * whose safety depends on one, such as a dry run.
+ */
+export async function checkOwnPd(pd: PdClient, what: string, instead: string): Promise<void> {
+  if (!(await isOwnPd(pd))) throw new ToolError(needsOwnPd(what, instead));
+}
+
 /** Returns PD's answer; undefined if PD has no such thing. Other failures are thrown. */
 export async function unlessMissing(asked: Promise<unknown>): Promise<unknown> {
   try {

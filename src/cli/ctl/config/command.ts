@@ -2,7 +2,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { PD_FIELDS, TIKV_FIELDS } from "../../../base/config/index.js";
 import type { PdClient } from "../../../pd_client/index.js";
-import { askPd, unlessMissing } from "../../../tools/import_export/index.js";
+import { askPd, checkOwnPd, unlessMissing } from "../../../tools/import_export/index.js";
 import { countFrom, type Pairs, pairsOf } from "../arguments.js";
 import type { CtlContext } from "../context.js";
 import { sendToPd } from "../http.js";
@@ -23,8 +23,10 @@ export async function temporaryValues(pd: PdClient): Promise<readonly TemporaryV
   return layers?.temporary_values ?? [];
 }
 
-/** PD writes its switches in quotes; --json shows them as booleans. */
+/** PD writes its switches in quotes; --json shows them as booleans. TiKV's PD also has tables among its values. */
 function unquoted(value: Row[string]): Row[string] {
+  const isNested = typeof value === "object" && (!Array.isArray(value) || value.some((it) => typeof it === "object"));
+  if (isNested) return JSON.stringify(value);
   return value === "true" || value === "false" ? value === "true" : value;
 }
 
@@ -39,6 +41,7 @@ async function show(pd: PdClient): Promise<Row[]> {
 }
 
 async function endTemporary(pd: PdClient): Promise<Row[]> {
+  await checkOwnPd(pd, "config end-temporary", "that PD does not list temporary values, so wait for their end");
   const values = await temporaryValues(pd);
   const body = Object.fromEntries(values.map(({ key, value }) => [key, value]));
   if (values.length > 0) await askPd(pd, "POST", "config?ttlSecond=0", body);

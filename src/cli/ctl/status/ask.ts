@@ -9,6 +9,7 @@ import type { CtlContext } from "../context.js";
 const RETRY_MS = 200;
 /** What a PD answers while it knows no leader. */
 const NO_LEADER = 503;
+const OTHER_PD = "check the address, or upgrade it. Under TiKV's PD, see `rutile ctl stores` and `member health`";
 const RECOVER = "If most hosts are permanently lost, run `rutile ctl host recover` on one that is left.";
 
 export const NO_LEADER_ADVICE =
@@ -19,7 +20,7 @@ function withoutLeader(misses: ReadonlyMap<string, HttpFailure>): Verdict {
   const all = [...misses.values()];
   const [at = "", refusal] = [...misses].find(([, { status }]) => status !== undefined && status !== NO_LEADER) ?? [];
   if (refusal?.status === 404) {
-    const text = `what answers at ${at} is not a PD, or one that cannot tell; check the address, or upgrade it`;
+    const text = `status needs a current version of Rutile's PD, and what answers at ${at} is none; ${OTHER_PD}`;
     throw new ToolError(withPortHint(at, text));
   }
   if (refusal?.reason.includes("expects TLS")) throw new ToolError("PD expects TLS: give --certs DIR");

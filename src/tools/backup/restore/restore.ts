@@ -20,7 +20,7 @@ import type { Session } from "../snapshot/backup.js";
 import { isPdsOwn } from "../snapshot/etcd.js";
 import type { BackupFile, Manifest } from "../snapshot/manifest.js";
 import { type Access, accessTo, partsOf, readingPart, writingPart } from "../snapshot/parts.js";
-import { keyspacesOf, restoreKeyspaces, restorePdState } from "../snapshot/pd_state.js";
+import { checkKeyspaces, keyspacesOf, restoreKeyspaces, restorePdState } from "../snapshot/pd_state.js";
 import { saveOrigin } from "./origin.js";
 import type { RestorePoint } from "./point.js";
 import { replay } from "./replay.js";
@@ -70,6 +70,7 @@ export async function restore(point: RestorePoint, session: Session, options: Re
     const fix = "prepare the directory of a new PD with --pd-data-dir, or correct its host's clock";
     throw new ToolError(`PD's timestamps are behind those of the backup; ${fix}`);
   }
+  if (selection === undefined) await checkKeyspaces(pd, manifest.pd);
   if (!force) await checkEmpty(access, point, selection);
   if (selection === undefined && options.hasClients === true) await keepClientsOut(access, point, force);
   const beginsHistory = selection === undefined || (await isFirstContent(access, point));

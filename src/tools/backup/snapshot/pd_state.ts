@@ -1,7 +1,7 @@
 /** What PD knows beside Regions and stores: keyspaces, configuration, schedulers, rules, labels, GC barriers. */
 import { isJsonObject, ToolError } from "../../../base/index.js";
 import type { PdClient } from "../../../pd_client/index.js";
-import { askPd, lineageOf, patiently, unlessMissing } from "../../import_export/index.js";
+import { askPd, checkOwnPd, lineageOf, PdRefusal, patiently, unlessMissing } from "../../import_export/index.js";
 import type { Attempt, LeaveOut } from "./notes.js";
 import { readSchedulers, restoreSchedulers, type Schedulers } from "./schedulers.js";
 
@@ -47,6 +47,11 @@ const OF_CLIENT = /^rutile-(client-|undo-|backup$)/;
 const KEYSPACES = "/pd/api/v2/keyspaces";
 const PAGE = 100;
 const SECTIONS = ["schedule", "replication"] as const;
+/** Tables in the configuration of TiKV's PD. One names this cluster's stores; schedulers are saved separately. */
+const STORE_LIMITS = "schedule.store-limit";
+const TABLES = [STORE_LIMITS, "schedule.schedulers-v2", "schedule.schedulers-payload"];
+/** What TiKV's PD answers about placement rules while they are switched off. */
+const RULES_OFF = 412;
 
 const nowSeconds = (): number => Math.floor(Date.now() / 1000);
 
@@ -83,6 +88,8 @@ async function configOf(pd: PdClient, leaveOut: LeaveOut): Promise<Record<string
     if (!isJsonObject(values)) throw new ToolError(`PD's config has no section ${section}`);
     for (const [key, value] of Object.entries(values)) config[`${section}.${key}`] = value;
   }
+  if (STORE_LIMITS in config) leaveOut("the weights and limits of stores");
+  for (const key of TABLES) delete config[key];
   const gc = isJsonObject(layers?.permanent) ? layers.permanent.gc : undefined;
   if (isJsonObject(gc) && "life-time" in gc) config["gc.life-time"] = gc["life-time"];
   return config;
@@ -109,6 +116,16 @@ async function noteOthers(pd: PdClient, keyspaces: readonly Keyspace[], leaveOut
   }
 }
 
+async function placementRulesOf(pd: PdClient, leaveOut: LeaveOut): Promise<readonly unknown[]> {
+  try {
+    return (await askPd(pd, "GET", "config/placement-rule")) as unknown[];
+  } catch (error) {
+    if (!(error instanceof PdRefusal) || error.status !== RULES_OFF) throw error;
+    leaveOut("placement rules, which this PD does not show while they are switched off");
+    return [];
+  }
+}
+
 /** Reads the state. */
 export async function readPdState(pd: PdClient, leaveOut: LeaveOut): Promise<PdState> {
   const keyspaces = await keyspacesOf(pd);
@@ -120,7 +137,7 @@ export async function readPdState(pd: PdClient, leaveOut: LeaveOut): Promise<PdS
     keyspaces,
     config: await configOf(pd, leaveOut),
     schedulers: await readSchedulers(pd, leaveOut),
-    placementRules: (await askPd(pd, "GET", "config/placement-rule")) as unknown[],
+    placementRules: await placementRulesOf(pd, leaveOut),
     regionLabels: (await askPd(pd, "GET", "config/region-label/rules")) as unknown[],
     barriers: barriers
       .filter(({ id }) => !OF_CLIENT.test(id))
@@ -134,6 +151,15 @@ export async function readPdState(pd: PdClient, leaveOut: LeaveOut): Promise<PdS
 
 /** The states that a keyspace goes through, one after the other; see partsOf for their data. */
 const STATES = ["ENABLED", "DISABLED", "ARCHIVED", "TOMBSTONE"];
+
+/** Throws ToolError if a keyspace of the backup is missing, and PD cannot make it with its id. */
+export async function checkKeyspaces(pd: PdClient, { keyspaces }: PdState): Promise<void> {
+  const known = await keyspacesOf(pd);
+  const missing = keyspaces.find(({ name }) => !known.some((keyspace) => keyspace.name === name));
+  if (missing === undefined) return;
+  const instead = `create the keyspace first, with POST ${KEYSPACES}`;
+  await checkOwnPd(pd, `restoring the keyspace ${missing.name} with its id`, instead);
+}
 
 /**
  * Makes the keyspaces that are missing, with their ids: no id may come to mean another one. One that is there
@@ -172,7 +198,9 @@ export async function restorePdState(pd: PdClient, state: PdState): Promise<read
     await attempt(`config ${key}`, () => askPd(pd, "POST", "config", { [key]: value }));
   }
   if (state.schedulers !== undefined) await restoreSchedulers(pd, state.schedulers, attempt);
-  await attempt("placement rules", () => askPd(pd, "POST", "config/placement-rule", state.placementRules));
+  if (state.placementRules.length > 0) {
+    await attempt("placement rules", () => askPd(pd, "POST", "config/placement-rule", state.placementRules));
+  }
   if (state.regionLabels.length > 0) {
     const patch = { sets: state.regionLabels, deletes: [] };
     await attempt("region labels", () => askPd(pd, "PATCH", "config/region-label/rules", patch));
