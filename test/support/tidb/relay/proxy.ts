@@ -19,10 +19,21 @@ import { FrameSplitter, frameOf, messageOf } from "../../../../src/rpc/grpc/inde
 /** Sees the messages of one stream. */
 export interface Tap {
   onRequest?(message: Buffer): void;
+  /** Returns the message that the server gets. */
+  changeRequest?(message: Buffer): Uint8Array;
   /** Returns the message that the client gets. Messages that follow do not wait for it. */
   onResponse(message: Buffer): Promise<Uint8Array>;
 }
 
+/** Makes the proxy stand for a server that has less than its target. */
+export interface Gaps {
+  /** Returns why a method's path is UNIMPLEMENTED, or undefined. */
+  lacks(path: string): string | undefined;
+  /** Takes the connections of HTTP/1. */
+  onHttp(socket: Socket): void;
+}
+
+const UNIMPLEMENTED = 12;
 const HTTP2_START = "PRI ";
 const WINDOW_BYTES = 8 * MIB;
 const SESSION = { maxSessionMemory: 512, settings: { initialWindowSize: WINDOW_BYTES } };
@@ -56,6 +67,7 @@ export class GrpcProxy {
   constructor(
     private readonly target: string,
     private readonly tapOf: (method: string) => Tap | undefined,
+    private readonly gaps?: Gaps,
   ) {
     this.http2.on("session", (session) => {
       const upstream = openSession(target);
@@ -91,6 +103,10 @@ export class GrpcProxy {
         this.http2.emit("connection", near);
         return;
       }
+      if (this.gaps !== undefined) {
+        this.gaps.onHttp(near);
+        return;
+      }
       const { hostname, port } = new URL(`http://${this.target}`);
       const far = createConnection(Number(port), hostname);
       far.on("error", () => near.destroy());
@@ -103,6 +119,12 @@ export class GrpcProxy {
     near.on("error", () => near.destroy());
     if (upstream.destroyed || upstream.closed) {
       near.session?.destroy();
+      return;
+    }
+    const lack = this.gaps?.lacks(headers[":path"] ?? "");
+    if (lack !== undefined) {
+      const status = { "grpc-status": UNIMPLEMENTED, "grpc-message": lack };
+      near.resume().respond({ "content-type": "application/grpc", ...status }, { endStream: true });
       return;
     }
     const tap = this.tapOf(headers[":path"]?.split("/").at(-1) ?? "");
@@ -118,7 +140,12 @@ export class GrpcProxy {
       trailers = sent;
     });
     near.on("wantTrailers", () => near.sendTrailers({ ...trailers }));
-    near.pipe(far);
+    const change = tap?.changeRequest;
+    if (change === undefined) near.pipe(far);
+    else {
+      onMessages(near, (message) => far.write(frameOf(change(message))));
+      near.on("end", () => far.end());
+    }
     if (tap === undefined) {
       far.pipe(near);
       return;
