@@ -39,7 +39,13 @@ export async function askPd(pd: PdClient, method: Method, path: string, body?: o
 
 /** Returns whether PD is Rutile's, by a route that TiKV's PD lacks. Throws ToolError if PD does not answer. */
 export async function isOwnPd(pd: PdClient): Promise<boolean> {
-  return (await unlessMissing(askPd(pd, "GET", "gc/state"))) !== undefined;
+  try {
+    return (await unlessMissing(askPd(pd, "GET", "gc/state"))) !== undefined;
+  } catch (error) {
+    // Only a PD that has the route gets as far as this check.
+    if (error instanceof PdRefusal && error.message.includes("ErrNotBootstrapped")) return true;
+    throw error;
+  }
 }
 
 /** Returns the text for a request that TiKV's PD cannot serve. */

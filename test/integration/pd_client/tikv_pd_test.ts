@@ -185,4 +185,11 @@ test("a command that needs Rutile's PD says so, and changes nothing", () =>
     assert.equal(proxy.changes, []);
   }));
 
+test("Rutile's PD is recognized before it has a store", async () => {
+  const own = await startTestPd();
+  const { error } = await runCtl("--pd", own.pd.address, "--timeout", "60", "host", "remove", "127.0.0.1:9");
+  await own.stop();
+  assert.match(error, "the cluster has no host 127.0.0.1:9");
+});
+
 test.run();
