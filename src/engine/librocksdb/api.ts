@@ -83,6 +83,8 @@ const LIBROCKSDB = {
   rocksdb_options_set_max_background_jobs: ["void", POINTER, INT],
   rocksdb_options_set_max_open_files: ["void", POINTER, INT],
   rocksdb_options_set_bytes_per_sync: ["void", POINTER, U64],
+  rocksdb_options_set_max_total_wal_size: ["void", POINTER, U64],
+  rocksdb_options_set_manifest_preallocation_size: ["void", POINTER, SIZE],
   rocksdb_options_set_db_log_dir: ["void", POINTER, TEXT],
   rocksdb_options_set_info_log_level: ["void", POINTER, INT],
   rocksdb_options_set_stats_dump_period_sec: ["void", POINTER, "unsigned int"],

@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync, statfsSync } from "node:fs";
 import { devNull, tmpdir } from "node:os";
 import { join } from "node:path";
 import { usableCores } from "../../base/config/index.js";
-import { MIB } from "../../base/index.js";
+import { KIB, MIB, rethrowAssertion } from "../../base/index.js";
 import { type EngineOptions, OPEN_TABLES_MAX } from "../types.js";
 import type { Librocksdb } from "./api.js";
 
@@ -28,6 +28,13 @@ const MEMTABLES_MAX = 4;
 /** Most concurrent flushes and compactions. A guess for small hosts; raise it if writes stall. */
 const BACKGROUND_JOBS_MAX = 3;
 const BYTES_PER_SYNC = MIB;
+/**
+ * The steps in which RocksDB reserves disk space for its write-ahead log and its MANIFEST. The defaults, 1.1 memtables
+ * and 4 MiB, would cost an empty store 150 MiB. Some reserve is worth having: when another program fills the disk, PD's
+ * timestamps and the store's deletes still fit into the rest of a step.
+ */
+const WAL_STEP_BYTES = 2 * MIB;
+const MANIFEST_STEP_BYTES = 128 * KIB;
 
 /** The log level at which RocksDB logs only while it opens. */
 const INFO_LOG_LEVEL_HEADER = 5;
@@ -38,18 +45,23 @@ const INFO_LOG_ROOM = MIB;
 
 /**
  * Creates a directory for RocksDB's own log (LOG), which is removed as soon as the log is open. It
- * is not on the disk with the data: builds with assertions, such as Debian's, abort the process
- * when a second log line does not fit on a full disk.
+ * is on the disk with the data only if nothing else is writable: builds with assertions, such as
+ * Debian's, abort the process when a second log line does not fit on a full disk.
  */
-function infoLogDirectory(): string {
-  let parent = tmpdir();
-  try {
-    const { bavail, bsize } = statfsSync(MEMORY_FOLDER);
-    if (bavail * bsize >= INFO_LOG_ROOM) parent = MEMORY_FOLDER;
-  } catch {
-    // The system has no /dev/shm; RocksDB builds there have no assertions.
+function infoLogDirectory(dataDirectory: string): string {
+  const createIn = (parent: string): string => mkdtempSync(join(parent, "rutile-rocksdb-log-"));
+  for (const parent of [MEMORY_FOLDER, tmpdir()]) {
+    try {
+      const { bavail, bsize } = statfsSync(parent);
+      if (bavail * bsize >= INFO_LOG_ROOM) return createIn(parent);
+    } catch (error) {
+      rethrowAssertion(error);
+      // The folder is missing or read-only.
+    }
   }
-  return mkdtempSync(join(parent, "rutile-rocksdb-log-"));
+  const { bavail, bsize } = statfsSync(dataDirectory);
+  if (bavail * bsize < INFO_LOG_ROOM) throw new Error("ENOSPC: RocksDB's log does not fit");
+  return createIn(dataDirectory);
 }
 
 /** Calls `open` with native options built from `options`, and frees them after it has settled. */
@@ -77,8 +89,11 @@ export async function withNativeOptions<T>(
   api.rocksdb_options_set_max_background_jobs(native, Math.min(BACKGROUND_JOBS_MAX, usableCores() + 1));
   api.rocksdb_options_set_max_open_files(native, options.openTablesMax ?? OPEN_TABLES_MAX);
   api.rocksdb_options_set_bytes_per_sync(native, BYTES_PER_SYNC);
+  // With one column family this limit forces no flush. It only caps the step (DBImpl::GetWalPreallocateBlockSize).
+  api.rocksdb_options_set_max_total_wal_size(native, WAL_STEP_BYTES);
+  api.rocksdb_options_set_manifest_preallocation_size(native, MANIFEST_STEP_BYTES);
   // A reader may have nowhere to write. RocksDB does without a log that it cannot create.
-  const logDirectory = options.readOnly ? undefined : infoLogDirectory();
+  const logDirectory = options.readOnly ? undefined : infoLogDirectory(options.path);
   api.rocksdb_options_set_db_log_dir(native, logDirectory ?? devNull);
   api.rocksdb_options_set_info_log_level(native, INFO_LOG_LEVEL_HEADER);
   // Statistics threads would keep running while the process exits.

@@ -1,13 +1,14 @@
 /**
  * A disk that is full, or fills up, while a directory opens: the error says so and names the path, the
- * process goes on, and everything acknowledged is there once there is room.
+ * process goes on, and everything acknowledged is there once there is room. A small database takes little of a disk.
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  */
-import { cpSync } from "node:fs";
+import { cpSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, TikvError, utf8 } from "../../../src/base/index.js";
+import type { Engine } from "../../../src/engine/index.js";
 import { bindingOfEnvironment, bindingPresent, openDiskEngine } from "../../support/engine/harness.js";
 import { withSmallDisk } from "../../support/engine/small_disk.js";
 import { tmpDir } from "../../support/tmp.js";
@@ -20,6 +21,12 @@ const FREE_PAGES = [0, 1, 2, 3, 4, 8, 16, 24, 32, 48, 64, 512];
 
 const binding = bindingOfEnvironment();
 const key = (i: number): Uint8Array => utf8(`key${i}`);
+
+async function put(engine: Engine, i: number, value: Uint8Array): Promise<void> {
+  const batch = engine.newWriteBatch();
+  batch.put("write", key(i), value);
+  await engine.write(batch, { sync: true });
+}
 
 /** Returns a directory as a crash leaves it: the data are in the log alone. */
 async function crashed(): Promise<string> {
@@ -68,6 +75,32 @@ function fullDiskTests(): void {
       assert.is(await refusal(path), undefined, "there is room again");
     });
   });
+
+  test("an open database reserves little space, and its log still grows to the size of a memtable", () =>
+    withSmallDisk(32 * MIB, async (disk) => {
+      const [path, freeBytes] = [join(disk.dir, "db"), disk.freeBytes()];
+      const engine = await openDiskEngine(binding, path);
+      await put(engine, 0, VALUE);
+      const takenBytes = freeBytes - disk.freeBytes();
+      for (let i = 1; i <= 5; i++) await put(engine, i, new Uint8Array(MIB));
+      const logs = readdirSync(path).filter((name) => /\.(log|sst)$/.test(name));
+      await engine.close();
+      assert.ok(takenBytes < 3 * MIB, `${takenBytes} bytes`);
+      assert.match(logs.join(), /^\d+\.log$/);
+    }));
+
+  if (binding !== "librocksdb") return;
+  test("small writes continue after another program has filled the disk", () =>
+    withSmallDisk(16 * MIB, async (disk) => {
+      const path = join(disk.dir, "db");
+      const engine = await openDiskEngine(binding, path);
+      await put(engine, 0, VALUE);
+      disk.fill(0);
+      for (let i = 1; i < KEYS; i++) await put(engine, i, VALUE);
+      disk.makeRoom();
+      await engine.close();
+      assert.is(await refusal(path), undefined);
+    }));
 }
 
 if (bindingPresent(binding)) fullDiskTests();
