@@ -10,20 +10,16 @@
  * iterators are corrected too (edits.ts).
  */
 
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { createRequire } from "node:module";
-import { homedir, tmpdir } from "node:os";
 import { dirname, join, toNamespacedPath } from "node:path";
 import { errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
-import { replaceFileSync } from "../../base/os/index.js";
 import { installCommand } from "../install_hint.js";
+import { findCopy, keepCopy, nameOfCopy } from "./copies.js";
 import { correctIterators } from "./edits.js";
 import { damagedBinary, hideSymbols, renameImport } from "./elf.js";
 import { hasCrcInstruction, useCrcInstruction } from "./fast_crc.js";
-import { PACKED_FOLDER, packedFile, packedLibrary, prebuildFor } from "./packed.js";
-
-/** build/native: beside the published directory, so that no copy is ever published. */
-const NATIVE_DIRECTORY = join(PACKED_FOLDER, "../../native");
+import { packedFile, packedLibrary, prebuildFor } from "./packed.js";
 
 const CONFLICTING = /regex|St8__detail/;
 /**
@@ -42,7 +38,7 @@ interface NodeGypBuild {
 /**
  * Returns the file to load with `loadBinding`: that of the installed npm package, otherwise the one
  * packed into Rutile's package. Throws RUTILE:Engine:Unavailable if there is none for this
- * platform.
+ * platform, or no place for its copy.
  */
 export function bindingFile(): string {
   try {
@@ -63,7 +59,7 @@ export function bindingFile(): string {
 
 /** Returns whether the iterators of a `bindingFile` verify checksums and report their errors. */
 export function isCorrected(file: string): boolean {
-  return file.endsWith(CORRECTED);
+  return nameOfCopy(file).endsWith(CORRECTED);
 }
 
 /** Returns whether the strings of a `bindingFile` have one character for each byte (text_bytes.ts). */
@@ -134,19 +130,12 @@ export function loadBinding(file: string): unknown {
   return module.exports;
 }
 
-/**
- * Returns a file with an adapted copy of the bytes from `read`. The copy is created once and kept
- * under `name`, in the build directory or, if that cannot be written, in the user's cache.
- */
+/** Returns a file with an adapted copy of the bytes from `read`. The copy is created once and kept under `name`. */
 function adaptedCopy(name: string, read: () => Buffer): string {
   // It is part of the name, because a directory may move to another machine.
   const hasCrc = hasCrcInstruction();
   const stem = `rocksdb-${process.arch}-${name}${hasCrc ? "-sse42" : ""}-v${COPY_VERSION}`;
-  const cache = process.env.XDG_CACHE_HOME || join(homedir(), ".cache");
-  const directories = [NATIVE_DIRECTORY, join(cache, "rutile")];
-  const kept = directories
-    .flatMap((directory) => [CORRECTED, ".node"].map((end) => join(directory, stem + end)))
-    .find(existsSync);
+  const kept = findCopy([stem + CORRECTED, `${stem}.node`]);
   if (kept !== undefined) return kept;
   const bytes = read();
   if (process.platform === "linux" && hideSymbols(bytes, (symbol) => CONFLICTING.test(symbol)) === 0) {
@@ -155,34 +144,11 @@ function adaptedCopy(name: string, read: () => Buffer): string {
   if (hasCrc) useCrcInstruction(bytes);
   const file = stem + (correctIterators(bytes) ? CORRECTED : ".node");
   if (makesLatin1(file)) renameImport(bytes, "napi_create_string_utf8", "napi_create_string_latin1");
-  for (const directory of directories) {
-    try {
-      return writeWhole(join(directory, file), bytes);
-    } catch (error) {
-      rethrowAssertion(error);
-      // The directory belongs to another user or is read-only: try the next one.
-    }
-  }
-  const own = mkdtempSync(join(tmpdir(), "rutile-native-"));
-  // Windows does not remove a loaded library.
-  if (process.platform !== "win32") process.once("exit", () => rmSync(own, { recursive: true, force: true }));
-  return writeWhole(join(own, file), bytes);
+  return keepCopy(file, bytes);
 }
 
-/** Writes a file atomically, even if other processes write it too; returns its path. */
-function writeWhole(path: string, bytes: Uint8Array): string {
-  mkdirSync(dirname(path), { recursive: true });
-  try {
-    replaceFileSync(path, bytes, { mode: 0o755, isShared: true, takesAnyFolder: true });
-  } catch (error) {
-    rethrowAssertion(error);
-    // Windows does not replace a library that a quicker process has written and loaded.
-    if (!existsSync(path)) throw error;
-  }
-  return path;
-}
-
-function unavailable(error: unknown): TikvError {
+/** Returns `error` as RUTILE:Engine:Unavailable. */
+export function unavailable(error: unknown): TikvError {
   const text = `the npm rocksdb binding cannot be loaded: ${errorMessage(error)}`;
   return new TikvError("RUTILE:Engine:Unavailable", text, { cause: error });
 }
