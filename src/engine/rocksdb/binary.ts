@@ -10,12 +10,13 @@
  * iterators are corrected too (edits.ts).
  */
 
-import { readFileSync, statSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { tmpdir } from "node:os";
 import { dirname, join, toNamespacedPath } from "node:path";
 import { errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
 import { installCommand } from "../install_hint.js";
-import { findCopy, keepCopy, nameOfCopy } from "./copies.js";
+import { checkExecutable, findCopy, firstPlaced, IN_MEMORY, keepCopy, nameOfCopy } from "./copies.js";
 import { correctIterators } from "./edits.js";
 import { damagedBinary, hideSymbols, renameImport } from "./elf.js";
 import { hasCrcInstruction, useCrcInstruction } from "./fast_crc.js";
@@ -130,6 +131,58 @@ export function loadBinding(file: string): unknown {
   return module.exports;
 }
 
+let heldFile: string | undefined;
+
+/**
+ * Returns a name under which the threads of this one can load the binding, for as long as this one lives.
+ * Throws RUTILE:Engine:Unavailable.
+ *
+ * The library registers itself when it is first mapped. Node forgets that when the last thread that loaded it
+ * ends, but the library stays mapped, and so can never be loaded again. A copy under another name can.
+ */
+export function holdBinding(): string {
+  heldFile ??= loadOrCopy(bindingFile());
+  return heldFile;
+}
+
+function loadOrCopy(file: string): string {
+  try {
+    loadBinding(file);
+    return file;
+  } catch (error) {
+    rethrowAssertion(error);
+    if (!errorMessage(error).includes("did not self-register")) throw error;
+  }
+  try {
+    const [name, bytes] = [nameOfCopy(file), readFileSync(file)];
+    const fromMemory = (): string => {
+      const copy = IN_MEMORY.keep(name, bytes);
+      loadBinding(copy);
+      return copy;
+    };
+    // Memory comes last, because each copy stays until the process ends.
+    const fromFolders = [dirname(file), tmpdir()].map((parent) => () => loadBelow(parent, name, bytes));
+    return firstPlaced([...fromFolders, fromMemory]);
+  } catch (error) {
+    throw unavailable(error);
+  }
+}
+
+/** Loads a copy from a new folder in `parent`, and returns the path that it had. */
+function loadBelow(parent: string, name: string, bytes: Uint8Array): string {
+  const folder = mkdtempSync(join(parent, "rutile-again-"));
+  const copy = join(folder, name);
+  try {
+    writeFileSync(copy, bytes, { mode: 0o755 });
+    checkExecutable(copy);
+    loadBinding(copy);
+    return copy;
+  } finally {
+    // The linker knows a mapped library by its name, and needs no file for it.
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
 /** Returns a file with an adapted copy of the bytes from `read`. The copy is created once and kept under `name`. */
 function adaptedCopy(name: string, read: () => Buffer): string {
   // It is part of the name, because a directory may move to another machine.
@@ -147,8 +200,7 @@ function adaptedCopy(name: string, read: () => Buffer): string {
   return keepCopy(file, bytes);
 }
 
-/** Returns `error` as RUTILE:Engine:Unavailable. */
-export function unavailable(error: unknown): TikvError {
+function unavailable(error: unknown): TikvError {
   const text = `the npm rocksdb binding cannot be loaded: ${errorMessage(error)}`;
   return new TikvError("RUTILE:Engine:Unavailable", text, { cause: error });
 }

@@ -18,6 +18,7 @@ import type { Frames } from "../cold/need.js";
 import { knownCode } from "../cold/need.js";
 import { FrameWriter } from "../frame.js";
 import type { ClosingWork } from "../tables/closing.js";
+import { holdBinding } from "./binary.js";
 import {
   CONTROL_BYTES,
   CONTROL_WORDS,
@@ -39,7 +40,6 @@ import {
   type WorkerStart,
   WRITE,
 } from "./protocol.js";
-import { holdBinding } from "./reload.js";
 import { giveBackShared, takeShared } from "./spare_memory.js";
 import { WriteArea } from "./write_area.js";
 

@@ -33,7 +33,8 @@ const code = \`import("${OPEN}").then(async ({ open }) => {
   console.log(Buffer.from(await db.get("k")).toString());
   await db.close();
 }).catch((error) => console.log(error.code, error.message));\`;
-const run = (left) => left > 0 && new Worker(code, { eval: true, workerData: [dir, binding] }).on("exit", () => run(left - 1));
+const run = (left) => left > 0 &&
+  new Worker(code, { eval: true, workerData: [dir, binding] }).on("exit", () => run(left - 1));
 run(Number(rounds));`;
 
 interface Container {
