@@ -91,7 +91,7 @@ export const GATE = {
   "manual and protocol": ["integration/docs/programs_test", "integration/compatibility/methods_test"],
   TiDB: ["interop/tidb/sql_test [1]"],
   tarball: ["integration/package/install_test [tarball]"],
-  upgrade: ["integration/procedures/upgrade_test [514c5127]"],
+  upgrade: ["integration/procedures/upgrade_test [dde6ba7c]"],
 } as const;
 
 /**
