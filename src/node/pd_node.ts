@@ -136,6 +136,7 @@ export async function startPdNode(
     const options = {
       ...pdOptions(config, dataDir, address, at),
       isReadOnly: readOnly !== undefined,
+      tsoIsExact: connect !== undefined,
       kept: { configured: config, given, isTool },
     };
     return etcd === undefined ? start(options, deps) : startElectedPd(options, etcd, deps, env.signal);

@@ -32,7 +32,7 @@ const KEYS_LIMIT: ChunkLimit<Keyed> = {
 const LOST_KEYS_MAX = 256;
 /** The longest wait for a timestamp of the future. */
 const AHEAD_MAX_MS = 60_000;
-/** TiKV's PD and older versions of ours move the time of their timestamps in such steps. */
+/** A PD that runs as a server moves the time of its timestamps in such steps. */
 export const CLOCK_STEP_MS = 50;
 
 /** Returns the attempts of a request that has not been sent. */

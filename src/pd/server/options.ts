@@ -53,6 +53,12 @@ export interface PdOptions {
   readonly tsoSaveIntervalMs: number;
   /** `tso-update-physical-interval`, milliseconds. */
   readonly tsoUpdateIntervalMs: number;
+  /**
+   * Whether each timestamp has the millisecond of its request, and not that of the last tick, so that a date names a
+   * point among the commits. It is only for a PD whose store is in the same thread. A store that needs a trip to
+   * confirm a millisecond (store/storage/txn/max_ts.ts) would find that readers have brought a later one meanwhile.
+   */
+  readonly tsoIsExact?: boolean;
   /** Without it, no settings are recorded. */
   readonly kept?: KeptOptions;
   readonly limits: PdLimits;

@@ -218,6 +218,7 @@ export async function startTerm(
       saveIntervalMs: options.tsoSaveIntervalMs,
       updateIntervalMs: options.tsoUpdateIntervalMs,
       isReadOnly: options.isReadOnly,
+      isExact: options.tsoIsExact,
     },
     { kv, clusterId, clock: agreedClock(deps), logger, onFatal },
   );

@@ -27,6 +27,8 @@ export interface TsoServiceOptions extends TsoAllocatorOptions {
   readonly updateIntervalMs: number;
   /** See PdOptions. */
   readonly isReadOnly?: boolean | undefined;
+  /** See PdOptions.tsoIsExact. */
+  readonly isExact?: boolean | undefined;
 }
 
 /** How far timestamps may be ahead of the clock before it is logged, besides what a start skips. */
@@ -51,6 +53,7 @@ export class TsoService {
   /** Whether a request came since the last tick. */
   private isUsed = false;
   private isResting = false;
+  private readonly isExact: boolean;
   private onWindowUsed = (): void => {};
   /** End of the newest window from which a timestamp has been given. */
   private usedWindowEndMs = 0;
@@ -73,6 +76,7 @@ export class TsoService {
     this.clock = deps.clock;
     this.onFatal = deps.onFatal;
     this.updateIntervalMs = options.updateIntervalMs;
+    this.isExact = options.isExact === true || deps.clock.isOfTest === true;
     this.logger = deps.logger;
     // A start may skip the window that the previous process had saved but not used.
     this.aheadUsualMs = options.saveIntervalMs + AHEAD_TOLERATED_MS;
@@ -167,8 +171,10 @@ export class TsoService {
   /** Requests `count` timestamps; `reply` may be called before this returns. Replies keep order. */
   request(count: number, reply: Reply): void {
     this.isUsed = true;
+    // After a rest, the time of the last tick is too old to serve while the next window is saved.
+    const isExact = this.isExact || this.isResting;
     if (this.isResting) this.tick();
-    this.perform(this.allocator.request(reply, count, this.now()));
+    this.perform(this.allocator.request(reply, count, this.now(), isExact));
   }
 
   /** Stops the tick and waits for a save in flight. Requests that wait are not answered. */

@@ -39,8 +39,11 @@ export interface TsoAllocatorOptions {
 interface Waiting<T> {
   readonly token: T;
   readonly count: number;
-  /** Its timestamps are not older. The time of the answer would not do: each save may take longer than its window. */
-  readonly arrivalMs: number;
+  /**
+   * Its timestamps are not older: the time of its arrival, or 0. The time of the answer would not do, because each save
+   * may take longer than its window.
+   */
+  readonly leastMs: number;
   ticks: number;
 }
 
@@ -99,8 +102,8 @@ export class TsoAllocator<T> {
     return Math.max(this.last.physical, Math.floor(nowMs)) + 1;
   }
 
-  /** Takes a request for `count` timestamps. */
-  request(token: T, count: number, nowMs: number): TsoEffects<T> {
+  /** Takes a request for `count` timestamps. Unless `isExact`, they may have the time of the last tick. */
+  request(token: T, count: number, nowMs: number, isExact = false): TsoEffects<T> {
     const effects = noEffects<T>();
     this.metrics.requests++;
     if (count <= 0) {
@@ -110,7 +113,7 @@ export class TsoAllocator<T> {
     } else if (this.waiting.length >= this.pendingMax) {
       this.refuse(token, "too many timestamp requests wait", effects);
     } else {
-      this.waiting.push({ token, count, arrivalMs: nowMs, ticks: 0 });
+      this.waiting.push({ token, count, leastMs: isExact ? nowMs : 0, ticks: 0 });
       this.serve(nowMs, effects);
     }
     return effects;
@@ -140,10 +143,13 @@ export class TsoAllocator<T> {
   }
 
   private serve(nowMs: number, effects: TsoEffects<T>): void {
-    if (this.isClosed || !this.oracle.ready || this.waiting.length === 0) return;
-    this.perform(this.oracle.catchUp(nowMs), effects);
+    if (this.isClosed || !this.oracle.ready) return;
     for (let next = this.waiting[0]; next !== undefined; next = this.waiting[0]) {
-      const timestamp = this.oracle.generate(next.count, next.arrivalMs);
+      let timestamp = this.oracle.generate(next.count, next.leastMs);
+      if (timestamp === undefined) {
+        this.perform(this.oracle.catchUp(nowMs), effects);
+        timestamp = this.oracle.generate(next.count, next.leastMs);
+      }
       if (timestamp === undefined) {
         this.metrics.waits++;
         return;

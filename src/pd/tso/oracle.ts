@@ -8,9 +8,6 @@
  *
  * That puts the next process ahead of the clock, and keys expire by timestamps. So that crashes do not
  * add up, a process that starts ahead saves narrower windows, and widens them as the clock catches up.
- *
- * Unlike in PD, the physical part follows the clock at each request and not only at each tick. A read at a date
- * relies on that: it would otherwise see writes that began up to a tick later.
  */
 
 import { assert, LIMITS } from "../../base/index.js";
@@ -21,7 +18,7 @@ import { PACE_AHEAD } from "./physical_clock.js";
 export const TSO_SAVE_INTERVAL_MS = 5000;
 /** The distance that is kept from the end of a window (updateTimestampGuard). */
 const GUARD_MS = 1;
-/** A request asks for the next window when this share of one is left, so that no request waits for the disk. */
+/** A request asks for the next window when this share of one is left. Requests wait if the save takes longer. */
 const RENEWAL_SHARE = 1 / 4;
 /** The narrowest window. A process takes longer to start, so the clock gains more than a crash skips. */
 const WINDOW_MIN_MS = 50;
@@ -129,13 +126,13 @@ export class TimestampOracle {
   }
 
   /**
-   * Takes a block of `count` (1 .. 262,143) for a request that has arrived at `arrivalMs`; undefined when this
+   * Takes a block of `count` (1 .. 262,143) that is not older than `leastMs`; undefined when this
    * millisecond cannot serve it.
    */
-  generate(count: number, arrivalMs: number): Timestamp | undefined {
+  generate(count: number, leastMs: number): Timestamp | undefined {
     assert(this.synced, "no timestamp before the window is saved");
     assert(count >= 1, "a block of timestamps is not empty, or two requests would get the same");
-    if (this.physical < Math.max(this.floorMs, Math.floor(arrivalMs))) return undefined;
+    if (this.physical < Math.max(this.floorMs, Math.floor(leastMs))) return undefined;
     if (this.logical + count >= LIMITS.tsoLogicalMax) return undefined;
     this.logical += count;
     return { physical: this.physical, logical: this.logical };

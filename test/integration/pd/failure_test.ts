@@ -69,10 +69,11 @@ test("timestamps end with the window when it cannot be saved", async () => {
   assert.ok((await pd.client.timestamp()) > 0n);
   broken.now = true;
   await eventually("the save failed", () => fatal === 1);
+  const last = (await pd.client.timestamp()) >> 18n;
   const failedMs = performance.now();
-  await eventually("the end of the window", () => performance.now() - failedMs > 200);
-  const refusal = await pd.client.timestamp().then(String, (error: Error) => error.message);
-  assert.match(refusal, "generate timestamp failed", "a timestamp would be unsaved, or older than its request");
+  await eventually("some ticks", () => performance.now() - failedMs > 200);
+  const again = (await pd.client.timestamp()) >> 18n;
+  assert.is(again, last, "physical time stands still below the saved end");
   await pd.stop();
 });
 

@@ -59,11 +59,11 @@ class Driver {
     return Number(this.largest >> 18n);
   }
 
-  request(count: number): void {
+  request(count: number, isExact = true): void {
     const token = this.tokenNext++;
     this.counts.set(token, count);
-    this.arrivalsMs.set(token, Math.floor(this.nowMs));
-    this.absorb(this.allocator.request(token, count, this.nowMs));
+    this.arrivalsMs.set(token, isExact ? Math.floor(this.nowMs) : 0);
+    this.absorb(this.allocator.request(token, count, this.nowMs, isExact));
   }
 
   tick(): void {
@@ -150,7 +150,7 @@ const arbitraryStep = fc.oneof(
 
 function perform(driver: Driver, kind: StepKind, n: number): void {
   if (kind === "tick" || kind === "pass") driver.pass(n);
-  if (kind === "request") driver.request(n);
+  if (kind === "request") driver.request(n, n % 2 === 0);
   else if (kind === "jump") driver.wallMs += n;
   else if (kind === "crash") driver.crash(n === 1);
   else if (kind !== "pass") driver[kind]();
@@ -227,6 +227,18 @@ test("each request gets its millisecond, and none waits for a window that is sav
     assert.is(Number(driver.largest >> 18n), START_MS + ms);
     if (ms % 1000 === 0) driver.save();
   }
+});
+
+test("a request that is not exact has the time of the last tick, and never waits for a slow save", () => {
+  const driver = new Driver();
+  driver.save();
+  driver.pass(49);
+  driver.request(1, false);
+  assert.is(Number(driver.largest >> 18n), START_MS);
+  driver.pass(2 * TSO_SAVE_INTERVAL_MS);
+  driver.tick();
+  driver.request(1, false);
+  assert.is(driver.given, 2);
 });
 
 test("a request is served although each save takes longer than its window", () => {

@@ -48,7 +48,7 @@ const LEADERSHIPS_MAX = 65_536;
 const RETRY_MS = 100;
 const RETRIES_MAX = 100;
 
-/** A timestamp of an older PD lags behind its clock by up to one step of 50 ms. The estimate allows for two. */
+/** A timestamp lags behind PD's clock by up to one step of 50 ms. The estimate allows for two. */
 const ESTIMATE_SLACK_MS = 100;
 /** How long requests wait for `confirm`. Clients may reach a PD that this store does not. */
 const CONFIRM_PATIENCE_MS = 200;
