@@ -3,10 +3,12 @@
  * old. TiKV's PD does neither, so there the stores follow the same rules themselves: they read each other's build ids
  * from PD's records of stores, and keep what is in use in PD's etcd.
  *
- * Invariants under such a PD:
- * - A use is read before the stores are listed, and a store registers before it, or a sender, reads the uses. So if a
- *   store joins during a first use, either the user sees the store and holds back, or the store is seen to be too old.
- * - `rawLostTs` rises only in a transaction that finds "raw-feed" unused.
+ * Invariant under such a PD: a use is read before the stores are listed, and a store registers before it, or a sender,
+ * reads the uses. So if a store joins during a first use, either the user sees the store and holds back, or the store
+ * is seen to be too old.
+ *
+ * "raw-feed" stays off there. A store of an earlier version removes the history of raw keys without a record, before an
+ * upgrade or after a downgrade, and a watch would silently miss those changes.
  */
 import {
   BUILD_ID,
@@ -19,7 +21,7 @@ import {
   utf8,
   utf8Decode,
 } from "../base/index.js";
-import { etcdserverpb, fromBigInt, methodInfo, toBigInt, type Wire64 } from "../format/pb/index.js";
+import { fromBigInt, methodInfo, toBigInt } from "../format/pb/index.js";
 import { type CapabilityState, idFromPb, type PdFailure, type PdReply } from "../format/region/index.js";
 import type { PdCaller } from "./caller.js";
 import { converted } from "./convert.js";
@@ -30,30 +32,18 @@ import type { StoreRecord } from "./types.js";
 const AGREE = methodInfo("rutilepb.Capabilities", "Agree");
 const RANGE = methodInfo("etcdserverpb.KV", "Range");
 const TXN = methodInfo("etcdserverpb.KV", "Txn");
-const { CompareResult, CompareTarget } = etcdserverpb.Compare;
 
 const RAW_FEED: Capability = "raw-feed";
 const ANY_PD: Capability = "any-pd";
 /** PERSISTED. Backups leave out what is below /pd/CLUSTER_ID/, because it belongs to one cluster. */
 const folderOf = (clusterId: bigint): string => `/pd/${clusterId}/rutile`;
 const USE = "/capabilities/";
-const RAW_LOST_TS = "/raw_lost_ts";
-/** A question writes once and reads again, unless other stores get in between. */
-const ROUNDS_MAX = 8;
 
 /** The account in etcd. */
 interface Uses {
   readonly folder: string;
   /** May hold names that only a later version knows. */
   readonly names: readonly string[];
-  readonly rawLostTs: bigint;
-  /** Of `rawLostTs`; 0 if it has no key. */
-  readonly revision: Wire64;
-}
-
-/** A store without "any-pd" never hears of a use: it would remove the history that "raw-feed" keeps. */
-function isSafeFor(buildId: string, name: string): boolean {
-  return understands(buildId, name) && (name !== RAW_FEED || understands(buildId, ANY_PD));
 }
 
 /** A store that is down or is being removed counts, because it may come back and read its regions' logs. */
@@ -81,7 +71,11 @@ export class CapabilityCalls {
   async agree(wanted: readonly string[], rawLossTs: bigint, unloggedMs: number): Promise<PdReply<CapabilityState[]>> {
     const body = { wanted, rawLossTs: fromBigInt(rawLossTs), unloggedMs };
     const reply = await this.caller.call(AGREE, (header) => ({ header, ...body }));
-    if (!reply.ok) return isUnimplemented(reply.error) ? this.agreeInEtcd(wanted, rawLossTs) : reply;
+    if (!reply.ok) {
+      // That is all a client ever asks for, and access rules may keep it out of etcd.
+      const isForRawFeed = wanted.length === 1 && wanted[0] === RAW_FEED;
+      return isUnimplemented(reply.error) && !isForRawFeed ? this.agreeInEtcd(wanted) : reply;
+    }
     this.isInEtcd = false;
     return converted(() =>
       reply.value.capabilities.map(
@@ -111,7 +105,7 @@ export class CapabilityCalls {
     else if (reply.error.kind === "refused" && !this.excluded.has(store.id)) {
       this.excluded.add(store.id);
       const fields = { store_id: store.id, reason: reply.error.message };
-      this.caller.options.log.error("nothing is sent to a store until it is upgraded; or remove it", fields);
+      this.caller.options.log.error("nothing is sent to a store until it is upgraded or leaves the cluster", fields);
     }
     return reply;
   }
@@ -119,36 +113,32 @@ export class CapabilityCalls {
   private async admit(store: Pick<StoreRecord, "address" | "gitHash" | "id">): Promise<PdReply<void>> {
     const uses = await this.readUses();
     if (!uses.ok) return isUnimplemented(uses.error) ? ok(undefined) : uses;
-    const unknown = uses.value.names.filter((name) => !isSafeFor(store.gitHash, name));
+    const unknown = uses.value.names.filter((name) => !understands(store.gitHash, name));
     return unknown.length === 0 ? ok(undefined) : err({ kind: "refused", message: tooOldText(store, unknown) });
   }
 
-  private async agreeInEtcd(wanted: readonly string[], rawLossTs: bigint): Promise<PdReply<CapabilityState[]>> {
-    for (let round = 0; round < ROUNDS_MAX; round++) {
-      const uses = await this.readUses();
-      if (!uses.ok) return uses;
-      const stores = await getAllStores(this.caller, false);
-      if (!stores.ok) return passing(stores.error);
-      const { names, rawLostTs } = uses.value;
-      const states = OWN_CAPABILITIES.map((name) => ({
-        name,
-        isInUse: names.includes(name),
-        ...(name === RAW_FEED && rawLostTs > 0n && { rawLostTs }),
-        lackingStoreIds: storesLacking(stores.value, name),
-        unregisteredStoreIds: [],
-      }));
-      const fresh = states
-        .filter(({ isInUse, lackingStoreIds, name }) => wanted.includes(name) && !isInUse && !lackingStoreIds.length)
-        .map(({ name }) => name);
-      const losesHistory = rawLossTs > rawLostTs && ![...names, ...fresh].includes(RAW_FEED);
-      if (fresh.length === 0 && !losesHistory) {
-        this.isInEtcd = true;
-        return ok(states);
-      }
-      const written = await this.write(uses.value, fresh, losesHistory ? rawLossTs : undefined);
-      if (!written.ok) return passing(written.error);
+  private async agreeInEtcd(wanted: readonly string[]): Promise<PdReply<CapabilityState[]>> {
+    const uses = await this.readUses();
+    if (!uses.ok) return uses;
+    const stores = await getAllStores(this.caller, false);
+    if (!stores.ok) return passing(stores.error);
+    const { folder, names } = uses.value;
+    const states = OWN_CAPABILITIES.filter((name) => name !== RAW_FEED).map((name) => ({
+      name,
+      isInUse: names.includes(name),
+      lackingStoreIds: storesLacking(stores.value, name),
+      unregisteredStoreIds: [],
+    }));
+    const success = states
+      .filter(({ isInUse, lackingStoreIds, name }) => wanted.includes(name) && !isInUse && !lackingStoreIds.length)
+      .map(({ name }) => ({ requestPut: { key: utf8(folder + USE + name), value: utf8("{}") } }));
+    if (success.length === 0) {
+      this.isInEtcd = true;
+      return ok(states);
     }
-    return err(unavailable("other stores keep changing the record of capabilities in PD's etcd"));
+    const written = await this.caller.callEtcd(TXN, { success });
+    // The stores are listed again after the use is written; see the invariant.
+    return written.ok ? this.agreeInEtcd([]) : passing(written.error);
   }
 
   private async readUses(): Promise<PdReply<Uses>> {
@@ -158,27 +148,7 @@ export class CapabilityCalls {
     // "0" is the character after "/".
     const reply = await this.caller.callEtcd(RANGE, { key: utf8(`${folder}/`), rangeEnd: utf8(`${folder}0`) });
     if (!reply.ok) return passing(reply.error);
-    const pairs = reply.value.kvs.map((pair) => ({ path: utf8Decode(pair.key).slice(folder.length), pair }));
-    const lost = pairs.find(({ path }) => path === RAW_LOST_TS)?.pair;
-    const text = lost === undefined ? "0" : utf8Decode(lost.value);
-    if (!/^\d{1,19}$/.test(text)) {
-      return err(unavailable(`${folder}${RAW_LOST_TS} in PD's etcd is not a timestamp; set it to a current one`));
-    }
-    const names = pairs.filter(({ path }) => path.startsWith(USE)).map(({ path }) => path.slice(USE.length));
-    return ok({ folder, names, rawLostTs: BigInt(text), revision: lost?.modRevision ?? 0 });
-  }
-
-  /** The next read shows whether the transaction has succeeded. */
-  private write({ folder, revision }: Uses, fresh: readonly string[], rawLostTs?: bigint): Promise<PdReply<unknown>> {
-    const put = (path: string, value: string) => ({ requestPut: { key: utf8(folder + path), value: utf8(value) } });
-    const isAt = (path: string, modRevision: Wire64) => {
-      return { key: utf8(folder + path), target: CompareTarget.MOD, result: CompareResult.EQUAL, modRevision };
-    };
-    const success = fresh.map((name) => put(USE + name, "{}"));
-    if (rawLostTs === undefined) return this.caller.callEtcd(TXN, { success });
-    return this.caller.callEtcd(TXN, {
-      compare: [isAt(USE + RAW_FEED, 0), isAt(RAW_LOST_TS, revision)],
-      success: [...success, put(RAW_LOST_TS, `${rawLostTs}`)],
-    });
+    const paths = reply.value.kvs.map(({ key }) => utf8Decode(key).slice(folder.length));
+    return ok({ folder, names: paths.filter((path) => path.startsWith(USE)).map((path) => path.slice(USE.length)) });
   }
 }

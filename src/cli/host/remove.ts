@@ -39,7 +39,8 @@ export async function removeHost(context: CtlContext, pd: PdClient, given: strin
   const members = await patiently(timeoutMs, async () => mustPd(await pd.getMembers()));
   // TiKV's PD would take the check below for the removal itself.
   if (!(await patiently(PATIENCE_MS, () => isOwnPd(pd)))) {
-    throw new ToolError(needsOwnPd("host remove", "use `rutile ctl store delete` and `rutile ctl member delete`"));
+    const instead = "use `rutile ctl store delete ID` and `rutile ctl member delete NAME`";
+    throw new ToolError(needsOwnPd("host remove", instead));
   }
   const roster = await patiently(PATIENCE_MS, () => askToLeave(pd, [], true));
   const byAddress = roster.filter(({ address }) => isNamed(address));

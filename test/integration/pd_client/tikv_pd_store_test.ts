@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { utf8, utf8Decode } from "../../../src/base/index.js";
+import { utf8 } from "../../../src/base/index.js";
 import { connect } from "../../../src/client/index.js";
 import { methodInfo } from "../../../src/format/pb/index.js";
 import { peerToPb } from "../../../src/format/region/index.js";
@@ -98,16 +98,12 @@ test("a flashback closes a Region and opens it again", async () => {
   channel.close();
 });
 
-test("keys expire, and raw keys are watched", async () => {
+test("keys expire, and a watch of raw keys is refused", async () => {
   await site.ctl("put", "--txn", "--ttl", "9000", "soon", "gone");
   assert.match(await site.ctl("mvcc", "soon"), "expires at");
   const client = await connect(site.proxy.address, PATIENT);
   try {
-    const watch = client.watch("seen");
-    await watch.ready;
-    await client.put("seen", "yes");
-    const { value: change } = await watch[Symbol.asyncIterator]().next();
-    assert.is(utf8Decode(change.value), "yes");
+    assert.match(await client.watch("seen").ready.then(String, String), /raw-feed is off .* use Rutile's PD/);
   } finally {
     await client.close();
   }

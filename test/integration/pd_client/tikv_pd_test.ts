@@ -53,8 +53,8 @@ async function withSite(work: (site: Site) => Promise<void>): Promise<void> {
 
 const outcome = (reply: PdReply<unknown>): string => (reply.ok ? "ok" : `${reply.error.kind}: ${reply.error.message}`);
 
-async function stateOf(client: PdClient, name: string, wanted: string[], lossTs?: bigint) {
-  const reply = await client.agreeOnCapabilities(wanted, lossTs);
+async function stateOf(client: PdClient, name: string, wanted: string[]) {
+  const reply = await client.agreeOnCapabilities(wanted);
   assert.is(outcome(reply), "ok");
   return reply.ok ? reply.value.find((state) => state.name === name) : undefined;
 }
@@ -82,7 +82,8 @@ test("an older store holds every capability back until it is upgraded or a tombs
   withSite(async ({ behind, client, register }) => {
     await register(2, OLDEST);
     await register(3, WITHOUT_ANY_PD);
-    for (const name of OWN_CAPABILITIES) assert.equal(await use(client, name), [false, 2, 3], name);
+    for (const name of OWN_CAPABILITIES.filter((it) => it !== "raw-feed"))
+      assert.equal(await use(client, name), [false, 2, 3], name);
     await register(3, BUILD_ID);
     assert.equal(await use(client, "merge"), [false, 2]);
     await mustAsk(behind, "DELETE", "v1/store/2?force=true");
@@ -113,41 +114,25 @@ test("a store that is too old for what is in use gets no address, and the log sa
     );
     await register(2, WITHOUT_ANY_PD);
     assert.is(await resolve(2), "ok");
-    await register(2, BUILD_ID);
-    await use(client, "raw-feed");
-    assert.is(await resolve(2), "ok");
-    await register(2, WITHOUT_ANY_PD);
-    assert.match(await resolve(2), "has used raw-feed:");
   }));
 
 test("the stored keys stay as they are, and a store refuses itself if a later version has used more", () =>
   withSite(async ({ client, put }) => {
     await put("capabilities/merge", "{}");
-    await put("raw_lost_ts", `${TS}`);
     assert.is((await stateOf(client, "merge", []))?.isInUse, true);
-    assert.is((await stateOf(client, "raw-feed", []))?.rawLostTs, TS);
     assert.is(outcome(await announce(client)), "ok");
     await put("capabilities/later", "{}");
     assert.match(outcome(await announce(client)), /^refused: store 1 at here:1 .* has used later:/);
   }));
 
-test("raw history may be removed only until the first watch, also if that begins during the question", () =>
-  withSite(async ({ client, proxy }) => {
-    const lose = async (ts: bigint) => {
-      const state = await stateOf(client, "raw-feed", [], ts);
-      return [state?.isInUse, state?.rawLostTs];
-    };
-    assert.equal(await lose(70n), [false, 70n]);
-    afterListing(proxy, () => lose(90n));
-    assert.equal(await lose(80n), [false, 90n], "it never falls");
-    afterListing(proxy, () => use(client, "raw-feed"));
-    assert.equal(await lose(100n), [true, 90n]);
+test("raw-feed stays off, because earlier versions have removed history without a record", () =>
+  withSite(async ({ client }) => {
+    assert.match(outcome(await client.agreeOnCapabilities(["raw-feed"])), /^refused/);
+    assert.is(await stateOf(client, "raw-feed", ["merge", "raw-feed"]), undefined);
   }));
 
-test("an account that cannot be read is not taken for an empty one, unless PD has no etcd API", () =>
-  withSite(async ({ client, proxy, put }) => {
-    await put("raw_lost_ts", "soon");
-    assert.match(outcome(await client.agreeOnCapabilities([])), /^unavailable: .*raw_lost_ts .* is not a timestamp/);
+test("under a PD without an etcd API, a store starts without capabilities", () =>
+  withSite(async ({ client, proxy }) => {
     proxy.hidden = /etcdserverpb/;
     assert.match(outcome(await client.agreeOnCapabilities([])), /^refused: .*etcdserverpb/);
     assert.is(outcome(await announce(client)), "ok");

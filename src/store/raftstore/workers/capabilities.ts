@@ -97,7 +97,7 @@ export class StoreCapabilities {
       return { message: `${capability} needs PD's consent`, isPassing: true };
     }
     const answer = failure === undefined ? "" : ` (${failure.message})`;
-    const message = `${capability} is off because PD does not know it${answer}: upgrade PD`;
+    const message = `${capability} is off because PD does not know it${answer}: use Rutile's PD, or upgrade PD`;
     return { message, isPassing: false };
   }
 
