@@ -4,8 +4,8 @@
  * uncover an older value. Pure.
  *
  * A slice therefore ends before the versions of the last key that was read. If one key has more versions than a
- * slice, its newest ones are deleted last, together with its oldest ones. Raw keys of API V1 may look like
- * versions, which only changes the order in which they go.
+ * slice, its newest ones are deleted last, together with its oldest ones. That last slice covers the earlier ones
+ * again. Raw keys of API V1 that merely look like versions may have been written since, so their caller says so.
  */
 import { compareBytes, type KeyRange, nextKey } from "../../base/index.js";
 import { beforeVersions, type CfName, cfKey, isVersion } from "../../engine/index.js";
@@ -24,6 +24,7 @@ export class DeletionSlices {
   constructor(
     private readonly cf: CfName,
     range: KeyRange,
+    private readonly hasVersions = true,
   ) {
     this.start = range.start;
     this.unread_ = range;
@@ -52,7 +53,8 @@ export class DeletionSlices {
     const { kept, start, unread } = this;
     const prefixed = cfKey(this.cf, last);
     // Not at the key's newest version that was read: a newer one may be written before the slice is deleted.
-    const end = isVersion(prefixed, 0, prefixed.length) ? beforeVersions(prefixed).subarray(1) : nextKey(last);
+    const isAmongVersions = this.hasVersions && isVersion(prefixed, 0, prefixed.length);
+    const end = isAmongVersions ? beforeVersions(prefixed).subarray(1) : nextKey(last);
     if (compareBytes(kept ?? first, end) < 0) {
       this.kept = undefined;
       this.start = end;

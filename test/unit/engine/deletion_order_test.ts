@@ -1,11 +1,12 @@
 /** No step of a large range delete uncovers an old version, or leaves a write record without its value. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { EMPTY_BYTES, toHex, utf8 } from "../../../src/base/index.js";
+import { EMPTY_BYTES, nextKey, toHex, utf8 } from "../../../src/base/index.js";
 import { cfKey, WriteBatchBuilder } from "../../../src/engine/index.js";
 import { Applier } from "../../../src/engine/rocksdb/apply.js";
 import type { NativeDb } from "../../../src/engine/rocksdb/native.js";
 import { dataKey, keyAppendTs, keyFromRaw } from "../../../src/format/codec/index.js";
+import { DeletionSlices } from "../../../src/store/jobs/index.js";
 import { deleteSpan } from "../../../src/store/raftstore/index.js";
 import { memoryEngine } from "../../support/store/fixture.js";
 import { testScheduler } from "../../support/time/scheduler.js";
@@ -23,6 +24,14 @@ function checkNewest(histories: readonly Uint8Array[][], has: (key: Uint8Array) 
   for (const [i, versions] of histories.entries())
     assert.ok(versions.findIndex(has) <= 0, `key ${i} shows an old value`);
 }
+
+test("the slices of raw keys that only look like versions do not overlap", () => {
+  const [keys = []] = historiesOf([6]);
+  const slices = new DeletionSlices("default", { start: EMPTY_BYTES, end: EMPTY_BYTES }, false);
+  const cuts = [0, 2].map((at) => slices.cut(keys[at] as Uint8Array, keys[at + 1] as Uint8Array));
+  assert.equal([cuts[1]?.start, slices.rest.start], [cuts[0]?.end, cuts[1]?.end]);
+  assert.equal(slices.rest.start, nextKey(keys[3] as Uint8Array));
+});
 
 test("the chunks of the npm binding", async () => {
   const chunkKeys = 4;

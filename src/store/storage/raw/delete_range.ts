@@ -21,8 +21,9 @@ export async function writeRangeDelete(
   header: RequestHeader,
   cf: CfName,
   { start, end }: KeyRange,
+  hasVersions: boolean,
 ): Promise<Reply<void>> {
-  const slices = new DeletionSlices(cf, dataRange(start, end));
+  const slices = new DeletionSlices(cf, dataRange(start, end), hasVersions);
   for (;;) {
     const peer = kv.check(header);
     if (!peer.ok) return peer;

@@ -6,7 +6,7 @@
 
 import { assert, ok } from "../../../base/index.js";
 import type { CfName, WriteBatch } from "../../../engine/index.js";
-import { dataKey, decodeRawValue, keyAppendTs } from "../../../format/codec/index.js";
+import { API_VERSION, dataKey, decodeRawValue, keyAppendTs } from "../../../format/codec/index.js";
 import type { WriteFate } from "../../../format/region/index.js";
 import type { RegionRouter, RequestHeader } from "../../raftstore/index.js";
 import {
@@ -120,7 +120,8 @@ export class RawWrites {
     }
     const outside = rangeFailure(start, end, peer.value.region);
     if (outside !== undefined) return outside;
-    return this.timed(command, [start], () => writeRangeDelete(deps.kv, ctx, cf.cf, { start, end }));
+    const hasVersions = deps.options.apiVersion === API_VERSION.V2;
+    return this.timed(command, [start], () => writeRangeDelete(deps.kv, ctx, cf.cf, { start, end }, hasVersions));
   }
 
   compareAndSwap(ctx: RequestContext, cf: string, key: Uint8Array, request: CasRequest): Promise<Reply<CasResult>> {
