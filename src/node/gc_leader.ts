@@ -147,10 +147,12 @@ export class GcLeader {
     if (pd.isDisabled) return { kind: "off", reason: "disabled" };
     if (pd.isLedOutside) return { kind: "off", reason: "outside" };
     if (!pd.isBootstrapped) return { kind: "off", reason: "notBootstrapped" };
+    // Before the first await: once PD's term has ended, only the configured value is left, which may be shorter.
+    const { lifeTimeMs } = this;
     const now = await pd.now();
     if (now === undefined) return this.failed("no timestamp");
     const { barriers, gcSafePoint } = await pd.state();
-    const target = barriers.reduce(least, before(now, this.lifeTimeMs));
+    const target = barriers.reduce(least, before(now, lifeTimeMs));
     if (target <= gcSafePoint) return { kind: "nothing" };
     let below: bigint;
     try {

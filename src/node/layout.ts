@@ -188,7 +188,11 @@ export function nodeDirs(wanted: NodeDirs): NodeDirs {
     return wanted;
   }
   if (!has(pd)) refuseMember(base);
-  if (!isOfUp(base)) return wanted;
+  if (!isOfUp(base)) {
+    // Without this, a new and empty cluster would arise beside the data.
+    if (has(store) || !hasEngine(base, storeName(0), ENGINE_DIR)) return wanted;
+    throw refusal(base, "the stores of rutile up, but not their PD", `put ${pd} back, or run rutile ctl pd recover`);
+  }
   if (hasSeveralPds(base)) throw refusal(base, "a cluster of several PDs", upAdvice(base));
   const [only = SOLE_STORE, ...others] = storesIn(base);
   if (others.length === 0) return { base, pd, store: join(base, only) };

@@ -23,6 +23,7 @@ const CASES = {
   "CURRENT db/CURRENT": "pd store",
   "CURRENT ../snap": "",
   "store/db/CURRENT": "start pd store",
+  "store-1/db/CURRENT": "up pd store",
   "pd/CURRENT store": "start up",
   "pd/CURRENT store store-2": "start up",
   "pd/CURRENT store GROWN_BY_UP": "start up",
