@@ -135,6 +135,9 @@ export const NO_TIMESTAMP = "PD gives no timestamp";
 
 export const STALE: RegionError = { kind: "staleCommand", message: "stale command" };
 
+/** See storage/lock/key_holds.ts. After StaleCommand, clients of every version soon ask the same store again. */
+export const KEY_IS_HELD: RegionError = { kind: "staleCommand", message: "the key is held for another client" };
+
 /** A command of a leader that has stepped down and does not hear from its successor. */
 export function cutOff(regionId: number): RegionError {
   const { message } = undetermined(`the peer of region ${regionId} has lost its quorum`);

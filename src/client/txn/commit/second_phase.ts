@@ -106,7 +106,13 @@ export class Committer {
 
   async #newCommitTs(locks: PrewritePhase, op: Backoffer): Promise<bigint> {
     await locks.renew(op);
-    const commitTs = await this.#context.timestamp(op);
+    let commitTs = await this.#context.timestamp(op);
+    // A lock may have been taken over a version whose logical part PD has not reached, because a reader invented it.
+    // A commit below that version would be lost.
+    while (commitTs <= this.#input.forUpdateTs) {
+      await op.wait("maxTsNotSynced", `PD has not reached the timestamp ${this.#input.forUpdateTs} of a locked key`);
+      commitTs = await this.#context.timestamp(op);
+    }
     await this.#input.serialCheck?.run(commitTs, op);
     return commitTs;
   }

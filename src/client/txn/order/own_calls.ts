@@ -136,11 +136,11 @@ export function onQueued(write: QueuedCall, time: ClientTime): void {
 
 /**
  * Returns how long a call with `limitMs` in all may wait before `run` assumes a cycle. No detector sees one on a store
- * that ignores `awaited_by`, or through a function that is not traced. The call may merely be slow, so each later run
- * waits twice as long, and half as far from the limit: in the end one outlasts the call.
+ * that ignores `awaited_by`, or through a function that is not traced. The call may merely be slow, so every second run
+ * waits twice as long, and each run half as far from the limit: in the end one outlasts the call.
  */
 export function patienceMs({ timesGivenWay }: TracedRun, limitMs: number): number {
-  return Math.min(PATIENCE_MS * 2 ** timesGivenWay, limitMs * (1 - 0.5 ** (timesGivenWay + 1)));
+  return Math.min(PATIENCE_MS * 2 ** (timesGivenWay >> 1), limitMs * (1 - 0.5 ** (timesGivenWay + 1)));
 }
 
 /** Waits, within `op`, in a queue of the client that no detector sees. */

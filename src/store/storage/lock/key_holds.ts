@@ -18,12 +18,11 @@ import type { RequestOf, TxnCommandKind } from "../../txn/index.js";
 
 /** Beyond so many keys with conflicts the earliest is forgotten, and beyond so many holds no key is held. */
 const ENTRIES_MAX = 4096;
-/** A conflict follows another one if it comes within so many lock waits: its own, a round trip and a pause. */
-const IN_A_ROW_WAITS = 3;
 
 interface Command {
   readonly ctx: { readonly isOwnClient?: boolean };
   readonly request: RequestOf<TxnCommandKind>;
+  readonly details: { readonly lockWaitMs: number };
 }
 
 interface Hold {
@@ -51,14 +50,16 @@ export class KeyHolds {
   }
 
   /** Notes that a command is answered with WriteConflict on an encoded key. */
-  onConflict({ ctx, request }: Command, key: Uint8Array): void {
+  onConflict({ ctx, details, request }: Command, key: Uint8Array): void {
     if (ctx.isOwnClient || request.kind !== "acquirePessimisticLock" || request.allowLockWithConflict) return;
     const { conflicts, holds, options } = this;
     const { startTs } = request;
     const nowMs = this.deps.clock.monotonicMs();
     const id = toHex(key);
     const earlier = conflicts.get(id);
-    const isInARow = earlier !== undefined && nowMs - earlier.lastMs <= IN_A_ROW_WAITS * options.waitForLockTimeoutMs;
+    // A client that takes longer than any hold to come back gains nothing from one.
+    const arrivalMs = nowMs - details.lockWaitMs;
+    const isInARow = earlier !== undefined && arrivalMs - earlier.lastMs < options.waitForLockTimeoutMs;
     conflicts.set(id, { firstMs: isInARow ? earlier.firstMs : nowMs, lastMs: nowMs });
     if (!isInARow || this.closed || holds.has(id) || holds.size >= ENTRIES_MAX) return;
     const holdMs = Math.min(2 * (nowMs - earlier.firstMs), options.waitForLockTimeoutMs);

@@ -37,11 +37,6 @@ export function fromFailure({ error }: Failure): TxnFailure {
   return error.type === "region" ? { ok: false, error } : invalidRequest(error.message);
 }
 
-/** See lock/key_holds.ts. StaleCommand is the error after which clients of every version soon ask the same store again. */
-export function heldKeyFailure(): TxnFailure {
-  return txnRegionFailure({ kind: "staleCommand", message: "the key is held for a transaction of another client" });
-}
-
 /** The request took longer than its client waits. Clients recognise it by either text. */
 export function deadlineFailure(): TxnFailure {
   return txnRegionFailure(serverIsBusy("Deadline is exceeded", DEADLINE_EXCEEDED));

@@ -50,6 +50,7 @@
 import { assert, ok } from "../../../base/index.js";
 import { Miss } from "../../../engine/index.js";
 import { keyFromRaw, parseLock } from "../../../format/codec/index.js";
+import { KEY_IS_HELD } from "../../../format/region/index.js";
 import type { KeyedLock } from "../../mvcc/index.js";
 import type {
   CommandState,
@@ -67,7 +68,7 @@ import { type Running, TxnAdmission } from "./admission.js";
 import { attemptKernels, type Round } from "./attempt_kernels.js";
 import { attemptRules } from "./attempt_rules.js";
 import { type LeaderSnapshot, openOnLeader } from "./deps.js";
-import { deadlineFailure, fromFailure, heldKeyFailure, type TxnFailure, txnFailure } from "./errors.js";
+import { deadlineFailure, fromFailure, type TxnFailure, txnFailure, txnRegionFailure } from "./errors.js";
 import { LatchQueue } from "./latches.js";
 import { Prefetch } from "./prefetch.js";
 import { attemptCounted, TxnSnapshot } from "./snapshot.js";
@@ -246,12 +247,13 @@ export class TxnScheduler {
 
   /**
    * Sets a lock request aside, without its latches, while one of its keys is held for another client. A prewrite must
-   * wait in its client instead: here its lifetimes would run down, and a caller that gives up could not know its outcome.
+   * wait in its client instead: here its lifetimes would run down, and a caller that gives up could not learn its
+   * outcome.
    */
   private passesHolds<K extends TxnCommandKind>({ release, state, task }: Member<K>): boolean {
     const retry = task.request.kind === "prewrite" ? undefined : () => this.takeLatches(task, state);
     if (this.deps.holds.admits(task, task.keys, retry)) return true;
-    if (retry === undefined) this.end(task, heldKeyFailure());
+    if (retry === undefined) this.end(task, txnRegionFailure(KEY_IS_HELD));
     else this.passWakeUp(task);
     release();
     return false;

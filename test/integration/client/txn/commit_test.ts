@@ -338,4 +338,21 @@ test("a reader of the future hides no commit", () =>
     }
   }));
 
+test("two phases commit above a locked version that is ahead of PD", () =>
+  run(async ({ connect }) => {
+    const ahead = new Wire();
+    const [early, client] = [await connect({}, ahead), await connect()];
+    const write = async (on: TxnClient, options: object): Promise<bigint> => {
+      const txn = await on.begin(options);
+      await txn.get("only read");
+      await txn.put("ahead of PD", "1");
+      return (await txn.commit()) as bigint;
+    };
+    const minCommitTs = (await write(client, ONE_PC)) + (1000n << LOGICAL_BITS);
+    ahead.before = (_, request) => void Object.assign(request, { minCommitTs: fromBigInt(minCommitTs) });
+    const earlierTs = await write(early, ONE_PC);
+    assert.ok(earlierTs >= minCommitTs);
+    assert.ok((await write(client, { pessimistic: true, isolation: "serializable" })) > earlierTs);
+  }));
+
 test.run();

@@ -448,8 +448,8 @@ test("a key is held for a slow client without fair locking until its prewrite", 
   });
 });
 
-test("conflicts of different transactions hold a key if they come in a row, and a later transaction ends the hold", async () => {
-  for (const pauseMs of [100, 5000])
+test("conflicts of different transactions in a row hold a key, until a later one prewrites it", async () => {
+  for (const pauseMs of [100, 1200])
     await withTxnRegions(async (setup) => {
       const own = asOwn(setup);
       const prewrite = (key: string) =>
@@ -459,8 +459,8 @@ test("conflicts of different transactions hold a key if they come in a row, and 
       mustFail(await lock(setup, "k", 20n));
       setup.timers.advance(pauseMs);
       mustFail(await lock(setup, "k", 25n));
-      assert.is((await prewrite("k")).ok, pauseMs === 5000);
-      if (pauseMs === 5000) return;
+      assert.is((await prewrite("k")).ok, pauseMs === 1200);
+      if (pauseMs === 1200) return;
       mustOk(await lock(setup, "k", 40n));
       await write(setup, "k", 40n, 41n);
       mustOk(await prewrite("k"));
@@ -468,7 +468,7 @@ test("conflicts of different transactions hold a key if they come in a row, and 
 });
 
 test("a hold expires if its client is gone, and delays neither older transactions nor other clients", async () => {
-  for (const tripMs of [5, 2000])
+  for (const tripMs of [5, 900])
     await withTxnRegions(async (setup) => {
       await loseTwice(setup, tripMs);
       const absent = { keys: [{ key: enc("k"), shouldNotExist: true }], forUpdateTs: 50n, ...FORCE };
