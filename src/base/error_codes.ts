@@ -287,7 +287,8 @@ export const ERROR_CODES = {
   },
   "RUTILE:Client:CommitUndetermined": {
     cause:
-      "The outcome of a commit is unknown. A connection broke, a timeout passed or a signal aborted while the commit was in flight, or GC has removed its records.",
+      "The outcome of a commit is unknown. A connection broke, a timeout passed or a signal aborted while the " +
+      "commit was in flight, or GC has removed its records.",
     remedy: "Read its keys to see whether it was committed, before running it again.",
   },
   "RUTILE:Client:PdUnavailable": {
@@ -351,8 +352,7 @@ export const ERROR_CODES = {
     remedy: "Use another key, or put a number of decimal digits within ±9,007,199,254,740,991.",
   },
   "RUTILE:Client:InvalidArgument": {
-    cause:
-      "An argument or option is wrong: it has the wrong type, is out of range, is misspelt, or does not apply to this call.",
+    cause: "An argument or option has the wrong type, is out of range, is misspelt, or does not apply to the call.",
     remedy: "Pass what the message says is expected.",
   },
   "RUTILE:Client:TooManyPending": {

@@ -34,6 +34,8 @@ const FINAL_STATUSES = new Set([501, 505, 507]);
 /** BR asks again after a failure with one of these texts, and ends a backup at any that it does not know. */
 const CONNECTION_PROBLEMS: Readonly<Record<string, Problem>> = {
   ECONNREFUSED: { kind: "doubtful", text: "connection refused" },
+  UND_ERR_CONNECT_TIMEOUT: { kind: "doubtful", text: "timeout after trying to connect" },
+  ETIMEDOUT: { kind: "doubtful", text: "timeout after waiting for the network" },
   ECONNRESET: { kind: "passing", text: "connection reset by peer" },
   EPIPE: { kind: "passing", text: "the server closed the connection" },
   UND_ERR_SOCKET: { kind: "passing", text: "the server closed the connection" },

@@ -149,7 +149,7 @@ test("shutdown.mjs: two signals let a request finish, and the limit ends one tha
   assert.equal([await hanging.ended, hanging.stderr], [1, ""]);
 });
 
-test("shutdown.mjs: a keep-alive connection that is never idle does not hold it up, nor one that falls idle", async () => {
+test("shutdown.mjs: neither a busy keep-alive connection nor one that falls idle holds it up", async () => {
   const program = start(
     "shutdown.mjs",
     `const { Agent, get } = await import("node:http");
@@ -164,7 +164,8 @@ test("shutdown.mjs: a keep-alive connection that is never idle does not hold it 
     recipe.stopOnSignal(server, db, 600_000);
     const ask = (agent) =>
       new Promise((resolve) =>
-        get(url, { agent }, (response) => response.resume().on("end", () => resolve(true))).on("error", () => resolve(false)));
+        get(url, { agent }, (response) => response.resume().on("end", () => resolve(true)))
+          .on("error", () => resolve(false)));
     const [idle, busy] = [1, 2].map(() => new Agent({ keepAlive: true }));
     const closed = new Promise((resolve) => server.on("close", resolve));
     deepEqual(await Promise.all([ask(idle), ask(busy)]), [true, true]);

@@ -37,7 +37,7 @@ export function fileNameOf({ text }: CodeBlock): string | undefined {
   return /^\/\/ (\S+\.[cm]?[jt]s)\n/.exec(text)?.[1];
 }
 
-/** Compiles files of `folder` as strict TypeScript, and writes the JavaScript beside them. Throws if a type is wrong. */
+/** Compiles files of `folder` as strict TypeScript, into JavaScript beside them. Throws if a type is wrong. */
 export function compileStrictly(folder: string, files: readonly string[]): void {
   const flags = ["--ignoreConfig", "--strict", "--target", "es2023", "--module", "nodenext", "--types", "node"];
   execFileSync(join(ROOT, "node_modules/.bin/tsc"), [...flags, "--rootDir", ".", ...files], {
